@@ -23,15 +23,15 @@ func New(dir string, options ...connect.ClientOption) frostfedv1connect.MemberSe
 	return frostfedv1connect.NewMemberServiceClient(&http.Client{Transport: transport}, socketURL, options...)
 }
 
-// ErrorInfo returns the detail of an error from either kind of client. It returns nil if the error is not the member's
-// answer, for example after a lost connection.
+// ErrorInfo returns the detail of an error from a remote or an in-process client. It returns nil if the error did not
+// come from the member, for example after a lost connection.
 func ErrorInfo(err error) *pb.ErrorInfo {
 	status := new(connect.Error)
 	if !errors.As(err, &status) {
 		return nil
 	}
 	for _, detail := range status.Details() {
-		value, _ := detail.Value() // a detail that does not decode is no ErrorInfo
+		value, _ := detail.Value() // a detail that does not decode is skipped
 		if info, ok := value.(*pb.ErrorInfo); ok {
 			return info
 		}
@@ -39,8 +39,9 @@ func ErrorInfo(err error) *pb.ErrorInfo {
 	return nil
 }
 
-// OutcomeUnknown reports whether a call that returned err may have taken effect, or still may. That is so if the member
-// says so, and if its answer has not arrived. It is then safe to repeat the call with the same request_id.
+// OutcomeUnknown reports whether a call that returned err may have taken effect, or still may. That is the case if the
+// member returned REASON_OUTCOME_UNKNOWN, or if no response arrived from the member. It is then safe to repeat the call
+// with the same request_id.
 func OutcomeUnknown(err error) bool {
 	info := ErrorInfo(err)
 	return err != nil && (info == nil || info.GetReason() == pb.ErrorInfo_REASON_OUTCOME_UNKNOWN)

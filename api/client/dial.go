@@ -25,7 +25,7 @@ var (
 	ErrCertificate = errors.New("the file holds no certificate")
 )
 
-// A Target says where a member's API is, and how to authenticate.
+// A Target holds the address of a member's API and the credentials for it.
 type Target struct {
 	// Address is the absolute path of a Unix socket, or a URL such as "https://192.0.2.1:9472".
 	Address string
@@ -38,7 +38,7 @@ type Target struct {
 	CertFile string
 }
 
-// A Client has the calls of both services of a member.
+// A Client calls both services of a member: MemberService and AdminService.
 type Client struct {
 	frostfedv1connect.MemberServiceClient
 	frostfedv1connect.AdminServiceClient

@@ -31,11 +31,11 @@ const (
 	Right_RIGHT_UNSPECIFIED Right = 0
 	// Reads the state of the member and of the federation.
 	Right_RIGHT_READ Right = 1
-	// Creates proposals, signing requests and receiving addresses, and withdraws or cancels what it has created. It never
-	// casts this member's vote: skip_vote is always true. The member puts "token/{name}/" before the request_id of its
-	// proposals and signing requests, unless the request_id begins like that.
+	// Creates proposals, signing requests and receiving addresses, and withdraws or cancels its own. A caller with this
+	// right never casts this member's vote: skip_vote is always true. The member adds the prefix "token/{name}/" to the
+	// request_id of the caller's proposals and signing requests, unless the request_id already has that prefix.
 	Right_RIGHT_PROPOSE Right = 2
-	// Votes for this member within its limits and its validator, and pauses spending.
+	// Casts this member's votes, subject to the member's spending limits and validator, and pauses spending.
 	Right_RIGHT_APPROVE Right = 3
 	// Everything else, including overriding the policy and leaving, but not creating tokens and sessions.
 	Right_RIGHT_ADMIN Right = 4
@@ -96,7 +96,7 @@ const (
 	Token_STATE_VALID Token_State = 1
 	// It is a session whose secret has not been traded yet.
 	Token_STATE_PENDING Token_State = 2
-	// Its time is up.
+	// It has expired.
 	Token_STATE_EXPIRED Token_State = 3
 	// It was revoked.
 	Token_STATE_REVOKED Token_State = 4
@@ -350,7 +350,7 @@ func (x *AuditEntry) GetForwardedFor() string {
 // The request of CreateToken.
 type CreateTokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required: 1 to 32 letters, digits and the characters "._-". A token that has ended gives up its name.
+	// Required: 1 to 32 letters, digits and the characters "._-". The name of an expired or revoked token can be reused.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Required: its right.
 	Right Right `protobuf:"varint,2,opt,name=right,proto3,enum=frostfed.v1.Right" json:"right,omitempty"`
@@ -515,7 +515,7 @@ func (*ListTokensRequest) Descriptor() ([]byte, []int) {
 // The response of ListTokens.
 type ListTokensResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The tokens and sessions. Those that have ended are kept while there is room.
+	// The tokens and sessions. Expired and revoked entries are kept until their space is needed.
 	Tokens        []*Token `protobuf:"bytes,1,rep,name=tokens,proto3" json:"tokens,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -655,7 +655,7 @@ type CreateSessionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of the session.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The page's URL on the member's machine. The page logs in if "#t=" and the secret follow.
+	// The URL of the web page on the member's machine. To log in, append "#t=" and the secret.
 	PageUrl string `protobuf:"bytes,2,opt,name=page_url,json=pageUrl,proto3" json:"page_url,omitempty"`
 	// The secret for TradeSession.
 	Secret        string `protobuf:"bytes,3,opt,name=secret,proto3" json:"secret,omitempty"`
@@ -818,7 +818,7 @@ func (x *TradeSessionResponse) GetSession() *Token {
 // The request of ListAuditEntries.
 type ListAuditEntriesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of entries to return. The default is 50, and more than 500 count as 500.
+	// The largest number of entries to return. The default is 50, and values above 500 are treated as 500.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`

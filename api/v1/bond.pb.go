@@ -35,7 +35,7 @@ const (
 	Bond_STAGE_LOCKED Bond_Stage = 3
 	// The next transition refunds its bond.
 	Bond_STAGE_REFUND_DUE Bond_Stage = 4
-	// A block holds its refund.
+	// Its refund is confirmed.
 	Bond_STAGE_REFUNDED Bond_Stage = 5
 )
 
@@ -154,19 +154,20 @@ type BondStatus struct {
 	BondSat int64 `protobuf:"varint,1,opt,name=bond_sat,json=bondSat,proto3" json:"bond_sat,omitempty"`
 	// The part of a deposit that goes to the fee reserve.
 	EntryFeeSat int64 `protobuf:"varint,2,opt,name=entry_fee_sat,json=entryFeeSat,proto3" json:"entry_fee_sat,omitempty"`
-	// The age from which the owner can spend a bond alone.
+	// The number of blocks after which the owner can spend a bond without the federation (its relative time lock).
 	ExitDelayBlocks int32 `protobuf:"varint,3,opt,name=exit_delay_blocks,json=exitDelayBlocks,proto3" json:"exit_delay_blocks,omitempty"`
-	// The age from which the owner can take back a deposit.
+	// The number of blocks after which the owner can reclaim a deposit.
 	DepositDelayBlocks int32 `protobuf:"varint,4,opt,name=deposit_delay_blocks,json=depositDelayBlocks,proto3" json:"deposit_delay_blocks,omitempty"`
-	// The age at which the bonds are renewed, so that their delay starts again.
+	// The age in blocks at which the federation moves the bonds to new outputs, which restarts their time lock.
 	RenewalBlocks int32 `protobuf:"varint,5,opt,name=renewal_blocks,json=renewalBlocks,proto3" json:"renewal_blocks,omitempty"`
-	// The time after which a member that has asked to leave is refunded, even if it is still in the committee.
+	// The number of blocks after which a member that has asked to leave is refunded, even if it is still in the
+	// committee.
 	LeaveTimeoutBlocks int32 `protobuf:"varint,6,opt,name=leave_timeout_blocks,json=leaveTimeoutBlocks,proto3" json:"leave_timeout_blocks,omitempty"`
-	// The fine of the smallest bond for OFFENCE_SILENCE.
+	// The fine for OFFENCE_SILENCE on a bond of the minimum size.
 	SilenceFineSat int64 `protobuf:"varint,7,opt,name=silence_fine_sat,json=silenceFineSat,proto3" json:"silence_fine_sat,omitempty"`
-	// The fine of the smallest bond for OFFENCE_FAULT.
+	// The fine for OFFENCE_FAULT on a bond of the minimum size.
 	FaultFineSat int64 `protobuf:"varint,8,opt,name=fault_fine_sat,json=faultFineSat,proto3" json:"fault_fine_sat,omitempty"`
-	// The fine of the smallest bond for OFFENCE_EQUIVOCATION.
+	// The fine for OFFENCE_EQUIVOCATION on a bond of the minimum size.
 	EquivocationFineSat int64 `protobuf:"varint,9,opt,name=equivocation_fine_sat,json=equivocationFineSat,proto3" json:"equivocation_fine_sat,omitempty"`
 	// The address for donations to the fee reserve. It is empty until the founding is complete.
 	ReserveAddress string `protobuf:"bytes,10,opt,name=reserve_address,json=reserveAddress,proto3" json:"reserve_address,omitempty"`
@@ -180,7 +181,7 @@ type BondStatus struct {
 	RenewalFeeSat int64 `protobuf:"varint,14,opt,name=renewal_fee_sat,json=renewalFeeSat,proto3" json:"renewal_fee_sat,omitempty"`
 	// The height at which the next renewal is due, or 0 before the first transition.
 	RenewalHeight int32 `protobuf:"varint,15,opt,name=renewal_height,json=renewalHeight,proto3" json:"renewal_height,omitempty"`
-	// The number of transitions that are 6 deep.
+	// The number of transitions that have at least 6 confirmations.
 	TransitionCount int32 `protobuf:"varint,16,opt,name=transition_count,json=transitionCount,proto3" json:"transition_count,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -455,16 +456,16 @@ func (x *Bond) GetFineSat() int64 {
 	return 0
 }
 
-// The place where a node pays for its bond.
+// The address to which a node pays the deposit for its bond.
 type DepositAddress struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The address.
 	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
 	// The smallest payment that counts. It must be in a single output.
 	AmountSat int64 `protobuf:"varint,2,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
-	// The descriptor of the address, which shows the owner's way to take the deposit back.
+	// The descriptor of the address, which includes the script with which the owner can reclaim the deposit.
 	OutputDescriptor string `protobuf:"bytes,3,opt,name=output_descriptor,json=outputDescriptor,proto3" json:"output_descriptor,omitempty"`
-	// The treasury key that the address is under, in 33 bytes.
+	// The treasury key from which the address is derived, in 33 bytes.
 	TreasuryKey   []byte `protobuf:"bytes,4,opt,name=treasury_key,json=treasuryKey,proto3" json:"treasury_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -583,7 +584,7 @@ func (x *Deposit) GetTreasuryKey() []byte {
 	return nil
 }
 
-// A transaction that locks, renews or refunds bonds, and that is at least 6 deep.
+// A transaction that locks, renews or refunds bonds, and that has at least 6 confirmations.
 type Transition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "transitions/{number}". The first transition has the number 0.
@@ -693,8 +694,8 @@ func (x *Transition) GetProof() []byte {
 	return nil
 }
 
-// All that the owner of a bond key needs, apart from that key, to take its money without the federation. It holds no
-// secret. Each transition changes it.
+// The data that the owner of a bond needs, in addition to its private bond key, to withdraw its money without the
+// federation. The data contains no secret, and changes with each transition.
 type ExitData struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The deposits, bonds and refunds, including those in transitions that are not final.
@@ -789,11 +790,11 @@ func (*GetBondStatusRequest) Descriptor() ([]byte, []int) {
 // The request of ListBonds.
 type ListBondsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of results. The default is 50, and more than 500 means 500.
+	// The largest number of results. The default is 50, and values above 500 are treated as 500.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the fields member.name, stage and former.
+	// A filter expression over the fields member.name, stage and former.
 	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -853,7 +854,7 @@ func (x *ListBondsRequest) GetFilter() string {
 // The response of ListBonds.
 type ListBondsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One page.
+	// One page of results.
 	Bonds []*Bond `protobuf:"bytes,1,rep,name=bonds,proto3" json:"bonds,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -1055,11 +1056,11 @@ func (x *GetTransitionRequest) GetName() string {
 // The request of ListTransitions.
 type ListTransitionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of results. The default is 50, and more than 500 means 500.
+	// The largest number of results. The default is 50, and values above 500 are treated as 500.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the field txid.
+	// A filter expression over the field txid.
 	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1119,7 +1120,7 @@ func (x *ListTransitionsRequest) GetFilter() string {
 // The response of ListTransitions.
 type ListTransitionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One page.
+	// One page of results.
 	Transitions []*Transition `protobuf:"bytes,1,rep,name=transitions,proto3" json:"transitions,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -1290,14 +1291,15 @@ func (x *Transition_Holding) GetValueSat() int64 {
 	return 0
 }
 
-// An output that the owner can spend alone, or may come to. Ask a Bitcoin node which of them are unspent.
+// An output that the owner can spend without the federation, now or in the future. Use a Bitcoin node to check
+// whether it is unspent.
 type ExitData_Claim struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The output.
 	Outpoint string `protobuf:"bytes,1,opt,name=outpoint,proto3" json:"outpoint,omitempty"`
 	// Its value.
 	ValueSat int64 `protobuf:"varint,2,opt,name=value_sat,json=valueSat,proto3" json:"value_sat,omitempty"`
-	// The age from which the owner can spend it.
+	// The number of blocks after its confirmation from which the owner can spend the output.
 	DelayBlocks   int32 `protobuf:"varint,3,opt,name=delay_blocks,json=delayBlocks,proto3" json:"delay_blocks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

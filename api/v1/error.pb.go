@@ -27,15 +27,16 @@ type ErrorInfo_Reason int32
 const (
 	// Not used.
 	ErrorInfo_REASON_UNSPECIFIED ErrorInfo_Reason = 0
-	// UNKNOWN. The call has begun, and may have taken effect or still may. No other reason leaves a change behind.
+	// UNKNOWN. The call has started, and may have taken effect or may still take effect. With every other reason, the
+	// call has changed nothing.
 	ErrorInfo_REASON_OUTCOME_UNKNOWN ErrorInfo_Reason = 1
 	// INVALID_ARGUMENT. A field is missing, malformed or too large.
 	ErrorInfo_REASON_INVALID_ARGUMENT ErrorInfo_Reason = 2
 	// NOT_FOUND. The resource does not exist, or is no longer kept.
 	ErrorInfo_REASON_NOT_FOUND ErrorInfo_Reason = 3
-	// ALREADY_EXISTS. The request_id belongs to a call with other content.
+	// ALREADY_EXISTS. The request_id was already used for a request with different content.
 	ErrorInfo_REASON_REQUEST_ID_REUSED ErrorInfo_Reason = 4
-	// ALREADY_EXISTS. The name of a key, or the name or a key on a card, is taken.
+	// ALREADY_EXISTS. The name of a key, or the name or a public key on a member's card, is already in use.
 	ErrorInfo_REASON_NAME_TAKEN ErrorInfo_Reason = 5
 	// FAILED_PRECONDITION. This node is not in the committee.
 	ErrorInfo_REASON_NOT_MEMBER ErrorInfo_Reason = 6
@@ -51,30 +52,32 @@ const (
 	ErrorInfo_REASON_LIMIT_REACHED ErrorInfo_Reason = 11
 	// UNAVAILABLE. The member has stopped.
 	ErrorInfo_REASON_STOPPED ErrorInfo_Reason = 12
-	// DEADLINE_EXCEEDED. The time was up before the member had begun.
+	// DEADLINE_EXCEEDED. The deadline expired before the member started to process the call.
 	ErrorInfo_REASON_TIMEOUT ErrorInfo_Reason = 13
-	// CANCELED. The caller gave up before the member had begun.
+	// CANCELED. The caller cancelled the call before the member started to process it.
 	ErrorInfo_REASON_CANCELED ErrorInfo_Reason = 14
 	// INTERNAL. The member has a local problem, such as a file that it cannot read.
 	ErrorInfo_REASON_INTERNAL ErrorInfo_Reason = 15
 	// FAILED_PRECONDITION. The federation was founded without bitcoin, bonds or a pool.
 	ErrorInfo_REASON_NOT_IN_CHARTER ErrorInfo_Reason = 16
-	// ALREADY_EXISTS. The payout ID is taken. CreatePayout reports this only for another order or a cancelled payout.
+	// ALREADY_EXISTS. The payout ID is already in use. CreatePayout returns this only if the ID belongs to a different
+	// order or to a cancelled payout.
 	ErrorInfo_REASON_PAYOUT_ID_USED ErrorInfo_Reason = 17
 	// FAILED_PRECONDITION. The limits or the validator of this member refuse the spend.
 	ErrorInfo_REASON_POLICY ErrorInfo_Reason = 18
-	// FAILED_PRECONDITION. The members have refused the proposal or chosen another table, or the proposal was
-	// withdrawn.
+	// FAILED_PRECONDITION. The members have refused the proposal, the proposal was withdrawn, or the members have
+	// agreed on a different table for the reward.
 	ErrorInfo_REASON_NOT_APPROVED ErrorInfo_Reason = 19
 	// FAILED_PRECONDITION. The output is not the node's deposit, or is spent, too small, too new or too old.
 	ErrorInfo_REASON_BAD_DEPOSIT ErrorInfo_Reason = 20
-	// UNAVAILABLE. This member's Bitcoin node has not given what the call needs.
+	// UNAVAILABLE. This member's Bitcoin node did not return the data that the call needs.
 	ErrorInfo_REASON_BITCOIN_NODE ErrorInfo_Reason = 21
 	// UNAUTHENTICATED. The token is missing, unknown, expired or revoked.
 	ErrorInfo_REASON_BAD_TOKEN ErrorInfo_Reason = 30
 	// PERMISSION_DENIED. The caller's right does not allow the call.
 	ErrorInfo_REASON_RIGHT_MISSING ErrorInfo_Reason = 31
-	// PERMISSION_DENIED. The header Host names another server, or a page of another site has made the call.
+	// PERMISSION_DENIED. The Host header does not match this server, or the call is a cross-site request from a
+	// browser.
 	ErrorInfo_REASON_WRONG_SITE ErrorInfo_Reason = 32
 	// UNIMPLEMENTED. The program that runs the member does not offer the call.
 	ErrorInfo_REASON_UNSUPPORTED ErrorInfo_Reason = 33
@@ -170,9 +173,9 @@ func (ErrorInfo_Reason) EnumDescriptor() ([]byte, []int) {
 // The detail of every error that the member itself returns.
 type ErrorInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cause, for programs.
+	// The cause, in machine-readable form.
 	Reason ErrorInfo_Reason `protobuf:"varint,1,opt,name=reason,proto3,enum=frostfed.v1.ErrorInfo_Reason" json:"reason,omitempty"`
-	// The next step, for people. The error's message ends with it too.
+	// The next step, as human-readable text. The error's message ends with it too.
 	Hint string `protobuf:"bytes,2,opt,name=hint,proto3" json:"hint,omitempty"`
 	// With REASON_OUTCOME_UNKNOWN from a Create call: the request_id with which to repeat the call.
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`

@@ -30,9 +30,10 @@ const (
 	Event_TYPE_UNSPECIFIED Event_Type = 0
 	// The stream has begun, and reports all that happens from now on.
 	Event_TYPE_STARTED Event_Type = 1
-	// Events are missing here, because the reader was 1,024 events behind or the member has caught up by a snapshot.
+	// Events were skipped at this point, because the client fell 1,024 events behind or the member caught up from a
+	// snapshot.
 	Event_TYPE_MISSED Event_Type = 2
-	// The log holds a new proposal.
+	// A new proposal was committed to the log.
 	Event_TYPE_PROPOSAL_OPENED Event_Type = 3
 	// A proposal has ended.
 	Event_TYPE_PROPOSAL_ENDED Event_Type = 4
@@ -42,11 +43,12 @@ const (
 	Event_TYPE_APPLICANT_DROPPED Event_Type = 6
 	// An applicant has become a member.
 	Event_TYPE_MEMBER_JOINED Event_Type = 7
-	// A member has a cause to go.
+	// A member is due to depart; Member.causes has the reason.
 	Event_TYPE_MEMBER_DEPARTING Event_Type = 8
-	// A member has gone.
+	// A member has departed from the federation.
 	Event_TYPE_MEMBER_DEPARTED Event_Type = 9
-	// By this member's clock, a node has been silent or has owed a step for too long.
+	// According to this member's clock, a node has been silent for too long, or is late with a required protocol
+	// message.
 	Event_TYPE_MEMBER_OVERDUE Event_Type = 10
 	// A peer has violated the protocol. Each process reports a kind of violation once for each peer.
 	Event_TYPE_MEMBER_FAULTY Event_Type = 11
@@ -66,7 +68,7 @@ const (
 	Event_TYPE_RELEASED Event_Type = 18
 	// This member has a problem that needs its operator.
 	Event_TYPE_PROBLEM Event_Type = 19
-	// The federation has read one or more blocks.
+	// The federation has processed one or more new Bitcoin blocks.
 	Event_TYPE_BLOCKS_READ Event_Type = 20
 	// A reorganisation has removed blocks.
 	Event_TYPE_CHAIN_REORGANISED Event_Type = 21
@@ -80,21 +82,21 @@ const (
 	Event_TYPE_PAYMENT_CHANGED Event_Type = 25
 	// A member has paused, or has ended its pause.
 	Event_TYPE_PAUSE_CHANGED Event_Type = 26
-	// An unknown transaction has spent UTXOs, so all members pause.
+	// A transaction that is not recorded in the log has spent the federation's UTXOs, so all members pause spending.
 	Event_TYPE_UNKNOWN_SPEND Event_Type = 27
-	// The operators have ended that pause.
+	// The operators have ended the pause that followed TYPE_UNKNOWN_SPEND.
 	Event_TYPE_SPENDING_RESUMED Event_Type = 28
 	// The members have looked up an output for an import.
 	Event_TYPE_IMPORT_ENDED Event_Type = 29
-	// Small payments were ignored during a flood. Operators can import them.
+	// The federation ignored small incoming payments during a dust flood. Operators can import them.
 	Event_TYPE_OUTPUTS_IGNORED Event_Type = 30
-	// A bond transition was built or has entered or left a block, or an owner has taken its bond.
+	// A bond transition was built, confirmed or reorganised out, or an owner has withdrawn its bond.
 	Event_TYPE_BONDS_CHANGED Event_Type = 31
-	// A reward has got a table, or its table was replaced or removed.
+	// The table that divides a mining reward among miners was decided, replaced or removed.
 	Event_TYPE_REWARD_DECIDED Event_Type = 32
 	// The pool has a new address, a new assignment or a new statement.
 	Event_TYPE_POOL_CHANGED Event_Type = 33
-	// A block holds a transaction of a last will.
+	// A transaction of a last will (the presigned fallback payment to miners) has confirmed.
 	Event_TYPE_WILL_EXECUTED Event_Type = 34
 )
 
@@ -203,14 +205,15 @@ func (Event_Type) EnumDescriptor() ([]byte, []int) {
 	return file_frostfed_v1_event_proto_rawDescGZIP(), []int{0, 0}
 }
 
-// Something that has happened at this member. An event names a resource; get the resource for its present state.
+// Something that has happened at this member. An event only identifies a resource; fetch the resource to see its
+// current state.
 type Event struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The type of this event.
 	Type Event_Type `protobuf:"varint,1,opt,name=type,proto3,enum=frostfed.v1.Event_Type" json:"type,omitempty"`
 	// The name of the resource that the event is about, if any.
 	Resource string `protobuf:"bytes,2,opt,name=resource,proto3" json:"resource,omitempty"`
-	// One line for people.
+	// A human-readable line of text.
 	Description string `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
 	// When it happened at this member.
 	EventTime     *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=event_time,json=eventTime,proto3" json:"event_time,omitempty"`
@@ -279,7 +282,7 @@ func (x *Event) GetEventTime() *timestamppb.Timestamp {
 // The request of StreamEvents.
 type StreamEventsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Conditions on the fields type and resource. TYPE_STARTED and TYPE_MISSED are always sent.
+	// A filter expression over the fields type and resource. TYPE_STARTED and TYPE_MISSED are always sent.
 	Filter        string `protobuf:"bytes,1,opt,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -31,10 +31,10 @@ type Evidence struct {
 	Culprit *MemberRef `protobuf:"bytes,2,opt,name=culprit,proto3" json:"culprit,omitempty"`
 	// The protocol's name for the offence.
 	Offence string `protobuf:"bytes,3,opt,name=offence,proto3" json:"offence,omitempty"`
-	// Completes a sentence that begins with the culprit's name.
+	// A description of the offence, worded so that it forms a sentence when it follows the culprit's name.
 	Summary string `protobuf:"bytes,4,opt,name=summary,proto3" json:"summary,omitempty"`
-	// Why the file proves nothing about this federation, if it is damaged or foreign. The three fields above are then
-	// unset.
+	// Why verification failed, if the file is damaged or belongs to another federation. In that case culprit, offence and
+	// summary are unset.
 	VerificationError string `protobuf:"bytes,5,opt,name=verification_error,json=verificationError,proto3" json:"verification_error,omitempty"`
 	// When the file was written.
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
@@ -172,11 +172,11 @@ func (x *GetEvidenceRequest) GetName() string {
 // The request of ListEvidence.
 type ListEvidenceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of results. The default is 50, and more than 500 means 500.
+	// The largest number of results. The default is 50, and values above 500 are treated as 500.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the fields culprit.name and offence.
+	// A filter expression over the fields culprit.name and offence.
 	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -236,7 +236,7 @@ func (x *ListEvidenceRequest) GetFilter() string {
 // The response of ListEvidence.
 type ListEvidenceResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One page.
+	// One page of results.
 	Evidence []*Evidence `protobuf:"bytes,1,rep,name=evidence,proto3" json:"evidence,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`

@@ -92,9 +92,9 @@ type Key_Kind int32
 const (
 	// Not used.
 	Key_KIND_UNSPECIFIED Key_Kind = 0
-	// Only what the log decides. Each committee makes one such key.
+	// The key signs only what the members have agreed on in the log. Each committee generates one treasury key.
 	Key_KIND_TREASURY Key_Kind = 1
-	// Whatever t validators approve.
+	// The key signs any request that the validators of t members approve.
 	Key_KIND_SIGNER Key_Kind = 2
 )
 
@@ -139,13 +139,13 @@ func (Key_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_frostfed_v1_key_proto_rawDescGZIP(), []int{0, 0}
 }
 
-// How far a key has been made.
+// The progress of a key's generation.
 type Key_State int32
 
 const (
 	// Not used.
 	Key_STATE_UNSPECIFIED Key_State = 0
-	// The members have approved the key, and have yet to generate it. That needs every member.
+	// The members have approved the key, and have not generated it yet. Every member must take part in the generation.
 	Key_STATE_GENERATING Key_State = 1
 	// The key exists, and the committee has yet to prove that it can sign with it.
 	Key_STATE_PROVING Key_State = 2
@@ -205,13 +205,14 @@ type Key struct {
 	Kind Key_Kind `protobuf:"varint,2,opt,name=kind,proto3,enum=frostfed.v1.Key_Kind" json:"kind,omitempty"`
 	// The signature scheme.
 	Suite Suite `protobuf:"varint,3,opt,name=suite,proto3,enum=frostfed.v1.Suite" json:"suite,omitempty"`
-	// How far the key has been made. The fields below are set only in STATE_USABLE.
+	// The progress of the key's generation. The fields below are set only in STATE_USABLE.
 	State Key_State `protobuf:"varint,4,opt,name=state,proto3,enum=frostfed.v1.Key_State" json:"state,omitempty"`
 	// The 32 bytes of BIP 340 for SUITE_BITCOIN, and otherwise the encoding of RFC 9591.
 	PublicKey []byte `protobuf:"bytes,5,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
 	// For a signer key of SUITE_BITCOIN: the output descriptor "tr(xpub/<0;1>/*)#checksum".
 	OutputDescriptor string `protobuf:"bytes,6,opt,name=output_descriptor,json=outputDescriptor,proto3" json:"output_descriptor,omitempty"`
-	// The first committee that held the key. t members of it, or of any later committee, can sign with the key for ever.
+	// The number of the first committee that held the key. Any t members of that committee, or of a later committee, can
+	// sign with the key for ever if they keep their shares.
 	FirstCommittee int64 `protobuf:"varint,7,opt,name=first_committee,json=firstCommittee,proto3" json:"first_committee,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -418,11 +419,11 @@ func (x *GetKeyRequest) GetName() string {
 // The request of ListKeys.
 type ListKeysRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of results. The default is 50, and more than 500 means 500.
+	// The largest number of results. The default is 50, and values above 500 are treated as 500.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the fields kind, suite and state.
+	// A filter expression over the fields kind, suite and state.
 	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -482,7 +483,7 @@ func (x *ListKeysRequest) GetFilter() string {
 // The response of ListKeys.
 type ListKeysResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One page.
+	// One page of results.
 	Keys []*Key `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -537,11 +538,11 @@ func (x *ListKeysResponse) GetNextPageToken() string {
 // The request of ListAddresses.
 type ListAddressesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of results. The default is 50, and more than 500 means 500.
+	// The largest number of results. The default is 50, and values above 500 are treated as 500.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the fields change, which is false by default, and index.
+	// A filter expression over the fields change, which is false by default, and index.
 	Filter string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	// Required: "keys/{key ID}".
 	Parent        string `protobuf:"bytes,4,opt,name=parent,proto3" json:"parent,omitempty"`
@@ -610,7 +611,7 @@ func (x *ListAddressesRequest) GetParent() string {
 // The response of ListAddresses.
 type ListAddressesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One page.
+	// One page of results.
 	Addresses []*Address `protobuf:"bytes,1,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`

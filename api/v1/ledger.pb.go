@@ -30,7 +30,8 @@ const (
 	LedgerEntry_KIND_UNSPECIFIED LedgerEntry_Kind = 0
 	// A kind of one of the application's own modules; see module_kind.
 	LedgerEntry_KIND_MODULE LedgerEntry_Kind = 1
-	// All movements that this member has not seen, because it joined later or caught up by a snapshot.
+	// The net total of all movements that this member did not see, because it joined later or caught up from a
+	// snapshot.
 	LedgerEntry_KIND_OPENING_BALANCE LedgerEntry_Kind = 2
 	// An output that pays the federation and is not change.
 	LedgerEntry_KIND_DEPOSIT LedgerEntry_Kind = 3
@@ -42,11 +43,11 @@ const (
 	LedgerEntry_KIND_PSBT LedgerEntry_Kind = 6
 	// The fee for moving UTXOs to the current key, or for consolidating them.
 	LedgerEntry_KIND_SWEEP LedgerEntry_Kind = 7
-	// The fee for taking back the inputs of a cancelled payout.
+	// The fee of a transaction that returns the inputs of a cancelled payout to the treasury.
 	LedgerEntry_KIND_CANCELLATION LedgerEntry_Kind = 8
 	// A payment that its module does not describe.
 	LedgerEntry_KIND_PAYMENT LedgerEntry_Kind = 9
-	// A transaction that the log does not know.
+	// A spend of the federation's UTXOs by a transaction that is not recorded in the log.
 	LedgerEntry_KIND_UNKNOWN_SPEND LedgerEntry_Kind = 10
 	// A UTXO that was not worth sweeping when its key was retired.
 	LedgerEntry_KIND_WRITE_OFF LedgerEntry_Kind = 11
@@ -54,11 +55,12 @@ const (
 	LedgerEntry_KIND_BOND_TRANSITION LedgerEntry_Kind = 12
 	// A bond that was paid back to its owner.
 	LedgerEntry_KIND_BOND_REFUND LedgerEntry_Kind = 13
-	// A bond or a deposit that its owner has taken alone.
+	// A bond or a deposit that its owner has withdrawn without the federation.
 	LedgerEntry_KIND_BOND_EXIT LedgerEntry_Kind = 14
-	// The transaction that divides a payday into pages.
+	// The first transaction of a payday (the daily payment to miners), which creates one output for each batch of
+	// miners.
 	LedgerEntry_KIND_PAYDAY_FAN_OUT LedgerEntry_Kind = 15
-	// A page of a payday, which pays miners.
+	// A transaction that pays one batch of miners in a payday.
 	LedgerEntry_KIND_PAYDAY LedgerEntry_Kind = 16
 	// The fee for renewing a UTXO of the pool.
 	LedgerEntry_KIND_RENEWAL LedgerEntry_Kind = 17
@@ -139,9 +141,9 @@ func (LedgerEntry_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_frostfed_v1_ledger_proto_rawDescGZIP(), []int{0, 0}
 }
 
-// One movement of money in one account. Entries are only ever appended: a reorganisation adds an entry with the
-// opposite amounts. For each account, in_sat - out_sat - fee_sat adds up to the value of its UTXOs. Change is neither
-// in nor out.
+// One movement of money in one account. The ledger is append-only: after a reorganisation, a new entry with negated
+// amounts reverses the old entry. For each account, the sum of in_sat - out_sat - fee_sat equals the value of its
+// UTXOs. Change outputs count as neither incoming nor outgoing.
 type LedgerEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Counts this member's entries from 1, without gaps. Other members may number their entries differently.
@@ -156,7 +158,7 @@ type LedgerEntry struct {
 	InSat int64 `protobuf:"varint,5,opt,name=in_sat,json=inSat,proto3" json:"in_sat,omitempty"`
 	// The amount paid out.
 	OutSat int64 `protobuf:"varint,6,opt,name=out_sat,json=outSat,proto3" json:"out_sat,omitempty"`
-	// The fee. The first entry of a transaction has its whole fee.
+	// The fee. If a transaction has several entries, its first entry carries the entire fee.
 	FeeSat int64 `protobuf:"varint,7,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
 	// The transaction. It is empty for an opening balance.
 	Txid string `protobuf:"bytes,8,opt,name=txid,proto3" json:"txid,omitempty"`
@@ -172,15 +174,16 @@ type LedgerEntry struct {
 	Reference string `protobuf:"bytes,13,opt,name=reference,proto3" json:"reference,omitempty"`
 	// "payments/{number}" of the payment that the transaction belongs to, or empty.
 	Payment string `protobuf:"bytes,14,opt,name=payment,proto3" json:"payment,omitempty"`
-	// "proposals/{number}" of the proposal that approved the spend. It is empty if a fixed rule made the spend.
+	// "proposals/{number}" of the proposal that approved the spend. It is empty if the spend was automatic and needed no
+	// vote.
 	Proposal string `protobuf:"bytes,15,opt,name=proposal,proto3" json:"proposal,omitempty"`
 	// The members that voted for that proposal.
 	Approvers []*MemberRef `protobuf:"bytes,16,rep,name=approvers,proto3" json:"approvers,omitempty"`
-	// Whether this entry takes back a movement, because its block has left the chain.
+	// Whether this entry reverses an earlier movement, because a reorganisation removed the movement's block.
 	Reversal bool `protobuf:"varint,17,opt,name=reversal,proto3" json:"reversal,omitempty"`
-	// The number of the entry that a reversal takes back. It is 0 if an opening balance includes that entry.
+	// The number of the entry that this entry reverses. It is 0 if the reversed movement is part of an opening balance.
 	Reverses int64 `protobuf:"varint,18,opt,name=reverses,proto3" json:"reverses,omitempty"`
-	// The number of the entry that has taken this entry back, or 0. It is the only field that can change.
+	// The number of the entry that has reversed this entry, or 0. It is the only field that can change.
 	ReversedBy    int64 `protobuf:"varint,19,opt,name=reversed_by,json=reversedBy,proto3" json:"reversed_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -352,15 +355,15 @@ func (x *LedgerEntry) GetReversedBy() int64 {
 // The request of ListLedgerEntries.
 type ListLedgerEntriesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of results. The default is 50, and more than 500 means 500.
+	// The largest number of results. The default is 50, and values above 500 are treated as 500.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the fields account, kind, txid, address, label, reference and reversal.
+	// A filter expression over the fields account, kind, txid, address, label, reference and reversal.
 	Filter string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
-	// Reverses the order.
+	// Lists the newest results first.
 	NewestFirst bool `protobuf:"varint,4,opt,name=newest_first,json=newestFirst,proto3" json:"newest_first,omitempty"`
-	// Leaves out the entries that were taken back, together with their reversals.
+	// Omits reversed entries, together with the entries that reverse them.
 	HideReversed  bool `protobuf:"varint,5,opt,name=hide_reversed,json=hideReversed,proto3" json:"hide_reversed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -434,7 +437,7 @@ func (x *ListLedgerEntriesRequest) GetHideReversed() bool {
 // The response of ListLedgerEntries.
 type ListLedgerEntriesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One page.
+	// One page of results.
 	LedgerEntries []*LedgerEntry `protobuf:"bytes,1,rep,name=ledger_entries,json=ledgerEntries,proto3" json:"ledger_entries,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -535,7 +538,7 @@ func (x *StreamLedgerRequest) GetAfterNumber() int64 {
 // One message of StreamLedger.
 type StreamLedgerResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The next entries, oldest first. Only the first message can have none.
+	// The next entries, oldest first. Only the first message of the stream can be empty.
 	LedgerEntries []*LedgerEntry `protobuf:"bytes,1,rep,name=ledger_entries,json=ledgerEntries,proto3" json:"ledger_entries,omitempty"`
 	// Whether the last entry that was sent is the newest that this member has.
 	CaughtUp      bool `protobuf:"varint,2,opt,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"`

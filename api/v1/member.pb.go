@@ -23,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// The place of a node in its federation.
+// The role of a node in its federation.
 type Role int32
 
 const (
@@ -35,9 +35,9 @@ const (
 	Role_ROLE_APPLICANT Role = 2
 	// It is in the current committee.
 	Role_ROLE_MEMBER Role = 3
-	// It is on its way out, and still needed.
+	// It is departing, but the other members still need it to run.
 	Role_ROLE_LEAVING Role = 4
-	// It has gone.
+	// It has departed.
 	Role_ROLE_DEPARTED Role = 5
 )
 
@@ -96,9 +96,9 @@ const (
 	Member_REACHABILITY_UNSPECIFIED Member_Reachability = 0
 	// It is this node.
 	Member_REACHABILITY_SELF Member_Reachability = 1
-	// It answers over a connection of its own.
+	// It responds over a libp2p connection between the two nodes.
 	Member_REACHABILITY_DIRECT Member_Reachability = 2
-	// It answers through other members.
+	// It responds through other members, which forward the messages.
 	Member_REACHABILITY_FORWARDED Member_Reachability = 3
 	// There is a connection or a route, but the node does not answer.
 	Member_REACHABILITY_SILENT Member_Reachability = 4
@@ -153,7 +153,7 @@ func (Member_Reachability) EnumDescriptor() ([]byte, []int) {
 	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{0, 0}
 }
 
-// Why a node goes.
+// Why a node departs from the federation.
 type Member_Cause int32
 
 const (
@@ -161,7 +161,7 @@ const (
 	Member_CAUSE_UNSPECIFIED Member_Cause = 0
 	// It has asked to leave.
 	Member_CAUSE_LEFT Member_Cause = 1
-	// The log holds a proof of its cheating.
+	// A proof that it has cheated was committed to the log.
 	Member_CAUSE_CHEATED Member_Cause = 2
 	// t members have received nothing from it for too long.
 	Member_CAUSE_SILENT Member_Cause = 3
@@ -226,7 +226,7 @@ func (Member_Cause) EnumDescriptor() ([]byte, []int) {
 	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{0, 1}
 }
 
-// The way that a connection takes.
+// How a connection was established.
 type Connection_Path int32
 
 const (
@@ -234,7 +234,7 @@ const (
 	Connection_PATH_UNSPECIFIED Connection_Path = 0
 	// One end has dialed the other.
 	Connection_PATH_DIRECT Connection_Path = 1
-	// It is direct, through NATs of which neither could be dialed.
+	// The connection is direct, and was established by hole punching because both ends are behind NAT.
 	Connection_PATH_HOLE_PUNCHED Connection_Path = 2
 	// A circuit relay carries it.
 	Connection_PATH_RELAYED Connection_Path = 3
@@ -288,15 +288,16 @@ type Member struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "members/{peer ID}", with the libp2p peer ID in base58.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The name on the card. Another node can take it after this node has left.
+	// The name on the node's card. Another node can reuse the name after this node has left.
 	DisplayName string `protobuf:"bytes,2,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	// The place of the node in the federation.
+	// The node's role in the federation.
 	Role Role `protobuf:"varint,3,opt,name=role,proto3,enum=frostfed.v1.Role" json:"role,omitempty"`
 	// The card in its text form.
 	Card string `protobuf:"bytes,4,opt,name=card,proto3" json:"card,omitempty"`
 	// For an applicant: the member whose place it takes, if any.
 	Replaces *MemberRef `protobuf:"bytes,5,opt,name=replaces,proto3" json:"replaces,omitempty"`
-	// Why the node goes or has gone. A member with a cause stays until four other members would remain.
+	// Why the node is departing or has departed. A member's departure is postponed as long as fewer than four members
+	// would remain.
 	Causes []Member_Cause `protobuf:"varint,6,rep,packed,name=causes,proto3,enum=frostfed.v1.Member_Cause" json:"causes,omitempty"`
 	// Whether and how messages reach the node.
 	Reachability Member_Reachability `protobuf:"varint,7,opt,name=reachability,proto3,enum=frostfed.v1.Member_Reachability" json:"reachability,omitempty"`
@@ -413,7 +414,7 @@ func (x *Member) GetConnection() *Connection {
 // A libp2p connection to another node.
 type Connection struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its way.
+	// How the connection was established.
 	Path Connection_Path `protobuf:"varint,1,opt,name=path,proto3,enum=frostfed.v1.Connection_Path" json:"path,omitempty"`
 	// The multiaddr of the other end. With PATH_RELAYED it names the relay.
 	Address string `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
@@ -605,11 +606,11 @@ func (x *GetMemberRequest) GetName() string {
 // The request of ListMembers.
 type ListMembersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of results. The default is 50, and more than 500 means 500.
+	// The largest number of results. The default is 50, and values above 500 are treated as 500.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the fields display_name, role and reachability.
+	// A filter expression over the fields display_name, role and reachability.
 	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -669,7 +670,7 @@ func (x *ListMembersRequest) GetFilter() string {
 // The response of ListMembers.
 type ListMembersResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One page.
+	// One page of results.
 	Members []*Member `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -721,12 +722,13 @@ func (x *ListMembersResponse) GetNextPageToken() string {
 	return ""
 }
 
-// All that a newcomer needs to follow the log. Pass it on over an authenticated channel.
+// The data with which a new node finds the federation and verifies its log. Send it over an authenticated channel.
 type Invitation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One line that begins with "frostinvite1:".
 	Text string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
-	// The number of the committee that it names. The newcomer accepts only a history that includes this committee.
+	// The number of the committee that the invitation refers to. The new node accepts only a history that includes this
+	// committee.
 	Committee     int64 `protobuf:"varint,2,opt,name=committee,proto3" json:"committee,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

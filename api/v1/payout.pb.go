@@ -23,7 +23,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// How far a payout, or a part of it, has come. A reorganisation can undo STATE_CONFIRMED. All later states are final.
+// The progress of a payout, or of a part of it. A row is one payee. A reorganisation can undo STATE_CONFIRMED. All
+// later states are final.
 type Payout_State int32
 
 const (
@@ -31,17 +32,17 @@ const (
 	Payout_STATE_UNSPECIFIED Payout_State = 0
 	// No transaction pays any row.
 	Payout_STATE_QUEUED Payout_State = 1
-	// A transaction exists, and some row is not in a block.
+	// A transaction exists, and at least one row is not confirmed yet.
 	Payout_STATE_PAYING Payout_State = 2
 	// Every row is in a block.
 	Payout_STATE_CONFIRMED Payout_State = 3
-	// Every row is 100 deep.
+	// Every row has 100 confirmations.
 	Payout_STATE_PAID Payout_State = 4
-	// Some rows are 100 deep, and the other rows were cancelled.
+	// Some rows have 100 confirmations, and the other rows were cancelled.
 	Payout_STATE_PARTLY_PAID Payout_State = 5
 	// No row was paid, or ever will be.
 	Payout_STATE_CANCELLED Payout_State = 6
-	// The last height passed before the payout began. Its ID is free again.
+	// The chain passed last_height before the payout started. The payout ID can be used again.
 	Payout_STATE_EXPIRED Payout_State = 7
 )
 
@@ -106,11 +107,12 @@ const (
 	Payment_STATE_PENDING Payment_State = 1
 	// A reorganisation has removed an input of the newest attempt, and the wallet builds another attempt.
 	Payment_STATE_BROKEN Payment_State = 2
-	// A reorganisation has removed the input that all attempts spend. Wait for it, or abandon the payment.
+	// A reorganisation has removed the input that all attempts spend. Wait until that input confirms again, or abandon
+	// the payment.
 	Payment_STATE_ORPHANED Payment_State = 3
 	// An attempt is in a block.
 	Payment_STATE_CONFIRMED Payment_State = 4
-	// A transaction in a block rules out every attempt.
+	// A confirmed transaction conflicts with every attempt.
 	Payment_STATE_CONFLICTED Payment_State = 5
 )
 
@@ -161,18 +163,19 @@ func (Payment_State) EnumDescriptor() ([]byte, []int) {
 	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{4, 0}
 }
 
-// The content of a payout: either payees, with or without a rest, or a PSBT.
+// The content of a payout: either a list of payees with an optional rest_address, or a PSBT.
 type Order struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Up to 3,225 different addresses. Each gets its exact amount, because the federation pays the fee. A response has
-	// them in the order of their scripts.
+	// Up to 3,225 payees with distinct addresses. Each payee receives its exact amount, because the federation pays the
+	// fee. In a response, the payees are sorted by output script.
 	Payees []*Payee `protobuf:"bytes,1,rep,name=payees,proto3" json:"payees,omitempty"`
-	// An address that gets all that is left after the payees and the fees, or empty.
+	// An address that receives the remaining balance after the payees and the fees, or empty.
 	RestAddress string `protobuf:"bytes,2,opt,name=rest_address,json=restAddress,proto3" json:"rest_address,omitempty"`
-	// A transaction that was composed elsewhere: a PSBT of version 0 or 2, in binary and of at most 1 MiB. The federation
-	// signs and broadcasts it as it is, and never bumps its fee. Inputs of others must be final.
+	// A transaction that another wallet has built: a binary PSBT of version 0 or 2, of at most 1 MiB. The federation
+	// signs and broadcasts it unchanged, and never bumps its fee. Inputs that do not belong to the federation must
+	// already be finalized.
 	Psbt []byte `protobuf:"bytes,3,opt,name=psbt,proto3" json:"psbt,omitempty"`
-	// The last block at which the payment of the payees may begin. 0 means that the payout never expires.
+	// The last block height at which the federation may start paying the payees. 0 means that the payout never expires.
 	LastHeight int32 `protobuf:"varint,4,opt,name=last_height,json=lastHeight,proto3" json:"last_height,omitempty"`
 	// Up to 16 KiB for the members' validators.
 	Context       []byte `protobuf:"bytes,5,opt,name=context,proto3" json:"context,omitempty"`
@@ -300,37 +303,37 @@ func (x *Payee) GetAmountSat() int64 {
 	return 0
 }
 
-// An order that t members have approved. Its ID is paid at most once.
+// An order that t members have approved. The federation pays each payout ID at most once.
 type Payout struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "payouts/{payout ID}".
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The only field that CreatePayout reads. A response has its payees, rest and last height, and only until the state
-	// is final. ListPayouts leaves it out.
+	// The order, which is the only field that CreatePayout reads. In a response it contains only payees, rest_address and
+	// last_height, and only until the payout's state is final. ListPayouts omits it.
 	Order *Order `protobuf:"bytes,2,opt,name=order,proto3" json:"order,omitempty"`
 	// How far the payout has come.
 	State Payout_State `protobuf:"varint,3,opt,name=state,proto3,enum=frostfed.v1.Payout_State" json:"state,omitempty"`
-	// Counts the accepted payouts from 1.
+	// The sequence number of the payout among all approved payouts, starting at 1.
 	Number int64 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`
 	// Whether the order was a PSBT.
 	FromPsbt bool `protobuf:"varint,5,opt,name=from_psbt,json=fromPsbt,proto3" json:"from_psbt,omitempty"`
 	// The number of rows.
 	RowCount int32 `protobuf:"varint,6,opt,name=row_count,json=rowCount,proto3" json:"row_count,omitempty"`
-	// The sum of the amounts, without a rest.
+	// The sum of the payees' amounts, excluding the amount for rest_address.
 	AmountSat int64 `protobuf:"varint,7,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
 	// The part of amount_sat that no transaction pays yet.
 	QueuedSat int64 `protobuf:"varint,8,opt,name=queued_sat,json=queuedSat,proto3" json:"queued_sat,omitempty"`
-	// Whether t members have approved cancelling. Parts that had begun may be paid all the same.
+	// Whether t members have approved a cancellation. Parts that already had a transaction may still be paid.
 	CancelApproved bool `protobuf:"varint,9,opt,name=cancel_approved,json=cancelApproved,proto3" json:"cancel_approved,omitempty"`
 	// "proposals/{number}" of the proposal that approved the payout.
 	Proposal string `protobuf:"bytes,10,opt,name=proposal,proto3" json:"proposal,omitempty"`
 	// The member that created that proposal.
 	Author *MemberRef `protobuf:"bytes,11,opt,name=author,proto3" json:"author,omitempty"`
-	// The rows that have left the queue, in the order in which they left.
+	// The groups of rows that are no longer queued, in the order in which they left the queue.
 	Parts []*Payout_Part `protobuf:"bytes,12,rep,name=parts,proto3" json:"parts,omitempty"`
 	// Why the payout is not confirmed.
 	Waits []*Wait `protobuf:"bytes,13,rep,name=waits,proto3" json:"waits,omitempty"`
-	// Whether the state will never change. That holds from STATE_PAID on.
+	// Whether the state is final. That is true for STATE_PAID and all states listed after it.
 	Ended         bool `protobuf:"varint,14,opt,name=ended,proto3" json:"ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -464,7 +467,7 @@ func (x *Payout) GetEnded() bool {
 	return false
 }
 
-// Another order with the same payout ID. At most one of the two orders is paid.
+// Describes a different order that uses the same payout ID. At most one of the two orders is paid.
 type OrderConflict struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "proposals/{number}" or "payouts/{payout ID}" of the other order.
@@ -475,7 +478,7 @@ type OrderConflict struct {
 	Rows []*OrderConflict_Row `protobuf:"bytes,3,rep,name=rows,proto3" json:"rows,omitempty"`
 	// The number of all rows that differ.
 	RowCount int32 `protobuf:"varint,4,opt,name=row_count,json=rowCount,proto3" json:"row_count,omitempty"`
-	// One line for people. It also names the differences outside the rows, such as in last_height or context.
+	// A human-readable summary. It also covers differences outside the rows, such as in last_height or context.
 	Description   string `protobuf:"bytes,5,opt,name=description,proto3" json:"description,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -546,8 +549,9 @@ func (x *OrderConflict) GetDescription() string {
 	return ""
 }
 
-// A set of conflicting transactions, of which one is to confirm. Payouts, sweeps, bond transitions and paydays are all
-// paid by payments. A payment is kept until its result is 100 deep; the ledger keeps the result.
+// A set of transactions that replace each other by RBF, so that at most one of them confirms. Each transaction is
+// called an attempt. The wallet uses payments for payouts, sweeps, bond transitions and paydays. A payment is kept
+// until its outcome has 100 confirmations; after that, only the ledger records the outcome.
 type Payment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "payments/{number}". The number is the same at all members.
@@ -568,7 +572,7 @@ type Payment struct {
 	Signed bool `protobuf:"varint,8,opt,name=signed,proto3" json:"signed,omitempty"`
 	// Only from GetPayment: the newest attempt whose signatures this member has, ready to be broadcast.
 	Transaction []byte `protobuf:"bytes,9,opt,name=transaction,proto3" json:"transaction,omitempty"`
-	// The answer of this member's node, while the payment is unconfirmed.
+	// Whether this member's Bitcoin node accepted the transaction. It is set while the payment is unconfirmed.
 	NodeAnswer *NodeAnswer `protobuf:"bytes,10,opt,name=node_answer,json=nodeAnswer,proto3" json:"node_answer,omitempty"`
 	// Why the payment is not confirmed.
 	Wait          *Wait `protobuf:"bytes,11,opt,name=wait,proto3" json:"wait,omitempty"`
@@ -686,7 +690,7 @@ func (x *Payment) GetWait() *Wait {
 // The answer of this member's Bitcoin node to the broadcasts of a payment. Other members' nodes may answer differently.
 type NodeAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The transaction that the node has last answered about.
+	// The transaction to which the node's most recent response refers.
 	Txid string `protobuf:"bytes,1,opt,name=txid,proto3" json:"txid,omitempty"`
 	// Why the node has refused that transaction, or empty if it has accepted the transaction.
 	Refusal string `protobuf:"bytes,2,opt,name=refusal,proto3" json:"refusal,omitempty"`
@@ -752,8 +756,8 @@ type CreatePayoutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: a payout with an order.
 	Payout *Payout `protobuf:"bytes,1,opt,name=payout,proto3" json:"payout,omitempty"`
-	// Required: 1 to 64 printable ASCII characters, such as "week 47". It is the idempotency key, at all members and for
-	// ever. The library calls it the reference.
+	// Required: 1 to 64 printable ASCII characters, such as "week 47". It is an idempotency key that all members share
+	// and that never expires. The Go library calls it the reference.
 	PayoutId string `protobuf:"bytes,2,opt,name=payout_id,json=payoutId,proto3" json:"payout_id,omitempty"`
 	// The deadline of the proposal that this call opens; see Proposal.expire_time. The members enforce it even if this
 	// member has stopped. The default and the limit are seven days from now.
@@ -868,23 +872,25 @@ func (x *CheckPayoutRequest) GetOrder() *Order {
 	return nil
 }
 
-// The response of CheckPayout. It describes the present state, and promises nothing.
+// The response of CheckPayout. It describes the current state, and does not guarantee the result of a later
+// CreatePayout.
 type CheckPayoutResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The outputs that would leave, in the order of their scripts and without a rest. Change is not among them.
+	// The outputs that the order would pay, sorted by script. Change and the output for rest_address are not included.
 	Payees []*Payee `protobuf:"bytes,1,rep,name=payees,proto3" json:"payees,omitempty"`
 	// The sum of their amounts.
 	AmountSat int64 `protobuf:"varint,2,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
 	// The fee: exact for a PSBT, and otherwise an estimate at the present fee rate.
 	FeeSat int64 `protobuf:"varint,3,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
-	// The amount that the treasury lacks for this order after all queued payouts, or 0. An order that is not covered can
-	// be approved, and then waits for funds.
+	// The additional amount that the treasury would need to pay this order after all queued payouts, or 0. An order that
+	// exceeds the available funds can still be approved, and then waits for funds.
 	MissingSat int64 `protobuf:"varint,4,opt,name=missing_sat,json=missingSat,proto3" json:"missing_sat,omitempty"`
 	// Why CreatePayout would fail at this member, or empty. The validator is not asked.
 	Refusal string `protobuf:"bytes,5,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	// The reason and the hint of that error.
 	RefusalInfo *ErrorInfo `protobuf:"bytes,6,opt,name=refusal_info,json=refusalInfo,proto3" json:"refusal_info,omitempty"`
-	// Why this member would not vote at once: a pause, its node or its daily limit. It is unset if nothing holds.
+	// Why this member would not vote immediately: a pause, a problem with its Bitcoin node, or its daily limit. It is
+	// unset if the member would vote immediately.
 	OwnWait *Wait `protobuf:"bytes,7,opt,name=own_wait,json=ownWait,proto3" json:"own_wait,omitempty"`
 	// The payout, if the members have accepted this same order before. CreatePayout would return it, and pay nothing.
 	Accepted *Payout `protobuf:"bytes,8,opt,name=accepted,proto3" json:"accepted,omitempty"`
@@ -1045,13 +1051,13 @@ func (x *GetPayoutRequest) GetName() string {
 // The request of ListPayouts.
 type ListPayoutsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of results. The default is 50, and more than 500 means 500.
+	// The largest number of results. The default is 50, and values above 500 are treated as 500.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the fields state, ended, from_psbt and author.name.
+	// A filter expression over the fields state, ended, from_psbt and author.name.
 	Filter string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
-	// Reverses the order.
+	// Lists the newest results first.
 	NewestFirst   bool `protobuf:"varint,4,opt,name=newest_first,json=newestFirst,proto3" json:"newest_first,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1118,7 +1124,7 @@ func (x *ListPayoutsRequest) GetNewestFirst() bool {
 // The response of ListPayouts.
 type ListPayoutsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One page.
+	// One page of results.
 	Payouts []*Payout `protobuf:"bytes,1,rep,name=payouts,proto3" json:"payouts,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -1329,11 +1335,11 @@ func (x *GetPaymentRequest) GetName() string {
 // The request of ListPayments.
 type ListPaymentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of results. The default is 50, and more than 500 means 500.
+	// The largest number of results. The default is 50, and values above 500 are treated as 500.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the fields account and state.
+	// A filter expression over the fields account and state.
 	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1393,7 +1399,7 @@ func (x *ListPaymentsRequest) GetFilter() string {
 // The response of ListPayments.
 type ListPaymentsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One page.
+	// One page of results.
 	Payments []*Payment `protobuf:"bytes,1,rep,name=payments,proto3" json:"payments,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -1445,8 +1451,8 @@ func (x *ListPaymentsResponse) GetNextPageToken() string {
 	return ""
 }
 
-// The rows that one payment pays. Rows are numbered from 0 in the order of the payees in a response, and the rest
-// comes last. A PSBT is one row.
+// The rows (payees) of a payout that are paid together by one payment. Rows are numbered from 0, in the order in
+// which a response lists the payees, and rest_address is the last row. A PSBT counts as one row.
 type Payout_Part struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The first row.
@@ -1455,7 +1461,7 @@ type Payout_Part struct {
 	RowCount int32 `protobuf:"varint,2,opt,name=row_count,json=rowCount,proto3" json:"row_count,omitempty"`
 	// STATE_PAYING, STATE_CONFIRMED, STATE_PAID or STATE_CANCELLED.
 	State Payout_State `protobuf:"varint,3,opt,name=state,proto3,enum=frostfed.v1.Payout_State" json:"state,omitempty"`
-	// The amount that the rows get, including a rest.
+	// The total that these rows receive, including any amount for rest_address.
 	AmountSat int64 `protobuf:"varint,4,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
 	// "payments/{number}", or empty if the rows were cancelled in the queue.
 	Payment string `protobuf:"bytes,5,opt,name=payment,proto3" json:"payment,omitempty"`
@@ -1463,7 +1469,7 @@ type Payout_Part struct {
 	Txid string `protobuf:"bytes,6,opt,name=txid,proto3" json:"txid,omitempty"`
 	// The block of that transaction, or 0.
 	Height int32 `protobuf:"varint,7,opt,name=height,proto3" json:"height,omitempty"`
-	// The answer of this member's node, while the payment is unconfirmed.
+	// Whether this member's Bitcoin node accepted the transaction. It is set while the payment is unconfirmed.
 	NodeAnswer    *NodeAnswer `protobuf:"bytes,8,opt,name=node_answer,json=nodeAnswer,proto3" json:"node_answer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1564,9 +1570,9 @@ type OrderConflict_Row struct {
 	AmountSat int64 `protobuf:"varint,2,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
 	// Its amount in the other order, or 0 if that order has no amount for it.
 	OtherAmountSat int64 `protobuf:"varint,3,opt,name=other_amount_sat,json=otherAmountSat,proto3" json:"other_amount_sat,omitempty"`
-	// Whether it gets the rest in this order.
+	// Whether the address is the rest_address of this order.
 	Rest bool `protobuf:"varint,4,opt,name=rest,proto3" json:"rest,omitempty"`
-	// Whether it gets the rest in the other order.
+	// Whether the address is the rest_address of the other order.
 	OtherRest     bool `protobuf:"varint,5,opt,name=other_rest,json=otherRest,proto3" json:"other_rest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1646,7 +1652,7 @@ type Payment_Attempt struct {
 	FeeSat int64 `protobuf:"varint,2,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
 	// Its weight with all signatures, in weight units.
 	Weight int32 `protobuf:"varint,3,opt,name=weight,proto3" json:"weight,omitempty"`
-	// The federation's greatest height when the attempt was made.
+	// The greatest block height that the federation had seen when it built the attempt.
 	StartHeight   int32 `protobuf:"varint,4,opt,name=start_height,json=startHeight,proto3" json:"start_height,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -70,7 +70,7 @@ func (x *ParsePayoutListRequest) GetText() string {
 // The response of ParsePayoutList. It has either an order or problems.
 type ParsePayoutListResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The payees and the rest.
+	// The parsed order, with its payees and rest_address.
 	Order *Order `protobuf:"bytes,1,opt,name=order,proto3" json:"order,omitempty"`
 	// The reference in the list, or empty if the list has none.
 	PayoutId string `protobuf:"bytes,2,opt,name=payout_id,json=payoutId,proto3" json:"payout_id,omitempty"`
@@ -136,9 +136,9 @@ type ParsePayoutListResponse_Problem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The line, counted from 1, or 0 if the problem concerns the whole list.
 	Line int32 `protobuf:"varint,1,opt,name=line,proto3" json:"line,omitempty"`
-	// The cause, for people.
+	// The cause, as human-readable text.
 	Description string `protobuf:"bytes,2,opt,name=description,proto3" json:"description,omitempty"`
-	// The next step, for people.
+	// The next step, as human-readable text.
 	Hint          string `protobuf:"bytes,3,opt,name=hint,proto3" json:"hint,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

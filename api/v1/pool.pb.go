@@ -27,9 +27,9 @@ type PoolUtxo_State int32
 const (
 	// Not used.
 	PoolUtxo_STATE_UNSPECIFIED PoolUtxo_State = 0
-	// It has no table yet.
+	// It has not been divided among miners yet.
 	PoolUtxo_STATE_UNDECIDED PoolUtxo_State = 1
-	// It has a table, which operators can still correct.
+	// It has been divided among miners, but the operators can still correct the division.
 	PoolUtxo_STATE_PROVISIONAL PoolUtxo_State = 2
 	// It holds credited balances that wait for a later payday.
 	PoolUtxo_STATE_CARRY PoolUtxo_State = 3
@@ -92,9 +92,9 @@ const (
 	Reward_PROBLEM_NONE Reward_Problem = 1
 	// The member has no pool node.
 	Reward_PROBLEM_NO_POOL_NODE Reward_Problem = 2
-	// Its pool node gave no weights.
+	// The member's pool node returned no share weights for the miners.
 	Reward_PROBLEM_NO_WEIGHTS Reward_Problem = 3
-	// Its Bitcoin node did not give the block.
+	// The member's Bitcoin node did not return the block.
 	Reward_PROBLEM_NO_BLOCK Reward_Problem = 4
 	// The pool node's answer is unusable.
 	Reward_PROBLEM_BAD_WEIGHTS Reward_Problem = 5
@@ -160,7 +160,8 @@ type Pool struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The address that the pool's blocks should pay. It is empty until the founders have endorsed the first address.
 	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
-	// The height from which the next payday is drafted, as soon as a UTXO with a table is spendable.
+	// The height from which the next payday (the daily payment to miners) is due. It is proposed as soon as a UTXO that
+	// has been divided among miners is spendable.
 	NextPaydayHeight int32 `protobuf:"varint,2,opt,name=next_payday_height,json=nextPaydayHeight,proto3" json:"next_payday_height,omitempty"`
 	// "proposals/{number}" of the payday that waits for votes, or empty.
 	PaydayProposal string `protobuf:"bytes,3,opt,name=payday_proposal,json=paydayProposal,proto3" json:"payday_proposal,omitempty"`
@@ -168,13 +169,14 @@ type Pool struct {
 	StatementId string `protobuf:"bytes,4,opt,name=statement_id,json=statementId,proto3" json:"statement_id,omitempty"`
 	// The least number of blocks between two paydays.
 	PaydayBlocks int32 `protobuf:"varint,5,opt,name=payday_blocks,json=paydayBlocks,proto3" json:"payday_blocks,omitempty"`
-	// The age at which a UTXO is renewed.
+	// The age in blocks at which the federation moves a UTXO to a new output, which restarts the time lock of its last
+	// will.
 	RenewalBlocks int32 `protobuf:"varint,6,opt,name=renewal_blocks,json=renewalBlocks,proto3" json:"renewal_blocks,omitempty"`
-	// The age at which the last will of a UTXO opens.
+	// The age of a UTXO, in blocks, at which its last will (the presigned fallback payment to miners) can be mined.
 	WillDelayBlocks int32 `protobuf:"varint,7,opt,name=will_delay_blocks,json=willDelayBlocks,proto3" json:"will_delay_blocks,omitempty"`
-	// The part of each reward that the federation takes, in hundredths of a per cent.
+	// The federation's fee on each reward, in basis points.
 	CutBasisPoints int32 `protobuf:"varint,8,opt,name=cut_basis_points,json=cutBasisPoints,proto3" json:"cut_basis_points,omitempty"`
-	// The address that gets this part, or empty.
+	// The address that receives the federation's fee, or empty.
 	CutAddress string `protobuf:"bytes,9,opt,name=cut_address,json=cutAddress,proto3" json:"cut_address,omitempty"`
 	// The names that have an assigned address, in ascending order.
 	Assignments   []*Assignment `protobuf:"bytes,10,rep,name=assignments,proto3" json:"assignments,omitempty"`
@@ -282,12 +284,12 @@ func (x *Pool) GetAssignments() []*Assignment {
 	return nil
 }
 
-// An address for a miner whose name is no address. It holds from the next payday on.
+// A payout address for a miner whose user name is not a Bitcoin address. It applies from the next payday.
 type Assignment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: the name. A worker suffix after a full stop is ignored.
 	Miner string `protobuf:"bytes,1,opt,name=miner,proto3" json:"miner,omitempty"`
-	// The address. If it is empty, the assignment is taken back.
+	// The address. An empty address removes the assignment.
 	Address       string `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -342,13 +344,13 @@ type Miner struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "miners/{address or name}".
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// In rewards whose tables operators can still correct.
+	// The miner's part of rewards whose division the operators can still correct.
 	ProvisionalSat int64 `protobuf:"varint,2,opt,name=provisional_sat,json=provisionalSat,proto3" json:"provisional_sat,omitempty"`
-	// Belongs to the miner permanently, and waits for a payday.
+	// The amount that is credited to the miner permanently, and waits for a payday.
 	CreditedSat int64 `protobuf:"varint,3,opt,name=credited_sat,json=creditedSat,proto3" json:"credited_sat,omitempty"`
-	// In a payday that was decided, and whose page is in no block yet.
+	// The amount in an approved payday whose transaction to the miner is not confirmed yet.
 	InFlightSat int64 `protobuf:"varint,4,opt,name=in_flight_sat,json=inFlightSat,proto3" json:"in_flight_sat,omitempty"`
-	// The value of all UTXOs without a table. The miner may own any part of it.
+	// The value of all UTXOs that have not been divided among miners yet. The miner may own any part of it.
 	UndecidedSat  int64 `protobuf:"varint,5,opt,name=undecided_sat,json=undecidedSat,proto3" json:"undecided_sat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -432,7 +434,8 @@ type PoolUtxo struct {
 	Height int32 `protobuf:"varint,4,opt,name=height,proto3" json:"height,omitempty"`
 	// The state of its ownership.
 	State PoolUtxo_State `protobuf:"varint,5,opt,name=state,proto3,enum=frostfed.v1.PoolUtxo_State" json:"state,omitempty"`
-	// The name of its reward while the table can change. The two outpoints differ after a renewal.
+	// The resource name of the reward that this UTXO holds, as long as the reward's table can change. After a renewal,
+	// the reward's outpoint differs from the UTXO's outpoint.
 	Reward string `protobuf:"bytes,6,opt,name=reward,proto3" json:"reward,omitempty"`
 	// "payments/{number}" of the payment that spends it, or empty.
 	Payment       string `protobuf:"bytes,7,opt,name=payment,proto3" json:"payment,omitempty"`
@@ -519,7 +522,8 @@ func (x *PoolUtxo) GetPayment() string {
 	return ""
 }
 
-// A payment to the pool whose table can still be given, replaced or removed. That ends with its payday.
+// A payment to the pool. Its table, which divides it among miners, can be decided, replaced or removed until a payday
+// spends the reward.
 type Reward struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "rewards/{txid}:{index}".
@@ -640,9 +644,10 @@ func (x *Reward) GetOwnProblem() string {
 // The amount that one miner owns of one UTXO.
 type TableRow struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The miner's address, or its name if that is no address.
+	// The miner's address, or its user name if the name is not an address.
 	Miner string `protobuf:"bytes,1,opt,name=miner,proto3" json:"miner,omitempty"`
-	// The exact form of miner, because a name may hold any bytes. In a request it takes the place of miner if it is set.
+	// The raw bytes of the field miner, because a user name may contain any bytes. If account_id is set in a request,
+	// miner is ignored.
 	AccountId []byte `protobuf:"bytes,2,opt,name=account_id,json=accountId,proto3" json:"account_id,omitempty"`
 	// Required: the amount, at least 1.
 	AmountSat int64 `protobuf:"varint,3,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
@@ -805,11 +810,11 @@ func (x *GetMinerRequest) GetName() string {
 // The request of ListPoolUtxos.
 type ListPoolUtxosRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of results. The default is 50, and more than 500 means 500.
+	// The largest number of results. The default is 50, and values above 500 are treated as 500.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the fields state and reward.
+	// A filter expression over the fields state and reward.
 	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -869,7 +874,7 @@ func (x *ListPoolUtxosRequest) GetFilter() string {
 // The response of ListPoolUtxos.
 type ListPoolUtxosResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One page.
+	// One page of results.
 	PoolUtxos []*PoolUtxo `protobuf:"bytes,1,rep,name=pool_utxos,json=poolUtxos,proto3" json:"pool_utxos,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -970,11 +975,11 @@ func (x *GetRewardRequest) GetName() string {
 // The request of ListRewards.
 type ListRewardsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of results. The default is 50, and more than 500 means 500.
+	// The largest number of results. The default is 50, and values above 500 are treated as 500.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the fields decided and block_hash.
+	// A filter expression over the fields decided and block_hash.
 	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1034,7 +1039,7 @@ func (x *ListRewardsRequest) GetFilter() string {
 // The response of ListRewards.
 type ListRewardsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One page.
+	// One page of results.
 	Rewards []*Reward `protobuf:"bytes,1,rep,name=rewards,proto3" json:"rewards,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -1089,15 +1094,16 @@ func (x *ListRewardsResponse) GetNextPageToken() string {
 // The request of ListTableRows.
 type ListTableRowsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of results. The default is 50, and more than 500 means 500.
+	// The largest number of results. The default is 50, and values above 500 are treated as 500.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the fields miner and has_address.
+	// A filter expression over the fields miner and has_address.
 	Filter string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	// Required: the name of a UTXO of the pool, of a reward, or of the proposal of an open or recent payday.
 	Parent string `protobuf:"bytes,4,opt,name=parent,proto3" json:"parent,omitempty"`
-	// For a reward with PROBLEM_MISMATCH at this member: lists the table that its weights would give.
+	// For a reward for which this member reports PROBLEM_MISMATCH: lists the table that would result from the weights of
+	// this member's pool node.
 	Mismatched    bool `protobuf:"varint,5,opt,name=mismatched,proto3" json:"mismatched,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1171,7 +1177,7 @@ func (x *ListTableRowsRequest) GetMismatched() bool {
 // The response of ListTableRows.
 type ListTableRowsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One page.
+	// One page of results.
 	TableRows []*TableRow `protobuf:"bytes,1,rep,name=table_rows,json=tableRows,proto3" json:"table_rows,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -1370,14 +1376,15 @@ func (*WithdrawCorrectionResponse) Descriptor() ([]byte, []int) {
 	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{17}
 }
 
-// One member's answer to the question of who owns the reward. It informs operators, and is no vote.
+// One member's report on how the reward should be divided. The report is information for operators, and does not
+// count as a vote.
 type Reward_Report struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The member.
 	Member *MemberRef `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
 	// Why it has no table.
 	Problem Reward_Problem `protobuf:"varint,2,opt,name=problem,proto3,enum=frostfed.v1.Reward_Problem" json:"problem,omitempty"`
-	// The table that it wants. Equal tables have equal IDs. It is empty if the member wants no table.
+	// The ID of the table that the member supports, or empty if it supports no table. Equal tables have equal IDs.
 	TableId       string `protobuf:"bytes,3,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -84,17 +84,20 @@ const (
 	Proposal_STATE_UNSPECIFIED Proposal_State = 0
 	// The members are voting.
 	Proposal_STATE_OPEN Proposal_State = 1
-	// t members have voted yes, and the module has accepted the change. A new key or member still needs a ceremony.
+	// t members have voted yes, and the module has accepted the change. For a new key or a new member, the key
+	// generation or resharing still has to run.
 	Proposal_STATE_APPROVED Proposal_State = 2
-	// So many members have voted no that t cannot be reached. That is also how a proposal expires.
+	// So many members have voted no that the proposal can no longer get t yes votes. An expired proposal also ends in
+	// this state, because members vote no after its deadline.
 	Proposal_STATE_REFUSED Proposal_State = 3
-	// Its author has taken it back.
+	// Its author has withdrawn it.
 	Proposal_STATE_WITHDRAWN Proposal_State = 4
 	// Its author has left the committee.
 	Proposal_STATE_ORPHANED Proposal_State = 5
 	// t members have voted yes, but the module could no longer accept the change; see failure.
 	Proposal_STATE_FAILED Proposal_State = 6
-	// It ended in entries that this member has skipped by a snapshot. Ask another member for the outcome.
+	// The proposal ended in log entries that this member skipped when it caught up from a snapshot. Ask another member
+	// for the outcome.
 	Proposal_STATE_UNKNOWN Proposal_State = 7
 )
 
@@ -162,7 +165,7 @@ type Proposal struct {
 	// The module that decides: "membership", "keys", "replica" for an upgrade, "chain", "wallet", "treasury", "hub", or a
 	// module of the application.
 	Module string `protobuf:"bytes,3,opt,name=module,proto3" json:"module,omitempty"`
-	// One line for people, if the module could describe the proposal when this member first saw it.
+	// A human-readable line of text, if the module could describe the proposal when this member first saw it.
 	Description string `protobuf:"bytes,4,opt,name=description,proto3" json:"description,omitempty"`
 	// The member that created the proposal. It is unset if a module did.
 	Author *MemberRef `protobuf:"bytes,5,opt,name=author,proto3" json:"author,omitempty"`
@@ -178,8 +181,8 @@ type Proposal struct {
 	RequestId string `protobuf:"bytes,10,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// When this member first saw the proposal.
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
-	// From this time on each member votes no by itself, even if it had voted yes. The proposal can be approved until the
-	// log holds these votes. The default and the limit are seven days from now.
+	// The deadline. After it, each member automatically votes no, even if it had voted yes. The proposal can still be
+	// approved until those no votes are committed to the log. The default and the maximum are seven days from now.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	// When this member saw the proposal end.
 	EndTime *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
@@ -192,9 +195,10 @@ type Proposal struct {
 	AwaitsOperator bool `protobuf:"varint,16,opt,name=awaits_operator,json=awaitsOperator,proto3" json:"awaits_operator,omitempty"`
 	// This member's vote in the log, or VOTE_UNSPECIFIED if it has not voted.
 	OwnVote Vote `protobuf:"varint,17,opt,name=own_vote,json=ownVote,proto3,enum=frostfed.v1.Vote" json:"own_vote,omitempty"`
-	// Why this member has voted no by itself, such as a limit, its validator's words or the deadline. It may be empty.
+	// Why this member has automatically voted no, such as a spending limit, its validator's explanation or the deadline.
+	// It may be empty.
 	OwnObjection string `protobuf:"bytes,18,opt,name=own_objection,json=ownObjection,proto3" json:"own_objection,omitempty"`
-	// For an open create_payout: up to 8 open proposals that have the same payout ID and another order.
+	// For an open create_payout: up to 8 open proposals that have the same payout ID but a different order.
 	Conflicts []*OrderConflict `protobuf:"bytes,19,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
 	// Required: what is proposed.
 	//
@@ -615,7 +619,7 @@ type Proposal_RaiseAddressQuota struct {
 }
 
 type Proposal_AssignMiner struct {
-	// Give an address to a miner's name.
+	// Assign a payout address to a miner's user name.
 	AssignMiner *Assignment `protobuf:"bytes,33,opt,name=assign_miner,json=assignMiner,proto3,oneof"`
 }
 
@@ -674,10 +678,11 @@ type CreateProposalRequest struct {
 	// Required: the proposal.
 	Proposal *Proposal `protobuf:"bytes,1,opt,name=proposal,proto3" json:"proposal,omitempty"`
 	// An idempotency key of up to 128 bytes, such as a UUID. This member remembers it for seven days after the proposal
-	// has ended. If it is empty, the member chooses one.
+	// has ended. If it is empty, the member generates a key.
 	RequestId string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Leaves this member's vote to its module's policy or to VoteProposal. By default the author votes yes; on a spend,
-	// it does so as soon as its limits, its pause and its validator allow that.
+	// If true, creating the proposal does not cast this member's vote; the module's policy or a later VoteProposal call
+	// casts it. By default the author votes yes. For a spend, it votes as soon as its spending limits, its pause and its
+	// validator allow.
 	SkipVote      bool `protobuf:"varint,3,opt,name=skip_vote,json=skipVote,proto3" json:"skip_vote,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -783,13 +788,13 @@ func (x *GetProposalRequest) GetName() string {
 // The request of ListProposals.
 type ListProposalsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of results. The default is 50, and more than 500 means 500.
+	// The largest number of results. The default is 50, and values above 500 are treated as 500.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the fields state, awaits_operator, module, author.name and request_id.
+	// A filter expression over the fields state, awaits_operator, module, author.name and request_id.
 	Filter string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
-	// Reverses the order.
+	// Lists the newest results first.
 	NewestFirst   bool `protobuf:"varint,4,opt,name=newest_first,json=newestFirst,proto3" json:"newest_first,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -856,7 +861,7 @@ func (x *ListProposalsRequest) GetNewestFirst() bool {
 // The response of ListProposals.
 type ListProposalsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One page.
+	// One page of results.
 	Proposals []*Proposal `protobuf:"bytes,1,rep,name=proposals,proto3" json:"proposals,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -915,8 +920,8 @@ type VoteProposalRequest struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Required: the vote.
 	Vote Vote `protobuf:"varint,2,opt,name=vote,proto3,enum=frostfed.v1.Vote" json:"vote,omitempty"`
-	// Votes yes on a spend at once, whatever this member's limits, pause and validator say. Without it, VOTE_YES on a
-	// spend waits until they allow the vote, and fails if this member has voted no.
+	// Votes yes on a spend immediately, regardless of this member's spending limits, pause and validator. Without this
+	// flag, a yes vote on a spend is delayed until those checks allow it, and the call fails if this member has voted no.
 	OverridePolicy bool `protobuf:"varint,3,opt,name=override_policy,json=overridePolicy,proto3" json:"override_policy,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -1277,7 +1282,7 @@ func (x *Proposal_CreateKey) GetSuite() Suite {
 	return Suite_SUITE_UNSPECIFIED
 }
 
-// Stops using a key. Later committees do not inherit it, so move its UTXOs first.
+// Stops using a key. The key is no longer reshared to later committees, so move its UTXOs first.
 type Proposal_RetireKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: "keys/{key ID}".
@@ -1323,7 +1328,8 @@ func (x *Proposal_RetireKey) GetKey() string {
 	return ""
 }
 
-// Adds a module, or raises its version by one, although only t members can run that version.
+// Adds a module, or raises its version by one. The proposal lets the upgrade proceed when only t members, and not
+// all, can run that version.
 type Proposal_UpgradeModule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: the module's name.
@@ -1433,7 +1439,7 @@ func (x *Proposal_ModuleRequest) GetBody() []byte {
 	return nil
 }
 
-// Pays an order. It is a spend.
+// Pays an order. This counts as a spend, so each member's spending limits and validator apply.
 type Proposal_CreatePayout struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: as in CreatePayoutRequest.
@@ -1534,10 +1540,10 @@ func (x *Proposal_CancelPayout) GetPayout() string {
 	return ""
 }
 
-// Ends the pause that unknown spends have caused.
+// Ends the pause that began when a transaction that is not recorded in the log spent the federation's UTXOs.
 type Proposal_ResumeSpending struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required: the newest unknown spend. The change fails if another has followed.
+	// Required: the txid of the newest such transaction. The change fails if a newer one has been seen since.
 	Txid          string `protobuf:"bytes,1,opt,name=txid,proto3" json:"txid,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1580,8 +1586,8 @@ func (x *Proposal_ResumeSpending) GetTxid() string {
 	return ""
 }
 
-// Gives up a payment in STATE_ORPHANED, so that its payouts are paid afresh. If the lost input ever returns, both
-// payments can confirm.
+// Abandons a payment in STATE_ORPHANED, so that its payouts are paid again from other UTXOs. If the lost input is
+// ever confirmed again, both payments can confirm, and the payees are paid twice.
 type Proposal_AbandonPayment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: "payments/{number}".
@@ -1627,8 +1633,8 @@ func (x *Proposal_AbandonPayment) GetPayment() string {
 	return ""
 }
 
-// Replaces the transaction of a payment in STATE_PENDING at once, without waiting for the automatic fee bump. The
-// new fee is at least half as much again as the old fee, as far as the limits on fees allow.
+// Replaces the transaction of a payment in STATE_PENDING immediately (RBF), without waiting for the automatic fee
+// bump. The new fee is at least 1.5 times the old fee, unless the limits on fees forbid that.
 type Proposal_BumpFee struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: "payments/{number}".
@@ -1731,7 +1737,8 @@ func (x *Proposal_ImportOutputs) GetOutputs() []*Proposal_ImportOutputs_Output {
 	return nil
 }
 
-// Moves UTXOs to the current key, and consolidates them. It is a spend, which only the treasury proposes.
+// Moves UTXOs to the current key, and consolidates them. This counts as a spend. Only the treasury module proposes
+// it.
 type Proposal_Sweep struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The UTXOs.
@@ -1777,7 +1784,7 @@ func (x *Proposal_Sweep) GetOutpoints() []string {
 	return nil
 }
 
-// Pays the pool's miners. It is a spend, which only the pool proposes. ListTableRows lists the miners.
+// Pays the pool's miners. This counts as a spend. Only the pool's module proposes it. ListTableRows lists the miners.
 type Proposal_Payday struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The height at which the payday was drafted.
@@ -1844,7 +1851,7 @@ func (x *Proposal_Payday) GetAmountSat() int64 {
 // The effect of a PSBT or a sweep on the treasury's present UTXOs, as the members' validators see it.
 type Proposal_Spend struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The outputs that leave. Change is not among them.
+	// The outputs that pay addresses outside the treasury. Change is not included.
 	Payees []*Payee `protobuf:"bytes,1,rep,name=payees,proto3" json:"payees,omitempty"`
 	// The fee: exact for a PSBT, and an estimate for a sweep.
 	FeeSat int64 `protobuf:"varint,2,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`

@@ -23,8 +23,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Whether and how a request has ended. Only STATE_OPEN ever changes. No state proves that a signature does not exist,
-// because members may have signed before they learnt of the end.
+// Whether and how a request has ended. Only STATE_OPEN ever changes. A request that ended unsigned may still have a
+// signature somewhere, because members may have signed before they learnt that it had ended.
 type SigningRequest_State int32
 
 const (
@@ -32,7 +32,7 @@ const (
 	SigningRequest_STATE_UNSPECIFIED SigningRequest_State = 0
 	// The members are validating or signing.
 	SigningRequest_STATE_OPEN SigningRequest_State = 1
-	// The result is there, and has been verified.
+	// The signature is complete, and has been verified.
 	SigningRequest_STATE_SIGNED SigningRequest_State = 2
 	// So many validators have refused that fewer than t remain.
 	SigningRequest_STATE_REFUSED SigningRequest_State = 3
@@ -150,7 +150,8 @@ func (Verdict_Answer) EnumDescriptor() ([]byte, []int) {
 	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{1, 0}
 }
 
-// A request for a signature by a signer key. It does not enter the log: each member's validator answers it.
+// A request for a signature by a signer key. The request is not recorded in the log; each member's validator (the
+// application's own check) approves or refuses it independently.
 //
 // CreateSigningRequest reads key, context, expire_time and the payload, and ignores all other fields.
 type SigningRequest struct {
@@ -163,7 +164,7 @@ type SigningRequest struct {
 	Key string `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
 	// Up to 64 KiB for the validators, such as the number of an order. They are not signed.
 	Context []byte `protobuf:"bytes,4,opt,name=context,proto3" json:"context,omitempty"`
-	// The member that asks.
+	// The member that created the request.
 	Proposer *MemberRef `protobuf:"bytes,5,opt,name=proposer,proto3" json:"proposer,omitempty"`
 	// The latest verdict of each validator. For the request of another member, it holds only this member's verdict.
 	Verdicts []*Verdict `protobuf:"bytes,6,rep,name=verdicts,proto3" json:"verdicts,omitempty"`
@@ -393,11 +394,11 @@ func (*SigningRequest_Rfc9591_) isSigningRequest_Payload() {}
 // The verdict of one member's validator on a signing request.
 type Verdict struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Whose validator it is.
+	// The member whose validator gave the verdict.
 	Member *MemberRef `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
 	// The answer.
 	Answer Verdict_Answer `protobuf:"varint,2,opt,name=answer,proto3,enum=frostfed.v1.Verdict_Answer" json:"answer,omitempty"`
-	// The validator's own words.
+	// The explanation that the validator returned.
 	Explanation   string `protobuf:"bytes,3,opt,name=explanation,proto3" json:"explanation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -460,7 +461,7 @@ type CreateSigningRequestRequest struct {
 	// Required: the signing request.
 	SigningRequest *SigningRequest `protobuf:"bytes,1,opt,name=signing_request,json=signingRequest,proto3" json:"signing_request,omitempty"`
 	// An idempotency key of up to 128 bytes, such as a UUID. This member remembers it for 24 hours after the request has
-	// ended. If it is empty, the member chooses one.
+	// ended. If it is empty, the member generates a key.
 	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -559,11 +560,11 @@ func (x *GetSigningRequestRequest) GetName() string {
 // The request of ListSigningRequests.
 type ListSigningRequestsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of results. The default is 50, and more than 500 means 500.
+	// The largest number of results. The default is 50, and values above 500 are treated as 500.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the fields state, key and proposer.name.
+	// A filter expression over the fields state, key and proposer.name.
 	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -623,7 +624,7 @@ func (x *ListSigningRequestsRequest) GetFilter() string {
 // The response of ListSigningRequests.
 type ListSigningRequestsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One page.
+	// One page of results.
 	SigningRequests []*SigningRequest `protobuf:"bytes,1,rep,name=signing_requests,json=signingRequests,proto3" json:"signing_requests,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -913,8 +914,8 @@ func (x *SigningRequest_Bip322) GetMerkleRoot() []byte {
 	return nil
 }
 
-// A transaction in which a Bitcoin key signs each key path and leaf that names it (BIP 371). The result is a binary
-// PSBT of version 0 with the signatures added. Nothing is finalized or broadcast.
+// A PSBT in which a Bitcoin key signs each Taproot key path and script leaf that lists the key (BIP 371). The result
+// is a binary PSBT of version 0 with the signatures added. Nothing is finalized or broadcast.
 type SigningRequest_Psbt struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: a PSBT of version 0 or 2.

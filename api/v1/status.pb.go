@@ -47,7 +47,7 @@ const (
 	Usage_BOUND_STORED_SIGNING_BYTES Usage_Bound = 8
 	// With bitcoin: the unconfirmed payments of the account that has the most.
 	Usage_BOUND_UNCONFIRMED_PAYMENTS Usage_Bound = 9
-	// With bitcoin: this member's receiving addresses that no block pays.
+	// With bitcoin: this member's receiving addresses that have not received a confirmed payment.
 	Usage_BOUND_UNPAID_ADDRESSES Usage_Bound = 10
 	// With bitcoin: the receiving addresses that this member has reserved since the last block.
 	Usage_BOUND_ADDRESSES_PER_BLOCK Usage_Bound = 11
@@ -131,7 +131,7 @@ type Status struct {
 	Network string `protobuf:"bytes,3,opt,name=network,proto3" json:"network,omitempty"`
 	// This node.
 	Self *MemberRef `protobuf:"bytes,4,opt,name=self,proto3" json:"self,omitempty"`
-	// The place of this node in the federation.
+	// This node's role in the federation.
 	Role Role `protobuf:"varint,5,opt,name=role,proto3,enum=frostfed.v1.Role" json:"role,omitempty"`
 	// Whether this node is in the committee and the founding is complete.
 	Ready bool `protobuf:"varint,6,opt,name=ready,proto3" json:"ready,omitempty"`
@@ -139,7 +139,7 @@ type Status struct {
 	Committee *Committee `protobuf:"bytes,7,opt,name=committee,proto3" json:"committee,omitempty"`
 	// This node's copy of the log.
 	Log *Log `protobuf:"bytes,8,opt,name=log,proto3" json:"log,omitempty"`
-	// All that this node is waiting for.
+	// Everything that this node is waiting for.
 	Waits []*Wait `protobuf:"bytes,9,rep,name=waits,proto3" json:"waits,omitempty"`
 	// The version of the frostfed library in this program, or "(devel)".
 	LibraryVersion string `protobuf:"bytes,10,opt,name=library_version,json=libraryVersion,proto3" json:"library_version,omitempty"`
@@ -147,8 +147,9 @@ type Status struct {
 	Modules []*ModuleVersion `protobuf:"bytes,11,rep,name=modules,proto3" json:"modules,omitempty"`
 	// How close this member is to each limit.
 	Usage []*Usage `protobuf:"bytes,12,rep,name=usage,proto3" json:"usage,omitempty"`
-	// Whether this member is ready and votes, t members are reachable, and the log has taken a command of this member
-	// within the last 30 seconds. That needs the votes of t members, so connections alone never make a member healthy.
+	// Whether this member is ready and casts consensus votes, t members are reachable, and a command of this member was
+	// committed to the log within the last 30 seconds. A commit needs the votes of t members, so being connected is not
+	// enough to be healthy.
 	Healthy bool `protobuf:"varint,13,opt,name=healthy,proto3" json:"healthy,omitempty"`
 	// Why this member is not healthy. It is unset if the member is healthy.
 	HealthWait *Wait `protobuf:"bytes,14,opt,name=health_wait,json=healthWait,proto3" json:"health_wait,omitempty"`
@@ -302,7 +303,7 @@ func (x *Status) GetPeering() *Peering {
 	return nil
 }
 
-// The place of one node in the peer-to-peer network.
+// The connectivity of one node in the peer-to-peer network.
 type Peering struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whether the node uses the public IPFS DHT and public relays.
@@ -313,7 +314,7 @@ type Peering struct {
 	DhtServerCount int32 `protobuf:"varint,3,opt,name=dht_server_count,json=dhtServerCount,proto3" json:"dht_server_count,omitempty"`
 	// The peer IDs of the relays at which the node has a reservation.
 	Relays []string `protobuf:"bytes,4,rep,name=relays,proto3" json:"relays,omitempty"`
-	// The node's seeds.
+	// The seed nodes (bootstrap nodes) that the node is configured with.
 	Seeds         []*Seed `protobuf:"bytes,5,rep,name=seeds,proto3" json:"seeds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -384,16 +385,18 @@ func (x *Peering) GetSeeds() []*Seed {
 	return nil
 }
 
-// A node at which another node enters the DHT.
+// A seed node (bootstrap node), through which other nodes join the DHT.
 type Seed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The first multiaddr that is configured for the seed.
+	// The first multiaddr that is configured for the seed node.
 	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
-	// The seed's peer ID. It is empty for a DNS name of which no node is connected.
+	// The seed node's peer ID. It is empty if the seed node is configured by a DNS name and no node behind that name is
+	// connected.
 	PeerId string `protobuf:"bytes,2,opt,name=peer_id,json=peerId,proto3" json:"peer_id,omitempty"`
-	// Whether there is a connection to the seed.
+	// Whether there is a connection to the seed node.
 	Connected bool `protobuf:"varint,3,opt,name=connected,proto3" json:"connected,omitempty"`
-	// Why the seed is not connected, or why it does not lead into the DHT although it is. It is empty if the seed works.
+	// Why the seed node is not connected, or why it is connected but gives no access to the DHT. It is empty if the seed
+	// node works.
 	Problem       string `protobuf:"bytes,4,opt,name=problem,proto3" json:"problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -460,7 +463,8 @@ func (x *Seed) GetProblem() string {
 // The members that hold the keys and keep the log.
 type Committee struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// It rises with each change of members. The founders are committee 0 until they have made their first key.
+	// The committee's number, which increases with each change of members. The founders are committee 0 until they have
+	// generated their first key.
 	Number int64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	// t, the number of members that decide and sign.
 	Threshold int32 `protobuf:"varint,2,opt,name=threshold,proto3" json:"threshold,omitempty"`
@@ -474,7 +478,8 @@ type Committee struct {
 	JoinedMembers []*MemberRef `protobuf:"bytes,6,rep,name=joined_members,json=joinedMembers,proto3" json:"joined_members,omitempty"`
 	// Only from ListCommittees: the members of the previous committee that this committee does not have.
 	DepartedMembers []*MemberRef `protobuf:"bytes,7,rep,name=departed_members,json=departedMembers,proto3" json:"departed_members,omitempty"`
-	// Only from ListCommittees: when this member saw the committee take over. It is unset if the member did not.
+	// Only from ListCommittees: when this member saw the committee take over. It is unset if this member did not observe
+	// that.
 	StartTime     *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -575,9 +580,10 @@ type Log struct {
 	CommittedCount int64 `protobuf:"varint,2,opt,name=committed_count,json=committedCount,proto3" json:"committed_count,omitempty"`
 	// The hash of the state in hexadecimal. Members with the same applied_count have the same hash.
 	StateHash string `protobuf:"bytes,3,opt,name=state_hash,json=stateHash,proto3" json:"state_hash,omitempty"`
-	// Whether this node votes in the agreement at this moment. It does not while it is behind.
+	// Whether this node casts consensus votes at this moment. A node does not vote while it is catching up.
 	Voting bool `protobuf:"varint,4,opt,name=voting,proto3" json:"voting,omitempty"`
-	// When the log last took a command of this process, if it has. An idle member sends a command every six hours.
+	// When a command of this process was last committed to the log, if ever. An idle member submits a command every six
+	// hours.
 	LastCommandTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=last_command_time,json=lastCommandTime,proto3" json:"last_command_time,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -648,7 +654,8 @@ func (x *Log) GetLastCommandTime() *timestamppb.Timestamp {
 	return nil
 }
 
-// The recovery file, which a rescue needs beside the members' seeds.
+// The state of the recovery file. An offline rescue of the funds needs this file in addition to the members' secret
+// seeds.
 type Recovery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The file's checksum in hexadecimal, or empty until the federation has a key. Members that have applied the same
@@ -656,9 +663,9 @@ type Recovery struct {
 	Checksum string `protobuf:"bytes,1,opt,name=checksum,proto3" json:"checksum,omitempty"`
 	// It rises with every change of the file.
 	Serial int64 `protobuf:"varint,2,opt,name=serial,proto3" json:"serial,omitempty"`
-	// Where this member keeps a copy of the file, or empty if its operator has named no place.
+	// The path at which this member keeps a copy of the file, or empty if no path is configured.
 	CopyPath string `protobuf:"bytes,3,opt,name=copy_path,json=copyPath,proto3" json:"copy_path,omitempty"`
-	// Why there is no current copy, or empty if there is one.
+	// Why the copy is missing or out of date, or empty if the copy is current.
 	CopyFailure   string `protobuf:"bytes,4,opt,name=copy_failure,json=copyFailure,proto3" json:"copy_failure,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -899,7 +906,8 @@ func (*GetStatusRequest) Descriptor() ([]byte, []int) {
 // The request of CheckHealth.
 type CheckHealthRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How long the log may take. The default is ten seconds. The call also returns shortly before its own deadline.
+	// How long to wait for the no-op to be committed. The default is ten seconds. The call also returns shortly before
+	// its own deadline.
 	Timeout       *durationpb.Duration `protobuf:"bytes,1,opt,name=timeout,proto3" json:"timeout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -945,9 +953,9 @@ func (x *CheckHealthRequest) GetTimeout() *durationpb.Duration {
 // The response of CheckHealth.
 type CheckHealthResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Whether this member is ready, does not abstain, and has seen the log take its statement during the call.
+	// Whether this member is ready, casts consensus votes, and saw its no-op committed to the log during the call.
 	Healthy bool `protobuf:"varint,1,opt,name=healthy,proto3" json:"healthy,omitempty"`
-	// How long the log took, if it took the statement.
+	// How long it took to commit the no-op, if it was committed.
 	Latency *durationpb.Duration `protobuf:"bytes,2,opt,name=latency,proto3" json:"latency,omitempty"`
 	// The status at the end of the check. Its role and its waits explain a failure.
 	Status        *Status `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
@@ -1009,11 +1017,11 @@ func (x *CheckHealthResponse) GetStatus() *Status {
 // The request of ListCommittees.
 type ListCommitteesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of results. The default is 50, and more than 500 means 500.
+	// The largest number of results. The default is 50, and values above 500 are treated as 500.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the field threshold.
+	// A filter expression over the field threshold.
 	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1073,7 +1081,7 @@ func (x *ListCommitteesRequest) GetFilter() string {
 // The response of ListCommittees.
 type ListCommitteesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One page.
+	// One page of results.
 	Committees []*Committee `protobuf:"bytes,1,rep,name=committees,proto3" json:"committees,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`

@@ -31,29 +31,29 @@ const (
 	Wait_REASON_MODULE Wait_Reason = 1
 	// The members have not admitted this node, or have not sent it the log.
 	Wait_REASON_ADMISSION Wait_Reason = 2
-	// This node applies no more entries, and needs a corrected program.
+	// This node has stopped applying log entries, and needs a fixed version of the program.
 	Wait_REASON_STOPPED Wait_Reason = 3
 	// This node is so far behind that a peer must send a snapshot.
 	Wait_REASON_SNAPSHOT Wait_Reason = 4
-	// Peers have entries that this node lacks.
+	// Peers have log entries that this node has not received yet.
 	Wait_REASON_ENTRIES Wait_Reason = 5
 	// The next entry refers to data that this node lacks.
 	Wait_REASON_BLOB Wait_Reason = 6
 	// Fewer than t members are reachable.
 	Wait_REASON_QUORUM Wait_Reason = 7
-	// This member abstains from the agreement, for example after a restore.
+	// This member does not cast consensus votes at present, for example after a restore.
 	Wait_REASON_NOT_VOTING Wait_Reason = 8
-	// The log has not yet taken what this node has submitted.
+	// A command that this node has submitted is not committed to the log yet.
 	Wait_REASON_COMMAND Wait_Reason = 9
 	// This member has reached its rate limit for the log.
 	Wait_REASON_COMMAND_BUDGET Wait_Reason = 10
-	// The next committee is ready, and the current committee must hand over.
+	// The next committee is ready, and the current committee must commit the log entry that hands over to it.
 	Wait_REASON_CLOSING_ENTRY Wait_Reason = 11
 	// Members must vote on open proposals.
 	Wait_REASON_VOTES Wait_Reason = 12
 	// This program has a newer version of a module than some members.
 	Wait_REASON_UPGRADE Wait_Reason = 13
-	// A local error keeps this member from submitting something.
+	// A local error prevents this member from submitting a command to the log.
 	Wait_REASON_LOCAL_PROBLEM Wait_Reason = 14
 	// This node has departed, and must run until the next committee has begun.
 	Wait_REASON_RELEASE Wait_Reason = 15
@@ -65,17 +65,17 @@ const (
 	Wait_REASON_APPLICANT_AT_GATE Wait_Reason = 18
 	// Applicants enter in a later change of members.
 	Wait_REASON_APPLICANT_IN_LINE Wait_Reason = 19
-	// Members should go, but fewer than four would remain. The operators must act.
+	// Members are due to depart, but fewer than four members would remain. The operators must act.
 	Wait_REASON_TOO_FEW_MEMBERS Wait_Reason = 20
 	// Members have sent nothing for a long time, and will be removed.
 	Wait_REASON_MEMBER_SILENT Wait_Reason = 21
 	// A proof of cheating does not fit into the log. The operators must act.
 	Wait_REASON_PROOF_TOO_LARGE Wait_Reason = 22
-	// Participants must do their part in generating a key.
+	// Participants have not yet sent their messages for a key generation.
 	Wait_REASON_KEY_GENERATION Wait_Reason = 23
-	// Members must deal their shares to the next committee.
+	// Members must reshare their key shares to the next committee.
 	Wait_REASON_DEALINGS Wait_Reason = 24
-	// Members must sum up the dealings.
+	// Members must aggregate the resharing messages into a transcript.
 	Wait_REASON_TRANSCRIPT Wait_Reason = 25
 	// Participants must check their new shares.
 	Wait_REASON_ACKNOWLEDGEMENTS Wait_Reason = 26
@@ -83,23 +83,23 @@ const (
 	Wait_REASON_KEY_PROOF Wait_Reason = 27
 	// Another key is generated first.
 	Wait_REASON_KEY_QUEUED Wait_Reason = 28
-	// A local error keeps this node from doing its part for the keys.
+	// A local error prevents this node from taking part in key generation or resharing.
 	Wait_REASON_KEYS_FAILED Wait_Reason = 29
 	// This member does not have its share of a key yet.
 	Wait_REASON_KEY_SHARE Wait_Reason = 30
 	// Too few members have contributed to a signature.
 	Wait_REASON_SIGNERS Wait_Reason = 31
-	// This member has given up on a signature in this committee.
+	// This member has stopped trying to complete a signature for as long as the current committee lasts.
 	Wait_REASON_SIGNING_STOPPED Wait_Reason = 32
-	// This member's log does not show the proposer of a signing request, or this node, as a member.
+	// According to this member's copy of the log, this node or the proposer of a signing request is not a member.
 	Wait_REASON_SIGNER_MEMBERSHIP Wait_Reason = 33
-	// This member's log does not show the key of a signing request as usable.
+	// According to this member's copy of the log, the key of a signing request is not usable.
 	Wait_REASON_SIGNER_KEY Wait_Reason = 34
 	// A signing request waits for its turn at this member's validator.
 	Wait_REASON_SIGNER_QUEUE Wait_Reason = 35
 	// This member's validator is running.
 	Wait_REASON_SIGNER_VALIDATOR Wait_Reason = 36
-	// This member's validator wants to be asked again later.
+	// This member's validator has postponed its decision, and will be called again.
 	Wait_REASON_SIGNER_RETRY Wait_Reason = 37
 	// Fewer than t validators have approved a signing request.
 	Wait_REASON_SIGNER_APPROVALS Wait_Reason = 38
@@ -109,7 +109,8 @@ const (
 	Wait_REASON_SIGNER_PROPOSER Wait_Reason = 40
 	// This member can create no more signing requests at present.
 	Wait_REASON_SIGNER_LIMIT Wait_Reason = 41
-	// A change of members needs members whose replacements are in line. If they are offline, remove them.
+	// A change of members cannot finish without some members that are about to be replaced. If those members are
+	// offline, remove them.
 	Wait_REASON_REPLACED_MEMBER_NEEDED Wait_Reason = 42
 	// This member's Bitcoin node does not answer, or is syncing.
 	Wait_REASON_BITCOIN_NODE Wait_Reason = 43
@@ -117,45 +118,47 @@ const (
 	Wait_REASON_CHAIN_BEHIND Wait_Reason = 44
 	// The federation has read blocks that this member's node lacks.
 	Wait_REASON_NODE_BEHIND Wait_Reason = 45
-	// This member's node has replaced blocks that the federation has read.
+	// This member's Bitcoin node has reorganised away blocks that the federation has already processed.
 	Wait_REASON_CHAIN_FORK Wait_Reason = 46
-	// This member's node has replaced a block that was 100 deep. The operators must act.
+	// This member's Bitcoin node has reorganised away a block with 100 confirmations. The operators must act.
 	Wait_REASON_DEEP_REORGANISATION Wait_Reason = 47
 	// Fewer than t members have reported a fee rate.
 	Wait_REASON_FEE_REPORTS Wait_Reason = 48
-	// Members must look up an output in their nodes.
+	// Members must look up an output in their Bitcoin nodes before it can be imported.
 	Wait_REASON_IMPORT Wait_Reason = 49
 	// Small payments are ignored, because the federation is flooded with outputs.
 	Wait_REASON_DUST_FLOOD Wait_Reason = 50
-	// A payment or its fee bump waits for members that may sign.
+	// A payment or its fee bump cannot be signed until enough members are allowed to sign.
 	Wait_REASON_SIGNATURE Wait_Reason = 51
-	// A payment is signed, and no block has taken it.
+	// A payment is signed, and is not confirmed yet.
 	Wait_REASON_UNCONFIRMED Wait_Reason = 52
 	// A fee bump is due, but a limit forbids it.
 	Wait_REASON_AT_LIMIT Wait_Reason = 53
 	// A reorganisation has removed an input of a payment.
 	Wait_REASON_REORGANISED Wait_Reason = 54
-	// All members pause after an unknown spend. The operators must act.
+	// All members have paused, because a transaction that is not recorded in the log has spent the federation's UTXOs.
+	// The operators must act.
 	Wait_REASON_UNKNOWN_SPEND Wait_Reason = 55
-	// An account has so many unconfirmed payments that it can begin no more.
+	// An account has reached its limit of unconfirmed payments, and cannot start another payment.
 	Wait_REASON_TOO_MANY_PAYMENTS Wait_Reason = 56
-	// This member does not vote on a spend, because of a pause, an unknown spend or its node.
+	// This member does not vote on a spend, because it is paused, an unknown transaction has spent the federation's
+	// UTXOs, or its Bitcoin node is not ready.
 	Wait_REASON_SPENDING_HELD Wait_Reason = 57
 	// Other spends use up this member's daily limit.
 	Wait_REASON_DAILY_LIMIT Wait_Reason = 58
-	// This member's validator has not answered about a spend, or wants to be asked again later.
+	// This member's validator has not decided on a spend yet, or has postponed its decision.
 	Wait_REASON_VALIDATOR Wait_Reason = 59
-	// This member's operator must vote, because no validator or module answers the proposal.
+	// This member's operator must vote, because neither a validator nor a module votes on the proposal automatically.
 	Wait_REASON_OPERATOR Wait_Reason = 60
 	// The treasury's UTXOs do not cover a payout.
 	Wait_REASON_FUNDS Wait_Reason = 61
-	// Change must confirm, or a sweep must consolidate the UTXOs.
+	// The treasury must wait until change outputs confirm, or until a sweep has consolidated its UTXOs.
 	Wait_REASON_UTXOS_BUSY Wait_Reason = 62
-	// A payout, a payday or a renewal is not worth its fee.
+	// A payout, a payday or a renewal is too small to justify its transaction fee.
 	Wait_REASON_TOO_SMALL Wait_Reason = 63
-	// A transaction without a payout's rows has taken the place of the transaction that paid them.
+	// The transaction that paid a payout's payees was replaced by a transaction that does not pay them.
 	Wait_REASON_REPLACED Wait_Reason = 64
-	// Nodes have neither a bond nor a deposit in a block.
+	// Some nodes have neither a confirmed bond nor a confirmed deposit.
 	Wait_REASON_DEPOSIT_MISSING Wait_Reason = 65
 	// Deposits are in a block, and have not become bonds yet.
 	Wait_REASON_DEPOSIT_PENDING Wait_Reason = 66
@@ -167,17 +170,17 @@ const (
 	Wait_REASON_STATE_OUTPUT_SPENT Wait_Reason = 69
 	// Outsiders cannot verify the bonds, because too few founders have endorsed the first transition.
 	Wait_REASON_ENDORSEMENTS_MISSING Wait_Reason = 70
-	// A reward has no table.
+	// The members have not agreed on how to divide a mining reward among the miners.
 	Wait_REASON_UNDECIDED Wait_Reason = 71
-	// Too few operators have given the same new table.
+	// Too few operators have voted for the same corrected division of a mining reward.
 	Wait_REASON_CORRECTION Wait_Reason = 72
-	// A UTXO of the pool is not deep enough to be spent.
+	// A UTXO of the pool does not have enough confirmations to be spent.
 	Wait_REASON_IMMATURE Wait_Reason = 73
-	// The next payday has not come.
+	// The next payday (the daily payment to miners) is not due yet.
 	Wait_REASON_PAYDAY Wait_Reason = 74
 	// The wallet begins no payments for the pool at present.
 	Wait_REASON_WALLET Wait_Reason = 75
-	// Members must sign last wills or the pool's statement.
+	// Members must sign the last wills (presigned fallback payments to miners) or the pool's public statement.
 	Wait_REASON_WILLS Wait_Reason = 76
 	// This member cannot publish the pool's files.
 	Wait_REASON_PUBLISHING_FAILED Wait_Reason = 77
@@ -381,9 +384,9 @@ func (Wait_Reason) EnumDescriptor() ([]byte, []int) {
 // Why something has not happened yet.
 type Wait struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The kind of wait, for programs.
+	// The kind of wait, in machine-readable form.
 	Reason Wait_Reason `protobuf:"varint,1,opt,name=reason,proto3,enum=frostfed.v1.Wait_Reason" json:"reason,omitempty"`
-	// The event that will end the wait, for people.
+	// The event that will end the wait, as human-readable text.
 	EndingEvent string `protobuf:"bytes,2,opt,name=ending_event,json=endingEvent,proto3" json:"ending_event,omitempty"`
 	// The nodes that must act, if the wait depends on particular nodes.
 	Members []*MemberRef `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`

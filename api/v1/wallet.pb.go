@@ -27,7 +27,7 @@ type WalletStatus_Hold int32
 const (
 	// Not used.
 	WalletStatus_HOLD_UNSPECIFIED WalletStatus_Hold = 0
-	// Nothing holds spending back.
+	// Nothing blocks spending.
 	WalletStatus_HOLD_NONE WalletStatus_Hold = 1
 	// This member's operator has paused. UnpauseSpending ends that.
 	WalletStatus_HOLD_PAUSED WalletStatus_Hold = 2
@@ -86,17 +86,17 @@ func (WalletStatus_Hold) EnumDescriptor() ([]byte, []int) {
 // account "treasury", from which payouts are paid.
 type Balance struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The newest block that the federation has read.
+	// The height of the newest block that the federation has processed.
 	Height int32 `protobuf:"varint,1,opt,name=height,proto3" json:"height,omitempty"`
-	// In UTXOs that are deep enough, and that no payment holds.
+	// The value of the UTXOs that have enough confirmations and are not reserved by a payment.
 	SpendableSat int64 `protobuf:"varint,2,opt,name=spendable_sat,json=spendableSat,proto3" json:"spendable_sat,omitempty"`
-	// In deposits that are less than 6 deep, and coinbases that are less than 100 deep.
+	// The value of deposits with fewer than 6 confirmations, and of coinbase outputs with fewer than 100.
 	ImmatureSat int64 `protobuf:"varint,3,opt,name=immature_sat,json=immatureSat,proto3" json:"immature_sat,omitempty"`
-	// In the inputs of unconfirmed payments.
+	// The value of the UTXOs that unconfirmed payments are spending.
 	ReservedSat int64 `protobuf:"varint,4,opt,name=reserved_sat,json=reservedSat,proto3" json:"reserved_sat,omitempty"`
-	// The part of reserved_sat that these payments will pay back.
+	// The part of reserved_sat that will return to the treasury as change.
 	ChangeSat int64 `protobuf:"varint,5,opt,name=change_sat,json=changeSat,proto3" json:"change_sat,omitempty"`
-	// The amounts of accepted payouts that no transaction pays yet. It can exceed all other fields.
+	// The total of approved payouts that are not in any transaction yet. It can exceed the treasury's balance.
 	QueuedSat int64 `protobuf:"varint,6,opt,name=queued_sat,json=queuedSat,proto3" json:"queued_sat,omitempty"`
 	// All accounts, ordered by name.
 	Accounts      []*Balance_Account `protobuf:"bytes,7,rep,name=accounts,proto3" json:"accounts,omitempty"`
@@ -183,10 +183,11 @@ func (x *Balance) GetAccounts() []*Balance_Account {
 	return nil
 }
 
-// The federation's view of Bitcoin, this member's own node, and all that holds spending back.
+// The federation's view of the Bitcoin chain, the state of this member's Bitcoin node, and anything that blocks
+// spending.
 type WalletStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The newest block that the federation has read.
+	// The height of the newest block that the federation has processed.
 	Height int32 `protobuf:"varint,1,opt,name=height,proto3" json:"height,omitempty"`
 	// The hash of that block.
 	BlockHash string `protobuf:"bytes,2,opt,name=block_hash,json=blockHash,proto3" json:"block_hash,omitempty"`
@@ -200,7 +201,7 @@ type WalletStatus struct {
 	Node *WalletStatus_Node `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"`
 	// Whether this member may spend at present.
 	Hold WalletStatus_Hold `protobuf:"varint,7,opt,name=hold,proto3,enum=frostfed.v1.WalletStatus_Hold" json:"hold,omitempty"`
-	// The details of a hold, for people.
+	// The details of a hold, as human-readable text.
 	HoldDescription string `protobuf:"bytes,8,opt,name=hold_description,json=holdDescription,proto3" json:"hold_description,omitempty"`
 	// The members that have paused.
 	Pauses []*WalletStatus_Pause `protobuf:"bytes,9,rep,name=pauses,proto3" json:"pauses,omitempty"`
@@ -344,7 +345,7 @@ type AddressQuota struct {
 	// The number of addresses that are watched beyond the reserved addresses. Each of n members can reserve lookahead/n
 	// addresses between two blocks.
 	Lookahead int32 `protobuf:"varint,1,opt,name=lookahead,proto3" json:"lookahead,omitempty"`
-	// The number of addresses without a payment that one member may hold.
+	// The largest number of reserved but still unpaid addresses that one member may have.
 	Unpaid        int32 `protobuf:"varint,2,opt,name=unpaid,proto3" json:"unpaid,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -398,13 +399,13 @@ func (x *AddressQuota) GetUnpaid() int32 {
 // configuration, and no call changes them.
 type Limits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// For one address in one spend.
+	// The most that one spend may pay to one address.
 	PayeeSat int64 `protobuf:"varint,1,opt,name=payee_sat,json=payeeSat,proto3" json:"payee_sat,omitempty"`
-	// For one spend.
+	// The most that one spend may pay in total.
 	SpendSat int64 `protobuf:"varint,2,opt,name=spend_sat,json=spendSat,proto3" json:"spend_sat,omitempty"`
-	// For all spends within 144 blocks, including their fees.
+	// The most that all spends within 144 blocks may pay, including their fees.
 	DailySat int64 `protobuf:"varint,3,opt,name=daily_sat,json=dailySat,proto3" json:"daily_sat,omitempty"`
-	// For the fee of a PSBT, a sweep or a payday.
+	// The highest fee of a PSBT, a sweep or a payday.
 	FeeSat int64 `protobuf:"varint,4,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
 	// The only addresses that payouts and PSBTs may pay. If it is empty, all addresses are allowed.
 	AllowedAddresses []string `protobuf:"bytes,5,rep,name=allowed_addresses,json=allowedAddresses,proto3" json:"allowed_addresses,omitempty"`
@@ -501,9 +502,9 @@ type ReceivingAddress struct {
 	RequestId string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// The key from which the address is derived, in 33 bytes.
 	TreasuryKey []byte `protobuf:"bytes,6,opt,name=treasury_key,json=treasuryKey,proto3" json:"treasury_key,omitempty"`
-	// Whether a block pays the address.
+	// Whether the address has received a confirmed payment.
 	Paid bool `protobuf:"varint,7,opt,name=paid,proto3" json:"paid,omitempty"`
-	// The first such block.
+	// The height of the first block that contains a payment to the address.
 	PaidHeight    int32 `protobuf:"varint,8,opt,name=paid_height,json=paidHeight,proto3" json:"paid_height,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -608,7 +609,7 @@ type Utxo struct {
 	Script []byte `protobuf:"bytes,4,opt,name=script,proto3" json:"script,omitempty"`
 	// Its block.
 	Height int32 `protobuf:"varint,5,opt,name=height,proto3" json:"height,omitempty"`
-	// The depth of that block. The tip is 1 deep.
+	// The number of confirmations. An output in the tip block has 1.
 	Confirmations int32 `protobuf:"varint,6,opt,name=confirmations,proto3" json:"confirmations,omitempty"`
 	// Whether a coinbase has created it.
 	Coinbase bool `protobuf:"varint,7,opt,name=coinbase,proto3" json:"coinbase,omitempty"`
@@ -616,7 +617,7 @@ type Utxo struct {
 	TreasuryKey []byte `protobuf:"bytes,8,opt,name=treasury_key,json=treasuryKey,proto3" json:"treasury_key,omitempty"`
 	// The derivation path from that key.
 	Path string `protobuf:"bytes,9,opt,name=path,proto3" json:"path,omitempty"`
-	// "payments/{number}" of the payment that holds it, or empty.
+	// "payments/{number}" of the payment that has reserved the UTXO, or empty.
 	Payment       string `protobuf:"bytes,10,opt,name=payment,proto3" json:"payment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -996,7 +997,7 @@ type CreateReceivingAddressRequest struct {
 	// Only its label is read.
 	ReceivingAddress *ReceivingAddress `protobuf:"bytes,1,opt,name=receiving_address,json=receivingAddress,proto3" json:"receiving_address,omitempty"`
 	// An idempotency key of up to 64 bytes, such as the number of an invoice. The log keeps it for ever, and all members
-	// can read it. If it is empty, the member chooses one.
+	// can read it. If it is empty, the member generates a key.
 	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1095,11 +1096,11 @@ func (x *GetReceivingAddressRequest) GetName() string {
 // The request of ListReceivingAddresses.
 type ListReceivingAddressesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of results. The default is 50, and more than 500 means 500.
+	// The largest number of results. The default is 50, and values above 500 are treated as 500.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the fields address, label, member.name, request_id and paid.
+	// A filter expression over the fields address, label, member.name, request_id and paid.
 	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1159,7 +1160,7 @@ func (x *ListReceivingAddressesRequest) GetFilter() string {
 // The response of ListReceivingAddresses.
 type ListReceivingAddressesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One page.
+	// One page of results.
 	ReceivingAddresses []*ReceivingAddress `protobuf:"bytes,1,rep,name=receiving_addresses,json=receivingAddresses,proto3" json:"receiving_addresses,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -1214,11 +1215,11 @@ func (x *ListReceivingAddressesResponse) GetNextPageToken() string {
 // The request of ListUtxos.
 type ListUtxosRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of results. The default is 50, and more than 500 means 500.
+	// The largest number of results. The default is 50, and values above 500 are treated as 500.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Conditions on the fields address, coinbase and payment.
+	// A filter expression over the fields address, coinbase and payment.
 	Filter string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	// The account whose UTXOs are listed. The default is "treasury".
 	Account       string `protobuf:"bytes,4,opt,name=account,proto3" json:"account,omitempty"`
@@ -1287,7 +1288,7 @@ func (x *ListUtxosRequest) GetAccount() string {
 // The response of ListUtxos.
 type ListUtxosResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One page.
+	// One page of results.
 	Utxos []*Utxo `protobuf:"bytes,1,rep,name=utxos,proto3" json:"utxos,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -1405,11 +1406,11 @@ type WalletStatus_Node struct {
 	BlockHash string `protobuf:"bytes,3,opt,name=block_hash,json=blockHash,proto3" json:"block_hash,omitempty"`
 	// False while the node knows that it is behind the network.
 	Synced bool `protobuf:"varint,4,opt,name=synced,proto3" json:"synced,omitempty"`
-	// How far an unsynced node has come, for people.
+	// How far an unsynced node has come, as human-readable text.
 	Progress string `protobuf:"bytes,5,opt,name=progress,proto3" json:"progress,omitempty"`
 	// Whether it relays transactions of version 3 (BIP 431).
 	RelaysTruc bool `protobuf:"varint,6,opt,name=relays_truc,json=relaysTruc,proto3" json:"relays_truc,omitempty"`
-	// Its estimate for confirmation within three blocks, or 0 if it has none.
+	// Its fee rate estimate for confirmation within three blocks, or 0 if it has no estimate.
 	FeeRateSatPerKvb int64 `protobuf:"varint,7,opt,name=fee_rate_sat_per_kvb,json=feeRateSatPerKvb,proto3" json:"fee_rate_sat_per_kvb,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -1494,7 +1495,7 @@ func (x *WalletStatus_Node) GetFeeRateSatPerKvb() int64 {
 	return 0
 }
 
-// A member's statement that it votes for no spend and signs none.
+// A member's announcement that it neither votes for spends nor signs them.
 type WalletStatus_Pause struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The member.
@@ -1549,7 +1550,7 @@ func (x *WalletStatus_Pause) GetReason() string {
 	return ""
 }
 
-// A transaction that has spent the federation's UTXOs, and that the log does not know.
+// A transaction that has spent the federation's UTXOs, but is not recorded in the log.
 type WalletStatus_UnknownSpend struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The transaction.

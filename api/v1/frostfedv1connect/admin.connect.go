@@ -58,21 +58,23 @@ const (
 
 // AdminServiceClient is a client for the frostfed.v1.AdminService service.
 type AdminServiceClient interface {
-	// Creates a token, and returns its secret this one time. Only a caller of the operator's socket without a token can
-	// do this, so that no token outlives its revocation by creating another.
+	// Creates a token and returns its secret, which cannot be retrieved later. The call is allowed only on the operator's
+	// Unix socket and without a token. Otherwise the holder of a token could create another token, and keep access after
+	// the first is revoked.
 	CreateToken(context.Context, *v1.CreateTokenRequest) (*v1.CreateTokenResponse, error)
 	// Lists all tokens, and then all sessions, oldest first. There are at most 384, so the list has no pages.
 	ListTokens(context.Context, *v1.ListTokensRequest) (*v1.ListTokensResponse, error)
-	// Ends a token or a session at once, with its calls and streams. The effects of its earlier calls remain.
+	// Revokes a token or a session immediately, and aborts its running calls and streams. Its earlier calls are not
+	// undone.
 	RevokeToken(context.Context, *v1.RevokeTokenRequest) (*v1.Token, error)
-	// Starts the listener of the member's page, and returns a secret for TradeSession. Like CreateToken, it needs the
-	// operator's socket.
+	// Starts serving the member's web page, and returns a one-time secret for TradeSession. Like CreateToken, the call is
+	// allowed only on the operator's Unix socket.
 	CreateSession(context.Context, *v1.CreateSessionRequest) (*v1.CreateSessionResponse, error)
 	// Exchanges the secret of CreateSession for a token. A secret works once, within a minute. The call needs no token.
 	TradeSession(context.Context, *v1.TradeSessionRequest) (*v1.TradeSessionResponse, error)
 	// Lists the calls that needed more than RIGHT_READ, newest first.
 	ListAuditEntries(context.Context, *v1.ListAuditEntriesRequest) (*v1.ListAuditEntriesResponse, error)
-	// Has the program read its configuration again. After an error the old configuration stays in force.
+	// Makes the program reload its configuration. If the call fails, the old configuration stays in effect.
 	Reload(context.Context, *v1.ReloadRequest) (*v1.ReloadResponse, error)
 	// Asks the program to stop the member, and returns without waiting for that.
 	Stop(context.Context, *v1.StopRequest) (*v1.StopResponse, error)
@@ -231,21 +233,23 @@ func (c *adminServiceClient) Stop(ctx context.Context, req *v1.StopRequest) (*v1
 
 // AdminServiceHandler is an implementation of the frostfed.v1.AdminService service.
 type AdminServiceHandler interface {
-	// Creates a token, and returns its secret this one time. Only a caller of the operator's socket without a token can
-	// do this, so that no token outlives its revocation by creating another.
+	// Creates a token and returns its secret, which cannot be retrieved later. The call is allowed only on the operator's
+	// Unix socket and without a token. Otherwise the holder of a token could create another token, and keep access after
+	// the first is revoked.
 	CreateToken(context.Context, *v1.CreateTokenRequest) (*v1.CreateTokenResponse, error)
 	// Lists all tokens, and then all sessions, oldest first. There are at most 384, so the list has no pages.
 	ListTokens(context.Context, *v1.ListTokensRequest) (*v1.ListTokensResponse, error)
-	// Ends a token or a session at once, with its calls and streams. The effects of its earlier calls remain.
+	// Revokes a token or a session immediately, and aborts its running calls and streams. Its earlier calls are not
+	// undone.
 	RevokeToken(context.Context, *v1.RevokeTokenRequest) (*v1.Token, error)
-	// Starts the listener of the member's page, and returns a secret for TradeSession. Like CreateToken, it needs the
-	// operator's socket.
+	// Starts serving the member's web page, and returns a one-time secret for TradeSession. Like CreateToken, the call is
+	// allowed only on the operator's Unix socket.
 	CreateSession(context.Context, *v1.CreateSessionRequest) (*v1.CreateSessionResponse, error)
 	// Exchanges the secret of CreateSession for a token. A secret works once, within a minute. The call needs no token.
 	TradeSession(context.Context, *v1.TradeSessionRequest) (*v1.TradeSessionResponse, error)
 	// Lists the calls that needed more than RIGHT_READ, newest first.
 	ListAuditEntries(context.Context, *v1.ListAuditEntriesRequest) (*v1.ListAuditEntriesResponse, error)
-	// Has the program read its configuration again. After an error the old configuration stays in force.
+	// Makes the program reload its configuration. If the call fails, the old configuration stays in effect.
 	Reload(context.Context, *v1.ReloadRequest) (*v1.ReloadResponse, error)
 	// Asks the program to stop the member, and returns without waiting for that.
 	Stop(context.Context, *v1.StopRequest) (*v1.StopResponse, error)

@@ -204,71 +204,77 @@ const (
 
 // MemberServiceClient is a client for the frostfed.v1.MemberService service.
 type MemberServiceClient interface {
-	// Returns the state of this member, and all that it is waiting for. If the log has taken no command of this member
-	// for 30 seconds, the member first tests the log as CheckHealth does, for up to five seconds.
+	// Returns the state of this member, and everything that it is waiting for. If no command of this member was committed
+	// to the log in the last 30 seconds, the call first runs the test of CheckHealth for up to five seconds.
 	GetStatus(context.Context, *v1.GetStatusRequest) (*v1.Status, error)
-	// Tests whether the log moves. The member submits a statement without effect, and is healthy if the log takes it in
-	// time, which needs the votes of t members. Concurrent calls share one statement.
+	// Tests whether consensus makes progress. The member submits a no-op to the log, and is healthy if the no-op is
+	// committed before the timeout, which needs the votes of t members. Concurrent calls share one no-op.
 	CheckHealth(context.Context, *v1.CheckHealthRequest) (*v1.CheckHealthResponse, error)
 	// Returns a member, an applicant, or a node that has left recently.
 	GetMember(context.Context, *v1.GetMemberRequest) (*v1.Member, error)
 	// Lists members, applicants and nodes that have left recently, ordered by name.
 	ListMembers(context.Context, *v1.ListMembersRequest) (*v1.ListMembersResponse, error)
-	// Lists all committees since the founding, oldest first. A former member whose card this member has never seen has
-	// its peer ID as its display name.
+	// Lists all committees (successive sets of members) since the founding, oldest first. If this member has never seen
+	// the card of a former member, it uses that member's peer ID as the display name.
 	ListCommittees(context.Context, *v1.ListCommitteesRequest) (*v1.ListCommitteesResponse, error)
-	// Returns what a newcomer needs to follow the log. An invitation is not stored, holds no secret and grants nothing.
+	// Returns an invitation, with which a new node can find the federation and verify its log. An invitation is not
+	// stored, contains no secret and grants no rights.
 	GetInvitation(context.Context, *v1.GetInvitationRequest) (*v1.Invitation, error)
-	// Announces that this member leaves, and returns when the log holds the announcement. It needs no approval and cannot
-	// be undone. Keep the member running until its role is ROLE_DEPARTED.
+	// Announces that this member is leaving, and returns when the announcement is committed to the log. Leaving needs no
+	// approval and cannot be undone. Keep the member running until its role is ROLE_DEPARTED.
 	Leave(context.Context, *v1.LeaveRequest) (*v1.LeaveResponse, error)
-	// Ends the abstention of a member that was restored, or that has seen votes of a copy of itself. Call it only if the
-	// log cannot go on without this member, and you are sure that no copy runs. The member may contradict a vote that it
-	// has forgotten, and so counts as one of the f faulty members.
+	// Makes this member cast consensus votes again. A member stops voting after it was restored from a backup, or when it
+	// sees votes from another running copy of itself. Call Vouch only if the log cannot advance without this member, and
+	// you are sure that no other copy is running. The member may cast a vote that conflicts with an earlier vote of which
+	// it has no record, so it counts as one of the f faulty members that the federation tolerates.
 	Vouch(context.Context, *v1.VouchRequest) (*v1.VouchResponse, error)
-	// Puts a change to the vote, and returns when the log holds the proposal. The other members then vote on it; they do
-	// not create it again.
+	// Proposes a change, and returns when the proposal is committed to the log. The other members then vote on this
+	// proposal; they should not create their own.
 	CreateProposal(context.Context, *v1.CreateProposalRequest) (*v1.Proposal, error)
-	// Returns a proposal that is open, or that has ended and is still kept.
+	// Returns a proposal that is open, or that has ended and has not been pruned yet.
 	GetProposal(context.Context, *v1.GetProposalRequest) (*v1.Proposal, error)
 	// Lists proposals, oldest first.
 	ListProposals(context.Context, *v1.ListProposalsRequest) (*v1.ListProposalsResponse, error)
-	// Casts or changes this member's vote, and returns when the log holds the vote. If the proposal has ended, the call
-	// succeeds only if the same vote was counted.
+	// Casts or changes this member's vote, and returns when the vote is committed to the log. If the proposal has already
+	// ended, the call succeeds only if this member's vote was counted and equals the requested vote.
 	VoteProposal(context.Context, *v1.VoteProposalRequest) (*v1.Proposal, error)
-	// Ends a proposal of this member, and returns when the log holds the withdrawal.
+	// Withdraws a proposal that this member created, and returns when the withdrawal is committed to the log.
 	WithdrawProposal(context.Context, *v1.WithdrawProposalRequest) (*v1.Proposal, error)
-	// Returns a proposal as soon as it has ended, or as it is when the time is up.
+	// Waits until a proposal has ended, and returns it. If the timeout expires first, the call returns the open proposal.
 	WaitProposal(context.Context, *v1.WaitProposalRequest) (*v1.Proposal, error)
 	// Returns a key. To make or retire a key, create a proposal.
 	GetKey(context.Context, *v1.GetKeyRequest) (*v1.Key, error)
-	// Lists the keys that exist or will be made, ordered by name.
+	// Lists the existing keys and the approved keys that are still being generated, ordered by name.
 	ListKeys(context.Context, *v1.ListKeysRequest) (*v1.ListKeysResponse, error)
 	// Derives the Taproot addresses of a usable signer key of SUITE_BITCOIN, ordered by index. It reserves nothing.
 	ListAddresses(context.Context, *v1.ListAddressesRequest) (*v1.ListAddressesResponse, error)
-	// Asks the members' validators for a signature. It returns when the request is on this member's disk.
+	// Requests a signature, which each member's validator (the application's own check) must approve or refuse. The call
+	// returns when the request is stored on this member's disk.
 	CreateSigningRequest(context.Context, *v1.CreateSigningRequestRequest) (*v1.SigningRequest, error)
 	// Returns a signing request of this member, or an open signing request of another member.
 	GetSigningRequest(context.Context, *v1.GetSigningRequestRequest) (*v1.SigningRequest, error)
 	// Lists signing requests in the order of their arrival.
 	ListSigningRequests(context.Context, *v1.ListSigningRequestsRequest) (*v1.ListSigningRequestsResponse, error)
-	// Ends an open signing request of this member. Members may have signed already. A request that has ended is returned
-	// as it is.
+	// Cancels an open signing request of this member. Other members may already have signed it. If the request has
+	// already ended, the call returns it unchanged.
 	CancelSigningRequest(context.Context, *v1.CancelSigningRequestRequest) (*v1.SigningRequest, error)
-	// Returns a signing request of this member as soon as it has ended, or as it is when the time is up.
+	// Waits until a signing request of this member has ended, and returns it. If the timeout expires first, the call
+	// returns the open request.
 	WaitSigningRequest(context.Context, *v1.WaitSigningRequestRequest) (*v1.SigningRequest, error)
 	// Returns a proof of cheating, with its file.
 	GetEvidence(context.Context, *v1.GetEvidenceRequest) (*v1.Evidence, error)
 	// Lists the proofs of cheating in this member's data folder, ordered by name and without their files.
 	ListEvidence(context.Context, *v1.ListEvidenceRequest) (*v1.ListEvidenceResponse, error)
-	// Streams what happens from now on. Events are not stored: read the state after TYPE_STARTED, which comes first, and
-	// again after each TYPE_MISSED.
+	// Streams this member's events from now on. Events are not stored, so a client should read the current state after
+	// TYPE_STARTED, which is the first event, and again after each TYPE_MISSED.
 	StreamEvents(context.Context, *v1.StreamEventsRequest) (*connect.ServerStreamForClient[v1.Event], error)
 	// Returns the balances of the treasury and of all other accounts.
 	GetBalance(context.Context, *v1.GetBalanceRequest) (*v1.Balance, error)
-	// Returns the federation's tip and fee rate, the state of this member's Bitcoin node, and the pauses.
+	// Returns the federation's chain tip and fee rate, the state of this member's Bitcoin node, and any pauses of
+	// spending.
 	GetWalletStatus(context.Context, *v1.GetWalletStatusRequest) (*v1.WalletStatus, error)
-	// Reserves an address of the treasury, and returns when the log holds the reservation. It needs no approval.
+	// Reserves a receiving address of the treasury, and returns when the reservation is committed to the log. It needs no
+	// approval.
 	CreateReceivingAddress(context.Context, *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error)
 	// Returns a receiving address of any member.
 	GetReceivingAddress(context.Context, *v1.GetReceivingAddressRequest) (*v1.ReceivingAddress, error)
@@ -278,47 +284,54 @@ type MemberServiceClient interface {
 	ListUtxos(context.Context, *v1.ListUtxosRequest) (*v1.ListUtxosResponse, error)
 	// Lists the entries of this member's ledger, oldest first.
 	ListLedgerEntries(context.Context, *v1.ListLedgerEntriesRequest) (*v1.ListLedgerEntriesResponse, error)
-	// Sends the entries of the ledger after a number, and then each new entry. It never skips an entry, so a client can
-	// rebuild every balance from this stream alone, and can continue after a restart.
+	// Streams the ledger entries that follow after_number, and then each new entry. The stream never skips an entry, so a
+	// client can rebuild every balance from it alone, and can resume after a restart.
 	StreamLedger(context.Context, *v1.StreamLedgerRequest) (*connect.ServerStreamForClient[v1.StreamLedgerResponse], error)
-	// Is this member's approval of an order, and returns when t members have approved. Members whose validators check
-	// spends approve by themselves. Other members make the same call, or vote on the proposal. This member's limits and
-	// validator apply. To return before the members have voted, create a proposal instead.
+	// Votes to pay an order (a list of payees, or a PSBT), and returns when t members have approved it. A member whose
+	// validator checks spends votes automatically. The other members approve by making the same call, or by voting on the
+	// proposal. This member's own vote is subject to its spending limits and its validator. To return before the members
+	// have voted, use CreateProposal instead.
 	CreatePayout(context.Context, *v1.CreatePayoutRequest) (*v1.Payout, error)
-	// Turns the text of a payout file into an order, so that no client needs a parser of its own. A bad list is no error.
+	// Parses the text of a payout file into an order, so that clients need no parser of their own. If the list is
+	// invalid, the call still succeeds and returns the problems in its response.
 	ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error)
-	// Tells what CreatePayout would do with an order, and changes nothing. Only a malformed order is an error.
+	// Reports what CreatePayout would do with an order, and changes nothing. The call fails only if the order is
+	// malformed.
 	CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error)
-	// Returns a payout that the members have accepted. Until then it is only a proposal.
+	// Returns a payout that the members have approved. Before the approval, a payout exists only as a proposal.
 	GetPayout(context.Context, *v1.GetPayoutRequest) (*v1.Payout, error)
 	// Lists payouts, oldest first and without their orders.
 	ListPayouts(context.Context, *v1.ListPayoutsRequest) (*v1.ListPayoutsResponse, error)
-	// Returns a payout as soon as it has reached a state, or as it is when the time is up.
+	// Waits until a payout has reached the requested state, and returns it. If the timeout expires first, the call
+	// returns the payout in its current state.
 	WaitPayout(context.Context, *v1.WaitPayoutRequest) (*v1.Payout, error)
-	// Is this member's approval of cancelling a payout, and returns when t members have approved. Rows that a transaction
-	// pays already may be paid all the same, so only the payout's final state tells the result.
+	// Votes to cancel a payout, and returns when t members have approved the cancellation. Payees that are already in a
+	// transaction may still be paid, so only the payout's final state shows whether the cancellation worked.
 	CancelPayout(context.Context, *v1.CancelPayoutRequest) (*v1.Payout, error)
-	// Returns a payment whose result is not yet 100 deep, with its signed transaction.
+	// Returns a payment with its signed transaction. A payment is available until its outcome has 100 confirmations.
 	GetPayment(context.Context, *v1.GetPaymentRequest) (*v1.Payment, error)
-	// Lists the payments of all accounts that no block has decided, oldest first.
+	// Lists the payments of all accounts that are neither confirmed nor conflicted, oldest first.
 	ListPayments(context.Context, *v1.ListPaymentsRequest) (*v1.ListPaymentsResponse, error)
-	// Returns this member's limits.
+	// Returns this member's spending limits.
 	GetLimits(context.Context, *v1.GetLimitsRequest) (*v1.Limits, error)
-	// Stops this member at once from voting for spends and from signing them. It returns when the log holds the pause,
-	// which then survives a restart. After an unknown outcome the pause holds at least until the member stops.
+	// Immediately stops this member from voting for spends and from signing them. The call returns when the pause is
+	// committed to the log, after which the pause survives a restart. If the call fails with REASON_OUTCOME_UNKNOWN, the
+	// member stays paused at least until its process stops.
 	PauseSpending(context.Context, *v1.PauseSpendingRequest) (*v1.PauseSpendingResponse, error)
-	// Ends this member's pause, and returns when the log shows that.
+	// Ends this member's pause, and returns when that change is committed to the log.
 	UnpauseSpending(context.Context, *v1.UnpauseSpendingRequest) (*v1.UnpauseSpendingResponse, error)
 	// Returns the terms of the bonds, and their fee reserve.
 	GetBondStatus(context.Context, *v1.GetBondStatusRequest) (*v1.BondStatus, error)
-	// Lists the bonds, ordered by the names of their owners' resources.
+	// Lists the bonds, ordered by the resource name of the owner ("members/{peer ID}").
 	ListBonds(context.Context, *v1.ListBondsRequest) (*v1.ListBondsResponse, error)
-	// Returns where a node pays its deposit. It also works at a newcomer that has only its invitation.
+	// Returns the address to which a node pays the deposit for its bond. The call also works on a new node that has an
+	// invitation and has not been admitted yet.
 	GetDepositAddress(context.Context, *v1.GetDepositAddressRequest) (*v1.DepositAddress, error)
-	// Asks this member's Bitcoin node whether an output is a newcomer's deposit, unspent and 6 deep. Call it before you
-	// propose the admission, and before you vote for it.
+	// Checks with this member's Bitcoin node that an output is the deposit of a new member, is unspent, and has 6
+	// confirmations. Call it before you propose the admission, and before you vote for it.
 	VerifyDeposit(context.Context, *v1.VerifyDepositRequest) (*v1.Deposit, error)
-	// Returns a bond transition with its proof, for which it reads blocks from this member's Bitcoin node.
+	// Returns a bond transition (a transaction that locks, renews or refunds bonds) with its proof. To build the proof,
+	// the member reads blocks from its Bitcoin node.
 	GetTransition(context.Context, *v1.GetTransitionRequest) (*v1.Transition, error)
 	// Lists the bond transitions, oldest first and without their proofs.
 	ListTransitions(context.Context, *v1.ListTransitionsRequest) (*v1.ListTransitionsResponse, error)
@@ -330,18 +343,19 @@ type MemberServiceClient interface {
 	GetMiner(context.Context, *v1.GetMinerRequest) (*v1.Miner, error)
 	// Lists the UTXOs of the pool, ordered by name.
 	ListPoolUtxos(context.Context, *v1.ListPoolUtxosRequest) (*v1.ListPoolUtxosResponse, error)
-	// Returns a reward whose table can still change.
+	// Returns a mining reward whose table (its division among miners) can still change.
 	GetReward(context.Context, *v1.GetRewardRequest) (*v1.Reward, error)
-	// Lists the rewards whose tables can still change, ordered by name.
+	// Lists the mining rewards whose tables (their division among miners) can still change, ordered by name.
 	ListRewards(context.Context, *v1.ListRewardsRequest) (*v1.ListRewardsResponse, error)
-	// Lists who owns a UTXO or a reward, or whom a payday pays, ordered by account_id. A page token becomes invalid when
-	// the table changes.
+	// Lists the miners and amounts of a UTXO, a reward or a payday (the daily payment to miners), ordered by account_id.
+	// A page token becomes invalid when the table changes.
 	ListTableRows(context.Context, *v1.ListTableRowsRequest) (*v1.ListTableRowsResponse, error)
-	// Is this member's vote for a reward's first or next table, and returns when t members have given the same table.
-	// After an unknown outcome the vote stands until it is withdrawn, any table is decided, or the member stops.
+	// Votes for a table that divides a reward among miners, as its first table or as a replacement. The call returns when
+	// t members have voted for the same table. If it fails with REASON_OUTCOME_UNKNOWN, the vote remains valid until it
+	// is withdrawn, the members agree on any table, or this member stops.
 	CorrectReward(context.Context, *v1.CorrectRewardRequest) (*v1.Reward, error)
-	// Takes back this member's vote for a table. The table can still be decided until the log holds the member's next
-	// command.
+	// Withdraws the vote that this member cast with CorrectReward. The vote can still be counted until this member's next
+	// command is committed to the log.
 	WithdrawCorrection(context.Context, *v1.WithdrawCorrectionRequest) (*v1.WithdrawCorrectionResponse, error)
 }
 
@@ -1374,71 +1388,77 @@ func (c *memberServiceClient) WithdrawCorrection(ctx context.Context, req *v1.Wi
 
 // MemberServiceHandler is an implementation of the frostfed.v1.MemberService service.
 type MemberServiceHandler interface {
-	// Returns the state of this member, and all that it is waiting for. If the log has taken no command of this member
-	// for 30 seconds, the member first tests the log as CheckHealth does, for up to five seconds.
+	// Returns the state of this member, and everything that it is waiting for. If no command of this member was committed
+	// to the log in the last 30 seconds, the call first runs the test of CheckHealth for up to five seconds.
 	GetStatus(context.Context, *v1.GetStatusRequest) (*v1.Status, error)
-	// Tests whether the log moves. The member submits a statement without effect, and is healthy if the log takes it in
-	// time, which needs the votes of t members. Concurrent calls share one statement.
+	// Tests whether consensus makes progress. The member submits a no-op to the log, and is healthy if the no-op is
+	// committed before the timeout, which needs the votes of t members. Concurrent calls share one no-op.
 	CheckHealth(context.Context, *v1.CheckHealthRequest) (*v1.CheckHealthResponse, error)
 	// Returns a member, an applicant, or a node that has left recently.
 	GetMember(context.Context, *v1.GetMemberRequest) (*v1.Member, error)
 	// Lists members, applicants and nodes that have left recently, ordered by name.
 	ListMembers(context.Context, *v1.ListMembersRequest) (*v1.ListMembersResponse, error)
-	// Lists all committees since the founding, oldest first. A former member whose card this member has never seen has
-	// its peer ID as its display name.
+	// Lists all committees (successive sets of members) since the founding, oldest first. If this member has never seen
+	// the card of a former member, it uses that member's peer ID as the display name.
 	ListCommittees(context.Context, *v1.ListCommitteesRequest) (*v1.ListCommitteesResponse, error)
-	// Returns what a newcomer needs to follow the log. An invitation is not stored, holds no secret and grants nothing.
+	// Returns an invitation, with which a new node can find the federation and verify its log. An invitation is not
+	// stored, contains no secret and grants no rights.
 	GetInvitation(context.Context, *v1.GetInvitationRequest) (*v1.Invitation, error)
-	// Announces that this member leaves, and returns when the log holds the announcement. It needs no approval and cannot
-	// be undone. Keep the member running until its role is ROLE_DEPARTED.
+	// Announces that this member is leaving, and returns when the announcement is committed to the log. Leaving needs no
+	// approval and cannot be undone. Keep the member running until its role is ROLE_DEPARTED.
 	Leave(context.Context, *v1.LeaveRequest) (*v1.LeaveResponse, error)
-	// Ends the abstention of a member that was restored, or that has seen votes of a copy of itself. Call it only if the
-	// log cannot go on without this member, and you are sure that no copy runs. The member may contradict a vote that it
-	// has forgotten, and so counts as one of the f faulty members.
+	// Makes this member cast consensus votes again. A member stops voting after it was restored from a backup, or when it
+	// sees votes from another running copy of itself. Call Vouch only if the log cannot advance without this member, and
+	// you are sure that no other copy is running. The member may cast a vote that conflicts with an earlier vote of which
+	// it has no record, so it counts as one of the f faulty members that the federation tolerates.
 	Vouch(context.Context, *v1.VouchRequest) (*v1.VouchResponse, error)
-	// Puts a change to the vote, and returns when the log holds the proposal. The other members then vote on it; they do
-	// not create it again.
+	// Proposes a change, and returns when the proposal is committed to the log. The other members then vote on this
+	// proposal; they should not create their own.
 	CreateProposal(context.Context, *v1.CreateProposalRequest) (*v1.Proposal, error)
-	// Returns a proposal that is open, or that has ended and is still kept.
+	// Returns a proposal that is open, or that has ended and has not been pruned yet.
 	GetProposal(context.Context, *v1.GetProposalRequest) (*v1.Proposal, error)
 	// Lists proposals, oldest first.
 	ListProposals(context.Context, *v1.ListProposalsRequest) (*v1.ListProposalsResponse, error)
-	// Casts or changes this member's vote, and returns when the log holds the vote. If the proposal has ended, the call
-	// succeeds only if the same vote was counted.
+	// Casts or changes this member's vote, and returns when the vote is committed to the log. If the proposal has already
+	// ended, the call succeeds only if this member's vote was counted and equals the requested vote.
 	VoteProposal(context.Context, *v1.VoteProposalRequest) (*v1.Proposal, error)
-	// Ends a proposal of this member, and returns when the log holds the withdrawal.
+	// Withdraws a proposal that this member created, and returns when the withdrawal is committed to the log.
 	WithdrawProposal(context.Context, *v1.WithdrawProposalRequest) (*v1.Proposal, error)
-	// Returns a proposal as soon as it has ended, or as it is when the time is up.
+	// Waits until a proposal has ended, and returns it. If the timeout expires first, the call returns the open proposal.
 	WaitProposal(context.Context, *v1.WaitProposalRequest) (*v1.Proposal, error)
 	// Returns a key. To make or retire a key, create a proposal.
 	GetKey(context.Context, *v1.GetKeyRequest) (*v1.Key, error)
-	// Lists the keys that exist or will be made, ordered by name.
+	// Lists the existing keys and the approved keys that are still being generated, ordered by name.
 	ListKeys(context.Context, *v1.ListKeysRequest) (*v1.ListKeysResponse, error)
 	// Derives the Taproot addresses of a usable signer key of SUITE_BITCOIN, ordered by index. It reserves nothing.
 	ListAddresses(context.Context, *v1.ListAddressesRequest) (*v1.ListAddressesResponse, error)
-	// Asks the members' validators for a signature. It returns when the request is on this member's disk.
+	// Requests a signature, which each member's validator (the application's own check) must approve or refuse. The call
+	// returns when the request is stored on this member's disk.
 	CreateSigningRequest(context.Context, *v1.CreateSigningRequestRequest) (*v1.SigningRequest, error)
 	// Returns a signing request of this member, or an open signing request of another member.
 	GetSigningRequest(context.Context, *v1.GetSigningRequestRequest) (*v1.SigningRequest, error)
 	// Lists signing requests in the order of their arrival.
 	ListSigningRequests(context.Context, *v1.ListSigningRequestsRequest) (*v1.ListSigningRequestsResponse, error)
-	// Ends an open signing request of this member. Members may have signed already. A request that has ended is returned
-	// as it is.
+	// Cancels an open signing request of this member. Other members may already have signed it. If the request has
+	// already ended, the call returns it unchanged.
 	CancelSigningRequest(context.Context, *v1.CancelSigningRequestRequest) (*v1.SigningRequest, error)
-	// Returns a signing request of this member as soon as it has ended, or as it is when the time is up.
+	// Waits until a signing request of this member has ended, and returns it. If the timeout expires first, the call
+	// returns the open request.
 	WaitSigningRequest(context.Context, *v1.WaitSigningRequestRequest) (*v1.SigningRequest, error)
 	// Returns a proof of cheating, with its file.
 	GetEvidence(context.Context, *v1.GetEvidenceRequest) (*v1.Evidence, error)
 	// Lists the proofs of cheating in this member's data folder, ordered by name and without their files.
 	ListEvidence(context.Context, *v1.ListEvidenceRequest) (*v1.ListEvidenceResponse, error)
-	// Streams what happens from now on. Events are not stored: read the state after TYPE_STARTED, which comes first, and
-	// again after each TYPE_MISSED.
+	// Streams this member's events from now on. Events are not stored, so a client should read the current state after
+	// TYPE_STARTED, which is the first event, and again after each TYPE_MISSED.
 	StreamEvents(context.Context, *v1.StreamEventsRequest, *connect.ServerStream[v1.Event]) error
 	// Returns the balances of the treasury and of all other accounts.
 	GetBalance(context.Context, *v1.GetBalanceRequest) (*v1.Balance, error)
-	// Returns the federation's tip and fee rate, the state of this member's Bitcoin node, and the pauses.
+	// Returns the federation's chain tip and fee rate, the state of this member's Bitcoin node, and any pauses of
+	// spending.
 	GetWalletStatus(context.Context, *v1.GetWalletStatusRequest) (*v1.WalletStatus, error)
-	// Reserves an address of the treasury, and returns when the log holds the reservation. It needs no approval.
+	// Reserves a receiving address of the treasury, and returns when the reservation is committed to the log. It needs no
+	// approval.
 	CreateReceivingAddress(context.Context, *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error)
 	// Returns a receiving address of any member.
 	GetReceivingAddress(context.Context, *v1.GetReceivingAddressRequest) (*v1.ReceivingAddress, error)
@@ -1448,47 +1468,54 @@ type MemberServiceHandler interface {
 	ListUtxos(context.Context, *v1.ListUtxosRequest) (*v1.ListUtxosResponse, error)
 	// Lists the entries of this member's ledger, oldest first.
 	ListLedgerEntries(context.Context, *v1.ListLedgerEntriesRequest) (*v1.ListLedgerEntriesResponse, error)
-	// Sends the entries of the ledger after a number, and then each new entry. It never skips an entry, so a client can
-	// rebuild every balance from this stream alone, and can continue after a restart.
+	// Streams the ledger entries that follow after_number, and then each new entry. The stream never skips an entry, so a
+	// client can rebuild every balance from it alone, and can resume after a restart.
 	StreamLedger(context.Context, *v1.StreamLedgerRequest, *connect.ServerStream[v1.StreamLedgerResponse]) error
-	// Is this member's approval of an order, and returns when t members have approved. Members whose validators check
-	// spends approve by themselves. Other members make the same call, or vote on the proposal. This member's limits and
-	// validator apply. To return before the members have voted, create a proposal instead.
+	// Votes to pay an order (a list of payees, or a PSBT), and returns when t members have approved it. A member whose
+	// validator checks spends votes automatically. The other members approve by making the same call, or by voting on the
+	// proposal. This member's own vote is subject to its spending limits and its validator. To return before the members
+	// have voted, use CreateProposal instead.
 	CreatePayout(context.Context, *v1.CreatePayoutRequest) (*v1.Payout, error)
-	// Turns the text of a payout file into an order, so that no client needs a parser of its own. A bad list is no error.
+	// Parses the text of a payout file into an order, so that clients need no parser of their own. If the list is
+	// invalid, the call still succeeds and returns the problems in its response.
 	ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error)
-	// Tells what CreatePayout would do with an order, and changes nothing. Only a malformed order is an error.
+	// Reports what CreatePayout would do with an order, and changes nothing. The call fails only if the order is
+	// malformed.
 	CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error)
-	// Returns a payout that the members have accepted. Until then it is only a proposal.
+	// Returns a payout that the members have approved. Before the approval, a payout exists only as a proposal.
 	GetPayout(context.Context, *v1.GetPayoutRequest) (*v1.Payout, error)
 	// Lists payouts, oldest first and without their orders.
 	ListPayouts(context.Context, *v1.ListPayoutsRequest) (*v1.ListPayoutsResponse, error)
-	// Returns a payout as soon as it has reached a state, or as it is when the time is up.
+	// Waits until a payout has reached the requested state, and returns it. If the timeout expires first, the call
+	// returns the payout in its current state.
 	WaitPayout(context.Context, *v1.WaitPayoutRequest) (*v1.Payout, error)
-	// Is this member's approval of cancelling a payout, and returns when t members have approved. Rows that a transaction
-	// pays already may be paid all the same, so only the payout's final state tells the result.
+	// Votes to cancel a payout, and returns when t members have approved the cancellation. Payees that are already in a
+	// transaction may still be paid, so only the payout's final state shows whether the cancellation worked.
 	CancelPayout(context.Context, *v1.CancelPayoutRequest) (*v1.Payout, error)
-	// Returns a payment whose result is not yet 100 deep, with its signed transaction.
+	// Returns a payment with its signed transaction. A payment is available until its outcome has 100 confirmations.
 	GetPayment(context.Context, *v1.GetPaymentRequest) (*v1.Payment, error)
-	// Lists the payments of all accounts that no block has decided, oldest first.
+	// Lists the payments of all accounts that are neither confirmed nor conflicted, oldest first.
 	ListPayments(context.Context, *v1.ListPaymentsRequest) (*v1.ListPaymentsResponse, error)
-	// Returns this member's limits.
+	// Returns this member's spending limits.
 	GetLimits(context.Context, *v1.GetLimitsRequest) (*v1.Limits, error)
-	// Stops this member at once from voting for spends and from signing them. It returns when the log holds the pause,
-	// which then survives a restart. After an unknown outcome the pause holds at least until the member stops.
+	// Immediately stops this member from voting for spends and from signing them. The call returns when the pause is
+	// committed to the log, after which the pause survives a restart. If the call fails with REASON_OUTCOME_UNKNOWN, the
+	// member stays paused at least until its process stops.
 	PauseSpending(context.Context, *v1.PauseSpendingRequest) (*v1.PauseSpendingResponse, error)
-	// Ends this member's pause, and returns when the log shows that.
+	// Ends this member's pause, and returns when that change is committed to the log.
 	UnpauseSpending(context.Context, *v1.UnpauseSpendingRequest) (*v1.UnpauseSpendingResponse, error)
 	// Returns the terms of the bonds, and their fee reserve.
 	GetBondStatus(context.Context, *v1.GetBondStatusRequest) (*v1.BondStatus, error)
-	// Lists the bonds, ordered by the names of their owners' resources.
+	// Lists the bonds, ordered by the resource name of the owner ("members/{peer ID}").
 	ListBonds(context.Context, *v1.ListBondsRequest) (*v1.ListBondsResponse, error)
-	// Returns where a node pays its deposit. It also works at a newcomer that has only its invitation.
+	// Returns the address to which a node pays the deposit for its bond. The call also works on a new node that has an
+	// invitation and has not been admitted yet.
 	GetDepositAddress(context.Context, *v1.GetDepositAddressRequest) (*v1.DepositAddress, error)
-	// Asks this member's Bitcoin node whether an output is a newcomer's deposit, unspent and 6 deep. Call it before you
-	// propose the admission, and before you vote for it.
+	// Checks with this member's Bitcoin node that an output is the deposit of a new member, is unspent, and has 6
+	// confirmations. Call it before you propose the admission, and before you vote for it.
 	VerifyDeposit(context.Context, *v1.VerifyDepositRequest) (*v1.Deposit, error)
-	// Returns a bond transition with its proof, for which it reads blocks from this member's Bitcoin node.
+	// Returns a bond transition (a transaction that locks, renews or refunds bonds) with its proof. To build the proof,
+	// the member reads blocks from its Bitcoin node.
 	GetTransition(context.Context, *v1.GetTransitionRequest) (*v1.Transition, error)
 	// Lists the bond transitions, oldest first and without their proofs.
 	ListTransitions(context.Context, *v1.ListTransitionsRequest) (*v1.ListTransitionsResponse, error)
@@ -1500,18 +1527,19 @@ type MemberServiceHandler interface {
 	GetMiner(context.Context, *v1.GetMinerRequest) (*v1.Miner, error)
 	// Lists the UTXOs of the pool, ordered by name.
 	ListPoolUtxos(context.Context, *v1.ListPoolUtxosRequest) (*v1.ListPoolUtxosResponse, error)
-	// Returns a reward whose table can still change.
+	// Returns a mining reward whose table (its division among miners) can still change.
 	GetReward(context.Context, *v1.GetRewardRequest) (*v1.Reward, error)
-	// Lists the rewards whose tables can still change, ordered by name.
+	// Lists the mining rewards whose tables (their division among miners) can still change, ordered by name.
 	ListRewards(context.Context, *v1.ListRewardsRequest) (*v1.ListRewardsResponse, error)
-	// Lists who owns a UTXO or a reward, or whom a payday pays, ordered by account_id. A page token becomes invalid when
-	// the table changes.
+	// Lists the miners and amounts of a UTXO, a reward or a payday (the daily payment to miners), ordered by account_id.
+	// A page token becomes invalid when the table changes.
 	ListTableRows(context.Context, *v1.ListTableRowsRequest) (*v1.ListTableRowsResponse, error)
-	// Is this member's vote for a reward's first or next table, and returns when t members have given the same table.
-	// After an unknown outcome the vote stands until it is withdrawn, any table is decided, or the member stops.
+	// Votes for a table that divides a reward among miners, as its first table or as a replacement. The call returns when
+	// t members have voted for the same table. If it fails with REASON_OUTCOME_UNKNOWN, the vote remains valid until it
+	// is withdrawn, the members agree on any table, or this member stops.
 	CorrectReward(context.Context, *v1.CorrectRewardRequest) (*v1.Reward, error)
-	// Takes back this member's vote for a table. The table can still be decided until the log holds the member's next
-	// command.
+	// Withdraws the vote that this member cast with CorrectReward. The vote can still be counted until this member's next
+	// command is committed to the log.
 	WithdrawCorrection(context.Context, *v1.WithdrawCorrectionRequest) (*v1.WithdrawCorrectionResponse, error)
 }
 
