@@ -12,9 +12,10 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// DepositAddress returns where this member pays for its bond, and the least amount, which must be in a single output.
-// A founder calls it after [Open], and waits until the founding is complete. A newcomer calls it before its admission,
-// and gives the outpoint of its payment to the members; see [WithDeposit]. The error can be [ErrNoBonds].
+// DepositAddress returns the address to which this member pays the deposit for its bond, and the minimum amount, which
+// must be paid in a single output. A founder calls it after [Open]; the call then blocks until the founding is
+// complete. A new member calls it before its admission, and gives the outpoint of its payment to the existing members;
+// see [WithDeposit]. The error can be [ErrNoBonds].
 func (m *Member) DepositAddress(ctx context.Context) (Payee, error) {
 	deposit, err := m.node.Bonds().DepositAddress(ctx, m.node.Card)
 	return Payee{Address: deposit.Address, Amount: deposit.Amount}, err
@@ -23,17 +24,17 @@ func (m *Member) DepositAddress(ctx context.Context) (Payee, error) {
 // An AdmitOption changes what [Member.Admit] and [Member.Replace] approve.
 type AdmitOption struct{ deposit wire.OutPoint }
 
-// WithDeposit names the newcomer's deposit in a federation with bonds. Unless this member's own Bitcoin node shows the
-// output as unspent, 6 deep and paid to the newcomer's deposit address, the error wraps [ErrDeposit]. The newcomer
-// enters once the transaction that locks its bond is 6 deep.
+// WithDeposit specifies the new member's deposit in a federation with bonds. This member checks with its own Bitcoin
+// node that the output is unspent, has 6 confirmations and pays the new member's deposit address; otherwise the error
+// wraps [ErrDeposit]. The new member joins once the transaction that locks its bond has 6 confirmations.
 func WithDeposit(deposit wire.OutPoint) AdmitOption { return AdmitOption{deposit} }
 
-// An ExitOrder says where [Exit] sends the member's money.
+// An ExitOrder holds the destination and the fee rate for [Exit].
 type ExitOrder struct {
 	To string
 
-	// FeeRate is paid out of the money. Zero means the estimate of Config.Chain. A later call with a higher rate
-	// replaces the transactions.
+	// FeeRate is the fee rate of the withdrawals. The fee is deducted from the withdrawn amount. Zero means the
+	// estimate of Config.Chain. A later call with a higher rate replaces the transactions.
 	FeeRate bitcoin.SatPerKWU
 
 	// Outputs names deposits and refunds that the member has not recorded, such as the deposit of a newcomer that was
@@ -52,12 +53,13 @@ type ExitTx struct {
 	Err       error          // nil if the Bitcoin node has accepted Tx; ErrTooEarly before ValidFrom
 }
 
-// Exit takes the member's money without the federation: its bond once that has not been moved for the delay in the
-// terms, a deposit that never became a bond, and its refund after a departure. It needs only the data folder, the
-// passphrase and a [Config.Chain] with a UTXO set. The member need not be running.
+// Exit withdraws the member's money without the federation. It spends three kinds of output: a bond whose time lock has
+// expired, a deposit that never became a bond, and the member's refund after its departure. It needs only the data
+// folder, the passphrase and a [Config.Chain] with a UTXO set. The member need not be running.
 //
-// Exit signs one transaction for each unspent output, and sends those that are valid already. If it returns an error,
-// such as [ErrNothingToExit], it has sent nothing. To find a refund, it reads the blocks since the member's departure.
+// Exit signs one transaction for each unspent output, and broadcasts the transactions whose time locks have expired. If
+// it returns an error, such as [ErrNothingToExit], it has broadcast nothing. To find a refund, it scans the blocks
+// since the member's departure.
 func Exit(ctx context.Context, cfg Config, order ExitOrder) ([]ExitTx, error) {
 	exits, err := cfg.node().Exit(ctx, node.ExitOrder(order))
 	return protocols.Map(exits, func(exit node.ExitTx) ExitTx { return ExitTx(exit) }), hint.Inline(err)

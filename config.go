@@ -20,7 +20,7 @@ type Config struct {
 	// original; see [ErrCloned].
 	Dir string
 
-	// Passphrase encrypts the seed in Dir, from which all secrets of the member follow. It has at least 8 bytes.
+	// Passphrase encrypts the seed in Dir, from which all secrets of the member are derived. It has at least 8 bytes.
 	Passphrase []byte
 
 	// WorkFactor is the base-2 logarithm of the scrypt cost with which Init encrypts the seed. Zero means 18, which
@@ -40,12 +40,12 @@ type Config struct {
 	// federation has [Terms]. The member never closes it.
 	Chain chain.Backend
 
-	// ChainPoll is the time between two questions for the node's tip. Zero means 5 seconds. A backend that is a
-	// chain.Notifier is also asked as soon as it announces a block.
+	// ChainPoll is the interval at which the member polls its Bitcoin node for the chain tip. Zero means 5 seconds. A
+	// backend that is a chain.Notifier is also polled as soon as it announces a block.
 	ChainPoll time.Duration
 
-	// FeeMax is the highest fee rate that this member allows. The highest rate that t members allow binds all members.
-	// Zero means 500 sat/vB; use bitcoin.PerVByte to convert.
+	// FeeMax is the highest fee rate that this member allows. The federation's cap is the highest rate that at least t
+	// members allow, and that cap applies to all members. Zero means 500 sat/vB; use bitcoin.PerVByte to convert.
 	FeeMax bitcoin.SatPerKWU
 
 	// Limits bound the spends that this member approves.
@@ -64,20 +64,22 @@ type Config struct {
 	// writes them on the card. If there are none, it writes the addresses of this machine that follow from Listen.
 	Announce []string
 
-	// Seeds holds multiaddrs of nodes to connect to first, as [Member.Addrs] returns them. They are needed only if the
-	// addresses on the cards lead nowhere. One running member is enough to find all others.
+	// Seeds holds the multiaddrs of seed nodes (bootstrap nodes), in the form that [Member.Addrs] returns. Seed nodes
+	// are needed only if the addresses on the members' cards are unreachable. One running member is enough to find all
+	// other members.
 	Seeds []string
 
-	// PublicNetwork lets members that have no server meet through the public IPFS DHT, and use public relays until a
-	// hole is punched. Strangers then learn this member's IP address and peer ID and which members it talks to, so ask
-	// the operator first. All members should make the same choice. Seeds, if there are any, must be IPFS nodes; they
-	// replace the bootstrap peers of IPFS. A test that sets PublicNetwork must give Seeds.
+	// PublicNetwork lets members that have no server find each other through the public IPFS DHT, and use public relays
+	// until hole punching succeeds. Third parties then learn this member's IP address, its peer ID and which members it
+	// connects to, so ask the operator first. All members should make the same choice. Seeds, if there are any, must be
+	// IPFS nodes; they replace the bootstrap peers of IPFS. A test that sets PublicNetwork must give Seeds.
 	PublicNetwork bool
 
-	// LAN says that all members are in one private network, so that private addresses may be published and dialed.
+	// LAN declares that all members are in one private network, so that private addresses may be published and dialed.
 	LAN bool
 
-	// Reachability says whether other nodes can dial this member. Empty means "auto": other nodes try it.
+	// Reachability declares whether other nodes can dial this member. Empty means "auto", in which case other nodes
+	// test that by dialing back.
 	Reachability Reachability
 
 	// QUIC allows dialing QUIC addresses. It is implied if Listen has such an address.
@@ -90,9 +92,9 @@ type Config struct {
 	NoRelay bool
 
 	// Proxy is a SOCKS5 proxy, such as Tor, that carries all connections with other nodes and hides this member's
-	// address from them. The member then listens nowhere, makes no DNS look-up, and puts no address on its card, so
-	// set Proxy before [Init]. Listen, Announce, QUIC, PortMapping, Host, a Reachability of "public" and /dnsaddr
-	// seeds are refused together with it. Chain does not use the proxy.
+	// address from them. The member then accepts no incoming connections, makes no DNS look-up, and puts no address on
+	// its card, so set Proxy before [Init]. Proxy cannot be combined with Listen, Announce, QUIC, PortMapping, Host, a
+	// Reachability of "public" or /dnsaddr seed nodes. Chain does not use the proxy.
 	Proxy Proxy
 
 	// Certificate is needed if Listen has a /tls/ws address, such as "/ip4/0.0.0.0/tcp/443/tls/ws". Dialing WebSocket
@@ -106,8 +108,8 @@ type Config struct {
 	// Host is your own libp2p host for the member to run on. It must have the key that [Identity] returns, and Listen
 	// must be nil. The member registers handlers under /frostfed/, protects its connections, and never closes the host.
 	//
-	// Transports, NAT traversal and resource limits are then your job. In particular, strangers can use up libp2p's
-	// default limits and keep the other members out. Package p2p has the full list.
+	// You are then responsible for transports, NAT traversal and resource limits. In particular, non-member peers can
+	// exhaust libp2p's default limits and so prevent the other members from connecting. Package p2p has the full list.
 	Host host.Host
 
 	// Modules adds replicated state machines of your own. All members must list the same modules, and each call of
@@ -118,21 +120,22 @@ type Config struct {
 	WalletModules []WalletModule
 
 	// ServeAPI makes the member serve the API of [Member.Client] to other processes, on the Unix socket "api.sock" in
-	// Dir. The socket has mode 0600, and whoever can open it acts with all rights of the member. Go programs connect
+	// Dir. The socket has mode 0600, and any process that can open it has all rights of the member. Go programs connect
 	// with package api/client.
 	ServeAPI bool
 
 	// API adds further listeners: for callers with fewer rights, for the member's page, and for metrics.
 	API APIConfig
 
-	// RecoveryCopy is the path of a file outside Dir, best on another disk or machine. The member keeps a copy of its
-	// recovery file there. Without a current recovery file, the seeds alone cannot spend anything; see package
-	// recovery. A copy that fails does not stop the member: it is logged, and shows in the status of [Member.Client].
+	// RecoveryCopy is the path of a file outside Dir, preferably on another disk or machine. The member keeps a copy of
+	// its recovery file there. The members' secret seeds cannot spend anything without a current recovery file; see
+	// package recovery. A failure to write the copy does not stop the member: it is logged, and appears in the status
+	// of [Member.Client].
 	RecoveryCopy string
 
-	// Restored must be true at the first Open after Dir was put back from a copy, or its database was lost.
-	// Otherwise the member could contradict votes that it has forgotten, and be expelled for cheating. A folder that
-	// 'frostfed backup restore' has made does not need it.
+	// Restored must be true at the first Open after Dir was restored from a copy, or its database was lost. Otherwise
+	// the member could cast consensus votes that conflict with earlier votes of which it has no record, and be expelled
+	// for cheating. A folder that 'frostfed backup restore' has created does not need it.
 	Restored bool
 }
 

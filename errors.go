@@ -43,9 +43,9 @@ var (
 // or with an error of package approval for the limit that it exceeds.
 var (
 	ErrNoBitcoin     = daemon.ErrNoBitcoin       // the federation was founded without Terms
-	ErrReferenceUsed = treasury.ErrReferenceUsed // the reference names another payout, or a cancelled payout
+	ErrReferenceUsed = treasury.ErrReferenceUsed // the reference belongs to another or a cancelled payout
 	ErrUnknownPayout = daemon.ErrUnknownPayout   // the members have accepted no payout with that reference
-	ErrAddressQuota  = treasury.ErrQuota         // this member has reserved too many addresses in this block, or unpaid
+	ErrAddressQuota  = treasury.ErrQuota         // this member has reached a limit on reserved addresses
 )
 
 // Errors about bonds and the pool.
@@ -54,7 +54,7 @@ var (
 	ErrNoPool        = daemon.ErrNoPool      // the federation was founded without Terms.Pool
 	ErrDeposit       = bonds.ErrDeposit      // the output is not the newcomer's deposit, or not deep enough
 	ErrNothingToExit = node.ErrNothingToExit // no deposit, bond or refund of the member is unspent
-	ErrTooEarly      = node.ErrTooEarly      // the output has not reached its delay
+	ErrTooEarly      = node.ErrTooEarly      // the output's time lock has not expired
 )
 
 // Reasons why a member has stopped; see [Member.Err].

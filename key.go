@@ -159,9 +159,10 @@ func WithDeadline(deadline time.Time) SignOption {
 	return SignOption{func(p *signer.Proposal) { p.Deadline = max(1, deadline.UnixMilli()) }}
 }
 
-// WithIdempotencyKey names the request with up to 128 bytes. A later call with the same name at the same member waits
-// for the first request or returns its result, also after a restart and for 24 hours after the request has ended. Such
-// a request stays open when ctx ends, whereas any other request is cancelled.
+// WithIdempotencyKey gives the request an idempotency key of up to 128 bytes. A later call with the same key at the
+// same member waits for the first request or returns its result. That holds across restarts, and for 24 hours after the
+// request has ended. A request with an idempotency key stays open when ctx ends, whereas any other request is
+// cancelled.
 func WithIdempotencyKey(key string) SignOption {
 	return SignOption{func(p *signer.Proposal) { p.IdempotencyKey = key }}
 }

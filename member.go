@@ -57,9 +57,9 @@ func (m *Member) Close() error {
 	return errors.Join(err, m.node.Close())
 }
 
-// Client returns the member's RPC client, which works inside this process and needs no socket. It has all that the
-// methods of Member leave out: the proposals of other members, votes, lists, health and limits. docs/library/api.md is
-// its reference, and package api/client explains its errors.
+// Client returns the member's RPC client, which works inside this process and needs no socket. It offers the operations
+// that Member has no methods for: the proposals of other members, votes, lists, health and limits. docs/library/api.md
+// is its reference, and package api/client explains its errors.
 func (m *Member) Client() frostfedv1connect.MemberServiceClient { return m.api.Client() }
 
 // Done is closed when the member has stopped, by Close or by itself. The caller must still call Close.
@@ -71,11 +71,11 @@ func (m *Member) Err() error { return m.node.Err() }
 // Addrs returns the multiaddrs at which the member listens, for use as [Config.Seeds].
 func (m *Member) Addrs() []string { return m.node.Host.Addrs() }
 
-// Key returns the key with a name. If there is none, it approves making the key, and waits until t members have
-// approved and all members have generated it. That needs every member to be online.
+// Key returns the signer key with the given name. If the key does not exist, Key votes to create it, and waits until t
+// members have approved and all members have generated it. The generation needs every member to be online.
 //
 // A name has 1 to 64 lower-case letters, digits and the characters "._-/". The suite of a new key is [Bitcoin] unless
-// [WithSuite] says otherwise. A federation holds up to 64 such keys.
+// [WithSuite] sets another. A federation holds up to 64 signer keys.
 func (m *Member) Key(ctx context.Context, name string, opts ...KeyOption) (*Key, error) {
 	var suite *keys.Suite
 	for _, opt := range opts {
@@ -106,14 +106,14 @@ func (m *Member) Keys(ctx context.Context) ([]*Key, error) {
 	return list, err
 }
 
-// Retire approves that the federation stops using a key, and waits for the decision. Later committees do not inherit
-// the key, so move its funds first. The name becomes free.
+// Retire votes to stop using a key, and waits for the decision. A retired key is not reshared to later committees, so
+// move its funds first. The key's name can then be used again.
 func (m *Member) Retire(ctx context.Context, key *Key) error { return m.node.Retire(ctx, key.key) }
 
-// RetireTreasury is [Member.Retire] for the treasury key of the past committee with a number. Every committee makes
-// such a key for the federation's own funds, and each of them makes later changes of members a little slower. A
-// federation that only uses [Member.Key] loses nothing by retiring them. In a federation that holds bitcoin, later
-// payments to that committee's addresses are no longer noticed.
+// RetireTreasury is [Member.Retire] for the treasury key of the past committee with the given number. Every committee
+// generates a treasury key for the federation's own funds, and each such key makes later changes of members a little
+// slower. A federation that only uses [Member.Key] loses nothing by retiring them. A federation that holds bitcoin no
+// longer notices payments to that committee's addresses.
 //
 // The error wraps [ErrUnknownKey] unless the number is at least 1 and below [Status.Committee].
 func (m *Member) RetireTreasury(ctx context.Context, committee uint32) error {
@@ -129,16 +129,17 @@ func (m *Member) Invite(ctx context.Context) (Invitation, error) {
 	return Invitation(invitation.String()), nil
 }
 
-// Admit approves the owner of a card as a new member, and waits for the decision. The newcomer is then an applicant.
-// It becomes a member as soon as it and all staying members have been online together. With bonds, see
-// [WithDeposit].
+// Admit votes to admit the node that the card describes, and waits for the decision. The node is then an applicant. It
+// becomes a member as soon as it and all remaining members have been online at the same time. In a federation with
+// bonds, see [WithDeposit].
 func (m *Member) Admit(ctx context.Context, card Card, opts ...AdmitOption) error {
 	return m.admit(ctx, card, "", opts)
 }
 
-// Replace is [Member.Admit] for a newcomer that takes the place of the member with a name. That member stays until the
-// newcomer enters, but need not be online. Let a replacement complete before you approve the next: a change has room
-// for few newcomers, and needs every member whose replacement is left waiting.
+// Replace is [Member.Admit] for a new member that takes the place of the named member. The old member stays in the
+// committee until the new member joins, but need not be online. Let one replacement complete before you approve the
+// next. A single change of members can add only a few new members, and an old member whose replacement has to wait for
+// a later change must be online for the current change.
 func (m *Member) Replace(ctx context.Context, name string, card Card, opts ...AdmitOption) error {
 	if name == "" {
 		return ErrUnknownMember
@@ -157,25 +158,26 @@ func (m *Member) admit(ctx context.Context, card Card, replaces string, opts []A
 	return m.node.Admit(ctx, parsed, replaces)
 }
 
-// Remove approves the removal of the member or applicant with a name, and waits for the decision. The member goes as
-// soon as all staying members have been online together. At least two members must remain.
+// Remove votes to remove the named member or applicant, and waits for the decision. The member departs as soon as all
+// remaining members have been online at the same time. At least two members must remain.
 func (m *Member) Remove(ctx context.Context, name string) error { return m.node.Remove(ctx, name) }
 
-// Leave announces that this member leaves, which needs no approval and cannot be undone. It returns when the log holds
-// the announcement. The member stays for as long as fewer than four other members would remain. Keep it running until
-// its role is [RoleDeparted].
+// Leave announces that this member is leaving, which needs no approval and cannot be undone. It returns when the
+// announcement is committed to the log. The departure is postponed as long as fewer than four members would remain.
+// Keep the member running until its role is [RoleDeparted].
 func (m *Member) Leave(ctx context.Context) error { return m.node.Leave(ctx) }
 
-// Rotate approves replacing the given committee by a new committee of the same members, and waits for the decision.
-// They get new shares of all keys, which cannot be combined with the old shares. A stolen seed also gives the new
-// shares, so replace such a member instead.
+// Rotate votes to replace the given committee by a new committee of the same members, and waits for the decision. The
+// members get new shares of all keys, which cannot be combined with the old shares. Rotation does not help if a
+// member's secret seed was stolen, because the seed also decrypts the new shares; replace that member instead.
 //
 // The number comes from [Status.Committee]. Rotate does nothing if that committee has ended or is being replaced.
 func (m *Member) Rotate(ctx context.Context, committee uint32) error {
 	return m.node.Rotate(ctx, committee)
 }
 
-// Vouch ends the abstention of a member that was restored or has seen votes of a copy of itself; see [Status.Waits].
-// Call it only if the log cannot go on without this member, and you are sure that no copy of the member runs. The
-// member may contradict a vote that it has forgotten, and so counts as one of the f faulty members.
+// Vouch makes the member cast consensus votes again after it was restored from a backup, or has seen votes from another
+// copy of itself; see [Status.Waits]. Call it only if the log cannot advance without this member, and you are sure that
+// no other copy is running. The member may cast a vote that conflicts with an earlier vote of which it has no record,
+// so it counts as one of the f faulty members.
 func (m *Member) Vouch(ctx context.Context) error { return m.node.Vouch(ctx) }

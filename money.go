@@ -20,8 +20,8 @@ import (
 // Terms make a federation hold bitcoin; see [Member.Wallet]. They are part of the charter and never change. Every
 // member of such a federation needs [Config.Chain], and so does [Found].
 type Terms struct {
-	// Birthday is the height of the block after which the members read the chain. It must be at least 100 deep. The
-	// newest such block gives the fastest start.
+	// Birthday is the height of the block after which the members start scanning the chain. That block must have at
+	// least 100 confirmations. The newest such block gives the fastest start.
 	Birthday bitcoin.Height
 
 	// Margin is the gap limit: the number of unused addresses that the members watch. Each of n members can reserve
@@ -36,8 +36,9 @@ type Terms struct {
 	Pool *hub.Params
 }
 
-// Limits are what this member allows to leave the federation, whatever its validator or a call of [Wallet.Pay] says.
-// They cover payouts, PSBTs, sweeps and paydays. An amount of 0 means no limit. Members may have different limits.
+// Limits are this member's spending limits. They apply even if its validator or a call of [Wallet.Pay] approves a
+// spend, and cover payouts, PSBTs, sweeps and paydays. An amount of 0 means no limit. Members may have different
+// limits.
 type Limits struct {
 	Payee bitcoin.Sat // for one address in one spend
 	Spend bitcoin.Sat // for one spend

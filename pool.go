@@ -11,9 +11,10 @@ import (
 
 // PoolConfig holds one member's own settings for a federation with [Terms.Pool].
 type PoolConfig struct {
-	// Shares asks this member's own pool node how the reward of a block is divided. A reward is credited when t members
-	// have the same answer. After an error the member asks again, at the latest with the next block. ctx ends after 30
-	// seconds. If Shares is nil, the member votes only for tables that its operator gives it.
+	// Shares queries this member's own pool node for the division of a block's reward among miners. A reward is
+	// credited when t members have the same result. After an error the member calls Shares again, at the latest with
+	// the next block. ctx ends after 30 seconds. If Shares is nil, the member votes only for the divisions that its
+	// operator submits.
 	Shares func(ctx context.Context, block chainhash.Hash) (pool.Shares, error)
 
 	// Folder receives the pool's statements, tables and last wills, which hold no secret. Serve it with any web server
@@ -24,8 +25,8 @@ type PoolConfig struct {
 	// MaxAccounts is the largest number of miners in a reward that this member votes for. Zero means 2,000,000.
 	MaxAccounts int
 
-	// PublishDelay is how long the wills of a transaction's outputs are in Folder before this member signs the
-	// transaction. Zero means one minute.
+	// PublishDelay is how long this member waits before it signs a transaction, after it has published the last wills
+	// for that transaction's outputs in Folder. Zero means one minute.
 	PublishDelay time.Duration
 }
 

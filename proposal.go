@@ -16,8 +16,8 @@ func (m *Member) Propose(ctx context.Context, moduleName string, request []byte)
 	return m.node.Propose(ctx, moduleName, request)
 }
 
-// Submit makes a statement to one of [Config.Modules] in this member's name. It returns the result of the module's
-// Apply once the log holds the statement.
+// Submit sends a statement from this member to one of [Config.Modules]. It returns the result of the module's Apply
+// once the statement is committed to the log.
 func (m *Member) Submit(ctx context.Context, moduleName string, statement []byte) error {
 	return m.node.Submit(ctx, moduleName, statement)
 }
@@ -34,8 +34,8 @@ func (m *Member) ViewUntil(ctx context.Context, read func() (done bool)) error {
 	return m.node.ViewUntil(ctx, read)
 }
 
-// Update is like [Member.View], but change may also give new input to the reactors of [Config.Modules]. They are then
-// asked again what they want. It must not change the state of a module.
+// Update is like [Member.View], but change may also give new input to the reactors of [Config.Modules]. The member then
+// polls the reactors again for their proposals and votes. change must not modify the state of a module.
 func (m *Member) Update(ctx context.Context, change func()) error {
 	return m.node.View(ctx, func(now protocols.Time, c *core.Core) {
 		change()

@@ -12,8 +12,8 @@ import (
 	"github.com/frostfed/frostfed/internal/web"
 )
 
-// APIConfig says what a member serves in addition to the socket of [Config.ServeAPI]. The zero value opens no further
-// listener. Relative paths begin at Config.Dir. docs/library/api.md explains tokens and rights.
+// APIConfig configures the listeners that a member opens in addition to the socket of [Config.ServeAPI]. The zero value
+// opens no further listener. Relative paths are relative to Config.Dir. docs/library/api.md explains tokens and rights.
 type APIConfig struct {
 	// ReadSocket is the path of a second Unix socket, with mode 0660, whose callers can only read.
 	ReadSocket string
@@ -33,8 +33,8 @@ type APIConfig struct {
 	// member creates the self-signed certificate "api.crt" in Dir if it needs TLS.
 	CertFile, KeyFile string
 
-	// Metrics is a TCP address for /metrics, /livez and /readyz, without TLS or tokens. With it, the member tests
-	// regularly whether the log moves; see docs/run/monitoring.md.
+	// Metrics is a TCP address for /metrics, /livez and /readyz, without TLS or tokens. If it is set, the member
+	// regularly tests whether the log makes progress; see docs/run/monitoring.md.
 	Metrics string
 
 	// Reload implements the call Reload. It returns the names of the changed settings that are now in force, and of

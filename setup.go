@@ -18,8 +18,8 @@ import (
 // The owner of an accepted card gets a share of every key, so exchange cards over an authenticated channel.
 type Card string
 
-// An Invitation holds all that a new member needs to find a federation and to verify its history. It is one line of
-// text, which contains no secret and grants nothing. Get it from a member that you trust, over an authenticated
+// An Invitation holds the data with which a new member finds a federation and verifies its history. It is one line of
+// text, which contains no secret and grants no rights. Get it from a member that you trust, over an authenticated
 // channel.
 type Invitation string
 
@@ -110,9 +110,9 @@ type ByCode struct {
 	Arrived func(present, founders int) // as in NewCode
 }
 
-// A Confirm function shows a summary to the operator, and returns whether all founders see the same check. The
-// operators must compare it over a channel that they trust, such as a call. Only that comparison protects them from
-// somebody who has learnt the code.
+// A Confirm function shows a summary to the operator, and returns whether all founders see the same [Summary.Check].
+// The operators must compare that number over a channel that they trust, such as a phone call. Only this comparison
+// protects them from an attacker who has learnt the founding code.
 type Confirm func(ctx context.Context, s Summary) (same bool, err error)
 
 // A Summary describes the federation that is about to be founded.

@@ -28,14 +28,15 @@ type Status struct {
 	Members    []Peer // the committee, including this member
 	Applicants []Peer // admitted nodes that are not members yet
 
-	// Changing is true while the keys are being handed to the next committee. Signing goes on meanwhile.
+	// Changing is true while the keys are being reshared to the next committee. Signing continues meanwhile.
 	Changing bool
 
-	// Height and Block name the newest Bitcoin block that the federation has read. They are zero without [Terms].
+	// Height and Block identify the newest Bitcoin block that the federation has processed. They are zero without
+	// [Terms].
 	Height bitcoin.Height
 	Block  chainhash.Hash
 
-	// Waits explains everything that has not happened yet.
+	// Waits lists everything that the member is waiting for.
 	Waits []Wait
 }
 
@@ -56,8 +57,8 @@ type Peer struct {
 	Name      string
 	ID        peer.ID
 	Connected bool // whether messages reach it, directly or through other members
-	Departing bool // whether it goes at the next change
-	Paused    bool // whether it votes for no spend and signs none
+	Departing bool // whether it departs at the next change of members
+	Paused    bool // whether it has paused voting for and signing spends
 }
 
 // A Wait explains why something has not happened yet.
@@ -123,7 +124,8 @@ type Event struct {
 	// types are not part of the stable API. Do not modify the value.
 	Value any
 
-	// Lost is the number of events directly before this event that were dropped, because the reader was 1,024 behind.
+	// Lost is the number of events that were dropped directly before this event, because the reader had fallen 1,024
+	// events behind.
 	Lost int
 }
 

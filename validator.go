@@ -38,8 +38,8 @@ type Request struct {
 	Proposer string // name of the member that asks; empty for a sweep or a payday
 	Key      string // name of the key; empty for a spend
 
-	// Kind tells which method the proposer has called. Always check it: a raw hash can be the sighash of a transaction
-	// that you would refuse as a PSBT.
+	// Kind identifies the method that the proposer has called. Always check it: a raw hash can be the sighash of a
+	// transaction that you would refuse as a PSBT.
 	Kind Kind
 
 	// Message is what is signed, for KindRaw and KindMessage.
@@ -64,7 +64,7 @@ type Request struct {
 	Deadline time.Time
 }
 
-// A Kind tells what a [Request] asks for.
+// A Kind is the type of a [Request].
 type Kind string
 
 // The kinds of requests.
@@ -75,7 +75,7 @@ const (
 	KindSpend   Kind = "spend"   // a spend of the federation's own funds; only with Config.ValidateSpends
 )
 
-// A Spend says what would leave the federation's wallet. It is within this member's [Limits].
+// A Spend describes a proposed payment from the federation's wallet. It is within this member's [Limits].
 type Spend struct {
 	// Kind is "payout" for [Wallet.Pay], and "psbt" for a transaction that a member has composed. The federation itself
 	// proposes a "sweep", which moves UTXOs to its newest key, and a "payday", which pays a pool's miners. Refusing
@@ -84,10 +84,10 @@ type Spend struct {
 
 	Reference string
 
-	// Payees lists all outputs that leave, without change. An output of a PSBT may have no address.
+	// Payees lists all outputs except change. An output of a PSBT may have no address.
 	Payees []Payee
 
-	// Rest is the address that gets all that is left in the wallet, or empty. It is not among the payees.
+	// Rest is the address that receives the wallet's remaining balance, or empty. It is not among the payees.
 	Rest string
 
 	// Fee is exact for a PSBT, an estimate for a sweep or a payday, and 0 for a payout, whose fee follows the market.

@@ -22,8 +22,8 @@ import (
 // federation that was founded without [Terms], all methods return [ErrNoBitcoin].
 type Wallet struct{ node *node.Node }
 
-// Wallet returns the federation's wallet. [Member.Client] has what its methods leave out, such as UTXOs, PSBTs,
-// pauses and the cancellation of payouts.
+// Wallet returns the federation's wallet. Use [Member.Client] for the operations that Wallet has no methods for, such
+// as UTXOs, PSBTs, pauses and the cancellation of payouts.
 func (m *Member) Wallet() Wallet { return Wallet{m.node} }
 
 // Address returns this member's receiving address for a label of 1 to 64 bytes, such as the number of an invoice. The
@@ -41,10 +41,10 @@ func (w Wallet) Address(ctx context.Context, label string) (string, error) {
 // Immature and Reserved add up to the value of the unspent outputs in the blocks up to Height.
 type Balance struct {
 	Height    bitcoin.Height
-	Spendable bitcoin.Sat // in outputs that are deep enough, and that no payment holds
-	Immature  bitcoin.Sat // in deposits that are less than 6 deep, and coinbases that are less than 100 deep
+	Spendable bitcoin.Sat // in outputs with enough confirmations that no payment has reserved
+	Immature  bitcoin.Sat // in deposits with fewer than 6 confirmations, and coinbases with fewer than 100
 	Reserved  bitcoin.Sat // in the inputs of unconfirmed payments, including their change
-	Queued    bitcoin.Sat // what accepted payouts will pay, as far as no transaction pays it yet
+	Queued    bitcoin.Sat // the total of approved payouts that are not in any transaction yet
 }
 
 // Balance returns the balance at the newest block that the federation has read.
@@ -55,7 +55,8 @@ func (w Wallet) Balance(ctx context.Context) (Balance, error) {
 
 // An Order asks the federation to pay.
 type Order struct {
-	// Reference names the payout for ever, in 1 to 64 printable ASCII characters. A reference is paid at most once.
+	// Reference is the payout's permanent unique name, in 1 to 64 printable ASCII characters. Each reference is paid at
+	// most once.
 	Reference string
 
 	// Payees holds up to 3,225 different addresses. Each gets its exact amount, because the federation pays the fee.
@@ -77,14 +78,15 @@ type Payee struct {
 	Amount  bitcoin.Sat
 }
 
-// Pay is this member's approval of an order. It returns when t members have approved, and the payout is queued. The
-// federation then pays as soon as it has the funds, and bumps the fee until a block takes the transaction.
+// Pay casts this member's vote for an order. It returns when t members have approved, and the payout is queued. The
+// federation then pays as soon as it has the funds, and bumps the fee until the transaction confirms.
 //
-// A member with [Config.ValidateSpends] approves whatever its validator approves, so among such members one call is
+// A member with [Config.ValidateSpends] votes for whatever its validator approves, so among such members one call is
 // enough. Every other member approves only by calling Pay with an equal order. [Config.Limits] apply in both cases.
 //
 // It is always safe to repeat the call: if the order was accepted before, Pay returns its status. The error wraps
-// [ErrReferenceUsed] if the reference names something else, and [ErrRefused] if the members have voted no.
+// [ErrReferenceUsed] if the reference belongs to a different or a cancelled payout, and [ErrRefused] if the members
+// have voted no.
 func (w Wallet) Pay(ctx context.Context, order Order) (Payout, error) {
 	list, err := order.list(w.node.Charter.Network)
 	if err != nil {
@@ -142,7 +144,7 @@ type Payout struct {
 	Waits []Wait
 }
 
-// A PayoutState tells how far a payout has come.
+// A PayoutState is the progress of a payout.
 type PayoutState string
 
 // The states of a payout. A reorganisation can undo PayoutConfirmed. All later states are final.
@@ -150,13 +152,13 @@ const (
 	PayoutQueued     PayoutState = "queued"      // no transaction exists yet
 	PayoutPaying     PayoutState = "paying"      // a transaction exists, and some payee is not yet in a block
 	PayoutConfirmed  PayoutState = "confirmed"   // all payees are in blocks
-	PayoutPaid       PayoutState = "paid"        // these blocks are 100 deep
+	PayoutPaid       PayoutState = "paid"        // these blocks have 100 confirmations
 	PayoutPartlyPaid PayoutState = "partly_paid" // operators have dropped the payout after some payees were paid
 	PayoutCancelled  PayoutState = "cancelled"   // operators have dropped the payout, and nobody was paid
 	PayoutExpired    PayoutState = "expired"     // Order.LastHeight has passed; the reference is free again
 )
 
-// Payout returns the status of the payout with a reference, or [ErrUnknownPayout].
+// Payout returns the status of the payout with the given reference, or [ErrUnknownPayout].
 func (w Wallet) Payout(ctx context.Context, reference string) (Payout, error) {
 	payout, err := w.node.Payouts().Payout(ctx, reference)
 	return newPayout(payout), err
@@ -226,8 +228,8 @@ type Movement struct {
 	Approvers []string // names of the members that have voted for a spend
 }
 
-// History returns up to 1,000 rows of this member's ledger that follow the row with a number, oldest first. Begin with
-// 0, and continue with the last [Movement.Number] until the result is empty.
+// History returns up to 1,000 rows of this member's ledger that follow the row with the given number, oldest first.
+// Begin with 0, and continue with the last [Movement.Number] until the result is empty.
 func (w Wallet) History(ctx context.Context, after uint64) ([]Movement, error) {
 	page, err := w.node.Ledger().Rows(ctx, daemon.LedgerQuery{LedgerQuery: archive.LedgerQuery{After: after}})
 	return protocols.Map(page.Items, func(r daemon.LedgerRow) Movement {

@@ -20,7 +20,7 @@ import (
 
 // A charterView is the JSON of a charter. Delays are in blocks.
 type charterView struct {
-	Federation string          `json:"federation,omitempty"` // the ID; founders by code compare a check instead
+	Federation string          `json:"federation,omitempty"` // the ID; omitted while founders compare the check number
 	Name       string          `json:"name"`
 	Network    string          `json:"network"`
 	Founders   []string        `json:"founders"`

@@ -218,7 +218,7 @@ func (b *backupCommands) restore(cmd *cobra.Command, path string) error {
 	return b.open(cmd, path, func(restored *backup.Backup, phrase []byte) error {
 		opened, err := restored.Check()
 		if err != nil && !errors.Is(err, backup.ErrNoRecovery) && !errors.Is(err, backup.ErrNotMember) {
-			return err // those two are normal for a backup from before the member's entry
+			return err // the two excepted errors are normal for a backup made before the member joined
 		}
 		if err := restored.Restore(dir, phrase, b.workFactor); err != nil {
 			return err

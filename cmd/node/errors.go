@@ -138,7 +138,7 @@ func (a *app) explain(err error) (code int, text, next string) {
 	return exitError, text, hint.Of(err)
 }
 
-// knownErrors gives the exit codes and hints for errors of the library, which names no command itself.
+// knownErrors maps errors of the library to exit codes and hints. The library's own errors mention no commands.
 var knownErrors = []struct {
 	err  error
 	code int

@@ -33,7 +33,7 @@ func (a *app) readFile(name string, limit int64) ([]byte, error) {
 	return body, nil
 }
 
-// readText reads a file that a person wrote, with whatever program.
+// readText reads a text file that was written by hand, and accepts the encodings that common editors produce.
 func (a *app) readText(name string, limit int64) ([]byte, error) {
 	file, err := a.readFile(name, limit)
 	if err != nil {

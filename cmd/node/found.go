@@ -205,8 +205,8 @@ func (f foundRun) prepareNode(ctx context.Context, terms *frostfed.Terms, choose
 	return nil
 }
 
-// choosePublicNetwork settles whether this member uses the public network. The argument lacksWay says that the
-// founders may have no other way to meet.
+// choosePublicNetwork decides whether this member uses the public network. lacksWay is true if the founders may have no
+// other way to reach each other.
 func (f *foundRun) choosePublicNetwork(ctx context.Context, lacksWay bool) error {
 	err := f.choice.settle(ctx, &f.file, lacksWay)
 	f.cfg.PublicNetwork = f.file.PublicNetwork == config.Yes

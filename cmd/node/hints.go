@@ -11,7 +11,8 @@ import (
 
 const policyHint = "check the spend against 'frostfed wallet limits', and against this member's validator"
 
-// reasonHints holds the next step for the errors of the API. The API's own hints name calls, and these name commands.
+// reasonHints maps the API's error reasons to hints. They replace the API's own hints, which refer to API calls instead
+// of commands.
 var reasonHints = map[pb.ErrorInfo_Reason]string{
 	pb.ErrorInfo_REASON_OUTCOME_UNKNOWN: "this may still take effect; see 'frostfed status', and repeat the command",
 	pb.ErrorInfo_REASON_NOT_MEMBER:      "'frostfed status' shows this node's role, and what it waits for",

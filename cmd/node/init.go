@@ -21,7 +21,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
-// The bounds of --work-factor. With less, a stolen seed file is soon guessed. With more, a start takes minutes.
+// The bounds of --work-factor. Below the minimum, the passphrase of a stolen seed file is easy to brute-force. Above
+// the maximum, starting the daemon takes minutes.
 const minWorkFactor, maxWorkFactor = keystore.WorkFast, 22
 
 type initFlags struct {
@@ -147,7 +148,7 @@ func (f initFlags) file(home string) config.File {
 		file.Proxy.Address, file.Listen = f.proxy, []string{}
 	}
 	c := f.chain
-	if !c.Light() && c.URL+c.CookieFile+c.User+c.PasswordFile == "" { // a cookie is a password: no other node gets it
+	if !c.Light() && c.URL+c.CookieFile+c.User+c.PasswordFile == "" { // never send the cookie to another node
 		c.CookieFile = service.UsualCookie(home, f.network)
 	}
 	c.URL, c.PollSeconds = cmp.Or(c.URL, file.Chain.URL), file.Chain.PollSeconds
@@ -161,7 +162,7 @@ func (f initFlags) file(home string) config.File {
 	return file
 }
 
-// describeLogin says which node a member asks, and how it logs in.
+// describeLogin describes which Bitcoin node a member uses, and how the member authenticates to it.
 func describeLogin(c config.Chain) string {
 	switch {
 	case c.Light():

@@ -167,7 +167,7 @@ func (v bondsView) print(w io.Writer) {
 const claimsFile = "exit.claims"
 
 func (a *app) exportBonds(ctx context.Context, v bondsView, folder string) error {
-	// An invitation is the API's only way to the charter.
+	// The API exposes the charter only as a part of an invitation.
 	text, err := call(ctx, a, memberClient.GetInvitation, &pb.GetInvitationRequest{})
 	if err != nil {
 		return err

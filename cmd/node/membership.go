@@ -32,8 +32,9 @@ func findMember(ctx context.Context, c memberClient, name string) (*pb.Member, e
 	return pickMember(members, name)
 }
 
-// pickMember refuses a name that a newcomer has taken over from a node that has gone. Otherwise an operator who repeats
-// a command about the old node would vote against the newcomer.
+// pickMember returns the member with the given name or peer ID. It refuses a name that a new member has reused after
+// the earlier member with that name departed. Otherwise an operator who repeats a command about the old member would
+// vote against the new member.
 func pickMember(members []*pb.Member, name string) (*pb.Member, error) {
 	var found *pb.Member
 	for _, m := range members {

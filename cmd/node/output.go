@@ -50,8 +50,8 @@ func jsonOf(v any) (string, error) {
 	return compact.String(), err
 }
 
-// escape writes what a terminal could take for a command as \u escapes. In JSON
-// such characters occur in strings only.
+// escape replaces characters that a terminal could interpret as control sequences by \u escapes. In JSON, such
+// characters occur only inside strings, so the result is still valid JSON.
 func escape(text string) string {
 	var b strings.Builder
 	for _, r := range text {
@@ -66,8 +66,8 @@ func escape(text string) string {
 	return b.String()
 }
 
-// clean replaces what a terminal could take for a command: control characters,
-// and marks that turn the direction of text. Spaces of all kinds become plain ones.
+// clean replaces the characters that could manipulate a terminal: control characters, and marks that change the
+// direction of text. Every kind of space becomes a plain space.
 func clean(text string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -138,7 +138,7 @@ func when(t *timestamppb.Timestamp) string {
 	return t.AsTime().Local().Format(time.RFC3339)
 }
 
-// short is the beginning of an ID, long enough for commands to take.
+// short returns a prefix of an ID that is long enough for commands to accept.
 func short(id string) string { return id[:min(12, len(id))] }
 
 func yesNo(b bool) string {
@@ -148,7 +148,7 @@ func yesNo(b bool) string {
 	return "no"
 }
 
-// unlessZero is "" for a number that is not known, or means nothing.
+// unlessZero formats n with text, or returns "" if n is 0, which stands for unknown or not applicable.
 func unlessZero[N int32 | int64 | uint32](n N, text func(N) string) string {
 	if n == 0 {
 		return ""

@@ -280,7 +280,7 @@ func (s *session) showPayout(reference string, p *pb.Proposal, until payoutWait)
 	})
 }
 
-// payoutWaitsFor returns what a payout still lacks, or "". It fails if waiting would not help.
+// payoutWaitsFor describes what a payout is still waiting for, or returns "". It fails if waiting would not help.
 func payoutWaitsFor(p *pb.Payout, until payoutWait) (string, error) {
 	reference := idOf(p.Name)
 	show := "see " + quoteCommand("frostfed", "payout", "show", reference)
@@ -330,7 +330,7 @@ func refusedTransaction(p *pb.Payout, answer *pb.NodeAnswer) error {
 		fmt.Errorf("this member's Bitcoin node refuses the transaction %s: %s", answer.Txid, answer.Refusal), next}
 }
 
-// payoutStateText is the state of a payout, which does not hide a refusal.
+// payoutStateText describes the state of a payout, and mentions it if the Bitcoin node has rejected the transaction.
 func payoutStateText(p *pb.Payout) string {
 	state := word(p.State, "STATE_")
 	if p.CancelApproved && !p.Ended {

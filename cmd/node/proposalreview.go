@@ -150,7 +150,8 @@ func (r *proposalReview) examineBump(ctx context.Context, c memberClient, bump *
 	return err
 }
 
-// bumpedFee estimates the fee after a bump. A bump adds at least half, however little its rate adds.
+// bumpedFee estimates the fee after a bump. A bump raises the fee by at least 50%, even if the requested rate is only
+// slightly higher than the old rate.
 func bumpedFee(newest *pb.Payment_Attempt, perKVB int64) int64 {
 	return max(perKVB*attemptSize(newest)/1000, newest.FeeSat+newest.FeeSat/2)
 }

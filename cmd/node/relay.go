@@ -40,8 +40,8 @@ func (a *app) relayCmd() *cobra.Command {
 lets other nodes test whether they are reachable, and relays traffic for members behind
 NAT. It holds no money and no key share, and cannot read the traffic that it relays.
 
-Relaying is tightly limited for unknown peers. Those limits do not apply to the founders
-listed in each --charter, or to the nodes given with --card.
+Relaying is tightly limited for unknown peers. The founders listed in each --charter, and
+the nodes given with --card, can relay as much as they need.
 
 The node prints its addresses at startup, and keeps its identity key in the subfolder
 'relay' of the data folder. It listens on port 9470 unless --listen is given. You can set

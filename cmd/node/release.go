@@ -13,7 +13,8 @@ import (
 func (a *app) demoCmd() *cobra.Command { return leftOut("demo", "demo") }
 func (a *app) labCmd() *cobra.Command  { return leftOut("lab", "dev lab") }
 
-// leftOut returns a command that says where to find it. path is its whole name.
+// leftOut returns a placeholder for a command that release builds omit. The placeholder explains how to run the command
+// from source. path is the command's full name.
 func leftOut(name, path string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Hidden: true, Args: cobra.ArbitraryArgs, DisableFlagParsing: true,

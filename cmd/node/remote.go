@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/internal/filemode"
 )
 
-// remoteFlags are the global flags that name another way to the member than the socket in its data folder.
+// remoteFlags are the global flags for reaching the member other than through the socket in its data folder.
 type remoteFlags struct{ address, tokenFile, certFile string }
 
 func (r *remoteFlags) register(flags *pflag.FlagSet) {

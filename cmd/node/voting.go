@@ -20,7 +20,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// logTimeout is how long a command waits for the log to take its proposal or its vote, unless --timeout is given.
+// logTimeout is how long a command waits for its proposal or vote to be committed, unless --timeout is given.
 const logTimeout = 30 * time.Second
 
 // howToVote ends the help of each command that makes a proposal.

@@ -132,7 +132,7 @@ func (s *Server) enter(e entrance) http.Handler {
 	})
 }
 
-// budget tells package httpd whose limits apply to a request.
+// budget selects the rate limits that package httpd applies to a request.
 func (e entrance) budget(r *http.Request) httpd.Caller {
 	g, err := e.identify(r)
 	if err != nil {

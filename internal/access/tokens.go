@@ -35,8 +35,8 @@ const (
 	sessionPrefix = "session:"
 )
 
-// A grant gives a right to whoever knows the secret with a hash. Secrets have 128 random bits, so a plain hash cannot
-// be reversed. Only Revoked changes, under the lock of tokens.
+// A grant gives a right to any caller that presents the secret with the stored hash. Secrets have 128 random bits, so a
+// plain hash cannot be reversed. Only Revoked changes, under the lock of tokens.
 type grant struct {
 	Name        string    `json:"name"`
 	Hash        []byte    `json:"sha256"`

@@ -123,7 +123,7 @@ func toStatus(ctx context.Context, err error) error {
 		return err
 	}
 	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
-		err = context.Cause(ctx) // tells a caller that has gone from a socket that is being closed
+		err = context.Cause(ctx) // distinguishes a departed caller from a socket that is being closed
 	}
 	c := classOf(err)
 	return newStatus(c.code, err, &pb.ErrorInfo{Reason: c.reason, Hint: c.hint})

@@ -82,7 +82,7 @@ func (p *page[T]) position() (uint64, error) {
 	return position, nil
 }
 
-// add offers the next item, and reports whether the page wants more.
+// add offers the next item, and reports whether the page has room for more.
 func (p *page[T]) add(cursor any, item T) bool {
 	if !p.filter.matches(item) {
 		return true

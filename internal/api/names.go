@@ -120,8 +120,8 @@ func badName(name, pattern string) error {
 	return invalid("the name %.100q does not have the form %s", name, pattern)
 }
 
-// requestID checks the request_id of a Create call (AIP-155), and chooses one if it is empty. So every answer about an
-// unknown outcome can tell the caller how to repeat the call safely.
+// requestID checks the request_id of a Create call (AIP-155), and generates an ID if it is empty. Every error about an
+// unknown outcome can therefore include the ID with which the caller can repeat the call safely.
 func requestID(given string) (string, error) {
 	switch {
 	case given == "":

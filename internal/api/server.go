@@ -75,8 +75,8 @@ func intercept(next connect.UnaryFunc) connect.UnaryFunc {
 	}
 }
 
-// withMargin returns a context that ends a little before ctx. A caller whose time runs out then still gets the member's
-// answer, which tells whether the call has changed anything.
+// withMargin returns a context that ends shortly before ctx. A caller whose deadline expires then still gets the
+// member's response, which reports whether the call has changed anything.
 func withMargin(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {

@@ -54,7 +54,7 @@ func (s *service) CheckHealth(ctx context.Context, request *pb.CheckHealthReques
 	if errors.Is(err, errInvalid) {
 		return nil, err
 	}
-	// Any other error means that the member is not healthy, and the status tells why.
+	// Any other error means that the member is not healthy, and the status reports why.
 	if response.Status, err = s.GetStatus(ctx, nil); err != nil {
 		return nil, err
 	}

@@ -47,7 +47,7 @@ const (
 	committeePrefix = "archive/committee/"
 )
 
-// Config tells an archive about its member.
+// Config describes the member that an archive belongs to.
 type Config struct {
 	Self module.MemberID
 

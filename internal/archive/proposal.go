@@ -46,10 +46,10 @@ type Proposal struct {
 	Yes, No []Node
 	Outcome replica.Outcome
 
-	// Failure tells why the module refused an approved request.
+	// Failure reports why the module refused an approved request.
 	Failure string
 
-	// Objection tells why this member has voted no by itself, or is empty.
+	// Objection reports why this member has voted no by itself, or is empty.
 	Objection string
 
 	// The dates are in Unix milliseconds, or 0. Created and Ended are when this member saw the event.

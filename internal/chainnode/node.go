@@ -73,7 +73,7 @@ func (n *Node) Status() (chain.NodeStatus, error) {
 	err := n.verified.Ready(ctx)
 	var notReady *backend.NotReadyError
 	if errors.As(err, &notReady) && notReady.Kind == backend.Syncing {
-		// The height is only shown to the operator. A node that is starting has none.
+		// The height is only shown to the operator. A node that is starting reports no height.
 		tip, _ := n.raw.Tip(ctx)
 		return chain.NodeStatus{Height: bitcoin.Height(tip.Height), Progress: notReady.Detail}, nil
 	}

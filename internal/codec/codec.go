@@ -78,7 +78,8 @@ func (c *Codec) Check(ok bool) {
 	}
 }
 
-// More tells whether an optional part at the end is there: to write, there says it; to read, that data is left does.
+// More reports whether an optional trailing part is present. When writing, it returns there. When reading, it reports
+// whether any data is left.
 func (c *Codec) More(there bool) bool {
 	if c.reading {
 		return c.err == nil && len(c.data) > 0
@@ -121,8 +122,8 @@ func Int[T Integer](c *Codec, size int, values ...*T) {
 	}
 }
 
-// Number is an integer in as few bytes as it needs: seven bits in each byte, the lowest first, and the highest bit set in
-// all but the last.
+// Number is an integer in as few bytes as it needs: seven bits in each byte, the lowest first, and the highest bit set
+// in all but the last.
 func Number[T Integer](c *Codec, v *T) {
 	if !c.reading {
 		c.data = binary.AppendUvarint(c.data, uint64(*v))
@@ -167,7 +168,8 @@ func (c *Codec) Fixed(parts ...[]byte) {
 	}
 }
 
-// Bytes is bytes after their number, which takes that many bytes itself. What is read is a copy.
+// Bytes reads or writes a byte string with a length prefix of the given size in bytes. Reading returns a copy of the
+// input.
 func Bytes[T ~string | ~[]byte](c *Codec, size int, v *T) {
 	n := c.count(size, len(*v))
 	if c.reading {
@@ -180,7 +182,7 @@ func Bytes[T ~string | ~[]byte](c *Codec, size int, v *T) {
 // Large is Bytes for many of them: what is read is no copy.
 func (c *Codec) Large(size int, v *[]byte) { c.Next(c.count(size, len(*v)), v) }
 
-// Next is n bytes. What is read is no copy.
+// Next reads or writes exactly n bytes. Reading returns a slice of the input, not a copy.
 func (c *Codec) Next(n int, v *[]byte) {
 	if c.reading {
 		*v = c.take(n)
@@ -192,7 +194,8 @@ func (c *Codec) Next(n int, v *[]byte) {
 // Rest is Next for all bytes that are left.
 func (c *Codec) Rest(v *[]byte) { c.Next(len(c.data), v) }
 
-// Sized is a part after the number of its bytes, which takes that many bytes itself. Inside it the end of the part is the end.
+// Sized is a part after the number of its bytes, which takes that many bytes itself. Inside it the end of the part is
+// the end.
 func (c *Codec) Sized(size int, part func()) {
 	if c.reading {
 		inner := c.take(c.count(size, 0))

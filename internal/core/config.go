@@ -26,7 +26,7 @@ type Config struct {
 	// Modules holds the application's own modules, in their initial state.
 	Modules []module.Instance
 
-	// HasValidator tells whether the driver answers signer.Validate events.
+	// HasValidator reports whether the driver answers signer.Validate events.
 	HasValidator bool
 
 	// Rand is a cryptographically secure source of randomness that never fails.

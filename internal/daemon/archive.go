@@ -30,7 +30,7 @@ type Opening struct {
 	Approve  bool
 }
 
-// OpenOnce opens a proposal, and returns it once the log holds it. If the request ID has opened a proposal before, even
+// OpenOnce opens a proposal, and returns it once it is committed. If the request ID has opened a proposal before, even
 // in an earlier process, OpenOnce returns that proposal.
 func (d *Daemon) OpenOnce(ctx context.Context, o Opening) (archive.Proposal, error) {
 	var proposal archive.Proposal
@@ -65,8 +65,9 @@ func (d *Daemon) advanceOpening(t turn, o Opening, backsSpend bool, awaited repl
 	case receipt.IsLost:
 		return receipt, unknownOutcome(0, replica.ErrResultUnknown)
 	case receipt.WasSent() && t.Replica.Local(t.now, replica.Name).LastCommand() == protocols.Never:
-		// An earlier process has signed a command with this proposal. The log may hold it in an entry that this member
-		// has not seen, or may still take it. Both are ruled out once the log holds a command of this process (R6).
+		// An earlier process has signed a command with this proposal. That command may be in a log entry that this
+		// member has not seen, or may still be committed. Both cases are ruled out once a command of this process is
+		// committed (R6).
 		if !d.newestCommittee().Has(d.self) {
 			return receipt, unknownOutcome(0, ErrNotMember)
 		}

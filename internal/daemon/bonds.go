@@ -37,7 +37,7 @@ func queryBonds[T any](ctx context.Context, d *Daemon, f func(t turn, m *bonds.M
 	return queryMoney(ctx, d, func(t turn) (T, error) { return f(t, t.Bitcoin.Bonds) })
 }
 
-// A Deposit tells a node what to pay for its bond.
+// A Deposit describes the payment that a node must make for its bond.
 type Deposit struct {
 	bond.Output
 

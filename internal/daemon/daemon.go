@@ -43,7 +43,7 @@ var (
 	ErrDisk = errors.New("a write to the disk failed")
 
 	// ErrCloned means that more than f members see a second running process with this member's identity. Two copies of
-	// one data folder would vote without knowing of each other, so neither copy may go on.
+	// one data folder could cast conflicting votes, so both copies must stop.
 	ErrCloned = errors.New("another running process uses this member's identity")
 
 	// ErrHalted means that the member cannot follow the log. The error says why.

@@ -32,7 +32,7 @@ type UnknownOutcomeError struct {
 	// request to sign. It is empty if the log has not given the request a number, and for a statement.
 	Request string
 
-	// Err tells why the operation stopped waiting.
+	// Err reports why the operation stopped waiting.
 	Err error
 }
 

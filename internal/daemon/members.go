@@ -77,7 +77,7 @@ func (d *Daemon) Rotate(ctx context.Context, committee uint32) error {
 	})
 }
 
-// Leave announces that this member or applicant leaves, and returns once the log holds the announcement.
+// Leave announces that this member or applicant leaves, and returns once the announcement is committed.
 func (d *Daemon) Leave(ctx context.Context) error {
 	a := &act{start: func(t turn) (replica.Ticket, error) {
 		statement, err := t.Membership.LeaveStatement(d.self)

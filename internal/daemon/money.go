@@ -76,7 +76,7 @@ func (t turn) callReactor(moduleName string, input func() error) error {
 	return err
 }
 
-// wakeChain tells the chain's reactor that this member's Bitcoin node has a new tip.
+// wakeChain notifies the chain module's reactor that this member's Bitcoin node has a new tip.
 func (d *Daemon) wakeChain() {
 	// The call fails only if the replica has stopped, which stops the daemon too.
 	effects, _ := d.core.Call(d.now(), chain.Name, func(module.Local) (module.Effects, error) {

@@ -29,7 +29,7 @@ type Notice struct {
 	// Level is that of the line in the log. An error needs the operator.
 	Level slog.Level
 
-	// Subject is the resource that the event is about, or nil. Its type tells the collection: module.RequestID,
+	// Subject is the resource that the event is about, or nil. Its type identifies the collection: module.RequestID,
 	// module.MemberID, wallet.PaymentID, keys.Key, signer.Status, evidence.Verdict, treasury.Address, treasury.Payout,
 	// hub.Assigned for a miner, or wire.OutPoint for a reward.
 	Subject any

@@ -125,7 +125,7 @@ func (ps Payouts) List(ctx context.Context, q treasury.Query, limit int) (Page[P
 	})
 }
 
-// A Forecast tells what paying a request would do in the present state.
+// A Forecast describes what paying a request would do in the current state.
 type Forecast struct {
 	// Spend describes the request. The fee of a list is an estimate. Spend is zero for an unusable PSBT.
 	Spend approval.Spend
@@ -136,7 +136,7 @@ type Forecast struct {
 	// Refusal is the error with which [Payouts.PayRequest] would fail at once, or nil.
 	Refusal error
 
-	// Hold tells why this member would not vote at once, or is zero.
+	// Hold reports why this member would not vote at once, or is zero.
 	Hold module.Wait
 
 	// Earlier is the payout that holds the request's reference, or nil. IsDuplicate is true if it has the same content.
@@ -191,8 +191,8 @@ func (ps Payouts) payout(t turn, p treasury.Payout) Payout {
 	return payout
 }
 
-// Drop approves cancelling a payout as far as that is still possible, and waits for the decision. Rows that a
-// transaction pays already may be paid all the same, so only the payout's final state tells the result.
+// Drop votes to cancel a payout, and waits for the decision. Rows that are already in a transaction may still be paid,
+// so only the payout's final state shows whether the cancellation worked.
 func (ps Payouts) Drop(ctx context.Context, reference string) error {
 	request, err := treasury.DropRequest(reference)
 	if err != nil {

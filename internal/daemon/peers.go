@@ -15,7 +15,7 @@ import (
 )
 
 // MaxLinks is the largest number of nodes that a member connects to: all members and applicants, and some former nodes.
-// The network's limits for strangers grow with it.
+// The network's limits for non-member peers grow with it.
 const MaxLinks = protocols.MaxMembers + 32
 
 // A roster holds what the daemon knows about the nodes that the core wants to be connected to.

@@ -95,7 +95,7 @@ func (pl Pool) Status(ctx context.Context) (PoolStatus, error) {
 type Reward struct {
 	hub.Reward
 
-	// Problem tells why this member has no table for the reward, or is nil; see [hub.Reactor.Problem].
+	// Problem reports why this member has no table for the reward, or is nil; see [hub.Reactor.Problem].
 	Problem error
 }
 
@@ -191,7 +191,7 @@ func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Tab
 }
 
 // WithdrawCorrection takes back this member's vote for a table that was given to [Pool.Correct]. The table can still
-// be decided until the log holds this member's next command.
+// be decided until this member's next command is committed.
 func (pl Pool) WithdrawCorrection(ctx context.Context, reward wire.OutPoint) error {
 	var isWithdrawn bool
 	_, err := queryPool(ctx, pl.d, func(t turn, _ *hub.Module) (struct{}, error) {

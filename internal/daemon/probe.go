@@ -36,8 +36,8 @@ func findWait(waits []Wait, reasons ...string) (Wait, bool) {
 	return Wait{}, false
 }
 
-// healthWait returns why this member is not healthy, or the zero value. A member is healthy if it is ready and votes,
-// t members are reachable, and the log has taken one of its commands recently.
+// healthWait returns why this member is not healthy, or the zero value. A member is healthy if it is ready and votes, t
+// members are reachable, and one of its commands was recently committed to the log.
 func (d *Daemon) healthWait(t turn, waits []Wait) module.Wait {
 	if wait, isStalled := findWait(waits, stallReasons...); isStalled {
 		return wait.Wait
@@ -80,13 +80,14 @@ func (d *Daemon) refreshHealth(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	_ = d.Probe(ctx) // healthWait tells the result
+	_ = d.Probe(ctx) // healthWait reports the result
 }
 
-// Probe returns when the log has taken a statement that this member submitted after the call began. That shows that t
-// members vote, which connections alone do not: a peer can be connected and abstain.
+// Probe returns when a no-op that this member submitted after the call began is committed to the log. A commit proves
+// that t members vote. Connections alone do not prove that, because a peer can be connected and abstain.
 //
-// Calls share statements, and only one is under way, so a log that stands still does not make the queue of acts grow.
+// Concurrent calls share no-ops, and only one no-op is pending at a time, so a stalled log does not make the queue of
+// unsent commands grow.
 func (d *Daemon) Probe(ctx context.Context) error {
 	var earlier, awaited replica.Ticket
 	isFirstTurn := true

@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// Open opens a request, and returns its number once the log holds it.
+// Open opens a request, and returns its number once it is committed.
 func (d *Daemon) Open(
 	ctx context.Context, moduleName string, request []byte, options replica.OpenOptions,
 ) (module.RequestID, error) {
@@ -29,7 +29,7 @@ func (d *Daemon) Open(
 func (d *Daemon) Propose(ctx context.Context, moduleName string, request []byte) error {
 	request = bytes.Clone(request)
 	a := &act{start: func(t turn) (replica.Ticket, error) {
-		// The key tells this request from an open request of this member with the same content.
+		// The key distinguishes this request from an open request of this member with the same content.
 		return t.Replica.Open(t.now, moduleName, request, replica.OpenOptions{Key: rand.Text()})
 	}}
 	return d.perform(ctx, a, func(t turn) (bool, error) {
@@ -46,19 +46,19 @@ func (d *Daemon) Propose(ctx context.Context, moduleName string, request []byte)
 	})
 }
 
-// Vote casts or changes this member's vote on a request, and returns once the log holds the vote.
+// Vote casts or changes this member's vote on a request, and returns once the vote is committed.
 func (d *Daemon) Vote(ctx context.Context, id module.RequestID, yes bool) error {
 	a := &act{request: id, start: func(t turn) (replica.Ticket, error) { return t.Replica.Vote(t.now, id, yes) }}
 	return d.perform(ctx, a, a.step)
 }
 
-// Withdraw ends a request of this member, and returns once the log holds the withdrawal.
+// Withdraw ends a request of this member, and returns once the withdrawal is committed.
 func (d *Daemon) Withdraw(ctx context.Context, id module.RequestID) error {
 	a := &act{request: id, start: func(t turn) (replica.Ticket, error) { return t.Replica.Withdraw(t.now, id) }}
 	return d.perform(ctx, a, a.step)
 }
 
-// Submit makes a statement, and returns the result of the module's Apply once the log holds the statement.
+// Submit makes a statement, and returns the result of the module's Apply once the statement is committed.
 func (d *Daemon) Submit(ctx context.Context, moduleName string, statement []byte) error {
 	a := &act{start: func(t turn) (replica.Ticket, error) { return t.Replica.Submit(t.now, moduleName, statement) }}
 	return d.perform(ctx, a, a.step)

@@ -50,7 +50,7 @@ type Report struct {
 	// LastCommand is when the log last took a command of this process, in Unix milliseconds, or 0.
 	LastCommand int64
 
-	// HealthWait tells why this member is not healthy. It is zero if the log moves and t members vote.
+	// HealthWait reports why this member is not healthy. It is zero if the log moves and t members vote.
 	HealthWait module.Wait
 
 	Usage []Usage

@@ -25,7 +25,7 @@ type Proposal struct {
 	// Effect is what a PSBT or a sweep would take out of the treasury's present UTXOs, or nil.
 	Effect *approval.Spend
 
-	// Wait names the members that have not voted. OwnWait tells why this member has not voted, or is zero.
+	// Wait names the members that have not voted. OwnWait reports why this member has not voted, or is zero.
 	Wait, OwnWait module.Wait
 
 	// AwaitsOperator is true if this member does not vote yes without its operator.

@@ -42,8 +42,8 @@ func (t turn) approveSpend(id module.RequestID) error {
 	})
 }
 
-// spend has a list or a PSBT decided. It backs the oldest open request with that content, and opens a request if there
-// is none. It casts no vote itself, so that this member's limits and validator always apply.
+// spend puts a payout list or a PSBT to the vote. It supports the oldest open request with that content, and opens a
+// request if no such request exists. It casts no vote itself, so that this member's limits and validator always apply.
 //
 // It reports a failure only while no request with that content is open, because any such request could still be paid.
 func (d *Daemon) spend(ctx context.Context, request []byte, deadline int64) error {

@@ -80,7 +80,7 @@ func (d *Daemon) NextStatus(ctx context.Context, last Status) (Status, error) {
 	return status, err
 }
 
-// Ready waits until this member is ready. If the wait is cut short, the error tells what the member was waiting for.
+// Ready waits until this member is ready. If the wait is cut short, the error reports what the member was waiting for.
 func (d *Daemon) Ready(ctx context.Context) error {
 	var waits []Wait
 	err := d.await(ctx, func(t turn) (bool, error) {

@@ -24,7 +24,7 @@ type Wallet struct{ d *Daemon }
 // Wallet returns the wallet. In a federation without bitcoin, its methods return ErrNoBitcoin.
 func (d *Daemon) Wallet() Wallet { return Wallet{d} }
 
-// NewAddress reserves a receiving address, and returns it once the log holds the reservation. It first waits until
+// NewAddress reserves a receiving address, and returns it once the reservation is committed. It first waits until
 // this member is ready. Each token reserves one address for this member, for ever; an empty token stands for a random
 // token. The errors are those of [treasury.ReserveStatement], treasury.ErrQuota and treasury.ErrTokenUsed.
 func (w Wallet) NewAddress(ctx context.Context, token, label string) (treasury.Address, error) {
@@ -158,7 +158,7 @@ type ChainStatus struct {
 	Node    chain.NodeStatus
 	NodeErr error
 
-	// Held tells why this member spends nothing at present, and is nil if it may spend.
+	// Held reports why this member spends nothing at present, and is nil if it may spend.
 	Held error
 
 	Pauses        []wallet.Pause

@@ -27,8 +27,8 @@ type byzantine struct {
 	key    *frostfed.Key // the Ed25519 key, as a key of alice
 }
 
-// Byzantine tells how a federation of seven survives three cheats, one after the other: a wrong partial signature, a
-// bad share in a key generation, and two different broadcasts.
+// Byzantine runs a demo in which three of seven members cheat, one after the other: with an invalid partial signature,
+// with an invalid share in a key generation, and by equivocating in a broadcast.
 func Byzantine(ctx context.Context, options Options) error {
 	b := &byzantine{
 		stage:  newStage(ctx, options),
@@ -72,7 +72,8 @@ func (b *byzantine) equivocate() error {
 	return b.catchEquivocation("trudy", b.cheats["trudy"])
 }
 
-// catchEquivocation makes a member send alice another dealing than everybody else, and waits for its expulsion.
+// catchEquivocation makes a member send alice a different dealing than it sends to the other members, and waits until
+// that member is expelled.
 func (s *stage) catchEquivocation(name string, member *cheat.Member) error {
 	arm := func(secrets *memberkey.Keys, ceremony evidence.Ceremony, victim protocols.NodeID) error {
 		member.Equivocate(secrets, ceremony, victim)
@@ -81,7 +82,8 @@ func (s *stage) catchEquivocation(name string, member *cheat.Member) error {
 	return s.cheatInKeyGeneration(name, echo.FaultEquivocation, arm)
 }
 
-// cheatInKeyGeneration arms a cheat against alice, and has the honest members make a Bitcoin key and sign with it.
+// cheatInKeyGeneration sets up a member to cheat against alice. It then has the honest members generate a Bitcoin key
+// and sign with it.
 func (s *stage) cheatInKeyGeneration(
 	name, offence string, arm func(*memberkey.Keys, evidence.Ceremony, protocols.NodeID) error,
 ) error {

@@ -1,10 +1,11 @@
-// Package demo runs the scripted scenarios of the command 'frostfed demo', which it calls stories.
+// Package demo runs the scripted scenarios of the command 'frostfed demo'.
 //
-// A story runs real members in this process, through package frostfed. They talk over libp2p on the loopback interface,
-// and share a regtest chain that validates all scripts. A story reports a fact only after it has checked that fact, as
-// far as possible against the blocks or with code that the members do not use. If a check fails, the story fails.
+// A demo runs real members in this process, through package frostfed. They communicate over libp2p on the loopback
+// interface, and share a regtest chain that validates all scripts. A demo reports a result only after it has checked
+// that result, as far as possible against the blocks or with code that the members do not use. If a check fails, the
+// demo fails.
 //
-// Some members cheat, so a release does not contain this package.
+// The package contains code that cheats, so release builds leave it out.
 package demo
 
 import (
@@ -22,44 +23,44 @@ import (
 )
 
 const (
-	// patience limits each step of a story. It is long enough for a loaded machine.
+	// patience limits each step of a demo. It is long enough for a loaded machine.
 	patience = 3 * time.Minute
 
 	// pollInterval is the pause between two checks of a condition.
 	pollInterval = 25 * time.Millisecond
 
-	// BlockInterval is the time between two blocks after a story with [Options.Keep].
+	// BlockInterval is the time between two blocks after a demo with [Options.Keep].
 	BlockInterval = 5 * time.Second
 )
 
 // ErrDirInUse means that [Options.Dir] holds files already.
 var ErrDirInUse = errors.New("the folder is not empty")
 
-// Options say how a story is told.
+// Options configure a demo.
 type Options struct {
 	// Report receives the events, one at a time.
 	Report func(Event)
 
-	// Dir is a new or empty folder for the members' data folders, which stay there. If Dir is empty, the story uses a
+	// Dir is a new or empty folder for the members' data folders, which stay there. If Dir is empty, the demo uses a
 	// temporary folder and deletes it.
 	Dir string
 
-	// Keep leaves the members running after the story, with their API and their page, until the context ends. Only
+	// Keep leaves the members running after the demo, with their API and their page, until the context ends. Only
 	// [Tour] and [Pool] support it.
 	Keep bool
 }
 
-// An Event is one line of a story.
+// An Event is one line of a demo.
 type Event struct {
 	Kind Kind    `json:"event"`
 	Text string  `json:"text,omitempty"`
-	Time float64 `json:"seconds"` // since the story began
+	Time float64 `json:"seconds"` // since the demo began
 
 	// Dirs holds the data folders of the running members in a KindKept.
 	Dirs []string `json:"dirs,omitempty"`
 }
 
-// A Kind tells what an [Event] reports.
+// A Kind is the type of an [Event].
 type Kind string
 
 // The kinds of events.
@@ -67,17 +68,17 @@ const (
 	KindStep Kind = "step" // a step begins
 	KindFact Kind = "fact" // a result of the step, which has been checked
 	KindDone Kind = "done" // all checks have passed
-	KindKept Kind = "kept" // the members go on running
+	KindKept Kind = "kept" // the members keep running
 )
 
-// A stage holds what all stories need.
+// A stage holds what all demos need.
 type stage struct {
 	*frostfedtest.Cluster // nil until the founders run
 
 	options Options
 	start   time.Time
 
-	// lifetime is the context of the story. ctx belongs to the current step, and endStep cancels it.
+	// lifetime is the context of the demo. ctx belongs to the current step, and endStep cancels it.
 	lifetime, ctx context.Context
 	endStep       context.CancelFunc
 
@@ -88,7 +89,7 @@ func newStage(ctx context.Context, options Options) *stage {
 	return &stage{options: options, start: time.Now(), lifetime: ctx, ctx: ctx, endStep: func() {}}
 }
 
-// play founds a federation and runs the steps of a story. founding runs as soon as the founders do, and may be nil.
+// play founds a federation and runs the steps of a demo. founding runs as soon as the founders do, and may be nil.
 func (s *stage) play(founders int, founding func() error, steps []func() error, options ...frostfedtest.Option) error {
 	defer func() { s.endStep() }()
 	if dir := s.options.Dir; dir != "" {
@@ -137,7 +138,7 @@ func (s *stage) play(founders int, founding func() error, steps []func() error, 
 // serve lets the commands and a browser reach a member.
 func serve(_ string, cfg *frostfed.Config) { cfg.ServeAPI = true }
 
-// keep mines blocks until the story's context ends. It does not wait for the members, which the user may stop.
+// keep mines blocks until the demo's context ends. It does not wait for the members, which the user may stop.
 func (s *stage) keep() {
 	kept := Event{Kind: KindKept}
 	for _, name := range s.Names() {

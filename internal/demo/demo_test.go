@@ -11,7 +11,7 @@ import (
 
 var full = flag.Bool("full", false, "tell all stories at their full size")
 
-// The stories check their own claims, so a test only has to see that a story ends well. The tests of the command run
+// The demos check their own claims, so a test only has to see that a demo ends well. The tests of the command run
 // the tour.
 func tell(t *testing.T, story func(context.Context, demo.Options) error) {
 	t.Parallel()

@@ -18,7 +18,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/frost/sign"
 )
 
-// maxRequests bounds the requests until a cheat is among the signers, who are the first t members to answer.
+// maxRequests bounds the number of signing requests that are made until the cheating member is among the signers. The
+// signers are the first t members to respond.
 const maxRequests = 200
 
 // secretsOf returns the secret keys of a member, which its own operator could also read.
@@ -68,7 +69,7 @@ func readEvidence(path string) (conviction, error) {
 	return conviction{verdict, path, len(file)}, err
 }
 
-// reportEvidence names the file if it will outlive the story.
+// reportEvidence names the file if it will outlive the demo.
 func (s *stage) reportEvidence(c conviction) {
 	s.fact("the evidence is a file of %d bytes, which anybody can verify offline", c.size)
 	if s.options.Dir != "" || s.options.Keep {

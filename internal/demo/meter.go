@@ -62,14 +62,14 @@ func (s *meteredSeed) LogRecvMessageStream(size int64, id protocol.ID, _ peer.ID
 	s.bytes[id] += size
 }
 
-// received returns the bytes that the seed has received on a protocol.
+// received returns the number of bytes that the seed node has received on a protocol.
 func (s *meteredSeed) received(id protocol.ID) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.bytes[id]
 }
 
-// relayed returns the bytes that the seed has received from both ends of its circuits.
+// relayed returns the number of bytes that the seed node has received from both ends of its circuits.
 func (s *meteredSeed) relayed() int64 {
 	return s.received(proto.ProtoIDv2Hop) + s.received(proto.ProtoIDv2Stop)
 }

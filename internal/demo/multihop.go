@@ -22,7 +22,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// lineMessage is signed on the line. The story searches all frames for it.
+// lineMessage is the message that the members in the line topology sign. The demo searches all frames for it.
 const lineMessage = "only the two ends of a route can read this"
 
 // A line is a federation in which each member can connect only to the members before and after it.
@@ -45,8 +45,8 @@ type frames struct {
 	readable     int // frames that show lineMessage
 }
 
-// Multihop tells how five members in a line make a key and sign, although most of them have no connection to each
-// other.
+// Multihop runs a demo in which five members in a line generate a key and sign, although most of them have no
+// connection to each other.
 func Multihop(ctx context.Context, options Options) error {
 	l := newLine(ctx, options)
 	l.firewalled.Store(true)

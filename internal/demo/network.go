@@ -41,8 +41,8 @@ type layers struct {
 	erin cheat.Member
 }
 
-// Network shows each layer of the network at work: a seed and the DHT, a circuit relay, acknowledgements, forwarding,
-// and echo broadcast.
+// Network shows each layer of the network at work: a seed node and the DHT, a circuit relay, acknowledgements,
+// forwarding, and echo broadcast.
 func Network(ctx context.Context, options Options) (err error) {
 	l := &layers{line: newLine(ctx, options), behindNAT: []string{"dave", "erin"}}
 	if l.seed, err = startMeteredSeed(ctx); err != nil {

@@ -21,16 +21,16 @@ import (
 )
 
 const (
-	// MaxMiners is the largest pool of the story. Up to that size, every miner's part is worth paying.
+	// MaxMiners is the largest pool of the demo. Up to that size, every miner's part is worth paying.
 	MaxMiners = 5000
 
 	coinbaseMaturity = 100
 
-	// maxFeePercent is how much of its part a miner may lose to fees before the story fails.
+	// maxFeePercent is how much of its part a miner may lose to fees before the demo fails.
 	maxFeePercent = 2
 )
 
-// poolParams has periods of hours where mainnet has weeks, so that the story needs only a few hundred blocks.
+// poolParams has periods of hours where mainnet has weeks, so that the demo needs only a few hundred blocks.
 var poolParams = hub.Params{
 	PaydayEvery: 20, RenewAfter: 150, Terms: pool.Terms{WillDelay: 200, RungDelay: 10, IdleAfter: 10_000},
 }
@@ -54,8 +54,8 @@ type miningPool struct {
 	payments int
 }
 
-// Pool tells how a federation pays the miners of a pool, and how last wills pay them after all members have vanished.
-// There are 1 to MaxMiners miners. With [Options.Keep], the story ends before the members vanish.
+// Pool runs a demo in which a federation pays the miners of a pool, and last wills pay them after all members have
+// disappeared. There are 1 to MaxMiners miners. With [Options.Keep], the demo ends before the members disappear.
 func Pool(ctx context.Context, options Options, miners int) error {
 	p := &miningPool{
 		stage: newStage(ctx, options), weights: make(map[string]uint64), earned: make(map[string]bitcoin.Sat),
@@ -170,7 +170,7 @@ func (p *miningPool) paysMiner(out *wire.TxOut) bool {
 	return err == nil && p.weights[address] > 0
 }
 
-// vanish is the last part of the story: all members stop, and only a keeper with the public files is left.
+// vanish is the last part of the demo: all members stop, and only a keeper with the public files is left.
 func (p *miningPool) vanish() error {
 	p.step("A keeper, which has no key, copies the public files. Then all members vanish")
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

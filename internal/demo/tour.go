@@ -28,8 +28,8 @@ type tour struct {
 	key     *frostfed.Key // the Ed25519 key, as a key of alice
 }
 
-// Tour tells the life of a federation. Its members find each other, make keys, refuse a tampered payout, pay, admit a
-// newcomer, expel a cheat, are paid at their first address again, and make an Ed25519 signature.
+// Tour runs the main demo. Its members find each other, generate keys, refuse a tampered payout, make a payment, admit
+// a new member, expel a cheating member, are paid at their first address again, and make an Ed25519 signature.
 func Tour(ctx context.Context, options Options) (err error) {
 	t := &tour{stage: newStage(ctx, options)}
 	seed, err := startSeed(ctx)
@@ -76,8 +76,8 @@ func (t *tour) found() error {
 	return nil
 }
 
-// meetWithoutAddresses waits until all members are connected. It checks that their cards hold no addresses, so that
-// members whose only seed is a non-member can have met only through the DHT.
+// meetWithoutAddresses waits until all members are connected. It checks that their cards contain no addresses. Their
+// only seed node is not a member, so they can have found each other only through the DHT.
 func (s *stage) meetWithoutAddresses() error {
 	for _, name := range s.Names() {
 		card, err := s.cardOf(name)

@@ -74,7 +74,7 @@ func rateQuorum(s *pb.Status) Check {
 	return ok(name, "%s", seen)
 }
 
-// checkLog tests whether the log takes a statement of this member. Connections alone do not show that.
+// checkLog tests whether a no-op of this member is committed to the log. Working connections alone do not prove that.
 func (e *exam) checkLog(ctx context.Context) []Check {
 	const name = "log"
 	if !e.status.Ready {

@@ -22,21 +22,21 @@ const (
 	maxDials    = 64              // at once
 )
 
-// A target is a seed or a member that this member should be able to reach.
+// A target is a seed node or a member that this member should be able to reach.
 type target struct {
 	id    protocols.NodeID
-	name  string // empty for a seed that is not known as a member
+	name  string // empty for a seed node that is not known to be a member
 	addrs []string
 
 	reached p2p.Reached
 	err     error
-	noDHT   error // why a seed that answers does not lead into the DHT
+	noDHT   error // why a seed node that responds gives no access to the DHT
 }
 
 var errNoAddress = errors.New("no address is known; the running daemon finds it through other members")
 
-// dialMembers dials the seeds and the members in place of a stopped daemon. It knows only the members in the charter or
-// in the invitation, and some of them may have left since.
+// dialMembers dials the seed nodes and the members in place of a stopped daemon. It knows only the members in the
+// charter or in the invitation, and some of them may have left since.
 func (e *exam) dialMembers(ctx context.Context) []Check {
 	if e.config == nil || e.card == nil {
 		return []Check{skipped("members", noConfig)}
@@ -51,7 +51,8 @@ func (e *exam) dialMembers(ctx context.Context) []Check {
 	return append(checks, rateDials(targets, e.peers != nil)...)
 }
 
-// targets returns the seeds and the members with all their known addresses, and findings about seeds in DNS.
+// targets returns the seed nodes and the members with all their known addresses, and findings about seed nodes that are
+// configured by DNS name.
 func (e *exam) targets(ctx context.Context) (targets []*target, checks []Check) {
 	add := func(id protocols.NodeID, name string, addrs ...string) {
 		i := slices.IndexFunc(targets, func(t *target) bool { return t.id == id })

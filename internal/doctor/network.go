@@ -12,7 +12,7 @@ import (
 
 const otherSeeds = "ask its operator, or change seeds or public_network in config.toml"
 
-// ratePeering reports on each seed, and on the public network if this member uses it.
+// ratePeering reports on each seed node, and on the public network if this member uses it.
 func ratePeering(p *pb.Peering) (checks []Check) {
 	for _, seed := range p.GetSeeds() {
 		check := ok("seed", "it is connected")
@@ -85,9 +85,9 @@ func (v quorumView) needs(m *pb.Member) (machines []string, isStranded bool) {
 	return nil, len(relays) == 0
 }
 
-// rateDependence names each machine without which this member would reach fewer than t members. It judges by the
-// present routes and reservations, and assumes that the members restart, because a punched hole outlives its relay only
-// until then.
+// rateDependence reports each machine without which this member would reach fewer than t members. It uses the current
+// routes and relay reservations. It assumes that the members restart, because a hole-punched connection survives the
+// loss of its relay only until the next restart.
 func (v quorumView) rateDependence() (checks []Check) {
 	const name = "dependence"
 	spare := len(v.reached) + 1 - int(v.status.Committee.GetThreshold())

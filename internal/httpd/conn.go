@@ -100,7 +100,7 @@ func (c *conn) Close() error {
 	return err
 }
 
-// drop closes the connection because of a limit. It tells the client why, if it can do so in plain HTTP.
+// drop closes the connection because of a limit. It sends the reason to the client, if it can do so in plain HTTP.
 func (c *conn) drop(limit *Limit) {
 	c.listener.report(limit, c.client)
 	if c.listener.TLS == nil && !c.written.Swap(true) {

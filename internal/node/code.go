@@ -19,7 +19,7 @@ import (
 // A meetingCode is a founding code together with the place of its meeting.
 type meetingCode struct {
 	founding.Code
-	address string // host and port of the meeting; empty if it is found through seeds
+	address string // host and port of the meeting; empty if it is found through seed nodes
 	scheme  string // "ws://" or "wss://" for WebSocket, and empty for TCP
 }
 
@@ -83,7 +83,7 @@ func (c meetingCode) multiaddr() (ma.Multiaddr, error) {
 var schemeSuffixes = map[string]string{"ws://": "/ws", "wss://": "/tls/ws"}
 
 // meetingAddress returns the scheme, and the host and port, to put into a code, given the addresses of the meeting in
-// order of preference. The address is "" if seeds are more likely to lead there.
+// order of preference. The address is "" if founders are more likely to reach the meeting through seed nodes.
 func meetingAddress(addrs []ma.Multiaddr, hasSeeds bool) (scheme, address string) {
 	for _, a := range addrs {
 		network, address, err := manet.DialArgs(a)

@@ -132,7 +132,7 @@ func (c Config) Exit(ctx context.Context, order ExitOrder) ([]ExitTx, error) {
 		if err == nil {
 			tx, err = exit.Sign(&keys.Bond, random())
 		}
-		if err != nil && !errors.Is(err, bond.ErrExit) { // dust that a stranger has sent must not stop the other exits
+		if err != nil && !errors.Is(err, bond.ErrExit) { // dust from a third party must not stop the other exits
 			return nil, err
 		}
 		exits = append(exits, ExitTx{Tx: tx, ValidFrom: claim.height + bitcoin.Height(claim.Lock.Delay), Err: err})
@@ -198,7 +198,7 @@ func (s *claimSearch) run(dir Dir, order ExitOrder) (err error) {
 		}
 	}
 
-	// Only a bond or a deposit of the full amount rules out a refund: a stranger's dust must not hide it.
+	// Only a bond or a deposit of the full amount rules out a refund. Dust from a third party must not hide the refund.
 	isFull := func(c unspentClaim) bool { return c.Value >= s.federation.Terms.Amount }
 	if len(claims) > 0 && !slices.ContainsFunc(s.found, isFull) {
 		if err := s.scanForRefund(lastSeen - min(lastSeen, chain.FinalDepth)); err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// ErrNoSeed means that [Find] has reached none of its seeds.
+// ErrNoSeed means that [Find] could not reach any of its seed nodes.
 var ErrNoSeed = errors.New("no seed can be reached")
 
 const (
@@ -35,8 +35,8 @@ type FoundPeer struct {
 }
 
 // Find looks up a federation in the DHT under a fresh identity, until it finds peers or ctx ends. It then dials the
-// peers. After the first answer it waits only briefly for the rest, because anybody can announce dead addresses.
-// It uses the seeds, the proxy and the setting QUIC of network.
+// peers. After the first response it waits only briefly for the other peers, because anybody can announce dead
+// addresses. It takes the seed nodes, the proxy and the setting QUIC from network.
 func Find(ctx context.Context, federation [32]byte, network Network) ([]FoundPeer, error) {
 	identity, _, err := crypto.GenerateEd25519Key(rand.Reader)
 	if err != nil {
@@ -46,7 +46,7 @@ func Find(ctx context.Context, federation [32]byte, network Network) ([]FoundPee
 		Identity: identity, Agent: agent, Seeds: network.Seeds, QUIC: network.QUIC, Proxy: network.Proxy,
 		Capacity: protocols.MaxMembers, Reachability: p2p.ReachPrivate,
 	}
-	for _, seed := range network.Seeds { // a seed with a local address shows that such addresses work here
+	for _, seed := range network.Seeds { // a seed node with a local address shows that such addresses work
 		if addr, err := ma.NewMultiaddr(seed); err == nil {
 			ip, _ := manet.ToIP(addr)
 			cfg.AllowLoopback = cfg.AllowLoopback || ip.IsLoopback()
@@ -96,7 +96,7 @@ func dialFound(ctx context.Context, found []FoundPeer, network Network) error {
 	return nil
 }
 
-// checkSeeds returns ErrNoSeed, with the reason for each seed, unless a seed is connected.
+// checkSeeds returns nil if a seed node is connected, and otherwise ErrNoSeed with the reason for each seed node.
 func checkSeeds(host *p2p.Host) error {
 	err := ErrNoSeed
 	for _, seed := range host.Seeds() {

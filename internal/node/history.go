@@ -28,8 +28,8 @@ func (n *Node) answerHistory(ctx context.Context, from protocols.NodeID, questio
 	return answer
 }
 
-// followHistory asks a random peer for newer committees whenever this node reaches too few members. The peers are
-// seeds, former members, and members that have dialed this node. It returns when the daemon stops.
+// followHistory asks a random peer for newer committees whenever this node reaches too few members. The peers are seed
+// nodes, former members, and members that have dialed this node. It returns when the daemon stops.
 func (n *Node) followHistory() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

@@ -166,7 +166,7 @@ func (f Founder) Enter(ctx context.Context, text string) error {
 		return err
 	}
 	if code.address != "" {
-		// The operator has named the address, so it may be private, and no stranger needs to be asked.
+		// The operator has given the address, so it may be private, and no lookup through third parties is needed.
 		f.Network.LAN, f.Network.PublicNetwork = true, false
 	}
 	host, err := f.listen(ctx, keys.Identity, false)
@@ -181,7 +181,8 @@ func (f Founder) Enter(ctx context.Context, text string) error {
 		}
 	}
 
-	// The meeting closes connections that have not shown the code when strangers crowd it, so one attempt may fail.
+	// When unknown peers open too many connections, the meeting closes the connections that have not proved knowledge
+	// of the code, so a single attempt may fail.
 	secret := code.Secret()
 	search, cancel := context.WithTimeout(ctx, maxSearch)
 	defer cancel()
@@ -240,7 +241,7 @@ func isWrongAddress(err error) bool {
 	return errors.Is(err, p2p.ErrFingerprint) || errors.Is(err, p2p.ErrAddress) || errors.Is(err, syscall.ECONNREFUSED)
 }
 
-// takePart polls the meeting until this founder has stored the charter, and then tells the meeting how it has ended.
+// takePart polls the meeting until this founder has stored the charter, and then reports the outcome to the meeting.
 func (f Founder) takePart(ctx context.Context, founder *founding.Founder, card *membership.Card, ask asker) error {
 	err := f.poll(ctx, founder, card, ask)
 	if err == nil || founder.Leave() {

@@ -105,7 +105,8 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 			err = errors.Join(err, n.Close())
 		}
 	}()
-	// The database's lock comes before the network, so that a second process never speaks with this identity.
+	// The database is locked before the network starts, so that a second process never sends messages under this
+	// identity.
 	id, self := n.Charter.ID(), protocols.IDOf(keys.Identity.Public().(ed25519.PublicKey))
 	if n.db, err = store.Open(cfg.Dir.path(stateDir), append(id[:], self...)); err != nil {
 		return nil, err
@@ -185,7 +186,8 @@ func (n *Node) newHost(cfg Config, keys *memberkey.Keys, invitation *membership.
 		pc.MemberAddrs[id] = slices.DeleteFunc(slices.Clone(card.Addrs), isUnusable)
 	}
 	if invitation != nil {
-		// The invitation's addresses do not become seeds, because a seed keeps a member's quota even after it has left.
+		// The invitation's addresses are not used as seed nodes, because a seed node would keep a member's resource
+		// quota even after it has left the federation.
 		for _, text := range invitation.Addrs {
 			if info, err := peer.AddrInfoFromString(text); err == nil && len(info.Addrs) > 0 {
 				pc.MemberAddrs[info.ID] = append(pc.MemberAddrs[info.ID], info.Addrs[0].String())

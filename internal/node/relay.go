@@ -32,8 +32,8 @@ type RelayConfig struct {
 	Metrics prometheus.Registerer
 }
 
-// A Relay is a public node that belongs to no federation. It serves the DHT, tells other nodes whether they can be
-// dialed, and relays for those that cannot.
+// A Relay is a public node that belongs to no federation. It serves the DHT, lets other nodes test whether they can be
+// dialed, and relays for the nodes that cannot be dialed.
 type Relay struct {
 	Host *p2p.Host
 	db   *store.Store

@@ -136,8 +136,9 @@ func reason(err error) pb.ErrorInfo_Reason { return client.ErrorInfo(err).GetRea
 // promptVote is how long Approve waits for the vote before it first looks for a reason.
 const promptVote = 3 * time.Second
 
-// Approve votes yes, and returns when the log holds the vote. A vote on a spend can wait for days, for example for the
-// daily limit. Approve then returns at once, and Proposal.own_wait tells when the member will vote.
+// Approve votes yes, and returns when the vote is committed to the log. A vote on a spend can be delayed for days, for
+// example by the daily limit. Approve then returns immediately, and Proposal.own_wait describes when the member will
+// vote.
 func Approve(ctx context.Context, c Client, name string) (*pb.Proposal, error) {
 	get := &pb.GetProposalRequest{Name: name}
 	mayHaveVoted := false

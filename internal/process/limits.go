@@ -18,7 +18,7 @@ const (
 	// advisedMemory leaves room for the buffers that peers can fill, about 300 MiB in a small federation. See the
 	// limits of package p2p, which are fixed and do not depend on the memory of the machine.
 	advisedMemory = 512 << 20
-	// advisedFiles covers the connections that the listeners admit from strangers, with room for members.
+	// advisedFiles covers the connections that the listeners accept from non-member peers, with room for members.
 	advisedFiles = 4096
 
 	raiseMemory = "raise the limit to at least %d MiB: MemoryMax in systemd, --memory in Docker, " +

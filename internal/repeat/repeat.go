@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Pause waits, and reports whether ctx goes on.
+// Pause waits, and reports whether ctx is still active.
 func Pause(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -18,8 +18,8 @@ func Pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Until calls try, again after each pause, until it says that this is enough, or returns an error. It returns that error, or the one
-// of ctx if that ends first.
+// Until calls try, again after each pause, until it says that this is enough, or returns an error. It returns that
+// error, or the one of ctx if that ends first.
 func Until(ctx context.Context, pause time.Duration, try func() (enough bool, err error)) error {
 	for {
 		if enough, err := try(); enough || err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
-// RelayOptions describe a seed and relay node.
+// RelayOptions describe a seed node that also relays.
 type RelayOptions struct {
 	Dir  string      // its own folder
 	File config.File // only the settings for the network, the metrics and the log are used
@@ -25,11 +25,11 @@ type RelayOptions struct {
 	// Members are relayed for without the limits for non-members.
 	Members []*membership.Card
 
-	// Started receives the multiaddrs that members can use as seeds. It may block.
+	// Started receives the multiaddrs under which members can use this node as a seed node. It may block.
 	Started func(addrs []string)
 }
 
-// RunRelay runs a seed and relay node until ctx ends.
+// RunRelay runs a seed node that also relays, until ctx ends.
 func RunRelay(ctx context.Context, env Env, o RelayOptions) (err error) {
 	f := o.File
 	env.Level.Set(f.Level())

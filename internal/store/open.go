@@ -18,8 +18,8 @@ import (
 const (
 	// File is the name of the database within its folder.
 	File = "state.db"
-	// markerFile is an empty file that says that the folder has had a database. It tells a lost database from a
-	// first start.
+	// markerFile is an empty file that records that the folder has had a database. It distinguishes a lost database
+	// from a first start.
 	markerFile = "state.created"
 
 	schemaVersion = 3
@@ -142,7 +142,7 @@ func create(path string, owner []byte) error {
 	if err := errors.Join(err, f.close()); err != nil {
 		return err
 	}
-	// If another process was faster, the lock on its file decides who goes on.
+	// If another process was faster, the lock on its file decides which process continues.
 	if err := os.Link(tmp.Name(), path); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}

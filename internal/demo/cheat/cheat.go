@@ -33,9 +33,9 @@ type Member struct {
 	// tactic changes a message in place. It is nil while the member is honest.
 	tactic func(to protocols.NodeID, p protocols.Protocol, message []byte)
 
-	// hasDealt is true once the member has cheated in a key generation. The honest program inside would see its own
-	// forgery in the echoes of the other members, and report itself. So it is cut off from the log from then on, and
-	// the conviction is the work of honest members alone.
+	// hasDealt is true once the member has cheated in a key generation. The unmodified code of the member would see its
+	// own forgery in the echoes of the other members, and report itself. The member is therefore cut off from the log
+	// from then on, so that the honest members alone must prove the cheating.
 	hasDealt bool
 }
 
@@ -174,5 +174,5 @@ func (b *broadcast) form(c *codec.Codec) {
 	codec.Bytes(c, 4, &b.payload)
 }
 
-// sized returns a text behind its length.
+// sized returns the text prefixed with its length.
 func sized(text string) []byte { return append([]byte{byte(len(text))}, text...) }
