@@ -64,7 +64,8 @@ func (guard) WrapStreamingClient(next connect.StreamingClientFunc) connect.Strea
 	return next
 }
 
-// explainEnd replaces the error of a call whose token has ended meanwhile. An unknown outcome matters more, and stays.
+// explainEnd replaces the error of a call whose token expired or was revoked during the call. An error about an unknown
+// outcome is more important to the caller, and is kept.
 func explainEnd(ctx context.Context, err error) error {
 	var ended *refusal
 	if err != nil && errors.As(context.Cause(ctx), &ended) &&

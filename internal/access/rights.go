@@ -21,8 +21,9 @@ const (
 	issue = admin + 1
 )
 
-// needs is the only place that says who may call which method. A method that is missing here needs admin, and fails a
-// test. Whatever casts this member's vote needs at least approve. guard.restrict holds the rules about content.
+// needs is the only table of the right that each method requires. A method that is missing here requires admin, and
+// fails a test. Every method that casts this member's vote requires at least approve. guard.restrict holds the rules
+// about the content of requests.
 var needs = map[string]pb.Right{
 	rpc.AdminServiceTradeSessionProcedure: anybody,
 

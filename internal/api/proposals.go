@@ -141,8 +141,8 @@ func (s *service) WithdrawProposal(ctx context.Context, request *pb.WithdrawProp
 	})
 }
 
-// answer carries out a vote or a withdrawal. If the proposal has ended, the call still succeeds if the proposal shows
-// the act, so that a caller can repeat a call whose outcome was unknown.
+// answer carries out a vote or a withdrawal. If the proposal has ended, the call still succeeds if the proposal already
+// records that vote or withdrawal, so that a caller can repeat a call whose outcome was unknown.
 func (s *service) answer(
 	ctx context.Context, name string, act func(module.RequestID) error, shows func(*pb.Proposal) bool,
 ) (*pb.Proposal, error) {

@@ -316,8 +316,8 @@ func (a *Archive) sweep(date int64) {
 	}
 }
 
-// write notes a record that binds nobody. If a crash loses it, the crash also loses the entry that caused it, or the
-// replica repeats that entry's events.
+// write queues a record that need not be durable immediately. If a crash loses the record, either the crash also loses
+// the entry that caused it, or the replica repeats that entry's events.
 func (a *Archive) write(key string, value []byte) {
 	a.writes = append(a.writes, protocols.Record{Key: key, Value: value, Deferred: true})
 }

@@ -1,5 +1,6 @@
-// Package codec writes and reads binary formats. The form of a value stands once, in a function that names
-// its parts in order, and the same function does both. So whatever is read is written again as the same bytes.
+// Package codec writes and reads binary formats. The encoding of a value is defined once, in a form function that lists
+// its parts in order, and that function is used for both writing and reading. Any value that was read is therefore
+// written back as the same bytes.
 //
 //	func (p *point) form(c *codec.Codec) {
 //		codec.Int(c, 2, &p.x)
@@ -26,28 +27,28 @@ var (
 	ErrValue = errors.New("a part has changed, or another version wrote it")
 )
 
-// Codec either writes or reads. After the first mistake in what it reads all that follows is zero or empty.
+// A Codec either writes or reads. After the first error in the input, every further read yields a zero or empty value.
 type Codec struct {
 	data    []byte // what was written, or what is left to read
 	reading bool
 	err     error // the first mistake
 }
 
-// Write returns what a form writes.
+// Write returns the encoding that the form function produces.
 func Write(form func(*Codec)) []byte { return Append(make([]byte, 0, 128), form) } // room for most messages
 
-// Append returns data and what a form writes after it. It saves time if data has room for that.
+// Append appends the encoding that the form function produces to data. It is faster if data has enough spare capacity.
 func Append(data []byte, form func(*Codec)) []byte {
 	c := Codec{data: data}
 	form(&c)
 	return c.data
 }
 
-// Read reports whether data is what a form writes, and nothing else. It needs no more memory than data has, but for
-// what Go adds to each item of a list.
+// Read decodes data with the form function, and reports whether data is exactly one valid encoding. It allocates no
+// more memory than the size of data, apart from Go's overhead for each item of a list.
 func Read(data []byte, form func(*Codec)) bool { return Parse(data, form) == nil }
 
-// Parse is Read for what people keep in files: it says what is wrong.
+// Parse is like Read, but returns an error that describes the problem. Use it for files that users handle.
 func Parse(data []byte, form func(*Codec)) error {
 	c := Codec{data: data, reading: true}
 	form(&c)
@@ -61,7 +62,7 @@ func (c *Codec) fail(err error) {
 	}
 }
 
-// end refuses what is left.
+// end fails the read if any input is left.
 func (c *Codec) end() {
 	if len(c.data) > 0 {
 		c.fail(ErrLong)
@@ -71,7 +72,7 @@ func (c *Codec) end() {
 // Reading reports whether the codec reads.
 func (c *Codec) Reading() bool { return c.reading }
 
-// Check refuses what is read unless ok. It does not look at what is written.
+// Check fails the read unless ok is true. It has no effect when writing.
 func (c *Codec) Check(ok bool) {
 	if c.reading && !ok {
 		c.fail(ErrValue)
@@ -87,7 +88,7 @@ func (c *Codec) More(there bool) bool {
 	return there
 }
 
-// take returns the next n bytes, or none if there are fewer.
+// take consumes and returns the next n bytes. It returns no bytes if fewer than n are left.
 func (c *Codec) take(n int) []byte {
 	if n > len(c.data) {
 		c.fail(ErrShort)
@@ -100,12 +101,12 @@ func (c *Codec) take(n int) []byte {
 	return taken
 }
 
-// Integer is what Int writes.
+// Integer is the set of types that Int supports.
 type Integer interface {
 	~int | ~int64 | ~uint8 | ~uint16 | ~uint32 | ~uint64
 }
 
-// Int is integers of that many bytes each.
+// Int reads or writes big-endian integers, each of the given size in bytes.
 func Int[T Integer](c *Codec, size int, values ...*T) {
 	for _, v := range values {
 		if !c.reading {
@@ -122,8 +123,8 @@ func Int[T Integer](c *Codec, size int, values ...*T) {
 	}
 }
 
-// Number is an integer in as few bytes as it needs: seven bits in each byte, the lowest first, and the highest bit set
-// in all but the last.
+// Number reads or writes a minimal variable-length integer (LEB128): seven bits in each byte, least significant first,
+// with the high bit set in every byte but the last.
 func Number[T Integer](c *Codec, v *T) {
 	if !c.reading {
 		c.data = binary.AppendUvarint(c.data, uint64(*v))
@@ -138,14 +139,14 @@ func Number[T Integer](c *Codec, v *T) {
 	*v = T(n)
 }
 
-// Const is a byte that never changes, as a version.
+// Const reads or writes a byte with a fixed value, such as a version.
 func (c *Codec) Const(want byte) {
 	got := want
 	Int(c, 1, &got)
 	c.Check(got == want)
 }
 
-// Bool is a byte, 0 or 1.
+// Bool reads or writes a boolean as one byte, which must be 0 or 1.
 func (c *Codec) Bool(v *bool) {
 	var b uint8
 	if *v {
@@ -157,7 +158,7 @@ func (c *Codec) Bool(v *bool) {
 	c.Check(b <= 1)
 }
 
-// Fixed is bytes whose number is known. It fills in the parts that it reads.
+// Fixed reads or writes byte slices of known length. Reading fills the given slices.
 func (c *Codec) Fixed(parts ...[]byte) {
 	for _, part := range parts {
 		if c.reading {
@@ -179,7 +180,7 @@ func Bytes[T ~string | ~[]byte](c *Codec, size int, v *T) {
 	}
 }
 
-// Large is Bytes for many of them: what is read is no copy.
+// Large is like Bytes, for long byte strings: reading returns a slice of the input, not a copy.
 func (c *Codec) Large(size int, v *[]byte) { c.Next(c.count(size, len(*v)), v) }
 
 // Next reads or writes exactly n bytes. Reading returns a slice of the input, not a copy.
@@ -191,11 +192,11 @@ func (c *Codec) Next(n int, v *[]byte) {
 	}
 }
 
-// Rest is Next for all bytes that are left.
+// Rest is like Next, but reading consumes all remaining input.
 func (c *Codec) Rest(v *[]byte) { c.Next(len(c.data), v) }
 
-// Sized is a part after the number of its bytes, which takes that many bytes itself. Inside it the end of the part is
-// the end.
+// Sized reads or writes a nested part with a length prefix of the given size in bytes. While the part is being read,
+// the input appears to end where the part ends.
 func (c *Codec) Sized(size int, part func()) {
 	if c.reading {
 		inner := c.take(c.count(size, 0))
@@ -213,17 +214,17 @@ func (c *Codec) Sized(size int, part func()) {
 	number.count(size, len(c.data)-start-size)
 }
 
-// List is items after their number, which takes that many bytes.
+// List reads or writes a list of items, prefixed with their count. The count has the given size in bytes.
 func List[T any](c *Codec, size int, list *[]T, item func(*T)) {
 	Repeat(c, c.count(size, len(*list)), list, item)
 }
 
-// Repeat is n items. Of what a number in front promises there may be fewer to read.
+// Repeat reads or writes n items. n may come from untrusted input, which may contain fewer items than it announces.
 func Repeat[T any](c *Codec, n int, list *[]T, item func(*T)) {
 	items(c, list, func(i int) bool { return i < n }, item)
 }
 
-// Items is items up to the end. Each takes a byte or more.
+// Items reads or writes items up to the end of the input. Each item must occupy at least one byte.
 func Items[T any](c *Codec, list *[]T, item func(*T)) {
 	items(c, list, func(i int) bool { return c.More(i < len(*list)) }, item)
 }
@@ -240,7 +241,7 @@ func items[T any](c *Codec, list *[]T, more func(i int) bool, item func(*T)) {
 	}
 }
 
-// New returns what an item points to. To read, that is a new value.
+// New returns the pointer that is stored in an item. When reading, it first allocates a new value for the item.
 func New[T any](c *Codec, item **T) *T {
 	if c.reading {
 		*item = new(T)

@@ -128,8 +128,8 @@ func (a *approving) followPending(t turn) error {
 	return nil
 }
 
-// withdrawDuplicate ends this call's own request if it is still open, so that it stays in nobody's inbox. It reports
-// false while the log has yet to show that request.
+// withdrawDuplicate withdraws this call's own request if it is still open, so that no operator is asked to vote on it.
+// It reports false as long as the request has not appeared in the log.
 func (a *approving) withdrawDuplicate(t turn) (done bool) {
 	_ = a.followPending(t) // if the log has skipped the opening, there is nothing to withdraw
 	if a.own != 0 {

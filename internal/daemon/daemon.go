@@ -39,7 +39,7 @@ var (
 	// ErrClosed means that Close was called.
 	ErrClosed = errors.New("the member has been closed")
 
-	// ErrDisk means that a write has failed. Nobody knows what the disk holds then, so the member must stop sending.
+	// ErrDisk means that a write has failed. The content of the disk is then unknown, so the member must stop sending.
 	ErrDisk = errors.New("a write to the disk failed")
 
 	// ErrCloned means that more than f members see a second running process with this member's identity. Two copies of

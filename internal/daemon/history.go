@@ -9,12 +9,14 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Members link only to the nodes that their state names. A node that has missed several changes of members can
-// therefore be cut off in both directions: the members no longer list it if it was removed, and it does not list
-// members that entered after its time. Such a node asks any peer for the closing entries that it lacks. They prove
-// which committee is the newest, so the node either learns that it is out, or links to that committee.
+// A member connects only to the nodes that are listed in its state. A node that has missed several changes of members
+// can therefore be cut off in both directions: the members no longer list the node if it was removed, and the node does
+// not list the members that joined while it was away. Such a node asks any peer for the closing entries that it lacks.
+// These entries prove which committee is the newest, so the node either learns that it was removed, or connects to that
+// committee.
 
-// newestCommittee returns the last committee that a verified closing entry names. Its state may not have reached it.
+// newestCommittee returns the newest committee in any verified closing entry. This node's state may not have reached
+// that committee yet.
 func (d *Daemon) newestCommittee() module.Committee {
 	committees := d.core.Replica.Committees()
 	return committees[len(committees)-1]
@@ -32,8 +34,9 @@ func (d *Daemon) HistoryWanted(ctx context.Context) (committee uint32, wanted bo
 	return committee, wanted, err
 }
 
-// History returns the closing entries from a committee on, in at most maxSize bytes. It returns nil if there are none,
-// and for a node that has never been admitted, because the entries name all members.
+// History returns the closing entries from the given committee on, in at most maxSize bytes. It returns nil if there
+// are no such entries. It also returns nil to a node that has never been admitted, because the entries reveal all
+// members.
 func (d *Daemon) History(ctx context.Context, asker module.MemberID, from uint32, maxSize int) ([]byte, error) {
 	return query(ctx, d, func(t turn) ([]byte, error) {
 		wasMember := slices.ContainsFunc(t.Replica.Committees(), func(c module.Committee) bool { return c.Has(asker) })

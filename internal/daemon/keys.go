@@ -11,7 +11,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Keys returns the live keys, oldest first. A newcomer has none until it has verified the federation's history.
+// Keys returns the live keys, oldest first. On a new member the list is empty until the member has verified the
+// federation's history.
 func (d *Daemon) Keys(ctx context.Context) ([]keys.Key, error) {
 	return query(ctx, d, func(t turn) ([]keys.Key, error) {
 		if !d.core.IsTrusted() {

@@ -10,8 +10,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// Admit approves the admission of a card's owner, and waits for the decision. Unless replaces is empty, the applicant
-// takes the place of the member with that name.
+// Admit votes to admit the node that a card describes, and waits for the decision. If replaces is not empty, the
+// applicant takes the place of the member with that name.
 func (d *Daemon) Admit(ctx context.Context, card *membership.Card, replaces string) error {
 	return d.admit(ctx, card, replaces, func(_ turn, replaced module.MemberID) ([]byte, error) {
 		return membership.AdmitRequest(card, replaced), nil

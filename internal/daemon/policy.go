@@ -139,9 +139,9 @@ func (t turn) pauseOf(id module.MemberID) (wallet.Pause, bool) {
 	return wallet.Pause{}, false
 }
 
-// Resume approves ending the pause that unknown spends have caused, and waits for the decision. txid names the newest
-// unknown spend that the operator has examined. Resume does nothing if the state lists no unknown spend, and fails
-// with wallet.ErrStale if another has followed.
+// Resume votes to end the pause that unknown spends have caused, and waits for the decision. txid identifies the newest
+// unknown spend that the operator has examined. Resume does nothing if the state lists no unknown spend, and fails with
+// wallet.ErrStale if a newer unknown spend has occurred.
 func (pol Policy) Resume(ctx context.Context, txid chainhash.Hash) error {
 	return pol.d.approveMoney(ctx, wallet.Name, func(t turn) ([]byte, error) {
 		if len(t.Bitcoin.Wallet.UnknownSpends()) == 0 {

@@ -207,8 +207,8 @@ func (pl Pool) WithdrawCorrection(ctx context.Context, reward wire.OutPoint) err
 	return err
 }
 
-// Assign approves paying the credit of a miner's name to an address, and waits for the decision. An empty address takes
-// an assignment back.
+// Assign votes to assign a payout address to a miner's user name, and waits for the decision. An empty address removes
+// the assignment.
 func (pl Pool) Assign(ctx context.Context, miner, address string) (err error) {
 	if !pl.d.hasPool() {
 		return ErrNoPool

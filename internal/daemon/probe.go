@@ -59,8 +59,9 @@ func (t turn) hasRecentCommand() bool {
 	return last != protocols.Never && t.now-last < healthyFor
 }
 
-// refreshHealth probes the log if only a recent command is missing for this member to be healthy. An idle log looks the
-// same as a stalled log, and this way an idle federation that nobody watches writes nothing.
+// refreshHealth probes the log if the lack of a recently committed command is the only reason why this member is not
+// healthy. An idle log cannot be distinguished from a stalled log without a probe. Probing only on demand means that an
+// idle, unmonitored federation writes nothing.
 func (d *Daemon) refreshHealth(ctx context.Context) {
 	patience, _ := query(ctx, d, func(t turn) (protocols.Time, error) { // the caller's next query reports an error
 		if t.hasRecentCommand() || !d.isReady() {

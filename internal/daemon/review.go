@@ -62,7 +62,8 @@ func (d *Daemon) review(t turn, stored archive.Proposal) Proposal {
 	return p
 }
 
-// votesWait names the members that have not voted on an open proposal, and for a spend the pauses among them.
+// votesWait lists the members that have not voted on an open proposal. For a spend, it also reports which of them have
+// paused.
 func (t turn) votesWait(p Proposal) module.Wait {
 	committee, voters := t.Replica.Committee(), slices.Concat(p.Yes, p.No)
 	threshold := committee.Threshold()

@@ -12,8 +12,9 @@ type Clock[E any] struct {
 	Queue Queue[E]
 }
 
-// Until lets time pass until done, or until the end, and reports whether done. Events go to happen when they are
-// due. next returns the earliest deadline of all machines, and what ticks the machine that has it.
+// Until advances the clock until done returns true or the end time is reached, and reports whether done returned true.
+// Each event is passed to happen when it is due. next returns the earliest deadline of all machines, and a function
+// that ticks the machine with that deadline.
 func (c *Clock[E]) Until(end protocols.Time, done func() bool, next func() (deadline protocols.Time, tick func()), happen func(E)) bool {
 	for !done() {
 		at, tick := next()

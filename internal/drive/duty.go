@@ -1,12 +1,12 @@
-// Package drive is the duty of whoever runs a protocol machine, written once: for the daemon, the simulator and
-// tests.
+// Package drive implements the steps for running a protocol state machine. The daemon, the simulator and tests share
+// it.
 //
 //  1. Start the machine from the records on disk, with its Restore.
 //  2. Give it what happens, one input after the other, and call Tick when the clock reaches its Deadline. Inputs
 //     that wait together may share one batch of effects.
 //  3. Carry out each batch with Driver.Do.
 //
-// Clock and Disk are those of virtual worlds. Package drivetest makes such a world for tests.
+// Clock and Disk are simulated. Package drivetest builds a simulated environment from them for tests.
 package drive
 
 import "github.com/frostfed/frostfed/protocols"
@@ -43,8 +43,8 @@ func (d Driver[O]) Do(e protocols.Effects[O]) error {
 	return nil
 }
 
-// Torn returns what a process does of a batch if it dies after so many steps. The commit is one step, and each
-// message is another one.
+// Torn returns the part of a batch that a process has carried out if it crashes after the given number of steps. The
+// commit is one step, and each message is a further step.
 func Torn[O any](e protocols.Effects[O], steps int) (done protocols.Effects[O]) {
 	if steps > 0 {
 		done.Persist, done.Send = e.Persist, e.Send[:min(steps-1, len(e.Send))]

@@ -1,5 +1,5 @@
-// Package durable writes files that a crash or a power cut leaves whole or as they
-// were, never in part.
+// Package durable writes files atomically: after a crash or a power failure, a file has either its old content or its
+// complete new content.
 package durable
 
 import (
@@ -10,23 +10,23 @@ import (
 	"path/filepath"
 )
 
-// Unfinished is the pattern of files that are not in place yet. A crash may leave one.
+// Unfinished is the name pattern of temporary files that are still being written. A crash may leave such a file behind.
 const Unfinished = ".new-*"
 
-// Step is called after each step of a write. It does nothing, unless a test ends the process there.
+// Step is called after each step of a write. It does nothing by default; tests replace it to simulate a crash.
 var Step = func() {}
 
-// Create writes a file and never replaces one: that is fs.ErrExist.
+// Create writes a new file. If the file already exists, the error matches fs.ErrExist.
 func Create(path string, body []byte, mode fs.FileMode) error {
 	return write(path, body, mode, os.Link)
 }
 
-// Replace writes a file, in place of another if there is one.
+// Replace writes a file, and replaces any existing file at that path.
 func Replace(path string, body []byte, mode fs.FileMode) error {
 	return write(path, body, mode, os.Rename)
 }
 
-// Read reads a plain file of at most limit bytes.
+// Read reads a regular file of at most limit bytes.
 func Read(path string, limit int64) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -59,8 +59,8 @@ func write(path string, body []byte, mode fs.FileMode, put func(from, to string)
 	return SyncDir(dir)
 }
 
-// SyncDir makes the names of files in a folder durable. Without it a power cut may take
-// a new file away, with all that was written to it.
+// SyncDir makes the entries of a folder durable. Without it, a newly created file and its content may be lost in a
+// power failure.
 func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package hint has errors that also say what to do next. The hint is not part of the text, which
-// may quote anything, so a program can print the two apart and in any order.
+// Package hint provides errors that carry a hint about what to do next. The hint is kept separate from the error's
+// text, which may quote arbitrary input, so a program can print the two separately and in any order.
 package hint
 
 import (
@@ -17,7 +17,7 @@ func (h *hinted) Unwrap() error { return h.error }
 // New returns an error with a text and a hint.
 func New(text, hint string) error { return &hinted{errors.New(text), hint} }
 
-// Add returns err with a hint, which stands before those that err has.
+// Add returns err with a hint, which takes precedence over any hint that err already has.
 func Add(err error, format string, args ...any) error {
 	return &hinted{err, fmt.Sprintf(format, args...)}
 }

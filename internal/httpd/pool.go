@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A pool shares a resource among owners. Any owner may use all of the capacity while nobody else needs it. Beyond the
-// capacity, the owner that holds the most loses its oldest claim.
+// A pool shares a resource among owners. Any owner may use all of the capacity while no other owner needs it. When the
+// capacity is exceeded, the owner that holds the most loses its oldest claim.
 type pool struct {
 	capacity int
 

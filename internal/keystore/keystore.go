@@ -1,7 +1,6 @@
-// Package keystore keeps a member's seed, encrypted with a passphrase (age,
-// scrypt), in a folder that nobody else can read. Every secret of the member
-// follows from the seed; key shares follow from the host secret and from what the
-// members broadcast, so they are stored nowhere.
+// Package keystore stores a member's seed, encrypted with a passphrase (age, scrypt), in a folder that other users
+// cannot read. Every secret of the member is derived from the seed. Key shares are recomputed from the host secret and
+// the members' broadcast messages, so they are never stored.
 package keystore
 
 import (
@@ -67,8 +66,8 @@ func Create(dir string, seed, passphrase []byte, workFactor int) error {
 	return nil
 }
 
-// ChangePassphrase encrypts the seed in dir anew. If the process or the machine dies, the file opens with
-// the old passphrase or with the new one. It returns ErrPassphrase if the old one is wrong.
+// ChangePassphrase re-encrypts the seed in dir. After a crash, the file can be decrypted with either the old or the new
+// passphrase. It returns ErrPassphrase if the old passphrase is wrong.
 func ChangePassphrase(dir string, old, passphrase []byte, workFactor int) error {
 	seed, err := Open(dir, old)
 	if err != nil {

@@ -115,8 +115,8 @@ func (d Dir) RenewCard(network Network, passphrase func() ([]byte, error)) (*mem
 	return card, durable.Replace(d.path(cardFile), []byte(card.String()+"\n"), 0o600)
 }
 
-// CheckInit returns the error that Init would give about the folder or the name, so that nobody has to choose a
-// passphrase in vain.
+// CheckInit returns the error that Init would return about the folder or the name. Callers use it before they prompt
+// for a passphrase.
 func (d Dir) CheckInit(name string, network Network) error {
 	if keystore.Exists(d.path(keysDir)) {
 		return fmt.Errorf("%w: %s", ErrInitialized, d)

@@ -88,8 +88,9 @@ var (
 	ErrTooEarly      = errors.New("the output has not reached its delay")
 )
 
-// Exit signs a transaction for each unspent deposit, bond and refund of the member, and sends those that are valid. It
-// needs neither the database nor another member, and is safe beside a running member.
+// Exit signs a transaction for each unspent deposit, bond and refund of the member, and broadcasts the transactions
+// that are already valid. It needs neither the database nor another member, and is safe to call while the member is
+// running.
 func (c Config) Exit(ctx context.Context, order ExitOrder) ([]ExitTx, error) {
 	charter, err := c.Dir.Charter()
 	if err != nil {

@@ -201,8 +201,8 @@ func (f Founder) Enter(ctx context.Context, text string) error {
 	}
 }
 
-// knock connects to the meeting and asks the first question. Only the peer with the code's fingerprint is asked, so
-// nobody else gets a message against which to test guesses of the password.
+// knock connects to the meeting and sends the first request. It sends the request only to the peer that matches the
+// fingerprint in the code, so no other peer gets a message against which it could test guesses of the password.
 func knock(
 	ctx context.Context, host *p2p.Host, code meetingCode, secret founding.Secret,
 ) (*founding.Founder, asker, error) {

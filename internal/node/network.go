@@ -101,8 +101,8 @@ func (n Network) hasReverseProxy() bool {
 	return slices.ContainsFunc(announced, func(a ma.Multiaddr) bool { return p2p.IsWebSocket(a) && isNotLoopback(a) })
 }
 
-// Neighbours returns the peer IDs that the names of founders, or peer IDs in text form, stand for. It returns nil for
-// an empty list, and joins all problems with hint.Join.
+// Neighbours resolves a list of founders' names and textual peer IDs to peer IDs. It returns nil for an empty list, and
+// joins all problems with hint.Join.
 func Neighbours(charter *membership.Charter, names []string) (ids []peer.ID, _ error) {
 	var problems []error
 	for _, name := range names {

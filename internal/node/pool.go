@@ -136,7 +136,8 @@ func (p *publisher) Retain(names []string) {
 	}
 }
 
-// prune deletes what has not been needed for the grace period. It touches only names that the pool can have written.
+// prune deletes the files that have not been needed for the grace period. It touches only file names that the pool
+// could have written.
 func (p *publisher) prune(now time.Time, needed []string) error {
 	present, err := fs.Glob(os.DirFS(string(p.folder)), "*/*")
 	problems := []error{err}

@@ -1,4 +1,4 @@
-// Package repeat does something again after a while.
+// Package repeat retries an operation at intervals.
 package repeat
 
 import (
@@ -18,8 +18,8 @@ func Pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Until calls try, again after each pause, until it says that this is enough, or returns an error. It returns that
-// error, or the one of ctx if that ends first.
+// Until calls try repeatedly, with a pause between calls, until try reports that it is done or returns an error. Until
+// returns that error, or the error of ctx if ctx ends first.
 func Until(ctx context.Context, pause time.Duration, try func() (enough bool, err error)) error {
 	for {
 		if enough, err := try(); enough || err != nil {

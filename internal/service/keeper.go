@@ -15,8 +15,8 @@ import (
 	"github.com/frostfed/frostfed/pool/keeper"
 )
 
-// On regtest blocks come on demand, and nobody wants to wait a minute for each payday. So members sign sooner after
-// they have published a will, and keepers poll more often to keep up with them.
+// On regtest, blocks are mined on demand, and a delay of a minute for each payday would slow down tests. Members
+// therefore sign sooner after they have published a last will, and keepers poll more often to keep up with them.
 const (
 	RegtestPublishDelay   = 10 * time.Second
 	regtestKeeperInterval = time.Second

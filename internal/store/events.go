@@ -19,12 +19,12 @@ const (
 	eventPage = 64 << 10
 )
 
-// ErrCursor says that events after a cursor are gone: they were deleted for newer ones, or happened in another
-// database.
+// ErrCursor means that the events after a cursor are not available: they were deleted to make room for newer events, or
+// the cursor belongs to another database.
 var ErrCursor = errors.New("the events after this cursor are no longer there")
 
-// Cursor names an event: 8 bytes with its position, and 8 of its checksum. So a cursor of another database, or
-// of a newer copy of this one, is noticed. The zero value names no event.
+// A Cursor identifies an event by 8 bytes of its position and 8 bytes of its checksum. The checksum detects a cursor
+// from another database, or from a newer copy of this database. The zero value identifies no event.
 type Cursor [8 + checksumSize]byte
 
 // Before reports whether c names an earlier event of the same database than d.
@@ -71,8 +71,8 @@ func expiredEvents(tx *bolt.Tx) (deletions []entry) {
 	return deletions
 }
 
-// Back returns the cursor that stands count events before another one, or that of the oldest event if there are fewer.
-// The error matches ErrCursor if the cursor names no event of this database.
+// Back returns the cursor that is count events before the given cursor, or the cursor of the oldest event if there are
+// fewer events. The error matches ErrCursor if the given cursor is not an event of this database.
 func (s *Store) Back(from Cursor, count int) (Cursor, error) {
 	at := from
 	err := s.view(func(tx *bolt.Tx) error {
@@ -96,8 +96,8 @@ func (s *Store) Back(from Cursor, count int) (Cursor, error) {
 	return at, nil
 }
 
-// Events returns the next events after a cursor, the oldest first, and none if it names the newest. The error matches
-// ErrCursor if the cursor names no event of this database.
+// Events returns the next events after a cursor, oldest first. The result is empty if the cursor is the newest event.
+// The error matches ErrCursor if the cursor is not an event of this database.
 func (s *Store) Events(after Cursor) ([]Event, error) {
 	var out []Event
 	err := s.view(func(tx *bolt.Tx) error {

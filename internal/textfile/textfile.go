@@ -1,4 +1,4 @@
-// Package textfile reads files that a person has written, with whatever program.
+// Package textfile reads hand-written text files, in the encodings that common editors produce.
 package textfile
 
 import (
