@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"io"
 	"runtime/debug"
 
@@ -8,28 +9,26 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/bip445"
 	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/internal/release"
 )
 
 // versionResult is the JSON of version.
 type versionResult struct {
-	Version  string `json:"version"`  // of the module, or (devel)
-	Revision string `json:"revision"` // of the source; empty if the build does not know
+	Version  string `json:"version"`  // the release, such as 0.1.0
+	Revision string `json:"revision"` // the Git commit; empty if the build did not record it
 	Modified bool   `json:"modified"` // the source had uncommitted changes
 	Go       string `json:"go"`
-	BIP445   string `json:"bip445"`   // draft implemented
-	ChillDKG string `json:"chilldkg"` // draft implemented
+	BIP445   string `json:"bip445"`   // the version of the draft that is implemented
+	ChillDKG string `json:"chilldkg"` // the version of the draft that is implemented
 }
 
 func buildVersion() versionResult {
-	v := versionResult{Version: "(devel)", BIP445: bip445.Version, ChillDKG: chilldkg.Version}
+	v := versionResult{Version: release.Version, BIP445: bip445.Version, ChillDKG: chilldkg.Version}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return v
 	}
 	v.Go = info.GoVersion
-	if info.Main.Version != "" {
-		v.Version = info.Main.Version
-	}
 	for _, s := range info.Settings {
 		switch s.Key {
 		case "vcs.revision":
@@ -43,13 +42,16 @@ func buildVersion() versionResult {
 
 func (a *app) versionCmd() *cobra.Command {
 	return &cobra.Command{
-		Use:     "version",
-		Short:   "Print the version of the program and of the drafts it implements",
-		Long:    "Print the version of the program and of the drafts it implements.\n\nJSON: version, revision, modified, go, bip445, chilldkg.",
+		Use:   "version",
+		Short: "Print the version of the program and of the drafts it implements",
+		Long: `Print the release of frostfed, the source revision that it was built from, and the versions of the
+BIP 445 and ChillDKG drafts that it implements.
+
+JSON: version, revision, modified, go, bip445, chilldkg.`,
 		Example: "  frostfed version --json",
 		RunE: func(*cobra.Command, []string) error {
 			v := buildVersion()
-			revision := short(v.Revision)
+			revision := cmp.Or(short(v.Revision), "unknown")
 			if v.Modified {
 				revision += " with changes"
 			}
