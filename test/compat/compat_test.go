@@ -1,0 +1,215 @@
+package compat
+
+import (
+	"archive/zip"
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"encoding/hex"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/internal/backup"
+	"github.com/frostfed/frostfed/internal/config"
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/recovery"
+)
+
+// The members start on the data folders of a release. They keep their ledger and keys, finish the payout that was
+// open, and make a new payout.
+func TestDataFoldersOfEveryReleaseKeepSigningAndPaying(t *testing.T) {
+	eachRelease(t, func(t *testing.T, fixture string, want facts) {
+		ctx, dir := withTimeout(t), unpack(t, filepath.Join(fixture, "federation.zip"))
+		node, err := regtest.Open(filepath.Join(dir, "chain"))
+		must(t, "open the chain", err)
+		t.Cleanup(func() { must(t, "close the chain", node.Close()) })
+
+		members := start(t, dir, want.Members, node)
+		for _, m := range members {
+			status, err := m.Await(ctx, func(s frostfed.Status) bool { return s.Ready })
+			must(t, "wait until a member is ready", err)
+			if status.Federation != want.Federation {
+				t.Fatalf("federation = %s, want %s", status.Federation, want.Federation)
+			}
+		}
+		if got := ledger(ctx, t, members[0]); !slices.Equal(got[:min(len(got), len(want.Ledger))], want.Ledger) {
+			t.Errorf("ledger = %v, want it to begin with %v", got, want.Ledger)
+		}
+
+		key, err := members[0].Key(ctx, keyName, frostfed.WithSuite(frostfed.Ed25519))
+		must(t, "look up the signer key", err)
+		message := []byte("signed by a later release")
+		signature, err := key.Sign(ctx, message)
+		must(t, "sign", err)
+		if !ed25519.Verify(want.SignerKey, message, signature) {
+			t.Error("the signature is not valid under the release's public key")
+		}
+
+		blocks := confirm(ctx, t, members[0], node, openReference)
+		var wg sync.WaitGroup
+		for _, m := range members {
+			wg.Go(func() {
+				if _, err := m.Wallet().Pay(ctx, order("later", laterPayee)); err != nil {
+					t.Errorf("approve a new payout: %v", err)
+				}
+			})
+		}
+		wg.Wait()
+		blocks = append(blocks, confirm(ctx, t, members[0], node, "later")...)
+		for _, payee := range []string{openPayee, laterPayee} {
+			if got := paidTo(t, node, blocks, payee); got != payeeAmount {
+				t.Errorf("the chain pays %d sat to %s, want %d", got, payee, payeeAmount)
+			}
+		}
+	})
+}
+
+func TestBackupsAndRecoveryFilesOfEveryReleaseOpenTheShares(t *testing.T) {
+	eachRelease(t, func(t *testing.T, fixture string, want facts) {
+		file, err := recovery.Parse(read(t, filepath.Join(fixture, "recovery.json")))
+		must(t, "parse the recovery file", err)
+		if _, ok := file.Key(want.SignerKey); !ok || file.BondFederation() == nil {
+			t.Errorf("the recovery file lacks the signer key %s or the bonds", hex.EncodeToString(want.SignerKey))
+		}
+
+		b, err := backup.Open(filepath.Join(fixture, "member2.backup"), []byte(passphrase))
+		must(t, "open the backup", err)
+		must(t, "combine the backup with the recovery file", b.Update(filepath.Join(fixture, "recovery.json")))
+		keys, err := b.Check()
+		must(t, "verify the shares", err)
+		if len(keys) != len(file.Keys) {
+			t.Errorf("the backup opens shares of %d keys, want all %d", len(keys), len(file.Keys))
+		}
+		must(t, "restore", b.Restore(filepath.Join(t.TempDir(), "member"), []byte(passphrase), keystore.WorkFast))
+	})
+}
+
+func TestSettingsOfEveryReleaseLoad(t *testing.T) {
+	eachRelease(t, func(t *testing.T, fixture string, _ facts) {
+		dir := t.TempDir()
+		must(t, "copy the settings", os.WriteFile(config.Path(dir), read(t, config.Path(fixture)), 0o600))
+		_, err := config.Load(dir)
+		must(t, "load the settings", err)
+	})
+}
+
+// The codecs are private, so each package compares its own codec with a file of wire forms (see package wireform).
+// This test requires that the files of every release are still among those files. A release that changes a message
+// must therefore keep the old form, under the old protocol ID, beside the new form.
+func TestWireMessagesOfEveryReleaseAreStillSupported(t *testing.T) {
+	current := slices.Collect(maps.Values(wireForms(t)))
+	eachRelease(t, func(t *testing.T, fixture string, _ facts) {
+		paths, err := filepath.Glob(filepath.Join(fixture, "wire", "*.txt"))
+		if err != nil || len(paths) == 0 {
+			t.Fatalf("found no wire messages in %s (error: %v)", fixture, err)
+		}
+		for _, path := range paths {
+			if !slices.Contains(current, string(read(t, path))) {
+				t.Errorf("no package tests its codec against the messages in %s", path)
+			}
+		}
+	})
+}
+
+// unpack extracts an archive into a new folder, with the private file modes that a member requires.
+func unpack(t *testing.T, path string) (dir string) {
+	archive, err := zip.OpenReader(path)
+	must(t, "open the archive", err)
+	defer archive.Close()
+	dir = t.TempDir()
+	must(t, "extract the archive", os.CopyFS(dir, archive))
+	must(t, "set the file modes", filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if d.IsDir() {
+			return os.Chmod(path, 0o700)
+		}
+		return os.Chmod(path, 0o600)
+	}))
+	return dir
+}
+
+// start opens the members whose data folders are in dir.
+func start(t *testing.T, dir string, names []string, node *regtest.Chain) (members []*frostfed.Member) {
+	var seeds []string
+	for _, name := range names {
+		m, err := frostfed.Open(t.Context(), frostfed.Config{
+			Dir: filepath.Join(dir, name), Passphrase: []byte(passphrase), Chain: node,
+			Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Seeds: seeds,
+			Validator: func(context.Context, frostfed.Request) error { return nil },
+			Pool: frostfed.PoolConfig{Shares: func(context.Context, chainhash.Hash) (pool.Shares, error) {
+				return pool.Shares{Weights: map[string]uint64{firstPayee: 1}}, nil
+			}},
+		})
+		must(t, "open "+name, err)
+		t.Cleanup(func() { must(t, "close "+name, m.Close()) })
+		members, seeds = append(members, m), append(seeds, m.Addrs()...)
+	}
+	return members
+}
+
+func mine(t *testing.T, node *regtest.Chain, count int) []chainhash.Hash {
+	t.Helper()
+	blocks, err := node.Mine(count, []byte{txscript.OP_TRUE})
+	must(t, "mine", err)
+	return blocks
+}
+
+// confirm mines whenever the mempool has a transaction of the federation, until a payout is confirmed. It returns the
+// new blocks.
+func confirm(
+	ctx context.Context, t *testing.T, m *frostfed.Member, node *regtest.Chain, reference string,
+) (blocks []chainhash.Hash) {
+	t.Helper()
+	for {
+		payout, err := m.Wallet().Payout(t.Context(), reference)
+		txs, listErr := m.Wallet().Unconfirmed(t.Context())
+		must(t, "read the payout", errors.Join(err, listErr))
+		if payout.State != frostfed.PayoutQueued && payout.State != frostfed.PayoutPaying {
+			return blocks
+		}
+		for _, tx := range txs {
+			if node.Pending(tx.TxHash()) {
+				blocks = append(blocks, mine(t, node, 1)...)
+			}
+		}
+		if !repeat.Pause(ctx, 20*time.Millisecond) {
+			status, _ := m.Status(t.Context()) // It only adds detail.
+			t.Fatalf("payout %q is %s, want it confirmed (waits: %v)", reference, payout.State, status.Waits)
+		}
+	}
+}
+
+// paidTo returns the satoshi that blocks pay to an address.
+func paidTo(t *testing.T, node *regtest.Chain, blocks []chainhash.Hash, address string) (sum int64) {
+	script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
+	must(t, "parse the address", err)
+	for _, hash := range blocks {
+		block, err := node.Block(t.Context(), hash)
+		must(t, "read a block", err)
+		for _, tx := range block.Transactions {
+			for _, out := range tx.TxOut {
+				if bytes.Equal(out.PkScript, script) {
+					sum += out.Value
+				}
+			}
+		}
+	}
+	return sum
+}

@@ -1,0 +1,113 @@
+package compat
+
+import (
+	"context"
+	"encoding/json"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/release"
+)
+
+const (
+	passphrase    = "only for tests"
+	keyName       = "orders"
+	openReference = "open at the release"
+	payeeAmount   = 700_000 // in satoshi
+
+	// The payees of the confirmed payout, the open payout, and the payout that a later release adds.
+	firstPayee = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
+	openPayee  = "bcrt1qrp33g0q5c5txsp9arysrx4k6zdkfs4nce4xj0gdcccefvpysxf3qzf4jry"
+	laterPayee = "bcrt1qqqqqp399et2xygdj5xreqhjjvcmzhxw4aywxecjdzew6hylgvseswlauz7"
+)
+
+// facts is the content of facts.json. It has only plain types, so that it does not change with the library.
+type facts struct {
+	Federation string
+	Members    []string
+	SignerKey  []byte // the Ed25519 public key of keyName
+	Ledger     []row
+}
+
+// A row is one movement of the ledger. Amounts are in satoshi.
+type row struct {
+	TxID         string
+	In, Out, Fee int64
+}
+
+// eachRelease runs a subtest for the folder of each release.
+func eachRelease(t *testing.T, test func(t *testing.T, dir string, want facts)) {
+	dirs, err := filepath.Glob("testdata/v*")
+	must(t, "list the releases", err)
+	if current := filepath.Join("testdata", "v"+release.Version); !slices.Contains(dirs, current) {
+		t.Fatalf("%s does not exist: record it as the package comment describes", current)
+	}
+	for _, dir := range dirs {
+		t.Run(filepath.Base(dir), func(t *testing.T) {
+			var want facts
+			must(t, "parse the facts", json.Unmarshal(read(t, filepath.Join(dir, "facts.json")), &want))
+			test(t, dir, want)
+		})
+	}
+}
+
+// ledger returns a member's ledger, which fits on one page.
+func ledger(ctx context.Context, t *testing.T, m *frostfed.Member) (rows []row) {
+	t.Helper()
+	movements, err := m.Wallet().History(ctx, 0)
+	must(t, "read the ledger", err)
+	for _, m := range movements {
+		rows = append(rows, row{chainhash.Hash(m.TxID).String(), int64(m.In), int64(m.Out), int64(m.Fee)})
+	}
+	return rows
+}
+
+// wireForms returns the wire forms of this tree (see package wireform), by their package and file name.
+func wireForms(t *testing.T) map[string]string {
+	forms := make(map[string]string)
+	for _, top := range []string{"modules", "p2p", "protocols"} {
+		err := fs.WalkDir(os.DirFS("../.."), top, func(path string, _ fs.DirEntry, err error) error {
+			if strings.Contains(path, "/testdata/wire") {
+				name := strings.NewReplacer("/testdata/wire", "", "/", "-").Replace(path)
+				forms[name] = string(read(t, filepath.Join("../..", path)))
+			}
+			return err
+		})
+		must(t, "read the wire forms", err)
+	}
+	return forms
+}
+
+func order(reference, payee string) frostfed.Order {
+	payees := []frostfed.Payee{{Address: payee, Amount: bitcoin.Sat(payeeAmount)}}
+	return frostfed.Order{Reference: reference, Payees: payees}
+}
+
+func withTimeout(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func read(t *testing.T, path string) []byte {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	must(t, "read a file", err)
+	return data
+}
+
+func must(t *testing.T, action string, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatalf("%s: %v", action, err)
+	}
+}

@@ -1,0 +1,95 @@
+package compat
+
+import (
+	"archive/zip"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/backup"
+	"github.com/frostfed/frostfed/internal/config"
+	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/recoveryfile"
+	"github.com/frostfed/frostfed/internal/release"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/hub"
+)
+
+var record = flag.Bool("record", false, "record the folder of this release in testdata; it must not exist yet")
+
+// A sharedNode is one regtest node that all members use.
+type sharedNode struct{ *regtest.Chain }
+
+func (n sharedNode) Backend(string) chain.Backend { return n.Chain }
+
+func TestRecordThisRelease(t *testing.T) {
+	if !*record {
+		t.Skip("records fixtures only with -record")
+	}
+	out := filepath.Join("testdata", "v"+release.Version)
+	must(t, "create the release's folder", os.Mkdir(out, 0o755))
+	write := func(name string, data []byte) {
+		path := filepath.Join(out, name)
+		must(t, "write "+name, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, data, 0o644)))
+	}
+
+	dir := t.TempDir()
+	text, err := json.MarshalIndent(runFederation(t, dir), "", "  ")
+	must(t, "encode the facts", err)
+	write("facts.json", append(text, '\n'))
+
+	var archive bytes.Buffer
+	w := zip.NewWriter(&archive)
+	must(t, "pack the federation", errors.Join(w.AddFS(os.DirFS(dir)), w.Close()))
+	write("federation.zip", archive.Bytes())
+
+	member := filepath.Join(dir, "member2")
+	_, err = backup.Create(member, filepath.Join(out, "member2.backup"), []byte(passphrase), keystore.WorkFast)
+	must(t, "create the backup", err)
+	write("recovery.json", read(t, filepath.Join(member, recoveryfile.Name)))
+	write(config.Name, config.Default("regtest").Text())
+	for name, forms := range wireForms(t) {
+		write(filepath.Join("wire", name), []byte(forms))
+	}
+}
+
+// runFederation gives a federation in dir a history that uses every module, and stops it in the middle of a payout.
+func runFederation(t *testing.T, dir string) facts {
+	ctx := withTimeout(t)
+	node, err := regtest.Open(filepath.Join(dir, "chain"))
+	must(t, "open the chain", err)
+	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithDir(dir), frostfedtest.WithChain(sharedNode{node}),
+		frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)), frostfedtest.WithPool(hub.DefaultParams()))
+	signerKey := c.Key(keyName, frostfed.WithSuite(frostfed.Ed25519)).PublicKey()
+	c.Replace("member1")
+	for range 3 {
+		c.Fund(10_000_000)
+	}
+	c.Pay(order("confirmed before the release", firstPayee))
+	c.MineReward(map[string]uint64{firstPayee: 1})
+	c.Mine(6)
+	c.Each(func(ctx context.Context, m *frostfed.Member) error {
+		_, err := m.Wallet().Pay(ctx, order(openReference, openPayee))
+		return err
+	})
+	c.AwaitBroadcast()
+
+	status, err := c.Member("member2").Status(ctx)
+	must(t, "read the status", err)
+	recorded := facts{status.Federation, c.Names(), signerKey, ledger(ctx, t, c.Member("member2"))}
+	for _, name := range c.Names() {
+		c.Stop(name)
+	}
+	must(t, "close the chain", node.Close())
+	must(t, "remove the former member", os.RemoveAll(filepath.Join(dir, "member1")))
+	return recorded
+}
