@@ -53,8 +53,8 @@ demo: ## the main job in one process
 bench: ## benchmarks of the cryptography and the machines
 	go test -run='^$$' -bench=. -benchmem ./crypto/... ./protocols/...
 
-cover: ## coverage of the core, by function
-	go test -coverprofile=coverage.out ./protocols/... ./modules/... ./internal/core ./bitcoin ./crypto/... && go tool cover -func=coverage.out
+cover: ## coverage of the default tests, by package, in docs/trust/coverage.md
+	.ci/cover
 
 gen: ## generated code of the API
 	go generate ./api
