@@ -108,6 +108,6 @@ func read(t *testing.T, path string) []byte {
 func must(t *testing.T, action string, err error) {
 	t.Helper()
 	if err != nil {
-		t.Fatalf("%s: %v", action, err)
+		t.Fatalf("failed to %s: %v", action, err)
 	}
 }

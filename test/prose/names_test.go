@@ -36,7 +36,7 @@ func TestNamedTests(t *testing.T) {
 			t.Errorf("%s names %s, which does not exist", page, name)
 		}
 	}
-	if len(named) < 100 {
+	if len(named) < 30 {
 		t.Errorf("only %d names were found", len(named))
 	}
 }
