@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/test/kit"
 )
 
-// TestOperatorsFoundPayAdmitAndRemove follows the README, and acts only through the commands.
+// TestOperatorsFoundPayAdmitAndRemove acts only through the commands.
 func TestOperatorsFoundPayAdmitAndRemove(t *testing.T) {
 	f := newFederation(t)
 	f.add("alice", "bob", "carol", "dave", "erin")
