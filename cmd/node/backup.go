@@ -69,7 +69,7 @@ func viewBackup(b *backup.Backup, opened []recovery.Key) backupView {
 func (v backupView) print(w io.Writer) {
 	file := "none, because the member had no keys yet"
 	if v.Checksum != "" {
-		file = fmt.Sprintf("committee %d, serial %d, checksum %s", v.Committee, v.Serial, short(v.Checksum))
+		file = fmt.Sprintf("committee %d, serial %d, checksum %.32s", v.Committee, v.Serial, v.Checksum)
 	}
 	rows := [][2]string{
 		{"member", v.Member},

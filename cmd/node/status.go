@@ -252,7 +252,7 @@ func (o *overview) walletFields() [][2]string {
 
 // recoveryLine describes the recovery file and its copy. It is empty until the member has a recovery file.
 func recoveryLine(r *pb.Recovery) string {
-	line := fmt.Sprintf("serial %d, checksum %s, ", r.GetSerial(), short(r.GetChecksum()))
+	line := fmt.Sprintf("serial %d, checksum %.32s, ", r.GetSerial(), r.GetChecksum())
 	switch {
 	case r.GetChecksum() == "":
 		return ""

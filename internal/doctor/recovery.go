@@ -37,7 +37,7 @@ func (e *exam) checkRecovery(ctx context.Context) []Check {
 		return []Check{problem(name, "it is newer than this member's log, or forged", advice)}
 	}
 	return []Check{
-		ok(name, "it verifies, with serial number %d and checksum %.16s", file.Serial, file.Checksum()),
+		ok(name, "it verifies, with serial number %d and checksum %.32s", file.Serial, file.Checksum()),
 		e.checkRecoveryCopy(ctx),
 	}
 }
