@@ -133,9 +133,9 @@ type Config struct {
 	// of [Member.Client].
 	RecoveryCopy string
 
-	// Restored must be true at the first Open after Dir was restored from a copy, or its database was lost. Otherwise
-	// the member could cast consensus votes that conflict with earlier votes of which it has no record, and be expelled
-	// for cheating. A folder that 'frostfed backup restore' has created does not need it.
+	// Restored must be true at the first Open after Dir was restored from a copy, or its database was lost. Without
+	// this setting, the member could cast consensus votes that conflict with earlier votes of which it has no record,
+	// and be expelled for cheating. A folder that 'frostfed backup restore' has created does not need it.
 	Restored bool
 }
 

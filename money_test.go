@@ -134,7 +134,7 @@ func TestFoundersWithACodeSeeTheTermsAndCheckTheBirthday(t *testing.T) {
 	}
 }
 
-// A tipJar is a module that holds coins. A statement pays the largest coin to a script, less a fee of 1,000 sat. It
+// A tipJar is a module that holds bitcoin. A statement pays the largest UTXO to a script, less a fee of 1,000 sat. It
 // never bumps that fee.
 type tipJar struct {
 	diary

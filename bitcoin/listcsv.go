@@ -62,8 +62,8 @@ func (c *csvList) row(line int, row []string) {
 			return
 		}
 	}
-	// A row must not have more cells than the header, even if the extra cells are empty. Otherwise the amount "600,000"
-	// followed by an empty label would be read as the amount 600 with the label "000".
+	// A row must not have more cells than the header, even if the extra cells are empty. Without this check, the amount
+	// "600,000" followed by an empty label would be read as the amount 600 with the label "000".
 	if cells < c.columns || cells > c.cells || len(row) > c.columns {
 		err := fmt.Errorf("%w: %s has %d columns instead of %d",
 			ErrFormat, quote(strings.Join(row, ",")), cells, c.columns)

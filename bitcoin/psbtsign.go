@@ -124,7 +124,7 @@ func newSlotFinder(p *PSBT, root Root) (*slotFinder, error) {
 	for i, in := range p.Tx().TxIn {
 		spent, outpoint := p.Spent(i), in.PreviousOutPoint
 		// If the PSBT includes the previous transaction, that transaction must contain the output that we sign for.
-		// Otherwise a validator that reads it would approve a different amount or script.
+		// Without this check, a validator that reads it would approve a different amount or script.
 		if parent := p.packet.Inputs[i].NonWitnessUtxo; parent != nil {
 			exists := parent.TxHash() == outpoint.Hash && uint64(outpoint.Index) < uint64(len(parent.TxOut))
 			if !exists || !equalOutputs(parent.TxOut[outpoint.Index], spent) {

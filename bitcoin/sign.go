@@ -83,7 +83,7 @@ func preverify(tx *wire.MsgTx, prevouts []*wire.TxOut, shared *txscript.TxSigHas
 
 // Verify runs every input of tx through the script engine, with the flags that nodes use for relay. prevouts holds the
 // output that each input spends. The error wraps [ErrTx] if tx pays out more than it spends, or spends an output twice.
-// Otherwise it is a *[SignatureError] for the first input that fails.
+// In all other cases it is a *[SignatureError] for the first input that fails.
 func Verify(tx *wire.MsgTx, prevouts []*wire.TxOut) error {
 	return verify(tx, prevouts, false)
 }

@@ -33,8 +33,8 @@ var ErrNotMember = errors.New("not a member")
 // member's own claim, and is accurate to half of the round-trip time rtt. Probe does not dial a member that is not
 // connected.
 //
-// Concurrent calls for one member share a probe. Otherwise callers could use up all streams to that member, which
-// frames and heartbeats need too.
+// Concurrent calls for one member share a probe. With a probe for each call, callers could use up all streams to that
+// member, which frames and heartbeats need too.
 func (h *Host) Probe(ctx context.Context, id protocols.NodeID) (rtt, ahead time.Duration, err error) {
 	l := h.link(peer.ID(id))
 	if l == nil {

@@ -354,7 +354,7 @@ func TestSilentMemberIsDisconnected(t *testing.T) {
 }
 
 // A heartbeat whose stream is reset, for example because a better connection has replaced its connection, is retried
-// soon. Otherwise the member would stay down for a whole interval.
+// soon. Without the retry, the member would stay down for a whole interval.
 func TestLostHeartbeatIsTriedAgainSoon(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)

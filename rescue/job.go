@@ -39,7 +39,7 @@ type Job struct {
 	tasks    []task // one for each input
 }
 
-// A task is one signature to make.
+// A task describes one signature that the rescue must make.
 type task struct {
 	key     [33]byte
 	signers *bip445.SignerSet

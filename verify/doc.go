@@ -1,4 +1,4 @@
-// Package verify checks a federation's claims from outside, without a member and without trusting whoever supplies the
+// Package verify checks a federation's claims from outside, without a member and without trusting the source of the
 // files. The caller needs only the federation's ID, from a source that it trusts.
 //
 //   - [Federation] shows who has locked a bond, from the files that any member exports and a Bitcoin node or light

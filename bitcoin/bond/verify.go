@@ -29,9 +29,9 @@ type Release struct {
 	Bond
 	OutPoint wire.OutPoint
 
-	// HasExited is true if the proof shows that the owner withdrew the bond. Otherwise the output should be unspent,
-	// which only a Bitcoin node can confirm. If it is spent without such a proof, the federation's key may have spent
-	// it.
+	// HasExited is true if the proof shows that the owner withdrew the bond. If it is false, the output should be
+	// unspent, which only a Bitcoin node can confirm. If it is spent without such a proof, the federation's key may
+	// have spent it.
 	HasExited bool
 }
 

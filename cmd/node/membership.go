@@ -33,8 +33,8 @@ func findMember(ctx context.Context, c memberClient, name string) (*pb.Member, e
 }
 
 // pickMember returns the member with the given name or peer ID. It refuses a name that a new member has reused after
-// the earlier member with that name departed. Otherwise an operator who repeats a command about the old member would
-// vote against the new member.
+// the earlier member with that name departed. Without this refusal, an operator who repeats a command about the old
+// member would vote against the new member.
 func pickMember(members []*pb.Member, name string) (*pb.Member, error) {
 	var found *pb.Member
 	for _, m := range members {

@@ -86,8 +86,8 @@ func (e *BadSharesError) Error() string {
 }
 
 // InfiniteShareError reports that a participant's public share is the point at infinity, although the caller's own
-// shares are valid. If that participant is honest, it has received a bad share and will complain. Otherwise it has
-// caused the fault itself.
+// shares are valid. If that participant is honest, it has received a bad share and will complain. If it is dishonest,
+// it has caused the fault itself.
 type InfiniteShareError struct{ Participant int }
 
 func (e *InfiniteShareError) Error() string {

@@ -527,7 +527,8 @@ func TestEveryBadShare(t *testing.T) {
 }
 
 // TestEveryPairOfBadShares has two dealers add every pair of errors to their shares for a third participant. Errors
-// that cancel are harmless and go unnoticed. Otherwise exactly the dealers with a non-zero error are convicted.
+// that cancel are harmless and go unnoticed. If the errors do not cancel, exactly the dealers with a non-zero error are
+// convicted.
 func TestEveryPairOfBadShares(t *testing.T) {
 	const n, victim = 3, 2
 	f := newToy(t, 2, n)

@@ -42,8 +42,8 @@ func groupOf(t *rapid.T, o *Output) *bip445.Group {
 }
 
 // TestMixedSharesNeverSign signs with shares of two keys that the same participants generated in different attempts,
-// ceremonies or epochs. A signer that knows the public shares refuses to sign. Otherwise aggregation fails, and exactly
-// the signers with foreign shares are identified.
+// ceremonies or epochs. A signer that knows the public shares refuses to sign. If the signers do not know them,
+// aggregation fails, and exactly the signers with foreign shares are identified.
 func TestMixedSharesNeverSign(t *testing.T) {
 	const n = 5
 	for threshold := 2; threshold <= 3; threshold++ {

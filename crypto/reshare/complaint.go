@@ -52,8 +52,8 @@ func (s *Session) ComplaintParties(b []byte) (receiver, dealer int, ok bool) {
 
 // VerifyComplaint returns nil if the complaint proves that the dealer of d sent a bad share. It needs no secret.
 //
-// Otherwise it returns ErrComplaint, or ErrDealer for a dealing of another session. That convicts nobody: anybody can
-// forge a complaint that fails, and a true complaint fails in any other session.
+// If the complaint does not prove that, it returns ErrComplaint, or ErrDealer for a dealing of another session. That
+// convicts nobody: anybody can forge a complaint that fails, and a true complaint fails in any other session.
 func (s *Session) VerifyComplaint(d *Dealing, b []byte) error {
 	if d.session != s.id {
 		return errOtherSession

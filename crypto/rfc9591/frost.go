@@ -237,8 +237,8 @@ func (k *Key) NewSession(ids []int, commitments [][]byte, message []byte) (*Sess
 // the result before returning it, so that a hardware fault cannot leak the secret share. It returns [ErrShare] or
 // [ErrNonce] for invalid arguments. Source: RFC 9591, sign.
 func (s *Session) Sign(share *Share, nonce *Nonce) ([]byte, error) {
-	// Lock before reading the nonce. Otherwise two concurrent calls could both sign with it, which would reveal the
-	// secret share.
+	// Lock before reading the nonce. Without the lock, two concurrent calls could both sign with it, which would reveal
+	// the secret share.
 	library.Lock()
 	defer library.Unlock()
 	n := nonce.nonce

@@ -77,7 +77,7 @@ func TestMoney(t *testing.T) {
 	}
 }
 
-// script returns a stranger's P2WSH script.
+// script returns a third party's P2WSH script.
 func script(name string) []byte {
 	hash := sha256.Sum256([]byte(name))
 	return append([]byte{0, 32}, hash[:]...)

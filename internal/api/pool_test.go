@@ -11,7 +11,7 @@ import (
 )
 
 func (b *bank) testPool(t *testing.T) {
-	// The first coinbase pays half to a stranger, which contradicts the weights.
+	// The first coinbase pays half to a third party, which contradicts the weights.
 	pooled := until(t, b.one.GetPool, new(pb.GetPoolRequest), func(p *pb.Pool) bool { return p.StatementId != "" })
 	own, err := bitcoin.ParseAddress(bitcoin.Regtest, pooled.Address)
 	must(t, "parse the pool's address", err)

@@ -1,4 +1,4 @@
-// Package chainnode connects the reactors to a Bitcoin backend.
+// Package chainnode connects the modules' reactors to a Bitcoin backend.
 //
 // Modules are pure, so they know a node only as the interface [chain.Node], which has no contexts. A [Node] adds what
 // that interface leaves to the shell: it bounds each call, verifies the headers of a full node from a checkpoint, and

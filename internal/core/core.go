@@ -60,7 +60,7 @@ type Core struct {
 	stopped bool                     // whether the replica has diverged or halted; never reset
 	trusted bool                     // see IsTrusted; only updateTrust sets it, and it is never reset
 
-	// deadline is when the reactors want to advance next. It is in the past if an input awaits a Tick.
+	// deadline is when the modules' reactors want to advance next. It is in the past if an input awaits a Tick.
 	deadline protocols.Time
 }
 

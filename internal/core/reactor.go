@@ -12,7 +12,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// A reactor connects a module's reactor to messages, records, jobs and signing. The replica drives its other methods.
+// A reactor value connects a module's reactor to messages, records, jobs and signing. The replica drives its other
+// methods.
 type reactor struct {
 	name    string
 	log     *replica.Replica
@@ -113,7 +114,7 @@ func (c *Core) advanceReactors(now protocols.Time, out *Effects) {
 	}
 }
 
-// fromReactor routes the effects of a reactor.
+// fromReactor routes the effects of a module's reactor.
 func (c *Core) fromReactor(now protocols.Time, r *reactor, fx module.Effects, out *Effects) {
 	persist(r.prefix, fx.Persist, out)
 	for _, message := range fx.Send {
@@ -137,7 +138,7 @@ func (c *Core) fromReactor(now protocols.Time, r *reactor, fx module.Effects, ou
 	}
 }
 
-// signers returns the running reactors that sign.
+// signers returns the running module reactors that sign.
 func (c *Core) signers() []*reactor {
 	return slices.DeleteFunc(slices.Clone(c.reactors), func(r *reactor) bool { return r.signer == nil || !r.running })
 }

@@ -17,11 +17,12 @@ import (
 const (
 	WaitShare   = "key_share"       // this member does not have its share of the key yet
 	WaitSigners = "signers"         // too few members have contributed to the signature
-	WaitFailed  = "signing_stopped" // this member has given up on the task in this committee
+	WaitFailed  = "signing_stopped" // this member has given up on the signing task in this committee
 )
 
-// A sessions value runs the signing sessions of one committee. It keeps them in step with the tasks that the reactors
-// list. Shares and signer indices change with each committee, so all sessions and nonces are dropped at a switch (M6).
+// A sessions value runs the signing sessions of one committee. It keeps them in step with the signing tasks that the
+// modules' reactors list. Shares and signer indices change with each committee, so all sessions and nonces are dropped
+// at a switch (M6).
 //
 // A message is the committee's number in 4 bytes, followed by a message of package sign. The number alone announces
 // that the sender has reached that committee, and asks the receiver to repeat what the sender has dropped until then.
@@ -31,7 +32,7 @@ type sessions struct {
 	share     func(public []byte) (sign.Key, bool)
 
 	keyIDs map[string][32]byte   // by public key: the keys that were added to machine
-	tasks  map[module.Hash]*task // the tasks that reactors listed at the last update
+	tasks  map[module.Hash]*task // the signing tasks that reactors listed at the last update
 
 	// resent holds the members whose announcement was answered since they were last reported up. An answer is much
 	// larger than an announcement, so a member gets only one.
@@ -48,7 +49,7 @@ type task struct {
 
 type signEffects = protocols.Effects[sign.Event]
 
-// update starts the tasks that are new, and cancels the tasks that are no longer listed.
+// update starts the signing tasks that are new, and cancels the tasks that are no longer listed.
 func (s *sessions) update(now protocols.Time, signers []*reactor) (fx signEffects) {
 	previous := s.tasks
 	s.tasks = make(map[module.Hash]*task)
@@ -71,7 +72,7 @@ func (s *sessions) update(now protocols.Time, signers []*reactor) (fx signEffect
 	return fx
 }
 
-// start hands a task to the machine if this member has its share of the key.
+// start hands a signing task to the machine if this member has its share of the key.
 func (s *sessions) start(now protocols.Time, t *task, wanted module.SigningTask) signEffects {
 	if _, added := s.keyIDs[string(wanted.Key)]; !added {
 		key, ok := s.share(wanted.Key)
@@ -117,7 +118,7 @@ func (s *sessions) peerUp(now protocols.Time, id module.MemberID) signEffects {
 	return fx
 }
 
-// waits returns one wait for each reason that holds for any task.
+// waits returns one wait for each reason that holds for any signing task.
 func (s *sessions) waits() []module.Wait {
 	var noShare, running int
 	missing := make(map[module.MemberID]bool)
@@ -157,14 +158,14 @@ func (s *sessions) waits() []module.Wait {
 func (c *Core) updateSessions(now protocols.Time, out *Effects) {
 	committee := c.Replica.Committee()
 	if c.sessions != nil && (c.sessions.committee.ID != committee.ID || c.stopped) {
-		c.sessions.update(now, nil) // Cancelling the tasks wipes their nonces.
+		c.sessions.update(now, nil) // Cancelling the signing tasks wipes their nonces.
 		c.sessions = nil
 	}
 	if c.sessions == nil && c.Replica.UpToDate() && committee.Has(c.self) {
 		c.openSessions(now, committee, out)
 	}
 	if c.sessions != nil {
-		// This runs while the replica is behind, too, because a task must end at its deadline (G5).
+		// This runs while the replica is behind, too, because a signing task must end at its deadline (G5).
 		c.fromSessions(now, c.sessions.update(now, c.signers()), out)
 		c.fromSessions(now, c.sessions.machine.Tick(now), out)
 	}

@@ -1,6 +1,6 @@
 // Package doctor examines a member, and gives a next step for each thing that is wrong. It checks the data folder, the
 // disk, the clock and the Bitcoin node by itself. If the daemon runs, it asks the daemon about the other members, the
-// log, the limits and the waits. Otherwise it dials the other members under a temporary identity.
+// log, the limits and the waits. If the daemon does not run, it dials the other members under a temporary identity.
 //
 // An examination needs no passphrase. It changes nothing but a temporary file, with which it measures the disk.
 package doctor

@@ -39,8 +39,8 @@ type addrRecords struct{ identity crypto.PrivKey }
 // maxRecordAddr is the length of the longest address in a record. Only addresses through relays are longer.
 const maxRecordAddr = 128
 
-// An addrRecord has a signature domain of its own. Otherwise a member could publish the record that another member
-// sent in libp2p's identify protocol, which also lists private addresses.
+// An addrRecord has a signature domain of its own. With a shared domain, a member could publish the record that another
+// member sent in libp2p's identify protocol, which also lists private addresses.
 type addrRecord struct{ peer.PeerRecord }
 
 // Domain implements record.Record.

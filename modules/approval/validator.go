@@ -51,7 +51,7 @@ const (
 	// Refuse makes this member vote no.
 	Refuse
 
-	// Later makes the reactor ask the validator again, after a delay that doubles from 250 ms to 30 s.
+	// Later makes the module's reactor ask the validator again, after a delay that doubles from 250 ms to 30 s.
 	Later
 )
 

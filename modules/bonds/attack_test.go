@@ -54,8 +54,8 @@ func TestExitIsNotExemptFromTheMinimum(t *testing.T) {
 	}
 }
 
-// TestDustDoesNotSwellTheClaims checks rule B10: strangers cannot make a node's record of its claims large, and cannot
-// push its deposit out of it.
+// TestDustDoesNotSwellTheClaims checks rule B10: third parties cannot make a node's record of its claims large, and
+// cannot push its deposit out of it.
 func TestDustDoesNotSwellTheClaims(t *testing.T) {
 	w := newWorld(t, 4)
 	victim := w.Members[0]

@@ -167,7 +167,7 @@ func (c *cluster) newMember(state *Module, id module.MemberID) *member {
 	return &member{fakeNode: node, Reactor: reactor, env: &fakeEnv{committee: c.env.committee, self: id}}
 }
 
-// work runs the reactor's jobs until it is idle.
+// work runs the jobs of the module's reactor until it is idle.
 func (m *member) work() {
 	for {
 		effects, _, _ := m.Advance(m.env)

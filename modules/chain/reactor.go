@@ -105,13 +105,13 @@ func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 
 var errNotPolled = errors.New("it has not answered yet")
 
-// Start does nothing, because the reactor has no records.
+// Start does nothing, because the module's reactor has no records.
 func (r *Reactor) Start([]protocols.Record) error { return nil }
 
 // Wake makes the next Advance poll the node. The driver calls it when the node has a new tip.
 func (r *Reactor) Wake() { r.isWoken = true }
 
-// A jobResult stores the result of a job in the reactor.
+// A jobResult stores the result of a job in the module's reactor.
 type jobResult func(now protocols.Time)
 
 func (r *Reactor) startJob(id string, run func() jobResult) module.Effects {
@@ -119,7 +119,7 @@ func (r *Reactor) startJob(id string, run func() jobResult) module.Effects {
 	return module.Effects{Work: []protocols.Job{{ID: id, Run: func() any { return run() }}}}
 }
 
-// Handle processes the result of a job. The reactor exchanges no messages.
+// Handle processes the result of a job. The module's reactor exchanges no messages.
 func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects {
 	if done, ok := input.(module.JobDone); ok {
 		r.isBusy, r.changed = false, true

@@ -66,5 +66,5 @@ type WillExecuted struct {
 type AddressCertified struct{ Address string }
 
 // Published reports that this member's Publisher has written a new statement of the pool's accounts, and all files that
-// the statement refers to. The reactor emits this event.
+// the statement refers to. The module's reactor emits this event.
 type Published struct{ Statement *pool.Statement }

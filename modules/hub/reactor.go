@@ -28,8 +28,8 @@ const maxRenewalFindings = 32
 // A Source is one member's pool node. It is called only in jobs, so it must be safe for concurrent use, and every call
 // must return within a bounded time.
 type Source interface {
-	// Shares returns how the pool divides the reward of a block. After an error the reactor asks again a few times, and
-	// then with each block. The error's text is shown to the operator, and to nobody else.
+	// Shares returns how the pool divides the reward of a block. After an error the module's reactor asks again a few
+	// times, and then with each block. The error's text is shown to the operator, and to nobody else.
 	Shares(block chainhash.Hash) (pool.Shares, error)
 }
 
@@ -37,12 +37,13 @@ type Source interface {
 // use, and every call must return within a bounded time.
 type Publisher interface {
 	// Publish writes files in their order, and returns nil once readers can fetch all of them. It replaces the file
-	// pool.LatestName, and may keep any other file that exists. After an error the reactor tries again.
+	// pool.LatestName, and may keep any other file that exists. After an error the module's reactor tries again.
 	Publish(files []pool.File) error
 
 	// Retain receives the names of the files and folders that the newest statement needs. The publisher may delete all
 	// other files, but only after a grace period such as a week, because mirrors may still be copying them and a
-	// Publish may be running. The reactor does not depend on the result, so the publisher must report its own failures.
+	// Publish may be running. The module's reactor does not depend on the result, so the publisher must report its own
+	// failures.
 	Retain(names []string)
 }
 
@@ -146,10 +147,10 @@ func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 	return r
 }
 
-// Start does nothing, because the reactor has no records.
+// Start does nothing, because the module's reactor has no records.
 func (r *Reactor) Start([]protocols.Record) error { return nil }
 
-// Handle processes the result of a job. The reactor exchanges no messages.
+// Handle processes the result of a job. The module's reactor exchanges no messages.
 func (r *Reactor) Handle(local module.Local, input module.Input) (out module.Effects) {
 	if done, ok := input.(module.JobDone); ok {
 		r.jobs.finish(local.Now(), done)

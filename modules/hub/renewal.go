@@ -32,7 +32,7 @@ func (m *Module) isOld(utxo chain.Output) bool {
 }
 
 // checkRenewal returns the first attempt of a renewal. It assumes that every output with a table has a last will,
-// because only the reactors compute wills.
+// because only the modules' reactors compute wills.
 func (m *Module) checkRenewal(op wire.OutPoint) (wallet.Attempt, error) {
 	r, known := m.record(op)
 	if !known || !m.isDue(r, r.table != noTable) {

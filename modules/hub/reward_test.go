@@ -381,8 +381,8 @@ func TestTableReturnsWithItsPayment(t *testing.T) {
 	w.wantBalance("alice", hub.Balance{Provisional: 1_000_000})
 }
 
-// TestOldUndecidedRewardsTakeTurns checks rule P5: what strangers' coinbases have paid to the pool costs a bounded
-// number of questions in each block, and each reward still gets its turn.
+// TestOldUndecidedRewardsTakeTurns checks rule P5: outputs that other miners' coinbases have paid to the pool cause a
+// bounded number of queries in each block, and each reward is still queried eventually.
 func TestOldUndecidedRewardsTakeTurns(t *testing.T) {
 	w := newWorld(t, setup{unchecked: true})
 	tiny := market.Output(w.script(), 1000)

@@ -12,23 +12,23 @@ import (
 const (
 	tagTask = "frostfed/v1/hub/signing task"
 
-	// maxTaskSize is the number of signatures in one task. A larger will has several tasks.
+	// maxTaskSize is the number of signatures in one signing task. A larger will has several tasks.
 	maxTaskSize = 4096
 )
 
 // A signer holds the signing tasks of wills, the statement and the key chain, and their results.
 type signer struct {
-	// wanted holds the tasks that the reactor needs at present, whether they are signed or not.
+	// wanted holds the signing tasks that the module's reactor needs at present, whether they are signed or not.
 	wanted []module.SigningTask
 
-	// signatures holds the results of wanted tasks.
+	// signatures holds the results of wanted signing tasks.
 	signatures map[module.Hash][][]byte
 }
 
 func newSigner() signer { return signer{signatures: make(map[module.Hash][][]byte)} }
 
-// newTasks returns the tasks that sign messages with the key of the pool's address under the treasury key key. Jobs may
-// call it.
+// newTasks returns the signing tasks that sign messages with the key of the pool's address under the treasury key key.
+// Jobs may call it.
 func newTasks(key bitcoin.Key, messages ...[32]byte) (tasks []module.SigningTask, _ error) {
 	derived, err := key.Derive(poolPath)
 	if err != nil {
@@ -47,12 +47,12 @@ func newTasks(key bitcoin.Key, messages ...[32]byte) (tasks []module.SigningTask
 	return tasks, nil
 }
 
-// has reports whether all these tasks are signed.
+// has reports whether all these signing tasks are signed.
 func (s *signer) has(tasks []module.SigningTask) bool {
 	return !slices.ContainsFunc(tasks, func(task module.SigningTask) bool { return s.signatures[task.ID] == nil })
 }
 
-// get returns the signatures of signed tasks, in the order of their messages.
+// get returns the signatures of finished signing tasks, in the order of their messages.
 func (s *signer) get(tasks []module.SigningTask) (all [][64]byte) {
 	for _, task := range tasks {
 		for _, signature := range s.signatures[task.ID] {
@@ -62,7 +62,7 @@ func (s *signer) get(tasks []module.SigningTask) (all [][64]byte) {
 	return all
 }
 
-// listTasks collects the tasks that are wanted, and forgets the signatures of all other tasks.
+// listTasks collects the signing tasks that are wanted, and forgets the signatures of all other tasks.
 func (r *Reactor) listTasks() {
 	wanted := slices.Concat(r.certificateTasks(), r.statement.tasks)
 	for _, l := range r.listing {
@@ -78,8 +78,8 @@ func (r *Reactor) listTasks() {
 	r.signer.wanted = wanted
 }
 
-// Signing returns the tasks for the last wills, the pool's statement and the next key certificate, as far as they are
-// not signed yet. Pauses do not apply to these tasks (P14).
+// Signing returns the signing tasks for the last wills, the pool's statement and the next key certificate, as far as
+// they are not signed yet. Pauses do not apply to these tasks (P14).
 func (r *Reactor) Signing(module.Local) (tasks []module.SigningTask) {
 	for _, task := range r.signer.wanted {
 		if r.signer.signatures[task.ID] == nil {
@@ -89,16 +89,17 @@ func (r *Reactor) Signing(module.Local) (tasks []module.SigningTask) {
 	return tasks
 }
 
-// Signed receives the signatures of a task.
+// Signed receives the signatures of a signing task.
 func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) (out module.Effects) {
 	r.signer.signatures[task], r.isDirty = signatures, true
 	return out
 }
 
-// Signatures returns the signatures of a task that is still wanted, or nil.
+// Signatures returns the signatures of a signing task that is still wanted, or nil.
 func (r *Reactor) Signatures(task module.Hash) [][]byte { return r.signer.signatures[task] }
 
-// certificateTasks returns the task that certifies the next generation of the key chain, if one is missing (P19).
+// certificateTasks returns the signing task that certifies the next generation of the key chain, if one is missing
+// (P19).
 func (r *Reactor) certificateTasks() []module.SigningTask {
 	m, next := r.state, r.state.certified()
 	if next == 0 || next == len(m.keys) {

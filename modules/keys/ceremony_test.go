@@ -182,7 +182,7 @@ func TestRequestsToResendAreLimited(t *testing.T) {
 }
 
 // TestCeremoniesSurviveCrashes checks rules K2 and K9: nodes die in the middle of their batches during a founding and a
-// join. Nobody contradicts itself, and afterwards the reactors have nothing on disk.
+// join. Nobody contradicts itself, and afterwards the modules' reactors have nothing on disk.
 func TestCeremoniesSurviveCrashes(t *testing.T) {
 	seeds := uint64(2)
 	if *full {

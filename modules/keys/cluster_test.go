@@ -285,7 +285,7 @@ func (c *cluster) join(replaces module.MemberID) {
 	c.waitUsable(fmt.Sprint(TreasuryPrefix, next))
 }
 
-// offerSigning notes that a node lists a task. When t members do, they sign, and one of them learns the result.
+// offerSigning notes that a node lists a signing task. When t members do, they sign, and one of them learns the result.
 func (c *cluster) offerSigning(n *node, task module.SigningTask) {
 	if c.muteSigning {
 		return

@@ -11,8 +11,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A journal is an in-memory copy of the reactor's persisted records. These are the records of package echo, under the
-// key "<ceremony>/<echo's key>". They keep a node from contradicting its own votes after a restart, and hold no secret.
+// A journal is an in-memory copy of the records that the module's reactor has persisted. These are the records of
+// package echo, under the key "<ceremony>/<echo's key>". They keep a node from contradicting its own votes after a
+// restart, and hold no secret.
 type journal map[uint64]map[string][]byte
 
 func (j journal) put(ceremony uint64, key string, value []byte) {

@@ -56,7 +56,7 @@ func (m *Module) applyKeyProof(env module.Env, s statement) error {
 	return nil
 }
 
-// Signing returns a task for each key that is not usable yet, once this member has its share.
+// Signing returns a signing task for each key that is not usable yet, once this member has its share.
 func (r *Reactor) Signing(local module.Local) []module.SigningTask {
 	var tasks []module.SigningTask
 	for _, key := range r.state.keys {
@@ -78,8 +78,8 @@ func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) 
 	return module.Effects{}
 }
 
-// Signatures returns a new key's signature on its challenge, or nil. The reactor keeps the signature only until the log
-// contains it.
+// Signatures returns a new key's signature on its challenge, or nil. The module's reactor keeps the signature only
+// until the log contains it.
 func (r *Reactor) Signatures(task module.Hash) [][]byte {
 	if signature := r.proofs[task]; signature != nil {
 		return [][]byte{signature}

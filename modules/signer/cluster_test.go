@@ -193,7 +193,7 @@ func (n *node) settle() {
 	}
 }
 
-// updateTasks gives the reactor's tasks to the signing machine, and reports whether any was new.
+// updateTasks gives the signing tasks of the module's reactor to the signing machine, and reports whether any was new.
 func (n *node) updateTasks() (added bool) {
 	tasks := n.reactor.Signing(n)
 	before := n.tasks

@@ -106,7 +106,7 @@ func FuzzOperations(f *testing.F) {
 	})
 }
 
-// FuzzStart checks that a damaged record is an error, or else a request that the reactor can work with.
+// FuzzStart checks that a damaged record is an error, or else a request that the module's reactor can work with.
 func FuzzStart(f *testing.F) {
 	c := newCluster(f, 2, 2)
 	id := c.nodes[0].propose(hashProposal("a"))

@@ -46,7 +46,7 @@ const (
 // 300,000 signatures of single messages.
 const DefaultMaxStoredBytes = 256 << 20
 
-// Errors of the reactor's methods. A method that returns an error has changed nothing.
+// Errors of the methods of [Reactor]. A method that returns an error has changed nothing.
 var (
 	ErrNotMember      = errors.New("this node is not a member of the committee")
 	ErrUnknownKey     = errors.New("no usable key has this name")

@@ -9,7 +9,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A review is this member's progress with an open request, whoever proposed it. It lives in memory only.
+// A review is this member's progress with an open request, regardless of which member proposed it. It lives in memory
+// only.
 type review struct {
 	// plan is nil until the key is known and the payload has been decoded.
 	plan *plan

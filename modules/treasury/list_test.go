@@ -345,7 +345,7 @@ func TestRowsReturnOnlyWhenTheirPaymentIsDead(t *testing.T) {
 	w.wantWait("a", wallet.WaitReorganised, "")
 	w.wantUnpaid(l)
 
-	// Only operators can tell that a stranger's transaction will not return.
+	// Only operators can tell that a third party's transaction will not return.
 	w.MustDecide(wallet.Name, wallet.AbandonRequest(w.payment("a").ID))
 	w.mine(1)
 	w.wantPaid(l)

@@ -72,8 +72,8 @@ func (m *Module) replacedBy(tx *wire.MsgTx) (wallet.Payment, bool) {
 }
 
 // recordOfPSBT returns the payout record for a PSBT. If the PSBT replaces an earlier PSBT with the same reference, it
-// reuses that record, which is safe because at most one of the two transactions can confirm. Otherwise the record is
-// new.
+// reuses that record, which is safe because at most one of the two transactions can confirm. If the PSBT replaces none,
+// the record is new.
 func (m *Module) recordOfPSBT(r *decodedRequest, replaced wallet.Payment) (*payout, error) {
 	p := m.book.find(r.Reference)
 	if p != nil && p.isPSBT && !p.dropped && p.parts[0].Payment == replaced.ID && p.id != r.id {

@@ -28,7 +28,7 @@ func (w *world) compose(utxo wire.OutPoint, payee string, fee bitcoin.Sat) *psbt
 	return must(psbt.NewFromUnsignedTx(tx))
 }
 
-// addForeignInput adds a stranger's finalized input, whose value goes to the first output.
+// addForeignInput adds a third party's finalized input, whose value goes to the first output.
 func (w *world) addForeignInput(packet *psbt.Packet) {
 	utxo := w.market.Fund(20_000)
 	packet.UnsignedTx.AddTxIn(&wire.TxIn{PreviousOutPoint: utxo.OutPoint, Sequence: wallet.Sequence})
@@ -53,7 +53,7 @@ func (w *world) wantReceived(payee string, want bitcoin.Sat) {
 	}
 }
 
-// TestPSBTIsSignedAsItIs checks rule T7, with a stranger's input and real signatures.
+// TestPSBTIsSignedAsItIs checks rule T7, with a third party's input and real signatures.
 func TestPSBTIsSignedAsItIs(t *testing.T) {
 	var asked approval.Spend
 	w := newWorld(t, options{verifyScripts: true, validate: func(question approval.Validate) approval.Vote {
@@ -199,8 +199,8 @@ func TestRequestsAreDescribedInOneLine(t *testing.T) {
 	described(w.Drafts(treasury.Name)[0].Body, "sweep 1 UTXO")
 }
 
-// TestDropCancelsAPSBTWhoseForeignInputWasADeposit checks rule T8: a PSBT can present an unconfirmed deposit as a
-// stranger's input. It then never confirms, and Drop must free its UTXOs all the same.
+// TestDropCancelsAPSBTWhoseForeignInputWasADeposit checks rule T8: a PSBT can present an unconfirmed deposit as a third
+// party's input. It then never confirms, and Drop must free its UTXOs all the same.
 func TestDropCancelsAPSBTWhoseForeignInputWasADeposit(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true})
 	w.fund(btc)

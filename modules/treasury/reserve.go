@@ -163,8 +163,8 @@ func (m *Module) prepareWatch(quota Quota) (effect, error) {
 // watchAddresses keeps the watched range ahead of the reserved addresses. It runs only after a block or a decision,
 // because a change of the watched scripts invalidates the members' votes for the next block (R7).
 //
-// The range grows in large steps, because each change also interrupts a batch of blocks. Otherwise a member that
-// reserves one address in each entry could force a federation that is catching up to read one block at a time.
+// The range grows in large steps, because each change also interrupts a batch of blocks. With small steps, a member
+// that reserves one address in each entry could force a federation that is catching up to read one block at a time.
 func (m *Module) watchAddresses() {
 	step := max(1, m.quota.Lookahead/2)
 	steps := (uint32(m.addresses.Len()) + step - 1) / step

@@ -91,7 +91,7 @@ func TestOneMemberCannotBurnFees(t *testing.T) {
 	}
 }
 
-// TestDustIsNotSwept checks rule T11: strangers cannot make the federation pay for sweeps.
+// TestDustIsNotSwept checks rule T11: third parties cannot make the federation pay for sweeps.
 func TestDustIsNotSwept(t *testing.T) {
 	w := newWorld(t, options{})
 	old, worthwhile := w.script(bitcoin.Receive, 0), wallet.SweepFactor*bitcoin.InputFee(bitcoin.PerVByte(2))

@@ -27,7 +27,7 @@ func addInput(a *wallet.Attempt, in wallet.Input) {
 	a.Tx.TxOut[0].Value += int64(in.Value)
 }
 
-// addForeignInput adds an input as a stranger would: with a witness and without our key.
+// addForeignInput adds an input as a third party would: with a witness and without our key.
 func addForeignInput(a *wallet.Attempt, outpoint wire.OutPoint, value bitcoin.Sat) {
 	addInput(a, wallet.Input{OutPoint: outpoint, Value: value, Script: market.Script("stranger")})
 	a.Tx.TxIn[len(a.Tx.TxIn)-1].Witness = wire.TxWitness{make([]byte, 72), make([]byte, 33)}
@@ -169,7 +169,7 @@ func TestVersionFollowsTheNodes(t *testing.T) {
 	w.wantPaid("alice", 300_000)
 }
 
-// TestFixedAttemptKeepsItsFee checks rule W16: a stranger has an input, so the change needs the depth of a deposit.
+// TestFixedAttemptKeepsItsFee checks rule W16: a third party has an input, so the change needs the depth of a deposit.
 func TestFixedAttemptKeepsItsFee(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)

@@ -13,7 +13,7 @@ import (
 
 const tagTask = "frostfed/v1/wallet/attempt"
 
-// taskID returns the ID of the task that signs the inputs of one attempt with one key.
+// taskID returns the ID of the signing task that signs the inputs of one attempt with one key.
 func (p Payment) taskID(attempt int, key [33]byte) module.Hash {
 	return module.Sum(tagTask, slices.Concat([]byte(attemptKey(p.ID, attempt)), p.Attempts[attempt].TxID[:], key[:]))
 }
@@ -28,7 +28,8 @@ func (a Attempt) keys() (keys [][33]byte) {
 	return keys
 }
 
-// tasks returns one task for each key of the newest attempt. Each has an item for each input at that key, in order.
+// tasks returns one signing task for each key of the newest attempt. Each has an item for each input at that key, in
+// order.
 func (p Payment) tasks() []module.SigningTask {
 	a := p.Newest()
 	spent := txscript.NewMultiPrevOutFetcher(nil)
@@ -70,8 +71,8 @@ func (r *Reactor) startHashing(fx *module.Effects, unconfirmed []Payment) {
 	}
 }
 
-// Signing returns the tasks for the newest attempt of each pending payment, except the tasks whose signatures this
-// member has. A member signs a decided payment even if it voted against that payment (W4).
+// Signing returns the signing tasks for the newest attempt of each pending payment, except the tasks whose signatures
+// this member has. A member signs a decided payment even if it voted against that payment (W4).
 func (r *Reactor) Signing(local module.Local) (tasks []module.SigningTask) {
 	for _, p := range r.module.Unconfirmed("") {
 		g := r.progressOf(p)
@@ -95,7 +96,7 @@ func (r *Reactor) held(local module.Local, p Payment) error {
 	return nil
 }
 
-// Signed stores the signatures of a task, and broadcasts the attempt if it is complete.
+// Signed stores the signatures of a signing task, and broadcasts the attempt if it is complete.
 func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) (fx module.Effects) {
 	unconfirmed := r.module.Unconfirmed("")
 	for _, p := range unconfirmed {
@@ -114,7 +115,7 @@ func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) 
 	return fx
 }
 
-// Signatures returns the signatures of a task. The reactor has them until their payment ends.
+// Signatures returns the signatures of a signing task. The module's reactor has them until their payment ends.
 func (r *Reactor) Signatures(task module.Hash) [][]byte { return r.signatures.byTask[task] }
 
 // newestSigned returns the index of the newest attempt whose signatures this member has, or -1.

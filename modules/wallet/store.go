@@ -12,7 +12,7 @@ import (
 )
 
 // A signatureStore holds the signatures of the attempts of all open payments, in memory and as one record for each
-// task.
+// signing task.
 type signatureStore struct {
 	byTask    map[module.Hash][][]byte
 	byPayment map[PaymentID][]module.Hash

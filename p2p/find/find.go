@@ -167,7 +167,7 @@ func (f *Finder) Serve(ctx context.Context, h host.Host, paths *reach.Manager) e
 }
 
 // Enter dials the seed nodes, joins the DHT and announces this node. It must be called after the host listens.
-// Otherwise peers would observe this node at an ephemeral port that cannot be dialed.
+// If it were called earlier, peers would observe this node at an ephemeral port that cannot be dialed.
 func (f *Finder) Enter(ctx context.Context) error {
 	f.entering.Store(true)
 	if f.cfg.Cards != nil {

@@ -214,9 +214,9 @@ func (w *Manager) failed() map[peer.ID]bool {
 	return out
 }
 
-// leaveBadSlots gives up one reservation if all reservations are on failed relays and a good relay is available.
-// Otherwise no peer could reach this node. It closes the connection to the relay, because only that makes libp2p look
-// for another reservation.
+// leaveBadSlots gives up one reservation if all reservations are on failed relays and a good relay is available. With
+// only failed relays, no peer could reach this node. It closes the connection to the relay, because only that makes
+// libp2p look for another reservation.
 func (w *Manager) leaveBadSlots() {
 	ours, bad := w.Slots(), w.failed()
 	if len(ours) == 0 || slices.ContainsFunc(ours, func(id peer.ID) bool { return !bad[id] }) || len(w.good()) == 0 {

@@ -91,7 +91,8 @@ func TestWillOnBitcoind(t *testing.T) {
 	send(10, 3, 8)
 	send(1000, 5, 10)
 
-	// A stranger adds a fee through the anchor, which needs no signature. The second coinbase stands for its own coin.
+	// A third party adds a fee through the anchor, which needs no signature. The second coinbase serves as that party's
+	// UTXO.
 	rung := signed(5)
 	child := wire.NewMsgTx(3)
 	child.AddTxIn(&wire.TxIn{PreviousOutPoint: wire.OutPoint{Hash: coinbases[1].TxHash()}})

@@ -106,8 +106,8 @@ func (m *Machine) remind(out *Effects) {
 	}
 }
 
-// sendDecision sends the last decision, at most once for each slot and connection. Otherwise a faulty peer could
-// trigger large decisions with small greetings.
+// sendDecision sends the last decision, at most once for each slot and connection. Without this limit, a faulty peer
+// could trigger large decisions with small greetings.
 func (m *Machine) sendDecision(to int, out *Effects) {
 	if p := &m.peers[to]; m.last != nil && !p.sentDecision {
 		p.sentDecision = true

@@ -13,8 +13,8 @@ const (
 
 // A backoff lengthens the time-outs when the round-trip estimates have proved too low (A7). Faulty members can cause
 // low estimates: they acknowledge messages quickly, but vote only in the rounds that they lead. The backoff persists
-// across slots. Otherwise the time-out would be too short for the honest leaders in every slot, and the faulty leaders
-// would choose all entries.
+// across slots. If it were reset in each slot, the time-out would be too short for the honest leaders in every slot,
+// and the faulty leaders would choose all entries.
 type backoff struct {
 	doublings int    // how often every time-out is doubled; slow leaders are skipped only while it is 0
 	failed    []bool // by member: a round that it led has failed since the slot named by since
@@ -67,8 +67,8 @@ func (m *Machine) timeout() protocols.Time {
 func (m *Machine) isSkipped(leader int) bool { return m.skipFrom(leader) <= m.now }
 
 // skipFrom returns the time from which this member does not wait for a leader, or protocols.Never. It skips a leader
-// that is down or lags, but only while a quorum does neither. Otherwise this member is probably cut off or overloaded
-// itself, or has just started, and knows nothing about its peers.
+// that is down or lags, but only while a quorum does neither. Without such a quorum, this member is probably cut off or
+// overloaded itself, or has just started, and knows nothing about its peers.
 func (m *Machine) skipFrom(leader int) protocols.Time {
 	var pace protocols.Pace // with the zero pace, no peer counts as slow
 	if m.backoff.doublings == 0 {

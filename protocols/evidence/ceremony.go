@@ -17,7 +17,8 @@ type Participant = dkg.Member
 type Ceremony struct {
 	Federation module.Hash
 
-	// Number must never recur in a federation. Otherwise an honest member could sign two payloads for one topic.
+	// Number must never recur in a federation. If a number recurred, an honest member could sign two payloads for one
+	// topic.
 	Number uint64
 
 	// Participants are those of the key generation, in order: at most protocols.MaxMembers. Members that only echo the

@@ -64,7 +64,7 @@ func (c *rollCall) Desired(local module.Local) (statements, findings [][]byte) {
 	return [][]byte{{byte(c.number)}}, nil
 }
 
-// reactorPrefix separates the records of the reactor from those of the replica.
+// reactorPrefix separates the records of the module's reactor from those of the replica.
 const reactorPrefix = "reactor/"
 
 // A process wires a real replica to a Module and its Reactor.

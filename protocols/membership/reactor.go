@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// The keys of the reactor's records.
+// The keys of the records that the module's reactor stores.
 const (
 	timersKey   = "timers"
 	proofPrefix = "proof/" // followed by the offence and the culprit; the value is the statement
@@ -97,8 +97,8 @@ func (r *Reactor) Heard(now protocols.Time, id module.MemberID) {
 	}
 }
 
-// Report hands over evidence of cheating, which the reactor then keeps until the log has convicted the culprit (M3).
-// Call Advance afterwards. Report returns an error if the evidence is false or belongs to another federation. It
+// Report hands over evidence of cheating, which the module's reactor then keeps until the log has convicted the culprit
+// (M3). Call Advance afterwards. Report returns an error if the evidence is false or belongs to another federation. It
 // ignores evidence that would change nothing, such as evidence against an unknown node.
 func (r *Reactor) Report(e *evidence.Evidence) error {
 	proof, err := r.state.proofOf(e)

@@ -62,7 +62,7 @@ func (o *observer) restart() {
 	o.start()
 }
 
-// advance calls the reactor as its driver does, and asks for statements only if the reactor reports a change.
+// advance calls the module's reactor as its driver does, and asks for statements only if the reactor reports a change.
 func (o *observer) advance() {
 	o.t.Helper()
 	effects, changed, deadline := o.reactor.Advance(o)
@@ -104,7 +104,7 @@ func (o *observer) command(statements [][]byte) {
 	o.advance()
 }
 
-// wait lets time pass, and wakes the reactor only at its deadlines and at the end.
+// wait lets time pass, and wakes the module's reactor only at its deadlines and at the end.
 func (o *observer) wait(duration protocols.Time) {
 	o.t.Helper()
 	o.advance()
@@ -114,7 +114,8 @@ func (o *observer) wait(duration protocols.Time) {
 	}
 }
 
-// wantFindings fails unless the reactor lists these findings, such as "node4 silent", and all of them pass Check.
+// wantFindings fails unless the module's reactor lists these findings, such as "node4 silent", and all of them pass
+// Check.
 func (o *observer) wantFindings(when string, want ...string) {
 	o.t.Helper()
 	_, findings := o.reactor.Desired(o)
@@ -130,7 +131,8 @@ func (o *observer) wantFindings(when string, want ...string) {
 	}
 }
 
-// wantWait fails unless the reactor reports a wait for these nodes. Without nodes, it must not report that wait.
+// wantWait fails unless the module's reactor reports a wait for these nodes. Without nodes, it must not report that
+// wait.
 func (o *observer) wantWait(reason string, want ...int) {
 	o.t.Helper()
 	wait := protocols.Find(o.reactor.Waits(o), func(w module.Wait) bool { return w.Reason == reason })
@@ -142,7 +144,8 @@ func (o *observer) wantWait(reason string, want ...int) {
 	}
 }
 
-// TestSilentMemberIsOverdueAfterThreeDays checks rule M3, and that the reactor sends no more commands than R6 does.
+// TestSilentMemberIsOverdueAfterThreeDays checks rule M3, and that the module's reactor sends no more commands than R6
+// does.
 func TestSilentMemberIsOverdueAfterThreeDays(t *testing.T) {
 	o := newObserver(newBench(t, 5), 1, 2, 3)
 	o.wait(12*hour - 1)

@@ -25,8 +25,8 @@ type Reactor interface {
 // ErrUndecided is returned by [Reactor.Review], possibly wrapped, for a request that it neither approves nor refuses.
 var ErrUndecided = errors.New("waiting for the operator")
 
-// A Local gives a reactor access to this member's identity, its clocks and the open requests. It is valid only during
-// the call that it was passed to.
+// A Local gives a module's reactor access to this member's identity, its clocks and the open requests. It is valid only
+// during the call that it was passed to.
 type Local interface {
 	View
 
@@ -56,8 +56,8 @@ type OpenRequest struct {
 
 // A Timer is a Reactor whose answers depend on time.
 type Timer interface {
-	// Tick is called before Desired and Review. It returns when the reactor must be asked again even if nothing else
-	// has changed, or protocols.Never.
+	// Tick is called before Desired and Review. It returns when the module's reactor must be asked again even if
+	// nothing else has changed, or protocols.Never.
 	Tick(local Local) (deadline protocols.Time)
 }
 

@@ -1,19 +1,19 @@
 package module
 
 // A Signer is a Reactor that uses the federation's keys. A signature is made when a threshold of members list the same
-// task. The reactor lists its tasks anew on every call instead of starting them once, so signing resumes after a
-// restart and after a change of the committee.
+// signing task. The module's reactor lists its tasks anew on every call instead of starting them once, so signing
+// resumes after a restart and after a change of the committee.
 type Signer interface {
-	// Signing returns all tasks that this member should be signing now. A task that is no longer listed is cancelled.
-	// The caller retains the tasks.
+	// Signing returns all signing tasks that this member should be signing now. A task that is no longer listed is
+	// cancelled. The caller retains the tasks.
 	Signing(local Local) []SigningTask
 
-	// Signed delivers the verified signatures of a task, one for each item. They are in the format of BIP 340 for a
-	// Bitcoin key, and of RFC 9591 otherwise. The reactor should stop listing the task.
+	// Signed delivers the verified signatures of a signing task, one for each item. They are in the format of BIP 340
+	// for a Bitcoin key, and of RFC 9591 otherwise. The module's reactor should stop listing the task.
 	Signed(local Local, task Hash, signatures [][]byte) Effects
 
-	// Signatures returns the signatures of a finished task for a member that has missed them, or nil if the reactor
-	// does not have them.
+	// Signatures returns the signatures of a finished signing task for a member that has missed them, or nil if the
+	// module's reactor does not have them.
 	Signatures(task Hash) [][]byte
 }
 

@@ -66,8 +66,8 @@
 //
 // # Persistence
 //
-// Only the incarnation is persisted, before the first frame is sent. Otherwise peers would treat the frames of a
-// restarted member as replays.
+// Only the incarnation is persisted, before the first frame is sent. If the incarnation were not persisted, peers would
+// treat the frames of a restarted member as replays.
 //
 // A member that was restored from old records reuses an earlier incarnation. Its neighbours keep its newest link state,
 // and send that back whenever the member uses an earlier incarnation. The member then continues with a later

@@ -13,8 +13,8 @@ const windowSize = 1 << 16
 // Step processes a frame from a neighbour, and takes ownership of raw.
 //
 // The order of the checks matters. The cheap checks come before the signature check. Until the signature is verified,
-// nothing is remembered and only the neighbour is charged. Otherwise a forger could use up another member's sequence
-// numbers or budget.
+// nothing is remembered and only the neighbour is charged. In any other order, a forger could use up another member's
+// sequence numbers or budget.
 func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Effects {
 	m.now = now
 	var e Effects
@@ -46,8 +46,8 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 	}
 	next := -1 // the position on the route that follows this member
 	if f.kind == kindRouted {
-		// The neighbour must be the previous hop. Otherwise a member off the route could deliver the frame first, and
-		// the copy that follows the route would be dropped as a replay.
+		// The neighbour must be the previous hop. Without this check, a member off the route could deliver the frame
+		// first, and the copy that follows the route would be dropped as a replay.
 		i := slices.Index(f.route, m.self)
 		if i < 1 || f.route[i-1] != at {
 			e.Blame(from, FaultMisrouted, "")

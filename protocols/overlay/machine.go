@@ -270,7 +270,8 @@ func (m *Machine) Unanswered(now protocols.Time, id protocols.NodeID) {
 const reverseFor = 10_000
 
 // After a flood from a member, replies to that member are flooded for answerFor milliseconds, but at most once per
-// answerEvery. Otherwise that member could exhaust this member's budget, which the traffic to all members shares.
+// answerEvery. Without this limit, that member could exhaust this member's budget, which the traffic to all members
+// shares.
 const (
 	answerFor   = 2_000
 	answerEvery = 250

@@ -43,6 +43,6 @@
 //
 // # Persistence
 //
-// The only record is the boot number of the overlay, which lets other nodes reject replayed frames. It increases with
-// each overlay that this node builds, whatever the roster, because an earlier roster can recur.
+// The only record is the incarnation number of the overlay, which lets other nodes reject replayed frames. It increases
+// with each overlay that this node builds, whatever the roster, because an earlier roster can recur.
 package peers

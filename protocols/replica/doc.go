@@ -28,7 +28,7 @@
 //
 //   - Honest members apply the same entries and reach the same state.
 //   - Every decision had the votes of at least t-f honest members of the committee that took it.
-//   - A request that has ended is never decided, whoever holds which commands and whichever disk is restored.
+//   - A request that has ended is never decided, even if a member replays old commands or restores an old disk.
 //   - No command can halt the log, because the validity of an entry never depends on its operations.
 //
 // All four assume that the modules are deterministic and do not panic while they change their state.

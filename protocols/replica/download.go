@@ -162,8 +162,8 @@ func (d *downloader) receive(now protocols.Time, from module.MemberID, blobs blo
 			dl.add(d.history.blobs.content)
 			dl.giveUpAt = now + downloadPatience*d.timeout()
 		}
-		// The answer counts as progress even if another peer has delivered the same blobs first. Otherwise that faster
-		// peer could make each request of this download wait for a time-out.
+		// The answer counts as progress even if another peer has delivered the same blobs first. If it did not count,
+		// that faster peer could make each request of this download wait for a time-out.
 		if id == from && (isNew || blobs.has(dl.asked)) {
 			dl.askAt = now
 		}

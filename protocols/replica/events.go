@@ -79,9 +79,9 @@ type Objected struct {
 	Err     error
 }
 
-// Failed is the event for a local problem that keeps this member from submitting something, such as a reactor that
-// panics or a statement that the log refuses. The replica tries again when it next consults the reactors, and lists
-// the problem in its [Status] until it is gone.
+// Failed is the event for a local problem that keeps this member from submitting something, such as a module's reactor
+// that panics or a statement that the log refuses. The replica tries again when it next consults the reactors, and
+// lists the problem in its [Status] until it is gone.
 type Failed struct{ Err error }
 
 // Gap reports that a snapshot from a peer has replaced the state. This node never emits the events of the slots from

@@ -191,8 +191,8 @@ func TestRefusedStatementIsRetriedEverMoreRarely(t *testing.T) {
 	}
 }
 
-// TestFaultyReactorHarmsOnlyItsOwnModule checks rule R10: a reactor that panics or exceeds a limit is reported, and its
-// member goes on with all else.
+// TestFaultyReactorHarmsOnlyItsOwnModule checks rule R10: a module's reactor that panics or exceeds a limit is
+// reported, and its member goes on with all else.
 func TestFaultyReactorHarmsOnlyItsOwnModule(t *testing.T) {
 	type lists = [][]byte
 	desiring := func(statements, findings lists) vaultReactor {

@@ -16,8 +16,8 @@ const (
 	lastRetry  = 10 * minute
 )
 
-// A reactorSet calls this node's reactors. If a reactor panics, this member loses only the result of that call. The
-// reactor's state is private, so the replicated state is unharmed (R10).
+// A reactorSet calls this node's module reactors. If a reactor panics, this member loses only the result of that call.
+// The reactor's state is private, so the replicated state is unharmed (R10).
 type reactorSet struct {
 	self   module.MemberID
 	date   func() int64
@@ -27,7 +27,7 @@ type reactorSet struct {
 	// lastCommand is when the log last applied a command of this process, or protocols.Never.
 	lastCommand protocols.Time
 
-	// refused holds the statements that the log has refused, for as long as a reactor still desires them.
+	// refused holds the statements that the log has refused, for as long as a module's reactor still desires them.
 	refused map[Op]refusal
 }
 
@@ -38,7 +38,7 @@ type refusal struct {
 	retryAt protocols.Time
 }
 
-// A desire holds the combined results of the reactors' Desired methods at one moment.
+// A desire holds the combined results of calling Desired on each module's reactor at one moment.
 type desire struct {
 	statements []Op          // without those that are held back
 	findings   []module.Hash // at most MaxFindings; all have passed Check
@@ -101,8 +101,8 @@ func (rs *reactorSet) addFinding(d *desire, name string, finding []byte) error {
 	return nil
 }
 
-// observe records the result of one of this node's statements. A reactor desires a statement until the state reflects
-// it, so without a pause a statement that is always refused would cause one entry after the other (R6).
+// observe records the result of one of this node's statements. A module's reactor desires a statement until the state
+// reflects it, so without a pause a statement that is always refused would cause one entry after the other (R6).
 func (rs *reactorSet) observe(now protocols.Time, statement Op, err error) {
 	if err == nil {
 		delete(rs.refused, statement)

@@ -12,8 +12,8 @@ import (
 // The largest statement fits in a command beside the most findings and votes.
 const _ = uint(maxOpsSize - reviewsSize - opOverhead - payloadOverhead - MaxStatementSize)
 
-// reconcile consults the reactors, and sends a command if the state does not yet reflect this node's statements,
-// findings and votes (R6). It returns when it must be called again even if nothing changes.
+// reconcile consults the modules' reactors, and sends a command if the state does not yet reflect this node's
+// statements, findings and votes (R6). It returns when it must be called again even if nothing changes.
 func (r *Replica) reconcile(now protocols.Time, out *Effects) protocols.Time {
 	var problems problemSet
 	d := r.reactors.consult(now, &problems)

@@ -51,7 +51,8 @@ type Replica struct {
 	isReleased bool  // whether Released was emitted for the last departure
 	stopped    error // why Diverged or Halted was emitted, or nil; never reset
 
-	// reconcileAt is when the reactors must be consulted next. It is 0 if anything has changed since the last time.
+	// reconcileAt is when the modules' reactors must be consulted next. It is 0 if anything has changed since the last
+	// time.
 	reconcileAt protocols.Time
 
 	// deadline is when Tick must be called next, apart from the deadline of the agreement.
@@ -197,7 +198,7 @@ func (r *Replica) PeerDown(now protocols.Time, id module.MemberID) {
 	}
 }
 
-// Refresh makes the next Tick consult the reactors. Call it after giving any reactor new input.
+// Refresh makes the next Tick consult the modules' reactors. Call it after giving any reactor new input.
 func (r *Replica) Refresh(now protocols.Time) {
 	r.reconcileAt = 0
 	r.deadline = now

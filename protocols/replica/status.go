@@ -172,7 +172,7 @@ func (p problem) wait(err error) module.Wait {
 	return module.Wait{Reason: WaitProblem, Until: "this problem is gone: " + p.wrap(err).Error()}
 }
 
-// A problemSet holds the problems that one consultation of the reactors has met. The zero value is empty.
+// A problemSet holds the problems that one consultation of the modules' reactors has met. The zero value is empty.
 type problemSet struct {
 	order []problem
 	first map[problem]error // the first error of each

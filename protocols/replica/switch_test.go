@@ -237,8 +237,8 @@ func TestSwitchUnderAttack(t *testing.T) {
 	}
 }
 
-// TestTimerFiresInIdleLog checks rule R6: a reactor is asked again at its deadline. Here it drops an applicant that
-// never starts.
+// TestTimerFiresInIdleLog checks rule R6: a module's reactor is asked again at its deadline. Here it drops an applicant
+// that never starts.
 func TestTimerFiresInIdleLog(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()

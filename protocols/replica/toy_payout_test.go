@@ -164,8 +164,8 @@ type payoutReactor struct {
 	limit uint64 // largest total that needs no operator, in satoshis
 }
 
-// newPayoutReactor returns a reactor that approves any list with a total of at most limit satoshis, and leaves larger
-// ones to the operator.
+// newPayoutReactor returns a module's reactor that approves any list with a total of at most limit satoshis, and leaves
+// larger ones to the operator.
 func newPayoutReactor(state *toyPayouts, limit uint64) *payoutReactor {
 	return &payoutReactor{state: state, limit: limit}
 }

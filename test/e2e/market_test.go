@@ -70,7 +70,7 @@ func repeatOutput(count int, value bitcoin.Sat, script []byte) []*wire.TxOut {
 	return slices.Repeat([]*wire.TxOut{wire.NewTxOut(int64(value), script)}, count)
 }
 
-// A market is a real Bitcoin node, with the strangers that compete for its blocks. It is a frostfedtest.Chain.
+// A market is a real Bitcoin node, with the third parties that compete for its blocks. It is a frostfedtest.Chain.
 //
 // Members get the node's own answers: its fee estimate, the floor of its mempool, and its refusals.
 type market struct {

@@ -81,7 +81,7 @@ func visit(ctx context.Context, to peer.AddrInfo, from netip.Addr, n int, connec
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	s, err := stranger.Dial(ctx, to, stranger.Options{From: from, Answer: func(s network.MuxedStream) {
-		if n%2 == 0 { // the other strangers leave the member's streams unanswered
+		if n%2 == 0 { // the other non-member peers leave the member's streams unanswered
 			s.Reset()
 		}
 	}})

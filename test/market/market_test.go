@@ -20,7 +20,7 @@ var (
 	anchor = []byte{txscript.OP_1, 2, 0x4e, 0x73}
 )
 
-// payout returns a transaction that pays two payees from a coin of 1,000,000 sat.
+// payout returns a transaction that pays two payees from a UTXO of 1,000,000 sat.
 func payout(m *market.Market, coin wire.OutPoint, version int32, satPerVByte int64) *wire.MsgTx {
 	tx := m.Spend([]wire.OutPoint{coin}, market.Output(payee, 10_000), market.Output(payee, 990_000))
 	tx.Version = version

@@ -16,9 +16,9 @@ type Member[T any] struct {
 	Base
 	App T
 
-	// Events holds the events of the entries that this node has applied and of its reactors, and a replica.Objected
-	// for each request that its policy has refused. Faults holds what its reactors have blamed peers for. A test may
-	// clear both.
+	// Events holds the events of the entries that this node has applied and of its module reactors, and a
+	// replica.Objected for each request that its policy has refused. Faults holds what its reactors have blamed peers
+	// for. A test may clear both.
 	Events []module.Event
 	Faults []protocols.Fault
 
@@ -54,7 +54,7 @@ type process struct {
 	jobs       []pendingJob
 	unreported []module.Event // not yet shown to OnEvent
 
-	// isDirty is true if the reactors must be queried again for their operations.
+	// isDirty is true if the modules' reactors must be queried again for their operations.
 	isDirty bool
 
 	// timerAt and serviceAt are the earliest deadlines of the timers and the services, on the process's clock.
@@ -171,7 +171,7 @@ func (m *Member[T]) Check(name string, kind module.Kind, body []byte) error {
 	return m.process.check(name, p)
 }
 
-// Waits returns what all of the node's reactors are waiting for.
+// Waits returns what all of the node's module reactors are waiting for.
 func (m *Member[T]) Waits() (waits []module.Wait) {
 	for name, waiter := range reactors[module.Waiter](m.process.state) {
 		waits = append(waits, waiter.Waits(m.Local(name))...)
@@ -196,7 +196,7 @@ func (m *Member[T]) Send(to *Member[T], name string, body []byte) {
 	m.cluster.Settle()
 }
 
-// route carries out the effects of a reactor. It reports whether they lead to a further input or event.
+// route carries out the effects of a module's reactor. It reports whether they lead to a further input or event.
 func (m *Member[T]) route(name string, effects module.Effects) bool {
 	for _, record := range effects.Persist {
 		if m.disk[name] == nil {

@@ -110,7 +110,7 @@ func (c *Cluster[T]) Refuse(r *Request) {
 	})
 }
 
-// Decide opens a request of the first voter with the votes of all members. No reactor reviews it.
+// Decide opens a request of the first voter with the votes of all members. No module's reactor reviews it.
 func (c *Cluster[T]) Decide(name string, body []byte) *Request {
 	c.t.Helper()
 	return c.do(op{kind: opDecide, from: c.anyRunning().ID, module: name, body: body})

@@ -29,7 +29,7 @@ type command struct {
 	findings []finding
 }
 
-// Settle asks all reactors again, and runs until nothing more would happen without the passing of time.
+// Settle asks all module reactors again, and runs until nothing more would happen without the passing of time.
 func (c *Cluster[T]) Settle() {
 	c.t.Helper()
 	if c.isBusy {
@@ -43,7 +43,7 @@ func (c *Cluster[T]) Settle() {
 	c.settle()
 }
 
-// Run lets time pass, and settles at each deadline of a reactor.
+// Run lets time pass, and settles at each deadline of a module's reactor.
 func (c *Cluster[T]) Run(duration protocols.Time) {
 	c.t.Helper()
 	c.Settle()
@@ -142,7 +142,7 @@ func (m *Member[T]) advance() bool {
 
 func (c *Cluster[T]) hasQuorum() bool { return len(c.Voters()) >= c.Committee().Threshold() }
 
-// consult asks the node's reactors what they want. It returns false if the log has all of that.
+// consult asks the node's module reactors what they want. It returns false if the log has all of that.
 func (m *Member[T]) consult() (cmd command, isNeeded bool) {
 	p, isMember := m.process, m.cluster.Committee().Has(m.ID)
 	p.isDirty, p.timerAt = false, protocols.Never

@@ -9,14 +9,14 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A listedTask is a signing task that a reactor lists.
+// A listedTask is a signing task that a module's reactor lists.
 type listedTask struct {
 	module.SigningTask
 	module   string
-	isSigned bool // whether the reactor has received the signatures since it began to list the task
+	isSigned bool // whether the reactor has received the signatures since it began to list the signing task
 }
 
-// Signing returns the tasks that the node's reactors list at present.
+// Signing returns the signing tasks that the reactors of the node's modules list at present.
 func (m *Member[T]) Signing() (tasks []module.SigningTask) {
 	for name, signer := range reactors[module.Signer](m.process.state) {
 		tasks = append(tasks, signer.Signing(m.Local(name))...)
@@ -24,8 +24,8 @@ func (m *Member[T]) Signing() (tasks []module.SigningTask) {
 	return tasks
 }
 
-// sign delivers the signatures of each task that a threshold of members list, or that another member has finished. It
-// reports whether it has delivered any.
+// sign delivers the signatures of each signing task that a threshold of members list, or that another member has
+// finished. It reports whether it has delivered any.
 func (c *Cluster[T]) sign() (hasSigned bool) {
 	c.t.Helper()
 	voters := c.Voters()
@@ -52,7 +52,8 @@ func (c *Cluster[T]) sign() (hasSigned bool) {
 	return hasSigned
 }
 
-// listTasks updates the node's tasks, and returns them in the order of its reactors.
+// listTasks asks each module's reactor on this node for its signing tasks, and records them. It returns the signing
+// tasks in the order of the modules.
 func (m *Member[T]) listTasks() (tasks []*listedTask) {
 	p := m.process
 	previous := p.tasks

@@ -55,7 +55,7 @@ type economy struct {
 	world  *World
 	market *market.Market
 
-	// forecast is nil in a steady market. Otherwise upcoming holds the fees of the next blocks.
+	// forecast is nil in a steady market. If forecast is set, upcoming holds the fees of the next blocks.
 	forecast *market.Forecast
 	upcoming []market.Fees
 
@@ -153,7 +153,7 @@ func (e *economy) submitted(tx *wire.MsgTx) {
 	e.world.After(0, func() { e.attack(func(t Tactic) func(*agent) { return t.watchMempool }) })
 }
 
-// call gives an input to one of the node's reactors, if the node is running.
+// call gives an input to one of the node's module reactors, if the node is running.
 func (n *Node) call(name string, input func(module.Local) module.Effects) {
 	if n.process == nil {
 		return

@@ -269,7 +269,7 @@ func TestFaultyMemberIsAskedLast(t *testing.T) {
 	}
 	for k := range byte(6) {
 		w.approveAll(reqID(k), w.items(1))
-		w.Run(1_900) // one coordinator's turn
+		w.Run(1_900) // the coordinator's time-out
 		w.mustSign(reqID(k))
 	}
 	if lied > 0 {

@@ -135,7 +135,7 @@ func (m *Machine) candidates(b *batch) (ready, others []int) {
 }
 
 // requestNonces sends NEED to the given participants. If a participant has answered an earlier session, that answer is
-// verified first. Otherwise a single faulty member could spoil any number of sessions.
+// verified first. Without this check, a single faulty member could spoil any number of sessions.
 func (m *Machine) requestNonces(fx *effects, b *batch, members []int) {
 	for _, i := range members {
 		switch state := &b.states[i]; {

@@ -15,8 +15,8 @@ var (
 	every = flag.Uint64("every", 3, "tests with many cases run every so many-th of them; 1: all")
 )
 
-// If the first coordinator has crashed, the next coordinator takes over after one turn, or at once if the crash is
-// known.
+// If the first coordinator has crashed, the next coordinator takes over after the coordinator's time-out, or at once if
+// the crash is known.
 func TestTakeover(t *testing.T) {
 	for _, known := range []bool{false, true} {
 		w := newWorld(t, 4, 3, 4, nil)
