@@ -150,31 +150,6 @@ func VerifyAll(list []Signed) bool {
 	return secp.BIP340.VerifyBatch(items)
 }
 
-// A Verifier verifies many signatures under one key. After the first few signatures it builds a table of 27 kB, which
-// about halves the time of each verification. It is not safe for concurrent use.
-type Verifier struct {
-	public [33]byte
-	checks int
-	key    *secp.Verifier
-}
-
-// tableAfter is the number of verifications after which a Verifier builds its table.
-const tableAfter = 10
-
-// NewVerifier returns a Verifier for a compressed public key.
-func NewVerifier(public [33]byte) Verifier { return Verifier{public: public} }
-
-// Verify checks a BIP 340 signature (64 bytes) on msg, with the same result as the function [Verify].
-func (v *Verifier) Verify(msg, sig []byte) bool {
-	if v.key != nil {
-		return secp.BIP340.VerifyWith(v.key, msg, sig)
-	}
-	if v.checks++; v.checks == tableAfter {
-		v.key, _ = secp.NewVerifier(v.public[1:]) // stays nil for an invalid key, and Verify below then fails
-	}
-	return Verify(v.public[:], msg, sig)
-}
-
 // Hash returns the BIP 340 tagged hash of the concatenated parts. It does not hash their lengths, so the caller must
 // prefix each part of variable length with its length.
 func Hash(tag string, parts ...[]byte) [32]byte { return secp.NewTag(tag).Hash(parts...) }

@@ -108,34 +108,6 @@ func TestKeysAreNotPrinted(t *testing.T) {
 	}
 }
 
-// TestVerifier checks a Verifier against Verify, before and after it has a table.
-func TestVerifier(t *testing.T) {
-	k, err := Derive(seed(1), 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	v, none := NewVerifier(k.Host.Public()), NewVerifier([33]byte{2})
-	for i := range 2 * tableAfter {
-		msg := []byte{byte(i)}
-		sig, err := k.Host.Sign(msg, [32]byte{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		changed := sig
-		changed[i] ^= 1
-		if !v.Verify(msg, sig[:]) || v.Verify([]byte{255}, sig[:]) ||
-			v.Verify(msg, changed[:]) || v.Verify(msg, sig[1:]) {
-			t.Fatalf("signature %d: the verifier errs", i)
-		}
-		if none.Verify(msg, sig[:]) {
-			t.Fatal("a signature verifies under what is no key")
-		}
-	}
-	if v.key == nil {
-		t.Error("the verifier made no table")
-	}
-}
-
 // A batch is valid if each signature is, whichever neighbours share a key.
 func TestVerifyAll(t *testing.T) {
 	var list []Signed

@@ -65,12 +65,11 @@ func TestSign(t *testing.T) {
 			}
 			_, _, sig := signed(t, key, who, message)
 			for name, ok := range map[string]bool{
-				"another message":    Verify(suite, key.PublicKey(), append(message, '!'), sig),
-				"the tagged message": Verify(suite, key.PublicKey(), SignedBytes(message), sig),
-				"another key":        Verify(suite, key.PublicShare(1), message, sig),
-				"no suite":           Verify(0, key.PublicKey(), message, sig),
-				"longer":             Verify(suite, key.PublicKey(), message, append(bytes.Clone(sig), 0)),
-				"zeros":              Verify(suite, key.PublicKey(), message, make([]byte, len(sig))),
+				"another message": Verify(suite, key.PublicKey(), append(message, '!'), sig),
+				"another key":     Verify(suite, key.PublicShare(1), message, sig),
+				"no suite":        Verify(0, key.PublicKey(), message, sig),
+				"longer":          Verify(suite, key.PublicKey(), message, append(bytes.Clone(sig), 0)),
+				"zeros":           Verify(suite, key.PublicKey(), message, make([]byte, len(sig))),
 				"no R": Verify(suite, key.PublicKey(), message,
 					append(make([]byte, suite.PublicKeySize()), sig[suite.PublicKeySize():]...)),
 			} {

@@ -4,7 +4,6 @@ package fixed
 
 import (
 	"flag"
-	"strconv"
 
 	_ "pgregory.net/rapid" // has the flag
 )
@@ -12,12 +11,5 @@ import (
 func init() {
 	if err := flag.Set("rapid.seed", "1"); err != nil {
 		panic(err)
-	}
-}
-
-// Seed sets the random seed for the following property checks, unless the test runs with -rapid.seed=0.
-func Seed(n int) {
-	if seed := flag.Lookup("rapid.seed"); seed.Value.String() != "0" {
-		_ = seed.Value.Set(strconv.Itoa(n)) // a number
 	}
 }

@@ -124,20 +124,6 @@ func Elements(message []byte, after int) (out [][]byte, ok bool) {
 // eraTag is the length of the prefix that identifies a message's epoch. Notices have no such prefix.
 const eraTag = 8
 
-// Kinds returns the first byte of each complete message in a frame of protocol p.
-func Kinds(p protocols.Protocol, frame []byte) (out []byte) {
-	tag := eraTag
-	if p == protocols.Federation {
-		tag = 0
-	}
-	for _, msg := range acked.Messages(frame) {
-		if len(msg) > tag {
-			out = append(out, msg[tag])
-		}
-	}
-	return out
-}
-
 // Tap observes the frames of a running federation. Its methods may be called from any goroutine.
 type Tap struct {
 	// Signs, if set, is called whenever a member sends a partial signature for a request. It must not call the Tap.
@@ -156,18 +142,6 @@ func (t *Tap) Err() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return errors.Join(t.wrong...)
-}
-
-// Answers returns how often signer was observed to sign, across all of its restarts.
-func (t *Tap) Answers(signer protocols.NodeID) (count int) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for p := range t.nonces.used {
-		if p.signer == signer {
-			count++
-		}
-	}
-	return count
 }
 
 // Frame records a frame that a member sends or receives. The same frame may be recorded more than once.

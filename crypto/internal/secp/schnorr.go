@@ -99,24 +99,3 @@ func isNonce(R Point, sig []byte) bool {
 	r := R.BytesOrInfinity()
 	return r[0] == evenY && [32]byte(r[1:]) == [32]byte(sig[:32])
 }
-
-// Verifier verifies many signatures of one public key, each for about half the work.
-type Verifier struct {
-	x    [32]byte
-	even *Table
-}
-
-// NewVerifier returns a Verifier for an x-only key of 32 bytes. It returns ErrPoint if the key is invalid.
-func NewVerifier(pubkeyX []byte) (*Verifier, error) {
-	p, err := LiftX(pubkeyX)
-	if err != nil {
-		return nil, err
-	}
-	return &Verifier{[32]byte(pubkeyX), NewTable(p)}, nil
-}
-
-// VerifyWith is Verify under the key of v.
-func (s Schnorr) VerifyWith(v *Verifier, msg, sig []byte) bool {
-	z, e, ok := s.parse(v.x[:], msg, sig)
-	return ok && isNonce(BaseMulVartime(z).Add(v.even.MulVartime(e.Neg())), sig)
-}

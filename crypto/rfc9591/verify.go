@@ -2,14 +2,6 @@ package rfc9591
 
 import "crypto/ed25519"
 
-// MessageTag is a prefix that no other protocol uses for signed messages. A caller that puts it in front of every
-// message cannot be tricked into signing a certificate, a transaction or a login challenge.
-const MessageTag = "frostfed/v1/message\n"
-
-// SignedBytes returns MessageTag followed by the message. This package never adds the
-// tag by itself.
-func SignedBytes(message []byte) []byte { return append([]byte(MessageTag), message...) }
-
 // Verify reports whether sig is a valid signature of message under the encoded public key. It uses crypto/ed25519 for
 // the suite Ed25519. For the other suites it checks z*G = R + c*P with the challenge c of RFC 9591, and requires
 // canonical encodings.
