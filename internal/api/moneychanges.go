@@ -127,7 +127,7 @@ func (r roster) setTreasuryChange(p *pb.Proposal, request treasury.Request) {
 	case treasury.Watch:
 		p.Change = &pb.Proposal_RaiseAddressQuota{RaiseAddressQuota: newQuota(request.Quota)}
 	case treasury.Sweep:
-		change := &pb.Proposal_Sweep{Outpoints: protocols.Map(request.Coins, wire.OutPoint.String)}
+		change := &pb.Proposal_Sweep{Outpoints: protocols.Map(request.UTXOs, wire.OutPoint.String)}
 		p.Change = &pb.Proposal_Sweep_{Sweep: change}
 	}
 }

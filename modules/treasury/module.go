@@ -176,7 +176,7 @@ func (m *Module) prepare(p module.Proposal, r *decodedRequest) (effect, error) {
 	case Watch:
 		return m.prepareWatch(r.Quota)
 	case Sweep:
-		return m.prepareSweep(p, r.Coins)
+		return m.prepareSweep(p, r.UTXOs)
 	}
 	return nil, ErrMalformed
 }

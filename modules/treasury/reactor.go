@@ -102,7 +102,7 @@ func (m *Module) spend(r *decodedRequest) (approval.Spend, bool) {
 		return spend, true
 	case Sweep:
 		rate, _ := m.chain.FeeRate()
-		utxos, _ := m.sweepable(r.Coins)
+		utxos, _ := m.sweepable(r.UTXOs)
 		spend.Kind, spend.Fee = KindSweep, sweepFee(utxos, rate)
 		return spend, true
 	case Drop, Watch:
@@ -138,7 +138,7 @@ func (r *Reactor) Describe(request []byte) string {
 			decoded.Quota.Lookahead, decoded.Quota.Unpaid)
 	case Sweep:
 	}
-	return fmt.Sprintf("sweep %d UTXOs to the current key, for a fee of about %v", len(decoded.Coins), spend.Fee)
+	return fmt.Sprintf("sweep %d UTXOs to the current key, for a fee of about %v", len(decoded.UTXOs), spend.Fee)
 }
 
 func (r *Reactor) describePayees(payees []bitcoin.Payee) string {

@@ -52,8 +52,8 @@ type Request struct {
 	// Quota belongs to Watch.
 	Quota Quota
 
-	// Coins holds the outpoints that a Sweep spends.
-	Coins []wire.OutPoint
+	// UTXOs holds the outpoints that a Sweep spends.
+	UTXOs []wire.OutPoint
 }
 
 func (r *Request) form(c *codec.Codec) {
@@ -72,7 +72,7 @@ func (r *Request) form(c *codec.Codec) {
 	case Watch:
 		r.Quota.form(c)
 	case Sweep:
-		codec.List(c, 1, &r.Coins, func(utxo *wire.OutPoint) { bitcoin.FormOutPoint(c, utxo) })
+		codec.List(c, 1, &r.UTXOs, func(utxo *wire.OutPoint) { bitcoin.FormOutPoint(c, utxo) })
 	default:
 		c.Check(false)
 	}

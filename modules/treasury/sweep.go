@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// ManyCoins is the number of UTXOs above which the smallest UTXOs are consolidated.
-	ManyCoins = 200
+	// ManyUTXOs is the number of UTXOs above which the smallest UTXOs are consolidated.
+	ManyUTXOs = 200
 
 	// SweepPause is the number of blocks for which no sweep is drafted after the members have refused a sweep.
 	SweepPause = 144
@@ -117,9 +117,9 @@ func (m *Module) updateSweep(env module.Env, s *pass) {
 	}
 	r := Request{Action: Sweep}
 	for _, utxo := range utxos {
-		r.Coins = append(r.Coins, utxo.OutPoint)
+		r.UTXOs = append(r.UTXOs, utxo.OutPoint)
 	}
-	m.sweep = sweepState{draft: env.Draft(codec.Write(r.form)), utxos: r.Coins}
+	m.sweep = sweepState{draft: env.Draft(codec.Write(r.form)), utxos: r.UTXOs}
 }
 
 // chooseSweep returns the UTXOs of the most urgent sweep that is worth its fee, or nil.
@@ -139,7 +139,7 @@ func (m *Module) chooseSweep(s *pass) []chain.Output {
 			return utxo.Key == current
 		})
 		candidates = append(candidates, older)
-		if len(worthwhile) > ManyCoins {
+		if len(worthwhile) > ManyUTXOs {
 			candidates = append(candidates, largestFirst(worthwhile)[len(worthwhile)-MaxInputs:])
 		}
 	}

@@ -68,7 +68,7 @@ func TestOneMemberCannotBurnFees(t *testing.T) {
 	w.fund(btc, btc)
 	faulty, utxo := w.Members[3], w.utxos()[0].OutPoint
 	sweep := append(append([]byte{byte(treasury.Sweep), 1}, utxo.Hash[:]...), 0, 0, 0, byte(utxo.Index))
-	if r, err := treasury.ParseRequest(sweep); err != nil || !slices.Equal(r.Coins, outpoints(w.utxos()[:1])) {
+	if r, err := treasury.ParseRequest(sweep); err != nil || !slices.Equal(r.UTXOs, outpoints(w.utxos()[:1])) {
 		t.Fatalf("the forged sweep decodes to %+v, %v", r, err)
 	}
 	w.wantRefusal(sweep, treasury.ErrMalformed)
@@ -97,7 +97,7 @@ func TestDustIsNotSwept(t *testing.T) {
 	old, worthwhile := w.script(bitcoin.Receive, 0), wallet.SweepFactor*bitcoin.InputFee(bitcoin.PerVByte(2))
 	w.Rotate()
 	w.fund(btc, btc)
-	w.fundAt(old, repeat(worthwhile-1, treasury.ManyCoins+50)...)
+	w.fundAt(old, repeat(worthwhile-1, treasury.ManyUTXOs+50)...)
 	if drafts := w.Requests(treasury.Name); len(drafts) > 0 {
 		t.Fatalf("the module has drafted %d sweeps of dust, want none", len(drafts))
 	}
@@ -191,14 +191,14 @@ func TestManySmallCoinsPayALargeList(t *testing.T) {
 // TestSmallestOfManyCoinsAreConsolidated checks rule T11.
 func TestSmallestOfManyCoinsAreConsolidated(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
-	w.fund(repeat(20_000, treasury.ManyCoins)...)
+	w.fund(repeat(20_000, treasury.ManyUTXOs)...)
 	if drafts := w.Requests(treasury.Name); len(drafts) > 0 {
-		t.Fatalf("%d UTXOs have led to a sweep", treasury.ManyCoins)
+		t.Fatalf("%d UTXOs have led to a sweep", treasury.ManyUTXOs)
 	}
 	large := w.fund(btc)
 	w.step(3)
 	utxos := w.utxos()
-	if want := treasury.ManyCoins + 2 - treasury.MaxInputs; len(utxos) != want ||
+	if want := treasury.ManyUTXOs + 2 - treasury.MaxInputs; len(utxos) != want ||
 		!slices.ContainsFunc(utxos, func(utxo chain.Output) bool { return utxo.OutPoint.Hash == large.TxHash() }) {
 		t.Errorf("%d UTXOs are left, want %d with the large UTXO among them", len(utxos), want)
 	}
