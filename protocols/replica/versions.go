@@ -264,14 +264,16 @@ func (r *versionReactor) Desired(local module.Local) (statements, findings [][]b
 // new version.
 func (r *versionReactor) Review(module.Local, module.Proposal) error { return module.ErrUndecided }
 
-// Waits reports each next version that this release runs or that any member has announced. A member on the older
-// release thus learns that the upgrade waits for it, and whether it is the last member to upgrade.
+// Waits reports each next version that this release runs or that more than f members have announced. A member on the
+// older release thus learns that the upgrade waits for it, and whether it is the last member to upgrade. Fewer
+// announcements are ignored, because faulty members could otherwise urge the operators to install a forged release.
 func (r *versionReactor) Waits(local module.Local) []module.Wait {
 	var waits []module.Wait
 	for _, current := range r.table.inForce {
 		v := ModuleVersion{Name: current.Name, Version: current.Version + 1}
 		lacking := r.table.lacking(local.Committee(), v)
-		if len(lacking) == len(local.Committee().Members) && !slices.Contains(r.available(), v) {
+		announcers := len(local.Committee().Members) - len(lacking)
+		if announcers <= local.Committee().MaxFaulty() && !slices.Contains(r.available(), v) {
 			continue
 		}
 		waits = append(waits, module.Wait{

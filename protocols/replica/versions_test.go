@@ -202,3 +202,18 @@ func TestNewRefusesBadConfiguration(t *testing.T) {
 		}
 	}
 }
+
+// TestFaultyMemberCannotFakeAnUpgrade checks rule U2: a member on the older release reports an upgrade only after more
+// than f members have announced it.
+func TestFaultyMemberCannotFakeAnUpgrade(t *testing.T) {
+	releases := map[int]release{0: {1, 1}, 1: {1, 1}, 2: {1, 1}, 3: {1, 2}}
+	c := newReleaseCluster(t, testCharter, releases)
+	c.waitIdle()
+	if got := c.reasons(0); slices.Contains(got, WaitUpgrade) {
+		t.Errorf("waits after one announcement = %q, want no upgrade among them", got)
+	}
+	releases[2] = release{1, 2}
+	c.start(2)
+	c.waitIdle()
+	c.wantWait(0, WaitUpgrade)
+}
