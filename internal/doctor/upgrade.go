@@ -118,7 +118,7 @@ func rateVersions(inForce []replica.ModuleVersion, status *pb.Status) (checks []
 	if err != nil {
 		return failed(name, err, keepRelease)
 	}
-	var runs, brings []string
+	var runs, brings, drops []string
 	for _, v := range versions {
 		lacking := &replica.VersionError{ModuleVersion: v.ModuleVersion, Oldest: v.Oldest, Newest: v.Newest}
 		switch {
@@ -131,6 +131,11 @@ func rateVersions(inForce []replica.ModuleVersion, status *pb.Status) (checks []
 		case v.Version < v.Newest:
 			brings = append(brings, fmt.Sprintf("version %d of module %s", v.Newest, v.Name))
 		}
+		for _, daemon := range status.GetModules() {
+			if daemon.Module == v.Name && daemon.Newest > int64(v.Newest) {
+				drops = append(drops, fmt.Sprintf("version %d of module %s", daemon.Newest, v.Name))
+			}
+		}
 		runs = append(runs, fmt.Sprintf("%s %d", v.Name, v.Version))
 	}
 	if len(checks) > 0 {
@@ -138,14 +143,23 @@ func rateVersions(inForce []replica.ModuleVersion, status *pb.Status) (checks []
 	}
 	return []Check{
 		ok(name, "this program runs all versions in force: %s", strings.Join(runs, ", ")),
-		rateNewRules(brings, status),
+		rateNewRules(brings, drops, status),
 	}
 }
 
-// rateNewRules reports when the new versions of this program will take effect.
-func rateNewRules(brings []string, status *pb.Status) Check {
+// rateNewRules reports when the new versions of this program will take effect. brings lists the versions that this
+// program adds to the versions in force, and drops lists the versions that only the running daemon supports.
+func rateNewRules(brings, drops []string, status *pb.Status) Check {
 	const name = "new rules"
-	if len(brings) == 0 {
+	switch {
+	case status == nil:
+		return warning(name, "no daemon answers, so the versions in force may have changed since its last run, and "+
+			"this member may be the last to upgrade", "compare with 'frostfed status' of another operator")
+	case len(drops) > 0:
+		return warning(name, "this program lacks "+strings.Join(drops, ", ")+", which the daemon has announced; "+
+			"the new rules can still take effect while this member restarts",
+			"keep both binaries, and start the newer binary again if this program exits with code 6")
+	case len(brings) == 0:
 		return ok(name, "this program has no module version that is newer than those in force")
 	}
 	seen := "this program brings " + strings.Join(brings, ", ")
