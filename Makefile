@@ -59,7 +59,7 @@ cover: ## coverage of the default tests, by package, in docs/trust/coverage.md
 gen: ## generated code of the API
 	go generate ./api
 
-release: ## binaries, packages, images and checksums of the last commit in dist/, built twice and compared; needs network
+release: ## binaries, packages, images and checksums of HEAD in dist/, built twice and compared; needs network
 	deploy/release
 
 ci: ## what must hold before a change is merged

@@ -68,6 +68,9 @@ func (p point) addBase(tweak [32]byte) (point, error) {
 	return point{[33]byte(btcec.NewPublicKey(&r.X, &r.Y).SerializeCompressed()), r}, nil
 }
 
-func execute(tx *wire.MsgTx, i int, prevout *wire.TxOut, shared *txscript.TxSigHashes, f txscript.PrevOutputFetcher, valid *txscript.SigCache) error {
+func execute(
+	tx *wire.MsgTx, i int, prevout *wire.TxOut, shared *txscript.TxSigHashes,
+	f txscript.PrevOutputFetcher, valid *txscript.SigCache,
+) error {
 	return runScripts(tx, i, prevout, shared, f, valid)
 }

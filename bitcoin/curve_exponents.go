@@ -46,7 +46,10 @@ func (p point) addBase(tweak [32]byte) (point, error) {
 
 // execute verifies input i. It checks key-path signatures itself, because the script engine supports only the real
 // curve.
-func execute(tx *wire.MsgTx, i int, prevout *wire.TxOut, shared *txscript.TxSigHashes, f txscript.PrevOutputFetcher, valid *txscript.SigCache) error {
+func execute(
+	tx *wire.MsgTx, i int, prevout *wire.TxOut, shared *txscript.TxSigHashes,
+	f txscript.PrevOutputFetcher, valid *txscript.SigCache,
+) error {
 	if !txscript.IsPayToTaproot(prevout.PkScript) || len(tx.TxIn[i].Witness) != 1 {
 		return runScripts(tx, i, prevout, shared, f, valid)
 	}

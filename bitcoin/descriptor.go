@@ -22,7 +22,8 @@ func (k Key) descriptor(branch string) string {
 }
 
 const (
-	inputCharset    = "0123456789()[],'/*abcdefgh@:$%{}IJKLMNOPQRSTUVWXYZ&+-.;<=>?!^_|~ijklmnopqrstuvwxyzABCDEFGH`#\"\\ "
+	inputCharset = "0123456789()[],'/*abcdefgh@:$%{}IJKLMNOPQRSTUVWXYZ&+-.;<=>?!^_|~" +
+		"ijklmnopqrstuvwxyzABCDEFGH`#\"\\ "
 	checksumCharset = "qpzry9x8gf2tvdw0s3jn54khce6mua7l"
 )
 

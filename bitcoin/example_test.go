@@ -15,7 +15,8 @@ bcrt1qf063yte5g42v2w7796ace54hu0gkqzkkf9pxha,100000
 `))
 	fmt.Println(list.Reference, len(list.Payees), list.Total(), err)
 
-	_, err = bitcoin.ParseList(bitcoin.Regtest, "week-48.csv", []byte("address,sats\nbcrt1qdc6qh88lkdaf3899gnntk7q293ufq8fl4s6utq,100\n"))
+	_, err = bitcoin.ParseList(bitcoin.Regtest, "week-48.csv",
+		[]byte("address,sats\nbcrt1qdc6qh88lkdaf3899gnntk7q293ufq8fl4s6utq,100\n"))
 	fmt.Println(err)
 	// Output:
 	// week 47 2 350000 sat <nil>

@@ -82,7 +82,8 @@ func TestDescriptorChecksum(t *testing.T) {
 	rows := []struct{ descriptor, want string }{
 		{"raw(deadbeef)", "89f8spxm"}, // BIP 380
 		// Bitcoin Core, doc/descriptors.md
-		{"wpkh([d34db33f/84h/0h/0h]xpub6DJ2dNUysrn5Vt36jH2KLBT2i1auw1tTSSomg8PhqNiUtx8QX2SvC9nrHu81fT41fvDUnhMjEzQgXnQjKEu3oaqMSzhSrHMxyyoEAmUHQbY/0/*)", "cjjspncu"},
+		{"wpkh([d34db33f/84h/0h/0h]xpub6DJ2dNUysrn5Vt36jH2KLBT2i1auw1tTSSomg8PhqNiUtx8QX2SvC9nrHu81fT41fvDUnh" +
+			"MjEzQgXnQjKEu3oaqMSzhSrHMxyyoEAmUHQbY/0/*)", "cjjspncu"},
 	}
 	for _, r := range rows {
 		if got, ok := descriptorChecksum(r.descriptor); !ok || got != r.want {

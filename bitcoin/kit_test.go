@@ -84,7 +84,8 @@ func newTestTx(t testing.TB, payees []Payee) *testTx {
 	t.Helper()
 	s := &testTx{tx: &wire.MsgTx{Version: TxVersion, LockTime: 321}}
 	for i := range uint32(3) {
-		s.addInput(t, wire.OutPoint{Hash: chainhash.Hash{1}, Index: i}, int64(PayoutList{Payees: payees}.Total())/3+1000, Path{Receive, i})
+		s.addInput(t, wire.OutPoint{Hash: chainhash.Hash{1}, Index: i},
+			int64(PayoutList{Payees: payees}.Total())/3+1000, Path{Receive, i})
 	}
 	for _, p := range payees {
 		s.tx.AddTxOut(wire.NewTxOut(int64(p.Amount), p.Script))

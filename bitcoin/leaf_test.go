@@ -42,7 +42,8 @@ func TestWithLeaf(t *testing.T) {
 		if got := tweaked(testSecret, out).PubKey(); !bytes.Equal(schnorr.SerializePubKey(got), out.OutputKey[:]) {
 			t.Errorf("%d: tweaks lead to %x", i, schnorr.SerializePubKey(got))
 		}
-		if again, err := key.Derive(d.Path); err != nil || again.Tweaks[2] != d.Tweaks[2] || d.Tweaks[2] == out.Tweaks[2] {
+		again, err := key.Derive(d.Path)
+		if err != nil || again.Tweaks[2] != d.Tweaks[2] || d.Tweaks[2] == out.Tweaks[2] {
 			t.Errorf("%d: the plain output was changed", i)
 		}
 	}

@@ -29,8 +29,11 @@ func TestParseListForms(t *testing.T) {
 		"empty cells":    "address,sats,,\n" + a + ",1000,,\n,,,\n" + b + ",150000000,,\n,,,\n",
 		"empty label":    "address,sats,label,\n" + a + ",1000,,\n" + b + ",150000000,bob,\n",
 		"upper case":     "address,sats\n" + a + ",1000\n" + strings.ToUpper(b) + ",150000000\n",
-		"json":           `{"payouts":[{"address":"` + a + `","sats":1000},{"sats":150000000,"address":"` + b + `","label":"bob"}]}`,
-		"json, spaced":   "\n { \"reference\" : \"\" ,\n\"payouts\" : [ {\"address\":\"" + b + "\",\"sats\":150000000} ,\n{\"address\":\"" + a + "\",\"sats\":1000}]}\n\n",
+		"json": `{"payouts":[{"address":"` + a + `","sats":1000},` +
+			`{"sats":150000000,"address":"` + b + `","label":"bob"}]}`,
+		"json, spaced": "\n { \"reference\" : \"\" ,\n" +
+			"\"payouts\" : [ {\"address\":\"" + b + "\",\"sats\":150000000} ,\n" +
+			"{\"address\":\"" + a + "\",\"sats\":1000}]}\n\n",
 	}
 	want := PayoutID{}
 	for name, text := range files {
@@ -136,7 +139,8 @@ func TestParseListErrors(t *testing.T) {
 		{"json sats with exponent", js(`{"address":"` + a + `","sats":1e3}`), 2, ErrAmount},
 		{"json bad address", js(`{"address":"`+a+`","sats":1000}`, `{"address":"x","sats":1000}`), 3, ErrAddress},
 		{"json address is a number", js(`{"address":1,"sats":1000}`), 2, ErrFormat},
-		{"json duplicate", js(`{"address":"`+a+`","sats":1000}`, `{"address":"`+a+`","sats":1000}`), 3, ErrDuplicatePayee},
+		{"json duplicate", js(`{"address":"`+a+`","sats":1000}`, `{"address":"`+a+`","sats":1000}`),
+			3, ErrDuplicatePayee},
 		{"json reference", "{\"reference\":\"\\n\"}", 1, ErrFormat},
 	}
 	for _, r := range rows {
@@ -180,7 +184,8 @@ func TestParseAddressNetworks(t *testing.T) {
 }
 
 func TestDustLimits(t *testing.T) {
-	want := map[ScriptType]Sat{P2PKH: 546, P2SH: 540, P2WPKH: 294, P2WSH: 330, P2TR: 330} // Bitcoin Core, GetDustThreshold
+	// These are the results of GetDustThreshold in Bitcoin Core.
+	want := map[ScriptType]Sat{P2PKH: 546, P2SH: 540, P2WPKH: 294, P2WSH: 330, P2TR: 330}
 	for kind, limit := range want {
 		if kind.Dust() != limit {
 			t.Errorf("%v: %v, want %v", kind, kind.Dust(), limit)

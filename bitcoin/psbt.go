@@ -52,7 +52,8 @@ func DecodePSBT(data []byte) (*PSBT, error) {
 		return nil, fmt.Errorf("%w: %d bytes after its end", ErrPSBT, r.Len())
 	}
 	if packet.UnsignedTx.SerializeSizeStripped() > MaxTxSize {
-		return nil, fmt.Errorf("%w: %d bytes, nodes relay at most %d", ErrTx, packet.UnsignedTx.SerializeSizeStripped(), MaxTxSize)
+		return nil, fmt.Errorf("%w: %d bytes, nodes relay at most %d",
+			ErrTx, packet.UnsignedTx.SerializeSizeStripped(), MaxTxSize)
 	}
 	return &PSBT{packet}, checkUnsigned(packet.UnsignedTx)
 }
@@ -90,7 +91,8 @@ func (p *PSBT) Tx() *wire.MsgTx { return p.packet.UnsignedTx }
 // Spent returns the output that an input spends according to the PSBT, or nil if the PSBT does not contain that output.
 func (p *PSBT) Spent(input int) *wire.TxOut {
 	in, op := p.packet.Inputs[input], p.Tx().TxIn[input].PreviousOutPoint
-	if tx := in.NonWitnessUtxo; in.WitnessUtxo == nil && tx != nil && int(op.Index) < len(tx.TxOut) && tx.TxHash() == op.Hash {
+	tx := in.NonWitnessUtxo
+	if in.WitnessUtxo == nil && tx != nil && int(op.Index) < len(tx.TxOut) && tx.TxHash() == op.Hash {
 		return tx.TxOut[op.Index]
 	}
 	return in.WitnessUtxo

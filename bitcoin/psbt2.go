@@ -242,7 +242,8 @@ func notVersion0(p *psbt.Packet) error {
 		if bytes.Equal(u.Key, []byte{globalVersion}) && bytes.Equal(u.Value, make([]byte, 4)) {
 			continue
 		}
-		if len(u.Key) == 1 && (u.Key[0] == globalVersion || u.Key[0] >= globalTxVersion && u.Key[0] <= globalModifiable) {
+		if len(u.Key) == 1 && (u.Key[0] == globalVersion ||
+			u.Key[0] >= globalTxVersion && u.Key[0] <= globalModifiable) {
 			return fmt.Errorf("it is of version 0 and has field %#x of version 2", u.Key[0])
 		}
 	}
@@ -289,7 +290,10 @@ func (m *psbtMap) input(locks *lockTimes) (*wire.TxIn, error) {
 	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
 		return nil, err
 	}
-	in := &wire.TxIn{PreviousOutPoint: wire.OutPoint{Hash: [32]byte(txid), Index: binary.LittleEndian.Uint32(index)}, Sequence: wire.MaxTxInSequenceNum}
+	in := &wire.TxIn{
+		PreviousOutPoint: wire.OutPoint{Hash: [32]byte(txid), Index: binary.LittleEndian.Uint32(index)},
+		Sequence:         wire.MaxTxInSequenceNum,
+	}
 	if sequence != nil {
 		in.Sequence = binary.LittleEndian.Uint32(sequence)
 	}

@@ -43,14 +43,19 @@ func asVersion2(t testing.TB, data []byte) *version2 {
 	if err := tx.DeserializeNoWitness(bytes.NewReader(raw)); err != nil {
 		t.Fatal(err)
 	}
-	v := &version2{global: append(global, field(globalTxVersion, le32(uint32(tx.Version))), field(globalLockTime, le32(tx.LockTime)),
-		field(globalInputs, []byte{byte(len(tx.TxIn))}), field(globalOutputs, []byte{byte(len(tx.TxOut))}), field(globalVersion, le32(2)))}
+	v := &version2{global: append(global,
+		field(globalTxVersion, le32(uint32(tx.Version))), field(globalLockTime, le32(tx.LockTime)),
+		field(globalInputs, []byte{byte(len(tx.TxIn))}), field(globalOutputs, []byte{byte(len(tx.TxOut))}),
+		field(globalVersion, le32(2)))}
 	for _, in := range tx.TxIn {
-		v.ins = append(v.ins, append(next(), field(inTxID, in.PreviousOutPoint.Hash[:]), field(inIndex, le32(in.PreviousOutPoint.Index)),
+		v.ins = append(v.ins, append(next(), field(inTxID, in.PreviousOutPoint.Hash[:]),
+			field(inIndex, le32(in.PreviousOutPoint.Index)),
 			field(inSequence, le32(in.Sequence))))
 	}
 	for _, out := range tx.TxOut {
-		v.outs = append(v.outs, append(next(), field(outAmount, binary.LittleEndian.AppendUint64(nil, uint64(out.Value))), field(outScript, out.PkScript)))
+		v.outs = append(v.outs, append(next(),
+			field(outAmount, binary.LittleEndian.AppendUint64(nil, uint64(out.Value))),
+			field(outScript, out.PkScript)))
 	}
 	return v
 }

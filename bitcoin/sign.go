@@ -60,7 +60,9 @@ func finish(unsigned *wire.MsgTx, prevouts []*wire.TxOut, signatures [][64]byte)
 // preverify checks the key-path signatures of tx with package memberkey, which is ten times as fast as the script
 // engine, and returns a cache of the valid signatures. It stops at the first invalid signature. The script engine skips
 // the curve arithmetic for cached signatures, and still performs all other checks.
-func preverify(tx *wire.MsgTx, prevouts []*wire.TxOut, shared *txscript.TxSigHashes, f txscript.PrevOutputFetcher) *txscript.SigCache {
+func preverify(
+	tx *wire.MsgTx, prevouts []*wire.TxOut, shared *txscript.TxSigHashes, f txscript.PrevOutputFetcher,
+) *txscript.SigCache {
 	var list []memberkey.Signed
 	for i, prevout := range prevouts {
 		witness := tx.TxIn[i].Witness
@@ -118,8 +120,12 @@ func verify(tx *wire.MsgTx, prevouts []*wire.TxOut, fast bool) error {
 }
 
 // runScripts runs the scripts of input i.
-func runScripts(tx *wire.MsgTx, i int, prevout *wire.TxOut, shared *txscript.TxSigHashes, f txscript.PrevOutputFetcher, valid *txscript.SigCache) error {
-	engine, err := txscript.NewEngine(prevout.PkScript, tx, i, txscript.StandardVerifyFlags, valid, shared, prevout.Value, f)
+func runScripts(
+	tx *wire.MsgTx, i int, prevout *wire.TxOut, shared *txscript.TxSigHashes,
+	f txscript.PrevOutputFetcher, valid *txscript.SigCache,
+) error {
+	engine, err := txscript.NewEngine(prevout.PkScript, tx, i, txscript.StandardVerifyFlags,
+		valid, shared, prevout.Value, f)
 	if err != nil {
 		return err
 	}

@@ -158,7 +158,8 @@ func TestVectorsBIP341KeyPath(t *testing.T) {
 		for _, in := range c.InputSpending {
 			i := in.Given.TxinIndex
 			out, tweak, err := taproot([32]byte(in.Intermediary.InternalPubkey), in.Given.MerkleRoot)
-			if err != nil || !bytes.Equal(tweak[:], in.Intermediary.Tweak) || !bytes.Equal(p2tr([32]byte(out[1:])), prevouts[i].PkScript) {
+			if err != nil || !bytes.Equal(tweak[:], in.Intermediary.Tweak) ||
+				!bytes.Equal(p2tr([32]byte(out[1:])), prevouts[i].PkScript) {
 				t.Errorf("input %d: tweak %x, output key %x, %v", i, tweak, out, err)
 			}
 			// We sign with SIGHASH_DEFAULT only; the other types show that the

@@ -71,7 +71,11 @@ services:
     image: bitcoin/bitcoin:30.2
     depends_on: [bitcoin]
     entrypoint: [bash, -c]
-    command: ["while sleep 10; do bitcoin-cli -chain=regtest -rpcconnect=bitcoin -datadir=/bitcoin generatetodescriptor 1 'raw(51)' >/dev/null; done"]
+    command:
+      - >-
+        while sleep 10; do
+        bitcoin-cli -chain=regtest -rpcconnect=bitcoin -datadir=/bitcoin generatetodescriptor 1 'raw(51)' >/dev/null;
+        done
     volumes: ["bitcoin:/bitcoin:ro"]
     init: true
 

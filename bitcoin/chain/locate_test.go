@@ -110,24 +110,29 @@ func TestLocate(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got[0].Height != 1 || got[0].SpentAt != 0 || got[1].Height != 2 || got[1].SpentAt != 103 || got[1].SpentBy != spend.TxHash() ||
-				got[2].Height != 103 || got[2].Value != 7_000 || !slices.Equal(got[2].PkScript, script) || got[3].Height != 0 {
+			if got[0].Height != 1 || got[0].SpentAt != 0 || got[1].Height != 2 || got[1].SpentAt != 103 ||
+				got[1].SpentBy != spend.TxHash() ||
+				got[2].Height != 103 || got[2].Value != 7_000 || !slices.Equal(got[2].PkScript, script) ||
+				got[3].Height != 0 {
 				t.Errorf("%s: located %+v, want heights 1 (unspent), 2 (spent at 103), 103 (7000 sat) and 0", name, got)
 			}
 			// If Wanted.Unspent is set, Locate does not scan for an output that the node reports as spent.
 			wanted[1].Unspent, wanted[3].Unspent = true, true
-			if got, err = chain.Locate(t.Context(), b, id(105), wanted); err != nil || (got[1].Height == 0) != (name == "outputs") || got[3].Height != 0 {
+			got, err = chain.Locate(t.Context(), b, id(105), wanted)
+			if err != nil || (got[1].Height == 0) != (name == "outputs") || got[3].Height != 0 {
 				t.Errorf("%s: locating only unspent coins = %+v, %v; want no search of blocks for coins 1 and 3",
 					name, got, err)
 			}
 			wanted[1].Unspent = false
 			// A lookup at an earlier block ignores all later blocks.
-			if got, err = chain.Locate(t.Context(), b, id(102), wanted); err != nil || got[1].SpentAt != 0 || got[1].Height != 2 || got[2].Height != 0 {
+			got, err = chain.Locate(t.Context(), b, id(102), wanted)
+			if err != nil || got[1].SpentAt != 0 || got[1].Height != 2 || got[2].Height != 0 {
 				t.Errorf("%s: located as of block 102 = %+v, %v; want coin 1 unspent at height 2 and no coin 2",
 					name, got, err)
 			}
 		}
-		if _, err := chain.Locate(t.Context(), b, chain.BlockID{Height: 105}, []chain.Wanted{{}}); !errors.Is(err, chain.ErrFork) {
+		_, err := chain.Locate(t.Context(), b, chain.BlockID{Height: 105}, []chain.Wanted{{}})
+		if !errors.Is(err, chain.ErrFork) {
 			t.Errorf("%s: a block that is not there: %v", name, err)
 		}
 	}

@@ -18,7 +18,8 @@ func TestRejection(t *testing.T) {
 		{"txn-mempool-conflict", RejectConflict},
 		{"insufficient fee, rejecting replacement 11; new feerate 0.01 <= old feerate 0.02", RejectConflict},
 		{"insufficient fee", RejectConflict},
-		{"tried to spend coinbase transaction output 00:0 from height 1 at height 2 before required maturity of 100 blocks", RejectImmature},
+		{"tried to spend coinbase transaction output 00:0 from height 1 at height 2 " +
+			"before required maturity of 100 blocks", RejectImmature},
 		{"bad-txns-premature-spend-of-coinbase, tried to spend coinbase at depth 5", RejectImmature},
 		{"orphan transaction 11 references outputs of unknown or fully-spent transaction 00", RejectMissingInputs},
 		{"bad-txns-inputs-missingorspent", RejectMissingInputs},
@@ -46,7 +47,8 @@ func TestRejection(t *testing.T) {
 		{"mandatory-script-verify-flag-failed (Invalid Schnorr signature)", RejectInvalid},
 		{"mempool-script-verify-flag-failed (Invalid Schnorr signature)", RejectInvalid},
 		{"bad-txns-in-belowout, value in (0.1) < value out (0.2)", RejectInvalid},
-		{"total value of all transaction inputs for transaction 11 is 1 which is less than the amount spent of 2", RejectInvalid},
+		{"total value of all transaction inputs for transaction 11 is 1 which is less than the amount spent of 2",
+			RejectInvalid},
 		{"something new", RejectOther},
 	} {
 		var rejected *RejectedError

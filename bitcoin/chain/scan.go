@@ -23,7 +23,9 @@ type Filterer interface {
 //
 // Scan returns the last block that it examined, which is the tip unless there is an error. It stops with [ErrFork] if
 // the chain is reorganised during the scan, and with the error of visit if visit fails.
-func Scan(ctx context.Context, b Backend, first int32, scripts [][]byte, visit func(BlockID, *wire.MsgBlock) error) (BlockID, error) {
+func Scan(
+	ctx context.Context, b Backend, first int32, scripts [][]byte, visit func(BlockID, *wire.MsgBlock) error,
+) (BlockID, error) {
 	filters, _ := b.(Filterer)
 	var tip BlockID
 	for height := max(0, first); ; height++ {

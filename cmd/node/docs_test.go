@@ -98,7 +98,8 @@ func describe(b *bytes.Buffer, c *cobra.Command) {
 		}
 		meaning, usage := pflag.UnquoteUsage(f)
 		fallback := ""
-		if f.DefValue != "" && f.DefValue != "[]" && f.DefValue != "false" && f.DefValue != "0" && f.DefValue != "0s" && f.DefValue != "-1" {
+		if f.DefValue != "" && f.DefValue != "[]" && f.DefValue != "false" && f.DefValue != "0" &&
+			f.DefValue != "0s" && f.DefValue != "-1" {
 			fallback = " (default " + f.DefValue + ")"
 		}
 		if meaning != "" && f.NoOptDefVal == "" {
@@ -117,7 +118,9 @@ func unindent(s string) string {
 // Commands in consoles and texts, in hints of the program and its page, and in the unit file; and that of the compose
 // file, which founds its members.
 var (
-	named   = regexp.MustCompile("(?m)`frostfed ([^`|<>#;&\\n]+)[^`\\n]*`|(?:'|^ExecStart=/usr/bin/|^ExecReload=/usr/bin/|^ *[a-z,]*\\$ (?:sudo )?(?:\\./)?|^  )frostfed ([^`'|<>#;&\\n]+)")
+	named = regexp.MustCompile("(?m)`frostfed ([^`|<>#;&\\n]+)[^`\\n]*`|" +
+		"(?:'|^ExecStart=/usr/bin/|^ExecReload=/usr/bin/|^ *[a-z,]*\\$ (?:sudo )?(?:\\./)?|^  )" +
+		"frostfed ([^`'|<>#;&\\n]+)")
 	founded = regexp.MustCompile(`(?m)^    command: >-\n((?:      .*\n)+)`)
 )
 
@@ -135,7 +138,9 @@ func TestNamedCommands(t *testing.T) {
 			return fmt.Errorf("%s has no command %s", c.CommandPath(), args[0])
 		}
 		err = c.ParseFlags(args)
-		if errors.Is(err, pflag.ErrHelp) || err != nil && (strings.HasPrefix(err.Error(), "invalid argument") || strings.HasPrefix(err.Error(), "flag needs an argument")) {
+		if errors.Is(err, pflag.ErrHelp) ||
+			err != nil && (strings.HasPrefix(err.Error(), "invalid argument") ||
+				strings.HasPrefix(err.Error(), "flag needs an argument")) {
 			return nil // the text has a placeholder, or names the flag alone
 		}
 		return err

@@ -48,7 +48,10 @@ func (l *letter) form(c *codec.Codec) {
 }
 
 var (
-	full    = letter{2, -2, true, [4]byte{1, 2, 3, 4}, "bob", [][]byte{[]byte("a"), []byte("bc")}, []*uint16{new(uint16), new(uint16)}, []uint8{5, 6}, "hi", []byte("xyz")}
+	full = letter{
+		2, -2, true, [4]byte{1, 2, 3, 4}, "bob", [][]byte{[]byte("a"), []byte("bc")},
+		[]*uint16{new(uint16), new(uint16)}, []uint8{5, 6}, "hi", []byte("xyz"),
+	}
 	written = "\x07\x02\xff\xff\xff\xff\xff\xff\xff\xfe\x01\x01\x02\x03\x04\x03bob\x00\x02\x00\x00\x01a\x00\x00\x02bc" +
 		"\x00\x04\x00\x00\x00\x00\x05\x06\x03\x02hixyz"
 )
@@ -88,7 +91,8 @@ func TestParseSaysWhatIsWrong(t *testing.T) {
 		c.Const(7)
 		c.Sized(1, func() { codec.Int(c, 1, new(uint8)) })
 	}
-	for raw, want := range map[string]error{"\x07\x01x": nil, "": codec.ErrShort, "\x07\x01": codec.ErrShort, "\x07\x00": codec.ErrShort,
+	for raw, want := range map[string]error{"\x07\x01x": nil, "": codec.ErrShort, "\x07\x01": codec.ErrShort,
+		"\x07\x00":  codec.ErrShort,
 		"\x08\x01x": codec.ErrValue, "\x07\x01xy": codec.ErrLong, "\x07\x02xy": codec.ErrLong} {
 		if err := codec.Parse([]byte(raw), form); !errors.Is(err, want) {
 			t.Errorf("%q: %v, want %v", raw, err, want)
@@ -98,7 +102,11 @@ func TestParseSaysWhatIsWrong(t *testing.T) {
 
 // TestAfterMistake reads parts after a mistake: each is zero, whatever is left and whatever it was before.
 func TestAfterMistake(t *testing.T) {
-	for name, raw := range map[string]string{"early": "\x01\x05\x05\x05\x05", "in a number": "\x00\x85\x00\x05\x05", "too large a number": "\x00\x85\x05\x05\x05"} {
+	for name, raw := range map[string]string{
+		"early":              "\x01\x05\x05\x05\x05",
+		"in a number":        "\x00\x85\x00\x05\x05",
+		"too large a number": "\x00\x85\x05\x05\x05",
+	} {
 		number, size, flag := uint8(1), uint16(1), true
 		fixed, text, rest := [2]byte{1, 1}, "x", []byte{1}
 		if codec.Read([]byte(raw), func(c *codec.Codec) {

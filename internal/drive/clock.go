@@ -15,7 +15,9 @@ type Clock[E any] struct {
 // Until advances the clock until done returns true or the end time is reached, and reports whether done returned true.
 // Each event is passed to happen when it is due. next returns the earliest deadline of all machines, and a function
 // that ticks the machine with that deadline.
-func (c *Clock[E]) Until(end protocols.Time, done func() bool, next func() (deadline protocols.Time, tick func()), happen func(E)) bool {
+func (c *Clock[E]) Until(
+	end protocols.Time, done func() bool, next func() (deadline protocols.Time, tick func()), happen func(E),
+) bool {
 	for !done() {
 		at, tick := next()
 		planned := len(c.Queue) > 0 && c.Queue[0].At <= at

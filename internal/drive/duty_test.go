@@ -30,7 +30,8 @@ func do(e protocols.Effects[string], disk error) (done []string, err error) {
 }
 
 func TestCommitThenSpeak(t *testing.T) {
-	if done, err := do(batch, nil); err != nil || !slices.Equal(done, []string{"1", "alice", "bob", "fault", "job", "decision"}) {
+	done, err := do(batch, nil)
+	if err != nil || !slices.Equal(done, []string{"1", "alice", "bob", "fault", "job", "decision"}) {
 		t.Errorf("order of effects = %v, %v; want the commit, alice, bob, fault, job, decision", done, err)
 	}
 	broken := errors.New("disk full")

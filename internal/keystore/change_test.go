@@ -63,7 +63,8 @@ func TestKilledWhileChanging(t *testing.T) {
 		if err := ChangePassphrase(dir, phrase, []byte("the third passphrase"), WorkFast); err != nil {
 			t.Fatalf("killed at step %d, then: %v", step, err)
 		}
-		if left, _ := filepath.Glob(filepath.Join(dir, durable.Unfinished)); len(left) > 0 && step > 1 { // an empty one may stay
+		// An empty temporary file may remain.
+		if left, _ := filepath.Glob(filepath.Join(dir, durable.Unfinished)); len(left) > 0 && step > 1 {
 			t.Errorf("killed at step %d: %v stay", step, left)
 		}
 		if !killed {

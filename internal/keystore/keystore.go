@@ -58,7 +58,8 @@ func Create(dir string, seed, passphrase []byte, workFactor int) error {
 	path := filepath.Join(dir, FileName)
 	err = durable.Create(path, sealed, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return hint.Add(fmt.Errorf("%w: %s", ErrExists, path), "move it away first if you are sure that nobody needs it")
+		return hint.Add(fmt.Errorf("%w: %s", ErrExists, path),
+			"move it away first if you are sure that nobody needs it")
 	}
 	if err != nil {
 		return fmt.Errorf("write key file: %w", err)
@@ -87,7 +88,8 @@ func ChangePassphrase(dir string, old, passphrase []byte, workFactor int) error 
 	again, err := unseal(bytes.NewReader(sealed), path, passphrase)
 	defer clear(again)
 	if err != nil || !bytes.Equal(again, seed) {
-		return hint.New("the seed could not be read back after encryption, so the old file stays", "check the memory of this machine")
+		return hint.New("the seed could not be read back after encryption, so the old file stays",
+			"check the memory of this machine")
 	}
 	if err := durable.Replace(path, sealed, 0o600); err != nil {
 		return fmt.Errorf("write key file: %w", err)

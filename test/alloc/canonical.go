@@ -10,7 +10,9 @@ import (
 // Canonical decodes untrusted input, and returns the value and whether decoding succeeded. It fails the test if the
 // value does not encode to the same bytes, if decoding allocates more than Limit allows, or if kinds is not empty and
 // the error matches no element of kinds.
-func Canonical[M any](t testing.TB, raw []byte, perByte int, decode func([]byte) (M, error), encode func(M) []byte, kinds ...error) (m M, ok bool) {
+func Canonical[M any](
+	t testing.TB, raw []byte, perByte int, decode func([]byte) (M, error), encode func(M) []byte, kinds ...error,
+) (m M, ok bool) {
 	t.Helper()
 	var err error
 	Limit(t, len(raw), perByte, 0, func() { m, err = decode(raw) })

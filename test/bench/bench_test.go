@@ -70,7 +70,9 @@ func TestFloor(t *testing.T) {
 	for op, want := range map[string]Counts{
 		OpNonce: {BaseMul: 2, Encode: 1, HashBlock: 5},
 		// 2u square roots, 2u+1 additions, one multiplication, one verification.
-		OpCoordinator: {Decode: 134, Add: 135, MulPublic: 1, DoubleMul: 1, Encode: 4, ScalarMul: 3, HashBlock: 7 + 2 + 2},
+		OpCoordinator: {
+			Decode: 134, Add: 135, MulPublic: 1, DoubleMul: 1, Encode: 4, ScalarMul: 3, HashBlock: 7 + 2 + 2,
+		},
 		// A first message of 5508 bytes is 87 blocks.
 		OpOpen: {Decode: 6800, DoubleMul: 200, Encode: 200, HashBlock: 100 * (2 + 3 + 87)},
 	} {

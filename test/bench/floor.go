@@ -153,7 +153,9 @@ type chill struct {
 
 func messages(size Size) chill {
 	t, n := size.T, size.N
-	return chill{t: t, n: n, pmsg1: 33*t + 32*n + 97, cert: 33 + 4 + (4 + 33*t + 98*n), pad: 32 + 33 + 33 + 4 + (4 + 33*n)}
+	return chill{
+		t: t, n: n, pmsg1: 33*t + 32*n + 97, cert: 33 + 4 + (4 + 33*t + 98*n), pad: 32 + 33 + 33 + 4 + (4 + 33*n),
+	}
 }
 
 // possession and knowledge are what the two proofs of a first message sign: an id;

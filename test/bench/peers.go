@@ -75,9 +75,8 @@ func (p *Peers) Add(cases []Case) ([]Case, error) {
 				impl = Libsecp
 			}
 			if took > 0 {
-				cases = append(cases, Case{Op: c.Op, Size: c.Size, Impl: impl, Measure: func(count int) (time.Duration, error) {
-					return p.measure(c.Op, c.Size, count)
-				}})
+				measure := func(count int) (time.Duration, error) { return p.measure(c.Op, c.Size, count) }
+				cases = append(cases, Case{Op: c.Op, Size: c.Size, Impl: impl, Measure: measure})
 			}
 		}
 	}

@@ -38,8 +38,10 @@ func Table() string {
 	row := func(who, what string, most int, unit, test string) {
 		fmt.Fprintf(&b, "| %s | %s | %d %s | %s |\n", who, what, most, unit, test)
 	}
-	row("one member", "memory for its connections, and for what it does not read", MemberConnection>>20, "MiB", "p2p: TestMemoryOfOneMember")
-	row("one member", "work, with frames for others", MemberFrames, "checks/s", "protocols/overlay: TestWorkOfOneMember")
+	row("one member", "memory for its connections, and for what it does not read",
+		MemberConnection>>20, "MiB", "p2p: TestMemoryOfOneMember")
+	row("one member", "work, with frames for others",
+		MemberFrames, "checks/s", "protocols/overlay: TestWorkOfOneMember")
 	row("all strangers", "memory", StrangersMemory>>20, "MiB", "p2p: TestMemoryOfNonMembers")
 	row("all strangers", "work", StrangersWork, "checks/s", "p2p: BenchmarkWorkOfNonMembers")
 	return b.String()

@@ -141,7 +141,9 @@ func (b *Browser) Silent(texts ...string) {
 // the document.
 func (b *Browser) Click(text string) {
 	b.t.Helper()
-	if !Eval[bool](b, fmt.Sprintf(`(b => { b?.click(); return !!b; })([...document.querySelectorAll('button')].findLast(b => b.checkVisibility() && b.innerText.startsWith(%q)))`, text)) {
+	const click = `(b => { b?.click(); return !!b; })([...document.querySelectorAll('button')]` +
+		`.findLast(b => b.checkVisibility() && b.innerText.startsWith(%q)))`
+	if !Eval[bool](b, fmt.Sprintf(click, text)) {
 		b.t.Fatalf("no button %q: %s", text, b.Text())
 	}
 }
@@ -222,7 +224,8 @@ var axe = sync.OnceValues(func() (script string, _ error) {
 		return "", err
 	}
 	defer os.RemoveAll(dir)
-	if out, err := exec.Command("npm", "install", "--prefix", dir, "--ignore-scripts", "axe-core@"+axeVersion).CombinedOutput(); err != nil {
+	install := exec.Command("npm", "install", "--prefix", dir, "--ignore-scripts", "axe-core@"+axeVersion)
+	if out, err := install.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("npm install axe-core: %w: %s", err, out)
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "node_modules/axe-core/axe.min.js"))

@@ -33,7 +33,8 @@ func Check(t *testing.T, page, name, want string, update bool) {
 		}
 		return
 	}
-	t.Errorf("block %q of %s is not what the code says; with -update the test writes it. Want:\n%s\nGot:\n%s", name, page, want, got)
+	t.Errorf("block %q of %s is not what the code says; with -update the test writes it. Want:\n%s\nGot:\n%s",
+		name, page, want, got)
 }
 
 func cut(t *testing.T, page, name string) (before, block, after string) {

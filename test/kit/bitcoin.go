@@ -66,7 +66,8 @@ var FindBtcd = sync.OnceValues(func() (string, error) {
 	defer unlock()
 	out, err := exec.Command("go", "tool", "-n", "btcd").Output()
 	if err != nil {
-		return "", fmt.Errorf("needs the go command and the btcd module to build it with (go tool -n btcd): %w", explain(err))
+		return "", fmt.Errorf("needs the go command and the btcd module to build it with (go tool -n btcd): %w",
+			explain(err))
 	}
 	return strings.TrimSpace(string(out)), nil
 })
@@ -100,7 +101,8 @@ func NewBitcoind(t testing.TB, args ...string) *Bitcoin {
 func NewSplitBitcoind(t testing.TB, height int, args ...string) *Bitcoin {
 	t.Helper()
 	b := NewBitcoind(t, append(args, fmt.Sprintf("-testactivationheight=blake2b@%d", height))...)
-	if help, err := exec.Command(b.Binary, "-help-debug").Output(); err != nil || !bytes.Contains(help, []byte("blake2b@")) {
+	help, err := exec.Command(b.Binary, "-help-debug").Output()
+	if err != nil || !bytes.Contains(help, []byte("blake2b@")) {
 		t.Skip("this bitcoind does not know the chain that split off; Bitcoin Knots since 29.4.1 does")
 	}
 	return b
@@ -167,7 +169,8 @@ func (b *Bitcoin) btcd() []string {
 	}
 	return []string{"--regtest", "--rejectnonstd", "--limitfreerelay=0", "--utxocachemaxsize=16",
 		peers, "--nodnsseed", "--notls", "--rpclisten=" + b.Addr, "--rpcuser=" + RPCUser, "--rpcpass=" + rpcPassword,
-		"--miningaddr=" + b.address, "--configfile=" + path("none.conf"), "--datadir=" + path("data"), "--logdir=" + path("logs")}
+		"--miningaddr=" + b.address, "--configfile=" + path("none.conf"),
+		"--datadir=" + path("data"), "--logdir=" + path("logs")}
 }
 
 func (b *Bitcoin) bitcoind(t testing.TB) []string {
@@ -183,13 +186,16 @@ func (b *Bitcoin) bitcoind(t testing.TB) []string {
 	if err := errors.Join(os.MkdirAll(b.Dir, 0o700), os.WriteFile(confPath, conf, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	args := []string{"-regtest", "-server", "-datadir=" + b.Dir, "-printtoconsole", "-nodebuglogfile", "-dbcache=4", "-acceptnonstdtxn=0",
-		"-rpcbind=" + host, "-rpcallowip=" + host, "-rpcport=" + port, "-rpcuser=" + RPCUser, "-rpcpassword=" + rpcPassword,
+	args := []string{"-regtest", "-server", "-datadir=" + b.Dir, "-printtoconsole", "-nodebuglogfile",
+		"-dbcache=4", "-acceptnonstdtxn=0",
+		"-rpcbind=" + host, "-rpcallowip=" + host, "-rpcport=" + port,
+		"-rpcuser=" + RPCUser, "-rpcpassword=" + rpcPassword,
 		"-maxtipage=2000000000"} // otherwise it reports syncing until its tip is recent
 	if b.Peer == "" {
 		return append(args, "-listen=0")
 	}
-	return append(args, "-bind="+b.Peer, "-dnsseed=0", "-fixedseeds=0", "-discover=0", "-natpmp=0", "-listenonion=0", "-blockfilterindex", "-peerblockfilters")
+	return append(args, "-bind="+b.Peer, "-dnsseed=0", "-fixedseeds=0", "-discover=0", "-natpmp=0", "-listenonion=0",
+		"-blockfilterindex", "-peerblockfilters")
 }
 
 // Mine adds n blocks and returns their hashes.

@@ -23,13 +23,15 @@ const Patience = 90 * time.Second
 // Build compiles frostfed into dir, and returns the path of the binary and of its source files.
 func Build(dir string) (program string, sources []string, err error) {
 	files, err := exec.Command("go", "list", "-deps", "-f",
-		"{{if .Module}}{{if .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}\n{{end}}{{end}}{{end}}", "github.com/frostfed/frostfed/cmd/node").Output()
+		"{{if .Module}}{{if .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}\n{{end}}{{end}}{{end}}",
+		"github.com/frostfed/frostfed/cmd/node").Output()
 	if err != nil {
 		return "", nil, fmt.Errorf("list the files of frostfed: %w", explain(err))
 	}
 	program = filepath.Join(dir, "frostfed")
 	// Omitting debug information halves the link time.
-	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", program, "github.com/frostfed/frostfed/cmd/node").CombinedOutput(); err != nil {
+	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", program, "github.com/frostfed/frostfed/cmd/node")
+	if out, err := build.CombinedOutput(); err != nil {
 		return "", nil, fmt.Errorf("build frostfed: %w\n%s", err, out)
 	}
 	return program, strings.Fields(string(files)), nil

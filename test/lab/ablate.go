@@ -59,13 +59,18 @@ func channelAblations() []struct {
 		{"with that of the intended member", "with those of all members", "misroute", named, member},
 		{"the sender is the key's holder", "a field in the message", "claim", named, claimed},
 		{"keys come from the roster", "from the forwarder", "swap keys", sealedPattern(false), hearsay},
-		{"nothing in the first message", "data at once", "replay first messages", whole, kk(func(r *recipe) { r.early = true })},
-		{"nothing in the first message", "data at once", "stolen key of bob", whole, kk(func(r *recipe) { r.early = true })},
-		{"nothing in the first message", "data at once", "keys stolen later", whole, kk(func(r *recipe) { r.early = true })},
-		{"a handshake state anew for each candidate", "one live state", "zero ephemeral", whole, kk(func(r *recipe) { r.live = true })},
+		{"nothing in the first message", "data at once", "replay first messages", whole,
+			kk(func(r *recipe) { r.early = true })},
+		{"nothing in the first message", "data at once", "stolen key of bob", whole,
+			kk(func(r *recipe) { r.early = true })},
+		{"nothing in the first message", "data at once", "keys stolen later", whole,
+			kk(func(r *recipe) { r.early = true })},
+		{"a handshake state anew for each candidate", "one live state", "zero ephemeral", whole,
+			kk(func(r *recipe) { r.live = true })},
 		{"counters in packets", "counted implicitly", "drop half", whole, kk(func(r *recipe) { r.implicit = true })},
 		{"replay window", "none", "replay", whole, kk(func(r *recipe) { r.noWindow = true })},
-		{"the window moves after the tag verified", "before", "forge counters", whole, kk(func(r *recipe) { r.markFirst = true })},
+		{"the window moves after the tag verified", "before", "forge counters", whole,
+			kk(func(r *recipe) { r.markFirst = true })},
 	}
 }
 

@@ -44,15 +44,19 @@ func Attacks() []Attack {
 		{"delay", "every packet for 3 to 5 s", delay},
 		{"reorder", "four at a time, in reverse", reorder},
 		{"replay", "each packet three times more, within 2 s", replay},
-		{"replay first messages", "the first handshake message and the first packet of data again, to the same bob, and every second to a restarted one", replayFirst},
+		{"replay first messages", "the first handshake message and the first packet of data again, to the same bob, " +
+			"and every second to a restarted one", replayFirst},
 		{"replay a session", "all of a session again after both ends restarted", replaySession},
 		{"zero ephemeral", "an answer with an all-zero key before the genuine one", zeroEphemeral},
-		{"forge counters", "with each packet of data another of the same session, with a counter far ahead and rubbish in it", forgeCounters},
+		{"forge counters",
+			"with each packet of data another of the same session, with a counter far ahead and rubbish in it",
+			forgeCounters},
 		{"reflect", "alice's packets also come back to her, as from bob", reflectBack},
 		{"misroute", "what alice sends to bob goes to carol, whose answers pass as bob's", misroute},
 		{"splice sessions", "what carol sends to bob passes as alice's, and the answers go to both", splice},
 		{"swap keys", "mallory answers alice as bob, and calls bob as alice, with keys of her own", swapKeys},
-		{"lie about links", "the direct road does not pass mallory; she advertises a shorter one, then swaps keys", lieAboutLinks},
+		{"lie about links", "the direct road does not pass mallory; she advertises a shorter one, then swaps keys",
+			lieAboutLinks},
 		{"claim", "mallory speaks to bob as herself and writes alice's name into the message", claim},
 		{"stolen key of bob", "mallory has bob's static key and calls him as alice", stolenKey},
 		{"keys stolen later", "mallory records everything and gets both static keys afterwards", func(*trial) {}},
@@ -378,7 +382,8 @@ func stolenKey(t *trial) {
 	}
 
 	alice, bob := t.people["alice"], t.people["bob"]
-	suite := noise.NewCipherSuite(thief{noise.DH25519, bob, alice.card.static}, noise.CipherChaChaPoly, noise.HashSHA256)
+	suite := noise.NewCipherSuite(thief{noise.DH25519, bob, alice.card.static},
+		noise.CipherChaChaPoly, noise.HashSHA256)
 	half := person{name: "alice", card: alice.card, static: [32]byte(marker), identity: t.people["mallory"].identity}
 	body := note{number: 1 << 40, author: "alice", text: forged}.encode()
 	if t.pattern.plain {
@@ -390,7 +395,8 @@ func stolenKey(t *trial) {
 			hs, err := noise.NewHandshakeState(noise.Config{
 				CipherSuite: suite, Pattern: noise.HandshakeKK, Initiator: true, Random: t.random,
 				Prologue:      t.pattern.prologue(t.view("bob"), "alice", "bob"),
-				StaticKeypair: noise.DHKey{Private: marker, Public: alice.card.static[:]}, PeerStatic: bob.card.static[:],
+				StaticKeypair: noise.DHKey{Private: marker, Public: alice.card.static[:]},
+				PeerStatic:    bob.card.static[:],
 			})
 			if err != nil {
 				panic(err)

@@ -27,9 +27,12 @@ type CostResult struct {
 
 // Table has a row for each size and topology.
 func (r CostResult) Table() Table {
-	t := Table{Head: []string{"members", "topology", "mean hops", "frames", "KiB", "latency ms", "frames with acks", "KiB with acks"}}
+	t := Table{Head: []string{
+		"members", "topology", "mean hops", "frames", "KiB", "latency ms", "frames with acks", "KiB with acks",
+	}}
 	for _, row := range r.Rows {
-		t.Rows = append(t.Rows, []string{strconv.Itoa(row.Members), row.Topology, row.Hops, strconv.Itoa(row.Frames), kib(row.Bytes),
+		t.Rows = append(t.Rows, []string{strconv.Itoa(row.Members), row.Topology, row.Hops,
+			strconv.Itoa(row.Frames), kib(row.Bytes),
 			strconv.FormatInt(row.Latency, 10), strconv.Itoa(row.AllFrames), kib(row.AllBytes)})
 	}
 	return t
@@ -91,7 +94,10 @@ func costOf(f *fleet, name string) CostRow {
 	if !f.run(60_000, everywhere("second")) {
 		panic(fmt.Sprintf("%s of %d: the second broadcast does not end", name, n))
 	}
-	row := CostRow{Members: n, Topology: name, Hops: meanHops(f.g), Frames: f.frames, Bytes: f.bytes, Latency: int64(f.Now - begun)}
+	row := CostRow{
+		Members: n, Topology: name, Hops: meanHops(f.g),
+		Frames: f.frames, Bytes: f.bytes, Latency: int64(f.Now - begun),
+	}
 	f.run(2_000, nil)
 	row.AllFrames, row.AllBytes = f.frames, f.bytes
 	return row

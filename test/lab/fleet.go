@@ -96,12 +96,16 @@ func newFleet(g graph, seed uint64, faulty int) *fleet {
 			},
 		})
 		must(err)
-		node.acked, err = acked.New(acked.Config{Self: memberID(i), Peers: others, Protocols: []protocols.Protocol{protocols.Echo}, Incarnation: uint64(i + 1)})
+		node.acked, err = acked.New(acked.Config{
+			Self: memberID(i), Peers: others,
+			Protocols: []protocols.Protocol{protocols.Echo}, Incarnation: uint64(i + 1),
+		})
 		must(err)
 		node.sealed, _, err = sealed.New(sealed.Config{Context: context, Members: ends, Self: memberID(i),
 			Secret: func() [32]byte { return p.static }, Incarnation: 1, Rand: seeded(seed, "sealed", i)})
 		must(err)
-		node.overlay, _, err = overlay.New(overlay.Config{Context: context, Members: frames, Self: memberID(i), Faulty: faulty,
+		node.overlay, _, err = overlay.New(overlay.Config{Context: context, Members: frames,
+			Self: memberID(i), Faulty: faulty,
 			Sign: func(b []byte) [64]byte { return [64]byte(ed25519.Sign(p.identity, b)) }})
 		must(err)
 	}

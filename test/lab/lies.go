@@ -46,11 +46,16 @@ type LiesResult struct {
 
 // Table has a row for each degree, b and lie.
 func (r LiesResult) Table() Table {
-	t := Table{Head: []string{"degree", "b", "lies", "pairs", "one path, one side's word", "one path", "b+1 paths", "flood", "connected", "pairs with b+1", "of them, b+1 paths"}}
+	t := Table{Head: []string{
+		"degree", "b", "lies", "pairs", "one path, one side's word", "one path", "b+1 paths", "flood",
+		"connected", "pairs with b+1", "of them, b+1 paths",
+	}}
 	share := func(x float64) string { return strconv.FormatFloat(x, 'f', 4, 64) }
 	for _, row := range r.Rows {
-		t.Rows = append(t.Rows, []string{strconv.FormatFloat(row.Degree, 'g', -1, 64), strconv.Itoa(row.Faulty), row.Lie, strconv.Itoa(row.Pairs),
-			share(row.Believed), share(row.Path), share(row.Paths), share(row.Flood), share(row.Connected), strconv.Itoa(row.Wide), share(row.WideDelivered)})
+		t.Rows = append(t.Rows, []string{strconv.FormatFloat(row.Degree, 'g', -1, 64),
+			strconv.Itoa(row.Faulty), row.Lie, strconv.Itoa(row.Pairs),
+			share(row.Believed), share(row.Path), share(row.Paths), share(row.Flood), share(row.Connected),
+			strconv.Itoa(row.Wide), share(row.WideDelivered)})
 	}
 	return t
 }
@@ -86,8 +91,12 @@ func liesRow(o GraphOptions, degree float64, b, lie int) LiesRow {
 		return float64(k) / float64(of)
 	}
 	row.Pairs, row.Wide = count.pairs, count.wide
-	row.Believed, row.Path, row.Paths = share(count.believed, count.pairs), share(count.arrived[0], count.pairs), share(count.arrived[1], count.pairs)
-	row.Flood, row.Connected, row.WideDelivered = share(count.arrived[2], count.pairs), share(count.connected, count.pairs), share(count.wideArrived, count.wide)
+	row.Believed = share(count.believed, count.pairs)
+	row.Path = share(count.arrived[0], count.pairs)
+	row.Paths = share(count.arrived[1], count.pairs)
+	row.Flood = share(count.arrived[2], count.pairs)
+	row.Connected = share(count.connected, count.pairs)
+	row.WideDelivered = share(count.wideArrived, count.wide)
 	return row
 }
 

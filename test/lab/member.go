@@ -41,7 +41,10 @@ func decodeNote(b []byte) (note, bool) {
 	if len(b) < noteHeader || b[0] != noteMessage {
 		return note{}, false
 	}
-	return note{binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint16(b[9:]), strings.TrimRight(string(b[11:19]), " "), string(b[19:])}, true
+	return note{
+		binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint16(b[9:]),
+		strings.TrimRight(string(b[11:19]), " "), string(b[19:]),
+	}, true
 }
 
 // handed is a message that a channel has delivered, with the author to which the application attributes it.
@@ -119,7 +122,8 @@ func (m *member) hand(now protocols.Time, list []opened) (out effects) {
 		}
 		if len(o.body) == 9 && o.body[0] == noteAck {
 			number := binary.BigEndian.Uint64(o.body[1:])
-			if i := slices.IndexFunc(m.outbox, func(p *pending) bool { return p.to == o.from && p.note.number == number }); i >= 0 {
+			i := slices.IndexFunc(m.outbox, func(p *pending) bool { return p.to == o.from && p.note.number == number })
+			if i >= 0 {
 				m.outbox[i].acked = true
 			}
 		}

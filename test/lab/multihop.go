@@ -93,7 +93,11 @@ func within50(r *rand.Rand) protocols.Time { return protocols.Time(r.IntN(50)) }
 func runCell(seed uint64, p Pattern, a Attack) Cell {
 	random := seeded(seed, p.Name, a.Name)
 	t := &trial{
-		chain:   &chain{rng: rand.New(seeded(seed, "network", p.Name, a.Name)), members: map[string]*member{}, last: map[string]protocols.Time{}, names: []string{"alice", "bob", "carol"}},
+		chain: &chain{
+			rng:     rand.New(seeded(seed, "network", p.Name, a.Name)),
+			members: map[string]*member{}, last: map[string]protocols.Time{},
+			names: []string{"alice", "bob", "carol"},
+		},
 		pattern: p, random: random, people: map[string]person{}, roster: map[string]card{}, boots: map[string]uint64{},
 	}
 	t.middle = t.forward

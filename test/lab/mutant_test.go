@@ -58,44 +58,64 @@ func TestMutants(t *testing.T) {
 		patches []mutant.Patch
 	}{
 		{"sealed: no replay window", "test/lab", "IntendedMember", []mutant.Patch{
-			{"protocols/sealed/peer.go", "pk.counter >= maxCounter || !s.window.Fresh(pk.counter)", "pk.counter >= maxCounter"}}},
+			{"protocols/sealed/peer.go", "pk.counter >= maxCounter || !s.window.Fresh(pk.counter)",
+				"pk.counter >= maxCounter"}}},
 		{"sealed: the window moves before the tag is verified", "test/lab", "IntendedMember", []mutant.Patch{
-			{"protocols/sealed/peer.go", "	plain, err := s.open.Decrypt(", "	s.window.Mark(pk.counter)\n	plain, err := s.open.Decrypt("}}},
+			{"protocols/sealed/peer.go", "	plain, err := s.open.Decrypt(",
+				"	s.window.Mark(pk.counter)\n	plain, err := s.open.Decrypt("}}},
 		{"sealed: packets are counted implicitly", "test/lab", "IntendedMember", []mutant.Patch{
 			{"protocols/sealed/peer.go", "s.open.Decrypt(nil, pk.counter,", "s.open.Decrypt(nil, s.window.Next(),"}}},
 		{"sealed: one live handshake state", "test/lab", "IntendedMember", []mutant.Patch{
-			{"protocols/sealed/handshake.go", "type initiation struct {\n", "type initiation struct {\n	live *noise.HandshakeState\n"},
-			{"protocols/sealed/handshake.go", "	state := p.state(true, &secret, &a.ephemeral)\n	if _, _, _, err := state.WriteMessage(nil, a.payload); err != nil {\n		panic(fmt.Sprintf(\"sealed: %v\", err)) // the same call succeeded in initiate\n	}\n",
-				"	if a.live == nil {\n		a.live = p.state(true, &secret, &a.ephemeral)\n		a.live.WriteMessage(nil, a.payload)\n	}\n	state := a.live\n"}}},
-		{"sealed: the responder confirms by itself", "protocols/sealed", "RepeatedFirst|FirstMessages|Simultaneous|Bounds", []mutant.Patch{
-			{"protocols/sealed/handshake.go", "	p.add(s)\n	p.emit(packet, 1, e)", "	p.add(s)\n	p.establish(now, s)\n	p.emit(packet, 1, e)"}}},
+			{"protocols/sealed/handshake.go", "type initiation struct {\n",
+				"type initiation struct {\n	live *noise.HandshakeState\n"},
+			{"protocols/sealed/handshake.go",
+				"	state := p.state(true, &secret, &a.ephemeral)\n" +
+					"	if _, _, _, err := state.WriteMessage(nil, a.payload); err != nil {\n" +
+					"		panic(fmt.Sprintf(\"sealed: %v\", err)) // the same call succeeded in initiate\n	}\n",
+				"	if a.live == nil {\n		a.live = p.state(true, &secret, &a.ephemeral)\n" +
+					"		a.live.WriteMessage(nil, a.payload)\n	}\n	state := a.live\n"}}},
+		{"sealed: the responder confirms by itself", "protocols/sealed",
+			"RepeatedFirst|FirstMessages|Simultaneous|Bounds", []mutant.Patch{
+				{"protocols/sealed/handshake.go", "	p.add(s)\n	p.emit(packet, 1, e)",
+					"	p.add(s)\n	p.establish(now, s)\n	p.emit(packet, 1, e)"}}},
 		{"sealed: earlier first messages are answered", "protocols/sealed", "RepeatedFirst", []mutant.Patch{
 			{"protocols/sealed/handshake.go", "if bytes.Compare(begun, p.greatest[:]) <= 0 {", "if false {"}}},
 		{"sealed: the roster is not in the prologue", "protocols/sealed", "Context", []mutant.Patch{
-			{"protocols/sealed/handshake.go", "append([]byte(prologueTag), p.m.cfg.Context[:]...)", "[]byte(prologueTag)"}}},
+			{"protocols/sealed/handshake.go", "append([]byte(prologueTag), p.m.cfg.Context[:]...)",
+				"[]byte(prologueTag)"}}},
 		{"sealed: any member's key will do", "test/lab", "IntendedMember", []mutant.Patch{
-			{"protocols/sealed/handshake.go", "	state := p.state(false, &secret, &ephemeral)\n	payload, _, _, err := state.ReadMessage(nil, message)\n", anyKey}}},
+			{"protocols/sealed/handshake.go",
+				"	state := p.state(false, &secret, &ephemeral)\n" +
+					"	payload, _, _, err := state.ReadMessage(nil, message)\n",
+				anyKey}}},
 		{"sealed: the sender is whom the message names", "test/lab", "IntendedMember", []mutant.Patch{
 			{"protocols/sealed/peer.go", "import (\n", "import (\n	\"bytes\"\n"},
 			{"protocols/sealed/peer.go", "		e.Out = append(e.Out, Opened{From: p.id, Body: message})\n", named}}},
 		{"sealed: the window forgets the greatest counter", "test/lab", "IntendedMember", []mutant.Patch{
 			{"protocols/window.go", "	case n >= w.next:\n", "	case n+1 >= w.next:\n"}}},
-		{"acked: what was sent again in another session counts again", "protocols/acked", "SelectiveResend|Simulation", []mutant.Patch{
-			{"protocols/acked/stream.go", "	case f.seq < l.expect: // a duplicate\n", "	case f.seq < l.expect:\n		l.expect--\n		l.accept(p, f.segments, e)\n"}}},
+		{"acked: what was sent again in another session counts again",
+			"protocols/acked", "SelectiveResend|Simulation", []mutant.Patch{
+				{"protocols/acked/stream.go", "	case f.seq < l.expect: // a duplicate\n",
+					"	case f.seq < l.expect:\n		l.expect--\n		l.accept(p, f.segments, e)\n"}}},
 		{"overlay: a route that failed is left out", "protocols/overlay", "Failures", []mutant.Patch{
-			{"protocols/overlay/routes.go", "		p.failures[p.last]++\n", "		p.routes, p.failures = slices.Delete(p.routes, p.last, p.last+1), slices.Delete(p.failures, p.last, p.last+1)\n"}}},
+			{"protocols/overlay/routes.go", "		p.failures[p.last]++\n",
+				"		p.routes, p.failures = slices.Delete(p.routes, p.last, p.last+1), " +
+					"slices.Delete(p.failures, p.last, p.last+1)\n"}}},
 		{"overlay: signatures are not verified", "test/lab", "BroadcastOver/tamper", []mutant.Patch{
 			{"protocols/overlay/forward.go", "if !verify(m.members[f.src].Identity[:], raw) {", "if false {"}}},
-		{"overlay: a frame is seen before it is verified", "protocols/overlay", "Forgers|ForwardingRule", []mutant.Patch{
-			{"protocols/overlay/forward.go", verified + marked, marked + verified}}},
-		{"overlay: a source pays before its signature is verified", "protocols/overlay", "Forgers|ForwardingRule", []mutant.Patch{
-			{"protocols/overlay/forward.go", verified + marked + charged, charged + verified + marked}}},
+		{"overlay: a frame is seen before it is verified", "protocols/overlay", "Forgers|ForwardingRule",
+			[]mutant.Patch{
+				{"protocols/overlay/forward.go", verified + marked, marked + verified}}},
+		{"overlay: a source pays before its signature is verified", "protocols/overlay", "Forgers|ForwardingRule",
+			[]mutant.Patch{
+				{"protocols/overlay/forward.go", verified + marked + charged, charged + verified + marked}}},
 		{"overlay: what is late spends as much as what is new", "protocols/overlay", "KeptFrames", []mutant.Patch{
 			{"protocols/overlay/budget.go", "late && s.bucket.Left", "late && false && s.bucket.Left"}}},
 		{"overlay: the previous hop of a route is not checked", "protocols/overlay", "ForwardingRule", []mutant.Patch{
 			{"protocols/overlay/forward.go", "if i < 1 || f.route[i-1] != at {", "if i < 1 {"}}},
 		{"overlay: a link counts if one end claims it", "protocols/overlay", "LinkStates|Byzantine", []mutant.Patch{
-			{"protocols/overlay/routes.go", "			if both {\n", "			if !both {\n				g[a] = append(g[a], l)\n			} else {\n"}}},
+			{"protocols/overlay/routes.go", "			if both {\n",
+				"			if !both {\n				g[a] = append(g[a], l)\n			} else {\n"}}},
 		{"overlay: nothing floods", "test/lab", "Lies", []mutant.Patch{
 			{"protocols/overlay/machine.go", "	case try >= 2 ||", "	case len(p.routes) == 0 && try >= 2 ||"}}},
 		{"overlay: answers do not flood", "test/lab", "BroadcastOver", []mutant.Patch{

@@ -114,7 +114,9 @@ type noiseSession struct {
 }
 
 func newNoiseNode(r recipe, self person, directory map[string]card, rng *rand.ChaCha8) *noiseNode {
-	n := &noiseNode{recipe: r, self: self, roster: directory, peers: map[string]*noisePeer{}, suite: cipherSuite, rng: rng}
+	n := &noiseNode{
+		recipe: r, self: self, roster: directory, peers: map[string]*noisePeer{}, suite: cipherSuite, rng: rng,
+	}
 	for _, name := range slices.Sorted(maps.Keys(directory)) {
 		if name == self.name {
 			continue
@@ -156,9 +158,11 @@ func (p *noisePeer) state(a *attempt) *noise.HandshakeState {
 	}
 	cfg := noise.Config{
 		CipherSuite: p.n.suite, Pattern: p.n.recipe.pattern, Initiator: a.initiator,
-		Prologue:      []byte("frostfed/lab/1"),
-		Random:        rand.NewChaCha8(a.seed),
-		StaticKeypair: noise.DHKey{Private: bytes.Clone(p.n.self.static[:]), Public: bytes.Clone(p.n.self.card.static[:])},
+		Prologue: []byte("frostfed/lab/1"),
+		Random:   rand.NewChaCha8(a.seed),
+		StaticKeypair: noise.DHKey{
+			Private: bytes.Clone(p.n.self.static[:]), Public: bytes.Clone(p.n.self.card.static[:]),
+		},
 	}
 	if p.n.recipe.knows(a.initiator) {
 		cfg.PeerStatic = bytes.Clone(p.expected.static[:])
@@ -185,7 +189,8 @@ func (p *noisePeer) state(a *attempt) *noise.HandshakeState {
 func (p *noisePeer) write(now protocols.Time, a *attempt, message []byte) ([]byte, error) {
 	i := len(a.log)
 	var payload []byte
-	if p.n.recipe.carriesStatic(i) && p.n.recipe.check != checkNothing && !p.n.recipe.knows(false) && !p.n.recipe.knows(true) {
+	if p.n.recipe.carriesStatic(i) && p.n.recipe.check != checkNothing &&
+		!p.n.recipe.knows(false) && !p.n.recipe.knows(true) {
 		payload = p.n.self.vouch() // as libp2p does: the identity key signs the static key
 	}
 	payload = append(payload, message...)
@@ -475,7 +480,8 @@ func (n *noiseNode) tick(now protocols.Time) (out effects) {
 			}
 		}
 		// The third handshake message gets no response. The first data packet confirms it.
-		if s := p.current; s != nil && s.hello != nil && s.hello.initiator && len(s.hello.log) == 3 && now >= s.hello.next {
+		if s := p.current; s != nil && s.hello != nil && s.hello.initiator &&
+			len(s.hello.log) == 3 && now >= s.hello.next {
 			s.hello.repeat(now)
 			out.packets = append(out.packets, packet{n.self.name, p.name, s.hello.last, 1})
 		}

@@ -12,7 +12,9 @@ import (
 
 // The options that make lab uses.
 var (
-	pageReach = GraphOptions{Seed: 1, Members: 16, Degrees: []float64{2.5, 3, 4, 5, 6, 7, 8, 10, 12}, Faulty: []int{1, 2, 3, 5}, Runs: 2000}
+	pageReach = GraphOptions{
+		Seed: 1, Members: 16, Degrees: []float64{2.5, 3, 4, 5, 6, 7, 8, 10, 12}, Faulty: []int{1, 2, 3, 5}, Runs: 2000,
+	}
 	pageLies  = GraphOptions{Seed: 1, Members: 16, Degrees: []float64{4, 6, 8}, Faulty: []int{1, 2, 3}, Runs: 10}
 	pageSizes = []int{4, 7, 10, 16}
 )

@@ -44,20 +44,27 @@ func sealedEnd(self person, directory map[string]card, boot uint64, rng *rand.Ch
 
 // Patterns are the columns, weakest first.
 func Patterns() []Pattern {
-	claimed := noiseOf("XX, claimed", "XX with the peer-ID check, but the application takes the author from a field of the message", recipe{pattern: noise.HandshakeXX, check: checkIntended})
+	claimed := noiseOf("XX, claimed",
+		"XX with the peer-ID check, but the application takes the author from a field of the message",
+		recipe{pattern: noise.HandshakeXX, check: checkIntended})
 	claimed.claimed = true
 	return []Pattern{
 		{Name: "none", Says: "no end-to-end security; only neighbours are authenticated", plain: true,
 			make: func(self person, _ map[string]card, _ uint64, _ *rand.ChaCha8) node { return plainNode(self.name) }},
 		noiseOf("XX", "XX, and nobody looks at the static key that it brings", recipe{pattern: noise.HandshakeXX}),
-		noiseOf("XX, any member", "XX, and the peer must be some member", recipe{pattern: noise.HandshakeXX, check: checkMember}),
+		noiseOf("XX, any member", "XX, and the peer must be some member",
+			recipe{pattern: noise.HandshakeXX, check: checkMember}),
 		claimed,
-		noiseOf("XX, peer ID", "XX, and the peer must be the intended one, as in libp2p but at both ends", recipe{pattern: noise.HandshakeXX, check: checkIntended}),
+		noiseOf("XX, peer ID", "XX, and the peer must be the intended one, as in libp2p but at both ends",
+			recipe{pattern: noise.HandshakeXX, check: checkIntended}),
 		noiseOf("IK, open", "IK; the responder takes any initiator", recipe{pattern: noise.HandshakeIK}),
-		noiseOf("IK", "IK; the responder compares the initiator's key with the roster", recipe{pattern: noise.HandshakeIK, check: checkIntended}),
-		noiseOf("KK, naive", "KK as the library offers it: one live handshake state, implicit counters", recipe{pattern: noise.HandshakeKK, live: true, implicit: true}),
+		noiseOf("IK", "IK; the responder compares the initiator's key with the roster",
+			recipe{pattern: noise.HandshakeIK, check: checkIntended}),
+		noiseOf("KK, naive", "KK as the library offers it: one live handshake state, implicit counters",
+			recipe{pattern: noise.HandshakeKK, live: true, implicit: true}),
 		noiseOf("KK, 0-RTT", "KK with data in the first message", recipe{pattern: noise.HandshakeKK, early: true}),
-		{Name: "KK, hearsay", Says: "protocols/sealed, but the members learned each other's keys through the forwarder", real: true, make: sealedEnd, hearsay: true},
+		{Name: "KK, hearsay", Says: "protocols/sealed, but the members learned each other's keys through the forwarder",
+			real: true, make: sealedEnd, hearsay: true},
 		{Name: "KK", Says: "protocols/sealed with keys from the roster", real: true, make: sealedEnd},
 	}
 }

@@ -57,10 +57,19 @@ type ReachResult struct {
 
 // Table has a row for each degree and b.
 func (r ReachResult) Table() Table {
-	t := Table{Head: []string{"degree", "connectivity", "b", "one path", "b+1 paths", "keyed flood", "CPA", "Dolev", "always, keyed", "always, Dolev", "forged, Dolev, b+1 faulty"}}
+	t := Table{Head: []string{
+		"degree", "connectivity", "b", "one path", "b+1 paths", "keyed flood", "CPA", "Dolev",
+		"always, keyed", "always, Dolev", "forged, Dolev, b+1 faulty",
+	}}
 	for _, row := range r.Rows {
-		cells := []string{strconv.FormatFloat(row.Degree, 'g', -1, 64), strconv.FormatFloat(row.Connectivity, 'f', 2, 64), strconv.Itoa(row.Faulty)}
-		for _, share := range []float64{row.Path, row.Paths, row.Flood, row.CPA, row.Dolev, row.AlwaysKeyed, row.AlwaysDolev, row.Forged} {
+		cells := []string{
+			strconv.FormatFloat(row.Degree, 'g', -1, 64),
+			strconv.FormatFloat(row.Connectivity, 'f', 2, 64),
+			strconv.Itoa(row.Faulty),
+		}
+		for _, share := range []float64{
+			row.Path, row.Paths, row.Flood, row.CPA, row.Dolev, row.AlwaysKeyed, row.AlwaysDolev, row.Forged,
+		} {
 			cells = append(cells, strconv.FormatFloat(share, 'f', 3, 64))
 		}
 		t.Rows = append(t.Rows, cells)
@@ -110,7 +119,8 @@ func Reach(o GraphOptions, progress Progress) ReachResult {
 				forged, targets = forged+lied, targets+asked
 			}
 			share := func(k int) float64 { return float64(k) / float64(o.Runs) }
-			row.Path, row.Paths, row.Flood = share(delivered[wayPath]), share(delivered[wayPaths]), share(delivered[wayFlood])
+			row.Path, row.Paths = share(delivered[wayPath]), share(delivered[wayPaths])
+			row.Flood = share(delivered[wayFlood])
 			row.CPA, row.Dolev = share(delivered[wayCPA]), share(delivered[wayDolev])
 			row.AlwaysKeyed, row.AlwaysDolev = share(keyed), share(dolev)
 			row.Forged = float64(forged) / float64(targets)
@@ -212,7 +222,8 @@ func brachaDelivers(to [][]bool, faulty []bool, dealer int) bool {
 			if !echoed[q] && (q == dealer || to[dealer][q]) {
 				echoed[q], changed = true, true
 			}
-			if !readied[q] && (hears(echoed, q) >= protocols.EchoQuorum(n) || hears(readied, q) >= protocols.ReadyAmplification(n)) {
+			if !readied[q] && (hears(echoed, q) >= protocols.EchoQuorum(n) ||
+				hears(readied, q) >= protocols.ReadyAmplification(n)) {
 				readied[q], changed = true, true
 			}
 		}

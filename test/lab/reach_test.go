@@ -90,7 +90,8 @@ func TestLies(t *testing.T) {
 		}
 	}
 	if wide == 0 || cut == 0 || weaker == 0 {
-		t.Errorf("%d pairs with b+1 routes, %d rows with a cut, %d where a claim of one side does harm: too easy", wide, cut, weaker)
+		t.Errorf("%d pairs with b+1 routes, %d rows with a cut, %d where a claim of one side does harm: too easy",
+			wide, cut, weaker)
 	}
 }
 

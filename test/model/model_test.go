@@ -50,14 +50,18 @@ var rows = []row{
 	{what: "the same without reductions of the model", flags: "-DDIRECT -DDEALER=0 -DNOREDUCE"},
 	{what: "overlay, two routes, Byzantine dealer", flags: ""},
 	{what: "overlay, two routes, honest dealer", flags: "-DDEALER=0"},
-	{what: "overlay, two routes, two relay steps, honest dealer", flags: "-DDEALER=0 -DHOPS=2", cc: "-DHC4", heavy: true},
+	{what: "overlay, two routes, two relay steps, honest dealer", flags: "-DDEALER=0 -DHOPS=2",
+		cc: "-DHC4", heavy: true},
 	{what: "overlay, one route, through the Byzantine forwarder: safety", flags: "-DKAPPA=1 -DNOTOT"},
 	{what: "the same, honest dealer: safety", flags: "-DKAPPA=1 -DDEALER=0 -DNOTOT", quick: true},
 	{what: "overlay, one route: totality", flags: "-DKAPPA=1", broken: "totality", quick: true},
-	{what: "no end-to-end authentication, two routes: safety", flags: "-DAUTH=0 -DNOTOT", broken: "agreement", quick: true},
+	{what: "no end-to-end authentication, two routes: safety", flags: "-DAUTH=0 -DNOTOT",
+		broken: "agreement", quick: true},
 	{what: "the same, honest dealer: safety", flags: "-DAUTH=0 -DDEALER=0 -DNOTOT", broken: "agreement"},
-	{what: "frames of an earlier broadcast count: safety", flags: "-DSTALE -DDEALER=0 -DNOTOT", broken: "agreement", quick: true},
-	{what: "no replay window, messages counted, not senders: safety", flags: "-DCOUNTDUP -DNOTOT -DKAPPA=1 -DNOVOTES", broken: "agreement"},
+	{what: "frames of an earlier broadcast count: safety", flags: "-DSTALE -DDEALER=0 -DNOTOT",
+		broken: "agreement", quick: true},
+	{what: "no replay window, messages counted, not senders: safety", flags: "-DCOUNTDUP -DNOTOT -DKAPPA=1 -DNOVOTES",
+		broken: "agreement"},
 	{what: "n = 3, f = 1", flags: "-DH=2", broken: "totality", quick: true},
 	{what: "n = 3, f = 1: safety", flags: "-DH=2 -DNOTOT"},
 	{what: "ECHO quorum one too small", flags: "-DECHOQ=2", broken: "totality"},
@@ -165,7 +169,8 @@ func TestProjection(t *testing.T) {
 				if *full {
 					two, twoEnds := project("-DKAPPA=2")
 					if !slices.Equal(direct, two) || !slices.Equal(directEnds, twoEnds) {
-						t.Errorf("two routes: %d reachable, %d ends; point to point: %d, %d", len(two), len(twoEnds), len(direct), len(directEnds))
+						t.Errorf("two routes: %d reachable, %d ends; point to point: %d, %d",
+							len(two), len(twoEnds), len(direct), len(directEnds))
 					}
 					line += fmt.Sprintf(" %d / %d, the same sets |", len(two), len(twoEnds))
 				}
@@ -193,7 +198,8 @@ func TestProjection(t *testing.T) {
 
 // TestQuorums: the model's quorums are those of the code.
 func TestQuorums(t *testing.T) {
-	if e, a, d := protocols.EchoQuorum(4), protocols.ReadyAmplification(4), protocols.DeliveryQuorum(4); e != (4+1)/2+1 || a != 1+1 || d != 2*1+1 {
+	e, a, d := protocols.EchoQuorum(4), protocols.ReadyAmplification(4), protocols.DeliveryQuorum(4)
+	if e != (4+1)/2+1 || a != 1+1 || d != 2*1+1 {
 		t.Errorf("the code's quorums for n = 4 are %d, %d, %d", e, a, d)
 	}
 	source, err := os.ReadFile("bracha.pml")
@@ -223,7 +229,8 @@ var (
 	statesLine    = regexp.MustCompile(`(?m)^ *([0-9.e+]+) states, stored`)
 	assertionLine = regexp.MustCompile(`assertion violated (.*) \(at depth`)
 	// Any of these messages means that the search was incomplete.
-	incomplete = regexp.MustCompile(`(?i)max search depth too small|out of memory|reached -DMEMLIM|hash-array too small|VECTORSZ is too small|truncated`)
+	incomplete = regexp.MustCompile(`(?i)max search depth too small|out of memory|reached -DMEMLIM|` +
+		`hash-array too small|VECTORSZ is too small|truncated`)
 )
 
 // search builds and runs the verifier in dir.
@@ -234,7 +241,8 @@ func search(t *testing.T, dir, flags, cc string, all bool) result {
 		t.Fatal(err)
 	}
 	command(t, dir, "spin", append(strings.Fields(flags), "-a", source)...)
-	args := append([]string{"-O2", "-w", "-DSAFETY", "-DVECTORSZ=2048", "-DMEMLIM=8000", "-o", "pan", "pan.c"}, strings.Fields(cc)...)
+	args := append([]string{"-O2", "-w", "-DSAFETY", "-DVECTORSZ=2048", "-DMEMLIM=8000", "-o", "pan", "pan.c"},
+		strings.Fields(cc)...)
 	if cc == "" {
 		args = append(args, "-DCOLLAPSE")
 	}

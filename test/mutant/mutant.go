@@ -83,7 +83,8 @@ func Sources(root string, mutants []Mutant) (map[string]string, error) {
 				return nil, err
 			}
 			sources[path] = source
-			sources[filepath.Join(filepath.Dir(path), "mutant_on.go")] = "package " + pkg + "\n\nimport \"os\"\n\nvar mutantOn = os.Getenv(\"MUTANT\")\n"
+			sources[filepath.Join(filepath.Dir(path), "mutant_on.go")] = "package " + pkg + "\n\nimport \"os\"\n\n" +
+				"var mutantOn = os.Getenv(\"MUTANT\")\n"
 		}
 	}
 	return sources, nil

@@ -96,9 +96,11 @@ func newNode(lab, name string, forwards bool) (*Node, error) {
 // Addresses of site i.
 func uplink(i, network int, v6 bool) (backbone, router netip.Prefix) {
 	if v6 {
-		return netip.MustParsePrefix(fmt.Sprintf("2600:51:%x:%x::1/64", i, network)), netip.MustParsePrefix(fmt.Sprintf("2600:51:%x:%x::2/64", i, network))
+		return netip.MustParsePrefix(fmt.Sprintf("2600:51:%x:%x::1/64", i, network)),
+			netip.MustParsePrefix(fmt.Sprintf("2600:51:%x:%x::2/64", i, network))
 	}
-	return netip.MustParsePrefix(fmt.Sprintf("51.%d.%d.1/24", i, network)), netip.MustParsePrefix(fmt.Sprintf("51.%d.%d.2/24", i, network))
+	return netip.MustParsePrefix(fmt.Sprintf("51.%d.%d.1/24", i, network)),
+		netip.MustParsePrefix(fmt.Sprintf("51.%d.%d.2/24", i, network))
 }
 
 func inside(i int, a Access, v6 bool) (router, host netip.Prefix) {
@@ -182,7 +184,9 @@ func (l *Lab) connect(s *site, v6 bool) error {
 	if err := l.Backbone.ip(dash(v6), lines...); err != nil {
 		return err
 	}
-	if err := s.router.ip(dash(v6), fmt.Sprintf("addr add %s dev wan0", router), fmt.Sprintf("route replace default via %s", backbone.Addr())); err != nil {
+	address := fmt.Sprintf("addr add %s dev wan0", router)
+	route := fmt.Sprintf("route replace default via %s", backbone.Addr())
+	if err := s.router.ip(dash(v6), address, route); err != nil {
 		return err
 	}
 	return s.router.nft(ruleset(s.access(v6), router.Addr(), host.Addr()))
@@ -235,7 +239,10 @@ func (l *Lab) Narrow(name string) error {
 			return err
 		}
 	}
-	return errors.Join(l.Backbone.ip("-force", fmt.Sprintf("link set w%d mtu 1280", s.index)), s.router.ip("-force", "link set wan0 mtu 1280"))
+	return errors.Join(
+		l.Backbone.ip("-force", fmt.Sprintf("link set w%d mtu 1280", s.index)),
+		s.router.ip("-force", "link set wan0 mtu 1280"),
+	)
 }
 
 // Lossy makes the backbone drop a random fraction of the packets from and to a site.
@@ -243,7 +250,8 @@ func (l *Lab) Lossy(name string, oneIn int) error {
 	s := l.site(name)
 	var rules strings.Builder
 	for _, side := range []string{"saddr", "daddr"} { // each packet crosses the chain twice: once into the delay
-		fmt.Fprintf(&rules, "\niifname tun0 ip %[1]s %[2]s numgen random mod %[4]d == 0 counter name lost drop\niifname tun0 ip6 %[1]s %[3]s numgen random mod %[4]d == 0 counter name lost drop",
+		fmt.Fprintf(&rules, "\niifname tun0 ip %[1]s %[2]s numgen random mod %[4]d == 0 counter name lost drop"+
+			"\niifname tun0 ip6 %[1]s %[3]s numgen random mod %[4]d == 0 counter name lost drop",
 			side, s.whole(false), s.whole(true), oneIn)
 	}
 	return l.Backbone.nft(replaceTable("inet", "loss", `

@@ -57,7 +57,8 @@ func TestAccess(t *testing.T) {
 	}
 	all.Wait()
 	for _, c := range claims {
-		t.Logf("%-10s  mapping %-26s  filtering %-26s  keeps port %v", c.access, c.is.Mapping, c.is.Filtering, c.is.KeepsPort)
+		t.Logf("%-10s  mapping %-26s  filtering %-26s  keeps port %v",
+			c.access, c.is.Mapping, c.is.Filtering, c.is.KeepsPort)
 	}
 }
 
@@ -93,7 +94,8 @@ func TestPunch(t *testing.T) {
 					var err error
 					met[i][j], err = l.Punch("a-"+string(a.access), "b-"+string(b.access), "witness", family.v6)
 					if want := punchable(a.is, b.is); err != nil || met[i][j] != want {
-						t.Errorf("%s with %s over %s: met %v, not %v: %v", a.access, b.access, family.name, met[i][j], want, err)
+						t.Errorf("%s with %s over %s: met %v, not %v: %v",
+							a.access, b.access, family.name, met[i][j], want, err)
 					}
 				})
 			}
@@ -147,7 +149,8 @@ func TestCuts(t *testing.T) {
 		t.Skip("takes long; -full runs it")
 	}
 	t.Parallel()
-	l := newLab(t, "cuts", time.Millisecond, Site{"a", Public, Public}, Site{"b", Preserving, Preserving}, Site{"c", Public, Public})
+	l := newLab(t, "cuts", time.Millisecond,
+		Site{"a", Public, Public}, Site{"b", Preserving, Preserving}, Site{"c", Public, Public})
 	reach := func(from, to string) bool {
 		t.Helper()
 		for _, family := range families {

@@ -21,7 +21,7 @@ const (
 	None       Access = ""           // no connectivity
 	Public     Access = "public"     // the host has a global address, and accepts inbound connections
 	Firewall   Access = "firewall"   // the host has a global address, but only responses are let in
-	Preserving Access = "preserving" // masquerade that keeps ports; endpoint-independent mapping, address and port-dependent filtering
+	Preserving Access = "preserving" // keeps ports; endpoint-independent mapping, filtering by address and port
 	Remapping  Access = "remapping"  // like Preserving, but the external port differs
 	FullCone   Access = "fullcone"   // endpoint-independent mapping and filtering; the external port differs
 	Symmetric  Access = "symmetric"  // a new random port for each remote address and port; filtering by both

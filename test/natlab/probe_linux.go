@@ -274,7 +274,9 @@ func (n *Node) listen(v6 bool, port uint16) (listener net.Listener, err error) {
 }
 
 func (n *Node) dial(v6 bool, port uint16, to string, timeout time.Duration) (conn net.Conn, err error) {
-	dialer := net.Dialer{Control: sharePort, Timeout: timeout, LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(n.addr(v6), port))}
+	dialer := net.Dialer{
+		Control: sharePort, Timeout: timeout, LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(n.addr(v6), port)),
+	}
 	err = n.Do(func() error {
 		conn, err = dialer.Dial("tcp", to)
 		return err

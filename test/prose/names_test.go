@@ -25,7 +25,8 @@ func TestNamedTests(t *testing.T) {
 			for _, m := range definition.FindAllStringSubmatch(source, -1) {
 				tests = append(tests, m[1])
 			}
-		} else if filepath.Ext(path) == ".md" && !strings.HasPrefix(path, "docs/change/adr/") { // decisions tell of their time
+		} else if filepath.Ext(path) == ".md" && !strings.HasPrefix(path, "docs/change/adr/") {
+			// Decision records are excluded, because they describe the code as it was when they were written.
 			for _, name := range testName.FindAllString(source, -1) {
 				named[name] = path
 			}

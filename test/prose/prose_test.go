@@ -68,7 +68,8 @@ func TestPhrases(t *testing.T) {
 			}
 			for _, at := range find(text, word) {
 				if end := strings.IndexAny(text[at:], ".?!"); end < 0 || text[at+end] != '?' {
-					complain(at, "a sentence begins with %q and does not ask: begin with who acts", strings.TrimSpace(word))
+					complain(at, "a sentence begins with %q and does not ask: begin with who acts",
+						strings.TrimSpace(word))
 				}
 			}
 		}
@@ -123,7 +124,8 @@ func walk(t *testing.T, f func(path, source string)) {
 			return nil
 		}
 		name := filepath.ToSlash(strings.TrimPrefix(path, root+string(filepath.Separator)))
-		if !slices.Contains([]string{".md", ".go", ".proto", ".yml", ".yaml", ".js", ".txt"}, filepath.Ext(name)) || strings.HasPrefix(name, "test/prose/") {
+		if !slices.Contains([]string{".md", ".go", ".proto", ".yml", ".yaml", ".js", ".txt"}, filepath.Ext(name)) ||
+			strings.HasPrefix(name, "test/prose/") {
 			return nil
 		}
 		source, err := os.ReadFile(path)

@@ -166,9 +166,13 @@ func (r *report) end(p *pkg, e event) {
 	if e.Action == "fail" {
 		mark = "FAIL"
 		for _, name := range slices.Sorted(maps.Keys(p.tests)) {
-			p.failures = append(p.failures, failure{name: e.Package + " " + name, output: p.tests[name].output, unfinished: true})
+			p.failures = append(p.failures, failure{
+				name: e.Package + " " + name, output: p.tests[name].output, unfinished: true,
+			})
 		}
-		p.failures = append(p.failures, failure{name: e.Package, output: slices.Concat(p.output, r.builds[e.FailedBuild])})
+		p.failures = append(p.failures, failure{
+			name: e.Package, output: slices.Concat(p.output, r.builds[e.FailedBuild]),
+		})
 		p.failed = max(p.failed, 1)
 		for _, f := range p.failures {
 			if f = f.inShort(); len(f.output) > 0 {

@@ -55,8 +55,10 @@ func TestSkipReason(t *testing.T) {
 		want   string
 	}{
 		{"silent", []string{"=== RUN   TestX\n", "--- SKIP: TestX (0.00s)\n"}, "no reason given"},
-		{"last log", []string{"    a_test.go:1: first\n", "    a_test.go:2: needs X: Y\n", "--- SKIP: TestX (0.00s)\n"}, "needs X: Y"},
-		{"two lines", []string{"    a_test.go:2: needs X\n", "        and Y\n", "--- SKIP: TestX (0.00s)\n"}, "needs X and Y"},
+		{"last log", []string{"    a_test.go:1: first\n", "    a_test.go:2: needs X: Y\n", "--- SKIP: TestX (0.00s)\n"},
+			"needs X: Y"},
+		{"two lines", []string{"    a_test.go:2: needs X\n", "        and Y\n", "--- SKIP: TestX (0.00s)\n"},
+			"needs X and Y"},
 		{"printed", []string{"not a log\n", "--- SKIP: TestX (0.00s)\n"}, "no reason given"},
 	} {
 		if got := skipReason(c.output); got != c.want {
@@ -86,7 +88,8 @@ func TestExitCode(t *testing.T) {
 		}
 	}
 	write("go.mod", "module example.org/x\n\ngo 1.26\n")
-	write("x_test.go", "package x\n\nimport \"testing\"\n\nfunc TestGood(t *testing.T) {}\nfunc TestBad(t *testing.T) { t.Fatal(\"no\") }\n")
+	write("x_test.go", "package x\n\nimport \"testing\"\n\n"+
+		"func TestGood(t *testing.T) {}\nfunc TestBad(t *testing.T) { t.Fatal(\"no\") }\n")
 	t.Chdir(dir)
 	for _, c := range []struct {
 		name string

@@ -41,7 +41,8 @@ func Hold(t *testing.T, messages [][]byte, channels ...protocols.Protocol) {
 	old, before, _ := strings.Cut(string(stored), "\n")
 	for _, c := range channels {
 		if before != forms.String() && slices.Contains(strings.Fields(old), string(c)) {
-			t.Fatalf("messages of %s have another form than members with this version expect: give the channel a new number in package protocols", c)
+			t.Fatalf("messages of %s have another form than members with this version expect: "+
+				"give the channel a new number in package protocols", c)
 		}
 	}
 	if !*write {
@@ -61,7 +62,8 @@ func Known(t *testing.T, root string, channels ...protocols.Protocol) {
 	t.Helper()
 	var known []string
 	err := filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
-		if match, _ := filepath.Match("wire*.txt", filepath.Base(path)); err != nil || !match || filepath.Base(filepath.Dir(path)) != "testdata" {
+		match, _ := filepath.Match("wire*.txt", filepath.Base(path))
+		if err != nil || !match || filepath.Base(filepath.Dir(path)) != "testdata" {
 			return err
 		}
 		stored, err := os.ReadFile(path)
@@ -74,7 +76,8 @@ func Known(t *testing.T, root string, channels ...protocols.Protocol) {
 	}
 	for _, c := range channels {
 		if !slices.Contains(known, string(c)) {
-			t.Errorf("the form of messages of %s is not stored: hold it with Hold in a test of the package that encodes them", c)
+			t.Errorf("the form of messages of %s is not stored: "+
+				"hold it with Hold in a test of the package that encodes them", c)
 		}
 	}
 }

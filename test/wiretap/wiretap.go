@@ -77,7 +77,8 @@ func (n *Nonces) Hear(from protocols.NodeID, process int, to protocols.NodeID, m
 		for _, nonce := range nonces {
 			name := string(from) + string(nonce)
 			if before, known := n.made[name]; known && before != of {
-				return fmt.Errorf("one public nonce for item %d of %x and for item %d of %x", before.item, before.request, of.item, of.request)
+				return fmt.Errorf("one public nonce for item %d of %x and for item %d of %x",
+					before.item, before.request, of.item, of.request)
 			}
 			n.made[name] = of
 			of.item++
@@ -99,7 +100,8 @@ func (n *Nonces) Hear(from protocols.NodeID, process int, to protocols.NodeID, m
 		}
 		p := pairs{from, ref}
 		if before, known := n.used[p]; known && before != a {
-			return fmt.Errorf("the nonces %x are used twice: for the SIGN %x and for %x", ref[:4], before.question[:4], a.question[:4])
+			return fmt.Errorf("the nonces %x are used twice: for the SIGN %x and for %x",
+				ref[:4], before.question[:4], a.question[:4])
 		}
 		n.used[p] = a
 	}

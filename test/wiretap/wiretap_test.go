@@ -35,13 +35,15 @@ func ready(request, nonce byte) []byte {
 // sign asks for that pair; session makes it different.
 func sign(request, session, nonce byte) []byte {
 	ref := sha256.Sum256(append(make([]byte, 65), nonce))
-	return slices.Concat(header(Sign, request), ref[:], []byte{2, 0, 1}, []byte{1, 0, 66}, make([]byte, 65), []byte{session})
+	return slices.Concat(header(Sign, request), ref[:], []byte{2, 0, 1},
+		[]byte{1, 0, 66}, make([]byte, 65), []byte{session})
 }
 
 // psig answers a SIGN.
 func psig(question []byte, value byte) []byte {
 	ref := sha256.Sum256(question)
-	return slices.Concat([]byte{PSig}, question[1:1+36], ref[:], make([]byte, 64), []byte{1, 0, 32}, make([]byte, 31), []byte{value})
+	return slices.Concat([]byte{PSig}, question[1:1+36], ref[:], make([]byte, 64),
+		[]byte{1, 0, 32}, make([]byte, 31), []byte{value})
 }
 
 // TestTap shows each misuse that the Tap must find, and what it must let pass.
@@ -57,12 +59,23 @@ func TestTap(t *testing.T) {
 		said []said
 		want string // in the complaint; empty: none
 	}{
-		"one session":                 {[]said{out(ready(1, 1)), in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5))}, ""},
-		"repeated":                    {[]said{out(ready(1, 1)), out(ready(1, 1)), in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5)), out(psig(sign(1, 1, 1), 5))}, ""},
-		"two pairs":                   {[]said{in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5)), in(sign(1, 2, 2)), out(psig(sign(1, 2, 2), 6))}, ""},
-		"one pair, two requests":      {[]said{in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5)), in(sign(2, 1, 1)), out(psig(sign(2, 1, 1), 6))}, "twice"},
-		"one pair, two sessions":      {[]said{in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5)), in(sign(1, 2, 1)), out(psig(sign(1, 2, 1), 5))}, "twice"},
-		"two answers to one session":  {[]said{in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5)), out(psig(sign(1, 1, 1), 6))}, "twice"},
+		"one session": {[]said{out(ready(1, 1)), in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5))}, ""},
+		"repeated": {[]said{
+			out(ready(1, 1)), out(ready(1, 1)),
+			in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5)), out(psig(sign(1, 1, 1), 5)),
+		}, ""},
+		"two pairs": {[]said{
+			in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5)), in(sign(1, 2, 2)), out(psig(sign(1, 2, 2), 6)),
+		}, ""},
+		"one pair, two requests": {[]said{
+			in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5)), in(sign(2, 1, 1)), out(psig(sign(2, 1, 1), 6)),
+		}, "twice"},
+		"one pair, two sessions": {[]said{
+			in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5)), in(sign(1, 2, 1)), out(psig(sign(1, 2, 1), 5)),
+		}, "twice"},
+		"two answers to one session": {[]said{
+			in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5)), out(psig(sign(1, 1, 1), 6)),
+		}, "twice"},
 		"one nonce, two requests":     {[]said{out(ready(1, 1)), out(ready(2, 1))}, "one public nonce"},
 		"one nonce, two coordinators": {[]said{out(ready(1, 1)), {signer, other, ready(1, 1)}}, "one public nonce"},
 		"an answer to nobody":         {[]said{out(psig(sign(1, 1, 1), 5))}, "nobody"},

@@ -218,9 +218,11 @@ func (s *suite) testRejections(t *testing.T) {
 		{"no fee", spend(t, c, 0), chain.RejectFee},
 		{"no fee, and not signed yet", unsigned, chain.RejectFee}, // members test a transaction before they sign it
 		{"dust", spend(t, c, minFee, wire.NewTxOut(100, Script())), chain.RejectNonstandard},
-		{"unknown script form", spend(t, c, minFee, wire.NewTxOut(10_000, []byte{txscript.OP_NOP, txscript.OP_TRUE})), chain.RejectNonstandard},
+		{"unknown script form", spend(t, c, minFee, wire.NewTxOut(10_000, []byte{txscript.OP_NOP, txscript.OP_TRUE})),
+			chain.RejectNonstandard},
 		{"lock time ahead", change(func(tx *wire.MsgTx) { tx.LockTime = uint32(height) + 1 }), chain.RejectNotFinal},
-		{"relative lock ahead", change(func(tx *wire.MsgTx) { tx.TxIn[0].Sequence = uint32(confirmations) + 1 }), chain.RejectNotFinal},
+		{"relative lock ahead", change(func(tx *wire.MsgTx) { tx.TxIn[0].Sequence = uint32(confirmations) + 1 }),
+			chain.RejectNotFinal},
 	} {
 		t.Run(test.name, func(t *testing.T) { s.refused(t, test.tx, test.kind) })
 	}

@@ -140,7 +140,8 @@ func (s *suite) output(t *testing.T, c utxo) (chain.Output, error) {
 	_, err := s.Backend.Output(ctx, c.OutPoint)
 	wantErr(t, "output without the capability", err, chain.ErrUnsupported)
 	tip := s.tip(t)
-	found, err := chain.Locate(ctx, s.Backend, tip, []chain.Wanted{{OutPoint: c.OutPoint, Script: c.PkScript, First: c.minHeight}})
+	found, err := chain.Locate(ctx, s.Backend, tip,
+		[]chain.Wanted{{OutPoint: c.OutPoint, Script: c.PkScript, First: c.minHeight}})
 	if err != nil {
 		return chain.Output{}, err
 	}
@@ -148,7 +149,9 @@ func (s *suite) output(t *testing.T, c utxo) (chain.Output, error) {
 	if o.Height == 0 || o.SpentAt != 0 {
 		return chain.Output{}, chain.ErrNotFound
 	}
-	return chain.Output{Value: o.Value, PkScript: o.PkScript, Confirmations: tip.Height - o.Height + 1, AsOf: tip.Hash}, nil
+	return chain.Output{
+		Value: o.Value, PkScript: o.PkScript, Confirmations: tip.Height - o.Height + 1, AsOf: tip.Hash,
+	}, nil
 }
 
 // submit submits a transaction that the node must accept.

@@ -141,7 +141,8 @@ func serve(r *http.Request, b chain.Backend, method string, params []json.RawMes
 		if errors.Is(err, chain.ErrNotFound) {
 			return nil, nil
 		}
-		return map[string]any{"bestblock": out.AsOf.String(), "confirmations": out.Confirmations, "coinbase": out.Coinbase,
+		return map[string]any{"bestblock": out.AsOf.String(), "confirmations": out.Confirmations,
+			"coinbase":     out.Coinbase,
 			"value":        json.Number(fmt.Sprintf("%d.%08d", out.Value/1e8, out.Value%1e8)),
 			"scriptPubKey": map[string]string{"hex": hex.EncodeToString(out.PkScript)}}, err
 	case "gettxspendingprevout":

@@ -133,7 +133,9 @@ func Open(cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open light client in %s: %w", cfg.Dir, err), db.Close())
 	}
-	c := &Client{cfg: cfg, service: service, db: db, work: make(chan struct{}, maxQueries), closing: make(chan struct{})}
+	c := &Client{
+		cfg: cfg, service: service, db: db, work: make(chan struct{}, maxQueries), closing: make(chan struct{}),
+	}
 	if err := service.Start(context.Background()); err != nil {
 		return nil, errors.Join(fmt.Errorf("start light client: %w", err), service.Stop(), db.Close())
 	}

@@ -45,16 +45,22 @@ func TestReadinessReasons(t *testing.T) {
 		kind   chain.ReadyKind
 		detail string
 	}{
-		{"no peers", state{}, chain.Unreachable, "0 peers, 2 needed, that serve compact filters on regtest; 2 configured"},
-		{"too few", state{heights: []int32{9}, banned: 1}, chain.Unreachable, "1 peers, 2 needed, that serve compact filters on regtest; 2 configured, 1 banned for what they sent or lack"},
+		{"no peers", state{}, chain.Unreachable,
+			"0 peers, 2 needed, that serve compact filters on regtest; 2 configured"},
+		{"too few", state{heights: []int32{9}, banned: 1}, chain.Unreachable,
+			"1 peers, 2 needed, that serve compact filters on regtest; " +
+				"2 configured, 1 banned for what they sent or lack"},
 		{"headers", state{heights: []int32{90, 91}, headers: 40, best: at(40, 0)}, chain.Syncing, "header 40 of 90"},
 		{"one peer boasts", state{heights: []int32{9000, 40}, headers: 40, best: at(40, 0)}, 0, ""},
-		{"filters", state{heights: []int32{40, 40}, headers: 40, best: at(12, 0)}, chain.Syncing, "filter header 12 of 40"},
+		{"filters", state{heights: []int32{40, 40}, headers: 40, best: at(12, 0)}, chain.Syncing,
+			"filter header 12 of 40"},
 		{"a block being announced", state{heights: []int32{41, 41}, headers: 40, best: at(39, 0)}, 0, ""},
-		{"stalled", state{heights: []int32{40, 40}, headers: 40, best: at(40, 3*time.Hour)}, chain.Stalled, "last block 40 is 3h0m0s old, and 2 peers know none after it"},
+		{"stalled", state{heights: []int32{40, 40}, headers: 40, best: at(40, 3*time.Hour)}, chain.Stalled,
+			"last block 40 is 3h0m0s old, and 2 peers know none after it"},
 		{"in step", state{heights: []int32{40, 40}, headers: 40, best: at(40, time.Hour)}, 0, ""},
 	} {
-		cfg := Config{Params: regtest, Peers: []string{"a", "b"}, MinPeers: 2, MaxTipAge: 2 * time.Hour, Now: func() time.Time { return now }}
+		cfg := Config{Params: regtest, Peers: []string{"a", "b"}, MinPeers: 2, MaxTipAge: 2 * time.Hour,
+			Now: func() time.Time { return now }}
 		kind, detail := kindOf(t, test.state.checkReady(cfg))
 		if kind != test.kind || detail != test.detail {
 			t.Errorf("%s: %v %q, want %v %q", test.name, kind, detail, test.kind, test.detail)
@@ -131,7 +137,8 @@ func TestPeerOfAnotherNetwork(t *testing.T) {
 	if err := eventually(t.Context(), func() (bool, error) { return good.Ready(t.Context()) == nil, nil }); err != nil {
 		t.Fatal(err)
 	}
-	if kind, detail := kindOf(t, c.Ready(t.Context())); kind != chain.Unreachable || !strings.Contains(detail, "on signet") {
+	kind, detail := kindOf(t, c.Ready(t.Context()))
+	if kind != chain.Unreachable || !strings.Contains(detail, "on signet") {
 		t.Errorf("ready: %v, %q", kind, detail)
 	}
 }
@@ -202,7 +209,10 @@ func TestScanSkipsBlocks(t *testing.T) {
 	}
 	visited := func(script []byte) (n int) {
 		t.Helper()
-		tip, err := chain.Scan(t.Context(), c, 1, [][]byte{script}, func(chain.BlockID, *wire.MsgBlock) error { n++; return nil })
+		tip, err := chain.Scan(t.Context(), c, 1, [][]byte{script}, func(chain.BlockID, *wire.MsgBlock) error {
+			n++
+			return nil
+		})
 		if err != nil || tip != (chain.BlockID{Height: 30, Hash: hashes[29]}) {
 			t.Fatalf("scan ended at %v, %v", tip, err)
 		}
@@ -228,7 +238,8 @@ func TestGivingUp(t *testing.T) {
 	release := make(chan struct{})
 	asked := make(chan struct{})
 	go func() { <-asked; cancel() }()
-	if _, err := query(ctx, c, func() (int, error) { close(asked); <-release; return 1, nil }); !errors.Is(err, context.Canceled) {
+	_, err := query(ctx, c, func() (int, error) { close(asked); <-release; return 1, nil })
+	if !errors.Is(err, context.Canceled) {
 		t.Errorf("given up: %v", err)
 	}
 	// The abandoned query still holds its token, so the next caller waits until its own context ends.

@@ -96,7 +96,8 @@ func (s *state) checkReady(cfg Config) error {
 	case s.best.Height < s.headers-1:
 		return notReady(chain.Syncing, "filter header %d of %d", s.best.Height, s.headers)
 	case cfg.MaxTipAge > 0 && age > cfg.MaxTipAge:
-		return notReady(chain.Stalled, "last block %d is %v old, and %d peers know none after it", s.best.Height, age.Round(time.Minute), len(s.heights))
+		return notReady(chain.Stalled, "last block %d is %v old, and %d peers know none after it",
+			s.best.Height, age.Round(time.Minute), len(s.heights))
 	}
 	return nil
 }

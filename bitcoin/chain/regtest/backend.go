@@ -24,7 +24,9 @@ func (c *Chain) Ready(ctx context.Context) error {
 
 // Capabilities implements chain.Backend. The chain has all optional capabilities.
 func (c *Chain) Capabilities(ctx context.Context) (chain.Capabilities, error) {
-	return chain.Capabilities{Verdict: true, Outputs: true, Mempool: true, Fees: true, TestAccept: true, BlocksByHash: true}, ctx.Err()
+	return chain.Capabilities{
+		Verdict: true, Outputs: true, Mempool: true, Fees: true, TestAccept: true, BlocksByHash: true,
+	}, ctx.Err()
 }
 
 // Tip implements chain.Backend.

@@ -296,7 +296,9 @@ func FuzzReadRecord(f *testing.F) {
 		var kind recordKind
 		var payload []byte
 		var err error
-		alloc.Limit(t, len(data), 8, 0, func() { kind, payload, err = readRecord(bufio.NewReader(bytes.NewReader(data))) })
+		alloc.Limit(t, len(data), 8, 0, func() {
+			kind, payload, err = readRecord(bufio.NewReader(bytes.NewReader(data)))
+		})
 		if err != nil {
 			return
 		}

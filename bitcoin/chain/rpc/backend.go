@@ -54,7 +54,9 @@ func (c *Client) Block(ctx context.Context, id chainhash.Hash) (*wire.MsgBlock, 
 		err = c.refetch(ctx, &raw, id)
 	}
 	if pruned(err) {
-		return nil, fmt.Errorf("the node has deleted block %v, which this member needs, and no peer sent it again: connect the node to one that has all blocks, or set prune=0 there and start it with -reindex: %w", id, chain.ErrUnavailable)
+		return nil, fmt.Errorf("the node has deleted block %v, which this member needs, "+
+			"and no peer sent it again: connect the node to one that has all blocks, "+
+			"or set prune=0 there and start it with -reindex: %w", id, chain.ErrUnavailable)
 	} else if err != nil {
 		return nil, notFound(err, codeNotFound)
 	}

@@ -141,7 +141,8 @@ func verified(c *Client) chain.Backend {
 // ofKit returns a client for a node that package kit runs.
 func ofKit(t *testing.T, node *kit.Bitcoin) *Client {
 	t.Helper()
-	c, err := New(Config{URL: "http://" + node.Addr, User: kit.RPCUser, PasswordFile: node.PasswordFile(), Params: &chaincfg.RegressionNetParams})
+	c, err := New(Config{URL: "http://" + node.Addr, User: kit.RPCUser, PasswordFile: node.PasswordFile(),
+		Params: &chaincfg.RegressionNetParams})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -186,7 +187,8 @@ func TestPrunedNode(t *testing.T) {
 		}
 		return err
 	})
-	if err := at(2); !errors.Is(err, chain.ErrUnavailable) || errors.Is(err, chain.ErrNotFound) || !strings.Contains(err.Error(), "prune=0") {
+	if err := at(2); !errors.Is(err, chain.ErrUnavailable) || errors.Is(err, chain.ErrNotFound) ||
+		!strings.Contains(err.Error(), "prune=0") {
 		t.Errorf("a pruned block: %v", err)
 	}
 }
@@ -230,7 +232,9 @@ func TestFullMempool(t *testing.T) {
 		coinbase := node.Block(t, coins[0]).Transactions[0]
 		coins = coins[1:]
 		tx := wire.NewMsgTx(2)
-		tx.AddTxIn(&wire.TxIn{PreviousOutPoint: wire.OutPoint{Hash: coinbase.TxHash()}, Witness: wire.TxWitness{anyone}})
+		tx.AddTxIn(&wire.TxIn{
+			PreviousOutPoint: wire.OutPoint{Hash: coinbase.TxHash()}, Witness: wire.TxWitness{anyone},
+		})
 		for range outputs {
 			tx.AddTxOut(wire.NewTxOut(1000, script))
 		}

@@ -217,7 +217,8 @@ func (c *Client) Ready(ctx context.Context) error {
 		return syncing("block %d of %d", info.Blocks, info.Headers)
 	case c.cfg.Params.Net == wire.MainNet && info.Blocks >= splitHeight-1 && info.Blocks < splitWorkHeight:
 		return &chain.NotReadyError{Kind: chain.OtherRules,
-			Detail: fmt.Sprintf("it stands still at block %d, where nodes that enforce BIP 110 left Bitcoin in August 2026", info.Blocks)}
+			Detail: fmt.Sprintf("it stands still at block %d, where nodes that enforce BIP 110 "+
+				"left Bitcoin in August 2026", info.Blocks)}
 	case info.Initial:
 		return syncing("initial block download, at block %d", info.Blocks)
 	case c.cfg.MaxTipAge == 0:
@@ -246,5 +247,7 @@ func (c *Client) Capabilities(ctx context.Context) (chain.Capabilities, error) {
 	if err != nil {
 		return chain.Capabilities{}, err
 	}
-	return chain.Capabilities{Verdict: true, Outputs: true, Mempool: true, Fees: node.smartFee, TestAccept: true, BlocksByHash: true}, nil
+	return chain.Capabilities{
+		Verdict: true, Outputs: true, Mempool: true, Fees: node.smartFee, TestAccept: true, BlocksByHash: true,
+	}, nil
 }

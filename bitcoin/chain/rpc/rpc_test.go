@@ -90,11 +90,15 @@ func TestReady(t *testing.T) {
 		{"in step", map[string]string{"getblockchaininfo": `{"blocks":5,"headers":5}`}, 0},
 		{"validating one block", map[string]string{"getblockchaininfo": `{"blocks":5,"headers":6}`}, 0},
 		{"behind", map[string]string{"getblockchaininfo": `{"blocks":5,"headers":7}`}, chain.Syncing},
-		{"initial download", map[string]string{"getblockchaininfo": `{"blocks":5,"headers":5,"initialblockdownload":true}`}, chain.Syncing},
-		{"warming up", map[string]string{"getblockhash": `!{"code":-28,"message":"Loading block index..."}`}, chain.Syncing},
+		{"initial download",
+			map[string]string{"getblockchaininfo": `{"blocks":5,"headers":5,"initialblockdownload":true}`},
+			chain.Syncing},
+		{"warming up", map[string]string{"getblockhash": `!{"code":-28,"message":"Loading block index..."}`},
+			chain.Syncing},
 		{"other network", map[string]string{"getblockhash": `"` + strings.Repeat("ab", 32) + `"`}, chain.WrongNetwork},
 		{"nonsense", map[string]string{"getblockhash": `17`}, chain.Unreachable},
-		{"chain that split off", map[string]string{"getblockheader": `"` + strings.Repeat("00", splitHeaderSize) + `"`}, chain.OtherRules},
+		{"chain that split off", map[string]string{"getblockheader": `"` + strings.Repeat("00", splitHeaderSize) + `"`},
+			chain.OtherRules},
 		{"header of another block", map[string]string{"getblockheader": header}, chain.Unreachable},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -117,8 +121,12 @@ func TestReady(t *testing.T) {
 // TestStandsAtTheSplit checks that Ready recognizes a node that enforces BIP 110. Its chain ends a few blocks after the
 // split, and after a restart it reports an initial block download.
 func TestStandsAtTheSplit(t *testing.T) {
-	for height, kind := range map[int]chain.ReadyKind{961_630: chain.Syncing, 961_631: chain.OtherRules, 961_639: chain.OtherRules, 961_640: chain.Syncing} {
-		c := fakeNode(t, map[string]string{"getblockchaininfo": fmt.Sprintf(`{"blocks":%d,"headers":%[1]d,"initialblockdownload":true}`, height)})
+	for height, kind := range map[int]chain.ReadyKind{
+		961_630: chain.Syncing, 961_631: chain.OtherRules, 961_639: chain.OtherRules, 961_640: chain.Syncing,
+	} {
+		c := fakeNode(t, map[string]string{
+			"getblockchaininfo": fmt.Sprintf(`{"blocks":%d,"headers":%[1]d,"initialblockdownload":true}`, height),
+		})
 		c.cfg.Params, c.node = &chaincfg.MainNetParams, &identity{}
 		var notReady *chain.NotReadyError
 		if err := c.Ready(t.Context()); !errors.As(err, &notReady) || notReady.Kind != kind {
@@ -164,11 +172,13 @@ func TestBadServers(t *testing.T) {
 		},
 		"unauthorized": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) },
 		"busy":         func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) },
-		"redirects":    func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/elsewhere", http.StatusFound) },
-		"empty":        func(http.ResponseWriter, *http.Request) {},
-		"a web page":   func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>") },
-		"no result":    func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") },
-		"null":         func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"result":null}`) },
+		"redirects": func(w http.ResponseWriter, r *http.Request) {
+			http.Redirect(w, r, "/elsewhere", http.StatusFound)
+		},
+		"empty":      func(http.ResponseWriter, *http.Request) {},
+		"a web page": func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>") },
+		"no result":  func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") },
+		"null":       func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"result":null}`) },
 		"endless": func(w http.ResponseWriter, _ *http.Request) {
 			for {
 				if _, err := w.Write(make([]byte, 1<<16)); err != nil {
@@ -294,8 +304,12 @@ func TestFeeRate(t *testing.T) {
 	if _, err := c.FeeRate(t.Context(), 6); !errors.Is(err, chain.ErrNotFound) {
 		t.Errorf("without data: %v", err)
 	}
-	for relay, want := range map[string]bitcoin.SatPerKWU{"0.000001": 0, "0.00001": 0, "0.0001": 2500} { // BTC per 1000 vB
-		c = fakeNode(t, map[string]string{"estimatesmartfee": `{"blocks":0}`, "getmempoolinfo": `{"mempoolminfee":` + relay + `,"minrelaytxfee":` + relay + `}`})
+	// The keys are relay fee rates in BTC per 1000 vB.
+	for relay, want := range map[string]bitcoin.SatPerKWU{"0.000001": 0, "0.00001": 0, "0.0001": 2500} {
+		c = fakeNode(t, map[string]string{
+			"estimatesmartfee": `{"blocks":0}`,
+			"getmempoolinfo":   `{"mempoolminfee":` + relay + `,"minrelaytxfee":` + relay + `}`,
+		})
 		if got, err := c.FeeRate(t.Context(), 6); got != want || errors.Is(err, chain.ErrNotFound) != (want == 0) {
 			t.Errorf("without data, a node that relays from %s on: %d, %v, want %d sat/kWU", relay, got, err, want)
 		}
@@ -340,7 +354,8 @@ func FuzzAnswers(f *testing.F) {
 		for _, err := range []error{c.Ready(ctx), c.Submit(ctx, tx), c.Test(ctx, tx)} {
 			var rejected *chain.RejectedError
 			var notReady *chain.NotReadyError
-			if err != nil && !errors.Is(err, chain.ErrUnavailable) && !errors.As(err, &rejected) && !errors.As(err, &notReady) {
+			if err != nil && !errors.Is(err, chain.ErrUnavailable) && !errors.As(err, &rejected) &&
+				!errors.As(err, &notReady) {
 				t.Errorf("untyped error %v", err)
 			}
 		}

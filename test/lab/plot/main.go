@@ -67,16 +67,21 @@ func byTopology(column string) (out []curve) {
 }
 
 var figures = []figure{
-	{"reach-2.svg", "reach.csv", "Broadcast delivered everywhere, 2 of 16 Byzantine and silent", "degree", "links of a member (mean)", "share of graphs", byWay("2")},
-	{"reach-5.svg", "reach.csv", "Broadcast delivered everywhere, 5 of 16 Byzantine and silent", "degree", "links of a member (mean)", "share of graphs", byWay("5")},
-	{"forged.svg", "reach.csv", "Members that believe a lie, with one faulty member too many", "degree", "links of a member (mean)", "share of members", []curve{
-		{"no keys, Dolev, b = 1", map[string]string{"b": "1"}, "forged, Dolev, b+1 faulty"},
-		{"no keys, Dolev, b = 2", map[string]string{"b": "2"}, "forged, Dolev, b+1 faulty"},
-		{"no keys, Dolev, b = 3", map[string]string{"b": "3"}, "forged, Dolev, b+1 faulty"},
-		{"no keys, Dolev, b = 5", map[string]string{"b": "5"}, "forged, Dolev, b+1 faulty"},
-	}},
-	{"cost-latency.svg", "cost.csv", "One broadcast, links of 20 ms: time to the last delivery", "members", "members", "ms", byTopology("latency ms")},
-	{"cost-bytes.svg", "cost.csv", "One broadcast: KiB over all links to the last delivery", "members", "members", "KiB", byTopology("KiB")},
+	{"reach-2.svg", "reach.csv", "Broadcast delivered everywhere, 2 of 16 Byzantine and silent",
+		"degree", "links of a member (mean)", "share of graphs", byWay("2")},
+	{"reach-5.svg", "reach.csv", "Broadcast delivered everywhere, 5 of 16 Byzantine and silent",
+		"degree", "links of a member (mean)", "share of graphs", byWay("5")},
+	{"forged.svg", "reach.csv", "Members that believe a lie, with one faulty member too many",
+		"degree", "links of a member (mean)", "share of members", []curve{
+			{"no keys, Dolev, b = 1", map[string]string{"b": "1"}, "forged, Dolev, b+1 faulty"},
+			{"no keys, Dolev, b = 2", map[string]string{"b": "2"}, "forged, Dolev, b+1 faulty"},
+			{"no keys, Dolev, b = 3", map[string]string{"b": "3"}, "forged, Dolev, b+1 faulty"},
+			{"no keys, Dolev, b = 5", map[string]string{"b": "5"}, "forged, Dolev, b+1 faulty"},
+		}},
+	{"cost-latency.svg", "cost.csv", "One broadcast, links of 20 ms: time to the last delivery",
+		"members", "members", "ms", byTopology("latency ms")},
+	{"cost-bytes.svg", "cost.csv", "One broadcast: KiB over all links to the last delivery",
+		"members", "members", "KiB", byTopology("KiB")},
 }
 
 func drawAll(from, to string) error {
@@ -90,9 +95,15 @@ func drawAll(from, to string) error {
 
 // Colours of Okabe and Ito, which colour-blind people tell apart; and dashes.
 var (
-	colours = []color.RGBA{{0, 114, 178, 255}, {0, 158, 115, 255}, {86, 180, 233, 255}, {213, 94, 0, 255}, {204, 121, 167, 255}}
-	dashes  = [][]vg.Length{nil, {vg.Points(6), vg.Points(2)}, {vg.Points(2), vg.Points(2)}, nil, {vg.Points(6), vg.Points(2)}}
-	glyphs  = []draw.GlyphDrawer{draw.CircleGlyph{}, draw.SquareGlyph{}, draw.TriangleGlyph{}, draw.CrossGlyph{}, draw.RingGlyph{}}
+	colours = []color.RGBA{
+		{0, 114, 178, 255}, {0, 158, 115, 255}, {86, 180, 233, 255}, {213, 94, 0, 255}, {204, 121, 167, 255},
+	}
+	dashes = [][]vg.Length{
+		nil, {vg.Points(6), vg.Points(2)}, {vg.Points(2), vg.Points(2)}, nil, {vg.Points(6), vg.Points(2)},
+	}
+	glyphs = []draw.GlyphDrawer{
+		draw.CircleGlyph{}, draw.SquareGlyph{}, draw.TriangleGlyph{}, draw.CrossGlyph{}, draw.RingGlyph{},
+	}
 )
 
 func (f figure) draw(from, to string) error {

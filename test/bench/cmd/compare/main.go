@@ -73,7 +73,8 @@ func run(args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "%s, %s, %s/%s, one thread, processor time; %d rounds of %v\n\n", cpu(), runtime.Version(), runtime.GOOS, runtime.GOARCH, *rounds, *slice)
+	fmt.Fprintf(out, "%s, %s, %s/%s, one thread, processor time; %d rounds of %v\n\n",
+		cpu(), runtime.Version(), runtime.GOOS, runtime.GOARCH, *rounds, *slice)
 	fmt.Fprintln(out, "| operation | t/n | µs | allocs | floor µs | ÷ floor | "+
 		"peer | its µs | its allocs | peer ÷ ours | target |")
 	fmt.Fprintln(out, "|---|---|--:|--:|--:|--:|---|--:|--:|--:|---|")
@@ -89,7 +90,8 @@ func run(args []string, out io.Writer) error {
 		}
 	}
 	if worst.aboveFloor > 0 {
-		fmt.Fprintf(out, "\nFarthest above its floor: %s, %.2f (F1 ≤ %.2f)\n", worst.name, worst.aboveFloor, bench.MaxFloor)
+		fmt.Fprintf(out, "\nFarthest above its floor: %s, %.2f (F1 ≤ %.2f)\n",
+			worst.name, worst.aboveFloor, bench.MaxFloor)
 	}
 	fmt.Fprint(out, "\nPrimitives of the curve library, µs:")
 	for p, cost := range floor.medians() {

@@ -14,11 +14,15 @@ import (
 
 func TestRun(t *testing.T) {
 	var out bytes.Buffer
-	if err := run([]string{"-ops", "nonce|decode-point|dkg-machine", "-sizes", "2/3", "-rounds", "2", "-slice", "1ms", "-peers", ""}, &out); err != nil {
+	args := []string{
+		"-ops", "nonce|decode-point|dkg-machine", "-sizes", "2/3", "-rounds", "2", "-slice", "1ms", "-peers", "",
+	}
+	if err := run(args, &out); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		`(?m)^\| nonce \| 2/3 \| [0-9.]+ \| \d+ \| [0-9.]+ \| [0-9.]+ \| bytemare \| [0-9.]+ \| \d+ \| [0-9.]+ \| S7 ≥ 5\.00: (met|missed) \|$`,
+		`(?m)^\| nonce \| 2/3 \| [0-9.]+ \| \d+ \| [0-9.]+ \| [0-9.]+ \| bytemare \| [0-9.]+ \| \d+ \| [0-9.]+ \| ` +
+			`S7 ≥ 5\.00: (met|missed) \|$`,
 		`(?m)^\| decode-point \| – \| [0-9.]+ \| \d+ \| [0-9.]+ \| [0-9.]+ \| btcec \|`,
 		`(?m)^\| dkg-machine \| 2/3 \| [0-9.]+ \| \d+ \|  \|  \|  \|  \|  \|  \|  \|$`,
 		`(?m)^Farthest above its floor: (nonce 2/3|decode-point), [0-9.]+ \(F1 ≤ 1\.25\)$`,
@@ -31,7 +35,9 @@ func TestRun(t *testing.T) {
 }
 
 func TestRunRefuses(t *testing.T) {
-	for _, args := range []string{"-ops (", "-ops nothing", "-sizes 3", "-sizes 3/5x", "-sizes 1/1", "-sizes 6/5", "-rounds 0", "-slice 0s"} {
+	for _, args := range []string{
+		"-ops (", "-ops nothing", "-sizes 3", "-sizes 3/5x", "-sizes 1/1", "-sizes 6/5", "-rounds 0", "-slice 0s",
+	} {
 		if err := run(strings.Fields(args), new(bytes.Buffer)); err == nil {
 			t.Errorf("%q is accepted", args)
 		}
@@ -118,9 +124,14 @@ func TestOtherProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	takes := func(impl string, each time.Duration) bench.Case {
-		return bench.Case{Op: "x", Impl: impl, Measure: func(n int) (time.Duration, error) { return time.Duration(n) * each, nil }}
+		return bench.Case{Op: "x", Impl: impl, Measure: func(n int) (time.Duration, error) {
+			return time.Duration(n) * each, nil
+		}}
 	}
-	group := []bench.Case{takes(bench.Ours, 2*time.Microsecond), takes(bench.Frost, 6*time.Microsecond), takes(bench.Libsecp, time.Microsecond)}
+	group := []bench.Case{
+		takes(bench.Ours, 2*time.Microsecond), takes(bench.Frost, 6*time.Microsecond),
+		takes(bench.Libsecp, time.Microsecond),
+	}
 	l, err := compare(group, floor, 3, time.Millisecond)
 	if err != nil {
 		t.Fatal(err)
