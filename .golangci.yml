@@ -17,6 +17,7 @@ linters:
     - exhaustive
     - forbidigo
     - govet
+    - lll
     - nolintlint
     - staticcheck
     - unconvert
@@ -48,7 +49,7 @@ linters:
       analyze-types: true
       forbid:
         - { pattern: ^time\.Sleep$, msg: wait for an event or a deadline }
-    lll: # .ci/lint enables it for new and changed lines only
+    lll:
       line-length: 120
       tab-width: 4
     nolintlint:
