@@ -27,3 +27,14 @@ func ExampleHTTPMirror() {
 	fmt.Println("yours:", report.Provisional+report.Credited+report.InFlight, "without a will:", report.Uncovered)
 	fmt.Println("owners unknown:", report.Unknown, "problems:", report.Err())
 }
+
+// A monitor reports why miners cannot rely on a keeper. This keeper's mirror still responds, but has delivered no new
+// statement for 500 blocks.
+func ExampleStatus_Problems() {
+	// A real status comes from Keeper.Status.
+	status := keeper.Status{Statement: pool.Hash{1}, Height: 900_000, NodeHeight: 900_500, Mirrors: []error{nil}}
+	for _, problem := range status.Problems() {
+		fmt.Println(problem)
+	}
+	// Output: its statement is over two days old, so the members are gone or out of reach
+}

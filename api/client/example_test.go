@@ -1,0 +1,35 @@
+package client_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/frostfedtest"
+)
+
+// A program reads a member's status through the socket in the member's data folder. A test cluster takes the place of
+// the daemon here.
+func ExampleNew() {
+	ctx := context.Background()
+	serveAPI := frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.ServeAPI = true })
+	err := frostfedtest.Run(ctx, 2, func(c *frostfedtest.Cluster) error {
+		member := client.New(c.Config("member1").Dir)
+		status, err := member.GetStatus(ctx, &pb.GetStatusRequest{})
+		if err != nil {
+			return err
+		}
+		fmt.Println("network:", status.GetNetwork())
+		fmt.Println("ready:", status.GetReady())
+		return nil
+	}, serveAPI)
+	if err != nil {
+		log.Fatal(err)
+	}
+	// Output:
+	// network: regtest
+	// ready: true
+}
