@@ -11,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/btcsuite/btcd/chainhash/v2"
-
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/release"
@@ -66,7 +64,7 @@ func ledger(ctx context.Context, t *testing.T, m *frostfed.Member) (rows []row) 
 	movements, err := m.Wallet().History(ctx, 0)
 	must(t, "read the ledger", err)
 	for _, m := range movements {
-		rows = append(rows, row{chainhash.Hash(m.TxID).String(), int64(m.In), int64(m.Out), int64(m.Fee)})
+		rows = append(rows, row{m.TxID.String(), int64(m.In), int64(m.Out), int64(m.Fee)})
 	}
 	return rows
 }
