@@ -58,7 +58,8 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 	f.replace(bob, newer, "quorum", doctor.OK, "3 of the other members answer")
 	f.awaitUpgradeWaitsFor("carol", "dave")
 	f.replace(bob, older, "modules", doctor.OK, "treasury 1")
-	f.awaitUpgradeWaitsFor("bob", "carol", "dave")
+	// Only alice reports the upgrade now, because members on the older release ignore f announcements (rule U2).
+	f.Members[alice].Await(`upgrade: .*"treasury" \([^)]*bob`, "status")
 	f.replace(carol, newer, "database", doctor.OK, "reads its format")
 	f.replace(bob, newer, "recovery file", doctor.OK, "verifies")
 	f.awaitUpgradeWaitsFor("dave")
