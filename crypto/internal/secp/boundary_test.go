@@ -53,7 +53,7 @@ var crossings = map[string]struct{ functions, reason string }{
 	"internal/secp/scalar.go": {"Declassify", "whether a scalar is in range, and whether it is 0"},
 	"internal/secp/secret.go": {"Declassify", "products that are published; whether a secret matches its public key"},
 	"internal/secp/schnorr.go": {
-		"BaseMulVartime Declassify DoubleMulVartime MulVartime SecretBaseMul", "signatures and public keys",
+		"Declassify DoubleMulVartime SecretBaseMul", "signatures and public keys",
 	},
 }
 
