@@ -89,22 +89,23 @@ type Report struct {
 type UTXOReport struct {
 	Entry Entry
 
-	// Table is Passed if the shards add up to the UTXO's value and the account owns Amount, which may be 0.
+	// Table has the verdict [Passed] if the shards add up to the UTXO's value and the account owns Amount, which may
+	// be 0.
 	Table  Verdict
 	Amount bitcoin.Sat
 
-	// Will is Passed if the will has valid signatures and pays the account from the outpoint, value and script in the
-	// statement. Rungs then holds the amount that the account receives at each presigned fee rate, starting with the
-	// lowest rate.
+	// Will has the verdict [Passed] if the will has valid signatures and pays the account from the outpoint, value and
+	// script in the statement. Rungs then holds the amount that the account receives at each presigned fee rate,
+	// starting with the lowest rate.
 	Will  Verdict
 	Rungs []bitcoin.Sat
 
-	// Opens is the first block that can hold the will's first transaction. It is 0 unless Will is Passed and the UTXO
-	// is in a block.
+	// Opens is the first block that can hold the will's first transaction. It is 0 unless Will has the verdict [Passed]
+	// and the UTXO is in a block.
 	Opens bitcoin.Height
 
-	// Unspent is Passed if the node has the UTXO with this value and script. Otherwise it is Failed, which means that
-	// the statement is false or out of date, or that the node is behind.
+	// Unspent has the verdict [Passed] if the Bitcoin node has the UTXO with this value and script. The verdict
+	// [Failed] means that the statement is false or out of date, or that the node is behind.
 	Unspent Verdict
 
 	// Err explains why a check failed, or why a requested check could not be made.

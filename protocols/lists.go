@@ -14,7 +14,7 @@ func Map[S, T any](values []S, f func(S) T) (out []T) {
 	return out
 }
 
-// Count returns the number of values for which fits returns true.
+// Count returns the number of values for which the predicate fits returns true.
 func Count[T any](values []T, fits func(T) bool) (n int) {
 	for _, v := range values {
 		if fits(v) {
@@ -40,7 +40,7 @@ func SortedIDs[K ~[32]byte, V any](m map[K]V) []K {
 	return slices.SortedFunc(maps.Keys(m), func(a, b K) int { return bytes.Compare(a[:], b[:]) })
 }
 
-// Find returns the first value for which fits returns true, or the zero value if there is no such value.
+// Find returns the first value for which the predicate fits returns true, or the zero value if there is no such value.
 func Find[T any](values []T, fits func(T) bool) (found T) {
 	if i := slices.IndexFunc(values, fits); i >= 0 {
 		return values[i]

@@ -78,7 +78,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	return waits
 }
 
-// nodes returns the IDs of the accounts for which fits returns true, and their names separated by commas.
+// nodes returns the IDs of the accounts for which the predicate fits returns true, and their names separated by commas.
 func (s *state) nodes(fits func(*account) bool) ([]module.MemberID, string) {
 	var found []*account
 	for _, a := range s.accounts {

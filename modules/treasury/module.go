@@ -59,8 +59,8 @@ type state struct {
 	// nextChange is the index of the next payment's first change address.
 	nextChange uint32
 
-	// plannedFor holds the conditions under which the entire queue was last examined. While the conditions are
-	// unchanged, only new payouts need to be examined.
+	// plannedFor holds the conditions under which the module last examined the entire queue of payouts to plan
+	// payments. While the conditions are unchanged, only new payouts need to be examined.
 	plannedFor conditions
 
 	// blocker is the number of the payout at which the last examination of the queue stopped, or 0. Later payouts are

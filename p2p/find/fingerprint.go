@@ -13,9 +13,9 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Any peer can announce itself under the key of a federation. The key of a fingerprint is different: it contains the
-// fingerprint, so a server can check that a record comes from the peer with that fingerprint. An attacker that learns
-// the key can neither evict the record nor hide it among other records.
+// Any peer can announce itself under a federation's DHT key. The DHT key for a peer's fingerprint is safer: it contains
+// the fingerprint, so a DHT server can check that a record comes from the peer with that fingerprint. An attacker that
+// learns the key can neither evict the record nor hide it among other records.
 const fingerprintTag = "frostfed/fingerprint/1"
 
 // fingerprintPrefix is what precedes the fingerprint in such a key: the header of an identity multihash, and the tag.
@@ -29,8 +29,8 @@ func fingerprintKey(fp protocols.Fingerprint) cid.Cid {
 	return cid.NewCidV1(cid.Raw, multihash.Multihash(fingerprintPrefix+string(fp[:])))
 }
 
-// keyOf returns the key of a fingerprint in the DHT that this node uses. The servers of the public DHT check nothing,
-// so there the key is a hash, which does not show them the tag.
+// keyOf returns the look-up key for a peer's fingerprint in the DHT that this node uses. The servers of the public DHT
+// check nothing, so there the key is a hash, which does not show them the tag.
 func (f *Finder) keyOf(fp protocols.Fingerprint) cid.Cid {
 	if f.cfg.Public {
 		return hashKey(fingerprintTag + string(fp[:]))

@@ -43,8 +43,8 @@ type Position struct {
 	// Tip is the height of the node's newest block.
 	Tip bitcoin.Height
 
-	// Block is Passed if the best chain holds the statement's block, and Failed if it has another block at that height.
-	// It is NotChecked if the chain is shorter.
+	// Block has the verdict Passed if the best chain holds the statement's block, and the verdict Failed if that chain
+	// has another block at that height. It is NotChecked if the chain is shorter.
 	Block pool.Verdict
 
 	// FeeRate is the node's estimate, or 0 if it has none.

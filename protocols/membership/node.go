@@ -111,7 +111,7 @@ func (list nodes) find(id module.MemberID) *Node {
 	return protocols.Find(list, func(n *Node) bool { return n.ID == id })
 }
 
-// filter returns a new list of the nodes for which fits returns true.
+// filter returns a new list of the nodes for which the predicate fits returns true.
 func (list nodes) filter(fits func(*Node) bool) nodes {
 	return slices.DeleteFunc(slices.Clone(list), func(n *Node) bool { return !fits(n) })
 }

@@ -77,7 +77,7 @@ func Lies(o GraphOptions, progress Progress) LiesResult {
 
 func liesRow(o GraphOptions, degree float64, b, lie int) LiesRow {
 	row := LiesRow{Degree: degree, Faulty: b, Lie: lieNames[lie]}
-	// Every kind of false claim is tested with the same graphs and the same Byzantine members.
+	// Every way of advertising false links is tested with the same graphs and the same Byzantine members.
 	rng := rand.New(seeded(o.Seed, "lies", o.Members, degree, b))
 	var count lieCount
 	for run := range o.Runs {
