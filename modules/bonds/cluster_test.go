@@ -245,7 +245,7 @@ func (w *world) exit(m *member, claims []bond.UTXO, path bitcoin.Path) *wire.Msg
 	claims, err := bond.DecodeUTXOs(bond.EncodeUTXOs(claims))
 	w.must(err)
 	claims = slices.DeleteFunc(claims, func(u bond.UTXO) bool {
-		utxo, ok := w.market.Coin(u.OutPoint)
+		utxo, ok := w.market.TXO(u.OutPoint)
 		return !ok || utxo.SpentAt != 0 || u.Lock.Path != path
 	})
 	if len(claims) != 1 {
@@ -291,7 +291,7 @@ func (w *world) verify(length int) []bond.Verified {
 	if err != nil || len(history) != length {
 		w.t.Fatalf("an outsider verifies %d transitions with error %v, want %d", len(history), err, length)
 	}
-	if utxo, _ := w.market.Coin(history[length-1].OutPoint()); utxo.SpentAt != 0 {
+	if utxo, _ := w.market.TXO(history[length-1].OutPoint()); utxo.SpentAt != 0 {
 		w.t.Fatalf("the state output of the last verified transition is spent at height %d", utxo.SpentAt)
 	}
 

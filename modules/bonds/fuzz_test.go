@@ -163,7 +163,7 @@ func (w *world) act(random *rand.Rand, kept []*wire.MsgTx, maxDepth int) {
 
 func (w *world) hasUnspentClaim(m *member, path bitcoin.Path) bool {
 	for _, u := range w.claims(m) {
-		if utxo, ok := w.market.Coin(u.OutPoint); ok && utxo.SpentAt == 0 && u.Lock.Path == path {
+		if utxo, ok := w.market.TXO(u.OutPoint); ok && utxo.SpentAt == 0 && u.Lock.Path == path {
 			return true
 		}
 	}

@@ -410,7 +410,7 @@ func (w *world) check(index int, name string) *pool.Report {
 type utxoSet struct{ market *market.Market }
 
 func (s utxoSet) Output(op wire.OutPoint) (*pool.Unspent, error) {
-	utxo, ok := s.market.Coin(op)
+	utxo, ok := s.market.TXO(op)
 	if !ok || utxo.SpentAt != 0 {
 		return nil, nil
 	}
@@ -467,7 +467,7 @@ func (w *world) checkAccounts() map[pool.AccountID]bitcoin.Sat {
 	var held, booked bitcoin.Sat
 	for _, u := range w.hub().UTXOs() {
 		table := w.hub().Table(u.OutPoint)
-		if utxo, ok := w.market.Coin(u.OutPoint); !ok || utxo.SpentAt != 0 || utxo.Value != u.Value {
+		if utxo, ok := w.market.TXO(u.OutPoint); !ok || utxo.SpentAt != 0 || utxo.Value != u.Value {
 			w.t.Fatalf("the hub holds %+v, and the market has %+v", u, utxo)
 		}
 		if sum := table.Sum(); sum != u.Value && (u.State != pool.Undecided || sum != 0) {

@@ -408,7 +408,7 @@ func (w *world) wantWait(when string, id wallet.PaymentID, want string) module.W
 
 func (w *world) wantPaid(payee string, want ...bitcoin.Sat) {
 	w.t.Helper()
-	got := protocols.Map(w.market.Received(market.Script(payee)), func(c market.Coin) bitcoin.Sat { return c.Value })
+	got := protocols.Map(w.market.Received(market.Script(payee)), func(c market.TXO) bitcoin.Sat { return c.Value })
 	if !slices.Equal(got, want) {
 		w.t.Fatalf("%s has received %v, want %v", payee, got, want)
 	}

@@ -47,14 +47,14 @@ func TestWithheldSignaturesPayOnceAndBlockNothing(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000, 900_000)
 	for _, node := range w.nodes {
-		node.Swallows = true // so the faulty member alone decides what miners see
+		node.NoRelay = true // so the faulty member alone decides what miners see
 	}
 	id := w.pay("alice", 300_000)
 	w.idle(4)
 	w.wantAttempts("after four blocks", id, 3)
 	kept := protocols.Map(w.payment(id).Attempts, w.signed)
 	for _, node := range w.nodes {
-		node.Swallows = false
+		node.NoRelay = false
 	}
 	w.Rotate()
 	other := w.pay("bob", 200_000)

@@ -36,20 +36,20 @@ func (m *Market) validate(tx *wire.MsgTx, allowUnconfirmed bool) (*entry, error)
 	}
 	e := &entry{tx: wrapped.MsgTx(), id: *wrapped.Hash(), size: Size(tx)}
 	for _, in := range tx.TxIn {
-		coin, ok := m.coins[in.PreviousOutPoint]
+		txo, ok := m.txos[in.PreviousOutPoint]
 		if !ok && allowUnconfirmed {
-			coin, ok = m.pool.output(in.PreviousOutPoint, m.Height()+1)
+			txo, ok = m.pool.output(in.PreviousOutPoint, m.Height()+1)
 		}
 		switch {
-		case !ok || coin.SpentAt != 0:
+		case !ok || txo.SpentAt != 0:
 			return nil, fmt.Errorf("%w: %v", ErrMissingInputs, in.PreviousOutPoint)
-		case coin.Coinbase && m.Height()+1 < coin.Height+coinbaseMaturity:
+		case txo.Coinbase && m.Height()+1 < txo.Height+coinbaseMaturity:
 			return nil, ErrImmature
-		case tx.Version >= 2 && m.isLocked(in.Sequence, coin.Height):
+		case tx.Version >= 2 && m.isLocked(in.Sequence, txo.Height):
 			return nil, ErrSequenceLock
 		}
-		e.prevouts = append(e.prevouts, Output(coin.Script, coin.Value))
-		e.fee += coin.Value
+		e.prevouts = append(e.prevouts, Output(txo.Script, txo.Value))
+		e.fee += txo.Value
 	}
 	for _, out := range tx.TxOut {
 		e.fee -= bitcoin.Sat(out.Value)

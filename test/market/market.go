@@ -50,8 +50,8 @@ type Market struct {
 	chain  []*block                  // the best chain; the index is the height
 	blocks map[chainhash.Hash]*block // all blocks, including those that have left the best chain
 
-	// coins holds every output of the best chain, spent or not, and the initial outputs of third parties.
-	coins map[wire.OutPoint]Coin
+	// txos holds every output of the best chain, spent or not, and the initial outputs of third parties.
+	txos map[wire.OutPoint]TXO
 
 	// confirmed holds the height of each transaction of the best chain.
 	confirmed map[chainhash.Hash]bitcoin.Height
@@ -77,8 +77,8 @@ type block struct {
 	ids  []chainhash.Hash // of the transactions
 }
 
-// A Coin is an output in the best chain.
-type Coin struct {
+// A TXO is a transaction output in the best chain, spent or not.
+type TXO struct {
 	OutPoint wire.OutPoint
 	Value    bitcoin.Sat
 	Script   []byte
@@ -100,7 +100,7 @@ func New(cfg Config) *Market {
 		fees:        FeesAt(bitcoin.PerVByte(2)),
 		chain:       []*block{genesis},
 		blocks:      map[chainhash.Hash]*block{genesis.hash: genesis},
-		coins:       make(map[wire.OutPoint]Coin),
+		txos:        make(map[wire.OutPoint]TXO),
 		confirmed:   make(map[chainhash.Hash]bitcoin.Height),
 		trusted:     make(map[chainhash.Hash]bool),
 		prioritised: make(map[chainhash.Hash]bool),
@@ -114,7 +114,7 @@ func New(cfg Config) *Market {
 func (m *Market) Fork() *Market {
 	fork := *m
 	fork.OnTip, fork.pool = nil, m.pool.clone()
-	fork.chain, fork.blocks, fork.coins = slices.Clone(m.chain), maps.Clone(m.blocks), maps.Clone(m.coins)
+	fork.chain, fork.blocks, fork.txos = slices.Clone(m.chain), maps.Clone(m.blocks), maps.Clone(m.txos)
 	fork.confirmed = maps.Clone(m.confirmed)
 	return &fork
 }
@@ -136,32 +136,32 @@ func (m *Market) Depth(txid chainhash.Hash) int {
 	return 0
 }
 
-// Coin returns an output of the best chain, which may be spent.
-func (m *Market) Coin(outpoint wire.OutPoint) (Coin, bool) {
-	coin, ok := m.coins[outpoint]
-	return coin, ok
+// TXO returns an output of the best chain, which may be spent.
+func (m *Market) TXO(outpoint wire.OutPoint) (TXO, bool) {
+	txo, ok := m.txos[outpoint]
+	return txo, ok
 }
 
 // Received returns the outputs of the best chain that pay a script, spent or not, oldest first.
-func (m *Market) Received(script []byte) []Coin {
-	var coins []Coin
+func (m *Market) Received(script []byte) []TXO {
+	var txos []TXO
 	for _, b := range m.chain[1:] {
 		for i, tx := range b.Transactions {
 			for index, out := range tx.TxOut {
 				if slices.Equal(out.PkScript, script) {
-					coins = append(coins, m.coins[wire.OutPoint{Hash: b.ids[i], Index: uint32(index)}])
+					txos = append(txos, m.txos[wire.OutPoint{Hash: b.ids[i], Index: uint32(index)}])
 				}
 			}
 		}
 	}
-	return coins
+	return txos
 }
 
 // Balance returns the sum of the unspent outputs of the best chain that pay a script.
 func (m *Market) Balance(script []byte) (sum bitcoin.Sat) {
-	for _, coin := range m.Received(script) {
-		if coin.SpentAt == 0 {
-			sum += coin.Value
+	for _, txo := range m.Received(script) {
+		if txo.SpentAt == 0 {
+			sum += txo.Value
 		}
 	}
 	return sum
@@ -304,7 +304,7 @@ func (m *Market) connect(b *block, tx *wire.MsgTx, id chainhash.Hash) {
 	}
 	for i, out := range tx.TxOut {
 		outpoint := wire.OutPoint{Hash: id, Index: uint32(i)}
-		m.coins[outpoint] = Coin{
+		m.txos[outpoint] = TXO{
 			OutPoint: outpoint, Value: bitcoin.Sat(out.Value), Script: out.PkScript,
 			Height: height, Coinbase: isCoinbase,
 		}
@@ -316,7 +316,7 @@ func (m *Market) disconnect(b *block) {
 	for i, tx := range slices.Backward(b.Transactions) {
 		delete(m.confirmed, b.ids[i])
 		for index := range tx.TxOut {
-			delete(m.coins, wire.OutPoint{Hash: b.ids[i], Index: uint32(index)})
+			delete(m.txos, wire.OutPoint{Hash: b.ids[i], Index: uint32(index)})
 		}
 		if i > 0 {
 			m.markSpent(tx, chainhash.Hash{}, 0)
@@ -326,9 +326,9 @@ func (m *Market) disconnect(b *block) {
 
 func (m *Market) markSpent(tx *wire.MsgTx, by chainhash.Hash, at bitcoin.Height) {
 	for _, in := range tx.TxIn {
-		coin := m.coins[in.PreviousOutPoint]
-		coin.SpentBy, coin.SpentAt = by, at
-		m.coins[in.PreviousOutPoint] = coin
+		txo := m.txos[in.PreviousOutPoint]
+		txo.SpentBy, txo.SpentAt = by, at
+		m.txos[in.PreviousOutPoint] = txo
 	}
 }
 

@@ -21,8 +21,8 @@ var (
 )
 
 // payout returns a transaction that pays two payees from a UTXO of 1,000,000 sat.
-func payout(m *market.Market, coin wire.OutPoint, version int32, satPerVByte int64) *wire.MsgTx {
-	tx := m.Spend([]wire.OutPoint{coin}, market.Output(payee, 10_000), market.Output(payee, 990_000))
+func payout(m *market.Market, utxo wire.OutPoint, version int32, satPerVByte int64) *wire.MsgTx {
+	tx := m.Spend([]wire.OutPoint{utxo}, market.Output(payee, 10_000), market.Output(payee, 990_000))
 	tx.Version = version
 	tx.TxOut[1].Value -= satPerVByte * market.Size(tx)
 	return tx
@@ -31,9 +31,9 @@ func payout(m *market.Market, coin wire.OutPoint, version int32, satPerVByte int
 func funded() (*market.Market, wire.OutPoint) {
 	m := market.New(market.Config{})
 	m.SetFees(market.Fees{Clearing: bitcoin.PerVByte(10), Floor: bitcoin.PerVByte(1)})
-	coin := m.Pay(wallet, 1_000_000)
+	utxo := m.Pay(wallet, 1_000_000)
 	m.Mine(1)
-	return m, coin
+	return m, utxo
 }
 
 func expect(t *testing.T, what string, got, want error) {
@@ -48,8 +48,8 @@ func output(tx *wire.MsgTx, index uint32) wire.OutPoint {
 }
 
 func TestBlocksTakeWhatPaysTheClearingRate(t *testing.T) {
-	m, coin := funded()
-	cheap := payout(m, coin, 2, 9)
+	m, utxo := funded()
+	cheap := payout(m, utxo, 2, 9)
 	expect(t, "submit", m.Submit(cheap), nil)
 	m.Mine(1)
 	if !m.InMempool(cheap.TxHash()) {
@@ -61,7 +61,7 @@ func TestBlocksTakeWhatPaysTheClearingRate(t *testing.T) {
 		t.Fatalf("with a paying child the transaction has depth %d, want 2 and the money moved", got)
 	}
 	expect(t, "the confirmed transaction again", m.Submit(cheap), nil)
-	expect(t, "a double spend", m.Submit(payout(m, coin, 2, 50)), market.ErrMissingInputs)
+	expect(t, "a double spend", m.Submit(payout(m, utxo, 2, 50)), market.ErrMissingInputs)
 }
 
 func TestHeadersAreValidOnRegtest(t *testing.T) {
@@ -77,16 +77,16 @@ func TestHeadersAreValidOnRegtest(t *testing.T) {
 }
 
 func TestVersion2CanBePinnedWithoutBound(t *testing.T) {
-	m, coin := funded()
-	tx := payout(m, coin, 2, 1)
+	m, utxo := funded()
+	tx := payout(m, utxo, 2, 1)
 	expect(t, "submit", m.Submit(tx), nil)
 	expect(t, "pin", m.Pin(output(tx, 0), bitcoin.PerVByte(2)), nil)
-	expect(t, "replacement at 50 sat/vB", m.Submit(payout(m, coin, 2, 50)), market.ErrReplacement)
+	expect(t, "replacement at 50 sat/vB", m.Submit(payout(m, utxo, 2, 50)), market.ErrReplacement)
 }
 
 func TestTRUCBoundsPinning(t *testing.T) {
-	m, coin := funded()
-	tx := payout(m, coin, 3, 1)
+	m, utxo := funded()
+	tx := payout(m, utxo, 3, 1)
 	expect(t, "submit", m.Submit(tx), nil)
 	expect(t, "a child of 1,001 vB", m.Submit(m.Child(tx, 0, 1001, 5000)), market.ErrTRUC)
 	old := m.Child(tx, 0, 200, 5000)
@@ -101,9 +101,9 @@ func TestTRUCBoundsPinning(t *testing.T) {
 	}
 	expect(t, "a grandchild", m.Submit(m.Child(pin, 0, 200, 5000)), market.ErrTRUC)
 	expect(t, "a cheap sibling", m.Submit(m.Child(tx, 1, 200, 5000)), market.ErrReplacement)
-	expect(t, "twice the market", m.Submit(payout(m, coin, 3, 20)), market.ErrReplacement)
+	expect(t, "twice the market", m.Submit(payout(m, utxo, 3, 20)), market.ErrReplacement)
 
-	ceiling := payout(m, coin, 3, 20)
+	ceiling := payout(m, utxo, 3, 20)
 	ceiling.TxOut[1].Value -= 10 * 1000
 	expect(t, "twice the market and 1,000 vB", m.Submit(ceiling), nil)
 	if len(m.Mempool()) != 1 {
@@ -112,8 +112,8 @@ func TestTRUCBoundsPinning(t *testing.T) {
 }
 
 func TestRisingFloorEvictsAndAnAnchorHelps(t *testing.T) {
-	m, coin := funded()
-	tx := payout(m, coin, 3, 2)
+	m, utxo := funded()
+	tx := payout(m, utxo, 3, 2)
 	tx.AddTxOut(market.Output(anchor, 239))
 	tx.TxOut[1].Value -= 240
 	expect(t, "an anchor of 239 sat", m.Submit(tx), market.ErrDust)
@@ -122,11 +122,11 @@ func TestRisingFloorEvictsAndAnAnchorHelps(t *testing.T) {
 
 	m.SetFeeRate(bitcoin.PerVByte(30))
 	expect(t, "after the eviction", m.Submit(tx), market.ErrBelowFloor)
-	expect(t, "a poor child", m.SubmitPackage(tx, m.Child(tx, 2, 200, 1800)), market.ErrBelowFloor)
+	expect(t, "a child with a low fee", m.SubmitPackage(tx, m.Child(tx, 2, 200, 1800)), market.ErrBelowFloor)
 	if len(m.Mempool()) != 0 {
 		t.Fatal("a refused package stays in the mempool")
 	}
-	expect(t, "a rich child", m.SubmitPackage(tx, m.Child(tx, 2, 200, 12_000)), nil)
+	expect(t, "a child with a high fee", m.SubmitPackage(tx, m.Child(tx, 2, 200, 12_000)), nil)
 }
 
 func TestLocksOpenAtTheRightBlock(t *testing.T) {
@@ -139,8 +139,8 @@ func TestLocksOpenAtTheRightBlock(t *testing.T) {
 		"time":            {func(tx *wire.MsgTx) { tx.LockTime = market.FirstTime + 6000 }, 16, market.ErrNotFinal},
 		"relative height": {func(tx *wire.MsgTx) { tx.TxIn[0].Sequence = 10 }, 9, market.ErrSequenceLock},
 	} {
-		m, coin := funded()
-		tx := payout(m, coin, 2, 10)
+		m, utxo := funded()
+		tx := payout(m, utxo, 2, 10)
 		c.lock(tx)
 		m.Mine(c.blocks - 1)
 		expect(t, name+", one block early", m.Submit(tx), c.err)
@@ -157,8 +157,8 @@ func TestLocksOpenAtTheRightBlock(t *testing.T) {
 }
 
 func TestReorganisationReturnsOnlyValidTransactions(t *testing.T) {
-	m, coin := funded()
-	tx := payout(m, coin, 2, 10)
+	m, utxo := funded()
+	tx := payout(m, utxo, 2, 10)
 	expect(t, "submit", m.Submit(tx), nil)
 	m.Mine(1)
 	_, before := m.Tip()
@@ -171,8 +171,8 @@ func TestReorganisationReturnsOnlyValidTransactions(t *testing.T) {
 		t.Fatalf("height %d with %d unconfirmed transactions, want 3 with 2", m.Height(), len(m.Mempool()))
 	}
 	m.Mine(1)
-	expect(t, "double-spend the deposit", m.Reorg(1, m.DoubleSpend(coin.Hash)), nil)
-	if _, exists := m.Coin(coin); exists || len(m.Mempool()) != 0 {
+	expect(t, "double-spend the deposit", m.Reorg(1, m.DoubleSpend(utxo.Hash)), nil)
+	if _, exists := m.TXO(utxo); exists || len(m.Mempool()) != 0 {
 		t.Fatal("the deposit or its child has survived a double spend")
 	}
 }
@@ -181,10 +181,10 @@ func TestScriptsAreVerifiedOnRequest(t *testing.T) {
 	m := market.New(market.Config{VerifyScripts: true})
 	secret, public := btcec.PrivKeyFromBytes([]byte("secret"))
 	script, _ := txscript.PayToTaprootScript(txscript.ComputeTaprootKeyNoScript(public))
-	coin := m.Pay(script, 1_000_000)
+	utxo := m.Pay(script, 1_000_000)
 	m.Mine(1)
 
-	tx := payout(m, coin, 3, 10)
+	tx := payout(m, utxo, 3, 10)
 	expect(t, "a false signature", m.Submit(tx), market.ErrScript)
 	_, err := m.MineBlock(market.Template{Txs: []*wire.MsgTx{tx}})
 	expect(t, "a false signature in a block", err, market.ErrScript)
@@ -195,9 +195,9 @@ func TestScriptsAreVerifiedOnRequest(t *testing.T) {
 	expect(t, "the right signature", m.Submit(tx), nil)
 }
 
-func TestNodesLagFailAndLie(t *testing.T) {
-	m, coin := funded()
-	node, tx := m.NewNode(), payout(m, coin, 3, 10)
+func TestNodesLagFailAndFollowForks(t *testing.T) {
+	m, utxo := funded()
+	node, tx := m.NewNode(), payout(m, utxo, 3, 10)
 	node.NoTRUC = true
 	expect(t, "version 3 at a node without TRUC", node.Submit(tx), market.ErrVersion)
 	node.NoTRUC = false
@@ -205,8 +205,8 @@ func TestNodesLagFailAndLie(t *testing.T) {
 	m.Mine(1)
 	for lag, want := range []bool{false, true, false} {
 		node.Lag = lag
-		if _, got, _ := node.Unspent(coin); got != want {
-			t.Errorf("with a lag of %d blocks the coin is unspent: %v, want %v", lag, got, want)
+		if _, got, _ := node.Unspent(utxo); got != want {
+			t.Errorf("with a lag of %d blocks the output is unspent: %v, want %v", lag, got, want)
 		}
 	}
 	_, err := node.BlockHash(1)

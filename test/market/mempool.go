@@ -85,13 +85,13 @@ func (p *mempool) clone() mempool {
 func (p *mempool) inOrder() family { return slices.SortedFunc(maps.Values(p.entries), byArrival) }
 
 // output returns an unconfirmed output as if the block at a height held it.
-func (p *mempool) output(outpoint wire.OutPoint, height bitcoin.Height) (Coin, bool) {
+func (p *mempool) output(outpoint wire.OutPoint, height bitcoin.Height) (TXO, bool) {
 	e := p.entries[outpoint.Hash]
 	if e == nil || int(outpoint.Index) >= len(e.tx.TxOut) {
-		return Coin{}, false
+		return TXO{}, false
 	}
 	out := e.tx.TxOut[outpoint.Index]
-	return Coin{OutPoint: outpoint, Value: bitcoin.Sat(out.Value), Script: out.PkScript, Height: height}, true
+	return TXO{OutPoint: outpoint, Value: bitcoin.Sat(out.Value), Script: out.PkScript, Height: height}, true
 }
 
 func (p *mempool) parents(e *entry) (parents family) {

@@ -37,8 +37,8 @@ type Node struct {
 	// NoTRUC makes the node refuse transactions of version 3, as btcd does.
 	NoTRUC bool
 
-	// Swallows makes the node accept every transaction and relay none.
-	Swallows bool
+	// NoRelay makes the node accept every transaction and relay none.
+	NoRelay bool
 
 	// Tamper, if set, may change a copy of each block before the node returns it.
 	Tamper func(*wire.MsgBlock)
@@ -113,11 +113,11 @@ func (n *Node) Unspent(outpoint wire.OutPoint) (chain.UTXO, bool, error) {
 	if err := n.call(); err != nil {
 		return chain.UTXO{}, false, err
 	}
-	coin, ok := n.Market.coins[outpoint]
-	if !ok || coin.Height > n.height() || coin.SpentAt != 0 && coin.SpentAt <= n.height() {
+	txo, ok := n.Market.txos[outpoint]
+	if !ok || txo.Height > n.height() || txo.SpentAt != 0 && txo.SpentAt <= n.height() {
 		return chain.UTXO{}, false, nil
 	}
-	utxo := chain.UTXO{Value: coin.Value, Script: coin.Script, Height: coin.Height, Coinbase: coin.Coinbase}
+	utxo := chain.UTXO{Value: txo.Value, Script: txo.Script, Height: txo.Height, Coinbase: txo.Coinbase}
 	if spender := n.Market.pool.spenders[outpoint]; spender != nil {
 		utxo.Spender = spender.id
 	}
@@ -132,7 +132,7 @@ func (n *Node) Submit(tx *wire.MsgTx) error {
 		return err
 	case n.NoTRUC && tx.Version == trucVersion:
 		err = ErrVersion
-	case !n.Swallows:
+	case !n.NoRelay:
 		err = n.Market.Submit(tx)
 	}
 	if n.OnSubmit != nil {

@@ -132,13 +132,13 @@ func (a *audit) derive(key int, path bitcoin.Path) []byte {
 }
 
 // unspent returns an account's UTXOs in the best chain, without dust.
-func (a *audit) unspent(account string) (coins []market.Coin) {
+func (a *audit) unspent(account string) (coins []market.TXO) {
 	for _, address := range a.ours {
 		if address.account == account {
 			coins = append(coins, a.coins(address.script)...)
 		}
 	}
-	return filter(coins, func(coin market.Coin) bool { return coin.SpentAt == 0 && coin.Value >= chain.DustLimit })
+	return filter(coins, func(coin market.TXO) bool { return coin.SpentAt == 0 && coin.Value >= chain.DustLimit })
 }
 
 func (a *audit) requireSweep(outpoint wire.OutPoint, value bitcoin.Sat) {

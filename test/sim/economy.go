@@ -325,9 +325,9 @@ func (w *World) Mislead(n *Node, d Time) {
 }
 
 // coins returns the outputs of the best chain that pay a script, spent or not.
-func (e *economy) coins(script []byte) (coins []market.Coin) {
+func (e *economy) coins(script []byte) (coins []market.TXO) {
 	for _, outpoint := range e.paidTo[string(script)] {
-		if coin, ok := e.market.Coin(outpoint); ok {
+		if coin, ok := e.market.TXO(outpoint); ok {
 			coins = append(coins, coin)
 		}
 	}
@@ -343,14 +343,14 @@ func (e *economy) received(script []byte) (sum bitcoin.Sat) {
 }
 
 func (e *economy) isUnspent(outpoint wire.OutPoint) bool {
-	coin, ok := e.market.Coin(outpoint)
+	coin, ok := e.market.TXO(outpoint)
 	return ok && coin.SpentAt == 0
 }
 
 // conflictDepth returns the depth of the deepest transaction that keeps a spender from spending an output, because it
 // spends that output or an input of one of its ancestors. It returns 0 if there is none.
 func (e *economy) conflictDepth(outpoint wire.OutPoint, spender chainhash.Hash) (depth int) {
-	if coin, ok := e.market.Coin(outpoint); ok {
+	if coin, ok := e.market.TXO(outpoint); ok {
 		if coin.SpentBy == spender {
 			return 0
 		}

@@ -43,7 +43,7 @@ var BankSignatures = Tactic{Name: "bank signatures", move: (*agent).bank, mine: 
 // bank takes the signed attempts out of the node's own Core.
 func (a *agent) bank() {
 	n, audit := a.node, &a.world.economy.audit
-	n.Bitcoin.Swallows = true
+	n.Bitcoin.NoRelay = true
 	for _, p := range filter(audit.payments, (*payment).isUnconfirmed) {
 		if n.process == nil || p.newest().signed != nil {
 			continue
@@ -114,7 +114,7 @@ func (a *agent) takesChance() bool {
 func (a *agent) greedyOp() replica.Op {
 	w, e := a.world, a.world.economy
 	thief := market.Script("adversary")
-	coin := pick(w, append(e.audit.unspent(pick(w, []string{treasury.Name, hub.Name})), market.Coin{Value: BTC}))
+	coin := pick(w, append(e.audit.unspent(pick(w, []string{treasury.Name, hub.Name})), market.TXO{Value: BTC}))
 	const maxPayouts = 20
 	if len(e.clients.payouts) == 0 || len(e.clients.payouts) < maxPayouts && w.chance(8) {
 		e.clients.newPayout(1, BTC/100, byte(w.random.IntN(everybody)))

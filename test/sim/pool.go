@@ -262,7 +262,7 @@ func (p *miningPool) hasAllWills() bool {
 	if p.keeper != nil {
 		entries = p.keeper.Entries()
 	}
-	return !slices.ContainsFunc(p.audit.unspent(hub.Name), func(coin market.Coin) bool {
+	return !slices.ContainsFunc(p.audit.unspent(hub.Name), func(coin market.TXO) bool {
 		hasWill := func(e pool.Entry) bool { return e.OutPoint == coin.OutPoint && e.Will != pool.Hash{} }
 		return coin.Value >= largeUTXO && !p.mayOpen && !slices.ContainsFunc(entries, hasWill)
 	})
@@ -270,7 +270,7 @@ func (p *miningPool) hasAllWills() bool {
 
 // Output implements pool.Node for the keeper.
 func (p *miningPool) Output(outpoint wire.OutPoint) (*pool.Unspent, error) {
-	coin, ok := p.market.Coin(outpoint)
+	coin, ok := p.market.TXO(outpoint)
 	if !ok || coin.SpentAt != 0 {
 		return nil, nil
 	}
@@ -288,7 +288,7 @@ func (p *miningPool) sendWills() {
 		p.world.failf("the keeper fails: %v", err)
 	}
 	for _, tx := range txs {
-		if coin, _ := p.market.Coin(tx.TxIn[0].PreviousOutPoint); coin.Value >= largeUTXO && !p.mayOpen {
+		if coin, _ := p.market.TXO(tx.TxIn[0].PreviousOutPoint); coin.Value >= largeUTXO && !p.mayOpen {
 			p.world.failf("I9: the will of %v is open although the members run", coin.OutPoint)
 		}
 		_ = p.market.Submit(tx) // The keeper sends it again after the next block.

@@ -123,8 +123,8 @@ func Elements(message []byte, after int) (out [][]byte, ok bool) {
 	return out, true
 }
 
-// eraTag is the length of the prefix that identifies a message's epoch. Notices have no such prefix.
-const eraTag = 8
+// epochTagSize is the length of the prefix that identifies a message's epoch. Notices have no such prefix.
+const epochTagSize = 8
 
 // Tap observes the frames of a running federation. Its methods may be called from any goroutine.
 type Tap struct {
@@ -154,10 +154,10 @@ func (t *Tap) Frame(from, to protocols.NodeID, p protocols.Protocol, frame []byt
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, msg := range acked.Messages(frame) {
-		if len(msg) <= eraTag+32 {
+		if len(msg) <= epochTagSize+32 {
 			continue
 		}
-		msg = msg[eraTag:]
+		msg = msg[epochTagSize:]
 		if msg[0] == PSig && t.Signs != nil {
 			t.Signs(from, [32]byte(msg[1:]))
 		}

@@ -18,7 +18,7 @@ func frame(messages ...[]byte) []byte {
 	for _, m := range messages {
 		b.AddUint8(0)
 		b.AddUint16LengthPrefixed(func(b *cryptobyte.Builder) {
-			b.AddBytes(make([]byte, eraTag))
+			b.AddBytes(make([]byte, epochTagSize))
 			b.AddBytes(m)
 		})
 	}

@@ -12,11 +12,11 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-// strangersFee is the fee of a third party's payment. Blocks include such a payment at any fee.
-const strangersFee = 1000
+// thirdPartyFee is the fee of a third party's payment. Blocks include such a payment at any fee.
+const thirdPartyFee = 1000
 
 // fundingScript locks the initial outputs of third parties. Any witness spends them.
-var fundingScript = Script("stranger")
+var fundingScript = Script("third party")
 
 // Script returns the P2WPKH script of a named third party. Nobody has its key.
 func Script(name string) []byte {
@@ -38,11 +38,11 @@ func Output(script []byte, value bitcoin.Sat) *wire.TxOut { return wire.NewTxOut
 
 // Fund returns a new UTXO of a third party, which counts as part of the genesis block. Any witness spends it, so it can
 // be the foreign input of a PSBT.
-func (m *Market) Fund(value bitcoin.Sat) Coin {
+func (m *Market) Fund(value bitcoin.Sat) TXO {
 	*m.serial++
 	outpoint := wire.OutPoint{Hash: sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(*m.serial)))}
-	m.coins[outpoint] = Coin{OutPoint: outpoint, Value: value, Script: fundingScript}
-	return m.coins[outpoint]
+	m.txos[outpoint] = TXO{OutPoint: outpoint, Value: value, Script: fundingScript}
+	return m.txos[outpoint]
 }
 
 // Pay puts a third party's payment into the mempool, and returns the output that pays the script. See [Market.PayMany].
@@ -54,14 +54,14 @@ func (m *Market) Pay(script []byte, value bitcoin.Sat) wire.OutPoint {
 // standard, so it can contain dust. The next ordinary block includes it at any fee. PayMany panics if the transaction
 // is invalid.
 func (m *Market) PayMany(outputs ...*wire.TxOut) *wire.MsgTx {
-	sum := bitcoin.Sat(strangersFee)
+	sum := bitcoin.Sat(thirdPartyFee)
 	for _, out := range outputs {
 		sum += bitcoin.Sat(out.Value)
 	}
 	tx := m.Spend([]wire.OutPoint{m.Fund(sum).OutPoint}, outputs...)
 	e, err := m.validate(tx, false)
 	if err != nil {
-		panic(fmt.Sprintf("market: a stranger's payment is invalid: %v", err))
+		panic(fmt.Sprintf("market: a third party's payment is invalid: %v", err))
 	}
 	m.prioritised[e.id] = true
 	m.pool.add(e)
@@ -85,7 +85,7 @@ func (m *Market) Trust(tx *wire.MsgTx) *wire.MsgTx {
 // best chain.
 func (m *Market) DoubleSpend(txid chainhash.Hash) *wire.MsgTx {
 	input := m.Tx(txid).TxIn[0].PreviousOutPoint
-	return m.Spend([]wire.OutPoint{input}, Output(Script("double spender"), m.coins[input].Value))
+	return m.Spend([]wire.OutPoint{input}, Output(Script("double spender"), m.txos[input].Value))
 }
 
 // Tx returns a transaction of the mempool or the best chain, or nil. The caller must not modify it.
