@@ -16,8 +16,8 @@ var (
 	numberedTest = regexp.MustCompile(`^TestM\d`)
 )
 
-// TestFailureMessagesHaveWords wants a failed test to be understood from its output: its name says what it shows, and
-// its message says what was checked.
+// TestFailureMessagesHaveWords checks that a failed test can be understood from its output: its name is not just a
+// number, and its message has more than format verbs.
 func TestFailureMessagesHaveWords(t *testing.T) {
 	formats := 0
 	walk(t, func(path, source string) {
@@ -40,13 +40,13 @@ func TestFailureMessagesHaveWords(t *testing.T) {
 			}
 			formats++
 			if !strings.ContainsFunc(formatVerb.ReplaceAllString(format, ""), unicode.IsLetter) {
-				t.Errorf("%s: %q has no word: say what was checked, what came and what was wanted",
+				t.Errorf("%s: %q has no words: say what the test did, got and wanted",
 					files.Position(node.Pos()), format)
 			}
 		}
 	})
 	if formats < 1000 {
-		t.Errorf("only %d failure messages were found", formats)
+		t.Errorf("found %d failure messages, want at least 1000", formats)
 	}
 }
 

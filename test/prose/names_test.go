@@ -10,13 +10,13 @@ import (
 )
 
 var (
-	// testName also matches the beginning of several, as in "-run TestNonce" or "TestLife…".
+	// testName also matches a prefix of several names, as in "-run TestNonce" or "TestLife…".
 	testName   = regexp.MustCompile(`\b(?:Test|Fuzz|Benchmark)[A-Z]\w*`)
 	definition = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Benchmark)\w+)`)
 	neighbour  = regexp.MustCompile(`(?:^|[ \t(])(\w+\.go)\b`)
 )
 
-// TestNamedTests wants the tests to exist that the docs name as proof of what they say.
+// TestNamedTests checks that every test that the docs name exists.
 func TestNamedTests(t *testing.T) {
 	var tests []string
 	named := make(map[string]string)
@@ -25,8 +25,7 @@ func TestNamedTests(t *testing.T) {
 			for _, m := range definition.FindAllStringSubmatch(source, -1) {
 				tests = append(tests, m[1])
 			}
-		} else if filepath.Ext(path) == ".md" && !strings.HasPrefix(path, "docs/change/adr/") {
-			// Decision records are excluded, because they describe the code as it was when they were written.
+		} else if filepath.Ext(path) == ".md" {
 			for _, name := range testName.FindAllString(source, -1) {
 				named[name] = path
 			}
@@ -38,11 +37,11 @@ func TestNamedTests(t *testing.T) {
 		}
 	}
 	if len(named) < 30 {
-		t.Errorf("only %d names were found", len(named))
+		t.Errorf("found %d names of tests in the docs, want at least 30", len(named))
 	}
 }
 
-// TestNamedFiles wants the files to exist that the comment of a package names.
+// TestNamedFiles checks that every file that a package comment names exists.
 func TestNamedFiles(t *testing.T) {
 	walk(t, func(path, source string) {
 		dir, name := filepath.Split(path)
@@ -51,7 +50,7 @@ func TestNamedFiles(t *testing.T) {
 		}
 		for _, m := range neighbour.FindAllStringSubmatch(source, -1) {
 			if _, err := os.Stat(filepath.Join(root, dir, m[1])); err != nil {
-				t.Errorf("%s names %s, which is not beside it", path, m[1])
+				t.Errorf("%s names %s, which is not in its folder", path, m[1])
 			}
 		}
 	})

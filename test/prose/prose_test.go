@@ -1,5 +1,5 @@
-// Package prose reads what people read: docs, help texts, errors and comments. It knows phrases that
-// made readers stumble, and follows every link.
+// Package prose tests the repository's texts: docs, help, errors and comments. It finds unclear phrases, broken links,
+// and names of tests, files and channels that do not exist.
 package prose
 
 import (
@@ -17,8 +17,8 @@ import (
 
 const root = "../.."
 
-// phrases are not wrong English, but each was used here for something that has a plainer name.
-var phrases = []struct{ avoid, say string }{
+// phrases lists expressions to avoid, each with a plainer alternative.
+var phrases = []struct{ avoid, use string }{
 	{"the own", "its own, or this member's"},
 	{"for good", "permanently, final"},
 	{"besides", "also, apart from"},
@@ -27,7 +27,7 @@ var phrases = []struct{ avoid, say string }{
 	{"say again", "resend, repeat"},
 	{"says again", "resends, repeats"},
 	{"said again", "resent, repeated"},
-	{"that acts", "current, as in the current epoch"},
+	{"that acts", "current, as in the current committee"},
 	{"any more", "no longer"},
 	{"to who", "to whoever, to a member that"},
 	{"for who", "for whoever, for a member that"},
@@ -40,8 +40,8 @@ var phrases = []struct{ avoid, say string }{
 	{"can be had", "is available"},
 }
 
-// questions begin sentences that ask. Elsewhere name the actor: "a member that restarted". Comments
-// may say "What a relay did wrong." above a list.
+// questions lists the words that may begin only a question. A statement should name its subject instead, as in "a
+// member that restarted". "What" is checked only in Markdown.
 var questions = []string{"Who ", "Whoever ", "Whom ", "What "}
 
 // TestPhrases finds phrases to avoid.
@@ -58,7 +58,7 @@ func TestPhrases(t *testing.T) {
 		for _, p := range phrases {
 			for _, at := range find(lower, p.avoid) {
 				if !strings.HasPrefix(lower[at:], "for good reason") {
-					complain(at, "%q: say %s", p.avoid, p.say)
+					complain(at, "avoid %q; write %s", p.avoid, p.use)
 				}
 			}
 		}
@@ -68,18 +68,18 @@ func TestPhrases(t *testing.T) {
 			}
 			for _, at := range find(text, word) {
 				if end := strings.IndexAny(text[at:], ".?!"); end < 0 || text[at+end] != '?' {
-					complain(at, "a sentence begins with %q and does not ask: begin with who acts",
+					complain(at, "a sentence begins with %q but is not a question; begin with its subject",
 						strings.TrimSpace(word))
 				}
 			}
 		}
 	})
 	if read < 500 {
-		t.Errorf("only %d files were read", read)
+		t.Errorf("read %d files, want at least 500", read)
 	}
 }
 
-// find returns where a phrase stands in a text, as whole words.
+// find returns the offsets at which a phrase occurs in a text as whole words.
 func find(text, phrase string) (out []int) {
 	letter := func(i int) bool { return i >= 0 && i < len(text) && (text[i]|0x20 >= 'a' && text[i]|0x20 <= 'z') }
 	for from := 0; ; {
@@ -94,8 +94,8 @@ func find(text, phrase string) (out []int) {
 	}
 }
 
-// flat joins the lines of a file without the marks of comments, and returns where each line begins.
-// Headings are left out: they may name a question.
+// flat joins the lines of a file without their comment markers, and returns the offset at which each line begins. It
+// leaves out headings, which may begin with a question word.
 func flat(path, source string) (string, []int) {
 	var text strings.Builder
 	var begins []int
@@ -110,7 +110,7 @@ func flat(path, source string) (string, []int) {
 	return text.String(), begins
 }
 
-// walk calls f for all that we write for people, with paths below the root.
+// walk calls f for each file that can hold prose, with its path relative to the root.
 func walk(t *testing.T, f func(path, source string)) {
 	t.Helper()
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
@@ -118,7 +118,7 @@ func walk(t *testing.T, f func(path, source string)) {
 			return err
 		}
 		if d.IsDir() {
-			if slices.Contains([]string{".git", "dist", "lib", "fuzz"}, d.Name()) { // others' texts, and random ones
+			if slices.Contains([]string{".git", "dist", "lib", "fuzz"}, d.Name()) { // not written by hand here
 				return filepath.SkipDir
 			}
 			return nil
@@ -143,14 +143,14 @@ var (
 	link    = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	heading = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	fence   = regexp.MustCompile("(?ms)^```.*?^```")
-	// pointer is how hints and comments lead to the docs: "see Restore in docs/run/recover.md".
+	// pointer matches a reference to the docs in a hint or comment: "see Restore in docs/run/recover.md".
 	pointer = regexp.MustCompile(`(?:[Ss]ee (?:"([^"\n]+)"|([A-Z][\w ]*?)) in )?\b(docs/[\w/.-]+\.md)`)
 	symbol  = regexp.MustCompile(`[^\w\- ]`)
-	// file is how the docs name one of the repository, from its root.
+	// file matches the path of a source file in the docs, relative to the root.
 	file = regexp.MustCompile("`((?:[\\w.-]+/)+[\\w-]+\\.(?:go|txt|proto|yml|yaml|pml|targets))`")
 )
 
-// anchors are the links to the headings of a page, as GitHub makes them.
+// anchors returns the anchors that GitHub generates for the headings of a page.
 func anchors(t *testing.T, page string) (out []string) {
 	t.Helper()
 	source, err := os.ReadFile(page)
@@ -175,14 +175,14 @@ func TestLinks(t *testing.T) {
 		t.Helper()
 		followed++
 		if _, err := os.Stat(page); err != nil {
-			t.Errorf("%s leads to %s, which does not exist", from, page)
+			t.Errorf("%s links to %s, which does not exist", from, page)
 			return
 		}
 		if section != "" && sections[page] == nil {
 			sections[page] = anchors(t, page)
 		}
 		if section != "" && !slices.Contains(sections[page], section) {
-			t.Errorf("%s leads to the section %q of %s, which does not exist", from, section, page)
+			t.Errorf("%s links to the section %q of %s, which does not exist", from, section, page)
 		}
 	}
 	walk(t, func(path, source string) {
@@ -196,7 +196,7 @@ func TestLinks(t *testing.T) {
 			}
 			return
 		}
-		if strings.HasPrefix(path, "docs/") && !strings.HasPrefix(path, "docs/change/adr/") {
+		if strings.HasPrefix(path, "docs/") {
 			for _, m := range file.FindAllStringSubmatch(source, -1) {
 				check(path, filepath.Join(root, m[1]), "")
 			}
@@ -214,29 +214,29 @@ func TestLinks(t *testing.T) {
 		}
 	})
 	if followed < 200 {
-		t.Errorf("only %d links were found", followed)
+		t.Errorf("found %d links, want at least 200", followed)
 	}
 }
 
 // channel is the name of a protocol between members, as in "log/3".
 var channel = regexp.MustCompile(`\b(echo|dkg|sign|log|treasury|federation|overlay)/\d+`)
 
-// TestChannels wants the docs to name the channels that members speak.
+// TestChannels checks that the docs name only the channels of this version.
 func TestChannels(t *testing.T) {
 	known := append(protocols.Acknowledged(), protocols.Overlay)
 	found := 0
 	walk(t, func(path, source string) {
-		if !strings.HasPrefix(path, "docs/") || strings.HasPrefix(path, "docs/change/adr/") {
-			return // decisions tell of their time
+		if !strings.HasPrefix(path, "docs/") {
+			return
 		}
 		for _, name := range channel.FindAllString(source, -1) {
 			found++
 			if !slices.Contains(known, protocols.Protocol(name)) {
-				t.Errorf("%s: %s is no channel of this version; see protocols/protocols.go", path, name)
+				t.Errorf("%s: %s is not a channel of this version; see protocols/protocols.go", path, name)
 			}
 		}
 	})
 	if found < 20 {
-		t.Errorf("only %d channels were found", found)
+		t.Errorf("found %d names of channels in the docs, want at least 20", found)
 	}
 }
