@@ -56,11 +56,11 @@ func TestCases(t *testing.T) {
 func TestCasesSelects(t *testing.T) {
 	cases := Cases(regexp.MustCompile("sign"), []Size{{3, 5}, {7, 10}})
 	if len(cases) != 4 {
-		t.Errorf("%d cases, want ours and a peer's in two sizes", len(cases))
+		t.Errorf("Cases returned %d cases, want 4: two implementations in two sizes", len(cases))
 	}
 	for _, c := range cases {
 		if c.Op != OpSign {
-			t.Errorf("%s matches only in part", c.Op)
+			t.Errorf("Cases selected %s, want only %s", c.Op, OpSign)
 		}
 	}
 }
@@ -84,13 +84,13 @@ func TestFloor(t *testing.T) {
 	// three signatures: public key and R.
 	member, _ := Floor(OpMember, size)
 	if got := member[BaseMul]; got != 67+3+2*3 {
-		t.Errorf("%d base multiplications", got)
+		t.Errorf("the floor of a member has %d base multiplications, want 76", got)
 	}
 	if got := member[Mul]; got != 2*99 {
-		t.Errorf("%d key agreements", got)
+		t.Errorf("the floor of a member has %d key agreements, want 198", got)
 	}
 	if _, ok := Floor(OpMachine, size); ok {
-		t.Error("a floor for the machine")
+		t.Error("the state machine has a floor, want none")
 	}
 }
 

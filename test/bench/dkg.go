@@ -10,7 +10,7 @@ import (
 // The operations of key generation, as the member with the highest ID performs them.
 const (
 	OpDeal    = "dkg-deal"    // first message
-	OpOpen    = "dkg-open"    // decode and verify the first messages of all
+	OpOpen    = "dkg-open"    // decode and verify all members' first messages
 	OpCombine = "dkg-combine" // the coordinator's part and all public shares
 	OpStep2   = "dkg-step2"   // decrypt and check the share, sign
 	OpCertify = "dkg-certify" // verify the certificate, one signature after the other

@@ -1,7 +1,6 @@
-// Package bench compares the cryptography of frostfed with its peers and with
-// the floor: the least time that its operations can take on the curve library
-// below it. It is a module of its own, so that the peers stay out of the
-// product's dependency graph.
+// Package bench compares the cryptography of frostfed with other libraries, called peers here. It also compares each
+// operation with its floor, which is the time that its curve operations alone take in secp256k1-voi. The package is a
+// module of its own, so that the peers stay out of the product's dependency graph.
 //
 // The same cases serve two runners. Benchmark is for benchstat and for counting
 // allocations:
@@ -54,8 +53,8 @@ func (c Case) Name() string {
 	return fmt.Sprintf("op=%s/t=%d/n=%d/impl=%s", c.Op, c.T, c.N, c.Impl)
 }
 
-// Round makes n operations ready, which is not measured, and returns the function
-// that does the next one. Secret nonces make it necessary: each signs once.
+// Round prepares n operations, which is not measured, and returns a function that runs the next operation. Operations
+// need this preparation because each secret nonce signs only once.
 type Round func(n int) (func() error, error)
 
 // repeat is the Round of an operation that consumes nothing.
@@ -81,8 +80,8 @@ func stock[T any](produce func() (T, error), consume func(T) error) Round {
 	}
 }
 
-// Cases returns the cases whose Op matches ops entirely, those with sizes for
-// each of sizes. Inputs are made when they are needed.
+// Cases returns the cases whose whole Op matches ops. An operation that has a size is returned once for each of sizes.
+// The inputs of a case are made by its Setup.
 func Cases(ops *regexp.Regexp, sizes []Size) []Case {
 	all := curveCases()
 	for _, size := range sizes {

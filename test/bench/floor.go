@@ -128,7 +128,7 @@ func Floor(op string, size Size) (Counts, bool) {
 		return c.certify(), true
 	case OpMember:
 		return c.deal().plus(c.open()).plus(c.combine()).plus(c.step2()).plus(c.certify()), true
-	case OpRecover: // the keys of all, the sums and the nonces come as bytes
+	case OpRecover: // all host keys, the sums and the nonces arrive encoded
 		return Counts{Decode: 2*c.n + t}.plus(c.certify()).plus(c.publicShares()).plus(c.decrypt()), true
 	case OpPublicKey:
 		return Counts{BaseMul: 1, Encode: 1}, true
@@ -165,14 +165,14 @@ const (
 	knowledge  = 32 + 4 + 32
 )
 
-// deal is t commitments, the nonce, a pad for each of the others, n shares of t
+// deal is t commitments, the nonce, a pad for each other participant, n shares of t
 // terms, and two proofs.
 func (c chill) deal() Counts {
 	return Counts{BaseMul: c.t + 1, Encode: c.t + 1, ScalarMul: c.n * c.t}.plus(hash(36).times(c.t)).
 		plus(c.pads()).plus(signature(possession)).plus(signature(knowledge)).plus(hash(c.pmsg1))
 }
 
-// pads is a key agreement with each of the others.
+// pads is a key agreement with each other participant.
 func (c chill) pads() Counts {
 	return Counts{Mul: 1, Encode: 1}.plus(hash(33)).plus(hash(c.pad)).times(c.n - 1)
 }
@@ -199,7 +199,7 @@ func (c chill) publicShares() Counts {
 	return sum
 }
 
-// decrypt is the pads of all, and the check of the share.
+// decrypt is the pads of all dealers, and the check of the share.
 func (c chill) decrypt() Counts { return c.pads().plus(Counts{BaseMul: 1}) }
 
 func (c chill) step2() Counts { return c.decrypt().plus(signature(c.cert)) }

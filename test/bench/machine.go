@@ -86,7 +86,7 @@ func (r *replay) record() error {
 	}
 	for k := 0; k < len(queue); k++ {
 		in := queue[k]
-		queue[k] = input{} // the payloads of 100 members need not all stay
+		queue[k] = input{} // lets the payload be freed
 		if in.to == last {
 			r.inputs = append(r.inputs, in)
 		}

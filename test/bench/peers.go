@@ -49,7 +49,7 @@ func StartPeers(folder string) (*Peers, error) {
 // Close ends the program.
 func (p *Peers) Close() error { return errors.Join(p.in.Close(), p.cmd.Wait()) }
 
-// measure returns the processor time of count operations, 0 if the program does not have them.
+// measure returns the processor time of count operations, or 0 if the program lacks the operation.
 func (p *Peers) measure(op string, size Size, count int) (took time.Duration, err error) {
 	if _, err = fmt.Fprintln(p.in, op, size.T, size.N, count); err == nil {
 		_, err = fmt.Fscanln(p.out, &took)
@@ -60,7 +60,7 @@ func (p *Peers) measure(op string, size Size, count int) (took time.Duration, er
 	return took, nil
 }
 
-// Add returns the cases together with those of the same operations that the program has.
+// Add returns the cases together with the program's cases for the same operations.
 func (p *Peers) Add(cases []Case) ([]Case, error) {
 	asked := make(map[string]bool)
 	for _, c := range cases {

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/frostfed/frostfed/crypto/bip445"
@@ -20,7 +21,7 @@ const (
 	OpBlame              = "blame"               // all partial signatures
 )
 
-var errCulprits = errors.New("honest signers blamed")
+var errCulprits = errors.New("honest signers were blamed")
 
 // signCases returns the operations of one signing session. Peers follow ours.
 func signCases(size Size) []Case {
@@ -40,7 +41,7 @@ func signCases(size Size) []Case {
 		own(OpSign, (*session).sign),
 		other(OpSign, (*bytemare).sign),
 		own(OpSet, (*session).newSet),
-		other(OpSet, (*bytemare).sign), // has no such step: its signature is the yardstick
+		other(OpSet, (*bytemare).sign), // bytemare has no such step, so its signing is the reference
 		own(OpSetGroup, func(s *session) Round {
 			return repeat(func() error { _, err := s.group.SignerSet(s.ids); return err })
 		}),
@@ -86,7 +87,7 @@ func (s *session) sign() Round {
 		secret *bip445.SecNonce
 		agg    [bip445.AggNonceSize]byte
 	}
-	others := append([]bip445.PubNonce(nil), s.nonces...)
+	others := slices.Clone(s.nonces)
 	return stock(func() (in input, err error) {
 		in.secret, others[i], err = s.nonce(s.last())
 		in.agg = bip445.NonceAgg(others).Bytes()

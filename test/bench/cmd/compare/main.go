@@ -7,7 +7,6 @@
 package main
 
 import (
-	"bufio"
 	"errors"
 	"flag"
 	"fmt"
@@ -35,13 +34,13 @@ func run(args []string, out io.Writer) error {
 	ops := flags.String("ops", ".*", "`regexp` that matches the whole name of an operation")
 	sizes := flags.String("sizes", joined(bench.Sizes), "`list` of threshold/participants")
 	rounds := flags.Int("rounds", 9, "how often each implementation is measured")
-	peers := flags.String("peers", "peers", "`folder` of the peers that cargo builds; empty to leave them out")
+	peers := flags.String("peers", "peers", "`folder` of the Rust program; empty skips the Rust and C libraries")
 	slice := flags.Duration("slice", 20*time.Millisecond, "`time` of one measurement; longer operations run once")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	if *rounds < 1 || *slice <= 0 {
-		return fmt.Errorf("need at least one round of positive length")
+		return errors.New("-rounds and -slice must be positive")
 	}
 	pattern, err := regexp.Compile(*ops)
 	if err != nil {
@@ -90,7 +89,7 @@ func run(args []string, out io.Writer) error {
 		}
 	}
 	if worst.aboveFloor > 0 {
-		fmt.Fprintf(out, "\nFarthest above its floor: %s, %.2f (F1 ≤ %.2f)\n",
+		fmt.Fprintf(out, "\nFarthest above its floor: %s, %.2f (target ≤ %.2f)\n",
 			worst.name, worst.aboveFloor, bench.MaxFloor)
 	}
 	fmt.Fprint(out, "\nPrimitives of the curve library, µs:")
@@ -132,8 +131,8 @@ type line struct {
 	aboveFloor float64 // ratio; 0 if the operation has no floor
 }
 
-// compare measures a group. The first case is compared with the floor and with
-// the others, its peers. Only the second has a target.
+// compare measures a group. The first case is compared with the floor and with the other cases, its peers. Only a
+// peer in Go has a target.
 func compare(group []bench.Case, floor *primitives, rounds int, slice time.Duration) (line, error) {
 	subjects := make([]*subject, len(group))
 	for i, c := range group {
@@ -193,10 +192,10 @@ func verdict(c bench.Case, ratio float64) string {
 	switch {
 	case !ok:
 		return ""
-	case ratio >= target.Ratio:
-		return fmt.Sprintf("%s ≥ %s: met", target.ID, number(target.Ratio))
+	case ratio >= target:
+		return "≥ " + number(target) + ": met"
 	}
-	return fmt.Sprintf("%s ≥ %s: missed", target.ID, number(target.Ratio))
+	return "≥ " + number(target) + ": missed"
 }
 
 func label(c bench.Case) string {
@@ -206,7 +205,7 @@ func label(c bench.Case) string {
 	return c.Op + " (" + c.Impl + ")"
 }
 
-// number has three significant digits, without exponent.
+// number formats x with about three significant digits and no exponent.
 func number(x float64) string {
 	switch {
 	case x >= 100:
@@ -242,13 +241,9 @@ func parseSizes(list string) ([]bench.Size, error) {
 
 // cpu returns the processor's name, if the system reports it.
 func cpu() string {
-	f, err := os.Open("/proc/cpuinfo")
-	if err != nil {
-		return "unknown processor"
-	}
-	defer f.Close()
-	for lines := bufio.NewScanner(f); lines.Scan(); {
-		if name, value, ok := strings.Cut(lines.Text(), ":"); ok && strings.TrimSpace(name) == "model name" {
+	info, _ := os.ReadFile("/proc/cpuinfo") // only Linux has this file
+	for line := range strings.Lines(string(info)) {
+		if name, value, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(name) == "model name" {
 			return strings.TrimSpace(value)
 		}
 	}

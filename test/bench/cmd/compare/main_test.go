@@ -22,10 +22,10 @@ func TestRun(t *testing.T) {
 	}
 	for _, want := range []string{
 		`(?m)^\| nonce \| 2/3 \| [0-9.]+ \| \d+ \| [0-9.]+ \| [0-9.]+ \| bytemare \| [0-9.]+ \| \d+ \| [0-9.]+ \| ` +
-			`S7 ≥ 5\.00: (met|missed) \|$`,
+			`≥ 5\.00: (met|missed) \|$`,
 		`(?m)^\| decode-point \| – \| [0-9.]+ \| \d+ \| [0-9.]+ \| [0-9.]+ \| btcec \|`,
 		`(?m)^\| dkg-machine \| 2/3 \| [0-9.]+ \| \d+ \|  \|  \|  \|  \|  \|  \|  \|$`,
-		`(?m)^Farthest above its floor: (nonce 2/3|decode-point), [0-9.]+ \(F1 ≤ 1\.25\)$`,
+		`(?m)^Farthest above its floor: (nonce 2/3|decode-point), [0-9.]+ \(target ≤ 1\.25\)$`,
 		`(?m)^Primitives .* kG [0-9.]+, .* hash block [0-9.]+$`,
 	} {
 		if !regexp.MustCompile(want).Match(out.Bytes()) {
@@ -39,7 +39,7 @@ func TestRunRefuses(t *testing.T) {
 		"-ops (", "-ops nothing", "-sizes 3", "-sizes 3/5x", "-sizes 1/1", "-sizes 6/5", "-rounds 0", "-slice 0s",
 	} {
 		if err := run(strings.Fields(args), new(bytes.Buffer)); err == nil {
-			t.Errorf("%q is accepted", args)
+			t.Errorf("run with %q succeeded, want an error", args)
 		}
 	}
 }
@@ -51,10 +51,10 @@ func TestVerdict(t *testing.T) {
 		ratio float64
 		want  string
 	}{
-		{bench.OpSign, bench.Size{T: 67, N: 100}, 50, "S2 ≥ 50.0: met"},
-		{bench.OpSign, bench.Size{T: 67, N: 100}, 49.9, "S2 ≥ 50.0: missed"},
+		{bench.OpSign, bench.Size{T: 67, N: 100}, 50, "≥ 50.0: met"},
+		{bench.OpSign, bench.Size{T: 67, N: 100}, 49.9, "≥ 50.0: missed"},
 		{bench.OpSign, bench.Size{T: 7, N: 10}, 1, ""},
-		{bench.OpMul, bench.Size{}, 1.9, "P2 ≥ 1.82: met"},
+		{bench.OpMul, bench.Size{}, 1.9, "≥ 1.82: met"},
 		{bench.OpBlame, bench.Size{T: 67, N: 100}, 1, ""},
 	} {
 		if got := verdict(bench.Case{Op: c.op, Size: c.size}, c.ratio); got != c.want {
@@ -79,11 +79,11 @@ func TestMedian(t *testing.T) {
 	}
 }
 
-// TestRatios: a round that is slow for both does not count.
+// A round that is slow for both implementations does not change their ratio.
 func TestRatios(t *testing.T) {
 	got := ratios([]float64{2, 20, 3}, []float64{1, 10, 1})
 	if want := []float64{2, 2, 3}; !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+		t.Errorf("ratios = %v, want %v", got, want)
 	}
 }
 
@@ -96,12 +96,12 @@ func TestPrimitives(t *testing.T) {
 	p.measure()
 	for i, cost := range p.medians() {
 		if cost <= 0 || math.IsInf(cost, 0) || math.IsNaN(cost) {
-			t.Errorf("%v costs %v µs", bench.Primitive(i), cost)
+			t.Errorf("%v costs %v µs, want a positive number", bench.Primitive(i), cost)
 		}
 	}
 }
 
-// TestGrouped: operation by operation, the sizes in order, ours before its peer.
+// Groups are sorted by operation and then by size, and frostfed comes first in each group.
 func TestGrouped(t *testing.T) {
 	groups := grouped(bench.Cases(regexp.MustCompile("nonce|sign"), []bench.Size{{T: 3, N: 5}, {T: 7, N: 10}}))
 	var got []string
@@ -113,11 +113,11 @@ func TestGrouped(t *testing.T) {
 		"sign 3/5 frostfed bytemare", "sign 7/10 frostfed bytemare",
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("got %q", got)
+		t.Errorf("groups = %q, want %q", got, want)
 	}
 }
 
-// TestOtherProcess has peers that measure themselves, and one line for each.
+// Each peer that another process measures gets a row of its own.
 func TestOtherProcess(t *testing.T) {
 	floor, err := newPrimitives()
 	if err != nil {

@@ -16,7 +16,7 @@ type subject struct {
 	round  bench.Round
 	count  int       // operations per round
 	times  []float64 // µs per operation, by round
-	allocs uint64    // per operation, of those in this process
+	allocs uint64    // per operation; 0 if the case runs in another process
 }
 
 // newSubject prepares a case, warms it up and finds out how many operations fill
@@ -90,7 +90,7 @@ func micros(d time.Duration) float64 { return float64(d) / float64(time.Microsec
 // primitives measures the operations of the curve library.
 type primitives struct {
 	do     []func()
-	counts [len(bench.Costs{})]int // how often in one slice
+	counts [len(bench.Costs{})]int // calls in one measurement
 	costs  []bench.Costs           // by round
 }
 
@@ -133,7 +133,7 @@ func (p *primitives) measure() {
 // last is the newest measurement of all primitives.
 func (p *primitives) last() bench.Costs { return p.costs[len(p.costs)-1] }
 
-// medians are over all rounds.
+// medians returns the median cost of each primitive over all rounds.
 func (p *primitives) medians() (out bench.Costs) {
 	for i := range out {
 		column := make([]float64, len(p.costs))
@@ -145,7 +145,7 @@ func (p *primitives) medians() (out bench.Costs) {
 	return out
 }
 
-// median of at least one value.
+// median needs at least one value.
 func median(values []float64) float64 {
 	v := slices.Sorted(slices.Values(values))
 	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2
