@@ -28,7 +28,7 @@ func TestLimit(t *testing.T) {
 		r := &recorder{TB: t}
 		Limit(r, c.input, 8, 0, func() { sink = make([]byte, c.size) })
 		if r.failed != c.want {
-			t.Errorf("%d bytes for %d: fails is %v", c.size, c.input, r.failed)
+			t.Errorf("allocating %d bytes for an input of %d: failed = %v, want %v", c.size, c.input, r.failed, c.want)
 		}
 	}
 }
@@ -58,7 +58,7 @@ func TestCanonical(t *testing.T) {
 	} {
 		r := &recorder{TB: t}
 		if _, ok := Canonical(r, []byte(c.raw), 1, decode, encode, c.kind); ok != c.ok || r.failed != c.want {
-			t.Errorf("%x: reads %v, fails %v", c.raw, ok, r.failed)
+			t.Errorf("Canonical(%x) = %v with failed = %v, want %v and %v", c.raw, ok, r.failed, c.ok, c.want)
 		}
 	}
 }

@@ -18,7 +18,7 @@ func Canonical[M any](
 	Limit(t, len(raw), perByte, 0, func() { m, err = decode(raw) })
 	if err != nil {
 		if kinds != nil && !slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) }) {
-			t.Errorf("untyped error %v", err)
+			t.Errorf("decoding failed with %v, want one of the errors %v", err, kinds)
 		}
 		return m, false
 	}

@@ -1,5 +1,5 @@
-// Package docblock keeps tables in the docs equal to what the code says. A block
-// stands between two comments that do not show when the page is rendered:
+// Package docblock keeps generated blocks in the docs up to date. A block
+// is the text between two comments that do not show when the page is rendered:
 //
 //	<!-- begin NAME -->
 //	…
@@ -19,7 +19,7 @@ func Read(t *testing.T, page, name string) string {
 	return block
 }
 
-// Check compares the block with want, or writes want into the page.
+// Check compares the block with want, or writes want into the page if update is true.
 func Check(t *testing.T, page, name, want string, update bool) {
 	t.Helper()
 	before, got, after := cut(t, page, name)
@@ -33,7 +33,7 @@ func Check(t *testing.T, page, name, want string, update bool) {
 		}
 		return
 	}
-	t.Errorf("block %q of %s is not what the code says; with -update the test writes it. Want:\n%s\nGot:\n%s",
+	t.Errorf("block %q of %s is out of date; run the test with -update to rewrite it. Want:\n%s\nGot:\n%s",
 		name, page, want, got)
 }
 

@@ -17,7 +17,7 @@ const header = `# Every hash tag and domain separator of the product: folder, de
 
 `
 
-func TestHashTagsAreTheListedOnes(t *testing.T) {
+func TestHashTagsMatchTheList(t *testing.T) {
 	got, err := scan(os.DirFS("../.."))
 	if err != nil {
 		t.Fatal(err)

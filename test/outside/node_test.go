@@ -44,7 +44,7 @@ func newNode(t *testing.T, name string) *node {
 }
 
 // open starts the member until the test ends. The ports are chosen at the start and so are on no card, which is why
-// the running peers serve as seeds.
+// the running peers serve as seed nodes.
 func (n *node) open(ctx context.Context, t *testing.T, peers []*node) {
 	t.Helper()
 	config := n.config

@@ -1,4 +1,4 @@
-// Command report runs go test and says in short what ran and what did not:
+// Command report runs go test and summarises which tests passed, failed and were skipped:
 //
 //	go run ./test/report [flags of go test] [packages]
 //
@@ -9,7 +9,7 @@
 //	N passed, N failed, N skipped
 //
 // Without packages it tests ./... . A flag's value must be joined to it (-run=X)
-// to be told from a package. The exit code is that of go test.
+// so that it is not taken for a package. The exit code is that of go test.
 //
 // CI runs go test several times with different flags, so a test that one run skips may pass in another run. If the
 // environment variable FROSTFED_TEST_JOURNAL names a file, each run appends its outcomes to that file. Afterwards
@@ -69,7 +69,7 @@ func run(args []string, out io.Writer) (code int, err error) {
 	case err != nil:
 		return 1, fmt.Errorf("run go test: %w", err)
 	case r.failed > 0:
-		return 1, errors.New("go test reported failures and yet ended with exit code 0")
+		return 1, errors.New("go test reported failures but ended with exit code 0")
 	}
 	return 0, nil
 }

@@ -38,7 +38,7 @@ type report struct {
 // pkg is a package under test.
 type pkg struct {
 	tests                   map[string]*test
-	output                  []string // of no test
+	output                  []string // that belongs to no test
 	failures                []failure
 	vectors                 []string
 	passed, failed, skipped int
@@ -72,7 +72,7 @@ func (r *report) read(events io.Reader) error {
 			if line[0] != '{' || json.Unmarshal(line, &e) != nil {
 				_, _ = r.out.Write(line)
 			} else {
-				r.take(e)
+				r.handle(e)
 			}
 		}
 		if err == io.EOF {
@@ -84,7 +84,7 @@ func (r *report) read(events io.Reader) error {
 	}
 }
 
-func (r *report) take(e event) {
+func (r *report) handle(e event) {
 	if e.ImportPath != "" {
 		if e.Output != "" {
 			r.builds[e.ImportPath] = append(r.builds[e.ImportPath], e.Output)
@@ -108,7 +108,7 @@ func (r *report) take(e event) {
 		} else if e.Action == "pass" {
 			r.outcomes = append(r.outcomes, outcome{Test: testName(e)})
 		}
-		p.take(e, r.reasons)
+		p.handle(e, r.reasons)
 	case e.Action == "output":
 		p.output = append(p.output, e.Output)
 	case e.Action == "pass" || e.Action == "fail" || e.Action == "skip":
@@ -117,8 +117,8 @@ func (r *report) take(e event) {
 	}
 }
 
-// take processes an event of a test. A test with subtests is counted only if it fails while all its subtests pass.
-func (p *pkg) take(e event, reasons map[string]int) {
+// handle processes an event of a test. A test with subtests is counted only if it fails while all its subtests pass.
+func (p *pkg) handle(e event, reasons map[string]int) {
 	t := p.tests[e.Test]
 	if t == nil {
 		t = &test{}
@@ -175,7 +175,7 @@ func (r *report) end(p *pkg, e event) {
 		})
 		p.failed = max(p.failed, 1)
 		for _, f := range p.failures {
-			if f = f.inShort(); len(f.output) > 0 {
+			if f = f.shortened(); len(f.output) > 0 {
 				r.failures = append(r.failures, f)
 			}
 		}
@@ -223,12 +223,12 @@ func (r *report) summary() {
 	for _, reason := range byCount {
 		fmt.Fprintf(r.out, "%6d  %s\n", r.reasons[reason], reason)
 	}
-	r.again()
+	r.repeatFailures()
 	fmt.Fprintf(r.out, "%d passed, %d failed, %d skipped\n", r.passed, r.failed, r.skipped)
 }
 
-// again repeats the failures briefly, so that the end of a long log shows them.
-func (r *report) again() {
+// repeatFailures repeats the failures briefly, so that the end of a long log shows them.
+func (r *report) repeatFailures() {
 	const most = 5
 	for _, f := range r.failures[:min(most, len(r.failures))] {
 		fmt.Fprintf(r.out, "FAIL %s\n", f.name)
@@ -241,11 +241,11 @@ func (r *report) again() {
 	}
 }
 
-// inShort returns the reason why the process died, or else the test's last message. The result is empty if only
+// shortened returns the reason why the process died, or else the test's last message. The result is empty if only
 // subtests have failed.
-func (f failure) inShort() failure {
+func (f failure) shortened() failure {
 	const most = 5
-	var said []string
+	var lines []string
 	dead := false
 	for _, line := range f.output {
 		line = strings.TrimSuffix(line, "\n")
@@ -253,28 +253,28 @@ func (f failure) inShort() failure {
 			continue
 		}
 		if !dead && died.MatchString(line) {
-			said, dead = nil, true
+			lines, dead = nil, true
 		}
 		if dead && line == "" {
 			break
 		}
-		said = append(said, line)
+		lines = append(lines, line)
 	}
 	switch {
 	case dead:
-		said = said[:min(most, len(said))]
+		lines = lines[:min(most, len(lines))]
 	case f.unfinished:
-		said = nil // another test crashed the process
+		lines = nil // another test crashed the process
 	default:
-		said = said[max(0, len(said)-most):]
+		lines = lines[max(0, len(lines)-most):]
 	}
-	return failure{name: f.name, output: said}
+	return failure{name: f.name, output: lines}
 }
 
 var (
 	logged = regexp.MustCompile(`^ +\S+\.go:\d+: `)
 	died   = regexp.MustCompile(`^\s*(panic: |fatal error: |WARNING: DATA RACE)`)
-	// Of a failure: what its own line in the report says already.
+	// noise matches the lines of a failure that only repeat the package's line in the report.
 	noise = regexp.MustCompile(`^(=== (RUN|PAUSE|CONT|NAME) |FAIL$|FAIL\t|PASS$|ok  \t|coverage: )`)
 )
 

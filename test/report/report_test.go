@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write what is printed now into testdata")
+var rewrite = flag.Bool("rewrite", false, "rewrite the expected reports in testdata")
 
 // Each recording of go test -json has its report beside it.
 func TestRecordings(t *testing.T) {
@@ -62,7 +62,7 @@ func TestSkipReason(t *testing.T) {
 		{"printed", []string{"not a log\n", "--- SKIP: TestX (0.00s)\n"}, "no reason given"},
 	} {
 		if got := skipReason(c.output); got != c.want {
-			t.Errorf("%s: %q, want %q", c.name, got, c.want)
+			t.Errorf("%s: skipReason = %q, want %q", c.name, got, c.want)
 		}
 	}
 }
@@ -74,7 +74,7 @@ func TestGoTest(t *testing.T) {
 		{[]string{"-race", "./test/sim"}, []string{"test", "-json", "-race", "./test/sim"}},
 	} {
 		if got := goTest(c.args); !slices.Equal(got, c.want) {
-			t.Errorf("%q: %q, want %q", c.args, got, c.want)
+			t.Errorf("goTest(%q) = %q, want %q", c.args, got, c.want)
 		}
 	}
 }
@@ -109,6 +109,6 @@ func TestExitCode(t *testing.T) {
 	}
 	t.Setenv("PATH", "")
 	if code, err := run(nil, &bytes.Buffer{}); code != 1 || err == nil {
-		t.Errorf("no go command: exit code %d, error %v", code, err)
+		t.Errorf("without a go command: exit code %d, error %v; want 1 and an error", code, err)
 	}
 }

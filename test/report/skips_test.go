@@ -37,8 +37,8 @@ func TestSkippedTestMustPassElsewhereOrBeExcused(t *testing.T) {
 				action, test, _ := strings.Cut(run, " ")
 				const pkg = "github.com/frostfed/frostfed/a/b"
 				r := newReport(io.Discard)
-				r.take(event{Action: "output", Package: pkg, Test: test, Output: "    a_test.go:1: needs X\n"})
-				r.take(event{Action: action, Package: pkg, Test: test})
+				r.handle(event{Action: "output", Package: pkg, Test: test, Output: "    a_test.go:1: needs X\n"})
+				r.handle(event{Action: action, Package: pkg, Test: test})
 				if err := appendOutcomes(journal, r.outcomes); err != nil {
 					t.Fatal(err)
 				}

@@ -41,12 +41,12 @@ func Hold(t *testing.T, messages [][]byte, channels ...protocols.Protocol) {
 	old, before, _ := strings.Cut(string(stored), "\n")
 	for _, c := range channels {
 		if before != forms.String() && slices.Contains(strings.Fields(old), string(c)) {
-			t.Fatalf("messages of %s have another form than members with this version expect: "+
+			t.Fatalf("the encoding of the messages of %s has changed: "+
 				"give the channel a new number in package protocols", c)
 		}
 	}
 	if !*write {
-		t.Fatalf("%s is not of this version (%v): run the test with -wireform", path, err)
+		t.Fatalf("%s does not match the current channels (%v): run the test with -wireform", path, err)
 	}
 	if err := os.MkdirAll("testdata", 0o755); err != nil {
 		t.Fatal(err)
@@ -76,8 +76,8 @@ func Known(t *testing.T, root string, channels ...protocols.Protocol) {
 	}
 	for _, c := range channels {
 		if !slices.Contains(known, string(c)) {
-			t.Errorf("the form of messages of %s is not stored: "+
-				"hold it with Hold in a test of the package that encodes them", c)
+			t.Errorf("no encodings of the messages of %s are stored: "+
+				"call wireform.Hold in a test of the package that encodes them", c)
 		}
 	}
 }
