@@ -1,4 +1,4 @@
-# One entry point for people; .ci/run is the same for machines. All it needs is Go.
+# Commands for developers. `make help` lists them, and .ci/run is what CI runs.
 SEEDS ?= 200
 START ?= 1
 TIME  ?= 30s
@@ -8,59 +8,59 @@ TIME  ?= 30s
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9]+:.*## / { printf "%-8s %s\n", $$1, $$2 }' Makefile
 
-check: ## golangci-lint on every module: formatting, vet, staticcheck, imports, 120 columns
+check: ## golangci-lint on every module: formatting, vet, staticcheck, unused code, 120 columns
 	.ci/lint
 	go vet -tags=release ./cmd/node
 
-test: ## all tests, with the counts of vectors and the reasons of skips
+test: ## the default tests, with the counts of vectors and the reason for each skip
 	go run ./test/report
 
-race: ## the race detector, on what has goroutines
+race: ## the race detector, on the library, the daemon and the network
 	go run ./test/report -race -short . ./internal/... ./bitcoin/chain/... ./cmd/...
-	go run ./test/report -race -short -cpu=1 ./p2p/... # with more, the detector itself crashes in virtual time
+	go run ./test/report -race -short -cpu=1 ./p2p/... # with more threads, the detector crashes in virtual time
 
 sim: ## simulated federations: make sim SEEDS=500 START=1
 	go test -tags exponents ./test/sim -run Random -seeds=$(SEEDS) -start=$(START) -count=1 -timeout=0 -v
 
-exhaust: ## the cryptography over a group of 13 elements: every share, nonce and lie
+exhaust: ## exhaustive tests of the cryptography in a group of 13 elements
 	go vet -tags toygroup ./crypto/... && go test -tags toygroup ./crypto/...
 
-model: ## every state of broadcast over a Byzantine forwarder; wants Debian's spin and gcc, 4 minutes
+model: ## the Spin models of broadcast and agreement; needs spin and a C compiler
 	go test ./test/model -full -count=1 -timeout=60m -v
 
-lab: ## tables and figures of docs/multi-hop.md, 10 minutes
+lab: ## regenerate the tables and figures of docs/multi-hop.md
 	go run ./cmd/node dev lab reach --runs 2000 --degrees 2.5,3,4,5,6,7,8,10,12 --csv > docs/multi-hop/reach.csv
 	go run ./cmd/node dev lab lies --degrees 4,6,8 --faulty 1,2,3 --runs 10 --csv > docs/multi-hop/lies.csv
 	go run ./cmd/node dev lab cost --members 4,7,10,16 --csv > docs/multi-hop/cost.csv
 	go test ./test/lab -update -count=1
 	cd test/lab/plot && go run . ../../../docs/multi-hop
 
-timing: ## whether multiplications by secrets take a time that depends on them; wants an idle machine
+timing: ## test that multiplications by secrets take constant time; needs an idle machine
 	go test ./crypto/internal/secp -run TestTiming -timing=100000 -timeout=0 -v
 
-fuzz: ## every fuzz target for TIME
+fuzz: ## run each fuzz target: make fuzz TIME=30s
 	.ci/fuzz $(TIME)
 
 e2e: ## whole federations beside a real Bitcoin node: daemons, crashes, fees, bonds and a pool
 	go test ./test/e2e -timeout=30m -full -count=1 -v
 
-wan: ## real daemons with round trips of 100 ms: the table of docs/trust/performance.md; Linux, about 15 minutes
+wan: ## real daemons with round trips of 100 ms: the first table of docs/trust/performance.md; needs Linux
 	cd test/wan && go test -run TestMeasure -timeout=0 -measure $(WAN)
 
-demo: ## the main job in one process
+demo: ## a federation and a regtest chain in one process
 	go run ./cmd/node demo
 
-bench: ## benchmarks of the cryptography and the machines
+bench: ## benchmarks of the cryptography and the protocols
 	go test -run='^$$' -bench=. -benchmem ./crypto/... ./protocols/...
 
 cover: ## coverage of the default tests, by package, in docs/trust/coverage.md
 	.ci/cover
 
-gen: ## generated code of the API
+gen: ## regenerate the code of the API
 	go generate ./api
 
 release: ## binaries, packages, images and checksums of HEAD in dist/, built twice and compared; needs network
 	deploy/release
 
-ci: ## what must hold before a change is merged
+ci: ## everything that must pass before a change is merged
 	.ci/run
