@@ -169,7 +169,7 @@ func checkBrowse(t *testing.T, dir string) {
 		t.Fatal(err)
 	}
 	a := &app{folder: dir, err: t.Output()}
-	if err := a.browse(browser, "http://127.0.0.1:1/#t=SECRET"); err != nil {
+	if err := browse(a, browser, "http://127.0.0.1:1/#t=SECRET"); err != nil {
 		t.Fatal(err)
 	}
 	file := filepath.Join(dir, openFile)

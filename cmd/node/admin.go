@@ -2,20 +2,20 @@ package main
 
 import "github.com/spf13/cobra"
 
-func (a *app) adminCmd() *cobra.Command {
+func adminCmd(a *app) *cobra.Command {
 	return group("admin", "Manage this member: its daemon, its settings and who may call it",
-		a.pauseCmd(),
-		a.resumeCmd(),
-		a.eventsCmd(),
-		a.vouchCmd(),
-		a.stopCmd(),
-		a.reloadCmd(),
-		a.adminConfigCmd(),
+		pauseCmd(a),
+		resumeCmd(a),
+		eventsCmd(a),
+		vouchCmd(a),
+		stopCmd(a),
+		reloadCmd(a),
+		adminConfigCmd(a),
 		upgradeCmd(a),
-		a.adminPassphraseCmd(),
-		a.adminCharterCmd(),
-		a.adminCardCmd(),
-		a.tokenCmd(),
-		a.auditCmd(),
+		adminPassphraseCmd(a),
+		adminCharterCmd(a),
+		adminCardCmd(a),
+		tokenCmd(a),
+		auditCmd(a),
 	)
 }

@@ -120,7 +120,7 @@ func (v charterView) rows() [][2]string {
 	return rows
 }
 
-func (a *app) adminCharterCmd() *cobra.Command {
+func adminCharterCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "charter [FILE]",
 		Short: "Show the federation's founding document",
@@ -133,7 +133,7 @@ JSON: federation, name, network, founders, threshold, birthday, bonds, pool.`,
 			var charter *membership.Charter
 			dir, err := a.dir()
 			if len(args) > 0 {
-				charter, err = a.readCharterFile(args[0])
+				charter, err = readCharterFile(a, args[0])
 			} else if err == nil {
 				charter, err = node.Dir(dir).Charter()
 			}
@@ -149,7 +149,7 @@ JSON: federation, name, network, founders, threshold, birthday, bonds, pool.`,
 	}
 }
 
-func (a *app) readCharterFile(path string) (*membership.Charter, error) {
+func readCharterFile(a *app, path string) (*membership.Charter, error) {
 	text, err := a.readText(path, maxSetupFile)
 	if err != nil {
 		return nil, err
@@ -161,7 +161,7 @@ func (a *app) readCharterFile(path string) (*membership.Charter, error) {
 	return charter, nil
 }
 
-func (a *app) adminCardCmd() *cobra.Command {
+func adminCardCmd(a *app) *cobra.Command {
 	var phrase phraseFlags
 	cmd := &cobra.Command{
 		Use:   "card",
@@ -180,7 +180,7 @@ JSON: card, fingerprint, name, peerId, addresses.`,
 			if err != nil {
 				return err
 			}
-			card, err := a.renewCard(cmd.Context(), dir, file, phrase)
+			card, err := renewCard(cmd.Context(), a, dir, file, phrase)
 			if err != nil {
 				return err
 			}
@@ -199,6 +199,6 @@ JSON: card, fingerprint, name, peerId, addresses.`,
 }
 
 // renewCard is service.RenewCard with the passphrase that the flags name.
-func (a *app) renewCard(ctx context.Context, dir string, f config.File, p phraseFlags) (*membership.Card, error) {
+func renewCard(ctx context.Context, a *app, dir string, f config.File, p phraseFlags) (*membership.Card, error) {
 	return service.RenewCard(dir, f, func() ([]byte, error) { return a.passphrase(ctx, p, false) })
 }

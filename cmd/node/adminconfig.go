@@ -27,11 +27,11 @@ func (a *app) loadConfig(flags runFlags) (string, config.File, error) {
 	return dir, file, hint.Join(err, filemode.CheckWriters(config.Path(dir)))
 }
 
-func (a *app) adminConfigCmd() *cobra.Command {
-	return group("config", "Check and show config.toml", a.configCheckCmd(), a.configShowCmd(), a.configDefaultCmd())
+func adminConfigCmd(a *app) *cobra.Command {
+	return group("config", "Check and show config.toml", configCheckCmd(a), configShowCmd(a), configDefaultCmd(a))
 }
 
-func (a *app) configCheckCmd() *cobra.Command {
+func configCheckCmd(a *app) *cobra.Command {
 	var flags runFlags
 	cmd := &cobra.Command{
 		Use:   "check",
@@ -51,10 +51,10 @@ JSON: file, ok, unchecked.`,
 			if err != nil {
 				return err
 			}
-			report, err := a.preflight(dir, flags)
+			report, err := preflight(a, dir, flags)
 			a.printProblems("warning", hint.Join(report.Warnings...))
 			unchecked := []string{}
-			isChecked, phraseErr := a.checkPassphrase(cmd.Context(), dir, flags.phrase)
+			isChecked, phraseErr := checkPassphrase(cmd.Context(), a, dir, flags.phrase)
 			if !isChecked {
 				unchecked = append(unchecked, "passphrase")
 			}
@@ -79,7 +79,7 @@ JSON: file, ok, unchecked.`,
 	return cmd
 }
 
-func (a *app) configShowCmd() *cobra.Command {
+func configShowCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show",
 		Short: "Print the settings, with defaults and environment applied",
@@ -94,12 +94,12 @@ JSON: the keys of the file.`,
 			if err != nil {
 				return err
 			}
-			return a.showConfig(file)
+			return showConfig(a, file)
 		},
 	}
 }
 
-func (a *app) configDefaultCmd() *cobra.Command {
+func configDefaultCmd(a *app) *cobra.Command {
 	var network string
 	cmd := &cobra.Command{
 		Use:     "default",
@@ -111,14 +111,14 @@ func (a *app) configDefaultCmd() *cobra.Command {
 			if err := file.Validate(); err != nil {
 				return usage(err, "")
 			}
-			return a.showConfig(file)
+			return showConfig(a, file)
 		},
 	}
 	addNetworkFlag(cmd, &network, "mainnet")
 	return cmd
 }
 
-func (a *app) showConfig(file config.File) error {
+func showConfig(a *app, file config.File) error {
 	file.Chain.URL, file.Pool.URL = redact.URL(file.Chain.URL), redact.URL(file.Pool.URL)
 	var keys map[string]any
 	if err := toml.Unmarshal(file.Text(), &keys); err != nil {
@@ -127,7 +127,7 @@ func (a *app) showConfig(file config.File) error {
 	return a.show(keys, func(w io.Writer) { fmt.Fprintf(w, "%s", file.Text()) })
 }
 
-func (a *app) adminPassphraseCmd() *cobra.Command {
+func adminPassphraseCmd(a *app) *cobra.Command {
 	var old, fresh phraseFlags
 	var workFactor int
 	cmd := &cobra.Command{

@@ -42,8 +42,8 @@ JSON: the same fields as 'frostfed doctor'.`,
 			if err != nil {
 				return err
 			}
-			start, startErr := a.preflight(dir, flags)
-			hasPassphrase, phraseErr := a.checkPassphrase(cmd.Context(), dir, flags.phrase)
+			start, startErr := preflight(a, dir, flags)
+			hasPassphrase, phraseErr := checkPassphrase(cmd.Context(), a, dir, flags.phrase)
 			u := doctor.Upgrade{Dir: dir, StartErr: hint.Join(startErr, phraseErr), HasPassphrase: hasPassphrase}
 			if start.Running {
 				if u.Member, err = a.client(); err != nil {
@@ -52,7 +52,7 @@ JSON: the same fields as 'frostfed doctor'.`,
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), upgradeCheckTimeout)
 			defer cancel()
-			return a.showReport(u.Examine(ctx))
+			return showReport(a, u.Examine(ctx))
 		},
 	}
 	flags.add(cmd)

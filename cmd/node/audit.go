@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-func (a *app) auditCmd() *cobra.Command {
+func auditCmd(a *app) *cobra.Command {
 	var caller string
 	var limit int32
 	cmd := &cobra.Command{

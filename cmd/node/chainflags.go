@@ -33,7 +33,7 @@ func (c *chainFlags) add(cmd *cobra.Command) {
 
 // chainConfig returns the node that the flags name. Without flags it returns the data folder's node, or else this
 // user's Bitcoin Core. Flags and file are never mixed, so that a node's credentials are not sent to another node.
-func (a *app) chainConfig(network string, flags chainFlags) (config.File, error) {
+func chainConfig(a *app, network string, flags chainFlags) (config.File, error) {
 	file, c := config.Default(network), flags.Chain
 	if c.Backend+c.URL+c.CookieFile+c.User+c.PasswordFile+c.CertFile == "" && len(c.Peers) == 0 {
 		_, own, err := a.loadConfig(runFlags{})
@@ -60,8 +60,8 @@ func (a *app) chainConfig(network string, flags chainFlags) (config.File, error)
 }
 
 // syncedChain opens a Bitcoin backend that is ready, and returns the function that closes it.
-func (a *app) syncedChain(ctx context.Context, network string, flags chainFlags) (chain.Backend, func(), error) {
-	file, err := a.chainConfig(network, flags)
+func syncedChain(ctx context.Context, a *app, network string, flags chainFlags) (chain.Backend, func(), error) {
+	file, err := chainConfig(a, network, flags)
 	if err != nil {
 		return nil, nil, err
 	}

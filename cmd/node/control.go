@@ -34,7 +34,7 @@ const (
 	stopPollInterval = 50 * time.Millisecond
 )
 
-func (a *app) stopCmd() *cobra.Command {
+func stopCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "stop",
 		Short: "Stop the daemon",
@@ -49,7 +49,7 @@ JSON: an empty object.`,
 			if err != nil {
 				return err
 			}
-			if err := a.awaitStop(cmd.Context()); err != nil {
+			if err := awaitStop(cmd.Context(), a); err != nil {
 				return err
 			}
 			return a.show(res, func(w io.Writer) { fmt.Fprintln(w, "stopped") })
@@ -58,7 +58,7 @@ JSON: an empty object.`,
 }
 
 // awaitStop returns when nothing listens at the member's address.
-func (a *app) awaitStop(ctx context.Context) error {
+func awaitStop(ctx context.Context, a *app) error {
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	for repeat.Pause(ctx, stopPollInterval) {
@@ -70,7 +70,7 @@ func (a *app) awaitStop(ctx context.Context) error {
 	return &failure{exitUnknown, errors.New("the daemon was asked to stop, and still answers"), "read its log"}
 }
 
-func (a *app) reloadCmd() *cobra.Command {
+func reloadCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "reload",
 		Short: "Make the daemon reload config.toml",

@@ -16,7 +16,7 @@ import (
 
 const keepUsage = "leave the members running, and mine a block every few seconds until interrupted"
 
-func (a *app) demoCmd() *cobra.Command {
+func demoCmd(a *app) *cobra.Command {
 	var keep bool
 	cmd := &cobra.Command{
 		Use:   "demo",
@@ -42,13 +42,13 @@ seconds, and for kept the members' dirs.`,
   frostfed demo --keep --dir ./demo
   frostfed status --dir ./demo/alice    # in another terminal`,
 	}
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return a.tell(cmd.Context(), demo.Tour, keep) }
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return runDemo(cmd.Context(), a, demo.Tour, keep) }
 	cmd.Flags().BoolVar(&keep, "keep", false, keepUsage)
-	cmd.AddCommand(a.demoPoolCmd(), a.demoByzantineCmd(), a.demoMultihopCmd(), demoNetworkCmd(a))
+	cmd.AddCommand(demoPoolCmd(a), demoByzantineCmd(a), demoMultihopCmd(a), demoNetworkCmd(a))
 	return cmd
 }
 
-func (a *app) demoPoolCmd() *cobra.Command {
+func demoPoolCmd(a *app) *cobra.Command {
 	var keep bool
 	var miners int
 	cmd := &cobra.Command{
@@ -67,7 +67,7 @@ With --keep, the demo ends before the members vanish.`,
 				return usage(fmt.Errorf("--miners is %d", miners), "give 1 to %d", demo.MaxMiners)
 			}
 			story := func(ctx context.Context, o demo.Options) error { return demo.Pool(ctx, o, miners) }
-			return a.tell(cmd.Context(), story, keep)
+			return runDemo(cmd.Context(), a, story, keep)
 		},
 	}
 	cmd.Flags().IntVar(&miners, "miners", 1000, "number of miners")
@@ -75,7 +75,7 @@ With --keep, the demo ends before the members vanish.`,
 	return cmd
 }
 
-func (a *app) demoByzantineCmd() *cobra.Command {
+func demoByzantineCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "byzantine",
 		Short: "See three cheating members identified and expelled",
@@ -87,11 +87,11 @@ verify, and the honest members still complete the signature or the key.
 With --dir, the demo keeps the evidence files and prints how to verify them.`,
 		Example: `  frostfed demo byzantine
   frostfed demo byzantine --dir ./demo`,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.tell(cmd.Context(), demo.Byzantine, false) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return runDemo(cmd.Context(), a, demo.Byzantine, false) },
 	}
 }
 
-func (a *app) demoMultihopCmd() *cobra.Command {
+func demoMultihopCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "multihop",
 		Short: "See members sign that reach each other only through other members",
@@ -100,7 +100,7 @@ forward messages for each other, generate keys and sign. The demo counts the fra
 every link, and checks that no forwarded frame contains the message in plaintext.
 docs/multi-hop.md explains the design.`,
 		Example: `  frostfed demo multihop`,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return a.tell(cmd.Context(), demo.Multihop, false) },
+		RunE:    func(cmd *cobra.Command, _ []string) error { return runDemo(cmd.Context(), a, demo.Multihop, false) },
 	}
 }
 
@@ -117,12 +117,12 @@ expelled.
 
 All numbers are counted during the run. The demo needs no root and no internet.`,
 		Example: `  frostfed demo network`,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return a.tell(cmd.Context(), demo.Network, false) },
+		RunE:    func(cmd *cobra.Command, _ []string) error { return runDemo(cmd.Context(), a, demo.Network, false) },
 	}
 }
 
-// tell runs a demo and prints its events. It ignores FROSTFED_DIR, because that folder holds a real member.
-func (a *app) tell(ctx context.Context, story func(context.Context, demo.Options) error, keep bool) (err error) {
+// runDemo runs a demo and prints its events. It ignores FROSTFED_DIR, because that folder holds a real member.
+func runDemo(ctx context.Context, a *app, story func(context.Context, demo.Options) error, keep bool) (err error) {
 	options := demo.Options{Keep: keep, Report: func(e demo.Event) {
 		_ = a.show(e, func(w io.Writer) { printStory(w, e) }) // a reader that has gone does not stop the members
 	}}

@@ -2,10 +2,10 @@ package main
 
 import "github.com/spf13/cobra"
 
-func (a *app) devCmd() *cobra.Command {
+func devCmd(a *app) *cobra.Command {
 	return group("dev", "Try and measure federations",
-		a.localnetCmd(),
-		a.labCmd(),
-		a.devFindCmd(),
+		localnetCmd(a),
+		labCmd(a),
+		devFindCmd(a),
 	)
 }

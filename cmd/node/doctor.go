@@ -19,7 +19,7 @@ type doctorResult struct {
 	Warnings int  `json:"warnings"`
 }
 
-func (a *app) doctorCmd() *cobra.Command {
+func doctorCmd(a *app) *cobra.Command {
 	o := doctor.Options{Getenv: a.env}
 	cmd := &cobra.Command{
 		Use:   "doctor",
@@ -51,7 +51,7 @@ A verdict is ok, warning, problem or skipped.`,
 			if err := cmd.Context().Err(); err != nil {
 				return err
 			}
-			return a.showReport(report)
+			return showReport(a, report)
 		},
 	}
 	cmd.Flags().DurationVar(&o.Timeout, "timeout", 15*time.Second, "how long each check may take")
@@ -59,7 +59,7 @@ A verdict is ok, warning, problem or skipped.`,
 }
 
 // showReport prints a report, and returns an error if it holds a problem.
-func (a *app) showReport(report doctor.Report) error {
+func showReport(a *app, report doctor.Report) error {
 	problems := report.With(doctor.Problem)
 	result := doctorResult{report, len(problems) == 0, len(problems), len(report.With(doctor.Warning))}
 	err := a.show(result, func(w io.Writer) {

@@ -11,7 +11,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 )
 
-func (a *app) eventsCmd() *cobra.Command {
+func eventsCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "events",
 		Short: "Follow what happens, one line for each event",

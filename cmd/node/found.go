@@ -41,7 +41,7 @@ type foundFlags struct {
 	phrase  phraseFlags
 }
 
-func (a *app) foundCmd() *cobra.Command {
+func foundCmd(a *app) *cobra.Command {
 	var f foundFlags
 	cmd := &cobra.Command{
 		Use:   "found [CARD]...",
@@ -89,7 +89,7 @@ JSON, one object for each event: event (code, compare, founded), code, check, ch
 			if err := f.check(cmd); err != nil {
 				return err
 			}
-			return a.found(cmd, f)
+			return runFounding(cmd, a, f)
 		},
 	}
 	flags := cmd.Flags()
@@ -140,7 +140,7 @@ type foundEvent struct {
 	Charter *charterView `json:"charter,omitempty"`
 }
 
-func (a *app) found(cmd *cobra.Command, flags foundFlags) (err error) {
+func runFounding(cmd *cobra.Command, a *app, flags foundFlags) (err error) {
 	dir, file, err := a.loadConfig(runFlags{seeds: flags.seeds})
 	if err != nil {
 		return err
@@ -214,7 +214,7 @@ func (f *foundRun) choosePublicNetwork(ctx context.Context, lacksWay bool) error
 }
 
 func (f foundRun) byCards(ctx context.Context, terms *frostfed.Terms) error {
-	own, err := f.renewCard(ctx, f.cfg.Dir, f.file, f.flags.phrase)
+	own, err := renewCard(ctx, f.app, f.cfg.Dir, f.file, f.flags.phrase)
 	if err != nil {
 		return err
 	}
@@ -222,7 +222,7 @@ func (f foundRun) byCards(ctx context.Context, terms *frostfed.Terms) error {
 	lacksWay := node.AllBehindRouters(own)
 	var problems []error
 	for _, path := range f.flags.cards {
-		card, err := f.readCardFile(path)
+		card, err := readCardFile(f.app, path)
 		if problems = append(problems, err); err == nil && card.NodeID() != own.NodeID() {
 			cards = append(cards, frostfed.Card(card.String()))
 			lacksWay = lacksWay && node.AllBehindRouters(card)
@@ -238,7 +238,7 @@ func (f foundRun) byCards(ctx context.Context, terms *frostfed.Terms) error {
 	return frostfed.Found(ctx, f.cfg, how)
 }
 
-func (a *app) readCardFile(path string) (*membership.Card, error) {
+func readCardFile(a *app, path string) (*membership.Card, error) {
 	text, err := a.readText(path, maxSetupFile)
 	if err != nil {
 		return nil, err
@@ -251,7 +251,7 @@ func (a *app) readCardFile(path string) (*membership.Card, error) {
 }
 
 func (f foundRun) byCharter(ctx context.Context) error {
-	charter, err := f.readCharterFile(f.flags.charter)
+	charter, err := readCharterFile(f.app, f.flags.charter)
 	if err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ type initFlags struct {
 	phrase                  phraseFlags
 }
 
-func (a *app) initCmd() *cobra.Command {
+func initCmd(a *app) *cobra.Command {
 	var f initFlags
 	cmd := &cobra.Command{
 		Use:   "init --name NAME --network NETWORK",
@@ -54,7 +54,7 @@ JSON: dir, config, name, network, card.`,
 		Example: `  frostfed init --name alice --network signet --announce /dns4/alice.example.org/tcp/9470
   frostfed init --name bob --network regtest --dir bob --port 9501 \
       --chain-url http://127.0.0.1:18443 --chain-cookie-file ~/.bitcoin/regtest/.cookie`,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.initMember(cmd, f) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return initMember(cmd, a, f) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.name, "name", "", "name of the member, which the other members see")
@@ -84,7 +84,7 @@ JSON: dir, config, name, network, card.`,
 	return cmd
 }
 
-func (a *app) initMember(cmd *cobra.Command, f initFlags) error {
+func initMember(cmd *cobra.Command, a *app, f initFlags) error {
 	dir, err := a.dir()
 	if err != nil {
 		return err

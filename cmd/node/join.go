@@ -20,7 +20,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
-func (a *app) joinCmd() *cobra.Command {
+func joinCmd(a *app) *cobra.Command {
 	var phrase phraseFlags
 	cmd := &cobra.Command{
 		Use:   "join [INVITATION]",
@@ -45,7 +45,7 @@ JSON: charter, members, card, fingerprint.`,
 			if err != nil {
 				return err
 			}
-			invitation, err := a.readInvitation(cmd.Context(), args)
+			invitation, err := readInvitation(cmd.Context(), a, args)
 			if err != nil {
 				return err
 			}
@@ -53,7 +53,7 @@ JSON: charter, members, card, fingerprint.`,
 			if err := hint.Join(err, service.CheckNetwork(file, invitation.Charter.Network)); err != nil {
 				return err
 			}
-			card, err := a.renewCard(cmd.Context(), dir, file, phrase)
+			card, err := renewCard(cmd.Context(), a, dir, file, phrase)
 			if err != nil {
 				return err
 			}
@@ -93,7 +93,7 @@ JSON: charter, members, card, fingerprint.`,
 }
 
 // readInvitation reads the invitation from the argument, from the file that it names, or from standard input.
-func (a *app) readInvitation(ctx context.Context, args []string) (*membership.Invitation, error) {
+func readInvitation(ctx context.Context, a *app, args []string) (*membership.Invitation, error) {
 	const advice = "give the whole line that 'frostfed member invite' prints, or a file that holds it"
 	var text string
 	var err error

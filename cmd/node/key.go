@@ -16,12 +16,12 @@ import (
 	"github.com/frostfed/frostfed/internal/operator"
 )
 
-func (a *app) keyCmd() *cobra.Command {
+func keyCmd(a *app) *cobra.Command {
 	return group("key", "Make and manage threshold keys",
-		a.keyNewCmd(), a.keyListCmd(), a.keyShowCmd(), a.keyRotateCmd(), a.keyRetireCmd())
+		keyNewCmd(a), keyListCmd(a), keyShowCmd(a), keyRotateCmd(a), keyRetireCmd(a))
 }
 
-func (a *app) keyNewCmd() *cobra.Command {
+func keyNewCmd(a *app) *cobra.Command {
 	const suites = "bitcoin, ed25519, ristretto255, p256 or secp256k1"
 	var suiteName string
 	cmd := &cobra.Command{
@@ -34,7 +34,7 @@ be online while the key is generated.`,
 		Example: "  frostfed key new bridge --wait\n  frostfed key new releases --suite ed25519",
 	}
 	cmd.Flags().StringVar(&suiteName, "suite", "bitcoin", "the signature scheme: "+suites)
-	return a.withVote(cmd, "the key can sign", func(s *session, args []string) error {
+	return withVote(a, cmd, "the key can sign", func(s *session, args []string) error {
 		suite := pb.Suite(pb.Suite_value["SUITE_"+strings.ToUpper(suiteName)])
 		if suite == pb.Suite_SUITE_UNSPECIFIED {
 			return usage(fmt.Errorf("%q is not a suite", suiteName), "choose "+suites)
@@ -59,7 +59,7 @@ be online while the key is generated.`,
 	})
 }
 
-func (a *app) keyListCmd() *cobra.Command {
+func keyListCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List the keys",
@@ -86,7 +86,7 @@ JSON: ListKeysResponse of the API.`,
 	}
 }
 
-func (a *app) keyShowCmd() *cobra.Command {
+func keyShowCmd(a *app) *cobra.Command {
 	var addresses int32
 	cmd := &cobra.Command{
 		Use:   "show NAME",
@@ -138,8 +138,8 @@ func printKey(w io.Writer, key *pb.Key, addresses []*pb.Address) {
 	}
 }
 
-func (a *app) keyRotateCmd() *cobra.Command {
-	return a.withVote(&cobra.Command{
+func keyRotateCmd(a *app) *cobra.Command {
+	return withVote(a, &cobra.Command{
 		Use:   "rotate",
 		Short: "Vote to give all members new shares",
 		Long: `Vote to refresh the members' shares of all keys. New shares cannot be combined with old
@@ -167,8 +167,8 @@ rotation.`,
 	})
 }
 
-func (a *app) keyRetireCmd() *cobra.Command {
-	return a.withVote(&cobra.Command{
+func keyRetireCmd(a *app) *cobra.Command {
+	return withVote(a, &cobra.Command{
 		Use:   "retire NAME",
 		Short: "Vote to stop using a key",
 		Long: `Vote to stop using a key. The key is no longer reshared when the members change, so treat

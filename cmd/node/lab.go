@@ -22,7 +22,7 @@ type labApp struct {
 	csv  bool
 }
 
-func (a *app) labCmd() *cobra.Command {
+func labCmd(a *app) *cobra.Command {
 	l := &labApp{app: a}
 	cmd := group("lab", "Try attacks on channels over many hops, and measure what forwarding costs",
 		l.multihopCmd(), l.reachCmd(), l.liesCmd(), l.costCmd(), l.ablateCmd())

@@ -21,7 +21,7 @@ import (
 
 var hostName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$`)
 
-func (a *app) localnetCmd() *cobra.Command {
+func localnetCmd(a *app) *cobra.Command {
 	f := initFlags{port: config.DefaultPort, chain: config.Chain{Backend: config.BackendRPC}}
 	var timeout time.Duration
 	cmd := &cobra.Command{
@@ -46,11 +46,11 @@ JSON: as for 'frostfed admin charter'.`,
 				return err
 			}
 			if _, err := os.Lstat(net.Folder); errors.Is(err, fs.ErrNotExist) {
-				if err := a.foundLocalnet(cmd.Context(), net, timeout); err != nil {
+				if err := foundLocalnet(cmd.Context(), a, net, timeout); err != nil {
 					return err
 				}
 			}
-			return a.showLocalnet(net)
+			return showLocalnet(a, net)
 		},
 	}
 	flags := cmd.Flags()
@@ -86,7 +86,7 @@ func checkLocalnet(net service.Localnet) error {
 	return nil
 }
 
-func (a *app) foundLocalnet(ctx context.Context, net service.Localnet, timeout time.Duration) error {
+func foundLocalnet(ctx context.Context, a *app, net service.Localnet, timeout time.Duration) error {
 	backend, closeChain, err := service.OpenChain(net.Folder, net.File, nil)
 	if err != nil {
 		return err
@@ -107,7 +107,7 @@ func (a *app) foundLocalnet(ctx context.Context, net service.Localnet, timeout t
 }
 
 // showLocalnet prints the charter in an existing folder, if it is that of the wanted federation.
-func (a *app) showLocalnet(net service.Localnet) error {
+func showLocalnet(a *app, net service.Localnet) error {
 	first := filepath.Join(net.Folder, net.Names[0])
 	charter, err := node.Dir(first).Charter()
 	var view charterView

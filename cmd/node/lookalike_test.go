@@ -30,7 +30,7 @@ func TestARefusalIsUncertainWhileAnyProposalHasTheReference(t *testing.T) {
 		Refusal: "above the limit", Conflicts: []*pb.OrderConflict{{Other: "proposals/7"}},
 	}
 	f := new(failure)
-	if err := new(app).payoutRefusal(check); !errors.As(err, &f) || f.code != exitUnknown {
+	if err := payoutRefusal(new(app), check); !errors.As(err, &f) || f.code != exitUnknown {
 		t.Errorf("the refusal is %v with the exit code %d, want %d", err, f.code, exitUnknown)
 	}
 }

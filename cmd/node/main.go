@@ -45,7 +45,8 @@ func run(ctx context.Context, args []string, env func(string) string, stdin io.R
 	return a.report(err)
 }
 
-// app is one execution of the program.
+// app is the environment that all commands share: the standard streams, the global flags, and the connection to the
+// member. A command is a plain function that takes the app, or a method of a small type of its own.
 type app struct {
 	env      func(string) string
 	in       io.Reader

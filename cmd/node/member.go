@@ -2,17 +2,17 @@ package main
 
 import "github.com/spf13/cobra"
 
-func (a *app) memberCmd() *cobra.Command {
+func memberCmd(a *app) *cobra.Command {
 	return group("member", "See the members, admit newcomers, and remove members",
-		a.memberListCmd(),
-		a.memberInviteCmd(),
-		a.memberAdmitCmd(),
-		a.memberRemoveCmd(),
-		a.memberLeaveCmd(),
-		a.memberHistoryCmd(),
-		a.memberEvidenceCmd(),
-		a.memberDepositCmd(),
-		a.memberBondsCmd(),
-		a.memberExitCmd(),
+		memberListCmd(a),
+		memberInviteCmd(a),
+		memberAdmitCmd(a),
+		memberRemoveCmd(a),
+		memberLeaveCmd(a),
+		memberHistoryCmd(a),
+		memberEvidenceCmd(a),
+		memberDepositCmd(a),
+		memberBondsCmd(a),
+		memberExitCmd(a),
 	)
 }

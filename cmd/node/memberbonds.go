@@ -18,7 +18,7 @@ import (
 	"github.com/frostfed/frostfed/verify"
 )
 
-func (a *app) memberDepositCmd() *cobra.Command {
+func memberDepositCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "deposit [CARD]",
 		Short: "Show where to pay the deposit for a bond",
@@ -74,7 +74,7 @@ func (v bondsView) MarshalJSON() ([]byte, error) {
 	return json.Marshal(out)
 }
 
-func (a *app) memberBondsCmd() *cobra.Command {
+func memberBondsCmd(a *app) *cobra.Command {
 	var folder string
 	cmd := &cobra.Command{
 		Use:   "bonds",
@@ -92,12 +92,12 @@ ListTransitionsResponse of the API. With --export: folder, federationId, proofs.
 		Example: `  frostfed member bonds
   frostfed member bonds --export ./bonds`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			v, err := a.viewBonds(cmd.Context())
+			v, err := viewBonds(cmd.Context(), a)
 			if err != nil {
 				return err
 			}
 			if folder != "" {
-				return a.exportBonds(cmd.Context(), v, folder)
+				return exportBonds(cmd.Context(), a, v, folder)
 			}
 			return a.show(v, v.print)
 		},
@@ -106,7 +106,7 @@ ListTransitionsResponse of the API. With --export: folder, federationId, proofs.
 	return cmd
 }
 
-func (a *app) viewBonds(ctx context.Context) (v bondsView, err error) {
+func viewBonds(ctx context.Context, a *app) (v bondsView, err error) {
 	if v.status, err = call(ctx, a, memberClient.GetBondStatus, &pb.GetBondStatusRequest{}); err != nil {
 		return v, err
 	}
@@ -166,7 +166,7 @@ func (v bondsView) print(w io.Writer) {
 // claimsFile is the name of the exported file for "member exit --claims".
 const claimsFile = "exit.claims"
 
-func (a *app) exportBonds(ctx context.Context, v bondsView, folder string) error {
+func exportBonds(ctx context.Context, a *app, v bondsView, folder string) error {
 	// The API exposes the charter only as a part of an invitation.
 	text, err := call(ctx, a, memberClient.GetInvitation, &pb.GetInvitationRequest{})
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 
 const evidencePrefix = "evidence/"
 
-func (a *app) memberEvidenceCmd() *cobra.Command {
+func memberEvidenceCmd(a *app) *cobra.Command {
 	var out string
 	cmd := &cobra.Command{
 		Use:   "evidence [ID]",
@@ -30,21 +30,21 @@ JSON: ListEvidenceResponse of the API, or Evidence.`,
 			if len(args) == 0 && out != "" {
 				return usage(errors.New("--out needs the ID of a proof"), "'frostfed member evidence' lists the IDs")
 			}
-			all, err := a.allEvidence(cmd.Context())
+			all, err := allEvidence(cmd.Context(), a)
 			if err != nil {
 				return err
 			}
 			if len(args) == 0 {
 				return a.show(all, func(w io.Writer) { printEvidence(w, all.Evidence) })
 			}
-			return a.exportEvidence(cmd.Context(), all.Evidence, args[0], out)
+			return exportEvidence(cmd.Context(), a, all.Evidence, args[0], out)
 		},
 	}
 	cmd.Flags().StringVarP(&out, "out", "o", "", "file to write, which must not exist (default standard output)")
 	return cmd
 }
 
-func (a *app) allEvidence(ctx context.Context) (*pb.ListEvidenceResponse, error) {
+func allEvidence(ctx context.Context, a *app) (*pb.ListEvidenceResponse, error) {
 	all := new(pb.ListEvidenceResponse)
 	for token := ""; ; {
 		page, err := call(ctx, a, memberClient.ListEvidence, &pb.ListEvidenceRequest{PageToken: token})
@@ -74,7 +74,7 @@ func printEvidence(w io.Writer, all []*pb.Evidence) {
 	table(w, "ID MEMBER OFFENCE SAVED SUMMARY", rows)
 }
 
-func (a *app) exportEvidence(ctx context.Context, all []*pb.Evidence, id, out string) error {
+func exportEvidence(ctx context.Context, a *app, all []*pb.Evidence, id, out string) error {
 	var names []string
 	for _, e := range all {
 		if strings.HasPrefix(e.Name, evidencePrefix+id) {

@@ -30,7 +30,7 @@ type exitFlags struct {
 // maxExitFeeRate is in sat/vB. A higher rate is a typing error.
 const maxExitFeeRate = 10_000
 
-func (a *app) memberExitCmd() *cobra.Command {
+func memberExitCmd(a *app) *cobra.Command {
 	var f exitFlags
 	cmd := &cobra.Command{
 		Use:   "exit --to ADDRESS",
@@ -54,7 +54,7 @@ is ready, sent, locked, rejected or dust.`,
 			if cmd.Flags().Changed("fee-rate") && !(f.feeRate >= 0.1 && f.feeRate <= maxExitFeeRate) {
 				return usage(fmt.Errorf("--fee-rate %g is out of range", f.feeRate), "give 0.1 to 10000 sat/vB")
 			}
-			exits, err := a.exit(cmd.Context(), f)
+			exits, err := signExits(cmd.Context(), a, f)
 			switch {
 			case errors.Is(err, frostfed.ErrNothingToExit):
 				return hinted(err, "name a deposit with --output; if the bond has moved while this member was "+
@@ -66,7 +66,7 @@ is ready, sent, locked, rejected or dust.`,
 			case err != nil:
 				return err
 			}
-			return a.showExits(exits, f.send)
+			return showExits(a, exits, f.send)
 		},
 	}
 	flags := cmd.Flags()
@@ -86,7 +86,7 @@ type withoutBroadcast struct{ chain.Backend }
 
 func (withoutBroadcast) Submit(context.Context, *wire.MsgTx) error { return nil }
 
-func (a *app) exit(ctx context.Context, f exitFlags) ([]frostfed.ExitTx, error) {
+func signExits(ctx context.Context, a *app, f exitFlags) ([]frostfed.ExitTx, error) {
 	dir, err := a.dir()
 	if err != nil {
 		return nil, err
@@ -95,11 +95,11 @@ func (a *app) exit(ctx context.Context, f exitFlags) ([]frostfed.ExitTx, error) 
 	if err != nil {
 		return nil, hinted(err, "name the member's data folder with --dir")
 	}
-	order, err := a.exitOrder(f, charter.Network)
+	order, err := exitOrder(a, f, charter.Network)
 	if err != nil {
 		return nil, err
 	}
-	backend, done, err := a.syncedChain(ctx, charter.Network, f.node)
+	backend, done, err := syncedChain(ctx, a, charter.Network, f.node)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +115,7 @@ func (a *app) exit(ctx context.Context, f exitFlags) ([]frostfed.ExitTx, error) 
 	return frostfed.Exit(ctx, frostfed.Config{Dir: dir, Passphrase: phrase, Chain: backend}, order)
 }
 
-func (a *app) exitOrder(f exitFlags, networkName string) (frostfed.ExitOrder, error) {
+func exitOrder(a *app, f exitFlags, networkName string) (frostfed.ExitOrder, error) {
 	order := frostfed.ExitOrder{To: f.to, FeeRate: bitcoin.SatPerKWU(f.feeRate * float64(bitcoin.PerVByte(1)))}
 	network, err := bitcoin.ParseNetwork(networkName)
 	if err != nil {
@@ -180,7 +180,7 @@ func newExitResult(exit frostfed.ExitTx, isSent bool) exitResult {
 
 // showExits prints the result of an exit. With send, it returns an error unless all outputs that can pay their fees
 // were sent.
-func (a *app) showExits(exits []frostfed.ExitTx, send bool) error {
+func showExits(a *app, exits []frostfed.ExitTx, send bool) error {
 	var results []exitResult
 	states := make(map[string]int)
 	for _, exit := range exits {

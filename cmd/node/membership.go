@@ -56,7 +56,7 @@ func pickMember(members []*pb.Member, name string) (*pb.Member, error) {
 	return found, nil
 }
 
-func (a *app) memberListCmd() *cobra.Command {
+func memberListCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List the members, and how this member reaches them",
@@ -106,7 +106,7 @@ func memberRow(m *pb.Member) []string {
 	return []string{m.DisplayName, role, reached, ping, fingerprint, idOf(m.Name)}
 }
 
-func (a *app) memberInviteCmd() *cobra.Command {
+func memberInviteCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "invite",
 		Short: "Print an invitation code for a newcomer",
@@ -132,7 +132,7 @@ JSON: Invitation of the API.`,
 const maxCardText = 64 << 10
 
 // cardArgument reads a card that is given as text, or as the name of a file.
-func (a *app) cardArgument(arg string) (*membership.Card, error) {
+func cardArgument(a *app, arg string) (*membership.Card, error) {
 	text := []byte(arg)
 	if !strings.HasPrefix(arg, "frostcard") || !strings.Contains(arg, ":") {
 		var err error
@@ -147,7 +147,7 @@ func (a *app) cardArgument(arg string) (*membership.Card, error) {
 	return card, nil
 }
 
-func (a *app) memberAdmitCmd() *cobra.Command {
+func memberAdmitCmd(a *app) *cobra.Command {
 	var deposit, replace string
 	cmd := &cobra.Command{
 		Use:   "admit CARD",
@@ -162,8 +162,8 @@ has received its shares. All of the federation's addresses and public keys stay 
 	}
 	cmd.Flags().StringVar(&deposit, "deposit", "", "with bonds: the `TXID:VOUT` of the deposit that the newcomer paid")
 	cmd.Flags().StringVar(&replace, "replace", "", "the `MEMBER` that leaves when the newcomer enters")
-	return a.withVote(cmd, "the newcomer is a member", func(s *session, args []string) error {
-		card, err := a.cardArgument(args[0])
+	return withVote(a, cmd, "the newcomer is a member", func(s *session, args []string) error {
+		card, err := cardArgument(a, args[0])
 		if err != nil {
 			return err
 		}
@@ -210,8 +210,8 @@ func (s *session) admission(card *membership.Card, deposit, replace string) (_ *
 	return admit, err
 }
 
-func (a *app) memberRemoveCmd() *cobra.Command {
-	return a.withVote(&cobra.Command{
+func memberRemoveCmd(a *app) *cobra.Command {
+	return withVote(a, &cobra.Command{
 		Use:   "remove MEMBER",
 		Short: "Vote to remove a member",
 		Long: `Vote to remove a member or an applicant, given by its name or its peer ID. The remaining
@@ -240,7 +240,7 @@ approved removal cannot be undone.`,
 	})
 }
 
-func (a *app) memberLeaveCmd() *cobra.Command {
+func memberLeaveCmd(a *app) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "leave",
@@ -256,7 +256,7 @@ JSON: effect.`,
 	s := new(session)
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&s.wait, "wait", false, "wait until this member may be switched off")
-	return a.withSession(cmd, s, func([]string) error {
+	return withSession(a, cmd, s, func([]string) error {
 		status, err := s.member.GetStatus(s.submit, &pb.GetStatusRequest{})
 		if err != nil {
 			return err
@@ -289,7 +289,7 @@ JSON: effect.`,
 	})
 }
 
-func (a *app) memberHistoryCmd() *cobra.Command {
+func memberHistoryCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "history",
 		Short: "List all committees since the founding",

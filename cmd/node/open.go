@@ -20,7 +20,7 @@ import (
 // openFile is the file in the data folder that leads a browser to the page.
 const openFile = "open.html"
 
-func (a *app) openCmd() *cobra.Command {
+func openCmd(a *app) *cobra.Command {
 	var printsOnly bool
 	var publicURL, right string
 	cmd := &cobra.Command{
@@ -54,7 +54,7 @@ JSON: CreateSessionResponse of the API.`,
 			}
 			var browser string
 			if !printsOnly && !a.json {
-				if browser, err = a.browser(); err != nil {
+				if browser, err = findBrowser(a); err != nil {
 					return hinted(err, "run 'frostfed open --print', and open the address that it shows")
 				}
 			}
@@ -67,7 +67,7 @@ JSON: CreateSessionResponse of the API.`,
 			}
 			address := res.PageUrl + "#t=" + res.Secret // a browser sends no fragment to any server
 			if browser != "" {
-				return a.browse(browser, address)
+				return browse(a, browser, address)
 			}
 			return a.show(res, func(w io.Writer) { fmt.Fprintln(w, address) })
 		},
@@ -84,8 +84,8 @@ func isPageURL(text string) bool {
 	return err == nil && u.Scheme == "https" && u.Host != "" && !strings.ContainsAny(text, "?#")
 }
 
-// browser returns the program that opens a file in the user's browser.
-func (a *app) browser() (string, error) {
+// findBrowser returns the program that opens a file in the user's browser.
+func findBrowser(a *app) (string, error) {
 	if runtime.GOOS == "darwin" {
 		return exec.LookPath("open")
 	}
@@ -97,7 +97,7 @@ func (a *app) browser() (string, error) {
 
 // browse opens an address that holds a secret. It passes the address in a private file, because all users of a machine
 // can read the arguments of a process.
-func (a *app) browse(browser, address string) error {
+func browse(a *app, browser, address string) error {
 	dir, err := a.dir()
 	if err != nil {
 		return err

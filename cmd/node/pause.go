@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/operator"
 )
 
-func (a *app) pauseCmd() *cobra.Command {
+func pauseCmd(a *app) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "pause",
@@ -25,7 +25,7 @@ JSON: effect.`,
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "a note, which all members can read")
 	s := new(session)
-	return a.withSession(cmd, s, func([]string) error {
+	return withSession(a, cmd, s, func([]string) error {
 		if _, err := s.member.PauseSpending(s.submit, &pb.PauseSpendingRequest{Reason: reason}); err != nil {
 			return s.voteError(operator.IfSent(err))
 		}
@@ -33,7 +33,7 @@ JSON: effect.`,
 	})
 }
 
-func (a *app) resumeCmd() *cobra.Command {
+func resumeCmd(a *app) *cobra.Command {
 	var txid string
 	cmd := &cobra.Command{
 		Use:   "resume",
@@ -51,7 +51,7 @@ JSON: proposal (Proposal of the API, or null); effect.`,
 	}
 	cmd.Flags().StringVar(&txid, "after", "", "vote to resume after the unknown spend with this `TXID`")
 	s := new(session)
-	return a.withSession(cmd, s, func([]string) error {
+	return withSession(a, cmd, s, func([]string) error {
 		if cmd.Flags().Changed("after") {
 			resume := &pb.Proposal_ResumeSpending{Txid: strings.ToLower(txid)}
 			return s.decideAndShow(&pb.Proposal{Change: &pb.Proposal_ResumeSpending_{ResumeSpending: resume}})
@@ -69,7 +69,7 @@ JSON: proposal (Proposal of the API, or null); effect.`,
 	})
 }
 
-func (a *app) vouchCmd() *cobra.Command {
+func vouchCmd(a *app) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "vouch",
@@ -88,7 +88,7 @@ JSON: effect.`,
 	}
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	s := new(session)
-	return a.withSession(cmd, s, func([]string) error {
+	return withSession(a, cmd, s, func([]string) error {
 		status, err := s.member.GetStatus(s.submit, &pb.GetStatusRequest{})
 		if err != nil {
 			return err

@@ -34,10 +34,10 @@ JSON: reference; proposal and payout (Proposal and Payout of the API), each of w
 // maxPSBTText is the size of the largest PSBT in base64.
 const maxPSBTText = bitcoin.MaxPSBT*4/3 + 1024
 
-func (a *app) payoutCmd() *cobra.Command {
+func payoutCmd(a *app) *cobra.Command {
 	return group("payout", "Pay a list of addresses from the treasury",
-		a.payoutAddCmd(), a.payoutCheckCmd(), a.payoutListCmd(), a.payoutShowCmd(), a.payoutBumpCmd(),
-		a.payoutCancelCmd(), a.payoutPSBTCmd())
+		payoutAddCmd(a), payoutCheckCmd(a), payoutListCmd(a), payoutShowCmd(a), payoutBumpCmd(a),
+		payoutCancelCmd(a), payoutPSBTCmd(a))
 }
 
 // A payoutWait is the value of the flag --wait of a payout.
@@ -59,13 +59,13 @@ func (w *payoutWait) Set(text string) error {
 }
 
 // withPayoutWait is withSession for a command that can wait for a payout.
-func (a *app) withPayoutWait(
-	cmd *cobra.Command, s *session, work func(args []string, until payoutWait) error,
+func withPayoutWait(
+	a *app, cmd *cobra.Command, s *session, work func(args []string, until payoutWait) error,
 ) *cobra.Command {
 	var until payoutWait
 	cmd.Flags().Var(&until, "wait", "wait until the transaction is sent, or with --wait=confirmed until it is mined")
 	cmd.Flag("wait").NoOptDefVal = string(untilSent)
-	return a.withSession(cmd, s, func(args []string) error {
+	return withSession(a, cmd, s, func(args []string) error {
 		s.wait = until != ""
 		return work(args, until)
 	})
@@ -76,7 +76,7 @@ func referenceFlag(cmd *cobra.Command, reference *string, fallback string) {
 		"the name of the payment, such as 'week 47' (default "+fallback+")")
 }
 
-func (a *app) payoutAddCmd() *cobra.Command {
+func payoutAddCmd(a *app) *cobra.Command {
 	var reference string
 	var lastBlock int32
 	cmd := &cobra.Command{
@@ -91,7 +91,7 @@ func (a *app) payoutAddCmd() *cobra.Command {
 	cmd.Flags().Int32Var(&lastBlock, "last-block", 0, "let the payout expire if it has not begun by this `HEIGHT`")
 	s := new(session)
 	noVoteFlag(cmd, s)
-	return a.withPayoutWait(cmd, s, func(args []string, until payoutWait) error {
+	return withPayoutWait(a, cmd, s, func(args []string, until payoutWait) error {
 		if cmd.Flags().Changed("last-block") && lastBlock <= 0 {
 			return usage(fmt.Errorf("--last-block is %d", lastBlock), "give the height of a block, or leave it out")
 		}
@@ -99,7 +99,7 @@ func (a *app) payoutAddCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		payout, err := a.readPayoutList(args[0], status.Network, reference)
+		payout, err := readPayoutList(a, args[0], status.Network, reference)
 		if err != nil {
 			return err
 		}
@@ -113,7 +113,7 @@ func (a *app) payoutAddCmd() *cobra.Command {
 }
 
 // readPayoutList returns a list in the form in which the API returns it. Its reference may be empty.
-func (a *app) readPayoutList(file, networkName, reference string) (*pb.Proposal_CreatePayout, error) {
+func readPayoutList(a *app, file, networkName, reference string) (*pb.Proposal_CreatePayout, error) {
 	network, err := bitcoin.ParseNetwork(networkName)
 	if err != nil {
 		return nil, usage(err, "give mainnet, testnet4, signet or regtest")
@@ -147,7 +147,7 @@ func (a *app) readPayoutList(file, networkName, reference string) (*pb.Proposal_
 	return &pb.Proposal_CreatePayout{PayoutId: cmp.Or(reference, list.Reference), Order: order}, err
 }
 
-func (a *app) payoutPSBTCmd() *cobra.Command {
+func payoutPSBTCmd(a *app) *cobra.Command {
 	var reference string
 	cmd := &cobra.Command{
 		Use:   "psbt FILE",
@@ -161,8 +161,8 @@ base64. The federation signs the transaction unchanged, and cannot bump its fee.
 	referenceFlag(cmd, &reference, "its txid")
 	s := new(session)
 	noVoteFlag(cmd, s)
-	return a.withPayoutWait(cmd, s, func(args []string, until payoutWait) error {
-		packet, raw, err := a.readPSBTFile(args[0])
+	return withPayoutWait(a, cmd, s, func(args []string, until payoutWait) error {
+		packet, raw, err := readPSBTFile(a, args[0])
 		if err != nil {
 			return err
 		}
@@ -172,7 +172,7 @@ base64. The federation signs the transaction unchanged, and cannot bump its fee.
 }
 
 // readPSBTFile returns a PSBT and its binary form.
-func (a *app) readPSBTFile(file string) (*bitcoin.PSBT, []byte, error) {
+func readPSBTFile(a *app, file string) (*bitcoin.PSBT, []byte, error) {
 	body, err := a.readText(file, maxPSBTText) // binary content stays as it is
 	if err != nil {
 		return nil, nil, err
@@ -190,7 +190,7 @@ func checkPayout(ctx context.Context, c memberClient, p *pb.Proposal_CreatePayou
 }
 
 // payoutRefusal returns the error that adding the payout would have, or nil.
-func (a *app) payoutRefusal(check *pb.CheckPayoutResponse) error {
+func payoutRefusal(a *app, check *pb.CheckPayoutResponse) error {
 	if check.Refusal == "" || check.Accepted != nil {
 		return nil
 	}
@@ -221,7 +221,7 @@ func (s *session) pay(payout *pb.Proposal_CreatePayout, until payoutWait) error 
 		return err
 	}
 	printConflicts(s.err, check.Conflicts)
-	if err := s.payoutRefusal(check); err != nil {
+	if err := payoutRefusal(s.app, check); err != nil {
 		return err
 	}
 	if check.Accepted != nil {
@@ -383,7 +383,7 @@ func printPayout(w io.Writer, p *pb.Payout) {
 	fields(w, rows)
 }
 
-func (a *app) payoutCheckCmd() *cobra.Command {
+func payoutCheckCmd(a *app) *cobra.Command {
 	var reference, network string
 	cmd := &cobra.Command{
 		Use:   "check FILE",
@@ -411,7 +411,7 @@ JSON: reference, rows, amountSat; check (CheckPayoutResponse of the API, or null
 				}
 				network = status.Network
 			}
-			payout, err := a.readPayoutList(args[0], network, reference)
+			payout, err := readPayoutList(a, args[0], network, reference)
 			if err != nil {
 				return err
 			}
@@ -429,7 +429,7 @@ JSON: reference, rows, amountSat; check (CheckPayoutResponse of the API, or null
 			if err := a.show(result, func(w io.Writer) { printCheck(w, payout, check) }); err != nil || check == nil {
 				return err
 			}
-			return a.payoutRefusal(check)
+			return payoutRefusal(a, check)
 		},
 	}
 	referenceFlag(cmd, &reference, "the reference in the file")

@@ -19,7 +19,7 @@ import (
 // recentPayouts is the number of payouts that are listed without --all.
 const recentPayouts = 30
 
-func (a *app) payoutListCmd() *cobra.Command {
+func payoutListCmd(a *app) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -93,9 +93,9 @@ func printPayouts(w io.Writer, proposals []*pb.Proposal, payouts []*pb.Payout) {
 	table(w, "REFERENCE STATE ROWS BTC BLOCK TXID", rows)
 }
 
-func (a *app) payoutShowCmd() *cobra.Command {
+func payoutShowCmd(a *app) *cobra.Command {
 	s := new(session)
-	return a.withPayoutWait(&cobra.Command{
+	return withPayoutWait(a, &cobra.Command{
 		Use:   "show REFERENCE",
 		Short: "Show a payout, its transactions, and why it waits",
 		Long: `Show a payout: its state, its transactions, whether this member's Bitcoin node accepted
@@ -178,7 +178,7 @@ func (s *session) approvedPayout(reference string) (*pb.Payout, error) {
 	return payout, err
 }
 
-func (a *app) payoutBumpCmd() *cobra.Command {
+func payoutBumpCmd(a *app) *cobra.Command {
 	var rate float64
 	cmd := &cobra.Command{
 		Use:   "bump REFERENCE --fee-rate RATE",
@@ -200,7 +200,7 @@ JSON: as for 'frostfed payout add'.`,
 	_ = cmd.MarkFlagRequired("fee-rate") // the flag exists
 	s := new(session)
 	noVoteFlag(cmd, s)
-	return a.withPayoutWait(cmd, s, func(args []string, until payoutWait) error {
+	return withPayoutWait(a, cmd, s, func(args []string, until payoutWait) error {
 		perKWU := math.Ceil(math.Round(rate*1000) / 4) // the unit in which the members count
 		if !(perKWU >= float64(bitcoin.LowestFeeRate) && perKWU <= float64(bitcoin.MaxFeeRate)) {
 			return usage(fmt.Errorf("--fee-rate is %v", rate), "give a rate from %v to %v; 'frostfed status' shows "+
@@ -261,8 +261,8 @@ func feeRateText(perKVB int64) string {
 	return strconv.FormatFloat(float64(perKVB)/1000, 'f', -1, 64) + " sat/vB"
 }
 
-func (a *app) payoutCancelCmd() *cobra.Command {
-	return a.withVote(&cobra.Command{
+func payoutCancelCmd(a *app) *cobra.Command {
+	return withVote(a, &cobra.Command{
 		Use:   "cancel REFERENCE",
 		Short: "Cancel an approved payout, as far as that is still possible",
 		Long: `Vote to cancel an approved payout. Payees that are not yet in any transaction will not be

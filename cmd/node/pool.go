@@ -15,13 +15,13 @@ import (
 	"github.com/frostfed/frostfed/pool"
 )
 
-func (a *app) poolCmd() *cobra.Command {
+func poolCmd(a *app) *cobra.Command {
 	return group("pool", "Credit and pay the miners of a mining pool",
-		a.poolStatusCmd(), a.poolAddressCmd(), a.poolMinerCmd(), a.poolUTXOsCmd(), a.poolRewardsCmd(),
-		a.poolRewardCmd(), a.poolTableCmd(), a.poolCorrectCmd(), a.poolAssignCmd(), a.poolKeepCmd())
+		poolStatusCmd(a), poolAddressCmd(a), poolMinerCmd(a), poolUTXOsCmd(a), poolRewardsCmd(a),
+		poolRewardCmd(a), poolTableCmd(a), poolCorrectCmd(a), poolAssignCmd(a), poolKeepCmd(a))
 }
 
-func (a *app) poolUTXOs(ctx context.Context) (*pb.ListPoolUtxosResponse, error) {
+func poolUTXOs(ctx context.Context, a *app) (*pb.ListPoolUtxosResponse, error) {
 	c, err := a.client()
 	if err != nil {
 		return nil, err
@@ -29,7 +29,7 @@ func (a *app) poolUTXOs(ctx context.Context) (*pb.ListPoolUtxosResponse, error) 
 	return operator.All(ctx, c.ListPoolUtxos, &pb.ListPoolUtxosRequest{})
 }
 
-func (a *app) poolStatusCmd() *cobra.Command {
+func poolStatusCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the pool's address, balances and terms",
@@ -40,7 +40,7 @@ terms.
 JSON: Pool of the API. For the amounts, use 'frostfed pool utxos'.`,
 		Example: "  frostfed pool status",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			utxos, err := a.poolUTXOs(cmd.Context())
+			utxos, err := poolUTXOs(cmd.Context(), a)
 			if err != nil {
 				return err
 			}
@@ -87,7 +87,7 @@ func printPool(w io.Writer, p *pb.Pool, utxos []*pb.PoolUtxo) {
 	tableBelow(w, "NAME ADDRESS", rows)
 }
 
-func (a *app) poolAddressCmd() *cobra.Command {
+func poolAddressCmd(a *app) *cobra.Command {
 	var files poolFiles
 	cmd := &cobra.Command{
 		Use:   "address",
@@ -103,7 +103,7 @@ older address, and any later address that former members have forged.`,
 		Example: `  frostfed pool address
   frostfed pool address --mirror https://pool.example --federation 9d26fa79... --known-address bc1p...`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			address, err := a.poolAddress(cmd.Context(), files)
+			address, err := poolAddress(cmd.Context(), a, files)
 			if err != nil {
 				return err
 			}
@@ -115,7 +115,7 @@ older address, and any later address that former members have forged.`,
 	return cmd
 }
 
-func (a *app) poolAddress(ctx context.Context, files poolFiles) (string, error) {
+func poolAddress(ctx context.Context, a *app, files poolFiles) (string, error) {
 	if files != (poolFiles{}) {
 		ctx, cancel := context.WithTimeout(ctx, mirrorTimeout)
 		defer cancel()
@@ -138,7 +138,7 @@ func signerAddress(v *pool.Verified) string {
 	return pool.ScriptAccount(append([]byte(taprootPrefix), v.Statement.Signer[:]...)).Text(v.Network)
 }
 
-func (a *app) poolMinerCmd() *cobra.Command {
+func poolMinerCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "miner MINER",
 		Short: "Show the balances of a miner",
@@ -168,7 +168,7 @@ func balanceRows(provisional, credited, inFlight, undecided bitcoin.Sat) [][2]st
 	}
 }
 
-func (a *app) poolUTXOsCmd() *cobra.Command {
+func poolUTXOsCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "utxos",
 		Short: "List the pool's UTXOs",
@@ -178,7 +178,7 @@ can still correct the division. A "carry" UTXO holds balances that wait for a la
 (the daily payment to miners). A "page" UTXO holds balances that are being paid now.`,
 		Example: "  frostfed pool utxos",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			all, err := a.poolUTXOs(cmd.Context())
+			all, err := poolUTXOs(cmd.Context(), a)
 			if err != nil {
 				return err
 			}
@@ -199,9 +199,9 @@ can still correct the division. A "carry" UTXO holds balances that wait for a la
 // outPointOfName returns TXID:INDEX from the API's name of a reward or a UTXO.
 func outPointOfName(name string) string { return name[strings.IndexByte(name, '/')+1:] }
 
-func (a *app) poolAssignCmd() *cobra.Command {
+func poolAssignCmd(a *app) *cobra.Command {
 	var remove bool
-	cmd := a.withVote(&cobra.Command{
+	cmd := withVote(a, &cobra.Command{
 		Use:   "assign NAME [ADDRESS]",
 		Short: "Vote to assign a payout address to a miner's user name",
 		Long: `Vote to assign a payout address to a miner's user name. If a miner's user name is not a

@@ -106,8 +106,8 @@ func mirrorFailure(err error) error {
 const fullNodeHint = "check that your Bitcoin node runs on the pool's network, and check the --chain flags"
 
 // fullNode returns the node of a miner or a keeper, and the function that closes it. It contacts nobody.
-func (a *app) fullNode(network bitcoin.Network, flags chainFlags) (chain.Backend, func(), error) {
-	file, err := a.chainConfig(network.String(), flags)
+func fullNode(a *app, network bitcoin.Network, flags chainFlags) (chain.Backend, func(), error) {
+	file, err := chainConfig(a, network.String(), flags)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -25,7 +25,7 @@ type keepFlags struct {
 	once                        bool
 }
 
-func (a *app) poolKeepCmd() *cobra.Command {
+func poolKeepCmd(a *app) *cobra.Command {
 	var f keepFlags
 	cmd := &cobra.Command{
 		Use:   "keep FOLDER --mirror URL --federation ID",
@@ -45,7 +45,7 @@ version 3 (TRUC) transactions; otherwise the keeper can store and serve the last
 cannot broadcast them. See docs/run/keeper.md.`,
 		Example: `  frostfed pool keep ./keeper --federation 9d26fa79... \
       --mirror https://alice.example --mirror https://bob.example --listen 127.0.0.1:9482`,
-		RunE: func(cmd *cobra.Command, args []string) error { return a.keep(cmd.Context(), args[0], f) },
+		RunE: func(cmd *cobra.Command, args []string) error { return runKeeper(cmd.Context(), a, args[0], f) },
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.mirrors, "mirror", nil, "`URL` of a member or of another keeper (repeatable)")
@@ -63,7 +63,7 @@ cannot broadcast them. See docs/run/keeper.md.`,
 	return cmd
 }
 
-func (a *app) keep(ctx context.Context, folder string, f keepFlags) error {
+func runKeeper(ctx context.Context, a *app, folder string, f keepFlags) error {
 	federation, err := parsePoolID(f.federation)
 	if err != nil {
 		return err
@@ -85,7 +85,7 @@ func (a *app) keep(ctx context.Context, folder string, f keepFlags) error {
 			return err
 		}
 	}
-	backend, closeNode, err := a.fullNode(network, f.node)
+	backend, closeNode, err := fullNode(a, network, f.node)
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (a *app) keep(ctx context.Context, folder string, f keepFlags) error {
 	if a.json {
 		logFormat = "json"
 	}
-	return a.asDaemon(ctx, logFormat, func(ctx context.Context, env service.Env) error {
+	return asDaemon(ctx, a, logFormat, func(ctx context.Context, env service.Env) error {
 		return service.RunKeeper(ctx, env, config, f.listen)
 	})
 }

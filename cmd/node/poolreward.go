@@ -18,7 +18,7 @@ import (
 )
 
 // poolRewards returns all rewards whose tables can still change, oldest first.
-func (a *app) poolRewards(ctx context.Context) (*pb.ListRewardsResponse, error) {
+func poolRewards(ctx context.Context, a *app) (*pb.ListRewardsResponse, error) {
 	c, err := a.client()
 	if err != nil {
 		return nil, err
@@ -31,8 +31,8 @@ func (a *app) poolRewards(ctx context.Context) (*pb.ListRewardsResponse, error) 
 var errNoReward = errors.New("no reward whose table can still change")
 
 // findReward returns the reward with an outpoint, a block hash or a block height.
-func (a *app) findReward(ctx context.Context, id string) (*pb.Reward, error) {
-	all, err := a.poolRewards(ctx)
+func findReward(ctx context.Context, a *app, id string) (*pb.Reward, error) {
+	all, err := poolRewards(ctx, a)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func (a *app) findReward(ctx context.Context, id string) (*pb.Reward, error) {
 		"name the reward as TXID:INDEX; see 'frostfed pool rewards'")
 }
 
-func (a *app) poolRewardsCmd() *cobra.Command {
+func poolRewardsCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "rewards",
 		Short: "List the rewards whose division among miners can still change",
@@ -59,7 +59,7 @@ miner owns. An undecided reward is not paid out, and is not covered by a last wi
 presigned fallback payment to miners).`,
 		Example: "  frostfed pool rewards",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			all, err := a.poolRewards(cmd.Context())
+			all, err := poolRewards(cmd.Context(), a)
 			if err != nil {
 				return err
 			}
@@ -83,7 +83,7 @@ func rewardState(r *pb.Reward) string {
 	return "undecided"
 }
 
-func (a *app) poolRewardCmd() *cobra.Command {
+func poolRewardCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "reward REWARD",
 		Short: "Show a reward, and how each member would divide it",
@@ -92,7 +92,7 @@ the command shows which table of miners and amounts the member supports, or why 
 could not compute a table.`,
 		Example: "  frostfed pool reward 930966",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r, err := a.findReward(cmd.Context(), args[0])
+			r, err := findReward(cmd.Context(), a, args[0])
 			if err != nil {
 				return err
 			}
@@ -130,7 +130,7 @@ func printReward(w io.Writer, r *pb.Reward) {
 	fmt.Fprintf(w, "t operators can give it a table with 'frostfed pool correct %s FILE'.\n", id)
 }
 
-func (a *app) poolCorrectCmd() *cobra.Command {
+func poolCorrectCmd(a *app) *cobra.Command {
 	var remove, withdraw bool
 	var timeout time.Duration
 	cmd := &cobra.Command{
@@ -156,7 +156,7 @@ vote then remains valid until you withdraw it or the daemon stops.`,
 			if timeout <= 0 {
 				return usage(errors.New("--timeout must be positive"), "")
 			}
-			r, err := a.findReward(cmd.Context(), args[0])
+			r, err := findReward(cmd.Context(), a, args[0])
 			if err != nil {
 				return err
 			}
@@ -168,11 +168,11 @@ vote then remains valid until you withdraw it or the daemon stops.`,
 			}
 			request := &pb.CorrectRewardRequest{Name: r.Name, RemoveTable: remove}
 			if !remove {
-				if request.TableRows, err = a.readOwners(args[1]); err != nil {
+				if request.TableRows, err = readOwners(a, args[1]); err != nil {
 					return err
 				}
 			}
-			return a.correctReward(cmd.Context(), request, timeout)
+			return correctReward(cmd.Context(), a, request, timeout)
 		},
 	}
 	cmd.Flags().BoolVar(&remove, "remove", false, "vote to make the reward undecided again")
@@ -181,7 +181,7 @@ vote then remains valid until you withdraw it or the daemon stops.`,
 	return cmd
 }
 
-func (a *app) correctReward(ctx context.Context, request *pb.CorrectRewardRequest, timeout time.Duration) error {
+func correctReward(ctx context.Context, a *app, request *pb.CorrectRewardRequest, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	fmt.Fprintf(a.err, "Waiting up to %v until t operators have voted for the same.\n", timeout)

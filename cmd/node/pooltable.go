@@ -24,7 +24,7 @@ const maxOwnersFile = 200 << 20
 
 var ownersHeader = []string{"miner", "sat"}
 
-func (a *app) poolTableCmd() *cobra.Command {
+func poolTableCmd(a *app) *cobra.Command {
 	var mismatched, payday bool
 	cmd := &cobra.Command{
 		Use:   "table ID",
@@ -39,7 +39,7 @@ with backslash escapes.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := &pb.ListTableRowsRequest{Parent: "proposals/" + args[0], Mismatched: mismatched}
 			if !payday {
-				r, err := a.findReward(cmd.Context(), args[0])
+				r, err := findReward(cmd.Context(), a, args[0])
 				switch {
 				case errors.Is(err, errNoReward) && strings.Contains(args[0], ":") && !mismatched:
 					request.Parent = "poolUtxos/" + args[0]
@@ -52,7 +52,7 @@ with backslash escapes.`,
 					request.Parent = r.Name
 				}
 			}
-			all, err := a.poolTable(cmd.Context(), request)
+			all, err := poolTable(cmd.Context(), a, request)
 			if err != nil {
 				return err
 			}
@@ -66,7 +66,7 @@ with backslash escapes.`,
 	return cmd
 }
 
-func (a *app) poolTable(ctx context.Context, request *pb.ListTableRowsRequest) (*pb.ListTableRowsResponse, error) {
+func poolTable(ctx context.Context, a *app, request *pb.ListTableRowsRequest) (*pb.ListTableRowsResponse, error) {
 	c, err := a.client()
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func writeOwners(w io.Writer, rows []*pb.TableRow) {
 }
 
 // readOwners reads what writeOwners has written.
-func (a *app) readOwners(file string) ([]*pb.TableRow, error) {
+func readOwners(a *app, file string) ([]*pb.TableRow, error) {
 	text, err := a.readText(file, maxOwnersFile)
 	if err != nil {
 		return nil, err

@@ -16,13 +16,13 @@ import (
 	"github.com/frostfed/frostfed/internal/operator"
 )
 
-func (a *app) proposalCmd() *cobra.Command {
+func proposalCmd(a *app) *cobra.Command {
 	return group("proposal", "Your inbox: review what other members propose, and vote",
-		a.proposalListCmd(), a.proposalShowCmd(), a.proposalApproveCmd(), a.proposalRejectCmd(),
-		a.proposalWithdrawCmd())
+		proposalListCmd(a), proposalShowCmd(a), proposalApproveCmd(a), proposalRejectCmd(a),
+		proposalWithdrawCmd(a))
 }
 
-func (a *app) proposalListCmd() *cobra.Command {
+func proposalListCmd(a *app) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -83,7 +83,7 @@ func proposalName(number string) (string, error) {
 	return "proposals/" + number, nil
 }
 
-func (a *app) proposalShowCmd() *cobra.Command {
+func proposalShowCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show NUMBER",
 		Short: "Show a proposal in full, for review",
@@ -113,7 +113,7 @@ warnings (about other payouts or new members that look similar).`,
 	}
 }
 
-func (a *app) proposalApproveCmd() *cobra.Command {
+func proposalApproveCmd(a *app) *cobra.Command {
 	var yes, override bool
 	cmd := &cobra.Command{
 		Use:   "approve NUMBER",
@@ -133,7 +133,7 @@ JSON: Proposal of the API.`,
 	cmd.Flags().BoolVar(&override, "override", false,
 		"vote yes regardless of this member's checks, limits, pause and validator")
 	s := new(session)
-	return a.withSession(cmd, s, func(args []string) error {
+	return withSession(a, cmd, s, func(args []string) error {
 		r, err := reviewProposal(s.submit, s.member, args[0])
 		if err != nil {
 			return err
@@ -205,9 +205,9 @@ func (a *app) askConsent(yes bool, question string) error {
 	return hinted(errors.New("not confirmed, so nothing was done"), "answer y, or give --yes")
 }
 
-func (a *app) proposalRejectCmd() *cobra.Command {
+func proposalRejectCmd(a *app) *cobra.Command {
 	s := new(session)
-	return a.withSession(&cobra.Command{
+	return withSession(a, &cobra.Command{
 		Use:   "reject NUMBER",
 		Short: "Vote against a proposal",
 		Long: `Vote against a proposal. While the proposal is open, this also replaces an earlier yes
@@ -226,9 +226,9 @@ JSON: Proposal of the API.`,
 	})
 }
 
-func (a *app) proposalWithdrawCmd() *cobra.Command {
+func proposalWithdrawCmd(a *app) *cobra.Command {
 	s := new(session)
-	return a.withSession(&cobra.Command{
+	return withSession(a, &cobra.Command{
 		Use:   "withdraw NUMBER",
 		Short: "Withdraw a proposal that this member created",
 		Long: `Withdraw an open proposal that this member created, regardless of how many votes it has.

@@ -31,7 +31,7 @@ type relayFlags struct {
 	certificate               config.WebSocket
 }
 
-func (a *app) relayCmd() *cobra.Command {
+func relayCmd(a *app) *cobra.Command {
 	var f relayFlags
 	cmd := &cobra.Command{
 		Use:   "relay",
@@ -52,8 +52,8 @@ JSON: seeds.`,
 		Example: `  frostfed relay --announce /dns4/seed.example.org/tcp/9470 --charter charter.toml
   frostfed relay --listen /ip4/0.0.0.0/tcp/443 --metrics 127.0.0.1:9471`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.asDaemon(cmd.Context(), f.logFormat, func(ctx context.Context, env service.Env) error {
-				return a.runRelay(ctx, env, f)
+			return asDaemon(cmd.Context(), a, f.logFormat, func(ctx context.Context, env service.Env) error {
+				return runRelay(ctx, a, env, f)
 			})
 		},
 	}
@@ -70,7 +70,7 @@ JSON: seeds.`,
 	return cmd
 }
 
-func (a *app) runRelay(ctx context.Context, env service.Env, f relayFlags) error {
+func runRelay(ctx context.Context, a *app, env service.Env, f relayFlags) error {
 	dir, err := a.dir()
 	// A relay has a part of a member's settings, so the same checks apply.
 	file := config.Default("regtest")
@@ -81,13 +81,13 @@ func (a *app) runRelay(ctx context.Context, env service.Env, f relayFlags) error
 	o := service.RelayOptions{Dir: filepath.Join(dir, "relay"), File: file}
 	problems := []error{err, file.Validate(), file.CheckPorts(false)}
 	for _, path := range f.charters {
-		charter, err := a.readCharterFile(path)
+		charter, err := readCharterFile(a, path)
 		if problems = append(problems, err); err == nil {
 			o.Members = append(o.Members, charter.Founders...)
 		}
 	}
 	for _, path := range f.cards {
-		card, err := a.readCardFile(path)
+		card, err := readCardFile(a, path)
 		o.Members, problems = append(o.Members, card), append(problems, err)
 	}
 	if err := hint.Join(problems...); err != nil {
@@ -118,7 +118,7 @@ type foundPeerView struct {
 	Error     string   `json:"error,omitempty"`
 }
 
-func (a *app) devFindCmd() *cobra.Command {
+func devFindCmd(a *app) *cobra.Command {
 	var flags runFlags
 	var timeout time.Duration
 	var quic bool
@@ -170,7 +170,7 @@ JSON: federation, peers (peer, addresses, answers, address, agent, error).`,
 				return notReady(errors.New("no peer announces this federation"),
 					"compare the ID; members announce themselves only while they run")
 			}
-			return a.showFoundPeers(args[0], found)
+			return showFoundPeers(a, args[0], found)
 		},
 	}
 	cmd.Flags().StringArrayVar(&flags.seeds, "seed", nil, "multiaddr ending in /p2p/ID, or /dnsaddr/NAME (repeatable)")
@@ -179,7 +179,7 @@ JSON: federation, peers (peer, addresses, answers, address, agent, error).`,
 	return cmd
 }
 
-func (a *app) showFoundPeers(federation string, found []node.FoundPeer) error {
+func showFoundPeers(a *app, federation string, found []node.FoundPeer) error {
 	peers := protocols.Map(found, func(p node.FoundPeer) foundPeerView {
 		view := foundPeerView{
 			Peer: peer.ID(p.ID).String(), Addresses: append([]string{}, p.Addrs...), Answers: p.Err == nil,

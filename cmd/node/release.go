@@ -10,8 +10,8 @@ import (
 
 // A binary that signs for real bitcoin is built with -tags release, and contains no code that cheats or mines.
 
-func (a *app) demoCmd() *cobra.Command { return leftOut("demo", "demo") }
-func (a *app) labCmd() *cobra.Command  { return leftOut("lab", "dev lab") }
+func demoCmd(a *app) *cobra.Command { return leftOut("demo", "demo") }
+func labCmd(a *app) *cobra.Command  { return leftOut("lab", "dev lab") }
 
 // leftOut returns a placeholder for a command that release builds omit. The placeholder explains how to run the command
 // from source. path is the command's full name.

@@ -34,7 +34,7 @@ func cardsFlag(cmd *cobra.Command, cards *[]string) {
 // cardOwners reads the cards of the flag --card.
 func (r *rescuer) cardOwners(cards []string) (owners []bond.Holder, _ error) {
 	for _, name := range cards {
-		card, err := r.cardArgument(name)
+		card, err := cardArgument(r.app, name)
 		if err != nil {
 			return nil, err
 		}

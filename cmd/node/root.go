@@ -8,37 +8,37 @@ type section struct {
 	commands []*cobra.Command
 }
 
-func (a *app) sections() []section {
+func helpSections(a *app) []section {
 	return []section{
 		{"Set up a member:", []*cobra.Command{
-			a.initCmd(),
-			a.foundCmd(),
-			a.joinCmd(),
+			initCmd(a),
+			foundCmd(a),
+			joinCmd(a),
 		}},
 		{"Run it:", []*cobra.Command{
-			a.runCmd(),
-			a.statusCmd(),
-			a.openCmd(),
-			a.doctorCmd(),
+			runCmd(a),
+			statusCmd(a),
+			openCmd(a),
+			doctorCmd(a),
 			backupCmd(a),
-			a.adminCmd(),
+			adminCmd(a),
 		}},
 		{"Use it:", []*cobra.Command{
-			a.proposalCmd(),
-			a.payoutCmd(),
-			a.walletCmd(),
-			a.keyCmd(),
-			a.signCmd(),
-			a.memberCmd(),
-			a.poolCmd(),
+			proposalCmd(a),
+			payoutCmd(a),
+			walletCmd(a),
+			keyCmd(a),
+			signCmd(a),
+			memberCmd(a),
+			poolCmd(a),
 		}},
 		{"Without a running member:", []*cobra.Command{
-			a.demoCmd(),
-			a.verifyCmd(),
+			demoCmd(a),
+			verifyCmd(a),
 			rescueCmd(a),
-			a.relayCmd(),
-			a.devCmd(),
-			a.versionCmd(),
+			relayCmd(a),
+			devCmd(a),
+			versionCmd(a),
 		}},
 	}
 }
@@ -70,7 +70,7 @@ Exit codes: 0 ok, 1 error, 2 wrong usage, 3 not ready, 4 refused, 5 halted,
 	flags.BoolVar(&a.json, "json", false, "print JSON: one object, or one for each event")
 	a.remote.register(flags)
 
-	for _, s := range a.sections() {
+	for _, s := range helpSections(a) {
 		root.AddGroup(&cobra.Group{ID: s.title, Title: s.title})
 		for _, c := range s.commands {
 			c.GroupID = s.title

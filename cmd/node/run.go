@@ -66,7 +66,7 @@ func (a *app) override(flags runFlags) func(*config.File) {
 	}
 }
 
-func (a *app) runCmd() *cobra.Command {
+func runCmd(a *app) *cobra.Command {
 	var flags runFlags
 	var logFormat string
 	cmd := &cobra.Command{
@@ -92,8 +92,8 @@ FROSTFED_API_LISTEN, FROSTFED_API_PAGE, FROSTFED_METRICS and FROSTFED_LOG_LEVEL.
   frostfed run --dir /var/lib/frostfed --passphrase-file "$CREDENTIALS_DIRECTORY/passphrase"
   frostfed run --log-level debug --metrics 127.0.0.1:9471`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.asDaemon(cmd.Context(), logFormat, func(ctx context.Context, env service.Env) error {
-				return a.runMember(ctx, env, flags)
+			return asDaemon(cmd.Context(), a, logFormat, func(ctx context.Context, env service.Env) error {
+				return runMember(ctx, a, env, flags)
 			})
 		},
 	}
@@ -106,14 +106,14 @@ func addLogFormatFlag(cmd *cobra.Command, format *string) {
 	cmd.Flags().StringVar(format, "log-format", "", "text or json (default text on a terminal, otherwise json)")
 }
 
-func (a *app) runMember(ctx context.Context, env service.Env, flags runFlags) error {
+func runMember(ctx context.Context, a *app, env service.Env, flags runFlags) error {
 	dir, err := a.dir()
 	if err != nil {
 		return cannotStart(err)
 	}
-	report, err := a.preflight(dir, flags)
+	report, err := preflight(a, dir, flags)
 	if err != nil {
-		_, phraseErr := a.checkPassphrase(ctx, dir, flags.phrase) // so that one attempt lists all problems
+		_, phraseErr := checkPassphrase(ctx, a, dir, flags.phrase) // so that one attempt lists all problems
 		return cannotStart(hint.Join(err, phraseErr))
 	}
 	if report.Running {
@@ -138,7 +138,7 @@ func (a *app) runMember(ctx context.Context, env service.Env, flags runFlags) er
 }
 
 // preflight is service.Preflight with the flags, and with a warning about the passphrase's file.
-func (a *app) preflight(dir string, flags runFlags) (service.Report, error) {
+func preflight(a *app, dir string, flags runFlags) (service.Report, error) {
 	report, err := service.Preflight(dir, a.override(flags), flags.restored)
 	if file := a.phraseFile(flags.phrase); flags.phrase.fd < 0 && filemode.Exposed(file) {
 		report.Warnings = append(report.Warnings, hint.Add(fmt.Errorf("other users can read %s", file),
@@ -149,7 +149,7 @@ func (a *app) preflight(dir string, flags runFlags) (service.Report, error) {
 
 // checkPassphrase opens the seed if a file or a descriptor has the passphrase. It never asks at the terminal, and it
 // leaves the problems of the seed's file to the preflight.
-func (a *app) checkPassphrase(ctx context.Context, dir string, p phraseFlags) (isChecked bool, _ error) {
+func checkPassphrase(ctx context.Context, a *app, dir string, p phraseFlags) (isChecked bool, _ error) {
 	if p.fd < 0 && a.phraseFile(p) == "" {
 		return false, nil
 	}
@@ -183,7 +183,7 @@ func cannotStart(err error) error {
 
 // asDaemon runs work as service managers, containers and log collectors expect. SIGHUP and a closed output do not end
 // the process, stopping takes a bounded time, and standard error has one format up to the last error.
-func (a *app) asDaemon(ctx context.Context, logFormat string, work func(context.Context, service.Env) error) error {
+func asDaemon(ctx context.Context, a *app, logFormat string, work func(context.Context, service.Env) error) error {
 	if logFormat != "" && logFormat != "json" && logFormat != "text" {
 		return usage(fmt.Errorf("--log-format %q is unknown", logFormat), "use text or json")
 	}

@@ -29,13 +29,13 @@ The command waits for the result and prints it; the exit code is 4 if the valida
 
 JSON: SigningRequest of the API.`
 
-func (a *app) signCmd() *cobra.Command {
+func signCmd(a *app) *cobra.Command {
 	return group("sign", "Sign a PSBT or a message with a signer key",
-		a.signPSBTCmd(), a.signMessageCmd(), a.signListCmd(), a.signShowCmd(), a.signCancelCmd())
+		signPSBTCmd(a), signMessageCmd(a), signListCmd(a), signShowCmd(a), signCancelCmd(a))
 }
 
 // withSigning completes a command that asks for a signature. payload fills in what is to be signed.
-func (a *app) withSigning(cmd *cobra.Command, payload func(*pb.SigningRequest, *pb.Key, []string) error) {
+func withSigning(a *app, cmd *cobra.Command, payload func(*pb.SigningRequest, *pb.Key, []string) error) {
 	var keyName, validatorContext, requestID, out string
 	var noWait bool
 	f := cmd.Flags()
@@ -48,7 +48,7 @@ func (a *app) withSigning(cmd *cobra.Command, payload func(*pb.SigningRequest, *
 	cmd.MarkFlagsMutuallyExclusive("out", "no-wait")
 	cmd.Long += "\n\n" + howToSign
 	s := new(session)
-	a.withSession(cmd, s, func(args []string) error {
+	withSession(a, cmd, s, func(args []string) error {
 		if _, err := os.Lstat(out); err == nil { // before anything is signed
 			return hinted(fmt.Errorf("%s exists", out), "choose another name, or move it away")
 		}
@@ -118,7 +118,7 @@ func signingResult(r *pb.SigningRequest) string {
 	return hex.EncodeToString(r.Result)
 }
 
-func (a *app) signPSBTCmd() *cobra.Command {
+func signPSBTCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "psbt FILE --key NAME",
 		Short: "Sign the inputs of a PSBT that use a signer key",
@@ -128,15 +128,15 @@ broadcast it. To spend the federation's own funds (the treasury), use
 'frostfed payout psbt'.`,
 		Example: "  frostfed sign psbt withdrawal.psbt --key bridge --context order-12 --out signed.psbt",
 	}
-	a.withSigning(cmd, func(r *pb.SigningRequest, _ *pb.Key, args []string) error {
-		_, raw, err := a.readPSBTFile(args[0])
+	withSigning(a, cmd, func(r *pb.SigningRequest, _ *pb.Key, args []string) error {
+		_, raw, err := readPSBTFile(a, args[0])
 		r.Payload = &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: raw}}
 		return err
 	})
 	return cmd
 }
 
-func (a *app) signMessageCmd() *cobra.Command {
+func signMessageCmd(a *app) *cobra.Command {
 	var file string
 	var isHash bool
 	var index uint32
@@ -154,7 +154,7 @@ raw bytes (BIP 340), for example for Nostr.`,
 	cmd.Flags().BoolVar(&isHash, "hash", false, "the message is 32 bytes in hex, which a Bitcoin key signs as they are")
 	cmd.Flags().Uint32Var(&index, "index", 0, "the `INDEX` of the address for which a Bitcoin key signs")
 	cmd.MarkFlagsMutuallyExclusive("hash", "index")
-	a.withSigning(cmd, func(r *pb.SigningRequest, key *pb.Key, args []string) (err error) {
+	withSigning(a, cmd, func(r *pb.SigningRequest, key *pb.Key, args []string) (err error) {
 		if (file == "") == (len(args) == 0) {
 			return usage(errors.New("give either a text or --file"), "")
 		}
@@ -184,7 +184,7 @@ raw bytes (BIP 340), for example for Nostr.`,
 	return cmd
 }
 
-func (a *app) signListCmd() *cobra.Command {
+func signListCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List signing requests",
@@ -247,7 +247,7 @@ func findSigning(ctx context.Context, c memberClient, id string) (*pb.SigningReq
 	return found[0], nil
 }
 
-func (a *app) signShowCmd() *cobra.Command {
+func signShowCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show ID",
 		Short: "Show a signing request, the validators' answers and the result",
@@ -282,7 +282,7 @@ func printSigning(w io.Writer, r *pb.SigningRequest) {
 	tableBelow(w, "VALIDATOR ANSWER REASON", rows)
 }
 
-func (a *app) signCancelCmd() *cobra.Command {
+func signCancelCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "cancel ID",
 		Short: "Cancel an open signing request of this member",

@@ -24,7 +24,7 @@ type overview struct {
 	balance *pb.Balance
 }
 
-func (a *app) statusCmd() *cobra.Command {
+func statusCmd(a *app) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "status",

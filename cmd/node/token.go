@@ -14,12 +14,12 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-func (a *app) tokenCmd() *cobra.Command {
+func tokenCmd(a *app) *cobra.Command {
 	return group("token", "Give programs a part of this member's rights",
-		a.tokenNewCmd(), a.tokenListCmd(), a.tokenRevokeCmd())
+		tokenNewCmd(a), tokenListCmd(a), tokenRevokeCmd(a))
 }
 
-func (a *app) tokenNewCmd() *cobra.Command {
+func tokenNewCmd(a *app) *cobra.Command {
 	var right, expires string
 	var keys []string
 	cmd := &cobra.Command{
@@ -88,7 +88,7 @@ func parseTokenLifetime(text string) (*durationpb.Duration, error) {
 	return durationpb.New(lifetime), nil
 }
 
-func (a *app) tokenListCmd() *cobra.Command {
+func tokenListCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List tokens, and sessions of the page",
@@ -117,7 +117,7 @@ JSON: ListTokensResponse of the API.`,
 	}
 }
 
-func (a *app) tokenRevokeCmd() *cobra.Command {
+func tokenRevokeCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "revoke NAME",
 		Short: "Revoke a token or a session immediately",

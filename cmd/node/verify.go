@@ -2,11 +2,11 @@ package main
 
 import "github.com/spf13/cobra"
 
-func (a *app) verifyCmd() *cobra.Command {
+func verifyCmd(a *app) *cobra.Command {
 	return group("verify", "Verify a federation's claims without being a member",
-		a.verifyFederationCmd(),
-		a.verifyEvidenceCmd(),
-		a.verifySignatureCmd(),
-		a.verifyBalanceCmd(),
+		verifyFederationCmd(a),
+		verifyEvidenceCmd(a),
+		verifySignatureCmd(a),
+		verifyBalanceCmd(a),
 	)
 }

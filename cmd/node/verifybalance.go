@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/pool/keeper"
 )
 
-func (a *app) verifyBalanceCmd() *cobra.Command {
+func verifyBalanceCmd(a *app) *cobra.Command {
 	var files poolFiles
 	var node chainFlags
 	var useNode bool
@@ -48,9 +48,9 @@ be read. The output ends with the things that were not checked.`,
 				if err != nil {
 					return mirrorFailure(err)
 				}
-				return a.showBalance(report, nil)
+				return showBalance(a, report, nil)
 			}
-			backend, closeNode, err := a.fullNode(verified.Network, node)
+			backend, closeNode, err := fullNode(a, verified.Network, node)
 			if err != nil {
 				return err
 			}
@@ -67,7 +67,7 @@ be read. The output ends with the things that were not checked.`,
 			if err != nil {
 				return notReady(err, fullNodeHint)
 			}
-			return a.showBalance(report, &position)
+			return showBalance(a, report, &position)
 		},
 	}
 	files.register(cmd)
@@ -155,7 +155,7 @@ func newBalanceView(r *pool.Report, position *keeper.Position) balanceView {
 	return v
 }
 
-func (a *app) showBalance(r *pool.Report, position *keeper.Position) error {
+func showBalance(a *app, r *pool.Report, position *keeper.Position) error {
 	v := newBalanceView(r, position)
 	if err := a.show(v, v.print); err != nil {
 		return err

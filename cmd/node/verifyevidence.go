@@ -26,7 +26,7 @@ func (f *federationFlags) add(cmd *cobra.Command) {
 
 // federationOf returns the ID that the flags name, and otherwise the ID of the data folder's federation. The charter is
 // nil if only the ID is known.
-func (a *app) federationOf(f federationFlags) (id [32]byte, charter *membership.Charter, err error) {
+func federationOf(a *app, f federationFlags) (id [32]byte, charter *membership.Charter, err error) {
 	switch {
 	case f.id != "":
 		raw, err := hex.DecodeString(f.id)
@@ -64,7 +64,7 @@ type verdictResult struct {
 	FederationID string `json:"federationId"`
 }
 
-func (a *app) verifyEvidenceCmd() *cobra.Command {
+func verifyEvidenceCmd(a *app) *cobra.Command {
 	var federation federationFlags
 	var accused string
 	cmd := &cobra.Command{
@@ -83,7 +83,7 @@ JSON: id, offence, peerId, name, summary, federationId.`,
 		Example: `  frostfed verify evidence bob.pem --charter charter.toml
   frostfed verify evidence bob.pem --federation 8bac54ab... --peer 12D3KooW...`,
 		RunE: func(_ *cobra.Command, args []string) error {
-			id, charter, err := a.federationOf(federation)
+			id, charter, err := federationOf(a, federation)
 			if err != nil {
 				return err
 			}

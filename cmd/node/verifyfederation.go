@@ -42,7 +42,7 @@ type bondResult struct {
 	ExitHeight  uint32 `json:"exitHeight"`
 }
 
-func (a *app) verifyFederationCmd() *cobra.Command {
+func verifyFederationCmd(a *app) *cobra.Command {
 	var federation federationFlags
 	var node chainFlags
 	cmd := &cobra.Command{
@@ -66,7 +66,7 @@ treasuryKey, lockedSat, reserveSat, tipHeight, tipHash, bonds.`,
 		Example: `  frostfed verify federation ./bonds --federation 8bac54ab...
   frostfed verify federation ./bonds --charter charter.toml --chain-backend neutrino --json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, _, err := a.federationOf(federation)
+			id, _, err := federationOf(a, federation)
 			if err != nil {
 				return err
 			}
@@ -77,7 +77,7 @@ treasuryKey, lockedSat, reserveSat, tipHeight, tipHash, bonds.`,
 			if actual := files.Charter.ID(); actual != id { // first, because it may be on another network
 				return explainHistory(args[0], fmt.Errorf("%w, %v", verify.ErrOtherFederation, actual))
 			}
-			backend, done, err := a.syncedChain(cmd.Context(), files.Charter.Network, node)
+			backend, done, err := syncedChain(cmd.Context(), a, files.Charter.Network, node)
 			if err != nil {
 				return err
 			}

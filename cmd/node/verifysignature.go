@@ -14,7 +14,7 @@ import (
 // maxVerifiedMessage is in bytes, and is more than a federation signs.
 const maxVerifiedMessage = 16 << 20
 
-func (a *app) verifySignatureCmd() *cobra.Command {
+func verifySignatureCmd(a *app) *cobra.Command {
 	var address, suite, text, file string
 	var key, raw []byte
 	cmd := &cobra.Command{

@@ -40,7 +40,7 @@ func buildVersion() versionResult {
 	return v
 }
 
-func (a *app) versionCmd() *cobra.Command {
+func versionCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Print the version of the program and of the drafts it implements",

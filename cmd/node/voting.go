@@ -43,7 +43,7 @@ type session struct {
 }
 
 // withSession makes work the action of a command, and adds the flag --timeout.
-func (a *app) withSession(cmd *cobra.Command, s *session, work func(args []string) error) *cobra.Command {
+func withSession(a *app, cmd *cobra.Command, s *session, work func(args []string) error) *cobra.Command {
 	var timeout time.Duration
 	cmd.Flags().DurationVar(&timeout, "timeout", 0,
 		"give up after this time (default 30s for the log to answer, and no limit for a wait)")
@@ -70,12 +70,12 @@ func (a *app) withSession(cmd *cobra.Command, s *session, work func(args []strin
 }
 
 // withVote is withSession for a command that makes a proposal. awaited is the event that ends --wait.
-func (a *app) withVote(cmd *cobra.Command, awaited string, work func(s *session, args []string) error) *cobra.Command {
+func withVote(a *app, cmd *cobra.Command, awaited string, work func(s *session, args []string) error) *cobra.Command {
 	s := new(session)
 	cmd.Long += "\n\n" + howToVote
 	cmd.Flags().BoolVar(&s.wait, "wait", false, "wait until "+awaited)
 	noVoteFlag(cmd, s)
-	return a.withSession(cmd, s, func(args []string) error { return work(s, args) })
+	return withSession(a, cmd, s, func(args []string) error { return work(s, args) })
 }
 
 func noVoteFlag(cmd *cobra.Command, s *session) {

@@ -17,14 +17,14 @@ import (
 	"github.com/frostfed/frostfed/internal/operator"
 )
 
-func (a *app) walletCmd() *cobra.Command {
+func walletCmd(a *app) *cobra.Command {
 	return group("wallet", "Receive bitcoin, and see the balance and the ledger",
-		a.walletBalanceCmd(), a.walletAddressCmd(), a.walletAddressesCmd(), a.walletUTXOsCmd(), a.walletHistoryCmd(),
-		a.walletLimitsCmd(), a.walletDescriptorCmd(), a.walletWatchCmd(), a.walletImportCmd(), a.walletAbandonCmd(),
-		a.walletSignerCmd())
+		walletBalanceCmd(a), walletAddressCmd(a), walletAddressesCmd(a), walletUTXOsCmd(a), walletHistoryCmd(a),
+		walletLimitsCmd(a), walletDescriptorCmd(a), walletWatchCmd(a), walletImportCmd(a), walletAbandonCmd(a),
+		walletSignerCmd(a))
 }
 
-func (a *app) walletBalanceCmd() *cobra.Command {
+func walletBalanceCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "balance",
 		Short: "Show the balance",
@@ -60,7 +60,7 @@ func balanceFields(b *pb.Balance) [][2]string {
 	return rows
 }
 
-func (a *app) walletAddressCmd() *cobra.Command {
+func walletAddressCmd(a *app) *cobra.Command {
 	var label, requestID string
 	cmd := &cobra.Command{
 		Use:   "address",
@@ -75,7 +75,7 @@ JSON: ReceivingAddress of the API.`,
 	cmd.Flags().StringVar(&label, "label", "", "a note, which all members can read")
 	requestIDFlag(cmd, &requestID, "address")
 	s := new(session)
-	return a.withSession(cmd, s, func([]string) error {
+	return withSession(a, cmd, s, func([]string) error {
 		if requestID == "" {
 			requestID = rand.Text()
 		}
@@ -102,7 +102,7 @@ func (s *session) repeatWith(requestID string, err error) error {
 	return err
 }
 
-func (a *app) walletAddressesCmd() *cobra.Command {
+func walletAddressesCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "addresses",
 		Short: "List the addresses that members have reserved",
@@ -127,7 +127,7 @@ JSON: ListReceivingAddressesResponse of the API.`,
 	}
 }
 
-func (a *app) walletUTXOsCmd() *cobra.Command {
+func walletUTXOsCmd(a *app) *cobra.Command {
 	var account string
 	cmd := &cobra.Command{
 		Use:   "utxos",
@@ -154,7 +154,7 @@ JSON: ListUtxosResponse of the API.`,
 	return cmd
 }
 
-func (a *app) walletHistoryCmd() *cobra.Command {
+func walletHistoryCmd(a *app) *cobra.Command {
 	var account string
 	var asCSV, reversals bool
 	cmd := &cobra.Command{
@@ -215,7 +215,7 @@ func printLedger(w io.Writer, entries []*pb.LedgerEntry) {
 	fmt.Fprintf(w, "\nin %s - out %s - fees %s = %s\n", btc(in), btc(out), btc(fee), amount(in-out-fee))
 }
 
-func (a *app) walletLimitsCmd() *cobra.Command {
+func walletLimitsCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "limits",
 		Short: "Show this member's limits on spends",
@@ -246,7 +246,7 @@ JSON: Limits of the API.`,
 	}
 }
 
-func (a *app) walletDescriptorCmd() *cobra.Command {
+func walletDescriptorCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "descriptor",
 		Short: "Print the descriptors for a watch-only wallet",
@@ -274,7 +274,7 @@ JSON: WalletStatus of the API.`,
 	}
 }
 
-func (a *app) walletWatchCmd() *cobra.Command {
+func walletWatchCmd(a *app) *cobra.Command {
 	var lookahead, unpaid int32
 	cmd := &cobra.Command{
 		Use:   "watch",
@@ -287,7 +287,7 @@ rescan past blocks; to add an earlier payment, see 'frostfed wallet import'.`,
 	cmd.Flags().Int32Var(&lookahead, "lookahead", 0, "watch this `NUMBER` of addresses beyond the reserved addresses")
 	cmd.Flags().Int32Var(&unpaid, "unpaid", 0, "let each member hold this `NUMBER` of addresses without a payment")
 	cmd.MarkFlagsOneRequired("lookahead", "unpaid")
-	return a.withVote(cmd, "the members have decided", func(s *session, _ []string) error {
+	return withVote(a, cmd, "the members have decided", func(s *session, _ []string) error {
 		if cmd.Flags().Changed("lookahead") && lookahead <= 0 || cmd.Flags().Changed("unpaid") && unpaid <= 0 {
 			return usage(errors.New("a limit must be positive"), "")
 		}
@@ -305,7 +305,7 @@ rescan past blocks; to add an earlier payment, see 'frostfed wallet import'.`,
 	})
 }
 
-func (a *app) walletImportCmd() *cobra.Command {
+func walletImportCmd(a *app) *cobra.Command {
 	var index int32
 	var key []byte
 	cmd := &cobra.Command{
@@ -319,7 +319,7 @@ each member looks up the output in its own Bitcoin node.`,
 	cmd.Flags().Int32Var(&index, "index", 0, "the `INDEX` of the receiving address, as in the path /0/INDEX")
 	cmd.Flags().BytesHexVar(&key, "key", nil, "the treasury key of the address in `HEX` (default the current key)")
 	_ = cmd.MarkFlagRequired("index") // the flag exists
-	return a.withVote(cmd, "the members have decided", func(s *session, args []string) error {
+	return withVote(a, cmd, "the members have decided", func(s *session, args []string) error {
 		status, err := s.member.GetWalletStatus(s.submit, &pb.GetWalletStatusRequest{})
 		if err != nil {
 			return err
@@ -334,8 +334,8 @@ each member looks up the output in its own Bitcoin node.`,
 	})
 }
 
-func (a *app) walletAbandonCmd() *cobra.Command {
-	return a.withVote(&cobra.Command{
+func walletAbandonCmd(a *app) *cobra.Command {
+	return withVote(a, &cobra.Command{
 		Use:   "abandon PAYMENT",
 		Short: "Abandon a payment that lost an input in a chain reorganisation",
 		Long: `Vote to abandon a payment that lost an input in a chain reorganisation. Its payouts are

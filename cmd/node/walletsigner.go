@@ -23,7 +23,7 @@ type externalSigner struct {
 	timeout                     time.Duration
 }
 
-func (a *app) walletSignerCmd() *cobra.Command {
+func walletSignerCmd(a *app) *cobra.Command {
 	s := &externalSigner{app: a}
 	var account int
 	var descriptor string
@@ -125,7 +125,7 @@ func (s *externalSigner) print(result any) error {
 }
 
 // fail reports an error as Bitcoin Core can show it. Core shows only the first line of standard error, and only if the
-// exit code is not 0. So the hint becomes part of that line.
+// signExits code is not 0. So the hint becomes part of that line.
 func (s *externalSigner) fail(err error) error {
 	if err == nil {
 		return nil
