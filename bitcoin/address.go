@@ -85,7 +85,7 @@ func decodeAddress(s string) (script []byte, networks []Network, err error) {
 	}
 	hash, version, err := base58.CheckDecode(s)
 	if err != nil {
-		return nil, nil, errors.New("is mistyped, incomplete or no address: it has no valid checksum")
+		return nil, nil, errors.New("is mistyped, incomplete or not an address: it has no valid checksum")
 	}
 	keyHash := networksWhere(func(n Network) bool { return n.Params().PubKeyHashAddrID == version })
 	scriptHash := networksWhere(func(n Network) bool { return n.Params().ScriptHashAddrID == version })

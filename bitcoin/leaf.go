@@ -32,7 +32,7 @@ func (d Derived) WithLeaf(network Network, script []byte) (out Derived, control 
 func WithChecksum(descriptor string) (string, error) {
 	sum, ok := descriptorChecksum(descriptor)
 	if !ok {
-		return "", fmt.Errorf("%w: a character that no descriptor has", ErrFormat)
+		return "", fmt.Errorf("%w: the descriptor has an invalid character", ErrFormat)
 	}
 	return descriptor + "#" + sum, nil
 }

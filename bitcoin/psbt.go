@@ -110,7 +110,7 @@ func (p *PSBT) Extract() (*wire.MsgTx, error) {
 	var prevouts []*wire.TxOut
 	for i, in := range p.packet.Inputs {
 		if in.WitnessUtxo == nil {
-			return nil, fmt.Errorf("%w: input %d does not say what it spends", ErrPSBT, i)
+			return nil, fmt.Errorf("%w: input %d lacks the output that it spends", ErrPSBT, i)
 		}
 		prevouts = append(prevouts, in.WitnessUtxo)
 		sig := in.TaprootKeySpendSig

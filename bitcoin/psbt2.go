@@ -77,7 +77,7 @@ func readPSBTMap(r *bytes.Reader, data []byte) (psbtMap, error) {
 // fields, which takes half a minute for 100,000 fields.
 const maxPSBTFields = 256
 
-var errPSBTFields = fmt.Errorf("more than %d fields for one input or output, or for the whole", maxPSBTFields)
+var errPSBTFields = fmt.Errorf("more than %d fields in one input, one output or the global map", maxPSBTFields)
 
 // hasTooManyFields reports whether any map has more than maxPSBTFields fields. It ignores all other defects, which
 // btcd's decoder reports later.
@@ -99,7 +99,7 @@ func (m *psbtMap) take(kind byte, size int) (value []byte, err error) {
 		case len(field[0]) != 1 || field[0][0] != kind:
 			rest = append(rest, field)
 		case value != nil || size != anySize && len(field[1]) != size:
-			return nil, fmt.Errorf("field %#x is there twice or has a wrong size", kind)
+			return nil, fmt.Errorf("field %#x is repeated or has the wrong size", kind)
 		default:
 			value = field[1] // an empty value is not nil
 		}
@@ -151,7 +151,7 @@ func psbtVersion0(data []byte) ([]byte, error) {
 	_, err5 := global.take(globalModifiable, 1) // irrelevant, because signing makes the transaction final
 	old, err6 := global.take(globalUnsignedTx, anySize)
 	if old != nil {
-		err6 = errors.New("it is of version 2 and has a transaction as version 0 does")
+		err6 = errors.New("it has version 2, but contains the unsigned transaction of version 0")
 	}
 	if err := errors.Join(err1, err2, err3, err4, err5, err6); err != nil {
 		return nil, err
@@ -274,7 +274,7 @@ func (m *psbtMap) needCount(kind byte) (uint64, error) {
 	r := bytes.NewReader(value)
 	n, err := wire.ReadVarInt(r, 0)
 	if err != nil || r.Len() != 0 {
-		return 0, fmt.Errorf("field %#x is no number", kind)
+		return 0, fmt.Errorf("field %#x is not a number", kind)
 	}
 	return n, nil
 }
@@ -317,14 +317,14 @@ func (l *lockTimes) add(time, height []byte) error {
 	if time != nil {
 		t := binary.LittleEndian.Uint32(time)
 		if t < txscript.LockTimeThreshold {
-			return fmt.Errorf("it needs the lock time %d, which is no time", t)
+			return fmt.Errorf("it needs the lock time %d, which is not a timestamp", t)
 		}
 		l.time = max(l.time, t)
 	}
 	if height != nil {
 		h := binary.LittleEndian.Uint32(height)
 		if h == 0 || h >= txscript.LockTimeThreshold {
-			return fmt.Errorf("it needs the lock time %d, which is no height", h)
+			return fmt.Errorf("it needs the lock time %d, which is not a block height", h)
 		}
 		l.height = max(l.height, h)
 	}

@@ -80,7 +80,7 @@ func TypeOf(script []byte) (ScriptType, error) {
 	t, ok := FormOf(script)
 	switch {
 	case t == P2TR && !onCurve(script[2:]):
-		return 0, fmt.Errorf("%w: its Taproot key is not on the curve, coins sent there are lost", ErrAddress)
+		return 0, fmt.Errorf("%w: its Taproot key is not on the curve, so funds sent to it are lost", ErrAddress)
 	case ok:
 		return t, nil
 	case string(script) == anchorScript:

@@ -268,7 +268,7 @@ func (u *UTXOReport) checkNode(node Node) error {
 		return errors.New("the node does not have it: it was spent or never existed, or the node is behind")
 	case out.Value != u.Entry.Value || !bytes.Equal(out.Script, u.Entry.Script):
 		u.Unspent = Failed
-		return errors.New("the node shows another value or script than the statement")
+		return errors.New("the node's value or script differs from the statement's")
 	default:
 		u.Unspent = Passed
 	}

@@ -208,7 +208,7 @@ func (r Reward) subtractFees(c *coinbase, fees map[string]bitcoin.Sat) error {
 		}
 		id, fee := ScriptAccount(script), fees[address]
 		if fee < 0 || fee > c.direct[id] {
-			return fmt.Errorf("%w: the pool names a fee of %d sat to %s, but the coinbase pays %d",
+			return fmt.Errorf("%w: the pool reports a fee of %d sat to %s, but the coinbase pays %d",
 				ErrShares, fee, address, c.direct[id])
 		}
 		c.direct[id] -= fee

@@ -28,7 +28,7 @@ type Payday struct {
 // grow or the fee rate falls.
 var (
 	ErrNoPayees = errors.New("no balance is worth its fee")
-	ErrOverhead = errors.New("the transactions' overhead would exceed 1 % of what is paid")
+	ErrOverhead = errors.New("the transactions' overhead would exceed 1 % of the total paid")
 )
 
 // PlanPayday chooses the payees among the owners of 1 to [MaxPaydayInputs] UTXOs. Apply [Table.Assign] to the tables

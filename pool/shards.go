@@ -177,7 +177,7 @@ func (x index) decodeShard(data []byte, n int) (shard, error) {
 	table := make(Table, len(s))
 	for i, r := range s {
 		if x.shardOf(r.ID) != n {
-			return nil, invalidf("row %d belongs into another shard", i+1)
+			return nil, invalidf("row %d belongs in another shard", i+1)
 		}
 		table[i] = r.Account
 	}

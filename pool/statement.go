@@ -107,7 +107,7 @@ func (s *Statement) Validate() error {
 		case !e.Value.Valid() || e.Height > 0 && e.Value > bitcoin.MaxMoney-sum:
 			return invalidf("%v has an impossible value", e.OutPoint)
 		case !txscript.IsPayToTaproot(e.Script):
-			return invalidf("%v is no Taproot output", e.OutPoint)
+			return invalidf("%v is not a Taproot output", e.OutPoint)
 		case e.State < Undecided || e.State > Page:
 			return invalidf("%v has the unknown %v", e.OutPoint, e.State)
 		case (e.State == Undecided) != (e.Index == Hash{}), e.State == Undecided && e.Will != Hash{}:

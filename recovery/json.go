@@ -15,6 +15,7 @@ const (
 	formatName    = "frostfed recovery file"
 	formatVersion = 1
 
+	// about is part of the format: the checksum covers it, and Parse accepts no other text.
 	about = "With this file and the seeds of a threshold of members, all coins of the federation can be spent. " +
 		"It holds no secret. See docs/spec/recovery.md in the source of frostfed."
 )

@@ -16,7 +16,7 @@ var (
 
 	// ErrCheated reports invalid content that carries a member's valid signature. Damage during copying cannot cause
 	// this error.
-	ErrCheated = errors.New("this member has signed a wrong file")
+	ErrCheated = errors.New("this member has signed a file with invalid content")
 
 	// ErrTwoNonces reports that a member has signed two different nonce files for one plan.
 	ErrTwoNonces = errors.New("this member has made nonces for the plan twice")

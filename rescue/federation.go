@@ -88,7 +88,7 @@ func (f *Federation) checkNames(operators []string) error {
 	slices.Sort(known)
 	for _, name := range operators {
 		if !slices.Contains(known, name) {
-			return fmt.Errorf("%w: %q is none of %s", ErrSigners, name, strings.Join(slices.Compact(known), ", "))
+			return fmt.Errorf("%w: %q is not one of %s", ErrSigners, name, strings.Join(slices.Compact(known), ", "))
 		}
 	}
 	return nil

@@ -51,14 +51,14 @@ type task struct {
 // ErrRecovery and ErrPlan.
 func (f *Federation) Check(p *Plan) (*Job, error) {
 	if own := f.File.Federation; p.Federation != own {
-		return nil, fmt.Errorf("%w: it is for the federation %x, and yours for %x", ErrRecovery, p.Federation, own)
+		return nil, fmt.Errorf("%w: the plan is for federation %x, your file for %x", ErrRecovery, p.Federation, own)
 	}
 	keys, err := f.keysOf(p.Inputs)
 	if err != nil {
 		return nil, err
 	}
 	if hashShares(keys) != p.Shares {
-		return nil, fmt.Errorf("%w: one of the two is from before a change of members", ErrRecovery)
+		return nil, fmt.Errorf("%w: one of the two files is from before a change of members", ErrRecovery)
 	}
 	j := &Job{Plan: p, Keys: keys}
 	if err := j.derive(f.File.Network); err != nil {
@@ -141,7 +141,7 @@ func (j *Job) checkAmounts(network bitcoin.Network) error {
 	}
 	j.Weight = Weight(p.Inputs, p.Outputs)
 	if j.Weight > bitcoin.MaxStandardWeight {
-		return fmt.Errorf("it weighs %d units, and nodes relay %d", j.Weight, bitcoin.MaxStandardWeight)
+		return fmt.Errorf("it has %d weight units, but nodes relay at most %d", j.Weight, bitcoin.MaxStandardWeight)
 	}
 	if j.Fee < bitcoin.LowestFeeRate.Fee(j.Weight) || j.Fee > bitcoin.MaxFeeRate.Fee(j.Weight) {
 		return fmt.Errorf("its fee rate of %v is not between %v and %v",

@@ -102,7 +102,7 @@ func (f *Federation) keysOf(inputs []Input) ([]*Key, error) {
 		}
 		key := f.Key(in.Key)
 		if key == nil {
-			return nil, fmt.Errorf("%w: yours lacks the key of input %d", ErrRecovery, i)
+			return nil, fmt.Errorf("%w: your recovery file lacks the key of input %d", ErrRecovery, i)
 		}
 		seen[in.Key], keys = true, append(keys, key)
 	}

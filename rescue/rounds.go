@@ -91,7 +91,7 @@ func (j *Job) parseNonces(files []*envelope) ([][]bip445.PubNonce, error) {
 	nonces := make([][]bip445.PubNonce, len(j.tasks))
 	for signer, file := range files {
 		if len(file.body) != len(j.tasks)*bip445.PubNonceSize {
-			return nil, j.blame(nonceFile, signer, fmt.Errorf("%w: it lacks one nonce for each input", ErrCheated))
+			return nil, j.blame(nonceFile, signer, fmt.Errorf("%w: it does not have one nonce per input", ErrCheated))
 		}
 		for i := range j.tasks {
 			nonce, err := bip445.ParsePubNonce(file.body[i*bip445.PubNonceSize:][:bip445.PubNonceSize])

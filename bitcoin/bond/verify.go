@@ -80,7 +80,7 @@ func (f *Federation) checkEndorsements(p *Proof) error {
 		founders[e.Founder] = true
 	}
 	if need := max(1, f.Endorsers()); len(founders) < need {
-		return fmt.Errorf("%w: %d founders endorse the first descriptor, and %d must", ErrProof, len(founders), need)
+		return fmt.Errorf("%w: %d founders endorse the first descriptor, but %d must", ErrProof, len(founders), need)
 	}
 	return nil
 }

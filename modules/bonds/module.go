@@ -19,7 +19,7 @@ import (
 // Errors for statements, proposals and deposits that the module refuses.
 var (
 	ErrMalformed = errors.New("bonds: malformed statement, proposal or deposit")
-	ErrStale     = errors.New("bonds: it is about another transition")
+	ErrStale     = errors.New("bonds: the statement or proposal is for another transition")
 )
 
 // Membership is what this module needs of [membership.Module].

@@ -156,7 +156,7 @@ func (m *Module) openAttempts() (attempts []wallet.Attempt) {
 	return attempts
 }
 
-// Describe returns ledger memos for the fee and for each refund. Admission fees and fines stay in the module's account,
+// Describe returns ledger memos for the fee and for each refund. Entry fees and fines stay in the module's account,
 // so they produce no ledger entries.
 func (m owner) Describe(p wallet.Payment) []wallet.Memo {
 	d := noteOf(p.Mined()).descriptor

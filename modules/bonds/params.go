@@ -49,7 +49,7 @@ func (p Params) Check() error {
 		return fmt.Errorf("%w: the renewal must be at least %d blocks after a transition and before the delay ends",
 			bond.ErrTerms, bond.Confirmations)
 	case p.LeaveTimeout == 0:
-		return fmt.Errorf("%w: a member that asks to leave would be refunded at once", bond.ErrTerms)
+		return fmt.Errorf("%w: the leave time-out must be at least one block", bond.ErrTerms)
 	}
 	return p.Terms.Check()
 }

@@ -63,7 +63,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	case errors.Is(err, errNotDue), errors.Is(err, errOpen), errors.Is(err, errFounders), m.key == [33]byte{}:
 		// Nothing is due, or another wait explains the delay.
 	default:
-		add(WaitTransition, nil, "this no longer holds: %v", err)
+		add(WaitTransition, nil, "this problem is resolved: %v", err)
 	}
 	if reserve.IsLow() && !errors.Is(err, errReserve) {
 		add(WaitReserve, nil, "somebody donates to %s: the reserve has %v, and a renewal costs %v",

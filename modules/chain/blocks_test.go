@@ -131,7 +131,7 @@ func TestMemberDoesNotVoteForABlockThatItDidNotAskFor(t *testing.T) {
 	m, other := c.members[0], c.chain.mine()
 	m.tamper = func(*wire.MsgBlock) *wire.MsgBlock { return other[1].MsgBlock }
 	c.showEach(c.chain.mine())
-	if wait := c.wantWait(m, WaitNode); m.findings() != nil || !strings.Contains(wait.Until, "another block") {
+	if wait := c.wantWait(m, WaitNode); m.findings() != nil || !strings.Contains(wait.Until, "a block other than") {
 		t.Errorf("the member lists %d findings and waits until %s", len(m.findings()), wait.Until)
 	}
 }

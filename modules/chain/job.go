@@ -79,7 +79,7 @@ func scan(node Node, f *filter, last header, until bitcoin.Height) ([]scannedBlo
 		case err != nil:
 			return scanned, fmt.Errorf("block %d: %w", height, err)
 		case block.BlockHash() != hash:
-			return scanned, fmt.Errorf("block %d: the node returned another block than %v", height, hash)
+			return scanned, fmt.Errorf("block %d: the node returned a block other than %v", height, hash)
 		case block.Header.PrevBlock != last.hash:
 			return scanned, fmt.Errorf("block %d: %w", height, errTipMoved)
 		}

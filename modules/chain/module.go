@@ -19,7 +19,7 @@ import (
 // Errors for statements and proposals that the module refuses.
 var (
 	ErrMalformed = errors.New("chain: malformed statement or proposal")
-	ErrStale     = errors.New("chain: the finding is about another state")
+	ErrStale     = errors.New("chain: the finding is out of date")
 	ErrUnknown   = errors.New("chain: unknown key or branch")
 	ErrLimit     = errors.New("chain: too many imports")
 )

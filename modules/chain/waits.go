@@ -60,7 +60,7 @@ func (r *Reactor) nodeWait() (module.Wait, bool) {
 		return wait(WaitDeepFork, "this member's Bitcoin node has the final block %v at height %d again",
 			fork.hash, fork.height)
 	case fork != nil:
-		return wait(WaitFork, "enough members' Bitcoin nodes agree on block %d, which this member's has replaced",
+		return wait(WaitFork, "enough members' Bitcoin nodes agree on block %d, which this member's node has replaced",
 			fork.height)
 	case r.node.Height > tip.height && r.failure != nil:
 		return wait(WaitNode, "this member's Bitcoin node delivers the next block: %v", r.failure)

@@ -49,7 +49,7 @@ func (m *Module) Assignments() (list []Assignment) {
 
 func (m *Module) checkAssign(a Assignment) error {
 	if _, exists := m.assignments.Get(a.Name); !exists && len(a.Script) > 0 && m.assignments.Len() >= MaxAssignments {
-		return fmt.Errorf("%w: %d names have an address, so one must be taken back first", ErrLimit, MaxAssignments)
+		return fmt.Errorf("%w: %d names have an assigned address; remove an assignment first", ErrLimit, MaxAssignments)
 	}
 	return a.validate(m.chain.Network())
 }

@@ -169,7 +169,7 @@ func (q question) ask() *answer {
 	}
 	block, err := q.cfg.Node.Block(q.reward.block)
 	if err == nil && (len(block.Transactions) == 0 || block.Transactions[0].TxHash() != q.reward.outPoint.Hash) {
-		err = errors.New("the block that the node gave has another coinbase")
+		err = errors.New("the Bitcoin node returned a block with another coinbase")
 	}
 	if err != nil {
 		return &answer{problem: ProblemBlock, err: err}

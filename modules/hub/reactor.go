@@ -247,7 +247,7 @@ func (r *Reactor) Describe(request []byte) string {
 		return fmt.Sprintf("pay %v to %d miners, as drafted at block %d", body.amount, body.count, body.height)
 	case *assignRequest:
 		if len(body.Script) == 0 {
-			return fmt.Sprintf("take back the address of the miner %+q", body.Name)
+			return fmt.Sprintf("remove the assigned address of the miner %+q", body.Name)
 		}
 		address := pool.ScriptAccount(body.Script).Text(r.state.chain.Network())
 		return fmt.Sprintf("pay the credit of the miner %+q to %s", body.Name, address)

@@ -204,7 +204,7 @@ func TestOnlyEqualTablesDecide(t *testing.T) {
 	w.wantState(op, pool.Undecided)
 	wait := w.wantWait(0, hub.WaitUndecided)
 	if want := []module.MemberID{w.Members[2].ID, w.Members[3].ID}; !slices.Equal(wait.Members, want) ||
-		!strings.Contains(wait.Until, "2 of 4: wants table") ||
+		!strings.Contains(wait.Until, "2 of 4: reports table") ||
 		!strings.Contains(wait.Until, "1 of 4: got no weights") {
 		t.Fatalf("wait = %+v, want the members 2 and 3, and each answer", wait)
 	}

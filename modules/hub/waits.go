@@ -89,7 +89,7 @@ func (r *Reactor) describeReward(local module.Local, w Reward) (until string, ot
 	for _, report := range w.Reports {
 		answer := report.Problem.String()
 		if report.Problem == NoProblem {
-			answer = fmt.Sprintf("wants table %.8s", report.Table)
+			answer = fmt.Sprintf("reports table %.8s", report.Table)
 		}
 		if supporters[answer] == nil {
 			answers = append(answers, answer)
@@ -144,9 +144,9 @@ func (r *Reactor) outputWaits(l *waitList) {
 		case m.blocked:
 			l.addf(WaitWallet, nil, "a payday can be drafted: %v", m.wallet.CanBegin(wallet.Terms{Owner: Name}))
 		case m.chain.MaxHeight() >= m.nextPayday:
-			l.addf(WaitTooSmall, nil, "the fee rate falls so far that %v is worth its input", u.outPoint)
+			l.addf(WaitTooSmall, nil, "the fee rate is low enough that %v is worth spending", u.outPoint)
 		default:
-			l.addf(WaitPayday, nil, "block %d brings the next payday for %v", m.nextPayday, u.outPoint)
+			l.addf(WaitPayday, nil, "block %d, when the next payday is drafted for %v", m.nextPayday, u.outPoint)
 		}
 	}
 }
@@ -163,7 +163,7 @@ func (r *Reactor) paydayWaits(local module.Local, l *waitList) {
 	m := r.state
 	if m.skipped != notSkipped && l.count[WaitPayday] > 0 {
 		cause := map[skip]error{skipNoPayees: pool.ErrNoPayees, skipOverhead: pool.ErrOverhead}[m.skipped]
-		l.addf(WaitTooSmall, nil, "balances grow or fees fall; the last payday was left out because %v", cause)
+		l.addf(WaitTooSmall, nil, "balances grow or fees fall; the last payday was skipped because %v", cause)
 	}
 	for _, request := range local.Requests() {
 		if committee := local.Committee(); request.ID == m.draft {

@@ -15,7 +15,7 @@ import (
 // Errors for statements and proposals that the module refuses. A bad table is refused with pool.ErrTable.
 var (
 	ErrMalformed = errors.New("hub: malformed statement or proposal")
-	ErrStale     = errors.New("hub: it is about another state")
+	ErrStale     = errors.New("hub: the statement or proposal is out of date")
 	ErrFinal     = errors.New("hub: no such reward, or its table can no longer change")
 	ErrNotDue    = errors.New("hub: the UTXO is not due for a renewal")
 	ErrLimit     = errors.New("hub: a limit is reached")

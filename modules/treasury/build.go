@@ -149,7 +149,7 @@ func (b *builder) build(moreUTXOs func() []chain.Output) (wallet.Attempt, error)
 // chooseUTXO returns the index of the smallest UTXO that covers the payees and twice the fee, or else of the largest
 // UTXO. An added UTXO stays reserved until the payment ends, even if an earlier attempt confirms.
 func (b *builder) chooseUTXO(largestFirst []chain.Output) int {
-	fee, _ := b.fee(1, bitcoin.MaxMoney) // atQuote has just got this fee
+	fee, _ := b.fee(1, bitcoin.MaxMoney) // atQuote has just computed this fee without an error
 	needed := 2*fee + bitcoin.P2TR.Dust() - b.spare()
 	return max(0, sort.Search(len(largestFirst), func(i int) bool { return largestFirst[i].Value < needed })-1)
 }

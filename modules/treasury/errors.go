@@ -22,6 +22,6 @@ var (
 	ErrSweep   = errors.New("treasury: the UTXOs of the sweep are not free, or not worth their fee")
 
 	ErrNoKey     = errors.New("treasury: the federation has no usable key yet")
-	ErrQuota     = errors.New("treasury: this member may reserve no further address at present")
+	ErrQuota     = errors.New("treasury: this member cannot reserve more addresses at present")
 	ErrTokenUsed = errors.New("treasury: the token has reserved an address with another label")
 )

@@ -141,7 +141,7 @@ func (m *Module) ownInput(r *decodedRequest, i int, utxo chain.Output) (wallet.I
 		return wallet.Input{}, bitcoin.ErrSighashType
 	case claimed != nil && (claimed.Value != int64(utxo.Value) || !bytes.Equal(claimed.PkScript, utxo.Script)):
 		// The actual fee would differ from the fee that the author of the PSBT has calculated.
-		return wallet.Input{}, fmt.Errorf("it claims another amount or script than the UTXO of %v has", utxo.Value)
+		return wallet.Input{}, fmt.Errorf("it misstates the amount or script of a UTXO of %v", utxo.Value)
 	}
 	// Deriving the tweaks is the slow part of a check, and an undecided request is checked after each entry.
 	input, ok := r.inputs[utxo.OutPoint]
@@ -166,7 +166,7 @@ func foreignInput(packet *bitcoin.PSBT, i int) (wallet.Input, wire.TxWitness, er
 	return wallet.Input{OutPoint: outpoint, Value: bitcoin.Sat(spent.Value), Script: spent.PkScript}, witness, nil
 }
 
-var errNotFinal = errors.New("it is no confirmed UTXO of the treasury, " +
+var errNotFinal = errors.New("it is not a confirmed UTXO of the treasury, " +
 	"so it must be native SegWit, finalized, and name the output that it spends")
 
 // parseWitness reads a witness of at least one item, as PSBT_IN_FINAL_SCRIPTWITNESS holds it.

@@ -121,10 +121,10 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 func (m *Module) checkQuota(committee module.Committee, used allowance) error {
 	switch perBlock := m.quota.PerBlock(committee); {
 	case used.unpaid >= m.quota.Unpaid:
-		return fmt.Errorf("%w: it has %d unpaid addresses; a payment or a Watch request makes room",
+		return fmt.Errorf("%w: it has %d unpaid addresses; use one of them, or have operators raise the limit",
 			ErrQuota, used.unpaid)
 	case used.inBlock >= perBlock:
-		return fmt.Errorf("%w: it has reserved %d since the last block; the next block makes room", ErrQuota, perBlock)
+		return fmt.Errorf("%w: it has reserved %d since the last block; wait for the next block", ErrQuota, perBlock)
 	}
 	return nil
 }
@@ -138,7 +138,7 @@ func (m *Module) nextAddress() (Address, error) {
 	}
 	index := uint32(m.addresses.Len())
 	if index >= m.chain.Watched(bitcoin.Receive) {
-		return Address{}, fmt.Errorf("%w: all watched addresses are taken; the next block makes room", ErrQuota)
+		return Address{}, fmt.Errorf("%w: all watched addresses are reserved; wait for the next block", ErrQuota)
 	}
 	derived, err := key.Derive(bitcoin.Path{Branch: bitcoin.Receive, Index: index})
 	if err != nil {

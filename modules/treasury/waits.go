@@ -96,7 +96,7 @@ func (r *Reactor) partWait(local module.Local, p *payout, part Part) module.Wait
 	}
 	wait := payment.Wait
 	if _, isPaid := findShare(payment.Newest(), p.number, part); !isPaid && payment.State == wallet.Pending {
-		return waitUntil(WaitReplaced, "a block takes these rows, or %v in their place, which waits until %s",
+		return waitUntil(WaitReplaced, "these rows confirm, or their replacement %v does, which waits until %s",
 			payment.Newest().TxID, wait.Until)
 	} else if isPaid && p.dropped {
 		if _, err := r.m.replacement(payment.Payment); err != nil {
@@ -129,7 +129,7 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	switch {
 	case found != noObstacle:
 	case r.m.isBehindBlocker(p):
-		return waitUntil(WaitUTXOsBusy, "the older payout %q has its UTXOs; it waits until payment %d confirms",
+		return waitUntil(WaitUTXOsBusy, "the older payout %q gets its UTXOs, once payment %d confirms",
 			r.m.book.get(r.m.blocker).reference, f.pending.oldest)
 	case p.isRest(rows):
 		found, missing = f.admitRest(), f.restMissing()
@@ -147,7 +147,7 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	case tooSmall, noObstacle:
 	}
 	if found == noObstacle && f.isDue(p) {
-		return waitUntil(WaitUTXOsBusy, "the next block, after which the queue is served again")
+		return waitUntil(WaitUTXOsBusy, "the queue is processed again after the next block")
 	}
 	amount, weight := p.queuedAmount, aloneWeight(p.queuedWeight)
 	if p.isRest(rows) {

@@ -63,7 +63,7 @@ func (m *Module) CanBegin(terms Terms) error {
 		return err
 	}
 	if m.unconfirmedOf[terms.Owner] >= MaxUnconfirmed {
-		return fmt.Errorf("%w: %s has %d, so one must confirm first", ErrTooManyPayments, terms.Owner, MaxUnconfirmed)
+		return fmt.Errorf("%w: %s has %d; wait for a confirmation", ErrTooManyPayments, terms.Owner, MaxUnconfirmed)
 	}
 	return nil
 }

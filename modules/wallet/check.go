@@ -92,7 +92,7 @@ func checkShape(a Attempt) error {
 		case len(input.Tweaks) > maxTweaks || len(input.Tweaks) != len(input.XOnly):
 			return fmt.Errorf("%w: input %d has bad tweaks", ErrInput, i)
 		case input.IsForeign() && !(a.Fixed && txscript.IsWitnessProgram(input.Script)):
-			return fmt.Errorf("%w: input %d is a stranger's; that needs a fixed attempt and SegWit", ErrInput, i)
+			return fmt.Errorf("%w: foreign input %d must be SegWit, and the attempt must be fixed", ErrInput, i)
 		}
 		seen[input.OutPoint] = true
 	}
@@ -119,7 +119,7 @@ func (m *Module) checkInputs(p Payment, a Attempt) error {
 		case !isTracked || utxo.SpentAt != 0 || utxo.Owner != p.Owner:
 			return fmt.Errorf("%w: %v is not a confirmed, unspent UTXO of %s", ErrInput, in.OutPoint, p.Owner)
 		case utxo.Value != in.Value || utxo.Key != in.Key || !bytes.Equal(utxo.Script, in.Script):
-			return fmt.Errorf("%w: %v has another value, script or key", ErrInput, in.OutPoint)
+			return fmt.Errorf("%w: %v has a different value, script or key in the chain", ErrInput, in.OutPoint)
 		case !isLive:
 			return fmt.Errorf("%w: %v is not at a live key", ErrInput, in.OutPoint)
 		case holder != 0 && holder != p.ID:
@@ -174,7 +174,7 @@ func (m *Module) checkForm(a Attempt) error {
 	case version < 1 || version > 3 || !a.Fixed && version != m.Version(weight):
 		return fmt.Errorf("%w: version %d", ErrForm, version)
 	case weight > bitcoin.MaxStandardWeight || version == 3 && weight > MaxTRUCWeight:
-		return fmt.Errorf("%w: %d vB are too many for version %d", ErrForm, weight.VBytes(), version)
+		return fmt.Errorf("%w: %d vB is too large for version %d", ErrForm, weight.VBytes(), version)
 	case a.Tx.SerializeSizeStripped() < minTxSize:
 		return fmt.Errorf("%w: it has fewer than %d bytes", ErrForm, minTxSize)
 	case len(a.Note) > MaxNoteSize || len(encodeAttempt(a)) > blobmap.MaxValueSize:
@@ -182,9 +182,9 @@ func (m *Module) checkForm(a Attempt) error {
 	case a.Fixed:
 		return nil
 	case slices.ContainsFunc(a.Tx.TxIn, func(in *wire.TxIn) bool { return in.Sequence != Sequence }):
-		return fmt.Errorf("%w: an input has another sequence number than %#x", ErrForm, Sequence)
+		return fmt.Errorf("%w: an input has a sequence number other than %#x", ErrForm, Sequence)
 	case a.Tx.LockTime > uint32(m.chain.MaxHeight()):
-		return fmt.Errorf("%w: it is locked", ErrForm)
+		return fmt.Errorf("%w: its lock time is in the future", ErrForm)
 	}
 	return nil
 }
@@ -192,11 +192,11 @@ func (m *Module) checkForm(a Attempt) error {
 func (m *Module) checkFee(a Attempt) error {
 	fee, weight, feeMax := a.Fee(), a.Weight(), m.chain.FeeMax()
 	if least := bitcoin.LowestFeeRate.Fee(weight); fee < least {
-		return fmt.Errorf("%w: nodes relay nothing below %v, and it pays %v", ErrFee, least, fee)
+		return fmt.Errorf("%w: the minimum relay fee is %v, but the transaction pays %v", ErrFee, least, fee)
 	}
 	// The limit applies only to the federation's share of the fee. Foreign inputs may contribute any amount.
 	if min(fee, a.Cost()) > withoutChange(feeMax.Fee(weight+changeWeight)) {
-		return fmt.Errorf("%w: %v for %d vB exceed the fee_max of %v", ErrFee, fee, weight.VBytes(), feeMax)
+		return fmt.Errorf("%w: %v for %d vB exceeds the fee_max of %v", ErrFee, fee, weight.VBytes(), feeMax)
 	}
 	return nil
 }

@@ -72,7 +72,7 @@ func (q Quote) Fee(weight bitcoin.Weight, budget bitcoin.Sat) (bitcoin.Sat, erro
 		}
 	}
 	if least := q.leastFee(weight); limit < least {
-		return 0, fmt.Errorf("%w: %s allows %v, and nodes ask for %v", ErrAtLimit, name, max(limit, 0), least)
+		return 0, fmt.Errorf("%w: %s allows %v, but nodes require %v", ErrAtLimit, name, max(limit, 0), least)
 	}
 	return min(max(fee, q.leastFee(weight)), limit), nil
 }

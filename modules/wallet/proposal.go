@@ -14,7 +14,7 @@ import (
 // Errors for statements and proposals that the module refuses.
 var (
 	ErrMalformed = errors.New("wallet: malformed statement or proposal")
-	ErrStale     = errors.New("wallet: it is about an earlier state")
+	ErrStale     = errors.New("wallet: the proposal is out of date")
 )
 
 // An Action is the kind of a request to this module. Members vote on these requests only when their operators do.

@@ -167,7 +167,8 @@ func (r *Reactor) Describe(request []byte) string {
 	case Abandon:
 		return fmt.Sprintf("abandon payment %d; if its lost UTXO returns, its payees can be paid twice", parsed.Payment)
 	case Resume:
-		return fmt.Sprintf("resume spending after the unknown transaction %v; first drop what it has paid", parsed.TxID)
+		return fmt.Sprintf("resume spending after the unknown transaction %v; first drop the payouts that it paid",
+			parsed.TxID)
 	case Bump:
 		return fmt.Sprintf("raise the fee rate of payment %d to %v", parsed.Payment, parsed.Rate)
 	}

@@ -85,7 +85,8 @@ func (r *Reactor) wait(local module.Local, p Payment) module.Wait {
 			until += ": " + err.Error()
 		}
 	case Orphaned:
-		until = fmt.Sprintf("%v returns, a conflict rules that out, or operators abandon the payment", p.Conflict)
+		until = fmt.Sprintf("%v confirms again, a conflicting transaction confirms, or operators abandon the payment",
+			p.Conflict)
 	case Conflicted:
 		until = fmt.Sprintf("block %d makes the conflict in block %d final", p.Height+FinalDepth-1, p.Height)
 	case Confirmed, Settled, Dead:
@@ -105,7 +106,7 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 		}
 		return r.membersWait(WaitSignature, fmt.Sprintf("%d members sign", local.Committee().Threshold()), p.Exempt)
 	}
-	until := "a block takes it"
+	until := "its transaction confirms"
 	if g.Refusal != nil {
 		until += fmt.Sprintf(" (this member's node refuses %v: %v)", g.Sent, g.Refusal)
 	}
@@ -115,7 +116,7 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 	case errors.Is(err, ErrNotDue):
 		until += fmt.Sprintf(", or its fee is bumped after block %d", p.NextBump)
 	case err != nil:
-		return module.Wait{Reason: WaitAtLimit, Until: until + ", or this limit moves: " + err.Error()}
+		return module.Wait{Reason: WaitAtLimit, Until: until + ", or this limit rises: " + err.Error()}
 	case refusal != nil:
 		return r.refusalWait(refusal)
 	case !r.cfg.Chain.AtTip():
@@ -133,7 +134,7 @@ func (r *Reactor) refusalWait(err error) module.Wait {
 	case errors.Is(err, ErrUnknownSpend):
 		return module.Wait{Reason: WaitUnknownSpend, Until: "operators decide to resume: " + err.Error()}
 	case errors.Is(err, ErrPaused):
-		return r.membersWait(WaitSignature, "this member ends its pause, or enough others sign", false)
+		return r.membersWait(WaitSignature, "this member ends its pause, or enough other members sign", false)
 	}
 	return module.Wait{Reason: WaitChainBehind, Until: "the state has read the blocks: " + err.Error()}
 }

@@ -21,7 +21,7 @@ type Folder string
 func (f Folder) path(name string) (string, error) {
 	local, err := filepath.Localize(name)
 	if err != nil || local == "." {
-		return "", fmt.Errorf("%q is no name of a file in the folder", name)
+		return "", fmt.Errorf("%q is not a valid file name in the folder", name)
 	}
 	return filepath.Join(string(f), local), nil
 }

@@ -131,7 +131,7 @@ func New(config Config) (*Keeper, error) {
 	for i, text := range config.Mirrors {
 		u, ok := httpURL(text)
 		if !ok {
-			return nil, fmt.Errorf("mirror %d is no http or https URL", i+1)
+			return nil, fmt.Errorf("mirror %d is not an http or https URL", i+1)
 		}
 		k.mirrors, k.status.Mirrors = append(k.mirrors, &mirror{url: u}), append(k.status.Mirrors, ErrNotPolled)
 	}

@@ -19,7 +19,7 @@ func OpenMirror(ctx context.Context, location string) (pool.Mirror, error) {
 	if strings.Contains(location, "://") {
 		u, ok := httpURL(location)
 		if !ok {
-			return nil, errors.New("the mirror is no http or https URL")
+			return nil, errors.New("the mirror is not an http or https URL")
 		}
 		return HTTPMirror(ctx, nil, u), nil
 	}
@@ -28,7 +28,7 @@ func OpenMirror(ctx context.Context, location string) (pool.Mirror, error) {
 		return nil, err
 	}
 	if !info.IsDir() {
-		return nil, fmt.Errorf("%s is no folder", location)
+		return nil, fmt.Errorf("%s is not a folder", location)
 	}
 	return Folder(location), nil
 }

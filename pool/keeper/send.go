@@ -105,7 +105,7 @@ func (k *Keeper) submit(ctx context.Context, txs []*wire.MsgTx) error {
 		}
 	}
 	if failures > 0 {
-		return fmt.Errorf("the node did not take %d of %d transactions; first %w", failures, len(txs), first)
+		return fmt.Errorf("the node rejected %d of %d transactions; the first was %w", failures, len(txs), first)
 	}
 	return nil
 }

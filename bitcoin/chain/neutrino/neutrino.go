@@ -107,7 +107,7 @@ func Open(cfg Config) (*Client, error) {
 		return nil, errors.New("light client has no network")
 	}
 	if len(cfg.Peers) == 0 && cfg.Params.Net == chaincfg.RegressionNetParams.Net {
-		return nil, hint.New("light client: on a private network no peers can be found", "name some in chain.peers")
+		return nil, hint.New("light client: on a private network no peers can be found", "list peers in chain.peers")
 	}
 	cfg.MinPeers = max(1, cfg.MinPeers)
 	if cfg.Now == nil {

@@ -49,14 +49,14 @@ func TestReadinessReasons(t *testing.T) {
 			"0 peers, 2 needed, that serve compact filters on regtest; 2 configured"},
 		{"too few", state{heights: []int32{9}, banned: 1}, chain.Unreachable,
 			"1 peers, 2 needed, that serve compact filters on regtest; " +
-				"2 configured, 1 banned for what they sent or lack"},
+				"2 configured, 1 banned for invalid data or missing services"},
 		{"headers", state{heights: []int32{90, 91}, headers: 40, best: at(40, 0)}, chain.Syncing, "header 40 of 90"},
 		{"one peer boasts", state{heights: []int32{9000, 40}, headers: 40, best: at(40, 0)}, 0, ""},
 		{"filters", state{heights: []int32{40, 40}, headers: 40, best: at(12, 0)}, chain.Syncing,
 			"filter header 12 of 40"},
 		{"a block being announced", state{heights: []int32{41, 41}, headers: 40, best: at(39, 0)}, 0, ""},
 		{"stalled", state{heights: []int32{40, 40}, headers: 40, best: at(40, 3*time.Hour)}, chain.Stalled,
-			"last block 40 is 3h0m0s old, and 2 peers know none after it"},
+			"last block 40 is 3h0m0s old, and 2 peers have no later block"},
 		{"in step", state{heights: []int32{40, 40}, headers: 40, best: at(40, time.Hour)}, 0, ""},
 	} {
 		cfg := Config{Params: regtest, Peers: []string{"a", "b"}, MinPeers: 2, MaxTipAge: 2 * time.Hour,

@@ -81,7 +81,7 @@ func (s *state) checkReady(cfg Config) error {
 			detail += fmt.Sprintf("; %d configured", len(cfg.Peers))
 		}
 		if s.banned > 0 {
-			detail += fmt.Sprintf(", %d banned for what they sent or lack", s.banned)
+			detail += fmt.Sprintf(", %d banned for invalid data or missing services", s.banned)
 		}
 		return notReady(chain.Unreachable, "%s", detail)
 	}
@@ -96,7 +96,7 @@ func (s *state) checkReady(cfg Config) error {
 	case s.best.Height < s.headers-1:
 		return notReady(chain.Syncing, "filter header %d of %d", s.best.Height, s.headers)
 	case cfg.MaxTipAge > 0 && age > cfg.MaxTipAge:
-		return notReady(chain.Stalled, "last block %d is %v old, and %d peers know none after it",
+		return notReady(chain.Stalled, "last block %d is %v old, and %d peers have no later block",
 			s.best.Height, age.Round(time.Minute), len(s.heights))
 	}
 	return nil

@@ -101,7 +101,7 @@ func readRecord(r *bufio.Reader) (recordKind, []byte, error) {
 	}
 	kind, size := recordKind(head[0]), binary.BigEndian.Uint32(head[1:])
 	if size > maxRecord || kind < recordBlock || kind > recordReconsider {
-		return 0, nil, fmt.Errorf("record header %x is not one of ours", head)
+		return 0, nil, fmt.Errorf("record header %x is invalid", head)
 	}
 	// Do not allocate size bytes in advance, because the length of a torn record may be wrong.
 	body, err := io.ReadAll(io.LimitReader(r, int64(size)+recordTrailer))

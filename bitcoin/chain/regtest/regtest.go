@@ -229,7 +229,7 @@ func (c *Chain) replay(kind recordKind, payload []byte) error {
 func (c *Chain) process(block *btcutil.Block) error {
 	_, orphan, err := c.chain.ProcessBlock(block, blockchain.BFNone)
 	if err == nil && orphan {
-		err = fmt.Errorf("block %v has no parent here", block.Hash())
+		err = fmt.Errorf("block %v has an unknown parent", block.Hash())
 	}
 	return err
 }

@@ -55,7 +55,7 @@ func (c *Client) Block(ctx context.Context, id chainhash.Hash) (*wire.MsgBlock, 
 	}
 	if pruned(err) {
 		return nil, fmt.Errorf("the node has deleted block %v, which this member needs, "+
-			"and no peer sent it again: connect the node to one that has all blocks, "+
+			"and no peer sent it again: connect the node to a peer that has all blocks, "+
 			"or set prune=0 there and start it with -reindex: %w", id, chain.ErrUnavailable)
 	} else if err != nil {
 		return nil, notFound(err, codeNotFound)
@@ -66,7 +66,7 @@ func (c *Client) Block(ctx context.Context, id chainhash.Hash) (*wire.MsgBlock, 
 		if _, err := c.Header(ctx, id); errors.As(err, &other) {
 			return nil, other
 		}
-		return nil, fmt.Errorf("block %v is malformed or another: %w", id, chain.ErrUnavailable)
+		return nil, fmt.Errorf("block %v is malformed or has a different hash: %w", id, chain.ErrUnavailable)
 	}
 	return block, nil
 }
@@ -257,7 +257,7 @@ func (c *Client) mempoolFloor(ctx context.Context) (json.Number, error) {
 	}
 	relay, err := satoshis(cmp.Or(pool.Relay, "0"))
 	if err != nil {
-		return "", fmt.Errorf("least fee is malformed: %w", chain.ErrUnavailable)
+		return "", fmt.Errorf("minimum relay fee is malformed: %w", chain.ErrUnavailable)
 	}
 	if pool.Least == "" || pool.Least == pool.Relay && bitcoin.SatPerKWU(relay/4) <= bitcoin.MinFeeRate {
 		return "", chain.ErrNotFound

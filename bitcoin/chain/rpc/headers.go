@@ -57,13 +57,13 @@ func decodeHeader(raw []byte, id chainhash.Hash) (wire.BlockHeader, error) {
 		return wire.BlockHeader{}, &chain.NotReadyError{
 			Kind: chain.OtherRules,
 			Detail: "it follows the chain with BLAKE2b that split off Bitcoin in August 2026, " +
-				"and members follow the one with SHA-256",
+				"and members follow the chain with SHA-256",
 		}
 	}
 	var header wire.BlockHeader
 	r := bytes.NewReader(raw)
 	if err := header.Deserialize(r); err != nil || r.Len() > 0 || header.BlockHash() != id {
-		return wire.BlockHeader{}, fmt.Errorf("header %v is malformed or another: %w", id, chain.ErrUnavailable)
+		return wire.BlockHeader{}, fmt.Errorf("header %v does not match its hash: %w", id, chain.ErrUnavailable)
 	}
 	return header, nil
 }

@@ -124,7 +124,7 @@ func parseURL(text string) (*url.URL, error) {
 		return nil, hint.New("node address contains credentials", "give them as a cookie or password file")
 	}
 	if port, err := strconv.ParseUint(u.Port(), 10, 16); u.Port() != "" && (err != nil || port == 0) {
-		return nil, errors.New("port of the node address is not within 1 and 65535")
+		return nil, errors.New("port of the node address is not between 1 and 65535")
 	}
 	return u, nil
 }
