@@ -103,7 +103,7 @@ func TestDeriveRefuses(t *testing.T) {
 		}
 	}
 	if _, err := NewKey(Regtest, [33]byte{2}, [32]byte{}); err == nil {
-		t.Error("x = 0 is no point of the curve")
+		t.Error("NewKey accepts x = 0, which is not on the curve")
 	}
 	if _, err := NewKey(0, key.PublicKey(), [32]byte{}); err == nil {
 		t.Error("network 0 was accepted")

@@ -58,6 +58,6 @@ func TestWithChecksum(t *testing.T) {
 		t.Errorf("descriptor with checksum = %s, %v; want raw(deadbeef)#89f8spxm", got, err)
 	}
 	if _, err := WithChecksum("raw(Ü)"); !errors.Is(err, ErrFormat) {
-		t.Errorf("a letter that no descriptor has: %v", err)
+		t.Errorf("WithChecksum with an invalid character = %v, want an error", err)
 	}
 }

@@ -179,7 +179,7 @@ func TestParseAddressNetworks(t *testing.T) {
 		}
 	}
 	if n, err := ParseNetwork("main"); err == nil {
-		t.Errorf("main is %v", n)
+		t.Errorf("ParseNetwork(main) = %v, want an error", n)
 	}
 }
 

@@ -106,8 +106,8 @@ func (n *realNode) signPSBT(text string) chainhash.Hash {
 	return tx.TxHash()
 }
 
-// TestBitcoind checks that Bitcoin Core derives the same addresses from our descriptor, and that we can sign the PSBTs
-// of its wallet, including a fee bump.
+// TestBitcoind checks that a real bitcoind derives the same addresses from our descriptor, and that we can sign the
+// PSBTs of its wallet, including a fee bump. So far that bitcoind has always been Bitcoin Knots.
 func TestBitcoind(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
@@ -133,7 +133,7 @@ func TestBitcoind(t *testing.T) {
 	}
 }
 
-// Bitcoin Core relays outputs to future witness versions at our dust limit, and rejects them 1 sat below it.
+// bitcoind relays outputs to future witness versions at our dust limit, and rejects them 1 sat below it.
 func TestBitcoindTakesFutureWitnessVersions(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)

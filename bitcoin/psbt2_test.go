@@ -148,7 +148,7 @@ func TestSignPSBT(t *testing.T) {
 		}
 	}
 	if _, err := SignPSBT(old, signatures[1:]); !errors.Is(err, ErrPSBT) {
-		t.Errorf("a signature too few: %v", err)
+		t.Errorf("SignPSBT with too few signatures = %v, want an error", err)
 	}
 }
 
@@ -160,7 +160,7 @@ func TestPSBTVersion2LockTime(t *testing.T) {
 		inputs []needs
 		want   uint32 // 0: refused
 	}{
-		{"none needs one", []needs{{}, {}, {}}, 321},
+		{"no input needs a lock time", []needs{{}, {}, {}}, 321},
 		{"heights", []needs{{0, 5}, {}, {0, 9}}, 9},
 		{"times", []needs{{time + 7, 0}, {}, {time, 0}}, time + 7},
 		{"both, and a height", []needs{{time, 5}, {0, 3}, {}}, 5},
@@ -211,7 +211,7 @@ func TestPSBTVersion2Refuses(t *testing.T) {
 		"no script":               func(v *version2) { without(&v.outs[1], outScript) },
 		"an output that is lost":  func(v *version2) { v.outs = v.outs[1:] },
 		"an output that is extra": func(v *version2) { v.outs = append(v.outs, v.outs[0]) },
-		"more inputs than atoms": func(v *version2) {
+		"a huge input count": func(v *version2) {
 			without(&v.global, globalInputs)
 			v.global = append(v.global, field(globalInputs, bytes.Repeat([]byte{255}, 9)))
 		},

@@ -99,7 +99,7 @@ func TestCheckRefusesATableThatOwesMoreThanTheUTXOHolds(t *testing.T) {
 	e.Value--
 	f.state(10, e)
 	if report := checkMiner(t, f, miner(0), nil); report.UTXOs[0].Table != Failed || report.Unknown != e.Value {
-		t.Errorf("the check says %+v, want the table to fail", report.UTXOs[0])
+		t.Errorf("Check = %+v, want the table to fail", report.UTXOs[0])
 	}
 }
 
@@ -161,7 +161,7 @@ func TestStatementNeedsAKeyThatDescendsFromTheFounders(t *testing.T) {
 	for name, forge := range map[string]func(*federation){
 		"two of four founders": func(f *federation) { f.chain.Endorsements = f.chain.Endorsements[:2] },
 		"one founder twice":    func(f *federation) { f.chain.Endorsements[2] = f.chain.Endorsements[0] },
-		"a stranger":           func(f *federation) { f.chain.Endorsements[2] = f.endorse(thief, poolKey) },
+		"a non-founder":        func(f *federation) { f.chain.Endorsements[2] = f.endorse(thief, poolKey) },
 		"another first key":    func(f *federation) { f.chain.First, f.key = thief.public(), thief },
 		"another charter":      func(f *federation) { f.chain.Charter[2] ^= 1 },
 		"a self-certified key": func(f *federation) { f.key = thief; f.rotate(thief) },

@@ -252,7 +252,7 @@ func TestMirrorCannotLeaveOutTheCheapRungs(t *testing.T) {
 	ladder.txs = ladder.txs[4:]
 	f.files[rootName(e.Will)] = codec.Write(ladder.form)
 	if err := poll(must(NewKeeper(f.id, folder{})), f.files); !errors.Is(err, ErrInvalid) {
-		t.Errorf("a ladder with only its dearest rung: %v, want ErrInvalid", err)
+		t.Errorf("a ladder with only its highest rung: %v, want ErrInvalid", err)
 	}
 }
 

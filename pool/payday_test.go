@@ -60,7 +60,7 @@ func pay(t *testing.T, p *Payment, fee bitcoin.Sat) *Transaction {
 	}
 	audit(t, tx, p.inputs...)
 	if got := bitcoin.SignedWeight(tx.Tx); got != p.Weight() {
-		t.Fatalf("the transaction weighs %d, but Weight said %d", got, p.Weight())
+		t.Fatalf("the transaction weighs %d, but Weight returned %d", got, p.Weight())
 	}
 	return tx
 }

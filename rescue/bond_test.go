@@ -124,12 +124,12 @@ func TestSignersRefuseToPayABondToAnybodyElse(t *testing.T) {
 
 func TestPlanWithAFalseOwnerCannotSpendTheBond(t *testing.T) {
 	b := newBonded()
-	for name, lie := range map[string]func(*Input){
+	for name, falsify := range map[string]func(*Input){
 		"the planner as the owner": func(in *Input) { in.Owner = ownerOf("alice").BondKey },
 		"no owner":                 func(in *Input) { in.Owner, in.Delay = [32]byte{}, 0 },
 	} {
 		plan := must(b.Refunds(scanOf(b.frank), order(trio))).Jobs[0].Plan
-		lie(&plan.Inputs[0])
+		falsify(&plan.Inputs[0])
 		plan.Outputs[0].Script = b.refund("alice").Script
 		if err := spends(signedByTrio(t, must(b.Check(plan)))[0], b.frank); !errors.Is(err, bitcoin.ErrSignature) {
 			t.Errorf("%s: spending frank's bond returns %v, want an invalid signature", name, err)

@@ -137,7 +137,7 @@ func (h *history) sign(tx *wire.MsgTx, inputs []bond.UTXO) *wire.MsgTx {
 func (h *history) include(tx *wire.MsgTx) *bond.Inclusion {
 	h.t.Helper()
 	for range 3 {
-		h.market.Pay(market.Script("stranger"), 1000)
+		h.market.Pay(market.Script("third party"), 1000)
 	}
 	if err := h.market.Submit(tx); err != nil {
 		h.t.Fatalf("the mempool refuses %v: %v", tx.TxHash(), err)

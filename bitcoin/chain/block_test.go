@@ -46,7 +46,7 @@ func TestCheckBlockProperty(t *testing.T) {
 		block := blockOf(n)
 		hash := block.BlockHash()
 		if err := CheckBlock(hash, block); err != nil {
-			t.Fatalf("good block: %v", err)
+			t.Fatalf("CheckBlock of a valid block = %v, want nil", err)
 		}
 		i, j := rapid.IntRange(0, n-1).Draw(t, "one"), rapid.IntRange(0, n-1).Draw(t, "other")
 		txs := block.Transactions
@@ -78,12 +78,12 @@ func TestCheckBlockProperty(t *testing.T) {
 			hash[rapid.IntRange(0, 31).Draw(t, "byte")] ^= 1
 		}
 		if err := CheckBlock(hash, block); !errors.Is(err, ErrCorrupt) || !errors.Is(err, ErrUnavailable) {
-			t.Fatalf("changed block: %v", err)
+			t.Fatalf("CheckBlock of a changed block = %v, want ErrCorrupt", err)
 		}
 	})
 }
 
-func TestCheckBlockKnows(t *testing.T) {
+func TestCheckBlockKnownCases(t *testing.T) {
 	for _, params := range []*chaincfg.Params{
 		&chaincfg.MainNetParams, &chaincfg.TestNet4Params, &chaincfg.SigNetParams, &chaincfg.RegressionNetParams,
 	} {
@@ -93,18 +93,18 @@ func TestCheckBlockKnows(t *testing.T) {
 	}
 	empty := &wire.MsgBlock{Header: blockOf(1).Header}
 	if err := CheckBlock(empty.BlockHash(), empty); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("no transactions: %v", err)
+		t.Errorf("CheckBlock without transactions = %v, want ErrCorrupt", err)
 	}
 	headless := blockOf(3)
 	headless.Transactions = headless.Transactions[1:]
 	seal(headless)
 	if err := CheckBlock(headless.BlockHash(), headless); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("no coinbase: %v", err)
+		t.Errorf("CheckBlock without a coinbase = %v, want ErrCorrupt", err)
 	}
 	lazy := blockOf(1)
 	lazy.Header.Bits = 0x1d00ffff
 	if err := CheckBlock(lazy.BlockHash(), lazy); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("claims the work of mainnet: %v", err)
+		t.Errorf("CheckBlock with a false target = %v, want ErrCorrupt", err)
 	}
 	if root, mutated := merkleRoot([]chainhash.Hash{{1}}); root != (chainhash.Hash{1}) || mutated {
 		t.Errorf("a tree of one leaf: %v, %v", root, mutated)

@@ -94,7 +94,7 @@ func TestLocate(t *testing.T) {
 	three := []chain.Wanted{{OutPoint: coinbase(1)}, {OutPoint: made}, {OutPoint: coinbase(2), Unspent: true}}
 	if got, err := chain.Locate(t.Context(), noScan{c}, id(102), three); err != nil ||
 		got[0].Height != 1 || got[1].Height != 0 || got[2].Height != 0 {
-		t.Errorf("without a scan: %+v %v", got, err)
+		t.Errorf("Locate without a scan = %+v, %v; want the unspent outputs", got, err)
 	}
 	unrelated := []chain.Wanted{{OutPoint: coinbase(3), Script: []byte{txscript.OP_2}, First: 100}}
 	if got, err := chain.Locate(t.Context(), noScan{c}, id(102), unrelated); err != nil || got[0].Height != 0 {
@@ -120,25 +120,25 @@ func TestLocate(t *testing.T) {
 			wanted[1].Unspent, wanted[3].Unspent = true, true
 			got, err = chain.Locate(t.Context(), b, id(105), wanted)
 			if err != nil || (got[1].Height == 0) != (name == "outputs") || got[3].Height != 0 {
-				t.Errorf("%s: locating only unspent coins = %+v, %v; want no search of blocks for coins 1 and 3",
+				t.Errorf("%s: locating only unspent UTXOs = %+v, %v; want no search of blocks for UTXOs 1 and 3",
 					name, got, err)
 			}
 			wanted[1].Unspent = false
 			// A lookup at an earlier block ignores all later blocks.
 			got, err = chain.Locate(t.Context(), b, id(102), wanted)
 			if err != nil || got[1].SpentAt != 0 || got[1].Height != 2 || got[2].Height != 0 {
-				t.Errorf("%s: located as of block 102 = %+v, %v; want coin 1 unspent at height 2 and no coin 2",
+				t.Errorf("%s: located as of block 102 = %+v, %v; want UTXO 1 unspent at height 2 and no UTXO 2",
 					name, got, err)
 			}
 		}
 		_, err := chain.Locate(t.Context(), b, chain.BlockID{Height: 105}, []chain.Wanted{{}})
 		if !errors.Is(err, chain.ErrFork) {
-			t.Errorf("%s: a block that is not there: %v", name, err)
+			t.Errorf("%s: Locate at an unknown block = %v, want ErrFork", name, err)
 		}
 	}
 	got, err := chain.Locate(t.Context(), &busy{noScan{c}, 3}, id(104), []chain.Wanted{{OutPoint: made}})
 	if err != nil || got[0].Height != 103 {
-		t.Errorf("while blocks come: %+v %v", got, err)
+		t.Errorf("Locate while blocks arrive = %+v, %v; want the output", got, err)
 	}
 }
 
@@ -163,15 +163,15 @@ func TestLocateTakesOutputsFromBlocksNotFromTheNode(t *testing.T) {
 	coinbase := block.Transactions[0]
 	mined, invented := wire.OutPoint{Hash: coinbase.TxHash()}, wire.OutPoint{Hash: chainhash.Hash{1}}
 	locate := func(op wire.OutPoint, confirmations int32, asOf chainhash.Hash) ([]chain.Located, error) {
-		lie := chain.Output{Value: 1000e8, PkScript: []byte{1}, Confirmations: confirmations, AsOf: asOf}
-		return chain.Locate(t.Context(), oneOutput{c, lie}, tip, []chain.Wanted{{OutPoint: op}})
+		forged := chain.Output{Value: 1000e8, PkScript: []byte{1}, Confirmations: confirmations, AsOf: asOf}
+		return chain.Locate(t.Context(), oneOutput{c, forged}, tip, []chain.Wanted{{OutPoint: op}})
 	}
 	got, err := locate(mined, 1, tip.Hash)
 	want := coinbase.TxOut[0]
 	if err != nil || got[0].Value != want.Value || !slices.Equal(got[0].PkScript, want.PkScript) {
 		t.Errorf("Locate with a false value and script = %+v, %v, want those of the block", got, err)
 	}
-	for name, lie := range map[string]struct {
+	for name, forged := range map[string]struct {
 		op            wire.OutPoint
 		confirmations int32
 		asOf          chainhash.Hash
@@ -181,7 +181,7 @@ func TestLocateTakesOutputsFromBlocksNotFromTheNode(t *testing.T) {
 		"more confirmations than blocks":   {mined, 1 << 30, tip.Hash},
 		"an answer as of an unknown block": {mined, 1, chainhash.Hash{2}},
 	} {
-		if got, err := locate(lie.op, lie.confirmations, lie.asOf); err == nil {
+		if got, err := locate(forged.op, forged.confirmations, forged.asOf); err == nil {
 			t.Errorf("Locate with %s = %+v, want an error", name, got)
 		}
 	}

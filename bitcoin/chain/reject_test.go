@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestRejection classifies the messages of real nodes. Those of btcd were observed, and those of Bitcoin Core come from
+// TestRejection classifies nodes' error messages. Those of btcd were observed, and those of Bitcoin Core come from
 // its validation code.
 func TestRejection(t *testing.T) {
 	for _, test := range []struct {

@@ -54,9 +54,9 @@ func TestExitIsNotExemptFromTheMinimum(t *testing.T) {
 	}
 }
 
-// TestDustDoesNotSwellTheClaims checks rule B10: third parties cannot make a node's record of its claims large, and
+// TestDustDoesNotInflateTheClaims checks rule B10: third parties cannot make a node's record of its claims large, and
 // cannot push its deposit out of it.
-func TestDustDoesNotSwellTheClaims(t *testing.T) {
+func TestDustDoesNotInflateTheClaims(t *testing.T) {
 	w := newWorld(t, 4)
 	victim := w.Members[0]
 	w.market.PayMany(w.dust(victim, 100)...)

@@ -143,21 +143,21 @@ func TestInvitedNodePaysToAnOlderKey(t *testing.T) {
 // node that was not admitted, and its owner takes it back after the delay without pausing anybody.
 func TestUnusableDepositsAreLeftAlone(t *testing.T) {
 	w := newBonded(t, 4, func(p *bonds.Params) { p.Renewal, p.Delay = 100, 120 })
-	old, small, stranger := w.NewNode(), w.NewNode(), w.NewNode()
-	oldDeposit, strangers := w.deposit(old), w.deposit(stranger)
+	old, small, outsider := w.NewNode(), w.NewNode(), w.NewNode()
+	oldDeposit, foreign := w.deposit(old), w.deposit(outsider)
 	w.mine(25)
 	w.MustDecide(membership.Name, bonds.AdmitRequest(old.Card, "", oldDeposit))
-	w.MustDecide(membership.Name, bonds.AdmitRequest(small.Card, "", strangers))
+	w.MustDecide(membership.Name, bonds.AdmitRequest(small.Card, "", foreign))
 	address, err := w.app().bonds.DepositAddress(small.Card)
 	w.must(err)
 	w.market.Pay(address.Script, w.params.Deposit()-1)
 	w.mine(6)
 	w.wantNoTransition("for unusable deposits")
 	w.wantStage(old, bonds.Missing, "with a deposit at half its delay")
-	w.wantStage(small, bonds.Missing, "with a small deposit and that of a stranger")
+	w.wantStage(small, bonds.Missing, "with a small deposit and another node's deposit")
 
-	unknownKey := bond.Deposit{OutPoint: strangers.OutPoint, Key: stranger.Card.Host}
-	request := w.Decide(membership.Name, bonds.AdmitRequest(stranger.Card, "", unknownKey))
+	unknownKey := bond.Deposit{OutPoint: foreign.OutPoint, Key: outsider.Card.Host}
+	request := w.Decide(membership.Name, bonds.AdmitRequest(outsider.Card, "", unknownKey))
 	if !errors.Is(request.Err, bonds.ErrDepositKey) {
 		t.Errorf("admission with a deposit under a foreign key: error %v, want %v", request.Err, bonds.ErrDepositKey)
 	}

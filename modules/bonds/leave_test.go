@@ -130,9 +130,9 @@ func TestProofsCountUntilTheRefundIsBuilt(t *testing.T) {
 	w.verify(2)
 }
 
-// TestLeaverIsNotHeldHostage checks rules B5 and B8: a member that cannot depart is refunded after the time-out, and
-// owes no new deposit.
-func TestLeaverIsNotHeldHostage(t *testing.T) {
+// TestMemberThatCannotDepartIsRefunded checks rules B5 and B8: a member that cannot depart is refunded after the
+// time-out, and owes no new deposit.
+func TestMemberThatCannotDepartIsRefunded(t *testing.T) {
 	w := newBonded(t, 4)
 	leaver := w.Members[3]
 	w.leave(leaver)
@@ -171,8 +171,8 @@ func TestDroppedApplicantIsRefundedAndNeedsANewBond(t *testing.T) {
 // rebuilt, outsiders see the exit, and the member is voted out after a week without a deposit.
 func TestExitWinsTheRace(t *testing.T) {
 	w := newBonded(t, 5)
-	quitter := w.Members[4]
-	exit := w.exit(quitter, w.claims(quitter), bond.BondPath)
+	leaver := w.Members[4]
+	exit := w.exit(leaver, w.claims(leaver), bond.BondPath)
 	w.idle(53)
 	if err := w.market.Fork().Reorg(0, exit); err == nil {
 		t.Fatal("an exit is valid one block before the delay has passed")
@@ -184,20 +184,20 @@ func TestExitWinsTheRace(t *testing.T) {
 	w.mineTx(exit)
 	w.mine(6)
 	last := w.verify(2)[1]
-	if len(last.Released) != 1 || last.Released[0].Name != quitter.Card.Name || !last.Released[0].HasExited {
-		t.Errorf("an outsider sees the released bonds %+v, want the exit of %v", last.Released, quitter)
+	if len(last.Released) != 1 || last.Released[0].Name != leaver.Card.Name || !last.Released[0].HasExited {
+		t.Errorf("an outsider sees the released bonds %+v, want the exit of %v", last.Released, leaver)
 	}
 	if exits := moduletest.Only[bonds.Exited](w.Events); len(exits) != 1 || exits[0].TxID != exit.TxHash() {
 		t.Errorf("events = %+v, want the exit %v", exits, exit.TxHash())
 	}
 
 	w.Run(6 * moduletest.Day)
-	w.wantMember(quitter, true, "after six days without a bond")
+	w.wantMember(leaver, true, "after six days without a bond")
 	w.Run(2 * moduletest.Day)
-	w.wantMember(quitter, false, "after eight days without a bond")
+	w.wantMember(leaver, false, "after eight days without a bond")
 	w.mine(6)
-	if w.verify(3); w.refunded(quitter) != 0 {
-		t.Errorf("the member that has exited is also refunded %v", w.refunded(quitter))
+	if w.verify(3); w.refunded(leaver) != 0 {
+		t.Errorf("the member that has exited is also refunded %v", w.refunded(leaver))
 	}
 }
 
@@ -206,8 +206,8 @@ func TestExitWinsTheRace(t *testing.T) {
 func TestUndoneExitLeavesTheBondToItsOwner(t *testing.T) {
 	w := newBonded(t, 4)
 	w.Unchecked = false
-	quitter := w.Members[3]
-	exit := w.exit(quitter, w.claims(quitter), bond.BondPath)
+	leaver := w.Members[3]
+	exit := w.exit(leaver, w.claims(leaver), bond.BondPath)
 	w.idle(54)
 	w.mineTx(exit)
 	w.reorg(1, w.pending())
@@ -215,11 +215,11 @@ func TestUndoneExitLeavesTheBondToItsOwner(t *testing.T) {
 	if released := w.verify(2)[1].Released; len(released) != 1 || released[0].HasExited {
 		t.Fatalf("an outsider sees %+v, want a released bond without an exit", released)
 	}
-	w.mineTx(w.exit(quitter, w.claims(quitter), bond.BondPath))
-	w.deposit(quitter)
+	w.mineTx(w.exit(leaver, w.claims(leaver), bond.BondPath))
+	w.deposit(leaver)
 	w.mine(6)
 	w.mine(6)
-	w.wantStage(quitter, bonds.Locked, "after a new deposit")
+	w.wantStage(leaver, bonds.Locked, "after a new deposit")
 	if released := w.verify(3)[1].Released; !released[0].HasExited {
 		t.Errorf("an outsider sees %+v, want the later exit", released)
 	}

@@ -48,9 +48,9 @@ func TestRenewalNeedsNoOperatorAndNoCeremony(t *testing.T) {
 	}
 }
 
-// TestHiddenSignaturesKillNoTransition checks rules B2 and B12: a faulty member keeps every signed attempt and mines
+// TestWithheldSignaturesStopNoTransition checks rules B2 and B12: a faulty member keeps every signed attempt and mines
 // the oldest at the worst moment. It loses its place without any transaction, and each transition stands.
-func TestHiddenSignaturesKillNoTransition(t *testing.T) {
+func TestWithheldSignaturesStopNoTransition(t *testing.T) {
 	w := newBonded(t, 5)
 	faulty := w.Members[4]
 	newcomer, _ := w.apply()

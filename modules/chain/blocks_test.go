@@ -106,9 +106,9 @@ func TestStateFollowsAThresholdOfNodesWithDifferentTips(t *testing.T) {
 	c.wantTip(chain)
 }
 
-// TestCoinThatOneMemberSeesIsNotInTheState checks rule C2: a node that invents a payment changes nobody's UTXO set,
+// TestUTXOThatOneMemberSeesIsNotInTheState checks rule C2: a node that invents a payment changes nobody's UTXO set,
 // not even that of its own member, and holds up nothing.
-func TestCoinThatOneMemberSeesIsNotInTheState(t *testing.T) {
+func TestUTXOThatOneMemberSeesIsNotInTheState(t *testing.T) {
 	c := newCluster(t)
 	invented := payTx(c.to(0, 12_000))
 	c.members[0].tamper = func(b *wire.MsgBlock) *wire.MsgBlock {

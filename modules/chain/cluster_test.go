@@ -101,7 +101,7 @@ func (l *ledger) Forgotten(_ module.Env, outputs []Output) { l.move(outputs, nil
 func (l *ledger) move(remove, add []Output) {
 	for _, o := range remove {
 		if l.unspent[o.OutPoint] != o.Value {
-			panic(fmt.Sprintf("the observer was told to remove %v, which it does not have", o.OutPoint))
+			panic(fmt.Sprintf("the observer was asked to remove %v, which it does not have", o.OutPoint))
 		}
 		delete(l.unspent, o.OutPoint)
 	}
@@ -295,7 +295,7 @@ func (c *cluster) endEntry() {
 		c.t.Fatal("the restored state differs from the original")
 	}
 	if !maps.Equal(unspent, c.ledger.unspent) {
-		c.t.Fatalf("the state has the UTXOs %v, but the observer was told of %v", unspent, c.ledger.unspent)
+		c.t.Fatalf("the state has the UTXOs %v, but the observer has %v", unspent, c.ledger.unspent)
 	}
 }
 

@@ -100,7 +100,7 @@ func TestSwitchForgetsTheReportsOfDepartedMembers(t *testing.T) {
 	c.env.committee = module.NewCommittee(module.Hash{}, 1, []module.MemberID{"alice", "bob", "erin", "frank"})
 	c.Switch(c.env)
 	if len(c.reports) != 2 {
-		t.Errorf("the state has %d reports, want those of alice and bob", len(c.reports))
+		t.Errorf("the state has %d reports, want the reports of alice and bob", len(c.reports))
 	}
 	c.setFees(c.env.committee)
 	c.wantFeeRate("until the new members report", 2)

@@ -74,8 +74,8 @@ func TestWatchingAWatchedAddressVoidsNoVote(t *testing.T) {
 	}
 }
 
-// TestKeyWithACoinWorthSweepingCannotBeRetired checks rule C10.
-func TestKeyWithACoinWorthSweepingCannotBeRetired(t *testing.T) {
+// TestKeyWithAUTXOWorthSweepingCannotBeRetired checks rule C10.
+func TestKeyWithAUTXOWorthSweepingCannotBeRetired(t *testing.T) {
 	c := newCluster(t)
 	old, user := c.keys.live[0], c.keys.users[0]
 	const worthSweeping = 10 * 115 // at 2 sat/vB

@@ -288,8 +288,8 @@ func (w *world) mineReward(value bitcoin.Sat, others ...*wire.TxOut) (wire.OutPo
 	return wire.OutPoint{Hash: coinbase.TxHash()}, block
 }
 
-// tell gives shares to the pool nodes of some members, or of all.
-func (w *world) tell(block chainhash.Hash, shares pool.Shares, members ...int) {
+// setShares gives shares to the pool nodes of some members, or of all.
+func (w *world) setShares(block chainhash.Hash, shares pool.Shares, members ...int) {
 	for i, site := range w.sites {
 		if len(members) == 0 || slices.Contains(members, i) {
 			site.shares[block] = shares
@@ -301,7 +301,7 @@ func (w *world) tell(block chainhash.Hash, shares pool.Shares, members ...int) {
 func (w *world) reward(value bitcoin.Sat, ws weights) wire.OutPoint {
 	w.t.Helper()
 	op, block := w.mineReward(value)
-	w.tell(block, ws.shares())
+	w.setShares(block, ws.shares())
 	w.sync()
 	w.wantState(op, pool.Provisional)
 	w.credited[op] = w.hub().Table(op)

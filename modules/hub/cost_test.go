@@ -123,7 +123,7 @@ func BenchmarkCredit(b *testing.B) {
 		watch := new(stopwatch)
 		w, shares := newTimedWorld(b, watch)
 		op, block := w.mineReward(3 * btc)
-		w.tell(block, shares)
+		w.setShares(block, shares)
 		measure(b, w, watch, w.read)
 		if rows, report := len(w.hub().Table(op)), w.check(0, "miner999"); rows != benchmarkMiners ||
 			report.Provisional == 0 || report.Uncovered > 0 {
@@ -140,7 +140,7 @@ func BenchmarkPayday(b *testing.B) {
 		w.market.SetFeeRate(bitcoin.PerVByte(1))
 		for range 3 {
 			_, block := w.mineReward(3 * btc)
-			w.tell(block, shares)
+			w.setShares(block, shares)
 		}
 		w.sync()
 		w.market.Mine(99)

@@ -361,7 +361,7 @@ func TestSmallRewardsCannotStopPaydays(t *testing.T) {
 	tiny := market.Output(w.script(), 1000)
 	for range pool.MaxPaydayInputs/4 + 1 {
 		_, block := w.mineReward(1000, tiny, tiny, tiny)
-		w.tell(block, weights{"Mallory": 1}.shares())
+		w.setShares(block, weights{"Mallory": 1}.shares())
 	}
 	w.reward(btc, weights{"alice": 1})
 	w.skip(99)

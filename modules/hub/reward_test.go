@@ -22,35 +22,35 @@ import (
 func TestDonationCannotDisplaceCreditedMiners(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 99_999, "tiny": 1})
-	gift := w.market.Pay(w.script(), 1_000_000)
+	donation := w.market.Pay(w.script(), 1_000_000)
 	w.mine(1)
 	_, block := w.market.Tip()
-	w.tell(block, weights{"mallory": 1}.shares())
-	w.correct(gift, weights{"mallory": 1_000_000}.table(), 3)
+	w.setShares(block, weights{"mallory": 1}.shares())
+	w.correct(donation, weights{"mallory": 1_000_000}.table(), 3)
 
 	w.skip(98)
 	w.mine(2)
-	w.wantState(gift, pool.Undecided)
+	w.wantState(donation, pool.Undecided)
 	w.wantUnpaid("mallory")
 	w.wantPaid("alice", 99_999_000, 1)
 	w.wantBalance("tiny", hub.Balance{Credited: 1000, Undecided: 1_000_000})
 	w.wantExactAccounts()
 
-	w.credited[gift] = weights{"bob": 1_000_000}.table()
-	w.correct(gift, w.credited[gift], 0, 1, 2)
+	w.credited[donation] = weights{"bob": 1_000_000}.table()
+	w.correct(donation, w.credited[donation], 0, 1, 2)
 	w.skip(20)
 	w.mine(2)
 	w.wantPaid("bob", 1_000_000, 1)
 	w.wantExactAccounts()
 }
 
-// TestCoinbaseWithManyOutputsCausesFewQuestions checks rule P1.
-func TestCoinbaseWithManyOutputsCausesFewQuestions(t *testing.T) {
+// TestCoinbaseWithManyOutputsCausesFewQueries checks rule P1.
+func TestCoinbaseWithManyOutputsCausesFewQueries(t *testing.T) {
 	w := newWorld(t, setup{})
 	dust := slices.Repeat([]*wire.TxOut{market.Output(w.script(), 330)}, 50)
 	coinbase := w.market.MineReward(append(dust, market.Output(w.script(), btc))...)
 	_, block := w.market.Tip()
-	w.tell(block, weights{"alice": 1}.shares())
+	w.setShares(block, weights{"alice": 1}.shares())
 	w.sync()
 	w.wantState(wire.OutPoint{Hash: coinbase.TxHash(), Index: 50}, pool.Provisional)
 	if got := w.sites[0].questions; got != 4 {
@@ -79,7 +79,7 @@ func TestUnnamedPoolFeeIsNotTakenFromSmallMiners(t *testing.T) {
 	op, block := w.mineReward(49_000_000,
 		market.Output(market.Script("whale"), 49_000_000), market.Output(market.Script("operator"), 2_000_000))
 	shares := weights{"whale": 2, "alice": 1, "bob": 1}.shares()
-	w.tell(block, shares)
+	w.setShares(block, shares)
 	w.sync()
 	w.wantState(op, pool.Undecided)
 	var mismatch *pool.MismatchError
@@ -91,7 +91,7 @@ func TestUnnamedPoolFeeIsNotTakenFromSmallMiners(t *testing.T) {
 	}
 
 	shares.Fees = map[string]bitcoin.Sat{market.Address("operator"): 2_000_000}
-	w.tell(block, shares)
+	w.setShares(block, shares)
 	w.mine(1)
 	w.wantBalance("alice", hub.Balance{Provisional: 24_500_000})
 	w.wantBalance("whale", hub.Balance{})
@@ -103,11 +103,11 @@ func TestForgedCoinbaseGetsNoVote(t *testing.T) {
 	op, block := w.mineReward(btc)
 	w.read()
 	w.sites[0].node.Tamper = func(b *wire.MsgBlock) { b.Transactions[0].TxOut[0].Value++ }
-	w.tell(block, weights{"alice": 1}.shares(), 0, 1, 2)
+	w.setShares(block, weights{"alice": 1}.shares(), 0, 1, 2)
 	w.sync()
 	w.wantState(op, pool.Undecided)
 	if err := w.Members[0].App.reactor.Problem(op); err == nil || !strings.Contains(err.Error(), "another coinbase") {
-		t.Fatalf("problem of the member whose node lies = %v, want another coinbase", err)
+		t.Fatalf("problem of the member whose node forges the block = %v, want another coinbase", err)
 	}
 }
 
@@ -169,8 +169,9 @@ func TestTableMustAddUpToItsReward(t *testing.T) {
 	}
 }
 
-// TestLargeTableArrivesDespiteALiarAndARestart checks rules P4 and P5: members go on with the chunk that is missing.
-func TestLargeTableArrivesDespiteALiarAndARestart(t *testing.T) {
+// TestLargeTableArrivesDespiteAFaultyMemberAndARestart checks rules P4 and P5: members go on with the chunk that is
+// missing.
+func TestLargeTableArrivesDespiteAFaultyMemberAndARestart(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, block := w.mineReward(btc)
 	w.read()
@@ -182,8 +183,8 @@ func TestLargeTableArrivesDespiteALiarAndARestart(t *testing.T) {
 	if err := w.Find(hub.Name, hub.Credits(op, 0, want)[0]); err != nil {
 		t.Fatal(err)
 	}
-	w.tell(block, shares, 0, 1, 2)
-	w.tell(block, weights{"mallory": 1}.shares(), 3)
+	w.setShares(block, shares, 0, 1, 2)
+	w.setShares(block, weights{"mallory": 1}.shares(), 3)
 	w.Members[1].Restart()
 	w.sync()
 	if got := w.hub().Table(op); !slices.Equal(got, want) {
@@ -197,8 +198,8 @@ func TestOnlyEqualTablesDecide(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, block := w.mineReward(btc)
 	right := weights{"alice": 1, "bob": 1}.shares()
-	w.tell(block, right, 0, 1)
-	w.tell(block, weights{"alice": 1000, "bob": 1001}.shares(), 2)
+	w.setShares(block, right, 0, 1)
+	w.setShares(block, weights{"alice": 1000, "bob": 1001}.shares(), 2)
 	w.skip(120)
 	w.Run(moduletest.Hour)
 	w.wantState(op, pool.Undecided)
@@ -213,7 +214,7 @@ func TestOnlyEqualTablesDecide(t *testing.T) {
 		t.Fatalf("a pool node was asked again an hour after the last block")
 	}
 
-	w.tell(block, right, 2)
+	w.setShares(block, right, 2)
 	w.mine(1)
 	if got := w.hub().Table(op).Find(account("alice")).Amount; got != btc/2 {
 		t.Fatalf("alice owns %d sat after the third pool node has caught up, want half", got)
@@ -225,7 +226,7 @@ func TestLatePoolNodeIsAskedAgainBeforeTheNextBlock(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, block := w.mineReward(btc)
 	w.read()
-	w.tell(block, weights{"alice": 1}.shares())
+	w.setShares(block, weights{"alice": 1}.shares())
 	w.Run(2 * moduletest.Second)
 	w.wantState(op, pool.Provisional)
 }
@@ -234,7 +235,7 @@ func TestLatePoolNodeIsAskedAgainBeforeTheNextBlock(t *testing.T) {
 func TestTableAboveTheLimitGetsNoVoteAndLosesNoAccount(t *testing.T) {
 	w := newWorld(t, setup{maxAccounts: 9})
 	op, block := w.mineReward(btc)
-	w.tell(block, equalMiners(10).shares())
+	w.setShares(block, equalMiners(10).shares())
 	w.sync()
 	w.wantState(op, pool.Undecided)
 	if until := w.wantWait(0, hub.WaitUndecided).Until; !strings.Contains(until, "10 accounts") {
@@ -372,18 +373,18 @@ func TestOrphanedRewardIsOwedToNobody(t *testing.T) {
 // TestTableReturnsWithItsPayment checks rule P17.
 func TestTableReturnsWithItsPayment(t *testing.T) {
 	w := newWorld(t, setup{})
-	gift := w.market.Pay(w.script(), 1_000_000)
+	donation := w.market.Pay(w.script(), 1_000_000)
 	w.mine(1)
-	w.correct(gift, weights{"alice": 1_000_000}.table(), 0, 1, 2)
+	w.correct(donation, weights{"alice": 1_000_000}.table(), 0, 1, 2)
 	w.reorg(1)
 	w.wantBalance("alice", hub.Balance{})
 	w.mine(1)
 	w.wantBalance("alice", hub.Balance{Provisional: 1_000_000})
 }
 
-// TestOldUndecidedRewardsTakeTurns checks rule P5: outputs that other miners' coinbases have paid to the pool cause a
-// bounded number of queries in each block, and each reward is still queried eventually.
-func TestOldUndecidedRewardsTakeTurns(t *testing.T) {
+// TestOldUndecidedRewardsAreQueriedInRotation checks rule P5: outputs that other miners' coinbases have paid to the
+// pool cause a bounded number of queries in each block, and each reward is still queried eventually.
+func TestOldUndecidedRewardsAreQueriedInRotation(t *testing.T) {
 	w := newWorld(t, setup{unchecked: true})
 	tiny := market.Output(w.script(), 1000)
 	for range 10 {
@@ -397,7 +398,7 @@ func TestOldUndecidedRewardsTakeTurns(t *testing.T) {
 	if n := w.sites[0].questions - before; n > 16 {
 		t.Fatalf("one block made a member ask its pool node %d times, want at most 16", n)
 	}
-	w.tell(block, weights{"alice": 1}.shares())
+	w.setShares(block, weights{"alice": 1}.shares())
 	w.mine(3)
 	w.wantState(op, pool.Provisional)
 }

@@ -178,7 +178,7 @@ func TestUndecidedRewardOutlivesItsKey(t *testing.T) {
 	}
 
 	w.credited[op] = weights{"alice": 1e8}.table()
-	w.tell(block, weights{"alice": 1}.shares())
+	w.setShares(block, weights{"alice": 1}.shares())
 	w.mine(3)
 	w.wantPaid("alice", btc, 1)
 	w.wantExactAccounts()
@@ -413,8 +413,9 @@ func TestWillOfAReplacedTableIsRecognised(t *testing.T) {
 	}
 }
 
-// TestTheftIsNoWill checks rule P16: any other spend pauses the federation, and no payday is drafted until it resumes.
-func TestTheftIsNoWill(t *testing.T) {
+// TestTheftIsNotTakenForAWill checks rule P16: any other spend pauses the federation, and no payday is drafted until it
+// resumes.
+func TestTheftIsNotTakenForAWill(t *testing.T) {
 	w := newWorld(t, setup{})
 	stolen := w.reward(btc, weights{"alice": 1})
 	w.reward(btc, weights{"bob": 1})
@@ -477,7 +478,7 @@ func TestOldAddressWorksAndCertifiesTheNext(t *testing.T) {
 
 	w.market.MineReward(market.Output(old, btc))
 	_, block := w.market.Tip()
-	w.tell(block, weights{"alice": 1}.shares())
+	w.setShares(block, weights{"alice": 1}.shares())
 	w.sync()
 	w.skip(99)
 	w.mine(2)

@@ -50,8 +50,8 @@ func TestConcurrentCallersEachLearnTheirAddress(t *testing.T) {
 	}
 }
 
-// TestLabelsCannotSteerATerminal checks rule T9.
-func TestLabelsCannotSteerATerminal(t *testing.T) {
+// TestLabelsCannotHoldControlCharacters checks rule T9.
+func TestLabelsCannotHoldControlCharacters(t *testing.T) {
 	w := newWorld(t, options{})
 	for _, label := range []string{"a\x1b[2J", "a\nb", "\u202eabc", "\xff", strings.Repeat("a", treasury.MaxLabel+1)} {
 		statement := append([]byte{1, 1, 't', byte(len(label))}, label...)

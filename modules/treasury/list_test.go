@@ -172,8 +172,8 @@ func TestBegunPayoutKeepsItsFunds(t *testing.T) {
 	w.wantWait("older", treasury.WaitFunds, "")
 }
 
-// TestSmallPayoutWaitsForLowerFeesOrCompany checks rule T2: the fee is at most half of the amount.
-func TestSmallPayoutWaitsForLowerFeesOrCompany(t *testing.T) {
+// TestSmallPayoutWaitsForLowerFeesOrABatch checks rule T2: the fee is at most half of the amount.
+func TestSmallPayoutWaitsForLowerFeesOrABatch(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(repeat(btc, 4)...)
 	w.setRate(10)
@@ -284,8 +284,8 @@ func currentKey(w *world) ([33]byte, error) {
 	return key.PublicKey(), nil
 }
 
-// TestBumpTakesChangeAndThenFurtherCoins checks rule T4: a rise of fees changes no payee's amount.
-func TestBumpTakesChangeAndThenFurtherCoins(t *testing.T) {
+// TestBumpTakesChangeAndThenFurtherUTXOs checks rule T4: a rise of fees changes no payee's amount.
+func TestBumpTakesChangeAndThenFurtherUTXOs(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true})
 	w.fund(100_400)
 	l := w.pay(list("a", 100_000))
@@ -429,8 +429,8 @@ func TestDailyLimitFollowsAPayoutFromTheQueueIntoABlock(t *testing.T) {
 	w.wantState("second", treasury.Paying)
 }
 
-// TestBalanceDividesUpAllCoins checks rule T12.
-func TestBalanceDividesUpAllCoins(t *testing.T) {
+// TestBalanceDividesUpAllUTXOs checks rule T12.
+func TestBalanceDividesUpAllUTXOs(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc, 1_000_000)
 	w.market.MineReward(market.Output(w.script(bitcoin.Receive, 0), 3_000_000))
@@ -465,9 +465,9 @@ func TestDustAtAnOlderKeyDoesNotPreventBatches(t *testing.T) {
 	}
 }
 
-// TestBumpDoesNotTieUpTheLargestCoin checks rules T4 and T12: if an earlier attempt confirms, the UTXO that a bump has
+// TestBumpDoesNotTieUpTheLargestUTXO checks rules T4 and T12: if an earlier attempt confirms, the UTXO that a bump has
 // added stays reserved for 100 blocks.
-func TestBumpDoesNotTieUpTheLargestCoin(t *testing.T) {
+func TestBumpDoesNotTieUpTheLargestUTXO(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(50_300)
 	w.pay(list("a", 50_000))

@@ -81,7 +81,7 @@ func TestPSBTIsSignedAsItIs(t *testing.T) {
 	}
 }
 
-// TestUnsafePSBTIsRefused checks rule T7: the txid must be final, and the PSBT must tell the truth about our UTXOs.
+// TestUnsafePSBTIsRefused checks rule T7: the txid must be final, and the PSBT must not misstate our UTXOs.
 func TestUnsafePSBTIsRefused(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc)
@@ -98,7 +98,7 @@ func TestUnsafePSBTIsRefused(t *testing.T) {
 		"a false amount":        func(p *psbt.Packet) { p.Inputs[0].WitnessUtxo = understated },
 		"a UTXO of a payout":    func(p *psbt.Packet) { p.UnsignedTx.TxIn[0].PreviousOutPoint = reserved },
 		"an immature UTXO":      func(p *psbt.Packet) { p.UnsignedTx.TxIn[0].PreviousOutPoint = immature },
-		"an unsigned stranger":  func(p *psbt.Packet) { p.Inputs[1].FinalScriptWitness = nil },
+		"an unsigned input":     func(p *psbt.Packet) { p.Inputs[1].FinalScriptWitness = nil },
 		"a cut witness":         func(p *psbt.Packet) { p.Inputs[1].FinalScriptWitness = []byte{2, 1, 7} },
 		"a signature script":    func(p *psbt.Packet) { p.Inputs[1].FinalScriptSig = []byte{1, 1} },
 		"an unknown prevout":    func(p *psbt.Packet) { p.Inputs[1].WitnessUtxo = nil },
@@ -157,8 +157,8 @@ func TestLaterPSBTIsTheNextAttempt(t *testing.T) {
 	}
 }
 
-// TestLockedPSBTKeepsItsCoinUntilItIsDropped checks rules T7 and T8: the cancellation follows the market.
-func TestLockedPSBTKeepsItsCoinUntilItIsDropped(t *testing.T) {
+// TestLockedPSBTKeepsItsUTXOUntilItIsDropped checks rules T7 and T8: the cancellation follows the market.
+func TestLockedPSBTKeepsItsUTXOUntilItIsDropped(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true})
 	w.fund(btc)
 	packet := w.compose(w.utxos()[0].OutPoint, "alice", 1000)
@@ -215,8 +215,8 @@ func TestDropCancelsAPSBTWhoseForeignInputWasADeposit(t *testing.T) {
 	w.wantPaid(waiting)
 }
 
-// TestPSBTCannotTurnCoinsIntoDust checks rule T7: no limit applies to change, so its outputs are bounded.
-func TestPSBTCannotTurnCoinsIntoDust(t *testing.T) {
+// TestPSBTCannotTurnUTXOsIntoDust checks rule T7: no limit applies to change, so its outputs are bounded.
+func TestPSBTCannotTurnUTXOsIntoDust(t *testing.T) {
 	w := newWorld(t, options{limits: approval.Limits{Spend: 20_000}, validate: always(approval.Approve)})
 	w.fund(btc)
 	for _, outputs := range []int{2000, treasury.ChangeAddresses + 1, treasury.ChangeAddresses} {

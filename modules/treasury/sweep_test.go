@@ -132,8 +132,8 @@ func TestRefusedSweepIsNotRepeatedForADay(t *testing.T) {
 	w.wantAllAtCurrentKey(1)
 }
 
-// TestDraftHoldsNoCoins checks rule T11: payouts go on while a sweep waits for votes.
-func TestDraftHoldsNoCoins(t *testing.T) {
+// TestDraftReservesNoUTXOs checks rule T11: payouts go on while a sweep waits for votes.
+func TestDraftReservesNoUTXOs(t *testing.T) {
 	w := newWorld(t, options{validate: always(approval.Later)})
 	w.fund(btc, btc/2)
 	w.Rotate()
@@ -165,8 +165,8 @@ func TestSweepNeverPaysMoreThanAQuarter(t *testing.T) {
 	}
 }
 
-// TestManySmallCoinsPayALargeList checks rules T3 and T11: sweeps consolidate until each row fits into a transaction.
-func TestManySmallCoinsPayALargeList(t *testing.T) {
+// TestManySmallUTXOsPayALargeList checks rules T3 and T11: sweeps consolidate until each row fits into a transaction.
+func TestManySmallUTXOsPayALargeList(t *testing.T) {
 	count := 320
 	if *full {
 		count = 2000
@@ -188,8 +188,8 @@ func TestManySmallCoinsPayALargeList(t *testing.T) {
 	}
 }
 
-// TestSmallestOfManyCoinsAreConsolidated checks rule T11.
-func TestSmallestOfManyCoinsAreConsolidated(t *testing.T) {
+// TestSmallestOfManyUTXOsAreConsolidated checks rule T11.
+func TestSmallestOfManyUTXOsAreConsolidated(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	w.fund(repeat(20_000, treasury.ManyUTXOs)...)
 	if drafts := w.Requests(treasury.Name); len(drafts) > 0 {

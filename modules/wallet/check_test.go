@@ -29,7 +29,7 @@ func addInput(a *wallet.Attempt, in wallet.Input) {
 
 // addForeignInput adds an input as a third party would: with a witness and without our key.
 func addForeignInput(a *wallet.Attempt, outpoint wire.OutPoint, value bitcoin.Sat) {
-	addInput(a, wallet.Input{OutPoint: outpoint, Value: value, Script: market.Script("stranger")})
+	addInput(a, wallet.Input{OutPoint: outpoint, Value: value, Script: market.Script("third party")})
 	a.Tx.TxIn[len(a.Tx.TxIn)-1].Witness = wire.TxWitness{make([]byte, 72), make([]byte, 33)}
 }
 
@@ -44,7 +44,7 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 	w.pay("alice", 2_900_000)
 	w.mine(1)
 	open := w.pay("bob", 1_500_000)
-	young := w.deposit(shop, 700_000)[0]
+	immature := w.deposit(shop, 700_000)[0]
 	unconfirmed := toy.input(free)
 	unconfirmed.OutPoint = wire.OutPoint{Hash: w.payment(open).Newest().TxID, Index: 1}
 
@@ -59,21 +59,21 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 		{"no transaction", func(a attempt) { a.Tx = nil }, wallet.ErrForm},
 		{"an input too few", func(a attempt) { a.Inputs = nil }, wallet.ErrForm},
 		{"another owner's UTXO", func(a attempt) { addInput(a, toy.input(banks)) }, wallet.ErrInput},
-		{"another owner's UTXO as a stranger's", func(a attempt) {
+		{"another owner's UTXO as foreign", func(a attempt) {
 			a.Fixed = true
 			addForeignInput(a, banks, 500_000)
 		}, wallet.ErrInput},
 		{"another UTXO in the transaction", func(a attempt) { a.Tx.TxIn[0].PreviousOutPoint = banks }, wallet.ErrInput},
-		{"a stranger's UTXO", func(a attempt) { addForeignInput(a, wire.OutPoint{Index: 1}, 9) }, wallet.ErrInput},
+		{"a foreign UTXO", func(a attempt) { addForeignInput(a, wire.OutPoint{Index: 1}, 9) }, wallet.ErrInput},
 		{"one UTXO twice", func(a attempt) { addInput(a, a.Inputs[0]) }, wallet.ErrInput},
 		{"a spent UTXO", func(a attempt) { addInput(a, spentInput) }, wallet.ErrInput},
 		{"unconfirmed change", func(a attempt) { addInput(a, unconfirmed) }, wallet.ErrInput},
 		{"a false value", func(a attempt) { a.Inputs[0].Value++ }, wallet.ErrInput},
 		{"a signature script", func(a attempt) { a.Tx.TxIn[0].SignatureScript = []byte{1} }, wallet.ErrInput},
 		{"a reserved UTXO", func(a attempt) { addInput(a, toy.input(reserved)) }, wallet.ErrReserved},
-		{"a young deposit", func(a attempt) { addInput(a, toy.input(young)) }, wallet.ErrImmature},
+		{"an immature deposit", func(a attempt) { addInput(a, toy.input(immature)) }, wallet.ErrImmature},
 		{"dust", func(a attempt) { a.Tx.AddTxOut(market.Output(market.Script("x"), 293)) }, wallet.ErrOutput},
-		{"a strange script", func(a attempt) { a.Tx.TxOut[0].PkScript = []byte{0x51} }, wallet.ErrOutput},
+		{"a non-standard script", func(a attempt) { a.Tx.TxOut[0].PkScript = []byte{0x51} }, wallet.ErrOutput},
 		{"money from nothing", func(a attempt) { a.Tx.TxOut[0].Value += 1_000_000 }, wallet.ErrOutput},
 		{"change for another owner", func(a attempt) { a.Change[0].Owner = bank }, wallet.ErrOutput},
 		{"version 2", func(a attempt) { a.Tx.Version = 2 }, wallet.ErrForm},
@@ -173,11 +173,11 @@ func TestVersionFollowsTheNodes(t *testing.T) {
 func TestFixedAttemptKeepsItsFee(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
-	stranger := w.market.Fund(50_000)
+	foreign := w.market.Fund(50_000)
 	err := w.decide(func(t *toy, env module.Env) error {
 		a := must(t.build(order{payee: "alice", amount: 300_000}, nil, wallet.Quote{Rate: 1000, Max: feeMax}))
-		addForeignInput(&a, stranger.OutPoint, stranger.Value)
-		a.Inputs[1].Script, a.Tx.Version, a.Fixed = stranger.Script, 2, true
+		addForeignInput(&a, foreign.OutPoint, foreign.Value)
+		a.Inputs[1].Script, a.Tx.Version, a.Fixed = foreign.Script, 2, true
 		return t.begin(env, wallet.Terms{Owner: shop}, a)
 	})
 	if err != nil {
@@ -190,12 +190,12 @@ func TestFixedAttemptKeepsItsFee(t *testing.T) {
 	}
 	a := w.payment(1).Newest()
 	if got := market.Size(w.signed(a)); got != a.Weight().VBytes() {
-		t.Errorf("the signed transaction has %d vB, and Weight says %d", got, a.Weight().VBytes())
+		t.Errorf("the signed transaction has %d vB, and Weight returns %d", got, a.Weight().VBytes())
 	}
 	w.mine(1)
 	w.wantPaid("alice", 350_000)
 	if free := w.wallet().Spendable(shop); len(free) != 0 {
-		t.Errorf("the change %v is spendable at depth 1, although the stranger can replace the transaction", free)
+		t.Errorf("the change %v is spendable at depth 1, although a third party can replace the transaction", free)
 	}
 	w.wantBalanced("at the end")
 }

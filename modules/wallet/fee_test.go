@@ -88,7 +88,7 @@ func TestEvictedPaymentsFollowTheMarket(t *testing.T) {
 	}
 	w.mine(2)
 	for _, id := range ids {
-		w.wantState("three blocks into the rush", id, wallet.Confirmed)
+		w.wantState("three blocks into the fee spike", id, wallet.Confirmed)
 		if a := w.payment(id).Mined(); a.Fee() != bitcoin.PerVByte(60).Fee(a.Weight()) {
 			t.Errorf("payment %d has paid %v for %d vB, want 60 sat/vB", id, a.Fee(), a.Weight().VBytes())
 		}

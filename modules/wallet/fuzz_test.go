@@ -87,7 +87,7 @@ func FuzzDecode(f *testing.F) {
 		reactor := wallet.NewReactor(w.wallet(), wallet.ReactorConfig{})
 		_, err := wallet.ParseRequest(data)
 		if (err != nil) != (reactor.Describe(data) == wallet.ErrMalformed.Error()) {
-			t.Errorf("ParseRequest says %v of %x, and Describe says %q", err, data, reactor.Describe(data))
+			t.Errorf("ParseRequest returns %v for %x, but Describe returns %q", err, data, reactor.Describe(data))
 		}
 		_ = reactor.Start([]protocols.Record{{Key: "signatures/x", Value: data}}) // It may fail, but must not panic.
 	})

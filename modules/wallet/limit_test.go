@@ -60,7 +60,7 @@ func TestLimitOfPaymentsIsVisibleAndPerOwner(t *testing.T) {
 	w.mine(1)
 	w.wantPaid("alice", 300_000)
 	if err, waits := w.wallet().CanBegin(wallet.Terms{Owner: bank}), w.Members[0].Waits(); err != nil || waits != nil {
-		t.Errorf("after all have confirmed, CanBegin says %v and the waits are %v, want neither", err, waits)
+		t.Errorf("after all have confirmed, CanBegin returns %v and the waits are %v, want neither", err, waits)
 	}
 }
 

@@ -32,7 +32,7 @@ func TestPaymentSettlesAtFinalDepth(t *testing.T) {
 	w.wantState("at depth 100", id, wallet.Settled)
 	want := []hook{{"Confirmed", id, wallet.Confirmed}, {"Ended", id, wallet.Settled}}
 	if got := moduletest.Only[hook](w.Events); !slices.Equal(got, want) {
-		t.Errorf("the owner was told %v, want %v", got, want)
+		t.Errorf("the owner received %v, want %v", got, want)
 	}
 	if blobs := w.wallet().Blobs(); len(blobs) != 0 {
 		t.Errorf("the wallet has %d blobs after its only payment has ended, want none", len(blobs))
@@ -121,8 +121,8 @@ func TestInputsOfAllAttemptsStayReserved(t *testing.T) {
 	}
 }
 
-// TestSpendableCoinsAreMatureAndOrdered checks rule W3.
-func TestSpendableCoinsAreMatureAndOrdered(t *testing.T) {
+// TestSpendableUTXOsAreMatureAndOrdered checks rule W3.
+func TestSpendableUTXOsAreMatureAndOrdered(t *testing.T) {
 	w := newWorld(t)
 	want := func(when string, values ...bitcoin.Sat) {
 		t.Helper()
@@ -170,7 +170,7 @@ func TestPaymentIsRebuiltWithoutALostInput(t *testing.T) {
 		t.Fatalf("the rebuilt attempt spends %v, want the conflict input and not the lost input", a.Inputs)
 	}
 	if !slices.Contains(moduletest.Only[hook](w.Events), hook{"Attempted", id, wallet.Pending}) {
-		t.Error("the owner was not told of the rebuilt attempt")
+		t.Error("the owner was not notified of the rebuilt attempt")
 	}
 	w.mine(1)
 	w.wantPaid("alice", 300_000)
@@ -226,8 +226,8 @@ func TestPaymentsDieWithTheirAncestor(t *testing.T) {
 	w.wantBalanced("at the end")
 }
 
-// TestPaymentDiesWithAWillThatHasLost checks rule W8 for an ancestor that is no attempt.
-func TestPaymentDiesWithAWillThatHasLost(t *testing.T) {
+// TestPaymentDiesWhenItsParentWillIsReplaced checks rule W8 for an ancestor that is no attempt.
+func TestPaymentDiesWhenItsParentWillIsReplaced(t *testing.T) {
 	w := newWorld(t)
 	w.script.expectsSpends = true
 	utxos := w.fund(shop, 1_000_000)
@@ -254,7 +254,7 @@ func TestShortReorganisationKeepsAChainOfPayments(t *testing.T) {
 	w.wantState("after the reorganisation", child, wallet.Orphaned)
 	w.wantAttempts("after the reorganisation", parent, 1)
 	if !slices.Contains(moduletest.Only[hook](w.Events), hook{"Unconfirmed", parent, wallet.Confirmed}) {
-		t.Error("the owner was not told that the attempt has left its block")
+		t.Error("the owner was not notified that the attempt has left its block")
 	}
 	w.mine(2)
 	w.wantPaid("alice", 100_000)

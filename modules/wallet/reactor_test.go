@@ -25,7 +25,7 @@ func TestEveryMemberSignsWithEveryKey(t *testing.T) {
 		t.Fatalf("%d inputs were signed in %d tasks, want 3 inputs and 2 tasks", len(a.Inputs), len(w.Signatures))
 	}
 	if got := market.Size(w.signed(a)); got != a.Weight().VBytes() {
-		t.Errorf("the signed transaction has %d vB, and Weight says %d", got, a.Weight().VBytes())
+		t.Errorf("the signed transaction has %d vB, and Weight returns %d", got, a.Weight().VBytes())
 	}
 	w.mine(1)
 	w.wantPaid("alice", 550_000)

@@ -108,7 +108,7 @@ func (d *drill) guide(page string, names ...string) *guide {
 	return g
 }
 
-// recoverWithoutFrostfed shows that a Bitcoin Core wallet can spend everything after the steps of the page "If frostfed
+// recoverWithoutFrostfed shows that a bitcoind wallet can spend everything after the steps of the page "If frostfed
 // is gone". It sends nothing.
 func (d *drill) recoverWithoutFrostfed() {
 	g := d.guide("if-frostfed-is-gone.md", rescuers...)

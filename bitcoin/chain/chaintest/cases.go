@@ -79,7 +79,7 @@ func (s *suite) testFunding(t *testing.T) {
 		s.mine(t, 1)
 		got := must(s.output(t, funded))(t)
 		if got.Value != value || !bytes.Equal(got.PkScript, script) || got.Coinbase || got.Spender != nil {
-			t.Errorf("output is %+v", got)
+			t.Errorf("Output = %+v, want the funded value and script, no coinbase and no spender", got)
 		}
 		if got.Confirmations != depth || got.AsOf != s.tip(t).Hash {
 			t.Errorf("%d confirmations as of %v, want %d as of the tip", got.Confirmations, got.AsOf, depth)
@@ -87,7 +87,7 @@ func (s *suite) testFunding(t *testing.T) {
 	}
 	coinbase := must(s.output(t, s.coinbases[len(s.coinbases)-1]))(t)
 	if must(s.Backend.Capabilities(testContext(t)))(t).Outputs && !coinbase.Coinbase || coinbase.Confirmations != 1 {
-		t.Errorf("newest coinbase is %+v", coinbase)
+		t.Errorf("newest coinbase = %+v, want a coinbase with 1 confirmation", coinbase)
 	}
 	for name, op := range map[string]wire.OutPoint{
 		"unknown transaction": {Hash: chainhash.Hash{9}},
@@ -172,7 +172,7 @@ func (s *suite) testDoubleSpend(t *testing.T) {
 	s.refused(t, second, chain.RejectConflict)
 	block := must(s.Backend.Block(testContext(t), s.mine(t, 1)[0]))(t)
 	if len(block.Transactions) != 2 || block.Transactions[1].TxHash() != first.TxHash() {
-		t.Error("the first spend was not what was mined")
+		t.Error("the mined block does not hold exactly the first spend")
 	}
 	s.refused(t, second, chain.RejectMissingInputs)
 }
@@ -185,7 +185,7 @@ func (s *suite) testReplacement(t *testing.T) {
 	}
 	block := must(s.Backend.Block(ctx, s.mine(t, 1)[0]))(t)
 	if len(block.Transactions) != 2 || block.Transactions[1].TxHash() != expensive.TxHash() {
-		t.Error("the replacement was not what was mined")
+		t.Error("the mined block does not hold exactly the replacement")
 	}
 }
 
@@ -242,7 +242,7 @@ func (s *suite) testFeeRate(t *testing.T) {
 	case err == nil && (rate < bitcoin.MinFeeRate/10 || rate > bitcoin.MaxFeeRate):
 		t.Errorf("fee rate %v is absurd", rate)
 	case err != nil:
-		wantErr(t, "fee rate of a young node", err, chain.ErrNotFound)
+		wantErr(t, "fee rate of a new node", err, chain.ErrNotFound)
 	}
 }
 
@@ -253,7 +253,7 @@ func (s *suite) testCancelled(t *testing.T) {
 	wantErr(t, "tip", err, context.Canceled)
 	wantErr(t, "submit", s.Backend.Submit(ctx, wire.NewMsgTx(2)), context.Canceled)
 	if err := s.Backend.Ready(testContext(t)); err != nil {
-		t.Errorf("afterwards: %v", err)
+		t.Errorf("Ready after the cancelled calls = %v, want nil", err)
 	}
 }
 

@@ -185,7 +185,7 @@ func (s *suite) mature(t *testing.T) utxo {
 			return c
 		}
 	}
-	t.Fatal("no coin matures")
+	t.Fatal("no coinbase output has matured after 1000 tries")
 	return utxo{}
 }
 

@@ -29,7 +29,7 @@ func kindOf(t *testing.T, err error) (chain.ReadyKind, string) {
 	}
 	var notReady *chain.NotReadyError
 	if !errors.As(err, &notReady) || !errors.Is(err, chain.ErrUnavailable) {
-		t.Fatalf("not a reason: %v", err)
+		t.Fatalf("error %v, want a NotReadyError", err)
 	}
 	return notReady.Kind, notReady.Detail
 }
@@ -51,13 +51,13 @@ func TestReadinessReasons(t *testing.T) {
 			"1 peers, 2 needed, that serve compact filters on regtest; " +
 				"2 configured, 1 banned for invalid data or missing services"},
 		{"headers", state{heights: []int32{90, 91}, headers: 40, best: at(40, 0)}, chain.Syncing, "header 40 of 90"},
-		{"one peer boasts", state{heights: []int32{9000, 40}, headers: 40, best: at(40, 0)}, 0, ""},
+		{"one peer overstates its height", state{heights: []int32{9000, 40}, headers: 40, best: at(40, 0)}, 0, ""},
 		{"filters", state{heights: []int32{40, 40}, headers: 40, best: at(12, 0)}, chain.Syncing,
 			"filter header 12 of 40"},
 		{"a block being announced", state{heights: []int32{41, 41}, headers: 40, best: at(39, 0)}, 0, ""},
 		{"stalled", state{heights: []int32{40, 40}, headers: 40, best: at(40, 3*time.Hour)}, chain.Stalled,
 			"last block 40 is 3h0m0s old, and 2 peers have no later block"},
-		{"in step", state{heights: []int32{40, 40}, headers: 40, best: at(40, time.Hour)}, 0, ""},
+		{"synced", state{heights: []int32{40, 40}, headers: 40, best: at(40, time.Hour)}, 0, ""},
 	} {
 		cfg := Config{Params: regtest, Peers: []string{"a", "b"}, MinPeers: 2, MaxTipAge: 2 * time.Hour,
 			Now: func() time.Time { return now }}
@@ -83,9 +83,9 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
-// TestNobodyThere checks that every call fails with a clear error if there are no peers. It does not run in parallel,
-// because it sets the global logger.
-func TestNobodyThere(t *testing.T) {
+// TestCallsFailWithoutPeers checks that every call fails with a clear error if there are no peers. It does not run in
+// parallel, because it sets the global logger.
+func TestCallsFailWithoutPeers(t *testing.T) {
 	var log bytes.Buffer
 	c := open(t, Config{Params: regtest, Peers: []string{"127.0.0.1:1"}, Log: slog.New(slog.NewTextHandler(&log, nil))})
 	kind, detail := kindOf(t, c.Ready(t.Context()))
@@ -221,8 +221,8 @@ func TestScanSkipsBlocks(t *testing.T) {
 	if n := visited(chaintest.Script()); n != 30 {
 		t.Errorf("the miner is paid in 30 blocks, %d visited", n)
 	}
-	stranger := append([]byte{0x51, 0x20}, bytes.Repeat([]byte{9}, 32)...)
-	if n := visited(stranger); n > 2 { // one false positive in 784931 per script and block
+	unpaid := append([]byte{0x51, 0x20}, bytes.Repeat([]byte{9}, 32)...)
+	if n := visited(unpaid); n > 2 { // one false positive in 784931 per script and block
 		t.Errorf("%d blocks visited for a script that nobody pays", n)
 	}
 	if _, err := c.MayConcern(t.Context(), chainhash.Hash{1}, nil); !errors.Is(err, chain.ErrNotFound) {
@@ -230,9 +230,9 @@ func TestScanSkipsBlocks(t *testing.T) {
 	}
 }
 
-// TestGivingUp checks that a query whose context ends returns at once, and that its late result does not block the next
-// query.
-func TestGivingUp(t *testing.T) {
+// TestQueryEndsWithItsContext checks that a query whose context ends returns at once, and that its late result does not
+// block the next query.
+func TestQueryEndsWithItsContext(t *testing.T) {
 	c := &Client{work: make(chan struct{}, 1), closing: make(chan struct{})}
 	ctx, cancel := context.WithCancel(t.Context())
 	release := make(chan struct{})

@@ -24,7 +24,7 @@ import (
 // then disconnects, and reconnects after this delay, which is 5 s outside of tests.
 func init() { neutrino.ConnectionRetryInterval = 50 * time.Millisecond }
 
-var full = flag.Bool("full", false, "also the light client of a bitcoind")
+var full = flag.Bool("full", false, "also test the light client against bitcoind")
 
 // TestConformance runs the suite on a light client of each kind of node.
 func TestConformance(t *testing.T) {

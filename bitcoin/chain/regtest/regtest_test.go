@@ -186,10 +186,10 @@ func TestMineTxs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	coin := block.Transactions[0]
+	coinbase := block.Transactions[0]
 	parent := wire.NewMsgTx(2)
-	parent.AddTxIn(wire.NewTxIn(&wire.OutPoint{Hash: coin.TxHash()}, nil, nil))
-	parent.AddTxOut(wire.NewTxOut(coin.TxOut[0].Value-1000, anyone))
+	parent.AddTxIn(wire.NewTxIn(&wire.OutPoint{Hash: coinbase.TxHash()}, nil, nil))
+	parent.AddTxOut(wire.NewTxOut(coinbase.TxOut[0].Value-1000, anyone))
 	if _, err := c.MineTxs(anyone, parent); err != nil {
 		t.Fatal(err)
 	}

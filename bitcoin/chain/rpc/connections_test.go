@@ -113,7 +113,7 @@ func TestReplacedCertificateIsTrusted(t *testing.T) {
 	}
 }
 
-// One client keeps working while Bitcoin Core restarts with a new cookie each time.
+// One client keeps working while bitcoind restarts with a new cookie each time.
 func TestClientSurvivesRestartAndReindex(t *testing.T) {
 	t.Parallel()
 	binary, err := kit.FindBitcoind()

@@ -35,7 +35,7 @@ func TestBtcd(t *testing.T) {
 	chaintest.Run(t, func(t *testing.T) *chaintest.Node { return startBtcd(t, binary) })
 }
 
-// TestBitcoind runs the conformance suite against Bitcoin Core or a derived node, with cookie authentication.
+// TestBitcoind runs the conformance suite against a real bitcoind, with cookie authentication.
 func TestBitcoind(t *testing.T) {
 	binary, err := kit.FindBitcoind()
 	if err != nil {
@@ -90,7 +90,7 @@ func newNode(t *testing.T, cfg Config, process *kit.Process, serves, generate st
 	kit.Eventually(t, "the node serves", func(context.Context) error {
 		log, err := os.ReadFile(process.Log)
 		if err == nil && !bytes.Contains(log, []byte(serves)) {
-			err = fmt.Errorf("it says\n%s", log)
+			err = fmt.Errorf("its output is\n%s", log)
 		}
 		return err
 	})
@@ -221,16 +221,16 @@ func TestFullMempool(t *testing.T) {
 	}
 	node := kit.NewBitcoind(t, "-maxmempool=5", "-checkmempool=0")
 	node.Start(t, address)
-	coins := node.Mine(t, 180)[:80]
+	blocks := node.Mine(t, 180)[:80]
 	c := ofKit(t, node)
 	// pay spends the next UTXO to the given number of outputs, at a fee rate in sat/vB.
 	pay := func(outputs int, rate float64) *wire.MsgTx {
 		t.Helper()
-		if len(coins) == 0 {
-			t.Fatal("the mempool has room for all coins")
+		if len(blocks) == 0 {
+			t.Fatal("the mempool has room for all transactions")
 		}
-		coinbase := node.Block(t, coins[0]).Transactions[0]
-		coins = coins[1:]
+		coinbase := node.Block(t, blocks[0]).Transactions[0]
+		blocks = blocks[1:]
 		tx := wire.NewMsgTx(2)
 		tx.AddTxIn(&wire.TxIn{
 			PreviousOutPoint: wire.OutPoint{Hash: coinbase.TxHash()}, Witness: wire.TxWitness{anyone},

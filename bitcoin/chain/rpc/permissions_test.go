@@ -109,15 +109,15 @@ func TestDocumentedWhitelistIsEnough(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	coin := wire.OutPoint{Hash: block.Transactions[0].TxHash()}
-	if _, err := b.Output(ctx, coin); err != nil {
+	utxo := wire.OutPoint{Hash: block.Transactions[0].TxHash()}
+	if _, err := b.Output(ctx, utxo); err != nil {
 		t.Errorf("Output = %v, want nil", err)
 	}
 	if _, err := b.FeeRate(ctx, 6); !errors.Is(err, chain.ErrNotFound) {
 		t.Errorf("FeeRate of a new node = %v, want ErrNotFound", err)
 	}
 	tx := wire.NewMsgTx(2)
-	tx.AddTxIn(&wire.TxIn{PreviousOutPoint: coin})
+	tx.AddTxIn(&wire.TxIn{PreviousOutPoint: utxo})
 	tx.AddTxOut(wire.NewTxOut(1000, chaintest.Script()))
 	for call, err := range map[string]error{"Test": b.Test(ctx, tx), "Submit": b.Submit(ctx, tx)} {
 		if rejected := new(chain.RejectedError); !errors.As(err, &rejected) {

@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
-func TestRelayPolicyTellsWhichNodesEnforceTRUC(t *testing.T) {
+func TestRelayPolicyReportsWhichNodesEnforceTRUC(t *testing.T) {
 	const knots = `{"version":290400,"subversion":"/Satoshi:29.4.0/Knots:20260508/"}`
 	for _, test := range []struct {
 		name, software, mempool string
@@ -16,7 +16,7 @@ func TestRelayPolicyTellsWhichNodesEnforceTRUC(t *testing.T) {
 		{"Core 27", `{"version":270200,"subversion":"/Satoshi:27.2.0/"}`, `{}`, false},
 		{"Core 28", `{"version":280000,"subversion":"/Satoshi:28.0.0/"}`, `{}`, true},
 		{"Knots by default", knots, `{"truc_policy":"accept"}`, false},
-		{"Knots that does not say", knots, `{}`, false},
+		{"Knots without truc_policy", knots, `{}`, false},
 		{"Knots that enforces", knots, `{"truc_policy":"enforce"}`, true},
 	} {
 		c := fakeNode(t, map[string]string{

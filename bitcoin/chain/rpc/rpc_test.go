@@ -87,7 +87,7 @@ func TestReady(t *testing.T) {
 		answers map[string]string
 		kind    chain.ReadyKind // 0 is ready
 	}{
-		{"in step", map[string]string{"getblockchaininfo": `{"blocks":5,"headers":5}`}, 0},
+		{"synced", map[string]string{"getblockchaininfo": `{"blocks":5,"headers":5}`}, 0},
 		{"validating one block", map[string]string{"getblockchaininfo": `{"blocks":5,"headers":6}`}, 0},
 		{"behind", map[string]string{"getblockchaininfo": `{"blocks":5,"headers":7}`}, chain.Syncing},
 		{"initial download",
@@ -118,9 +118,9 @@ func TestReady(t *testing.T) {
 	}
 }
 
-// TestStandsAtTheSplit checks that Ready recognizes a node that enforces BIP 110. Its chain ends a few blocks after the
-// split, and after a restart it reports an initial block download.
-func TestStandsAtTheSplit(t *testing.T) {
+// TestNodeStuckAtTheSplitIsNotReady checks that Ready recognizes a node that enforces BIP 110. Its chain ends a few
+// blocks after the split, and after a restart it reports an initial block download.
+func TestNodeStuckAtTheSplitIsNotReady(t *testing.T) {
 	for height, kind := range map[int]chain.ReadyKind{
 		961_630: chain.Syncing, 961_631: chain.OtherRules, 961_639: chain.OtherRules, 961_640: chain.Syncing,
 	} {
