@@ -23,7 +23,7 @@ func TestDeriveAgreesWithAnotherImplementation(t *testing.T) {
 			return !s.SetByteSlice(b) && !s.IsZero()
 		}).Draw(t, "secret"))
 		pub := [33]byte(secret.PubKey().SerializeCompressed())
-		network := Network(rapid.IntRange(int(Mainnet), int(Simnet)).Draw(t, "network"))
+		network := Network(rapid.IntRange(int(Mainnet), int(Regtest)).Draw(t, "network"))
 		key, err := NewKey(network, pub, ChainCode([32]byte{9}, pub))
 		if err != nil {
 			t.Fatal(err)

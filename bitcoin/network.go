@@ -19,7 +19,6 @@ const (
 	Testnet
 	Signet
 	Regtest
-	Simnet
 )
 
 var networks = [...]struct {
@@ -30,10 +29,9 @@ var networks = [...]struct {
 	Testnet: {"testnet4", &chaincfg.TestNet4Params},
 	Signet:  {"signet", &chaincfg.SigNetParams},
 	Regtest: {"regtest", &chaincfg.RegressionNetParams},
-	Simnet:  {"simnet", &chaincfg.SimNetParams},
 }
 
-// ParseNetwork returns the network with the given name: mainnet, testnet4, signet, regtest or simnet.
+// ParseNetwork returns the network with the given name: mainnet, testnet4, signet or regtest.
 func ParseNetwork(name string) (Network, error) {
 	var known []string
 	for n := Mainnet; n.Valid(); n++ {

@@ -185,7 +185,7 @@ func BenchmarkCredit100000Miners(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			shares := manyMiners(taproot)
 			for b.Loop() {
-				must(rewardOf(312_500_000).Credit(shares)).Chunks()
+				must(rewardOf(312_500_000).Credit(shares)).Encode()
 			}
 		})
 	}

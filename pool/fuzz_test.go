@@ -68,7 +68,7 @@ func FuzzCredit(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if stored, err := DecodeTable(table.Chunks()...); err != nil || stored.Sum() != bitcoin.Sat(hub) {
+		if stored, err := DecodeTable(table.Encode()); err != nil || stored.Sum() != bitcoin.Sat(hub) {
 			t.Errorf("the table %v of %d sat is read back with %d sat (%v)", table, hub, stored.Sum(), err)
 		}
 	})

@@ -25,12 +25,7 @@ type Table []Account
 // ErrTable is wrapped by errors about a table that is malformed, or that does not add up to its UTXO.
 var ErrTable = errors.New("invalid table")
 
-const (
-	// MaxChunkSize is the size in bytes of the largest chunk that [Table.Chunks] returns.
-	MaxChunkSize = 256 << 10
-
-	tagTable = "frostfed/v1/pool/table"
-)
+const tagTable = "frostfed/v1/pool/table"
 
 // NewTable builds a table from accounts that may be in any order. It merges accounts with the same ID, and omits
 // accounts with an amount of 0. It does not validate the result.
@@ -145,31 +140,11 @@ func (t Table) Encode() []byte {
 	return codec.Append(make([]byte, 0, size), t.form)
 }
 
-// Chunks returns the binary form cut between rows into pieces of at most [MaxChunkSize] bytes. A chunk holds at least
-// 1,846 accounts, and 5,461 if they all have addresses. The empty table has no chunks.
-func (t Table) Chunks() [][]byte {
-	var chunks [][]byte
-	for len(t) > 0 {
-		rows, size := 0, 0
-		for rows < len(t) && size+t[rows].encodedSize() <= MaxChunkSize {
-			size += t[rows].encodedSize()
-			rows++
-		}
-		chunks, t = append(chunks, t[:rows].Encode()), t[rows:]
-	}
-	return chunks
-}
-
-// DecodeTable reads the result of [Table.Encode], or the results of [Table.Chunks] in order, and validates the table.
-// A single chunk is a table too. An error wraps [ErrTable].
-func DecodeTable(chunks ...[]byte) (Table, error) {
+// DecodeTable reads the result of [Table.Encode], and validates the table. An error wraps [ErrTable].
+func DecodeTable(data []byte) (Table, error) {
 	var table Table
-	for i, chunk := range chunks {
-		var rows Table
-		if err := codec.Parse(chunk, rows.form); err != nil {
-			return nil, fmt.Errorf("%w: chunk %d: %w", ErrTable, i+1, err)
-		}
-		table = append(table, rows...)
+	if err := codec.Parse(data, table.form); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrTable, err)
 	}
 	if err := table.Validate(); err != nil {
 		return nil, err

@@ -2,7 +2,6 @@ package pool
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -52,29 +51,6 @@ func TestAssignChangesOnlyAccountsWithoutAnAddress(t *testing.T) {
 	want := NewTable([]Account{{miner(0), 13, 7}, {miner(1), 20, 1}, {named("b"), 4, 1}})
 	if !slices.Equal(got, want) || !slices.Equal(table, before) {
 		t.Errorf("Assign = %v and left %v, want %v and an unchanged table", got, table, want)
-	}
-}
-
-func TestChunksAreBoundedAndLoseNoAccount(t *testing.T) {
-	accounts := make([]Account, rounds(10_000, 2_000_000))
-	for i := range accounts {
-		accounts[i] = Account{miner(i), 1, 1}
-		if i%4 == 0 {
-			accounts[i].ID = named(fmt.Sprintf("%0*d", MaxNameSize, i))
-		}
-	}
-	table := NewTable(accounts)
-	chunks := table.Chunks()
-	for i, chunk := range chunks {
-		if len(chunk) > MaxChunkSize {
-			t.Fatalf("chunk %d has %d bytes, want at most %d", i, len(chunk), MaxChunkSize)
-		}
-	}
-	if got, err := DecodeTable(chunks...); err != nil || !slices.Equal(got, table) {
-		t.Fatalf("%d chunks decode to %d accounts (%v), want the same %d", len(chunks), len(got), err, len(table))
-	}
-	if _, err := DecodeTable(chunks[1], chunks[0]); !errors.Is(err, ErrTable) {
-		t.Errorf("chunks in the wrong order: %v, want ErrTable", err)
 	}
 }
 

@@ -251,13 +251,3 @@ func (w *Will) Sighashes() [][32]byte {
 	}
 	return hashes
 }
-
-// Covered returns the sum of the balances that the will pays, before fees.
-func (w *Will) Covered() (sum bitcoin.Sat) {
-	for _, out := range w.root.payment.outputs {
-		if out.Kind != OutputCarry {
-			sum += out.Owners.Sum()
-		}
-	}
-	return sum
-}

@@ -87,7 +87,7 @@ func TestTrunkPaysAtMostOnePercentAndLeavesTheCarryAlone(t *testing.T) {
 		will := must(NewWill(u, testTerms))
 		auditWill(t, will, u)
 		trunk := will.Transaction(0)
-		if trunk.Fee != c.fee || len(trunk.Outputs) != c.outputs || will.Covered() != c.payable {
+		if trunk.Fee != c.fee || len(trunk.Outputs) != c.outputs {
 			t.Errorf("%+v: the trunk pays %d sat and has %d outputs", c, trunk.Fee, len(trunk.Outputs))
 		}
 		if c.outputs == 3 && trunk.UTXO(1).Value != c.rest {

@@ -63,7 +63,7 @@ func (in *Input) derive() (bitcoin.TweakedKey, error) {
 // txIn returns the input of the transaction. Its sequence signals RBF (BIP 125).
 func (in *Input) txIn(signature [64]byte) *wire.TxIn {
 	return &wire.TxIn{
-		PreviousOutPoint: in.OutPoint, Sequence: wire.MaxTxInSequenceNum - 2, Witness: wire.TxWitness{signature[:]},
+		PreviousOutPoint: in.OutPoint, Sequence: bitcoin.Sequence, Witness: wire.TxWitness{signature[:]},
 	}
 }
 

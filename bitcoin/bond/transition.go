@@ -173,7 +173,7 @@ func (b *Builder) Build(t Transition, version int32, fee bitcoin.Sat) (*wire.Msg
 			return nil, nil, fmt.Errorf("%w: input %v: %w", ErrTransition, in.OutPoint, err)
 		}
 		spent = append(spent, script)
-		tx.AddTxIn(&wire.TxIn{PreviousOutPoint: in.OutPoint, Sequence: wire.MaxTxInSequenceNum - 2}) // BIP 125
+		tx.AddTxIn(&wire.TxIn{PreviousOutPoint: in.OutPoint, Sequence: bitcoin.Sequence})
 	}
 	for _, out := range f.Outputs(&State{Descriptor: t.Descriptor, Reserve: reserve - fee}) {
 		script, err := b.scripts.output(out.Lock)

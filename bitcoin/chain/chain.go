@@ -56,12 +56,11 @@ type Output struct {
 // No backend looks up a transaction by its ID. Bitcoin Core needs an index for that, which many nodes lack, and a light
 // client cannot do it at all. Callers find transactions in blocks instead.
 type Capabilities struct {
-	Verdict      bool // a nil error from Submit means that the node accepted the transaction
-	Outputs      bool // Output is supported; otherwise use Locate
-	Mempool      bool // Output.Spender is meaningful
-	Fees         bool // FeeRate is supported
-	TestAccept   bool // Test is supported
-	BlocksByHash bool // Block also returns blocks that are not in the best chain
+	Verdict    bool // a nil error from Submit means that the node accepted the transaction
+	Outputs    bool // Output is supported; otherwise use Locate
+	Mempool    bool // Output.Spender is meaningful
+	Fees       bool // FeeRate is supported
+	TestAccept bool // Test is supported
 }
 
 // A Backend provides one node's view of a Bitcoin network. It is safe for concurrent use.

@@ -120,14 +120,14 @@ func TestLocate(t *testing.T) {
 			wanted[1].Unspent, wanted[3].Unspent = true, true
 			got, err = chain.Locate(t.Context(), b, id(105), wanted)
 			if err != nil || (got[1].Height == 0) != (name == "outputs") || got[3].Height != 0 {
-				t.Errorf("%s: locating only unspent UTXOs = %+v, %v; want no search of blocks for UTXOs 1 and 3",
+				t.Errorf("%s: locating only unspent outputs = %+v, %v; want no search of blocks for outputs 1 and 3",
 					name, got, err)
 			}
 			wanted[1].Unspent = false
 			// A lookup at an earlier block ignores all later blocks.
 			got, err = chain.Locate(t.Context(), b, id(102), wanted)
 			if err != nil || got[1].SpentAt != 0 || got[1].Height != 2 || got[2].Height != 0 {
-				t.Errorf("%s: located as of block 102 = %+v, %v; want UTXO 1 unspent at height 2 and no UTXO 2",
+				t.Errorf("%s: located as of block 102 = %+v, %v; want output 1 unspent at height 2 and no output 2",
 					name, got, err)
 			}
 		}

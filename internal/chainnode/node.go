@@ -140,16 +140,12 @@ func (n *Node) Unspent(op wire.OutPoint) (chain.UTXO, bool, error) {
 		case out.Confirmations < 1 || out.Confirmations > tip.Height:
 			return chain.UTXO{}, false, errors.New("the node reports an impossible number of confirmations")
 		}
-		utxo := chain.UTXO{
+		return chain.UTXO{
 			Value:    bitcoin.Sat(out.Value),
 			Script:   out.PkScript,
 			Height:   bitcoin.Height(tip.Height - out.Confirmations + 1),
 			Coinbase: out.Coinbase,
-		}
-		if out.Spender != nil {
-			utxo.Spender = *out.Spender
-		}
-		return utxo, true, nil
+		}, true, nil
 	}
 	return chain.UTXO{}, false, errors.New("the node's tip keeps changing")
 }

@@ -20,6 +20,8 @@ import (
 	"slices"
 	"sort"
 	"strings"
+
+	"github.com/frostfed/frostfed/internal/codec"
 )
 
 // Limits of an item, in bytes. They keep each blob below module.MaxBlobSize.
@@ -44,6 +46,15 @@ type Map[V any] struct {
 // New returns an empty map. encode must be deterministic, and decode must be its inverse.
 func New[V any](encode func(V) []byte, decode func([]byte) (V, error)) *Map[V] {
 	return &Map[V]{encode: encode, decode: decode}
+}
+
+// WithForm is [New] for frostfed's own modules, in which one function both encodes and decodes a value.
+func WithForm[V any](form func(*V, *codec.Codec)) *Map[V] {
+	encode := func(v V) []byte { return codec.Write(func(c *codec.Codec) { form(&v, c) }) }
+	return New(encode, func(raw []byte) (v V, err error) {
+		err = codec.Parse(raw, func(c *codec.Codec) { form(&v, c) })
+		return v, err
+	})
 }
 
 // Len returns the number of items.

@@ -97,9 +97,9 @@ func New(charter *membership.Charter, members Membership, keys Keys, chain *chai
 	m := &Module{
 		federation: newFederation(charter, chain.Network(), params.Terms), founders: charter.Committee().Members,
 		params: params, keys: keys, chain: chain, wallet: wallet,
-		history:      newMap(func(c *codec.Codec, r **record) { codec.New(c, r).form(c) }),
-		exits:        newMap(func(c *codec.Codec, height *bitcoin.Height) { codec.Int(c, 4, height) }),
-		endorsements: newMap(func(c *codec.Codec, e *bond.Endorsement) { e.Form(c) }),
+		history:      blobmap.WithForm(func(r **record, c *codec.Codec) { codec.New(c, r).form(c) }),
+		exits:        blobmap.WithForm(func(height *bitcoin.Height, c *codec.Codec) { codec.Int(c, 4, height) }),
+		endorsements: blobmap.WithForm((*bond.Endorsement).Form),
 	}
 	m.builder = m.federation.NewBuilder()
 	for _, card := range charter.Founders {
@@ -110,14 +110,6 @@ func New(charter *membership.Charter, members Membership, keys Keys, chain *chai
 	chain.WatchBranch(Name, bond.DonationPath.Branch, bond.DonationPath.Index+1)
 	wallet.AddOwner(Name, owner{m})
 	return m
-}
-
-func newMap[V any](form func(*codec.Codec, *V)) *blobmap.Map[V] {
-	encode := func(v V) []byte { return codec.Write(func(c *codec.Codec) { form(c, &v) }) }
-	return blobmap.New(encode, func(raw []byte) (v V, err error) {
-		err = codec.Parse(raw, func(c *codec.Codec) { form(c, &v) })
-		return v, err
-	})
 }
 
 // Name returns [Name].

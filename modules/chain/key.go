@@ -10,8 +10,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// An output is worth sweeping if its value is at least sweepFactor times the fee for spending it.
-const sweepFactor = 10
+// SweepFactor determines which UTXOs are worth sweeping: their value is at least this many times the fee for spending
+// them.
+const SweepFactor = 10
 
 // A watchedKey is a usable treasury key with its watched addresses.
 type watchedKey struct {
@@ -142,7 +143,7 @@ func (m *Module) InUse(key keys.Key) error {
 	if !ok {
 		rate = bitcoin.MinFeeRate
 	}
-	public, worthSweeping := [33]byte(key.Public), sweepFactor*bitcoin.InputFee(rate)
+	public, worthSweeping := [33]byte(key.Public), SweepFactor*bitcoin.InputFee(rate)
 	for _, r := range m.outputs.All() {
 		switch {
 		case r.Key != public:

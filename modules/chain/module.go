@@ -143,23 +143,15 @@ func New(keys Keys, network bitcoin.Network, params Params) *Module {
 		keys:    keys,
 		network: network,
 		params:  params,
-		outputs: newMap((*record).form),
+		outputs: blobmap.WithForm((*record).form),
 		unspent: newIndex(),
-		scripts: newMap((*Watch).form),
+		scripts: blobmap.WithForm((*Watch).form),
 		spent:   make(map[bitcoin.Height][]string),
 	}
 	m.headers = []header{{height: params.Birthday, hash: params.BirthdayHash}}
 	m.maxHeight = params.Birthday
 	keys.AddUser(m)
 	return m
-}
-
-func newMap[V any](form func(*V, *codec.Codec)) *blobmap.Map[V] {
-	encode := func(v V) []byte { return codec.Write(func(c *codec.Codec) { form(&v, c) }) }
-	return blobmap.New(encode, func(raw []byte) (v V, err error) {
-		err = codec.Parse(raw, func(c *codec.Codec) { form(&v, c) })
-		return v, err
-	})
 }
 
 // Name returns "chain".

@@ -55,7 +55,4 @@ type UTXO struct {
 	// Height is the height of the block that created the output. Coinbase is true for an output of a coinbase.
 	Height   bitcoin.Height
 	Coinbase bool
-
-	// Spender is the transaction in the node's mempool that spends the output. It is zero if the node shows none.
-	Spender chainhash.Hash
 }

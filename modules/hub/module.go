@@ -102,8 +102,9 @@ func (s *state) form(c *codec.Codec) {
 func New(charter Charter, keys Keys, chain *chain.Module, wallet *wallet.Module, params Params) *Module {
 	m := &Module{
 		params: params, charter: charter.Bytes(), founders: charter.Committee(), chain: chain, wallet: wallet,
-		records: newMap((*record).form), rewards: newMap((*reward).form), paydays: newMap((*payday).form),
-		assignments: newMap((*Assignment).form), tables: tableStore{blobmap.New(chunk.encode, decodeChunk)},
+		records: blobmap.WithForm((*record).form), rewards: blobmap.WithForm((*reward).form),
+		paydays: blobmap.WithForm((*payday).form), assignments: blobmap.WithForm((*Assignment).form),
+		tables: tableStore{blobmap.New(chunk.encode, decodeChunk)},
 		splits: make(map[module.RequestID]*pool.Payday),
 	}
 	keys.AddUser(m)
@@ -111,15 +112,6 @@ func New(charter Charter, keys Keys, chain *chain.Module, wallet *wallet.Module,
 	chain.AddObserver(observer{m})
 	wallet.AddOwner(Name, owner{m})
 	return m
-}
-
-func newMap[V any](form func(*V, *codec.Codec)) *blobmap.Map[V] {
-	return blobmap.New(
-		func(v V) []byte { return codec.Write(func(c *codec.Codec) { form(&v, c) }) },
-		func(raw []byte) (v V, err error) {
-			err = codec.Parse(raw, func(c *codec.Codec) { form(&v, c) })
-			return v, err
-		})
 }
 
 // Name returns "hub".

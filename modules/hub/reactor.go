@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -135,12 +136,8 @@ var _ interface {
 // NewReactor returns one member's reactor for a module, and registers it with the reactors of the wallet and of the
 // approval.
 func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
-	if cfg.MaxAccounts == 0 {
-		cfg.MaxAccounts = DefaultMaxAccounts
-	}
-	if cfg.PublishDelay == 0 {
-		cfg.PublishDelay = DefaultPublishDelay
-	}
+	cfg.MaxAccounts = cmp.Or(cfg.MaxAccounts, DefaultMaxAccounts)
+	cfg.PublishDelay = cmp.Or(cfg.PublishDelay, DefaultPublishDelay)
 	r := &Reactor{state: state, cfg: cfg, signer: newSigner(), isDirty: true}
 	cfg.Wallet.SetHold(Name, r.hold)
 	cfg.Approval.AddQueue(state.Queued)

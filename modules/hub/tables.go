@@ -1,7 +1,6 @@
 package hub
 
 import (
-	"cmp"
 	"fmt"
 	"iter"
 	"slices"
@@ -102,7 +101,7 @@ func (s tableStore) get(table module.Hash) pool.Table { return slices.Concat(s.r
 // find returns one account of a table. Its amount is 0 if the table has no such account.
 func (s tableStore) find(table module.Hash, id pool.AccountID) pool.Account {
 	for _, c := range s.chunks(table) {
-		if cmp.Compare(id, c.rows[len(c.rows)-1].ID) <= 0 {
+		if id <= c.rows[len(c.rows)-1].ID {
 			return c.rows.Find(id)
 		}
 	}

@@ -157,7 +157,7 @@ func (h *history) act() {
 }
 
 func (h *history) checkWaits() {
-	for p := range h.node().treasury.Payouts(1) {
+	for p := range h.node().treasury.Select(treasury.Query{}) {
 		waits := h.waits(p.Reference)
 		isWaiting := p.State == treasury.Queued || p.State == treasury.Paying
 		lacksReason := slices.ContainsFunc(waits, func(wait module.Wait) bool { return wait.Reason == "" })

@@ -139,7 +139,8 @@ func TestPayoutExpiresUnlessItHasBegun(t *testing.T) {
 	w.pay(large)
 	w.mine(1)
 	w.wantPaid(large)
-	if all := slices.Collect(w.node().treasury.Payouts(0)); len(all) != 3 || all[0].State != treasury.Expired {
+	all := slices.Collect(w.node().treasury.Select(treasury.Query{}))
+	if len(all) != 3 || all[0].State != treasury.Expired {
 		t.Errorf("all payouts = %+v, want three, of which the first has expired", all)
 	}
 }

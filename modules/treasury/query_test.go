@@ -46,7 +46,8 @@ func TestSelectAgreesWithAScan(t *testing.T) {
 	for _, q := range queries {
 		for q.After = 0; q.After <= 41; q.After++ {
 			var got, want []uint64
-			for p := range m.Payouts(1) {
+			for _, record := range m.book.all {
+				p := m.status(record)
 				class := Class{Author: p.Author}
 				if p.State.IsFinal() {
 					class.Final = p.State

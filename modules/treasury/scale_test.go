@@ -41,7 +41,7 @@ func TestPaidReferencesAreKeptForEver(t *testing.T) {
 	w.Members[0].LoseDisk()
 	for _, m := range []*member{w.Members[0], newcomer} {
 		count := 0
-		for p := range m.App.treasury.Payouts(1) {
+		for p := range m.App.treasury.Select(treasury.Query{}) {
 			if p.State == treasury.Paid {
 				count++
 			}

@@ -1,7 +1,6 @@
 package treasury
 
 import (
-	"iter"
 	"slices"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
@@ -135,20 +134,6 @@ func (m *Module) Payout(reference string) (Payout, bool) {
 		return m.status(p), true
 	}
 	return Payout{}, false
-}
-
-// PayoutCount returns the number of payouts that were ever accepted, which is the Number of the newest payout.
-func (m *Module) PayoutCount() uint64 { return uint64(len(m.book.all)) }
-
-// Payouts returns the payouts from a Number on, oldest first.
-func (m *Module) Payouts(from uint64) iter.Seq[Payout] {
-	return func(yield func(Payout) bool) {
-		for number := max(from, 1); number <= m.PayoutCount(); number++ {
-			if !yield(m.status(m.book.get(number))) {
-				return
-			}
-		}
-	}
 }
 
 // List returns the list of a payout whose state is not final. The caller must not modify it.

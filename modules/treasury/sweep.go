@@ -9,7 +9,6 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/codec"
 	"github.com/frostfed/frostfed/modules/chain"
-	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -82,7 +81,7 @@ func sweepFee(utxos []chain.Output, rate bitcoin.SatPerKWU) bitcoin.Sat {
 
 // isWorthwhile reports whether a UTXO is worth spending although no payout needs it.
 func isWorthwhile(utxo chain.Output, rate bitcoin.SatPerKWU) bool {
-	return utxo.Value >= wallet.SweepFactor*bitcoin.InputFee(rate)
+	return utxo.Value >= chain.SweepFactor*bitcoin.InputFee(rate)
 }
 
 // isWorthSweeping reports whether a sweep of UTXOs can pay the market's rate within its budget.

@@ -8,7 +8,6 @@ import (
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/treasury"
-	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/market"
 )
@@ -94,7 +93,7 @@ func TestOneMemberCannotBurnFees(t *testing.T) {
 // TestDustIsNotSwept checks rule T11: third parties cannot make the federation pay for sweeps.
 func TestDustIsNotSwept(t *testing.T) {
 	w := newWorld(t, options{})
-	old, worthwhile := w.script(bitcoin.Receive, 0), wallet.SweepFactor*bitcoin.InputFee(bitcoin.PerVByte(2))
+	old, worthwhile := w.script(bitcoin.Receive, 0), chain.SweepFactor*bitcoin.InputFee(bitcoin.PerVByte(2))
 	w.Rotate()
 	w.fund(btc, btc)
 	w.fundAt(old, repeat(worthwhile-1, treasury.ManyUTXOs+50)...)

@@ -22,7 +22,7 @@ const (
 	FirstWeight bitcoin.Weight = 4 * 9_000
 
 	// Sequence is the nSequence of every input of an attempt, unless Attempt.Fixed is set. It signals RBF (BIP 125).
-	Sequence = wire.MaxTxInSequenceNum - 2
+	Sequence = bitcoin.Sequence
 
 	// MaxNoteSize is the size in bytes of the largest Attempt.Note.
 	MaxNoteSize = 64 << 10
@@ -162,7 +162,7 @@ func dustLimit(script []byte) (bitcoin.Sat, error) {
 	switch {
 	case txscript.IsNullData(script):
 		return 0, nil
-	case string(script) == "\x51\x02\x4e\x73":
+	case bytes.Equal(script, txscript.PayToAnchorScript):
 		return 240, nil
 	}
 	return bitcoin.DustLimit(script)

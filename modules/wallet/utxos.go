@@ -14,15 +14,11 @@ import (
 
 const (
 	// DepositDepth is the depth in blocks from which the wallet spends a UTXO that a third party has created.
-	DepositDepth = 6
+	DepositDepth = chain.SafeDepth
 
 	// FinalDepth is the number of confirmations from which the wallet assumes that no reorganisation removes a block. A
 	// coinbase output also becomes spendable at this depth.
 	FinalDepth = chain.FinalDepth
-
-	// SweepFactor determines which UTXOs are worth sweeping: their value must be this many times the fee for spending
-	// them.
-	SweepFactor = 10
 )
 
 // Spendable returns the UTXOs of an owner that a new attempt may spend and whose value exceeds the fee for spending

@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,10 +27,7 @@ var defaultClient = &http.Client{CheckRedirect: func(r *http.Request, via []*htt
 // HTTPMirror returns the mirror whose files lie below a URL, for use with [pool.Check]. Its requests end with the
 // context, which should have a deadline. A nil client means a client that follows redirects only within one host.
 func HTTPMirror(ctx context.Context, client *http.Client, base *url.URL) pool.Mirror {
-	if client == nil {
-		client = defaultClient
-	}
-	return httpMirror{ctx, client, base}
+	return httpMirror{ctx, cmp.Or(client, defaultClient), base}
 }
 
 type httpMirror struct {

@@ -78,7 +78,7 @@ func probeRelay(ctx context.Context, backend chain.Backend) error {
 	probe := wire.NewMsgTx(3)
 	probe.AddTxIn(wire.NewTxIn(&wire.OutPoint{Hash: [32]byte{1}}, nil, wire.TxWitness{make([]byte, 64)}))
 	probe.AddTxOut(wire.NewTxOut(100_000, append([]byte{txscript.OP_0, txscript.OP_DATA_20}, make([]byte, 20)...)))
-	probe.AddTxOut(wire.NewTxOut(int64(pool.AnchorValue), []byte{txscript.OP_1, txscript.OP_DATA_2, 0x4e, 0x73}))
+	probe.AddTxOut(wire.NewTxOut(int64(pool.AnchorValue), txscript.PayToAnchorScript))
 	rejected, ok := errors.AsType[*chain.RejectedError](backend.Test(ctx, probe))
 	if ok && rejected.Kind == chain.RejectNonstandard {
 		return fmt.Errorf("the node does not relay wills: %w", rejected)

@@ -117,11 +117,7 @@ func (n *Node) Unspent(outpoint wire.OutPoint) (chain.UTXO, bool, error) {
 	if !ok || txo.Height > n.height() || txo.SpentAt != 0 && txo.SpentAt <= n.height() {
 		return chain.UTXO{}, false, nil
 	}
-	utxo := chain.UTXO{Value: txo.Value, Script: txo.Script, Height: txo.Height, Coinbase: txo.Coinbase}
-	if spender := n.Market.pool.spenders[outpoint]; spender != nil {
-		utxo.Spender = spender.id
-	}
-	return utxo, true, nil
+	return chain.UTXO{Value: txo.Value, Script: txo.Script, Height: txo.Height, Coinbase: txo.Coinbase}, true, nil
 }
 
 // Submit implements [chain.Node]. See [Market.Submit].

@@ -25,7 +25,7 @@ func (c *Chain) Ready(ctx context.Context) error {
 // Capabilities implements chain.Backend. The chain has all optional capabilities.
 func (c *Chain) Capabilities(ctx context.Context) (chain.Capabilities, error) {
 	return chain.Capabilities{
-		Verdict: true, Outputs: true, Mempool: true, Fees: true, TestAccept: true, BlocksByHash: true,
+		Verdict: true, Outputs: true, Mempool: true, Fees: true, TestAccept: true,
 	}, ctx.Err()
 }
 

@@ -275,14 +275,8 @@ func pruned(err error) bool {
 // unchanged.
 func notFound(err error, codes ...int) error {
 	var answer *rpcError
-	if !errors.As(err, &answer) {
-		return err
-	}
-	for _, code := range codes {
-		if answer.Code == code {
-			// not wrapped, because err matches ErrUnavailable
-			return fmt.Errorf("%w: %s", chain.ErrNotFound, err.Error())
-		}
+	if errors.As(err, &answer) && slices.Contains(codes, answer.Code) {
+		return fmt.Errorf("%w: %s", chain.ErrNotFound, err.Error()) // not wrapped, because err matches ErrUnavailable
 	}
 	return err
 }

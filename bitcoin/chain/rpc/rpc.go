@@ -96,9 +96,7 @@ func New(cfg Config) (*Client, error) {
 	if cfg.Params == nil {
 		return nil, errors.New("node has no network")
 	}
-	if cfg.Timeout == 0 {
-		cfg.Timeout = DefaultTimeout
-	}
+	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
@@ -248,6 +246,6 @@ func (c *Client) Capabilities(ctx context.Context) (chain.Capabilities, error) {
 		return chain.Capabilities{}, err
 	}
 	return chain.Capabilities{
-		Verdict: true, Outputs: true, Mempool: true, Fees: node.smartFee, TestAccept: true, BlocksByHash: true,
+		Verdict: true, Outputs: true, Mempool: true, Fees: node.smartFee, TestAccept: true,
 	}, nil
 }
