@@ -25,7 +25,7 @@ func (r *Round1) Complain(hostseckey []byte, accused int, auxRand []byte) ([]byt
 	if len(auxRand) != 32 {
 		return nil, malformed("auxiliary randomness has %d bytes, want 32", len(auxRand))
 	}
-	h, id, err := params.ParseHostSeckey(hostseckey)
+	h, id, err := params.identify(hostseckey)
 	if err != nil {
 		return nil, err
 	}

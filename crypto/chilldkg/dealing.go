@@ -45,7 +45,7 @@ func (p *SessionParams) DealingSize() int { return p.pmsg1Size() + sigSize }
 //
 // The errors are [ErrMalformed], [ErrRandomness], and [ErrHostSeckey] if the key is not a participant's.
 func (p *SessionParams) Deal(hostseckey []byte, session SessionID, random []byte) ([]byte, error) {
-	h, id, err := p.ParseHostSeckey(hostseckey)
+	h, id, err := p.identify(hostseckey)
 	if err != nil {
 		return nil, err
 	}
@@ -243,7 +243,7 @@ func (r *Round1) Certify(hostseckey, own, auxRand []byte) (sig [64]byte, err err
 	if len(auxRand) != 32 {
 		return sig, malformed("auxiliary randomness has %d bytes, want 32", len(auxRand))
 	}
-	h, id, err := params.ParseHostSeckey(hostseckey)
+	h, id, err := params.identify(hostseckey)
 	if err != nil {
 		return sig, err
 	}

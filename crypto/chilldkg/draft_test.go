@@ -159,7 +159,7 @@ type ParticipantState1 struct {
 // It returns ErrMalformed, ErrHostSeckey if the key is not one of params, or
 // ErrRandomness. Source: ChillDKG, participant_step1.
 func ParticipantStep1(hostseckey []byte, params *SessionParams, random []byte) (*ParticipantState1, []byte, error) {
-	h, id, err := params.ParseHostSeckey(hostseckey)
+	h, id, err := params.identify(hostseckey)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -205,7 +205,7 @@ func ParticipantStep2(
 	if len(auxRand) != 32 {
 		return nil, nil, malformed("auxiliary randomness has %d bytes, want 32", len(auxRand))
 	}
-	h, keyID, err := params.ParseHostSeckey(hostseckey)
+	h, keyID, err := params.identify(hostseckey)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -304,7 +304,7 @@ func RecoveryAckSign(hostseckey []byte, params *SessionParams, recoveryData, aux
 	if len(auxRand) != 32 {
 		return [64]byte{}, malformed("auxiliary randomness has %d bytes, want 32", len(auxRand))
 	}
-	h, id, err := params.ParseHostSeckey(hostseckey)
+	h, id, err := params.identify(hostseckey)
 	if err != nil {
 		return [64]byte{}, err
 	}
@@ -446,7 +446,7 @@ func (r *Round1) Step2(hostseckey, own, auxRand []byte) (*ParticipantState2, []b
 	if _, err := r.Certify(hostseckey, own, auxRand); err != nil {
 		return nil, nil, err
 	}
-	h, id, err := r.aggregate.params.ParseHostSeckey(hostseckey)
+	h, id, err := r.aggregate.params.identify(hostseckey)
 	if err != nil {
 		return nil, nil, err
 	}

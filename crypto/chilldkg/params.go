@@ -105,10 +105,6 @@ func (p *SessionParams) N() int { return len(p.pubkeys) }
 // HostPubkey returns the host public key of participant id.
 func (p *SessionParams) HostPubkey(id int) [33]byte { return p.pubkeys[id] }
 
-// HostPoints returns the decoded host public keys, for the other packages under crypto. The caller must not modify the
-// slice.
-func (p *SessionParams) HostPoints() []secp.Point { return p.points }
-
 // Index returns the id of the participant with the given host public key.
 func (p *SessionParams) Index(hostpubkey [33]byte) (id int, ok bool) {
 	id = slices.Index(p.pubkeys, hostpubkey)
@@ -119,9 +115,9 @@ func (p *SessionParams) Index(hostpubkey [33]byte) (id int, ok bool) {
 // Source: ChillDKG, params_hash.
 func (p *SessionParams) Hash() [32]byte { return tagParamsHash.Hash(p.context) }
 
-// ParseHostSeckey decodes a host secret key and returns it with its participant's ID, for the other packages under
-// crypto. The caller wipes the scalar. The errors are [ErrMalformed] and [ErrHostSeckey].
-func (p *SessionParams) ParseHostSeckey(hostseckey []byte) (h secp.Scalar, id int, err error) {
+// identify decodes a host secret key and returns it with its participant's ID. The caller wipes the scalar. The errors
+// are [ErrMalformed] and [ErrHostSeckey].
+func (p *SessionParams) identify(hostseckey []byte) (h secp.Scalar, id int, err error) {
 	h, err = parseHostSeckey(hostseckey)
 	if err != nil {
 		return secp.Scalar{}, 0, err

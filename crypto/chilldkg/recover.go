@@ -29,7 +29,7 @@ func Recover(hostseckey, recoveryData []byte) (*Output, *SessionParams, error) {
 	if hostseckey == nil {
 		return a.output(keys, nil), params, nil
 	}
-	h, id, err := params.ParseHostSeckey(hostseckey)
+	h, id, err := params.identify(hostseckey)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -62,7 +62,7 @@ func (s *Session) VerifyComplaint(d *Dealing, b []byte) error {
 	if !ok || dealer != d.dealer {
 		return fmt.Errorf("%w: it is malformed or about another dealer", ErrComplaint)
 	}
-	key, ok := complaint.Open(s.id, b, s.receivers.HostPoints()[receiver], d.nonce)
+	key, ok := complaint.Open(s.id, b, s.hostPoints[receiver], d.nonce)
 	if !ok {
 		return fmt.Errorf("%w: its proof is invalid", ErrComplaint)
 	}

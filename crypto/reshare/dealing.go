@@ -109,7 +109,7 @@ func (s *Session) encrypt(dealer int, secretNonce secp.Scalar, polynomials [][]s
 	}
 	nonce := secp.SecretBaseMul(secretNonce)
 	channels := make([]*channel, len(s.hostKeys))
-	for j, host := range s.receivers.HostPoints() {
+	for j, host := range s.hostPoints {
 		channels[j] = newChannel(s.group, secp.ECDH(secretNonce, host), s.id, nonce, dealer, j)
 		defer channels[j].wipe()
 	}

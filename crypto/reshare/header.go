@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/internal/hostkey"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 	"github.com/frostfed/frostfed/internal/codec"
 )
@@ -32,8 +33,9 @@ type header struct {
 	hostKeys   [][33]byte
 
 	// init derives these from the fields above.
-	group     group
-	receivers *chilldkg.SessionParams
+	group      group
+	receivers  *chilldkg.SessionParams
+	hostPoints []secp.Point
 }
 
 // form is "FFRS" | version | suite | federation 32 | ceremony 4 | t 4 | t' 4 | n' 4 | K 4 | n' host keys.
@@ -74,6 +76,7 @@ func (h *header) init() (err error) {
 	if h.receivers, err = chilldkg.NewSessionParams(hostKeys, h.newT); err != nil {
 		return fmt.Errorf("%w: receivers: %w", ErrParams, err)
 	}
+	h.hostPoints = hostkey.Points(h.receivers)
 	h.group, err = groupOf(h.suite)
 	return err
 }
@@ -98,7 +101,7 @@ func (h *header) Receivers() [][33]byte { return slices.Clone(h.hostKeys) }
 
 // receiver decodes a host secret key and finds its owner among the receivers. The caller wipes the scalar.
 func (h *header) receiver(hostSecret []byte) (host secp.Scalar, index int, err error) {
-	if host, index, err = h.receivers.ParseHostSeckey(hostSecret); err != nil {
+	if host, index, err = hostkey.ParseSecret(h.receivers, hostSecret); err != nil {
 		err = fmt.Errorf("%w: %w", ErrHostKey, err)
 	}
 	return host, index, err

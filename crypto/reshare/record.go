@@ -27,13 +27,13 @@ func (t *Transcript) Acknowledge(hostSecret []byte, aux [32]byte) ([AckSize]byte
 		return [AckSize]byte{}, err
 	}
 	wipe(shares...)
-	return secp.BIP340.SignAs(t.receivers.HostPoints()[receiver], host, t.ackMessage(receiver), aux)
+	return secp.BIP340.SignAs(t.hostPoints[receiver], host, t.ackMessage(receiver), aux)
 }
 
 // VerifyAck reports whether ack is that receiver's acknowledgement of this transcript.
 func (t *Transcript) VerifyAck(receiver int, ack [AckSize]byte) bool {
 	return receiver >= 0 && receiver < len(t.hostKeys) &&
-		secp.BIP340.VerifyPoint(t.receivers.HostPoints()[receiver], t.ackMessage(receiver), ack[:])
+		secp.BIP340.VerifyPoint(t.hostPoints[receiver], t.ackMessage(receiver), ack[:])
 }
 
 func (t *Transcript) ackMessage(receiver int) []byte {

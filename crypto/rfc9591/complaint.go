@@ -5,6 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/internal/complaint"
+	"github.com/frostfed/frostfed/crypto/internal/hostkey"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
@@ -16,7 +17,7 @@ func (r *Round1) Complain(hostseckey []byte, accused int, auxRand []byte) ([]byt
 	if len(auxRand) != 32 {
 		return nil, malformed("auxiliary randomness has %d bytes, want 32", len(auxRand))
 	}
-	h, id, err := p.hosts.ParseHostSeckey(hostseckey)
+	h, id, err := hostkey.ParseSecret(p.hosts, hostseckey)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/bytemare/ecc"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/internal/hostkey"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
@@ -54,7 +55,7 @@ func (p *Params) Deal(hostseckey []byte, session chilldkg.SessionID, random []by
 	if allZero(random) {
 		return nil, chilldkg.ErrRandomness
 	}
-	h, id, err := p.hosts.ParseHostSeckey(hostseckey)
+	h, id, err := hostkey.ParseSecret(p.hosts, hostseckey)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/internal/hostkey"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
@@ -27,7 +28,7 @@ func NewParams(suite Suite, hosts *chilldkg.SessionParams) (*Params, error) {
 	if hosts.T() < 2 {
 		return nil, fmt.Errorf("%w: t = %d, RFC 9591 keys need 2", chilldkg.ErrThresholdOrCount, hosts.T())
 	}
-	return &Params{suite: suite, hosts: hosts, points: hosts.HostPoints()}, nil
+	return &Params{suite: suite, hosts: hosts, points: hostkey.Points(hosts)}, nil
 }
 
 // Suite returns the ciphersuite.

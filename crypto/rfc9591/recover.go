@@ -6,6 +6,7 @@ import (
 	"github.com/bytemare/ecc"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/internal/hostkey"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
@@ -199,7 +200,7 @@ func Recover(hostseckey, recoveryData []byte) (*Output, *Params, error) {
 	if hostseckey == nil {
 		return out, p, nil
 	}
-	h, id, err := p.hosts.ParseHostSeckey(hostseckey)
+	h, id, err := hostkey.ParseSecret(p.hosts, hostseckey)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/bytemare/ecc"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/internal/hostkey"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
 
@@ -179,7 +180,7 @@ func (r *Round1) Certify(hostseckey, own, auxRand []byte) (sig [64]byte, err err
 	if len(auxRand) != 32 {
 		return sig, malformed("auxiliary randomness has %d bytes, want 32", len(auxRand))
 	}
-	h, id, err := p.hosts.ParseHostSeckey(hostseckey)
+	h, id, err := hostkey.ParseSecret(p.hosts, hostseckey)
 	if err != nil {
 		return sig, err
 	}
