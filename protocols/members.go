@@ -52,9 +52,6 @@ func ReadyAmplification(n int) int { return MaxFaulty(n) + 1 }
 // f+1 are honest and will bring every other honest member to READY.
 func DeliveryQuorum(n int) int { return 2*MaxFaulty(n) + 1 }
 
-// DefaultThreshold returns the smallest number that is more than two thirds of n.
-func DefaultThreshold(n int) int { return 2*n/3 + 1 }
-
 // Threshold is t = ⌈2n/3⌉, the number of members that decide and sign among n. It equals EchoQuorum.
 func Threshold(n int) int { return (2*n + 2) / 3 }
 

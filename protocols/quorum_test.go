@@ -10,7 +10,7 @@ func TestQuorums(t *testing.T) {
 	rows := []struct{ n, f, echo, amplify, deliver, threshold int }{
 		{1, 0, 1, 1, 1, 1},
 		{2, 0, 2, 1, 1, 2},
-		{3, 0, 2, 1, 1, 3},
+		{3, 0, 2, 1, 1, 2},
 		{4, 1, 3, 2, 3, 3},
 		{5, 1, 4, 2, 3, 4},
 		{7, 2, 5, 3, 5, 5},
@@ -19,9 +19,9 @@ func TestQuorums(t *testing.T) {
 	}
 	for _, r := range rows {
 		if MaxFaulty(r.n) != r.f || EchoQuorum(r.n) != r.echo || ReadyAmplification(r.n) != r.amplify ||
-			DeliveryQuorum(r.n) != r.deliver || DefaultThreshold(r.n) != r.threshold {
+			DeliveryQuorum(r.n) != r.deliver || Threshold(r.n) != r.threshold {
 			t.Errorf("n=%d: got f=%d echo=%d amplify=%d deliver=%d t=%d", r.n, MaxFaulty(r.n), EchoQuorum(r.n),
-				ReadyAmplification(r.n), DeliveryQuorum(r.n), DefaultThreshold(r.n))
+				ReadyAmplification(r.n), DeliveryQuorum(r.n), Threshold(r.n))
 		}
 	}
 }
@@ -42,8 +42,8 @@ func TestQuorumIntersection(t *testing.T) {
 		if DeliveryQuorum(n)-f < ReadyAmplification(n) {
 			t.Errorf("n=%d: delivery does not imply amplification everywhere", n)
 		}
-		if th := DefaultThreshold(n); th < 1 || th > n || th <= f {
-			t.Errorf("n=%d: bad default threshold %d", n, th)
+		if th := Threshold(n); th < 1 || th > n || th <= f {
+			t.Errorf("n=%d: threshold = %d, want above f and at most n", n, th)
 		}
 	}
 }

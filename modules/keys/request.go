@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -133,13 +134,7 @@ func (m *Module) checkNewKey(name string, suite Suite) error {
 
 // countSignerKeys returns the number of live and queued signer keys.
 func (m *Module) countSignerKeys() int {
-	count := len(m.queue)
-	for _, key := range m.keys {
-		if key.Kind == Signer {
-			count++
-		}
-	}
-	return count
+	return len(m.queue) + protocols.Count(m.keys, func(key Key) bool { return key.Kind == Signer })
 }
 
 // checkRetire checks the request with number id, which is 0 while the request is being opened.

@@ -5,9 +5,6 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// MaxProof is the size of the largest proof in bytes: a round, a set of signers, their signatures and an entry.
-const MaxProof = 4 + protocols.MaxMembers/8 + protocols.MaxMembers*SignatureSize + MaxEntry
-
 // VerifyProof reports whether a quorum of members precommitted the entry in proof for this slot, in the committee whose
 // ID is log (A4). The returned entry shares its bytes with proof. The caller need not be a member.
 func VerifyProof(

@@ -87,10 +87,10 @@ func TestMalformedMessagesDoNotDecode(t *testing.T) {
 	}
 }
 
-func TestLargestProofHasMaxProofBytes(t *testing.T) {
+func TestLargestProofDecodes(t *testing.T) {
 	proof := encodeProof(forged(newEntry(make([]byte, MaxEntry)), protocols.MaxMembers))
-	if _, ok := ProofEntry(proof); !ok || len(proof) != MaxProof {
-		t.Errorf("the largest proof has %d bytes and decodes = %v; want %d and true", len(proof), ok, MaxProof)
+	if _, ok := ProofEntry(proof); !ok {
+		t.Errorf("ProofEntry refuses the largest proof, of %d bytes", len(proof))
 	}
 }
 

@@ -80,9 +80,6 @@ type pendingJob struct {
 // String returns the name on the node's card.
 func (m *Member[T]) String() string { return m.Card.Name }
 
-// IsRunning reports whether the node is on.
-func (m *Member[T]) IsRunning() bool { return m.process != nil }
-
 // Start starts a new process, if the node is off. The process has the node's records, and takes the newest state from
 // a snapshot. It never sees the events of the entries that it has missed.
 func (m *Member[T]) Start() {

@@ -95,7 +95,6 @@ func comparePublic(t interface{ Fatal(...any) }, a, b Scalar, p Point) {
 	}
 	ab, q := a.Mul(b), BaseMulVartime(b)
 	check("BaseMulVartime", q, b)
-	check("Table.MulVartime", NewTable(p).MulVartime(b), ab)
 	check("TripleMulVartime", TripleMulVartime(a, b, p, a, q), a.Add(ab).Add(ab))
 	small := b.Bytes()[31]
 	check("MulSmallVartime", MulSmallVartime(uint32(small), p), a.Mul(ScalarFromUint(uint64(small))))

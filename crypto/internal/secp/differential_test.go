@@ -185,7 +185,7 @@ func TestMultiplicationIsThatOfOthers(t *testing.T) {
 			fail("btcec")
 		}
 		one := secretMul(ks[0], ps[0])
-		if !MulVartime(ks[0], ps[0]).Equal(one) || !NewTable(ps[0]).MulVartime(ks[0]).Equal(one) {
+		if !MulVartime(ks[0], ps[0]).Equal(one) {
 			fail("the first product")
 		}
 		if !DoubleMulVartime(base, ks[0], ps[0]).Equal(SecretBaseMul(base.Add(ks[0].Mul(logs[0])))) {

@@ -54,7 +54,7 @@ func TestMultiplicationsExhaustively(t *testing.T) {
 	lambda := minusLambda.Neg()
 	step := cases(40, 1)
 	one := words(1<<64-1, 1<<64-1)
-	tables := []*Table{newTable(points[1], 5), newTable(points[1], 8)}
+	tables := []*pointTable{newTable(points[1], 5), newTable(points[1], 8)}
 	for i := 0; i < smallOrder; i += step {
 		for j := range smallOrder {
 			k := ScalarFromUint(uint64(i)).Add(lambda.Mul(ScalarFromUint(uint64(j))))

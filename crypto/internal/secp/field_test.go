@@ -210,7 +210,7 @@ func TestSmallCoordinates(t *testing.T) {
 			t.Errorf("%s is another point when p is added", point)
 		}
 		want := secretMul(k, p)
-		if !secretMul(k, q).Equal(want) || !MulVartime(k, q).Equal(want) || !NewTable(q).MulVartime(k).Equal(want) {
+		if !secretMul(k, q).Equal(want) || !MulVartime(k, q).Equal(want) {
 			t.Errorf("%s has other multiples when p is added", point)
 		}
 	}

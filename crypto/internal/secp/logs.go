@@ -71,15 +71,6 @@ func TripleMulVartime(a, b Scalar, p Point, c Scalar, q Point) Point {
 	return SecretBaseMul(a).Add(secretMul(b, p)).Add(secretMul(c, q))
 }
 
-// Table holds only the point, because the groups for tests need no precomputation.
-type Table struct{ p Point }
-
-// NewTable returns the table of a point.
-func NewTable(p Point) *Table { return &Table{p} }
-
-// MulVartime returns kP.
-func (t *Table) MulVartime(k Scalar) Point { return secretMul(k, t.p) }
-
 // MultiMulVartime returns the sum of ks[i]*ps[i]; O for none. It panics if the
 // lengths differ.
 func MultiMulVartime(ks []Scalar, ps []Point) Point {

@@ -128,9 +128,6 @@ func TestTable(t *testing.T) {
 			}
 		})
 	}
-	if !NewTable(Point{}).MulVartime(benchScalar).IsInfinity() {
-		t.Error("a multiple of O is not O")
-	}
 }
 
 // TestRecodeIsTheScalar adds the digits up again and checks their form.

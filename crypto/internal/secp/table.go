@@ -2,10 +2,10 @@
 
 package secp
 
-// A Table holds precomputed multiples of a public point, so that multiplying the point needs no doublings. For each
-// digit position of width bits, it has the multiples by 1 to 2^(width-1). The digits are those of the two halves that
-// split returns.
-type Table struct {
+// A pointTable holds precomputed multiples of a public point, so that multiplying the point needs no doublings. For
+// each digit position of width bits, it has the multiples by 1 to 2^(width-1). The digits are those of the two halves
+// that split returns.
+type pointTable struct {
 	width  int
 	points []affine
 }
@@ -13,14 +13,8 @@ type Table struct {
 // baseTable is the table of the generator G. It occupies 139 kB.
 var baseTable = newTable(generator, 8)
 
-// NewTable returns the table of a public point. It has 27 kB and takes as long as five
-// multiplications.
-func NewTable(p Point) *Table { return newTable(p, 5) }
-
-func newTable(p Point, width int) *Table {
-	if p.IsInfinity() {
-		return &Table{width, nil} // every multiple is the point at infinity
-	}
+// newTable returns the table of p, which must not be the point at infinity.
+func newTable(p Point, width int) *pointTable {
 	perDigit := 1 << (width - 1)
 	multiples := make([]Point, (128/width+1)*perDigit)
 	for i := 0; i < len(multiples); i += perDigit {
@@ -31,7 +25,7 @@ func newTable(p Point, width int) *Table {
 		p = multiples[i+perDigit-1]
 		p.double()
 	}
-	t := &Table{width, make([]affine, len(multiples))}
+	t := &pointTable{width, make([]affine, len(multiples))}
 	z := commonZ(t.points, multiples)
 	z.invert(&z)
 	for i := range t.points {
@@ -41,7 +35,7 @@ func newTable(p Point, width int) *Table {
 }
 
 // MulVartime returns kP for public k.
-func (t *Table) MulVartime(k Scalar) (sum Point) {
+func (t *pointTable) MulVartime(k Scalar) (sum Point) {
 	perDigit := 1 << (t.width - 1)
 	halves := split(k)
 	for i := len(halves) - 1; i >= 0; i-- {

@@ -290,7 +290,7 @@ func TestThousandSignaturesDespiteByzantineMembers(t *testing.T) {
 	if *full {
 		n, faulty, items = 50, 16, 1000
 	}
-	w := newWorld(t, 1, protocols.DefaultThreshold(n), n, nil)
+	w := newWorld(t, 1, protocols.Threshold(n), n, nil)
 	id := reqID(1)
 	bad := w.ranked(id)[:faulty]
 	w.hurry(bad...)

@@ -201,9 +201,6 @@ func (f *Founder) Charter() (charter *membership.Charter, check string) {
 	return f.charter, f.check
 }
 
-// Rounds returns how often this founder has entered. It exceeds 1 if another founder has stopped or restarted.
-func (f *Founder) Rounds() int { return f.rounds }
-
 // Waiting returns how many founders have taken the step after Stage. Once the roster is known, it also returns the
 // names of the founders that have not.
 func (f *Founder) Waiting() (done int, missing []string) {

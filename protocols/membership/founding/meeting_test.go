@@ -199,8 +199,8 @@ func TestRestartOfAFounderChangesTheCheck(t *testing.T) {
 	p.restart(2)
 	p.mustPoll(2, 2)
 	p.runUntil(Adopted)
-	if check := p.commonCheck(); check == oldCheck || p.founders[1].Rounds() != 2 {
-		t.Errorf("check %s in round %d, want a new check in round 2", check, p.founders[1].Rounds())
+	if check := p.commonCheck(); check == oldCheck || p.founders[1].rounds != 2 {
+		t.Errorf("check %s in round %d, want a new check in round 2", check, p.founders[1].rounds)
 	}
 }
 
