@@ -87,7 +87,7 @@ func (s *sessions) start(now protocols.Time, t *task, wanted module.SigningTask)
 	}
 	t.started = true
 	items := protocols.Map(wanted.Items, func(item module.SigningItem) sign.Item { return sign.Item(item) })
-	return s.machine.ApproveWithCoordinator(now, wanted.ID, s.keyIDs[string(wanted.Key)], items, wanted.Coordinator)
+	return s.machine.Approve(now, wanted.ID, s.keyIDs[string(wanted.Key)], items, wanted.Coordinator)
 }
 
 // header returns the beginning of every message of this committee.

@@ -331,7 +331,7 @@ func (c *cluster) signWith(public, message []byte, signers []*node) (signature [
 		}
 		machines[n.id] = machine
 		items := []sign.Item{{Message: message}}
-		steps = append(steps, step{n.id, machine.ApproveWithCoordinator(0, [32]byte{1}, key.ID, items, signers[0].id)})
+		steps = append(steps, step{n.id, machine.Approve(0, [32]byte{1}, key.ID, items, signers[0].id)})
 	}
 	for ; len(steps) > 0; steps = steps[1:] {
 		from, effects := steps[0].from, steps[0].effects

@@ -202,7 +202,7 @@ func (n *node) updateTasks() (added bool) {
 		if n.tasks[task.ID] = true; !before[task.ID] {
 			items := protocols.Map(task.Items, func(item module.SigningItem) sign.Item { return sign.Item(item) })
 			key := sha256.Sum256(task.Key)
-			n.applySigning(n.machine.ApproveWithCoordinator(n.Now(), task.ID, key, items, task.Coordinator))
+			n.applySigning(n.machine.Approve(n.Now(), task.ID, key, items, task.Coordinator))
 			added = true
 		}
 	}

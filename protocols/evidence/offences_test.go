@@ -162,7 +162,7 @@ func badPartialSignature() protocols.Fault {
 	}
 	items := []sign.Item{{Message: bytes32("message")}}
 	for i, machine := range machines {
-		handle(i, machine.ApproveWithCoordinator(0, [32]byte{9}, [32]byte{}, items, ids[victim]))
+		handle(i, machine.Approve(0, [32]byte{9}, [32]byte{}, items, ids[victim]))
 	}
 	for i := 0; i < len(queue); i++ {
 		queue[i]()

@@ -237,7 +237,7 @@ func TestInconsistentItems(t *testing.T) {
 			if i >= 3-odd {
 				mine[1].Message[0] ^= byte(i)
 			}
-			w.Do(member, w.nodes[member].M.Approve(0, id, w.keys[member].ID, mine))
+			w.Do(member, w.nodes[member].M.Approve(0, id, w.keys[member].ID, mine, ""))
 		}
 		w.asked[id] = items
 		w.Run(30_000)
@@ -264,8 +264,8 @@ func TestFaultyMemberIsAskedLast(t *testing.T) {
 	const culprit = 2
 	lied := 0
 	w.nodes[culprit].tamper = w.byzantine(culprit, func(to int, m *message) bool { lied++; return flip(to, m) })
-	for _, nd := range w.nodes {
-		nd.M.Distrust(name(culprit))
+	for i, nd := range w.nodes {
+		nd.M.peers[culprit].faulty = i != culprit
 	}
 	for k := range byte(6) {
 		w.approveAll(reqID(k), w.items(1))

@@ -149,12 +149,12 @@ func (m *Machine) requestNonces(fx *effects, b *batch, members []int) {
 }
 
 // checkFailed reports whether more than n-t participants are excluded from a request, so that it cannot be signed. In
-// that case it emits Failed once, provided that the request is approved.
+// that case it emits Failed once.
 func (m *Machine) checkFailed(fx *effects, r *request) bool {
 	if len(r.excluded) <= r.key.N()-r.key.T() {
 		return false
 	}
-	if r.approved && !r.failed {
+	if !r.failed {
 		r.failed = true
 		reason := ReasonFaulty
 		if slices.Contains(slices.Collect(maps.Values(r.excluded)), ReasonInconsistent) {

@@ -27,14 +27,11 @@
 //	  |<-- DONE (signatures) ----|-------------------------->|   to all that sent READY
 //	  Signed                     Signed                      Signed
 //
-//	READY  signer to coordinator: I approve this request or expect to, with fresh nonces for one session or none
+//	READY  signer to coordinator: I approve this request, with fresh nonces for one session or none
 //	NEED   coordinator to signer: send fresh nonces
 //	SIGN   coordinator to signer: the set T of signers, and the nonces of the session
 //	PSIG   signer to coordinator: partial signatures
 //	DONE   any member to any member: the signatures, which each receiver verifies
-//
-// A member that expects to approve a request can call [Machine.Prepare]. READY and SIGN are then exchanged before the
-// approval, and only PSIG and DONE after it. READY commits a member to nothing, because nonces alone sign nothing.
 //
 // Batches do not wait for each other, and by default each batch has its own first coordinator. Items are never sent:
 // each member uses the items that it has computed, and READY carries their digest.
@@ -48,8 +45,8 @@
 //
 // # Coordinators
 //
-// A hash of the request and each member's ID determines the order of the coordinators. [Machine.ApproveWithCoordinator]
-// puts a chosen member first, such as the member that has asked for the signature.
+// A hash of the request and each member's ID determines the order of the coordinators. [Machine.Approve] can put a
+// chosen member first, such as the member that has asked for the signature.
 //
 // A signer sends READY to the first coordinator, and to one more coordinator each time the coordinator's time-out
 // expires. That time-out (a turn, in the code) lasts four times the bound on a quorum's round trip (protocols.Pace). So

@@ -47,7 +47,7 @@ func Example() {
 			log.Fatal(err)
 		}
 		identities[id], machines[id] = public, m
-		queue = append(queue, step{id, m.Approve(0, requestID, keyID, []sign.Item{{Message: message[:]}})})
+		queue = append(queue, step{id, m.Approve(0, requestID, keyID, []sign.Item{{Message: message[:]}}, "")})
 	}
 
 	for ; len(queue) > 0; queue = queue[1:] {

@@ -105,7 +105,7 @@ func hostileStream(t *testing.T, input []byte) {
 	w := newWorld(t, 21, 2, 3, func(m *Machine) { m.delta = 1 })
 	id, items := reqID(1), w.items(2)
 	w.asked[id] = items
-	w.Do(0, w.nodes[0].M.Approve(w.Now, id, w.keys[0].ID, items))
+	w.Do(0, w.nodes[0].M.Approve(w.Now, id, w.keys[0].ID, items, ""))
 	w.nodes[1].tamper = mute
 	m := w.nodes[0].M
 	if input[0] == 0 {

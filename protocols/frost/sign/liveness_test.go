@@ -43,26 +43,22 @@ func TestTakeover(t *testing.T) {
 	}
 }
 
-// The first coordinator does not approve: if that is known, nobody waits for it.
+// If the first coordinator does not approve, the other members sign after the coordinator's time-out.
 func TestCoordinatorThatDoesNotApprove(t *testing.T) {
-	for _, known := range []bool{false, true} {
-		w := newWorld(t, 4, 3, 4, nil)
-		id, items := reqID(1), w.items(1)
-		first := w.ranked(id)[0]
-		var without []protocols.NodeID
-		if known {
-			without = []protocols.NodeID{name(first)}
+	w := newWorld(t, 4, 3, 4, nil)
+	id, items := reqID(1), w.items(1)
+	first := w.ranked(id)[0]
+	for i, nd := range w.nodes {
+		if i != first {
+			w.Do(i, nd.M.Approve(w.Now, id, w.keys[i].ID, items, ""))
 		}
-		for i, nd := range w.nodes {
-			if i != first {
-				w.Do(i, nd.M.Approve(w.Now, id, w.keys[i].ID, items, without...))
-			}
-		}
-		w.Run(1_500)
-		for i, nd := range w.nodes {
-			if signed := nd.signed[id] != nil; signed != (known && i != first) {
-				t.Errorf("known %v: member %d has signatures: %v", known, i, signed)
-			}
+	}
+	w.Run(1_500)
+	w.mustNotSign(id)
+	w.Run(2 * delta)
+	for i, nd := range w.nodes {
+		if signed := nd.signed[id] != nil; signed != (i != first) {
+			t.Errorf("member %d has the signatures: %t, want %t", i, signed, i != first)
 		}
 	}
 }

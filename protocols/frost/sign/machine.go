@@ -116,7 +116,7 @@ type Machine struct {
 type peer struct {
 	id        protocols.NodeID
 	down      bool // it is unreachable; PeerUp and PeerDown set this
-	faulty    bool // there is a proof that it has broken a protocol
+	faulty    bool // this member has a proof that it sent an invalid partial signature
 	early     []early
 	earlySize int
 }
@@ -195,10 +195,6 @@ func (m *Machine) handle(fx *effects, from int, msg *message) {
 		}
 		return
 	}
-	if msg.kind == kindSign && !r.approved {
-		m.keep(from, msg)
-		return
-	}
 	signerID, participant := r.key.signerID(from)
 	if !participant || msg.batch.first >= len(r.items) || r.batches[msg.batch.first/maxBatch].closed {
 		return
@@ -246,14 +242,6 @@ func (m *Machine) Done(now protocols.Time, jobID string, result any) protocols.E
 			then(fx, result)
 		}
 	})
-}
-
-// Distrust informs the machine that a member has provably cheated, so that the machine selects it last. The machine
-// does not exclude that member, because it may be needed to reach t, and a bad answer does no more harm than no answer.
-func (m *Machine) Distrust(peer protocols.NodeID) {
-	if i, member := m.index[peer]; member && i != m.self {
-		m.peers[i].faulty = true
-	}
 }
 
 // PeerUp informs the machine that a member is reachable.

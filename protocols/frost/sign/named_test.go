@@ -15,7 +15,7 @@ func (w *world) approveWithCoordinator(id requestID, items []Item, coordinator i
 	w.asked[id] = items
 	for i, nd := range w.nodes {
 		if w.Up(i) {
-			w.Do(i, nd.M.ApproveWithCoordinator(w.Now, id, w.keys[i].ID, items, name(coordinator)))
+			w.Do(i, nd.M.Approve(w.Now, id, w.keys[i].ID, items, name(coordinator)))
 		}
 	}
 }

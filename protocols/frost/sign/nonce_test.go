@@ -72,7 +72,7 @@ func (d *duel) ask(c int, msg message) ([]message, []protocols.Fault) {
 // offer has the signer approve, and returns its nonces for coordinator c.
 func (d *duel) offer(c int) message {
 	d.Helper()
-	d.signer.Approve(d.Now, d.id, d.keys[1].ID, d.items)
+	d.signer.Approve(d.Now, d.id, d.keys[1].ID, d.items, "")
 	got, faults := d.ask(c, message{kind: kindNeed, batch: batchID{request: d.id}})
 	if len(got) != 1 || got[0].kind != kindReady || len(got[0].list) != len(d.items) || len(faults) > 0 {
 		d.Fatalf("%d answers to NEED, faults %v", len(got), faults)
@@ -158,7 +158,7 @@ func TestNoncesAreBound(t *testing.T) {
 	}
 	other := msg
 	other.batch.request = reqID(10)
-	d.signer.Approve(d.Now, other.batch.request, d.keys[1].ID, d.items)
+	d.signer.Approve(d.Now, other.batch.request, d.keys[1].ID, d.items, "")
 	if got, _ := d.ask(0, other); !bytes.Equal(kinds(got), []byte{kindReady}) ||
 		bytes.Equal(got[0].list[0], ready.list[0]) {
 		t.Errorf("another request: %v", kinds(got))
@@ -168,7 +168,7 @@ func TestNoncesAreBound(t *testing.T) {
 	if got, faults := d.ask(0, msg); len(got)+len(faults) != 0 {
 		t.Errorf("before the approval: %v, %v", kinds(got), faults)
 	}
-	got, faults := d.answers(0, d.signer.Approve(d.Now, d.id, d.keys[1].ID, d.items))
+	got, faults := d.answers(0, d.signer.Approve(d.Now, d.id, d.keys[1].ID, d.items, ""))
 	if len(got) == 0 || slices.Contains(kinds(got), kindPSig) ||
 		len(faults) != 0 || bytes.Equal(got[0].list[0], ready.list[0]) {
 		t.Errorf("another process: %v, %v", kinds(got), faults)
@@ -260,7 +260,7 @@ func TestEarlyMessagesAreBounded(t *testing.T) {
 	if size > maxEarly || size < maxEarly/3 || size != d.signer.peers[0].earlySize {
 		t.Errorf("%d bytes kept for one member, counted as %d", size, d.signer.peers[0].earlySize)
 	}
-	d.signer.Approve(d.Now, d.id, d.keys[1].ID, d.items)
+	d.signer.Approve(d.Now, d.id, d.keys[1].ID, d.items, "")
 	if !d.signer.requests[d.id].batches[0].states[2].approves || d.signer.peers[2].earlySize != 0 {
 		t.Error("what another member said is lost")
 	}

@@ -9,10 +9,9 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// A request is an unfinished request that this member has approved or prepared.
+// A request is an unfinished request that this member has approved.
 type request struct {
 	id       requestID
-	approved bool // false while the request is only prepared, and this member signs nothing
 	key      *key
 	items    []Item
 	targets  []target // by item
@@ -53,69 +52,21 @@ type batch struct {
 func (b *batch) size() int { return b.end - b.name.first }
 
 // Approve makes this member sign and coordinate a request from now on. The caller has validated the request and
-// computed the items itself, and must not modify them afterwards. The first approval of a request fixes its items and
-// replaces any items that were prepared. Approving a finished request emits [Signed] again. The caller must limit the
-// number of approved requests. The members in without are known not to approve, and coordinate last.
+// computed the items itself, and must not modify them afterwards. The first approval of a request fixes its items.
+// Approving a finished request emits [Signed] again. The caller must limit the number of approved requests.
+//
+// coordinator coordinates all batches first, and so is the first member to have the signatures. All members should name
+// the same coordinator; otherwise signing is slower, but no less safe. If coordinator is empty or has no share of the
+// key, the request's ID alone determines the order of the coordinators.
 func (m *Machine) Approve(
-	now protocols.Time, id, keyID [32]byte, items []Item, without ...protocols.NodeID,
-) protocols.Effects[Event] {
-	return m.begin(now, id, keyID, items, preference{last: without}, true)
-}
-
-// ApproveWithCoordinator is Approve with a chosen first coordinator for all batches, which is then the first member to
-// have the signatures. All members should name the same coordinator; otherwise signing is slower, but no less safe.
-// If coordinator is empty or has no share of the key, the order is that of Approve.
-func (m *Machine) ApproveWithCoordinator(
 	now protocols.Time, id, keyID [32]byte, items []Item, coordinator protocols.NodeID,
 ) protocols.Effects[Event] {
-	return m.begin(now, id, keyID, items, preference{first: coordinator}, true)
-}
-
-// A preference moves members to the front or the back of the order of coordinators.
-type preference struct {
-	first protocols.NodeID
-	last  []protocols.NodeID
-}
-
-// rank is lower for a member that should coordinate earlier.
-func (p preference) rank(member protocols.NodeID) int {
-	switch {
-	case member == p.first:
-		return -1
-	case slices.Contains(p.last, member):
-		return 1
-	}
-	return 0
-}
-
-// Prepare starts a request that this member expects to approve soon. The members exchange nonces and a coordinator
-// opens the first session, but this member signs nothing before [Machine.Approve]. [Machine.Cancel] wipes the nonces.
-// Prepare never emits [Failed]; a failure is reported when the request is approved.
-func (m *Machine) Prepare(
-	now protocols.Time, id, keyID [32]byte, items []Item, without ...protocols.NodeID,
-) protocols.Effects[Event] {
-	return m.begin(now, id, keyID, items, preference{last: without}, false)
-}
-
-func (m *Machine) begin(
-	now protocols.Time, id, keyID [32]byte, items []Item, prefer preference, approved bool,
-) effects {
 	return m.input(now, func(fx *effects) {
-		if r := m.requests[id]; r != nil && (r.approved || r.matches(m.keys[keyID], items)) {
-			if approved && !r.approved {
-				r.approved = true
-				m.replay(fx, id) // a SIGN may have arrived before the approval
-				for _, b := range r.batches {
-					m.markDirty(b) // the request may have failed already
-				}
-			}
+		if m.requests[id] != nil {
 			return
 		}
-		m.drop(id) // different items may have been prepared, and must not be signed
 		r, failed := m.newRequest(id, keyID, items)
 		switch {
-		case !approved && (failed != "" || r.left == 0):
-			return
 		case failed != "":
 			fx.Out = append(fx.Out, Failed{id, failed})
 			return
@@ -123,11 +74,10 @@ func (m *Machine) begin(
 			fx.Out = append(fx.Out, Signed{id, r.sigs})
 			return
 		}
-		r.approved = approved
 		m.requests[id] = r
-		rank := func(signerID int) int { return prefer.rank(m.peers[r.key.members[signerID]].id) }
+		isFirst := func(signerID int) bool { return m.peers[r.key.members[signerID]].id == coordinator }
 		for _, b := range r.batches {
-			slices.SortStableFunc(b.ranks, func(i, j int) int { return rank(i) - rank(j) })
+			slices.SortStableFunc(b.ranks, func(i, j int) int { return protocols.TrueFirst(isFirst(i), isFirst(j)) })
 			if !b.closed {
 				m.open = append(m.open, b)
 			}
@@ -184,22 +134,13 @@ func (r *request) signed(b *batch, sigs [][]byte) {
 // Cancel drops a request, so that this member no longer signs or coordinates it. Partial signatures that this member
 // has already sent remain valid.
 func (m *Machine) Cancel(now protocols.Time, id [32]byte) protocols.Effects[Event] {
-	return m.input(now, func(*effects) { m.drop(id) })
-}
-
-func (m *Machine) drop(id requestID) {
-	if r := m.requests[id]; r != nil {
-		for _, b := range r.batches {
-			m.forget(b)
+	return m.input(now, func(*effects) {
+		if r := m.requests[id]; r != nil {
+			for _, b := range r.batches {
+				m.forget(b)
+			}
+			delete(m.requests, id)
 		}
-		delete(m.requests, id)
-	}
-}
-
-// matches reports whether the request has exactly this key and these items.
-func (r *request) matches(k *key, items []Item) bool {
-	return r.key == k && slices.EqualFunc(r.items, items, func(a, b Item) bool {
-		return bytes.Equal(a.Message, b.Message) && slices.Equal(a.Tweaks, b.Tweaks) && slices.Equal(a.XOnly, b.XOnly)
 	})
 }
 

@@ -18,14 +18,14 @@ func TestHistory(t *testing.T) {
 	w.Run(20_000)
 	m := w.nodes[0].M
 	w.nodes[0].signed = make(map[requestID][][]byte)
-	fx := m.Approve(w.Now, id, w.keys[0].ID, items)
+	fx := m.Approve(w.Now, id, w.keys[0].ID, items, "")
 	if len(fx.Send) != 0 {
 		t.Errorf("%d messages for a finished request", len(fx.Send))
 	}
 	w.Do(0, fx)
 	w.mustSign(id, 0)
 	// Approving the same request ID with different items fails.
-	fx = m.Approve(w.Now, id, w.keys[0].ID, w.items(1))
+	fx = m.Approve(w.Now, id, w.keys[0].ID, w.items(1), "")
 	if f, ok := fx.Out[0].(Failed); !ok || f.Reason != ReasonInconsistent {
 		t.Errorf("got %+v", fx.Out)
 	}
@@ -106,7 +106,7 @@ func TestApproveRefuses(t *testing.T) {
 		}), ReasonInvalid},
 		"tweak modes": {key, change(func(it *Item) { it.XOnly = []bool{true} }), ReasonInvalid},
 	} {
-		fx := m.Approve(w.Now, reqID(1), row.key, row.items)
+		fx := m.Approve(w.Now, reqID(1), row.key, row.items, "")
 		if f, ok := fx.Out[0].(Failed); !ok || f.Reason != row.reason {
 			t.Errorf("%s: got %+v", what, fx.Out)
 		}
@@ -169,43 +169,4 @@ func TestConfig(t *testing.T) {
 			t.Errorf("New (%s): error %v, want ErrConfig", what, err)
 		}
 	}
-}
-
-// Members exchange nonces for a request that they only prepared, and none of them signs it. Two messages after its
-// approval, a partial signature and the result, all have it signed. The world holds them to fresh nonces after Cancel.
-func TestPrepare(t *testing.T) {
-	w := newWorld(t, 1, 3, 4, nil)
-	w.Delay = func(int, int) protocols.Time { return 50 }
-	id, items := reqID(1), w.items(2)
-	w.asked[id] = items
-	for range 3 {
-		for i, nd := range w.nodes {
-			w.Do(i, nd.M.Cancel(w.Now, id))
-			w.Do(i, nd.M.Prepare(w.Now, id, w.keys[i].ID, items))
-		}
-		w.Run(3 * delta)
-		w.mustNotSign(id)
-		if len(w.signs) == 0 || len(w.spent) > 0 {
-			t.Fatalf("%d requests to sign, %d answers", len(w.signs), len(w.spent))
-		}
-	}
-	for i, nd := range w.nodes {
-		w.Do(i, nd.M.Approve(w.Now, id, w.keys[i].ID, items))
-	}
-	w.Run(2 * 50)
-	w.mustSign(id)
-	w.mustNotBlame()
-}
-
-// A member signs the items that it approves, and not different items that it prepared earlier.
-func TestApprovalReplacesPreparedItems(t *testing.T) {
-	w := newWorld(t, 1, 3, 4, nil)
-	id, prepared := reqID(1), w.items(2)
-	for i, nd := range w.nodes {
-		w.Do(i, nd.M.Prepare(w.Now, id, w.keys[i].ID, prepared))
-	}
-	w.Run(delta)
-	w.approveAll(id, w.items(2))
-	w.Run(10 * delta)
-	w.mustSign(id)
 }

@@ -243,7 +243,7 @@ func (w *world) hash(parts ...[]byte) {
 // approve lets a member approve after a random moment.
 func (w *world) approve(i int, id requestID, items []Item) {
 	w.asked[id] = items
-	w.After(w.Delay(i, i), i, func() { w.Do(i, w.nodes[i].M.Approve(w.Now, id, w.keys[i].ID, items)) })
+	w.After(w.Delay(i, i), i, func() { w.Do(i, w.nodes[i].M.Approve(w.Now, id, w.keys[i].ID, items, "")) })
 }
 
 func (w *world) approveAll(id requestID, items []Item) {
