@@ -104,13 +104,13 @@ func (x *execution) applyOp(author module.MemberID, op Op) (module.RequestID, er
 	body := []byte(op.Body)
 	switch op.Kind {
 	case OpStatement:
-		return 0, x.applyStatement(author, body)
+		return 0, x.applyStatement(author, body, MaxStatementSize)
 	case OpRelay:
 		g, err := x.state.parseRelay(body)
 		if err != nil {
 			return 0, err
 		}
-		return 0, x.applyStatement(g.guest, g.payload)
+		return 0, x.applyStatement(g.guest, g.payload, MaxGuestStatementSize)
 	case OpPart:
 		var p part
 		if codec.Read(body, p.form) {
@@ -139,10 +139,15 @@ func (x *execution) route(data []byte) (module.Module, []byte, error) {
 	return m, p.body, err
 }
 
-func (x *execution) applyStatement(from module.MemberID, data []byte) error {
+// applyStatement passes a statement of at most maxSize bytes to its module. A command has room for a larger statement,
+// but modules may rely on the limit (R3).
+func (x *execution) applyStatement(from module.MemberID, data []byte, maxSize int) error {
 	m, statement, err := x.route(data)
 	if err != nil {
 		return err
+	}
+	if len(statement) > maxSize {
+		return ErrTooLarge
 	}
 	return m.Apply(x.env(m), from, statement)
 }

@@ -127,6 +127,8 @@ func TestApplySkipsBadOperations(t *testing.T) {
 		{"empty statement", nil, Op{Kind: OpStatement}, ErrMalformed},
 		{"unknown module", nil, statementOp("bonds", nil), ErrUnknownModule},
 		{"statement refused by the module", nil, statementOp("chain", nil), errChainMalformed},
+		{"largest statement", nil, statementOp("chain", make([]byte, MaxStatementSize)), errChainMalformed},
+		{"oversized statement", nil, statementOp("chain", make([]byte, MaxStatementSize+1)), ErrTooLarge},
 		{"request refused by the module", nil, openOp("chain", nil), errChainMalformed},
 		{"stranger", nil, Op{Kind: OpRelay, Body: string(codec.Write(stranger.form))}, ErrNotGuest},
 		{"same content", []opsByAuthor{{0: {rent}}}, rent, ErrAlreadyOpen},
