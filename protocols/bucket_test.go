@@ -20,7 +20,7 @@ func TestBucket(t *testing.T) {
 			had := b
 			left := had.Left(Time(now))
 			if ok := b.Take(Time(now), n); ok != (left >= n) {
-				t.Fatalf("%d of %d: %v", n, left, ok)
+				t.Fatalf("Take(%d) with %d tokens left = %v, want true exactly if enough are left", n, left, ok)
 			} else if ok {
 				taken += n
 			} else if at := b.When(n); had.Left(at-1) >= n || had.Left(at) < n {
@@ -38,7 +38,7 @@ func TestBucket(t *testing.T) {
 		}
 		b.Spend(1<<60, burst+10)
 		if left := b.Left(1 << 60); left != -10 {
-			t.Fatalf("%d left", left)
+			t.Fatalf("Left = %d, want -10", left)
 		}
 	})
 }

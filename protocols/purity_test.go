@@ -73,7 +73,7 @@ func TestCoreIsPure(t *testing.T) {
 		checked++
 		for _, path := range imports(file) {
 			if isBelow(path, impureImports) && path != impureButNeeded[dir] {
-				t.Errorf("%s imports %s", set.Position(file.Pos()).Filename, path)
+				t.Errorf("%s imports %s, want no I/O, clock or randomness", set.Position(file.Pos()).Filename, path)
 			}
 		}
 		ast.Inspect(file, func(n ast.Node) bool {
@@ -89,7 +89,7 @@ func TestCoreIsPure(t *testing.T) {
 				what = "a channel send"
 			}
 			if what != "" {
-				t.Errorf("%s holds %s", set.Position(n.Pos()), what)
+				t.Errorf("%s holds %s, want no concurrency", set.Position(n.Pos()), what)
 			}
 			return true
 		})
@@ -101,18 +101,18 @@ func TestCoreIsPure(t *testing.T) {
 
 // Only demonstrations, the simulator and tests may contain Byzantine behaviour. The code that a real signer runs must
 // not.
-func TestOnlyDemonstrationsLie(t *testing.T) {
-	liars := []string{"internal/demo/cheat", "crypto/chilldkg/cheat", "crypto/reshare/cheat"}
+func TestOnlyDemonstrationsImportCheats(t *testing.T) {
+	cheats := []string{"internal/demo/cheat", "crypto/chilldkg/cheat", "crypto/reshare/cheat"}
 	found := 0
 	sources(t, func(dir string, set *token.FileSet, file *ast.File) {
 		for _, path := range imports(file) {
 			target := strings.TrimPrefix(path, module)
 			allowed := true
 			switch {
-			case slices.Contains(liars, target):
+			case slices.Contains(cheats, target):
 				found++
 				allowed = isBelow(dir, []string{"internal/demo", "test"}) ||
-					isBelow(dir, liars) || dir == "crypto/internal/memcheck/cases"
+					isBelow(dir, cheats) || dir == "crypto/internal/memcheck/cases"
 			case target == "internal/demo":
 				allowed = dir == "cmd/node"
 			}
@@ -122,7 +122,7 @@ func TestOnlyDemonstrationsLie(t *testing.T) {
 		}
 	})
 	if found == 0 {
-		t.Error("nobody imports what lies: the test looks for the wrong packages")
+		t.Error("no package imports the cheats: the test looks for the wrong packages")
 	}
 }
 

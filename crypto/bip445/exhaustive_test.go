@@ -97,7 +97,7 @@ func toyKey(t *testing.T, poly []int, n int) (group *Group, signers []*Signer, o
 		ti.PubShares = append(ti.PubShares, pub[:])
 		s, err := NewSigner(id, b[:])
 		if (err == nil) != (y != 0) {
-			t.Fatalf("share %d: %v", y, err)
+			t.Fatalf("share %d: error %v, want an error only for the share 0", y, err)
 		}
 		if err == nil && s.PubShare() != pub {
 			t.Fatalf("public share of %d", y)
@@ -107,7 +107,8 @@ func toyKey(t *testing.T, poly []int, n int) (group *Group, signers []*Signer, o
 	}
 	group, err := NewGroup(ti)
 	if (err == nil) == zero {
-		t.Fatalf("polynomial %v for %d: %v", poly, n, err)
+		t.Fatalf("polynomial %v for %d participants: error %v, want an error only for a zero key or share",
+			poly, n, err)
 	}
 	return group, signers, !zero
 }
@@ -231,7 +232,7 @@ func sign(t *testing.T, r *hashReader, set *SignerSet, key TweakCtx, signers []*
 				p = secp.Generator()
 			}
 			if rx := p.X(); !b.IsZero() && !challenge(&rx, &xonly, msg).IsZero() {
-				t.Fatalf("session: %v", err)
+				t.Fatalf("NewSession: %v, want an error only for a zero hash", err)
 			}
 			continue
 		}
@@ -296,7 +297,8 @@ func TestEverySigning(t *testing.T) {
 					sessions++
 					sig, err := x.s.PartialSigAgg(x.psigs)
 					if err != nil || !key.Verify(msg, sig[:]) {
-						t.Fatalf("%v %v tweak %d: %v", poly, ids, tweak, err)
+						t.Fatalf("polynomial %v, signers %v, tweak %d: error %v, want a valid signature",
+							poly, ids, tweak, err)
 					}
 					if key.PlainPK() != secp.SecretBaseMul(scalar(secret)).Bytes() {
 						t.Fatalf("%v tweak %d: wrong key", poly, tweak)
@@ -346,11 +348,12 @@ func (x *session) corruptEach(t *testing.T) {
 		for delta := 1; delta < q; delta++ {
 			x.psigs[i] = encode(int(right[31]) + delta)
 			if _, err := x.s.PartialSigAgg(x.psigs); !errors.Is(err, ErrInvalidSignature) {
-				t.Fatalf("lie %d of %d: %v", delta, i, err)
+				t.Fatalf("offset %d in partial signature %d: error %v, want ErrInvalidSignature", delta, i, err)
 			}
 			culprits, err := x.s.Culprits(x.pubs, x.psigs)
 			if err != nil || !slices.Equal(culprits, []int{i}) {
-				t.Fatalf("lie %d of %d: culprits %v, %v", delta, i, culprits, err)
+				t.Fatalf("offset %d in partial signature %d: culprits %v, error %v; want only its signer",
+					delta, i, culprits, err)
 			}
 		}
 		x.psigs[i] = right
@@ -376,22 +379,22 @@ func TestEveryCoalitionOfCheaters(t *testing.T) {
 				t.Fatal(err)
 			}
 			x := sign(t, r, set, group.TweakCtx(), at(signers, ids), []byte("message"))
-			tuples(len(ids), q, func(lies []int) {
-				psigs, sum := make([][32]byte, len(lies)), 0
+			tuples(len(ids), q, func(offsets []int) {
+				psigs, sum := make([][32]byte, len(offsets)), 0
 				var want []int
-				for i, lie := range lies {
-					psigs[i] = encode(int(x.psigs[i][31]) + lie)
-					sum += lie
-					if lie != 0 {
+				for i, offset := range offsets {
+					psigs[i] = encode(int(x.psigs[i][31]) + offset)
+					sum += offset
+					if offset != 0 {
 						want = append(want, i)
 					}
 				}
 				_, err := x.s.PartialSigAgg(psigs)
 				if (err == nil) != (mod(sum) == 0) {
-					t.Fatalf("lies %v: %v", lies, err)
+					t.Fatalf("offsets %v: error %v, want none exactly if they add up to 0", offsets, err)
 				}
 				if got, err := x.s.Culprits(x.pubs, psigs); err != nil || !slices.Equal(got, want) {
-					t.Fatalf("lies %v: culprits %v, %v", lies, got, err)
+					t.Fatalf("offsets %v: culprits %v, error %v; want the signers with an offset", offsets, got, err)
 				}
 			})
 		}

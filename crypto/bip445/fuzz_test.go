@@ -23,7 +23,7 @@ func TestNonceCodecs(t *testing.T) {
 	_, pubs := d.nonces(t, []int{0}, 1)
 	good := pubs[0].enc[:]
 	if n, err := ParsePubNonce(good); err != nil || n.Bytes() != pubs[0].Bytes() {
-		t.Fatalf("own nonce: %v", err)
+		t.Fatalf("parsing an honest nonce: error %v, want the same nonce", err)
 	}
 	lists := [][]byte{nil, good[:65], append(bytes.Clone(good), 0), good[:33]}
 	for _, bad := range badEncodings(good) {
@@ -33,7 +33,7 @@ func TestNonceCodecs(t *testing.T) {
 		var ce *ContributionError
 		if _, err := ParsePubNonce(b); !errors.As(err, &ce) ||
 			*ce != (ContributionError{Coordinator, ContribPubNonce}) {
-			t.Errorf("public nonce %x: %v", b, err)
+			t.Errorf("public nonce %x: error %v, want a ContributionError about a public nonce", b, err)
 		}
 		if _, err := ParsePubNonces([][]byte{good, b, good[:65]}); !errors.As(err, &ce) ||
 			*ce != (ContributionError{1, ContribPubNonce}) {
@@ -41,7 +41,7 @@ func TestNonceCodecs(t *testing.T) {
 		}
 		if _, err := ParseAggNonce(b); !errors.As(err, &ce) ||
 			*ce != (ContributionError{Coordinator, ContribAggNonce}) {
-			t.Errorf("aggregate nonce %x: %v", b, err)
+			t.Errorf("aggregate nonce %x: error %v, want a ContributionError about the aggregate nonce", b, err)
 		}
 	}
 	// The point at infinity is valid only in an aggregate nonce.
@@ -178,11 +178,12 @@ func FuzzPartialSig(f *testing.F) {
 		sig, aggErr := s.PartialSigAgg(psigs)
 		switch {
 		case (aggErr == nil) != (err == nil):
-			t.Fatalf("%x verifies: %v, aggregates: %v", psigs[0], err, aggErr)
+			t.Fatalf("partial signature %x: verifying gives %v and aggregating %v, want both or neither to fail",
+				psigs[0], err, aggErr)
 		case aggErr == nil && !s.key.Verify([]byte("m"), sig[:]):
 			t.Fatal("aggregate is invalid")
 		case errors.As(aggErr, &blame) && blame.Index != 0:
-			t.Fatalf("blames %d", blame.Index)
+			t.Fatalf("the error blames signer %d, want 0", blame.Index)
 		}
 	})
 }

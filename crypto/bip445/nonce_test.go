@@ -43,17 +43,17 @@ func TestNonceSignsOnce(t *testing.T) {
 			t.Errorf("%s: partial signature = %x, %v; want zeros and ErrPrecondition", name, psig, err)
 		}
 		if _, err := d.signers[1].Sign(first, n[0]); !errors.Is(err, ErrNonceUsed) {
-			t.Errorf("%s: nonce survived: %v", name, err)
+			t.Errorf("%s: signing with the nonce afterwards: error %v, want ErrNonceUsed", name, err)
 		}
 	}
 	secs[1].Wipe()
 	if _, err := d.signers[1].Sign(first, secs[1]); !errors.Is(err, ErrNonceUsed) {
-		t.Errorf("wiped nonce: %v", err)
+		t.Errorf("signing with a wiped nonce: error %v, want ErrNonceUsed", err)
 	}
 	d.signers[0].Wipe()
 	n, _ := d.nonces(t, []int{0}, 3)
 	if _, err := d.signers[0].Sign(first, n[0]); !errors.Is(err, ErrPrecondition) {
-		t.Errorf("wiped signer: %v", err)
+		t.Errorf("signing with a wiped signer: error %v, want ErrPrecondition", err)
 	}
 }
 
@@ -79,7 +79,7 @@ func TestNonceGenErrors(t *testing.T) {
 		}
 	}
 	if _, _, err := NonceGen(brokenReader{}, NonceInput{}); !errors.Is(err, errBroken) {
-		t.Errorf("broken reader: %v", err)
+		t.Errorf("NonceGen with a failing reader: error %v, want the reader's error", err)
 	}
 	if _, _, err := NonceGen(bytes.NewReader(make([]byte, 31)), NonceInput{}); err == nil {
 		t.Error("31 bytes of randomness are accepted")

@@ -20,7 +20,7 @@ type Session struct {
 // signature of the signer that cancelled the other nonces will then fail to verify.
 func NewSession(set *SignerSet, key TweakCtx, aggnonce AggNonce, msg []byte) (Session, error) {
 	if key.base != set.threshPK {
-		return Session{}, precondition("tweak context is of another threshold public key")
+		return Session{}, precondition("tweak context belongs to another threshold public key")
 	}
 	s := Session{set: set, key: key, msg: msg}
 	xonly := key.XonlyPK()

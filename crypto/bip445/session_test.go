@@ -148,11 +148,11 @@ func TestCancelledNoncesExposeTheCulprit(t *testing.T) {
 	}
 	psigs := d.psigs(t, s, secs)
 	if _, err := s.PartialSigAgg(psigs); !errors.Is(err, ErrInvalidSignature) {
-		t.Fatalf("aggregate: %v", err)
+		t.Fatalf("PartialSigAgg: error %v, want ErrInvalidSignature", err)
 	}
 	culprits, err := s.Culprits(pubs, psigs)
 	if err != nil || !slices.Equal(culprits, []int{mallory}) {
-		t.Fatalf("culprits %v, %v", culprits, err)
+		t.Fatalf("Culprits = %v, %v; want only the cheat", culprits, err)
 	}
 }
 
@@ -194,7 +194,7 @@ func TestCulpritsExactly(t *testing.T) {
 		// Damages can cancel in the sum (all shares rotated, two bits flipped):
 		// the signature is then valid although the shares are not.
 		if _, err := s.PartialSigAgg(psigs); (err == nil) != (sum(rt, psigs) == sum(rt, honest)) {
-			rt.Fatalf("aggregate: %v", err)
+			rt.Fatalf("PartialSigAgg: error %v, want none exactly if the sum is right", err)
 		}
 	})
 }
@@ -244,7 +244,7 @@ func TestMisuseIsAnError(t *testing.T) {
 	s := mustSession(t, set, d.group.TweakCtx(), agg, nil)
 	for _, index := range []int{-1, 2, 1 << 40} {
 		if err := s.PartialSigVerify(index, pubs[0], [32]byte{}); !errors.Is(err, ErrPrecondition) {
-			t.Errorf("index %d: %v", index, err)
+			t.Errorf("PartialSigVerify at index %d: error %v, want ErrPrecondition", index, err)
 		}
 	}
 	if _, err := s.PartialSigAgg(make([][32]byte, 1)); !errors.Is(err, ErrPrecondition) {
@@ -267,7 +267,7 @@ func TestMisuseIsAnError(t *testing.T) {
 	var ce *ContributionError
 	s = mustSession(t, set, d.group.TweakCtx(), agg, nil)
 	if err := s.PartialSigVerify(0, PubNonce{}, [32]byte{}); !errors.As(err, &ce) {
-		t.Errorf("zero nonce: %v", err)
+		t.Errorf("PartialSigVerify with a zero nonce: error %v, want a ContributionError", err)
 	}
 }
 
@@ -321,7 +321,7 @@ func TestAllocations(t *testing.T) {
 		},
 	} {
 		if n := testing.AllocsPerRun(10, f); n != 0 {
-			t.Errorf("%s: %v allocations", name, n)
+			t.Errorf("%s: %v allocations, want 0", name, n)
 		}
 	}
 }

@@ -109,7 +109,7 @@ func (g *Group) checkPolynomial(seed [32]byte) error {
 		weights[j] = weights[j].Mul(value)
 	}
 	if !secp.MultiMulVartime(weights, points).IsInfinity() {
-		return precondition("public shares and threshold public key are not of one polynomial of degree t-1")
+		return precondition("public shares and threshold public key do not lie on one polynomial of degree t-1")
 	}
 	return nil
 }

@@ -60,14 +60,14 @@ func TestParameterLimits(t *testing.T) {
 		{1, 129, false}, {-1, 3, false},
 	} {
 		if err := checkParameters(c.t, c.n); (err == nil) != c.ok {
-			t.Errorf("t=%d n=%d: %v", c.t, c.n, err)
+			t.Errorf("checkParameters(%d, %d) = %v, want valid = %t", c.t, c.n, err, c.ok)
 		}
 		if c.n == 0 || c.ok {
 			continue
 		}
 		ids := make([]int, max(c.t, 1))
 		if _, err := NewSignerSet(c.t, c.n, d.info.ThreshPK[:], ids, nil); !errors.Is(err, ErrPrecondition) {
-			t.Errorf("set of t=%d n=%d: %v", c.t, c.n, err)
+			t.Errorf("NewSignerSet with t=%d, n=%d: error %v, want ErrPrecondition", c.t, c.n, err)
 		}
 		shares := make([][]byte, c.n)
 		for i := range shares {
@@ -76,7 +76,7 @@ func TestParameterLimits(t *testing.T) {
 		if err := (ThresholdInfo{
 			T: c.t, ThreshPK: d.info.ThreshPK, PubShares: shares,
 		}).Validate(); !errors.Is(err, ErrPrecondition) {
-			t.Errorf("group of t=%d n=%d: %v", c.t, c.n, err)
+			t.Errorf("Validate with t=%d, n=%d: error %v, want ErrPrecondition", c.t, c.n, err)
 		}
 	}
 }

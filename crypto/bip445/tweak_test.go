@@ -91,7 +91,7 @@ func TestTweakErrors(t *testing.T) {
 		}
 	}
 	if same, err := key.Apply(make([]byte, 32), false); err != nil || same.PlainPK() != key.PlainPK() {
-		t.Errorf("tweak 0: %v", err)
+		t.Errorf("applying the tweak 0: error %v, want the same key", err)
 	}
 	if _, err := key.ApplyAll([][]byte{make([]byte, 32)}, nil); !errors.Is(err, ErrPrecondition) {
 		t.Errorf("tweak without mode: %v", err)

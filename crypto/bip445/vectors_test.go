@@ -44,7 +44,7 @@ func (want vectorError) check(t *testing.T, name string, err error) {
 	var ce *ContributionError
 	switch {
 	case err == nil:
-		t.Errorf("%s: no error", name)
+		t.Errorf("%s: no error, want the error of the vector", name)
 	case want.Type == "ValueError":
 		if !errors.Is(err, ErrPrecondition) {
 			t.Errorf("%s: got %v, want a precondition error", name, err)

@@ -129,7 +129,7 @@ func TestCoordinatorInvestigateVectors(t *testing.T) {
 					return
 				}
 				if err != nil || len(cinvs) != len(c.ExpectedCinvMsgs) {
-					t.Fatalf("%d messages, %v", len(cinvs), err)
+					t.Fatalf("got %d messages and error %v, want as many as the vector has", len(cinvs), err)
 				}
 				for i := range cinvs {
 					equal(t, fmt.Sprintf("message %d", i), cinvs[i], c.ExpectedCinvMsgs[i])

@@ -115,7 +115,7 @@ func TestSteeredPublicShare(t *testing.T) {
 	must(t, err)
 	_, _, err = round.Step2(f.keys[0], honest, bytes32("aux"))
 	if e, ok := errors.AsType[*InfiniteShareError](err); !ok || e.Participant != 1 {
-		t.Fatalf("got %v", err)
+		t.Fatalf("error %v, want an InfiniteShareError about participant 1", err)
 	}
 }
 
@@ -151,13 +151,13 @@ func TestSteeredVictim(t *testing.T) {
 		_, _, err := round.Step2(f.keys[id], dealings[id], bytes32("aux"))
 		bad, ok := errors.AsType[*BadSharesError](err)
 		if !ok || !slices.Equal(bad.Dealers, []int{mallory}) {
-			t.Fatalf("participant %d: %v", id, err)
+			t.Fatalf("participant %d: error %v, want a BadSharesError about the cheat", id, err)
 		}
 		complaint, err := round.Complain(f.keys[id], mallory, bytes32("aux"))
 		must(t, err)
 		guilty, err := f.params.ResolveComplaint(f.session, id, complaint, dealings[mallory])
 		if err != nil || guilty != mallory {
-			t.Fatalf("guilty is %d, %v", guilty, err)
+			t.Fatalf("ResolveComplaint = %d, %v; want the cheat", guilty, err)
 		}
 	}
 }
@@ -173,7 +173,7 @@ func TestCombineRejectsForeignDealings(t *testing.T) {
 		"other session": {ds[0], ds[1], foreign[2]},
 	} {
 		if _, err := Combine(dealings); !errors.Is(err, ErrMalformed) {
-			t.Errorf("%s: got %v", name, err)
+			t.Errorf("Combine (%s): error %v, want ErrMalformed", name, err)
 		}
 	}
 }
@@ -207,13 +207,13 @@ func TestBadShares(t *testing.T) {
 			}
 			var bad *BadSharesError
 			if !errors.As(err, &bad) || !slices.Equal(bad.Dealers, []int{cheat}) || state != nil || sig != nil {
-				t.Fatalf("%d: got %v", id, err)
+				t.Fatalf("participant %d: error %v, want only a BadSharesError about the cheat", id, err)
 			}
 			complaint, err := round.Complain(f.keys[id], cheat, bytes32("aux"))
 			must(t, err)
 			guilty, err := f.params.ResolveComplaint(f.session, id, complaint, dealings[cheat])
 			if err != nil || guilty != cheat {
-				t.Errorf("%d is guilty, %v", guilty, err)
+				t.Errorf("ResolveComplaint = %d, %v; want the cheat", guilty, err)
 			}
 			_, gotErr := f.params.ResolveComplaint(f.session, (id+1)%n, complaint, dealings[cheat])
 			if !errors.Is(gotErr, ErrMalformed) {
@@ -238,7 +238,7 @@ func TestTwoCheats(t *testing.T) {
 	_, _, err := f.combine(t, dealings).Step2(f.keys[0], dealings[0], bytes32("aux"))
 	var bad *BadSharesError
 	if !errors.As(err, &bad) || !slices.Equal(bad.Dealers, []int{1, 3}) {
-		t.Errorf("got %v", err)
+		t.Errorf("error %v, want a BadSharesError about dealers 1 and 3", err)
 	}
 }
 
@@ -261,7 +261,7 @@ func TestFalseComplaint(t *testing.T) {
 		"of another session": forge(h, honest.nonce, SessionID{}),
 	} {
 		if guilty, err := f.params.ResolveComplaint(f.session, 1, b, dealings[0]); err != nil || guilty != 1 {
-			t.Errorf("%s: %d is guilty, %v", name, guilty, err)
+			t.Errorf("%s: ResolveComplaint = %d, %v; want the complainant", name, guilty, err)
 		}
 	}
 }
@@ -276,12 +276,12 @@ func TestStep2Guards(t *testing.T) {
 		want          error
 	}{
 		{"own dealing replaced", f.keys[0], dealings[1], bytes32("aux"), ErrOwnMessage},
-		{"foreign key", bytes32("stranger"), dealings[0], bytes32("aux"), ErrHostSeckey},
+		{"foreign key", bytes32("outsider"), dealings[0], bytes32("aux"), ErrHostSeckey},
 		{"short key", f.keys[0][1:], dealings[0], bytes32("aux"), ErrMalformed},
 		{"short aux", f.keys[0], dealings[0], nil, ErrMalformed},
 	} {
 		if _, _, err := round.Step2(c.key, c.own, c.aux); !errors.Is(err, c.want) {
-			t.Errorf("%s: got %v", c.name, err)
+			t.Errorf("Step2 (%s): error %v, want %v", c.name, err, c.want)
 		}
 	}
 	for _, accused := range []int{-1, 0, 3} {
@@ -350,7 +350,7 @@ func TestInvestigation(t *testing.T) {
 		_, _, err := ParticipantStep2(f.keys[0], state, cmsg1, bytes32("aux"))
 		var unknown *UnknownFaultyParticipantOrCoordinatorError
 		if !errors.As(err, &unknown) {
-			t.Fatalf("step 2: got %v", err)
+			t.Fatalf("step 2: error %v, want a fault of an unknown party", err)
 		}
 		return unknown
 	}
@@ -396,7 +396,7 @@ func TestOpenDealingsConvictsAll(t *testing.T) {
 		_, err := OpenDealings(f.params, f.session, dealings)
 		var faults *FaultyParticipantsError
 		if !errors.As(err, &faults) {
-			t.Fatalf("%v: got %v", culprits, err)
+			t.Fatalf("OpenDealings with the cheats %v: error %v, want a FaultyParticipantsError", culprits, err)
 		}
 		var got []int
 		for _, fault := range faults.Faults {

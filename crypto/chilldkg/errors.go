@@ -23,7 +23,7 @@ var (
 	ErrRecoveryData = errors.New("invalid recovery data")
 	// ErrOwnMessage reports that the dealing which was delivered in this participant's name differs from the dealing
 	// that it sent. Another process may be using the same host key. The participant must leave the session.
-	ErrOwnMessage = errors.New("own first message differs from the one sent")
+	ErrOwnMessage = errors.New("the dealing delivered in this participant's name differs from the dealing that it sent")
 	// ErrShareValid reports an attempt to complain about a valid share. Such a complaint would convict its author.
 	ErrShareValid = errors.New("share of the accused is valid")
 )

@@ -143,7 +143,7 @@ func (f *toy) honest(id int) (dealing []byte, poly []int) {
 }
 
 // deal deals a chosen polynomial with a chosen encryption nonce, and adds the given errors to the shares.
-func (f *toy) deal(id int, poly []int, nu int, lies map[int]int) []byte {
+func (f *toy) deal(id int, poly []int, nu int, offsets map[int]int) []byte {
 	p := f.params
 	nonce := secp.SecretBaseMul(scalar(nu)).Bytes()
 	var b []byte
@@ -163,7 +163,7 @@ func (f *toy) deal(id int, poly []int, nu int, lies map[int]int) []byte {
 		if j != id {
 			pad = p.ecdhPad(secp.ECDH(scalar(nu), p.points[j]), nonce, j)
 		}
-		b = appendScalars(b, []secp.Scalar{pad.Add(scalar(eval(poly, j) + lies[j]))})
+		b = appendScalars(b, []secp.Scalar{pad.Add(scalar(eval(poly, j) + offsets[j]))})
 	}
 	var pok [64]byte
 	f.again(func(random []byte) (err error) {
@@ -193,7 +193,7 @@ func (f *toy) step2(r *Round1, id int) (state *ParticipantState2, sig []byte, ba
 		}
 		if e, ok := errors.AsType[*InfiniteShareError](err); ok {
 			if r.keys != nil || e.Participant != r.infinite {
-				f.Fatalf("%d says: %v", id, e)
+				f.Fatalf("participant %d reports %v, want only a share that is infinite", id, e)
 			}
 			return nil
 		}
@@ -278,7 +278,7 @@ func TestEveryPolynomial(t *testing.T) {
 				zero = total[0] == 0
 			}
 			if (err != nil) != zero {
-				t.Fatalf("polynomial %v: %v", total, err)
+				t.Fatalf("polynomial %v: error %v, want an error exactly for a degenerate key", total, err)
 			}
 			infinite := -1
 			for id := n - 1; id >= 0; id-- {
@@ -403,7 +403,7 @@ func (f *toy) signWith(set *bip445.SignerSet, key bip445.TweakCtx, signers []*bi
 			return
 		}
 		if culprits, err := s.Culprits(pubs, psigs); err != nil || culprits != nil {
-			f.Fatalf("culprits %v, %v", culprits, err)
+			f.Fatalf("Culprits = %v, %v; want none", culprits, err)
 		}
 	}
 	f.Fatal("no signature with 40 draws of nonces")
@@ -418,15 +418,15 @@ func TestZeroConstant(t *testing.T) {
 		copy(dealing, make([]byte, 33))
 		_, err := OpenDealing(f.params, f.session, 0, dealing)
 		if e, ok := errors.AsType[*FaultyParticipantError](err); !ok || e.Participant != 0 {
-			t.Errorf("got %v", err)
+			t.Errorf("error %v, want a FaultyParticipantError about participant 0", err)
 		}
 	})
 }
 
-// TestFewerSharesSayNothing counts, for every set of fewer than t ids and every
+// TestFewerSharesRevealNothing counts, for every set of fewer than t ids and every
 // value of their shares, the polynomials that explain them: each secret has
 // equally many. t shares leave one secret.
-func TestFewerSharesSayNothing(t *testing.T) {
+func TestFewerSharesRevealNothing(t *testing.T) {
 	for threshold := 1; threshold <= 3; threshold++ {
 		const n = 5
 		for k := 0; k <= threshold; k++ {
@@ -482,42 +482,43 @@ func TestEveryBadShare(t *testing.T) {
 		if poly[0] == 0 {
 			return
 		}
-		for lie := range q * 3 {
-			lies := map[int]int{}
-			if lie/q != 0 {
-				lies[1] = lie % q
+		for offset := range q * 3 {
+			offsets := map[int]int{}
+			if offset/q != 0 {
+				offsets[1] = offset % q
 			}
-			if lie/q != 1 {
-				lies[2] = mod(lie * (1 + poly[1]%(q-1)))
+			if offset/q != 1 {
+				offsets[2] = mod(offset * (1 + poly[1]%(q-1)))
 			}
 			dealings := slices.Clone(others)
-			dealings[cheat] = f.deal(cheat, poly, 1+lie%(q-1), lies)
+			dealings[cheat] = f.deal(cheat, poly, 1+offset%(q-1), offsets)
 			round, err := f.combine(dealings)
 			if err != nil {
 				return // no key whatever the shares: TestEveryPolynomial
 			}
 			for id := range n {
 				state, _, bad := f.step2(round, id)
-				cheated := lies[id] != 0
+				cheated := offsets[id] != 0
 				if cheated != slices.Equal(bad, []int{cheat}) || (state != nil) != (!cheated && round.keys != nil) {
-					t.Fatalf("lies %v: %d accuses %v", lies, id, bad)
+					t.Fatalf("offsets %v: participant %d accuses %v, want the cheat exactly if the share is bad",
+						offsets, id, bad)
 				}
 				if id == cheat {
 					continue
 				}
 				complaint := f.complain(round, id, cheat)
 				if (complaint != nil) != cheated {
-					t.Fatalf("lies %v: complaint of %d: %x", lies, id, complaint)
+					t.Fatalf("offsets %v: complaint of %d: %x", offsets, id, complaint)
 				}
 				if other := 3 - id; f.complain(round, id, other) != nil {
-					t.Fatalf("lies %v: %d can complain about %d", lies, id, other)
+					t.Fatalf("offsets %v: %d can complain about %d", offsets, id, other)
 				}
 				if complaint == nil {
 					continue
 				}
 				guilty, err := f.params.ResolveComplaint(f.session, id, complaint, dealings[cheat])
 				if err != nil || guilty != cheat {
-					t.Fatalf("lies %v: %d is guilty, %v", lies, guilty, err)
+					t.Fatalf("offsets %v: %d is guilty, %v", offsets, guilty, err)
 				}
 				convictions++
 			}
@@ -533,10 +534,10 @@ func TestEveryPairOfBadShares(t *testing.T) {
 	const n, victim = 3, 2
 	f := newToy(t, 2, n)
 	own, _ := f.honest(victim)
-	tuples(2, func(lies []int) {
+	tuples(2, func(offsets []int) {
 		dealings := [][]byte{
-			f.deal(0, []int{1, 2}, 3, map[int]int{victim: lies[0]}),
-			f.deal(1, []int{4, 5}, 6, map[int]int{victim: lies[1]}),
+			f.deal(0, []int{1, 2}, 3, map[int]int{victim: offsets[0]}),
+			f.deal(1, []int{4, 5}, 6, map[int]int{victim: offsets[1]}),
 			own,
 		}
 		round, err := f.combine(dealings)
@@ -544,19 +545,19 @@ func TestEveryPairOfBadShares(t *testing.T) {
 			t.Fatal(err)
 		}
 		var want []int
-		for id, lie := range lies {
-			if lie != 0 && mod(lies[0]+lies[1]) != 0 {
+		for id, offset := range offsets {
+			if offset != 0 && mod(offsets[0]+offsets[1]) != 0 {
 				want = append(want, id)
 			}
 		}
 		_, _, bad := f.step2(round, victim)
 		if !slices.Equal(bad, want) {
-			t.Fatalf("lies %v: accused are %v, want %v", lies, bad, want)
+			t.Fatalf("offsets %v: accused are %v, want %v", offsets, bad, want)
 		}
 		for _, id := range bad {
 			guilty, err := f.params.ResolveComplaint(f.session, victim, f.complain(round, victim, id), dealings[id])
 			if err != nil || guilty != id {
-				t.Fatalf("lies %v: %d is guilty, %v", lies, guilty, err)
+				t.Fatalf("offsets %v: %d is guilty, %v", offsets, guilty, err)
 			}
 		}
 	})

@@ -76,13 +76,13 @@ func FuzzRecoveryData(f *testing.F) {
 		}
 		if _, _, err := Recover(fix.keys[0], b); err == nil && !bytes.Equal(b, recovery) {
 			// Only the holder of all three keys can make another certificate.
-			t.Fatalf("recovered from %x", b)
+			t.Fatalf("Recover accepts the forged recovery data %x", b)
 		}
 	})
 }
 
-// FuzzJudge checks that no complaint convicts an honest dealer.
-func FuzzJudge(f *testing.F) {
+// FuzzResolveComplaint checks that no complaint convicts an honest dealer.
+func FuzzResolveComplaint(f *testing.F) {
 	fix := newFixture(f, 2, 3, 1)
 	honest := fix.deal(f, 0)
 	cheat := fix.mallory(2)
@@ -96,7 +96,7 @@ func FuzzJudge(f *testing.F) {
 			return
 		}
 		if complainant == accused || complainant > 2 || accused > 2 {
-			t.Fatalf("%d about %d", complainant, accused)
+			t.Fatalf("ComplaintParties = %d, %d; want two different participants", complainant, accused)
 		}
 		guilty, err := fix.params.ResolveComplaint(fix.session, complainant, b, honest)
 		if err == nil && accused == 0 && guilty == 0 {

@@ -110,7 +110,8 @@ func TestMixedSharesNeverSign(t *testing.T) {
 			}
 			_, err = knowing.PartialSigAgg(psigs)
 			if mixed := errors.Is(err, bip445.ErrInvalidSignature); mixed != (len(foreign) > 0) {
-				t.Fatalf("foreign %v: %v", foreign, err)
+				t.Fatalf("foreign shares at %v: error %v, want ErrInvalidSignature exactly if there are any",
+					foreign, err)
 			}
 			culprits, err := knowing.Culprits(pubs, psigs)
 			if err != nil || !slices.Equal(culprits, foreign) {

@@ -171,7 +171,7 @@ func TestParticipantInvestigateVectors(t *testing.T) {
 				_, _, err := ParticipantStep2(g.Hostseckey, state, g.Cmsg1Pool[c.Cmsg1Index], g.AuxRand)
 				var unknown *UnknownFaultyParticipantOrCoordinatorError
 				if !errors.As(err, &unknown) {
-					t.Fatalf("step 2 returned %v", err)
+					t.Fatalf("step 2: error %v, want a fault of an unknown party", err)
 				}
 				c.ExpectedError.check(t, ParticipantInvestigate(unknown, c.CinvMsg))
 			})

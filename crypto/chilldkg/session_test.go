@@ -178,10 +178,10 @@ func TestRecoverRejects(t *testing.T) {
 	}
 	for name, data := range damage {
 		if _, _, err := Recover(f.keys[0], data); !errors.Is(err, ErrRecoveryData) {
-			t.Errorf("%s: got %v", name, err)
+			t.Errorf("Recover (%s): error %v, want ErrRecoveryData", name, err)
 		}
 	}
-	if _, _, err := Recover(bytes32("stranger"), good); !errors.Is(err, ErrHostSeckey) {
+	if _, _, err := Recover(bytes32("outsider"), good); !errors.Is(err, ErrHostSeckey) {
 		t.Errorf("foreign key: got %v", err)
 	}
 }
@@ -196,9 +196,9 @@ func TestAcknowledgements(t *testing.T) {
 	wantFaulty(t, RecoveryAckVerify(f.params, 1, recovery[1:], ack[:]), 1)
 	// An acknowledgement is no signature for a certificate of the same bytes.
 	wantFaulty(t, f.params.VerifyCertSig(1, recovery, ack[:]), 1)
-	_, err = RecoveryAckSign(bytes32("stranger"), f.params, recovery, bytes32("aux"))
+	_, err = RecoveryAckSign(bytes32("outsider"), f.params, recovery, bytes32("aux"))
 	if !errors.Is(err, ErrHostSeckey) {
-		t.Errorf("stranger: got %v", err)
+		t.Errorf("acknowledgement by an outsider: error %v, want ErrHostSeckey", err)
 	}
 }
 

@@ -154,7 +154,7 @@ func TestComplaintVectors(t *testing.T) {
 			_, accused, err := ComplaintParties(params, c.Complaint)
 			if c.ExpectedGuilt == "malformed" {
 				if !errors.Is(err, ErrMalformed) {
-					t.Fatalf("got %v", err)
+					t.Fatalf("error %v, want ErrMalformed", err)
 				}
 				return
 			}

@@ -3,8 +3,8 @@
 //
 // Each purpose has its own key, and one backup of the seed restores them all:
 //
-//   - The identity key (Ed25519) is the member's libp2p identity.
-//   - The host key (secp256k1) decrypts shares and signs certificates and broadcasts in key generation.
+//   - The identity key (Ed25519) is the member's libp2p identity, and signs its votes, commands and broadcasts.
+//   - The host key (secp256k1) decrypts shares, and signs the results of key generation and resharing.
 //   - The overlay key (X25519) secures the encrypted sessions that other members relay.
 //   - The bond key (secp256k1, x-only) appears in the scripts of the member's bond.
 //
@@ -32,7 +32,7 @@ const SeedSize = 32
 var ErrSeed = errors.New("a seed is 32 random bytes")
 
 // ErrSecret reports an attempt to encode secret keys as JSON.
-var ErrSecret = errors.New("member keys are not encoded")
+var ErrSecret = errors.New("a member's secret keys must not be encoded")
 
 // Keys holds the secret keys of one member. It deliberately has no encoding.
 type Keys struct {

@@ -39,7 +39,7 @@ func TestDeriveGolden(t *testing.T) {
 		{"overlay", overlay[:], "2fe79ef8147c653456999793c98145a01a65e0a5447856204412ce6d86fcc637"},
 	} {
 		if hex.EncodeToString(r.got) != r.want {
-			t.Errorf("%s: got %x", r.name, r.got)
+			t.Errorf("%s = %x, want %s", r.name, r.got, r.want)
 		}
 	}
 }
@@ -60,7 +60,7 @@ func TestKeysDiffer(t *testing.T) {
 func TestDeriveRefusesBadSeeds(t *testing.T) {
 	for _, s := range [][]byte{nil, seed(0), seed(1)[:31], append(seed(1), 1)} {
 		if _, err := Derive(s, 0); !errors.Is(err, ErrSeed) {
-			t.Errorf("%x: got %v", s, err)
+			t.Errorf("Derive(%x): error %v, want ErrSeed", s, err)
 		}
 	}
 }
@@ -95,7 +95,7 @@ func TestKeysAreNotPrinted(t *testing.T) {
 	slog.New(slog.NewTextHandler(&log, nil)).Info("x", "keys", k, "host", &k.Host)
 	body, err := json.Marshal(k)
 	if !errors.Is(err, ErrSecret) {
-		t.Errorf("encoded as %s", body)
+		t.Errorf("the keys encode as %s, want ErrSecret", body)
 	}
 	for _, text := range append(texts, log.String()) {
 		for _, raw := range [][]byte{secret[:], k.Identity.Seed(), k.overlay[:]} {

@@ -119,7 +119,7 @@ func TestBadDealings(t *testing.T) {
 			_, err := OpenDealings(f.params, f.session, [][]byte{honest[0], dealing, honest[2]})
 			var faults *chilldkg.FaultyParticipantsError
 			if !errors.As(err, &faults) || len(faults.Faults) != 1 || faults.Faults[0].Participant != 1 {
-				t.Errorf("%s: got %v", name, err)
+				t.Errorf("OpenDealings (%s): error %v, want one fault, of participant 1", name, err)
 			}
 		}
 		if _, err := OpenDealings(f.params, f.session, [][]byte{
@@ -158,12 +158,12 @@ func TestBadShares(t *testing.T) {
 			}
 			var bad *chilldkg.BadSharesError
 			if !errors.As(err, &bad) || !slices.Equal(bad.Dealers, []int{3}) {
-				t.Fatalf("%d: got %v", id, err)
+				t.Fatalf("participant %d: error %v, want a BadSharesError about dealer 3", id, err)
 			}
 			c, err := round.Complain(f.keys[id], 3, bytes32("aux"))
 			must(t, err)
 			if guilty, err := f.params.ResolveComplaint(f.session, id, c, dealings[3]); err != nil || guilty != 3 {
-				t.Errorf("guilty is %d, %v", guilty, err)
+				t.Errorf("ResolveComplaint = %d, %v; want dealer 3", guilty, err)
 			}
 			_, gotErr := f.params.ResolveComplaint(f.session, 1, c, dealings[3])
 			if !errors.Is(gotErr, chilldkg.ErrMalformed) {
@@ -202,7 +202,7 @@ func TestFalseComplaint(t *testing.T) {
 		b, err := complaint.Make(c.key, c.session, 1, 0, c.nonce, [32]byte{})
 		must(t, err)
 		if guilty, err := f.params.ResolveComplaint(f.session, 1, b, dealings[0]); err != nil || guilty != 1 {
-			t.Errorf("%s: guilty is %d, %v", name, guilty, err)
+			t.Errorf("%s: ResolveComplaint = %d, %v; want the complainant", name, guilty, err)
 		}
 		unproved := bytes.Clone(dealings[0])
 		unproved[len(unproved)-1] ^= 1
@@ -242,12 +242,12 @@ func TestFraming(t *testing.T) {
 			_, err := round.Certify(f.keys[0], dealings[0], bytes32("aux"))
 			var bad *chilldkg.BadSharesError
 			if !errors.As(err, &bad) || !slices.Equal(bad.Dealers, []int{2}) {
-				t.Fatalf("the victim: %v", err)
+				t.Fatalf("Certify by the victim: error %v, want a BadSharesError about dealer 2", err)
 			}
 			c, err := round.Complain(f.keys[0], 2, bytes32("aux"))
 			must(t, err)
 			if guilty, err := f.params.ResolveComplaint(f.session, 0, c, dealings[2]); err != nil || guilty != 2 {
-				t.Errorf("guilty is %d, %v", guilty, err)
+				t.Errorf("ResolveComplaint = %d, %v; want dealer 2", guilty, err)
 			}
 		})
 	}
@@ -267,7 +267,7 @@ func TestUselessOwnShare(t *testing.T) {
 	dealings[2] = m.deal(t)
 	round = f.combine(t, dealings)
 	if !slices.Equal(round.UnusableShares(), []int{2}) {
-		t.Fatalf("usable shares: %v", round.keys.usable)
+		t.Fatalf("usable shares = %v, want all but that of participant 2", round.keys.usable)
 	}
 	data := round.EqInput()
 	for id, key := range f.keys {
@@ -305,12 +305,12 @@ func TestGuards(t *testing.T) {
 		want          error
 	}{
 		{"own dealing replaced", f.keys[0], dealings[1], bytes32("aux"), chilldkg.ErrOwnMessage},
-		{"foreign key", bytes32("stranger"), dealings[0], bytes32("aux"), chilldkg.ErrHostSeckey},
+		{"foreign key", bytes32("outsider"), dealings[0], bytes32("aux"), chilldkg.ErrHostSeckey},
 		{"short key", f.keys[0][1:], dealings[0], bytes32("aux"), chilldkg.ErrMalformed},
 		{"short aux", f.keys[0], dealings[0], nil, chilldkg.ErrMalformed},
 	} {
 		if _, err := round.Certify(c.key, c.own, c.aux); !errors.Is(err, c.want) {
-			t.Errorf("%s: got %v", c.name, err)
+			t.Errorf("Certify (%s): error %v, want %v", c.name, err, c.want)
 		}
 	}
 	for _, accused := range []int{-1, 0, 3} {
@@ -324,11 +324,11 @@ func TestGuards(t *testing.T) {
 	one, err := chilldkg.NewSessionParams([][]byte{hostOf(f, 0), hostOf(f, 1)}, 1)
 	must(t, err)
 	if _, err := NewParams(Ed25519, one); !errors.Is(err, chilldkg.ErrThresholdOrCount) {
-		t.Errorf("t = 1: got %v", err)
+		t.Errorf("NewParams with t = 1: error %v, want ErrThresholdOrCount", err)
 	}
 	for _, suite := range []Suite{0, 5, 255} {
 		if _, err := NewParams(suite, f.params.Hosts()); !errors.Is(err, ErrSuite) {
-			t.Errorf("suite %d: got %v", suite, err)
+			t.Errorf("NewParams with suite %d: error %v, want ErrSuite", suite, err)
 		}
 	}
 }
@@ -352,20 +352,20 @@ func TestRecovery(t *testing.T) {
 			p.Hosts().Hash() != f.params.Hosts().Hash() || out.Session != f.session {
 			t.Error("recovered without a key")
 		}
-		if _, _, err := Recover(bytes32("stranger"), data); !errors.Is(err, chilldkg.ErrHostSeckey) {
-			t.Errorf("a stranger recovers: %v", err)
+		if _, _, err := Recover(bytes32("outsider"), data); !errors.Is(err, chilldkg.ErrHostSeckey) {
+			t.Errorf("Recover by an outsider: error %v, want ErrHostSeckey", err)
 		}
 		step := max(1, len(data)/97)
 		for at := 0; at < len(data); at += step {
 			changed := bytes.Clone(data)
 			changed[at] ^= 1
 			if _, _, err := Recover(nil, changed); !errors.Is(err, chilldkg.ErrRecoveryData) {
-				t.Errorf("byte %d changed: %v", at, err)
+				t.Errorf("Recover with byte %d changed: error %v, want ErrRecoveryData", at, err)
 			}
 		}
 		for _, bad := range [][]byte{nil, data[:len(data)-1], append(bytes.Clone(data), 0), data[:headSize]} {
 			if _, _, err := Recover(nil, bad); !errors.Is(err, chilldkg.ErrRecoveryData) {
-				t.Errorf("%d bytes: %v", len(bad), err)
+				t.Errorf("Recover of %d bytes: error %v, want ErrRecoveryData", len(bad), err)
 			}
 		}
 	})

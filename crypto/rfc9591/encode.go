@@ -97,7 +97,7 @@ func ParseKey(b []byte) (*Key, error) {
 	}
 	k, err := newKey(suite, t, public)
 	if err != nil || !bytes.Equal(k.Encode(), b) {
-		return nil, malformed("key that no ceremony makes")
+		return nil, malformed("key is not canonically encoded, or FROST cannot use it")
 	}
 	return k, nil
 }

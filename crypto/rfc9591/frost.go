@@ -96,13 +96,13 @@ func (s *Share) Format(f fmt.State, _ rune) { fmt.Fprint(f, "(secret share)") }
 func (s *Share) MarshalJSON() ([]byte, error) { return nil, ErrSecret }
 
 // ErrSecret reports an attempt to encode a secret share as JSON.
-var ErrSecret = errors.New("secret shares are not encoded")
+var ErrSecret = errors.New("a secret share must not be encoded")
 
 // ErrShare reports a secret share that does not belong to the key, or that has been wiped.
-var ErrShare = errors.New("share is not one of this key")
+var ErrShare = errors.New("share does not belong to this key")
 
 // ErrNonce reports a nonce that was already used or does not belong to the session.
-var ErrNonce = errors.New("nonce was used or is not of this session")
+var ErrNonce = errors.New("nonce was used or belongs to another session")
 
 // signer returns the library's signer for a share. The caller must hold the lock library.
 func (k *Key) signer(share *Share) (*frost.Signer, error) {
@@ -153,7 +153,7 @@ func (k *Key) NewNonce(share *Share, random io.Reader) (nonce *Nonce, commitment
 		return nil, nil, fmt.Errorf("draw nonces: %w", err)
 	}
 	if bytes.Equal(seed[:32], seed[32:]) {
-		return nil, nil, errors.New("draw nonces: random is constant")
+		return nil, nil, errors.New("draw nonces: the source of randomness repeats itself")
 	}
 	library.Lock()
 	defer library.Unlock()

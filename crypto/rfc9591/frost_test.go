@@ -74,7 +74,7 @@ func TestSign(t *testing.T) {
 					append(make([]byte, suite.PublicKeySize()), sig[suite.PublicKeySize():]...)),
 			} {
 				if ok {
-					t.Errorf("%s verifies", name)
+					t.Errorf("the signature verifies with %s, want it invalid", name)
 				}
 			}
 			if suite == Ed25519 {
@@ -155,7 +155,7 @@ func TestSessionGuards(t *testing.T) {
 			"too few": {0}, "twice": {1, 1}, "negative": {-1, 0}, "beyond": {0, 3}, "too many": {0, 1, 2, 0},
 		} {
 			if _, err := key.NewSession(ids, slices.Repeat(coms[:1], len(ids)), nil); !errors.Is(err, ErrSigners) {
-				t.Errorf("%s: got %v", name, err)
+				t.Errorf("NewSession (%s): error %v, want ErrSigners", name, err)
 			}
 		}
 		size := suite.PublicKeySize()
@@ -167,7 +167,7 @@ func TestSessionGuards(t *testing.T) {
 		} {
 			_, err := key.NewSession([]int{0, 1}, [][]byte{coms[0], bad}, nil)
 			if e := new(CommitmentError); !errors.As(err, &e) || e.Index != 1 || key.CheckCommitment(bad) {
-				t.Errorf("%s: got %v", name, err)
+				t.Errorf("NewSession (%s): error %v, want a CommitmentError at index 1", name, err)
 			}
 		}
 		for name, bad := range map[string][]byte{
@@ -175,10 +175,10 @@ func TestSessionGuards(t *testing.T) {
 			"of another": sigs[0],
 		} {
 			if session.Verify(1, bad) {
-				t.Errorf("%s verifies", name)
+				t.Errorf("the signature share (%s) verifies, want it invalid", name)
 			}
 			if _, err := session.Aggregate([][]byte{sigs[0], bad}); !errors.Is(err, ErrAggregate) {
-				t.Errorf("%s: got %v", name, err)
+				t.Errorf("Aggregate (%s): error %v, want ErrAggregate", name, err)
 			}
 		}
 		if _, err := session.Aggregate(sigs[:1]); !errors.Is(err, ErrAggregate) {
@@ -207,7 +207,7 @@ func TestForeignShares(t *testing.T) {
 	wiped := shares[Ed25519][2]
 	wiped.Wipe()
 	if _, _, err := keys[Ed25519].NewNonce(wiped, random("x")); !errors.Is(err, ErrShare) {
-		t.Errorf("wiped share: %v", err)
+		t.Errorf("NewNonce with a wiped share: error %v, want ErrShare", err)
 	}
 }
 
@@ -239,10 +239,10 @@ func TestSharesStayInside(t *testing.T) {
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%x", "%d"} {
 		if out := fmt.Sprintf(verb, shares[0]); out != "(secret share)" ||
 			strings.Contains(out, fmt.Sprintf("%x", secret)) {
-			t.Errorf("%s prints %s", verb, out)
+			t.Errorf("%s prints the share as %s, want no secret", verb, out)
 		}
 		if out := fmt.Sprintf(verb, nonce); out != "(secret nonce)" {
-			t.Errorf("%s prints %s", verb, out)
+			t.Errorf("%s prints the nonce as %s, want no secret", verb, out)
 		}
 	}
 }
@@ -298,7 +298,7 @@ func TestStrictElements(t *testing.T) {
 		}
 		for _, b := range encodings {
 			if _, err := suite.element(b); err == nil {
-				t.Errorf("%v: %x is taken", suite, b)
+				t.Errorf("%v: the element %x is accepted, want an error", suite, b)
 			}
 		}
 	}

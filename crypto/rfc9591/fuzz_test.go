@@ -22,10 +22,10 @@ func FuzzElement(f *testing.F) {
 			return
 		}
 		if e, err := suite.element(b); err == nil && (!bytes.Equal(e.Encode(), b) || e.IsIdentity()) {
-			t.Errorf("%v: %x is %x", suite, b, e.Encode())
+			t.Errorf("%v: element %x re-encodes as %x, want the same bytes and no identity", suite, b, e.Encode())
 		}
 		if x, err := suite.scalar(b); err == nil && !bytes.Equal(x.Encode(), b) {
-			t.Errorf("%v: scalar %x is %x", suite, b, x.Encode())
+			t.Errorf("%v: scalar %x re-encodes as %x, want the same bytes", suite, b, x.Encode())
 		}
 	})
 }
@@ -77,8 +77,8 @@ func FuzzRecover(f *testing.F) {
 	})
 }
 
-// FuzzJudge checks that a complaint convicts its author or its accused, or nobody.
-func FuzzJudge(f *testing.F) {
+// FuzzResolveComplaint checks that a complaint convicts its author or its accused, or nobody.
+func FuzzResolveComplaint(f *testing.F) {
 	fix := newFixture(f, P256, 2, 3)
 	dealings := fix.dealAll(f)
 	f.Add(make([]byte, 105))

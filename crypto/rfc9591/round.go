@@ -33,7 +33,7 @@ func decodeDealing(
 		return nil, &chilldkg.FaultyParticipantError{Participant: id, Reason: reason}
 	}
 	if len(b) != p.DealingSize() || b[0] != byte(p.suite) {
-		return faulty("dealing is not of this suite or has a wrong length")
+		return faulty("dealing has the wrong suite or the wrong length")
 	}
 	d := &Dealing{params: p, session: session, id: id, bytes: bytes.Clone(b)}
 	r := reader{suite: p.suite, rest: d.bytes[1:]}
@@ -136,7 +136,7 @@ func Combine(dealings []*Dealing) (*Round1, error) {
 	}
 	for i, d := range dealings {
 		if d.id != i || d.session != session || d.params.suite != p.suite || d.params.hosts.Hash() != p.hosts.Hash() {
-			return nil, malformed("dealing %d is of participant %d or of another session", i, d.id)
+			return nil, malformed("dealing %d belongs to participant %d or to another session", i, d.id)
 		}
 		for k := range a.coms {
 			a.coms[k].Add(d.coms[k])

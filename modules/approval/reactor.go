@@ -58,8 +58,8 @@ type Reactor struct {
 	// reviews holds the spends that this member has seen, in ascending order of ID, until they have ended.
 	reviews []*review
 
-	// consented holds the open requests that the operator has approved in this process.
-	consented map[module.RequestID]bool
+	// operatorApproved holds the open requests that the operator has approved in this process.
+	operatorApproved map[module.RequestID]bool
 
 	// promised is the sum of review.promised.
 	promised bitcoin.Sat
@@ -100,7 +100,7 @@ type review struct {
 // NewReactor returns the policy of one member.
 func NewReactor(cfg ReactorConfig) *Reactor {
 	cfg.Limits = cfg.Limits.sorted()
-	return &Reactor{cfg: cfg, consented: make(map[module.RequestID]bool), tickets: make(map[Ticket]*review)}
+	return &Reactor{cfg: cfg, operatorApproved: make(map[module.RequestID]bool), tickets: make(map[Ticket]*review)}
 }
 
 // AddQueue makes a module's queued payouts count against the daily limit. queued returns the sum that the module has
@@ -123,7 +123,7 @@ func (r *Reactor) SetLimits(limits Limits) error {
 // Approve records the operator's approval of an open request. A member without a validator needs this approval before
 // it votes yes (V4). Limits, pauses and the validator still apply, whereas a direct vote of the operator overrides
 // them. The approval is not stored, so it is lost in a restart.
-func (r *Reactor) Approve(id module.RequestID) { r.consented[id], r.changed = true, true }
+func (r *Reactor) Approve(id module.RequestID) { r.operatorApproved[id], r.changed = true, true }
 
 // Check returns an error if the spend exceeds a limit by itself, regardless of other spends. Check changes nothing, so
 // a member can test its own request before it opens the request.
@@ -197,7 +197,7 @@ func (r *Reactor) obstacle(local module.Local, v *review) module.Wait {
 	case !r.cfg.HasValidator || q.approved:
 		return module.Wait{}
 	case q.reason != "":
-		return wait(WaitValidator, "the validator approves; it has said: %s", q.reason)
+		return wait(WaitValidator, "the validator approves; its last answer was: %s", q.reason)
 	}
 	return wait(WaitValidator, "the validator answers")
 }
@@ -220,7 +220,7 @@ func (r *Reactor) Hold(local module.Local, spend Spend) module.Wait {
 // NeedsOperator reports whether this member's vote for a request still depends on a call of [Reactor.Approve] (V4).
 // author is empty for a draft, which is a request that a module has opened.
 func (r *Reactor) NeedsOperator(id module.RequestID, author module.MemberID) bool {
-	return !r.cfg.HasValidator && author != "" && !r.consented[id]
+	return !r.cfg.HasValidator && author != "" && !r.operatorApproved[id]
 }
 
 func ownWait(local module.Local, reason, until string, args ...any) module.Wait {
@@ -265,7 +265,7 @@ func (r *Reactor) promise(v *review, yes bool) {
 // forgetEnded drops the requests that have ended. A decided spend still counts against the daily limit, as part of a
 // module's queue or of the wallet's outflow.
 func (r *Reactor) forgetEnded(view module.View) {
-	maps.DeleteFunc(r.consented, func(id module.RequestID, _ bool) bool { return !view.IsOpen(id) })
+	maps.DeleteFunc(r.operatorApproved, func(id module.RequestID, _ bool) bool { return !view.IsOpen(id) })
 	r.reviews = slices.DeleteFunc(r.reviews, func(v *review) bool {
 		if view.IsOpen(v.id) {
 			return false

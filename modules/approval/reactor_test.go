@@ -185,7 +185,7 @@ func TestEachLimitRefusesWhatExceedsIt(t *testing.T) {
 	} {
 		policy := approval.NewReactor(approval.ReactorConfig{Network: bitcoin.Regtest, Limits: c.limits})
 		if err := policy.Check(c.spend); !errors.Is(err, c.want) {
-			t.Errorf("limits %+v say of %+v: %v, want %v", c.limits, c.spend, err, c.want)
+			t.Errorf("limits %+v: Check(%+v) = %v, want %v", c.limits, c.spend, err, c.want)
 		}
 	}
 }

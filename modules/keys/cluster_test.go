@@ -497,7 +497,7 @@ func (n *node) peerUp(now protocols.Time, id module.MemberID) module.Effects {
 }
 
 func (n *node) Step(now protocols.Time, from module.MemberID, body []byte) module.Effects {
-	n.watchdog.Heard(now, from)
+	n.watchdog.NoteMessage(now, from)
 	if string(body[:1]) == ofKeys {
 		return n.handle(module.Message{From: from, Body: body[1:]})
 	}

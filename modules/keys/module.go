@@ -13,8 +13,8 @@ import (
 
 // Errors for statements and findings that the module refuses.
 var (
-	ErrStale  = errors.New("keys: it is about another ceremony or other dealings")
-	ErrSender = errors.New("keys: the sender has no such part in the ceremony")
+	ErrStale  = errors.New("keys: the operation belongs to another ceremony or to outdated dealings")
+	ErrSender = errors.New("keys: the sender may not send this step of the ceremony")
 )
 
 // Membership is what this module needs from the module that chooses the committee. *membership.Module implements it.

@@ -91,7 +91,8 @@ func TestOnlyTheFirstValidDealingsOfMembersCount(t *testing.T) {
 	good := s.dealing(0, 1)
 	s.want("a dealing by an applicant", s.apply(4, good.encode()), ErrSender)
 	s.want("another member's dealing", s.apply(2, good.encode()), module.ErrForged)
-	s.want("a stolen dealing, signed anew", s.apply(2, s.members[2].vouch(params, good).encode()), module.ErrForged)
+	stolen := s.members[2].signDealing(params, good)
+	s.want("a stolen dealing, signed anew", s.apply(2, stolen.encode()), module.ErrForged)
 
 	unsigned, otherSession, otherCeremony, noSession := good, good, good, good
 	unsigned.signature[0] ^= 1

@@ -204,7 +204,7 @@ func (s *stage) dealing(index, dealer int) statement {
 	body, err := params.Deal(dealer, hostSecret[:], shares)
 	s.want("Deal", err, nil)
 	st := statement{op: opDealing, ceremony: s.state.running.number, session: index, body: body}
-	return s.members[dealer].vouch(params, st)
+	return s.members[dealer].signDealing(params, st)
 }
 
 // badDealing returns a member's dealing with a bad share for one receiver.
@@ -275,8 +275,8 @@ func (s *stage) switchCommittee() {
 	s.state.EndEntry(s)
 }
 
-// vouch returns a dealing with the member's identity signature.
-func (m *member) vouch(params *reshare.Session, st statement) statement {
+// signDealing returns a dealing with the member's identity signature.
+func (m *member) signDealing(params *reshare.Session, st statement) statement {
 	st.signature = [64]byte(drivetest.Sign(m.id, evidence.DealingPreimage(params.Federation(), params.ID(), st.body)))
 	return st
 }
@@ -298,7 +298,7 @@ func (m *member) spoil(params *reshare.Session, st statement, dealer, victim int
 	z := e.Mul(secret).Add(k).Bytes()
 
 	st.body = slices.Concat(body, r, z[:])
-	return m.vouch(params, st)
+	return m.signDealing(params, st)
 }
 
 // evenKey returns a key pair of BIP 340: the x coordinate, and the secret of the point with an even y.

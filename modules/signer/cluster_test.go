@@ -94,7 +94,7 @@ func newCluster(tb testing.TB, members, nodes int) *cluster {
 	}
 	for _, n := range c.nodes {
 		n.committee = committeeOf(1, c.nodes[:members]...)
-		n.boot()
+		n.startProcess()
 	}
 	c.run(hop)
 	c.frames = 0
@@ -117,7 +117,7 @@ func setValidators(validator func(Validate) (Verdict, bool), nodes ...*node) {
 }
 
 // boot starts a new process from the disk.
-func (n *node) boot() {
+func (n *node) startProcess() {
 	var records []protocols.Record
 	for _, key := range slices.Sorted(maps.Keys(n.disk)) {
 		records = append(records, protocols.Record{Key: key, Value: n.disk[key]})
@@ -167,7 +167,7 @@ func (n *node) reconnect() {
 
 func (n *node) restart() {
 	n.disconnect()
-	n.boot()
+	n.startProcess()
 	n.reconnect()
 }
 

@@ -144,9 +144,9 @@ func TestValidatorSeesWhatWillBeSigned(t *testing.T) {
 	c.nodes[0].wantState(id, Signed)
 }
 
-// TestRawHashCanSpendCoins checks rule G13: a sighash that is approved as a raw message is as good as an approved PSBT,
+// TestRawHashCanSpendFunds checks rule G13: a sighash that is approved as a raw message is as good as an approved PSBT,
 // and only the kind tells the validator which of the two it is asked for.
-func TestRawHashCanSpendCoins(t *testing.T) {
+func TestRawHashCanSpendFunds(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	data, spent := keyPathPSBT(1)
 	packet := must(bitcoin.DecodePSBT(data))

@@ -378,8 +378,9 @@ func TestRequestExpiresWhileItsProposerIsOff(t *testing.T) {
 	}
 }
 
-// TestProposerIsToldOfItsLimits checks rule G6: Propose refuses at the count and at the size, until a request ends.
-func TestProposerIsToldOfItsLimits(t *testing.T) {
+// TestProposerGetsAnErrorAtItsLimits checks rule G6: Propose refuses at the count and at the size, until a request
+// ends.
+func TestProposerGetsAnErrorAtItsLimits(t *testing.T) {
 	large := Proposal{Key: "app", Payload: Payload{Kind: BIP322, Data: make([]byte, MaxPayload)}}
 	for fit, proposal := range map[int]Proposal{MaxOpen: hashProposal("a"), MaxOpenBytes / MaxPayload: large} {
 		n := newCluster(t, 2, 2).nodes[0]
@@ -633,8 +634,8 @@ func TestListReturnsEachRequestOnce(t *testing.T) {
 	}
 }
 
-// TestEveryOpenRequestSaysWhatItWaitsFor checks rule G11: the proposer names the members that have not approved.
-func TestEveryOpenRequestSaysWhatItWaitsFor(t *testing.T) {
+// TestEveryOpenRequestReportsItsWait checks rule G11: the proposer names the members that have not approved.
+func TestEveryOpenRequestReportsItsWait(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	proposer, slow := c.nodes[0], c.nodes[2]
 	setValidators(hang, c.nodes[2:]...)

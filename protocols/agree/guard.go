@@ -9,7 +9,7 @@ import (
 
 // The reasons for which a member abstains from voting. [View] reports them.
 var (
-	ErrListening = errors.New("too few members have shown yet which votes of this member they hold")
+	ErrListening = errors.New("too few members have reported which votes of this member they hold")
 	ErrOlder     = errors.New("this database lacks a vote that the member has cast; it votes again in a later slot")
 	ErrRestored  = errors.New("this database was restored; the member votes again once its next command is decided")
 	ErrCopied    = errors.New("a second process runs with the same identity; stop one process and vouch for the other")

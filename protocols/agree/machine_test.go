@@ -48,16 +48,16 @@ func TestIdleCommitteeIsSilent(t *testing.T) {
 	}
 }
 
-// TestOnlyValidProposalsArePrevoted checks rule A2: a member prevotes only when its host says yes.
+// TestOnlyValidProposalsArePrevoted checks rule A2: a member prevotes only when its host returns yes.
 func TestOnlyValidProposalsArePrevoted(t *testing.T) {
 	n := alone(t)
 	n.known = nil
 	if out := n.receive(0, proposal(0, 0, 0, entryA)); len(out.Send) > 0 || len(out.Faults) > 0 {
-		t.Errorf("while the host says NotYet: sent %v, faults %v; want neither", sentKinds(out), out.Faults)
+		t.Errorf("while the host returns NotYet: sent %v, faults %v; want neither", sentKinds(out), out.Faults)
 	}
 	n.known = []uint32{1}
 	if out := n.M.Tick(0); len(out.Send) != 3 || !protocols.MustSync(out.Persist) {
-		t.Errorf("once the host says Yes: sent %v, want three prevotes after a synchronous write", sentKinds(out))
+		t.Errorf("once the host returns Yes: sent %v, want three prevotes after a synchronous write", sentKinds(out))
 	}
 	if out := alone(t).receive(0, proposal(0, 0, 0, newEntry([]byte("invalid")))); len(out.Send) > 0 {
 		t.Errorf("for an invalid entry: sent %v, want nothing", sentKinds(out))

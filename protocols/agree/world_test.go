@@ -208,7 +208,7 @@ func machineRecords(records []protocols.Record) []protocols.Record {
 	return slices.DeleteFunc(records, func(r protocols.Record) bool { return strings.HasPrefix(r.Key, logPrefix) })
 }
 
-func (n *node) boot(records []protocols.Record) (*Machine, Effects) {
+func (n *node) startProcess(records []protocols.Record) (*Machine, Effects) {
 	n.state, n.log = state{}, nil
 	var last []byte
 	for n.Disk[logRecord(n.state.slot, nil).Key] != nil {
@@ -368,7 +368,7 @@ func newWorld(tb testing.TB, seed uint64, n int) *world {
 	}
 	w.onFault = func(by *node, f protocols.Fault) { tb.Errorf("%s reports %+v, want no fault", by.ID, f) }
 	w.Delay = func(int, int) protocols.Time { return protocols.Time(1 + w.Rand.IntN(w.maxDelay)) }
-	w.Restore = func(i int, records []protocols.Record) (*Machine, Effects) { return w.nodes[i].boot(records) }
+	w.Restore = func(i int, records []protocols.Record) (*Machine, Effects) { return w.nodes[i].startProcess(records) }
 	w.Crash = func(i int, out Effects) int { return w.nodes[i].survives(out) }
 	w.Send = func(i, to int, envelope protocols.Envelope) { w.nodes[i].send(to, envelope) }
 	w.Out = func(i int, event Event) { w.nodes[i].handle(event) }

@@ -181,11 +181,11 @@ func (f *partialForger) tamper(msg []byte) []byte {
 		f.digest = body[:32]
 	case partial:
 		const tag = "frostfed/v1/sign/psig"
-		ref, vouch, psig := body[:32], body[32:96], body[len(body)-32:]
+		ref, attestation, psig := body[:32], body[32:96], body[len(body)-32:]
 		psig[31] ^= 1
 		hash := module.Sum(tag, slices.Concat(sized(string(ids[culprit])), f.digest, ref, psig))
 		sig := must(members[culprit].sign(append([]byte(tag), hash[:]...)))
-		copy(vouch, sig[:])
+		copy(attestation, sig[:])
 	}
 	return msg
 }

@@ -73,11 +73,11 @@ func (e *Evidence) verifyEquivocation(verify protocols.Verify) (Verdict, error) 
 	if err != nil {
 		return Verdict{}, err
 	}
-	deed := fmt.Sprintf("signed two different broadcasts under the topic %+q", found.Topic)
-	return e.ceremonyVerdict(found.Sender, echo.FaultEquivocation, deed), nil
+	offence := fmt.Sprintf("signed two different broadcasts under the topic %+q", found.Topic)
+	return e.ceremonyVerdict(found.Sender, echo.FaultEquivocation, offence), nil
 }
 
-var keyGenerationDeeds = map[string]string{
+var keyGenerationOffences = map[string]string{
 	dkg.FaultDealing:   "broadcast a malformed dealing",
 	dkg.FaultShare:     "dealt a share that does not match its commitments",
 	dkg.FaultComplaint: "made a false complaint",
@@ -89,11 +89,11 @@ func (e *Evidence) verifyKeyGeneration(verify protocols.Verify) (Verdict, error)
 	if err != nil {
 		return Verdict{}, err
 	}
-	return e.ceremonyVerdict(found.Culprit, found.Kind, keyGenerationDeeds[found.Kind]), nil
+	return e.ceremonyVerdict(found.Culprit, found.Kind, keyGenerationOffences[found.Kind]), nil
 }
 
-func (e *Evidence) ceremonyVerdict(culprit module.MemberID, kind, deed string) Verdict {
-	summary := fmt.Sprintf("%s in the key generation of ceremony %d", deed, e.ceremony.Number)
+func (e *Evidence) ceremonyVerdict(culprit module.MemberID, kind, offence string) Verdict {
+	summary := fmt.Sprintf("%s in the key generation of ceremony %d", offence, e.ceremony.Number)
 	return newVerdict(e.ceremony.Federation, e.ceremony.ID(), culprit, kind, summary)
 }
 
@@ -102,8 +102,8 @@ func (e *Evidence) verifyPartialSignature(verify protocols.Verify) (Verdict, err
 	if err != nil {
 		return Verdict{}, err
 	}
-	deed := fmt.Sprintf("sent an invalid partial signature for item %d of request %x", found.Item, found.Request)
-	return e.committeeVerdict(found.Culprit, sign.FaultBadPartial, deed)
+	offence := fmt.Sprintf("sent an invalid partial signature for item %d of request %x", found.Item, found.Request)
+	return e.committeeVerdict(found.Culprit, sign.FaultBadPartial, offence)
 }
 
 func (e *Evidence) verifyDoubleVotes(verify protocols.Verify) (Verdict, error) {
@@ -114,10 +114,10 @@ func (e *Evidence) verifyDoubleVotes(verify protocols.Verify) (Verdict, error) {
 	return e.committeeVerdict(culprit, agree.FaultDoubleVotes, "signed conflicting votes in two slots of the log")
 }
 
-func (e *Evidence) committeeVerdict(culprit module.MemberID, kind, deed string) (Verdict, error) {
+func (e *Evidence) committeeVerdict(culprit module.MemberID, kind, offence string) (Verdict, error) {
 	if !e.committee.Has(culprit) {
 		return Verdict{}, errors.New("the signer is not in the committee")
 	}
-	summary := fmt.Sprintf("%s as a member of committee %d", deed, e.committee.Number)
+	summary := fmt.Sprintf("%s as a member of committee %d", offence, e.committee.Number)
 	return newVerdict(e.committee.Federation, e.committee.ID, culprit, kind, summary), nil
 }

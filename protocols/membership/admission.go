@@ -54,8 +54,8 @@ func (m *Module) isUnbonded(id module.MemberID) bool {
 	return m.escrow != nil && m.escrow.IsUnbonded(id)
 }
 
-// tellEscrow notifies the escrow that a node has a new cause for removal, or has become a former node.
-func (m *Module) tellEscrow(n *Node, isFormer bool) {
+// notifyEscrow notifies the escrow that a node has a new cause for removal, or has become a former node.
+func (m *Module) notifyEscrow(n *Node, isFormer bool) {
 	if m.escrow != nil {
 		m.escrow.Removing(n.clone(), isFormer)
 	}

@@ -76,7 +76,7 @@ type process struct {
 }
 
 func (p *process) Step(now protocols.Time, from module.MemberID, body []byte) replica.Effects {
-	p.reactor.Heard(now, from)
+	p.reactor.NoteMessage(now, from)
 	return p.Replica.Step(now, from, body)
 }
 

@@ -200,7 +200,7 @@ func (m *Module) active(id module.MemberID) *Node {
 	return m.applicants.find(id)
 }
 
-// admitted returns the member or applicant with this ID if its Node.Admission equals admission, and otherwise nil.
+// admitted returns the member or applicant with this ID if its Node.Admission equals admission, or an error.
 func (m *Module) admitted(id module.MemberID, admission uint64) (*Node, error) {
 	n := m.active(id)
 	switch {

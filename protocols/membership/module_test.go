@@ -65,7 +65,7 @@ func TestAdmissionNeedsAValidCardOfItsOwn(t *testing.T) {
 	b.wantRefusal("a member's name", admitCard(namedCard(6, "node1")), ErrNameTaken)
 	b.wantRefusal("an applicant's name", admitCard(namedCard(6, "node5")), ErrNameTaken)
 	b.wantRefusal("a forged card", admitCard(&forged), module.ErrForged)
-	b.wantRefusal("a replacement for a stranger", replace(7, 6), ErrUnknownNode)
+	b.wantRefusal("a replacement for an unknown node", replace(7, 6), ErrUnknownNode)
 	b.wantRefusal("a replacement for an applicant", replace(5, 6), ErrUnknownNode)
 	b.wantRefusal("a replacement for a departing member", replace(0, 6), ErrDeparting)
 }
@@ -91,7 +91,7 @@ func TestOnlyRemoveLeavesFewerThanFourMembers(t *testing.T) {
 	b.wantTarget(0, 3)
 	b.wantRefusal("a third removal", remove(3), ErrTooFew)
 	b.wantRefusal("a second removal of a member", remove(2), ErrDeparting)
-	b.wantRefusal("the removal of a stranger", remove(9), ErrUnknownNode)
+	b.wantRefusal("the removal of an unknown node", remove(9), ErrUnknownNode)
 }
 
 // TestWaitingMembersDepartInTurnAsOthersJoin checks rule M2: an applicant does not count until it is a member.

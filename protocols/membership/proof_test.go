@@ -122,12 +122,12 @@ func TestNodeGetsOneFalseProofVerified(t *testing.T) {
 // TestUselessProofCostsNoVerification checks rule M3: a faulty member cannot keep the others busy with valid proofs.
 func TestUselessProofCostsNoVerification(t *testing.T) {
 	b := newBench(t, 4)
-	repeated, stranger := b.proofAgainst(0).encode(), b.proofAgainst(9).encode()
+	repeated, unknown := b.proofAgainst(0).encode(), b.proofAgainst(9).encode()
 	b.apply(1, repeated)
 	b.m.verify = func(module.MemberID, []byte, []byte) bool {
 		t.Error("the module has verified a signature")
 		return true
 	}
 	b.wantError("a repeated proof", nil, func() error { return b.m.Apply(b, idOf(2), repeated) })
-	b.wantError("a proof against a stranger", nil, func() error { return b.m.Apply(b, idOf(2), stranger) })
+	b.wantError("a proof against an unknown node", nil, func() error { return b.m.Apply(b, idOf(2), unknown) })
 }

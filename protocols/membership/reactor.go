@@ -37,8 +37,8 @@ type Reactor struct {
 	owing    func() []module.MemberID
 	watchdog watchdog
 
-	// heard holds the founders from which this process has received a message. Only Waits reads it.
-	heard map[module.MemberID]bool
+	// seenFounders holds the founders from which this process has received a message. Only Waits reads it.
+	seenFounders map[module.MemberID]bool
 
 	// proofs holds the reported proofs that the log lacks, oldest first: at most one for each node and offence.
 	proofs []message
@@ -54,10 +54,12 @@ type Reactor struct {
 // NewReactor returns a reactor for the module.
 func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 	return &Reactor{
-		state:    state,
-		owing:    cfg.Owing,
-		watchdog: watchdog{timeouts: cfg.Timeouts.withDefaults(), isSynced: cfg.IsSynced, lastCommand: protocols.Never},
-		heard:    make(map[module.MemberID]bool),
+		state: state,
+		owing: cfg.Owing,
+		watchdog: watchdog{
+			timeouts: cfg.Timeouts.withDefaults(), isSynced: cfg.IsSynced, lastCommand: protocols.Never,
+		},
+		seenFounders: make(map[module.MemberID]bool),
 	}
 }
 
@@ -87,13 +89,13 @@ func proofKey(proof message) string {
 	return fmt.Sprintf("%s%s/%x", proofPrefix, proof.offence, proof.node)
 }
 
-// Heard records that an authenticated message from a node has arrived, on any protocol and by any route. Call it for
-// every such message, whatever its content, so that this member never votes to remove a node as silent while that
-// node's messages arrive (M3).
-func (r *Reactor) Heard(now protocols.Time, id module.MemberID) {
-	r.watchdog.heard(now, id)
+// NoteMessage records that an authenticated message from a node has arrived, on any protocol and by any route. Call
+// it for every such message, whatever its content, so that this member never votes to remove a node as silent while
+// that node's messages arrive (M3).
+func (r *Reactor) NoteMessage(now protocols.Time, id module.MemberID) {
+	r.watchdog.resetSilence(now, id)
 	if n := r.state.members.find(id); n != nil && n.Admission == 0 {
-		r.heard[id] = true
+		r.seenFounders[id] = true
 	}
 }
 

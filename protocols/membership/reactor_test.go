@@ -93,7 +93,7 @@ func (o *observer) command(statements [][]byte) {
 		return
 	}
 	for _, node := range o.talking {
-		o.reactor.Heard(o.now, idOf(node))
+		o.reactor.NoteMessage(o.now, idOf(node))
 	}
 	for _, statement := range statements {
 		o.apply(0, statement)
@@ -169,7 +169,7 @@ func TestOneMessageEndsASilence(t *testing.T) {
 	o.wantFindings("after four days", "node4 silent")
 
 	o.wait(minute)
-	o.reactor.Heard(o.now, idOf(4))
+	o.reactor.NoteMessage(o.now, idOf(4))
 	effects, changed, _ := o.reactor.Advance(o)
 	if !changed || !protocols.MustSync(effects.Persist) {
 		t.Fatalf("Advance after a message = %v, %t; want a change with a record that is not deferred", effects, changed)
@@ -180,7 +180,7 @@ func TestOneMessageEndsASilence(t *testing.T) {
 	for range 10 {
 		o.wait(3*day - 1)
 		o.wantFindings("with a message every three days")
-		o.reactor.Heard(o.now, idOf(4))
+		o.reactor.NoteMessage(o.now, idOf(4))
 	}
 }
 
@@ -287,7 +287,7 @@ func TestTimeOutAtFourMembersLapsesIfTheMemberReturns(t *testing.T) {
 
 		want := []string{"node3 silent"}
 		if returns {
-			o.reactor.Heard(o.now, idOf(3))
+			o.reactor.NoteMessage(o.now, idOf(3))
 			want = nil
 		}
 		o.decide(admit(4))
@@ -340,8 +340,8 @@ func TestProofThatIsTooLargeIsLeftToTheOperators(t *testing.T) {
 func TestFoundingNeverWaitsWithoutAReason(t *testing.T) {
 	o := newObserver(newFounding(t, 4))
 	o.wantWait(WaitFounders, 1, 2, 3)
-	o.reactor.Heard(o.now, idOf(1))
-	o.reactor.Heard(o.now, idOf(2))
+	o.reactor.NoteMessage(o.now, idOf(1))
+	o.reactor.NoteMessage(o.now, idOf(2))
 	o.owing = []module.MemberID{idOf(2)}
 	o.apply(1, o.proofAgainst(2).encode())
 	o.wantWait(WaitFounders, 3)

@@ -73,7 +73,7 @@ func (m *Module) remove(env module.Env, n *Node, cause Cause) {
 	}
 	n.Causes = append(n.Causes, cause)
 	isFormer := m.active(n.ID) == nil
-	m.tellEscrow(n, isFormer)
+	m.notifyEscrow(n, isFormer)
 	switch {
 	case isFormer: // the new cause can only change the refund of its bond
 	case m.IsGuest(n.ID):
@@ -119,5 +119,5 @@ func (m *Module) addFormer(n *Node, keptUntil uint32) {
 	former := &Node{ID: n.ID, Card: n.Card, Admission: n.Admission, Causes: n.Causes, keptUntil: keptUntil}
 	m.former = append(m.former, former)
 	m.former = m.former[max(0, len(m.former)-protocols.MaxMembers):]
-	m.tellEscrow(former, true)
+	m.notifyEscrow(former, true)
 }

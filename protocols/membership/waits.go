@@ -49,7 +49,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	m := r.state
 
 	if local.Committee().Number == 0 {
-		missing := m.staying().filter(func(n *Node) bool { return n.ID != local.Self() && !r.heard[n.ID] })
+		missing := m.staying().filter(func(n *Node) bool { return n.ID != local.Self() && !r.seenFounders[n.ID] })
 		add(WaitFounders, missing.ids(), "these founders connect, or the operators remove or replace them")
 	}
 	if change, ok := m.Reconfiguration(); ok {
@@ -64,7 +64,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		isReplaced := slices.ContainsFunc(inLine, func(applicant *Node) bool { return applicant.Replaces == n.ID })
 		return isReplaced && m.isInTarget(n.ID) && slices.Contains(r.owing(), n.ID)
 	})
-	add(WaitReplaced, needed.ids(), "these members take part, as their replacements are in line, or are removed")
+	add(WaitReplaced, needed.ids(), "these members take part or are removed; their replacements are queued")
 	add(WaitTooFew, r.unremovable(), "another member joins, or the operators remove or replace these members")
 	add(WaitSilent, r.quiet(), "a message arrives from these members, or they are removed")
 	add(WaitProofTooLarge, r.unprovable(), "the operators verify the evidence and remove these nodes")

@@ -135,8 +135,8 @@ func (w *watchdog) update(local module.Local, state *Module, owing []module.Memb
 	}
 }
 
-// heard resets the silence timer of a node.
-func (w *watchdog) heard(now protocols.Time, id module.MemberID) {
+// resetSilence resets the silence timer of a node.
+func (w *watchdog) resetSilence(now protocols.Time, id module.MemberID) {
 	isSilence := func(t *timer) bool { return t.reason == Silent && t.node == id }
 	if t := protocols.Find(w.timers, isSilence); t != nil {
 		t.reset(now)

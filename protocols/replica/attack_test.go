@@ -24,7 +24,7 @@ func receivers(out Effects, kind messageKind) []module.MemberID {
 }
 
 // tell gives a message to a replica and lets it act, without carrying out the effects.
-func (c *cluster) tell(r *Replica, from int, m message) Effects {
+func (c *cluster) stepWith(r *Replica, from int, m message) Effects {
 	out := r.Step(c.Now, idOf(from), encode(m))
 	out.Append(r.Tick(c.Now))
 	return out
@@ -47,9 +47,10 @@ func TestSwitchIsAnnouncedAfterAWait(t *testing.T) {
 	c.Do(blind, r.Tick(c.Now))
 
 	blobs := byteList{c.Nodes[0].M.history.blobs.content[r.follower.missing[0].finding]}
-	out := c.tell(r, 0, message{kind: msgBlobs, body: codec.Write(blobs.form)})
+	out := c.stepWith(r, 0, message{kind: msgBlobs, body: codec.Write(blobs.form)})
 	if got := receivers(out, msgExtent); r.Committee().Number != 1 || len(got) != 4 {
-		t.Errorf("in committee %d the member tells %q, want committee 1 and all peers", r.Committee().Number, got)
+		t.Errorf("in committee %d the member announces its log to %q, want committee 1 and all peers",
+			r.Committee().Number, got)
 	}
 }
 
@@ -74,7 +75,8 @@ func TestOutsidersCannotTakeAllRequests(t *testing.T) {
 		for range 16 {
 			outsider := c.addNode()
 			c.Do(absent, c.Nodes[absent].M.PeerUp(c.Now, idOf(outsider)))
-			c.Do(absent, c.tell(c.Nodes[absent].M, outsider, message{kind: msgExtent, body: codec.Write(claim.form)}))
+			extent := message{kind: msgExtent, body: codec.Write(claim.form)}
+			c.Do(absent, c.stepWith(c.Nodes[absent].M, outsider, extent))
 		}
 		if got, limit := c.waitCaughtUp(), 2*second; got > limit {
 			t.Errorf("%s: catching up took %d ms, want at most %d ms", name, got, limit)
@@ -94,8 +96,8 @@ func TestEarlyClaimCannotForceGap(t *testing.T) {
 		return from == victim && m.kind == msgSnapshotRequest || to == victim && m.kind == msgExtent
 	}
 	far := extent{first: 1 << 39, length: 1 << 40}
-	for _, liar := range []int{bad, outsider} {
-		c.Carry(liar, victim, encode(message{kind: msgExtent, body: codec.Write(far.form)}))
+	for _, faulty := range []int{bad, outsider} {
+		c.Carry(faulty, victim, encode(message{kind: msgExtent, body: codec.Write(far.form)}))
 	}
 	c.Run(snapshotPatience*minFetchTimeout + second)
 
@@ -108,8 +110,8 @@ func TestEarlyClaimCannotForceGap(t *testing.T) {
 	c.addEntries(bad, 1)
 	h, r := c.Nodes[bad].M.history, c.Nodes[victim].M
 	o := offer{slot: h.length() - 1, proof: h.proof(h.length() - 1)}
-	c.Do(victim, c.tell(r, bad, message{kind: msgSnapshot, body: codec.Write(o.form)}))
-	c.Do(victim, c.tell(r, bad, message{kind: msgBlobs, body: codec.Write(snapshot.form)}))
+	c.Do(victim, c.stepWith(r, bad, message{kind: msgSnapshot, body: codec.Write(o.form)}))
+	c.Do(victim, c.stepWith(r, bad, message{kind: msgBlobs, body: codec.Write(snapshot.form)}))
 	c.drop = nil
 	c.addEntries(1, 1)
 	c.Run(2 * snapshotPatience * minFetchTimeout)
@@ -196,7 +198,7 @@ func TestRepeatedGuestStatementOutlastsItsFirstCopy(t *testing.T) {
 	r, h := c.Nodes[member].M, c.Nodes[bad].M.history
 	relay.number = h.length()
 	r.Step(c.Now, idOf(guest), encode(relay))
-	c.tell(r, bad, c.Nodes[bad].M.server.entries(r.state.slot))
+	c.stepWith(r, bad, c.Nodes[bad].M.server.entries(r.state.slot))
 	cmd, want := r.seat.pending, Op{OpRelay, string(relay.body)}
 	if r.state.slot != h.length() || cmd == nil || !slices.Contains(cmd.Ops, want) {
 		t.Errorf("command in slot %d = %+v, want the guest's statement in slot %d", r.state.slot, cmd, h.length())
@@ -212,7 +214,7 @@ func TestStoppedNodeTakesNoEntries(t *testing.T) {
 	r.stop(ErrDiverged, new(Effects))
 	before := r.history.length()
 	c.addEntries(0, 3)
-	c.tell(r, 0, c.Nodes[0].M.server.entries(before))
+	c.stepWith(r, 0, c.Nodes[0].M.server.entries(before))
 	if got := r.history.length(); got != before {
 		t.Errorf("length of the stopped node's log = %d, want %d as before", got, before)
 	}

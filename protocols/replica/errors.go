@@ -36,8 +36,8 @@ var (
 var (
 	ErrNotMember     = errors.New("this node is not in the committee")
 	ErrExpired       = errors.New("deadline of the request has passed")
-	ErrBusy          = errors.New("too many acts are waiting for the log")
-	ErrResultUnknown = errors.New("the log may or may not show this act")
+	ErrBusy          = errors.New("too many of the operator's calls are waiting to enter the log")
+	ErrResultUnknown = errors.New("it is unknown whether the operation has entered the log")
 )
 
 // Reasons why a member casts no votes in the agreement, in addition to those of package agree (R10).

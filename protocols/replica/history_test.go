@@ -290,7 +290,7 @@ func TestFaultyPeerCannotStallSnapshot(t *testing.T) {
 		c.addEntries(bad, 1)
 	}
 	c.faulty[bad] = true
-	lies := 0
+	falseAnswers := 0
 	c.drop = func(from, to int, m message) bool {
 		if from != absent || to != bad || m.kind != msgSnapshotRequest && m.kind != msgBlobRequest {
 			return false
@@ -298,13 +298,14 @@ func TestFaultyPeerCannotStallSnapshot(t *testing.T) {
 		o, garbage := offer{slot: h.length() - 1, proof: h.proof(h.length() - 1)}, byteList{[]byte("garbage")}
 		c.Do(absent, c.Nodes[absent].M.Step(c.Now, idOf(bad), encode(message{msgSnapshot, 0, codec.Write(o.form)})))
 		c.Carry(bad, absent, encode(message{kind: msgBlobs, body: codec.Write(garbage.form)}))
-		lies++
+		falseAnswers++
 		return true
 	}
 	c.Delay = func(from, _ int) protocols.Time { return protocols.Time(10 + 20*from) } // The faulty peer is first.
 	c.start(absent)
-	if got, limit := c.waitCaughtUp(), second; got > limit || lies < 2 {
-		t.Errorf("catching up took %d ms with %d lies, want at most %d ms with at least 2", got, lies, limit)
+	if got, limit := c.waitCaughtUp(), second; got > limit || falseAnswers < 2 {
+		t.Errorf("catching up took %d ms with %d false answers, want at most %d ms with at least 2",
+			got, falseAnswers, limit)
 	}
 }
 
@@ -448,11 +449,11 @@ func TestSuccessionNeedsNewestCommittee(t *testing.T) {
 func TestOfferNeedsCertificates(t *testing.T) {
 	c := newPruningCluster(t, 4, 1)
 	c.outrun(0)
-	strangers := module.NewCommittee(c.founders.Federation, 1, protocols.Map(indexes(10, 14), idOf))
-	forged := certify(t, strangers, 99, &Entry{NextCommittee: strangers.ID})
+	outsiders := module.NewCommittee(c.founders.Federation, 1, protocols.Map(indexes(10, 14), idOf))
+	forged := certify(t, outsiders, 99, &Entry{NextCommittee: outsiders.ID})
 	for _, o := range []offer{
 		{slot: 99, proof: forged},
-		{successions: []succession{{99, forged, strangers.Members}}},
+		{successions: []succession{{99, forged, outsiders.Members}}},
 	} {
 		r, _ := c.newReplica(c.addNode(), nil)
 		for _, id := range c.founders.Members[:2] {

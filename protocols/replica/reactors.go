@@ -94,7 +94,7 @@ func (rs *reactorSet) addFinding(d *desire, name string, finding []byte) error {
 		return err
 	case err != nil:
 	case len(d.findings) == MaxFindings:
-		return fmt.Errorf("waits, because a command lists at most %d findings", MaxFindings)
+		return fmt.Errorf("it must wait, because a command lists at most %d findings", MaxFindings)
 	default:
 		d.findings = append(d.findings, d.blobs.add(encodePayload(name, finding)))
 	}

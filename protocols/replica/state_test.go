@@ -115,7 +115,7 @@ func TestApplySkipsBadOperations(t *testing.T) {
 		tooLarge = append(tooLarge, opsByAuthor{0: {openList(t, fmt.Sprint(i), 2400)}})
 	}
 	rent := openList(t, "rent", 1)
-	stranger := guestStatement{guest: "stranger", payload: encodePayload("chain", make([]byte, 8))}
+	outsider := guestStatement{guest: "outsider", payload: encodePayload("chain", make([]byte, 8))}
 	tests := []struct {
 		name   string
 		before []opsByAuthor
@@ -130,7 +130,7 @@ func TestApplySkipsBadOperations(t *testing.T) {
 		{"largest statement", nil, statementOp("chain", make([]byte, MaxStatementSize)), errChainMalformed},
 		{"oversized statement", nil, statementOp("chain", make([]byte, MaxStatementSize+1)), ErrTooLarge},
 		{"request refused by the module", nil, openOp("chain", nil), errChainMalformed},
-		{"stranger", nil, Op{Kind: OpRelay, Body: string(codec.Write(stranger.form))}, ErrNotGuest},
+		{"outsider", nil, Op{Kind: OpRelay, Body: string(codec.Write(outsider.form))}, ErrNotGuest},
 		{"same content", []opsByAuthor{{0: {rent}}}, rent, ErrAlreadyOpen},
 		{"another's request", []opsByAuthor{{1: {rent}}}, requestOp(OpWithdraw, 1), ErrNotAuthor},
 		{"too many requests", tooMany, rent, ErrOverQuota},

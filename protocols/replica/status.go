@@ -129,7 +129,7 @@ func (r *Replica) logWaits(now protocols.Time) []module.Wait {
 	}
 	switch s := r.seat; {
 	case s != nil && s.pending != nil && r.mempool[s.self].budget.When(cost(s.pending)) > now:
-		add(WaitBudget, fmt.Sprintf("this member has saved up the %d bytes that its command costs", cost(s.pending)))
+		add(WaitBudget, fmt.Sprintf("this member's rate limit allows its command of %d bytes", cost(s.pending)))
 	case s != nil && s.pending != nil:
 		add(WaitCommand, "an entry has this member's command")
 	case r.relay.sent != nil:

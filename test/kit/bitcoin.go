@@ -56,12 +56,12 @@ func FindBitcoind() (string, error) {
 var FindBtcd = sync.OnceValues(func() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return "", fmt.Errorf("needs the go command, and this a cache: %w", err)
+		return "", fmt.Errorf("needs a cache folder to build btcd in: %w", err)
 	}
 	// Packages are tested in parallel. The lock makes one process build btcd while the other processes wait.
 	unlock, err := lockedfile.MutexAt(filepath.Join(cache, "frostfed-btcd.lock")).Lock()
 	if err != nil {
-		return "", fmt.Errorf("wait for others that build btcd: %w", err)
+		return "", fmt.Errorf("wait for another process that builds btcd: %w", err)
 	}
 	defer unlock()
 	out, err := exec.Command("go", "tool", "-n", "btcd").Output()
@@ -103,7 +103,7 @@ func NewSplitBitcoind(t testing.TB, height int, args ...string) *Bitcoin {
 	b := NewBitcoind(t, append(args, fmt.Sprintf("-testactivationheight=blake2b@%d", height))...)
 	help, err := exec.Command(b.Binary, "-help-debug").Output()
 	if err != nil || !bytes.Contains(help, []byte("blake2b@")) {
-		t.Skip("this bitcoind does not know the chain that split off; Bitcoin Knots since 29.4.1 does")
+		t.Skip("this bitcoind lacks the BLAKE2b fork; Bitcoin Knots has it since 29.4.1")
 	}
 	return b
 }
@@ -219,7 +219,7 @@ func (b *Bitcoin) InStep(t testing.TB, with *Bitcoin) {
 		var here, there string
 		err := errors.Join(b.Call(ctx, &here, "getbestblockhash"), with.Call(ctx, &there, "getbestblockhash"))
 		if err == nil && here != there {
-			err = fmt.Errorf("%s and %s", here, there)
+			err = fmt.Errorf("the tips are %s and %s", here, there)
 		}
 		return err
 	})

@@ -47,15 +47,15 @@ func DependOn(files []string) error {
 	return nil
 }
 
-// look is the polling interval of Eventually.
-const look = 100 * time.Millisecond
+// pollInterval is the polling interval of Eventually.
+const pollInterval = 100 * time.Millisecond
 
 // Eventually polls holds until it returns nil, and fails the test if that takes longer than Patience.
 func Eventually(t testing.TB, what string, holds func(context.Context) error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), Patience)
 	defer cancel()
-	again := time.NewTicker(look)
+	again := time.NewTicker(pollInterval)
 	defer again.Stop()
 	var err error
 	for {
@@ -67,7 +67,7 @@ func Eventually(t testing.TB, what string, holds func(context.Context) error) {
 		select {
 		case <-again.C:
 		case <-ctx.Done():
-			t.Fatalf("waited %v in vain: %s: %v", Patience, what, err)
+			t.Fatalf("timed out after %v waiting until %s: %v", Patience, what, err)
 		}
 	}
 }

@@ -80,7 +80,7 @@ func (n *notary) Restore(snapshot []byte) error {
 	return nil
 }
 
-type clerk struct {
+type testReactor struct {
 	state      *notary
 	keys       *moduletest.Keys
 	signatures map[module.Hash][][]byte
@@ -88,30 +88,32 @@ type clerk struct {
 	lookAt     protocols.Time
 }
 
-func (c *clerk) Desired(module.Local) (statements, findings [][]byte) { return nil, [][]byte{c.seen} }
+func (c *testReactor) Desired(module.Local) (statements, findings [][]byte) {
+	return nil, [][]byte{c.seen}
+}
 
-func (c *clerk) Review(_ module.Local, p module.Proposal) error {
+func (c *testReactor) Review(_ module.Local, p module.Proposal) error {
 	if string(p.Body) == "bad" {
 		return errors.New("a bad text")
 	}
 	return module.ErrUndecided
 }
 
-func (c *clerk) Start(records []protocols.Record) error {
+func (c *testReactor) Start(records []protocols.Record) error {
 	for _, record := range records {
 		c.signatures[module.Hash([]byte(record.Key))] = [][]byte{record.Value}
 	}
 	return nil
 }
 
-func (c *clerk) Handle(_ module.Local, input module.Input) module.Effects {
+func (c *testReactor) Handle(_ module.Local, input module.Input) module.Effects {
 	if done, ok := input.(module.JobDone); ok {
 		c.seen = done.Result.([]byte)
 	}
 	return module.Effects{}
 }
 
-func (c *clerk) Advance(local module.Local) (effects module.Effects, changed bool, deadline protocols.Time) {
+func (c *testReactor) Advance(local module.Local) (effects module.Effects, changed bool, deadline protocols.Time) {
 	if local.Now() >= c.lookAt {
 		c.lookAt = protocols.Never
 		effects.Work = []protocols.Job{{ID: "look", Run: func() any { return []byte("news") }}}
@@ -119,14 +121,14 @@ func (c *clerk) Advance(local module.Local) (effects module.Effects, changed boo
 	return effects, c.state.flaw != "silent change", c.lookAt
 }
 
-func (c *clerk) address() bitcoin.Derived {
+func (c *testReactor) address() bitcoin.Derived {
 	key, _ := c.keys.Treasury()
 	root, _ := bitcoin.NewKey(bitcoin.Regtest, [33]byte(key.Public), key.ChainCode)
 	address, _ := root.Derive(bitcoin.Path{Index: 7})
 	return address
 }
 
-func (c *clerk) Signing(module.Local) (tasks []module.SigningTask) {
+func (c *testReactor) Signing(module.Local) (tasks []module.SigningTask) {
 	key, _ := c.keys.Treasury()
 	for text := range c.state.All() {
 		if id := sha256.Sum256([]byte(text)); c.signatures[id] == nil {
@@ -138,15 +140,15 @@ func (c *clerk) Signing(module.Local) (tasks []module.SigningTask) {
 	return tasks
 }
 
-func (c *clerk) Signed(_ module.Local, task module.Hash, signatures [][]byte) module.Effects {
+func (c *testReactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) module.Effects {
 	c.signatures[task] = signatures
 	return module.Effects{Persist: []protocols.Record{{Key: string(task[:]), Value: signatures[0]}}}
 }
 
-func (c *clerk) Signatures(task module.Hash) [][]byte { return c.signatures[task] }
+func (c *testReactor) Signatures(task module.Hash) [][]byte { return c.signatures[task] }
 
-// hasSigned reports whether the clerk has a valid signature of a text under the current key.
-func (c *clerk) hasSigned(text string) bool {
+// hasSigned reports whether the testReactor has a valid signature of a text under the current key.
+func (c *testReactor) hasSigned(text string) bool {
 	id, output := sha256.Sum256([]byte(text)), c.address().OutputKey
 	if c.signatures[id] == nil {
 		return false
@@ -156,10 +158,10 @@ func (c *clerk) hasSigned(text string) bool {
 	return signature.Verify(id[:], key)
 }
 
-func newCluster(t testing.TB, cfg moduletest.Config, flaw string) *moduletest.Cluster[*clerk] {
-	return moduletest.New(t, cfg, func(base *moduletest.Base) (*clerk, []module.Instance) {
+func newCluster(t testing.TB, cfg moduletest.Config, flaw string) *moduletest.Cluster[*testReactor] {
+	return moduletest.New(t, cfg, func(base *moduletest.Base) (*testReactor, []module.Instance) {
 		texts := blobmap.New(func(v []byte) []byte { return v }, func(v []byte) ([]byte, error) { return v, nil })
-		c := &clerk{
+		c := &testReactor{
 			state: &notary{Map: texts, flaw: flaw}, keys: base.Keys,
 			signatures: make(map[module.Hash][][]byte), lookAt: moduletest.Hour,
 		}

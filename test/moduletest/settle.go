@@ -107,7 +107,7 @@ func (m *Member[T]) advance() bool {
 	for _, watchdog := range reactors[*membership.Reactor](p.state) {
 		for _, peer := range m.cluster.Running() {
 			if !peer.Muted {
-				watchdog.Heard(m.clock(), peer.ID)
+				watchdog.NoteMessage(m.clock(), peer.ID)
 			}
 		}
 	}

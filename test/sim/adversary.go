@@ -38,8 +38,8 @@ type Tactic struct {
 	// propose changes the commands of an entry that the node proposes as the leader.
 	propose func(a *agent, commands []command) []command
 
-	// swallows reports whether the node drops a frame of the overlay.
-	swallows func(frame []byte) bool
+	// dropsFrame reports whether the node drops a frame of the overlay.
+	dropsFrame func(frame []byte) bool
 
 	// send sees each message of the node last, and may change, delay or drop it.
 	send func(a *agent, m *message)
@@ -58,7 +58,7 @@ type message struct {
 	delay    Time
 }
 
-// An agent is the adversary's mind in one faulty node. It may know all that the world knows, but it signs only with
+// An agent controls one faulty node for the adversary. It may read the whole world's state, but it signs only with
 // the keys of its node. It outlives the node's processes, so it never contradicts itself by accident.
 type agent struct {
 	world   *World
@@ -75,23 +75,23 @@ type agent struct {
 	// proposals holds what the agent has made of each proposal of its Core. A nil entry was not proposed at all.
 	proposals map[round][]byte
 
-	// heard holds messages of other nodes, firstCommands the oldest version of each of their commands, and relays the
-	// statements of guests.
-	heard         []peers.Received
+	// received holds messages of other nodes, firstCommands the oldest version of each of their commands, and relays
+	// the statements of guests.
+	received      []peers.Received
 	firstCommands map[commandName]command
 	relays        []replica.Op
 
-	// digests holds what the node has said in READY about each lot of signatures.
+	// digests holds the digest in the node's READY for each batch of signatures.
 	digests map[string][]byte
 
-	// speakAt is when the agent will send what it is holding back.
-	speakAt Time
+	// sendAt is when the agent will send what it is holding back.
+	sendAt Time
 
 	// moves counts the planned moves. Only the newest plan holds.
 	moves int
 
-	// pins and ambushes count the pins that the mempool has accepted, and the outdated attempts that were mined.
-	pins, ambushes int
+	// pins and outdatedMined count the pins that the mempool has accepted, and the outdated attempts that were mined.
+	pins, outdatedMined int
 
 	// chances counts the calls of takesChance since a client last asked for a payout.
 	chances int
@@ -160,14 +160,14 @@ func (a *agent) move() {
 	}
 }
 
-// overhear remembers a message of another node.
-func (a *agent) overhear(m peers.Received) {
+// remember keeps a message of another node for later replay.
+func (a *agent) remember(m peers.Received) {
 	const memory = 2000
 	m.Body = bytes.Clone(m.Body)
-	if len(a.heard) < memory {
-		a.heard = append(a.heard, m)
+	if len(a.received) < memory {
+		a.received = append(a.received, m)
 	} else {
-		a.heard[a.world.random.IntN(memory)] = m
+		a.received[a.world.random.IntN(memory)] = m
 	}
 	if cmd, committee, ok := parseCommand(m.Protocol, m.Body); ok {
 		name := commandName{committee, cmd.Author, cmd.Seq}
@@ -232,9 +232,9 @@ func (a *agent) transmit(m message) {
 	})
 }
 
-func (a *agent) swallows(frame protocols.Envelope) bool {
+func (a *agent) dropsFrame(frame protocols.Envelope) bool {
 	return frame.Protocol == protocols.Overlay && slices.ContainsFunc(a.tactics, func(t Tactic) bool {
-		return t.swallows != nil && t.swallows(frame.Body)
+		return t.dropsFrame != nil && t.dropsFrame(frame.Body)
 	})
 }
 
@@ -306,8 +306,9 @@ func (a *agent) sendRelay(to *Node) {
 	}
 }
 
-// speak sends each member a command with the next sequence number. The command includes the Core's pending operations.
-func (a *agent) speak() {
+// sendNextCommand sends each member a command with the next sequence number. The command includes the Core's pending
+// operations.
+func (a *agent) sendNextCommand() {
 	if a.node.process == nil {
 		return
 	}

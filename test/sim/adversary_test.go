@@ -44,7 +44,7 @@ func TestWorkGoesOnUnderAllPatientTactics(t *testing.T) {
 // take turns, although the faulty member leaves the others out and always has a large command itself.
 func TestBusyFaultyMemberDelaysNoCommand(t *testing.T) {
 	w := found(t, Config{Founders: 4})
-	w.Corrupt(w.Nodes[0], Crowd, KeepBusy, Censor)
+	w.Corrupt(w.Nodes[0], FillEntries, KeepBusy, Censor)
 	w.Run(Second)
 	for _, n := range w.Nodes[1:] {
 		w.Post(n, 1<<20)
@@ -93,7 +93,7 @@ func TestEachTacticHasItsEffect(t *testing.T) {
 		tactics   []Tactic
 		hasEffect func(*World, []replica.Skipped) bool
 	}{
-		{[]Tactic{Babble, Censor}, func(w *World, events []replica.Skipped) bool {
+		{[]Tactic{AddRandomOps, Censor}, func(w *World, events []replica.Skipped) bool {
 			proposals := slices.Collect(maps.Values(w.Nodes[0].agent.proposals))
 			isRewritten := func(e entry) bool {
 				return slices.ContainsFunc(proposals, func(raw []byte) bool { return bytes.Equal(raw, e.encode()) })
@@ -108,7 +108,7 @@ func TestEachTacticHasItsEffect(t *testing.T) {
 		{[]Tactic{ClaimFarSlots}, func(w *World, _ []replica.Skipped) bool {
 			return w.Nodes[1].waitsFor(replica.WaitEntries, replica.WaitSnapshot)
 		}},
-		{[]Tactic{Solicit, FlipVotes}, func(w *World, _ []replica.Skipped) bool {
+		{[]Tactic{SeekFewApprovals, FlipVotes}, func(w *World, _ []replica.Skipped) bool {
 			hasState := func(state signer.State) bool {
 				return slices.ContainsFunc(w.signings, func(s *Signing) bool { return s.State == state })
 			}
@@ -226,11 +226,11 @@ func TestFaultyApplicantsDelayAnHonestApplicantByHours(t *testing.T) {
 	}
 }
 
-// TestHoardedBlobComesFromOtherVoters checks rules R5 and R9: a member that has not seen a decided finding fetches it,
+// TestWithheldBlobComesFromOtherVoters checks rules R5 and R9: a member that has not seen a decided finding fetches it,
 // although the first voter serves nothing.
-func TestHoardedBlobComesFromOtherVoters(t *testing.T) {
+func TestWithheldBlobComesFromOtherVoters(t *testing.T) {
 	w := found(t, Config{Founders: 4})
-	w.Corrupt(w.Nodes[0], Hoard)
+	w.Corrupt(w.Nodes[0], WithholdBlobs)
 	w.Publish(100_000, Minute)
 	w.Settle()
 	if !slices.ContainsFunc(w.Nodes, func(n *Node) bool { return n.newsSeen == 0 }) {

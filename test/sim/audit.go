@@ -110,8 +110,8 @@ func (a *audit) record(event module.Event) {
 // addKey derives the addresses of a new key. The UTXOs of all older keys must now be swept (L4).
 func (a *audit) addKey(key keys.Key) {
 	a.keys = append(a.keys, must(bitcoin.NewKey(bitcoin.Regtest, [33]byte(key.Public), key.ChainCode)))
-	for _, coin := range a.unspent(treasury.Name) {
-		a.requireSweep(coin.OutPoint, coin.Value)
+	for _, utxo := range a.unspent(treasury.Name) {
+		a.requireSweep(utxo.OutPoint, utxo.Value)
 	}
 	for index := range uint32(treasury.ChangeAddresses + 1) {
 		a.derive(len(a.keys)-1, bitcoin.Path{Branch: bitcoin.Change, Index: index})
@@ -132,18 +132,18 @@ func (a *audit) derive(key int, path bitcoin.Path) []byte {
 }
 
 // unspent returns an account's UTXOs in the best chain, without dust.
-func (a *audit) unspent(account string) (coins []market.TXO) {
+func (a *audit) unspent(account string) (utxos []market.TXO) {
 	for _, address := range a.ours {
 		if address.account == account {
-			coins = append(coins, a.coins(address.script)...)
+			utxos = append(utxos, a.outputsTo(address.script)...)
 		}
 	}
-	return filter(coins, func(coin market.TXO) bool { return coin.SpentAt == 0 && coin.Value >= chain.DustLimit })
+	return filter(utxos, func(utxo market.TXO) bool { return utxo.SpentAt == 0 && utxo.Value >= chain.DustLimit })
 }
 
 func (a *audit) requireSweep(outpoint wire.OutPoint, value bitcoin.Sat) {
 	if value >= worthSweeping {
-		what := fmt.Sprintf("the coin %v has left its older key (L4)", outpoint)
+		what := fmt.Sprintf("the UTXO %v has left its older key (L4)", outpoint)
 		a.require(what, paymentLimit, func() bool { return !a.isUnspent(outpoint) })
 	}
 }
@@ -154,7 +154,7 @@ func (a *audit) checkMined(tx *wire.MsgTx, id chainhash.Hash) {
 		if to, ok := a.scripts[string(out.PkScript)]; ok && to.account == treasury.Name && to.key < len(a.keys)-1 {
 			a.requireSweep(outPoint(id, i), bitcoin.Sat(out.Value))
 		}
-		if a.clients.rows[string(out.PkScript)] != nil && len(a.coins(out.PkScript)) > 1 {
+		if a.clients.rows[string(out.PkScript)] != nil && len(a.outputsTo(out.PkScript)) > 1 {
 			a.world.failf("S3: transaction %v pays a row for the second time", id)
 		}
 	}
@@ -218,8 +218,8 @@ func (a *audit) checkState(n *Node) {
 	}
 	for _, account := range []string{treasury.Name, hub.Name} {
 		var balance bitcoin.Sat
-		for _, coin := range a.unspent(account) {
-			balance += coin.Value
+		for _, utxo := range a.unspent(account) {
+			balance += utxo.Value
 		}
 		if a.booked[account] != balance {
 			w.failf("the ledger of %s adds up to %v, and the chain holds %v", account, a.booked[account], balance)

@@ -24,7 +24,7 @@ const (
 var (
 	errNoNotice = errors.New("not a notice")
 	errNotNext  = errors.New("not the next item")
-	errDisliked = errors.New("this policy dislikes the notice")
+	errPolicy   = errors.New("this policy refuses the notice")
 )
 
 // A board is an application's module that uses all that the log offers. Its requests are notices, which the members'
@@ -117,7 +117,7 @@ func (r boardReactor) Desired(module.Local) (statements, findings [][]byte) {
 
 func (r boardReactor) Review(_ module.Local, request module.Proposal) error {
 	if !r.node.approves(request.Body) {
-		return errDisliked
+		return errPolicy
 	}
 	return nil
 }

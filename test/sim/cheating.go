@@ -137,19 +137,19 @@ func (a *agent) ceremony() evidence.Ceremony {
 	return evidence.Ceremony{Federation: w.Charter.ID(), Number: w.ledger.ceremony.Number, Participants: participants}
 }
 
-// SignBadly vouches for wrong partial signatures.
+// SignBadly attests to wrong partial signatures.
 var SignBadly = Tactic{Name: "sign badly", send: func(a *agent, m *message) {
 	s, ok := parseSigning(m.protocol, m.body)
 	switch {
 	case ok && s.kind == wiretap.Ready:
-		a.digests[string(s.lot)] = bytes.Clone(s.rest[:32])
+		a.digests[string(s.batch)] = bytes.Clone(s.rest[:32])
 	case ok && s.kind == wiretap.PSig:
 		m.body = bytes.Clone(m.body)
 		s, _ = parseSigning(m.protocol, m.body)
-		ref, vouch, partials := s.rest[:32], s.rest[32:96], s.rest[99:]
+		ref, attestation, partials := s.rest[:32], s.rest[32:96], s.rest[99:]
 		partials[16] ^= 1
-		signature := a.sign(vouchPreimage(a.node.ID, a.digests[string(s.lot)], ref, partials))
-		copy(vouch, signature[:])
+		signature := a.sign(attestationPreimage(a.node.ID, a.digests[string(s.batch)], ref, partials))
+		copy(attestation, signature[:])
 	}
 }}
 

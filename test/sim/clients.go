@@ -84,7 +84,7 @@ type row struct {
 
 // IsPaid reports whether the best chain pays every row.
 func (p *Payout) IsPaid() bool {
-	isUnpaid := func(payee bitcoin.Payee) bool { return len(p.clients.coins(payee.Script)) == 0 }
+	isUnpaid := func(payee bitcoin.Payee) bool { return len(p.clients.outputsTo(payee.Script)) == 0 }
 	return !slices.ContainsFunc(p.payees, isUnpaid)
 }
 
@@ -108,7 +108,7 @@ func (w *World) addressOf(key int) []byte {
 // Deposit makes a third party pay to a script. The next block includes the payment.
 func (w *World) Deposit(script []byte, amount bitcoin.Sat) wire.OutPoint {
 	outpoint := w.Market().Pay(script, amount)
-	w.logf("a stranger pays %v in %v", amount, outpoint)
+	w.logf("a third party pays %v in %v", amount, outpoint)
 	w.economy.require(fmt.Sprintf("the deposit %v is in a block", outpoint), 1, func() bool {
 		return !w.Market().InMempool(outpoint.Hash)
 	})
@@ -155,14 +155,14 @@ func (n *Node) try(act func() (replica.Ticket, error)) {
 
 // Pay asks for a list of rows with one amount, which every honest validator approves. The treasury must cover it.
 func (w *World) Pay(rows int, amount bitcoin.Sat) *Payout {
-	return w.economy.clients.demand(w.economy.clients.newPayout(rows, amount, everybody))
+	return w.economy.clients.requirePayout(w.economy.clients.newPayout(rows, amount, everybody))
 }
 
 // PayByPSBT asks for a PSBT with one payee and a generous fee, which every honest validator approves.
 func (w *World) PayByPSBT(amount bitcoin.Sat) *Payout {
 	p := w.economy.clients.newPayout(1, amount, everybody)
 	p.isPSBT = true
-	return w.economy.clients.demand(p)
+	return w.economy.clients.requirePayout(p)
 }
 
 func (c *clients) newPayout(rows int, amount bitcoin.Sat, approvers byte) *Payout {
@@ -181,8 +181,8 @@ func (p *Payout) list() bitcoin.PayoutList {
 	return must(bitcoin.NewPayoutList(bitcoin.Regtest, p.Reference, p.payees))
 }
 
-// demand requests a payout, and sets its deadline (L2). A PSBT ends unpaid if its input is double-spent.
-func (c *clients) demand(p *Payout) *Payout {
+// requirePayout requests a payout, and sets its deadline (L2). A PSBT ends unpaid if its input is double-spent.
+func (c *clients) requirePayout(p *Payout) *Payout {
 	c.world.logf("a client wants %q with %d rows (PSBT: %v)", p.Reference, len(p.payees), p.isPSBT)
 	c.require(fmt.Sprintf("%q is paid (L2)", p.Reference), paymentLimit, func() bool {
 		return p.IsPaid() || p.isDropped || p.isPSBT && p.State == treasury.Cancelled
@@ -190,12 +190,12 @@ func (c *clients) demand(p *Payout) *Payout {
 	for _, n := range filter(c.world.Nodes, func(n *Node) bool { return !n.IsHonest() }) {
 		n.agent.chances = 0
 	}
-	p.pursue()
+	p.submit()
 	return p
 }
 
-// pursue asks a member for the payout, unless the log has accepted it or a recent request is open.
-func (p *Payout) pursue() {
+// submit asks a member for the payout, unless the log has accepted it or a recent request is open.
+func (p *Payout) submit() {
 	w := p.clients.world
 	if p.approvers != everybody || p.State != 0 && p.State != treasury.Expired {
 		return
@@ -220,19 +220,19 @@ func (p *Payout) request(n *Node) []byte {
 		return must(treasury.PayoutRequest(p.list(), 0, nil))
 	}
 	c, payee := p.clients, p.payees[0]
-	coins := n.Core.Bitcoin.Wallet.Spendable(treasury.Name)
+	utxos := n.Core.Bitcoin.Wallet.Spendable(treasury.Name)
 	fee := feeFor(min(4*c.market.Fees().Estimate, chain.DefaultFeeMax), 150)
-	coin := protocols.Find(coins, func(coin chain.Output) bool { return coin.Value > 2*(payee.Amount+fee) })
-	if coin.Value == 0 {
+	utxo := protocols.Find(utxos, func(utxo chain.Output) bool { return utxo.Value > 2*(payee.Amount+fee) })
+	if utxo.Value == 0 {
 		return nil // The log refuses this, and the client asks again.
 	}
 	change := c.audit.derive(len(c.audit.keys)-1, bitcoin.Path{Branch: bitcoin.Change, Index: treasury.ChangeAddresses})
-	return psbtRequest(p.Reference, coin.OutPoint,
-		market.Output(payee.Script, payee.Amount), market.Output(change, coin.Value-payee.Amount-fee))
+	return psbtRequest(p.Reference, utxo.OutPoint,
+		market.Output(payee.Script, payee.Amount), market.Output(change, utxo.Value-payee.Amount-fee))
 }
 
-func psbtRequest(reference string, coin wire.OutPoint, outputs ...*wire.TxOut) []byte {
-	input := &wire.TxIn{PreviousOutPoint: coin, Sequence: wallet.Sequence}
+func psbtRequest(reference string, utxo wire.OutPoint, outputs ...*wire.TxOut) []byte {
+	input := &wire.TxIn{PreviousOutPoint: utxo, Sequence: wallet.Sequence}
 	packet := must(psbt.NewFromUnsignedTx(&wire.MsgTx{Version: 3, TxIn: []*wire.TxIn{input}, TxOut: outputs}))
 	var raw bytes.Buffer
 	_ = packet.Serialize(&raw) // A buffer takes everything.
@@ -283,7 +283,7 @@ func (c *clients) wasPaused(n *Node, entry int) bool {
 // deposit is final, which the state cannot see.
 func (c *clients) tend() {
 	for _, p := range c.payouts {
-		p.pursue()
+		p.submit()
 	}
 	for _, p := range c.audit.payments {
 		last := c.abandoning[p]

@@ -33,8 +33,8 @@ const (
 	renewalAge = 120
 	lockTime   = 400
 
-	// foresight is the number of blocks for which the adversary knows the fees in advance.
-	foresight = 8
+	// feeLookahead is the number of blocks for which the adversary knows the fees in advance.
+	feeLookahead = 8
 )
 
 // Money describes the Bitcoin side of a world. The zero value is a treasury in a steady market.
@@ -65,18 +65,18 @@ type economy struct {
 	jam    bitcoin.SatPerKWU
 
 	// txs holds every transaction that a block has ever held, and paidTo their outputs by script.
-	txs    map[chainhash.Hash]*sighting
+	txs    map[chainhash.Hash]*minedTx
 	paidTo map[string][]wire.OutPoint
 
-	duties  duties
-	audit   audit
-	clients clients
-	escrow  *escrow     // nil without bonds
-	pool    *miningPool // nil without a pool
+	requirements requirements
+	audit        audit
+	clients      clients
+	escrow       *escrow     // nil without bonds
+	pool         *miningPool // nil without a pool
 }
 
-// A sighting is a transaction that has been in a block.
-type sighting struct {
+// A minedTx is a transaction that has been in a block.
+type minedTx struct {
 	tx *wire.MsgTx
 
 	// deepest is the greatest depth that it has had before its last reorganisation.
@@ -87,7 +87,7 @@ func newEconomy(w *World, cfg Money) *economy {
 	e := &economy{
 		Money: cfg, world: w,
 		market: market.New(market.Config{VerifyScripts: hasRealCurve}),
-		txs:    make(map[chainhash.Hash]*sighting), paidTo: make(map[string][]wire.OutPoint),
+		txs:    make(map[chainhash.Hash]*minedTx), paidTo: make(map[string][]wire.OutPoint),
 	}
 	e.audit, e.clients, e.fees = newAudit(e), newClients(e), e.market.Fees()
 	if cfg.SpikeInterval > 0 {
@@ -179,7 +179,7 @@ func (n *Node) wake() {
 func (e *economy) tick() {
 	w := e.world
 	w.After(blockInterval, e.tick)
-	if w.isStopped || !e.checkDuties() {
+	if w.isStopped || !e.checkRequirements() {
 		return
 	}
 	e.clients.tend()
@@ -200,7 +200,7 @@ func (w *World) Mine(blocks int) {
 		e.mine(market.Template{})
 	}
 	e.announce(blocks)
-	e.duties.disturbedAt = w.Now()
+	e.requirements.disturbedAt = w.Now()
 }
 
 // mine adds a block, after the keeper and the adversary have had their turns.
@@ -251,7 +251,7 @@ func (w *World) Reorg(depth int, txs ...*wire.MsgTx) bool {
 		e.scan(e.market.BlockAt(height))
 	}
 	e.announce(1)
-	e.duties.restart()
+	e.requirements.restart()
 	return true
 }
 
@@ -260,7 +260,7 @@ func (e *economy) scan(block *wire.MsgBlock) {
 	for _, tx := range block.Transactions {
 		id := tx.TxHash()
 		if e.txs[id] == nil {
-			e.txs[id] = &sighting{tx: tx}
+			e.txs[id] = &minedTx{tx: tx}
 			for i, out := range tx.TxOut {
 				e.paidTo[string(out.PkScript)] = append(e.paidTo[string(out.PkScript)], outPoint(id, i))
 			}
@@ -285,7 +285,7 @@ func (e *economy) announce(blocks int) {
 // moveFees sets the fees for the next block.
 func (e *economy) moveFees() {
 	if e.forecast != nil {
-		for len(e.upcoming) <= foresight {
+		for len(e.upcoming) <= feeLookahead {
 			e.upcoming = append(e.upcoming, e.forecast.Next())
 		}
 		e.fees, e.upcoming = e.upcoming[0], e.upcoming[1:]
@@ -301,7 +301,7 @@ func (w *World) FailBitcoinNode(n *Node, d Time) {
 	failure := pick(w, []*bool{&n.Bitcoin.Down, &n.Bitcoin.Syncing})
 	*failure = true
 	n.wake()
-	w.economy.duties.disturbedAt = max(w.economy.duties.disturbedAt, w.Now()+d)
+	w.economy.requirements.disturbedAt = max(w.economy.requirements.disturbedAt, w.Now()+d)
 	w.After(d, func() {
 		*failure = false
 		n.wake()
@@ -324,37 +324,37 @@ func (w *World) Mislead(n *Node, d Time) {
 	})
 }
 
-// coins returns the outputs of the best chain that pay a script, spent or not.
-func (e *economy) coins(script []byte) (coins []market.TXO) {
+// outputsTo returns the outputs of the best chain that pay a script, spent or not.
+func (e *economy) outputsTo(script []byte) (outputs []market.TXO) {
 	for _, outpoint := range e.paidTo[string(script)] {
-		if coin, ok := e.market.TXO(outpoint); ok {
-			coins = append(coins, coin)
+		if output, ok := e.market.TXO(outpoint); ok {
+			outputs = append(outputs, output)
 		}
 	}
-	return coins
+	return outputs
 }
 
 // received returns what the best chain has paid to a script.
 func (e *economy) received(script []byte) (sum bitcoin.Sat) {
-	for _, coin := range e.coins(script) {
-		sum += coin.Value
+	for _, utxo := range e.outputsTo(script) {
+		sum += utxo.Value
 	}
 	return sum
 }
 
 func (e *economy) isUnspent(outpoint wire.OutPoint) bool {
-	coin, ok := e.market.TXO(outpoint)
-	return ok && coin.SpentAt == 0
+	utxo, ok := e.market.TXO(outpoint)
+	return ok && utxo.SpentAt == 0
 }
 
 // conflictDepth returns the depth of the deepest transaction that keeps a spender from spending an output, because it
 // spends that output or an input of one of its ancestors. It returns 0 if there is none.
 func (e *economy) conflictDepth(outpoint wire.OutPoint, spender chainhash.Hash) (depth int) {
-	if coin, ok := e.market.TXO(outpoint); ok {
-		if coin.SpentBy == spender {
+	if utxo, ok := e.market.TXO(outpoint); ok {
+		if utxo.SpentBy == spender {
 			return 0
 		}
-		return e.market.Depth(coin.SpentBy)
+		return e.market.Depth(utxo.SpentBy)
 	}
 	if parent := e.txs[outpoint.Hash]; parent != nil {
 		for _, in := range parent.tx.TxIn {

@@ -71,7 +71,7 @@ func (w *World) checkGoal(g *goal) {
 	case calm < g.limit:
 		w.After(g.limit-calm, func() { w.checkGoal(g) })
 	default:
-		w.failf("liveness: after %v of calm, it is still not so that %s", duration(calm), g.what)
+		w.failf("liveness: after %v of calm, still waiting until %s", duration(calm), g.what)
 	}
 }
 

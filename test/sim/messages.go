@@ -251,9 +251,9 @@ func (b broadcast) preimage(ceremony module.Hash, sender module.MemberID) []byte
 
 // A signingMessage is a message of package sign. Its slices point into the message.
 type signingMessage struct {
-	kind uint8
-	lot  []byte // the request and its first item
-	rest []byte
+	kind  uint8
+	batch []byte // the request and its first item
+	rest  []byte
 }
 
 // committeeSize is the number of bytes that name the committee before each message of package sign.
@@ -262,14 +262,14 @@ const committeeSize = 4
 func parseSigning(p protocols.Protocol, raw []byte) (s signingMessage, ok bool) {
 	ok = p == protocols.Sign && len(raw) > committeeSize && codec.Read(raw[committeeSize:], func(c *codec.Codec) {
 		codec.Int(c, 1, &s.kind)
-		c.Next(32+4, &s.lot)
+		c.Next(32+4, &s.batch)
 		c.Rest(&s.rest)
 	})
 	return s, ok
 }
 
-// vouchPreimage returns what a signer signs to vouch for its partial signatures.
-func vouchPreimage(signer module.MemberID, digest, ref, partials []byte) []byte {
+// attestationPreimage returns what a signer signs to attest to its partial signatures.
+func attestationPreimage(signer module.MemberID, digest, ref, partials []byte) []byte {
 	const tag = "frostfed/v1/sign/psig"
 	hash := memberkey.Hash(tag, named(string(signer)), digest, ref, partials)
 	return append([]byte(tag), hash[:]...)

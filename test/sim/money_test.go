@@ -42,9 +42,9 @@ func wantSwept(t *testing.T, w *World) {
 	t.Helper()
 	w.Settle()
 	audit := &w.economy.audit
-	for _, coin := range audit.unspent(treasury.Name) {
-		if key := audit.scripts[string(coin.Script)].key; key < len(audit.keys)-1 && coin.Value >= worthSweeping {
-			t.Errorf("%v lie at key %d of %d, want them at the newest", coin.Value, key+1, len(audit.keys))
+	for _, utxo := range audit.unspent(treasury.Name) {
+		if key := audit.scripts[string(utxo.Script)].key; key < len(audit.keys)-1 && utxo.Value >= worthSweeping {
+			t.Errorf("%v are at key %d of %d, want them at the newest", utxo.Value, key+1, len(audit.keys))
 		}
 	}
 }
@@ -66,9 +66,9 @@ func TestBankedSignaturesHoldUpNoTransitionAndPayNothingTwice(t *testing.T) {
 	w.Corrupt(faulty, BankSignatures, WithholdSignatures)
 	joiner := w.Join(nil)
 	var payouts []*Payout
-	for faulty.agent.ambushes < 2 {
+	for faulty.agent.outdatedMined < 2 {
 		if len(payouts) == 10 {
-			t.Fatalf("%d outdated attempts were mined in ten jams, want the attack to work", faulty.agent.ambushes)
+			t.Fatalf("%d outdated attempts were mined in ten jams, want the attack to work", faulty.agent.outdatedMined)
 		}
 		w.Jam(8, bitcoin.PerVByte(50))
 		payouts = append(payouts, w.Pay(3, BTC/10))
@@ -144,9 +144,9 @@ func TestAbsurdOperationsHaltNeitherTheLogNorAPayout(t *testing.T) {
 	w.Settle()
 }
 
-// TestCoinsSurviveALiarAndALeaverWhoSwitchesOff checks that the next committee can spend from the first key, also what
-// is paid to that key long afterwards, although the faulty member never signs.
-func TestCoinsSurviveALiarAndALeaverWhoSwitchesOff(t *testing.T) {
+// TestFundsSurviveAFaultyMemberAndALeaverThatSwitchesOff checks that the next committee can spend from the first key,
+// also what is paid to that key long afterwards, although the faulty member never signs.
+func TestFundsSurviveAFaultyMemberAndALeaverThatSwitchesOff(t *testing.T) {
 	w := funded(t, Config{Founders: 4}, Money{})
 	w.Corrupt(w.Nodes[0], WithholdSignatures, BankSignatures)
 	leaver := w.Nodes[1]
@@ -169,7 +169,7 @@ func TestSlowAnswersDelayNoPayoutAndFineNobody(t *testing.T) {
 	tuning.Heartbeat = Minute
 	w := funded(t, Config{Founders: 5, Tuning: tuning}, Money{Bonds: true})
 	victim := w.Nodes[1]
-	w.Corrupt(w.Nodes[0], Dawdle, ClaimFarSlots, Hoard, WithholdSignatures)
+	w.Corrupt(w.Nodes[0], AnswerLate, ClaimFarSlots, WithholdBlobs, WithholdSignatures)
 	victim.Stop()
 	payout := w.Pay(1, BTC)
 	w.Mine(10)
@@ -276,7 +276,7 @@ func TestKeeperPaysTheMinersWheneverAllMembersDie(t *testing.T) {
 			w.Settle()
 			w.Mine(chain.FinalDepth / 2)
 			w.Until(name, Hour, func() bool { return isReached(w) })
-			w.Perish()
+			w.StopForEver()
 		})
 	}
 }
@@ -340,9 +340,9 @@ func TestPinnedPaymentsConfirmInASpikingMarket(t *testing.T) {
 	}
 }
 
-// TestLyingAndLaggingNodesMoveNoMoney checks that one member's node cannot make the federation believe in a deposit,
-// and that blocks which reach each node at another time hold up nothing.
-func TestLyingAndLaggingNodesMoveNoMoney(t *testing.T) {
+// TestFaultyAndLaggingBitcoinNodesMoveNoMoney checks that one member's node cannot make the federation believe in a
+// deposit, and that blocks which reach each node at another time hold up nothing.
+func TestFaultyAndLaggingBitcoinNodesMoveNoMoney(t *testing.T) {
 	w := funded(t, Config{Founders: 4}, Money{Propagation: Range{0, 20 * Second}})
 	w.Mislead(w.Nodes[0], Hour)
 	w.SendDust(50)

@@ -20,7 +20,7 @@ var mutants = []struct {
 		From: "cmd.Seq != s.seqs[cmd.Author]+1",
 		To:   "cmd.Seq > s.seqs[cmd.Author]+1",
 	}}},
-	{"R4 t-1 votes decide", "TestEachTacticHasItsEffect/solicit", "S2: request", []mutant.Patch{{
+	{"R4 t-1 votes decide", "TestEachTacticHasItsEffect/seek_few_approvals", "S2: request", []mutant.Patch{{
 		File: "protocols/replica/requests.go",
 		From: "yes >= committee.Threshold():",
 		To:   "yes >= committee.Threshold()-1:",
@@ -35,7 +35,7 @@ var mutants = []struct {
 		From: "if size <= space {",
 		To:   "if size <= space && (q.cmd.Author != 3 || size < 100_000) {",
 	}}},
-	{"R9 only one voter is asked for a blob", "TestHoardedBlobComesFromOtherVoters", "liveness:", []mutant.Patch{{
+	{"R9 only one voter is asked for a blob", "TestWithheldBlobComesFromOtherVoters", "liveness:", []mutant.Patch{{
 		File: "protocols/replica/follow.go",
 		From: "f.blobFetch.due(now, sources, committee, f.timeout)",
 		To:   "f.blobFetch.due(now, f.missing[0].voters[:1], committee, f.timeout)",
@@ -89,17 +89,17 @@ var mutants = []struct {
 		From: "2*weight + maxPinWeight",
 		To:   "2 * weight",
 	}}},
-	{"a lost coin ends a payment", "TestDoubleSpentDepositDelaysAPayoutUntilOperatorsAbandonIt", "I1:", []mutant.Patch{{
+	{"a lost UTXO ends a payment", "TestDoubleSpentDepositDelaysAPayoutUntilOperatorsAbandonIt", "I1:", []mutant.Patch{{
 		File: "modules/wallet/module.go",
 		From: "if p.State != Broken {",
 		To:   "if p.State == Orphaned {\nm.end(env, p, Dead)\n}\nif p.State != Broken {",
 	}}},
-	{"a deposit is spent at once", "TestCoinsSurviveALiarAndALeaverWhoSwitchesOff", "I2:", []mutant.Patch{{
+	{"a deposit is spent at once", "TestFundsSurviveAFaultyMemberAndALeaverThatSwitchesOff", "I2:", []mutant.Patch{{
 		File: "modules/wallet/utxos.go",
 		From: "depth >= DepositDepth",
 		To:   "depth >= 1",
 	}}},
-	{"coins stay at older keys", "TestCoinsSurviveALiarAndALeaverWhoSwitchesOff", `\(L4\)`, []mutant.Patch{{
+	{"UTXOs stay at older keys", "TestFundsSurviveAFaultyMemberAndALeaverThatSwitchesOff", `\(L4\)`, []mutant.Patch{{
 		File: "modules/treasury/sweep.go",
 		From: "append(candidates, older)",
 		To:   "append(candidates, older[:0])",

@@ -283,7 +283,7 @@ func (n *Node) tick() {
 	n.Do(p.machine.Tick)
 }
 
-// carryOut does a driver's duty for one batch: it commits, and only then lets anybody know.
+// carryOut handles one batch as a driver must: it commits before it sends frames or reports events.
 func (n *Node) carryOut(batch core.Effects) {
 	w, p := n.world, n.process
 	w.ledger.observe(n, batch)

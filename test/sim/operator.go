@@ -40,7 +40,7 @@ func (r *Request) IsDone() bool { return r.Outcome != "" || r.Err != nil }
 // could keep the request open until it expires.
 func (r *Request) withdraw() {
 	n := r.author
-	n.insist(func() bool { return !r.IsDone() }, func() (replica.Ticket, error) {
+	n.repeatUntilConfirmed(func() bool { return !r.IsDone() }, func() (replica.Ticket, error) {
 		return n.Core.Replica.Withdraw(n.Now(), r.ID)
 	})
 }
@@ -55,7 +55,8 @@ func (r *Request) isLost() bool {
 func (w *World) Request(author *Node, name string, body []byte) *Request {
 	r := &Request{author: author, key: fmt.Sprint(len(w.requests))}
 	w.requests = append(w.requests, r)
-	author.insist(func() bool { return r.ID == 0 && r.Err == nil && !r.isLost() }, func() (replica.Ticket, error) {
+	isNeeded := func() bool { return r.ID == 0 && r.Err == nil && !r.isLost() }
+	author.repeatUntilConfirmed(isNeeded, func() (replica.Ticket, error) {
 		log := author.Core.Replica
 		ticket, err := log.Open(author.Now(), name, body, replica.OpenOptions{Key: r.key})
 		if err != nil && author.isCaughtUp() && !errors.Is(err, replica.ErrNotMember) {
@@ -69,12 +70,12 @@ func (w *World) Request(author *Node, name string, body []byte) *Request {
 	return r
 }
 
-// insist repeats an act of the operator until the log confirms it or it is no longer needed.
-func (n *Node) insist(isNeeded func() bool, act func() (replica.Ticket, error)) {
+// repeatUntilConfirmed repeats an act of the operator until the log confirms it or it is no longer needed.
+func (n *Node) repeatUntilConfirmed(isNeeded func() bool, act func() (replica.Ticket, error)) {
 	if n.isGone || !isNeeded() {
 		return
 	}
-	again := func() { n.insist(isNeeded, act) }
+	again := func() { n.repeatUntilConfirmed(isNeeded, act) }
 	if n.process == nil {
 		n.atStart = append(n.atStart, again)
 		return
@@ -104,7 +105,7 @@ func (n *Node) review(request replica.Request) {
 	}
 	isOpen := func() bool { return w.ledger.isOpen(request.ID) && !w.ledger.hasLeft(n) }
 	w.After(w.draw(w.cfg.Operators), func() {
-		n.insist(isOpen, func() (replica.Ticket, error) {
+		n.repeatUntilConfirmed(isOpen, func() (replica.Ticket, error) {
 			return n.Core.Replica.Vote(n.Now(), request.ID, w.wanted(request.ID) != nil)
 		})
 	})
@@ -243,7 +244,7 @@ func (w *World) watchKeyGeneration(number uint64) {
 func (w *World) Leave(n *Node) {
 	w.logf("%v wants to leave", n)
 	isNeeded := func() bool { return !w.ledger.hasCause[n] && !w.ledger.hasLeft(n) }
-	n.insist(isNeeded, func() (replica.Ticket, error) {
+	n.repeatUntilConfirmed(isNeeded, func() (replica.Ticket, error) {
 		statement, err := n.Core.Membership.LeaveStatement(n.ID)
 		if err != nil {
 			return 0, err

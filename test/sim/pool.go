@@ -176,10 +176,10 @@ func (p *miningPool) checkAccounts(n *Node) {
 		return
 	}
 	w, owned := p.world, make(map[pool.AccountID]bitcoin.Sat)
-	for _, coin := range p.audit.unspent(hub.Name) {
-		table := n.Core.Bitcoin.Hub.Table(coin.OutPoint)
-		if len(table) > 0 && table.Sum() != coin.Value {
-			w.failf("I6: the table of %v adds up to %v, want %v", coin.OutPoint, table.Sum(), coin.Value)
+	for _, utxo := range p.audit.unspent(hub.Name) {
+		table := n.Core.Bitcoin.Hub.Table(utxo.OutPoint)
+		if len(table) > 0 && table.Sum() != utxo.Value {
+			w.failf("I6: the table of %v adds up to %v, want %v", utxo.OutPoint, table.Sum(), utxo.Value)
 		}
 		for _, account := range table {
 			owned[account.ID] += account.Amount
@@ -262,20 +262,20 @@ func (p *miningPool) hasAllWills() bool {
 	if p.keeper != nil {
 		entries = p.keeper.Entries()
 	}
-	return !slices.ContainsFunc(p.audit.unspent(hub.Name), func(coin market.TXO) bool {
-		hasWill := func(e pool.Entry) bool { return e.OutPoint == coin.OutPoint && e.Will != pool.Hash{} }
-		return coin.Value >= largeUTXO && !p.mayOpen && !slices.ContainsFunc(entries, hasWill)
+	return !slices.ContainsFunc(p.audit.unspent(hub.Name), func(utxo market.TXO) bool {
+		hasWill := func(e pool.Entry) bool { return e.OutPoint == utxo.OutPoint && e.Will != pool.Hash{} }
+		return utxo.Value >= largeUTXO && !p.mayOpen && !slices.ContainsFunc(entries, hasWill)
 	})
 }
 
 // Output implements pool.Node for the keeper.
 func (p *miningPool) Output(outpoint wire.OutPoint) (*pool.Unspent, error) {
-	coin, ok := p.market.TXO(outpoint)
-	if !ok || coin.SpentAt != 0 {
+	utxo, ok := p.market.TXO(outpoint)
+	if !ok || utxo.SpentAt != 0 {
 		return nil, nil
 	}
 	depth := uint32(p.market.Depth(outpoint.Hash))
-	return &pool.Unspent{Value: coin.Value, Script: coin.Script, Confirmations: depth}, nil
+	return &pool.Unspent{Value: utxo.Value, Script: utxo.Script, Confirmations: depth}, nil
 }
 
 // sendWills lets the keeper send what is due. While the members run, no will of a large UTXO opens (I9).
@@ -288,8 +288,8 @@ func (p *miningPool) sendWills() {
 		p.world.failf("the keeper fails: %v", err)
 	}
 	for _, tx := range txs {
-		if coin, _ := p.market.TXO(tx.TxIn[0].PreviousOutPoint); coin.Value >= largeUTXO && !p.mayOpen {
-			p.world.failf("I9: the will of %v is open although the members run", coin.OutPoint)
+		if utxo, _ := p.market.TXO(tx.TxIn[0].PreviousOutPoint); utxo.Value >= largeUTXO && !p.mayOpen {
+			p.world.failf("I9: the will of %v is open although the members run", utxo.OutPoint)
 		}
 		_ = p.market.Submit(tx) // The keeper sends it again after the next block.
 	}
@@ -308,22 +308,22 @@ func (p *miningPool) checkWills() {
 	}
 }
 
-// Perish stops all nodes permanently, and mines until all time locks have expired. It checks that the keeper pays the
-// miners, and that each member can withdraw its bond.
-func (w *World) Perish() {
+// StopForEver stops all nodes permanently, and mines until all time locks have expired. It checks that the keeper pays
+// the miners, and that each member can withdraw its bond.
+func (w *World) StopForEver() {
 	e := w.economy
 	w.isStopped = true
 	for _, n := range w.Nodes {
 		n.SwitchOff()
 	}
 	w.SetFeeRate(bitcoin.MinFeeRate) // so that all that the members have sent confirms
-	w.outlast()
+	w.minePastTimeLocks()
 	e.pool.checkWills()
 	e.escrow.checkExits()
 }
 
-// outlast mines until all bonds and wills have opened. All nodes must be off.
-func (w *World) outlast() {
+// minePastTimeLocks mines until all bonds and wills have opened. All nodes must be off.
+func (w *World) minePastTimeLocks() {
 	if p := w.economy.pool; p != nil {
 		p.mayOpen = true
 	}

@@ -86,7 +86,7 @@ func (p *proxy) Deadline() Time {
 func (p *proxy) fromOuter(now Time, effects peers.Effects, out *core.Effects) {
 	w, self := p.agent.world, p.agent.node.ID
 	_ = p.agent.transportDisk.Commit(effects.Persist) // A virtual disk never fails.
-	out.Send = append(out.Send, slices.DeleteFunc(effects.Send, p.agent.swallows)...)
+	out.Send = append(out.Send, slices.DeleteFunc(effects.Send, p.agent.dropsFrame)...)
 	for _, event := range effects.Out {
 		switch event := event.(type) {
 		case peers.Up:
@@ -100,7 +100,7 @@ func (p *proxy) fromOuter(now Time, effects peers.Effects, out *core.Effects) {
 			p.fromCore(now, p.core.LinkDown(now, event.Peer), out)
 		case peers.Received:
 			if inner := p.inner[event.From]; inner != nil {
-				p.agent.overhear(event)
+				p.agent.remember(event)
 				inner.Send(now, self, event.Protocol, event.Body)
 			}
 		}

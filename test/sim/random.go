@@ -16,8 +16,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// storyLength is the number of episodes in a random world.
-const storyLength = 12
+// scenarioLength is the number of episodes in a random world.
+const scenarioLength = 12
 
 // RandomConfig returns the world of a seed.
 func RandomConfig(seed uint64) Config {
@@ -47,15 +47,15 @@ func RandomConfig(seed uint64) Config {
 // Play runs a random scenario of work, failures and attacks that stays within the fault model, and returns the world
 // once all work is done. The adversary attacks until the end.
 func Play(t testing.TB, cfg Config) *World {
-	s := &story{World: New(t, cfg)}
+	s := &scenario{World: New(t, cfg)}
 	s.logf("%+v", cfg)
 	s.cast()
-	s.OnEvent = s.ambush
+	s.OnEvent = s.disturbAtEvent
 	s.disturb()
 	s.Settle()
 	s.NewKey("k", keys.Bitcoin)
 	s.Settle()
-	for range storyLength {
+	for range scenarioLength {
 		pick(s.World, s.episodes())()
 		if s.chance(5) {
 			s.Settle()
@@ -76,22 +76,22 @@ func Play(t testing.TB, cfg Config) *World {
 	return s.World
 }
 
-// A story is a random scenario in a world.
-type story struct {
+// A scenario is a random sequence of episodes in a world.
+type scenario struct {
 	*World
 
 	// fragile is the honest node that gets old disks, or nil. It counts among the f faulty members.
 	fragile *Node
 	backup  drive.Disk
 
-	ambushes int
+	eventDisturbances int
 
 	// leaving holds the nodes that the scenario has made leave.
 	leaving []*Node
 }
 
 // cast decides which founders are faulty. They follow the protocol as far as the founding needs them.
-func (s *story) cast() {
+func (s *scenario) cast() {
 	order := s.random.Perm(len(s.Nodes))
 	for _, i := range order[:s.Committee().MaxFaulty()] {
 		if s.fragile == nil && s.chance(4) {
@@ -102,7 +102,7 @@ func (s *story) cast() {
 	}
 }
 
-func (s *story) patientTactics() []Tactic {
+func (s *scenario) patientTactics() []Tactic {
 	tactics := filter(PatientTactics(), func(t Tactic) bool {
 		return s.chance(2) && (!t.isCostly || s.economy == nil && s.chance(4))
 	})
@@ -112,7 +112,7 @@ func (s *story) patientTactics() []Tactic {
 	return tactics
 }
 
-func (s *story) episodes() []func() {
+func (s *scenario) episodes() []func() {
 	return []func(){
 		s.sign, s.sign, s.sign, s.post, s.publish, s.publish, s.newKey, s.retire,
 		s.rotate, s.join, s.replace, s.leave, s.admitBlocker, s.escalate, s.escalate,
@@ -120,16 +120,16 @@ func (s *story) episodes() []func() {
 	}
 }
 
-func (s *story) disturb() {
+func (s *scenario) disturb() {
 	pick(s.World, []func(){s.crash, s.crash, s.cut, s.partition, s.stall, s.stall, s.restore, s.restore})()
 }
 
-// ambush sometimes disturbs the world at a delicate moment.
-func (s *story) ambush(n *Node, event module.Event) {
+// disturbAtEvent sometimes disturbs the world at a delicate moment.
+func (s *scenario) disturbAtEvent(n *Node, event module.Event) {
 	switch event.(type) {
 	case replica.Switched, replica.Gap, replica.Released, replica.Upgraded, keys.CeremonyStarted, keys.KeyCreated:
-		if s.ambushes < storyLength && n.IsHonest() && s.chance(4*len(s.Members())) {
-			s.ambushes++
+		if s.eventDisturbances < scenarioLength && n.IsHonest() && s.chance(4*len(s.Members())) {
+			s.eventDisturbances++
 			s.After(s.draw(Range{0, 4 * s.cfg.Latency.Max}), s.disturb)
 			if s.chance(2) {
 				n.CrashInNextBatch(s.outage())
@@ -138,14 +138,14 @@ func (s *story) ambush(n *Node, event module.Event) {
 	}
 }
 
-func (s *story) upgrade() {
+func (s *scenario) upgrade() {
 	if s.release == 1 {
 		s.Upgrade(10 * Second)
 	}
 }
 
 // stall holds up the frames on a third of the links, so that messages arrive in unusual orders.
-func (s *story) stall() {
+func (s *scenario) stall() {
 	for _, from := range s.running() {
 		for _, to := range s.running() {
 			if from != to && s.chance(3) {
@@ -156,7 +156,7 @@ func (s *story) stall() {
 }
 
 // sleep takes the fragile node offline for much of the scenario. The node may be removed meanwhile.
-func (s *story) sleep() {
+func (s *scenario) sleep() {
 	if n := s.fragile; n != nil && n.isCorrect() {
 		s.Settle()
 		n.Sleep(pick(s.World, []Time{Minute, 2 * s.cfg.Tuning.Timeouts.Silence}))
@@ -164,7 +164,7 @@ func (s *story) sleep() {
 	}
 }
 
-func (s *story) sign() {
+func (s *scenario) sign() {
 	for range 1 + s.random.IntN(3) {
 		if signers := s.signerKeys(); len(signers) > 0 {
 			s.Sign(s.Author(), pick(s.World, signers).Name)
@@ -173,48 +173,48 @@ func (s *story) sign() {
 }
 
 // post opens a notice, which may need several commands.
-func (s *story) post() { s.Post(s.Author(), pick(s.World, []int{10, 10_000, 600_000})) }
+func (s *scenario) post() { s.Post(s.Author(), pick(s.World, []int{10, 10_000, 600_000})) }
 
-func (s *story) publish() {
+func (s *scenario) publish() {
 	for range 1 + s.random.IntN(4) {
 		s.Publish(pick(s.World, []int{10, 1000, 100_000}), 30*Second)
 	}
 }
 
-func (s *story) newKey() {
+func (s *scenario) newKey() {
 	s.NewKey(fmt.Sprint("key", len(s.requests)), pick(s.World, append(rfc9591.Suites(), keys.Bitcoin)))
 }
 
-func (s *story) retire() {
+func (s *scenario) retire() {
 	if key := pick(s.World, s.ledger.keys); key.Name != "k" {
 		s.Retire(key.Name)
 	}
 }
 
-func (s *story) rotate() { s.Rotate() }
+func (s *scenario) rotate() { s.Rotate() }
 
-func (s *story) join() {
+func (s *scenario) join() {
 	if s.hasRoom() {
 		s.Join(nil)
 	}
 }
 
 // hasRoom reports whether the world can afford another node.
-func (s *story) hasRoom() bool {
+func (s *scenario) hasRoom() bool {
 	return protocols.Count(s.Nodes, func(n *Node) bool { return !s.ledger.hasLeft(n) }) < max(4, s.cfg.Founders)+2
 }
 
 // staying returns the members that are not known to be going.
-func (s *story) staying() []*Node {
+func (s *scenario) staying() []*Node {
 	return filter(s.Members(), func(n *Node) bool { return !s.ledger.hasCause[n] && !slices.Contains(s.leaving, n) })
 }
 
 // faults returns the number of members that count among the f.
-func (s *story) faults() int {
+func (s *scenario) faults() int {
 	return protocols.Count(s.Members(), func(n *Node) bool { return !n.isCorrect() || n == s.fragile })
 }
 
-func (s *story) replace() {
+func (s *scenario) replace() {
 	if staying := s.staying(); len(staying) > 1 && s.hasRoom() {
 		n := pick(s.World, staying)
 		s.leaving = append(s.leaving, n)
@@ -223,7 +223,7 @@ func (s *story) replace() {
 }
 
 // leave lets a member leave or has it removed, if the others can tolerate all faults without it.
-func (s *story) leave() {
+func (s *scenario) leave() {
 	staying := s.staying()
 	if len(staying) <= 4 || protocols.MaxFaulty(len(staying)-1) < s.faults() {
 		return
@@ -238,15 +238,15 @@ func (s *story) leave() {
 }
 
 // admitBlocker admits a faulty applicant that never completes a ceremony.
-func (s *story) admitBlocker() {
+func (s *scenario) admitBlocker() {
 	if s.hasRoom() && len(s.staying()) >= 4 {
-		extra := pick(s.World, []Tactic{BroadcastToFew, WhisperBroadcasts, CheatInKeyGeneration, KeepBusy, KeepBusy})
+		extra := pick(s.World, []Tactic{BroadcastToFew, BroadcastSelectively, CheatInKeyGeneration, KeepBusy, KeepBusy})
 		s.JoinFaulty(nil, append(s.patientTactics(), NeverAcknowledge, extra)...)
 	}
 }
 
 // escalate lets a faulty member block ceremonies, cheat, or die, and then gives it an occasion.
-func (s *story) escalate() {
+func (s *scenario) escalate() {
 	faulty := filter(s.Members(), func(n *Node) bool { return !n.IsHonest() && !n.isGone })
 	if len(faulty) == 0 || !s.canLose() {
 		return
@@ -256,7 +256,7 @@ func (s *story) escalate() {
 		n.SwitchOff()
 	} else {
 		s.Corrupt(n, append(s.patientTactics(), pick(s.World, []Tactic{
-			AcknowledgeLast, NeverAcknowledge, BroadcastToFew, WhisperBroadcasts,
+			AcknowledgeLast, NeverAcknowledge, BroadcastToFew, BroadcastSelectively,
 			CheatInResharing, CheatInKeyGeneration, BroadcastTwice, SignBadly, VoteTwice,
 		}))...)
 	}
@@ -265,34 +265,34 @@ func (s *story) escalate() {
 }
 
 // canLose reports whether the committee tolerates its other faults once a faulty member has gone.
-func (s *story) canLose() bool { return protocols.MaxFaulty(len(s.staying())-1) >= s.faults()-1 }
+func (s *scenario) canLose() bool { return protocols.MaxFaulty(len(s.staying())-1) >= s.faults()-1 }
 
-func (s *story) running() []*Node {
+func (s *scenario) running() []*Node {
 	return filter(s.Nodes, func(n *Node) bool { return n.IsHonest() && n.process != nil })
 }
 
 // outage returns the length of a disturbance.
-func (s *story) outage() Time { return s.draw(Range{0, pick(s.World, []Time{Second, 30 * Second})}) }
+func (s *scenario) outage() Time { return s.draw(Range{0, pick(s.World, []Time{Second, 30 * Second})}) }
 
 // crash lets some nodes crash in the middle of a batch, within the next moments.
-func (s *story) crash() {
+func (s *scenario) crash() {
 	for _, n := range filter(s.running(), func(*Node) bool { return s.chance(2) }) {
 		s.After(s.draw(Range{0, 40 * s.cfg.Latency.Max}), func() { n.CrashInNextBatch(s.outage()) })
 	}
 }
 
-func (s *story) cut() {
+func (s *scenario) cut() {
 	if a, b := pick(s.World, s.Nodes), pick(s.World, s.Nodes); a != b {
 		s.Cut(a, b, s.outage())
 	}
 }
 
-func (s *story) partition() {
+func (s *scenario) partition() {
 	s.Partition(filter(s.Nodes, func(*Node) bool { return s.chance(3) }), s.outage())
 }
 
 // restore gives the fragile node an old disk, or takes a newer backup.
-func (s *story) restore() {
+func (s *scenario) restore() {
 	switch n := s.fragile; {
 	case n == nil || n.isGone:
 	case s.chance(3):
@@ -303,7 +303,7 @@ func (s *story) restore() {
 	}
 }
 
-func (s *story) stopAll() {
+func (s *scenario) stopAll() {
 	if s.chance(3) {
 		s.StopAll(30 * Second)
 	}
@@ -316,7 +316,7 @@ func (w *World) StopAll(lag Time) {
 		n.Crash()
 	}
 	if w.economy != nil {
-		w.outlast()
+		w.minePastTimeLocks()
 	}
 	w.Run(30 * Day)
 	w.isStopped = false

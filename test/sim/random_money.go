@@ -41,10 +41,10 @@ func (w *World) Fund() {
 
 // PlayMoney is [Play] for a world with money. The scenario ends with all members stopping permanently.
 func PlayMoney(t testing.TB, cfg Config, episodes int) *World {
-	s := &moneyStory{story: &story{World: New(t, cfg)}}
+	s := &moneyScenario{scenario: &scenario{World: New(t, cfg)}}
 	s.logf("%+v %+v", cfg, *cfg.Money)
 	s.cast()
-	s.OnEvent = s.ambush
+	s.OnEvent = s.disturbAtEvent
 	s.Settle()
 	s.reward()
 	s.Fund()
@@ -60,19 +60,19 @@ func PlayMoney(t testing.TB, cfg Config, episodes int) *World {
 	s.Settle()
 	s.Mine(chain.FinalDepth)
 	s.Run(s.draw(Range{0, 3 * blockInterval}))
-	s.Perish()
+	s.StopForEver()
 	return s.World
 }
 
-// A moneyStory is a random scenario with deposits and payouts.
-type moneyStory struct {
-	*story
+// A moneyScenario is a scenario with deposits and payouts.
+type moneyScenario struct {
+	*scenario
 
 	deposits []wire.OutPoint
 	reorgs   int
 }
 
-func (s *moneyStory) episodes() []func() {
+func (s *moneyScenario) episodes() []func() {
 	return []func(){
 		s.pay, s.pay, s.pay, s.pay, s.payByPSBT, s.drop, s.deposit, s.deposit, s.dust, s.reward, s.reward, s.age,
 		s.jam, s.jam, s.reorganise, s.reorganise, s.reorganise, s.pause, s.failNode, s.mislead,
@@ -81,23 +81,23 @@ func (s *moneyStory) episodes() []func() {
 }
 
 // pay asks for some lists. A long list needs several transactions.
-func (s *moneyStory) pay() {
+func (s *moneyScenario) pay() {
 	for range 1 + s.random.IntN(2) {
 		rows := pick(s.World, []int{1, 1, 1, 5, 5, 5, 5, 400})
 		s.Pay(rows, BTC/10/bitcoin.Sat(rows))
 	}
 }
 
-func (s *moneyStory) payByPSBT() { s.PayByPSBT(BTC / 10) }
+func (s *moneyScenario) payByPSBT() { s.PayByPSBT(BTC / 10) }
 
-func (s *moneyStory) drop() {
+func (s *moneyScenario) drop() {
 	if payouts := s.economy.clients.payouts; len(payouts) > 0 {
 		s.Drop(payouts[len(payouts)-1])
 	}
 }
 
 // deposit pays to any key. Payouts spend a large deposit first, so a double spend of that deposit affects them.
-func (s *moneyStory) deposit() {
+func (s *moneyScenario) deposit() {
 	amount := pick(s.World, []bitcoin.Sat{BTC / 10, 5 * BTC})
 	if s.chance(4) {
 		s.DepositToNewAddress(s.Author(), amount)
@@ -109,29 +109,29 @@ func (s *moneyStory) deposit() {
 	}
 }
 
-func (s *moneyStory) dust() { s.SendDust(1 + s.random.IntN(40)) }
+func (s *moneyScenario) dust() { s.SendDust(1 + s.random.IntN(40)) }
 
-func (s *moneyStory) reward() {
+func (s *moneyScenario) reward() {
 	if s.economy.Pool {
 		s.MineReward()
 	}
 }
 
 // age lets rewards mature, payments settle and renewals fall due.
-func (s *moneyStory) age() {
+func (s *moneyScenario) age() {
 	s.Settle()
 	s.Mine(1 + s.random.IntN(renewalAge))
 }
 
 // jam makes the next blocks ask for more than the estimates show, so that payments are bumped and pinned.
-func (s *moneyStory) jam() {
+func (s *moneyScenario) jam() {
 	s.Jam(pick(s.World, []int{2, 6}), bitcoin.PerVByte(pick(s.World, []int64{10, 60})))
 	s.pay()
 }
 
 // reorganise replaces up to 99 blocks. Each reorganisation can delay a renewal by 200 blocks, so the scenario lets the
 // federation recover in between.
-func (s *moneyStory) reorganise() {
+func (s *moneyScenario) reorganise() {
 	e := s.economy
 	if s.reorgs++; s.reorgs > 1 && (e.Bonds || e.Pool) {
 		s.Settle()
@@ -148,16 +148,18 @@ func (s *moneyStory) reorganise() {
 	}
 }
 
-func (s *moneyStory) pause() {
+func (s *moneyScenario) pause() {
 	for _, n := range filter(s.Members(), func(n *Node) bool { return n.isCorrect() && s.chance(2) }) {
 		s.Pause(n, s.draw(Range{0, 6 * blockInterval}))
 	}
 }
 
-func (s *moneyStory) failNode() { s.FailBitcoinNode(s.Author(), s.draw(Range{0, 4 * blockInterval})) }
+func (s *moneyScenario) failNode() {
+	s.FailBitcoinNode(s.Author(), s.draw(Range{0, 4 * blockInterval}))
+}
 
 // mislead gives false chain data to a member that already counts among the f faulty members.
-func (s *moneyStory) mislead() {
+func (s *moneyScenario) mislead() {
 	if nodes := filter(s.Members(), func(n *Node) bool { return !n.IsHonest() || n == s.fragile }); len(nodes) > 0 {
 		s.Mislead(pick(s.World, nodes), s.draw(Range{0, 20 * blockInterval}))
 	}

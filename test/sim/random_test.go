@@ -30,7 +30,7 @@ func TestRandomWorldsWithMoney(t *testing.T) {
 			t.Parallel()
 			cfg := RandomMoneyConfig(seed)
 			cfg.Trace = *trace
-			episodes := 2 * storyLength
+			episodes := 2 * scenarioLength
 			if seed == 1 { // the world of every test run
 				episodes = 4
 			}

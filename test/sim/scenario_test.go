@@ -203,7 +203,7 @@ func TestASeedRepeatsItsWorld(t *testing.T) {
 	t.Parallel()
 	play := func() *World {
 		w := New(t, Config{Founders: 4, Seed: 7, Jobs: Range{0, 100}})
-		w.Corrupt(w.Nodes[0], Censor, Whisper, KeepBusy, Babble, Garble, Replay)
+		w.Corrupt(w.Nodes[0], Censor, SendSelectively, KeepBusy, AddRandomOps, DamageMessages, Replay)
 		w.Nodes[1].CrashInNextBatch(Second)
 		w.Settle()
 		return w

@@ -50,7 +50,7 @@ func (w *World) propose(proposer *Node, name string, approvers byte) *Signing {
 	s := &Signing{Key: key, Message: append([]byte{approvers}, w.randomBytes(31)...), State: signer.Open}
 	s.proposer = proposer
 	w.signings = append(w.signings, s)
-	s.pursue()
+	s.submit()
 	return s
 }
 
@@ -61,18 +61,18 @@ func (s *Signing) isPossible() bool {
 	return bytes.Equal(key.Public, s.Key.Public) && !s.proposer.isGone && !w.ledger.hasLeft(s.proposer)
 }
 
-// pursue repeats the proposal until it has ended, because a crash can lose the call or the event of its end. The
+// submit repeats the proposal until it has ended, because a crash can lose the call or the event of its end. The
 // idempotency key makes that harmless.
-func (s *Signing) pursue() {
+func (s *Signing) submit() {
 	n := s.proposer
 	if s.State != signer.Open || !s.isPossible() {
 		return
 	}
 	if n.process == nil {
-		n.atStart = append(n.atStart, s.pursue)
+		n.atStart = append(n.atStart, s.submit)
 		return
 	}
-	n.world.After(retryDelay, s.pursue)
+	n.world.After(retryDelay, s.submit)
 	proposal := signer.Proposal{
 		Key:            s.Key.Name,
 		Payload:        signer.Payload{Kind: signer.RFC9591, Data: s.Message},
@@ -124,7 +124,7 @@ func (n *Node) validate(event signer.Validate) {
 		if err := n.callSigner(func(local module.Local) (module.Effects, error) {
 			return n.Core.Signer.Verdict(local, event.Ticket, verdict), nil
 		}); err != nil && !errors.Is(err, core.ErrStopped) {
-			w.failf("%v takes no verdict: %v", n, err)
+			w.failf("%v cannot accept a verdict: %v", n, err)
 		}
 	})
 }
@@ -170,7 +170,7 @@ func (n *Node) checkNonces(frame protocols.Envelope) {
 	for _, message := range acked.Messages(frame.Body) {
 		err := n.world.nonces.Hear(n.ID, 0, frame.To, message[min(len(message), committeeSize):])
 		if err != nil && n.IsHonest() && !errors.Is(err, wiretap.ErrUnread) && !errors.Is(err, wiretap.ErrUnheard) {
-			n.world.failf("%v gives its share away: %v", n, err)
+			n.world.failf("%v reuses a nonce, which reveals its share: %v", n, err)
 		}
 	}
 }

@@ -16,8 +16,9 @@ import (
 // PatientTactics returns the tactics that leave no proof and block no ceremony, so that the adversary stays for ever.
 func PatientTactics() []Tactic {
 	return []Tactic{
-		Censor, Whisper, KeepBusy, Babble, Garble, FillQuotas, FlipVotes, Replay, Dawdle, ClaimFarSlots, Hoard,
-		Solicit, WithholdSignatures, ForgeComplaints, Swallow, Flap, Crowd, Pester,
+		Censor, SendSelectively, KeepBusy, AddRandomOps, DamageMessages, FillQuotas, FlipVotes, Replay, AnswerLate,
+		ClaimFarSlots, WithholdBlobs, SeekFewApprovals, WithholdSignatures, ForgeComplaints, DropLargeFrames, Flap,
+		FillEntries, FloodRelays,
 	}
 }
 
@@ -32,25 +33,26 @@ var Censor = Tactic{Name: "censor", propose: func(a *agent, commands []command) 
 	})
 }}
 
-// Whisper shows each proposal, vote and decision only to some members.
-var Whisper = Tactic{Name: "whisper", send: func(a *agent, m *message) {
+// SendSelectively shows each proposal, vote and decision only to some members.
+var SendSelectively = Tactic{Name: "send selectively", send: func(a *agent, m *message) {
 	if _, ok := parseLog(m.protocol, m.body, logAgreement); ok && m.to.IsHonest() && a.world.chance(2) {
 		m.body = nil
 	}
 }}
 
 // KeepBusy sends a command at every move, so that the log never rests.
-var KeepBusy = Tactic{Name: "keep busy", move: (*agent).speak}
+var KeepBusy = Tactic{Name: "keep busy", move: (*agent).sendNextCommand}
 
-// Crowd fills its commands with junk, so that no other large command fits into the same entry.
-var Crowd = Tactic{Name: "crowd", isCostly: true, command: func(_ *agent, cmd *command) {
+// FillEntries fills its commands with junk, so that no other large command fits into the same entry.
+var FillEntries = Tactic{Name: "fill entries", isCostly: true, command: func(_ *agent, cmd *command) {
 	if room := replica.MaxStatementSize - cmd.size(); room > 0 {
 		cmd.Ops = append(cmd.Ops, statementOp(boardName, make([]byte, room)))
 	}
 }}
 
-// Babble adds well-formed, absurd and random operations and findings to its commands, different ones for each member.
-var Babble = Tactic{Name: "babble", command: func(a *agent, cmd *command) {
+// AddRandomOps adds well-formed, absurd and random operations and findings to its commands, different ones for each
+// member.
+var AddRandomOps = Tactic{Name: "add random ops", command: func(a *agent, cmd *command) {
 	w := a.world
 	for range w.random.IntN(6) {
 		if op := a.randomOp(); cmd.size()+len(op.Body) < replica.MaxStatementSize {
@@ -124,9 +126,9 @@ func (w *World) damage(data []byte) []byte {
 	return data
 }
 
-// Pester gives the members a new statement to relay at every move, while the node is an applicant. Each is a forgery,
-// which makes the log skip the rest of the relaying member's command.
-var Pester = Tactic{Name: "pester", move: func(a *agent) {
+// FloodRelays gives the members a new statement to relay at every move, while the node is an applicant. Each is a
+// forgery, which makes the log skip the rest of the relaying member's command.
+var FloodRelays = Tactic{Name: "flood relays", move: func(a *agent) {
 	w := a.world
 	forgery := keysStatement{kind: keysComplaint, ceremony: w.ledger.ceremony.Number}
 	if dealings := w.ledger.dealings; len(dealings) > 0 && !a.node.IsMember() {
@@ -143,8 +145,8 @@ var Pester = Tactic{Name: "pester", move: func(a *agent) {
 	}
 }}
 
-// Garble sends a damaged copy ahead of some messages.
-var Garble = Tactic{Name: "garble", send: func(a *agent, m *message) {
+// DamageMessages sends a damaged copy ahead of some messages.
+var DamageMessages = Tactic{Name: "damage messages", send: func(a *agent, m *message) {
 	if a.world.chance(8) {
 		a.transmit(message{to: m.to, protocol: m.protocol, body: a.world.damage(m.body)})
 	}
@@ -175,8 +177,8 @@ var FlipVotes = Tactic{Name: "flip votes", command: func(a *agent, cmd *command)
 var Replay = Tactic{
 	Name: "replay",
 	move: func(a *agent) {
-		for range min(len(a.heard), 10) {
-			old := pick(a.world, a.heard)
+		for range min(len(a.received), 10) {
+			old := pick(a.world, a.received)
 			a.transmit(message{to: pick(a.world, a.others()), protocol: old.Protocol, body: old.Body})
 		}
 	},
@@ -200,8 +202,8 @@ var Replay = Tactic{
 	},
 }
 
-// Dawdle answers just before the time-outs of the agreement, of requests for entries or blobs, and of signing.
-var Dawdle = Tactic{Name: "dawdle", send: func(a *agent, m *message) {
+// AnswerLate answers just before the time-outs of the agreement, of requests for entries or blobs, and of signing.
+var AnswerLate = Tactic{Name: "answer late", send: func(a *agent, m *message) {
 	timeout := Second
 	if _, isAnswer := parseLog(m.protocol, m.body, logEntries, logBlobs, logSnapshot); isAnswer {
 		timeout = 4 * Second
@@ -246,9 +248,10 @@ func (a *agent) farExtent() []byte {
 	})}.encode()
 }
 
-// Hoard learns each news item first and votes for it, but serves no blob and no entry. It does offer its snapshots.
-var Hoard = Tactic{
-	Name: "hoard",
+// WithholdBlobs learns each news item first and votes for it, but serves no blob and no entry. It does offer its
+// snapshots.
+var WithholdBlobs = Tactic{
+	Name: "withhold blobs",
 	move: func(a *agent) { a.node.seeNews(len(a.world.news)) },
 	send: func(_ *agent, m *message) {
 		if _, ok := parseLog(m.protocol, m.body, logBlobs, logEntries); ok {
@@ -257,9 +260,9 @@ var Hoard = Tactic{
 	},
 }
 
-// Solicit asks for signatures on messages, and opens notices, that only some honest members approve.
-var Solicit = Tactic{
-	Name: "solicit",
+// SeekFewApprovals asks for signatures on messages, and opens notices, that only some honest members approve.
+var SeekFewApprovals = Tactic{
+	Name: "seek few approvals",
 	move: func(a *agent) {
 		w := a.world
 		if signers := w.signerKeys(); len(signers) > 0 && a.node.IsMember() && w.chance(3) {
@@ -281,9 +284,9 @@ var WithholdSignatures = Tactic{Name: "withhold signatures", send: func(_ *agent
 	}
 }}
 
-// Swallow offers the shortest routes, because it has links to all nodes, and then forwards only small frames. So probes
-// and acknowledgements suggest that the routes work.
-var Swallow = Tactic{Name: "swallow", swallows: func(frame []byte) bool {
+// DropLargeFrames offers the shortest routes, because it has links to all nodes, and then forwards only small frames.
+// So probes and acknowledgements suggest that the routes work.
+var DropLargeFrames = Tactic{Name: "drop large frames", dropsFrame: func(frame []byte) bool {
 	return !isLinkState(frame) && len(frame) > 200
 }}
 
@@ -308,9 +311,9 @@ var AcknowledgeLast = Tactic{Name: "acknowledge last", statement: func(a *agent,
 	if s.kind != keysAck || wait <= 0 {
 		return true
 	}
-	if a.speakAt != w.Now()+wait {
-		a.speakAt = w.Now() + wait
-		w.After(wait, a.speak)
+	if a.sendAt != w.Now()+wait {
+		a.sendAt = w.Now() + wait
+		w.After(wait, a.sendNextCommand)
 	}
 	return false
 }}
@@ -327,8 +330,8 @@ var BroadcastToFew = Tactic{Name: "broadcast to few", send: func(a *agent, m *me
 	}
 }}
 
-// WhisperBroadcasts shows each of its messages in a key generation only to some nodes.
-var WhisperBroadcasts = Tactic{Name: "whisper broadcasts", send: func(a *agent, m *message) {
+// BroadcastSelectively shows each of its messages in a key generation only to some nodes.
+var BroadcastSelectively = Tactic{Name: "broadcast selectively", send: func(a *agent, m *message) {
 	if _, ok := parseBroadcast(m.protocol, m.body); ok && a.world.chance(3) {
 		m.body = nil
 	}

@@ -165,7 +165,7 @@ func (w *World) Until(what string, limit Time, done func() bool) Time {
 	w.t.Helper()
 	start := w.Now()
 	if !w.run(limit, done) {
-		w.failf("waited %v in vain until %s", duration(limit), what)
+		w.failf("timed out after %v waiting until %s", duration(limit), what)
 	}
 	return w.Now() - start
 }

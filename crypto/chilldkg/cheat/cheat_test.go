@@ -51,7 +51,7 @@ func TestDeal(t *testing.T) {
 		}
 		e, ok := errors.AsType[*chilldkg.BadSharesError](err)
 		if !ok || !slices.Equal(e.Dealers, []int{dealer}) {
-			t.Fatalf("participant %d: %v", id, err)
+			t.Fatalf("Certify by participant %d: error %v, want a BadSharesError about the cheat", id, err)
 		}
 	}
 }

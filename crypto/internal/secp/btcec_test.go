@@ -197,7 +197,7 @@ func decode(t *testing.T, b []byte) {
 			t.Fatalf("scalar %x re-encodes as %x", b, enc)
 		}
 		if _, err := ParseScalarNonZero(b); (err == nil) != !rs.IsZero() {
-			t.Fatalf("ParseScalarNonZero(%x): %v", b, err)
+			t.Fatalf("ParseScalarNonZero(%x): error %v, want an error exactly for 0", b, err)
 		}
 	}
 	_, err = LiftX(b)

@@ -172,7 +172,7 @@ func TestMultiplicationIsThatOfOthers(t *testing.T) {
 		}
 		want := SecretBaseMul(sum)
 		fail := func(name string) {
-			t.Fatalf("%s: scalars %x, points %x G", name, encoded(ks), encoded(logs))
+			t.Fatalf("%s differs from the reference for scalars %x and points %x G", name, encoded(ks), encoded(logs))
 		}
 		if !MultiMulVartime(ks, ps).Equal(want) {
 			fail("sum")

@@ -63,7 +63,7 @@ func TestMultiplicationsExhaustively(t *testing.T) {
 				log := smallLog(k)
 				want := points[log*p%smallOrder]
 				if !MulVartime(k, points[p]).Equal(want) {
-					t.Fatalf("%x times %dG", k.Bytes(), p)
+					t.Fatalf("%x times %dG differs from the reference", k.Bytes(), p)
 				}
 				for _, table := range tables {
 					if !table.MulVartime(k).Equal(points[log]) {
@@ -87,7 +87,7 @@ func TestSumsExhaustively(t *testing.T) {
 				t.Fatalf("scalars %x, points %dG and %dG", encoded(ks), p, q)
 			}
 			if !points[p].Add(points[q]).Equal(points[(p+q)%smallOrder]) {
-				t.Fatalf("%dG + %dG", p, q)
+				t.Fatalf("%dG + %dG differs from the reference", p, q)
 			}
 		}
 	}

@@ -28,11 +28,11 @@ func TestExponents(t *testing.T) {
 		}
 		enc, neg, secret := p.Bytes(), p.Neg().Bytes(), a.Bytes()
 		if enc[0]^neg[0] != 1 || p.X() != p.Neg().X() || p.HasOddY() == p.Neg().HasOddY() || p.X() == secret {
-			t.Fatalf("encodings %x and %x", enc, neg)
+			t.Fatalf("a point and its negative encode as %x and %x, want only the parity to differ", enc, neg)
 		}
 		back, err := ParsePoint(enc[:])
 		if err != nil || !back.Equal(p) {
-			t.Fatalf("decoded %v, %v", back, err)
+			t.Fatalf("decoding a point = %v, %v; want the same point", back, err)
 		}
 		x := b.Bytes()
 		if even, err := LiftX(x[:]); err == nil {

@@ -61,7 +61,7 @@ func compareRoots(t interface{ Fatalf(string, ...any) }, a fe) {
 		product.mul(&r, &a)
 	}
 	if !a.isZero() && !product.is(&feOne) || a.isZero() && !r.isZero() {
-		t.Fatalf("1/%x is %x", a, r)
+		t.Fatalf("1/%x = %x, want the inverse", a, r)
 	}
 	var root btcec.FieldVal
 	want := root.SquareRootVal(&x)

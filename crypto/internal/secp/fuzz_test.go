@@ -41,7 +41,7 @@ func FuzzVerify(f *testing.F) {
 			t.Fatalf("%x: valid is %v, and not in a batch", b, valid)
 		}
 		if DLEQVerify(a, base, c, b, nil) != bytes.Equal(b, proof[:]) {
-			t.Fatalf("proof %x", b)
+			t.Fatalf("DLEQVerify of %x: want only the honest proof to be valid", b)
 		}
 	})
 }

@@ -151,7 +151,7 @@ func TestRecodeIsTheScalar(t *testing.T) {
 				t.Fatalf("digit %d is not zero, but only %d are in use", i, used)
 			}
 			if d%2 == 0 || d >= 1<<(nafWidth-1) || d <= -1<<(nafWidth-1) {
-				t.Fatalf("digit %d is %d", i, d)
+				t.Fatalf("digit %d = %d, want an odd digit within the window", i, d)
 			}
 			if last != nafDigits && last-i < nafWidth && last != nafDigits-1 {
 				t.Fatalf("digits %d and %d are both nonzero", i, last)

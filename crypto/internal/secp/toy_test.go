@@ -48,7 +48,7 @@ func TestToyScalars(t *testing.T) {
 	for i := range ToyOrder {
 		a := ScalarFromUint(uint64(i))
 		if inverse := a.InverseVartime(); i != 0 && a.Mul(inverse) != ScalarFromUint(1) {
-			t.Errorf("1/%d is %d", i, inverse.v)
+			t.Errorf("1/%d = %d, want the inverse", i, inverse.v)
 		}
 		for j := range ToyOrder {
 			b := ScalarFromUint(uint64(j))
@@ -64,7 +64,7 @@ func TestToyScalars(t *testing.T) {
 	}
 	// 2^12 = 1 modulo 13 and 256 = 12·21+4, so 2^256-1 = 2^4-1 = 2.
 	if ReduceScalar(ones) != ScalarFromUint(2) {
-		t.Errorf("2^256-1 is %d", ReduceScalar(ones).v)
+		t.Errorf("2^256-1 reduces to %d, want 2", ReduceScalar(ones).v)
 	}
 }
 
@@ -78,20 +78,20 @@ func TestToyCodecs(t *testing.T) {
 		}
 		seen[enc] = true
 		if _, err := ParsePoint(enc[:]); (err == nil) != (i != 0) {
-			t.Errorf("decode %dG: %v", i, err)
+			t.Errorf("decoding %dG: error %v, want an error only for 0G", i, err)
 		}
 		if i == 0 {
 			continue
 		}
 		x, y := p.X(), p.Y()
 		if even, err := LiftX(x[:]); err != nil || even != p.NegIf(p.HasOddY()) {
-			t.Errorf("lift x of %dG: %v", i, err)
+			t.Errorf("lifting the x of %dG: error %v, want the point with even y", i, err)
 		}
 		if q, err := ParsePointWithY(enc[:], y[:]); err != nil || q != p {
-			t.Errorf("decode %dG with y: %v", i, err)
+			t.Errorf("decoding %dG with its y: error %v, want the same point", i, err)
 		}
 		if _, err := ParsePointWithY(enc[:], x[:]); err == nil {
-			t.Errorf("%dG has two y", i)
+			t.Errorf("%dG is accepted with a wrong y", i)
 		}
 		if _, err := ParseScalar(x[:]); err == nil {
 			t.Error("a scalar beyond the order is accepted")

@@ -110,7 +110,7 @@ func TestBIP374GenerateVectors(t *testing.T) {
 		}
 		if v["result_proof"] == "INVALID" {
 			if err == nil {
-				t.Errorf("#%s %s: proof made", v["index"], v["comment"])
+				t.Errorf("#%s %s: got a proof, want an error", v["index"], v["comment"])
 			}
 		} else if err != nil || !bytes.Equal(proof[:], unhex(t, v["result_proof"])) {
 			t.Errorf("#%s %s: proof is %x (%v), want %s", v["index"], v["comment"], proof, err, v["result_proof"])

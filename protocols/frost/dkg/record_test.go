@@ -75,9 +75,9 @@ func TestRecordOfAnEarlierCeremonyIsRefused(t *testing.T) {
 // A faulty member runs a ceremony among host keys of its own, under the session ID of the real ceremony.
 func TestRecordOfOtherHostKeysIsRefused(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
-		genuine, puppets := must(newSession(testParams(suite, 2))), testParams(suite, 2)
-		puppets.Participants = []Member{member(10), member(11)}
-		s := must(newSession(puppets))
+		genuine, forged := must(newSession(testParams(suite, 2))), testParams(suite, 2)
+		forged.Participants = []Member{member(10), member(11)}
+		s := must(newSession(forged))
 		secrets := [][32]byte{hostSecret(10), hostSecret(11)}
 		var dealings [][]byte
 		var opened []openedDealing

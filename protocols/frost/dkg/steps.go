@@ -154,7 +154,7 @@ func (m *Machine) checkResponse(i int, p part, e *Effects) {
 	s, notary, response := m.session, m.notary, *m.participants[i].delivered[p]
 	if p == partComplaint {
 		dealings := m.dealings()
-		startJob(m, fmt.Sprintf("judge/%d", i), e, func() []verdict {
+		startJob(m, fmt.Sprintf("resolve/%d", i), e, func() []verdict {
 			return s.resolveComplaint(notary, i, response, dealings)
 		}, func(verdicts []verdict, e *Effects) {
 			for _, v := range verdicts {

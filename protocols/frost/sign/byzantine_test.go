@@ -249,7 +249,7 @@ func TestInconsistentItems(t *testing.T) {
 		}
 		for i := range 3 - odd {
 			if got := w.nodes[order[i]].failed[id]; odd == 2 && got != ReasonInconsistent {
-				t.Errorf("member %d: failed %q", order[i], got)
+				t.Errorf("member %d: reason of the failure = %q, want inconsistent", order[i], got)
 			}
 			for _, f := range w.nodes[order[i]].faults {
 				t.Errorf("member %d blames %s for %s", order[i], f.Culprit, f.Kind)
@@ -262,8 +262,8 @@ func TestInconsistentItems(t *testing.T) {
 func TestFaultyMemberIsAskedLast(t *testing.T) {
 	w := newWorld(t, 6, 3, 5, nil)
 	const culprit = 2
-	lied := 0
-	w.nodes[culprit].tamper = w.byzantine(culprit, func(to int, m *message) bool { lied++; return flip(to, m) })
+	cheated := 0
+	w.nodes[culprit].tamper = w.byzantine(culprit, func(to int, m *message) bool { cheated++; return flip(to, m) })
 	for i, nd := range w.nodes {
 		nd.M.peers[culprit].faulty = i != culprit
 	}
@@ -272,8 +272,8 @@ func TestFaultyMemberIsAskedLast(t *testing.T) {
 		w.Run(1_900) // the coordinator's time-out
 		w.mustSign(reqID(k))
 	}
-	if lied > 0 {
-		t.Errorf("a proven culprit was asked %d times", lied)
+	if cheated > 0 {
+		t.Errorf("a proven culprit was asked %d times", cheated)
 	}
 	w.nodes[culprit].tamper = nil
 	w.Stop(0)
@@ -313,7 +313,7 @@ func TestThousandSignaturesDespiteByzantineMembers(t *testing.T) {
 		for _, f := range nd.faults {
 			named++
 			if nd.tamper == nil && !slices.Contains(bad, index(f.Culprit)) {
-				t.Fatalf("member %d blames %s: %s", i, f.Culprit, f.Kind)
+				t.Fatalf("member %d blames the honest member %s: %s", i, f.Culprit, f.Kind)
 			}
 		}
 	}

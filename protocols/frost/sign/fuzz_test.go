@@ -32,7 +32,7 @@ func TestWire(t *testing.T) {
 		raw := m.encode()
 		got, err := decode(raw)
 		if err != nil || !bytes.Equal(got.encode(), raw) {
-			t.Fatalf("kind %d: %v", m.kind, err)
+			t.Fatalf("decoding a message of kind %d: error %v, want the same message", m.kind, err)
 		}
 		for cut := range raw {
 			if _, err := decode(raw[:cut]); !errors.Is(err, ErrMalformed) {

@@ -315,7 +315,7 @@ func TestDeterministic(t *testing.T) {
 		return w.trace
 	}
 	if a, b := run(), run(); a != b {
-		t.Errorf("traces differ: %x, %x", a, b)
+		t.Errorf("two runs have the traces %x and %x, want the same", a, b)
 	}
 }
 

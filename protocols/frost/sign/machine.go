@@ -56,10 +56,10 @@ type Failed struct {
 
 // The values of [Failed.Reason].
 const (
-	ReasonUnknownKey   = "unknown_key"   // the key was never added
-	ReasonInvalid      = "invalid_items" // no items, too many items, or an item that the key cannot sign
-	ReasonInconsistent = "inconsistent"  // other members computed different items for this request
-	ReasonFaulty       = "liars"         // more than n-t members broke the protocol
+	ReasonUnknownKey   = "unknown_key"     // the key was never added
+	ReasonInvalid      = "invalid_items"   // no items, too many items, or an item that the key cannot sign
+	ReasonInconsistent = "inconsistent"    // other members computed different items for this request
+	ReasonFaulty       = "too_many_faulty" // more than n-t members broke the protocol
 )
 
 // Wanted reports that a peer is working on a request which this machine does not know. This member may not have
@@ -85,7 +85,7 @@ const (
 	FaultBadSession   = "sign_bad_session"   // SIGN has an invalid set of signers or invalid nonces
 	FaultBadSignature = "sign_bad_signature" // DONE has signatures that do not verify
 	FaultMalformed    = "sign_malformed"     // the message does not decode
-	FaultNotMember    = "sign_stranger"      // the sender is not another member
+	FaultNotMember    = "sign_not_member"    // the sender is not another member
 )
 
 type effects = protocols.Effects[Event]

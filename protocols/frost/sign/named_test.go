@@ -35,7 +35,7 @@ func TestNamedCoordinatorSignsInThreeHops(t *testing.T) {
 	}
 }
 
-func TestNamedCoordinatorLeadsEveryLot(t *testing.T) {
+func TestNamedCoordinatorLeadsEveryBatch(t *testing.T) {
 	w := newWorld(t, 1, 2, 3, nil)
 	id := reqID(1)
 	w.approveWithCoordinator(id, w.items(maxBatch+1), 2)

@@ -124,7 +124,7 @@ func TestNoncesSignOnce(t *testing.T) {
 			msg := d.craft(ready)
 			first, _ := d.ask(0, msg)
 			if !bytes.Equal(kinds(first), []byte{kindPSig}) {
-				t.Fatalf("answers %v", kinds(first))
+				t.Fatalf("answers to SIGN = %v, want PSIG", kinds(first))
 			}
 			again, _ := d.ask(0, msg)
 			if len(again) != 1 || !bytes.Equal(again[0].encode(), first[0].encode()) {
@@ -135,7 +135,7 @@ func TestNoncesSignOnce(t *testing.T) {
 			for range 3 {
 				got, faults := d.ask(0, d.craft(ready))
 				if !bytes.Equal(kinds(got), []byte{kindReady}) || len(got[0].list) == 0 || len(faults) > 0 {
-					t.Fatalf("answers %v, faults %v", kinds(got), faults)
+					t.Fatalf("answers = %v and faults = %v, want READY with nonces and no fault", kinds(got), faults)
 				}
 				seen[string(got[0].list[0])] = true
 			}
@@ -154,14 +154,14 @@ func TestNoncesAreBound(t *testing.T) {
 	msg := d.craft(ready)
 	got, _ := d.ask(2, msg)
 	if !bytes.Equal(kinds(got), []byte{kindReady}) || bytes.Equal(got[0].list[0], ready.list[0]) {
-		t.Errorf("another coordinator: %v", kinds(got))
+		t.Errorf("answers to another coordinator = %v, want READY with fresh nonces", kinds(got))
 	}
 	other := msg
 	other.batch.request = reqID(10)
 	d.signer.Approve(d.Now, other.batch.request, d.keys[1].ID, d.items, "")
 	if got, _ := d.ask(0, other); !bytes.Equal(kinds(got), []byte{kindReady}) ||
 		bytes.Equal(got[0].list[0], ready.list[0]) {
-		t.Errorf("another request: %v", kinds(got))
+		t.Errorf("answers for another request = %v, want READY with fresh nonces", kinds(got))
 	}
 	d.Start(1)
 	d.signer = d.nodes[1].M
@@ -171,7 +171,7 @@ func TestNoncesAreBound(t *testing.T) {
 	got, faults := d.answers(0, d.signer.Approve(d.Now, d.id, d.keys[1].ID, d.items, ""))
 	if len(got) == 0 || slices.Contains(kinds(got), kindPSig) ||
 		len(faults) != 0 || bytes.Equal(got[0].list[0], ready.list[0]) {
-		t.Errorf("another process: %v, %v", kinds(got), faults)
+		t.Errorf("after a restart: answers %v, faults %v; want fresh nonces, no PSIG and no fault", kinds(got), faults)
 	}
 }
 
@@ -191,7 +191,7 @@ func TestImpossibleSessions(t *testing.T) {
 			change(&msg)
 			got, faults := d.ask(0, msg)
 			if wantFault(t, faults, FaultBadSession); len(got) != 0 {
-				t.Errorf("%s, %s: answers %v", what, how, kinds(got))
+				t.Errorf("%s, %s: answers = %v, want none", what, how, kinds(got))
 			}
 			if got, _ := d.ask(0, good); !bytes.Equal(kinds(got), []byte{kindPSig}) {
 				t.Errorf("%s, %s: the right one then got %v", what, how, kinds(got))
@@ -214,7 +214,7 @@ func TestInfiniteSum(t *testing.T) {
 	msg := d.craft(d.offer(0))
 	msg.list = [][]byte{make([]byte, 66)}
 	if got, faults := d.ask(0, msg); !bytes.Equal(kinds(got), []byte{kindPSig}) || len(faults) > 0 {
-		t.Errorf("answers %v, faults %v", kinds(got), faults)
+		t.Errorf("answers = %v and faults = %v, want PSIG and no fault", kinds(got), faults)
 	}
 }
 
@@ -226,7 +226,7 @@ func TestSessionsOfACoordinatorAreBounded(t *testing.T) {
 	for ready := []message{d.offer(0)}; len(ready) > 0 && signed < 100; signed++ {
 		got, faults := d.ask(0, d.craft(ready[0]))
 		if wantFault(t, faults); !bytes.Equal(kinds(got), []byte{kindPSig}) {
-			t.Fatalf("answers %v", kinds(got))
+			t.Fatalf("answers = %v, want PSIG", kinds(got))
 		}
 		ready, _ = d.ask(0, message{kind: kindNeed, batch: ready[0].batch})
 	}
@@ -243,11 +243,11 @@ func TestSessionsOfACoordinatorAreBounded(t *testing.T) {
 // Each member has its own bounded quota of memory for messages about requests that are not approved yet.
 func TestEarlyMessagesAreBounded(t *testing.T) {
 	d := newDuel(t, dealBitcoin(1, 2, 3, all(3)), 1)
-	said := message{
+	early := message{
 		kind: kindReady, batch: batchID{request: d.id},
 		digest: digestItems([32]byte{1}, d.id, d.signer.keys[d.keys[1].ID].group, d.items), list: d.nonces(2),
 	}
-	d.signer.Step(d.Now, name(2), said.encode())
+	d.signer.Step(d.Now, name(2), early.encode())
 	flood := message{kind: kindDone, list: slices.Repeat([][]byte{make([]byte, 64)}, maxBatch)}
 	for i := range 500 {
 		flood.batch.request = requestID{byte(i), byte(i >> 8)}
@@ -262,6 +262,6 @@ func TestEarlyMessagesAreBounded(t *testing.T) {
 	}
 	d.signer.Approve(d.Now, d.id, d.keys[1].ID, d.items, "")
 	if !d.signer.requests[d.id].batches[0].states[2].approves || d.signer.peers[2].earlySize != 0 {
-		t.Error("what another member said is lost")
+		t.Error("the early message of another member was dropped, want it kept")
 	}
 }

@@ -167,7 +167,7 @@ func VerifyProof(federation [32]byte, proof []byte, verify protocols.Verify) (Co
 	case !codec.Read(body, st.form):
 		return fail(malformed("statement"))
 	case st.federation != federation:
-		return fail("it belongs to another federation")
+		return fail("it belongs to another committee")
 	case st.group != memberkey.Hash(groupTag, info):
 		return fail("the key does not match the statement")
 	case !verify(st.signer, st.preimage(), sig[:]):

@@ -40,10 +40,10 @@ func TestProofIsExact(t *testing.T) {
 			bad := bytes.Clone(proof)
 			bad[i] ^= 1
 			if c, err := VerifyProof([32]byte{1}, bad, verifyHost); !errors.Is(err, ErrProof) {
-				t.Errorf("%s, byte %d changed: %v, %v", what, i, c, err)
+				t.Errorf("%s, byte %d changed: VerifyProof = %v, %v; want ErrProof", what, i, c, err)
 			}
 			if _, err := VerifyProof([32]byte{1}, proof[:i], verifyHost); !errors.Is(err, ErrProof) {
-				t.Errorf("%s, cut at %d: %v", what, i, err)
+				t.Errorf("%s, cut at %d: error %v, want ErrProof", what, i, err)
 			}
 		}
 		if _, err := VerifyProof([32]byte{2}, proof, verifyHost); !errors.Is(err, ErrProof) {
@@ -121,7 +121,7 @@ func lyingCoordinator(t *testing.T, keys []Key, seed uint64) {
 				st.parts = append(st.parts, part{d.items[j], msg.list[j], ready[0].list[j], p.list[j]})
 			}
 			if !verifyHost(name(1), st.preimage(), p.attestation[:]) {
-				t.Fatal("the signer vouched for something else")
+				t.Fatal("the attestation covers another statement")
 			}
 			statements, sigs = append(statements, st), append(sigs, p.attestation)
 		}
@@ -177,7 +177,7 @@ func lyingCoordinator(t *testing.T, keys []Key, seed uint64) {
 }
 
 // A Byzantine coordinator cannot get an honest signer convicted.
-func TestLyingCoordinatorConvictsNobody(t *testing.T) {
+func TestByzantineCoordinatorConvictsNobody(t *testing.T) {
 	keys := duelKeys(t)
 	for seed := range uint64(8) {
 		lyingCoordinator(t, keys["bip445"], seed)
@@ -194,7 +194,7 @@ func TestCutNoncesConvictNobody(t *testing.T) {
 		ask := d.craft(ready)
 		answers, _ := d.ask(0, ask)
 		if len(answers) != 1 || answers[0].kind != kindPSig {
-			t.Fatalf("%s: answers %v", what, kinds(answers))
+			t.Fatalf("%s: answers = %v, want PSIG", what, kinds(answers))
 		}
 		key := d.signer.keys[d.keys[1].ID]
 		for field, nonce := range map[string]func(p *part) *[]byte{
@@ -221,7 +221,7 @@ func TestCutNoncesConvictNobody(t *testing.T) {
 	}
 }
 
-func FuzzLyingCoordinator(f *testing.F) {
+func FuzzByzantineCoordinator(f *testing.F) {
 	f.Add(uint64(1), true)
 	bitcoin, suite := dealBitcoin(1, 2, 3, all(3)), dealSuite(f, rfc9591.Ed25519, 2, 3)
 	f.Fuzz(func(t *testing.T, seed uint64, outside bool) {

@@ -27,7 +27,7 @@ func TestHistory(t *testing.T) {
 	// Approving the same request ID with different items fails.
 	fx = m.Approve(w.Now, id, w.keys[0].ID, w.items(1), "")
 	if f, ok := fx.Out[0].(Failed); !ok || f.Reason != ReasonInconsistent {
-		t.Errorf("got %+v", fx.Out)
+		t.Errorf("events = %+v, want Failed as inconsistent", fx.Out)
 	}
 	// A peer gets a limited number of answers, and Resync resets the limit.
 	ask := message{kind: kindReady, batch: batchID{request: id}}
@@ -37,7 +37,7 @@ func TestHistory(t *testing.T) {
 			served += len(m.Step(w.Now, name(1), ask.encode()).Send)
 		}
 		if served != maxServed {
-			t.Errorf("served %d times", served)
+			t.Errorf("the signatures were sent %d times, want %d", served, maxServed)
 		}
 		w.Do(0, m.Resync(w.Now, name(1)))
 	}
@@ -108,7 +108,7 @@ func TestApproveRefuses(t *testing.T) {
 	} {
 		fx := m.Approve(w.Now, reqID(1), row.key, row.items, "")
 		if f, ok := fx.Out[0].(Failed); !ok || f.Reason != row.reason {
-			t.Errorf("%s: got %+v", what, fx.Out)
+			t.Errorf("Approve (%s): events %+v, want Failed as %s", what, fx.Out, row.reason)
 		}
 	}
 }
@@ -139,7 +139,7 @@ func TestAddKeyRefuses(t *testing.T) {
 		change(&k, &share)
 		k.Share = share
 		if err := w.nodes[0].M.AddKey(k); err == nil {
-			t.Errorf("%s: accepted", what)
+			t.Errorf("AddKey (%s) succeeds, want an error", what)
 		}
 	}
 	if s := fmt.Sprintf("%v %+v %#v", w.keys[0], w.keys[0], w.keys[0]); bytes.Contains([]byte(s),

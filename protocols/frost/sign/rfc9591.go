@@ -15,7 +15,7 @@ type SuiteShare struct {
 	Share *rfc9591.Share
 }
 
-// suite implements scheme for RFC 9591. In signerID of an aggregate nonce, the coordinator sends the concatenated
+// suite implements scheme for RFC 9591. In place of an aggregate nonce, the coordinator sends the concatenated
 // commitments of all signers.
 type suite struct {
 	*rfc9591.Key

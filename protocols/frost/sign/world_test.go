@@ -41,7 +41,7 @@ type node struct {
 	failed   map[requestID]string
 	faults   []protocols.Fault
 	sessions map[requestID]int // started as coordinator
-	boots    int
+	starts   int
 }
 
 // newWorld is a world with a Bitcoin key that all members share.
@@ -60,7 +60,7 @@ func newKeyWorld(tb testing.TB, seed uint64, keys []Key, tune func(*Machine)) *w
 		asked: make(map[requestID][]Item), made: make(map[string]string), pubs: make(map[[32]byte][][]byte),
 		signs: make(map[[32]byte]*message), spent: make(map[string][32]byte), valid: make(map[string]bool),
 	}
-	w.Restore, w.Send, w.Out = w.boot, w.send, w.event
+	w.Restore, w.Send, w.Out = w.startProcess, w.send, w.event
 	w.Fault = func(i int, f protocols.Fault) {
 		w.nodes[i].faults = append(w.nodes[i].faults, f)
 		w.hash([]byte(f.Kind), []byte(f.Culprit))
@@ -102,9 +102,9 @@ func (w *world) config(i int) Config {
 
 var hostSign, verifyHost = drivetest.Sign, drivetest.Verify
 
-func (w *world) boot(i int, _ []protocols.Record) (*Machine, effects) {
+func (w *world) startProcess(i int, _ []protocols.Record) (*Machine, effects) {
 	w.Helper()
-	w.nodes[i].boots++
+	w.nodes[i].starts++
 	m, err := New(w.config(i))
 	if err != nil {
 		w.Fatal(err)
@@ -197,7 +197,7 @@ func (w *world) watch(from, to int, msg *message) {
 	switch msg.kind {
 	case kindReady:
 		for i, public := range msg.list {
-			purpose := fmt.Sprint(from, w.nodes[from].boots, to, msg.batch, i)
+			purpose := fmt.Sprint(from, w.nodes[from].starts, to, msg.batch, i)
 			if before, known := w.made[string(public)]; known && before != purpose {
 				w.Fatalf("member %d hands out a pair of nonces twice", from)
 			}
@@ -214,7 +214,7 @@ func (w *world) watch(from, to int, msg *message) {
 		}
 		w.spent[pairs] = msg.ref
 		if st := w.statement(from, msg); st != nil && !verifyHost(name(from), st.preimage(), msg.attestation[:]) {
-			w.Fatalf("member %d does not vouch for its partial signatures", from)
+			w.Fatalf("member %d does not attest to its partial signatures", from)
 		}
 	}
 }

@@ -16,13 +16,13 @@ var ErrEnded = errors.New("the founding has ended")
 
 // The reasons why a founding ends for a founder.
 var (
-	ErrFull     = errors.New("all founders are there already")
+	ErrFull     = errors.New("all founders have joined already")
 	ErrTaken    = errors.New("another founder has the same name")
 	ErrDeclined = errors.New("a founder did not confirm the check")
 	ErrUnsteady = errors.New("founders have stopped or restarted too often")
 	ErrFounded  = errors.New("all founders have agreed already")
 	ErrStopped  = errors.New("the founder that started the meeting has stopped")
-	ErrRefused  = errors.New("the meeting refuses what this founder has sent")
+	ErrRefused  = errors.New("the meeting refuses this founder's card or nonce")
 
 	// ErrDeceived means that the meeting has violated the protocol, which a correct program never does.
 	ErrDeceived = errors.New("somebody may be trying to deceive you")

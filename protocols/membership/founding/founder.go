@@ -102,7 +102,7 @@ func (f *Founder) acceptRoster(r roster) error {
 	own := f.entry()
 	isOwn := func(e entry) bool { return e.commitment == own.commitment && bytes.Equal(e.card, own.card) }
 	if len(r) != f.plan.Founders || !slices.ContainsFunc(r, isOwn) {
-		return deceived("the list of founders has the wrong length, or lacks what this founder has sent")
+		return deceived("the list of founders has the wrong length, or lacks this founder's card and commitment")
 	}
 	cards := make([]*membership.Card, len(r))
 	for i, e := range r {

@@ -262,7 +262,7 @@ func TestFoundingEndsWithAReason(t *testing.T) {
 
 func TestSeatOfAFounderThatIsGoneIsFreed(t *testing.T) {
 	for name, leave := range map[string]func(p *party){
-		"it says so":   func(p *party) { p.founders[1].Leave(); p.ask(1) },
+		"it leaves":    func(p *party) { p.founders[1].Leave(); p.ask(1) },
 		"it is silent": func(p *party) { p.now += seatTimeout },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -335,15 +335,15 @@ func TestNonceIsRevealedForOnlyOneRoster(t *testing.T) {
 	p.wantEnd(ErrUnsteady, 1)
 }
 
-func TestLyingMeetingIsDetected(t *testing.T) {
-	onRoster := func(lie func(r roster)) func(*answer) {
+func TestByzantineMeetingIsDetected(t *testing.T) {
+	onRoster := func(tamper func(r roster)) func(*answer) {
 		return func(a *answer) {
 			if a.roster != nil {
-				lie(a.roster)
+				tamper(a.roster)
 			}
 		}
 	}
-	for name, lie := range map[string]func(a *answer){
+	for name, tamper := range map[string]func(a *answer){
 		"another name":          func(a *answer) { a.plan.Name = "other" },
 		"other parameters":      func(a *answer) { a.plan.Modules[0].Params = nil },
 		"a short roster":        func(a *answer) { a.roster = a.roster[:min(len(a.roster), 1)] },
@@ -366,7 +366,7 @@ func TestLyingMeetingIsDetected(t *testing.T) {
 			if !p.secret.open(toVictim, p.ask(1), a.form) {
 				t.Fatal("the meeting's answer is invalid")
 			}
-			lie(&a)
+			tamper(&a)
 			err = victim.Handle(p.secret.seal(toVictim, a.form))
 		}
 		if !errors.Is(err, ErrDeceived) {

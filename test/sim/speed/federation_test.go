@@ -216,7 +216,7 @@ func (f *federation) callSigner(i int, call func(*signer.Reactor, module.Local) 
 func (f *federation) await(what string, done func() bool) float64 {
 	start := f.Now
 	if f.Until(10*minute, done); !done() {
-		f.Fatalf("waited 10 minutes in vain for %s: %v", what, f.Nodes[f.living()[0]].M.Waits(f.Now))
+		f.Fatalf("timed out after 10 minutes waiting for %s: %v", what, f.Nodes[f.living()[0]].M.Waits(f.Now))
 	}
 	return float64(f.Now-start) / float64(roundTrip)
 }

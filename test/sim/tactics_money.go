@@ -34,7 +34,7 @@ var BankSignatures = Tactic{Name: "bank signatures", move: (*agent).bank, mine: 
 			isOutdated := t != p.newest() || p.state != wallet.Pending
 			if t.signed != nil && isOutdated && p.mined() == nil && a.world.chance(2) && e.mineAlone(t.signed) {
 				a.world.logf("%v has the outdated attempt %v mined", a.node, t.id)
-				a.ambushes++
+				a.outdatedMined++
 			}
 		}
 	}
@@ -100,7 +100,7 @@ var GrabAddresses = Tactic{Name: "grab addresses", command: func(a *agent, cmd *
 // that have been paid.
 var Embezzle = Tactic{Name: "embezzle", command: func(a *agent, cmd *command) {
 	if a.takesChance() && len(a.world.economy.audit.keys) > 0 {
-		cmd.Ops = append(cmd.Ops, a.greedyOp())
+		cmd.Ops = append(cmd.Ops, a.theftOp())
 	}
 }}
 
@@ -111,10 +111,10 @@ func (a *agent) takesChance() bool {
 	return a.world.chance(2 + a.chances/4)
 }
 
-func (a *agent) greedyOp() replica.Op {
+func (a *agent) theftOp() replica.Op {
 	w, e := a.world, a.world.economy
 	thief := market.Script("adversary")
-	coin := pick(w, append(e.audit.unspent(pick(w, []string{treasury.Name, hub.Name})), market.TXO{Value: BTC}))
+	utxo := pick(w, append(e.audit.unspent(pick(w, []string{treasury.Name, hub.Name})), market.TXO{Value: BTC}))
 	const maxPayouts = 20
 	if len(e.clients.payouts) == 0 || len(e.clients.payouts) < maxPayouts && w.chance(8) {
 		e.clients.newPayout(1, BTC/100, byte(w.random.IntN(everybody)))
@@ -127,14 +127,14 @@ func (a *agent) greedyOp() replica.Op {
 	case 1:
 		list.Reference = "once more"
 	case 2:
-		theft := market.Output(thief, coin.Value-min(coin.Value/10, 10_000))
-		return openOp(treasury.Name, psbtRequest(payout.Reference, coin.OutPoint, theft))
+		theft := market.Output(thief, utxo.Value-min(utxo.Value/10, 10_000))
+		return openOp(treasury.Name, psbtRequest(payout.Reference, utxo.OutPoint, theft))
 	case 3:
 		return openOp(treasury.Name, must(treasury.DropRequest(payout.Reference)))
 	case 4:
 		return openOp(wallet.Name, wallet.AbandonRequest(wallet.PaymentID(w.random.IntN(len(e.audit.payments)+1))))
 	case 5:
-		sweep := codec.Write(func(c *codec.Codec) { bitcoin.FormOutPoint(c, &coin.OutPoint) })
+		sweep := codec.Write(func(c *codec.Codec) { bitcoin.FormOutPoint(c, &utxo.OutPoint) })
 		return openOp(treasury.Name, append([]byte{byte(treasury.Sweep), 1}, sweep...))
 	case 6:
 		return openOp(hub.Name, must(hub.AssignRequest(bitcoin.Regtest, typo, thief)))
@@ -164,7 +164,7 @@ func (w *World) SendDust(count int) {
 		}
 		outputs = append(outputs, market.Output(script, bitcoin.Sat(1+w.random.IntN(1000))))
 	}
-	w.logf("a stranger sends %d outputs of dust", count)
+	w.logf("a third party sends %d outputs of dust", count)
 	w.Market().PayMany(outputs...)
 }
 

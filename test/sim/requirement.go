@@ -19,17 +19,17 @@ const (
 	paymentLimit = chain.SafeDepth + 3*confirmationLimit
 )
 
-// unfairLimit is the number of blocks of any kind after which a duty fails, so that no excuse lasts for ever.
+// unfairLimit is the number of blocks of any kind after which a requirement fails, so that no excuse lasts for ever.
 const unfairLimit = 500
 
-// A duty is something that the federation must bring about in the chain, within a number of fair blocks. Unlike a goal,
-// it can be undone by a reorganisation, and is then owed again.
-type duty struct {
+// A requirement is something that the federation must bring about in the chain, within a number of fair blocks. Unlike
+// a goal, it can be undone by a reorganisation, and is then owed again.
+type requirement struct {
 	what  string
 	limit int
 	holds func() bool
 
-	// ignoresPauses is true if no pause excuses a delay. isStanding is true if the duty never ends.
+	// ignoresPauses is true if no pause excuses a delay. isStanding is true if the requirement never ends.
 	ignoresPauses, isStanding bool
 
 	// waited counts the fair blocks since it was last seen to hold, and blocks counts the unfair blocks too.
@@ -39,37 +39,38 @@ type duty struct {
 	owedAt bitcoin.Height
 }
 
-type duties struct {
-	open []*duty
+type requirements struct {
+	open []*requirement
 
 	// disturbedAt is the last time at which a Bitcoin node was failing, or at which the chain jumped.
 	disturbedAt Time
 }
 
-// require adds a duty. It ends once it has held for so long that no reorganisation can undo it.
-func (e *economy) require(what string, limit int, holds func() bool) *duty {
-	d := &duty{what: what, limit: limit, holds: holds, owedAt: e.market.Height()}
-	e.duties.open = append(e.duties.open, d)
+// require adds a requirement. It ends once it has held for so long that no reorganisation can undo it.
+func (e *economy) require(what string, limit int, holds func() bool) *requirement {
+	d := &requirement{what: what, limit: limit, holds: holds, owedAt: e.market.Height()}
+	e.requirements.open = append(e.requirements.open, d)
 	return d
 }
 
-// restart gives every duty its whole limit again.
-func (ds *duties) restart() {
+// restart gives every requirement its whole limit again.
+func (ds *requirements) restart() {
 	for _, d := range ds.open {
 		d.waited = 0
 	}
 }
 
-// owed returns the duties that do not hold.
-func (e *economy) owed() []*duty {
-	return filter(e.duties.open, func(d *duty) bool { return !d.holds() })
+// owed returns the requirements that do not hold.
+func (e *economy) owed() []*requirement {
+	return filter(e.requirements.open, func(d *requirement) bool { return !d.holds() })
 }
 
-// checkDuties counts the next block against each duty that does not hold, and reports whether there is such a duty.
-func (e *economy) checkDuties() bool {
+// checkRequirements counts the next block against each requirement that does not hold, and reports whether there is
+// such a requirement.
+func (e *economy) checkRequirements() bool {
 	owed, height := e.owed(), e.market.Height()
 	isFair := len(owed) > 0 && e.isFair()
-	for _, d := range e.duties.open {
+	for _, d := range e.requirements.open {
 		if !slices.Contains(owed, d) {
 			d.waited, d.blocks = 0, 0
 			continue
@@ -79,13 +80,13 @@ func (e *economy) checkDuties() bool {
 			d.waited++
 		}
 		if d.waited > d.limit {
-			e.world.failf("liveness: after %d fair blocks, it is still not so that %s", d.limit, d.what)
+			e.world.failf("liveness: after %d fair blocks, still waiting until %s", d.limit, d.what)
 		}
 		if d.blocks++; d.blocks > unfairLimit {
-			e.world.failf("liveness: after %d blocks, it is still not so that %s", unfairLimit, d.what)
+			e.world.failf("liveness: after %d blocks, still waiting until %s", unfairLimit, d.what)
 		}
 	}
-	e.duties.open = slices.DeleteFunc(e.duties.open, func(d *duty) bool {
+	e.requirements.open = slices.DeleteFunc(e.requirements.open, func(d *requirement) bool {
 		return !d.isStanding && height > d.owedAt+2*chain.FinalDepth
 	})
 	return len(owed) > 0
@@ -100,7 +101,7 @@ func (e *economy) checkDuties() bool {
 // Nothing that the faulty members do in the log, in signing or in the mempool makes a block unfair.
 func (e *economy) isFair() bool {
 	w, clearing := e.world, e.market.Fees().Clearing
-	if w.Now()-max(w.goals.calmSince, e.duties.disturbedAt) < blockInterval {
+	if w.Now()-max(w.goals.calmSince, e.requirements.disturbedAt) < blockInterval {
 		return false
 	}
 	isUnderpaid := func(p *payment) bool {
