@@ -12,8 +12,8 @@ const (
 	DefaultLifetime = 10 * minute
 	MaxLifetime     = 24 * hour
 
-	// DefaultRetention is how long a proposer keeps a finished request unless Config says otherwise (G10).
-	DefaultRetention = 24 * hour
+	// Retention is how long a proposer keeps a finished request (G10).
+	Retention = 24 * hour
 
 	// clockTolerance is how far a proposer's clock may be ahead before members refuse a request of MaxLifetime.
 	clockTolerance = 10 * minute

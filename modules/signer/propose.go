@@ -133,7 +133,7 @@ func (r *Reactor) newEntry(local module.Local, p Proposal) (*entry, error) {
 	}
 	if r.store.bytes >= r.cfg.MaxStoredBytes {
 		return nil, fmt.Errorf("%w: stored requests take %d bytes, and each is kept for %d s after it has ended",
-			ErrLimit, r.store.bytes, r.cfg.Retention/second)
+			ErrLimit, r.store.bytes, Retention/second)
 	}
 	plan, err := newPlan(key, request.Payload)
 	if err != nil {

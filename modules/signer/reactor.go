@@ -26,9 +26,6 @@ type Config struct {
 	// (G3).
 	HasValidator bool
 
-	// Retention is how many milliseconds a finished request is kept. Zero means DefaultRetention.
-	Retention int64
-
 	// MaxStoredBytes bounds this member's own requests, open and finished. Zero means DefaultMaxStoredBytes.
 	MaxStoredBytes int
 }
@@ -89,7 +86,6 @@ type quotaUse struct {
 
 // NewReactor returns a reactor without requests. Call Start before any other method.
 func NewReactor(cfg Config) *Reactor {
-	cfg.Retention = cmp.Or(cfg.Retention, DefaultRetention)
 	cfg.MaxStoredBytes = cmp.Or(cfg.MaxStoredBytes, DefaultMaxStoredBytes)
 	return &Reactor{
 		cfg:     cfg,

@@ -573,13 +573,13 @@ func TestResultsAreKeptForTheWholeRetention(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	n, proposal := c.nodes[0], hashProposal("a")
 	proposal.IdempotencyKey = "order 17"
-	n.cfg.Retention, n.cfg.MaxStoredBytes = hour, 1
+	n.cfg.MaxStoredBytes = 1
 	n.restart()
 	id := n.propose(proposal)
 	c.run(4 * hop)
 	result := n.wantState(id, Signed).Result
 	n.restart()
-	c.run(hour - 1)
+	c.run(Retention - 1)
 	if _, _, err := n.reactor.Propose(n, hashProposal("b")); !errors.Is(err, ErrLimit) {
 		t.Errorf("proposal to a full store: error %v, want %v", err, ErrLimit)
 	}

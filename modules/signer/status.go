@@ -47,7 +47,7 @@ const (
 	WaitLimit      = "signer_limit"      // Propose returns ErrLimit
 )
 
-// A Status is a copy of this member's data about a request. A member keeps its own requests until Config.Retention has
+// A Status is a copy of this member's data about a request. A member keeps its own requests until Retention has
 // passed after their end, and the requests of other members while they are open.
 type Status struct {
 	Request

@@ -54,7 +54,7 @@ func (r *Reactor) prune(local module.Local, fx *module.Effects) protocols.Time {
 	s := &r.store
 	for len(s.finished) > 0 {
 		e := s.finished[0]
-		if until := e.own.finished + r.cfg.Retention; local.Date() < until {
+		if until := e.own.finished + Retention; local.Date() < until {
 			return clockAt(local, until)
 		}
 		s.finished[0], s.finished = nil, s.finished[1:]
