@@ -79,6 +79,22 @@ func TestOneValidProofRemovesItsCulprit(t *testing.T) {
 		"Dropped node5 "+cause, "TargetChosen 4 of change 2")
 }
 
+// TestReadmittedCulpritStaysLiable checks rule M3: a new admission has no causes, but the old proof is still valid.
+func TestReadmittedCulpritStaysLiable(t *testing.T) {
+	b := newBench(t, 5)
+	proof := b.proofAgainst(5).encode()
+	b.decide(admit(5))
+	b.apply(1, proof)
+	b.decide(admit(5))
+	if got := b.m.Applicants(); len(got) != 1 || len(got[0].Causes) != 0 {
+		t.Fatalf("applicants after the second admission = %+v, want node5 without causes", got)
+	}
+	b.apply(1, proof)
+	if got := b.m.Applicants(); len(got) != 0 {
+		t.Errorf("applicants after the old proof = %+v, want none", got)
+	}
+}
+
 // TestFalseProofConvictsNobody checks rule M3.
 func TestFalseProofConvictsNobody(t *testing.T) {
 	for name, change := range map[string]func(*message){
