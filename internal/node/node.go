@@ -149,7 +149,7 @@ func (n *Node) newDaemon(cfg Config, keys *memberkey.Keys, invitation *membershi
 			Restored:     cfg.Restored,
 		},
 		Records:      records,
-		Store:        recordStore{n.db},
+		Store:        n.db,
 		Log:          cfg.Log,
 		Name:         n.Card.Name,
 		Validator:    cfg.Validator,
@@ -259,11 +259,6 @@ func (n *Node) Invite(ctx context.Context) (*membership.Invitation, error) {
 	}
 	return invitation.WithTreasury(deposit.Lock.Key), nil
 }
-
-// recordStore is the part of a database that the daemon uses.
-type recordStore struct{ *store.Store }
-
-func (s recordStore) Write(records []protocols.Record) error { return s.Store.Write(records) }
 
 // saveEvidence writes a proof of cheating as evidence/ID.pem. It keeps the first proof of each offence.
 func (d Dir) saveEvidence(e *evidence.Evidence, verdict evidence.Verdict) error {

@@ -71,10 +71,10 @@ func newSample(t testing.TB) *sample {
 	}
 	x.rewrite = append(x.rewrite, protocols.Record{Key: "large"})
 	must(t, s.SavePeer("bob", []byte("/ip4/127.0.0.1/tcp/1")))
-	must(t, s.Write(first, &Event{Body: []byte("approved")}))
+	must(t, s.Write(first))
 	must(t, s.Write(put("vote/15", "second round")))
 	x.before, x.previous = dump(t, s), image(t, dir)
-	must(t, s.Write([]protocols.Record{{Key: "approval"}}, &Event{Body: []byte("withdrawn")}))
+	must(t, s.Write([]protocols.Record{{Key: "approval"}}))
 	x.want, x.image = dump(t, s), image(t, dir)
 	must(t, s.view(func(tx *bolt.Tx) error {
 		if stats := tx.Bucket([]byte(bucketRecords)).Stats(); stats.BranchPageN == 0 || stats.LeafOverflowN == 0 {

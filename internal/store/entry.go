@@ -14,7 +14,7 @@ const (
 	bucketMeta    = "meta"
 	bucketRecords = "records"
 	bucketPeers   = "peers"
-	bucketEvents  = "events"
+	bucketEvents  = "events" // always empty, but a part of the schema
 
 	// Keys of bucketMeta.
 	keySchema  = "schema"  // schemaVersion u8
@@ -65,16 +65,13 @@ func get(tx *bolt.Tx, bucket, key string) ([]byte, error) {
 	return verify(bucket, key, stored)
 }
 
-// apply makes the changes of one commit: it writes entries, deletes old events, and updates the summary.
+// apply makes the changes of one commit: it writes entries, and updates the summary.
 func apply(tx *bolt.Tx, entries []entry) error {
 	_, sum, err := getSummary(tx)
 	if err != nil {
 		return err
 	}
 	if sum, err = putEntries(tx, entries, sum); err != nil {
-		return err
-	}
-	if sum, err = putEntries(tx, expiredEvents(tx), sum); err != nil {
 		return err
 	}
 	return putSummary(tx, sum)

@@ -50,7 +50,7 @@ func TestFolderInPlaceOfTheFileIsRefused(t *testing.T) {
 func TestNewerSchemaIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
-	must(t, s.write([]entry{newEntry(bucketMeta, keySchema, []byte{schemaVersion + 1})}, nil, true))
+	must(t, s.write([]entry{newEntry(bucketMeta, keySchema, []byte{schemaVersion + 1})}, true))
 	must(t, s.Close())
 	_, openErr := Open(dir, alice)
 	if _, readErr := Read(dir); !errors.Is(openErr, ErrSchema) || !errors.Is(readErr, ErrSchema) {

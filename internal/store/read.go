@@ -2,15 +2,11 @@ package store
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 
 	bolt "go.etcd.io/bbolt"
 
-	"github.com/frostfed/frostfed/internal/durable"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -24,16 +20,6 @@ func (s *Store) Load() (records []protocols.Record, err error) {
 		return nil, fmt.Errorf("load records: %w", err)
 	}
 	return records, nil
-}
-
-// Has reports whether the key of any record begins with prefix.
-func (s *Store) Has(prefix string) (has bool, err error) {
-	err = s.view(func(tx *bolt.Tx) error {
-		key, _ := tx.Bucket([]byte(bucketRecords)).Cursor().Seek([]byte(prefix))
-		has = key != nil && bytes.HasPrefix(key, []byte(prefix))
-		return nil
-	})
-	return has, err
 }
 
 // LoadPeers returns what SavePeer stored.
@@ -66,7 +52,7 @@ func loadPeers(tx *bolt.Tx) (map[protocols.NodeID][]byte, error) {
 	return peers, err
 }
 
-// Contents is a database without its events.
+// Contents is all that a database holds.
 type Contents struct {
 	Owner   []byte                      // as given to Open
 	Records []protocols.Record          // in the order of their keys
@@ -99,34 +85,4 @@ func (c *Contents) read(tx *bolt.Tx) error {
 	}
 	c.Peers, err = loadPeers(tx)
 	return err
-}
-
-// Copy writes a consistent copy of the database to w, which Open accepts as state.db. w may be slow: the copy goes
-// through a temporary file beside the database, and commits wait only while that file is written.
-func (s *Store) Copy(w io.Writer) (err error) {
-	var tmp *os.File
-	err = s.view(func(tx *bolt.Tx) error {
-		if tmp, err = os.CreateTemp(filepath.Dir(tx.DB().Path()), durable.Unfinished); err != nil {
-			return err
-		}
-		// Removing the name first means that a killed process leaves no large file behind.
-		if err := os.Remove(tmp.Name()); err != nil {
-			return err
-		}
-		_, err := tx.WriteTo(tmp)
-		return err
-	})
-	if err == nil {
-		_, err = tmp.Seek(0, io.SeekStart)
-	}
-	if err == nil {
-		_, err = io.Copy(w, tmp)
-	}
-	if tmp != nil {
-		err = errors.Join(err, tmp.Close())
-	}
-	if err != nil {
-		return fmt.Errorf("copy database: %w", err)
-	}
-	return nil
 }

@@ -3,8 +3,6 @@ package store
 import (
 	"bytes"
 	"errors"
-	"os"
-	"strings"
 	"testing"
 )
 
@@ -28,24 +26,5 @@ func TestReadRefusesADatabaseInUse(t *testing.T) {
 	mustOpen(t, dir)
 	if _, err := Read(dir); !errors.Is(err, ErrLocked) {
 		t.Errorf("Read: %v, want %v", err, ErrLocked)
-	}
-}
-
-type writerFunc func([]byte) (int, error)
-
-func (w writerFunc) Write(b []byte) (int, error) { return w(b) }
-
-func TestCopyIsASnapshotAndDoesNotBlockCommits(t *testing.T) {
-	dir := t.TempDir()
-	s := mustOpen(t, dir)
-	must(t, s.Write(putDeferred("a", "1")))
-	var copied bytes.Buffer
-	must(t, s.Copy(writerFunc(func(b []byte) (int, error) {
-		must(t, s.Write(put("a", strings.Repeat("2", 1<<20)))) // the file has to grow
-		return copied.Write(b)
-	})))
-	wantRecords(t, "the copy", copied.Bytes(), map[string]string{"a": "1"})
-	if files, err := os.ReadDir(dir); err != nil || len(files) != 2 {
-		t.Errorf("files after Copy = %v, %v; want %s and %s", files, err, File, markerFile)
 	}
 }

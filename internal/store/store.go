@@ -1,4 +1,4 @@
-// Package store keeps a member's records, events and peer addresses in one bbolt file. It holds no secrets; see
+// Package store keeps a member's records and peer addresses in one bbolt file. It holds no secrets; see
 // package keystore.
 //
 // # Durability
@@ -63,21 +63,19 @@ type Store struct {
 	pending      []entry // written but not committed, oldest first
 	pendingBytes int
 	timer        *time.Timer // commits pending after maxDelay; nil while nothing is pending
-	lastEvent    uint64      // position of the newest event, including pending ones
 	// err is the first failed commit or detected damage, and fails all later calls. After a failed fsync the
 	// content of the disk is unknown, even if a later fsync succeeds.
 	err error
 }
 
-// Write stores and deletes records and appends events, all or nothing. It returns once they and all earlier writes
-// are on disk, unless every record is deferred. Events are always deferrable. After an error the caller must stop,
-// because its memory is ahead of the disk.
-func (s *Store) Write(records []protocols.Record, events ...*Event) error {
+// Write stores and deletes records, all or nothing. It returns once they and all earlier writes are on disk, unless
+// every record is deferred. After an error the caller must stop, because its memory is ahead of the disk.
+func (s *Store) Write(records []protocols.Record) error {
 	entries := make([]entry, len(records))
 	for i, r := range records {
 		entries[i] = newEntry(bucketRecords, r.Key, r.Value)
 	}
-	return s.write(entries, events, protocols.MustSync(records))
+	return s.write(entries, protocols.MustSync(records))
 }
 
 // SavePeer remembers where a peer was last reached. Empty addrs forget the peer. The write is deferred.
@@ -85,11 +83,11 @@ func (s *Store) SavePeer(id protocols.NodeID, addrs []byte) error {
 	if len(addrs) == 0 {
 		addrs = nil
 	}
-	return s.write([]entry{newEntry(bucketPeers, string(id), addrs)}, nil, false)
+	return s.write([]entry{newEntry(bucketPeers, string(id), addrs)}, false)
 }
 
-func (s *Store) write(entries []entry, events []*Event, mustSync bool) error {
-	full, err := s.enqueue(entries, events)
+func (s *Store) write(entries []entry, mustSync bool) error {
+	full, err := s.enqueue(entries)
 	if err != nil {
 		return fmt.Errorf("write to the database: %w", err)
 	}
@@ -100,7 +98,7 @@ func (s *Store) write(entries []entry, events []*Event, mustSync bool) error {
 }
 
 // enqueue adds a write to the next commit and reports whether maxPending is exceeded.
-func (s *Store) enqueue(entries []entry, events []*Event) (full bool, err error) {
+func (s *Store) enqueue(entries []entry) (full bool, err error) {
 	for _, e := range entries {
 		if len(e.key) == 0 || len(e.key) > bolt.MaxKeySize {
 			return false, fmt.Errorf("a key has %d bytes, but must have 1 to %d", len(e.key), bolt.MaxKeySize)
@@ -110,9 +108,6 @@ func (s *Store) enqueue(entries []entry, events []*Event) (full bool, err error)
 	defer s.mu.Unlock()
 	if s.err != nil {
 		return false, s.err
-	}
-	for _, e := range events {
-		entries = append(entries, s.placeEvent(e))
 	}
 	for _, e := range entries {
 		s.pendingBytes += len(e.key) + len(e.stored)

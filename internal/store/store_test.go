@@ -101,7 +101,7 @@ func TestDeferredRecordsRideWithTheNextCommit(t *testing.T) {
 		"Sync":  (*Store).Sync,
 		"Close": (*Store).Close,
 		"a read": func(s *Store) error {
-			_, err := s.Has("a")
+			_, err := s.Load()
 			return err
 		},
 		"too many deferred bytes": func(s *Store) error {
@@ -138,7 +138,7 @@ func TestDeferredWriteDoesNotWaitForACommit(t *testing.T) {
 	s := mustOpen(t, t.TempDir())
 	s.fileMu.Lock() // as during a commit; a Write that waits makes the test time out
 	defer s.fileMu.Unlock()
-	must(t, s.Write(putDeferred("a", "1"), &Event{Body: []byte("a")}))
+	must(t, s.Write(putDeferred("a", "1")))
 	must(t, s.SavePeer("bob", []byte("address")))
 }
 
