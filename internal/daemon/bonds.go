@@ -152,7 +152,7 @@ type BondStatus struct {
 	// Nodes holds each member and applicant, and each former node until its refund is final.
 	Nodes []bonds.Status
 
-	// Transitions is the number of transitions that [Bonds.BondProof] can prove.
+	// Transitions is the number of transitions that [Bonds.ProvenTransition] can prove.
 	Transitions int
 }
 
@@ -176,14 +176,8 @@ func (bs Bonds) Transitions(ctx context.Context, from uint32, limit int) (Page[b
 // ErrUnknownTransition means that no transition with a number is deep enough.
 var ErrUnknownTransition = errors.New("unknown transition")
 
-// BondProof returns the proof of the transition with a number, which outsiders check with bond.Federation.Verify. It
-// reads blocks from this member's Bitcoin node.
-func (bs Bonds) BondProof(ctx context.Context, number uint32) (*bond.Proof, error) {
-	_, proof, err := bs.ProvenTransition(ctx, number)
-	return proof, err
-}
-
-// ProvenTransition is [Bonds.BondProof], and also returns the transition.
+// ProvenTransition returns the transition with a number and its proof, which outsiders check with
+// bond.Federation.Verify. It reads blocks from this member's Bitcoin node.
 func (bs Bonds) ProvenTransition(ctx context.Context, number uint32) (bonds.Transition, *bond.Proof, error) {
 	page, err := bs.Transitions(ctx, number, 1)
 	if err != nil {

@@ -193,9 +193,6 @@ func (d *Daemon) Close() {
 	d.wg.Wait()
 }
 
-// Self returns this node.
-func (d *Daemon) Self() module.MemberID { return d.self }
-
 // Done is closed when the member stops, by Close or by itself.
 func (d *Daemon) Done() <-chan struct{} { return d.ctx.Done() }
 

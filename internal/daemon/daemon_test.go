@@ -23,7 +23,6 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // A federation is a set of daemons on a network in memory. It runs on the virtual clock of package synctest.
@@ -187,6 +186,14 @@ func (f *federation) each(nodes []*testNode, call func(ctx context.Context, n *t
 	f.must(errors.Join(errs...))
 }
 
+// open has a node open a request without its vote, and returns the request's number.
+func (f *federation) open(n *testNode, moduleName string, request []byte) module.RequestID {
+	f.t.Helper()
+	p, err := n.OpenOnce(f.context(), Opening{RequestID: rand.Text(), Module: moduleName, Body: request})
+	f.must(err)
+	return p.ID
+}
+
 // pass lets a minute go by.
 func (f *federation) pass() {
 	<-time.After(time.Minute)
@@ -258,8 +265,7 @@ func TestLateDuplicateOfAnApprovalIsWithdrawn(t *testing.T) {
 func TestApprovalOutlastsARequestThatIsWithdrawn(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		ctx, faulty := f.context(), f.nodes[3]
-		id, err := faulty.Open(ctx, membership.Name, membership.RotateRequest(), replica.OpenOptions{})
-		f.must(err)
+		id := f.open(faulty, membership.Name, membership.RotateRequest())
 		f.pass()
 		results := make(chan error, 3)
 		rotate := func(i int) { results <- f.nodes[i].Rotate(ctx, 1) }

@@ -45,16 +45,6 @@ func queryMoney[T any](ctx context.Context, d *Daemon, f func(t turn) (T, error)
 	})
 }
 
-// approveMoney is approve for a change that needs t.Bitcoin.
-func (d *Daemon) approveMoney(ctx context.Context, moduleName string, c change) error {
-	return d.approve(ctx, moduleName, func(t turn) ([]byte, error) {
-		if err := t.checkMoney(); err != nil {
-			return nil, err
-		}
-		return c(t)
-	})
-}
-
 // readyForMoney is [Daemon.Ready], but fails at once in a federation without bitcoin.
 func (d *Daemon) readyForMoney(ctx context.Context) error {
 	if d.core.Bitcoin == nil { // the field never changes, so any goroutine may read it

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"testing"
@@ -29,7 +28,6 @@ import (
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/market"
 )
 
@@ -164,6 +162,21 @@ func (b *bank) startPay(n *testNode, list bitcoin.PayoutList) <-chan error {
 	return result
 }
 
+// decide has three members approve a request, as operators do through the API.
+func (b *bank) decide(moduleName string, request []byte) {
+	b.t.Helper()
+	id := b.open(b.nodes[0], moduleName, request)
+	b.settle()
+	b.each(b.founders[:3], func(ctx context.Context, n *testNode) error { return n.Vote(ctx, id, true) })
+	b.settle()
+}
+
+// refusal returns the error with which a member refuses to open a request.
+func (b *bank) refusal(moduleName string, request []byte) error {
+	_, err := b.nodes[0].OpenOnce(b.context(), Opening{RequestID: "refused", Module: moduleName, Body: request})
+	return err
+}
+
 func (b *bank) wantPayout(reference string, state treasury.State, payeeHas bitcoin.Sat) Payout {
 	b.t.Helper()
 	p, err := b.nodes[1].Payouts().Payout(b.context(), reference)
@@ -276,8 +289,7 @@ func TestPayOutlastsAFaultyMembersEqualRequest(t *testing.T) {
 		faulty, list := b.nodes[3], b.list("rent", 100_000)
 		request, err := treasury.PayoutRequest(list, 0, nil)
 		b.must(err)
-		id, err := faulty.Open(b.context(), treasury.Name, request, replica.OpenOptions{})
-		b.must(err)
+		id := b.open(faulty, treasury.Name, request)
 		result := b.startPay(b.nodes[0], list)
 		b.must(faulty.Withdraw(b.context(), id))
 		b.settle()
@@ -346,8 +358,10 @@ func TestPSBTHoldsItsCoinUntilItConfirms(t *testing.T) {
 		b.must(errors.Join(err, unsigned.Serialize(&raw)))
 		packet, err := bitcoin.DecodePSBT(raw.Bytes())
 		b.must(err)
+		request, err := treasury.PSBTRequest("", packet, nil)
+		b.must(err)
 		b.each(b.founders, func(ctx context.Context, n *testNode) error {
-			_, err := n.Payouts().PayPSBT(ctx, "", packet, nil)
+			_, err := n.Payouts().PayRequest(ctx, request, 0)
 			return err
 		})
 
@@ -385,17 +399,14 @@ func TestAddressBeyondTheMarginIsImportedOrWatched(t *testing.T) {
 		missed := pay(30)
 		absent := missed
 		absent.OutPoint.Index = 99
-		b.each(b.founders, func(ctx context.Context, n *testNode) error {
-			isTracked, err := n.Wallet().Import(ctx, []chain.Import{missed, absent})
-			if err == nil && !slices.Equal(isTracked, []bool{true, false}) {
-				return fmt.Errorf("Import = %v, want only the first output found", isTracked)
-			}
-			return err
-		})
+		b.decide(chain.Name, chain.ImportRequest([]chain.Import{missed, absent}))
+		if rows := b.wantBalancedLedger(b.nodes[2]); len(rows) != 1 {
+			t.Errorf("ledger after the import = %+v, want only the output that exists", rows)
+		}
 
-		b.each(b.founders, func(ctx context.Context, n *testNode) error {
-			return n.Wallet().Watch(ctx, treasury.Quota{Lookahead: 40, Unpaid: 1000})
-		})
+		watch, err := treasury.WatchRequest(treasury.Quota{Lookahead: 40, Unpaid: 1000})
+		b.must(err)
+		b.decide(treasury.Name, watch)
 		pay(35)
 		if rows := b.wantBalancedLedger(b.nodes[2]); len(rows) != 2 {
 			t.Errorf("ledger = %+v, want both payments", rows)
@@ -413,12 +424,10 @@ func TestOperatorsResumeAfterAnUnknownSpend(t *testing.T) {
 			b.must(err)
 		})
 		b.wantWait(b.nodes[0], wallet.WaitUnknownSpend)
-		if err := b.nodes[0].Policy().Resume(b.context(), chainhash.Hash{1}); !errors.Is(err, wallet.ErrStale) {
+		if err := b.refusal(wallet.Name, wallet.ResumeRequest(chainhash.Hash{1})); !errors.Is(err, wallet.ErrStale) {
 			t.Errorf("Resume after another transaction = %v, want ErrStale", err)
 		}
-		b.each(b.founders, func(ctx context.Context, n *testNode) error {
-			return n.Policy().Resume(ctx, theft.TxHash())
-		})
+		b.decide(wallet.Name, wallet.ResumeRequest(theft.TxHash()))
 		if status, err := b.nodes[0].Wallet().ChainStatus(b.context()); err != nil || status.Held != nil {
 			t.Errorf("ChainStatus after Resume = %+v, %v; want nothing held", status, err)
 		}
@@ -435,11 +444,10 @@ func TestAbandonedPaymentIsPaidFromOtherCoins(t *testing.T) {
 		b.fund(400_000)
 		b.wantWait(b.nodes[0], wallet.WaitReorganised)
 
-		if err := b.nodes[0].Wallet().Abandon(b.context(), payment+1); err == nil {
+		if err := b.refusal(wallet.Name, wallet.AbandonRequest(payment+1)); err == nil {
 			t.Error("Abandon of a payment that has not begun succeeded, want an error")
 		}
-		b.each(b.founders[:3], func(ctx context.Context, n *testNode) error { return n.Wallet().Abandon(ctx, payment) })
-		b.must(b.nodes[3].Wallet().Abandon(b.context(), payment)) // after the decision
+		b.decide(wallet.Name, wallet.AbandonRequest(payment))
 		b.mine(1)
 		b.wantPayout("rent", treasury.Confirmed, 100_000)
 		b.wantBalancedLedger(b.nodes[0])
@@ -484,12 +492,13 @@ func TestOutsiderVerifiesTheProofOfTheFirstTransition(t *testing.T) {
 			}
 			b.change(func(m *market.Market) { m.PayMany(deposits...) })
 			b.mine(bond.Confirmations)
-			if _, err := b.nodes[0].Bonds().BondProof(b.context(), 0); !errors.Is(err, ErrUnknownTransition) {
-				t.Errorf("BondProof before the transition is deep = %v, want ErrUnknownTransition", err)
+			_, _, err := b.nodes[0].Bonds().ProvenTransition(b.context(), 0)
+			if !errors.Is(err, ErrUnknownTransition) {
+				t.Errorf("ProvenTransition before the transition is deep = %v, want ErrUnknownTransition", err)
 			}
 			b.mine(bond.Confirmations)
 
-			proof, err := b.nodes[0].Bonds().BondProof(b.context(), 0)
+			_, proof, err := b.nodes[0].Bonds().ProvenTransition(b.context(), 0)
 			b.must(err)
 			federation, err := bonds.FederationOf(b.charter)
 			b.must(err)
@@ -532,12 +541,12 @@ func TestOperatorsGiveARewardItsTableAndANameItsAddress(t *testing.T) {
 			b.must(b.nodes[3].Pool().Correct(ctx, reward, allTo("ann"))) // after the decision
 			balance, err := b.nodes[3].Pool().Account(ctx, "ann.rig1")
 			if err != nil || balance.Provisional != 1_000_000 {
-				t.Errorf("PoolAccount = %+v, %v; want the whole reward", balance, err)
+				t.Errorf("Account = %+v, %v; want the whole reward", balance, err)
 			}
 
-			b.each(b.founders, func(ctx context.Context, n *testNode) error {
-				return n.Pool().Assign(ctx, "ann.rig1", market.Address("ann"))
-			})
+			assign, err := hub.AssignRequest(bitcoin.Regtest, "ann.rig1", market.Script("ann"))
+			b.must(err)
+			b.decide(hub.Name, assign)
 			status, err := b.nodes[0].Pool().Status(ctx)
 			if err != nil || len(status.Assignments) != 1 ||
 				!bytes.Equal(status.Assignments[0].Script, market.Script("ann")) {

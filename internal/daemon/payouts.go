@@ -52,17 +52,6 @@ func (ps Payouts) Pay(
 	return ps.PayRequest(ctx, request, 0)
 }
 
-// PayPSBT is [Payouts.Pay] for a transaction that was composed elsewhere. An empty reference stands for its txid.
-func (ps Payouts) PayPSBT(
-	ctx context.Context, reference string, packet *bitcoin.PSBT, forValidators []byte,
-) (Payout, error) {
-	request, err := treasury.PSBTRequest(reference, packet, forValidators)
-	if err != nil {
-		return Payout{}, err
-	}
-	return ps.PayRequest(ctx, request, 0)
-}
-
 // PayRequest is [Payouts.Pay] for the result of [treasury.PayoutRequest] or [treasury.PSBTRequest]. A request
 // that the call opens has the deadline, which is in Unix milliseconds, or 0.
 func (ps Payouts) PayRequest(ctx context.Context, request []byte, deadline int64) (Payout, error) {
@@ -198,7 +187,10 @@ func (ps Payouts) Drop(ctx context.Context, reference string) error {
 	if err != nil {
 		return err
 	}
-	return ps.d.approveMoney(ctx, treasury.Name, func(t turn) ([]byte, error) {
+	return ps.d.approve(ctx, treasury.Name, func(t turn) ([]byte, error) {
+		if err := t.checkMoney(); err != nil {
+			return nil, err
+		}
 		if p, _ := t.Bitcoin.Treasury.Payout(reference); p.Dropped {
 			return nil, nil
 		}

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/btcsuite/btcd/chainhash/v2"
-
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/modules/approval"
@@ -137,16 +135,4 @@ func (t turn) pauseOf(id module.MemberID) (wallet.Pause, bool) {
 		}
 	}
 	return wallet.Pause{}, false
-}
-
-// Resume votes to end the pause that unknown spends have caused, and waits for the decision. txid identifies the newest
-// unknown spend that the operator has examined. Resume does nothing if the state lists no unknown spend, and fails with
-// wallet.ErrStale if a newer unknown spend has occurred.
-func (pol Policy) Resume(ctx context.Context, txid chainhash.Hash) error {
-	return pol.d.approveMoney(ctx, wallet.Name, func(t turn) ([]byte, error) {
-		if len(t.Bitcoin.Wallet.UnknownSpends()) == 0 {
-			return nil, nil
-		}
-		return wallet.ResumeRequest(txid), nil
-	})
 }

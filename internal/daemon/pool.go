@@ -1,10 +1,8 @@
 package daemon
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/btcsuite/btcd/wire/v2"
@@ -113,12 +111,8 @@ func (pl Pool) UTXOs(ctx context.Context) ([]hub.UTXO, error) {
 	return queryPool(ctx, pl.d, func(_ turn, m *hub.Module) ([]hub.UTXO, error) { return m.UTXOs(), nil })
 }
 
-// Table returns who owns a UTXO of the pool. The table is empty if the UTXO is undecided or unknown.
-func (pl Pool) Table(ctx context.Context, utxo wire.OutPoint) (pool.Table, error) {
-	return queryPool(ctx, pl.d, func(_ turn, m *hub.Module) (pool.Table, error) { return m.Table(utxo), nil })
-}
-
-// TableOf is [Pool.Table] for the first UTXO that matches, and fails with ErrUnknownUTXO if there is none.
+// TableOf returns who owns the first UTXO of the pool that matches, or ErrUnknownUTXO. The table is empty if the UTXO
+// is undecided.
 func (pl Pool) TableOf(ctx context.Context, matches func(hub.UTXO) bool) (pool.Table, error) {
 	return queryPool(ctx, pl.d, func(_ turn, m *hub.Module) (pool.Table, error) {
 		utxos := m.UTXOs()
@@ -205,36 +199,4 @@ func (pl Pool) WithdrawCorrection(ctx context.Context, reward wire.OutPoint) err
 		return nil // that needs no write, so it does not matter that ctx has ended since
 	}
 	return err
-}
-
-// Assign votes to assign a payout address to a miner's user name, and waits for the decision. An empty address removes
-// the assignment.
-func (pl Pool) Assign(ctx context.Context, miner, address string) (err error) {
-	if !pl.d.hasPool() {
-		return ErrNoPool
-	}
-	network := pl.d.core.Bitcoin.Chain.Network() // it never changes, so any goroutine may read it
-	var script []byte
-	if address != "" {
-		if script, err = bitcoin.ParseDefinedAddress(network, address); err != nil {
-			return err
-		}
-	}
-	request, err := hub.AssignRequest(network, miner, script)
-	if err != nil {
-		return fmt.Errorf("assign %q: %w", miner, err)
-	}
-	name, _ := pool.ParseAccount(network, miner).Name()
-	return pl.d.approveMoney(ctx, hub.Name, func(t turn) ([]byte, error) {
-		var assigned []byte
-		for _, a := range t.Bitcoin.Hub.Assignments() {
-			if a.Name == name {
-				assigned = a.Script
-			}
-		}
-		if bytes.Equal(assigned, script) {
-			return nil, nil
-		}
-		return request, nil
-	})
 }

@@ -13,18 +13,6 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// Open opens a request, and returns its number once it is committed.
-func (d *Daemon) Open(
-	ctx context.Context, moduleName string, request []byte, options replica.OpenOptions,
-) (module.RequestID, error) {
-	request = bytes.Clone(request)
-	a := &act{start: func(t turn) (replica.Ticket, error) {
-		return t.Replica.Open(t.now, moduleName, request, options)
-	}}
-	err := d.perform(ctx, a, a.step)
-	return a.request, err
-}
-
 // Propose opens a request and waits until it has ended. It returns nil if the request has taken effect.
 func (d *Daemon) Propose(ctx context.Context, moduleName string, request []byte) error {
 	request = bytes.Clone(request)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"slices"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
@@ -197,61 +196,5 @@ func (w Wallet) ChainStatus(ctx context.Context) (ChainStatus, error) {
 		s.FeeRate, _ = b.Chain.FeeRate()
 		s.Node, s.NodeErr = b.ChainReactor.NodeStatus()
 		return s, nil
-	})
-}
-
-// Watch approves raising the limits on addresses to at least a quota, and waits for the decision.
-func (w Wallet) Watch(ctx context.Context, quota treasury.Quota) error {
-	request, err := treasury.WatchRequest(quota)
-	if err != nil {
-		return err
-	}
-	return w.d.approveMoney(ctx, treasury.Name, func(t turn) ([]byte, error) {
-		if now := t.Bitcoin.Treasury.Quota(); now.Lookahead >= quota.Lookahead && now.Unpaid >= quota.Unpaid {
-			return nil, nil
-		}
-		return request, nil
-	})
-}
-
-// Import approves tracking outputs that the state has missed, and waits until the members have looked them up. It
-// returns, for each import, whether the state tracks the output now. All members must give the same list.
-func (w Wallet) Import(ctx context.Context, imports []chain.Import) (isTracked []bool, err error) {
-	if _, err := chain.ParseRequest(chain.ImportRequest(imports)); err != nil {
-		return nil, err
-	}
-	tracks := func(t turn, i chain.Import) bool {
-		_, ok := t.Bitcoin.Chain.Output(i.OutPoint)
-		return ok
-	}
-	err = w.d.approveMoney(ctx, chain.Name, func(t turn) ([]byte, error) {
-		isNew := func(i chain.Import) bool { return !tracks(t, i) && !t.Bitcoin.Chain.IsImporting(i.OutPoint) }
-		if !slices.ContainsFunc(imports, isNew) {
-			return nil, nil
-		}
-		return chain.ImportRequest(imports), nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	err = w.d.await(ctx, func(t turn) (bool, error) {
-		isTracked = protocols.Map(imports, func(i chain.Import) bool { return tracks(t, i) })
-		isPending := func(i chain.Import) bool { return t.Bitcoin.Chain.IsImporting(i.OutPoint) }
-		return !slices.ContainsFunc(imports, isPending), nil
-	})
-	if err != nil {
-		return nil, unknownOutcome(0, w.d.explain(err))
-	}
-	return isTracked, nil
-}
-
-// Abandon approves declaring an orphaned payment dead, and waits for the decision. Its owner then pays afresh, so both
-// payments can confirm if the lost input ever returns. Abandon does nothing for a payment that has ended.
-func (w Wallet) Abandon(ctx context.Context, id wallet.PaymentID) error {
-	return w.d.approveMoney(ctx, wallet.Name, func(t turn) ([]byte, error) {
-		if _, isOpen := t.Bitcoin.Wallet.Payment(id); !isOpen && id > 0 && id <= t.Bitcoin.Wallet.LastPayment() {
-			return nil, nil
-		}
-		return wallet.AbandonRequest(id), nil
 	})
 }
