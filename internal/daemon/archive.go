@@ -64,11 +64,11 @@ func (d *Daemon) advanceOpening(t turn, o Opening, backsSpend bool, awaited repl
 		return receipt, err
 	case receipt.IsLost:
 		return receipt, unknownOutcome(0, replica.ErrResultUnknown)
-	case receipt.WasSent() && t.Replica.Local(t.now, replica.Name).LastCommand() == protocols.Never:
+	case receipt.WasSent() && t.local(replica.Name).LastCommand() == protocols.Never:
 		// An earlier process has signed a command with this proposal. That command may be in a log entry that this
 		// member has not seen, or may still be committed. Both cases are ruled out once a command of this process is
 		// committed (R6).
-		if !d.newestCommittee().Has(d.self) {
+		if !t.newestCommittee().Has(d.self) {
 			return receipt, unknownOutcome(0, ErrNotMember)
 		}
 		return receipt, nil
@@ -104,14 +104,14 @@ func (d *Daemon) Proposal(ctx context.Context, id module.RequestID) (Proposal, e
 		if err != nil {
 			return Proposal{}, err
 		}
-		return d.review(t, p), nil
+		return t.review(p), nil
 	})
 }
 
 // Proposals returns a page of the proposals that are open or still kept.
 func (d *Daemon) Proposals(ctx context.Context, q archive.ProposalQuery, limit int) (Page[Proposal], error) {
 	return query(ctx, d, func(t turn) (Page[Proposal], error) {
-		return pageOf(d.archive.Proposals(q), limit, func(p archive.Proposal) Proposal { return d.review(t, p) }), nil
+		return pageOf(d.archive.Proposals(q), limit, t.review), nil
 	})
 }
 

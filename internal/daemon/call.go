@@ -11,7 +11,7 @@ import (
 
 // A turn is one run of a call on the event loop. It holds all that the call may use during that run.
 type turn struct {
-	*core.Core
+	view
 	now protocols.Time
 
 	// events holds the events since the call's last turn. It is empty in the first turn.
@@ -20,6 +20,9 @@ type turn struct {
 	// effects belongs to the next batch. A call appends what the core returns to it.
 	effects *core.Effects
 }
+
+// local returns what the reactor of a module knows.
+func (t turn) local(moduleName string) module.Local { return t.Replica.Local(t.now, moduleName) }
 
 // A call is a function that the loop runs for another goroutine: once at first, and then after each batch, until the
 // function reports that it is done. Its caller gets the result when the effects of all its turns have been written.

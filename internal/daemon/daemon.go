@@ -119,6 +119,7 @@ type Daemon struct {
 	// After Run, only the loop uses the fields below.
 	network  Network
 	core     *core.Core
+	view     view         // of core and roster
 	batch    core.Effects // what has happened since the last write
 	waiting  []*call      // calls that need more turns
 	ended    []*call      // calls that get their result after the next write
@@ -161,7 +162,8 @@ func New(cfg Config) (*Daemon, error) {
 	if d.core, d.batch, err = core.New(d.now(), cfg.Core, cfg.Records); err != nil {
 		return nil, err
 	}
-	memory := archive.Config{Self: d.self, Log: d.core.Replica, Name: d.name}
+	d.view = view{Core: d.core, self: d.self, ownName: cfg.Name, roster: &d.roster}
+	memory := archive.Config{Self: d.self, Log: d.core.Replica, Name: d.view.name}
 	if b := d.core.Bitcoin; b != nil {
 		memory.OpeningEntries = b.Wallet.OpeningEntries
 	}
@@ -265,11 +267,11 @@ func (d *Daemon) drain() {
 }
 
 // begin gives a call its first turn.
-func (d *Daemon) begin(c *call) { d.run(c, turn{Core: d.core, now: d.now(), effects: &d.batch}) }
+func (d *Daemon) begin(c *call) { d.run(c, turn{view: d.view, now: d.now(), effects: &d.batch}) }
 
 // resume gives each waiting call a turn.
 func (d *Daemon) resume(events []module.Event) {
-	t := turn{Core: d.core, now: d.now(), events: events, effects: &d.batch}
+	t := turn{view: d.view, now: d.now(), events: events, effects: &d.batch}
 	calls := d.waiting
 	d.waiting = nil
 	for _, c := range calls {

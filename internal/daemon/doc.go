@@ -9,6 +9,7 @@
 // [Wallet], [Ledger], [Payouts], [Policy], [Bonds] and [Pool]. The methods may be called from any goroutine. A method
 // that returns an error has changed nothing, unless the error is an [*UnknownOutcomeError].
 //
-// The loop is in daemon.go, and call.go lets other goroutines use it. approve.go has what all approvals share, and
-// money.go and spend.go have what the types for money share. notice.go declares the events that people see.
+// The loop is in daemon.go, and call.go lets other goroutines use it. view.go derives names and roles from the core.
+// approve.go has the code that all approvals share, and money.go and spend.go have the code that the types for money
+// share. notice.go declares the events that people see.
 package daemon

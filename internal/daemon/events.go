@@ -69,7 +69,7 @@ func (d *Daemon) saveEvidence(e *evidence.Evidence) {
 // announce logs an event if it has a notice, and publishes it. Only the loop calls announce, because notices name
 // members.
 func (d *Daemon) announce(event module.Event) {
-	notice := noticeOf(event, d.name)
+	notice := noticeOf(event, d.view.name)
 	if notice.Text != "" {
 		d.cfg.Log.Log(context.Background(), notice.Level, notice.Text, "event", notice.Type)
 	}

@@ -15,20 +15,13 @@ import (
 // These entries prove which committee is the newest, so the node either learns that it was removed, or connects to that
 // committee.
 
-// newestCommittee returns the newest committee in any verified closing entry. This node's state may not have reached
-// that committee yet.
-func (d *Daemon) newestCommittee() module.Committee {
-	committees := d.core.Replica.Committees()
-	return committees[len(committees)-1]
-}
-
 // HistoryWanted returns the number of the newest committee that this node knows, and whether the node should ask for
 // later committees. That is so while it reaches too few members to follow the log.
 func (d *Daemon) HistoryWanted(ctx context.Context) (committee uint32, wanted bool, err error) {
-	err = d.do(ctx, func(turn) error {
-		newest, reachable := d.newestCommittee(), d.reachable()
+	err = d.do(ctx, func(t turn) error {
+		newest, reachable := t.newestCommittee(), t.reachable()
 		count := protocols.Count(newest.Members, func(id module.MemberID) bool { return reachable[id] })
-		committee, wanted = newest.Number, count < newest.Threshold() && d.role() != Departed
+		committee, wanted = newest.Number, count < newest.Threshold() && t.role() != Departed
 		return nil
 	})
 	return committee, wanted, err

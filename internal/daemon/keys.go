@@ -15,7 +15,7 @@ import (
 // federation's history.
 func (d *Daemon) Keys(ctx context.Context) ([]keys.Key, error) {
 	return query(ctx, d, func(t turn) ([]keys.Key, error) {
-		if !d.core.IsTrusted() {
+		if !t.IsTrusted() {
 			return nil, nil
 		}
 		return t.Keys.Keys(), nil
@@ -25,7 +25,7 @@ func (d *Daemon) Keys(ctx context.Context) ([]keys.Key, error) {
 // DecidedKeys is [Daemon.Keys], followed by a key without a public key for each key that will be made.
 func (d *Daemon) DecidedKeys(ctx context.Context) ([]keys.Key, error) {
 	return query(ctx, d, func(t turn) ([]keys.Key, error) {
-		if d.role() == Outsider {
+		if t.role() == Outsider {
 			return nil, nil
 		}
 		all := t.Keys.Keys()

@@ -3,7 +3,6 @@ package daemon
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -87,30 +86,4 @@ func (d *Daemon) Leave(ctx context.Context) error {
 		return t.Replica.Submit(t.now, membership.Name, statement)
 	}}
 	return d.perform(ctx, a, a.step)
-}
-
-// activeNode returns a member or an applicant.
-func (t turn) activeNode(id module.MemberID) (membership.Node, bool) {
-	nodes := slices.Concat(t.Membership.Members(), t.Membership.Applicants())
-	if i := slices.IndexFunc(nodes, func(n membership.Node) bool { return n.ID == id }); i >= 0 {
-		return nodes[i], true
-	}
-	return membership.Node{}, false
-}
-
-// isStaying reports whether a node is an applicant, or a member that is not departing.
-func (t turn) isStaying(id module.MemberID) bool {
-	n, ok := t.activeNode(id)
-	return ok && !n.Departing
-}
-
-// nodeNamed returns the member or applicant with a name. Nodes that have just left count too, so that an approval which
-// comes after the decision still succeeds.
-func (t turn) nodeNamed(name string) (membership.Node, error) {
-	for _, n := range slices.Concat(t.Membership.Members(), t.Membership.Applicants(), t.Membership.Former()) {
-		if n.Card.Name == name {
-			return n, nil
-		}
-	}
-	return membership.Node{}, fmt.Errorf("%w: %q", ErrUnknownMember, name)
 }

@@ -53,9 +53,6 @@ func (d *Daemon) readyForMoney(ctx context.Context) error {
 	return d.Ready(ctx)
 }
 
-// local returns what the reactor of a module knows.
-func (t turn) local(moduleName string) module.Local { return t.Replica.Local(t.now, moduleName) }
-
 // callReactor gives an input to the reactor of a module, and has all reactors asked again.
 func (t turn) callReactor(moduleName string, input func() error) error {
 	effects, err := t.Call(t.now, moduleName, func(module.Local) (module.Effects, error) {

@@ -79,7 +79,7 @@ func (ps Payouts) Payout(ctx context.Context, reference string) (Payout, error) 
 		if !ok {
 			return Payout{}, fmt.Errorf("%w: %q", ErrUnknownPayout, reference)
 		}
-		return ps.payout(t, p), nil
+		return t.payout(p), nil
 	})
 }
 
@@ -95,7 +95,7 @@ func (ps Payouts) NextPayout(ctx context.Context, reference string, last Payout)
 		if !ok {
 			return false, nil
 		}
-		next = ps.payout(t, p)
+		next = t.payout(p)
 		return !reflect.DeepEqual(next, last), nil
 	})
 	if errors.Is(err, context.DeadlineExceeded) && len(last.Waits) > 0 {
@@ -109,8 +109,7 @@ func (ps Payouts) NextPayout(ctx context.Context, reference string, last Payout)
 // List returns a page of payouts.
 func (ps Payouts) List(ctx context.Context, q treasury.Query, limit int) (Page[Payout], error) {
 	return queryMoney(ctx, ps.d, func(t turn) (Page[Payout], error) {
-		withWaits := func(p treasury.Payout) Payout { return ps.payout(t, p) }
-		return pageOf(t.Bitcoin.Treasury.Select(q), limit, withWaits), nil
+		return pageOf(t.Bitcoin.Treasury.Select(q), limit, t.payout), nil
 	})
 }
 
@@ -144,13 +143,13 @@ func (ps Payouts) Forecast(ctx context.Context, request []byte) (Forecast, error
 		b, local := t.Bitcoin, t.local(treasury.Name)
 		f.Spend, _ = b.Treasury.Spend(request) // it fails only if the module refuses the request
 		if p, ok := b.Treasury.Payout(decoded.Reference); ok && p.State != treasury.Expired {
-			f.Earlier = new(ps.payout(t, p))
+			f.Earlier = new(t.payout(p))
 		}
-		err := b.Treasury.Check(local, module.Proposal{Kind: module.Request, Body: request, Author: ps.d.self})
+		err := b.Treasury.Check(local, module.Proposal{Kind: module.Request, Body: request, Author: t.self})
 		if f.IsDuplicate = errors.Is(err, treasury.ErrDuplicate); f.IsDuplicate {
 			return f, nil
 		}
-		if f.Refusal = cmp.Or(err, b.Approval.Check(f.Spend)); !t.Replica.Committee().Has(ps.d.self) {
+		if f.Refusal = cmp.Or(err, b.Approval.Check(f.Spend)); !t.Replica.Committee().Has(t.self) {
 			f.Refusal = ErrNotMember
 		}
 		f.Hold = b.Approval.Hold(local, f.Spend)
@@ -161,13 +160,14 @@ func (ps Payouts) Forecast(ctx context.Context, request []byte) (Forecast, error
 	})
 }
 
-func (ps Payouts) payout(t turn, p treasury.Payout) Payout {
+// payout adds this member's view to a payout.
+func (t turn) payout(p treasury.Payout) Payout {
 	payout := Payout{Payout: p, Broadcasts: make([]wallet.Broadcast, len(p.Parts))}
 	if p.State.IsFinal() { // the reference of an expired payout may name a later payout
 		return payout
 	}
 	b := t.Bitcoin
-	payout.Waits = protocols.Map(b.TreasuryReactor.PayoutWaits(t.local(treasury.Name), p.Reference), ps.d.nameWait)
+	payout.Waits = protocols.Map(b.TreasuryReactor.PayoutWaits(t.local(treasury.Name), p.Reference), t.nameWait)
 	if list, ok := b.Treasury.List(p.Reference); ok && !p.IsPSBT {
 		payout.List = &list
 	}

@@ -5,8 +5,6 @@ import (
 	"crypto/ed25519"
 	"slices"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -63,7 +61,7 @@ func (d *Daemon) FirstPeers() []*membership.Card {
 // then links to that committee too, although it has no cards of its members, so that it can fetch the log from them.
 func (d *Daemon) updateLinks() {
 	var successors module.Committee
-	if newest := d.newestCommittee(); newest.Number > d.core.Replica.Committee().Number {
+	if newest := d.view.newestCommittee(); newest.Number > d.core.Replica.Committee().Number {
 		successors = newest
 	}
 	if !d.roster.isStale && successors.ID == d.roster.successors {
@@ -120,10 +118,10 @@ func (d *Daemon) receive(event p2p.Event) {
 // noteWitness stops the daemon once an honest member must be among those that see a copy of this member.
 func (d *Daemon) noteWitness(id module.MemberID) {
 	if !d.roster.witnesses[id] { // a faulty member can repeat the report at will
-		d.cfg.Log.Warn("a peer reports that another running process uses this member's identity", "peer", d.name(id))
+		d.cfg.Log.Warn("a peer reports that another running process uses this member's identity", "peer", d.view.name(id))
 	}
 	d.roster.witnesses[id] = true
-	committee := d.newestCommittee() // not that of the state, whose members may have left long ago
+	committee := d.view.newestCommittee() // not that of the state, whose members may have left long ago
 	if d.invited.Number > committee.Number {
 		committee = d.invited
 	}
@@ -132,22 +130,6 @@ func (d *Daemon) noteWitness(id module.MemberID) {
 		d.fail(ErrCloned)
 	}
 }
-
-// name returns the name on a node's card, or its peer ID if this member does not have the card. Only the loop calls it.
-func (d *Daemon) name(id module.MemberID) string {
-	if id == d.self {
-		return d.cfg.Name
-	}
-	if card := d.core.Membership.Card(id); card != nil {
-		return card.Name
-	}
-	if card := d.roster.card(id); card != nil {
-		return card.Name
-	}
-	return peer.ID(id).String()
-}
-
-func (d *Daemon) names(ids []module.MemberID) []string { return protocols.Map(ids, d.name) }
 
 // maxFaultKeys bounds the pairs of culprit and kind that are counted.
 const maxFaultKeys = 4096

@@ -57,7 +57,7 @@ func (pol Policy) ApproveSpend(ctx context.Context, id module.RequestID) error {
 			return false, err
 		}
 		p, err := pol.d.proposal(id)
-		isSelf := func(n archive.Node) bool { return n.ID == pol.d.self }
+		isSelf := func(n archive.Node) bool { return n.ID == t.self }
 		switch {
 		case err != nil || slices.ContainsFunc(p.Yes, isSelf) || p.Outcome == replica.Approved:
 			return true, err
@@ -65,7 +65,7 @@ func (pol Policy) ApproveSpend(ctx context.Context, id module.RequestID) error {
 			return true, fmt.Errorf("%w: this member has voted against request %d", ErrRefused, id)
 		case p.Outcome != archive.Open:
 			return true, replica.ErrNotOpen
-		case !t.Replica.Committee().Has(pol.d.self):
+		case !t.Replica.Committee().Has(t.self):
 			return true, ErrNotMember
 		case hasActed:
 			return false, nil
@@ -108,7 +108,7 @@ func (pol Policy) setPause(
 		if err := t.checkMoney(); err != nil {
 			return false, err
 		}
-		if !t.Replica.Committee().Has(pol.d.self) {
+		if !t.Replica.Committee().Has(t.self) {
 			return false, ErrNotMember
 		}
 		if !isOrdered {
@@ -117,7 +117,7 @@ func (pol Policy) setPause(
 			}
 			isOrdered = true
 		}
-		return isShown(t.pauseOf(pol.d.self)), nil
+		return isShown(t.pauseOf(t.self)), nil
 	})
 	if err != nil && isOrdered {
 		return unknownOutcome(0, pol.d.explain(err))

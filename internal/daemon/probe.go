@@ -43,9 +43,9 @@ func (d *Daemon) healthWait(t turn, waits []Wait) module.Wait {
 		return wait.Wait
 	}
 	switch {
-	case !d.isReady() && len(waits) > 0:
+	case !t.isReady() && len(waits) > 0:
 		return waits[0].Wait
-	case !d.isReady():
+	case !t.isReady():
 		return module.Wait{Reason: WaitAdmission, Until: "this node is in a committee that has its key"}
 	case !t.hasRecentCommand() || d.probe != 0 && t.now-d.probedAt >= probePatience:
 		const format = "%d members vote, so that the log takes this member's command"
@@ -64,10 +64,10 @@ func (t turn) hasRecentCommand() bool {
 // idle, unmonitored federation writes nothing.
 func (d *Daemon) refreshHealth(ctx context.Context) {
 	patience, _ := query(ctx, d, func(t turn) (protocols.Time, error) { // the caller's next query reports an error
-		if t.hasRecentCommand() || !d.isReady() {
+		if t.hasRecentCommand() || !t.isReady() {
 			return 0, nil
 		}
-		if _, isStalled := findWait(d.waits(t), stallReasons...); isStalled {
+		if _, isStalled := findWait(t.waits(), stallReasons...); isStalled {
 			return 0, nil
 		}
 		if d.probe != 0 {

@@ -27,7 +27,7 @@ func (d *Daemon) Propose(ctx context.Context, moduleName string, request []byte)
 		if ended, ok := endOf(t, a.request); ok {
 			return true, outcomeOf(ended)
 		}
-		if !t.Replica.Local(t.now, moduleName).IsOpen(a.request) { // a snapshot has skipped the end
+		if !t.local(moduleName).IsOpen(a.request) { // a snapshot has skipped the end
 			return true, unknownOutcome(a.request, replica.ErrResultUnknown)
 		}
 		return false, nil
@@ -67,16 +67,15 @@ func (a *act) step(t turn) (done bool, err error) {
 		a.ticket, err = a.start(t)
 		return false, err
 	}
-	for _, event := range t.events {
-		if c, ok := event.(replica.Confirmed); ok && c.Ticket == a.ticket {
-			a.request, a.confirmed = cmp.Or(c.Request, a.request), true
-			if errors.Is(c.Err, replica.ErrResultUnknown) {
-				return true, unknownOutcome(a.request, c.Err)
-			}
-			return true, c.Err
-		}
+	c, ok := confirmationOf(t, a.ticket)
+	if !ok {
+		return a.confirmed, nil
 	}
-	return a.confirmed, nil
+	a.request, a.confirmed = cmp.Or(c.Request, a.request), true
+	if errors.Is(c.Err, replica.ErrResultUnknown) {
+		return true, unknownOutcome(a.request, c.Err)
+	}
+	return true, c.Err
 }
 
 // perform is await for a step that carries out an act. If the wait is cut short after the act has started, the outcome

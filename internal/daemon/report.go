@@ -66,8 +66,8 @@ type Usage struct {
 func (d *Daemon) Report(ctx context.Context) (Report, error) {
 	d.refreshHealth(ctx)
 	return query(ctx, d, func(t turn) (Report, error) {
-		r := Report{Status: d.status(t), Directory: t.directory(), Log: t.Replica.Status(t.now), Usage: d.usage(t)}
-		r.HealthWait = d.healthWait(t, r.Waits)
+		r := Report{Status: t.status(), Directory: t.directory(), Log: t.Replica.Status(t.now)}
+		r.HealthWait, r.Usage = d.healthWait(t, r.Waits), t.usage(d.archive.Receipts())
 		if local := t.local(replica.Name); local.LastCommand() != protocols.Never {
 			r.LastCommand = local.Date() - int64(t.now-local.LastCommand())
 		}
@@ -75,20 +75,21 @@ func (d *Daemon) Report(ctx context.Context) (Report, error) {
 	})
 }
 
-func (d *Daemon) usage(t turn) (usage []Usage) {
+// usage lists the limited resources. receipts is the number of request IDs in the archive.
+func (t turn) usage(receipts int) (usage []Usage) {
 	add := func(bound string, used, limit int) { usage = append(usage, Usage{bound, int64(used), int64(limit)}) }
 	var proposals, proposalBytes int
 	for _, r := range t.Replica.Requests() {
-		if r.Author == d.self {
+		if r.Author == t.self {
 			proposals, proposalBytes = proposals+1, proposalBytes+len(r.Body)
 		}
 	}
-	signing := t.Signer.Usage(t.signerLocal())
+	signing := t.Signer.Usage(t.local(signer.Name))
 	add("members", len(t.Membership.Members())+len(t.Membership.Applicants()), protocols.MaxMembers)
 	add("keys", len(t.Keys.Keys())+len(t.Keys.Queued()), keys.MaxKeys)
 	add("open_proposals", proposals, replica.MaxOpenRequests)
 	add("open_proposal_bytes", proposalBytes, replica.MaxOpenBytes)
-	add("proposal_request_ids", d.archive.Receipts(), archive.MaxReceipts)
+	add("proposal_request_ids", receipts, archive.MaxReceipts)
 	add("open_signing_requests", signing.Open, signer.MaxOpen)
 	add("open_signing_bytes", signing.OpenBytes, signer.MaxOpenBytes)
 	add("stored_signing_bytes", signing.StoredBytes, signing.MaxStoredBytes)
@@ -101,7 +102,7 @@ func (d *Daemon) usage(t turn) (usage []Usage) {
 		unconfirmed[p.Owner]++
 		most = max(most, unconfirmed[p.Owner])
 	}
-	inBlock, unpaid := b.Treasury.QuotaUsed(d.self)
+	inBlock, unpaid := b.Treasury.QuotaUsed(t.self)
 	add("unconfirmed_payments", most, wallet.MaxUnconfirmed)
 	add("unpaid_addresses", int(unpaid), int(b.Treasury.Quota().Unpaid))
 	add("addresses_per_block", int(inBlock), int(b.Treasury.Quota().PerBlock(t.Replica.Committee())))
@@ -156,7 +157,7 @@ func (d *Daemon) Committees(ctx context.Context) ([]PastCommittee, error) {
 			}
 			seen.Number = c.Number
 			seen.Members = protocols.Map(c.Members, func(id module.MemberID) archive.Node {
-				return archive.Node{ID: id, Name: cmp.Or(names[id], d.name(id))}
+				return archive.Node{ID: id, Name: cmp.Or(names[id], t.name(id))}
 			})
 			return PastCommittee{Committee: seen, Threshold: c.Threshold()}
 		}), nil

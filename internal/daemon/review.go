@@ -33,7 +33,7 @@ type Proposal struct {
 }
 
 // review adds this member's view to a proposal.
-func (d *Daemon) review(t turn, stored archive.Proposal) Proposal {
+func (t turn) review(stored archive.Proposal) Proposal {
 	p := Proposal{Proposal: stored}
 	if p.Outcome != archive.Open {
 		return p
@@ -50,13 +50,13 @@ func (d *Daemon) review(t turn, stored archive.Proposal) Proposal {
 		p.IsSpend = p.IsSpend || isSpend(p.Module, p.Body)
 	}
 	p.Wait = t.votesWait(p)
-	if !slices.Contains(p.Wait.Members, d.self) || p.Objection != "" {
+	if !slices.Contains(p.Wait.Members, t.self) || p.Objection != "" {
 		return p
 	}
 	p.AwaitsOperator = !p.IsSpend || t.Bitcoin.Approval.NeedsOperator(p.ID, p.Author.ID)
 	if p.AwaitsOperator && p.OwnWait.Reason == "" {
 		p.OwnWait = module.Wait{
-			Reason: approval.WaitOperator, Until: "the operator approves", Members: []module.MemberID{d.self},
+			Reason: approval.WaitOperator, Until: "the operator approves", Members: []module.MemberID{t.self},
 		}
 	}
 	return p
@@ -90,7 +90,7 @@ func (d *Daemon) explainVotes(id module.RequestID, err error) error {
 		return err
 	}
 	waits, _ := query(d.ctx, d, func(t turn) ([]Wait, error) { // none if the daemon stops
-		all := d.waits(t)
+		all := t.waits()
 		if wait, isStalled := findWait(all, stallReasons...); isStalled {
 			return []Wait{wait}, nil
 		}
@@ -101,10 +101,10 @@ func (d *Daemon) explainVotes(id module.RequestID, err error) error {
 			}
 			return all, nil
 		}
-		p := d.review(t, stored)
+		p := t.review(stored)
 		text := p.Wait.Until
 		if len(p.Wait.Members) > 0 {
-			text += "; votes are missing from " + strings.Join(d.names(p.Wait.Members), ", ")
+			text += "; votes are missing from " + strings.Join(t.names(p.Wait.Members), ", ")
 		}
 		if p.OwnWait.Reason != "" {
 			text += "; this member votes when " + p.OwnWait.Until

@@ -18,8 +18,6 @@ func (t turn) callSigner(f func(module.Local) (module.Effects, error)) error {
 	return err
 }
 
-func (t turn) signerLocal() module.Local { return t.Replica.Local(t.now, signer.Name) }
-
 // ProposeSigning opens a request to sign, and returns without waiting for the members. Unless public is nil, the
 // key must have that public key: the name of a retired key can be used again. The errors are those of
 // [signer.Reactor.Propose].
@@ -46,7 +44,7 @@ func (d *Daemon) AwaitSigning(ctx context.Context, id module.Hash) (signer.Statu
 	var status signer.Status
 	err := d.await(ctx, func(t turn) (done bool, err error) {
 		if status.State == 0 {
-			if status, err = t.Signer.Get(t.signerLocal(), id); err == nil && status.Proposer != d.self {
+			if status, err = t.Signer.Get(t.local(signer.Name), id); err == nil && status.Proposer != d.self {
 				err = signer.ErrNotProposer
 			}
 		}
@@ -78,13 +76,13 @@ func (d *Daemon) CancelSigning(ctx context.Context, id module.Hash) (signer.Stat
 
 // Signing returns the status of a request to sign.
 func (d *Daemon) Signing(ctx context.Context, id module.Hash) (signer.Status, error) {
-	return query(ctx, d, func(t turn) (signer.Status, error) { return t.Signer.Get(t.signerLocal(), id) })
+	return query(ctx, d, func(t turn) (signer.Status, error) { return t.Signer.Get(t.local(signer.Name), id) })
 }
 
 // Signings returns a page of requests to sign, and the cursor of the next page; see [signer.Reactor.List].
 func (d *Daemon) Signings(ctx context.Context, q signer.Query) (page []signer.Status, next uint64, err error) {
 	err = d.do(ctx, func(t turn) error {
-		page, next = t.Signer.List(t.signerLocal(), q)
+		page, next = t.Signer.List(t.local(signer.Name), q)
 		return nil
 	})
 	return page, next, err
@@ -128,11 +126,11 @@ func (d *Daemon) Sign(ctx context.Context, public []byte, p signer.Proposal) ([]
 
 // objections lists the reasons of the members that have not approved a request, each after a semicolon.
 func (d *Daemon) objections(status signer.Status) string {
-	text, _ := query(d.ctx, d, func(turn) (string, error) { // the error of Sign is complete without them
+	text, _ := query(d.ctx, d, func(t turn) (string, error) { // the error of Sign is complete without them
 		var text strings.Builder
 		for _, v := range status.Verdicts {
 			if v.Vote != signer.Approve {
-				fmt.Fprintf(&text, "; %s: %s", d.name(v.Member), v.Reason)
+				fmt.Fprintf(&text, "; %s: %s", t.name(v.Member), v.Reason)
 			}
 		}
 		return text.String(), nil

@@ -14,7 +14,6 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/peers"
 )
 
 // A Role is the place of this node in its federation.
@@ -74,7 +73,7 @@ func (d *Daemon) Status(ctx context.Context) (Status, error) { return d.NextStat
 func (d *Daemon) NextStatus(ctx context.Context, last Status) (Status, error) {
 	var status Status
 	err := d.await(ctx, func(t turn) (bool, error) {
-		status = d.status(t)
+		status = t.status()
 		return !reflect.DeepEqual(status, last), nil
 	})
 	return status, err
@@ -84,13 +83,13 @@ func (d *Daemon) NextStatus(ctx context.Context, last Status) (Status, error) {
 func (d *Daemon) Ready(ctx context.Context) error {
 	var waits []Wait
 	err := d.await(ctx, func(t turn) (bool, error) {
-		if d.isReady() {
+		if t.isReady() {
 			return true, nil
 		}
-		if d.role() == Departed {
+		if t.role() == Departed {
 			return true, ErrNotMember
 		}
-		waits = d.waits(t)
+		waits = t.waits()
 		return false, nil
 	})
 	if err != nil && ctx.Err() != nil {
@@ -104,7 +103,7 @@ func (d *Daemon) explain(err error) error {
 	if !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
-	waits, _ := query(d.ctx, d, func(t turn) ([]Wait, error) { return d.waits(t), nil }) // none if the daemon stops
+	waits, _ := query(d.ctx, d, func(t turn) ([]Wait, error) { return t.waits(), nil }) // none if the daemon stops
 	return withWaits(err, waits)
 }
 
@@ -123,22 +122,22 @@ func (w Wait) text() string {
 	return fmt.Sprintf("%s (%s)", w.Until, names)
 }
 
-func (d *Daemon) status(t turn) Status {
-	reachable := d.reachable()
+func (t turn) status() Status {
+	reachable := t.reachable()
 	newPeer := func(n membership.Node) Peer {
 		_, isPaused := t.pauseOf(n.ID)
 		return Peer{Node: n, Connected: reachable[n.ID], Paused: isPaused}
 	}
 	reconfiguration, _ := t.Membership.Reconfiguration()
 	s := Status{
-		Name:       d.cfg.Name,
-		Role:       d.role(),
-		Ready:      d.isReady(),
+		Name:       t.ownName,
+		Role:       t.role(),
+		Ready:      t.isReady(),
 		Committee:  t.Replica.Committee(),
 		Members:    protocols.Map(t.Membership.Members(), newPeer),
 		Applicants: protocols.Map(t.Membership.Applicants(), newPeer),
 		Target:     slices.Clone(reconfiguration.Target),
-		Waits:      d.waits(t),
+		Waits:      t.waits(),
 	}
 	if t.Bitcoin != nil {
 		s.Height, s.Block = t.Bitcoin.Chain.Tip()
@@ -146,8 +145,8 @@ func (d *Daemon) status(t turn) Status {
 	return s
 }
 
-func (d *Daemon) waits(t turn) []Wait {
-	switch d.role() {
+func (t turn) waits() []Wait {
+	switch t.role() {
 	case Departed:
 		return nil
 	case Outsider:
@@ -155,44 +154,5 @@ func (d *Daemon) waits(t turn) []Wait {
 		return []Wait{{Wait: module.Wait{Reason: WaitAdmission, Until: until}}}
 	case Applicant, Member, Leaving:
 	}
-	return protocols.Map(t.Waits(t.now), d.nameWait)
-}
-
-func (d *Daemon) nameWait(w module.Wait) Wait { return Wait{Wait: w, Names: d.names(w.Members)} }
-
-// role returns this node's role. The newest known closing entry takes precedence over the state, which may be far
-// behind.
-func (d *Daemon) role() Role {
-	committees := d.core.Replica.Committees()
-	isCurrent := d.core.Replica.Committee().Number == d.newestCommittee().Number
-	n, isActive := turn{Core: d.core}.activeNode(d.self)
-	switch {
-	case !d.core.IsTrusted():
-		return Outsider
-	case d.core.Membership.IsGuest(d.self) && (isCurrent || d.newestCommittee().Has(d.self)):
-		return Applicant
-	case d.core.Replica.IsReleased():
-		return Departed
-	case isActive && !n.Departing && d.newestCommittee().Has(d.self):
-		return Member
-	case d.newestCommittee().Has(d.self) && !isActive:
-		return Applicant // it has yet to apply the entries that made it a member
-	case slices.ContainsFunc(committees, func(c module.Committee) bool { return c.Has(d.self) }):
-		return Leaving
-	}
-	return Outsider
-}
-
-func (d *Daemon) isReady() bool {
-	_, isFounded := d.core.Keys.Treasury()
-	return isFounded && d.core.IsTrusted() && d.core.Replica.Committee().Has(d.self) && d.newestCommittee().Has(d.self)
-}
-
-// reachable returns the set of nodes that messages reach, including this node.
-func (d *Daemon) reachable() map[module.MemberID]bool {
-	set := map[module.MemberID]bool{d.self: true}
-	for _, s := range d.core.Peers.Status() {
-		set[s.Peer] = s.Path != peers.Unreachable
-	}
-	return set
+	return protocols.Map(t.Waits(t.now), t.nameWait)
 }

@@ -33,7 +33,7 @@ const panicReason = "this member's validator has panicked"
 
 // validate asks the validator about a request to sign, and gives its verdict to the core.
 func (d *Daemon) validate(v signer.Validate) {
-	proposer, verdict := d.name(v.Request.Proposer), signer.Verdict{Vote: signer.Later, Reason: panicReason}
+	proposer, verdict := d.view.name(v.Request.Proposer), signer.Verdict{Vote: signer.Later, Reason: panicReason}
 	ask := func(ctx context.Context) { verdict = d.cfg.Validator(ctx, v, proposer) }
 	d.runValidator(v.Ticket, v.Request.ID, ask, signer.Name, func(local module.Local) (module.Effects, error) {
 		return d.core.Signer.Verdict(local, v.Ticket, verdict), nil
@@ -45,7 +45,7 @@ func (d *Daemon) validateSpend(v approval.Validate) {
 	network, verdict := d.core.Bitcoin.Chain.Network(), approval.Verdict{Vote: approval.Later, Reason: panicReason}
 	var proposer string
 	if v.Author != "" {
-		proposer = d.name(v.Author)
+		proposer = d.view.name(v.Author)
 	}
 	ask := func(ctx context.Context) { verdict = d.cfg.SpendValidator(ctx, v, proposer, network) }
 	d.runValidator(v.Ticket, v.Request, ask, approval.Name, func(local module.Local) (module.Effects, error) {
