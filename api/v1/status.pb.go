@@ -31,7 +31,7 @@ const (
 	Usage_BOUND_UNSPECIFIED Usage_Bound = 0
 	// Members and applicants.
 	Usage_BOUND_MEMBERS Usage_Bound = 1
-	// Keys that exist or will be made.
+	// Signer keys that exist or will be made.
 	Usage_BOUND_KEYS Usage_Bound = 2
 	// This member's open proposals.
 	Usage_BOUND_OPEN_PROPOSALS Usage_Bound = 3

@@ -3,9 +3,11 @@ package daemon
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -71,5 +73,18 @@ func TestReportIsHealthyOnlyWhileTheLogMoves(t *testing.T) {
 		}
 		mute(true)
 		report("without a quorum", replica.WaitQuorum)
+	})
+}
+
+func TestUsageOfKeysLeavesOutTreasuryKeys(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
+			_, err := n.Key(ctx, "key", nil)
+			return err
+		})
+		r, err := f.nodes[0].Report(f.context())
+		if want := (Usage{Bound: "keys", Used: 1, Limit: keys.MaxKeys}); err != nil || !slices.Contains(r.Usage, want) {
+			t.Errorf("usage with one signer key = %+v, %v; want %+v in it", r.Usage, err, want)
+		}
 	})
 }

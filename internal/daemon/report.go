@@ -84,9 +84,10 @@ func (t turn) usage(receipts int) (usage []Usage) {
 			proposals, proposalBytes = proposals+1, proposalBytes+len(r.Body)
 		}
 	}
+	signerKeys := protocols.Count(t.Keys.Keys(), func(key keys.Key) bool { return key.Kind == keys.Signer })
 	signing := t.Signer.Usage(t.local(signer.Name))
 	add("members", len(t.Membership.Members())+len(t.Membership.Applicants()), protocols.MaxMembers)
-	add("keys", len(t.Keys.Keys())+len(t.Keys.Queued()), keys.MaxKeys)
+	add("keys", signerKeys+len(t.Keys.Queued()), keys.MaxKeys)
 	add("open_proposals", proposals, replica.MaxOpenRequests)
 	add("open_proposal_bytes", proposalBytes, replica.MaxOpenBytes)
 	add("proposal_request_ids", receipts, archive.MaxReceipts)
