@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
@@ -136,7 +137,7 @@ func (h *History) locate(ctx context.Context, federation *bond.Federation, backe
 	}
 
 	var wanted []chain.Wanted
-	for _, b := range append(h.Bonds[:len(h.Bonds):len(h.Bonds)], Bond{OutPoint: last.OutPoint()}) {
+	for _, b := range slices.Concat(h.Bonds, []Bond{{OutPoint: last.OutPoint()}}) {
 		output, err := origins[b.OutPoint].Lock.Output()
 		if err != nil {
 			return err

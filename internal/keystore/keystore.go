@@ -36,7 +36,6 @@ var (
 	ErrExists     = errors.New("a seed is already there")
 	ErrMissing    = errors.New("no seed in this folder")
 	ErrPassphrase = errors.New("the passphrase does not open the seed")
-	ErrMode       = filemode.ErrReaders
 	ErrDamaged    = errors.New("the seed file is damaged")
 )
 
@@ -157,7 +156,7 @@ func Check(dir string) error {
 func openFile(dir string) (*os.File, error) {
 	path := filepath.Join(dir, FileName)
 	err := checkMode(dir, true)
-	if err == nil || errors.Is(err, ErrMode) {
+	if err == nil || errors.Is(err, filemode.ErrReaders) {
 		err = hint.Join(err, checkMode(path, false))
 	}
 	if err != nil {

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/frostfed/frostfed/internal/filemode"
 )
 
 var (
@@ -61,15 +63,17 @@ func TestRefusals(t *testing.T) {
 		want  error
 	}{
 		{"missing", func(dir string) error { return os.Remove(filepath.Join(dir, FileName)) }, ErrMissing},
-		{"open file", func(dir string) error { return os.Chmod(filepath.Join(dir, FileName), 0o644) }, ErrMode},
-		{"open folder", func(dir string) error { return os.Chmod(dir, 0o755) }, ErrMode},
+		{"open file", func(dir string) error {
+			return os.Chmod(filepath.Join(dir, FileName), 0o644)
+		}, filemode.ErrReaders},
+		{"open folder", func(dir string) error { return os.Chmod(dir, 0o755) }, filemode.ErrReaders},
 		{"link to an open file", func(dir string) error {
 			path := filepath.Join(dir, FileName)
 			if err := os.Rename(path, path+".away"); err != nil {
 				return err
 			}
 			return errors.Join(os.Chmod(path+".away", 0o644), os.Symlink(path+".away", path))
-		}, ErrMode},
+		}, filemode.ErrReaders},
 		{"truncated", func(dir string) error { return os.Truncate(filepath.Join(dir, FileName), 100) }, ErrDamaged},
 		{"empty", func(dir string) error { return os.Truncate(filepath.Join(dir, FileName), 0) }, ErrDamaged},
 	}

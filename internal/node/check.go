@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/keystore"
 	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -47,7 +48,18 @@ func (d Dir) CheckState() error {
 	if charterErr != nil || cardErr != nil {
 		return nil //nolint:nilerr // Check reports these problems
 	}
-	if id := charter.ID(); !bytes.Equal(contents.Owner, append(id[:], card.NodeID()...)) {
+	return d.checkOwner(contents, charter, card)
+}
+
+// databaseOwner returns the value by which a database names its federation and its member.
+func databaseOwner(charter *membership.Charter, self protocols.NodeID) []byte {
+	id := charter.ID()
+	return append(id[:], self...)
+}
+
+// checkOwner returns store.ErrOwner unless the database belongs to the member with this charter and card.
+func (d Dir) checkOwner(contents store.Contents, charter *membership.Charter, card *membership.Card) error {
+	if !bytes.Equal(contents.Owner, databaseOwner(charter, card.NodeID())) {
 		return fmt.Errorf("the database in %s: %w", d.path(stateDir), store.ErrOwner)
 	}
 	return nil

@@ -107,8 +107,8 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}()
 	// The database is locked before the network starts, so that a second process never sends messages under this
 	// identity.
-	id, self := n.Charter.ID(), protocols.IDOf(keys.Identity.Public().(ed25519.PublicKey))
-	if n.db, err = store.Open(cfg.Dir.path(stateDir), append(id[:], self...)); err != nil {
+	self := protocols.IDOf(keys.Identity.Public().(ed25519.PublicKey))
+	if n.db, err = store.Open(cfg.Dir.path(stateDir), databaseOwner(n.Charter, self)); err != nil {
 		return nil, err
 	}
 	if err := cfg.Dir.markStarted(); err != nil {

@@ -1,9 +1,7 @@
 package node
 
 import (
-	"bytes"
 	"errors"
-	"fmt"
 	"io/fs"
 
 	"github.com/frostfed/frostfed/internal/core"
@@ -24,12 +22,11 @@ func (d Dir) StoredVersions() ([]replica.ModuleVersion, error) {
 		return nil, err
 	}
 	contents, err := store.ReadLive(d.path(stateDir))
-	switch id := charter.ID(); {
-	case errors.Is(err, fs.ErrNotExist):
-	case err != nil:
+	if err == nil {
+		err = d.checkOwner(contents, charter, card)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
-	case !bytes.Equal(contents.Owner, append(id[:], card.NodeID()...)):
-		return nil, fmt.Errorf("the database in %s: %w", d.path(stateDir), store.ErrOwner)
 	}
 	return core.StoredVersions(charter, contents.Records)
 }
