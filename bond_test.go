@@ -34,18 +34,18 @@ func mineAlone(t *testing.T, c *frostfedtest.Cluster, blocks int) {
 // wantExit calls Exit, mines a block, and checks that one output has paid an amount less a small fee.
 func wantExit(t *testing.T, c *frostfedtest.Cluster, cfg frostfed.Config, amount bitcoin.Sat, from ...wire.OutPoint) {
 	t.Helper()
-	exits, err := frostfed.Exit(patient(t), cfg, frostfed.ExitOrder{To: stranger("owner"), Outputs: from})
+	exits, err := frostfed.Exit(patient(t), cfg, frostfed.ExitOrder{To: addressOf("owner"), Outputs: from})
 	if err != nil || len(exits) != 1 || exits[0].Err != nil {
 		t.Fatalf("Exit = %+v, %v; want one transaction that the node has accepted", exits, err)
 	}
 	mineAlone(t, c, 1)
-	got := paidBy(t, c, stranger("owner"), exits[0].Tx.TxHash())
+	got := paidBy(t, c, addressOf("owner"), exits[0].Tx.TxHash())
 	if got >= amount || got < amount-1000 {
 		t.Errorf("the exit has paid %v, want %v less its fee", got, amount)
 	}
 }
 
-func TestMemberTakesItsBondWhenAllOthersAreGone(t *testing.T) {
+func TestMemberWithdrawsItsBondWhenTheFederationIsGone(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(shortBonds()))
 	c.Stop("member1")
@@ -53,7 +53,7 @@ func TestMemberTakesItsBondWhenAllOthersAreGone(t *testing.T) {
 	cfg := c.Config("member1")
 	must(t, "delete the database", os.RemoveAll(filepath.Join(cfg.Dir, "state")))
 
-	order := frostfed.ExitOrder{To: stranger("owner")}
+	order := frostfed.ExitOrder{To: addressOf("owner")}
 	exits, err := frostfed.Exit(patient(t), cfg, order)
 	if err != nil || len(exits) != 1 || !errors.Is(exits[0].Err, frostfed.ErrTooEarly) {
 		t.Fatalf("Exit before the delay = %+v, %v; want one transaction that is too early", exits, err)
@@ -89,7 +89,7 @@ func TestDustAtTheDepositAddressDoesNotHideTheRefund(t *testing.T) {
 	c.Send(deposit.Address, 1000)
 	c.Mine(1)
 	c.Replace("member1")
-	exits, err := frostfed.Exit(patient(t), c.Config("member1"), frostfed.ExitOrder{To: stranger("owner")})
+	exits, err := frostfed.Exit(patient(t), c.Config("member1"), frostfed.ExitOrder{To: addressOf("owner")})
 	isRefund := func(x frostfed.ExitTx) bool { return x.Err == nil && x.Tx.TxOut[0].Value > bondAmount-1000 }
 	if err != nil || !slices.ContainsFunc(exits, isRefund) {
 		t.Errorf("Exit = %+v, %v; want the refund among them", exits, err)
@@ -109,13 +109,13 @@ func TestOnlyTheNewcomersOwnDeepDepositAdmitsIt(t *testing.T) {
 	deposit, err := open(t, cfg).DepositAddress(patient(t))
 	must(t, "DepositAddress", err)
 
-	foreign, small := c.Send(stranger("other"), deposit.Amount), c.Send(deposit.Address, deposit.Amount-1)
+	foreign, small := c.Send(addressOf("other"), deposit.Amount), c.Send(deposit.Address, deposit.Amount-1)
 	c.Mine(1)
 	shallow := c.Send(deposit.Address, deposit.Amount)
 	c.Mine(5)
 	unconfirmed := c.Send(deposit.Address, deposit.Amount)
 	for what, output := range map[string]wire.OutPoint{
-		"a stranger's output": foreign, "too little": small, "5 confirmations": shallow, "no block": unconfirmed,
+		"a third party's output": foreign, "too little": small, "5 confirmations": shallow, "no block": unconfirmed,
 	} {
 		err := member.Admit(patient(t), card, frostfed.WithDeposit(output))
 		wantError(t, "Admit with "+what, err, frostfed.ErrDeposit)

@@ -28,7 +28,7 @@ var (
 
 // Errors of the methods of [Member] and [Key].
 var (
-	ErrRefused       = daemon.ErrRefused       // too many members or validators have said no
+	ErrRefused       = daemon.ErrRefused       // too many members or validators have refused
 	ErrAbandoned     = daemon.ErrAbandoned     // the request has expired, or was withdrawn
 	ErrNotMember     = daemon.ErrNotMember     // this node is not in the committee
 	ErrUnknownMember = daemon.ErrUnknownMember // no member has that name

@@ -75,7 +75,7 @@ func initMembers(t *testing.T, names ...string) (configs []frostfed.Config, card
 	return configs, cards
 }
 
-// open starts a member until the test ends, with other members as its seeds.
+// open starts a member until the test ends, with other members as its seed nodes.
 func open(t *testing.T, cfg frostfed.Config, seeds ...*frostfed.Member) *frostfed.Member {
 	t.Helper()
 	for _, seed := range seeds {

@@ -199,14 +199,14 @@ func TestValidators(t *testing.T) {
 		}
 	})
 
-	t.Run("a validator that says Later is asked again", func(t *testing.T) {
+	t.Run("a validator that returns Later is asked again", func(t *testing.T) {
 		signAndVerify(t, key, key.PublicKey(), "later", order("member2 refuses, member3 postpones"))
 		if got := postponed.Load(); got != 2 {
 			t.Errorf("member3 was asked %d times, want 2", got)
 		}
 	})
 
-	t.Run("a panic is no approval", func(t *testing.T) {
+	t.Run("a panic does not approve", func(t *testing.T) {
 		ctx, cancel := context.WithCancel(patient(t))
 		go func() {
 			for range 4 { // so at least one validator was asked again

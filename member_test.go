@@ -130,8 +130,8 @@ func TestApprovals(t *testing.T) {
 	t.Run("bad input opens no proposal", func(t *testing.T) {
 		ctx, m := patient(t), members[0]
 		_, cards := initMembers(t, "member2", "dave")
-		wantError(t, "Remove of a stranger", m.Remove(ctx, "nobody"), frostfed.ErrUnknownMember)
-		wantError(t, "Replace of a stranger", m.Replace(ctx, "nobody", cards[1]), frostfed.ErrUnknownMember)
+		wantError(t, "Remove of a non-member", m.Remove(ctx, "nobody"), frostfed.ErrUnknownMember)
+		wantError(t, "Replace of a non-member", m.Replace(ctx, "nobody", cards[1]), frostfed.ErrUnknownMember)
 		for what, err := range map[string]error{
 			"Admit of a damaged card":       m.Admit(ctx, cards[1][:50]),
 			"Admit of a name that is taken": m.Admit(ctx, cards[0]),
@@ -167,14 +167,14 @@ func TestPastTreasuryKeyCanBeRetired(t *testing.T) {
 	must(t, "RetireTreasury of a retired key", first.RetireTreasury(patient(t), 1))
 }
 
-func TestNewcomerSaysThatItWaitsForItsAdmission(t *testing.T) {
+func TestNewcomerReportsThatItWaitsForItsAdmission(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2)
 	configs, cards := initMembers(t, "carol")
 	invitation, err := c.Member("member1").Invite(t.Context())
 	must(t, "Invite", err)
 	must(t, "Join", frostfed.Join(configs[0], invitation))
-	carol := open(t, configs[0]) // it has no seeds, and its card has no address
+	carol := open(t, configs[0]) // it has no seed nodes, and its card has no address
 
 	status, err := carol.Status(t.Context())
 	if err != nil || status.Role != frostfed.RoleOutsider ||
@@ -185,7 +185,7 @@ func TestNewcomerSaysThatItWaitsForItsAdmission(t *testing.T) {
 	must(t, "Ready", carol.Ready(patient(t)))
 }
 
-func TestTimeOutSaysWhatTheMemberWaitsFor(t *testing.T) {
+func TestTimeOutReportsWhatTheMemberWaitsFor(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2)
 	c.Key("bridge")

@@ -70,7 +70,7 @@ func TestFederationWithBitcoinNeedsAChainAndSoundTerms(t *testing.T) {
 	without, with := configs[0], configs[0]
 	with.Chain = newChain(t, 0)
 	found := func(cfg frostfed.Config, network string, terms frostfed.Terms) error {
-		how := frostfed.ByCards{Name: "club", Network: network, Cards: cards, Bitcoin: &terms}
+		how := frostfed.ByCards{Name: "test", Network: network, Cards: cards, Bitcoin: &terms}
 		return frostfed.Found(t.Context(), cfg, how)
 	}
 	wantError(t, "Found without a chain", found(without, "regtest", frostfed.Terms{Birthday: 1}), frostfed.ErrNoChain)
@@ -116,7 +116,7 @@ func TestFoundersWithACodeSeeTheTermsAndCheckTheBirthday(t *testing.T) {
 			}
 			defer close(codes)
 			return frostfed.Found(ctx, configs[i], frostfed.NewCode{
-				Name: "club", Network: "regtest", Founders: 2, Bitcoin: &terms, Confirm: confirm,
+				Name: "test", Network: "regtest", Founders: 2, Bitcoin: &terms, Confirm: confirm,
 				Show: func(code string) { codes <- code },
 			})
 		})
@@ -151,11 +151,11 @@ func newTipJar(below frostfed.Modules) *tipJar {
 }
 
 func (j *tipJar) Apply(env module.Env, _ module.MemberID, script []byte) error {
-	coins := j.Wallet.Spendable(j.Name())
-	if len(coins) == 0 {
+	utxos := j.Wallet.Spendable(j.Name())
+	if len(utxos) == 0 {
 		return errEmpty
 	}
-	input, err := j.Wallet.Input(coins[0])
+	input, err := j.Wallet.Input(utxos[0])
 	if err == nil {
 		outputs := []*wire.TxOut{wire.NewTxOut(int64(input.Value-1000), script)}
 		_, err = j.Wallet.Begin(env, wallet.Terms{Owner: j.Name()}, j.Wallet.NewAttempt([]wallet.Input{input}, outputs))
@@ -179,7 +179,7 @@ func (*tipJar) Spent(module.Env, *chain.Block, chain.Tx) (e wallet.Explanation, 
 	return e, false
 }
 
-func TestApplicationsModuleHoldsCoinsOfItsOwn(t *testing.T) {
+func TestApplicationsModuleHoldsItsOwnUTXOs(t *testing.T) {
 	t.Parallel()
 	jars := make(map[string]*tipJar)
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin(),
@@ -197,16 +197,16 @@ func TestApplicationsModuleHoldsCoinsOfItsOwn(t *testing.T) {
 	must(t, "Derive", err)
 	c.Send(jar.Address, 50_000)
 	c.Mine(6)
-	wantBalance(t, c, "with coins only in the jar", 0)
+	wantBalance(t, c, "with funds only in the jar", 0)
 
-	waiter, err := bitcoin.ParseAddress(bitcoin.Regtest, stranger("waiter"))
+	waiter, err := bitcoin.ParseAddress(bitcoin.Regtest, addressOf("waiter"))
 	must(t, "ParseAddress", err)
 	must(t, "Submit", m.Submit(patient(t), "diary", waiter))
 	c.AwaitBroadcast()
 	c.Mine(1)
 	rows := c.History(m)
 	if len(rows) != 2 || rows[1].Account != "diary" || rows[1].Kind != "tips" ||
-		paidBy(t, c, stranger("waiter"), rows[1].TxID) != 49_000 {
+		paidBy(t, c, addressOf("waiter"), rows[1].TxID) != 49_000 {
 		t.Errorf("ledger = %+v, want a deposit and 49000 sat paid from the module's account", rows)
 	}
 }

@@ -38,8 +38,8 @@ func TestMinersAreCreditedInPublicAndPaid(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithPool(hub.DefaultParams()))
 	const reward bitcoin.Sat = 50 * 100_000_000
-	c.MineReward(map[string]uint64{stranger("ann"): 3, stranger("ben") + ".rig1": 1})
-	awaitReport(patient(t), t, c, stranger("ben"), func(r *pool.Report) bool {
+	c.MineReward(map[string]uint64{addressOf("ann"): 3, addressOf("ben") + ".rig1": 1})
+	awaitReport(patient(t), t, c, addressOf("ben"), func(r *pool.Report) bool {
 		return r.Provisional == reward/4 && r.Uncovered == 0
 	})
 
@@ -49,7 +49,7 @@ func TestMinersAreCreditedInPublicAndPaid(t *testing.T) {
 	page := c.AwaitBroadcast()[0]
 	c.Mine(1)
 	for miner, want := range map[string]bitcoin.Sat{"ann": reward / 4 * 3, "ben": reward / 4} {
-		if got := paidBy(t, c, stranger(miner), page.TxHash()); got >= want || got < want-1000 {
+		if got := paidBy(t, c, addressOf(miner), page.TxHash()); got >= want || got < want-1000 {
 			t.Errorf("%s got %v, want %v less a share of the fee", miner, got, want)
 		}
 	}

@@ -20,8 +20,8 @@ var errEmpty = errors.New("empty")
 // A diary is a module that appends each decided request and each statement to a text. It panics on the statement "!",
 // and emits a statement that is a proof of cheating. It is also its own reactor, which refuses the request "no".
 type diary struct {
-	text []byte
-	wish []byte // a statement that the reactor makes until the text ends with it
+	text   []byte
+	wanted []byte // a statement that the reactor makes until the text ends with it
 }
 
 type written string
@@ -50,8 +50,8 @@ func (d *diary) Apply(env module.Env, _ module.MemberID, statement []byte) error
 }
 
 func (d *diary) Desired(module.Local) (statements, findings [][]byte) {
-	if d.wish != nil && !bytes.HasSuffix(d.text, d.wish) {
-		statements = append(statements, d.wish)
+	if d.wanted != nil && !bytes.HasSuffix(d.text, d.wanted) {
+		statements = append(statements, d.wanted)
 	}
 	return statements, nil
 }
@@ -79,7 +79,7 @@ func TestApplicationsModuleIsReplicated(t *testing.T) {
 	wantError(t, "Propose that the reactors refuse", m.Propose(ctx, "diary", []byte("no")), frostfed.ErrRefused)
 	wantError(t, "Propose that the module refuses", m.Propose(ctx, "diary", nil), errEmpty)
 	wantError(t, "Submit that the module refuses", m.Submit(ctx, "diary", nil), errEmpty)
-	must(t, "Update", m.Update(ctx, func() { diaries["member1"].wish = []byte("c") }))
+	must(t, "Update", m.Update(ctx, func() { diaries["member1"].wanted = []byte("c") }))
 
 	var got []written
 	for event := range events {

@@ -62,7 +62,7 @@ func Identity(cfg Config) (crypto.PrivKey, error) {
 // Four members are the smallest federation that tolerates a faulty member.
 func Found(ctx context.Context, cfg Config, how Founding) error {
 	if how == nil {
-		return errors.New("no way of founding was given")
+		return errors.New("Found needs a Founding, such as ByCards or NewCode")
 	}
 	return hint.Inline(how.found(ctx, cfg.node()))
 }

@@ -18,7 +18,7 @@ import (
 )
 
 func byCards(cards ...frostfed.Card) frostfed.Founding {
-	return frostfed.ByCards{Name: "club", Network: "regtest", Cards: cards}
+	return frostfed.ByCards{Name: "test", Network: "regtest", Cards: cards}
 }
 
 // foundByCode runs a founding in which the first member starts. It returns what each founder saw, and each error.
@@ -39,7 +39,7 @@ func foundByCode(t *testing.T, configs []frostfed.Config, confirms func(i int) b
 				codes <- strings.ToLower(code)
 			}
 		}
-		how := frostfed.NewCode{Name: "club", Network: "signet", Founders: len(configs), Show: show, Confirm: confirm}
+		how := frostfed.NewCode{Name: "test", Network: "signet", Founders: len(configs), Show: show, Confirm: confirm}
 		return frostfed.Found(ctx, configs[0], how)
 	})
 }
@@ -51,9 +51,9 @@ func TestFoundersWithACodeSeeOneCheckAndThenSign(t *testing.T) {
 	must(t, "Found", errors.Join(errs...))
 	for i, s := range summaries {
 		founders := slices.Sorted(slices.Values(s.Founders))
-		if s.Check != summaries[0].Check || len(s.Check) != 9 || s.Name != "club" || s.Network != "signet" ||
+		if s.Check != summaries[0].Check || len(s.Check) != 9 || s.Name != "test" || s.Network != "signet" ||
 			!slices.Equal(founders, []string{"alice", "bob", "carol"}) {
-			t.Errorf("founder %d saw %+v, want the club of three on signet with the check %q", i, s, summaries[0].Check)
+			t.Errorf("founder %d saw %+v, want three founders on signet with the check %q", i, s, summaries[0].Check)
 		}
 	}
 
@@ -113,9 +113,9 @@ func TestSetupRefusesBadInputAndChangesNothing(t *testing.T) {
 		"a card twice":             byCards(cards[0], cards[0]),
 		"a damaged card":           byCards(cards[0], cards[1][:100]),
 		"only the cards of others": byCards(cards[1], cards[2]),
-		"an unknown network":       frostfed.ByCards{Name: "club", Network: "moon", Cards: cards},
+		"an unknown network":       frostfed.ByCards{Name: "test", Network: "moon", Cards: cards},
 		"a mistyped code":          frostfed.ByCode{Code: "1234", Confirm: confirm},
-		"no way to confirm":        frostfed.NewCode{Name: "club", Network: "regtest", Founders: 2},
+		"no way to confirm":        frostfed.NewCode{Name: "test", Network: "regtest", Founders: 2},
 	} {
 		if err := frostfed.Found(ctx, alice, how); err == nil {
 			t.Errorf("Found with %s succeeded, want an error", what)
@@ -138,7 +138,7 @@ func TestSetupRefusesBadInputAndChangesNothing(t *testing.T) {
 	wrong = alice
 	wrong.Seeds = []string{"nonsense"}
 	if _, err = frostfed.Open(ctx, wrong); err == nil {
-		t.Error("Open with a bad seed succeeded, want an error")
+		t.Error("Open with a bad seed node succeeded, want an error")
 	}
 	open(t, alice)
 	_, err = frostfed.Open(ctx, alice)
@@ -213,7 +213,7 @@ func TestOpenRefusesALostDatabaseUnlessRestoredIsSet(t *testing.T) {
 	must(t, "Close", open(t, cfg).Close())
 }
 
-func TestSetupErrorsSayWhatToDo(t *testing.T) {
+func TestSetupErrorsIncludeTheirHint(t *testing.T) {
 	_, err := frostfed.Init(frostfed.Config{Dir: t.TempDir() + "/fed", Passphrase: []byte("short")}, "alice")
 	if want := "use at least 8"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("Init with a short passphrase: %v, want an error with %q", err, want)

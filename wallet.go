@@ -125,7 +125,7 @@ func (o Order) list(networkName string) (list bitcoin.PayoutList, _ error) {
 	var rest []byte
 	if o.Rest != "" {
 		if rest, err = bitcoin.ParseDefinedAddress(network, o.Rest); err != nil {
-			return list, fmt.Errorf("the rest: %w", err)
+			return list, fmt.Errorf("the address in Rest: %w", err)
 		}
 	}
 	return bitcoin.NewPayoutListWithRest(network, o.Reference, payees, rest)

@@ -17,14 +17,14 @@ import (
 	"github.com/frostfed/frostfed/modules/approval"
 )
 
-// stranger returns the P2WPKH address of somebody outside the federation.
-func stranger(name string) string {
+// addressOf returns the P2WPKH address of somebody outside the federation.
+func addressOf(name string) string {
 	address, _ := bitcoin.EncodeAddress(bitcoin.Regtest, append([]byte{0, 20}, hash(name)[:20]...))
 	return address
 }
 
 func order(reference string, amount bitcoin.Sat) frostfed.Order {
-	return frostfed.Order{Reference: reference, Payees: []frostfed.Payee{{Address: stranger("payee"), Amount: amount}}}
+	return frostfed.Order{Reference: reference, Payees: []frostfed.Payee{{Address: addressOf("payee"), Amount: amount}}}
 }
 
 // paidBy returns what transactions have paid to an address, according to the chain.
@@ -76,7 +76,7 @@ func TestPayoutIsPaidOnceAndBooked(t *testing.T) {
 	wantBalance(t, c, "after the deposit", 1_000_000)
 
 	payout := c.Pay(order("week 47", 300_000))
-	got := paidBy(t, c, stranger("payee"), payout.TxIDs...)
+	got := paidBy(t, c, addressOf("payee"), payout.TxIDs...)
 	if payout.State != frostfed.PayoutConfirmed || got != 300_000 {
 		t.Fatalf("payout = %+v, and it has paid %v; want 300000 sat, confirmed", payout, got)
 	}
@@ -171,7 +171,7 @@ func TestValidatorsDecidePayoutsWithinTheLimits(t *testing.T) {
 	isConfirmed := func(p frostfed.Payout) bool { return p.State == frostfed.PayoutConfirmed }
 	payout, err = w.Await(patient(t), "good", isConfirmed)
 	must(t, "Await", err)
-	if got := paidBy(t, c, stranger("payee"), payout.TxIDs...); got != 100_000 {
+	if got := paidBy(t, c, addressOf("payee"), payout.TxIDs...); got != 100_000 {
 		t.Errorf("the payee got %v, want 100000 sat", got)
 	}
 

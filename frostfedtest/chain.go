@@ -82,7 +82,7 @@ func (c *Cluster) startChain() {
 		c.chain = embeddedChain{embedded}
 	}
 	hashes, err := c.chain.Mine(coinbaseMaturity+1, faucetScript)
-	c.check("mine the faucet's coins", err)
+	c.check("mine the faucet's funds", err)
 	block, err := c.chain.Backend("").Block(c.t.Context(), hashes[0])
 	c.check("read the faucet's block", err)
 	tip, err := c.miner().Tip(c.t.Context())

@@ -74,7 +74,7 @@ func withdraw(ctx context.Context, key *frostfed.Key, packet *psbt.Packet, numbe
 }
 
 func run(ctx context.Context, out io.Writer, node *bitcoind) error {
-	say := log.New(out, "", 0).Printf
+	report := log.New(out, "", 0).Printf
 	var books books
 	return frostfedtest.Run(ctx, 4, func(c *frostfedtest.Cluster) error {
 		key := c.Key("bridge")
@@ -90,17 +90,17 @@ func run(ctx context.Context, out io.Writer, node *bitcoind) error {
 		if err != nil {
 			return err
 		}
-		say("The user has deposited %d sat in %v.", d.output.Value, d.outpoint)
+		report("The user has deposited %d sat in %v.", d.output.Value, d.outpoint)
 
 		payment := wire.NewTxOut(d.output.Value-fee, payTo("customer"))
 		books.add("7", order{d.outpoint, payment}, c.Names()...)
-		say("Each member has order 7 in its book: pay %d sat to the customer.", payment.Value)
+		report("Each member has order 7 in its book: pay %d sat to the customer.", payment.Value)
 
 		_, err = withdraw(ctx, key, d.spend(0, wire.NewTxOut(payment.Value, payTo("thief"))), "7")
 		if !errors.Is(err, frostfed.ErrRefused) {
 			return errors.Join(errors.New("the theft was not refused"), err)
 		}
-		say("A member cites order 7, but pays itself:\n%v", err)
+		report("A member cites order 7, but pays itself:\n%v", err)
 
 		tx, err := withdraw(ctx, key, d.spend(0, payment), "7")
 		if err != nil {
@@ -110,7 +110,7 @@ func run(ctx context.Context, out io.Writer, node *bitcoind) error {
 		if err != nil {
 			return err
 		}
-		say("The real withdrawal %v was mined in block %s.", tx.TxHash(), block)
+		report("The real withdrawal %v was mined in block %s.", tx.TxHash(), block)
 		return nil
 	}, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) { cfg.Validator = validator(books.of(name)) }))
 }

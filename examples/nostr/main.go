@@ -99,24 +99,24 @@ func sign(ctx context.Context, key *frostfed.Key, e, shown event) ([]byte, error
 }
 
 func run(ctx context.Context, out io.Writer) error {
-	say := log.New(out, "", 0).Printf
+	report := log.New(out, "", 0).Printf
 	return frostfedtest.Run(ctx, 4, func(c *frostfedtest.Cluster) error {
 		key := c.Key("nostr")
-		say("Four members have generated the account %x.", key.PublicKey())
+		report("Four members have generated the account %x.", key.PublicKey())
 
 		note := newNote(key, "Hello from three of four!", []string{"t", "frost"})
 		signed, err := sign(ctx, key, note, note)
 		if err != nil {
 			return err
 		}
-		say("They have signed a note:\n%s", signed)
+		report("They have signed a note:\n%s", signed)
 
 		tampered := note
 		tampered.Content = "Send us 1 BTC and get 2 back."
 		if _, err = sign(ctx, key, tampered, note); !errors.Is(err, frostfed.ErrRefused) {
 			return errors.Join(errors.New("the tampered note was not refused"), err)
 		}
-		say("A member shows that note again, but asks to sign the hash of another:\n%v", err)
+		report("A member shows that note again, but asks to sign the hash of another:\n%v", err)
 		return nil
 	}, frostfedtest.WithValidator(validate))
 }

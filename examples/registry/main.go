@@ -97,15 +97,15 @@ func lookUp(ctx context.Context, m *frostfed.Member, r *registry, name string) (
 }
 
 func run(ctx context.Context, out io.Writer) error {
-	say := log.New(out, "", 0).Printf
+	report := log.New(out, "", 0).Printf
 	all := make(registries)
 	return frostfedtest.Run(ctx, 4, func(c *frostfedtest.Cluster) error {
 		if err := c.Member("member1").Propose(ctx, "registry", []byte("alice=alice.example")); err != nil {
 			return err
 		}
-		say("member1 has registered alice=alice.example.")
+		report("member1 has registered alice=alice.example.")
 		for _, request := range []string{"alice=mallory.example", "admin=mallory.example"} {
-			say("member2 asks for %s: %v", request, c.Member("member2").Propose(ctx, "registry", []byte(request)))
+			report("member2 asks for %s: %v", request, c.Member("member2").Propose(ctx, "registry", []byte(request)))
 		}
 
 		for _, member := range c.Names() {
@@ -116,7 +116,7 @@ func run(ctx context.Context, out io.Writer) error {
 		if err != nil {
 			return err
 		}
-		say("All members have stopped. member1 starts alone, and reads alice=%s.", value)
+		report("All members have stopped. member1 starts alone, and reads alice=%s.", value)
 
 		for _, member := range c.Names()[1:] {
 			c.Start(member)
@@ -125,7 +125,7 @@ func run(ctx context.Context, out io.Writer) error {
 		if value, err = lookUp(ctx, c.Member(newcomer), all[newcomer], "alice"); err != nil {
 			return err
 		}
-		say("%s has joined, and reads alice=%s.", newcomer, value)
+		report("%s has joined, and reads alice=%s.", newcomer, value)
 		return nil
 	}, frostfedtest.WithConfig(all.install))
 }

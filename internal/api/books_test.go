@@ -26,13 +26,13 @@ type shop struct {
 	isRefusing atomic.Bool
 }
 
-// A fussyNode refuses transactions while a flag is set.
-type fussyNode struct {
+// A refusingNode refuses transactions while a flag is set.
+type refusingNode struct {
 	chain.Backend
 	isRefusing *atomic.Bool
 }
 
-func (n fussyNode) Submit(ctx context.Context, tx *wire.MsgTx) error {
+func (n refusingNode) Submit(ctx context.Context, tx *wire.MsgTx) error {
 	if n.isRefusing.Load() {
 		return errors.New("mempool min fee not met")
 	}
@@ -46,7 +46,7 @@ func TestBooks(t *testing.T) {
 	s := new(shop)
 	s.Cluster = frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin(),
 		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
-			cfg.Chain, cfg.ChainPoll = fussyNode{cfg.Chain, &s.isRefusing}, 20*time.Millisecond
+			cfg.Chain, cfg.ChainPoll = refusingNode{cfg.Chain, &s.isRefusing}, 20*time.Millisecond
 			cfg.Limits = frostfed.Limits{Payee: 3_000_000, Daily: 100_000_000}
 		}))
 	s.one, s.two, s.sums = s.client("member1"), s.client("member2"), make(map[string]int64)
@@ -59,7 +59,7 @@ func TestBooks(t *testing.T) {
 		{"checking an order changes nothing", s.testCheck},
 		{"two orders with one ID show their differing rows", s.testConflict},
 		{"the node's refusal is shown, and a fee bump gives the payout a new txid", s.testRefusal},
-		{"equal deposits in one transaction differ, and change is no income", s.testOwnAddresses},
+		{"equal deposits in one transaction differ, and change is not income", s.testOwnAddresses},
 		{"reorganisations are reversed in the stream", s.testReorganisations},
 		{"addresses and payouts are created once across a restart", s.testRestart},
 		{"lists are filtered and reversed", s.testLists},

@@ -33,7 +33,7 @@ func parseFilter(text string, message protoreflect.MessageDescriptor, fields ...
 		}
 		name, literal := match[1], match[2]
 		if _, isRepeated := f[name]; isRepeated || !slices.Contains(fields, name) {
-			return nil, invalid("filter: it can use each of the fields %s once", strings.Join(fields, ", "))
+			return nil, invalid("filter: only the fields %s are allowed, each once", strings.Join(fields, ", "))
 		}
 		path := pathOf(message, name)
 		value, ok := valueOf(path[len(path)-1], literal)
@@ -77,7 +77,7 @@ func valueOf(field protoreflect.FieldDescriptor, literal string) (_ protoreflect
 	return protoreflect.ValueOfString(literal), true
 }
 
-// text returns the value that the filter demands of a string, or "" if it demands none.
+// text returns the value that the filter requires of a string field, or "" if it has no such condition.
 func (f filter) text(path string) string {
 	if c, ok := f[path]; ok {
 		return c.value.String()
@@ -85,7 +85,7 @@ func (f filter) text(path string) string {
 	return ""
 }
 
-// is reports whether the filter demands a value of a bool or an enum.
+// is reports whether the filter requires a value of a bool or an enum.
 func (f filter) is(path string, value protoreflect.Value) bool {
 	c, ok := f[path]
 	return ok && c.value.Equal(value)

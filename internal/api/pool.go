@@ -211,7 +211,7 @@ func (s *service) table(ctx context.Context, parent string, isMismatched bool) (
 	if id, err := proposalID(parent); err == nil {
 		table, err := s.pool.PaydayPayees(ctx, id)
 		if err == nil && len(table) == 0 {
-			err = fmt.Errorf("%w: %s is no open or recent payday", errNotFound, parent)
+			err = fmt.Errorf("%w: %s is not an open or recent payday", errNotFound, parent)
 		}
 		return table, err
 	}
@@ -282,7 +282,7 @@ func (r roster) parseTable(rows []*pb.TableRow) (pool.Table, error) {
 			a.ID = pool.ParseAccount(r.network, row.Miner)
 		}
 		if !a.ID.Valid() || a.Amount < 1 || a.Amount > room {
-			return nil, invalid("table_rows[%d] needs a miner and a possible amount", i)
+			return nil, invalid("table_rows[%d] needs a miner and a valid amount", i)
 		}
 		accounts[i], room = a, room-a.Amount
 	}

@@ -33,7 +33,7 @@ func TestService(t *testing.T) {
 		run  func(*testing.T, federation)
 	}{
 		{"status shows the federation", testStatus},
-		{"the socket is private and speaks JSON, gRPC and reflection", testSocket},
+		{"the socket is private and serves JSON, gRPC and reflection", testSocket},
 		{"votes decide a proposal", testVotes},
 		{"the log enforces a deadline", testDeadline},
 		{"a refused proposal changes nothing", testRefusedProposals},
@@ -41,7 +41,7 @@ func TestService(t *testing.T) {
 		{"pages hold each proposal once", testProposalPages},
 		{"keys are made, show addresses and are retired", testKeys},
 		{"each kind of payload is signed", testPayloads},
-		{"a signing request explains itself", testSigningStates},
+		{"a signing request shows its verdicts and waits", testSigningStates},
 		{"evidence is verified", testEvidence},
 		{"request IDs and results survive a restart", testRestart},
 		{"an outage is unhealthy, and an unknown outcome is resolved", testOutage},

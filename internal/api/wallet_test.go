@@ -209,13 +209,13 @@ func (b *bank) testPause(t *testing.T) {
 
 func (b *bank) testReorganisation(t *testing.T) {
 	next, chain := stream(t, b.one, ""), b.Regtest()
-	coin := b.Send(call(t, b.one.CreateReceivingAddress, new(pb.CreateReceivingAddressRequest)).Address, 60_000)
+	utxo := b.Send(call(t, b.one.CreateReceivingAddress, new(pb.CreateReceivingAddressRequest)).Address, 60_000)
 	blocks := b.Mine(6)
 	funding, err := chain.Block(t.Context(), blocks[0])
 	must(t, "read the deposit's block", err)
 
 	tx := wire.NewMsgTx(2)
-	tx.AddTxIn(wire.NewTxIn(&coin, nil, nil))
+	tx.AddTxIn(wire.NewTxIn(&utxo, nil, nil))
 	tx.AddTxOut(wire.NewTxOut(59_000, script("ben")))
 	packet, err := psbt.NewFromUnsignedTx(tx)
 	must(t, "make the PSBT", err)
@@ -238,7 +238,7 @@ func (b *bank) testReorganisation(t *testing.T) {
 	b.Sync()
 	next(pb.Event_TYPE_CHAIN_REORGANISED)
 	b.wantBalanced(t)
-	rows := b.entries(t, "txid = "+coin.Hash.String())
+	rows := b.entries(t, "txid = "+utxo.Hash.String())
 	if len(rows) != 2 || rows[1].InSat != -60_000 || rows[1].Reverses != rows[0].Number ||
 		rows[0].ReversedBy != rows[1].Number {
 		t.Errorf("the deposit's entries = %v, want the deposit and its reversal", rows)

@@ -59,17 +59,17 @@ func TestNodeShowsItsBackend(t *testing.T) {
 	}
 }
 
-// A liar is a backend without optional interfaces, whose answers a test can change.
-type liar struct {
+// A faultyBackend is a backend without optional interfaces, whose answers a test can change.
+type faultyBackend struct {
 	backend.Backend
 	notReady    error
 	addsOutput  bool
 	afterOutput func()
 }
 
-func (l *liar) Ready(context.Context) error { return l.notReady }
+func (l *faultyBackend) Ready(context.Context) error { return l.notReady }
 
-func (l *liar) Block(ctx context.Context, hash chainhash.Hash) (*wire.MsgBlock, error) {
+func (l *faultyBackend) Block(ctx context.Context, hash chainhash.Hash) (*wire.MsgBlock, error) {
 	block, err := l.Backend.Block(ctx, hash)
 	if err == nil && l.addsOutput {
 		block.Transactions[0].AddTxOut(wire.NewTxOut(1000, chaintest.Script()))
@@ -77,14 +77,14 @@ func (l *liar) Block(ctx context.Context, hash chainhash.Hash) (*wire.MsgBlock, 
 	return block, err
 }
 
-func (l *liar) Output(ctx context.Context, op wire.OutPoint) (backend.Output, error) {
+func (l *faultyBackend) Output(ctx context.Context, op wire.OutPoint) (backend.Output, error) {
 	defer l.afterOutput()
 	return l.Backend.Output(ctx, op)
 }
 
 func TestBlockWithAnInventedOutputIsRefused(t *testing.T) {
 	c, hashes := openChain(t)
-	_, err := New(t.Context(), &liar{Backend: c, addsOutput: true}, bitcoin.Regtest).Block(hashes[0])
+	_, err := New(t.Context(), &faultyBackend{Backend: c, addsOutput: true}, bitcoin.Regtest).Block(hashes[0])
 	if !errors.Is(err, backend.ErrCorrupt) {
 		t.Errorf("Block = %v, want %v", err, backend.ErrCorrupt)
 	}
@@ -93,7 +93,7 @@ func TestBlockWithAnInventedOutputIsRefused(t *testing.T) {
 func TestHeightOfAnOutputIsRightWhenABlockArrivesDuringTheLookUp(t *testing.T) {
 	c, hashes := openChain(t)
 	blocks := 1
-	node := New(t.Context(), &liar{Backend: c, afterOutput: func() {
+	node := New(t.Context(), &faultyBackend{Backend: c, afterOutput: func() {
 		if _, err := c.Mine(blocks, chaintest.Script()); err != nil {
 			t.Error(err)
 		}
@@ -104,13 +104,13 @@ func TestHeightOfAnOutputIsRightWhenABlockArrivesDuringTheLookUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	if utxo, _, err := node.Unspent(wire.OutPoint{Hash: block.Transactions[0].TxHash()}); utxo.Height != 2 {
-		t.Errorf("Unspent of the reward of block 2 = %+v, %v", utxo, err)
+		t.Errorf("Unspent of the reward of block 2 = %+v, %v; want height 2", utxo, err)
 	}
 }
 
 func TestSyncingIsAStatusAndOtherTroubleIsAnError(t *testing.T) {
 	c, hashes := openChain(t)
-	b := &liar{Backend: c}
+	b := &faultyBackend{Backend: c}
 	node := New(t.Context(), b, bitcoin.Regtest)
 	if got, err := node.Status(); err != nil || got != (chain.NodeStatus{Height: 3, Hash: hashes[2], Synced: true}) {
 		t.Errorf("Status without a mempool = %+v, %v, want no estimate and no TRUC", got, err)
@@ -160,7 +160,7 @@ func TestFullNodeWithAnInvalidHeaderIsNotUsed(t *testing.T) {
 	b := &fullNode{Chain: c}
 	node := New(t.Context(), b, bitcoin.Regtest)
 	if status, err := node.Status(); err != nil || status.Height != 3 {
-		t.Fatalf("Status of an honest node = %+v, %v", status, err)
+		t.Fatalf("Status of an honest node = %+v, %v; want height 3", status, err)
 	}
 	b.forged = &wire.BlockHeader{Version: 4, PrevBlock: hashes[2], Bits: 0x1d00ffff}
 	var notReady *backend.NotReadyError

@@ -31,7 +31,7 @@ var (
 type Codec struct {
 	data    []byte // what was written, or what is left to read
 	reading bool
-	err     error // the first mistake
+	err     error // the first error
 }
 
 // Write returns the encoding that the form function produces.
@@ -79,13 +79,13 @@ func (c *Codec) Check(ok bool) {
 	}
 }
 
-// More reports whether an optional trailing part is present. When writing, it returns there. When reading, it reports
-// whether any data is left.
-func (c *Codec) More(there bool) bool {
+// More reports whether an optional trailing part is present. When writing, it returns isPresent. When reading, it
+// reports whether any data is left.
+func (c *Codec) More(isPresent bool) bool {
 	if c.reading {
 		return c.err == nil && len(c.data) > 0
 	}
-	return there
+	return isPresent
 }
 
 // take consumes and returns the next n bytes. It returns no bytes if fewer than n are left.
@@ -251,7 +251,7 @@ func New[T any](c *Codec, item **T) *T {
 
 func (c *Codec) count(size, n int) int {
 	if !c.reading && n>>(8*size) != 0 {
-		panic(fmt.Sprintf("codec: %d does not fit into %d bytes", n, size)) // callers check what others can make long
+		panic(fmt.Sprintf("codec: %d does not fit into %d bytes", n, size)) // callers check untrusted lengths
 	}
 	Int(c, size, &n)
 	return n

@@ -56,7 +56,7 @@ var (
 		"\x00\x04\x00\x00\x00\x00\x05\x06\x03\x02hixyz"
 )
 
-func TestBothWays(t *testing.T) {
+func TestFormWritesAndReadsTheSameValue(t *testing.T) {
 	if got := codec.Write(full.form); string(got) != written {
 		t.Errorf("written:\n%q, want\n%q", got, written)
 	}
@@ -68,25 +68,25 @@ func TestBothWays(t *testing.T) {
 	}
 }
 
-// TestOneForm changes and cuts what is read: it is refused, or stands for other bytes than before.
-func TestOneForm(t *testing.T) {
+// Changed or truncated input is either refused, or written back as the same bytes.
+func TestEncodingIsCanonical(t *testing.T) {
 	head := len(written) - len(full.tail)
 	for i := range written {
 		if codec.Read([]byte(written[:i]), new(letter).form) != (i >= head) {
-			t.Errorf("%d bytes", i)
+			t.Errorf("Read of the first %d bytes succeeded: %t, want %t", i, i < head, i >= head)
 		}
 		for _, flip := range []byte{1, 0x80, 0xff} {
 			raw := []byte(written)
 			raw[i] ^= flip
 			var got letter
 			if codec.Read(raw, got.form) && !bytes.Equal(codec.Write(got.form), raw) {
-				t.Errorf("%q is written as other bytes", raw)
+				t.Errorf("%q is read and then written as %q, want the same bytes", raw, codec.Write(got.form))
 			}
 		}
 	}
 }
 
-func TestParseSaysWhatIsWrong(t *testing.T) {
+func TestParseReturnsTheKindOfError(t *testing.T) {
 	form := func(c *codec.Codec) {
 		c.Const(7)
 		c.Sized(1, func() { codec.Int(c, 1, new(uint8)) })
@@ -95,13 +95,13 @@ func TestParseSaysWhatIsWrong(t *testing.T) {
 		"\x07\x00":  codec.ErrShort,
 		"\x08\x01x": codec.ErrValue, "\x07\x01xy": codec.ErrLong, "\x07\x02xy": codec.ErrLong} {
 		if err := codec.Parse([]byte(raw), form); !errors.Is(err, want) {
-			t.Errorf("%q: %v, want %v", raw, err, want)
+			t.Errorf("Parse(%q) = %v, want %v", raw, err, want)
 		}
 	}
 }
 
-// TestAfterMistake reads parts after a mistake: each is zero, whatever is left and whatever it was before.
-func TestAfterMistake(t *testing.T) {
+// After an error every part reads as zero, regardless of the remaining input and of its previous value.
+func TestPartsAfterAnErrorAreZero(t *testing.T) {
 	for name, raw := range map[string]string{
 		"early":              "\x01\x05\x05\x05\x05",
 		"in a number":        "\x00\x85\x00\x05\x05",
@@ -118,14 +118,14 @@ func TestAfterMistake(t *testing.T) {
 			codec.Bytes(c, 1, &text)
 			c.Rest(&rest)
 		}) || number != 0 || size != 0 || flag || fixed != [2]byte{} || text != "" || len(rest) > 0 {
-			t.Errorf("%s: read %d %d %v %v %q %v after the mistake, want a refusal and zero values",
+			t.Errorf("%s: read %d %d %v %v %q %v after the error, want a refusal and zero values",
 				name, number, size, flag, fixed, text, rest)
 		}
 	}
 }
 
-// TestPromises reads counts without the items: they take no memory.
-func TestPromises(t *testing.T) {
+// Reading a huge count without its items allocates nothing, and writing a length that does not fit panics.
+func TestOversizedLengthsAreRefused(t *testing.T) {
 	raw := []byte("\xff\xff\xff\xffx")
 	for name, form := range map[string]func(*codec.Codec){
 		"list":  func(c *codec.Codec) { codec.List(c, 4, new([][1000]byte), func(v *[1000]byte) { c.Fixed(v[:]) }) },
@@ -133,7 +133,7 @@ func TestPromises(t *testing.T) {
 		"part":  func(c *codec.Codec) { c.Sized(4, func() { c.Rest(new([]byte)) }) },
 	} {
 		if codec.Read(raw, form) || testing.AllocsPerRun(10, func() { codec.Read(raw, form) }) > 4 {
-			t.Errorf("%s: read, or with many allocations", name)
+			t.Errorf("%s: Read of a count without items succeeded or allocated, want a cheap refusal", name)
 		}
 	}
 	long := []byte(strings.Repeat("x", 300))
@@ -144,7 +144,7 @@ func TestPromises(t *testing.T) {
 		func() {
 			defer func() {
 				if recover() == nil {
-					t.Errorf("%s: wrote 300 bytes after one byte for their number", name)
+					t.Errorf("%s: wrote 300 bytes with a length prefix of one byte, want a panic", name)
 				}
 			}()
 			codec.Write(form)

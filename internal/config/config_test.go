@@ -132,7 +132,7 @@ func TestLightSignerAllowsNeutrinoOnMainnet(t *testing.T) {
 	}
 }
 
-func TestLoadListsAllProblemsAndSaysWhereTheyAre(t *testing.T) {
+func TestLoadListsAllProblemsWithTheirSource(t *testing.T) {
 	env := map[string]string{"FROSTFED_METRICS": "nowhere", "FROSTFED_LOG_LEVEL": "debug"}
 	f, err := load(t, "network = 'regtest'\nlog_level = 'loud'\ncolour = 1\npolicy.fee_max = 0",
 		func(f *File) { f.ApplyEnv(func(name string) string { return env[name] }) })

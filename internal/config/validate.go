@@ -148,7 +148,7 @@ func (c Chain) checkNeutrino(network bitcoin.Network) error {
 	}
 	if network == bitcoin.Mainnet && !c.LightSigner {
 		problems = append(problems, hint.New(
-			"chain.backend: neutrino believes any chain with enough work, which is not safe for signing on mainnet",
+			"chain.backend: neutrino accepts any chain with enough work, which is not safe for signing on mainnet",
 			"run a node and use rpc, or set chain.light_signer = true to accept the risk"))
 	}
 	for _, peer := range c.Peers {

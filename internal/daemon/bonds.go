@@ -78,7 +78,7 @@ func (bs Bonds) AdmitWithDeposit(ctx context.Context, card *membership.Card, rep
 		return ErrNoBonds
 	}
 	// A failed look-up does not matter if the node has been admitted, because a transition then spends the deposit.
-	utxo, lookUpErr := beside(ctx, bs.d, func(node chain.Node) (chain.UTXO, error) { return lookUpDeposit(node, at) })
+	utxo, lookUpErr := bs.lookUp(ctx, at)
 	var request []byte
 	return bs.d.admit(ctx, card, replaces, func(t turn, replaced module.MemberID) ([]byte, error) {
 		if request != nil || lookUpErr != nil {
@@ -98,13 +98,18 @@ func (bs Bonds) VerifyDeposit(ctx context.Context, card *membership.Card, at wir
 	if !bs.d.hasBonds() {
 		return bond.Deposit{}, ErrNoBonds
 	}
-	utxo, err := beside(ctx, bs.d, func(node chain.Node) (chain.UTXO, error) { return lookUpDeposit(node, at) })
+	utxo, err := bs.lookUp(ctx, at)
 	if err != nil {
 		return bond.Deposit{}, err
 	}
 	return queryBonds(ctx, bs.d, func(_ turn, m *bonds.Module) (bond.Deposit, error) {
 		return m.MatchDeposit(card, at, utxo)
 	})
+}
+
+// lookUp returns the output of a deposit, if this member's Bitcoin node shows it as unspent and deep enough.
+func (bs Bonds) lookUp(ctx context.Context, at wire.OutPoint) (chain.UTXO, error) {
+	return callNode(ctx, bs.d, func(node chain.Node) (chain.UTXO, error) { return lookUpDeposit(node, at) })
 }
 
 func lookUpDeposit(node chain.Node, at wire.OutPoint) (chain.UTXO, error) {
@@ -117,18 +122,18 @@ func lookUpDeposit(node chain.Node, at wire.OutPoint) (chain.UTXO, error) {
 	case err != nil:
 		return utxo, fmt.Errorf("look up the deposit: %w: %w", ErrBitcoinNode, err)
 	case !isUnspent:
-		return utxo, fmt.Errorf("%w: %v is spent, or in no block", bonds.ErrDeposit, at)
+		return utxo, fmt.Errorf("%w: %v is spent or unconfirmed", bonds.ErrDeposit, at)
 	case depth < bond.Confirmations:
 		return utxo, fmt.Errorf("%w: %v has %d of %d confirmations", bonds.ErrDeposit, at, depth, bond.Confirmations)
 	}
 	return utxo, nil
 }
 
-// ErrBitcoinNode means that this member's Bitcoin node has not given what a call needs.
+// ErrBitcoinNode means that this member's Bitcoin node has not returned the data that a call needs.
 var ErrBitcoinNode = errors.New("the Bitcoin node has failed")
 
-// beside runs a function that asks this member's Bitcoin node, outside the loop. It stops waiting when ctx ends.
-func beside[T any](ctx context.Context, d *Daemon, f func(chain.Node) (T, error)) (T, error) {
+// callNode runs a function that calls this member's Bitcoin node, outside the loop. It stops waiting when ctx ends.
+func callNode[T any](ctx context.Context, d *Daemon, f func(chain.Node) (T, error)) (T, error) {
 	var result T
 	done := make(chan error, 1)
 	go func() {
@@ -186,7 +191,7 @@ func (bs Bonds) ProvenTransition(ctx context.Context, number uint32) (bonds.Tran
 	if len(page.Items) == 0 {
 		return bonds.Transition{}, nil, fmt.Errorf("%w: %d", ErrUnknownTransition, number)
 	}
-	proof, err := beside(ctx, bs.d, func(node chain.Node) (*bond.Proof, error) {
+	proof, err := callNode(ctx, bs.d, func(node chain.Node) (*bond.Proof, error) {
 		proof, err := page.Items[0].Prove(node)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrBitcoinNode, err)
@@ -196,7 +201,7 @@ func (bs Bonds) ProvenTransition(ctx context.Context, number uint32) (bonds.Tran
 	return page.Items[0], proof, err
 }
 
-// Claims returns the outputs that the owner of a bond key can spend alone, or may come to; see [bonds.Module.Claims].
+// Claims returns the outputs that the owner of a bond key can spend alone, now or later; see [bonds.Module.Claims].
 func (bs Bonds) Claims(ctx context.Context, bondKey [32]byte) ([]bond.UTXO, error) {
 	return queryBonds(ctx, bs.d, func(_ turn, m *bonds.Module) ([]bond.UTXO, error) { return m.Claims(bondKey), nil })
 }

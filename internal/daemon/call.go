@@ -36,8 +36,8 @@ type call struct {
 	err       error
 }
 
-// take runs one turn of the call, and reports whether the call has ended.
-func (c *call) take(t turn) bool {
+// runTurn runs one turn of the call, and reports whether the call has ended.
+func (c *call) runTurn(t turn) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.abandoned {

@@ -226,7 +226,7 @@ func (d *Daemon) loop() {
 		case <-d.ctx.Done():
 		}
 		if d.drain(); d.Err() != nil {
-			return // nothing more may leave, least of all from one of two copies
+			return // a stopped member must send nothing more, especially if it has a running copy
 		}
 		if d.finishBatch(); d.Err() != nil {
 			return
@@ -281,7 +281,7 @@ func (d *Daemon) resume(events []module.Event) {
 
 // run gives a call one turn.
 func (d *Daemon) run(c *call, t turn) {
-	if c.take(t) {
+	if c.runTurn(t) {
 		d.ended = append(d.ended, c)
 	} else {
 		d.waiting = append(d.waiting, c)

@@ -200,7 +200,7 @@ func (f *federation) pass() {
 	synctest.Wait()
 }
 
-func TestNothingLeavesAfterAFailedWrite(t *testing.T) {
+func TestNothingIsSentAfterAFailedWrite(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		f.pass() // so that nothing is being written
 		n, full := f.nodes[0], errors.New("disk full")
@@ -219,15 +219,15 @@ func TestNothingLeavesAfterAFailedWrite(t *testing.T) {
 func TestMemberStopsOnlyWhenAnHonestMemberSeesItsCopy(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		n := f.nodes[0]
-		for _, witness := range []int{1, 1, 4} { // one member twice, and a node that is no member
+		for _, witness := range []int{1, 1, 4} { // one member twice, and a node that is not a member
 			n.events <- p2p.IdentityInUse{Witness: f.nodes[witness].card.NodeID()}
 		}
 		if synctest.Wait(); n.Err() != nil {
-			t.Fatalf("Err after the word of one member = %v, want nil", n.Err())
+			t.Fatalf("Err after reports from one member = %v, want nil", n.Err())
 		}
 		n.events <- p2p.IdentityInUse{Witness: f.nodes[2].card.NodeID()}
 		if synctest.Wait(); !errors.Is(n.Err(), ErrCloned) {
-			t.Errorf("Err after the word of two members = %v, want ErrCloned", n.Err())
+			t.Errorf("Err after reports from two members = %v, want ErrCloned", n.Err())
 		}
 	})
 }
@@ -363,7 +363,7 @@ func TestSlowSubscriberLearnsHowManyEventsItLost(t *testing.T) {
 	}
 }
 
-// The founders may all have left, or be too few to tolerate one faulty member, so their word does not stop a newcomer.
+// The founders may all have left, or be too few to tolerate a faulty member, so their reports do not stop a newcomer.
 func TestNewcomerCountsWitnessesInTheCommitteeOfItsInvitation(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		members := []*membership.Card{f.nodes[0].card, f.nodes[1].card}
@@ -383,11 +383,11 @@ func TestNewcomerCountsWitnessesInTheCommitteeOfItsInvitation(t *testing.T) {
 			n.events <- p2p.IdentityInUse{Witness: card.NodeID()}
 		}
 		if synctest.Wait(); n.Err() != nil {
-			t.Fatalf("Err after the word of two members of seven = %v, want nil", n.Err())
+			t.Fatalf("Err after reports from two members of seven = %v, want nil", n.Err())
 		}
 		n.events <- p2p.IdentityInUse{Witness: members[2].NodeID()}
 		if synctest.Wait(); !errors.Is(n.Err(), ErrCloned) {
-			t.Errorf("Err after the word of three members of seven = %v, want ErrCloned", n.Err())
+			t.Errorf("Err after reports from three members of seven = %v, want ErrCloned", n.Err())
 		}
 	})
 }

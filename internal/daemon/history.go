@@ -53,7 +53,7 @@ func (d *Daemon) LearnHistory(ctx context.Context, history []byte) error {
 func (d *Daemon) checkHistory() error {
 	invited, committees := d.invited, d.core.Replica.Committees()
 	if int(invited.Number) < len(committees) && committees[invited.Number].ID != invited.ID {
-		return fmt.Errorf("%w: its peers show another committee %d than the invitation", ErrHalted, invited.Number)
+		return fmt.Errorf("%w: committee %d in the peers' log differs from the invitation", ErrHalted, invited.Number)
 	}
 	return nil
 }

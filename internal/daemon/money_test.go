@@ -126,14 +126,14 @@ func (b *bank) script(address string) []byte {
 }
 
 // fund pays an amount to a new address, and mines until it can be spent.
-func (b *bank) fund(amount bitcoin.Sat) (coin wire.OutPoint) {
+func (b *bank) fund(amount bitcoin.Sat) (utxo wire.OutPoint) {
 	address, err := b.nodes[0].Wallet().NewAddress(b.context(), "", "")
 	b.must(err)
 	b.change(func(m *market.Market) {
-		coin = m.Pay(b.script(address.Text), amount)
+		utxo = m.Pay(b.script(address.Text), amount)
 		m.Mine(chain.SafeDepth)
 	})
-	return coin
+	return utxo
 }
 
 func (b *bank) list(reference string, amount bitcoin.Sat) bitcoin.PayoutList {
@@ -346,12 +346,12 @@ func TestDroppedPayoutIsNeverPaid(t *testing.T) {
 	})
 }
 
-func TestPSBTHoldsItsCoinUntilItConfirms(t *testing.T) {
+func TestPSBTReservesItsUTXOUntilItConfirms(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
-		coin := b.fund(101_000)
+		utxo := b.fund(101_000)
 		b.fund(500_000)
 		tx := wire.NewMsgTx(2)
-		tx.AddTxIn(&wire.TxIn{PreviousOutPoint: coin, Sequence: wallet.Sequence})
+		tx.AddTxIn(&wire.TxIn{PreviousOutPoint: utxo, Sequence: wallet.Sequence})
 		tx.AddTxOut(market.Output(market.Script("payee"), 100_000))
 		var raw bytes.Buffer
 		unsigned, err := psbt.NewFromUnsignedTx(tx)
@@ -370,8 +370,8 @@ func TestPSBTHoldsItsCoinUntilItConfirms(t *testing.T) {
 		for _, wantMore := range []bool{true, false} {
 			page, err := b.nodes[0].Wallet().UTXOs(b.context(), treasury.Name, after, 1)
 			if err != nil || len(page.Items) != 1 || page.More != wantMore || page.Items[0].OutPoint == after ||
-				(page.Items[0].Payment == payment) != (page.Items[0].OutPoint == coin) {
-				t.Fatalf("UTXOs after %v = %+v, %v; want the next of two, and only %v held", after, page, err, coin)
+				(page.Items[0].Payment == payment) != (page.Items[0].OutPoint == utxo) {
+				t.Fatalf("UTXOs after %v = %+v, %v; want the next of two, and only %v held", after, page, err, utxo)
 			}
 			after = page.Items[0].OutPoint
 		}
@@ -416,10 +416,10 @@ func TestAddressBeyondTheMarginIsImportedOrWatched(t *testing.T) {
 
 func TestOperatorsResumeAfterAnUnknownSpend(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
-		coin := b.fund(500_000)
+		utxo := b.fund(500_000)
 		var theft *wire.MsgTx
 		b.change(func(m *market.Market) {
-			theft = m.Spend([]wire.OutPoint{coin}, market.Output(market.Script("thief"), 499_000))
+			theft = m.Spend([]wire.OutPoint{utxo}, market.Output(market.Script("thief"), 499_000))
 			_, err := m.MineBlock(market.Template{Txs: []*wire.MsgTx{theft}})
 			b.must(err)
 		})
@@ -435,12 +435,12 @@ func TestOperatorsResumeAfterAnUnknownSpend(t *testing.T) {
 	})
 }
 
-func TestAbandonedPaymentIsPaidFromOtherCoins(t *testing.T) {
+func TestAbandonedPaymentIsPaidFromOtherUTXOs(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
-		coin := b.fund(500_000)
+		utxo := b.fund(500_000)
 		b.payByAll(b.list("rent", 100_000))
 		payment := b.wantPayout("rent", treasury.Paying, 0).Parts[0].Payment
-		b.change(func(m *market.Market) { b.must(m.Reorg(chain.SafeDepth, m.DoubleSpend(coin.Hash))) })
+		b.change(func(m *market.Market) { b.must(m.Reorg(chain.SafeDepth, m.DoubleSpend(utxo.Hash))) })
 		b.fund(400_000)
 		b.wantWait(b.nodes[0], wallet.WaitReorganised)
 

@@ -82,7 +82,7 @@ func noticeOf(event module.Event, name func(module.MemberID) string) Notice {
 		return warning("member_faulty", e.Culprit, "%s has violated the protocol: %s: %s",
 			name(e.Culprit), e.Kind, e.Detail)
 	case *evidence.Evidence:
-		return alarm("", nil, "found a proof of cheating; see the folder of evidence")
+		return alarm("", nil, "found a proof of cheating; see evidence/ in the data folder")
 	case evidence.Verdict:
 		return warning("evidence_saved", e, "%s %s", name(e.Culprit), e.Summary)
 	case keys.CeremonyStarted:
@@ -109,7 +109,7 @@ func memberNotice(event module.Event) Notice {
 	case membership.Joined:
 		return info("member_joined", e.Card.NodeID(), "%s has become a member", e.Card.Name)
 	case membership.Departing:
-		return warning("member_departing", e.Card.NodeID(), "%s departs: %v", e.Card.Name, e.Cause)
+		return warning("member_departing", e.Card.NodeID(), "%s is departing: %v", e.Card.Name, e.Cause)
 	case membership.DepartureWaiting:
 		return alarm("member_departing", e.Card.NodeID(),
 			"%s should depart (%v), but fewer than four members would remain; replace or remove it",
@@ -135,14 +135,15 @@ func moneyNotice(event module.Event, name func(module.MemberID) string) Notice {
 		if !e.Found {
 			return info("import_ended", e.Request, "%v is spent, or does not pay that address", e.OutPoint)
 		}
-		return info("import_ended", e.Request, "%v is tracked", e.OutPoint)
+		return info("import_ended", e.Request, "%v has been imported", e.OutPoint)
 	case chain.OutputsIgnored:
-		return warning("outputs_ignored", nil, "ignored %d small payments of together %v in block %d, during a flood",
+		return warning("outputs_ignored", nil, "ignored %d small payments, %v in total, in block %d during a flood",
 			e.Count, e.Total, e.Height)
 	case wallet.Booked:
-		return detail("ledger_changed", nil, "%s has booked %s", e.Entry.Account, e.Entry.ID)
+		return detail("ledger_changed", nil, "the account %s has the new ledger entry %s", e.Entry.Account, e.Entry.ID)
 	case wallet.Unbooked:
-		return detail("ledger_changed", nil, "%s has reversed %s", e.Entry.Account, e.Entry.ID)
+		return detail("ledger_changed", nil, "the account %s has reversed the ledger entry %s",
+			e.Entry.Account, e.Entry.ID)
 	case wallet.AttemptAdded:
 		p := e.Payment
 		return info("payment_changed", p.ID, "payment %d of %s has the new transaction %v, with a fee of %v",
@@ -168,11 +169,11 @@ func moneyNotice(event module.Event, name func(module.MemberID) string) Notice {
 	case bonds.TransitionConfirmed:
 		return info("bonds_changed", nil, "the bond transition %v is in block %d", e.TxID, e.Height)
 	case bonds.TransitionUnconfirmed:
-		return warning("bonds_changed", nil, "the bond transition %v has left its block", e.TxID)
+		return warning("bonds_changed", nil, "a reorganisation has removed the bond transition %v", e.TxID)
 	case bonds.Exited:
-		return warning("bonds_changed", nil, "%s has taken its bond in %v", e.Bond.Name, e.TxID)
+		return warning("bonds_changed", nil, "%s has withdrawn its bond in the transaction %v", e.Bond.Name, e.TxID)
 	case hub.TableDecided:
-		return info("reward_decided", e.Reward, "the reward %v has %d owners", e.Reward, e.Accounts)
+		return info("reward_decided", e.Reward, "the reward %v is divided among %d miners", e.Reward, e.Accounts)
 	case hub.AddressCertified:
 		return info("pool_changed", nil, "the pool's blocks should now pay %s", e.Address)
 	case hub.Assigned:
@@ -180,7 +181,7 @@ func moneyNotice(event module.Event, name func(module.MemberID) string) Notice {
 	case hub.Published:
 		return detail("pool_changed", nil, "this member has published a statement")
 	case hub.WillExecuted:
-		return warning("will_executed", nil, "the transaction %v executes the will of %v", e.TxID, e.UTXO)
+		return warning("will_executed", nil, "the transaction %v executes the last will of %v", e.TxID, e.UTXO)
 	}
 	return Notice{}
 }

@@ -118,7 +118,8 @@ func (d *Daemon) receive(event p2p.Event) {
 // noteWitness stops the daemon once an honest member must be among those that see a copy of this member.
 func (d *Daemon) noteWitness(id module.MemberID) {
 	if !d.roster.witnesses[id] { // a faulty member can repeat the report at will
-		d.cfg.Log.Warn("a peer reports that another running process uses this member's identity", "peer", d.view.name(id))
+		d.cfg.Log.Warn("a peer reports that another running process uses this member's identity",
+			"peer", d.view.name(id))
 	}
 	d.roster.witnesses[id] = true
 	committee := d.view.newestCommittee() // not that of the state, whose members may have left long ago

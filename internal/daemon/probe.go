@@ -14,14 +14,14 @@ import (
 
 // Times in milliseconds.
 const (
-	// healthyFor is how long a command of this member in the log shows that the log moves.
+	// healthyFor is how long a command of this member in the log shows that the log makes progress.
 	healthyFor protocols.Time = 30_000
 
-	// probePatience is how long the log may take for a probe before this member counts as unhealthy.
-	probePatience protocols.Time = 5_000
+	// probeTimeout is how long the log may take for a probe before this member counts as unhealthy.
+	probeTimeout protocols.Time = 5_000
 )
 
-// stallReasons are the waits during which this member cannot help to move the log.
+// stallReasons are the waits during which this member cannot help the log to make progress.
 var stallReasons = []string{
 	WaitAdmission, replica.WaitStopped, replica.WaitQuorum, replica.WaitVoting, replica.WaitSnapshot,
 }
@@ -47,8 +47,8 @@ func (d *Daemon) healthWait(t turn, waits []Wait) module.Wait {
 		return waits[0].Wait
 	case !t.isReady():
 		return module.Wait{Reason: WaitAdmission, Until: "this node is in a committee that has its key"}
-	case !t.hasRecentCommand() || d.probe != 0 && t.now-d.probedAt >= probePatience:
-		const format = "%d members vote, so that the log takes this member's command"
+	case !t.hasRecentCommand() || d.probe != 0 && t.now-d.probedAt >= probeTimeout:
+		const format = "%d members vote, so that this member's command is committed"
 		return module.Wait{Reason: replica.WaitCommand, Until: fmt.Sprintf(format, t.Replica.Committee().Threshold())}
 	}
 	return module.Wait{}
@@ -63,7 +63,7 @@ func (t turn) hasRecentCommand() bool {
 // healthy. An idle log cannot be distinguished from a stalled log without a probe. Probing only on demand means that an
 // idle, unmonitored federation writes nothing.
 func (d *Daemon) refreshHealth(ctx context.Context) {
-	patience, _ := query(ctx, d, func(t turn) (protocols.Time, error) { // the caller's next query reports an error
+	timeout, _ := query(ctx, d, func(t turn) (protocols.Time, error) { // the caller's next query reports an error
 		if t.hasRecentCommand() || !t.isReady() {
 			return 0, nil
 		}
@@ -71,11 +71,11 @@ func (d *Daemon) refreshHealth(ctx context.Context) {
 			return 0, nil
 		}
 		if d.probe != 0 {
-			return probePatience - (t.now - d.probedAt), nil
+			return probeTimeout - (t.now - d.probedAt), nil
 		}
-		return probePatience, nil
+		return probeTimeout, nil
 	})
-	limit := time.Duration(patience) * time.Millisecond
+	limit := time.Duration(timeout) * time.Millisecond
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(deadline)/2)
 	}

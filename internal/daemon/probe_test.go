@@ -34,7 +34,7 @@ func TestProbeNeedsVotesAndNotOnlyConnections(t *testing.T) {
 	})
 }
 
-func TestReportIsHealthyOnlyWhileTheLogMoves(t *testing.T) {
+func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		report := func(when, wantReason string) Report {
 			t.Helper()

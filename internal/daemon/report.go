@@ -47,10 +47,10 @@ type Report struct {
 	Directory Directory
 	Log       replica.Status
 
-	// LastCommand is when the log last took a command of this process, in Unix milliseconds, or 0.
+	// LastCommand is when a command of this process was last committed, in Unix milliseconds, or 0.
 	LastCommand int64
 
-	// HealthWait reports why this member is not healthy. It is zero if the log moves and t members vote.
+	// HealthWait reports why this member is not healthy. It is zero if the log makes progress.
 	HealthWait module.Wait
 
 	Usage []Usage

@@ -150,7 +150,7 @@ func (t turn) waits() []Wait {
 	case Departed:
 		return nil
 	case Outsider:
-		until := "the members admit this node's card, and one of them sends the log"
+		until := "the members admit this node's card, and a member sends the log"
 		return []Wait{{Wait: module.Wait{Reason: WaitAdmission, Until: until}}}
 	case Applicant, Member, Leaving:
 	}

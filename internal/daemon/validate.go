@@ -17,7 +17,7 @@ type Validator func(ctx context.Context, v signer.Validate, proposer string) sig
 // A SpendValidator is like a [Validator], for a spend of the federation's UTXOs. proposer is empty for a draft.
 type SpendValidator func(ctx context.Context, v approval.Validate, proposer string, n bitcoin.Network) approval.Verdict
 
-// validations holds a function that interrupts the validator for each question that has no verdict yet. Each key is a
+// validations holds a function that interrupts the validator for each request that has no verdict yet. Each key is a
 // signer.Ticket or an approval.Ticket.
 type validations map[any]context.CancelFunc
 
@@ -27,7 +27,7 @@ func (v validations) interrupt(ticket any) {
 	}
 }
 
-// A panic is no judgement of the request, so the validator is asked again. The panic's value stays in the local log,
+// A panic is not a verdict on the request, so the validator is asked again. The panic's value stays in the local log,
 // because a reason may be sent to the proposer.
 const panicReason = "this member's validator has panicked"
 

@@ -6,7 +6,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Clock is the time of a virtual world, and what will happen in it.
+// Clock is the time of a simulation, with its scheduled events.
 type Clock[E any] struct {
 	Now   protocols.Time
 	Queue Queue[E]
@@ -37,7 +37,7 @@ func (c *Clock[E]) Until(
 	return true
 }
 
-// Queue holds events in order of time. Those of the same time keep the order in which they were planned.
+// Queue holds events in order of time. Events with the same time keep the order in which they were added.
 type Queue[E any] []Planned[E]
 
 // Planned is an event and its time.

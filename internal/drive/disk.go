@@ -9,10 +9,10 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Disk is what survives a crash: the records of all batches that were committed.
+// Disk is a simulated disk. It holds the records of all batches that were committed.
 type Disk map[string][]byte
 
-// Commit writes a batch as a store does: all of it. It never fails.
+// Commit writes a batch atomically, as a store does. It never fails.
 func (d Disk) Commit(records []protocols.Record) error {
 	for _, r := range records {
 		if r.Value == nil {
@@ -24,7 +24,7 @@ func (d Disk) Commit(records []protocols.Record) error {
 	return nil
 }
 
-// Records returns copies in order of their keys, as a store does.
+// Records returns copies of the records in the order of their keys, as a store does.
 func (d Disk) Records() []protocols.Record {
 	records := make([]protocols.Record, 0, len(d))
 	for _, key := range slices.Sorted(maps.Keys(d)) {
@@ -33,7 +33,7 @@ func (d Disk) Records() []protocols.Record {
 	return records
 }
 
-// Shuffled returns copies in an order that r draws: no machine may care about it.
+// Shuffled returns copies of the records in a random order, on which no machine may depend.
 func (d Disk) Shuffled(r *rand.Rand) []protocols.Record {
 	records := d.Records()
 	r.Shuffle(len(records), func(i, j int) { records[i], records[j] = records[j], records[i] })

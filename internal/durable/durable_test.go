@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestWrite(t *testing.T) {
+func TestCreateNeverReplacesAndReplaceLeavesNoTemporaryFile(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "file")
 	holds := func(want string, mode fs.FileMode) {
@@ -26,7 +26,7 @@ func TestWrite(t *testing.T) {
 	}
 	holds("one", 0o600)
 	if err := Create(path, []byte("two"), 0o600); !errors.Is(err, fs.ErrExist) {
-		t.Errorf("over a file: %v", err)
+		t.Errorf("Create over a file = %v, want %v", err, fs.ErrExist)
 	}
 	holds("one", 0o600)
 	if err := Replace(path, []byte("three"), 0o644); err != nil {
@@ -34,9 +34,9 @@ func TestWrite(t *testing.T) {
 	}
 	holds("three", 0o644)
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {
-		t.Errorf("left in the folder: %v, %v", entries, err)
+		t.Errorf("the folder holds %v, %v; want only the file", entries, err)
 	}
 	if err := Replace(filepath.Join(dir, "none", "file"), nil, 0o600); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("in no folder: %v", err)
+		t.Errorf("Replace in a missing folder = %v, want %v", err, fs.ErrNotExist)
 	}
 }

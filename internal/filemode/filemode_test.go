@@ -9,7 +9,7 @@ import (
 )
 
 func TestOwnGroupsAreTrustedAndOtherUsersAreNot(t *testing.T) {
-	const stranger = 54321
+	const otherID = 54321
 	own := os.Getegid()
 	for _, c := range []struct {
 		mode             fs.FileMode
@@ -23,11 +23,11 @@ func TestOwnGroupsAreTrustedAndOtherUsersAreNot(t *testing.T) {
 		{0o444, own, nil, nil, true}, // a Docker secret
 		{0o644, own, ErrReaders, nil, true},
 		{0o602, own, ErrReaders, ErrWriters, false},
-		{0o600, stranger, nil, nil, false},
-		{0o640, stranger, ErrReaders, nil, true},
-		{0o660, stranger, ErrReaders, ErrWriters, true},
+		{0o600, otherID, nil, nil, false},
+		{0o640, otherID, ErrReaders, nil, true},
+		{0o660, otherID, ErrReaders, ErrWriters, true},
 	} {
-		if c.gid == stranger && os.Geteuid() != 0 {
+		if c.gid == otherID && os.Geteuid() != 0 {
 			t.Logf("mode %04o with a foreign group is not tried: only root can give files away", c.mode)
 			continue
 		}
@@ -48,7 +48,7 @@ func TestOwnGroupsAreTrustedAndOtherUsersAreNot(t *testing.T) {
 }
 
 func TestProgramThatOthersCanReplaceIsRefused(t *testing.T) {
-	const stranger = 54321
+	const otherID = 54321
 	for _, c := range []struct {
 		mode fs.FileMode // of the program's folder
 		uid  int         // of the program's folder; -1 is this user
@@ -57,9 +57,9 @@ func TestProgramThatOthersCanReplaceIsRefused(t *testing.T) {
 		{0o755, -1, nil},
 		{0o777 | fs.ModeSticky, -1, nil},
 		{0o777, -1, ErrWriters},
-		{0o755, stranger, ErrWriters},
+		{0o755, otherID, ErrWriters},
 	} {
-		if c.uid == stranger && os.Geteuid() != 0 {
+		if c.uid == otherID && os.Geteuid() != 0 {
 			t.Log("a folder of another user is not tried: only root can give files away")
 			continue
 		}

@@ -17,12 +17,12 @@ import (
 // Encrypt returns an armored age file that the passphrase opens, at the scrypt cost 2^workFactor.
 func Encrypt(plain, passphrase []byte, workFactor int) ([]byte, error) {
 	if len(passphrase) < minPhrase {
-		return nil, hint.Add(fmt.Errorf("create seed file: the passphrase has %d characters", len(passphrase)),
+		return nil, hint.Add(fmt.Errorf("the passphrase has only %d characters", len(passphrase)),
 			"use at least %d", minPhrase)
 	}
 	recipient, err := age.NewScryptRecipient(string(passphrase))
 	if err != nil {
-		return nil, fmt.Errorf("create seed file: %w", err)
+		return nil, fmt.Errorf("encrypt seed: %w", err)
 	}
 	recipient.SetWorkFactor(workFactor)
 	if err := process.CheckMemory("encrypting the seed", scryptMemory(uint8(workFactor))); err != nil {
@@ -52,7 +52,7 @@ func Decrypt(text, passphrase []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer debug.FreeOSMemory() // or the buffer of scrypt sets the size of the heap for minutes
+	defer debug.FreeOSMemory() // otherwise the buffer of scrypt sets the size of the heap for minutes
 	identity, err := age.NewScryptIdentity(string(passphrase))
 	if err != nil {
 		return nil, ErrPassphrase

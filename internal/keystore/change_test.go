@@ -15,8 +15,8 @@ import (
 
 var oldPhrase, newPhrase = []byte("correct horse battery"), []byte("staple staple staple")
 
-// TestMain is also the process that TestKilledWhileChanging kills: at the step of a write that the
-// environment names.
+// TestMain is also the child process of TestKilledWhileChanging. The child kills itself at the step of the write that
+// KEYSTORE_KILL_AT names.
 func TestMain(m *testing.M) {
 	step, err := strconv.Atoi(os.Getenv("KEYSTORE_KILL_AT"))
 	if err != nil {
@@ -57,36 +57,35 @@ func TestKilledWhileChanging(t *testing.T) {
 			got, err = Open(dir, phrase)
 		}
 		if err != nil || !bytes.Equal(got, seed) {
-			t.Fatalf("killed at step %d: %x, %v", step, got, err)
+			t.Fatalf("Open after a kill at step %d = %x, %v; want the seed", step, got, err)
 		}
 		opened[which]++
 		if err := ChangePassphrase(dir, phrase, []byte("the third passphrase"), WorkFast); err != nil {
-			t.Fatalf("killed at step %d, then: %v", step, err)
+			t.Fatalf("ChangePassphrase after a kill at step %d: %v", step, err)
 		}
 		// An empty temporary file may remain.
 		if left, _ := filepath.Glob(filepath.Join(dir, durable.Unfinished)); len(left) > 0 && step > 1 {
-			t.Errorf("killed at step %d: %v stay", step, left)
+			t.Errorf("after a kill at step %d the files %v remain, want no temporary file", step, left)
 		}
 		if !killed {
 			break
 		}
 	}
 	if opened["old"] < 3 || opened["new"] < 2 {
-		t.Errorf("passphrases that open the seed: %v", opened)
+		t.Errorf("passphrases that opened the seed = %v, want the old at least 3 times and the new twice", opened)
 	}
 }
 
-// A wrong or short passphrase changes nothing.
-func TestChangeRefused(t *testing.T) {
+func TestWrongOrShortPassphraseChangesNothing(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "keys")
 	if err := Create(dir, make([]byte, seedSize), oldPhrase, WorkFast); err != nil {
 		t.Fatal(err)
 	}
 	if err := ChangePassphrase(dir, newPhrase, newPhrase, WorkFast); !errors.Is(err, ErrPassphrase) {
-		t.Errorf("a wrong passphrase: %v", err)
+		t.Errorf("ChangePassphrase with a wrong passphrase = %v, want %v", err, ErrPassphrase)
 	}
 	if err := ChangePassphrase(dir, oldPhrase, []byte("short"), WorkFast); err == nil {
-		t.Error("a short passphrase")
+		t.Error("ChangePassphrase to a short passphrase succeeded, want an error")
 	}
 	if _, err := Open(dir, oldPhrase); err != nil {
 		t.Error(err)

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// FileName says what it is and what losing it costs.
+	// FileName is the name of the seed file within its folder.
 	FileName = "seed.age"
 
 	header      = "frostfed seed 1\n"
@@ -33,7 +33,7 @@ const (
 
 // Errors that callers act on.
 var (
-	ErrExists     = errors.New("a seed is already there")
+	ErrExists     = errors.New("the folder already holds a seed")
 	ErrMissing    = errors.New("no seed in this folder")
 	ErrPassphrase = errors.New("the passphrase does not open the seed")
 	ErrDamaged    = errors.New("the seed file is damaged")
@@ -61,7 +61,7 @@ func Create(dir string, seed, passphrase []byte, workFactor int) error {
 			"move it away first if you are sure that nobody needs it")
 	}
 	if err != nil {
-		return fmt.Errorf("write key file: %w", err)
+		return fmt.Errorf("write seed file: %w", err)
 	}
 	return nil
 }
@@ -91,12 +91,12 @@ func ChangePassphrase(dir string, old, passphrase []byte, workFactor int) error 
 			"check the memory of this machine")
 	}
 	if err := durable.Replace(path, sealed, 0o600); err != nil {
-		return fmt.Errorf("write key file: %w", err)
+		return fmt.Errorf("write seed file: %w", err)
 	}
 	return removeUnfinished(dir)
 }
 
-// removeUnfinished removes seed files that a crash left without their name.
+// removeUnfinished removes the temporary seed files that a crash has left behind.
 func removeUnfinished(dir string) error {
 	left, err := filepath.Glob(filepath.Join(dir, durable.Unfinished))
 	if err != nil {
@@ -104,7 +104,7 @@ func removeUnfinished(dir string) error {
 	}
 	for _, path := range left {
 		if err := os.Remove(path); err != nil {
-			return fmt.Errorf("remove unfinished key file: %w", err)
+			return fmt.Errorf("remove unfinished seed file: %w", err)
 		}
 	}
 	return nil
@@ -203,8 +203,7 @@ func Exists(dir string) bool {
 	return err == nil
 }
 
-// ReadPassphrase reads one line from r: a passphrase file or an inherited
-// descriptor.
+// ReadPassphrase reads one line from r: a passphrase file or an inherited descriptor.
 func ReadPassphrase(r io.Reader) ([]byte, error) {
 	b, err := io.ReadAll(io.LimitReader(r, maxPhrase+1))
 	if err != nil {
@@ -213,8 +212,8 @@ func ReadPassphrase(r io.Reader) ([]byte, error) {
 	if len(b) > maxPhrase {
 		return nil, fmt.Errorf("read passphrase: longer than %d bytes", maxPhrase)
 	}
-	b = bytes.TrimPrefix(b, []byte("\ufeff")) // of an editor: nobody could type it later
-	line, _, _ := bytes.Cut(b, []byte("\n"))  // no string of it, which nobody could wipe
+	b = bytes.TrimPrefix(b, []byte("\ufeff")) // an editor's byte order mark, which nobody could type later
+	line, _, _ := bytes.Cut(b, []byte("\n"))  // not converted to a string, which could not be wiped
 	line = bytes.TrimSuffix(line, []byte("\r"))
 	if len(line) == 0 {
 		return nil, errors.New("read passphrase: the first line is empty")

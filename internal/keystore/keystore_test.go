@@ -26,19 +26,19 @@ func create(t *testing.T) string {
 	return dir
 }
 
-func TestRoundTrip(t *testing.T) {
+func TestSeedIsStoredEncryptedAndPrivate(t *testing.T) {
 	dir := create(t)
 	got, err := Open(dir, phrase)
 	if err != nil || !bytes.Equal(got, seed) {
-		t.Fatalf("got %x, %v", got, err)
+		t.Fatalf("Open = %x, %v; want %x", got, err, seed)
 	}
 	info, err := os.Stat(filepath.Join(dir, FileName))
 	if err != nil || info.Mode().Perm() != 0o600 {
-		t.Fatalf("mode %v, %v", info.Mode(), err)
+		t.Fatalf("mode of the seed file = %v, %v; want 0600", info.Mode(), err)
 	}
 	stored, err := os.ReadFile(filepath.Join(dir, FileName))
 	if err != nil || bytes.Contains(stored, seed) || bytes.Contains(stored, []byte(hex.EncodeToString(seed))) {
-		t.Fatal("the seed stands in clear in the file")
+		t.Fatal("the file is unreadable or contains the plain seed, want it encrypted")
 	}
 	left, err := os.ReadDir(dir)
 	if err != nil || len(left) != 1 {
@@ -46,17 +46,17 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-func TestNeverOverwrites(t *testing.T) {
+func TestCreateNeverOverwritesASeed(t *testing.T) {
 	dir := create(t)
 	if err := Create(dir, bytes.Repeat([]byte{1}, seedSize), phrase, WorkFast); !errors.Is(err, ErrExists) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("a second Create = %v, want %v", err, ErrExists)
 	}
 	if got, err := Open(dir, phrase); err != nil || !bytes.Equal(got, seed) {
 		t.Fatalf("the old seed is gone: %v", err)
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestMissingExposedOrDamagedSeedIsRefused(t *testing.T) {
 	rows := []struct {
 		name  string
 		spoil func(dir string) error
@@ -81,7 +81,7 @@ func TestRefusals(t *testing.T) {
 		t.Run(r.name, func(t *testing.T) {
 			dir := create(t)
 			if err := Check(dir); err != nil {
-				t.Fatalf("before: %v", err)
+				t.Fatalf("Check of an intact seed: %v", err)
 			}
 			if err := r.spoil(dir); err != nil {
 				t.Fatal(err)
@@ -90,7 +90,7 @@ func TestRefusals(t *testing.T) {
 				t.Errorf("Check: got %v, want %v", err, r.want)
 			}
 			if _, err := Open(dir, phrase); !errors.Is(err, r.want) {
-				t.Fatalf("got %v, want %v", err, r.want)
+				t.Fatalf("Open: got %v, want %v", err, r.want)
 			}
 		})
 	}
@@ -99,7 +99,7 @@ func TestRefusals(t *testing.T) {
 func TestWrongPassphrase(t *testing.T) {
 	_, err := Open(create(t), []byte("wrong horse battery"))
 	if !errors.Is(err, ErrPassphrase) || strings.Contains(err.Error(), "horse") {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Open with a wrong passphrase = %v, want %v without the passphrase", err, ErrPassphrase)
 	}
 }
 
@@ -118,7 +118,7 @@ func TestReadPassphrase(t *testing.T) {
 	} {
 		got, err := ReadPassphrase(strings.NewReader(r.in))
 		if (err == nil) != r.ok || string(got) != r.want {
-			t.Errorf("%.20q: got %q, %v", r.in, got, err)
+			t.Errorf("ReadPassphrase(%.20q) = %q, %v; want %q", r.in, got, err, r.want)
 		}
 	}
 }

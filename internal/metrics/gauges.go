@@ -40,7 +40,7 @@ var (
 	proposals   = gauge("open_proposals", "Proposals on which the members are voting, up to 500.")
 
 	recoverySerial = gauge("recovery_serial", "The serial number of the recovery file, or 0 if there is none.")
-	recoveryStale  = gauge("recovery_copy_stale", "1 if the copy of the recovery file is stale, or has no place.")
+	recoveryStale  = gauge("recovery_copy_stale", "1 if the copy of the recovery file is stale, or not configured.")
 
 	height     = gauge("chain_height", "The newest block that the federation has read.")
 	nodeHeight = gauge("chain_node_height", "The tip of this member's Bitcoin node.")
@@ -51,18 +51,18 @@ var (
 	treasury   = gauge("treasury_sat", "The treasury's funds: spendable, immature or reserved.", "state")
 	queued     = gauge("queued_payouts_sat", "Accepted payouts that no transaction pays yet.")
 	balance    = gauge("balance_sat", "The value of the UTXOs of an account.", "account")
-	payments   = gauge("unconfirmed_payments", "Payments that no block has decided, up to 500.")
-	paymentAge = gauge("unconfirmed_payment_age_blocks", "Blocks since the first attempt of the oldest such payment.")
+	payments   = gauge("unconfirmed_payments", "Payments that are neither confirmed nor conflicted, up to 500.")
+	paymentAge = gauge("unconfirmed_payment_age_blocks", "Age in blocks of the oldest unconfirmed payment.")
 
 	reserve    = gauge("bonds_reserve_sat", "The fee reserve of the bonds.")
 	reserveLow = gauge("bonds_reserve_low", "1 if the fee reserve pays for fewer than four renewals.")
 	renewalDue = gauge("bonds_renewal_overdue_blocks", "Blocks since the renewal of the bonds became due, or 0.")
 
-	undecided    = gauge("pool_undecided_rewards", "Rewards without a table, up to 500.")
-	undecidedAge = gauge("pool_undecided_reward_age_blocks", "The age of the oldest such reward.")
+	undecided    = gauge("pool_undecided_rewards", "Rewards that are not divided among miners yet, up to 500.")
+	undecidedAge = gauge("pool_undecided_reward_age_blocks", "The age of the oldest undecided reward.")
 	paydayDue    = gauge("pool_payday_overdue_blocks", "Blocks since the next payday became due, or 0.")
 	unfetched    = gauge("pool_unfetched_wills", "Last wills for which no keeper has sent this member a receipt.")
-	unfetchedAge = gauge("pool_unfetched_will_age_seconds", "The age of the oldest such will, or 0.")
+	unfetchedAge = gauge("pool_unfetched_will_age_seconds", "The age of the oldest unfetched last will, or 0.")
 )
 
 // label turns the name of an enum value into the value of a label.

@@ -91,7 +91,7 @@ func (m *Monitor) poll(ctx context.Context) {
 	}
 }
 
-// countEvents returns when ctx ends or the member stops. The second shows in the next sample.
+// countEvents returns when ctx ends or the member stops. The next sample shows that the member has stopped.
 func (m *Monitor) countEvents(ctx context.Context) {
 	stream, err := m.member.StreamEvents(ctx, new(pb.StreamEventsRequest))
 	if err != nil {

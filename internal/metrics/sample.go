@@ -76,7 +76,7 @@ func get[Request, Response any](
 // The checks of readiness.
 const (
 	checkDaemon = "daemon" // the member answers
-	checkLog    = "log"    // the member is in the committee and votes, and the log moves, which needs t votes
+	checkLog    = "log"    // the member is in the committee and votes, and the log makes progress
 	checkChain  = "chain"  // the member's Bitcoin node answers, and both it and the federation have reached the tip
 )
 

@@ -27,7 +27,7 @@ import (
 // Errors about a federation that holds bitcoin.
 var (
 	ErrNoChain  = hint.New(core.ErrNoNode.Error(), "set Config.Chain")
-	ErrBirthday = errors.New("bad birthday")
+	ErrBirthday = errors.New("invalid birthday")
 )
 
 // moneyModules names the modules that package core creates if a charter lists them.
@@ -139,7 +139,7 @@ func (b Bitcoin) chainParams(ctx context.Context, networkName string, terms Term
 	case !status.Synced:
 		return params, fmt.Errorf("the Bitcoin node is still syncing, at block %d", status.Height)
 	case terms.Birthday > newest:
-		return params, fmt.Errorf("%w: block %d must be %d deep; the newest such block is %d",
+		return params, fmt.Errorf("%w: block %d needs %d confirmations; the newest such block is %d",
 			ErrBirthday, terms.Birthday, chain.FinalDepth, newest)
 	case terms.Birthday == 0 && network != bitcoin.Regtest:
 		return params, fmt.Errorf("%w: the members would read the whole chain; choose block %d", ErrBirthday, newest)
@@ -179,7 +179,7 @@ func (c Config) connect(ctx context.Context, charter *membership.Charter, cfg *d
 		return err
 	}
 	if b.Poll < 0 || b.FeeMax != 0 && (b.FeeMax < bitcoin.LowestFeeRate || b.FeeMax > bitcoin.MaxFeeRate) {
-		return fmt.Errorf("the time between polls, %v, or the highest fee rate, %v, is out of range", b.Poll, b.FeeMax)
+		return fmt.Errorf("the poll interval %v or the highest fee rate %v is out of range", b.Poll, b.FeeMax)
 	}
 	if b.Limits, err = b.limits(network); err != nil {
 		return err

@@ -85,7 +85,7 @@ type ExitTx struct {
 // Errors of Exit.
 var (
 	ErrNothingToExit = errors.New("the Bitcoin node shows no unspent deposit, bond or refund of this member")
-	ErrTooEarly      = errors.New("the output has not reached its delay")
+	ErrTooEarly      = errors.New("the output's time lock has not expired")
 )
 
 // Exit signs a transaction for each unspent deposit, bond and refund of the member, and broadcasts the transactions
@@ -122,7 +122,7 @@ func (c Config) Exit(ctx context.Context, order ExitOrder) ([]ExitTx, error) {
 	}
 	if order.FeeRate == 0 {
 		if order.FeeRate = s.status.FeeRate; order.FeeRate == 0 {
-			return nil, fmt.Errorf("%w: the Bitcoin node has no estimate, so name a rate", bitcoin.ErrFeeRate)
+			return nil, fmt.Errorf("%w: the Bitcoin node has no estimate, so give a fee rate", bitcoin.ErrFeeRate)
 		}
 	}
 

@@ -19,7 +19,7 @@ import (
 )
 
 // ErrNoSeed means that [Find] could not reach any of its seed nodes.
-var ErrNoSeed = errors.New("no seed can be reached")
+var ErrNoSeed = errors.New("no seed node can be reached")
 
 const (
 	findDials = 32          // at the same time

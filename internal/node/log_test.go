@@ -26,7 +26,7 @@ func (n *settableNode) Status() (chain.NodeStatus, error) {
 	return chain.NodeStatus{Synced: n.isSynced}, n.err
 }
 
-func TestLogSaysOnceWhenTheBitcoinNodeFailsAndReturns(t *testing.T) {
+func TestLogReportsOnceWhenTheBitcoinNodeFailsAndReturns(t *testing.T) {
 	var out bytes.Buffer
 	inner := new(settableNode)
 	n := &loggedNode{Node: inner, lifetime: t.Context(), log: slog.New(slog.NewTextHandler(&out, nil))}
@@ -36,18 +36,18 @@ func TestLogSaysOnceWhenTheBitcoinNodeFailsAndReturns(t *testing.T) {
 	}
 	got := regexp.MustCompile(`answers|does not answer|is syncing`).FindAllString(out.String(), -1)
 	if want := []string{"answers", "does not answer", "is syncing", "answers"}; !slices.Equal(got, want) {
-		t.Errorf("the log says %q, want %q", got, want)
+		t.Errorf("the log has %q, want %q", got, want)
 	}
 }
 
 func TestLogOfTheNetworkNamesMembers(t *testing.T) {
 	var out bytes.Buffer
 	var book nameBook
-	bob, stranger := &membership.Card{Name: "bob"}, &membership.Card{Identity: [32]byte{1}}
+	bob, unknown := &membership.Card{Name: "bob"}, &membership.Card{Identity: [32]byte{1}}
 	book.set([]*membership.Card{bob})
 	log := slog.New(namingHandler{slog.NewTextHandler(&out, nil), &book})
-	log.Info("up", "member", peer.ID(bob.NodeID()), "peer", peer.ID(stranger.NodeID()))
+	log.Info("up", "member", peer.ID(bob.NodeID()), "peer", peer.ID(unknown.NodeID()))
 	if want := "member=bob peer=12D3"; !strings.Contains(out.String(), want) {
-		t.Errorf("the log says %q, want %q in it", out.String(), want)
+		t.Errorf("the log has %q, want %q in it", out.String(), want)
 	}
 }

@@ -27,7 +27,7 @@ const (
 	pollInterval = 300 * time.Millisecond // between two questions to the meeting
 	maxSilence   = 30 * time.Second       // without an answer, until a founder gives up
 	maxSearch    = time.Minute            // for the meeting of a code
-	farewell     = 2 * time.Second        // for the last question and its answer
+	finalTimeout = 2 * time.Second        // for the last question and its answer
 )
 
 // ErrNoMeeting means that the founder that started the founding cannot be reached.
@@ -96,9 +96,9 @@ func (f Founder) Start(ctx context.Context, p Founding, founders int, show func(
 		return err
 	}
 	// The federation is founded. The meeting stays open for founders that do not know this yet.
-	linger, cancel := context.WithTimeout(ctx, maxSilence)
+	remaining, cancel := context.WithTimeout(ctx, maxSilence)
 	defer cancel()
-	for founder.Stage() < founding.Adopted && repeat.Pause(linger, pollInterval) {
+	for founder.Stage() < founding.Adopted && repeat.Pause(remaining, pollInterval) {
 		if founder.Handle(answer(ctx, self, founder.Question())) != nil {
 			break
 		}
@@ -187,7 +187,7 @@ func (f Founder) Enter(ctx context.Context, text string) error {
 	search, cancel := context.WithTimeout(ctx, maxSearch)
 	defer cancel()
 	for {
-		founder, ask, err := knock(search, host, code, secret)
+		founder, ask, err := dialMeeting(search, host, code, secret)
 		switch {
 		case err == nil:
 			return f.takePart(ctx, founder, card, ask)
@@ -201,9 +201,9 @@ func (f Founder) Enter(ctx context.Context, text string) error {
 	}
 }
 
-// knock connects to the meeting and sends the first request. It sends the request only to the peer that matches the
-// fingerprint in the code, so no other peer gets a message against which it could test guesses of the password.
-func knock(
+// dialMeeting connects to the meeting and sends the first request. It sends the request only to the peer that matches
+// the fingerprint in the code, so no other peer gets a message against which it could test guesses of the password.
+func dialMeeting(
 	ctx context.Context, host *p2p.Host, code meetingCode, secret founding.Secret,
 ) (*founding.Founder, asker, error) {
 	id, addrs, err := locate(ctx, host, code)
@@ -245,7 +245,7 @@ func isWrongAddress(err error) bool {
 func (f Founder) takePart(ctx context.Context, founder *founding.Founder, card *membership.Card, ask asker) error {
 	err := f.poll(ctx, founder, card, ask)
 	if err == nil || founder.Leave() {
-		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewell)
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalTimeout)
 		defer cancel()
 		for range 3 {
 			if _, err := ask(last, founder.Question()); err == nil {
@@ -261,7 +261,7 @@ func (f Founder) takePart(ctx context.Context, founder *founding.Founder, card *
 
 func (f Founder) poll(ctx context.Context, founder *founding.Founder, card *membership.Card, ask asker) error {
 	var present int
-	for heard := time.Now(); founder.Step() < founding.Adopted; {
+	for lastAnswer := time.Now(); founder.Step() < founding.Adopted; {
 		step := founder.Step()
 		answer, err := ask(ctx, founder.Question())
 		if err == nil {
@@ -274,13 +274,13 @@ func (f Founder) poll(ctx context.Context, founder *founding.Founder, card *memb
 			if err := f.takeStep(ctx, founder, card); err != nil {
 				return err
 			}
-			heard = time.Now()
+			lastAnswer = time.Now()
 			isGathering := founder.Step() == founding.Entered && founder.Stage() == founding.Looking
 			if count, _ := founder.Waiting(); isGathering && count > 0 && count != present && f.Arrived != nil {
 				present = count
 				f.Arrived(present, founder.Plan().Founders)
 			}
-		case time.Since(heard) > maxSilence:
+		case time.Since(lastAnswer) > maxSilence:
 			return fmt.Errorf("%w: %s", ErrNoMeeting, err.Error())
 		}
 		if founder.Step() == step && !repeat.Pause(ctx, pollInterval) {

@@ -28,10 +28,10 @@ const (
 	agent = "frostfed"
 )
 
-// Network says how a member meets the other members. All addresses are multiaddrs.
+// Network describes how a member meets the other members. All addresses are multiaddrs.
 type Network struct {
 	Listen   []string  // nil means DefaultPort on all interfaces
-	Announce []string  // where others reach this member, if that is no address of this machine
+	Announce []string  // where others reach this member, if that is not an address of this machine
 	Seeds    []string  // nodes to connect to first; each ends in /p2p/ and a peer ID
 	LAN      bool      // all members are in one private network
 	Host     host.Host // the application's own host, which takes the place of Listen

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// sourceTimeout bounds one question to the pool node.
+	// sourceTimeout bounds one request to the pool node.
 	sourceTimeout = 30 * time.Second
 
 	// grace is how long a public file stays after no statement needs it, so that mirrors can finish copying.
@@ -46,10 +46,10 @@ func (p Pool) PublicFolder(dir Dir) keeper.Folder {
 	return keeper.Folder(cmp.Or(p.Folder, dir.path(publicDir)))
 }
 
-// config returns the settings in the core's terms. The questions to the pool node end with ctx.
+// config returns the settings in the core's terms. The requests to the pool node end with ctx.
 func (p Pool) config(ctx context.Context, dir Dir, log *slog.Logger) (core.PoolConfig, error) {
 	if p.MaxAccounts < 0 || p.PublishDelay < 0 {
-		return core.PoolConfig{}, errors.New("a setting of the pool is negative")
+		return core.PoolConfig{}, errors.New("the pool's MaxAccounts and PublishDelay must not be negative")
 	}
 	folder := string(p.PublicFolder(dir))
 	if err := os.MkdirAll(folder, 0o755); err != nil {

@@ -11,7 +11,8 @@ import (
 )
 
 // ErrNoWay means that a founding code has no address, and that this member has no DHT in which to look for the meeting.
-var ErrNoWay = errors.New("the code has no address, and this member has neither seeds nor the public network")
+var ErrNoWay = errors.New(
+	"the code has no address, and this member uses neither seed nodes nor the public network")
 
 // AllBehindRouters reports whether the cards suggest that none of their owners can be dialed from the internet. A
 // public IPv6 address does not count, because home routers block inbound connections to such an address.

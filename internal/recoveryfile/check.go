@@ -12,7 +12,7 @@ import (
 )
 
 // ErrOlder means that the copy is an older version of the recovery file.
-var ErrOlder = errors.New("the second place holds an older recovery file than this member has")
+var ErrOlder = errors.New("the copy is an older recovery file, not the current file")
 
 // Read returns the text of the recovery file in a data folder.
 func Read(dir string) ([]byte, error) {

@@ -1,5 +1,5 @@
-// Package recoveryfile keeps a member's recovery file on disk: in the data folder, and in a second place that the
-// operator names.
+// Package recoveryfile keeps a member's recovery file on disk: in the data folder, and as a copy at a path that the
+// operator chooses.
 //
 // No write ever destroys a recovery file that the new file does not supersede. A restored member replays old states of
 // the log while it catches up, and the file that it finds may be the last copy.
@@ -29,8 +29,8 @@ const Name = "recovery.json"
 const BehindName = "recovery-behind.json"
 
 const (
-	// patience is how long the member waits for the second place, which may be a network drive that hangs.
-	patience = 2 * time.Second
+	// copyTimeout is how long the member waits for the copy, which may be on a network drive that hangs.
+	copyTimeout = 2 * time.Second
 
 	// checkInterval is how often the copy is compared with the file, and written again if it differs.
 	checkInterval = 15 * time.Second
@@ -38,10 +38,10 @@ const (
 
 // Reasons why a copy is not current.
 var (
-	ErrUnset   = errors.New("no second place is set")
-	ErrInside  = errors.New("the second place is inside the data folder")
-	ErrForeign = errors.New("the second place holds a file that is not a version of this recovery file")
-	ErrNewer   = errors.New("the second place holds a newer recovery file than this member has")
+	ErrUnset   = errors.New("no path for the copy is set")
+	ErrInside  = errors.New("the path of the copy is inside the data folder")
+	ErrForeign = errors.New("the file at the path of the copy is not a version of this recovery file")
+	ErrNewer   = errors.New("the copy is newer than this member's recovery file")
 	errPending = errors.New("the write has not finished")
 )
 
@@ -163,7 +163,7 @@ func (w *Writer) requestCopy(mustWait bool) {
 	}
 }
 
-// keepCopy is the only goroutine that touches the second place.
+// keepCopy is the only goroutine that touches the copy.
 func (w *Writer) keepCopy(path string) {
 	defer close(w.done)
 	ticker := time.NewTicker(checkInterval)
@@ -209,7 +209,7 @@ func (w *Writer) copyOnce(path string) error {
 }
 
 func wait(done <-chan struct{}) {
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(copyTimeout)
 	defer timer.Stop()
 	select {
 	case <-done:

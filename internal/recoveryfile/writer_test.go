@@ -37,9 +37,9 @@ func wantContent(t *testing.T, path string, want []byte, what string) {
 }
 
 // save writes a file with a new writer, and returns the status after the copier's pass.
-func save(t *testing.T, dir, place string, file *recovery.File) Status {
+func save(t *testing.T, dir, copyPath string, file *recovery.File) Status {
 	t.Helper()
-	w := NewWriter(dir, place, slog.New(slog.DiscardHandler))
+	w := NewWriter(dir, copyPath, slog.New(slog.DiscardHandler))
 	must(t, w.Save(file))
 	passed := make(chan struct{})
 	w.wake <- passed // on a slow disk, Save has not waited for the copy
@@ -49,35 +49,35 @@ func save(t *testing.T, dir, place string, file *recovery.File) Status {
 }
 
 func TestNewerFileReplacesOlderFileButNeverTheReverse(t *testing.T) {
-	dir, place := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
+	dir, copyPath := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
 	_, older := load(t, "older.json")
 	text, newer := load(t, "recovery.json")
 	for _, file := range []*recovery.File{older, newer, older} {
-		if status := save(t, dir, place, file); status.CopyErr != nil {
+		if status := save(t, dir, copyPath, file); status.CopyErr != nil {
 			t.Fatalf("saving serial number %d: the copy has failed: %v", file.Serial, status.CopyErr)
 		}
 	}
 	wantContent(t, filepath.Join(dir, Name), text, "the newer file")
-	wantContent(t, place, text, "the newer file")
+	wantContent(t, copyPath, text, "the newer file")
 
 	restored := t.TempDir()
-	if status := save(t, restored, place, older); !errors.Is(status.CopyErr, ErrNewer) {
+	if status := save(t, restored, copyPath, older); !errors.Is(status.CopyErr, ErrNewer) {
 		t.Errorf("copying an older file from another folder = %v, want %v", status.CopyErr, ErrNewer)
 	}
-	wantContent(t, place, text, "the newer file")
+	wantContent(t, copyPath, text, "the newer file")
 }
 
 // Founders that have all lost their databases can found the same federation again, with other keys.
 func TestFileWithOtherKeysIsNeverDestroyed(t *testing.T) {
-	dir, place := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
+	dir, copyPath := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
 	text, original := load(t, "older.json")
 	_, refounded := load(t, "foreign.json")
 	refounded.Federation, refounded.Serial = original.Federation, original.Serial+1
-	save(t, dir, place, original)
-	if status := save(t, dir, place, refounded); !errors.Is(status.CopyErr, ErrForeign) {
+	save(t, dir, copyPath, original)
+	if status := save(t, dir, copyPath, refounded); !errors.Is(status.CopyErr, ErrForeign) {
 		t.Errorf("copying over a file with other keys = %v, want %v", status.CopyErr, ErrForeign)
 	}
-	wantContent(t, place, text, "the original file")
+	wantContent(t, copyPath, text, "the original file")
 	aside, err := filepath.Glob(filepath.Join(dir, "recovery-replaced-*.json"))
 	if err != nil || len(aside) != 1 {
 		t.Fatalf("the files that were set aside = %q, %v, want one", aside, err)
@@ -85,22 +85,23 @@ func TestFileWithOtherKeysIsNeverDestroyed(t *testing.T) {
 	wantContent(t, aside[0], text, "the original file")
 }
 
-func TestBadSecondPlaceIsReportedAndIsNoError(t *testing.T) {
+func TestBadCopyPathIsReportedButDoesNotFailTheSave(t *testing.T) {
 	dir := t.TempDir()
 	_, file := load(t, "older.json")
 	link := filepath.Join(t.TempDir(), "link")
 	must(t, os.Symlink(dir, link))
-	for place, want := range map[string]error{
+	for copyPath, want := range map[string]error{
 		filepath.Join(t.TempDir(), "unmounted", "copy.json"): fs.ErrNotExist,
 		filepath.Join(link, "copy.json"):                     ErrInside,
 	} {
-		if got := save(t, dir, place, file).CopyErr; !errors.Is(got, want) || !errors.Is(CheckCopy(dir, place), want) {
-			t.Errorf("copying to %s = %v, and CheckCopy = %v, want %v", place, got, CheckCopy(dir, place), want)
+		got := save(t, dir, copyPath, file).CopyErr
+		if !errors.Is(got, want) || !errors.Is(CheckCopy(dir, copyPath), want) {
+			t.Errorf("copying to %s = %v, and CheckCopy = %v, want %v", copyPath, got, CheckCopy(dir, copyPath), want)
 		}
 	}
 }
 
-func TestHangingSecondPlaceDoesNotBlockTheMember(t *testing.T) {
+func TestHangingCopyDoesNotBlockTheMember(t *testing.T) {
 	dir, drive := t.TempDir(), t.TempDir()
 	isHanging, release := make(chan struct{}, 1), make(chan struct{})
 	step := durable.Step
@@ -132,11 +133,11 @@ func TestHangingSecondPlaceDoesNotBlockTheMember(t *testing.T) {
 func TestForgedAgeDoesNotKeepNewKeysOrBondsOffTheDisk(t *testing.T) {
 	text, genuine := load(t, "recovery.json")
 	for original, name := range map[string]string{"older.json": Name, "recovery.json": BehindName} {
-		dir, place := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
+		dir, copyPath := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
 		_, forged := load(t, original)
 		forged.Committee, forged.Serial, forged.Bonds.States = 1000, 1000, nil
-		save(t, dir, place, forged)
-		save(t, dir, place, genuine)
+		save(t, dir, copyPath, forged)
+		save(t, dir, copyPath, genuine)
 		wantContent(t, filepath.Join(dir, name), text, "the genuine file")
 		if got, want := IsBehind(dir), name == BehindName; got != want {
 			t.Errorf("after a forgery of %s: IsBehind = %t, want %t", original, got, want)
@@ -145,11 +146,11 @@ func TestForgedAgeDoesNotKeepNewKeysOrBondsOffTheDisk(t *testing.T) {
 }
 
 func TestMemberThatHasCaughtUpIsNotBehind(t *testing.T) {
-	dir, place := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
+	dir, copyPath := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
 	_, older := load(t, "older.json")
 	_, newer := load(t, "recovery.json")
 	for i, file := range []*recovery.File{newer, older, newer} {
-		if save(t, dir, place, file); IsBehind(dir) != (file == older) {
+		if save(t, dir, copyPath, file); IsBehind(dir) != (file == older) {
 			t.Errorf("after save %d: IsBehind = %t, want the opposite", i, IsBehind(dir))
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestUntil(t *testing.T) {
+func TestUntilStopsAtSuccessErrorOrDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begin, tries := time.Now(), 0
 		third := func(last error) func() (bool, error) {
@@ -21,15 +21,15 @@ func TestUntil(t *testing.T) {
 			}
 		}
 		if err := Until(t.Context(), time.Second, third(nil)); err != nil || time.Since(begin) != 2*time.Second {
-			t.Errorf("%v after %v", err, time.Since(begin))
+			t.Errorf("Until = %v after %v, want success after two pauses", err, time.Since(begin))
 		}
 		if err := Until(t.Context(), time.Second, third(errors.ErrUnsupported)); err != errors.ErrUnsupported {
-			t.Error(err)
+			t.Errorf("Until = %v, want the error of the third try", err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
 		defer cancel()
 		if err := Until(ctx, time.Second, third(nil)); err != context.DeadlineExceeded || tries != 2 {
-			t.Errorf("%v after %d tries", err, tries)
+			t.Errorf("Until = %v after %d tries, want a time-out after 2", err, tries)
 		}
 	})
 }

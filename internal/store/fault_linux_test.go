@@ -20,7 +20,7 @@ type faulty struct {
 	*Store
 	t    *testing.T
 	dir  string
-	want map[string]string // what was acknowledged
+	want map[string]string // the acknowledged records
 }
 
 func newFaulty(t *testing.T, dir string) *faulty {
@@ -34,7 +34,7 @@ func newFaulty(t *testing.T, dir string) *faulty {
 	return f
 }
 
-// write commits one record more.
+// write commits one more record.
 func (f *faulty) write(size int) error {
 	key, value := fmt.Sprintf("k/%04d", len(f.want)), fmt.Sprint(len(f.want), strings.Repeat("x", size))
 	err := f.Write([]protocols.Record{{Key: key, Value: []byte(value)}})
@@ -44,29 +44,29 @@ func (f *faulty) write(size int) error {
 	return err
 }
 
-// over checks that the store refuses all that comes after a failure, also once the
-// disk is well again, and that its folder holds what was acknowledged, no less.
-func (f *faulty) over(first error, heal func()) {
+// wantStopped checks that the store refuses all calls after a failure, even after repair has restored the disk, and
+// that its folder holds every acknowledged record.
+func (f *faulty) wantStopped(first error, repair func()) {
 	f.t.Helper()
 	if first == nil {
-		f.t.Fatal("the fault was not noticed")
+		f.t.Fatal("the write to a failing disk succeeded, want an error")
 	}
-	heal()
+	repair()
 	if err := f.write(1); err == nil {
-		f.t.Error("a store that has failed goes on")
+		f.t.Error("Write after a failure succeeded, want an error")
 	}
 	if err := f.SavePeer("bob", []byte("x")); err == nil {
-		f.t.Error("a store that has failed goes on for peers")
+		f.t.Error("SavePeer after a failure succeeded, want an error")
 	}
 	if err := f.Close(); err == nil {
-		f.t.Error("Close hides the failure")
+		f.t.Error("Close after a failure succeeded, want the error")
 	}
 	records, err := mustOpen(f.t, f.dir).Load()
 	must(f.t, err)
 	got := asMap(records)
 	for key, value := range f.want {
 		if got[key] != value {
-			f.t.Errorf("%s is lost", key)
+			f.t.Errorf("after reopening, %s = %.20q, want the acknowledged %.20q", key, got[key], value)
 		}
 	}
 }
@@ -90,7 +90,7 @@ func TestFailedSyncStopsTheStore(t *testing.T) {
 	if !errors.Is(err, syscall.EINVAL) {
 		t.Errorf("write: %v, want %v", err, syscall.EINVAL)
 	}
-	f.over(err, restore)
+	f.wantStopped(err, restore)
 }
 
 // The descriptor cannot be written to, as after a remount read-only.
@@ -101,7 +101,7 @@ func TestFailedWriteStopsTheStore(t *testing.T) {
 	if !errors.Is(err, syscall.EBADF) {
 		t.Errorf("write: %v, want %v", err, syscall.EBADF)
 	}
-	f.over(err, restore)
+	f.wantStopped(err, restore)
 }
 
 // A limit on the size of files lets a write end in the middle.
@@ -139,9 +139,9 @@ func TestShortWriteStopsTheStore(t *testing.T) {
 		err = f.write(5000)
 	}
 	if !errors.Is(err, syscall.EFBIG) {
-		t.Errorf("got %v", err)
+		t.Errorf("write beyond the size limit: %v, want %v", err, syscall.EFBIG)
 	}
-	f.over(err, restore)
+	f.wantStopped(err, restore)
 }
 
 func TestFullDiskStopsTheStore(t *testing.T) {
@@ -156,9 +156,9 @@ func TestFullDiskStopsTheStore(t *testing.T) {
 		err = f.write(5000)
 	}
 	if !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("got %v", err)
+		t.Errorf("write to a full disk: %v, want %v", err, syscall.ENOSPC)
 	}
-	f.over(err, func() {
+	f.wantStopped(err, func() {
 		if err := unix.Mount("", dir, "", unix.MS_REMOUNT, "size=9m"); err != nil {
 			t.Fatal(err)
 		}

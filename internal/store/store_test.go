@@ -92,7 +92,7 @@ func TestLoadReturnsRecordsInOrderAfterReopening(t *testing.T) {
 	}
 }
 
-func TestDeferredRecordsRideWithTheNextCommit(t *testing.T) {
+func TestDeferredRecordsAreWrittenWithTheNextCommit(t *testing.T) {
 	for name, commit := range map[string]func(*Store) error{
 		"a record that is not deferred": func(s *Store) error { return s.Write([]protocols.Record{{Key: "x"}}) },
 		"a mixed batch": func(s *Store) error {

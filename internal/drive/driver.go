@@ -2,7 +2,7 @@
 // it.
 //
 //  1. Start the machine from the records on disk, with its Restore.
-//  2. Give it what happens, one input after the other, and call Tick when the clock reaches its Deadline. Inputs
+//  2. Give it its inputs one after the other, and call Tick when the clock reaches its Deadline. Inputs
 //     that wait together may share one batch of effects.
 //  3. Carry out each batch with Driver.Do.
 //
@@ -11,7 +11,7 @@ package drive
 
 import "github.com/frostfed/frostfed/protocols"
 
-// Driver carries out what a machine asks for. A function may be nil if the machine has no such effects.
+// Driver carries out the effects of a machine. A function may be nil if the machine has no such effects.
 type Driver[O any] struct {
 	// Commit makes all records durable in one atomic write. After an error the process must stop, because its
 	// memory is ahead of its disk. A batch of deferred records may become durable with a later commit; see
@@ -19,11 +19,11 @@ type Driver[O any] struct {
 	Commit func(records []protocols.Record) error
 	Send   func(message protocols.Envelope) // best effort
 	Fault  func(fault protocols.Fault)
-	Work   func(job protocols.Job) // runs it, beside the loop if it likes, and gives the result to the machine's Done
+	Work   func(job protocols.Job) // runs the job, possibly concurrently, and gives the result to Done
 	Out    func(decision O)
 }
 
-// Do carries out a batch: it commits, and only then lets anybody know. It returns the error of Commit.
+// Do carries out a batch: it commits the records before any other effect. It returns the error of Commit.
 func (d Driver[O]) Do(e protocols.Effects[O]) error {
 	if err := d.Commit(e.Persist); err != nil {
 		return err

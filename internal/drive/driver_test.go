@@ -29,26 +29,26 @@ func do(e protocols.Effects[string], disk error) (done []string, err error) {
 	return done, err
 }
 
-func TestCommitThenSpeak(t *testing.T) {
+func TestCommitPrecedesAllOtherEffects(t *testing.T) {
 	done, err := do(batch, nil)
 	if err != nil || !slices.Equal(done, []string{"1", "alice", "bob", "fault", "job", "decision"}) {
 		t.Errorf("order of effects = %v, %v; want the commit, alice, bob, fault, job, decision", done, err)
 	}
 	broken := errors.New("disk full")
 	if done, err := do(batch, broken); !errors.Is(err, broken) || len(done) != 1 {
-		t.Errorf("after a failed write: %v %v", done, err)
+		t.Errorf("effects after a failed write = %v, %v; want only the commit, and its error", done, err)
 	}
 }
 
-func TestTorn(t *testing.T) {
+func TestTornBatchEndsAfterItsSteps(t *testing.T) {
 	for steps, want := range [][]string{{"0"}, {"1"}, {"1", "alice"}, {"1", "alice", "bob"}, {"1", "alice", "bob"}} {
 		if done, err := do(Torn(batch, steps), nil); err != nil || !slices.Equal(done, want) {
-			t.Errorf("%d steps: %v %v", steps, done, err)
+			t.Errorf("effects after %d steps = %v, %v; want %v", steps, done, err, want)
 		}
 	}
 }
 
-func TestQueue(t *testing.T) {
+func TestQueueOrdersByTimeAndThenByInsertion(t *testing.T) {
 	var q Queue[string]
 	for i, at := range []protocols.Time{5, 1, 5, 3, 1} {
 		q.Plan(at, fmt.Sprint(at, "-", i))
