@@ -141,7 +141,7 @@ type Status struct {
 	Log *Log `protobuf:"bytes,8,opt,name=log,proto3" json:"log,omitempty"`
 	// Everything that this node is waiting for.
 	Waits []*Wait `protobuf:"bytes,9,rep,name=waits,proto3" json:"waits,omitempty"`
-	// The version of the frostfed library in this program, or "(devel)".
+	// The version of the frostfed library in this program.
 	LibraryVersion string `protobuf:"bytes,10,opt,name=library_version,json=libraryVersion,proto3" json:"library_version,omitempty"`
 	// The modules that this program can run.
 	Modules []*ModuleVersion `protobuf:"bytes,11,rep,name=modules,proto3" json:"modules,omitempty"`

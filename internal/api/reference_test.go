@@ -101,8 +101,22 @@ func (r *reference) comment(d protoreflect.Descriptor) string {
 	return strings.NewReplacer("<", `\<`, "*", `\*`, "|", `\|`).Replace(text)
 }
 
+// wrap breaks a paragraph into lines of at most 120 columns. A line never begins with a sign that would start a list.
+func wrap(paragraph string) string {
+	words := strings.Fields(strings.ReplaceAll(paragraph, " - ", "\x00-\x00"))
+	var lines []string
+	for _, word := range words {
+		if last := len(lines) - 1; last >= 0 && len(lines[last])+1+len(word) <= 120 {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
+		}
+	}
+	return strings.ReplaceAll(strings.Join(lines, "\n"), "\x00", " ")
+}
+
 func (r *reference) service(title string, s protoreflect.ServiceDescriptor) {
-	r.printf("## %s\n\n%s\n\n| Call | Returns | |\n|---|---|---|\n", title, r.comment(s))
+	r.printf("## %s\n\n%s\n\n| Call | Returns | |\n|---|---|---|\n", title, wrap(r.comment(s)))
 	for i := range s.Methods().Len() {
 		m := s.Methods().Get(i)
 		output := link(localName(m.Output()), m.Output())
@@ -116,7 +130,7 @@ func (r *reference) service(title string, s protoreflect.ServiceDescriptor) {
 func (r *reference) types(messages protoreflect.MessageDescriptors, enums protoreflect.EnumDescriptors) {
 	for i := range enums.Len() {
 		e := enums.Get(i)
-		r.printf("\n### %s\n\n%s\n\n| Value | |\n|---|---|\n", localName(e), r.comment(e))
+		r.printf("\n### %s\n\n%s\n\n| Value | |\n|---|---|\n", localName(e), wrap(r.comment(e)))
 		for j := range e.Values().Len() {
 			if v := e.Values().Get(j); v.Number() == 0 {
 				r.comment(v)
@@ -131,7 +145,7 @@ func (r *reference) types(messages protoreflect.MessageDescriptors, enums protor
 }
 
 func (r *reference) message(m protoreflect.MessageDescriptor) {
-	r.printf("\n### %s\n\n%s\n", localName(m), r.comment(m))
+	r.printf("\n### %s\n\n%s\n", localName(m), wrap(r.comment(m)))
 	if m.Fields().Len() > 0 {
 		r.printf("\n| Field | Type | |\n|---|---|---|\n")
 	}

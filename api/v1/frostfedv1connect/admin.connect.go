@@ -72,7 +72,7 @@ type AdminServiceClient interface {
 	CreateSession(context.Context, *v1.CreateSessionRequest) (*v1.CreateSessionResponse, error)
 	// Exchanges the secret of CreateSession for a token. A secret works once, within a minute. The call needs no token.
 	TradeSession(context.Context, *v1.TradeSessionRequest) (*v1.TradeSessionResponse, error)
-	// Lists the calls that needed more than RIGHT_READ, newest first.
+	// Lists the calls that could change something and needed more than RIGHT_READ, newest first.
 	ListAuditEntries(context.Context, *v1.ListAuditEntriesRequest) (*v1.ListAuditEntriesResponse, error)
 	// Makes the program reload its configuration. If the call fails, the old configuration stays in effect.
 	Reload(context.Context, *v1.ReloadRequest) (*v1.ReloadResponse, error)
@@ -247,7 +247,7 @@ type AdminServiceHandler interface {
 	CreateSession(context.Context, *v1.CreateSessionRequest) (*v1.CreateSessionResponse, error)
 	// Exchanges the secret of CreateSession for a token. A secret works once, within a minute. The call needs no token.
 	TradeSession(context.Context, *v1.TradeSessionRequest) (*v1.TradeSessionResponse, error)
-	// Lists the calls that needed more than RIGHT_READ, newest first.
+	// Lists the calls that could change something and needed more than RIGHT_READ, newest first.
 	ListAuditEntries(context.Context, *v1.ListAuditEntriesRequest) (*v1.ListAuditEntriesResponse, error)
 	// Makes the program reload its configuration. If the call fails, the old configuration stays in effect.
 	Reload(context.Context, *v1.ReloadRequest) (*v1.ReloadResponse, error)

@@ -295,8 +295,8 @@ type MemberServiceClient interface {
 	// Parses the text of a payout file into an order, so that clients need no parser of their own. If the list is
 	// invalid, the call still succeeds and returns the problems in its response.
 	ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error)
-	// Reports what CreatePayout would do with an order, and changes nothing. The call fails only if the order is
-	// malformed.
+	// Reports what CreatePayout would do with an order, and changes nothing. A refusal is a part of the response, but a
+	// malformed order fails the call.
 	CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error)
 	// Returns a payout that the members have approved. Before the approval, a payout exists only as a proposal.
 	GetPayout(context.Context, *v1.GetPayoutRequest) (*v1.Payout, error)
@@ -1479,8 +1479,8 @@ type MemberServiceHandler interface {
 	// Parses the text of a payout file into an order, so that clients need no parser of their own. If the list is
 	// invalid, the call still succeeds and returns the problems in its response.
 	ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error)
-	// Reports what CreatePayout would do with an order, and changes nothing. The call fails only if the order is
-	// malformed.
+	// Reports what CreatePayout would do with an order, and changes nothing. A refusal is a part of the response, but a
+	// malformed order fails the call.
 	CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error)
 	// Returns a payout that the members have approved. Before the approval, a payout exists only as a proposal.
 	GetPayout(context.Context, *v1.GetPayoutRequest) (*v1.Payout, error)
