@@ -53,7 +53,7 @@ func TestBIP322RefusesWeakSignatures(t *testing.T) {
 	hash := noError(BIP322Sighash(script, message))
 	valid := EncodeBIP322([64]byte(noError(schnorr.Sign(secret, hash[:])).Serialize()))
 	if err := VerifyBIP322(script, message, valid); err != nil {
-		t.Fatalf("our own signature: %v", err)
+		t.Fatalf("VerifyBIP322 of our own signature = %v, want nil", err)
 	}
 
 	tx, spent := bip322ToSign(script, message)

@@ -29,7 +29,7 @@ func FuzzParseList(f *testing.F) {
 			var bad *ListError
 			noFix := func(p ListProblem) bool { return p.Fix == "" }
 			if !errors.As(err, &bad) || slices.ContainsFunc(bad.Problems, noFix) {
-				t.Fatalf("error without advice: %v", err)
+				t.Fatalf("ParseList = %v, want a ListError with a fix for each problem", err)
 			}
 			return
 		}
@@ -75,7 +75,7 @@ func FuzzDecodePSBT(f *testing.F) {
 		}
 		signed, err := SignPSBT(data, make([][64]byte, len(p.Tx().TxIn)))
 		if err != nil {
-			t.Fatalf("cannot be signed: %v", err)
+			t.Fatalf("SignPSBT of a decodable PSBT = %v, want nil", err)
 		}
 		if back, err := DecodePSBT(signed); err != nil || back.Tx().TxHash() != p.Tx().TxHash() {
 			t.Fatalf("signed it is another transaction: %v", err)
@@ -98,13 +98,13 @@ func FuzzParseAddress(f *testing.F) {
 		script, err := ParseAddress(Regtest, s)
 		if err != nil {
 			if !errors.Is(err, ErrAddress) && !errors.Is(err, ErrNetwork) {
-				t.Fatalf("untyped error %v", err)
+				t.Fatalf("error %v, want one of the documented errors", err)
 			}
 			return
 		}
 		again, err := EncodeAddress(Regtest, script)
 		if err != nil || (again != s && again != strings.ToLower(s)) {
-			t.Fatalf("%q pays %q, %v", s, again, err)
+			t.Fatalf("%q is encoded again as %q, %v; want the same address", s, again, err)
 		}
 	})
 }

@@ -55,7 +55,7 @@ func TestDeriveAgreesWithAnotherImplementation(t *testing.T) {
 			t.Fatalf("%v: tweaks lead to %x, want %x", path, got, d.OutputKey)
 		}
 		if script, err := ParseAddress(network, d.Address); err != nil || !bytes.Equal(script, d.Script) {
-			t.Fatalf("address %s: %x, %v", d.Address, script, err)
+			t.Fatalf("ParseAddress(%s) = %x, %v; want the derived script", d.Address, script, err)
 		}
 	})
 }
@@ -115,11 +115,11 @@ func TestDeriveRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := g.addBase(n); !errors.Is(err, ErrIndex) {
-		t.Errorf("tweak n: %v", err)
+		t.Errorf("addBase of the group order = %v, want ErrIndex", err)
 	}
 	n[31]--
 	if _, err := g.addBase(n); !errors.Is(err, ErrIndex) {
-		t.Errorf("sum at infinity: %v", err)
+		t.Errorf("addBase with a sum at infinity = %v, want ErrIndex", err)
 	}
 }
 

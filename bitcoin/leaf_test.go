@@ -31,7 +31,7 @@ func TestWithLeaf(t *testing.T) {
 		root := tree.RootNode.TapHash()
 		want := txscript.ComputeTaprootOutputKey(internal, root[:])
 		if !bytes.Equal(out.OutputKey[:], schnorr.SerializePubKey(want)) {
-			t.Errorf("%d: output key %x", i, out.OutputKey)
+			t.Errorf("%d: output key %x, want btcd's key", i, out.OutputKey)
 		}
 		block := tree.LeafMerkleProofs[0].ToControlBlock(internal)
 		if b, err := block.ToBytes(); err != nil || !bytes.Equal(b, control) {
@@ -40,7 +40,7 @@ func TestWithLeaf(t *testing.T) {
 		parities[control[0]&1]++
 		// The tweaks must produce the output key, and d must be unchanged.
 		if got := tweaked(testSecret, out).PubKey(); !bytes.Equal(schnorr.SerializePubKey(got), out.OutputKey[:]) {
-			t.Errorf("%d: tweaks lead to %x", i, schnorr.SerializePubKey(got))
+			t.Errorf("%d: tweaks lead to %x, want the output key", i, schnorr.SerializePubKey(got))
 		}
 		again, err := key.Derive(d.Path)
 		if err != nil || again.Tweaks[2] != d.Tweaks[2] || d.Tweaks[2] == out.Tweaks[2] {

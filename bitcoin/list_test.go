@@ -43,7 +43,7 @@ func TestParseListForms(t *testing.T) {
 				t.Fatal(err)
 			}
 			if l.Total() != 150_001_000 || len(l.Payees) != 2 {
-				t.Errorf("total %v of %d payees", l.Total(), len(l.Payees))
+				t.Errorf("total %v of %d payees, want 150001000 sat of 2", l.Total(), len(l.Payees))
 			}
 			if want == (PayoutID{}) {
 				want = l.ID()
@@ -60,7 +60,7 @@ func TestParseListForms(t *testing.T) {
 	} {
 		l, err := ParseList(Regtest, "f", []byte(text))
 		if err != nil || l.Reference != "week 47" || l.ID() == want {
-			t.Errorf("%s with a reference: %q, %v", name, l.Reference, err)
+			t.Errorf("%s with a reference = %q, %v; want week 47 and another ID", name, l.Reference, err)
 		}
 	}
 }
@@ -168,7 +168,7 @@ func TestParseAddressNetworks(t *testing.T) {
 				again, _ := EncodeAddress(to, testScript(n)) // test networks share prefixes
 				_, err := ParseAddress(to, s)
 				if again == s && err != nil || again != s && !errors.Is(err, ErrNetwork) {
-					t.Errorf("%v address %s on %v: %v", from, s, to, err)
+					t.Errorf("%v address %s on %v: %v, want ErrNetwork only for another prefix", from, s, to, err)
 				}
 			}
 		}
@@ -193,7 +193,7 @@ func TestDustLimits(t *testing.T) {
 	}
 	for n := range 5 {
 		if kind, err := TypeOf(testScript(n)); err != nil || kind != ScriptType(n+1) {
-			t.Errorf("script %d is %v, %v", n, kind, err)
+			t.Errorf("TypeOf(script %d) = %v, %v; want the types in order", n, kind, err)
 		}
 	}
 }
@@ -214,7 +214,7 @@ func TestDecodePayoutListRefuses(t *testing.T) {
 	good := testList(t, 3, 1000).Encode()
 	for i := range good {
 		if _, err := DecodePayoutList(good[:i]); err == nil {
-			t.Errorf("cut to %d bytes: accepted", i)
+			t.Errorf("a list cut to %d bytes is decoded, want an error", i)
 		}
 	}
 	swapped := testList(t, 3, 1000)

@@ -41,7 +41,7 @@ func startNode(t *testing.T) *realNode {
 	request := map[string]any{"desc": n.key.Descriptor(), "timestamp": 0, "active": true, "range": 20}
 	n.call(&imported, "importdescriptors", []any{request})
 	if len(imported) != 1 || !imported[0].Success {
-		t.Fatalf("import %s: %+v", n.key.Descriptor(), imported)
+		t.Fatalf("importing %s = %+v, want success", n.key.Descriptor(), imported)
 	}
 	return n
 }

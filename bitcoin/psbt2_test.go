@@ -117,7 +117,7 @@ func TestPSBTVersion2Vectors(t *testing.T) {
 		}
 	}
 	if valid != 23 || invalid != 25 {
-		t.Errorf("%d valid and %d invalid PSBTs", valid, invalid)
+		t.Errorf("ran %d valid and %d invalid PSBTs, want 23 and 25", valid, invalid)
 	}
 }
 
@@ -138,7 +138,7 @@ func TestSignPSBT(t *testing.T) {
 			t.Fatal(err)
 		}
 		if tx, err := p.Extract(); err != nil || tx.TxHash() != s.tx.TxHash() {
-			t.Errorf("extract: %v", err)
+			t.Errorf("Extract: error %v, want none and the same txid", err)
 		}
 		for i := range p.packet.Inputs {
 			p.packet.Inputs[i].TaprootKeySpendSig = nil

@@ -26,7 +26,7 @@ func TestPSBTRoundTrip(t *testing.T) {
 			t.Errorf("the %s PSBT encodes to %x, %v; want %x", name, back, err, unsigned)
 		}
 		if _, err := p.Extract(); !errors.Is(err, ErrPSBT) {
-			t.Errorf("%s: extract unsigned: %v", name, err)
+			t.Errorf("%s: Extract of an unsigned PSBT = %v, want ErrPSBT", name, err)
 		}
 	}
 }
@@ -131,12 +131,12 @@ func TestFinishRefuses(t *testing.T) {
 	s := sampleTx(t)
 	sigs := s.signatures(t)
 	if _, err := finish(s.tx, s.prevouts, sigs[1:]); !errors.Is(err, ErrTx) {
-		t.Errorf("one signature too few: %v", err)
+		t.Errorf("finish with too few signatures = %v, want ErrTx", err)
 	}
 	sigs[0], sigs[1] = sigs[1], sigs[0]
 	var bad *SignatureError
 	if _, err := finish(s.tx, s.prevouts, sigs); !errors.As(err, &bad) || bad.Input != 0 {
-		t.Errorf("signatures swapped: %v", err)
+		t.Errorf("finish with swapped signatures = %v, want a SignatureError for input 0", err)
 	}
 	if s.tx.HasWitness() {
 		t.Error("finish modified the unsigned transaction")
@@ -156,7 +156,7 @@ func TestPSBTWithManyFields(t *testing.T) {
 		}
 		b.Write([]byte{0, 0})
 		if _, err := DecodePSBT(b.Bytes()); errors.Is(err, ErrPSBT) != (fields > maxPSBTFields) {
-			t.Errorf("%d fields: %v", fields, err)
+			t.Errorf("DecodePSBT with %d fields = %v, want ErrPSBT only above the limit", fields, err)
 		}
 	}
 }

@@ -111,17 +111,17 @@ func TestVectorsBIP341Outputs(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !bytes.Equal(tweak[:], c.Intermediary.Tweak) || !bytes.Equal(out[1:], c.Intermediary.TweakedPubkey) {
-			t.Errorf("case %d: tweak %x, output key %x", i, tweak, out[1:])
+			t.Errorf("case %d: tweak %x, output key %x; want the vector's values", i, tweak, out[1:])
 		}
 		script := p2tr([32]byte(out[1:]))
 		if !bytes.Equal(script, c.Expected.ScriptPubKey) {
-			t.Errorf("case %d: script %x", i, script)
+			t.Errorf("case %d: script %x, want the vector's script", i, script)
 		}
 		if addr, err := EncodeAddress(Mainnet, script); err != nil || addr != c.Expected.Bip350Address {
-			t.Errorf("case %d: address %s, %v", i, addr, err)
+			t.Errorf("case %d: address %s, %v; want the vector's address", i, addr, err)
 		}
 		if back, err := ParseAddress(Mainnet, c.Expected.Bip350Address); err != nil || !bytes.Equal(back, script) {
-			t.Errorf("case %d: address reads as %x, %v", i, back, err)
+			t.Errorf("case %d: ParseAddress = %x, %v; want the vector's script", i, back, err)
 		}
 		for _, b := range c.Expected.ScriptPathControlBlocks {
 			// leaf version with the parity of the output key, then the internal key
@@ -166,12 +166,12 @@ func TestVectorsBIP341KeyPath(t *testing.T) {
 			// prevouts reach the engine in the right order.
 			got, err := txscript.CalcTaprootSignatureHash(txscript.NewTxSigHashes(tx, f), in.Given.HashType, tx, i, f)
 			if err != nil || !bytes.Equal(got, in.Intermediary.SigHash) {
-				t.Errorf("input %d: sighash %x, %v", i, got, err)
+				t.Errorf("input %d: sighash %x, %v; want the vector's sighash", i, got, err)
 			}
 			if in.Given.HashType == txscript.SigHashDefault {
 				defaults++
 				if !bytes.Equal(ours[i][:], in.Intermediary.SigHash) {
-					t.Errorf("input %d: our sighash %x", i, ours[i])
+					t.Errorf("input %d: our sighash %x, want the vector's sighash", i, ours[i])
 				}
 			}
 			ran++
@@ -181,7 +181,7 @@ func TestVectorsBIP341KeyPath(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := Verify(signed, prevouts); err != nil {
-			t.Errorf("the signed transaction: %v", err)
+			t.Errorf("Verify of the signed transaction = %v, want nil", err)
 		}
 		broken := c.InputSpending[len(c.InputSpending)-1].Given.TxinIndex
 		signed.TxIn[broken].Witness[0][0] ^= 1

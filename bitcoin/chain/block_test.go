@@ -88,7 +88,7 @@ func TestCheckBlockKnownCases(t *testing.T) {
 		&chaincfg.MainNetParams, &chaincfg.TestNet4Params, &chaincfg.SigNetParams, &chaincfg.RegressionNetParams,
 	} {
 		if err := CheckBlock(*params.GenesisHash, params.GenesisBlock); err != nil {
-			t.Errorf("genesis block of %s: %v", params.Name, err)
+			t.Errorf("CheckBlock of the genesis block of %s = %v, want nil", params.Name, err)
 		}
 	}
 	empty := &wire.MsgBlock{Header: blockOf(1).Header}
@@ -107,7 +107,7 @@ func TestCheckBlockKnownCases(t *testing.T) {
 		t.Errorf("CheckBlock with a false target = %v, want ErrCorrupt", err)
 	}
 	if root, mutated := merkleRoot([]chainhash.Hash{{1}}); root != (chainhash.Hash{1}) || mutated {
-		t.Errorf("a tree of one leaf: %v, %v", root, mutated)
+		t.Errorf("merkleRoot of one leaf = %v, %v; want the leaf, not mutated", root, mutated)
 	}
 }
 

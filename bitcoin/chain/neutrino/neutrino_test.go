@@ -90,7 +90,7 @@ func TestCallsFailWithoutPeers(t *testing.T) {
 	c := open(t, Config{Params: regtest, Peers: []string{"127.0.0.1:1"}, Log: slog.New(slog.NewTextHandler(&log, nil))})
 	kind, detail := kindOf(t, c.Ready(t.Context()))
 	if kind != chain.Unreachable || !strings.Contains(detail, "0 peers") {
-		t.Errorf("ready: %v, %q", kind, detail)
+		t.Errorf("Ready = %v, %q; want unreachable with the cause", kind, detail)
 	}
 	for name, ask := range asks(c) {
 		if err := ask(t.Context()); !errors.Is(err, chain.ErrUnavailable) || errors.Is(err, chain.ErrUnsupported) {
@@ -102,7 +102,7 @@ func TestCallsFailWithoutPeers(t *testing.T) {
 	}
 	for name, ask := range asks(c) {
 		if err := ask(t.Context()); !errors.Is(err, chain.ErrUnavailable) {
-			t.Errorf("%s after Close: %v", name, err)
+			t.Errorf("%s after Close = %v, want ErrUnavailable", name, err)
 		}
 	}
 }
@@ -139,7 +139,7 @@ func TestPeerOfAnotherNetwork(t *testing.T) {
 	}
 	kind, detail := kindOf(t, c.Ready(t.Context()))
 	if kind != chain.Unreachable || !strings.Contains(detail, "on signet") {
-		t.Errorf("ready: %v, %q", kind, detail)
+		t.Errorf("Ready = %v, %q; want unreachable with the cause", kind, detail)
 	}
 }
 
@@ -160,7 +160,7 @@ func TestSilentPeer(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	if kind, _ := kindOf(t, c.Ready(ctx)); kind != chain.Unreachable {
-		t.Errorf("ready: %v", kind)
+		t.Errorf("Ready = %v, want unreachable", kind)
 	}
 	for name, ask := range asks(c) {
 		if err := ask(ctx); !errors.Is(err, chain.ErrUnavailable) {
@@ -191,10 +191,10 @@ func TestRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := c.Header(t.Context(), hashes[17]); !errors.Is(err, chain.ErrNotFound) {
-		t.Errorf("header of a lost block: %v", err)
+		t.Errorf("Header of a disconnected block = %v, want ErrNotFound", err)
 	}
 	if _, err := c.Block(t.Context(), fresh[0]); err != nil {
-		t.Errorf("block of the new branch: %v", err)
+		t.Errorf("Block of the new branch = %v, want nil", err)
 	}
 }
 
@@ -214,7 +214,7 @@ func TestScanSkipsBlocks(t *testing.T) {
 			return nil
 		})
 		if err != nil || tip != (chain.BlockID{Height: 30, Hash: hashes[29]}) {
-			t.Fatalf("scan ended at %v, %v", tip, err)
+			t.Fatalf("Scan = %v, %v; want block 30", tip, err)
 		}
 		return n
 	}
@@ -226,7 +226,7 @@ func TestScanSkipsBlocks(t *testing.T) {
 		t.Errorf("%d blocks visited for a script that nobody pays", n)
 	}
 	if _, err := c.MayConcern(t.Context(), chainhash.Hash{1}, nil); !errors.Is(err, chain.ErrNotFound) {
-		t.Errorf("filter of an unknown block: %v", err)
+		t.Errorf("MayConcern of an unknown block = %v, want ErrNotFound", err)
 	}
 }
 
@@ -240,16 +240,16 @@ func TestQueryEndsWithItsContext(t *testing.T) {
 	go func() { <-asked; cancel() }()
 	_, err := query(ctx, c, func() (int, error) { close(asked); <-release; return 1, nil })
 	if !errors.Is(err, context.Canceled) {
-		t.Errorf("given up: %v", err)
+		t.Errorf("cancelled query = %v, want context.Canceled", err)
 	}
 	// The abandoned query still holds its token, so the next caller waits until its own context ends.
 	soon, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	if _, err := query(soon, c, func() (int, error) { return 2, nil }); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("all tokens taken: %v", err)
+		t.Errorf("query without a free token = %v, want context.DeadlineExceeded", err)
 	}
 	close(release)
 	if got, err := query(t.Context(), c, func() (int, error) { return 3, nil }); got != 3 || err != nil {
-		t.Errorf("afterwards: %d, %v", got, err)
+		t.Errorf("the next query = %d, %v; want 3", got, err)
 	}
 }

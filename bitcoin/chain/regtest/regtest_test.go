@@ -59,7 +59,7 @@ func tip(t testing.TB, c *Chain) chain.BlockID {
 func TestSameCallsSameBlocks(t *testing.T) {
 	a, b := open(t, ""), open(t, t.TempDir())
 	if x, y := mine(t, a, 20), mine(t, b, 20); x[19] != y[19] {
-		t.Errorf("two chains mined %v and %v", x[19], y[19])
+		t.Errorf("two chains mined %v and %v, want the same block", x[19], y[19])
 	}
 }
 
@@ -123,7 +123,7 @@ func TestFolderDeleted(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := c.Tip(t.Context()); !errors.Is(err, chain.ErrUnavailable) {
-		t.Errorf("tip of a closed chain: %v", err)
+		t.Errorf("Tip of a closed chain = %v, want ErrUnavailable", err)
 	}
 }
 
@@ -205,7 +205,7 @@ func TestMineTxs(t *testing.T) {
 	}
 	mine(t, c, 1)
 	if _, err := c.MineTxs(anyone, child); err != nil {
-		t.Errorf("at the relative lock: %v", err)
+		t.Errorf("MineTxs at the end of the relative lock = %v, want nil", err)
 	}
 }
 

@@ -189,7 +189,7 @@ func TestPrunedNode(t *testing.T) {
 	})
 	if err := at(2); !errors.Is(err, chain.ErrUnavailable) || errors.Is(err, chain.ErrNotFound) ||
 		!strings.Contains(err.Error(), "prune=0") {
-		t.Errorf("a pruned block: %v", err)
+		t.Errorf("Block of a pruned block = %v, want an error that suggests prune=0", err)
 	}
 }
 
@@ -204,7 +204,7 @@ func TestBlocksOnly(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := c.FeeRate(t.Context(), 6); !errors.Is(err, chain.ErrNotFound) {
-		t.Errorf("fee rate: %v", err)
+		t.Errorf("FeeRate with -blocksonly = %v, want ErrNotFound", err)
 	}
 }
 
@@ -254,7 +254,7 @@ func TestFullMempool(t *testing.T) {
 	}
 	var refused *chain.RejectedError
 	if err := c.Submit(t.Context(), pay(1, 1)); !errors.As(err, &refused) || refused.Kind != chain.RejectFee {
-		t.Errorf("1 sat/vB: %v", err)
+		t.Errorf("Submit at 1 sat/vB = %v, want a rejection for its fee", err)
 	}
 	least, err := c.FeeRate(t.Context(), 6)
 	if err != nil {
@@ -286,7 +286,7 @@ func TestChainThatSplitOff(t *testing.T) {
 	for _, err := range []error{err, c.Ready(t.Context()), tipErr} {
 		var why *chain.NotReadyError
 		if !errors.As(err, &why) || why.Kind != chain.OtherRules {
-			t.Errorf("got %v", err)
+			t.Errorf("error %v, want a node on another chain", err)
 		}
 	}
 }

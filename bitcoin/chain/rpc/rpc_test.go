@@ -73,7 +73,7 @@ func TestNewRefuses(t *testing.T) {
 		"no certificate": {Params: params, URL: "https://127.0.0.1:8332", CertFile: filepath.Join(t.TempDir(), "none")},
 	} {
 		if _, err := New(cfg); err == nil {
-			t.Errorf("%s: accepted", name)
+			t.Errorf("%s: New succeeded, want an error", name)
 		} else if strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: the error holds the password: %v", name, err)
 		}
@@ -110,7 +110,7 @@ func TestReady(t *testing.T) {
 			var notReady *chain.NotReadyError
 			switch {
 			case test.kind == 0 && err != nil:
-				t.Errorf("not ready: %v", err)
+				t.Errorf("Ready = %v, want nil", err)
 			case test.kind != 0 && (!errors.As(err, &notReady) || notReady.Kind != test.kind || notReady.Detail == ""):
 				t.Errorf("got %v, want %v", err, test.kind)
 			}
@@ -151,7 +151,7 @@ func TestTipAge(t *testing.T) {
 		err := c.Ready(t.Context())
 		var notReady *chain.NotReadyError
 		if ready != (err == nil) || !ready && (!errors.As(err, &notReady) || notReady.Kind != chain.Syncing) {
-			t.Errorf("tip %v old: %v", age, err)
+			t.Errorf("Ready with a tip that is %v old = %v, want syncing only above MaxTipAge", age, err)
 		}
 	}
 }
@@ -193,7 +193,7 @@ func TestBadServers(t *testing.T) {
 				c.cfg.Timeout = 50 * time.Millisecond
 			}
 			if _, err := c.Tip(context.Background()); !errors.Is(err, chain.ErrUnavailable) {
-				t.Errorf("tip: %v", err)
+				t.Errorf("Tip = %v, want ErrUnavailable", err)
 			}
 		})
 	}
@@ -217,7 +217,7 @@ func TestBusyNode(t *testing.T) {
 		}
 	})
 	if _, err := c.BlockHashAt(t.Context(), 0); err != nil {
-		t.Errorf("%v after %v", err, methods)
+		t.Errorf("BlockHashAt = %v after the calls %v, want nil", err, methods)
 	}
 }
 
@@ -239,12 +239,12 @@ func TestOtherNodeComesBack(t *testing.T) {
 	}
 	up = false
 	if err := ask(); !errors.Is(err, chain.ErrUnavailable) {
-		t.Fatalf("while down: %v", err)
+		t.Fatalf("call while the node is down = %v, want ErrUnavailable", err)
 	}
 	up, genesis = true, strings.Repeat("ab", 32)
 	var notReady *chain.NotReadyError
 	if err := ask(); !errors.As(err, &notReady) || notReady.Kind != chain.WrongNetwork {
-		t.Errorf("another network came back: %v", err)
+		t.Errorf("call after the node changed its network = %v, want WrongNetwork", err)
 	}
 }
 
@@ -257,7 +257,7 @@ func TestCredentials(t *testing.T) {
 	})
 	c.node = &identity{}
 	if _, err := c.BlockHashAt(t.Context(), 0); !errors.Is(err, chain.ErrUnavailable) {
-		t.Errorf("without a cookie: %v", err)
+		t.Errorf("call without a cookie file = %v, want ErrUnavailable", err)
 	}
 	for _, secret := range []string{"one", "two"} { // Core restarted
 		if err := os.WriteFile(path, []byte("__cookie__:"+secret+"\n"), 0o600); err != nil {
@@ -275,7 +275,7 @@ func TestCredentials(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := readSecret(path); err != nil || got != "three" {
-		t.Errorf("with a byte order mark: %q, %v", got, err)
+		t.Errorf("readSecret with a byte order mark = %q, %v; want three", got, err)
 	}
 }
 
@@ -290,7 +290,7 @@ func TestSatoshis(t *testing.T) {
 	}
 	for _, in := range []string{"-1", "21000000.1", "1e999", "", "x", "NaN"} {
 		if got, err := satoshis(json.Number(in)); err == nil {
-			t.Errorf("%q accepted as %d", in, got)
+			t.Errorf("satoshis(%q) = %d, want an error", in, got)
 		}
 	}
 }
@@ -302,7 +302,7 @@ func TestFeeRate(t *testing.T) {
 	}
 	c = fakeNode(t, map[string]string{"estimatesmartfee": `{"errors":["Insufficient data"],"blocks":0}`})
 	if _, err := c.FeeRate(t.Context(), 6); !errors.Is(err, chain.ErrNotFound) {
-		t.Errorf("without data: %v", err)
+		t.Errorf("FeeRate without an estimate = %v, want ErrNotFound", err)
 	}
 	// The keys are relay fee rates in BTC per 1000 vB.
 	for relay, want := range map[string]bitcoin.SatPerKWU{"0.000001": 0, "0.00001": 0, "0.0001": 2500} {
@@ -356,7 +356,7 @@ func FuzzAnswers(f *testing.F) {
 			var notReady *chain.NotReadyError
 			if err != nil && !errors.Is(err, chain.ErrUnavailable) && !errors.As(err, &rejected) &&
 				!errors.As(err, &notReady) {
-				t.Errorf("untyped error %v", err)
+				t.Errorf("error %v, want one of the documented errors", err)
 			}
 		}
 	})
