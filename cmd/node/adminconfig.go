@@ -11,21 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed/internal/config"
-	"github.com/frostfed/frostfed/internal/filemode"
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/internal/redact"
 )
-
-// loadConfig returns the data folder, and its configuration with the environment and the flags applied.
-func (a *app) loadConfig(flags runFlags) (string, config.File, error) {
-	dir, err := a.dir()
-	if err != nil {
-		return "", config.File{}, err
-	}
-	file, err := config.Load(dir, a.override(flags))
-	return dir, file, hint.Join(err, filemode.CheckWriters(config.Path(dir)))
-}
 
 func adminConfigCmd(a *app) *cobra.Command {
 	return group("config", "Check and show config.toml", configCheckCmd(a), configShowCmd(a), configDefaultCmd(a))

@@ -12,22 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/repeat"
 )
-
-type adminClient = frostfedv1connect.AdminServiceClient
-
-// callAdmin is call for a method of AdminService.
-func callAdmin[Req, Res any](
-	ctx context.Context, a *app, m func(adminClient, context.Context, *Req) (*Res, error), req *Req,
-) (*Res, error) {
-	c, err := a.dial()
-	if err != nil {
-		return nil, err
-	}
-	return m(c, ctx, req)
-}
 
 const (
 	stopTimeout      = time.Minute

@@ -198,11 +198,7 @@ func (a *app) explainCall(err *connect.Error) (code int, text, next string) {
 	}
 	info := client.ErrorInfo(err)
 	text = strings.TrimSuffix(strings.TrimSuffix(err.Message(), "; "+info.GetHint()), ": "+info.GetHint())
-	code, known := exitCodes[info.GetReason()]
-	if !known {
-		code = exitError
-	}
-	return code, text, cmp.Or(accessHints[info.GetReason()], a.hintFor(info))
+	return cmp.Or(exitCodes[info.GetReason()], exitError), text, a.hintFor(info)
 }
 
 // exitCodes holds the reasons of the API whose exit code is not exitError.

@@ -21,7 +21,7 @@ payments, use 'frostfed wallet history'.
 
 JSON: one Event of the API on each line.`,
 		Example: "  frostfed admin events\n  frostfed admin events --json | jq -r .description",
-		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+		RunE: a.withClient(func(ctx context.Context, c memberClient, _ []string) error {
 			events, err := c.StreamEvents(ctx, &pb.StreamEventsRequest{})
 			if err != nil {
 				return err

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -346,24 +345,15 @@ func (f foundRun) compare(ctx context.Context, view charterView, check, subject 
 		return f.flags.yes, err
 	}
 	fmt.Fprintln(f.err, "Compare with all other founders, by voice or in a chat that you trust.")
-	for {
-		answer, err := f.promptLine(ctx, f.input, "Does everybody see "+subject+"? [yes/no] ")
-		if errors.Is(err, io.EOF) {
-			return false, usage(errors.New("nobody has confirmed, because there is no input"),
-				"answer yes or no on standard input, or give --yes to skip the comparison")
-		} else if err != nil {
-			return false, err
-		}
-		switch strings.ToLower(strings.TrimSpace(answer)) {
-		case "yes", "y":
-			if check != "" {
-				fmt.Fprintln(f.err, "frostfed: waiting until all founders have confirmed")
-			}
-			return true, nil
-		case "no", "n":
-			return false, nil
-		}
+	same, err := f.promptYesNo(ctx, f.input, "Does everybody see "+subject+"?")
+	if errors.Is(err, io.EOF) {
+		return false, usage(errors.New("nobody has confirmed, because there is no input"),
+			"answer yes or no on standard input, or give --yes to skip the comparison")
 	}
+	if same && check != "" {
+		fmt.Fprintln(f.err, "frostfed: waiting until all founders have confirmed")
+	}
+	return same, err
 }
 
 func (f foundRun) showFounded() error {
@@ -387,16 +377,5 @@ func (f foundRun) showFounded() error {
 		}
 		fmt.Fprintf(w, "Before it holds funds, set recovery_copy in config.toml and make a backup: %s\n",
 			f.next("backup create FILE"))
-	})
-}
-
-// promptLine prints a prompt and reads a line. It returns io.EOF if the input has ended.
-func (a *app) promptLine(ctx context.Context, input *bufio.Scanner, prompt string) (string, error) {
-	fmt.Fprint(a.err, prompt)
-	return interruptible(ctx, func() (string, error) {
-		if !input.Scan() {
-			return "", cmp.Or(input.Err(), io.EOF)
-		}
-		return input.Text(), nil
 	})
 }

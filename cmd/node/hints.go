@@ -29,6 +29,9 @@ var reasonHints = map[pb.ErrorInfo_Reason]string{
 	pb.ErrorInfo_REASON_BITCOIN_NODE:    "'frostfed doctor' checks this member's Bitcoin node",
 
 	pb.ErrorInfo_REASON_REQUEST_ID_REUSED: "give a new --request-id for new content",
+
+	pb.ErrorInfo_REASON_BAD_TOKEN: "create a token with 'frostfed admin token new' on the member's machine, " +
+		"and give its file as --token-file",
 }
 
 // listedNouns are the top-level commands whose verb "list" shows the names that their other verbs take.

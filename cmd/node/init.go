@@ -175,17 +175,6 @@ func describeLogin(c config.Chain) string {
 	return redact.URL(c.URL) + ", without a login; to hold bitcoin, set chain.cookie_file in " + config.Name
 }
 
-// next returns a command line for the same data folder as this command.
-func (a *app) next(command string) string {
-	switch {
-	case a.folder == "":
-		return "frostfed " + command
-	case strings.ContainsAny(a.folder, " \t\"$&'()*;<>?[\\`|"):
-		return "frostfed " + command + " --dir '" + strings.ReplaceAll(a.folder, "'", `'\''`) + "'"
-	}
-	return "frostfed " + command + " --dir " + a.folder
-}
-
 func addNetworkFlag(cmd *cobra.Command, network *string, standard string) {
 	cmd.Flags().StringVar(network, "network", standard, "Bitcoin network: mainnet, testnet4, signet or regtest")
 	complete := cobra.FixedCompletions(membership.Networks, cobra.ShellCompDirectiveNoFileComp)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/internal/hint"
@@ -116,31 +114,4 @@ func readInvitation(ctx context.Context, a *app, args []string) (*membership.Inv
 		return nil, hinted(err, advice)
 	}
 	return invitation, nil
-}
-
-// promptLongLine is promptLine for text that may be longer than a terminal's line buffer, which has 1 to 4 KiB. It
-// therefore reads from a terminal in raw mode, without echo.
-func (a *app) promptLongLine(ctx context.Context, prompt string) (string, error) {
-	input := bufio.NewScanner(a.in)
-	input.Buffer(nil, maxSetupFile)
-	in, ok := a.in.(*os.File)
-	if !ok || !term.IsTerminal(int(in.Fd())) {
-		return a.promptLine(ctx, input, "")
-	}
-	before, err := term.MakeRaw(int(in.Fd()))
-	if err != nil {
-		return "", err
-	}
-	input.Split(func(data []byte, _ bool) (int, []byte, error) {
-		switch i := strings.IndexAny(string(data), "\r\n\x03\x04"); {
-		case i < 0:
-			return 0, nil, nil
-		case data[i] == '\r' || data[i] == '\n':
-			return i + 1, data[:i], nil
-		}
-		return 0, nil, context.Canceled // Ctrl-C or Ctrl-D
-	})
-	line, err := a.promptLine(ctx, input, "Paste, then press Enter. Nothing is shown.\r\n"+prompt)
-	fmt.Fprint(a.err, "\r\n")
-	return line, errors.Join(err, term.Restore(int(in.Fd()), before))
 }

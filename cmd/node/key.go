@@ -69,7 +69,7 @@ validators of t members approve.
 
 JSON: ListKeysResponse of the API.`,
 		Example: "  frostfed key list",
-		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+		RunE: a.withClient(func(ctx context.Context, c memberClient, _ []string) error {
 			res, err := operator.All(ctx, c.ListKeys, &pb.ListKeysRequest{})
 			if err != nil {
 				return err
@@ -97,7 +97,7 @@ printed as PEM.
 
 JSON: key and addresses (Key and ListAddressesResponse of the API).`,
 		Example: "  frostfed key show releases\n  frostfed key show bridge --addresses 10",
-		RunE: a.reading(func(ctx context.Context, c memberClient, args []string) error {
+		RunE: a.withClient(func(ctx context.Context, c memberClient, args []string) error {
 			if addresses < 1 || addresses > 500 {
 				return usage(fmt.Errorf("--addresses is %d", addresses), "give a number from 1 to 500")
 			}

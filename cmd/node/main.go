@@ -16,7 +16,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -43,22 +42,6 @@ func run(ctx context.Context, args []string, env func(string) string, stdin io.R
 		err = usage(err, "")
 	}
 	return a.report(err)
-}
-
-// app is the environment that all commands share: the standard streams, the global flags, and the connection to the
-// member. A command is a plain function that takes the app, or a method of a small type of its own.
-type app struct {
-	env      func(string) string
-	in       io.Reader
-	out, err io.Writer
-
-	// Global flags.
-	folder string
-	json   bool
-	remote remoteFlags
-
-	command string // the path of the running command, such as "frostfed payout add"
-	begun   bool   // whether the command line has been accepted
 }
 
 // prepare makes a command and its subcommands check their arguments against their usage lines, and set a.begun.
@@ -126,18 +109,8 @@ func arguments(use string) cobra.PositionalArgs {
 	}
 }
 
-// dir returns the data folder. It is absolute, so that hints work from anywhere.
-func (a *app) dir() (string, error) {
-	folder := a.folder
-	if folder == "" {
-		folder = a.env("FROSTFED_DIR")
+func require(cmd *cobra.Command, flags ...string) {
+	for _, flag := range flags {
+		_ = cmd.MarkFlagRequired(flag) // fails only for a flag that does not exist
 	}
-	if folder == "" {
-		home := a.env("HOME")
-		if home == "" {
-			return "", usage(errors.New("no data folder: HOME is not set"), "give --dir or set FROSTFED_DIR")
-		}
-		folder = filepath.Join(home, ".frostfed")
-	}
-	return filepath.Abs(folder)
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"flag"
-	"fmt"
 	"net"
 	"os"
 	"regexp"
@@ -17,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/test/kit"
 )
 
-var full = flag.Bool("full", false, "all of each script")
+var full = flag.Bool("full", false, "also run the slow tests, and the tests that need bitcoind")
 
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"frostfed": main})
@@ -39,13 +38,6 @@ func TestScripts(t *testing.T) {
 			return os.WriteFile(env.WorkDir+"/pass", []byte("correct horse battery\n"), 0o600)
 		},
 		Cmds: commands,
-		Condition: func(name string) (bool, error) {
-			switch name {
-			case "full":
-				return *full, nil
-			}
-			return false, fmt.Errorf("unknown condition %q", name)
-		},
 	})
 }
 

@@ -2,18 +2,17 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/operator"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/verify"
 )
@@ -35,7 +34,7 @@ JSON: DepositAddress of the API.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := new(pb.GetDepositAddressRequest)
 			if len(args) > 0 {
-				card, err := a.readText(args[0], 1<<16)
+				card, err := a.readText(args[0], maxCardText)
 				if err != nil {
 					return err
 				}
@@ -61,19 +60,6 @@ type bondsView struct {
 	transitions *pb.ListTransitionsResponse
 }
 
-// MarshalJSON gives each part the JSON of the API.
-func (v bondsView) MarshalJSON() ([]byte, error) {
-	out := make(map[string]json.RawMessage)
-	for key, part := range map[string]proto.Message{"status": v.status, "bonds": v.bonds, "history": v.transitions} {
-		text, err := jsonOf(part)
-		if err != nil {
-			return nil, err
-		}
-		out[key] = json.RawMessage(text)
-	}
-	return json.Marshal(out)
-}
-
 func memberBondsCmd(a *app) *cobra.Command {
 	var folder string
 	cmd := &cobra.Command{
@@ -91,41 +77,30 @@ JSON: status, bonds and history, which are BondStatus, ListBondsResponse and
 ListTransitionsResponse of the API. With --export: folder, federationId, proofs.`,
 		Example: `  frostfed member bonds
   frostfed member bonds --export ./bonds`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			v, err := viewBonds(cmd.Context(), a)
+		RunE: a.withClient(func(ctx context.Context, c memberClient, _ []string) error {
+			v, err := viewBonds(ctx, c)
 			if err != nil {
 				return err
 			}
 			if folder != "" {
-				return exportBonds(cmd.Context(), a, v, folder)
+				return exportBonds(ctx, a, c, v, folder)
 			}
-			return a.show(v, v.print)
-		},
+			return a.show(jsonParts{"status": v.status, "bonds": v.bonds, "history": v.transitions}, v.print)
+		}),
 	}
 	cmd.Flags().StringVar(&folder, "export", "", "folder to which the public files are written")
 	return cmd
 }
 
-func viewBonds(ctx context.Context, a *app) (v bondsView, err error) {
-	if v.status, err = call(ctx, a, memberClient.GetBondStatus, &pb.GetBondStatusRequest{}); err != nil {
+func viewBonds(ctx context.Context, c memberClient) (v bondsView, err error) {
+	if v.status, err = c.GetBondStatus(ctx, &pb.GetBondStatusRequest{}); err != nil {
 		return v, err
 	}
-	v.bonds, v.transitions = new(pb.ListBondsResponse), new(pb.ListTransitionsResponse)
-	for token, more := "", true; more; more = token != "" {
-		page, err := call(ctx, a, memberClient.ListBonds, &pb.ListBondsRequest{PageToken: token})
-		if err != nil {
-			return v, err
-		}
-		v.bonds.Bonds, token = append(v.bonds.Bonds, page.Bonds...), page.NextPageToken
+	if v.bonds, err = operator.All(ctx, c.ListBonds, &pb.ListBondsRequest{}); err != nil {
+		return v, err
 	}
-	for token, more := "", true; more; more = token != "" {
-		page, err := call(ctx, a, memberClient.ListTransitions, &pb.ListTransitionsRequest{PageToken: token})
-		if err != nil {
-			return v, err
-		}
-		v.transitions.Transitions, token = append(v.transitions.Transitions, page.Transitions...), page.NextPageToken
-	}
-	return v, nil
+	v.transitions, err = operator.All(ctx, c.ListTransitions, &pb.ListTransitionsRequest{})
+	return v, err
 }
 
 // shownTransitions is how many transitions people see.
@@ -157,8 +132,7 @@ func (v bondsView) print(w io.Writer) {
 	rows = nil
 	all := v.transitions.Transitions
 	for _, t := range all[max(0, len(all)-shownTransitions):] {
-		number := strings.TrimPrefix(t.Name, "transitions/")
-		rows = append(rows, []string{number, count(t.Height), count(t.Committee), count(len(t.Bonds)), t.Txid})
+		rows = append(rows, []string{idOf(t.Name), count(t.Height), count(t.Committee), count(len(t.Bonds)), t.Txid})
 	}
 	tableBelow(w, "TRANSITION BLOCK COMMITTEE BONDS TXID", rows)
 }
@@ -166,9 +140,9 @@ func (v bondsView) print(w io.Writer) {
 // claimsFile is the name of the exported file for "member exit --claims".
 const claimsFile = "exit.claims"
 
-func exportBonds(ctx context.Context, a *app, v bondsView, folder string) error {
+func exportBonds(ctx context.Context, a *app, c memberClient, v bondsView, folder string) error {
 	// The API exposes the charter only as a part of an invitation.
-	text, err := call(ctx, a, memberClient.GetInvitation, &pb.GetInvitationRequest{})
+	text, err := c.GetInvitation(ctx, &pb.GetInvitationRequest{})
 	if err != nil {
 		return err
 	}
@@ -178,7 +152,7 @@ func exportBonds(ctx context.Context, a *app, v bondsView, folder string) error 
 	}
 	files := &verify.Files{Charter: invitation.Charter}
 	for _, listed := range v.transitions.Transitions {
-		t, err := call(ctx, a, memberClient.GetTransition, &pb.GetTransitionRequest{Name: listed.Name})
+		t, err := c.GetTransition(ctx, &pb.GetTransitionRequest{Name: listed.Name})
 		if err != nil {
 			return err
 		}
@@ -190,7 +164,7 @@ func exportBonds(ctx context.Context, a *app, v bondsView, folder string) error 
 	}
 	var claims []bond.UTXO
 	for _, b := range v.bonds.Bonds {
-		exit, err := call(ctx, a, memberClient.GetExitData, &pb.GetExitDataRequest{BondKey: b.BondKey})
+		exit, err := c.GetExitData(ctx, &pb.GetExitDataRequest{BondKey: b.BondKey})
 		if err != nil {
 			return err
 		}

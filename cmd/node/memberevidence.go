@@ -10,9 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/operator"
 )
-
-const evidencePrefix = "evidence/"
 
 func memberEvidenceCmd(a *app) *cobra.Command {
 	var out string
@@ -26,35 +25,22 @@ an ID, write that proof as a file. It holds no secret, and anybody can check it 
 JSON: ListEvidenceResponse of the API, or Evidence.`,
 		Example: `  frostfed member evidence
   frostfed member evidence 4f1c2ab8 --out bob.pem`,
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: a.withClient(func(ctx context.Context, c memberClient, args []string) error {
 			if len(args) == 0 && out != "" {
 				return usage(errors.New("--out needs the ID of a proof"), "'frostfed member evidence' lists the IDs")
 			}
-			all, err := allEvidence(cmd.Context(), a)
+			all, err := operator.All(ctx, c.ListEvidence, &pb.ListEvidenceRequest{})
 			if err != nil {
 				return err
 			}
 			if len(args) == 0 {
 				return a.show(all, func(w io.Writer) { printEvidence(w, all.Evidence) })
 			}
-			return exportEvidence(cmd.Context(), a, all.Evidence, args[0], out)
-		},
+			return exportEvidence(ctx, a, c, all.Evidence, args[0], out)
+		}),
 	}
 	cmd.Flags().StringVarP(&out, "out", "o", "", "file to write, which must not exist (default standard output)")
 	return cmd
-}
-
-func allEvidence(ctx context.Context, a *app) (*pb.ListEvidenceResponse, error) {
-	all := new(pb.ListEvidenceResponse)
-	for token := ""; ; {
-		page, err := call(ctx, a, memberClient.ListEvidence, &pb.ListEvidenceRequest{PageToken: token})
-		if err != nil {
-			return nil, err
-		}
-		if all.Evidence, token = append(all.Evidence, page.Evidence...), page.NextPageToken; token == "" {
-			return all, nil
-		}
-	}
 }
 
 func printEvidence(w io.Writer, all []*pb.Evidence) {
@@ -68,16 +54,16 @@ func printEvidence(w io.Writer, all []*pb.Evidence) {
 		if e.VerificationError != "" {
 			summary = "proves nothing: " + e.VerificationError
 		}
-		id := short(strings.TrimPrefix(e.Name, evidencePrefix))
+		id := short(idOf(e.Name))
 		rows = append(rows, []string{id, e.Culprit.GetDisplayName(), e.Offence, when(e.CreateTime), summary})
 	}
 	table(w, "ID MEMBER OFFENCE SAVED SUMMARY", rows)
 }
 
-func exportEvidence(ctx context.Context, a *app, all []*pb.Evidence, id, out string) error {
+func exportEvidence(ctx context.Context, a *app, c memberClient, all []*pb.Evidence, id, out string) error {
 	var names []string
 	for _, e := range all {
-		if strings.HasPrefix(e.Name, evidencePrefix+id) {
+		if strings.HasPrefix(idOf(e.Name), id) {
 			names = append(names, e.Name)
 		}
 	}
@@ -85,7 +71,7 @@ func exportEvidence(ctx context.Context, a *app, all []*pb.Evidence, id, out str
 		return hinted(fmt.Errorf("%d proofs have an ID that begins with %q", len(names), id),
 			"'frostfed member evidence' lists the IDs")
 	}
-	e, err := call(ctx, a, memberClient.GetEvidence, &pb.GetEvidenceRequest{Name: names[0]})
+	e, err := c.GetEvidence(ctx, &pb.GetEvidenceRequest{Name: names[0]})
 	if err != nil {
 		return err
 	}
@@ -101,6 +87,6 @@ func exportEvidence(ctx context.Context, a *app, all []*pb.Evidence, id, out str
 	return a.show(e, func(w io.Writer) {
 		fmt.Fprintf(w, "the proof against %s is in %s\n", clean(e.Culprit.GetDisplayName()), clean(out))
 		fmt.Fprintf(w, "next: anybody can run 'frostfed verify evidence %s --charter charter.toml --peer %s'\n",
-			clean(out), clean(strings.TrimPrefix(e.Culprit.GetName(), "members/")))
+			clean(out), clean(idOf(e.Culprit.GetName())))
 	})
 }

@@ -75,7 +75,7 @@ is ready, sent, locked, rejected or dust.`,
 	flags.BoolVar(&f.send, "send", false, "broadcast the transactions that are valid already")
 	flags.StringArrayVar(&f.outputs, "output", nil, "`TXID:INDEX` of a deposit or a refund that is not found otherwise")
 	flags.StringVar(&f.claims, "claims", "", "`FILE` exit.claims from another member; it need not be trusted")
-	_ = cmd.MarkFlagRequired("to") // fails only for a flag that does not exist
+	require(cmd, "to")
 	f.phrase.add(cmd)
 	f.node.add(cmd)
 	return cmd

@@ -66,7 +66,7 @@ through other members. A node is shown as silent if it is connected but does not
 
 JSON: ListMembersResponse of the API.`,
 		Example: "  frostfed member list",
-		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+		RunE: a.withClient(func(ctx context.Context, c memberClient, _ []string) error {
 			members, err := listMembers(ctx, c)
 			if err != nil {
 				return err
@@ -254,7 +254,7 @@ JSON: effect.`,
 		Example: "  frostfed member leave --wait",
 	}
 	s := new(session)
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	addYesFlag(cmd, &yes)
 	cmd.Flags().BoolVar(&s.wait, "wait", false, "wait until this member may be switched off")
 	return withSession(a, cmd, s, func([]string) error {
 		status, err := s.member.GetStatus(s.submit, &pb.GetStatusRequest{})
@@ -299,7 +299,7 @@ starts a new committee.
 
 JSON: ListCommitteesResponse of the API.`,
 		Example: "  frostfed member history",
-		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+		RunE: a.withClient(func(ctx context.Context, c memberClient, _ []string) error {
 			res, err := operator.All(ctx, c.ListCommittees, &pb.ListCommitteesRequest{})
 			if err != nil {
 				return err

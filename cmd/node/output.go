@@ -15,6 +15,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "github.com/frostfed/frostfed/api/v1"
 )
 
 // show prints a result: v as JSON if --json is given, and otherwise what human writes. A message of the API has the
@@ -157,3 +159,34 @@ func unlessZero[N int32 | int64 | uint32](n N, text func(N) string) string {
 }
 
 func count[N int | int32 | int64 | uint32](n N) string { return strconv.FormatInt(int64(n), 10) }
+
+// jsonParts is a JSON object whose values may be messages of the API, or lists of proposals. A nil message is null.
+type jsonParts map[string]any
+
+func (parts jsonParts) MarshalJSON() ([]byte, error) {
+	object := make(map[string]any, len(parts))
+	for key, part := range parts {
+		var err error
+		if proposals, ok := part.([]*pb.Proposal); ok {
+			list := make([]json.RawMessage, len(proposals))
+			for i := 0; i < len(list) && err == nil; i++ {
+				list[i], err = rawJSON(proposals[i])
+			}
+			object[key] = list
+		} else {
+			object[key], err = rawJSON(part)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return json.Marshal(object)
+}
+
+func rawJSON(v any) (json.RawMessage, error) {
+	if m, ok := v.(proto.Message); ok && !m.ProtoReflect().IsValid() {
+		return json.RawMessage("null"), nil
+	}
+	body, err := jsonOf(v)
+	return json.RawMessage(body), err
+}

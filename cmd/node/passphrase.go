@@ -67,15 +67,15 @@ func readPhraseFile(path string) ([]byte, error) {
 }
 
 func (a *app) askPassphrase(ctx context.Context, fresh bool) ([]byte, error) {
-	in, ok := a.in.(*os.File)
-	if !ok || !term.IsTerminal(int(in.Fd())) {
+	fd, isTerminal := terminalOf(a.in)
+	if !isTerminal {
 		return nil, usage(errors.New("no passphrase, and no terminal to ask for it"),
 			"give --passphrase-file FILE or --passphrase-fd N")
 	}
 	ask := func(prompt string) ([]byte, error) {
 		fmt.Fprint(a.err, prompt)
 		defer fmt.Fprintln(a.err)
-		return readPassword(ctx, int(in.Fd()))
+		return readPassword(ctx, fd)
 	}
 	if !fresh {
 		phrase, err := ask("Passphrase of the seed: ")
@@ -115,22 +115,4 @@ func readPassword(ctx context.Context, fd int) ([]byte, error) {
 		return nil, fmt.Errorf("read passphrase: %w", err)
 	}
 	return phrase, nil
-}
-
-// interruptible returns the result of read, or the error of ctx if ctx ends first. Nothing can wake a blocked read, so
-// its goroutine then stays behind.
-func interruptible[T any](ctx context.Context, read func() (T, error)) (value T, err error) {
-	done := make(chan struct{})
-	var late T
-	var lateErr error
-	go func() {
-		defer close(done)
-		late, lateErr = read()
-	}()
-	select {
-	case <-done:
-		return late, lateErr
-	case <-ctx.Done():
-		return value, ctx.Err()
-	}
 }

@@ -86,7 +86,7 @@ earlier vote of which it has no record, and be expelled for that.
 JSON: effect.`,
 		Example: "  frostfed admin vouch",
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	addYesFlag(cmd, &yes)
 	s := new(session)
 	return withSession(a, cmd, s, func([]string) error {
 		status, err := s.member.GetStatus(s.submit, &pb.GetStatusRequest{})

@@ -170,7 +170,7 @@ func TestARefusedTransactionFailsTheWaitAndABumpEndsWithTheNewTxid(t *testing.T)
 
 	bump := func(rate string) string { return strings.Replace(alice.hintOf(failed), "RATE", rate, 1) }
 	for _, rate := range []string{"0", "-1", "NaN", "1e99"} {
-		alice.run(bump(rate), exitUsage, "--fee-rate is")
+		alice.run(bump(rate), exitUsage, "--fee-rate .* is out of range")
 	}
 	alice.run(`payout bump "week 47"`, exitUsage)
 	alice.run(bump("501"), exitError, "above fee_max")

@@ -31,7 +31,7 @@ confirmations its state is paid.
 
 JSON: payouts (ListPayoutsResponse of the API); proposals.`,
 		Example: "  frostfed payout list\n  frostfed payout list --all",
-		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+		RunE: a.withClient(func(ctx context.Context, c memberClient, _ []string) error {
 			proposals, err := payoutProposals(ctx, c, "")
 			if err != nil {
 				return err
@@ -197,14 +197,13 @@ JSON: as for 'frostfed payout add'.`,
 		Example: "  frostfed payout bump week-47 --fee-rate 30 --wait",
 	}
 	cmd.Flags().Float64Var(&rate, "fee-rate", 0, "the new fee `RATE` in sat/vB")
-	_ = cmd.MarkFlagRequired("fee-rate") // the flag exists
+	require(cmd, "fee-rate")
 	s := new(session)
 	noVoteFlag(cmd, s)
 	return withPayoutWait(a, cmd, s, func(args []string, until payoutWait) error {
-		perKWU := math.Ceil(math.Round(rate*1000) / 4) // the unit in which the members count
-		if !(perKWU >= float64(bitcoin.LowestFeeRate) && perKWU <= float64(bitcoin.MaxFeeRate)) {
-			return usage(fmt.Errorf("--fee-rate is %v", rate), "give a rate from %v to %v; 'frostfed status' shows "+
-				"the members' estimate", bitcoin.LowestFeeRate, bitcoin.MaxFeeRate)
+		perKWU, err := parseFeeRate(rate)
+		if err != nil {
+			return err
 		}
 		bump := &pb.Proposal_BumpFee{FeeRateSatPerKvb: 4 * int64(perKWU)}
 		payout, err := s.approvedPayout(args[0])
@@ -285,4 +284,14 @@ the payout's state is "cancelled".`,
 		s.wait = false // the final state can take 100 blocks
 		return s.showPayout(args[0], p, "")
 	})
+}
+
+// parseFeeRate converts the flag --fee-rate from sat/vB, and rounds it up.
+func parseFeeRate(satPerVByte float64) (bitcoin.SatPerKWU, error) {
+	rate := math.Ceil(math.Round(satPerVByte*1000) / 4)
+	if rate >= float64(bitcoin.LowestFeeRate) && rate <= float64(bitcoin.MaxFeeRate) {
+		return bitcoin.SatPerKWU(rate), nil
+	}
+	return 0, usage(fmt.Errorf("--fee-rate %g is out of range", satPerVByte),
+		"give a rate from %v to %v", bitcoin.LowestFeeRate, bitcoin.MaxFeeRate)
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -21,14 +20,6 @@ func poolCmd(a *app) *cobra.Command {
 		poolRewardCmd(a), poolTableCmd(a), poolCorrectCmd(a), poolAssignCmd(a), poolKeepCmd(a))
 }
 
-func poolUTXOs(ctx context.Context, a *app) (*pb.ListPoolUtxosResponse, error) {
-	c, err := a.client()
-	if err != nil {
-		return nil, err
-	}
-	return operator.All(ctx, c.ListPoolUtxos, &pb.ListPoolUtxosRequest{})
-}
-
 func poolStatusCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
@@ -39,15 +30,17 @@ terms.
 
 JSON: Pool of the API. For the amounts, use 'frostfed pool utxos'.`,
 		Example: "  frostfed pool status",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			utxos, err := poolUTXOs(cmd.Context(), a)
+		RunE: a.withClient(func(ctx context.Context, c memberClient, _ []string) error {
+			utxos, err := operator.All(ctx, c.ListPoolUtxos, &pb.ListPoolUtxosRequest{})
 			if err != nil {
 				return err
 			}
-			return ask(cmd, a, memberClient.GetPool, &pb.GetPoolRequest{}, func(w io.Writer, p *pb.Pool) {
-				printPool(w, p, utxos.PoolUtxos)
-			})
-		},
+			p, err := c.GetPool(ctx, &pb.GetPoolRequest{})
+			if err != nil {
+				return err
+			}
+			return a.show(p, func(w io.Writer) { printPool(w, p, utxos.PoolUtxos) })
+		}),
 	}
 }
 
@@ -62,7 +55,7 @@ func printPool(w io.Writer, p *pb.Pool, utxos []*pb.PoolUtxo) {
 	}
 	payday := "as soon as a reward is mature"
 	if p.PaydayProposal != "" {
-		payday = "waits for votes as proposal " + strings.TrimPrefix(p.PaydayProposal, "proposals/")
+		payday = "waits for votes as proposal " + idOf(p.PaydayProposal)
 	} else if p.NextPaydayHeight > 0 {
 		payday = fmt.Sprintf("at block %d or later", p.NextPaydayHeight)
 	}
@@ -125,7 +118,11 @@ func poolAddress(ctx context.Context, a *app, files poolFiles) (string, error) {
 		}
 		return signerAddress(verified), nil
 	}
-	p, err := call(ctx, a, memberClient.GetPool, &pb.GetPoolRequest{})
+	c, err := a.client()
+	if err != nil {
+		return "", err
+	}
+	p, err := c.GetPool(ctx, &pb.GetPoolRequest{})
 	if err == nil && p.Address == "" {
 		err = notReady(errors.New("the founders have not endorsed the pool's first address yet"),
 			"start the other members; 'frostfed status' shows who is missing")
@@ -177,8 +174,8 @@ been divided among miners yet. A "provisional" UTXO has been divided, but the op
 can still correct the division. A "carry" UTXO holds balances that wait for a later payday
 (the daily payment to miners). A "page" UTXO holds balances that are being paid now.`,
 		Example: "  frostfed pool utxos",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			all, err := poolUTXOs(cmd.Context(), a)
+		RunE: a.withClient(func(ctx context.Context, c memberClient, _ []string) error {
+			all, err := operator.All(ctx, c.ListPoolUtxos, &pb.ListPoolUtxosRequest{})
 			if err != nil {
 				return err
 			}
@@ -186,18 +183,14 @@ can still correct the division. A "carry" UTXO holds balances that wait for a la
 				var rows [][]string
 				for _, u := range all.PoolUtxos {
 					rows = append(rows, []string{
-						outPointOfName(u.Name), count(u.Height), btc(u.ValueSat), word(u.State, "STATE_"),
-						strings.TrimPrefix(u.Payment, "payments/"),
+						idOf(u.Name), count(u.Height), btc(u.ValueSat), word(u.State, "STATE_"), idOf(u.Payment),
 					})
 				}
 				table(w, "UTXO BLOCK BTC STATE PAYMENT", rows)
 			})
-		},
+		}),
 	}
 }
-
-// outPointOfName returns TXID:INDEX from the API's name of a reward or a UTXO.
-func outPointOfName(name string) string { return name[strings.IndexByte(name, '/')+1:] }
 
 func poolAssignCmd(a *app) *cobra.Command {
 	var remove bool

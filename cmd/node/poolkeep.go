@@ -57,8 +57,7 @@ cannot broadcast them. See docs/run/keeper.md.`,
 	flags.DurationVar(&f.interval, "interval", 0, "time between two polls (default 20s, and 1s on regtest)")
 	flags.BoolVar(&f.once, "once", false, "copy the files, broadcast the unlocked last wills, and exit")
 	f.node.add(cmd)
-	cmd.MarkFlagsOneRequired("mirror")
-	cmd.MarkFlagsOneRequired("federation")
+	require(cmd, "mirror", "federation")
 	cmd.MarkFlagsMutuallyExclusive("once", "listen")
 	return cmd
 }

@@ -12,17 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/operator"
 )
 
 // poolRewards returns all rewards whose tables can still change, oldest first.
-func poolRewards(ctx context.Context, a *app) (*pb.ListRewardsResponse, error) {
-	c, err := a.client()
-	if err != nil {
-		return nil, err
-	}
+func poolRewards(ctx context.Context, c memberClient) (*pb.ListRewardsResponse, error) {
 	all, err := operator.All(ctx, c.ListRewards, &pb.ListRewardsRequest{})
 	slices.SortStableFunc(all.GetRewards(), func(x, y *pb.Reward) int { return cmp.Compare(x.Height, y.Height) })
 	return all, err
@@ -31,13 +26,13 @@ func poolRewards(ctx context.Context, a *app) (*pb.ListRewardsResponse, error) {
 var errNoReward = errors.New("no reward whose table can still change")
 
 // findReward returns the reward with an outpoint, a block hash or a block height.
-func findReward(ctx context.Context, a *app, id string) (*pb.Reward, error) {
-	all, err := poolRewards(ctx, a)
+func findReward(ctx context.Context, c memberClient, id string) (*pb.Reward, error) {
+	all, err := poolRewards(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	found := slices.DeleteFunc(all.Rewards, func(r *pb.Reward) bool {
-		return id == "" || id != outPointOfName(r.Name) && id != r.BlockHash && id != count(r.Height)
+		return id == "" || id != idOf(r.Name) && id != r.BlockHash && id != count(r.Height)
 	})
 	switch len(found) {
 	case 0:
@@ -58,8 +53,8 @@ reward is undecided until t members agree on its table, which lists the amount t
 miner owns. An undecided reward is not paid out, and is not covered by a last will (the
 presigned fallback payment to miners).`,
 		Example: "  frostfed pool rewards",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			all, err := poolRewards(cmd.Context(), a)
+		RunE: a.withClient(func(ctx context.Context, c memberClient, _ []string) error {
+			all, err := poolRewards(ctx, c)
 			if err != nil {
 				return err
 			}
@@ -67,12 +62,12 @@ presigned fallback payment to miners).`,
 				var rows [][]string
 				for _, r := range all.Rewards {
 					rows = append(rows, []string{
-						count(r.Height), btc(r.ValueSat), rewardState(r), short(r.TableId), outPointOfName(r.Name),
+						count(r.Height), btc(r.ValueSat), rewardState(r), short(r.TableId), idOf(r.Name),
 					})
 				}
 				table(w, "BLOCK BTC STATE TABLE REWARD", rows)
 			})
-		},
+		}),
 	}
 }
 
@@ -91,18 +86,18 @@ func poolRewardCmd(a *app) *cobra.Command {
 the command shows which table of miners and amounts the member supports, or why the member
 could not compute a table.`,
 		Example: "  frostfed pool reward 930966",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			r, err := findReward(cmd.Context(), a, args[0])
+		RunE: a.withClient(func(ctx context.Context, c memberClient, args []string) error {
+			r, err := findReward(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
 			return a.show(r, func(w io.Writer) { printReward(w, r) })
-		},
+		}),
 	}
 }
 
 func printReward(w io.Writer, r *pb.Reward) {
-	id := outPointOfName(r.Name)
+	id := idOf(r.Name)
 	fields(w, [][2]string{
 		{"reward", id},
 		{"amount", amount(r.ValueSat)},
@@ -149,22 +144,25 @@ vote then remains valid until you withdraw it or the daemon stops.`,
 		Example: `  frostfed pool table 930966 > owners.csv    # edit it, and send it to the other operators
   frostfed pool correct 930966 owners.csv
   frostfed pool correct 930966 --withdraw`,
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: a.withClient(func(ctx context.Context, c memberClient, args []string) error {
 			if hasFile := len(args) == 2; hasFile == (remove || withdraw) || remove && withdraw {
 				return usage(errors.New("give exactly one of FILE, --remove and --withdraw"), "")
 			}
 			if timeout <= 0 {
 				return usage(errors.New("--timeout must be positive"), "")
 			}
-			r, err := findReward(cmd.Context(), a, args[0])
+			r, err := findReward(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
 			if withdraw {
-				return ask(cmd, a, memberClient.WithdrawCorrection, &pb.WithdrawCorrectionRequest{Name: r.Name},
-					func(w io.Writer, _ *pb.WithdrawCorrectionResponse) {
-						fmt.Fprintln(w, "This member no longer votes for a table that you gave it.")
-					})
+				res, err := c.WithdrawCorrection(ctx, &pb.WithdrawCorrectionRequest{Name: r.Name})
+				if err != nil {
+					return err
+				}
+				return a.show(res, func(w io.Writer) {
+					fmt.Fprintln(w, "This member no longer votes for a table that you gave it.")
+				})
 			}
 			request := &pb.CorrectRewardRequest{Name: r.Name, RemoveTable: remove}
 			if !remove {
@@ -172,8 +170,12 @@ vote then remains valid until you withdraw it or the daemon stops.`,
 					return err
 				}
 			}
-			return correctReward(cmd.Context(), a, request, timeout)
-		},
+			fmt.Fprintf(a.err, "Waiting up to %v until t operators have voted for the same.\n", timeout)
+			if r, err = correctReward(ctx, c, request, timeout); err != nil {
+				return err
+			}
+			return a.show(r, func(w io.Writer) { printReward(w, r) })
+		}),
 	}
 	cmd.Flags().BoolVar(&remove, "remove", false, "vote to make the reward undecided again")
 	cmd.Flags().BoolVar(&withdraw, "withdraw", false, "take back this member's vote")
@@ -181,17 +183,16 @@ vote then remains valid until you withdraw it or the daemon stops.`,
 	return cmd
 }
 
-func correctReward(ctx context.Context, a *app, request *pb.CorrectRewardRequest, timeout time.Duration) error {
+// correctReward votes for a table, and returns the reward once the members have decided.
+func correctReward(
+	ctx context.Context, c memberClient, request *pb.CorrectRewardRequest, timeout time.Duration,
+) (*pb.Reward, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	fmt.Fprintf(a.err, "Waiting up to %v until t operators have voted for the same.\n", timeout)
-	r, err := call(ctx, a, memberClient.CorrectReward, request)
-	if client.ErrorInfo(err).GetReason() == pb.ErrorInfo_REASON_OUTCOME_UNKNOWN || err != nil && ctx.Err() != nil {
-		return &failure{exitUnknown, errors.New("the vote is not decided yet"),
-			fmt.Sprintf("see who has voted with 'frostfed pool reward %s'", outPointOfName(request.Name))}
+	r, err := c.CorrectReward(ctx, request)
+	if hasReason(err, pb.ErrorInfo_REASON_OUTCOME_UNKNOWN) || err != nil && ctx.Err() != nil {
+		return nil, &failure{exitUnknown, errors.New("the vote is not decided yet"),
+			fmt.Sprintf("see who has voted with 'frostfed pool reward %s'", idOf(request.Name))}
 	}
-	if err != nil {
-		return err
-	}
-	return a.show(r, func(w io.Writer) { printReward(w, r) })
+	return r, err
 }

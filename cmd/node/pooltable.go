@@ -36,10 +36,10 @@ with backslash escapes.`,
 		Example: `  frostfed pool table 930966 > owners.csv
   frostfed pool table 930966 --mismatched
   frostfed pool table 41 --payday`,
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: a.withClient(func(ctx context.Context, c memberClient, args []string) error {
 			request := &pb.ListTableRowsRequest{Parent: "proposals/" + args[0], Mismatched: mismatched}
 			if !payday {
-				r, err := findReward(cmd.Context(), a, args[0])
+				r, err := findReward(ctx, c, args[0])
 				switch {
 				case errors.Is(err, errNoReward) && strings.Contains(args[0], ":") && !mismatched:
 					request.Parent = "poolUtxos/" + args[0]
@@ -52,26 +52,18 @@ with backslash escapes.`,
 					request.Parent = r.Name
 				}
 			}
-			all, err := poolTable(cmd.Context(), a, request)
+			all, err := operator.All(ctx, c.ListTableRows, request)
 			if err != nil {
 				return err
 			}
 			return a.show(all, func(w io.Writer) { writeOwners(w, all.TableRows) })
-		},
+		}),
 	}
 	cmd.Flags().BoolVar(&mismatched, "mismatched", false,
 		"print the table of this member's pool node, whose weights contradict the coinbase")
 	cmd.Flags().BoolVar(&payday, "payday", false, "ID is the number of a payday's proposal")
 	cmd.MarkFlagsMutuallyExclusive("mismatched", "payday")
 	return cmd
-}
-
-func poolTable(ctx context.Context, a *app, request *pb.ListTableRowsRequest) (*pb.ListTableRowsResponse, error) {
-	c, err := a.client()
-	if err != nil {
-		return nil, err
-	}
-	return operator.All(ctx, c.ListTableRows, request)
 }
 
 // plainMiner matches the names that need no quotes. Miners choose their names, so any other name could be a command to

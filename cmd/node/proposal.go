@@ -1,14 +1,11 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -32,7 +29,7 @@ shows "to vote" if this member will not vote automatically and needs your decisi
 
 JSON: ListProposalsResponse of the API.`,
 		Example: "  frostfed proposal list\n  frostfed proposal list --all",
-		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+		RunE: a.withClient(func(ctx context.Context, c memberClient, _ []string) error {
 			req := &pb.ListProposalsRequest{Filter: "state = STATE_OPEN"}
 			if all {
 				req.Filter = ""
@@ -95,7 +92,7 @@ node.
 JSON: proposal (Proposal of the API); problem (a reason not to approve the proposal);
 warnings (about other payouts or new members that look similar).`,
 		Example: "  frostfed proposal show 7",
-		RunE: a.reading(func(ctx context.Context, c memberClient, args []string) error {
+		RunE: a.withClient(func(ctx context.Context, c memberClient, args []string) error {
 			r, err := reviewProposal(ctx, c, args[0])
 			if err != nil {
 				return err
@@ -129,7 +126,7 @@ discards such a delayed vote.
 JSON: Proposal of the API.`,
 		Example: "  frostfed proposal approve 7\n  frostfed proposal approve 7 --yes",
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	addYesFlag(cmd, &yes)
 	cmd.Flags().BoolVar(&override, "override", false,
 		"vote yes regardless of this member's checks, limits, pause and validator")
 	s := new(session)
@@ -171,14 +168,6 @@ JSON: Proposal of the API.`,
 	})
 }
 
-// afterPrompt is like s.submit, and does not count the time that the operator took to answer.
-func (s *session) afterPrompt() (context.Context, context.CancelFunc) {
-	if _, hasTimeout := s.ctx.Deadline(); hasTimeout {
-		return context.WithCancel(s.ctx)
-	}
-	return context.WithTimeout(s.ctx, logTimeout)
-}
-
 func (s *session) showVote(p *pb.Proposal, err error) error {
 	if err != nil {
 		return s.voteError(err)
@@ -189,20 +178,6 @@ func (s *session) showVote(p *pb.Proposal, err error) error {
 	return s.show(p, func(w io.Writer) {
 		fields(w, append([][2]string{{"proposal", idOf(p.Name) + ": " + proposalTitle(p)}}, tallyFields(p)...))
 	})
-}
-
-// askConsent returns nil if --yes was given, or if the operator answers a question with yes.
-func (a *app) askConsent(yes bool, question string) error {
-	if yes {
-		return nil
-	}
-	fmt.Fprintf(a.err, "\n%s [y/N] ", clean(question))
-	answer, _ := bufio.NewReader(io.LimitReader(a.in, 100)).ReadString('\n') // no answer means no
-	if slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))) {
-		return nil
-	}
-	fmt.Fprintln(a.err)
-	return hinted(errors.New("not confirmed, so nothing was done"), "answer y, or give --yes")
 }
 
 func proposalRejectCmd(a *app) *cobra.Command {

@@ -4,11 +4,8 @@ import (
 	"bufio"
 	"context"
 	"fmt"
-	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/frostfed/frostfed/internal/config"
 )
@@ -53,7 +50,7 @@ func (c publicNetworkChoice) settle(ctx context.Context, file *config.File, lack
 	answer := c.flagged
 	hasOwnWay := len(file.Seeds) > 0 || file.LAN || len(file.Neighbours) > 0
 	if answer == config.Ask && file.PublicNetwork == config.Ask && lacksWay && !hasOwnWay {
-		if in, ok := c.app.in.(*os.File); ok && term.IsTerminal(int(in.Fd())) {
+		if _, isTerminal := terminalOf(c.app.in); isTerminal {
 			answer, err = c.ask(ctx)
 		}
 	}
@@ -71,16 +68,9 @@ func (c publicNetworkChoice) settle(ctx context.Context, file *config.File, lack
 func (c publicNetworkChoice) ask(ctx context.Context) (config.Consent, error) {
 	fmt.Fprintf(c.app.err, "%s\n", publicNetworkText)
 	input := bufio.NewScanner(c.app.in) // a terminal yields one line at a time, so no later input is consumed
-	for {
-		answer, err := c.app.promptLine(ctx, input, "Use the public network? [yes/no] ")
-		if err != nil {
-			return config.Ask, fmt.Errorf("the question about the public network has no answer: %w", err)
-		}
-		switch strings.ToLower(strings.TrimSpace(answer)) {
-		case "yes", "y":
-			return config.Yes, nil
-		case "no", "n":
-			return config.No, nil
-		}
+	agrees, err := c.app.promptYesNo(ctx, input, "Use the public network?")
+	if err != nil {
+		return config.Ask, fmt.Errorf("the question about the public network has no answer: %w", err)
 	}
+	return config.ConsentOf(agrees), nil
 }

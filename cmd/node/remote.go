@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/frostfed/frostfed/api/client"
-	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/filemode"
 )
 
@@ -62,12 +61,6 @@ func (a *app) readToken(path string) (string, error) {
 		return "", hinted(fmt.Errorf("%s holds no token", path), "save the line that 'frostfed admin token new' prints")
 	}
 	return token, nil
-}
-
-// accessHints replaces hints of the API, which names no command.
-var accessHints = map[pb.ErrorInfo_Reason]string{
-	pb.ErrorInfo_REASON_BAD_TOKEN: "create a token with 'frostfed admin token new' on the member's machine, " +
-		"and give its file as --token-file",
 }
 
 // explainConnection returns the exit code and the hint for a call that has not reached the member. The hint is empty

@@ -61,12 +61,6 @@ func (r *rescuer) withBackup(cmd *cobra.Command) {
 	r.phrase.add(cmd)
 }
 
-func require(cmd *cobra.Command, flags ...string) {
-	for _, flag := range flags {
-		_ = cmd.MarkFlagRequired(flag) // fails only for a flag that does not exist
-	}
-}
-
 // federation reads the recovery file.
 func (r *rescuer) federation() (*rescue.Federation, error) {
 	file, err := parseRecoveryFile(r.recoveryFile)

@@ -120,7 +120,7 @@ JSON: as for 'frostfed rescue plan'. A refund also has an owner.`,
 	cardsFlag(cmd, &cards)
 	require(cmd, "scan", "to", "fee-rate", "signers")
 	return r.command(cmd, func(_ context.Context, args []string) (err error) {
-		if order.FeeRate, err = rescueFeeRate(feeRate); err != nil {
+		if order.FeeRate, err = parseFeeRate(feeRate); err != nil {
 			return err
 		}
 		federation, err := r.federation()
@@ -173,7 +173,7 @@ JSON: exits (outpoint, amountSat, feeSat, validFromHeight, locked, txid, file).`
 	f.Float64Var(&feeRate, "fee-rate", 0, "fee rate in sat/vB")
 	require(cmd, "scan", "to", "fee-rate")
 	return r.command(cmd, func(ctx context.Context, args []string) error {
-		rate, err := rescueFeeRate(feeRate)
+		rate, err := parseFeeRate(feeRate)
 		if err != nil {
 			return err
 		}

@@ -159,7 +159,7 @@ JSON: file.`,
 	}
 	r.withBackup(cmd)
 	cmd.Flags().StringVar(&to, "recipient", "", "the age `RECIPIENT` that 'frostfed rescue key' has printed")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	addYesFlag(cmd, &yes)
 	require(cmd, "recipient")
 	return r.command(cmd, func(ctx context.Context, args []string) error {
 		recipient, err := age.ParseX25519Recipient(to)

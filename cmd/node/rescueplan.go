@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -72,16 +71,6 @@ func printKeyHolders(w io.Writer, keys []*rescue.Key) {
 	tableBelow(w, "KEY NEEDS", rows)
 }
 
-// rescueFeeRate converts the flag --fee-rate from sat/vB.
-func rescueFeeRate(satPerVByte float64) (bitcoin.SatPerKWU, error) {
-	rate := math.Ceil(math.Round(satPerVByte*1000) / 4)
-	if rate >= float64(bitcoin.LowestFeeRate) && rate <= float64(bitcoin.MaxFeeRate) {
-		return bitcoin.SatPerKWU(rate), nil
-	}
-	return 0, usage(fmt.Errorf("--fee-rate %g is out of range", satPerVByte),
-		"give a rate from %v to %v", bitcoin.LowestFeeRate, bitcoin.MaxFeeRate)
-}
-
 func rescuePlanCmd(a *app) *cobra.Command {
 	r := &rescuer{app: a}
 	var order rescue.Order
@@ -114,7 +103,7 @@ amountSat, reason).`,
 	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or more than a tenth of the funds")
 	require(cmd, "scan", "to", "fee-rate", "signers")
 	return r.command(cmd, func(_ context.Context, args []string) (err error) {
-		if order.FeeRate, err = rescueFeeRate(feeRate); err != nil {
+		if order.FeeRate, err = parseFeeRate(feeRate); err != nil {
 			return err
 		}
 		federation, err := r.federation()

@@ -41,7 +41,7 @@ JSON: signed (the names of the plans).`,
 	f := cmd.Flags()
 	f.StringVar(&to, "to", "", "refuse plans that pay anything but this `ADDRESS`, or a bond to its owner")
 	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or more than a tenth of the funds")
-	f.BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	addYesFlag(cmd, &yes)
 	return r.command(cmd, func(ctx context.Context, args []string) error {
 		federation, operator, err := r.operator(ctx)
 		if err != nil {

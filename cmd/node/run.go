@@ -1,18 +1,15 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"os/signal"
 	"syscall"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/internal/config"
@@ -49,21 +46,6 @@ func (f *runFlags) addForAnyDaemon(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.seeds, "seed", nil, "multiaddr of a relay or a member, ending in /p2p/ID (repeatable)")
 	flags.StringVar(&f.metrics, "metrics", "", "IP address and port for /metrics, /livez and /readyz")
 	flags.StringVar(&f.logLevel, "log-level", "", "debug, info, warn or error")
-}
-
-// override returns the function that applies the environment, and then the flags, to the configuration.
-func (a *app) override(flags runFlags) func(*config.File) {
-	return func(f *config.File) {
-		f.ApplyEnv(a.env)
-		if len(flags.listen) > 0 {
-			f.Listen = flags.listen
-		}
-		if len(flags.seeds) > 0 {
-			f.Seeds = flags.seeds
-		}
-		f.Chain.URL, f.API.Listen = cmp.Or(flags.chainURL, f.Chain.URL), cmp.Or(flags.apiListen, f.API.Listen)
-		f.Metrics, f.LogLevel = cmp.Or(flags.metrics, f.Metrics), cmp.Or(flags.logLevel, f.LogLevel)
-	}
 }
 
 func runCmd(a *app) *cobra.Command {
@@ -192,7 +174,8 @@ func asDaemon(ctx context.Context, a *app, logFormat string, work func(context.C
 	signal.Notify(hangup, syscall.SIGHUP)
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 
-	forPeople := isTerminalOutput(a.err) && logFormat != "json"
+	_, isTerminal := terminalOf(a.err)
+	forPeople := isTerminal && logFormat != "json"
 	level := new(slog.LevelVar)
 	log := logging.New(a.err, !forPeople && logFormat != "text", level)
 	defer log.Close()
@@ -219,9 +202,4 @@ func (a *app) logProblems(log *slog.Logger, level slog.Level, message string, er
 		_, text, next := a.explain(problem)
 		log.Log(context.Background(), level, message, "err", text, "hint", next)
 	}
-}
-
-func isTerminalOutput(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
 }

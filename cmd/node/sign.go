@@ -44,7 +44,7 @@ func withSigning(a *app, cmd *cobra.Command, payload func(*pb.SigningRequest, *p
 	f.StringVarP(&out, "out", "o", "", "write the result to this new `FILE`")
 	f.BoolVar(&noWait, "no-wait", false, "print the request, and do not wait for the result")
 	requestIDFlag(cmd, &requestID, "request")
-	_ = cmd.MarkFlagRequired("key") // the flag exists
+	require(cmd, "key")
 	cmd.MarkFlagsMutuallyExclusive("out", "no-wait")
 	cmd.Long += "\n\n" + howToSign
 	s := new(session)
@@ -193,7 +193,7 @@ keeps its own requests for 24 hours after they end.
 
 JSON: ListSigningRequestsResponse of the API.`,
 		Example: "  frostfed sign list",
-		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+		RunE: a.withClient(func(ctx context.Context, c memberClient, _ []string) error {
 			res, err := operator.All(ctx, c.ListSigningRequests, &pb.ListSigningRequestsRequest{})
 			if err != nil {
 				return err
@@ -255,7 +255,7 @@ func signShowCmd(a *app) *cobra.Command {
 
 JSON: SigningRequest of the API.`,
 		Example: "  frostfed sign show 3fa4c1d2",
-		RunE: a.reading(func(ctx context.Context, c memberClient, args []string) error {
+		RunE: a.withClient(func(ctx context.Context, c memberClient, args []string) error {
 			r, err := findSigning(ctx, c, args[0])
 			if err != nil {
 				return err
@@ -291,7 +291,7 @@ cancelling does not guarantee that no signature exists.
 
 JSON: SigningRequest of the API.`,
 		Example: "  frostfed sign cancel 3fa4c1d2",
-		RunE: a.reading(func(ctx context.Context, c memberClient, args []string) error {
+		RunE: a.withClient(func(ctx context.Context, c memberClient, args []string) error {
 			r, err := findSigning(ctx, c, args[0])
 			if err != nil {
 				return err

@@ -38,7 +38,7 @@ is voting too. Otherwise the exit code is 3.
 
 JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of the API); inbox.`,
 		Example: "  frostfed status\n  frostfed status --json | jq .balance.spendableSat",
-		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+		RunE: a.withClient(func(ctx context.Context, c memberClient, _ []string) error {
 			if timeout <= 0 {
 				return usage(fmt.Errorf("--timeout is %v", timeout), "give a positive time, such as 10s")
 			}

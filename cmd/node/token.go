@@ -104,7 +104,7 @@ JSON: ListTokensResponse of the API.`,
 				return err
 			}
 			row := func(t *pb.Token) []string {
-				keys := protocols.Map(t.SigningKeys, func(k string) string { return strings.TrimPrefix(k, "keys/") })
+				keys := protocols.Map(t.SigningKeys, idOf)
 				return []string{
 					t.Name, word(t.State, "STATE_"), word(t.Right, "RIGHT_"), strings.Join(keys, ","),
 					when(t.CreateTime), when(t.ExpireTime),

@@ -73,8 +73,7 @@ be read. The output ends with the things that were not checked.`,
 	files.register(cmd)
 	cmd.Flags().BoolVar(&useNode, "node", false, "look up the UTXOs in your own Bitcoin node")
 	node.add(cmd)
-	cmd.MarkFlagsOneRequired("mirror")
-	cmd.MarkFlagsOneRequired("federation")
+	require(cmd, "mirror", "federation")
 	return cmd
 }
 

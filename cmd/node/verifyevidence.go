@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -35,12 +36,8 @@ func federationOf(a *app, f federationFlags) (id [32]byte, charter *membership.C
 		}
 		return [32]byte(raw), nil, nil
 	case f.charter != "":
-		text, err := a.readText(f.charter, 1<<20)
-		if err != nil {
+		if charter, err = readCharterFile(a, f.charter); err != nil {
 			return id, nil, err
-		}
-		if charter, err = membership.ParseCharter(text); err != nil {
-			return id, nil, hinted(fmt.Errorf("%s: %w", f.charter, err), "ask a member for its charter.toml")
 		}
 		return charter.ID(), charter, nil
 	}
@@ -122,11 +119,7 @@ JSON: id, offence, peerId, name, summary, federationId.`,
 }
 
 func printVerdict(w io.Writer, r verdictResult) {
-	name := r.Name
-	if name == "" {
-		name = r.PeerID
-	}
-	fmt.Fprintf(w, "guilty: %s %s\n\n", clean(name), clean(r.Summary))
+	fmt.Fprintf(w, "guilty: %s %s\n\n", clean(cmp.Or(r.Name, r.PeerID)), clean(r.Summary))
 	fields(w, [][2]string{
 		{"offence", r.Offence}, {"peer", r.PeerID}, {"evidence", r.ID}, {"federation", r.FederationID},
 	})

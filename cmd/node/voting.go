@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,7 +12,6 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -165,7 +164,7 @@ func (s *session) await(waitsFor func() (string, error)) error {
 	switch {
 	case err == nil || errors.As(err, new(*failure)):
 		return err
-	case s.ctx.Err() != nil || client.ErrorInfo(err).GetReason() == pb.ErrorInfo_REASON_TIMEOUT:
+	case s.ctx.Err() != nil || hasReason(err, pb.ErrorInfo_REASON_TIMEOUT):
 		err = errors.New(strings.TrimSuffix("stopped waiting: "+s.progress, ": "))
 	}
 	return s.voteError(&operator.UncertainError{Err: err})
@@ -239,12 +238,6 @@ func tallyFields(p *pb.Proposal) [][2]string {
 	}
 }
 
-// idOf returns the ID in the name of a resource, such as "7" in "proposals/7".
-func idOf(name string) string {
-	_, id, _ := strings.Cut(name, "/")
-	return id
-}
-
 // refNames lists members in the order of their names.
 func refNames(members []*pb.MemberRef) string {
 	return strings.Join(slices.Sorted(slices.Values(displayNames(members))), ", ")
@@ -259,61 +252,30 @@ func waitText(w *pb.Wait) string {
 	if w == nil {
 		return ""
 	}
-	reason := word(w.Reason, "REASON_")
-	if w.ModuleReason != "" {
-		reason = w.ModuleReason
-	}
 	event := operator.Until(w)
 	if len(w.Members) > 0 {
 		event += " (" + refNames(w.Members) + ")"
 	}
-	return reason + ": " + event
+	return cmp.Or(w.ModuleReason, word(w.Reason, "REASON_")) + ": " + event
 }
 
-// jsonParts is a JSON object whose values may be messages of the API, or lists of proposals. A nil message is null.
-type jsonParts map[string]any
-
-func (parts jsonParts) MarshalJSON() ([]byte, error) {
-	object := make(map[string]any, len(parts))
-	for key, part := range parts {
-		var err error
-		if proposals, ok := part.([]*pb.Proposal); ok {
-			list := make([]json.RawMessage, len(proposals))
-			for i := 0; i < len(list) && err == nil; i++ {
-				list[i], err = rawJSON(proposals[i])
-			}
-			object[key] = list
-		} else {
-			object[key], err = rawJSON(part)
-		}
-		if err != nil {
-			return nil, err
-		}
+// afterPrompt is like s.submit, and does not count the time that the operator took to answer.
+func (s *session) afterPrompt() (context.Context, context.CancelFunc) {
+	if _, hasTimeout := s.ctx.Deadline(); hasTimeout {
+		return context.WithCancel(s.ctx)
 	}
-	return json.Marshal(object)
+	return context.WithTimeout(s.ctx, logTimeout)
 }
 
-func rawJSON(v any) (json.RawMessage, error) {
-	if m, ok := v.(proto.Message); ok && !m.ProtoReflect().IsValid() {
-		return json.RawMessage("null"), nil
+func requestIDFlag(cmd *cobra.Command, id *string, result string) {
+	cmd.Flags().StringVar(id, "request-id", "", "an idempotency key: the same `ID` gives the same "+result)
+}
+
+// repeatWith is voteError for a command that is safe to repeat only with its request ID.
+func (s *session) repeatWith(requestID string, err error) error {
+	err = s.voteError(err)
+	if f := new(failure); errors.As(err, &f) && f.code == exitUnknown {
+		f.hint = "this may still take effect. Repeat the command with " + quoteCommand("--request-id", requestID)
 	}
-	body, err := jsonOf(v)
-	return json.RawMessage(body), err
-}
-
-// reading makes the action of a command that only reads from the member.
-func (a *app) reading(work func(ctx context.Context, c memberClient, args []string) error) runFunc {
-	return func(cmd *cobra.Command, args []string) error {
-		c, err := a.client()
-		if err != nil {
-			return err
-		}
-		return work(cmd.Context(), c, args)
-	}
-}
-
-type runFunc = func(*cobra.Command, []string) error
-
-func hasReason(err error, reason pb.ErrorInfo_Reason) bool {
-	return client.ErrorInfo(err).GetReason() == reason
+	return err
 }

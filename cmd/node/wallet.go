@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -76,9 +77,7 @@ JSON: ReceivingAddress of the API.`,
 	requestIDFlag(cmd, &requestID, "address")
 	s := new(session)
 	return withSession(a, cmd, s, func([]string) error {
-		if requestID == "" {
-			requestID = rand.Text()
-		}
+		requestID = cmp.Or(requestID, rand.Text())
 		address, err := s.member.CreateReceivingAddress(s.submit, &pb.CreateReceivingAddressRequest{
 			ReceivingAddress: &pb.ReceivingAddress{Label: label}, RequestId: requestID,
 		})
@@ -87,19 +86,6 @@ JSON: ReceivingAddress of the API.`,
 		}
 		return a.show(address, func(w io.Writer) { fmt.Fprintln(w, address.Address) })
 	})
-}
-
-func requestIDFlag(cmd *cobra.Command, id *string, result string) {
-	cmd.Flags().StringVar(id, "request-id", "", "an idempotency key: the same `ID` gives the same "+result)
-}
-
-// repeatWith is voteError for a command that is safe to repeat only with its request ID.
-func (s *session) repeatWith(requestID string, err error) error {
-	err = s.voteError(err)
-	if f := new(failure); errors.As(err, &f) && f.code == exitUnknown {
-		f.hint = "this may still take effect. Repeat the command with " + quoteCommand("--request-id", requestID)
-	}
-	return err
 }
 
 func walletAddressesCmd(a *app) *cobra.Command {
@@ -111,7 +97,7 @@ was first paid.
 
 JSON: ListReceivingAddressesResponse of the API.`,
 		Example: "  frostfed wallet addresses",
-		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+		RunE: a.withClient(func(ctx context.Context, c memberClient, _ []string) error {
 			res, err := operator.All(ctx, c.ListReceivingAddresses, &pb.ListReceivingAddressesRequest{})
 			if err != nil {
 				return err
@@ -137,7 +123,7 @@ column PAYMENT shows that payment.
 
 JSON: ListUtxosResponse of the API.`,
 		Example: "  frostfed wallet utxos\n  frostfed wallet utxos --account bonds",
-		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+		RunE: a.withClient(func(ctx context.Context, c memberClient, _ []string) error {
 			res, err := operator.All(ctx, c.ListUtxos, &pb.ListUtxosRequest{Account: account})
 			if err != nil {
 				return err
@@ -169,7 +155,7 @@ In CSV, text that a spreadsheet would run as a formula gets an apostrophe in fro
 
 JSON: ListLedgerEntriesResponse of the API.`,
 		Example: "  frostfed wallet history\n  frostfed wallet history --account treasury --csv > ledger.csv",
-		RunE: a.reading(func(ctx context.Context, c memberClient, _ []string) error {
+		RunE: a.withClient(func(ctx context.Context, c memberClient, _ []string) error {
 			if asCSV && a.json {
 				return usage(errors.New("--csv and --json exclude each other"), "")
 			}
@@ -318,7 +304,7 @@ each member looks up the output in its own Bitcoin node.`,
 	}
 	cmd.Flags().Int32Var(&index, "index", 0, "the `INDEX` of the receiving address, as in the path /0/INDEX")
 	cmd.Flags().BytesHexVar(&key, "key", nil, "the treasury key of the address in `HEX` (default the current key)")
-	_ = cmd.MarkFlagRequired("index") // the flag exists
+	require(cmd, "index")
 	return withVote(a, cmd, "the members have decided", func(s *session, args []string) error {
 		status, err := s.member.GetWalletStatus(s.submit, &pb.GetWalletStatusRequest{})
 		if err != nil {
