@@ -171,7 +171,7 @@ var knownErrors = []struct {
 	{config.ErrInvalid, exitConfig, "correct it, and run 'frostfed admin config check'"},
 	{node.ErrNotFounder, exitError, "send the output of 'frostfed admin card' to the founder who makes the charter"},
 	{node.ErrNoWay, exitNotReady, "ask the first founder, and run 'frostfed found --public-network' or give --seed"},
-	{p2p.ErrNoDHT, exitNotReady, "check the seeds and this machine's network; IPFS nodes need --public-network"},
+	{p2p.ErrNoDHT, exitNotReady, "check this machine's network, and that the seed nodes are running"},
 	{p2p.ErrNoRelay, exitNotReady, "try again, or forward the port and set announce in config.toml"},
 	{node.ErrNoMeeting, exitNotReady, "check that 'frostfed found' still runs there, and the address after the @"},
 	{founding.ErrCode, exitError, "ask for the code again; it has 24 characters, and may end with @ and an address"},

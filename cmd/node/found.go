@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/internal/service"
+	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -181,6 +182,8 @@ func runFounding(cmd *cobra.Command, a *app, flags foundFlags) (err error) {
 		return f.showFounded()
 	case errors.As(err, new(*chain.NotReadyError)), errors.Is(err, chain.ErrUnavailable):
 		return notReady(err, bitcoinNodeHint)
+	case errors.Is(err, p2p.ErrNoDHT) && !f.cfg.PublicNetwork:
+		return notReady(err, "check this machine's network and the seed nodes; an IPFS node needs --public-network")
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return notReady(fmt.Errorf("the founding was not complete after %v", flags.timeout),
 			"start again; --timeout waits longer")
@@ -189,7 +192,7 @@ func runFounding(cmd *cobra.Command, a *app, flags foundFlags) (err error) {
 }
 
 // prepareNode waits for a light client, and sets the birthday if this founder must choose it.
-func (f foundRun) prepareNode(ctx context.Context, terms *frostfed.Terms, choosesBirthday bool) (err error) {
+func (f *foundRun) prepareNode(ctx context.Context, terms *frostfed.Terms, choosesBirthday bool) (err error) {
 	if f.file.Chain.Light() {
 		err = service.AwaitSync(ctx, f.cfg.Chain, func(reason string) {
 			fmt.Fprintf(f.err, "frostfed: waiting for the light client: %s\n", clean(reason))
@@ -212,7 +215,7 @@ func (f *foundRun) choosePublicNetwork(ctx context.Context, lacksWay bool) error
 	return err
 }
 
-func (f foundRun) byCards(ctx context.Context, terms *frostfed.Terms) error {
+func (f *foundRun) byCards(ctx context.Context, terms *frostfed.Terms) error {
 	own, err := renewCard(ctx, f.app, f.cfg.Dir, f.file, f.flags.phrase)
 	if err != nil {
 		return err
@@ -249,7 +252,7 @@ func readCardFile(a *app, path string) (*membership.Card, error) {
 	return card, nil
 }
 
-func (f foundRun) byCharter(ctx context.Context) error {
+func (f *foundRun) byCharter(ctx context.Context) error {
 	charter, err := readCharterFile(f.app, f.flags.charter)
 	if err != nil {
 		return err
@@ -273,7 +276,7 @@ func (f foundRun) byCharter(ctx context.Context) error {
 	return frostfed.Found(ctx, f.cfg, frostfed.ByCharter{Text: text})
 }
 
-func (f foundRun) byCode(ctx context.Context, terms *frostfed.Terms) (err error) {
+func (f *foundRun) byCode(ctx context.Context, terms *frostfed.Terms) (err error) {
 	peering := config.File{Listen: f.file.Listen}
 	if err := peering.CheckPorts(false); err != nil {
 		return err
@@ -312,7 +315,7 @@ func (f foundRun) byCode(ctx context.Context, terms *frostfed.Terms) (err error)
 	return frostfed.Found(ctx, f.cfg, frostfed.ByCode{Code: code, Confirm: f.confirm, Arrived: arrived})
 }
 
-func (f foundRun) showCode(code string) {
+func (f *foundRun) showCode(code string) {
 	_ = f.show(foundEvent{Event: "code", Code: code}, func(w io.Writer) { // without the code, the founding times out
 		fmt.Fprintf(w, "Code: %s\nThe other founders run 'frostfed found' and enter this code.\n", code)
 	})
@@ -327,7 +330,7 @@ func (f foundRun) showCode(code string) {
 	}
 }
 
-func (f foundRun) confirm(ctx context.Context, s frostfed.Summary) (bool, error) {
+func (f *foundRun) confirm(ctx context.Context, s frostfed.Summary) (bool, error) {
 	if err := service.CheckNetwork(f.file, s.Network); err != nil {
 		return false, err
 	}
@@ -335,7 +338,7 @@ func (f foundRun) confirm(ctx context.Context, s frostfed.Summary) (bool, error)
 }
 
 // compare shows what is about to be founded, and asks whether all founders see the same.
-func (f foundRun) compare(ctx context.Context, view charterView, check, subject string) (bool, error) {
+func (f *foundRun) compare(ctx context.Context, view charterView, check, subject string) (bool, error) {
 	err := f.show(foundEvent{Event: "compare", Check: check, Charter: &view}, func(w io.Writer) {
 		fmt.Fprintln(w)
 		fields(w, append(view.rows(), [2]string{"check", check}))
@@ -356,7 +359,7 @@ func (f foundRun) compare(ctx context.Context, view charterView, check, subject 
 	return same, err
 }
 
-func (f foundRun) showFounded() error {
+func (f *foundRun) showFounded() error {
 	charter, err := node.Dir(f.cfg.Dir).Charter()
 	if err != nil {
 		return err

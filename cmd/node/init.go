@@ -126,7 +126,7 @@ func initMember(cmd *cobra.Command, a *app, f initFlags) error {
 		fields(w, [][2]string{
 			{"member", f.name + " on " + f.network},
 			{"folder", dir},
-			{"reached at", cmp.Or(strings.Join(parsed.Addrs, " "), "no fixed address")},
+			{"addresses", describeAddresses(parsed)},
 			{"Bitcoin node", describeLogin(file.Chain)},
 		})
 		fmt.Fprintf(w, "\nNext, one of:\n")
@@ -160,6 +160,15 @@ func (f initFlags) file(home string) config.File {
 	}
 	file.Chain = c
 	return file
+}
+
+// describeAddresses lists the addresses on a card, and warns if the internet probably cannot reach any of them.
+func describeAddresses(card *membership.Card) string {
+	addresses := strings.Join(card.Addrs, " ")
+	if addresses != "" && node.AllBehindRouters(card) {
+		return addresses + " (probably not reachable from the internet; see docs/run/network.md)"
+	}
+	return cmp.Or(addresses, "no fixed address")
 }
 
 // describeLogin describes which Bitcoin node a member uses, and how the member authenticates to it.

@@ -14,6 +14,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/config"
+	"github.com/frostfed/frostfed/p2p"
 )
 
 // ipfsSeed starts a server of the public DHT on this machine, and returns its address.
@@ -51,6 +52,9 @@ func TestFoundersMeetThroughAnIPFSNodeOnlyWithConsent(t *testing.T) {
 	bob, bobPhrase := initWithSeed(t, "bob", seed)
 	start := []string{"found", "--name", "home", "--members", "2", "--no-bitcoin", "--yes", alicePhrase}
 	execute(t, alice, "yes\n", start...).want(t, exitNotReady, "serves only the public IPFS DHT", "--public-network")
+	if _, _, hint := new(app).explain(p2p.ErrNoDHT); strings.Contains(hint, "--public-network") {
+		t.Errorf("the hint for an operator who has consented = %q, want no request for consent", hint)
+	}
 
 	output, stdout := io.Pipe()
 	exit := make(chan int, 1)

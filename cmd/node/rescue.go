@@ -54,8 +54,13 @@ func (r *rescuer) command(cmd *cobra.Command, run func(ctx context.Context, args
 
 // withBackup adds the flags of a subcommand that needs the operator's secrets.
 func (r *rescuer) withBackup(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&r.backupFile, "backup", "", "your own backup `FILE`")
+	r.addBackupFlags(cmd, "your own backup `FILE`")
 	require(cmd, "backup")
+}
+
+// addBackupFlags adds all flags that openBackup reads.
+func (r *rescuer) addBackupFlags(cmd *cobra.Command, usage string) {
+	cmd.Flags().StringVar(&r.backupFile, "backup", "", usage)
 	cmd.Flags().BoolVar(&r.seedOnly, "seed-only", false,
 		"ignore the recovery file inside the backup, if that file is the wrong one")
 	r.phrase.add(cmd)

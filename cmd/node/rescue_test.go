@@ -232,4 +232,6 @@ func TestForgedRecoveryFileIsNoticedAndCannotLockABackup(t *testing.T) {
 	w.run("", "descriptors --own @own.json").want(t, exitError, "lacks addresses")
 	w.run("n\n", "sign @plans --backup @alice").want(t, exitError, "lacks addresses")
 	w.run("n\n", "sign @plans --backup @alice --seed-only").want(t, exitError, "not confirmed")
+	w.run("", "bond descriptors --backup @alice").want(t, exitError, "lacks addresses")
+	w.run("", "bond descriptors --backup @alice --seed-only").want(t, exitError, "covered by 'frostfed rescue plan'")
 }

@@ -60,8 +60,7 @@ ago. To include the outputs of such a node, its operator passes the node's backu
   bitcoin-cli -rpcclienttimeout=0 -stdin scantxoutset start < bond-descriptors.json > bond-scan.json`,
 	}
 	cardsFlag(cmd, &cards)
-	cmd.Flags().StringVar(&r.backupFile, "backup", "", "your own backup `FILE`, to cover your own deposits and refunds")
-	r.phrase.add(cmd)
+	r.addBackupFlags(cmd, "your own backup `FILE`, to cover your own deposits and refunds")
 	return r.command(cmd, func(ctx context.Context, _ []string) error {
 		federation, err := r.federation()
 		if err != nil {
