@@ -139,7 +139,7 @@ func checkProposeRight(t *testing.T, c *frostfedtest.Cluster, shop, other *clien
 			_, err := c.Member("member2").Client().VoteProposal(ctx, vote)
 			return err
 		})
-		c.Mine(1) // member1 has sent all that it wants to send
+		c.Mine(1) // by now member1 has sent any vote of its own
 		withdraw := &pb.WithdrawProposalRequest{Name: p.Name}
 		refused(other.WithdrawProposal(ctx, withdraw))
 		p, err = shop.WithdrawProposal(ctx, withdraw)

@@ -151,7 +151,8 @@ JSON: an empty object.`,
 			}
 			defer clear(after)
 			if bytes.Equal(before, after) {
-				return hinted(errors.New("the new passphrase is the same as the old passphrase"), "choose another")
+				return hinted(errors.New("the new passphrase is the same as the old passphrase"),
+					"choose another passphrase")
 			}
 			if err := node.Dir(dir).ChangePassphrase(before, after, workFactor); err != nil {
 				return err

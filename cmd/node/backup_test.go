@@ -96,7 +96,7 @@ func TestBackupOpensItsSharesAfterEveryDataFolderIsGone(t *testing.T) {
 	s.run(cfg.Dir, "check").want(t, exitError, "truncated", "hint: use another copy")
 }
 
-// The backup never goes stale. For the same reason, a rotation does not heal the theft of a backup.
+// The backup never goes stale. For the same reason, a rotation does not help after the theft of a backup.
 func TestFirstBackupOpensTheSharesOfLaterCommitteesAndOfRetiredKeys(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
@@ -158,7 +158,7 @@ func TestKeyIsNotUsedBeforeTheRecoveryFileHoldsIt(t *testing.T) {
 		other <- err
 	}()
 	if _, err := c.Member("member1").Key(ctx, "unsaved"); !errors.Is(err, frostfed.ErrDisk) {
-		t.Errorf("making a key that the recovery file cannot take = %v, want %v", err, frostfed.ErrDisk)
+		t.Errorf("making a key that cannot be written to the recovery file = %v, want %v", err, frostfed.ErrDisk)
 	}
 	cancel()
 	if err := <-other; err == nil {
@@ -181,14 +181,14 @@ func TestDoctorFailsWhileTheRecoveryCopyIsStaleOrUnset(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	t.Log("a member whose second place fails keeps working")
+	t.Log("a member that cannot write its recovery copy keeps working")
 	awaitOutput(t, one, "^problem +recovery copy: .* is stale", "doctor").want(t, exitError)
 	awaitOutput(t, one, "^recovery file .*STALE: .*no such file", "status")
 	awaitOutput(t, two, "^warning +recovery copy: no second place", "doctor")
 	c.Fund(1_000_000)
 	awaitOutput(t, two, "^problem +recovery copy: no second place", "doctor").want(t, exitError, "set recovery_copy")
 
-	t.Log("the copy follows when the place works")
+	t.Log("the copy is updated once its folder exists")
 	if err := os.Mkdir(drive, 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -53,7 +53,7 @@ func awaitStop(ctx context.Context, a *app) error {
 			return nil
 		}
 	}
-	return &failure{exitUnknown, errors.New("the daemon was asked to stop, and still answers"), "read its log"}
+	return &failure{exitUnknown, errors.New("the daemon was asked to stop, and still answers"), "read the daemon's log"}
 }
 
 func reloadCmd(a *app) *cobra.Command {

@@ -66,8 +66,8 @@ With --keep, the demo ends before the members vanish.`,
 			if miners < 1 || miners > demo.MaxMiners {
 				return usage(fmt.Errorf("--miners is %d", miners), "give 1 to %d", demo.MaxMiners)
 			}
-			story := func(ctx context.Context, o demo.Options) error { return demo.Pool(ctx, o, miners) }
-			return runDemo(cmd.Context(), a, story, keep)
+			scenario := func(ctx context.Context, o demo.Options) error { return demo.Pool(ctx, o, miners) }
+			return runDemo(cmd.Context(), a, scenario, keep)
 		},
 	}
 	cmd.Flags().IntVar(&miners, "miners", 1000, "number of miners")
@@ -122,22 +122,22 @@ All numbers are counted during the run. The demo needs no root and no internet.`
 }
 
 // runDemo runs a demo and prints its events. It ignores FROSTFED_DIR, because that folder holds a real member.
-func runDemo(ctx context.Context, a *app, story func(context.Context, demo.Options) error, keep bool) (err error) {
+func runDemo(ctx context.Context, a *app, scenario func(context.Context, demo.Options) error, keep bool) (err error) {
 	options := demo.Options{Keep: keep, Report: func(e demo.Event) {
-		_ = a.show(e, func(w io.Writer) { printStory(w, e) }) // a reader that has gone does not stop the members
+		_ = a.show(e, func(w io.Writer) { printDemoEvent(w, e) }) // a reader that has gone does not stop the members
 	}}
 	if a.folder != "" {
 		if options.Dir, err = filepath.Abs(a.folder); err != nil {
 			return err
 		}
 	}
-	if err = story(ctx, options); errors.Is(err, demo.ErrDirInUse) {
+	if err = scenario(ctx, options); errors.Is(err, demo.ErrDirInUse) {
 		return usage(err, "give a new folder with --dir, or leave --dir out")
 	}
 	return err
 }
 
-func printStory(w io.Writer, e demo.Event) {
+func printDemoEvent(w io.Writer, e demo.Event) {
 	switch e.Kind {
 	case demo.KindStep:
 		fmt.Fprintf(w, "%4.1fs  %s\n", e.Time, e.Text)

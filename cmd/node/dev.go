@@ -70,7 +70,8 @@ JSON: federation, peers (peer, addresses, answers, address, agent, error).`,
 				return withCode{err, exitUsage}
 			}
 			if len(file.Seeds) == 0 {
-				return usage(errors.New("no seed is known"), "give --seed with an address that 'frostfed relay' prints")
+				return usage(errors.New("no seed node is known"),
+					"give --seed with an address that 'frostfed relay' prints")
 			}
 			if timeout <= 0 {
 				return usage(fmt.Errorf("--timeout %v is not positive", timeout), "give a time such as 30s")
@@ -81,7 +82,7 @@ JSON: federation, peers (peer, addresses, answers, address, agent, error).`,
 			found, err := node.Find(ctx, [32]byte(id), network)
 			switch {
 			case errors.Is(err, node.ErrNoSeed):
-				return notReady(err, "try other seeds; every running member is one")
+				return notReady(err, "try other seed nodes; every running member can serve as a seed node")
 			case err != nil:
 				return err
 			case len(found) == 0:

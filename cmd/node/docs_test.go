@@ -33,7 +33,7 @@ func TestReference(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, want) {
-		t.Errorf("docs/run/cli.md is not what the commands say; run: go test ./cmd/node -run TestReference -update")
+		t.Errorf("docs/run/cli.md differs from the help; run: go test ./cmd/node -run TestReference -update")
 	}
 }
 
@@ -52,13 +52,12 @@ Generated from the program by ` + "`go test ./cmd/node -run TestReference -updat
 | 4 | refused by this member's policy, or by the other members |
 | 5 | halted: the daemon stopped for safety; a person must act before it starts again |
 | 6 | the daemon cannot start until a person corrects its configuration or its files |
-| 7 | outcome unknown: the command may have taken effect, or still may; repeating it is safe |
+| 7 | outcome unknown: the command may have taken effect, or still may; the hint says how to continue |
 
 Results go to standard output, errors and hints to standard error. With ` + "`--json`" + ` a
-command prints one object, or one per event. Objects named "of the API" are those of
-` + "`api/proto`" + `, as its server answers them in JSON: names in
-lowerCamelCase, amounts in satoshi, 64-bit numbers as strings, zeros and empty lists
-spelled out.
+command prints its result as one line of JSON, or one line for each event. An object "of
+the API" is the message of that name in ` + "`api/proto`" + `. Its field names are in lowerCamelCase,
+amounts are in satoshi, 64-bit numbers are strings, and zeros and empty lists are included.
 `)
 	root := (&app{env: func(string) string { return "" }}).root()
 	walk(root, func(c *cobra.Command) { describe(&b, c) })
@@ -110,13 +109,13 @@ func describe(b *bytes.Buffer, c *cobra.Command) {
 	})
 }
 
-// unindent takes away the two spaces that help texts begin lines with.
+// unindent removes the two spaces with which each line of an example begins.
 func unindent(s string) string {
 	return string(bytes.TrimPrefix(bytes.ReplaceAll([]byte(s), []byte("\n  "), []byte("\n")), []byte("  ")))
 }
 
-// Commands in consoles and texts, in hints of the program and its page, and in the unit file; and that of the compose
-// file, which founds its members.
+// named matches the commands in docs, in hints of the program and its page, and in the unit files. founded matches the
+// command with which the compose file founds its federation.
 var (
 	named = regexp.MustCompile("(?m)`frostfed ([^`|<>#;&\\n]+)[^`\\n]*`|" +
 		"(?:'|^ExecStart=/usr/bin/|^ExecReload=/usr/bin/|^ *[a-z,]*\\$ (?:sudo )?(?:\\./)?|^  )" +
@@ -124,7 +123,7 @@ var (
 	founded = regexp.MustCompile(`(?m)^    command: >-\n((?:      .*\n)+)`)
 )
 
-// TestNamedCommands sees that the program has the commands and flags that docs, hints and packages name.
+// TestNamedCommands checks that the program has the commands and flags that docs, hints and packages name.
 func TestNamedCommands(t *testing.T) {
 	root := (&app{env: func(string) string { return "" }}).root()
 	root.InitDefaultCompletionCmd()
@@ -147,7 +146,7 @@ func TestNamedCommands(t *testing.T) {
 	}
 	for _, bad := range []string{"nothing", "pool nothing", "status --nothing"} {
 		if fits(bad) == nil {
-			t.Errorf("frostfed %s fits", bad)
+			t.Errorf("frostfed %s is accepted, want an error", bad)
 		}
 	}
 	count := 0
@@ -172,7 +171,7 @@ func TestNamedCommands(t *testing.T) {
 		if filepath.Base(path) == "compose.yaml" {
 			lines = founded.FindAllStringSubmatch(whole, -1)
 			if len(lines) != 1 {
-				t.Errorf("%s has %d commands of several lines", path, len(lines))
+				t.Errorf("%s has %d commands of several lines, want 1", path, len(lines))
 			}
 		}
 		for _, line := range lines {
@@ -187,6 +186,6 @@ func TestNamedCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	if count < 100 {
-		t.Errorf("only %d commands were found", count)
+		t.Errorf("found %d commands, want at least 100", count)
 	}
 }

@@ -33,7 +33,7 @@ const (
 	exitError    = 1
 	exitUsage    = 2 // the command line is not understood
 	exitNotReady = 3 // the same command may succeed later
-	exitRefused  = 4 // this member's policy or the other members have said no
+	exitRefused  = 4 // this member's policy or the other members have refused
 	exitHalted   = 5 // the daemon has stopped for safety, and a person must act before it starts again
 	exitConfig   = 6 // the daemon cannot start until a person corrects its configuration or its files
 	exitUnknown  = 7 // the command may have taken effect, or still may
@@ -155,7 +155,7 @@ var knownErrors = []struct {
 	{frostfed.ErrFederated, exitError, "make another member with 'frostfed init --dir NEW'"},
 	{frostfed.ErrDatabaseLost, exitConfig, "see docs/run/recover.md before you run 'frostfed run --restored'"},
 	{frostfed.ErrPassphrase, exitError, "check the passphrase; the seed cannot be used without it"},
-	{frostfed.ErrLocked, exitError, "if it is this member's daemon, 'frostfed admin stop' ends it"},
+	{frostfed.ErrLocked, exitError, "if that process is this member's daemon, 'frostfed admin stop' ends it"},
 	{frostfed.ErrBirthday, exitError, "check that the Bitcoin nodes of all founders have synced to the same chain"},
 	{frostfed.ErrModules, exitConfig, "run the same program and version as the other members"},
 	{backup.ErrPassphrase, exitError, "give the passphrase that the member had when the backup was made"},
@@ -190,7 +190,7 @@ func (a *app) explainCall(err *connect.Error) (code int, text, next string) {
 		return code, err.Message(), next
 	}
 	if dir, bad := a.dir(); bad == nil && (errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)) {
-		next = fmt.Sprintf("start it with '%s'; it answers once it has opened its seed", a.next("run"))
+		next = fmt.Sprintf("start it with '%s'; it answers once it has decrypted its seed", a.next("run"))
 		if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 			next = "that folder does not exist: name your member's folder with --dir, or run 'frostfed init'"
 		}

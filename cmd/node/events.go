@@ -30,7 +30,7 @@ JSON: one Event of the API on each line.`,
 			for events.Receive() {
 				e := events.Msg()
 				err := a.show(e, func(w io.Writer) {
-					fmt.Fprintf(w, "%s  %-22s %s\n", when(e.EventTime), word(e.Type, "TYPE_"), clean(e.Description))
+					fmt.Fprintf(w, "%s  %-22s %s\n", when(e.EventTime), enumText(e.Type, "TYPE_"), clean(e.Description))
 				})
 				if err != nil {
 					return err

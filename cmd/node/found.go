@@ -52,8 +52,8 @@ With a founding code, up to 32 founders can do this together during a phone or v
 One founder passes --name and --members, and reads out the code that the command prints.
 The other founders run 'frostfed found' and enter that code. Every founder then sees the
 federation's terms and an eight-digit check number. Compare the number by voice or in a
-chat that you trust, and answer yes if it matches. If any founder answers no, nothing is
-written.
+chat that you trust, and answer yes if it matches. If any founder answers no, no charter
+is written.
 
 Keep the code secret. It may end with a network address, as in RM3G-...-MHKE@192.0.2.1,
 which you can replace by any host name or address of the same machine. Scripts pass the
@@ -76,7 +76,7 @@ cannot be changed later.
 
 JSON, one object for each event: event (code, compare, founded), code, check, charter.`,
 		Example: `  frostfed found --name treasury --members 5    # prints a code
-  frostfed found                                # the others: asks for the code
+  frostfed found                                # each other founder; asks for the code
   frostfed found --name pool --members 5 --pool --bonds 0.1btc
   frostfed found --name treasury --cards *.card
   frostfed found --charter charter.toml`,
@@ -100,7 +100,7 @@ JSON, one object for each event: event (code, compare, founded), code, check, ch
 	f.terms.add(cmd)
 	flags.StringArrayVar(&f.seeds, "seed", nil, "multiaddr of a node that all founders can reach (repeatable)")
 	addPublicNetworkFlag(cmd)
-	flags.BoolVar(&f.yes, "yes", false, "do not ask whether all founders see the same")
+	flags.BoolVar(&f.yes, "yes", false, "do not ask whether all founders see the same check number or ID")
 	flags.DurationVar(&f.timeout, "timeout", time.Hour, "how long to wait for the other founders")
 	f.phrase.add(cmd)
 	cmd.MarkFlagsMutuallyExclusive("members", "cards", "charter")
@@ -207,10 +207,10 @@ func (f *foundRun) prepareNode(ctx context.Context, terms *frostfed.Terms, choos
 	return nil
 }
 
-// choosePublicNetwork decides whether this member uses the public network. lacksWay is true if the founders may have no
-// other way to reach each other.
-func (f *foundRun) choosePublicNetwork(ctx context.Context, lacksWay bool) error {
-	err := f.choice.settle(ctx, &f.file, lacksWay)
+// choosePublicNetwork decides whether this member uses the public network. isBehindNAT is true if the founders
+// may be unable to reach each other without it.
+func (f *foundRun) choosePublicNetwork(ctx context.Context, isBehindNAT bool) error {
+	err := f.choice.choose(ctx, &f.file, isBehindNAT)
 	f.cfg.PublicNetwork = f.file.PublicNetwork == config.Yes
 	return err
 }
@@ -221,19 +221,19 @@ func (f *foundRun) byCards(ctx context.Context, terms *frostfed.Terms) error {
 		return err
 	}
 	cards := []frostfed.Card{frostfed.Card(own.String())}
-	lacksWay := node.AllBehindRouters(own)
+	isBehindNAT := node.AllBehindRouters(own)
 	var problems []error
 	for _, path := range f.flags.cards {
 		card, err := readCardFile(f.app, path)
 		if problems = append(problems, err); err == nil && card.NodeID() != own.NodeID() {
 			cards = append(cards, frostfed.Card(card.String()))
-			lacksWay = lacksWay && node.AllBehindRouters(card)
+			isBehindNAT = isBehindNAT && node.AllBehindRouters(card)
 		}
 	}
 	if err := hint.Join(problems...); err != nil {
 		return err
 	}
-	if err := f.choosePublicNetwork(ctx, lacksWay); err != nil {
+	if err := f.choosePublicNetwork(ctx, isBehindNAT); err != nil {
 		return err
 	}
 	how := frostfed.ByCards{Name: f.flags.name, Network: f.file.Network, Cards: cards, Bitcoin: terms}

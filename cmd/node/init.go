@@ -62,7 +62,7 @@ JSON: dir, config, name, network, card.`,
 	flags.Uint16Var(&f.port, "port", config.DefaultPort, "TCP port on which other members reach this member")
 	flags.StringArrayVar(&f.listen, "listen", nil, "multiaddr to listen on, in place of --port (repeatable)")
 	flags.StringArrayVar(&f.announce, "announce", nil,
-		"multiaddr at which others reach this member, if that is no address of this machine (repeatable)")
+		"multiaddr at which peers reach this member, if this machine does not have that address (repeatable)")
 	flags.StringArrayVar(&f.seeds, "seed", nil, "multiaddr of a relay or a member, ending in /p2p/ID (repeatable)")
 	addPublicNetworkFlag(cmd)
 	flags.BoolVar(&f.lan, "lan", false, "all members are in one private network")
@@ -129,7 +129,7 @@ func initMember(cmd *cobra.Command, a *app, f initFlags) error {
 			{"addresses", describeAddresses(parsed)},
 			{"Bitcoin node", describeLogin(file.Chain)},
 		})
-		fmt.Fprintf(w, "\nNext, one of:\n")
+		fmt.Fprintf(w, "\nNext, run one of these commands:\n")
 		fmt.Fprintf(w, "  %s --name NAME --members N   (start a founding)\n", a.next("found"))
 		fmt.Fprintf(w, "  %s   (enter the code of a founding)\n", a.next("found"))
 		fmt.Fprintf(w, "  %s   (join a federation that exists)\n", a.next("join"))
@@ -184,8 +184,8 @@ func describeLogin(c config.Chain) string {
 	return redact.URL(c.URL) + ", without a login; to hold bitcoin, set chain.cookie_file in " + config.Name
 }
 
-func addNetworkFlag(cmd *cobra.Command, network *string, standard string) {
-	cmd.Flags().StringVar(network, "network", standard, "Bitcoin network: mainnet, testnet4, signet or regtest")
+func addNetworkFlag(cmd *cobra.Command, network *string, fallback string) {
+	cmd.Flags().StringVar(network, "network", fallback, "Bitcoin network: mainnet, testnet4, signet or regtest")
 	complete := cobra.FixedCompletions(membership.Networks, cobra.ShellCompDirectiveNoFileComp)
 	_ = cmd.RegisterFlagCompletionFunc("network", complete) // the flag exists, and has no completion yet
 }

@@ -30,8 +30,9 @@ INVITATION is the line that 'frostfed member invite' prints, or a file that cont
 line. Without the argument, the command prompts for it. Get the invitation from an
 operator whom you trust, over an authenticated channel.
 
-If no member has a public address and you have no seed nodes, the command asks once whether
-to use the public IPFS network. Scripts answer with --public-network.
+If no member has a public address, and config.toml offers no other way to find the members,
+the command asks once whether to use the public IPFS network. It asks only at a terminal;
+scripts answer with --public-network.
 
 Afterwards start 'frostfed run'. This node becomes a member after enough members have run
 'frostfed member admit' with its card.
@@ -56,7 +57,7 @@ JSON: charter, members, card, fingerprint.`,
 				return err
 			}
 			choice := publicNetworkChoice{a, dir, flaggedConsent(cmd)}
-			if err := choice.settle(cmd.Context(), &file, node.AllBehindRouters(invitation.Members...)); err != nil {
+			if err := choice.choose(cmd.Context(), &file, node.AllBehindRouters(invitation.Members...)); err != nil {
 				return err
 			}
 			for _, member := range invitation.Members {

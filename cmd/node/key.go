@@ -54,7 +54,7 @@ be online while the key is generated.`,
 			if err != nil || key.State == pb.Key_STATE_USABLE {
 				return "", err
 			}
-			return "the members are " + word(key.State, "STATE_") + " the key, which needs all of them", nil
+			return "the members are " + enumText(key.State, "STATE_") + " the key, which needs all of them", nil
 		})
 	})
 }
@@ -77,7 +77,7 @@ JSON: ListKeysResponse of the API.`,
 			var rows [][]string
 			for _, k := range res.Keys {
 				rows = append(rows, []string{
-					idOf(k.Name), word(k.Kind, "KIND_"), word(k.Suite, "SUITE_"), word(k.State, "STATE_"),
+					idOf(k.Name), enumText(k.Kind, "KIND_"), enumText(k.Suite, "SUITE_"), enumText(k.State, "STATE_"),
 					hex.EncodeToString(k.PublicKey),
 				})
 			}
@@ -123,8 +123,8 @@ JSON: key and addresses (Key and ListAddressesResponse of the API).`,
 
 func printKey(w io.Writer, key *pb.Key, addresses []*pb.Address) {
 	rows := [][2]string{
-		{"name", idOf(key.Name)}, {"kind", word(key.Kind, "KIND_")}, {"suite", word(key.Suite, "SUITE_")},
-		{"state", word(key.State, "STATE_")}, {"public key", hex.EncodeToString(key.PublicKey)},
+		{"name", idOf(key.Name)}, {"kind", enumText(key.Kind, "KIND_")}, {"suite", enumText(key.Suite, "SUITE_")},
+		{"state", enumText(key.State, "STATE_")}, {"public key", hex.EncodeToString(key.PublicKey)},
 		{"first committee", unlessZero(key.FirstCommittee, count)}, {"descriptor", key.OutputDescriptor},
 	}
 	for _, address := range addresses {
@@ -143,7 +143,7 @@ func keyRotateCmd(a *app) *cobra.Command {
 		Use:   "rotate",
 		Short: "Vote to give all members new shares",
 		Long: `Vote to refresh the members' shares of all keys. New shares cannot be combined with old
-shares. Public keys and addresses stay the same. A refresh does not help if a member's
+shares. All public keys and addresses stay valid. A refresh does not help if a member's
 secret seed was stolen, because the seed also decrypts the new shares; replace that member
 instead. If you run the command after the rotation was approved, it proposes another
 rotation.`,

@@ -74,9 +74,9 @@ func similarNewcomers(p *pb.Proposal, open []*pb.Proposal) (warnings []string) {
 	return warnings
 }
 
-// looksAlike reports whether two ASCII texts differ only in case, spaces, punctuation, or letters like digits.
+// looksAlike reports whether two ASCII texts differ only in case, spaces, punctuation, or digit-like letters.
 func looksAlike(a, b string) bool {
-	fold := func(r rune) rune {
+	normalize := func(r rune) rune {
 		switch r = unicode.ToLower(r); {
 		case r == 'o':
 			return '0'
@@ -87,5 +87,5 @@ func looksAlike(a, b string) bool {
 		}
 		return -1
 	}
-	return strings.Map(fold, a) == strings.Map(fold, b)
+	return strings.Map(normalize, a) == strings.Map(normalize, b)
 }

@@ -4,7 +4,7 @@
 //
 //   - Results go to standard output, and everything else to standard error.
 //   - An error is followed by a hint that says what to do next. Exit codes are stable.
-//   - With --json, a command prints one object, or one object for each event.
+//   - With --json, a command prints one line of JSON, or one line for each event.
 //   - Secrets are read from files, descriptors or the terminal, never from arguments or the environment.
 //   - Text that a peer has chosen is stripped of control characters.
 package main

@@ -44,7 +44,7 @@ func TestScripts(t *testing.T) {
 // loggedWithHint matches the last error of a daemon, which is a line of its log.
 var loggedWithHint = regexp.MustCompile(`"msg":"exiting","err":.*"hint":"[^"]`)
 
-// fails CODE COMMAND... wants this very exit code, nothing on standard output, and
+// fails CODE COMMAND... wants exactly this exit code, nothing on standard output, and
 // an error with a hint on standard error.
 func fails(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
@@ -59,12 +59,12 @@ func fails(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("exit code %s, want %s", code, args[0])
 	}
 	if out := ts.ReadFile("stdout"); out != "" {
-		ts.Fatalf("an error left output: %q", out)
+		ts.Fatalf("standard output after an error = %q, want nothing", out)
 	}
 	text := ts.ReadFile("stderr")
 	printed := strings.Contains(text, "frostfed: error: ") && strings.Contains(text, "\nfrostfed: hint: ")
 	if !printed && !loggedWithHint.MatchString(text) {
-		ts.Fatalf("no error with a hint: %q", text)
+		ts.Fatalf("standard error = %q, want an error with a hint", text)
 	}
 }
 
@@ -125,17 +125,17 @@ func TestEveryCommandHasHelpAndAnExample(t *testing.T) {
 	a := &app{env: os.Getenv}
 	walk(a.root(), func(c *cobra.Command) {
 		if c.Short == "" || strings.HasSuffix(c.Short, ".") {
-			t.Errorf("%s: short description %q", c.CommandPath(), c.Short)
+			t.Errorf("%s: the short description is %q, want a text without a full stop", c.CommandPath(), c.Short)
 		}
 		if c.HasSubCommands() {
 			return
 		}
 		if c.Long == "" || !strings.Contains(c.Example, c.CommandPath()) {
-			t.Errorf("%s: a description and an example are missing", c.CommandPath())
+			t.Errorf("%s: the description or the example is missing", c.CommandPath())
 		}
 		for _, line := range strings.Split(c.Long+"\n"+c.Example, "\n") {
 			if len(line) > 120 {
-				t.Errorf("%s: line of %d characters: %s", c.CommandPath(), len(line), line)
+				t.Errorf("%s: line of %d characters, want at most 120: %s", c.CommandPath(), len(line), line)
 			}
 		}
 	})

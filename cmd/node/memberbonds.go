@@ -26,8 +26,7 @@ with the card in the file CARD must pay. Pay the amount in a single output. The 
 turns the deposit into a bond, which is the member's collateral. If the deposit never
 becomes a bond, you can reclaim it with 'frostfed member exit'.
 
-A founder's deposit address exists only after all founders have been online at the same
-time.
+A founder's deposit address exists only after the founders have generated their first key.
 
 JSON: DepositAddress of the API.`,
 		Example: "  frostfed member deposit",
@@ -103,7 +102,7 @@ func viewBonds(ctx context.Context, c memberClient) (v bondsView, err error) {
 	return v, err
 }
 
-// shownTransitions is how many transitions people see.
+// shownTransitions is the number of transitions that are printed without --json.
 const shownTransitions = 10
 
 func (v bondsView) print(w io.Writer) {
@@ -124,8 +123,8 @@ func (v bondsView) print(w io.Writer) {
 	var rows [][]string
 	for _, b := range v.bonds.Bonds {
 		rows = append(rows, []string{
-			b.Member.GetDisplayName(), word(b.Stage, "STAGE_"), unlessZero(b.ValueSat, btc), unlessZero(b.FineSat, btc),
-			unlessZero(b.ExitHeight, count[int32]), b.Outpoint,
+			b.Member.GetDisplayName(), enumText(b.Stage, "STAGE_"), unlessZero(b.ValueSat, btc),
+			unlessZero(b.FineSat, btc), unlessZero(b.ExitHeight, count[int32]), b.Outpoint,
 		})
 	}
 	tableBelow(w, "MEMBER STAGE BTC FINE EXIT-FROM OUTPOINT", rows)

@@ -43,7 +43,8 @@ first.
 
 The command needs the data folder, the passphrase and a Bitcoin full node. Without --send
 it only prints the signed transactions. If the fee was too low, repeat the command with a
-higher --fee-rate. With --send, exit code 3 means that an output is still time-locked.
+higher --fee-rate. Exit code 3 means that the Bitcoin node is not ready, or, with --send,
+that an output is still time-locked.
 
 JSON: exits (outpoint, amountSat, validFromHeight, state, error, txid, tx). A state
 is ready, sent, locked, rejected or dust.`,
@@ -73,7 +74,7 @@ is ready, sent, locked, rejected or dust.`,
 	flags.StringVar(&f.to, "to", "", "address of your own wallet")
 	flags.Float64Var(&f.feeRate, "fee-rate", 0, "fee rate in sat/vB (default the Bitcoin node's estimate)")
 	flags.BoolVar(&f.send, "send", false, "broadcast the transactions that are valid already")
-	flags.StringArrayVar(&f.outputs, "output", nil, "`TXID:INDEX` of a deposit or a refund that is not found otherwise")
+	flags.StringArrayVar(&f.outputs, "output", nil, "`TXID:INDEX` of a further deposit or refund to spend (repeatable)")
 	flags.StringVar(&f.claims, "claims", "", "`FILE` exit.claims from another member; it need not be trusted")
 	require(cmd, "to")
 	f.phrase.add(cmd)

@@ -83,9 +83,9 @@ JSON: ListMembersResponse of the API.`,
 }
 
 func memberRow(m *pb.Member) []string {
-	role, reached := word(m.Role, "ROLE_"), word(m.Reachability, "REACHABILITY_")
+	role, reached := enumText(m.Role, "ROLE_"), enumText(m.Reachability, "REACHABILITY_")
 	for _, cause := range m.Causes {
-		role += ", " + word(cause, "CAUSE_")
+		role += ", " + enumText(cause, "CAUSE_")
 	}
 	if m.Replaces != nil {
 		role += ", replaces " + m.Replaces.DisplayName
@@ -109,7 +109,7 @@ func memberRow(m *pb.Member) []string {
 func memberInviteCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "invite",
-		Short: "Print an invitation code for a newcomer",
+		Short: "Print an invitation for a newcomer",
 		Long: `Print the invitation that a new member passes to 'frostfed join'. The invitation contains
 no secret and grants no rights. The new member relies on it to identify the federation, so
 send it over an authenticated channel. The new member replies with its card, and the
@@ -160,7 +160,7 @@ has received its shares. All of the federation's addresses and public keys stay 
   frostfed member admit frank.card --replace dave --wait
   frostfed member admit frank.card --deposit 9f3c...e1:0`,
 	}
-	cmd.Flags().StringVar(&deposit, "deposit", "", "with bonds: the `TXID:VOUT` of the deposit that the newcomer paid")
+	cmd.Flags().StringVar(&deposit, "deposit", "", "with bonds: the `TXID:INDEX` of the deposit that the newcomer paid")
 	cmd.Flags().StringVar(&replace, "replace", "", "the `MEMBER` that leaves when the newcomer enters")
 	return withVote(a, cmd, "the newcomer is a member", func(s *session, args []string) error {
 		card, err := cardArgument(a, args[0])
@@ -214,11 +214,11 @@ func memberRemoveCmd(a *app) *cobra.Command {
 	return withVote(a, &cobra.Command{
 		Use:   "remove MEMBER",
 		Short: "Vote to remove a member",
-		Long: `Vote to remove a member or an applicant, given by its name or its peer ID. The remaining
-members get new shares of all keys, and the threshold is recomputed from their number. An
-approved removal cannot be undone.`,
+		Long: `Vote to remove a member or an applicant, given by its name or its peer ID. When a member
+is removed, the remaining members get new shares of all keys, and the threshold is
+recomputed from their number. An approved removal cannot be undone.`,
 		Example: "  frostfed member remove dave --wait",
-	}, "the member has gone", func(s *session, args []string) error {
+	}, "the member has departed", func(s *session, args []string) error {
 		m, err := findMember(s.submit, s.member, args[0])
 		if err != nil {
 			return err
@@ -230,12 +230,12 @@ approved removal cannot be undone.`,
 				return err
 			}
 		}
-		return s.showEffect(p, m.DisplayName+" has gone.", func() (string, error) {
+		return s.showEffect(p, m.DisplayName+" has departed.", func() (string, error) {
 			now, err := s.member.GetMember(s.ctx, &pb.GetMemberRequest{Name: m.Name})
 			if hasReason(err, pb.ErrorInfo_REASON_NOT_FOUND) || now.GetRole() == pb.Role_ROLE_DEPARTED {
 				return "", nil
 			}
-			return m.DisplayName + " goes once the other members have their new shares", err
+			return m.DisplayName + " departs once the other members have their new shares", err
 		})
 	})
 }
@@ -250,7 +250,7 @@ and cannot be undone. Keep the daemon running until the member has departed, bec
 other members may need it to reshare the keys. The departure is postponed as long as fewer
 than four members would remain.
 
-JSON: effect.`,
+JSON: effect; proposal (always null).`,
 		Example: "  frostfed member leave --wait",
 	}
 	s := new(session)
@@ -264,7 +264,7 @@ JSON: effect.`,
 		self := status.Self.GetDisplayName()
 		if status.Role != pb.Role_ROLE_DEPARTED {
 			question := fmt.Sprintf("Shall %s leave %s permanently?", self, status.FederationDisplayName)
-			if err := a.askConsent(yes, question); err != nil {
+			if err := a.askToConfirm(yes, question); err != nil {
 				return err
 			}
 			ctx, cancel := s.afterPrompt()

@@ -65,7 +65,7 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 
 	_, card = alice.invite(c, "frank")
 	together(all[:3], "member admit --wait --replace erin "+card, "frank is a member")
-	together(all[:3], "member remove --wait frank", "frank has gone")
+	together(all[:3], "member remove --wait frank", "frank has departed")
 	alice.run("status --timeout 1m", exitOK, "^members +member1, member2, member3$")
 	alice.wantJSON("member list", "member history", "member invite", "member remove frank")
 }

@@ -128,8 +128,8 @@ func btc(sat int64) string {
 // amount formats an amount in satoshi for people. The unit is always BTC, so that all amounts can be compared.
 func amount(sat int64) string { return btc(sat) + " BTC" }
 
-// word turns the name of an enum value, such as STATE_NOT_SIGNED with the prefix STATE_, into "not signed".
-func word(value fmt.Stringer, prefix string) string {
+// enumText turns the name of an enum value, such as STATE_NOT_SIGNED with the prefix STATE_, into "not signed".
+func enumText(value fmt.Stringer, prefix string) string {
 	return strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(value.String(), prefix)), "_", " ")
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed/internal/keystore"
 )
 
-// phraseFlags say where the passphrase of the seed comes from.
+// phraseFlags name the source of the passphrase of the seed.
 type phraseFlags struct {
 	file string
 	fd   int
@@ -80,7 +80,7 @@ func (a *app) askPassphrase(ctx context.Context, fresh bool) ([]byte, error) {
 	if !fresh {
 		phrase, err := ask("Passphrase of the seed: ")
 		if err == nil {
-			fmt.Fprintln(a.err, "opening the seed, which takes a moment")
+			fmt.Fprintln(a.err, "decrypting the seed, which takes a moment")
 		}
 		return phrase, err
 	}
@@ -88,7 +88,7 @@ func (a *app) askPassphrase(ctx context.Context, fresh bool) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	again, err := ask("The same again: ")
+	again, err := ask("Repeat the new passphrase: ")
 	defer clear(again)
 	if err != nil {
 		return nil, err

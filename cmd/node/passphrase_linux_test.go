@@ -45,7 +45,7 @@ func TestInterruptEndsThePassphrasePromptAndRestoresTheEcho(t *testing.T) {
 	}
 }
 
-func TestPromptTakesAnInvitationLongerThanTheTerminalsLineBuffer(t *testing.T) {
+func TestPromptAcceptsAnInvitationLongerThanTheTerminalsLineBuffer(t *testing.T) {
 	typist, terminal := openTerminal(t)
 	prompt, shown := io.Pipe()
 	want := strings.Repeat("invitation", 2000)

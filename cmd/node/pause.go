@@ -20,7 +20,7 @@ keeps running and still takes part in consensus. The pause survives a restart, a
 until you run 'frostfed admin resume'. The federation can still spend as long as at least
 t members have not paused.
 
-JSON: effect.`,
+JSON: effect; proposal (always null).`,
 		Example: "  frostfed admin pause --reason audit",
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "a note, which all members can read")
@@ -83,7 +83,7 @@ Use this command only if the log cannot advance without this member, and you are
 no other copy of the member is running. The member may cast a vote that conflicts with an
 earlier vote of which it has no record, and be expelled for that.
 
-JSON: effect.`,
+JSON: effect; proposal (always null).`,
 		Example: "  frostfed admin vouch",
 	}
 	addYesFlag(cmd, &yes)
@@ -94,7 +94,7 @@ JSON: effect.`,
 			return err
 		}
 		self := status.Self.GetDisplayName()
-		if err := a.askConsent(yes, "Are you sure that no copy of "+self+" runs anywhere?"); err != nil {
+		if err := a.askToConfirm(yes, "Are you sure that no copy of "+self+" runs anywhere?"); err != nil {
 			return err
 		}
 		ctx, cancel := s.afterPrompt()

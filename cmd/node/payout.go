@@ -53,7 +53,7 @@ func (w *payoutWait) Type() string   { return "STATE" }
 
 func (w *payoutWait) Set(text string) error {
 	if *w = payoutWait(text); *w != untilSent && *w != untilConfirmed {
-		return errors.New("it must be sent or confirmed")
+		return errors.New(`the value must be "sent" or "confirmed"`)
 	}
 	return nil
 }
@@ -73,7 +73,7 @@ func withPayoutWait(
 
 func referenceFlag(cmd *cobra.Command, reference *string, fallback string) {
 	cmd.Flags().StringVarP(reference, "reference", "r", "",
-		"the name of the payment, such as 'week 47' (default "+fallback+")")
+		"the unique name of the payout, such as 'week 47' (default "+fallback+")")
 }
 
 func payoutAddCmd(a *app) *cobra.Command {
@@ -82,8 +82,8 @@ func payoutAddCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add FILE",
 		Short: "Propose or approve a payout list",
-		Long: "Vote to pay a list. It is paid as soon as t members have approved it. The federation pays the fee.\n\n" +
-			payoutListFormat + "\n\n" + howToPay,
+		Long: "Vote to pay a list. It is paid once t members have approved it and the treasury has enough\n" +
+			"funds. The federation pays the fee.\n\n" + payoutListFormat + "\n\n" + howToPay,
 		Example: `  frostfed payout add week-47.csv --reference week-47
   frostfed payout add week-47.csv --reference week-47 --wait=confirmed`,
 	}
@@ -130,7 +130,7 @@ func readPayoutList(a *app, file, networkName, reference string) (*pb.Proposal_C
 		return nil, err
 	}
 	if reference != "" && list.Reference != "" && reference != list.Reference {
-		return nil, usage(fmt.Errorf("--reference is %q, and %s says %q", reference, file, list.Reference),
+		return nil, usage(fmt.Errorf("--reference is %q, and %s has the reference %q", reference, file, list.Reference),
 			"leave out --reference, or correct the file")
 	}
 	order := new(pb.Order)
@@ -197,7 +197,7 @@ func payoutRefusal(a *app, check *pb.CheckPayoutResponse) error {
 	if id := openProposalOf(check); id != "" {
 		return &failure{exitUnknown,
 			fmt.Errorf("%s. But the other members can still pay this reference in proposal %s", check.Refusal, id),
-			fmt.Sprintf("do not pay it in another way until 'frostfed proposal show %s' says that it has ended", id)}
+			fmt.Sprintf("do not pay it in another way until 'frostfed proposal show %s' shows that it has ended", id)}
 	}
 	code := cmp.Or(exitCodes[check.RefusalInfo.GetReason()], exitError)
 	return &failure{code, errors.New(check.Refusal), a.hintFor(check.RefusalInfo)}
@@ -250,7 +250,7 @@ func (s *session) pay(payout *pb.Proposal_CreatePayout, until payoutWait) error 
 	return s.showPayout(payout.PayoutId, p, until)
 }
 
-// showPayout prints a payout after its wait. p is the proposal that this command has backed, or nil.
+// showPayout prints a payout after its wait. p is the proposal that this command has voted for, or nil.
 func (s *session) showPayout(reference string, p *pb.Proposal, until payoutWait) error {
 	var payout *pb.Payout
 	if p.GetState() != pb.Proposal_STATE_OPEN {
@@ -288,7 +288,8 @@ func payoutWaitsFor(p *pb.Payout, until payoutWait) (string, error) {
 	case pb.Payout_STATE_CONFIRMED, pb.Payout_STATE_PAID:
 		return "", nil
 	case pb.Payout_STATE_CANCELLED, pb.Payout_STATE_EXPIRED:
-		return "", &failure{exitRefused, fmt.Errorf("the payout %q is %s", reference, word(p.State, "STATE_")), show}
+		err := fmt.Errorf("the payout %q is %s", reference, enumText(p.State, "STATE_"))
+		return "", &failure{exitRefused, err, show}
 	case pb.Payout_STATE_PARTLY_PAID:
 		return "", &failure{exitUnknown, fmt.Errorf("only some rows of %q were paid", reference), show}
 	case pb.Payout_STATE_UNSPECIFIED, pb.Payout_STATE_QUEUED, pb.Payout_STATE_PAYING:
@@ -310,7 +311,7 @@ func payoutWaitsFor(p *pb.Payout, until payoutWait) (string, error) {
 	if until == untilSent && sentRows == p.RowCount && !p.CancelApproved {
 		return "", nil
 	}
-	waits := []string{fmt.Sprintf("the payout %q is %s", reference, word(p.State, "STATE_"))}
+	waits := []string{fmt.Sprintf("the payout %q is %s", reference, enumText(p.State, "STATE_"))}
 	for _, wait := range p.Waits {
 		waits = append(waits, waitText(wait))
 	}
@@ -332,7 +333,7 @@ func refusedTransaction(p *pb.Payout, answer *pb.NodeAnswer) error {
 
 // payoutStateText describes the state of a payout, and mentions it if the Bitcoin node has rejected the transaction.
 func payoutStateText(p *pb.Payout) string {
-	state := word(p.State, "STATE_")
+	state := enumText(p.State, "STATE_")
 	if p.CancelApproved && !p.Ended {
 		state += ", being cancelled"
 	}
@@ -353,7 +354,7 @@ func payoutAmount(p *pb.Payout, format func(sat int64) string) string {
 	switch {
 	case total > p.AmountSat:
 		return format(total)
-	case p.AmountSat == 0 && !p.FromPsbt: // only a rest has no amount; the order is not always present
+	case p.AmountSat == 0 && !p.FromPsbt: // only a row "rest" has no amount; the order is not always present
 		return "the rest"
 	case p.Order.GetRestAddress() != "":
 		return format(p.AmountSat) + " and the rest"
@@ -370,7 +371,7 @@ func printPayout(w io.Writer, p *pb.Payout) {
 	for _, part := range p.Parts {
 		if len(p.Parts) > 1 || part.RowCount < p.RowCount {
 			rows = append(rows, [2]string{"part", fmt.Sprintf("rows %d to %d, %s, %s", part.FirstRow+1,
-				part.FirstRow+part.RowCount, amount(part.AmountSat), word(part.State, "STATE_"))})
+				part.FirstRow+part.RowCount, amount(part.AmountSat), enumText(part.State, "STATE_"))})
 		}
 		rows = append(rows, [2]string{"txid", part.Txid}, [2]string{"block", unlessZero(part.Height, count)})
 		if answer := part.NodeAnswer; answer != nil && answer.Txid == part.Txid {

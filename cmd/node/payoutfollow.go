@@ -183,10 +183,11 @@ func payoutBumpCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bump REFERENCE --fee-rate RATE",
 		Short: "Bump the fee of a payout now (RBF)",
-		Long: `Vote to replace the unconfirmed transaction of a payout with one that pays a higher fee
-rate (RBF). The fee rises by at least 50%, but never above the highest fee rate that t
-members allow. The federation also bumps fees automatically every two blocks, so you need
-this command only if its fee estimates are too low.
+		Long: `Vote to replace the unconfirmed transaction of a payout with a transaction that pays a
+higher fee rate (RBF). The fee rises by at least 50%, unless a limit on fees forbids that,
+and never above the highest fee rate that t members allow. The federation also bumps fees
+automatically every two blocks, up to a ceiling that follows its fee estimate, so you need
+this command only if that estimate is too low. A payout from a PSBT cannot be bumped.
 
 If a payout has several transactions, run the command once for each; it bumps the oldest
 first. With --wait, the command waits for the replacement and prints its txid.

@@ -183,7 +183,7 @@ can still correct the division. A "carry" UTXO holds balances that wait for a la
 				var rows [][]string
 				for _, u := range all.PoolUtxos {
 					rows = append(rows, []string{
-						idOf(u.Name), count(u.Height), btc(u.ValueSat), word(u.State, "STATE_"), idOf(u.Payment),
+						idOf(u.Name), count(u.Height), btc(u.ValueSat), enumText(u.State, "STATE_"), idOf(u.Payment),
 					})
 				}
 				table(w, "UTXO BLOCK BTC STATE PAYMENT", rows)

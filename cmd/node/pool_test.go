@@ -68,12 +68,12 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 	execute(t, two, owners, "pool", "correct", block, "-").want(t, exitOK, `^revision +2$`)
 	execute(t, two, "", "pool", "table", block).want(t, exitOK, `^"""=cmd\\x1b\\xff""",1000000000$`)
 
-	gift := c.Send(address, 100_000).String()
+	donation := c.Send(address, 100_000).String()
 	c.Mine(1)
 	awaitPool(t, one, `^undecided +0.00100000 BTC; see 'frostfed pool rewards'`, "pool", "status")
-	execute(t, one, "", "pool", "utxos").want(t, exitOK, gift+` .* undecided`)
-	execute(t, one, "", "pool", "table", gift).want(t, exitNotReady, "no table yet")
-	execute(t, one, "", "pool", "reward", gift).want(t, exitOK, "no coinbase", "frostfed pool correct "+gift)
+	execute(t, one, "", "pool", "utxos").want(t, exitOK, donation+` .* undecided`)
+	execute(t, one, "", "pool", "table", donation).want(t, exitNotReady, "no table yet")
+	execute(t, one, "", "pool", "reward", donation).want(t, exitOK, "not a coinbase", "frostfed pool correct "+donation)
 	awaitPool(t, "", `^provisional +10.00000000 BTC(.*\n)+undecided +0.00100000 BTC.*\nwithout a will +0.00000000`,
 		append([]string{"verify", "balance", benTheMiner}, files...)...)
 

@@ -44,7 +44,7 @@ func parseKnownAddress(network bitcoin.Network, address string) ([32]byte, error
 	script, _ := bitcoin.DefinedScript(network, address)
 	key, ok := strings.CutPrefix(string(script), taprootPrefix)
 	if !ok {
-		err := fmt.Errorf("--known-address %q is no Taproot address of %v", address, network)
+		err := fmt.Errorf("--known-address %q is not a Taproot address of %v", address, network)
 		return [32]byte{}, usage(err, "give the pool's address, not your own")
 	}
 	return [32]byte([]byte(key)), nil
@@ -112,7 +112,7 @@ func fullNode(a *app, network bitcoin.Network, flags chainFlags) (chain.Backend,
 		return nil, nil, err
 	}
 	if file.Chain.Light() {
-		return nil, nil, usage(errors.New("a light client cannot say whether an output is unspent"),
+		return nil, nil, usage(errors.New("a light client cannot check whether an output is unspent"),
 			"name a full node with --chain-backend rpc and --chain-url")
 	}
 	backend, closeChain, err := service.OpenChain("", file, nil)

@@ -110,7 +110,7 @@ func printReward(w io.Writer, r *pb.Reward) {
 	var rows [][]string
 	for _, report := range r.Reports {
 		rows = append(rows, []string{
-			report.Member.GetDisplayName(), short(report.TableId), word(report.Problem, "PROBLEM_"),
+			report.Member.GetDisplayName(), short(report.TableId), enumText(report.Problem, "PROBLEM_"),
 		})
 	}
 	tableBelow(w, "MEMBER TABLE PROBLEM", rows)
@@ -118,7 +118,7 @@ func printReward(w io.Writer, r *pb.Reward) {
 		return
 	}
 	if r.BlockHash == "" {
-		fmt.Fprintln(w, "\nThis payment is no coinbase, so no pool node knows its owners.")
+		fmt.Fprintln(w, "\nThis payment is not a coinbase, so no pool node knows its owners.")
 	} else {
 		fmt.Fprintln(w, "\nThe members ask their pool nodes again with each block.")
 	}
@@ -132,7 +132,7 @@ func poolCorrectCmd(a *app) *cobra.Command {
 		Use:   "correct REWARD [FILE]",
 		Short: "Vote on how a reward is divided among miners",
 		Long: `Vote for a table that divides a reward among miners. The table is either the reward's
-first table or a replacement for the current one. A table can be replaced until a payday
+first table or a replacement for the current table. A table can be replaced until a payday
 (the daily payment to miners) spends the reward. It takes effect when t operators have
 each submitted the same table to their own member.
 
@@ -140,7 +140,8 @@ FILE is CSV as 'frostfed pool table' prints it, or - for standard input. Its
 amounts must add up to the reward.
 
 The command waits for the other operators, and exits with code 7 if it times out. Your
-vote then remains valid until you withdraw it or the daemon stops.`,
+vote then remains valid until you withdraw it, the members agree on a table, or the
+daemon stops.`,
 		Example: `  frostfed pool table 930966 > owners.csv    # edit it, and send it to the other operators
   frostfed pool correct 930966 owners.csv
   frostfed pool correct 930966 --withdraw`,
@@ -170,7 +171,7 @@ vote then remains valid until you withdraw it or the daemon stops.`,
 					return err
 				}
 			}
-			fmt.Fprintf(a.err, "Waiting up to %v until t operators have voted for the same.\n", timeout)
+			fmt.Fprintf(a.err, "Waiting up to %v until t operators have voted for the same table.\n", timeout)
 			if r, err = correctReward(ctx, c, request, timeout); err != nil {
 				return err
 			}

@@ -102,7 +102,7 @@ func readOwners(a *app, file string) ([]*pb.TableRow, error) {
 	for i, record := range records[1:] {
 		row := &pb.TableRow{Miner: strings.TrimSpace(record[0])}
 		if row.AmountSat, err = strconv.ParseInt(strings.TrimSpace(record[1]), 10, 64); err != nil {
-			return nil, bad(fmt.Errorf("row %d: %q is no whole number of satoshis", i+1, record[1]))
+			return nil, bad(fmt.Errorf("row %d: %q is not a whole number of satoshis", i+1, record[1]))
 		}
 		if strings.HasPrefix(row.Miner, `"`) {
 			name, err := strconv.Unquote(row.Miner)

@@ -69,8 +69,8 @@ func (a *app) promptLongLine(ctx context.Context, prompt string) (string, error)
 	return line, errors.Join(err, term.Restore(fd, before))
 }
 
-// askConsent returns nil if --yes was given, or if the operator answers a question with yes.
-func (a *app) askConsent(yes bool, question string) error {
+// askToConfirm returns nil if --yes was given, or if the operator answers a question with yes.
+func (a *app) askToConfirm(yes bool, question string) error {
 	if yes {
 		return nil
 	}

@@ -55,24 +55,24 @@ func printProposals(w io.Writer, proposals []*pb.Proposal) {
 		own, title := "", proposalTitle(p)
 		switch {
 		case p.OwnVote != pb.Vote_VOTE_UNSPECIFIED:
-			own = word(p.OwnVote, "VOTE_")
+			own = enumText(p.OwnVote, "VOTE_")
 		case p.AwaitsOperator:
 			own = "to vote"
 		case p.OwnWait != nil:
-			own = "waits: " + word(p.OwnWait.Reason, "REASON_")
+			own = "waits: " + enumText(p.OwnWait.Reason, "REASON_")
 		}
 		for _, conflict := range p.Conflicts {
 			title += "; DIFFERS from proposal " + idOf(conflict.Other)
 		}
 		rows = append(rows, []string{
-			idOf(p.Name), word(p.State, "STATE_"), proposalAuthor(p), count(len(p.YesVoters)), count(len(p.NoVoters)),
-			own, title,
+			idOf(p.Name), enumText(p.State, "STATE_"), proposalAuthor(p), count(len(p.YesVoters)),
+			count(len(p.NoVoters)), own, title,
 		})
 	}
 	table(w, "NUMBER STATE FROM YES NO YOU PROPOSAL", rows)
 }
 
-// proposalName takes only a number. A reference would be ambiguous, because two proposals can share it.
+// proposalName accepts only a number. A reference would be ambiguous, because two proposals can share it.
 func proposalName(number string) (string, error) {
 	if _, err := strconv.ParseUint(number, 10, 64); err != nil {
 		return "", usage(fmt.Errorf("%q is not the number of a proposal", number), "see 'frostfed proposal list'")
@@ -116,7 +116,7 @@ func proposalApproveCmd(a *app) *cobra.Command {
 		Use:   "approve NUMBER",
 		Short: "Review a proposal, and vote for it",
 		Long: `Show a proposal in full, ask for your confirmation, and vote for it. The command refuses
-to vote for a proposal that this member cannot decode or check.
+to vote for a proposal that this member cannot decode or check, unless --override is given.
 
 A vote for a spend is still subject to this member's spending limits, its pause and its
 validator (the application's own check). If one of these only delays the vote, the command
@@ -146,7 +146,7 @@ JSON: Proposal of the API.`,
 			return &failure{exitRefused, errors.New(r.problem), fmt.Sprintf(
 				"ask its author, or vote against it with 'frostfed proposal reject %s'", args[0])}
 		}
-		if err := a.askConsent(yes, "Approve proposal "+args[0]+"?"); err != nil {
+		if err := a.askToConfirm(yes, "Approve proposal "+args[0]+"?"); err != nil {
 			return err
 		}
 		fmt.Fprintln(a.err)

@@ -66,12 +66,12 @@ func (r *proposalReview) examine(ctx context.Context, c memberClient) error {
 			r.add("context", strconv.Quote(string(order.Context)))
 		}
 		if len(order.GetPsbt()) > 0 && r.Spend == nil {
-			r.problem = "this member cannot tell what the PSBT spends, because its inputs are unknown or spent"
+			r.problem = "this member cannot determine what the PSBT spends, because its inputs are unknown or spent"
 		}
 	case *pb.Proposal_CancelPayout_:
 		payout, err := c.GetPayout(ctx, &pb.GetPayoutRequest{Name: change.CancelPayout.Payout})
 		if err == nil {
-			r.add("payout", amount(payout.AmountSat)+", "+word(payout.State, "STATE_"))
+			r.add("payout", amount(payout.AmountSat)+", "+enumText(payout.State, "STATE_"))
 		}
 	case *pb.Proposal_BumpFee_:
 		return r.examineBump(ctx, c, change.BumpFee)
@@ -122,7 +122,7 @@ func (r *proposalReview) examineAdmission(ctx context.Context, c memberClient, a
 	case err != nil:
 		r.problem = "this member's node does not confirm the deposit: " + plainError(err)
 	case string(found.TreasuryKey) != string(admit.Deposit.TreasuryKey):
-		r.problem = "the deposit was paid under another treasury key than the proposal says"
+		r.problem = "the deposit was paid under another treasury key than the proposal names"
 	default:
 		r.add("deposit check", "ok: this member's node has it unspent and 6 blocks deep")
 	}
@@ -140,7 +140,7 @@ func (r *proposalReview) examineBump(ctx context.Context, c memberClient, bump *
 	newest := payment.Attempts[len(payment.Attempts)-1]
 	r.add("transaction", newest.Txid+" of the account "+payment.Account)
 	r.add("present fee", attemptFee(newest))
-	r.add("new fee", "about "+amount(bumpedFee(newest, bump.FeeRateSatPerKvb))+", or more if the market asks for more")
+	r.add("new fee", "about "+amount(bumpedFee(newest, bump.FeeRateSatPerKvb))+", or more if fee rates have risen")
 	paying, err := operator.All(ctx, c.ListPayouts, &pb.ListPayoutsRequest{Filter: "state = STATE_PAYING"})
 	for _, payout := range paying.GetPayouts() {
 		if slices.ContainsFunc(payout.Parts, func(part *pb.Payout_Part) bool { return part.Payment == bump.Payment }) {

@@ -15,16 +15,16 @@ const publicNetworkFlag = "public-network"
 const publicNetworkText = `Members behind home routers need help to reach each other: either a server of their own
 ('frostfed relay', given with --seed), or the public IPFS network, which needs no server.
 
-In the public network, strangers learn this member's IP address and peer ID, and that it
-runs frostfed. They can see which members it looks for and talks to, when, and how much.
+In the public network, third parties learn this member's IP address and peer ID, and that
+it runs frostfed. They can see which members it looks for and contacts, when, and how much.
 They can delay a connection. They cannot read or change messages, or pose as a member.
-If you say no and other members say yes, their public relays still see your address.
+If you answer no and other members answer yes, their public relays still see your address.
 See docs/run/network.md.
 `
 
 func addPublicNetworkFlag(cmd *cobra.Command) {
 	cmd.Flags().Bool(publicNetworkFlag, false, "meet the other members through the public IPFS network, "+
-		"which shows this member's address to strangers; the choice is saved")
+		"which shows this member's address to third parties; the choice is saved")
 }
 
 // flaggedConsent returns the answer that --public-network gives, or config.Ask without the flag.
@@ -43,13 +43,13 @@ type publicNetworkChoice struct {
 	flagged config.Consent
 }
 
-// settle updates file and saves the answer, if the flag or the operator gives an answer. The operator is asked only if
+// choose updates file and saves the answer, if the flag or the operator gives an answer. The operator is asked only if
 // the members may have no other way to meet, and only at a terminal: a "yes" that a script pipes in for another
 // question must not publish the member's address.
-func (c publicNetworkChoice) settle(ctx context.Context, file *config.File, lacksWay bool) (err error) {
+func (c publicNetworkChoice) choose(ctx context.Context, file *config.File, isBehindNAT bool) (err error) {
 	answer := c.flagged
-	hasOwnWay := len(file.Seeds) > 0 || file.LAN || len(file.Neighbours) > 0
-	if answer == config.Ask && file.PublicNetwork == config.Ask && lacksWay && !hasOwnWay {
+	canMeet := len(file.Seeds) > 0 || file.LAN || len(file.Neighbours) > 0
+	if answer == config.Ask && file.PublicNetwork == config.Ask && isBehindNAT && !canMeet {
 		if _, isTerminal := terminalOf(c.app.in); isTerminal {
 			answer, err = c.ask(ctx)
 		}

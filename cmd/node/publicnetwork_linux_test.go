@@ -15,12 +15,12 @@ func TestPublicNetworkIsOfferedOnceAndOnlyAtATerminal(t *testing.T) {
 	if err := os.WriteFile(config.Path(dir), []byte(written), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	settle := func(in io.Reader, flagged config.Consent) (saved config.Consent, shown string) {
+	choose := func(in io.Reader, flagged config.Consent) (saved config.Consent, shown string) {
 		t.Helper()
 		var stderr strings.Builder
 		file, err := config.Load(dir)
 		if err == nil {
-			err = publicNetworkChoice{&app{in: in, err: &stderr}, dir, flagged}.settle(t.Context(), &file, true)
+			err = publicNetworkChoice{&app{in: in, err: &stderr}, dir, flagged}.choose(t.Context(), &file, true)
 		}
 		if err == nil {
 			file, err = config.Load(dir)
@@ -31,20 +31,20 @@ func TestPublicNetworkIsOfferedOnceAndOnlyAtATerminal(t *testing.T) {
 		return file.PublicNetwork, stderr.String()
 	}
 
-	if saved, shown := settle(strings.NewReader("yes\n"), config.Ask); saved != config.Ask || shown != "" {
+	if saved, shown := choose(strings.NewReader("yes\n"), config.Ask); saved != config.Ask || shown != "" {
 		t.Errorf("a piped yes saved %q and showed %q, want neither", saved, shown)
 	}
 	typist, terminal := openTerminal(t)
 	if _, err := io.WriteString(typist, "\nyes\nno\n"); err != nil {
 		t.Fatal(err)
 	}
-	if saved, shown := settle(terminal, config.Ask); saved != config.Yes || !strings.Contains(shown, "IP address") {
+	if saved, shown := choose(terminal, config.Ask); saved != config.Yes || !strings.Contains(shown, "IP address") {
 		t.Errorf("a typed yes saved %q and showed %q, want yes after an explanation", saved, shown)
 	}
-	if saved, shown := settle(terminal, config.Ask); saved != config.Yes || shown != "" {
+	if saved, shown := choose(terminal, config.Ask); saved != config.Yes || shown != "" {
 		t.Errorf("the second time saved %q and showed %q, want yes and no question", saved, shown)
 	}
-	if saved, _ := settle(terminal, config.No); saved != config.No {
+	if saved, _ := choose(terminal, config.No); saved != config.No {
 		t.Errorf("--public-network=false saved %q, want no", saved)
 	}
 	if text, err := os.ReadFile(config.Path(dir)); err != nil || !strings.HasSuffix(string(text), written) {

@@ -78,7 +78,7 @@ func TestFoundersMeetThroughAnIPFSNodeOnlyWithConsent(t *testing.T) {
 	}
 }
 
-func TestStatusPrintsNoEndlessLine(t *testing.T) {
+func TestStatusShortensLongLines(t *testing.T) {
 	o := overview{status: &pb.Status{Waits: []*pb.Wait{{Reason: pb.Wait_REASON_QUORUM}}}}
 	for i := range 128 {
 		name := fmt.Sprint("a-member-with-a-long-name-", i)

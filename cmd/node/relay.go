@@ -33,7 +33,7 @@ lets other nodes test whether they are reachable, and relays traffic for members
 NAT. It holds no money and no key share, and cannot read the traffic that it relays.
 
 Relaying is tightly limited for unknown peers. The founders listed in each --charter, and
-the nodes given with --card, can relay as much as they need.
+the nodes given with --card, get much higher limits.
 
 The node prints its addresses at startup, and keeps its identity key in the subfolder
 'relay' of the data folder. It listens on port 9470 unless --listen is given. You can set
@@ -51,7 +51,7 @@ JSON: seeds.`,
 	}
 	f.addForAnyDaemon(cmd)
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.announce, "announce", nil, "multiaddr at which others reach this node (repeatable)")
+	flags.StringArrayVar(&f.announce, "announce", nil, "multiaddr at which peers reach this node (repeatable)")
 	flags.StringArrayVar(&f.charters, "charter", nil, "charter `file` of a federation to relay for (repeatable)")
 	flags.StringArrayVar(&f.cards, "card", nil, "card `file` of a later member to relay for (repeatable)")
 	flags.BoolVar(&f.quic, "quic", false, "allow /udp/PORT/quic-v1 in --listen")

@@ -62,7 +62,7 @@ func (r *rescuer) withBackup(cmd *cobra.Command) {
 func (r *rescuer) addBackupFlags(cmd *cobra.Command, usage string) {
 	cmd.Flags().StringVar(&r.backupFile, "backup", "", usage)
 	cmd.Flags().BoolVar(&r.seedOnly, "seed-only", false,
-		"ignore the recovery file inside the backup, if that file is the wrong one")
+		"ignore the recovery file inside the backup, if that file is wrong")
 	r.phrase.add(cmd)
 }
 
@@ -82,7 +82,7 @@ func parseRecoveryFile(path string) (*recovery.File, error) {
 	}
 	file, err := recovery.Parse(text)
 	if err != nil {
-		return nil, hinted(fmt.Errorf("%s: %w", path, err), "take another operator's copy")
+		return nil, hinted(fmt.Errorf("%s: %w", path, err), "use another operator's copy")
 	}
 	return file, nil
 }
@@ -104,7 +104,7 @@ func (r *rescuer) openBackup(ctx context.Context) (*backup.Backup, error) {
 	if err := b.Update(r.recoveryFile); err != nil {
 		b.Wipe()
 		return nil, hinted(fmt.Errorf("%s: %w", r.recoveryFile, err),
-			"use the newest recovery file of this federation; every member has one, and so has your backup")
+			"use the newest recovery file of this federation; every member has a copy, and so has your backup")
 	}
 	return b, nil
 }
@@ -124,7 +124,7 @@ func (r *rescuer) operator(ctx context.Context) (*rescue.Federation, *rescue.Ope
 	return federation, operator, err
 }
 
-// progress prints whose files a command waits for.
+// progress prints the files that a command waits for.
 func (r *rescuer) progress(waiting []*rescue.FileError) {
 	fmt.Fprintln(r.err)
 	for _, file := range waiting {
@@ -277,9 +277,9 @@ func warnAboutMiners(w io.Writer, jobs []*rescue.Job) {
 	if owed > 0 {
 		fmt.Fprintf(w, `
 WARNING: %s of these funds belong to the pool's miners. Spending them voids the miners'
-last wills, and you then owe the miners their balances. Those are only in the pool's public files:
-copy these first, from a member or a keeper. To let the keepers pay the miners instead, plan
-with --leave-pool.
+last wills, and you then owe the miners their balances. The balances are recorded only in the pool's
+public files, so first copy those files from a member or a keeper. To let the keepers pay the miners
+instead, plan with --leave-pool.
 `, amount(int64(owed)))
 	}
 }

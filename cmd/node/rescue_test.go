@@ -27,23 +27,23 @@ const (
 	thiefAddress  = "bcrt1qrp33g0q5c5txsp9arysrx4k6zdkfs4nce4xj0gdcccefvpysxf3qzf4jry"
 )
 
-// A wreck is what is left of a federation of 2 of 3 whose data folders are gone: backups and a recovery file.
-type wreck struct {
+// A lostFederation holds the backups and the recovery file of a 2-of-3 federation whose data folders are gone.
+type lostFederation struct {
 	t   *testing.T
 	dir string
 }
 
-func (w wreck) path(name string) string { return filepath.Join(w.dir, name) }
+func (w lostFederation) path(name string) string { return filepath.Join(w.dir, name) }
 
-func (w wreck) must(err error) {
+func (w lostFederation) must(err error) {
 	w.t.Helper()
 	if err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-// args returns the arguments of a subcommand of rescue. A word that begins with @ is a file of the wreck.
-func (w wreck) args(line string) []string {
+// args returns the arguments of a subcommand of rescue. An argument that begins with @ names a file in w.dir.
+func (w lostFederation) args(line string) []string {
 	args := strings.Fields("rescue " + line + " --recovery @recovery.json")
 	if strings.Contains(line, "--backup") {
 		args = append(args, "--passphrase-file", "@passphrase")
@@ -56,13 +56,13 @@ func (w wreck) args(line string) []string {
 	return args
 }
 
-func (w wreck) run(stdin, line string) outcome {
+func (w lostFederation) run(stdin, line string) outcome {
 	return execute(w.t, w.path("no data folder"), stdin, w.args(line)...)
 }
 
 // start runs a command beside the test, until it prints a match of a pattern. It returns the match, and a function that
 // interrupts the command if asked to, and returns its outcome.
-func (w wreck) start(line, pattern string) (string, func(interrupt bool) outcome) {
+func (w lostFederation) start(line, pattern string) (string, func(interrupt bool) outcome) {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	o := outcome{args: w.args(line)}
 	log, err := os.CreateTemp(w.dir, "log")
@@ -96,9 +96,9 @@ func (w wreck) start(line, pattern string) (string, func(interrupt bool) outcome
 	}
 }
 
-// newWreck also returns an output of 1 BTC at the pool's address, which is the only output in the file scan.json.
-func newWreck(t *testing.T) (wreck, *wire.TxOut) {
-	w := wreck{t, t.TempDir()}
+// newLostFederation also returns an output of 1 BTC at the pool's address. The file scan.json lists only that output.
+func newLostFederation(t *testing.T) (lostFederation, *wire.TxOut) {
+	w := lostFederation{t, t.TempDir()}
 	c := newCluster(t, 3, frostfedtest.WithBitcoin(), frostfedtest.WithNames("alice", "bob", "carol"))
 	for _, name := range c.Names() {
 		cfg := c.Config(name)
@@ -135,7 +135,7 @@ func newWreck(t *testing.T) (wreck, *wire.TxOut) {
 }
 
 func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
-	w, prevout := newWreck(t)
+	w, prevout := newLostFederation(t)
 	w.run("", "descriptors").want(t, exitOK, `tpub\w+/5/\*`, `^treasury/1 +2 of `, "misses the funds")
 
 	plan := func(folder, flags string) outcome {
@@ -179,7 +179,7 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 }
 
 func TestOperatorsExportPrivateDescriptorsAsTheLastResort(t *testing.T) {
-	w, _ := newWreck(t)
+	w, _ := newLostFederation(t)
 	const key = "key @shares --signers alice,carol --since 2026-01-31 --out "
 	w.run("", key+"@shares/private.json").want(t, exitUsage, "inside the folder")
 	w.run("", key+"@alice").want(t, exitError, "exists")
@@ -217,7 +217,7 @@ func TestOperatorsExportPrivateDescriptorsAsTheLastResort(t *testing.T) {
 }
 
 func TestForgedRecoveryFileIsNoticedAndCannotLockABackup(t *testing.T) {
-	w, _ := newWreck(t)
+	w, _ := newLostFederation(t)
 	w.run("", "descriptors --own @recovery.json").want(t, exitOK, `^checksum +\w{32}`)
 	w.run("", "plan @plans --scan @scan.json --signers alice,bob --fee-rate 10 --to "+rescueAddress).want(t, exitOK)
 

@@ -21,8 +21,8 @@ func rescueBondCmd(a *app) *cobra.Command {
 
 If t operators have their backups, the bonds can be returned immediately: the operators run the
 subcommand 'plan' and sign the refunds with 'frostfed rescue sign', and each owner then withdraws
-its refund with the subcommand 'exit'. Otherwise each owner must wait until the time lock of its
-bond expires, and then withdraw the bond with 'exit'. Follow docs/run/rescue.md.`
+its refund with the subcommand 'exit'. With fewer than t backups, each owner must wait until the
+time lock of its bond expires, and then withdraw the bond with 'exit'. Follow docs/run/rescue.md.`
 	return cmd
 }
 
@@ -196,7 +196,7 @@ JSON: exits (outpoint, amountSat, feeSat, validFromHeight, locked, txid, file).`
 		printLeftOut(r.err, dust)
 		if len(exits) == 0 {
 			return hinted(errors.New("the scan has no refund, bond or deposit of yours that can pay its fee"),
-				"take the newest recovery file, run 'frostfed rescue bond descriptors' with --backup, and scan again")
+				"get the newest recovery file, run 'frostfed rescue bond descriptors' with --backup, and scan again")
 		}
 		if err := rescue.Folder(args[0]).WriteExits(exits); err != nil {
 			return err

@@ -63,7 +63,7 @@ JSON: file, keys (their names).`,
 		}
 		defer func() {
 			if err = errors.Join(err, file.Close()); err != nil {
-				_ = os.Remove(out) // it holds no complete result, and err says why
+				_ = os.Remove(out) // it holds no complete result, and err gives the reason
 			}
 		}()
 
@@ -164,7 +164,8 @@ JSON: file.`,
 	return r.command(cmd, func(ctx context.Context, args []string) error {
 		recipient, err := age.ParseX25519Recipient(to)
 		if err != nil {
-			return usage(errors.New("--recipient is mistyped or incomplete"), "it has 62 characters, from age1 on")
+			return usage(errors.New("--recipient is mistyped or incomplete"),
+				"it starts with age1 and has 62 characters")
 		}
 		federation, operator, err := r.operator(ctx)
 		if err != nil {
@@ -175,7 +176,7 @@ JSON: file.`,
 		fmt.Fprintln(r.err, "\nWith the shares of enough operators, the owner of this recipient can take ALL funds:")
 		fmt.Fprintf(r.err, "\n  %v\n", recipient)
 		question := fmt.Sprintf("Have you compared it by voice, and do you give away the shares of %s?", operator.Name)
-		if _, err := interruptible(ctx, func() (any, error) { return nil, r.askConsent(yes, question) }); err != nil {
+		if _, err := interruptible(ctx, func() (any, error) { return nil, r.askToConfirm(yes, question) }); err != nil {
 			return err
 		}
 		name, err := rescue.Folder(args[0]).Share(federation, operator, recipient)

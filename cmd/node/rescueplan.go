@@ -19,7 +19,7 @@ const maxScanSize = 256 << 20
 
 func marginFlag(cmd *cobra.Command, margin *uint32) {
 	cmd.Flags().Uint32Var(margin, "margin", rescue.DefaultMargin,
-		"number of addresses to search beyond those in the recovery file")
+		"number of addresses to search beyond the addresses in the recovery file")
 }
 
 func rescueDescriptorsCmd(a *app) *cobra.Command {
@@ -152,7 +152,7 @@ func (r *rescuer) createPlans(federation *rescue.Federation, sweep *rescue.Sweep
 			}
 		}
 		if len(sweep.LeftOut) > 0 {
-			return hinted(empty, "docs/run/rescue.md says what to do for each reason in the list LEFT OUT")
+			return hinted(empty, "docs/run/rescue.md explains what to do for each reason in the list LEFT OUT")
 		}
 		return hinted(empty, "if you expect funds, check the node's network and the recovery file, and scan again")
 	}
@@ -187,7 +187,7 @@ func (r *rescuer) showSweep(federation *rescue.Federation, sweep *rescue.Sweep, 
 	warnAboutMiners(r.err, sweep.Jobs)
 	if sweep.Unlisted > 0 {
 		fmt.Fprintf(r.err, "\nWARNING: %d UTXOs are at addresses that the recovery file does not list, so more "+
-			"may lie further out.\nLook for a newer recovery file, or scan again with a larger --margin.\n",
+			"may be at later addresses.\nLook for a newer recovery file, or scan again with a larger --margin.\n",
 			sweep.Unlisted)
 	}
 	return err

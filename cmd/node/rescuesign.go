@@ -70,7 +70,7 @@ JSON: signed (the names of the plans).`,
 			return err
 		}
 		question := fmt.Sprintf("Sign as %s? Payments cannot be taken back.", operator.Name)
-		if _, err := interruptible(ctx, func() (any, error) { return nil, r.askConsent(yes, question) }); err != nil {
+		if _, err := interruptible(ctx, func() (any, error) { return nil, r.askToConfirm(yes, question) }); err != nil {
 			return err
 		}
 		fmt.Fprintln(r.err, "\nKeep this command running, and exchange the folder's files with the other signers.")

@@ -46,7 +46,7 @@ func helpSections(a *app) []section {
 func (a *app) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "frostfed",
-		Short: "Hold a Bitcoin key together with others, and sign with t of n",
+		Short: "Hold a Bitcoin key together with other members, and sign with t of n",
 		Long: `frostfed runs one member of a federation that holds threshold keys. Any t of the n members
 can sign together, and fewer than t members learn nothing about the private keys. Each
 member runs its own daemon with its own data folder, and checks what it signs against its
@@ -57,7 +57,7 @@ This version has not been audited. Do not use it with real money.
 Exit codes: 0 ok, 1 error, 2 wrong usage, 3 not ready, 4 refused, 5 halted,
 6 wrong configuration, 7 outcome unknown.`,
 		Example: `  frostfed init --name alice --network regtest
-  frostfed found --name pool --members 5    # prints a code; the others run 'frostfed found' and enter it
+  frostfed found --name pool --members 5    # prints a code; the other founders enter it in 'frostfed found'
   frostfed run`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -67,7 +67,7 @@ Exit codes: 0 ok, 1 error, 2 wrong usage, 3 not ready, 4 refused, 5 halted,
 	root.SetErr(a.err)
 	flags := root.PersistentFlags()
 	flags.StringVar(&a.folder, "dir", "", "data folder of the member (default $FROSTFED_DIR or ~/.frostfed)")
-	flags.BoolVar(&a.json, "json", false, "print JSON: one object, or one for each event")
+	flags.BoolVar(&a.json, "json", false, "print the result as one line of JSON, or one line for each event")
 	a.remote.register(flags)
 
 	for _, s := range helpSections(a) {

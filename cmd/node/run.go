@@ -59,17 +59,19 @@ API on api.sock in the data folder, and notifies systemd when it has started
 (Type=notify).
 
 SIGHUP reloads the log level and the limits, like 'frostfed admin reload'. SIGTERM stops
-the daemon within 20 seconds. If it cannot start as configured, it lists all problems
-and exits with code 6.
+the daemon within 20 seconds. If the daemon cannot start, it lists the problems. The exit
+code is 6 if you must correct its configuration or its files, and 3 if the member has
+neither founded nor joined a federation.
 
 If you restored the data folder from a file copy or a disk snapshot, start the daemon once
-with --restored. Otherwise the member may cast consensus votes that conflict with votes it
-cast after the copy was made, and be expelled for cheating. The flag is not needed after
-'frostfed backup restore'.
+with --restored. Without that flag, the member may cast consensus votes that conflict with
+votes it cast after the copy was made, and be expelled for cheating. The flag is not needed
+after 'frostfed backup restore'.
 
 A flag overrides its environment variable, which overrides config.toml. The variables
 are FROSTFED_LISTEN and FROSTFED_SEEDS (separated by commas), FROSTFED_CHAIN_URL,
-FROSTFED_API_LISTEN, FROSTFED_API_PAGE, FROSTFED_METRICS and FROSTFED_LOG_LEVEL.`,
+FROSTFED_API_LISTEN, FROSTFED_API_PAGE, FROSTFED_METRICS, FROSTFED_LOG_LEVEL and
+FROSTFED_RECOVERY_COPY.`,
 		Example: `  frostfed run
   frostfed run --dir /var/lib/frostfed --passphrase-file "$CREDENTIALS_DIRECTORY/passphrase"
   frostfed run --log-level debug --metrics 127.0.0.1:9471`,
@@ -146,7 +148,7 @@ func checkPassphrase(ctx context.Context, a *app, dir string, p phraseFlags) (is
 	return err == nil, nil
 }
 
-// cannotStart gives problems the exit code that tells a service manager whether another attempt can succeed.
+// cannotStart gives problems the exit code from which a service manager learns whether another attempt can succeed.
 func cannotStart(err error) error {
 	code := exitError
 	for _, problem := range hint.Split(err) {

@@ -103,7 +103,7 @@ func (s *session) awaitSignature(name string) (r *pb.SigningRequest, err error) 
 	if r.State == pb.SigningRequest_STATE_REFUSED {
 		code = exitRefused
 	}
-	return nil, &failure{code, fmt.Errorf("the request is %s: %s", word(r.State, "STATE_"), r.Failure),
+	return nil, &failure{code, fmt.Errorf("the request is %s: %s", enumText(r.State, "STATE_"), r.Failure),
 		fmt.Sprintf("'frostfed sign show %s' shows the answer of each validator", short(idOf(name)))}
 }
 
@@ -201,7 +201,7 @@ JSON: ListSigningRequestsResponse of the API.`,
 			var rows [][]string
 			for _, r := range res.SigningRequests {
 				rows = append(rows, []string{
-					short(idOf(r.Name)), word(r.State, "STATE_"), idOf(r.Key), r.Proposer.GetDisplayName(),
+					short(idOf(r.Name)), enumText(r.State, "STATE_"), idOf(r.Key), r.Proposer.GetDisplayName(),
 					when(r.CreateTime), fmt.Sprintf("%.60s", signingSubject(r)),
 				})
 			}
@@ -271,13 +271,13 @@ func printSigning(w io.Writer, r *pb.SigningRequest) {
 		validatorContext = strconv.Quote(string(r.Context))
 	}
 	fields(w, [][2]string{
-		{"request", idOf(r.Name)}, {"state", word(r.State, "STATE_")}, {"failure", r.Failure}, {"key", idOf(r.Key)},
+		{"request", idOf(r.Name)}, {"state", enumText(r.State, "STATE_")}, {"failure", r.Failure}, {"key", idOf(r.Key)},
 		{"from", r.Proposer.GetDisplayName()}, {"signs", signingSubject(r)}, {"context", validatorContext},
 		{"expires", when(r.ExpireTime)}, {"waits", waitText(r.Wait)}, {"result", signingResult(r)},
 	})
 	var rows [][]string
 	for _, v := range r.Verdicts {
-		rows = append(rows, []string{v.Member.GetDisplayName(), word(v.Answer, "ANSWER_"), v.Explanation})
+		rows = append(rows, []string{v.Member.GetDisplayName(), enumText(v.Answer, "ANSWER_"), v.Explanation})
 	}
 	tableBelow(w, "VALIDATOR ANSWER REASON", rows)
 }

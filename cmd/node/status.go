@@ -34,7 +34,7 @@ and everything that the member is waiting for.
 
 The command tests consensus by submitting a no-op to the replicated log. The exit code is
 0 only if the no-op is committed, which needs the votes of t members, and if this member
-is voting too. Otherwise the exit code is 3.
+is voting too. The exit code is 3 if this test fails, or if the daemon is not running.
 
 JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of the API); inbox.`,
 		Example: "  frostfed status\n  frostfed status --json | jq .balance.spendableSat",
@@ -140,7 +140,7 @@ func (o *overview) print(w io.Writer, verdict string) {
 	rows := [][2]string{
 		{"health", verdict},
 		{"federation", fmt.Sprintf("%s on %s, ID %s", s.FederationDisplayName, s.Network, short(s.FederationId))},
-		{"this node", fmt.Sprintf("%s (%s)", s.Self.GetDisplayName(), word(s.Role, "ROLE_"))},
+		{"this node", fmt.Sprintf("%s (%s)", s.Self.GetDisplayName(), enumText(s.Role, "ROLE_"))},
 		{"committee", fmt.Sprintf("number %d: %d of %d must approve, %d reachable", committee.GetNumber(),
 			committee.GetThreshold(), len(committee.GetMembers()), committee.GetReachableCount())},
 		{"members", o.memberLine()},
@@ -156,7 +156,7 @@ func (o *overview) print(w io.Writer, verdict string) {
 	for _, u := range s.Usage {
 		if u.Limit > 0 && u.Used >= u.Limit-u.Limit/5 {
 			rows = append(rows, [2]string{"near a limit",
-				fmt.Sprintf("%s: %d of %d", word(u.Bound, "BOUND_"), u.Used, u.Limit)})
+				fmt.Sprintf("%s: %d of %d", enumText(u.Bound, "BOUND_"), u.Used, u.Limit)})
 		}
 	}
 	for i := range rows {
@@ -211,10 +211,10 @@ func (o *overview) memberLine() string {
 		}
 		name := m.DisplayName
 		if m.Role != pb.Role_ROLE_MEMBER {
-			name += " (" + word(m.Role, "ROLE_") + ")"
+			name += " (" + enumText(m.Role, "ROLE_") + ")"
 		}
 		if r := m.Reachability; r == pb.Member_REACHABILITY_SILENT || r == pb.Member_REACHABILITY_UNREACHABLE {
-			name += " (" + word(r, "REACHABILITY_") + ")"
+			name += " (" + enumText(r, "REACHABILITY_") + ")"
 		}
 		names = append(names, name)
 		if name == m.DisplayName {

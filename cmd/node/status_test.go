@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 )
 
-func TestStatusIsGreenOnlyIfTheLogMoves(t *testing.T) {
+func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
 	isRestored := false
 	c := newCluster(t, 4, frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.Restored = isRestored }))
 	all := terminalsOf(t, c)

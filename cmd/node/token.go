@@ -106,7 +106,7 @@ JSON: ListTokensResponse of the API.`,
 			row := func(t *pb.Token) []string {
 				keys := protocols.Map(t.SigningKeys, idOf)
 				return []string{
-					t.Name, word(t.State, "STATE_"), word(t.Right, "RIGHT_"), strings.Join(keys, ","),
+					t.Name, enumText(t.State, "STATE_"), enumText(t.Right, "RIGHT_"), strings.Join(keys, ","),
 					when(t.CreateTime), when(t.ExpireTime),
 				}
 			}

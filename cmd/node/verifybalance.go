@@ -162,7 +162,7 @@ func showBalance(a *app, r *pool.Report, position *keeper.Position) error {
 	hasFailed := slices.ContainsFunc(r.UTXOs, func(u pool.UTXOReport) bool {
 		return u.Table == pool.Failed || u.Will == pool.Failed || u.Unspent == pool.Failed
 	})
-	const advice = "try another mirror; if the result stays, tell the pool's operators"
+	const advice = "try another mirror; if the result is the same, inform the pool's operators"
 	switch err := r.Err(); {
 	case position != nil && position.Block == pool.NotChecked:
 		return notReady(errors.New("your node has not reached the statement's block"), "try again when it has")
@@ -179,7 +179,7 @@ func showBalance(a *app, r *pool.Report, position *keeper.Position) error {
 func (v balanceView) print(w io.Writer) {
 	age := "by your clock its time is in the future"
 	if since := time.Since(v.BlockTime); since >= 48*time.Hour {
-		age = fmt.Sprintf("%d days old, although members sign one each day", since/(24*time.Hour))
+		age = fmt.Sprintf("%d days old, although the members sign a statement each day", since/(24*time.Hour))
 	} else if since >= 0 {
 		age = fmt.Sprintf("%d h %d min old", since/time.Hour, since/time.Minute%60)
 	}
@@ -224,7 +224,7 @@ func (v balanceView) print(w io.Writer) {
 func (v balanceView) outlook() string {
 	switch waiting := v.Provisional + v.Credited; {
 	case v.Threshold == 0:
-		return "none, unless the operators assign an address: this name is no address of the pool's network"
+		return "none, unless the operators assign an address: this name is not an address on the pool's network"
 	case waiting == 0:
 		return ""
 	case waiting < v.Threshold:

@@ -25,7 +25,7 @@ func verifyBalance(t *testing.T, f *pooltest.Federation, miner string, flags ...
 	return execute(t, "", "", append(args, flags...)...)
 }
 
-func TestVerifyBalanceSaysWhatItVerifiedAndWhatItDidNot(t *testing.T) {
+func TestVerifyBalanceReportsWhatItVerifiedAndWhatItDidNot(t *testing.T) {
 	t.Parallel()
 	f := pooltest.New(t)
 	reward := f.UTXO(map[string]bitcoin.Sat{annTheMiner: 1_000_000, benTheMiner: 400, "typo": 5000})
@@ -77,7 +77,7 @@ func TestVerifyBalanceRefusesForgedWills(t *testing.T) {
 	}
 }
 
-func TestVerifyBalanceTellsMissingFilesFromFalseFiles(t *testing.T) {
+func TestVerifyBalanceDistinguishesMissingFilesFromInvalidFiles(t *testing.T) {
 	t.Parallel()
 	f := pooltest.New(t)
 	verifyBalance(t, f, annTheMiner).want(t, exitNotReady, "latest")

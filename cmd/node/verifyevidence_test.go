@@ -79,12 +79,12 @@ func TestOutsiderVerifiesEvidenceAndSignaturesWithoutADaemon(t *testing.T) {
 	outside("nonsense", "evidence", "-", "--charter", charter).want(t, exitError, "malformed evidence")
 
 	// A non-member can convict itself. That must not pass for a verdict against a member.
-	stranger := ed25519.NewKeyFromSeed(make([]byte, 32))
-	strangerID := peer.ID(protocols.IDOf(stranger.Public().(ed25519.PublicKey))).String()
-	forged := string(doubleVotes(module.Hash(id), stranger))
+	outsider := ed25519.NewKeyFromSeed(make([]byte, 32))
+	outsiderID := peer.ID(protocols.IDOf(outsider.Public().(ed25519.PublicKey))).String()
+	forged := string(doubleVotes(module.Hash(id), outsider))
 	outside(forged, "evidence", "-", "--charter", charter).want(t, exitNotReady, "not known to be a member")
-	outside(forged, "evidence", "-", "--charter", charter, "--peer", strangerID).want(t, exitOK, "^guilty: "+strangerID)
-	outside("", "evidence", file, "--charter", charter, "--peer", strangerID).want(t, exitError, "and not "+strangerID)
+	outside(forged, "evidence", "-", "--charter", charter, "--peer", outsiderID).want(t, exitOK, "^guilty: "+outsiderID)
+	outside("", "evidence", file, "--charter", charter, "--peer", outsiderID).want(t, exitError, "and not "+outsiderID)
 
 	key := c.Key("reserves")
 	address, err := key.Address(0)

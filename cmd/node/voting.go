@@ -116,7 +116,7 @@ func (s *session) decideAndShow(change *pb.Proposal) error {
 	return s.showDecision(p, "")
 }
 
-// showDecision prints a proposal that this member has backed, and a line about its effect. p is nil if the members
+// showDecision prints a proposal that this member has voted for, and a line about its effect. p is nil if the members
 // had decided the same change before.
 func (s *session) showDecision(p *pb.Proposal, effect string) error {
 	return s.show(jsonParts{"proposal": p, "effect": effect}, func(w io.Writer) {
@@ -196,7 +196,7 @@ func plainError(err error) string {
 // decisionError returns nil if a proposal is open or approved.
 func decisionError(p *pb.Proposal) error {
 	id := idOf(p.Name)
-	code, err := exitRefused, fmt.Errorf("proposal %s was %s", id, word(p.State, "STATE_"))
+	code, err := exitRefused, fmt.Errorf("proposal %s was %s", id, enumText(p.State, "STATE_"))
 	switch p.State {
 	case pb.Proposal_STATE_OPEN, pb.Proposal_STATE_APPROVED:
 		return nil
@@ -231,7 +231,7 @@ func tallyFields(p *pb.Proposal) [][2]string {
 		ownWait = "for you"
 	}
 	return [][2]string{
-		{"state", word(p.State, "STATE_")}, {"failure", p.Failure}, {"yes", refNames(p.YesVoters)},
+		{"state", enumText(p.State, "STATE_")}, {"failure", p.Failure}, {"yes", refNames(p.YesVoters)},
 		{"no", refNames(p.NoVoters)}, {"no vote yet", refNames(p.Wait.GetMembers())},
 		{"ends when", p.Wait.GetEndingEvent()}, {"own vote waits", ownWait},
 		{"own objection", p.OwnObjection},
@@ -256,7 +256,7 @@ func waitText(w *pb.Wait) string {
 	if len(w.Members) > 0 {
 		event += " (" + refNames(w.Members) + ")"
 	}
-	return cmp.Or(w.ModuleReason, word(w.Reason, "REASON_")) + ": " + event
+	return cmp.Or(w.ModuleReason, enumText(w.Reason, "REASON_")) + ": " + event
 }
 
 // afterPrompt is like s.submit, and does not count the time that the operator took to answer.

@@ -31,7 +31,7 @@ func walletBalanceCmd(a *app) *cobra.Command {
 		Short: "Show the balance",
 		Long: `Show the balance of the treasury, which is the account that funds payouts, and the
 balances of the other accounts. A deposit is counted after one confirmation, and is
-spendable after 6 confirmations.
+spendable after 6 confirmations. A coinbase output is spendable after 100 confirmations.
 
 JSON: Balance of the API.`,
 		Example: "  frostfed wallet balance",
@@ -49,8 +49,8 @@ func balanceFields(b *pb.Balance) [][2]string {
 	}
 	rows := [][2]string{
 		{"spendable", amount(b.SpendableSat)},
-		{"immature", noted(b.ImmatureSat, " in deposits that are not deep enough")},
-		{"reserved", noted(b.ReservedSat, " in unconfirmed payments, of which "+amount(b.ChangeSat)+" come back")},
+		{"immature", noted(b.ImmatureSat, " in deposits with too few confirmations")},
+		{"reserved", noted(b.ReservedSat, " in unconfirmed payments, of which "+amount(b.ChangeSat)+" is change")},
 		{"queued", noted(b.QueuedSat, " in approved payouts that have not begun")},
 	}
 	for _, account := range b.Accounts {
@@ -149,7 +149,8 @@ func walletHistoryCmd(a *app) *cobra.Command {
 		Long: `Show every confirmed movement of money, oldest first. Change outputs count as neither
 incoming nor outgoing. For each account, the sum of in - out - fee equals its balance.
 Movements that a chain reorganisation has undone are left out, unless --reversals is
-given.
+given. If this member joined later or caught up from a snapshot, the movements that it
+missed are summed up in an opening balance.
 
 In CSV, text that a spreadsheet would run as a formula gets an apostrophe in front.
 
@@ -206,8 +207,8 @@ func walletLimitsCmd(a *app) *cobra.Command {
 		Use:   "limits",
 		Short: "Show this member's limits on spends",
 		Long: `Show this member's spending limits. The member votes only for spends within these limits,
-and each member sets its own. To change them, edit config.toml in the data folder and run
-'frostfed admin reload'.
+unless you pass --override to 'frostfed proposal approve'. Each member sets its own limits.
+To change them, edit config.toml in the data folder and run 'frostfed admin reload'.
 
 JSON: Limits of the API.`,
 		Example: "  frostfed wallet limits",

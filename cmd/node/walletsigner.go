@@ -59,7 +59,7 @@ propose is enough; see docs/run/bitcoin-core-wallet.md.
 
 Each transaction becomes a proposal that expires after --timeout. Each member votes
 according to its own policy, and the members broadcast the transaction if they
-approve it. An error begins with:
+approve it. An error about a payment begins with:
 
   NOT PAID          the transaction is not paid, and will not be
   DO NOT PAY AGAIN  it is paid or may still be paid (exit code 7)
@@ -155,7 +155,7 @@ var signerErrors = []struct {
 	hint string
 }{
 	{corewallet.ErrUnknown, exitUnknown, "'frostfed payout list' and 'frostfed proposal list' show it by its txid"},
-	{corewallet.ErrRefused, exitRefused, "ask their operators why"},
+	{corewallet.ErrRefused, exitRefused, "ask the operators of those members for the reason"},
 	{corewallet.ErrExpired, exitNotReady, "if operators must approve by hand, give the signer a longer --timeout"},
 	{corewallet.ErrJournal, exitError, "give the signer a --journal that bitcoind's user can write"},
 	{corewallet.ErrNoKey, exitNotReady, "'frostfed status' shows what the founding waits for"},

@@ -90,11 +90,11 @@ func (r *signerRig) payeeOf(id byte) ([]byte, string) {
 
 // compose funds the treasury with a new UTXO, and returns a PSBT that spends it to a payee, with its txid.
 func (r *signerRig) compose(payee byte) (packet, txid string) {
-	coin := r.Fund(100_000)
-	spent, err := r.Regtest().Output(r.t.Context(), coin)
+	utxo := r.Fund(100_000)
+	spent, err := r.Regtest().Output(r.t.Context(), utxo)
 	r.check(err)
 	script, _ := r.payeeOf(payee)
-	p, err := psbt.New([]*wire.OutPoint{&coin}, []*wire.TxOut{wire.NewTxOut(99_000, script)}, 2, 0, []uint32{1})
+	p, err := psbt.New([]*wire.OutPoint{&utxo}, []*wire.TxOut{wire.NewTxOut(99_000, script)}, 2, 0, []uint32{1})
 	r.check(err)
 	p.Inputs[0].WitnessUtxo = wire.NewTxOut(spent.Value, spent.PkScript)
 	packet, err = p.B64Encode()
@@ -173,7 +173,7 @@ func TestSignerWithTheRightToProposeNeverPaysTwice(t *testing.T) {
 		t.Fatalf("the proposals are %v, want two, the last with the request ID %s/2", all, txid)
 	}
 
-	t.Log("it rides out a restart of the daemon; an answered payment does not block its address")
+	t.Log("it survives a restart of the daemon; an answered payment does not block its address")
 	packet, txid = r.compose(1)
 	lift = rule(1, undecided)
 	done := r.signInBackground(packet, "50s")
@@ -189,7 +189,7 @@ func TestSignerWithTheRightToProposeNeverPaysTwice(t *testing.T) {
 	r.sign(packet, "1s").want(t, exitNotReady, "error: NOT PAID")
 	r.Start("member1")
 
-	t.Log("a signer that is interrupted says so, and the retry with other inputs is refused once the first is paid")
+	t.Log("a signer that is interrupted warns, and a retry with other inputs is refused once the first is paid")
 	lift = rule(2, undecided)
 	ctx, interrupt := context.WithCancel(t.Context())
 	var stderr bytes.Buffer
@@ -200,7 +200,7 @@ func TestSignerWithTheRightToProposeNeverPaysTwice(t *testing.T) {
 	}()
 	kit.Eventually(t, "the proposal is open", func(context.Context) error {
 		if len(r.proposals("state = STATE_OPEN")) == 0 {
-			return fmt.Errorf("it is not")
+			return fmt.Errorf("no proposal is open")
 		}
 		return nil
 	})
@@ -296,11 +296,11 @@ func TestBitcoinCoreWalletPaysThroughTheSigner(t *testing.T) {
 	}
 
 	_, friend := r.payeeOf(1)
-	_, stranger := r.payeeOf(2)
-	r.verdicts.Store(stranger, fmt.Errorf("unknown payee"))
-	err = node.Call(t.Context(), new(any), "send", map[string]any{stranger: 1})
+	_, unknown := r.payeeOf(2)
+	r.verdicts.Store(unknown, fmt.Errorf("unknown payee"))
+	err = node.Call(t.Context(), new(any), "send", map[string]any{unknown: 1})
 	if err == nil || !strings.Contains(err.Error(), "NOT PAID: the members have refused") {
-		t.Errorf("paying a stranger gives the error %v, want it to show the refusal", err)
+		t.Errorf("paying an unknown payee gives the error %v, want it to show the refusal", err)
 	}
 
 	var sent, bumped struct{ TxID string }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestOf(t *testing.T) {
+func TestWrappingKeepsTextAndHintApart(t *testing.T) {
 	missing := New("no such file", "check the path")
 	wrapped := fmt.Errorf("read %s: %w", "a; b", missing)
 	outer := Add(wrapped, "run %q", "c; d")
@@ -23,7 +23,10 @@ func TestOf(t *testing.T) {
 			t.Errorf("text and hint = %q, %q; want %q, %q", r.err, Of(r.err), r.text, r.hint)
 		}
 	}
-	if !errors.Is(outer, missing) || Of(nil) != "" {
-		t.Error("an error is lost, or nil has a hint")
+	if !errors.Is(outer, missing) {
+		t.Errorf("errors.Is(%q, %q) = false, want true", outer, missing)
+	}
+	if got := Of(nil); got != "" {
+		t.Errorf("Of(nil) = %q, want no hint", got)
 	}
 }
