@@ -120,9 +120,6 @@ func (m *Module) Payment(id PaymentID) (Payment, bool) {
 	return Payment{}, false
 }
 
-// LastPayment returns the ID of the newest payment that has begun, or 0.
-func (m *Module) LastPayment() PaymentID { return m.lastID }
-
 // Payments returns all payments that have not ended, oldest first. There can be thousands.
 func (m *Module) Payments() iter.Seq[Payment] {
 	return func(yield func(Payment) bool) {
