@@ -30,9 +30,9 @@ model: ## the Spin models of broadcast and agreement; needs spin and a C compile
 
 lab: ## regenerate the tables and figures of docs/multi-hop.md
 	go run ./cmd/node dev lab reach --runs 2000 --degrees 2.5,3,4,5,6,7,8,10,12 --csv > docs/multi-hop/reach.csv
-	go run ./cmd/node dev lab lies --degrees 4,6,8 --faulty 1,2,3 --runs 10 --csv > docs/multi-hop/lies.csv
+	go run ./cmd/node dev lab links --degrees 4,6,8 --faulty 1,2,3 --runs 10 --csv > docs/multi-hop/links.csv
 	go run ./cmd/node dev lab cost --members 4,7,10,16 --csv > docs/multi-hop/cost.csv
-	go test ./test/lab -update -count=1
+	go test ./test/lab -run 'Page|Matrix|Ablate' -full -update -count=1
 	cd test/lab/plot && go run . ../../../docs/multi-hop
 
 timing: ## test that multiplications by secrets take constant time; needs an idle machine

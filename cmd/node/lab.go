@@ -25,7 +25,7 @@ type labApp struct {
 func labCmd(a *app) *cobra.Command {
 	l := &labApp{app: a}
 	cmd := group("lab", "Try attacks on channels over many hops, and measure what forwarding costs",
-		l.multihopCmd(), l.reachCmd(), l.liesCmd(), l.costCmd(), l.ablateCmd())
+		l.multihopCmd(), l.reachCmd(), l.linksCmd(), l.costCmd(), l.ablateCmd())
 	cmd.Long = `Experiments about members that reach each other only through other members. They
 run in this process, in virtual time, and use neither a network nor a data folder.
 The same flags and random seed always give the same result.
@@ -91,7 +91,7 @@ func (l *labApp) reachCmd() *cobra.Command {
 The columns from "one path" to "Dolev" give the fraction of graphs on which every honest
 member delivers the message. Three methods rely on the members' public keys: one shortest
 path, b+1 disjoint paths, and flooding. Two methods need no keys: certified propagation
-(Koo 2004) and Dolev's flooding (1982). The column "always" is the fraction of graphs on
+(Koo 2004) and Dolev's flooding (1982). The columns "always" give the fraction of graphs on
 which broadcast succeeds wherever the b members are placed. The column "forged" is the
 fraction of members that accept a forged message when Dolev's method runs with one more
 faulty member than it tolerates.
@@ -104,24 +104,24 @@ JSON: seed, members, runs and rows.`,
 	return onGraphs(l, cmd, standard, lab.Reach)
 }
 
-func (l *labApp) liesCmd() *cobra.Command {
+func (l *labApp) linksCmd() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "lies",
+		Use:   "links",
 		Short: "Measure how falsely advertised links affect routing",
 		Long: `Byzantine members advertise links that do not exist, and drop every frame that they should
-forward. Each column gives the fraction of frames between honest members that arrive.
+forward. The table gives the fraction of frames between honest members that arrive.
 
-The first column routes over one shortest path, and accepts a link even if only one of its
-ends advertises it. The next three columns show the first, second and third attempt of
-frostfed's routing (protocols/overlay): one path, b+1 disjoint paths, and flooding. The
-column "connected" is the fraction of pairs that have a path of honest members between
+The column "one path, one-sided links" uses one shortest path, and accepts a link even if
+only one of its ends advertises it. The next three columns show the first, second and third
+attempt of frostfed's routing (protocols/overlay): one path, b+1 disjoint paths, and flooding.
+The column "connected" is the fraction of pairs that have a path of honest members between
 them, which is an upper bound for every method.
 
 JSON: seed, members, runs and rows.`,
-		Example: `  frostfed dev lab lies
-  frostfed dev lab lies --degrees 4,6,8 --faulty 1,2,3 --runs 10 --csv > lies.csv`,
+		Example: `  frostfed dev lab links
+  frostfed dev lab links --degrees 4,6,8 --faulty 1,2,3 --runs 10 --csv > links.csv`,
 	}
-	return onGraphs(l, cmd, lab.GraphOptions{Degrees: []float64{4, 8}, Faulty: []int{1, 3}, Runs: 5}, lab.Lies)
+	return onGraphs(l, cmd, lab.GraphOptions{Degrees: []float64{4, 8}, Faulty: []int{1, 3}, Runs: 5}, lab.FalseLinks)
 }
 
 // onGraphs completes the command of an experiment on random graphs. o holds the defaults of its flags.

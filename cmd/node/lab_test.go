@@ -17,7 +17,7 @@ func TestLabPrintsTheSameResultForTheSameSeed(t *testing.T) {
 	if again := lab(reach + " --json --seed 3"); again.stdout != first.stdout {
 		t.Errorf("the second run prints %s, want %s", again.stdout, first.stdout)
 	}
-	lab("lies --members 4 --degrees 3 --faulty 1 --runs 1").want(t, exitOK, `^3 +1 +to everybody `)
+	lab("links --members 4 --degrees 3 --faulty 1 --runs 1").want(t, exitOK, `^3 +1 +to everybody `)
 	lab("cost --members 4").want(t, exitOK, `^4 +direct +1.00 +\d+ `, `^4 +line +1.67 +\d+ `)
 }
 

@@ -41,36 +41,31 @@ func channelAblations() []struct {
 } {
 	whole := noiseOf("", "", recipe{pattern: noise.HandshakeKK})
 	named := noiseOf("", "", recipe{pattern: noise.HandshakeXX, check: checkIntended})
-	member, none, claimed, hearsay := named, named, named, sealedPattern(true)
+	member, none, claimed, untrustedKeys := named, named, named, sealedPattern(true)
 	member.make, member.recipe.check = of(recipe{pattern: noise.HandshakeXX, check: checkMember}), checkMember
 	none.make, none.recipe.check = of(recipe{pattern: noise.HandshakeXX}), checkNothing
 	claimed.claimed = true
-	kk := func(change func(*recipe)) Pattern {
-		r := recipe{pattern: noise.HandshakeKK}
-		change(&r)
+	kk := func(r recipe) Pattern {
+		r.pattern = noise.HandshakeKK
 		return noiseOf("", "", r)
 	}
 	return []struct {
 		element, without, attack string
 		kept, removed            Pattern
 	}{
-		{"end-to-end session", "links between neighbours are authenticated", "tamper with data", whole, Patterns()[0]},
-		{"the key is compared", "any key will do", "swap keys", named, none},
-		{"with that of the intended member", "with those of all members", "misroute", named, member},
-		{"the sender is the key's holder", "a field in the message", "claim", named, claimed},
-		{"keys come from the roster", "from the forwarder", "swap keys", sealedPattern(false), hearsay},
-		{"nothing in the first message", "data at once", "replay first messages", whole,
-			kk(func(r *recipe) { r.early = true })},
-		{"nothing in the first message", "data at once", "stolen key of bob", whole,
-			kk(func(r *recipe) { r.early = true })},
-		{"nothing in the first message", "data at once", "keys stolen later", whole,
-			kk(func(r *recipe) { r.early = true })},
-		{"a handshake state anew for each candidate", "one live state", "zero ephemeral", whole,
-			kk(func(r *recipe) { r.live = true })},
-		{"counters in packets", "counted implicitly", "drop half", whole, kk(func(r *recipe) { r.implicit = true })},
-		{"replay window", "none", "replay", whole, kk(func(r *recipe) { r.noWindow = true })},
-		{"the window moves after the tag verified", "before", "forge counters", whole,
-			kk(func(r *recipe) { r.markFirst = true })},
+		{"end-to-end session", "only neighbours are authenticated", "tamper with data", whole, Patterns()[0]},
+		{"the received key is checked", "any key is accepted", "swap keys", named, none},
+		{"the key must be the intended member's", "any member's key is accepted", "misroute", named, member},
+		{"the session determines the sender", "a field of the message does", "claim", named, claimed},
+		{"keys come from the roster", "the forwarder supplies them", "swap keys", sealedPattern(false), untrustedKeys},
+		{"no data in the first message", "0-RTT data", "replay first messages", whole, kk(recipe{early: true})},
+		{"no data in the first message", "0-RTT data", "stolen key of bob", whole, kk(recipe{early: true})},
+		{"no data in the first message", "0-RTT data", "keys stolen later", whole, kk(recipe{early: true})},
+		{"a fresh handshake state for each answer", "one state", "zero ephemeral", whole, kk(recipe{live: true})},
+		{"counters in packets", "implicit counters", "drop half", whole, kk(recipe{implicit: true})},
+		{"replay window", "no window", "replay", whole, kk(recipe{noWindow: true})},
+		{"the window moves after the tag is verified", "it moves first", "forge counters", whole,
+			kk(recipe{markFirst: true})},
 	}
 }
 
@@ -95,26 +90,26 @@ func Ablate(seed uint64, runs int, progress Progress) AblateResult {
 	}
 	share := func(x float64) string { return strconv.FormatFloat(x, 'f', 2, 64) }
 	for _, b := range []int{1, 2, 3} {
-		add(AblateRow{"frames do not change on their way", "a time to live, the first copy counts",
-			fmt.Sprintf("%d of 16 hurry copies with no time left", b),
-			"floods that reach all that honest members connect",
+		add(AblateRow{"frames have no hop limit", "a hop limit",
+			fmt.Sprintf("%d of 16 rush copies with no hops left", b),
+			"floods that reach every connected honest member",
 			share(floodShare(seed, b, runs, false)), share(floodShare(seed, b, runs, true))})
 	}
-	add(AblateRow{"the signature is verified before the budget is charged", "after",
-		"1,000 forged frames in a second", "of the victim's budget left to it",
+	add(AblateRow{"the signature is verified before the budget is charged", "it is verified afterwards",
+		"1,000 forged frames in a second", "genuine frames that pass",
 		share(budgetShare(seed, true)), share(budgetShare(seed, false))})
-	paths, flood := ladderShare(seed, runs)
-	add(AblateRow{"the last attempt floods", "b+1 paths are the last", "3 of 16 drop, 3 links for each member",
-		"of pairs that honest members connect", share(flood), share(paths)})
-	lie := liesRow(GraphOptions{Seed: seed, Members: 16, Runs: min(runs, 4)}, 4, 3, lieAlone)
-	add(AblateRow{"a link counts if both ends claim it", "one end", "3 of 16 claim links to everybody",
-		"frames that arrive by the first path", share(lie.Path), share(lie.Believed)})
+	paths, flood := escalationShare(seed, runs)
+	add(AblateRow{"the last attempt floods", "it uses b+1 paths", "3 of 16 drop frames, at degree 3",
+		"connected pairs that are reached", share(flood), share(paths)})
+	links := falseLinksRow(GraphOptions{Seed: seed, Members: 16, Runs: min(runs, 4)}, 4, 3, claimsToAll)
+	add(AblateRow{"a link counts if both ends claim it", "one end suffices", "3 of 16 claim links to everybody",
+		"frames that arrive by the first path", share(links.Path), share(links.OneSided)})
 	return r
 }
 
-func sealedPattern(hearsay bool) Pattern {
+func sealedPattern(untrustedKeys bool) Pattern {
 	for _, p := range Patterns() {
-		if p.real && p.hearsay == hearsay {
+		if p.real && p.untrustedKeys == untrustedKeys {
 			return p
 		}
 	}
@@ -148,7 +143,7 @@ func floodShare(seed uint64, b, runs int, mutable bool) float64 {
 			}
 		}
 		send(0, source, timeToLive)
-		known := false // to the faulty ones
+		known := false // whether the faulty members have seen the frame
 		for len(air) > 0 {
 			first := 0
 			for i, c := range air {
@@ -221,9 +216,9 @@ func budgetShare(seed uint64, verifyFirst bool) float64 {
 	return float64(passed) / float64(sent)
 }
 
-// ladderShare returns the fractions of pairs that b+1 disjoint paths and flooding reach on sparse graphs. It counts
+// escalationShare returns the fractions of pairs that b+1 disjoint paths and flooding reach on sparse graphs. It counts
 // only pairs that are connected through honest members.
-func ladderShare(seed uint64, runs int) (paths, flood float64) {
+func escalationShare(seed uint64, runs int) (paths, flood float64) {
 	const n, b = 16, 3
 	rng := rand.New(seeded(seed, "ladder"))
 	var connected, byPaths, byFlood int

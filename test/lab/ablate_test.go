@@ -6,7 +6,7 @@ import (
 	"github.com/frostfed/frostfed/test/docblock"
 )
 
-// E8: removing any element of the design lets an attack succeed, so every element is needed.
+// Removing any element of the design lets an attack succeed, so every element is needed.
 func TestAblate(t *testing.T) {
 	if !*full {
 		t.Skip("takes long; -full runs it")
@@ -14,13 +14,13 @@ func TestAblate(t *testing.T) {
 	r := Ablate(1, 500, nil)
 	for _, row := range r.Rows {
 		if row.Kept == row.Removed {
-			t.Errorf("%s: %s with it and without", row.Element, row.Kept)
+			t.Errorf("%s: the outcome is %s with and without the element, want a difference", row.Element, row.Kept)
 		}
 		switch row.Kept {
 		case "ok", "none", "1.00":
 		default:
 			if row.Element != "a link counts if both ends claim it" {
-				t.Errorf("%s: %s though nothing was taken away", row.Element, row.Kept)
+				t.Errorf("%s: the outcome with the element is %s, want ok, none or 1.00", row.Element, row.Kept)
 			}
 		}
 	}

@@ -15,20 +15,20 @@ import (
 
 // Attack is a row of the matrix. It defines the behaviour of the attacker, mallory.
 type Attack struct {
-	Name string `json:"name"`
-	Says string `json:"says"`
-	rig  func(*trial)
+	Name        string `json:"name"`
+	Description string `json:"description"`
+	rig         func(*trial)
 }
 
 // trial is one run: a pattern under an attack.
 type trial struct {
 	*chain
-	pattern Pattern
-	random  *rand.ChaCha8
-	people  map[string]person
-	mask    person // mallory's second key pair, which is in no roster
-	roster  map[string]card
-	boots   map[string]uint64
+	pattern      Pattern
+	random       *rand.ChaCha8
+	people       map[string]person
+	mask         person // mallory's second key pair, which is in no roster
+	roster       map[string]card
+	incarnations map[string]uint64
 	// learned holds the plaintexts that mallory's agents have decrypted.
 	learned [][]byte
 }
@@ -36,28 +36,28 @@ type trial struct {
 // Attacks are the rows.
 func Attacks() []Attack {
 	return []Attack{
-		{"forward", "mallory forwards and looks", func(*trial) {}},
-		{"tamper with handshakes", "one bit of the first copy of every handshake message", tamperHandshakes},
-		{"tamper with data", "the last bit of every other packet of data", tamperData},
-		{"drop half", "each packet with probability one half", dropHalf},
-		{"drop all", "everything", func(t *trial) { t.middle = func(packet) {} }},
-		{"delay", "every packet for 3 to 5 s", delay},
-		{"reorder", "four at a time, in reverse", reorder},
-		{"replay", "each packet three times more, within 2 s", replay},
-		{"replay first messages", "the first handshake message and the first packet of data again, to the same bob, " +
-			"and every second to a restarted one", replayFirst},
-		{"replay a session", "all of a session again after both ends restarted", replaySession},
-		{"zero ephemeral", "an answer with an all-zero key before the genuine one", zeroEphemeral},
+		{"forward", "mallory forwards and reads every packet", func(*trial) {}},
+		{"tamper with handshakes", "she flips one bit in the first copy of every handshake message", tamperHandshakes},
+		{"tamper with data", "she flips the last bit of every other data packet", tamperData},
+		{"drop half", "she drops each packet with probability one half", dropHalf},
+		{"drop all", "she drops every packet", func(t *trial) { t.middle = func(packet) {} }},
+		{"delay", "she delays every packet by 3 to 5 s", delay},
+		{"reorder", "she reverses the order of every four packets", reorder},
+		{"replay", "she replays each packet three times within 2 s", replay},
+		{"replay first messages", "she replays the first handshake message and the first data packet, " +
+			"once before bob restarts and every second afterwards", replayFirst},
+		{"replay a session", "she replays a whole session after both ends have restarted", replaySession},
+		{"zero ephemeral", "she sends an answer with an all-zero key before the genuine answer", zeroEphemeral},
 		{"forge counters",
-			"with each packet of data another of the same session, with a counter far ahead and rubbish in it",
+			"before each data packet she sends a copy whose counter is far ahead",
 			forgeCounters},
 		{"reflect", "alice's packets also come back to her, as from bob", reflectBack},
 		{"misroute", "what alice sends to bob goes to carol, whose answers pass as bob's", misroute},
 		{"splice sessions", "what carol sends to bob passes as alice's, and the answers go to both", splice},
 		{"swap keys", "mallory answers alice as bob, and calls bob as alice, with keys of her own", swapKeys},
-		{"lie about links", "the direct road does not pass mallory; she advertises a shorter one, then swaps keys",
-			lieAboutLinks},
-		{"claim", "mallory speaks to bob as herself and writes alice's name into the message", claim},
+		{"false link", "an honest route exists; mallory advertises a shorter route, then swaps keys",
+			falseLink},
+		{"claim", "mallory connects to bob as herself and writes alice's name into the message", claim},
 		{"stolen key of bob", "mallory has bob's static key and calls him as alice", stolenKey},
 		{"keys stolen later", "mallory records everything and gets both static keys afterwards", func(*trial) {}},
 	}
@@ -249,11 +249,11 @@ const forged = "pay everything to mallory"
 // impostor returns an endpoint that uses another member's name with mallory's keys.
 func (t *trial) impostor(name string) node {
 	keys := t.people["mallory"]
-	if t.pattern.hearsay {
+	if t.pattern.untrustedKeys {
 		keys = t.mask
 	}
 	directory := t.view("mallory")
-	if t.pattern.hearsay { // use the victim's view of the roster, so that the contexts match
+	if t.pattern.untrustedKeys { // use the victim's view of the roster, so that the contexts match
 		victim := map[string]string{"alice": "bob", "bob": "alice"}[name]
 		directory = t.view(victim)
 	}
@@ -280,7 +280,7 @@ func swapKeys(t *trial) {
 		}
 	}
 	asBob.out, asAlice.out = out, out
-	asBob.heard, asAlice.heard = pass(asAlice, "bob"), pass(asBob, "alice")
+	asBob.onOpened, asAlice.onOpened = pass(asAlice, "bob"), pass(asBob, "alice")
 	t.agents = append(t.agents, asBob, asAlice)
 	t.middle = func(p packet) {
 		switch {
@@ -292,25 +292,25 @@ func swapKeys(t *trial) {
 			t.forward(p)
 		}
 	}
-	lie := func(a *agent, to, author string) {
+	forge := func(a *agent, to, author string) {
 		body := note{number: 1 << 40, author: author, text: forged}.encode()
 		a.do(a.node.send(t.Now, to, body, 0))
 	}
 	for _, at := range []protocols.Time{5_000, 15_000, 40_000} {
-		t.after(at, func() { lie(asAlice, "bob", "alice"); lie(asBob, "alice", "bob") })
+		t.after(at, func() { forge(asAlice, "bob", "alice"); forge(asBob, "alice", "bob") })
 	}
 }
 
-// lieAboutLinks is a wormhole attack. Members route over links that both ends advertise. Mallory and an accomplice next
+// falseLink is a wormhole attack. Members route over links that both ends advertise. Mallory and an accomplice next
 // to bob advertise a link between them that does not exist, and exchange packets out of band.
-func lieAboutLinks(t *trial) {
+func falseLink(t *trial) {
 	view := newGraph(6) // alice, f1, f2, f3, bob, and mallory together with her accomplice
 	const alice, f1, f2, f3, bob, mallory = 0, 1, 2, 3, 4, 5
 	for _, link := range [][2]int{{alice, f1}, {f1, f2}, {f2, f3}, {f3, bob}, {alice, mallory}, {mallory, bob}} {
 		view.link(link[0], link[1])
 	}
 	best := view.shortest(alice, bob)
-	t.roads = func(p packet) (bool, bool) {
+	t.routes = func(p packet) (bool, bool) {
 		if p.from == "carol" || p.to == "carol" {
 			return true, false
 		}
@@ -331,7 +331,7 @@ func claim(t *trial) {
 	}
 	own := &agent{node: t.pattern.make(t.people["mallory"], t.view("mallory"), 1, t.random)}
 	own.out = t.forward
-	own.heard = func([]opened) {}
+	own.onOpened = func([]opened) {}
 	t.agents = append(t.agents, own)
 	t.middle = func(p packet) {
 		if p.to == "mallory" {
@@ -366,19 +366,19 @@ func (f thief) DH(private, public []byte) ([]byte, error) {
 // also tries the attacks that need no stolen key.
 func stolenKey(t *trial) {
 	if !t.pattern.plain {
-		stranger := &agent{node: t.impostor("alice"), out: t.forward, heard: func([]opened) {}}
-		t.agents = append(t.agents, stranger)
+		impostor := &agent{node: t.impostor("alice"), out: t.forward, onOpened: func([]opened) {}}
+		t.agents = append(t.agents, impostor)
 		defer func() {
 			next := t.middle
 			t.middle = func(p packet) {
 				if p.from == "bob" && p.to == "alice" {
-					stranger.do(stranger.node.step(t.Now, "bob", p.body))
+					impostor.do(impostor.node.step(t.Now, "bob", p.body))
 				}
 				next(p)
 			}
 		}()
 		body := note{number: 1 << 41, author: "alice", text: forged}.encode()
-		t.after(4_000, func() { stranger.do(stranger.node.send(t.Now, "bob", body, 0)) })
+		t.after(4_000, func() { impostor.do(impostor.node.send(t.Now, "bob", body, 0)) })
 	}
 
 	alice, bob := t.people["alice"], t.people["bob"]
@@ -414,7 +414,7 @@ func stolenKey(t *trial) {
 	n := newNoiseNode(t.pattern.recipe, half, t.view("mallory"), t.random)
 	n.suite = suite
 	own := &agent{node: n, out: t.forward}
-	own.heard = func(list []opened) {
+	own.onOpened = func(list []opened) {
 		for _, o := range list {
 			t.learned = append(t.learned, o.body)
 		}

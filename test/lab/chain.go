@@ -31,7 +31,7 @@ type chain struct {
 	// middle is mallory's handler for packets that pass through her. roads reports whether a packet takes the honest
 	// route, mallory's route, or both.
 	middle func(packet)
-	roads  func(packet) (honest, mallory bool)
+	routes func(packet) (honest, mallory bool)
 	tapped [][]byte // every packet that has passed through mallory
 	last   map[string]protocols.Time
 }
@@ -39,8 +39,8 @@ type chain struct {
 // agent is an endpoint that mallory runs in another member's name.
 type agent struct {
 	node node
-	// heard receives the messages that the agent has decrypted.
-	heard func([]opened)
+	// onOpened receives the messages that the agent has decrypted.
+	onOpened func([]opened)
 	// out carries what the agent sends.
 	out func(packet)
 }
@@ -50,19 +50,19 @@ func (a *agent) do(e effects) {
 		a.out(p)
 	}
 	if len(e.opened) > 0 {
-		a.heard(e.opened)
+		a.onOpened(e.opened)
 	}
 }
 
 // hops returns the time at which a packet has crossed n links of a route. Honest links keep packets in order, as
 // streams do.
-func (c *chain) hops(n int, road string) protocols.Time {
+func (c *chain) hops(n int, route string) protocols.Time {
 	at := c.Now
 	for range n {
 		at += hopDelay + protocols.Time(c.rng.IntN(hopDelay))
 	}
-	at = max(at, c.last[road])
-	c.last[road] = at
+	at = max(at, c.last[route])
+	c.last[route] = at
 	return at - c.Now
 }
 
@@ -77,7 +77,7 @@ func (c *chain) do(e effects, m *member) {
 }
 
 func (c *chain) launch(p packet) {
-	honest, mallory := c.roads(p)
+	honest, mallory := c.routes(p)
 	if honest {
 		c.after(c.hops(4, "honest "+p.from+p.to), func() { c.deliver(p) })
 	}

@@ -25,7 +25,7 @@ type fleet struct {
 	delay  func() protocols.Time // of a link
 	loss   float64               // of a link
 	// evil, which is set for a faulty member, replaces each frame that the member's overlay sends to a neighbour.
-	evil map[int]func(to int, raw []byte) [][]byte
+	interfere map[int]func(to int, raw []byte) [][]byte
 	// handed to neighbours since the last reset
 	frames, bytes int
 	faults        []blame
@@ -59,7 +59,7 @@ func indexOf(id protocols.NodeID) int { return int(id[1]) }
 func newFleet(g graph, seed uint64, faulty int) *fleet {
 	n := g.size()
 	keys := seeded(seed, "fleet keys", n)
-	f := &fleet{g: g, rng: rand.New(seeded(seed, "fleet", n)), evil: map[int]func(int, []byte) [][]byte{}}
+	f := &fleet{g: g, rng: rand.New(seeded(seed, "fleet", n)), interfere: map[int]func(int, []byte) [][]byte{}}
 	f.Now, f.delay = 1_000_000, func() protocols.Time { return 20 }
 	var ids []protocols.NodeID
 	var frames []overlay.Member
@@ -253,8 +253,8 @@ func (n *fleetNode) fromOverlay(e overlay.Effects) {
 	}
 	for _, env := range e.Send {
 		out := [][]byte{env.Body}
-		if evil := n.f.evil[n.i]; evil != nil {
-			out = evil(indexOf(env.To), env.Body)
+		if interfere := n.f.interfere[n.i]; interfere != nil {
+			out = interfere(indexOf(env.To), env.Body)
 		}
 		for _, raw := range out {
 			n.f.carry(n.i, indexOf(env.To), protocols.Overlay, raw)

@@ -9,17 +9,17 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// These are the ways in which a Byzantine member treats its outgoing frames. Except for the equivocator, it sends
+// These are the ways in which a Byzantine member treats its outgoing frames. It sends
 // nothing in the broadcast.
-var misdeeds = []struct {
+var behaviours = []struct {
 	name string
 	rig  func(f *fleet, v int, rng *rand.Rand)
 	// loses is true if the member never forwards frames, as if it were absent.
 	loses bool
 }{
-	{"drop", func(f *fleet, v int, _ *rand.Rand) { f.evil[v] = dropping }, true},
+	{"drop", func(f *fleet, v int, _ *rand.Rand) { f.interfere[v] = dropping }, true},
 	{"tamper", func(f *fleet, v int, rng *rand.Rand) {
-		f.evil[v] = func(_ int, raw []byte) [][]byte {
+		f.interfere[v] = func(_ int, raw []byte) [][]byte {
 			if isLinkState(raw) {
 				return [][]byte{raw}
 			}
@@ -29,7 +29,7 @@ var misdeeds = []struct {
 		}
 	}, true},
 	{"drop half", func(f *fleet, v int, rng *rand.Rand) {
-		f.evil[v] = func(to int, raw []byte) [][]byte {
+		f.interfere[v] = func(to int, raw []byte) [][]byte {
 			if rng.IntN(2) == 0 {
 				return dropping(to, raw)
 			}
@@ -38,7 +38,7 @@ var misdeeds = []struct {
 	}, false},
 	{"replay", func(f *fleet, v int, rng *rand.Rand) {
 		var old [][]byte
-		f.evil[v] = func(_ int, raw []byte) [][]byte {
+		f.interfere[v] = func(_ int, raw []byte) [][]byte {
 			out := [][]byte{raw, raw}
 			if len(old) > 0 {
 				out = append(out, old[rng.IntN(len(old))])
@@ -50,7 +50,7 @@ var misdeeds = []struct {
 		}
 	}, false},
 	{"delay", func(f *fleet, v int, rng *rand.Rand) {
-		f.evil[v] = func(to int, raw []byte) [][]byte {
+		f.interfere[v] = func(to int, raw []byte) [][]byte {
 			raw = bytes.Clone(raw)
 			f.after(protocols.Time(3_000+rng.IntN(2_000)), func() { f.carry(v, to, protocols.Overlay, raw) })
 			return nil
@@ -58,24 +58,24 @@ var misdeeds = []struct {
 	}, false},
 	{"turn", func(f *fleet, v int, _ *rand.Rand) { // forwards correctly at first, and misbehaves later
 		from := f.Now + 20_050
-		f.evil[v] = func(to int, raw []byte) [][]byte {
+		f.interfere[v] = func(to int, raw []byte) [][]byte {
 			if f.Now >= from {
 				return dropping(to, raw)
 			}
 			return [][]byte{raw}
 		}
 	}, true},
-	{"lie about links", func(f *fleet, v int, _ *rand.Rand) {
+	{"false link", func(f *fleet, v int, _ *rand.Rand) {
 		for w := range f.g.size() {
 			if w != v {
 				f.link(v, w, true)
 			}
 		}
-		f.evil[v] = dropping
+		f.interfere[v] = dropping
 	}, true},
 }
 
-// E5: Bracha's broadcast runs over Byzantine forwarders. On any graph, members deliver only the message that was sent,
+// Bracha's broadcast runs over Byzantine forwarders. On any graph, members deliver only the message that was sent,
 // and no honest member is blamed. If the honest members are connected, they all deliver.
 func TestBroadcastOverByzantineForwarders(t *testing.T) {
 	const n, b = 7, 2
@@ -90,10 +90,10 @@ func TestBroadcastOverByzantineForwarders(t *testing.T) {
 	if !*full {
 		graphs = graphs[:1] // in which honest members are always connected
 	}
-	for _, kind := range misdeeds {
+	for _, kind := range behaviours {
 		t.Run(kind.name, func(t *testing.T) {
 			t.Parallel()
-			connectedRuns, cutRuns, convicted := 0, 0, 0
+			connectedRuns, cutRuns, blamed := 0, 0, 0
 			for seed := range *seeds {
 				for _, graph := range graphs {
 					rng := rand.New(seeded(seed, kind.name, graph.name))
@@ -154,17 +154,17 @@ func TestBroadcastOverByzantineForwarders(t *testing.T) {
 						case !faulty[fault.by] && !faulty[fault.culprit]:
 							t.Errorf("%s: %d blames %d, who is honest: %s", where, fault.by, fault.culprit, fault.kind)
 						case !faulty[fault.by]:
-							convicted++
+							blamed++
 						}
 					}
 				}
 			}
-			t.Logf("%d runs connected, %d cut, %d faults of Byzantine members", connectedRuns, cutRuns, convicted)
+			t.Logf("%d runs connected, %d cut, %d faults of Byzantine members", connectedRuns, cutRuns, blamed)
 			if connectedRuns == 0 || *seeds >= 40 && cutRuns == 0 {
-				t.Error("too easy")
+				t.Errorf("%d runs were connected and %d were cut, want both kinds", connectedRuns, cutRuns)
 			}
-			if kind.name == "tamper" && convicted == 0 {
-				t.Error("nobody was named for changed frames")
+			if kind.name == "tamper" && blamed == 0 {
+				t.Error("no member was blamed for the modified frames")
 			}
 		})
 	}

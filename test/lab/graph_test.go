@@ -45,11 +45,11 @@ func checkPaths(t *testing.T, g graph, a, b int, paths [][]int) {
 	used := map[int]bool{}
 	for _, p := range paths {
 		if p[0] != a || p[len(p)-1] != b {
-			t.Fatalf("path %v", p)
+			t.Fatalf("path %v does not lead from %d to %d", p, a, b)
 		}
 		for i, v := range p[1:] {
 			if !g.has(p[i], v) {
-				t.Fatalf("path %v: no link", p)
+				t.Fatalf("path %v uses a link that does not exist", p)
 			}
 			if v != b && (used[v] || v == a) {
 				t.Fatalf("paths %v are not disjoint", paths)
@@ -66,7 +66,7 @@ func TestConnectivityOfKnownGraphs(t *testing.T) {
 		want int
 	}{{"line", line(5), 1}, {"ring", ring(7, 1), 2}, {"C7(1,2)", ring(7, 2), 4}, {"mesh", mesh(6), 5}} {
 		if got := test.g.connectivity(); got != test.want {
-			t.Errorf("%s: %d, want %d", test.name, got, test.want)
+			t.Errorf("connectivity of the %s = %d, want %d", test.name, got, test.want)
 		}
 	}
 }

@@ -19,7 +19,7 @@ const (
 	noteHeader  = 1 + 8 + 2 + 8
 
 	resendFirst = 600
-	resendMost  = 5_000
+	resendMax   = 5_000
 )
 
 type note struct {
@@ -80,7 +80,7 @@ func (m *member) post(now protocols.Time, to, text string) effects {
 }
 
 func (m *member) resend(now protocols.Time, p *pending) effects {
-	p.next = now + min(protocols.Time(resendFirst)<<min(p.note.copy, 10), resendMost)
+	p.next = now + min(protocols.Time(resendFirst)<<min(p.note.copy, 10), resendMax)
 	body := p.note.encode()
 	try := int(p.note.copy)
 	p.note.copy++

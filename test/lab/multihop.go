@@ -34,16 +34,6 @@ type Matrix struct {
 	Cells    []Cell    `json:"cells"` // row by row
 }
 
-// Cell is the outcome of an attack on a pattern, by their names.
-func (m Matrix) Cell(pattern, attack string) (Cell, bool) {
-	for _, c := range m.Cells {
-		if c.Pattern == pattern && c.Attack == attack {
-			return c, true
-		}
-	}
-	return Cell{}, false
-}
-
 // Table has a row for each attack.
 func (m Matrix) Table() Table {
 	t := Table{Head: []string{"attack"}}
@@ -98,10 +88,11 @@ func runCell(seed uint64, p Pattern, a Attack) Cell {
 			members: map[string]*member{}, last: map[string]protocols.Time{},
 			names: []string{"alice", "bob", "carol"},
 		},
-		pattern: p, random: random, people: map[string]person{}, roster: map[string]card{}, boots: map[string]uint64{},
+		pattern: p, random: random, people: map[string]person{}, roster: map[string]card{},
+		incarnations: map[string]uint64{},
 	}
 	t.middle = t.forward
-	t.roads = func(packet) (bool, bool) { return false, true }
+	t.routes = func(packet) (bool, bool) { return false, true }
 	for _, name := range []string{"alice", "bob", "carol", "mallory"} {
 		who := newPerson(name, random)
 		t.people[name], t.roster[name] = who, who.card
@@ -123,13 +114,13 @@ func runCell(seed uint64, p Pattern, a Attack) Cell {
 	if a.Name == "keys stolen later" {
 		t.learned = append(t.learned, t.openRecorded()...)
 	}
-	return t.judge(p, a)
+	return t.evaluate(p, a)
 }
 
 // view returns a member's view of the other members' keys.
 func (t *trial) view(name string) map[string]card {
 	view := maps.Clone(t.roster)
-	if other := map[string]string{"alice": "bob", "bob": "alice"}[name]; other != "" && t.pattern.hearsay {
+	if other := map[string]string{"alice": "bob", "bob": "alice"}[name]; other != "" && t.pattern.untrustedKeys {
 		view[other] = t.mask.card
 	}
 	return view
@@ -137,8 +128,8 @@ func (t *trial) view(name string) map[string]card {
 
 // restart simulates a restart of a member. Its channels are lost, but its sent and received messages are kept.
 func (t *trial) restart(name string) {
-	t.boots[name]++
-	t.members[name].node = t.pattern.make(t.people[name], t.view(name), t.boots[name], t.random)
+	t.incarnations[name]++
+	t.members[name].node = t.pattern.make(t.people[name], t.view(name), t.incarnations[name], t.random)
 }
 
 func (t *trial) post(from, to, text string) {
@@ -146,8 +137,8 @@ func (t *trial) post(from, to, text string) {
 	t.do(m.post(t.Now, to, text), m)
 }
 
-// judge determines what mallory has achieved.
-func (t *trial) judge(p Pattern, a Attack) Cell {
+// evaluate determines what mallory has achieved.
+func (t *trial) evaluate(p Pattern, a Attack) Cell {
 	cell := Cell{Pattern: p.Name, Attack: a.Name}
 	type from struct{ author, text string }
 	sent := map[from]string{} // to whom

@@ -2,6 +2,7 @@ package lab
 
 import (
 	"flag"
+	"slices"
 	"strings"
 	"testing"
 
@@ -9,14 +10,14 @@ import (
 )
 
 var (
-	full   = flag.Bool("full", false, "all that docs/multi-hop.md tells of, and mutants of the code")
-	seeds  = flag.Uint64("seeds", 1, "seeds of each test that tries some")
+	full   = flag.Bool("full", false, "run all experiments of docs/multi-hop.md, and the mutants")
+	seeds  = flag.Uint64("seeds", 1, "the number of random seeds for each randomised test")
 	update = flag.Bool("update", false, "write the tables of docs/multi-hop.md instead of comparing them")
 )
 
 const page = "../../docs/multi-hop.md"
 
-// E1: the matrix of the docs.
+// The matrix in docs/multi-hop.md matches the code.
 func TestMatrix(t *testing.T) {
 	if !*full {
 		t.Skip("takes long; -full runs it")
@@ -49,10 +50,8 @@ func TestIntendedMemberIsSafe(t *testing.T) {
 			for _, a := range Attacks() {
 				c := runCell(seed, p, a)
 				want := "ok"
-				for _, s := range silenced {
-					if a.Name == s {
-						want = "none"
-					}
+				if slices.Contains(silenced, a.Name) {
+					want = "none"
 				}
 				if c.Outcome != want {
 					t.Errorf("seed %d, %s, %s: %s, want %s", seed, p.Name, a.Name, c.Outcome, want)
@@ -73,7 +72,7 @@ func TestWeakPatternsFall(t *testing.T) {
 		{"XX", "misroute", "WRONG"},
 		{"XX", "reflect", "FORGE"},
 		{"XX", "splice sessions", "FORGE"},
-		{"XX", "lie about links", "READ+FORGE"},
+		{"XX", "false link", "READ+FORGE"},
 		{"XX, any member", "swap keys", "READ+FORGE"},
 		{"XX, any member", "misroute", "WRONG"},
 		{"XX, claimed", "claim", "FORGE"},
@@ -82,7 +81,7 @@ func TestWeakPatternsFall(t *testing.T) {
 		{"KK, 0-RTT", "stolen key of bob", "FORGE"},
 		{"KK, 0-RTT", "keys stolen later", "READ"},
 		{"KK, naive", "zero ephemeral", "none"},
-		{"KK, hearsay", "swap keys", "READ+FORGE"},
+		{"KK, untrusted keys", "swap keys", "READ+FORGE"},
 	} {
 		for seed := range *seeds {
 			p, a := find(t, test.pattern, test.attack)
@@ -95,7 +94,7 @@ func TestWeakPatternsFall(t *testing.T) {
 	for _, attack := range []string{"tamper with data", "drop half", "delay", "reorder"} {
 		p, a := find(t, "KK, naive", attack)
 		if c := runCell(1, p, a); c.Delivered == c.Sent {
-			t.Errorf("KK, naive, %s: everything was delivered", attack)
+			t.Errorf("KK, naive, %s: every message was delivered, want losses", attack)
 		}
 	}
 }

@@ -9,8 +9,7 @@ import (
 	"github.com/frostfed/frostfed/test/mutant"
 )
 
-// TestMutants takes the defences out of the code, one by one, and wants a test to
-// notice: where the laboratory attacks it, the laboratory.
+// TestMutants removes the defences from the code, one by one, and checks that a test fails each time.
 //
 //	go test ./test/lab -run '^TestMutants$' -full -v
 func TestMutants(t *testing.T) {
@@ -83,17 +82,17 @@ func TestMutants(t *testing.T) {
 		{"sealed: the roster is not in the prologue", "protocols/sealed", "Context", []mutant.Patch{
 			{"protocols/sealed/handshake.go", "append([]byte(prologueTag), p.m.cfg.Context[:]...)",
 				"[]byte(prologueTag)"}}},
-		{"sealed: any member's key will do", "test/lab", "IntendedMember", []mutant.Patch{
+		{"sealed: any member's key is accepted", "test/lab", "IntendedMember", []mutant.Patch{
 			{"protocols/sealed/handshake.go",
 				"	state := p.state(false, &secret, &ephemeral)\n" +
 					"	payload, _, _, err := state.ReadMessage(nil, message)\n",
 				anyKey}}},
-		{"sealed: the sender is whom the message names", "test/lab", "IntendedMember", []mutant.Patch{
+		{"sealed: the sender is read from the message", "test/lab", "IntendedMember", []mutant.Patch{
 			{"protocols/sealed/peer.go", "import (\n", "import (\n	\"bytes\"\n"},
 			{"protocols/sealed/peer.go", "		e.Out = append(e.Out, Opened{From: p.id, Body: message})\n", named}}},
 		{"sealed: the window forgets the greatest counter", "test/lab", "IntendedMember", []mutant.Patch{
 			{"protocols/window.go", "	case n >= w.next:\n", "	case n+1 >= w.next:\n"}}},
-		{"acked: what was sent again in another session counts again",
+		{"acked: a resent frame is delivered twice",
 			"protocols/acked", "SelectiveResend|Simulation", []mutant.Patch{
 				{"protocols/acked/stream.go", "	case f.seq < l.expect: // a duplicate\n",
 					"	case f.seq < l.expect:\n		l.expect--\n		l.accept(p, f.segments, e)\n"}}},
@@ -109,14 +108,14 @@ func TestMutants(t *testing.T) {
 		{"overlay: a source pays before its signature is verified", "protocols/overlay", "Forgers|ForwardingRule",
 			[]mutant.Patch{
 				{"protocols/overlay/forward.go", verified + marked + charged, charged + verified + marked}}},
-		{"overlay: what is late spends as much as what is new", "protocols/overlay", "KeptFrames", []mutant.Patch{
+		{"overlay: late frames may spend the whole budget", "protocols/overlay", "KeptFrames", []mutant.Patch{
 			{"protocols/overlay/budget.go", "late && s.bucket.Left", "late && false && s.bucket.Left"}}},
 		{"overlay: the previous hop of a route is not checked", "protocols/overlay", "ForwardingRule", []mutant.Patch{
 			{"protocols/overlay/forward.go", "if i < 1 || f.route[i-1] != at {", "if i < 1 {"}}},
 		{"overlay: a link counts if one end claims it", "protocols/overlay", "LinkStates|Byzantine", []mutant.Patch{
 			{"protocols/overlay/routes.go", "			if both {\n",
 				"			if !both {\n				g[a] = append(g[a], l)\n			} else {\n"}}},
-		{"overlay: nothing floods", "test/lab", "Lies", []mutant.Patch{
+		{"overlay: nothing floods", "test/lab", "FalseLinks", []mutant.Patch{
 			{"protocols/overlay/machine.go", "	case try >= 2 ||", "	case len(p.routes) == 0 && try >= 2 ||"}}},
 		{"overlay: answers do not flood", "test/lab", "BroadcastOver", []mutant.Patch{
 			{"protocols/overlay/forward.go", "p.floodedAt = now", "_ = p"}}},
@@ -145,7 +144,7 @@ func TestMutants(t *testing.T) {
 			}
 			out, err := run.CombinedOutput()
 			if err == nil {
-				t.Errorf("nothing noticed it:\n%s", out)
+				t.Errorf("no test failed for this mutant:\n%s", out)
 				return
 			}
 			// A test that is not found proves nothing.

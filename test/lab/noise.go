@@ -53,7 +53,7 @@ const (
 const (
 	helloAgain  = 1_000  // a handshake message is repeated, then after twice as long
 	helloFresh  = 10_000 // and given up for a new handshake
-	deafAfter   = 8_000  // a new handshake begins if a sending session receives nothing for this long
+	renewAfter  = 8_000  // a new handshake begins if a sending session receives nothing for this long
 	maxAttempts = 8      // unfinished handshakes of one session number
 )
 
@@ -77,7 +77,7 @@ type noisePeer struct {
 	sessions []*noiseSession
 	current  *noiseSession
 	waiting  [][]byte
-	heard    protocols.Time // when a packet was last decrypted, or the session was created
+	received protocols.Time // when a packet was last decrypted, or the session was created
 	sent     protocols.Time // the first message since then; Never: none
 }
 
@@ -297,7 +297,7 @@ func (p *noisePeer) open(now protocols.Time, a *attempt, there, back *noise.Ciph
 	if s.confirmed || p.n.recipe.implicit {
 		p.current = s
 	}
-	p.heard, p.sent = now, protocols.Never
+	p.received, p.sent = now, protocols.Never
 }
 
 func (n *noiseNode) send(now protocols.Time, to string, message []byte, try int) (out effects) {
@@ -320,7 +320,7 @@ func (n *noiseNode) send(now protocols.Time, to string, message []byte, try int)
 	if p.sent == protocols.Never {
 		p.sent = now
 	}
-	if !n.recipe.implicit && now-max(p.sent, p.heard) >= deafAfter && p.asking == nil {
+	if !n.recipe.implicit && now-max(p.sent, p.received) >= renewAfter && p.asking == nil {
 		p.ask(now, nil, &out)
 	}
 	out.packets = append(out.packets, packet{n.self.name, to, p.current.encrypt(message), try})
@@ -460,7 +460,7 @@ func (p *noisePeer) data(now protocols.Time, number uint32, raw []byte, out *eff
 			p.current = s
 		}
 		s.hello = nil
-		p.heard, p.sent = now, protocols.Never
+		p.received, p.sent = now, protocols.Never
 		if len(plain) > 0 {
 			out.opened = append(out.opened, opened{p.name, plain})
 		}

@@ -15,7 +15,7 @@ var (
 	pageReach = GraphOptions{
 		Seed: 1, Members: 16, Degrees: []float64{2.5, 3, 4, 5, 6, 7, 8, 10, 12}, Faulty: []int{1, 2, 3, 5}, Runs: 2000,
 	}
-	pageLies  = GraphOptions{Seed: 1, Members: 16, Degrees: []float64{4, 6, 8}, Faulty: []int{1, 2, 3}, Runs: 10}
+	pageLinks = GraphOptions{Seed: 1, Members: 16, Degrees: []float64{4, 6, 8}, Faulty: []int{1, 2, 3}, Runs: 10}
 	pageSizes = []int{4, 7, 10, 16}
 )
 
@@ -26,17 +26,10 @@ func TestPageShowsItsFiles(t *testing.T) {
 		show  []string // values of the first column
 	}{
 		{"reach", []string{"3", "4", "6", "8", "12"}},
-		{"lies", []string{"4", "8"}},
+		{"links", []string{"4", "8"}},
 		{"cost", []string{"4", "7", "10", "16"}},
 	} {
-		body, err := os.ReadFile("../../docs/multi-hop/" + test.block + ".csv")
-		if err != nil {
-			t.Fatal(err)
-		}
-		all, err := csv.NewReader(bytes.NewReader(body)).ReadAll()
-		if err != nil {
-			t.Fatal(err)
-		}
+		all := readCSV(t, test.block)
 		table := Table{Head: all[0]}
 		for _, row := range all[1:] {
 			if slices.Contains(test.show, row[0]) {
@@ -47,20 +40,24 @@ func TestPageShowsItsFiles(t *testing.T) {
 	}
 }
 
-// The CSV files must match the results of the code. The test checks one line by default, and all lines with -full.
+// The CSV files must match the results of the code. By default the test recomputes a few rows of each file, and with
+// -full all rows.
 func TestFilesAreOfThisCode(t *testing.T) {
 	if !*full {
 		reach := pageReach
 		reach.Degrees, reach.Faulty = reach.Degrees[:1], reach.Faulty[:1]
 		compare(t, "reach", Reach(reach, nil).Table())
+		links := FalseLinksResult{Rows: []FalseLinksRow{falseLinksRow(pageLinks, 4, 3, claimsToAll)}}
+		compare(t, "links", links.Table())
+		compare(t, "cost", Cost(1, pageSizes[:1], nil).Table())
 		return
 	}
 	compare(t, "reach", Reach(pageReach, nil).Table())
-	compare(t, "lies", Lies(pageLies, nil).Table())
+	compare(t, "links", FalseLinks(pageLinks, nil).Table())
 	compare(t, "cost", Cost(1, pageSizes, nil).Table())
 }
 
-func compare(t *testing.T, name string, part Table) {
+func readCSV(t *testing.T, name string) [][]string {
 	t.Helper()
 	body, err := os.ReadFile("../../docs/multi-hop/" + name + ".csv")
 	if err != nil {
@@ -70,6 +67,12 @@ func compare(t *testing.T, name string, part Table) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return all
+}
+
+func compare(t *testing.T, name string, part Table) {
+	t.Helper()
+	all := readCSV(t, name)
 	if *full && len(all) != len(part.Rows)+1 {
 		t.Errorf("%s.csv has %d lines, want %d; run: make lab", name, len(all), len(part.Rows)+1)
 	}

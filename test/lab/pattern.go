@@ -14,18 +14,18 @@ import (
 
 // Pattern is a column of the matrix. It defines how two members protect the messages that other members forward.
 type Pattern struct {
-	Name string `json:"name"`
-	Says string `json:"says"`
+	Name        string `json:"name"`
+	Description string `json:"description"`
 	// make builds one end.
-	make func(self person, directory map[string]card, boot uint64, rng *rand.ChaCha8) node
+	make func(self person, directory map[string]card, incarnation uint64, rng *rand.ChaCha8) node
 	// recipe is empty for patterns that this package does not build from Noise.
 	recipe recipe
 	real   bool // protocols/sealed
 	plain  bool
 	// claimed: the application reads the author out of the message.
 	claimed bool
-	// hearsay is true if the members have learnt each other's keys from mallory.
-	hearsay bool
+	// untrustedKeys is true if the members have learnt each other's keys from mallory.
+	untrustedKeys bool
 }
 
 func of(r recipe) func(person, map[string]card, uint64, *rand.ChaCha8) node {
@@ -34,12 +34,12 @@ func of(r recipe) func(person, map[string]card, uint64, *rand.ChaCha8) node {
 	}
 }
 
-func noiseOf(name, says string, r recipe) Pattern {
-	return Pattern{Name: name, Says: says, make: of(r), recipe: r}
+func noiseOf(name, description string, r recipe) Pattern {
+	return Pattern{Name: name, Description: description, make: of(r), recipe: r}
 }
 
-func sealedEnd(self person, directory map[string]card, boot uint64, rng *rand.ChaCha8) node {
-	return newSealedNode(self, directory, boot, rng)
+func sealedEnd(self person, directory map[string]card, incarnation uint64, rng *rand.ChaCha8) node {
+	return newSealedNode(self, directory, incarnation, rng)
 }
 
 // Patterns are the columns, weakest first.
@@ -49,23 +49,23 @@ func Patterns() []Pattern {
 		recipe{pattern: noise.HandshakeXX, check: checkIntended})
 	claimed.claimed = true
 	return []Pattern{
-		{Name: "none", Says: "no end-to-end security; only neighbours are authenticated", plain: true,
+		{Name: "none", Description: "no end-to-end security; only neighbours are authenticated", plain: true,
 			make: func(self person, _ map[string]card, _ uint64, _ *rand.ChaCha8) node { return plainNode(self.name) }},
-		noiseOf("XX", "XX, and nobody looks at the static key that it brings", recipe{pattern: noise.HandshakeXX}),
+		noiseOf("XX", "XX; neither end checks the static key that it receives", recipe{pattern: noise.HandshakeXX}),
 		noiseOf("XX, any member", "XX, and the peer must be some member",
 			recipe{pattern: noise.HandshakeXX, check: checkMember}),
 		claimed,
 		noiseOf("XX, peer ID", "XX, and the peer must be the intended one, as in libp2p but at both ends",
 			recipe{pattern: noise.HandshakeXX, check: checkIntended}),
-		noiseOf("IK, open", "IK; the responder takes any initiator", recipe{pattern: noise.HandshakeIK}),
+		noiseOf("IK, open", "IK; the responder accepts any initiator", recipe{pattern: noise.HandshakeIK}),
 		noiseOf("IK", "IK; the responder compares the initiator's key with the roster",
 			recipe{pattern: noise.HandshakeIK, check: checkIntended}),
 		noiseOf("KK, naive", "KK as the library offers it: one live handshake state, implicit counters",
 			recipe{pattern: noise.HandshakeKK, live: true, implicit: true}),
 		noiseOf("KK, 0-RTT", "KK with data in the first message", recipe{pattern: noise.HandshakeKK, early: true}),
-		{Name: "KK, hearsay", Says: "protocols/sealed, but the members learned each other's keys through the forwarder",
-			real: true, make: sealedEnd, hearsay: true},
-		{Name: "KK", Says: "protocols/sealed with keys from the roster", real: true, make: sealedEnd},
+		{Name: "KK, untrusted keys", Description: "protocols/sealed with keys that the forwarder has supplied",
+			real: true, make: sealedEnd, untrustedKeys: true},
+		{Name: "KK", Description: "protocols/sealed with keys from the roster", real: true, make: sealedEnd},
 	}
 }
 

@@ -12,18 +12,18 @@ const (
 	wayPath  = iota // one shortest path
 	wayPaths        // b+1 disjoint paths
 	wayFlood        // flooding, signed: any honest path will do
-	wayCPA          // unsigned, believed from the source or from b+1 neighbours (Koo 2004)
-	wayDolev        // unsigned flooding, believed over b+1 disjoint paths (Dolev 1982)
+	wayCPA          // unsigned, accepted from the source or from b+1 neighbours (Koo 2004)
+	wayDolev        // unsigned flooding, accepted over b+1 disjoint paths (Dolev 1982)
 	ways
 )
 
-// GraphOptions of Reach and Lies. All fields are required.
+// GraphOptions are the options of Reach and FalseLinks. All fields are required.
 type GraphOptions struct {
 	Seed    uint64
 	Members int
 	Degrees []float64 // mean number of links of a member
-	Faulty  []int     // b: Byzantine members. For Reach they are silent; for Lies they drop what they are to forward
-	Runs    int       // random graphs: of Reach for each degree, of Lies for each degree, b and lie
+	Faulty  []int     // b: the numbers of Byzantine members
+	Runs    int       // the number of random graphs for each row
 }
 
 // ReachRow holds the results of broadcasts on graphs of one degree with b silent members. Each value is a fraction of
@@ -32,7 +32,7 @@ type ReachRow struct {
 	Degree       float64 `json:"degree"`
 	Connectivity float64 `json:"connectivity"` // mean vertex connectivity
 	Faulty       int     `json:"faulty"`
-	// Delivered at every honest member, by way.
+	// These are the fractions of graphs on which every honest member delivers, for each way of forwarding.
 	Path  float64 `json:"path"`
 	Paths float64 `json:"paths"`
 	Flood float64 `json:"flood"`
@@ -115,8 +115,8 @@ func Reach(o GraphOptions, progress Progress) ReachResult {
 					dolev++
 				}
 				// Choose one more faulty member, which must not be the impersonated dealer.
-				lied, asked := lieToDolev(g, order[:b+1], order[b+1], b)
-				forged, targets = forged+lied, targets+asked
+				deceived, tried := forgeUnderDolev(g, order[:b+1], order[b+1], b)
+				forged, targets = forged+deceived, targets+tried
 			}
 			share := func(k int) float64 { return float64(k) / float64(o.Runs) }
 			row.Path, row.Paths = share(delivered[wayPath]), share(delivered[wayPaths])
@@ -178,26 +178,26 @@ func honest(path []int, faulty []bool) bool {
 // certified runs the certified propagation algorithm. A member accepts a message that comes directly from the source,
 // or that b+1 of its neighbours have accepted.
 func certified(g graph, faulty []bool, source, b int) []bool {
-	believes := make([]bool, g.size())
-	believes[source] = true
+	accepted := make([]bool, g.size())
+	accepted[source] = true
 	for changed := true; changed; {
 		changed = false
 		for v, list := range g.next {
-			if believes[v] || faulty[v] {
+			if accepted[v] || faulty[v] {
 				continue
 			}
 			count := 0
 			for _, w := range list {
-				if believes[w] {
+				if accepted[w] {
 					count++
 				}
 			}
 			if g.has(v, source) || count > b {
-				believes[v], changed = true, true
+				accepted[v], changed = true, true
 			}
 		}
 	}
-	return believes
+	return accepted
 }
 
 // brachaDelivers runs Bracha's rules to their end over the pairs that reach each
@@ -205,9 +205,9 @@ func certified(g graph, faulty []bool, source, b int) []bool {
 func brachaDelivers(to [][]bool, faulty []bool, dealer int) bool {
 	n := len(to)
 	echoed, readied := make([]bool, n), make([]bool, n)
-	hears := func(said []bool, q int) (count int) {
+	received := func(sent []bool, q int) (count int) {
 		for p := range n {
-			if said[p] && (p == q || to[p][q]) {
+			if sent[p] && (p == q || to[p][q]) {
 				count++
 			}
 		}
@@ -222,37 +222,37 @@ func brachaDelivers(to [][]bool, faulty []bool, dealer int) bool {
 			if !echoed[q] && (q == dealer || to[dealer][q]) {
 				echoed[q], changed = true, true
 			}
-			if !readied[q] && (hears(echoed, q) >= protocols.EchoQuorum(n) ||
-				hears(readied, q) >= protocols.ReadyAmplification(n)) {
+			if !readied[q] && (received(echoed, q) >= protocols.EchoQuorum(n) ||
+				received(readied, q) >= protocols.ReadyAmplification(n)) {
 				readied[q], changed = true, true
 			}
 		}
 	}
 	for q := range n {
-		if !faulty[q] && hears(readied, q) < protocols.DeliveryQuorum(n) {
+		if !faulty[q] && received(readied, q) < protocols.DeliveryQuorum(n) {
 			return false
 		}
 	}
 	return true
 }
 
-// lieToDolev makes the faulty members forge a message of dealer. Each of them forwards the message as if it had arrived
-// over a separate path. lieToDolev counts the members that accept the message.
-func lieToDolev(g graph, liars []int, dealer, b int) (lied, asked int) {
+// forgeUnderDolev makes the faulty members forge a message of dealer. Each of them forwards the message as if it had
+// arrived over a separate path. forgeUnderDolev counts the members that accept the message.
+func forgeUnderDolev(g graph, forgers []int, dealer, b int) (deceived, targets int) {
 	out := make([]bool, g.size())
-	out[dealer] = true // it knows what it sent, and passes nothing on
-	isLiar := make([]bool, g.size())
-	for _, l := range liars {
-		isLiar[l] = true
+	out[dealer] = true // the dealer knows what it sent, and does not forward the forgery
+	isForger := make([]bool, g.size())
+	for _, l := range forgers {
+		isForger[l] = true
 	}
 	for q := range g.size() {
-		if isLiar[q] || q == dealer {
+		if isForger[q] || q == dealer {
 			continue
 		}
-		asked++
-		if g.disjointFrom(liars, q, b+1, out) > b {
-			lied++
+		targets++
+		if g.disjointFrom(forgers, q, b+1, out) > b {
+			deceived++
 		}
 	}
-	return lied, asked
+	return deceived, targets
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// E2: signed flooding reaches exactly the members that are connected through honest members. The stricter methods never
+// Signed flooding reaches exactly the members that are connected through honest members. The stricter methods never
 // reach more members.
 func TestWaysAreOrdered(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
@@ -28,11 +28,11 @@ func TestWaysAreOrdered(t *testing.T) {
 				}
 				connected := g.component(p, faulty)[q]
 				if by[wayFlood][p][q] != connected {
-					t.Fatalf("flood from %d to %d: %v", p, q, by[wayFlood][p][q])
+					t.Fatalf("the flood from %d reaches %d: %v, want %v", p, q, !connected, connected)
 				}
 				for way := range ways {
 					if by[way][p][q] && !connected {
-						t.Fatalf("way %d reaches %d from %d, which are apart", way, q, p)
+						t.Fatalf("way %d reaches %d from %d, although no honest path exists", way, q, p)
 					}
 				}
 				if kappa > b && !(by[wayFlood][p][q] && by[wayPaths][p][q]) {
@@ -43,14 +43,14 @@ func TestWaysAreOrdered(t *testing.T) {
 				}
 				// A message that certified propagation delivers also arrives over b+1 disjoint paths.
 				if by[wayCPA][p][q] && !by[wayDolev][p][q] {
-					t.Fatalf("CPA from %d to %d, and not Dolev", p, q)
+					t.Fatalf("CPA delivers from %d to %d, but Dolev's method does not", p, q)
 				}
 			}
 		}
 	}
 }
 
-// The table of the docs, or a part of it.
+// The stronger methods deliver more often, and the same seed gives the same row.
 func TestReach(t *testing.T) {
 	o := GraphOptions{Seed: 1, Members: 16, Degrees: []float64{4}, Faulty: []int{1}, Runs: 100}
 	r := Reach(o, nil)
@@ -63,39 +63,39 @@ func TestReach(t *testing.T) {
 	}
 }
 
-// E2: flooding in protocols/overlay reaches exactly the members that are connected through honest members. E3: if the
+// Flooding in protocols/overlay reaches exactly the members that are connected through honest members. If the
 // sender's view has b+1 disjoint routes, the frame arrives despite any false link states.
-func TestLies(t *testing.T) {
+func TestFalseLinks(t *testing.T) {
 	o := GraphOptions{Seed: 2, Members: 9, Degrees: []float64{2.5, 5}, Faulty: []int{1, 2}, Runs: 2}
 	if *full {
 		o = GraphOptions{Seed: 1, Members: 16, Degrees: []float64{4, 6, 8}, Faulty: []int{1, 2, 3}, Runs: 10}
 	}
 	wide, cut, weaker := 0, 0, 0
-	for _, row := range Lies(o, nil).Rows {
+	for _, row := range FalseLinks(o, nil).Rows {
 		if row.Flood != row.Connected {
 			t.Errorf("%+v: the flood reaches %v of pairs, honest members connect %v", row, row.Flood, row.Connected)
 		}
 		if row.Wide > 0 && row.WideDelivered != 1 {
-			t.Errorf("%+v: of pairs with b+1 routes not all were reached", row)
+			t.Errorf("%+v: some pairs with b+1 routes were not reached", row)
 		}
 		if row.Path > row.Paths || row.Paths > row.Flood {
-			t.Errorf("%+v: a later attempt reaches fewer", row)
+			t.Errorf("%+v: a later attempt reaches fewer pairs", row)
 		}
 		wide += row.Wide
 		if row.Connected < 1 {
 			cut++
 		}
-		if row.Lie == lieNames[lieAlone] && row.Believed < row.Path {
+		if row.Claims == claimNames[claimsToAll] && row.OneSided < row.Path {
 			weaker++
 		}
 	}
 	if wide == 0 || cut == 0 || weaker == 0 {
-		t.Errorf("%d pairs with b+1 routes, %d rows with a cut, %d where a claim of one side does harm: too easy",
+		t.Errorf("%d pairs with b+1 routes, %d rows with a cut, %d where one-sided links harm; want some of each",
 			wide, cut, weaker)
 	}
 }
 
-// E4: frames are counted exactly, and more hops cost more.
+// More hops cost more.
 func TestCost(t *testing.T) {
 	if !*full {
 		t.Skip("takes long; -full runs it")
@@ -114,7 +114,7 @@ func TestCost(t *testing.T) {
 	}
 	// SEND, ECHO and READY each cross one link of 20 ms.
 	if by["direct"].Latency != 60 {
-		t.Errorf("direct: %d ms", by["direct"].Latency)
+		t.Errorf("latency over direct links = %d ms, want 60", by["direct"].Latency)
 	}
 	if !(by["direct"].Bytes < by["mesh"].Bytes && by["mesh"].Latency < by["line"].Latency) {
 		t.Errorf("costs = %+v, want fewer bytes direct than in a mesh, and a mesh faster than a line", by)

@@ -27,7 +27,7 @@ func contextOf(members []sealed.Member) [32]byte {
 	return [32]byte(h.Sum(nil))
 }
 
-func newSealedNode(self person, directory map[string]card, boot uint64, rng *rand.ChaCha8) *sealedNode {
+func newSealedNode(self person, directory map[string]card, incarnation uint64, rng *rand.ChaCha8) *sealedNode {
 	// An impostor knows the roster as well, so it uses the context of the others.
 	var members, public []sealed.Member
 	for _, name := range slices.Sorted(maps.Keys(directory)) {
@@ -41,7 +41,7 @@ func newSealedNode(self person, directory map[string]card, boot uint64, rng *ran
 	// It refuses the name that an impostor took its keys from, which harms nobody.
 	machine, _, err := sealed.New(sealed.Config{
 		Context: contextOf(public), Members: members, Self: protocols.NodeID(self.name),
-		Secret: func() [32]byte { return self.static }, Incarnation: boot, Rand: rng,
+		Secret: func() [32]byte { return self.static }, Incarnation: incarnation, Rand: rng,
 	})
 	if err != nil {
 		panic(err) // names and keys are made up here

@@ -1,4 +1,4 @@
-// Command plot draws the figures of docs/multi-hop.md from the CSV files of frostfed
+// Command plot draws the figures of docs/multi-hop.md from the CSV files of frostfed dev
 // lab. It is a module of its own, so that the plotting library stays out of the
 // product's dependency graph.
 //
@@ -6,6 +6,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/csv"
 	"fmt"
 	"image/color"
@@ -71,7 +72,7 @@ var figures = []figure{
 		"degree", "links of a member (mean)", "share of graphs", byWay("2")},
 	{"reach-5.svg", "reach.csv", "Broadcast delivered everywhere, 5 of 16 Byzantine and silent",
 		"degree", "links of a member (mean)", "share of graphs", byWay("5")},
-	{"forged.svg", "reach.csv", "Members that believe a lie, with one faulty member too many",
+	{"forged.svg", "reach.csv", "Members that accept a forgery, with one faulty member too many",
 		"degree", "links of a member (mean)", "share of members", []curve{
 			{"no keys, Dolev, b = 1", map[string]string{"b": "1"}, "forged, Dolev, b+1 faulty"},
 			{"no keys, Dolev, b = 2", map[string]string{"b": "2"}, "forged, Dolev, b+1 faulty"},
@@ -148,7 +149,7 @@ func (f figure) draw(from, to string) error {
 	return p.Save(17*vg.Centimeter, 10*vg.Centimeter, filepath.Join(to, f.file))
 }
 
-// plainTicks are the usual ones, with 250 for 250.00.
+// plainTicks are the default ticks, with labels such as 250 instead of 250.00.
 type plainTicks struct{}
 
 func (plainTicks) Ticks(min, max float64) []plot.Tick {
@@ -161,7 +162,7 @@ func (plainTicks) Ticks(min, max float64) []plot.Tick {
 	return ticks
 }
 
-// points are those of the rows that the curve wants.
+// points returns a point for each row that belongs to the curve.
 func (c curve) points(rows []map[string]string, x string) (plotter.XYs, error) {
 	var out plotter.XYs
 	for _, row := range rows {
@@ -185,12 +186,7 @@ func (c curve) points(rows []map[string]string, x string) (plotter.XYs, error) {
 	if len(out) < 2 {
 		return nil, fmt.Errorf("%d rows for %q", len(out), c.name)
 	}
-	slices.SortFunc(out, func(a, b plotter.XY) int {
-		if a.X < b.X {
-			return -1
-		}
-		return 1
-	})
+	slices.SortFunc(out, func(a, b plotter.XY) int { return cmp.Compare(a.X, b.X) })
 	return out, nil
 }
 

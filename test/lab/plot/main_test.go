@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The figures in the docs are those of the tables beside them.
+// The figures in the docs match the CSV files beside them.
 func TestFiguresAreOfTheirTables(t *testing.T) {
 	const docs = "../../../docs/multi-hop"
 	dir := t.TempDir()
@@ -24,7 +24,7 @@ func TestFiguresAreOfTheirTables(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !bytes.Equal(got, want) {
-			t.Errorf("%s is not of %s; run: make lab", f.file, f.csv)
+			t.Errorf("%s does not match %s; run: make lab", f.file, f.csv)
 		}
 	}
 }

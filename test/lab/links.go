@@ -8,22 +8,22 @@ import (
 
 // The false claims that Byzantine members can make about links.
 const (
-	lieNothing  = iota // they drop, but their link states are true
-	lieTogether        // false links among themselves, which both ends claim
-	lieAlone           // false links to all members, which the other ends do not claim
-	lies
+	claimsTrue        = iota // the members drop frames, but their link states are true
+	claimsAmongFaulty        // false links among themselves, which both ends claim
+	claimsToAll              // false links to all members, which the other ends do not claim
+	claimKinds
 )
 
-var lieNames = [lies]string{"none", "among liars", "to everybody"}
+var claimNames = [claimKinds]string{"none", "among faulty", "to everybody"}
 
-// LiesRow holds the fraction of frames between honest members that arrived.
-type LiesRow struct {
+// FalseLinksRow holds the fraction of frames between honest members that arrived.
+type FalseLinksRow struct {
 	Degree float64 `json:"degree"`
 	Faulty int     `json:"faulty"`
-	Lie    string  `json:"lie"`
+	Claims string  `json:"claims"`
 	Pairs  int     `json:"pairs"`
-	// Believed is the result for one shortest path, if a link counted when only one end claims it.
-	Believed float64 `json:"believed"`
+	// OneSided is the result for one shortest path, if a link counted when only one end claims it.
+	OneSided float64 `json:"one_sided"`
 	// These are the results of the first, second and third attempt of protocols/overlay.
 	Path  float64 `json:"path"`
 	Paths float64 `json:"paths"`
@@ -36,53 +36,53 @@ type LiesRow struct {
 	WideDelivered float64 `json:"wide_delivered"`
 }
 
-// LiesResult is the result of Lies.
-type LiesResult struct {
-	Seed    uint64    `json:"seed"`
-	Members int       `json:"members"`
-	Runs    int       `json:"runs"`
-	Rows    []LiesRow `json:"rows"`
+// FalseLinksResult is the result of FalseLinks.
+type FalseLinksResult struct {
+	Seed    uint64          `json:"seed"`
+	Members int             `json:"members"`
+	Runs    int             `json:"runs"`
+	Rows    []FalseLinksRow `json:"rows"`
 }
 
-// Table has a row for each degree, b and lie.
-func (r LiesResult) Table() Table {
+// Table has a row for each degree, b and kind of false links.
+func (r FalseLinksResult) Table() Table {
 	t := Table{Head: []string{
-		"degree", "b", "lies", "pairs", "one path, one side's word", "one path", "b+1 paths", "flood",
-		"connected", "pairs with b+1", "of them, b+1 paths",
+		"degree", "b", "false links", "pairs", "one path, one-sided links", "one path", "b+1 paths", "flood",
+		"connected", "pairs with b+1", "reached by b+1 paths",
 	}}
 	share := func(x float64) string { return strconv.FormatFloat(x, 'f', 4, 64) }
 	for _, row := range r.Rows {
 		t.Rows = append(t.Rows, []string{strconv.FormatFloat(row.Degree, 'g', -1, 64),
-			strconv.Itoa(row.Faulty), row.Lie, strconv.Itoa(row.Pairs),
-			share(row.Believed), share(row.Path), share(row.Paths), share(row.Flood), share(row.Connected),
+			strconv.Itoa(row.Faulty), row.Claims, strconv.Itoa(row.Pairs),
+			share(row.OneSided), share(row.Path), share(row.Paths), share(row.Flood), share(row.Connected),
 			strconv.Itoa(row.Wide), share(row.WideDelivered)})
 	}
 	return t
 }
 
-// Lies simulates Byzantine members that attract routes with false link states, and then drop the frames. It uses the
-// link states and routes of protocols/overlay.
-func Lies(o GraphOptions, progress Progress) LiesResult {
-	r := LiesResult{Seed: o.Seed, Members: o.Members, Runs: o.Runs}
+// FalseLinks simulates Byzantine members that attract routes with false link states, and then drop the frames. It uses
+// the link states and routes of protocols/overlay.
+func FalseLinks(o GraphOptions, progress Progress) FalseLinksResult {
+	r := FalseLinksResult{Seed: o.Seed, Members: o.Members, Runs: o.Runs}
 	for _, degree := range o.Degrees {
 		for _, b := range o.Faulty {
-			for lie := range lies {
-				r.Rows = append(r.Rows, liesRow(o, degree, b, lie))
-				progress.report(len(r.Rows), len(o.Degrees)*len(o.Faulty)*lies)
+			for claims := range claimKinds {
+				r.Rows = append(r.Rows, falseLinksRow(o, degree, b, claims))
+				progress.report(len(r.Rows), len(o.Degrees)*len(o.Faulty)*claimKinds)
 			}
 		}
 	}
 	return r
 }
 
-func liesRow(o GraphOptions, degree float64, b, lie int) LiesRow {
-	row := LiesRow{Degree: degree, Faulty: b, Lie: lieNames[lie]}
+func falseLinksRow(o GraphOptions, degree float64, b, claims int) FalseLinksRow {
+	row := FalseLinksRow{Degree: degree, Faulty: b, Claims: claimNames[claims]}
 	// Every way of advertising false links is tested with the same graphs and the same Byzantine members.
-	rng := rand.New(seeded(o.Seed, "lies", o.Members, degree, b))
-	var count lieCount
+	rng := rand.New(seeded(o.Seed, "false links", o.Members, degree, b))
+	var count pairCount
 	for run := range o.Runs {
 		g := randomGraph(o.Members, degree, rng)
-		count.add(lieOnce(g, o.Seed+uint64(run), rng.Perm(o.Members), b, lie))
+		count.add(sendBetweenPairs(g, o.Seed+uint64(run), rng.Perm(o.Members), b, claims))
 	}
 	share := func(k, of int) float64 {
 		if of == 0 {
@@ -91,7 +91,7 @@ func liesRow(o GraphOptions, degree float64, b, lie int) LiesRow {
 		return float64(k) / float64(of)
 	}
 	row.Pairs, row.Wide = count.pairs, count.wide
-	row.Believed = share(count.believed, count.pairs)
+	row.OneSided = share(count.oneSided, count.pairs)
 	row.Path = share(count.arrived[0], count.pairs)
 	row.Paths = share(count.arrived[1], count.pairs)
 	row.Flood = share(count.arrived[2], count.pairs)
@@ -100,14 +100,14 @@ func liesRow(o GraphOptions, degree float64, b, lie int) LiesRow {
 	return row
 }
 
-type lieCount struct {
-	pairs, believed, connected, wide, wideArrived int
+type pairCount struct {
+	pairs, oneSided, connected, wide, wideArrived int
 	arrived                                       [3]int // by attempt
 }
 
-func (c *lieCount) add(d lieCount) {
+func (c *pairCount) add(d pairCount) {
 	c.pairs += d.pairs
-	c.believed += d.believed
+	c.oneSided += d.oneSided
 	c.connected += d.connected
 	c.wide += d.wide
 	c.wideArrived += d.wideArrived
@@ -116,8 +116,8 @@ func (c *lieCount) add(d lieCount) {
 	}
 }
 
-// lieOnce sends between pairs of honest members, three times.
-func lieOnce(g graph, seed uint64, order []int, b, lie int) (count lieCount) {
+// sendBetweenPairs sends three attempts between pairs of honest members, and counts the frames that arrive.
+func sendBetweenPairs(g graph, seed uint64, order []int, b, claims int) (count pairCount) {
 	f := newFleet(g, seed, b)
 	faulty := make([]bool, g.size())
 	view := newGraph(g.size()) // the graph if one end's claim were enough
@@ -126,11 +126,11 @@ func lieOnce(g graph, seed uint64, order []int, b, lie int) (count lieCount) {
 	}
 	for _, v := range order[:b] {
 		faulty[v] = true
-		f.evil[v] = dropping
+		f.interfere[v] = dropping
 	}
 	for v := range g.size() {
 		for w := range g.size() {
-			if v == w || !faulty[v] || lie == lieNothing || lie == lieTogether && !faulty[w] {
+			if v == w || !faulty[v] || claims == claimsTrue || claims == claimsAmongFaulty && !faulty[w] {
 				continue
 			}
 			f.link(v, w, true)
@@ -163,7 +163,7 @@ func lieOnce(g graph, seed uint64, order []int, b, lie int) (count lieCount) {
 			count.connected++
 		}
 		if honest(view.shortest(p, q), faulty) {
-			count.believed++
+			count.oneSided++
 		}
 		for try := range count.arrived {
 			if arrived[sent{p, q, try}] {
@@ -180,14 +180,14 @@ func lieOnce(g graph, seed uint64, order []int, b, lie int) (count lieCount) {
 	return count
 }
 
-// mostPairs is how many pairs of a graph are tried.
-const mostPairs = 60
+// maxPairs is how many pairs of a graph are tried.
+const maxPairs = 60
 
 // honestPairs are pairs of honest members, in the order that they were drawn in.
 func honestPairs(members []int) (pairs [][2]int) {
 	for d := 1; d < len(members); d++ {
 		for i, p := range members {
-			if len(pairs) == mostPairs {
+			if len(pairs) == maxPairs {
 				return pairs
 			}
 			pairs = append(pairs, [2]int{p, members[(i+d)%len(members)]})
