@@ -62,7 +62,7 @@ func TestDecodeErrors(t *testing.T) {
 		{"kind 0", with(hello, 0, 0)},
 		{"kind 5", with(hello, 0, 5)},
 		{"no sender incarnation", with(hello, 1, zero...)},
-		{"answer to nobody", with(hello, 9, zero...)},
+		{"pong without a receiver", with(hello, 9, zero...)},
 		{"hello short", hello[:len(hello)-1]},
 		{"hello long", append(bytes.Clone(hello), 0)},
 		{"ack short", ack[:len(ack)-1]},
@@ -92,7 +92,7 @@ func TestDecodeErrors(t *testing.T) {
 
 func TestEncodeDecode(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		want := frame{kind: kindData, incarnations: rapid.Uint64().Draw(t, "boots"),
+		want := frame{kind: kindData, incarnations: rapid.Uint64().Draw(t, "incarnations"),
 			ack: rapid.Uint64Max(maxSeq-1).Draw(t, "ack"), held: rapid.Uint64Max(1<<(window-1)-1).Draw(t, "held"),
 			seq: rapid.Uint64Max(maxSeq-1).Draw(t, "seq")}
 		for i := range rapid.IntRange(1, 5).Draw(t, "segments") {

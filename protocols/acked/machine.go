@@ -117,11 +117,11 @@ func New(cfg Config) (*Machine, error) {
 		cfg.Protocols = protocols.Acknowledged()
 	}
 	if len(cfg.Protocols) == 0 || len(cfg.Protocols) > MaxProtocols {
-		return nil, fmt.Errorf("acked: %w: %d protocols", ErrConfig, len(cfg.Protocols))
+		return nil, fmt.Errorf("acked: %w: %d protocols, want 1 to %d", ErrConfig, len(cfg.Protocols), MaxProtocols)
 	}
 	for i, p := range cfg.Protocols {
 		if slices.Contains(cfg.Protocols[:i], p) {
-			return nil, fmt.Errorf("acked: %w: protocol %q twice", ErrConfig, p)
+			return nil, fmt.Errorf("acked: %w: protocol %q is listed twice", ErrConfig, p)
 		}
 	}
 	m := &Machine{cfg: cfg, peers: make(map[protocols.NodeID]*peer, len(cfg.Peers))}
@@ -255,9 +255,7 @@ func (m *Machine) PeerDown(now protocols.Time, id protocols.NodeID) {
 
 // Stats describes the conversation with one peer.
 type Stats struct {
-	Greeted     bool // the peer's incarnation is known
-	Attempts    int  // time-outs since anything was last acknowledged
-	OutboxBytes int  // bytes that are not yet acknowledged
+	Attempts int // time-outs since anything was last acknowledged
 
 	protocols.Estimate // measured since the last PeerUp
 }
@@ -268,7 +266,7 @@ func (m *Machine) Stats(id protocols.NodeID) (Stats, bool) {
 	if p == nil {
 		return Stats{}, false
 	}
-	stats := Stats{Greeted: p.incarnation != 0, Attempts: p.attempts, OutboxBytes: p.bytes, Estimate: p.estimate}
+	stats := Stats{Attempts: p.attempts, Estimate: p.estimate}
 	if p.waiting() {
 		stats.Owes, stats.OwesSince = true, p.since
 	}

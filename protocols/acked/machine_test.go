@@ -12,8 +12,8 @@ import (
 func TestConfig(t *testing.T) {
 	good := Config{Self: "alice", Peers: []protocols.NodeID{"bob"}, Incarnation: 1}
 	rows := []struct {
-		name string
-		bend func(*Config)
+		name   string
+		change func(*Config)
 	}{
 		{"no incarnation", func(c *Config) { c.Incarnation = 0 }},
 		{"self among peers", func(c *Config) { c.Peers = append(c.Peers, "alice") }},
@@ -27,7 +27,7 @@ func TestConfig(t *testing.T) {
 	}
 	for _, r := range rows {
 		c := good
-		r.bend(&c)
+		r.change(&c)
 		if _, err := New(c); !errors.Is(err, ErrConfig) {
 			t.Errorf("New (%s): error %v, want ErrConfig", r.name, err)
 		}
@@ -52,13 +52,13 @@ func TestSendPanics(t *testing.T) {
 	}{
 		{"empty", "bob", protocols.Echo, 0, true},
 		{"too large", "bob", protocols.Echo, MaxMessage + 1, true},
-		{"stranger", "mallory", protocols.Echo, 1, true},
+		{"unknown peer", "mallory", protocols.Echo, 1, true},
 		{"self", "alice", protocols.Echo, 1, true},
 		{"protocol", "bob", "chat/1", 1, true},
 		{"largest", "bob", protocols.Echo, MaxMessage, false},
 	} {
 		if panics(func() { m.Send(0, r.to, r.protocol, make([]byte, r.size)) }) != r.want {
-			t.Errorf("%s: want %v", r.name, r.want)
+			t.Errorf("Send (%s) panics: %v, want %v", r.name, !r.want, r.want)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func TestPacking(t *testing.T) {
 	}
 	p.Run(0)
 	if got := bodies(p.events["bob"]); len(got) != 200 {
-		t.Fatalf("%d messages", len(got))
+		t.Fatalf("%d messages arrived, want 200", len(got))
 	}
 	if p.frames != 2 {
 		t.Fatalf("%d frames, want one with data and one acknowledgement", p.frames)
@@ -118,11 +118,11 @@ func TestSelectiveResend(t *testing.T) {
 	p.send(p.alice, "bob", bytes.Repeat([]byte{1}, 200<<10)) // four frames
 	p.Run(0)
 	if len(bodies(p.events["bob"])) != 0 {
-		t.Fatal("complete with a frame missing")
+		t.Fatal("the message was delivered although a frame is missing")
 	}
 	p.Run(resendMin)
 	if len(bodies(p.events["bob"])) != 1 {
-		t.Fatal("not complete after the resend")
+		t.Fatal("the message was not delivered after the retransmission")
 	}
 	if s := p.alice.peers["bob"]; p.resent != 1 || s.attempts != 0 {
 		t.Fatalf("%d frames were sent again: %+v", p.resent, s)
@@ -172,7 +172,7 @@ func TestBackOff(t *testing.T) {
 	}
 	m.PeerDown(121_500, "bob")
 	if e := m.Tick(200_000); len(e.Send) != 0 || m.Deadline() != protocols.Never {
-		t.Fatal("speaks to a peer that is down")
+		t.Fatal("the machine sends, or has a deadline, while its only peer is down")
 	}
 	m.PeerUp(200_000, "bob")
 	if e := m.Tick(200_000); len(e.Send) != 1 || m.Deadline() != 201_000 {
@@ -199,14 +199,14 @@ func TestStalledPeerDelaysNobody(t *testing.T) {
 		}
 	}
 	if got := len(bodies(p.events["bob"])); got != 10 {
-		t.Fatalf("bob has %d of 10 messages while carol is mute", got)
+		t.Fatalf("bob has %d of 10 messages while carol is silent", got)
 	}
 	var events []Event
 	for now := p.alice.Deadline(); now < carolDown; now = p.alice.Deadline() {
 		events = append(events, p.alice.Tick(now).Out...)
 	}
 	if count[Stalled](events) != 2 { // bob's acknowledgements are not carried back here, either
-		t.Fatalf("events %v", events)
+		t.Fatalf("events = %v, want two Stalled", events)
 	}
 	if s := p.alice.peers["carol"]; !s.stalled || s.attempts == 0 || s.messages != 10 {
 		t.Fatalf("state for carol = %+v, want stalled, with attempts and 10 messages", s)
@@ -247,15 +247,15 @@ func TestOverflow(t *testing.T) {
 		p.Run(0)
 		want := min(1, r.sent-r.wantArrived)
 		if n := count[Resumed](p.events["alice"]); n != want {
-			t.Errorf("%s: Resumed %d times", r.name, n)
+			t.Errorf("%s: Resumed %d times, want %d", r.name, n, want)
 		}
 		if n := len(bodies(p.events["bob"])); n != r.wantArrived {
-			t.Errorf("%s: %d arrived", r.name, n)
+			t.Errorf("%s: %d messages arrived, want %d", r.name, n, r.wantArrived)
 		}
 		p.send(p.alice, "bob", []byte("again"))
 		p.Run(0)
 		if got := bodies(p.events["bob"]); string(got[len(got)-1]) != "again" {
-			t.Errorf("%s: silent after Resumed", r.name)
+			t.Errorf("%s: a message sent after Resumed did not arrive", r.name)
 		}
 	}
 }
@@ -303,7 +303,7 @@ func TestOldIncarnationCannotReturn(t *testing.T) {
 	p.runBob(3)
 	p.Run(0)
 	if p.alice.peers["bob"].incarnation != 3 {
-		t.Fatal("new incarnation not met")
+		t.Fatal("alice did not accept bob's new incarnation")
 	}
 	challenges := p.alice.peers["bob"].challenges
 	p.events = map[protocols.NodeID][]Event{}
@@ -314,7 +314,7 @@ func TestOldIncarnationCannotReturn(t *testing.T) {
 	}
 	p.Run(0)
 	if b := p.alice.peers["bob"].incarnation; b != 3 {
-		t.Fatalf("alice believes in incarnation %d", b)
+		t.Fatalf("alice has accepted incarnation %d of bob, want 3", b)
 	}
 	p.send(p.bob, "alice", []byte("still here"))
 	p.Run(0)
@@ -339,7 +339,7 @@ func TestRapidRestartsAreRateLimited(t *testing.T) {
 		resumed += count[Resumed](greet(m, "mallory", incarnation))
 	}
 	if resumed != seconds-1 {
-		t.Fatalf("%d times in %d seconds", resumed, seconds)
+		t.Fatalf("Resumed %d times in %d seconds, want %d", resumed, seconds, seconds-1)
 	}
 }
 
@@ -360,16 +360,16 @@ func TestFaults(t *testing.T) {
 		frames   [][]byte
 		want     string
 	}{
-		{"stranger", "eve", protocols.Echo, [][]byte{data(0, one)}, FaultNotPeer},
+		{"unknown peer", "eve", protocols.Echo, [][]byte{data(0, one)}, FaultNotPeer},
 		{"protocol", "mallory", "chat/1", [][]byte{data(0, one)}, FaultUnknownProtocol},
 		{"garbage", "mallory", protocols.Echo, [][]byte{{1, 2, 3}}, FaultMalformed},
 		{"too long", "mallory", protocols.Echo, [][]byte{make([]byte, MaxFrame+1)}, FaultMalformed},
 		{
-			"acks the future", "mallory", protocols.Echo,
+			"acknowledges an unsent frame", "mallory", protocols.Echo,
 			[][]byte{frame{kind: kindAck, incarnations: incarnationsOf(7, 9), ack: 1}.encode()}, FaultBadAck,
 		},
 		{
-			"holds the future", "mallory", protocols.Echo,
+			"selectively acknowledges an unsent frame", "mallory", protocols.Echo,
 			[][]byte{frame{kind: kindAck, incarnations: incarnationsOf(7, 9), held: 1}.encode()}, FaultBadAck,
 		},
 		{"beyond the window", "mallory", protocols.Echo, [][]byte{data(window, one)}, FaultWindow},
@@ -411,7 +411,7 @@ func TestOversizedMessageIsSkipped(t *testing.T) {
 				frame{kind: kindData, incarnations: incarnationsOf(7, 9), seq: i, segments: s}.encode()).Out...)
 	}
 	if b := bodies(got); len(b) != 1 || string(b[0]) != "next" {
-		t.Fatalf("%d messages", len(b))
+		t.Fatalf("%d messages were delivered, want only the message after the oversized one", len(b))
 	}
 }
 
@@ -466,7 +466,7 @@ func TestRoundTripTime(t *testing.T) {
 		return s
 	}
 	if s, _ := m.Stats("bob"); s.Measured {
-		t.Error("known before anything was sent")
+		t.Error("the round trip is measured before anything was sent")
 	}
 	for _, r := range []struct {
 		after  protocols.Time
@@ -479,10 +479,10 @@ func TestRoundTripTime(t *testing.T) {
 	}
 	m.PeerUp(m.now, "bob")
 	if s, _ := m.Stats("bob"); s.Measured {
-		t.Error("still known after PeerUp")
+		t.Error("the round trip is still measured after PeerUp")
 	}
 	if s := trip(7, false); s.RTT != 7 {
-		t.Errorf("%d, want 7", s.RTT)
+		t.Errorf("round trip after PeerUp = %d, want 7", s.RTT)
 	}
 }
 
@@ -653,11 +653,11 @@ func TestOverflowWithoutEnd(t *testing.T) {
 		p.Run(resumeMin / 10)
 	}
 	if got := count[Resumed](p.events["alice"]); got != 1 {
-		t.Errorf("Resumed %d times in half the time", got)
+		t.Errorf("Resumed %d times within resumeMin, want 1", got)
 	}
 	p.Run(resumeMin)
 	if got := count[Resumed](p.events["alice"]); got != 2 {
-		t.Errorf("Resumed %d times in the end", got)
+		t.Errorf("Resumed %d times after resumeMin, want 2", got)
 	}
 }
 

@@ -39,14 +39,14 @@ func TestRemoveAndAdd(t *testing.T) {
 	p.send(p.alice, "bob", []byte("dropped"))
 	p.alice.Remove("bob")
 	if !panics(func() { p.alice.Send(p.Now, "bob", protocols.Echo, []byte("x")) }) {
-		t.Fatal("sent to a peer that is gone")
+		t.Fatal("Send to a removed peer did not panic")
 	}
 	if e := p.alice.Step(p.Now, "bob", protocols.Echo, []byte{1}); len(e.Faults) != 1 ||
 		e.Faults[0].Kind != FaultNotPeer {
 		t.Fatalf("effects of a removed peer's frame = %+v, want one FaultNotPeer", e)
 	}
 	if len(p.alice.Tick(p.Now).Send) != 0 || p.alice.Deadline() != protocols.Never {
-		t.Fatal("still speaking to a peer that is gone")
+		t.Fatal("the machine sends, or has a deadline, after its only peer was removed")
 	}
 	p.Now += resendMin + 1 // an earlier restart would not be accepted
 	if err := p.alice.Add("bob", 99); err != nil {
@@ -62,7 +62,7 @@ func TestRemoveAndAdd(t *testing.T) {
 		t.Errorf("bob got %q", got)
 	}
 	if count[Resumed](p.events["bob"]) != 1 {
-		t.Error("bob was not told that messages were lost")
+		t.Error("bob did not get exactly one Resumed for the lost messages")
 	}
 	p.send(p.bob, "alice", []byte("four"))
 	p.Run(0)

@@ -82,9 +82,9 @@ func (w *world) incarnation(i int, _ []protocols.Record) (*node, Effects) {
 	return &node{m, map[streamKey]uint32{}, map[streamKey]uint32{}, map[streamKey]uint32{}}, Effects{}
 }
 
-// say queues the next message of a stream. The message begins with the sender's incarnation, the protocol and its
+// sendNext queues the next message of a stream. The message begins with the sender's incarnation, the protocol and its
 // number, so that the receiver can check it.
-func (w *world) say(from, to int) {
+func (w *world) sendNext(from, to int) {
 	n := w.Nodes[from].M
 	if s := n.peers[members[to]]; s.messages > 200 || s.bytes > MaxOutboxBytes/2 {
 		return // overflow has its own test
@@ -156,7 +156,7 @@ func (w *world) step() {
 	o := (i + 1 + w.Rand.IntN(len(members)-1)) % len(members)
 	switch r := w.Rand.IntN(200); {
 	case r < 60:
-		w.say(i, o)
+		w.sendNext(i, o)
 	case r < 64:
 		w.Nodes[i].M.PeerDown(w.Now, members[o])
 	case r < 69:
@@ -182,7 +182,7 @@ func (w *world) settle() {
 			}
 		}
 		if w.Until(100_000_000, w.Quiet); !w.Quiet() {
-			w.Fatal("they are still busy")
+			w.Fatal("the traffic does not stop")
 		}
 	}
 	for i, id := range members {
@@ -195,7 +195,7 @@ func (w *world) settle() {
 		}
 		for _, p := range n.order {
 			if p.messages != 0 || p.bytes != 0 || p.early != 0 || p.lost || p.stalled {
-				w.Fatalf("%s keeps something for %s: %+v", id, p.id, p)
+				w.Fatalf("%s still has queued messages or buffered frames for %s: %+v", id, p.id, p)
 			}
 		}
 	}
@@ -221,7 +221,7 @@ func TestSimulation(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			first := run(t, seed)
 			if seed%10 == 0 && !bytes.Equal(first, run(t, seed)) {
-				t.Fatal("two runs differ")
+				t.Fatal("two runs with the same seed differ")
 			}
 		})
 	}

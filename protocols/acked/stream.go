@@ -149,15 +149,15 @@ func (l *stream) acknowledged(p *peer, ack, held uint64, e *Effects) bool {
 	clear(l.flight[:n])
 	l.flight = l.flight[n:]
 	l.base = ack
-	news := n > 0
+	progressed := n > 0
 	for i := range window - 1 {
 		if held&(1<<i) != 0 && !l.flight[1+i].held {
 			l.flight[1+i].held = true
 			l.flight[1+i].due = false
-			news = true
+			progressed = true
 		}
 	}
-	if news {
+	if progressed {
 		p.progress(p.now, e)
 	}
 	l.fastRetransmit()

@@ -51,7 +51,7 @@ func FuzzVerifyEquivocation(f *testing.F) {
 			return
 		}
 		if eq.Hashes[0] == eq.Hashes[1] || len(eq.Sender) == 0 || len(eq.Topic) == 0 {
-			t.Fatalf("proves nothing: %+v", eq)
+			t.Fatalf("the accepted proof %+v shows no equivocation", eq)
 		}
 	})
 }

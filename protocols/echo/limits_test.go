@@ -65,7 +65,7 @@ func TestPull(t *testing.T) {
 		c.step(3, from, voteOf(kindReady, "alice", "topic", "payload"))
 	}
 	if c.sent[kindPull] != 0 || dave.Deadline() != protocols.Never {
-		t.Fatal("asks before anyone said it holds the payload")
+		t.Fatal("dave sent PULL before any member had sent ECHO")
 	}
 	pulled := func(from protocols.NodeID) {
 		t.Helper()
@@ -83,10 +83,10 @@ func TestPull(t *testing.T) {
 	c.Now = dave.Deadline()
 	c.Do(3, dave.Tick(c.Now)) // carol was silent; after her comes alice
 	pulled("alice")
-	lie := message{kind: kindPayload, sender: "alice", topic: "topic", payload: []byte("lie")}.encode()
-	c.step(3, "alice", lie)
+	forged := message{kind: kindPayload, sender: "alice", topic: "topic", payload: []byte("forged")}.encode()
+	c.step(3, "alice", forged)
 	pulled("bob")
-	c.step(3, "alice", lie) // not looked at
+	c.step(3, "alice", forged) // not looked at
 	if got := c.kinds(); !slices.Equal(got, []string{FaultBadPayload}) || c.faults[0].Culprit != "alice" {
 		t.Fatalf("faults after a false payload = %+v, want one FaultBadPayload of alice", c.faults)
 	}
@@ -96,7 +96,7 @@ func TestPull(t *testing.T) {
 	c.run()
 	c.wantDelivered("payload", 3)
 	if dave.Deadline() != protocols.Never || len(dave.pulling) != 0 {
-		t.Fatal("still pulling")
+		t.Fatal("dave still pulls after he has delivered")
 	}
 }
 
@@ -119,7 +119,7 @@ func TestPullsAreOrdered(t *testing.T) {
 		}
 	}
 	if len(c.Queue) != 9 {
-		t.Fatalf("%d pulls", len(c.Queue))
+		t.Fatalf("%d PULLs were sent, want 9", len(c.Queue))
 	}
 }
 
@@ -158,13 +158,13 @@ func TestPullIsNoAmplifier(t *testing.T) {
 		c.step(1, "dave", pull.encode())
 	}
 	if c.sent[kindPayload] != 3 {
-		t.Fatalf("%d answers", c.sent[kindPayload])
+		t.Fatalf("%d answers to dave's PULLs, want 3", c.sent[kindPayload])
 	}
 	c.step(1, "carol", pull.encode())
 	pull.hash[0]++
 	c.step(1, "erin", pull.encode())
 	if c.sent[kindPayload] != 4 {
-		t.Fatalf("%d answers", c.sent[kindPayload])
+		t.Fatalf("%d answers after carol's PULL, want 4", c.sent[kindPayload])
 	}
 }
 
@@ -198,7 +198,7 @@ func TestResyncIsPaced(t *testing.T) {
 	}
 	for _, who := range []protocols.NodeID{"bob", "mallory"} {
 		if e := c.machines[1].Resync(0, who); len(e.Send) != 0 {
-			t.Fatalf("Resync with %s", who)
+			t.Fatalf("Resync with %s sent messages, want none", who)
 		}
 	}
 }

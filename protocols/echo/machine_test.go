@@ -12,8 +12,8 @@ import (
 
 func TestConfig(t *testing.T) {
 	rows := []struct {
-		name string
-		bend func(*Config)
+		name   string
+		change func(*Config)
 	}{
 		{"no members", func(c *Config) { c.Members = nil }},
 		{"too many members", func(c *Config) { c.Members = make([]protocols.NodeID, protocols.MaxMembers+1) }},
@@ -28,7 +28,7 @@ func TestConfig(t *testing.T) {
 	}
 	for _, r := range rows {
 		c := config(4, "alice")
-		r.bend(&c)
+		r.change(&c)
 		if _, err := New(c); !errors.Is(err, ErrConfig) {
 			t.Errorf("New (%s): error %v, want ErrConfig", r.name, err)
 		}
@@ -63,7 +63,7 @@ func TestBroadcastErrors(t *testing.T) {
 	rows := []struct {
 		name           string
 		topic, payload string
-		bend           func(*Machine)
+		change         func(*Machine)
 		want           error
 	}{
 		{"no topic", "", "x", nil, ErrTopic},
@@ -85,8 +85,8 @@ func TestBroadcastErrors(t *testing.T) {
 		c := newCluster(t, 4)
 		m := c.machines[0]
 		c.broadcast(0, "used", "first")
-		if r.bend != nil {
-			r.bend(m)
+		if r.change != nil {
+			r.change(m)
 		}
 		before := len(m.instances)
 		e, err := m.Broadcast(0, r.topic, []byte(r.payload))
@@ -94,7 +94,7 @@ func TestBroadcastErrors(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", r.name, err, r.want)
 		}
 		if !reflect.DeepEqual(e, Effects{}) || len(m.instances) != before {
-			t.Errorf("%s: has effects", r.name)
+			t.Errorf("%s: Broadcast has effects, want none", r.name)
 		}
 	}
 }
@@ -129,7 +129,7 @@ func TestFaults(t *testing.T) {
 		want    []string
 	}{
 		{"garbage", []in{{"alice", []byte{9}}}, "alice", []string{FaultMalformed}},
-		{"stranger", []in{{"mallory", sendOf("mallory", "t", "a")}}, "mallory", []string{FaultNotMember}},
+		{"non-member", []in{{"mallory", sendOf("mallory", "t", "a")}}, "mallory", []string{FaultNotMember}},
 		{"vote for a non-member", []in{{"carol", voteOf(kindEcho, "mallory", "t", "a")}},
 			"carol", []string{FaultNotMember}},
 		{"vote without signature", []in{{"carol", other}}, "carol", []string{FaultBadSignature}},
@@ -232,6 +232,6 @@ func TestVerifyEquivocation(t *testing.T) {
 		}
 	}
 	if _, err := VerifyEquivocation([32]byte{9}, good, verify); !errors.Is(err, ErrProof) {
-		t.Errorf("in another federation: %v", err)
+		t.Errorf("verifying the proof in another federation: %v, want ErrProof", err)
 	}
 }

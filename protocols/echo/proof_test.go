@@ -17,7 +17,7 @@ func TestDeliveredProvesItself(t *testing.T) {
 		all = append(all, c.delivered[i]...)
 	}
 	if len(all) != 5 {
-		t.Fatalf("%d deliveries", len(all))
+		t.Fatalf("%d deliveries, want 5", len(all))
 	}
 	for _, d := range all {
 		holds := func() bool {
@@ -26,7 +26,7 @@ func TestDeliveredProvesItself(t *testing.T) {
 		if d.Hash != HashPayload(d.Payload) || !holds() {
 			t.Fatalf("delivered %+v, want the hash of its payload and a valid signature", d)
 		}
-		for name, bend := range map[string]func(){
+		for name, change := range map[string]func(){
 			"sender":       func() { d.Sender = "alice" },
 			"no sender":    func() { d.Sender = "" },
 			"topic":        func() { d.Topic = "other" },
@@ -37,17 +37,17 @@ func TestDeliveredProvesItself(t *testing.T) {
 			"no signature": func() { d.Signature = [SignatureSize]byte{} },
 		} {
 			kept := d
-			bend()
+			change()
 			if holds() {
 				t.Errorf("a changed delivery (%s) verifies, want it refused", name)
 			}
 			d = kept
 		}
 		if VerifyBroadcast([32]byte{9}, d.Sender, d.Topic, d.Hash, d.Signature[:], verify) {
-			t.Error("in another federation")
+			t.Error("the signature verifies in another federation")
 		}
 		if VerifyBroadcast(federation, d.Sender, d.Topic, d.Hash, d.Signature[:63], verify) {
-			t.Error("short signature")
+			t.Error("a truncated signature verifies")
 		}
 	}
 }

@@ -28,7 +28,7 @@ func TestEchoesAreComparedByContent(t *testing.T) {
 }
 
 // Any f members may be silent without blocking delivery.
-func TestMuteMembersDoNotBlock(t *testing.T) {
+func TestSilentMembersDoNotBlock(t *testing.T) {
 	for n := 4; n <= 7; n++ {
 		f := protocols.MaxFaulty(n)
 		for first := 1; first+f <= n; first++ {
@@ -195,7 +195,7 @@ func crashAt(c *cluster, victim, at int, mode string) (crashed bool) {
 		if c.Up(victim) {
 			break
 		}
-		revive() // if alice crashed before her commit, she has to say it again
+		revive() // if alice crashed before her commit, she must broadcast again
 	}
 	for {
 		c.Until(0, func() bool { return !c.Up(victim) })
@@ -211,9 +211,9 @@ func crashAt(c *cluster, victim, at int, mode string) (crashed bool) {
 // To test the test, each wrong quorum must be caught.
 func TestEverySplit(t *testing.T) {
 	rows := []struct {
-		name string
-		bend func(*Machine)
-		ok   bool
+		name   string
+		change func(*Machine)
+		ok     bool
 	}{
 		{"Bracha's quorums", func(*Machine) {}, true},
 		{"fewer ECHOs", func(m *Machine) { m.echoQuorum-- }, false},
@@ -241,12 +241,12 @@ func TestEverySplit(t *testing.T) {
 			c := newCluster(t, 4)
 			c.mute["dave"] = true
 			for _, m := range c.machines {
-				r.bend(m)
+				r.change(m)
 			}
 			rest := way
-			for _, said := range [][3][]byte{sends, echoes, readies} {
+			for _, kind := range [][3][]byte{sends, echoes, readies} {
 				for i := range 3 {
-					if body := said[rest%3]; body != nil {
+					if body := kind[rest%3]; body != nil {
 						c.step(i, "dave", body)
 					}
 					rest /= 3

@@ -44,7 +44,7 @@ func TestRestore(t *testing.T) {
 		t.Fatalf("repeating a broadcast after the restore = %+v, %v; want nothing sent and no error", e, err)
 	}
 	if _, err := m.Broadcast(0, "mine", []byte("changed")); !errors.Is(err, ErrConflict) {
-		t.Fatalf("after a restart alice signs something else: %v", err)
+		t.Fatalf("broadcasting another payload after a restart: %v, want ErrConflict", err)
 	}
 }
 
@@ -68,15 +68,15 @@ func TestForgottenBroadcast(t *testing.T) {
 	}
 	c.run()
 	if _, err := c.machines[0].Broadcast(c.Now, "t", []byte("two")); !errors.Is(err, ErrConflict) {
-		t.Errorf("it contradicts itself: %v", err)
+		t.Errorf("broadcasting another payload for the topic: %v, want ErrConflict", err)
 	}
 	c.wantDelivered("one", 0, 1, 2, 3)
 }
 
 func TestRestoreErrors(t *testing.T) {
 	rows := []struct {
-		name string
-		bend func(votes, payload *protocols.Record)
+		name   string
+		change func(votes, payload *protocols.Record)
 	}{
 		{"unknown key", func(v, _ *protocols.Record) { v.Key = "x/1" }},
 		{"other instance's key", func(v, _ *protocols.Record) { v.Key += "0" }},
@@ -93,7 +93,7 @@ func TestRestoreErrors(t *testing.T) {
 		c.broadcast(0, "t", "payload")
 		records := c.Nodes[0].Disk.Records()
 		slices.SortFunc(records, func(a, b protocols.Record) int { return int(b.Key[0]) - int(a.Key[0]) })
-		r.bend(&records[0], &records[1])
+		r.change(&records[0], &records[1])
 		if _, _, err := Restore(c.machines[0].cfg, records); !errors.Is(err, ErrRecord) {
 			t.Errorf("Restore (%s): error %v, want ErrRecord", r.name, err)
 		}

@@ -10,17 +10,16 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// The world: n members, the last ones of them malicious, links that reorder and repeat, links
-// that break and lose what they carry (then Resync follows, as package acked makes
-// it), processes that crash at any point of any step and restart from disk. One
-// seed is one history.
+// A world simulates n members, of which the last few are Byzantine. Links reorder and duplicate messages. They also
+// break and lose messages, and Resync then follows, as with package acked. Processes crash at any point of a step, and
+// restart from their disks. The random seed determines the whole run.
 type world struct {
 	*cluster
 	honest int
 
 	plan      [][2]string         // member and topic of each honest broadcast
 	began     map[[2]string]bool  // ... that was begun
-	votes     map[string]Hash     // what an honest member said, by member, kind and instance
+	votes     map[string]Hash     // the votes of honest members, by member, kind and instance
 	result    map[string][]string // what honest members delivered, by instance and member
 	adversary *adversary
 }
@@ -77,13 +76,13 @@ func (w *world) transmit(i, to int, e protocols.Envelope) {
 			slot = 1
 		}
 		if err != nil || own[slot] == nil || own[slot].hash != m.hash {
-			w.Fatalf("%s says kind %d before it is durable", names[i], m.kind)
+			w.Fatalf("%s sends a message of kind %d before its vote is durable", names[i], m.kind)
 		}
-		said := fmt.Sprintf("%d %d %v", i, m.kind, k)
-		if before, ok := w.votes[said]; ok && before != m.hash {
-			w.Fatalf("%s votes twice: %s", names[i], said)
+		vote := fmt.Sprintf("%d %d %v", i, m.kind, k)
+		if before, ok := w.votes[vote]; ok && before != m.hash {
+			w.Fatalf("%s votes twice: %s", names[i], vote)
 		}
-		w.votes[said] = m.hash
+		w.votes[vote] = m.hash
 	}
 	if to >= w.honest {
 		w.adversary.learn(e.Body)
@@ -148,7 +147,7 @@ func (w *world) settle() {
 		w.begin(b)
 	}
 	if w.Until(1000*pullAfter, w.Quiet); !w.Quiet() {
-		w.Fatal("no end")
+		w.Fatal("the traffic does not stop")
 	}
 	w.verdict()
 }
@@ -218,7 +217,7 @@ type adversary struct {
 	keys  []key
 }
 
-var lies = []string{"lie", "another lie", "payload of 0topic"}
+var forgeries = []string{"forged", "also forged", "payload of 0topic"}
 
 func (l *adversary) learn(body []byte) {
 	m, err := decode(body)
@@ -241,16 +240,16 @@ func (l *adversary) act() {
 	w, rng := l.w, l.w.Rand
 	from, to := w.honest+rng.IntN(len(w.Nodes)-w.honest), rng.IntN(w.honest)
 	me := names[from]
-	lie := lies[rng.IntN(len(lies))]
+	forged := forgeries[rng.IntN(len(forgeries))]
 	topic := []string{"t1", "t2"}[rng.IntN(2)]
-	own := signedBy(me, topic, lie)
+	own := signedBy(me, topic, forged)
 	l.add(key{me, topic}, own)
 	k := l.keys[rng.IntN(len(l.keys))]
 	s := l.known[k][rng.IntN(len(l.known[k]))]
 	var body []byte
 	switch rng.IntN(8) {
 	case 0, 1:
-		body = message{kind: kindSend, topic: topic, sig: own.sig, payload: []byte(lie)}.encode()
+		body = message{kind: kindSend, topic: topic, sig: own.sig, payload: []byte(forged)}.encode()
 	case 2, 3:
 		body = message{kind: kindEcho, sender: k.sender, topic: k.topic, hash: s.hash, sig: s.sig}.encode()
 	case 4, 5:
@@ -258,7 +257,7 @@ func (l *adversary) act() {
 	case 6:
 		body = message{kind: kindPull, sender: k.sender, topic: k.topic, hash: s.hash}.encode()
 	case 7:
-		body = message{kind: kindPayload, sender: k.sender, topic: k.topic, payload: []byte(lie)}.encode()
+		body = message{kind: kindPayload, sender: k.sender, topic: k.topic, payload: []byte(forged)}.encode()
 		if rng.IntN(4) == 0 {
 			body[rng.IntN(len(body))] ^= byte(1 + rng.IntN(255))
 		}
@@ -278,7 +277,7 @@ func TestSimulation(t *testing.T) {
 		guests    []protocols.NodeID
 	}{
 		{4, 3, nil}, {5, 4, nil}, {7, 5, nil},
-		{7, 4, []protocols.NodeID{names[0], names[5], names[6]}}, // one of four lies, and two of three guests
+		{7, 4, []protocols.NodeID{names[0], names[5], names[6]}}, // Byzantine: one member and two guests
 	} {
 		for seed := range seeds {
 			t.Run(fmt.Sprintf("n=%d,guests=%d/%d", row.n, len(row.guests), seed), func(t *testing.T) {

@@ -92,8 +92,6 @@ func (m *Machine) drain(now protocols.Time, e *Effects) {
 			m.node.Spend(now, int64(f.cost()))
 			for _, to := range f.to {
 				if m.neighbours[to].up {
-					m.stats.Sent++
-					m.stats.SentBytes += uint64(len(f.raw))
 					e.Send = append(e.Send, protocols.Envelope{
 						To: m.members[to].ID, Protocol: protocols.Overlay, Body: f.raw,
 					})

@@ -9,11 +9,11 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// habits lists the ways in which Byzantine members treat the frames that they should forward.
-var habits = []string{"drop", "tamper", "replay", "delay", "drop half", "mix"}
+// behaviours lists the ways in which Byzantine members treat the frames that they should forward.
+var behaviours = []string{"drop", "tamper", "replay", "delay", "drop half", "mix"}
 
 // corrupt makes a member malicious. It stays silent itself.
-func (w *world) corrupt(i int, habit string) {
+func (w *world) corrupt(i int, behaviour string) {
 	n := w.nodes[i]
 	var kept [][]byte
 	n.mangle = func(to int, raw []byte) [][]byte {
@@ -24,11 +24,11 @@ func (w *world) corrupt(i int, habit string) {
 		if f.kind == kindLinkState {
 			return [][]byte{raw} // so that the routes lead through it
 		}
-		habit := habit
-		if habit == "mix" {
-			habit = habits[w.Rand.IntN(5)]
+		behaviour := behaviour
+		if behaviour == "mix" {
+			behaviour = behaviours[w.Rand.IntN(5)]
 		}
-		switch habit {
+		switch behaviour {
 		case "drop":
 			return nil
 		case "tamper":
@@ -50,16 +50,16 @@ func (w *world) corrupt(i int, habit string) {
 	}
 }
 
-// lie makes the Byzantine members claim links to all members.
-func (w *world) lie(liars []int) {
-	for _, i := range liars {
+// claimAllLinks makes the Byzantine members claim links to all members.
+func (w *world) claimAllLinks(byzantine []int) {
+	for _, i := range byzantine {
 		var links []link
 		for j := range w.nodes {
 			if j != i {
 				links = append(links, link{uint16(j), 1})
 			}
 		}
-		body := encodeLinks([32]byte{}, links)
+		body := encodeLinks(links)
 		for j := range w.nodes {
 			if w.edges[edgeOf(i, j)] && j != i {
 				raw := w.frame(i, frame{kind: kindLinkState, dst: everybody, incarnation: 5, seq: 1, body: body})
@@ -109,23 +109,23 @@ func TestByzantineForwarders(t *testing.T) {
 	}
 	var flooded, routed int
 	for run := range runs {
-		for _, habit := range habits {
+		for _, behaviour := range behaviours {
 			w := newWorld(t, uint64(run), 10)
 			w.randomGraph(3 + run%4)
 			b := 1 + run%3
 			bad := map[int]bool{}
-			var liars []int
+			var byzantine []int
 			for _, i := range w.Rand.Perm(len(w.nodes))[:b] {
 				bad[i] = true
-				liars = append(liars, i)
-				w.corrupt(i, habit)
+				byzantine = append(byzantine, i)
+				w.corrupt(i, behaviour)
 			}
 			for _, n := range w.nodes {
 				n.cfg.Faulty = b
 			}
 			w.Run(2_000)
 			if run%2 == 0 {
-				w.lie(liars)
+				w.claimAllLinks(byzantine)
 			}
 			w.Run(20_000)
 			for pair := range 6 {
@@ -144,12 +144,12 @@ func TestByzantineForwarders(t *testing.T) {
 						routed++
 						if got == 0 {
 							t.Fatalf("run %d, %s: %d disjoint routes for %d malicious members, and it did not arrive",
-								run, habit, r.Disjoint, b)
+								run, behaviour, r.Disjoint, b)
 						}
 					case try == 2 && w.honestPath(from, to, bad):
 						flooded++
 						if got == 0 {
-							t.Fatalf("run %d, %s: a flood did not arrive", run, habit)
+							t.Fatalf("run %d, %s: a flood did not arrive", run, behaviour)
 						}
 					}
 				}
@@ -161,7 +161,7 @@ func TestByzantineForwarders(t *testing.T) {
 					t.Fatal(f)
 				}
 				if !bad[culprit] {
-					t.Fatalf("run %d, %s: %s", run, habit, f)
+					t.Fatalf("run %d, %s: %s", run, behaviour, f)
 				}
 			}
 		}

@@ -29,7 +29,7 @@
 //
 // # Processing of a frame
 //
-//	size and encoding --> neighbour's budget --> roster, source and destination
+//	neighbour's budget --> size and encoding --> roster, source and destination
 //	   --> position on the route and previous hop --> replay check, source has budget left
 //	   --> signature --> mark as seen, charge the source --> deliver or queue
 //
@@ -71,7 +71,7 @@
 //
 // A member that was restored from old records reuses an earlier incarnation. Its neighbours keep its newest link state,
 // and send that back whenever the member uses an earlier incarnation. The member then continues with a later
-// incarnation ([Rebooted]).
+// incarnation ([IncarnationRaised]).
 //
 // # Not guaranteed
 //

@@ -35,7 +35,6 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		return e
 	case f.epoch != m.cfg.Epoch || f.roster != m.roster:
 		// This is not a fault, because members do not all switch to a new roster at the same time.
-		m.stats.OtherContext++
 		return e
 	case m.outOfRange(f.src) || f.dst != everybody && m.outOfRange(f.dst) || slices.ContainsFunc(f.route, m.outOfRange):
 		e.Blame(from, FaultMisrouted, "")
@@ -57,7 +56,6 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 	}
 	s := &m.sources[f.src]
 	if f.incarnation < s.incarnation || f.incarnation == s.incarnation && !s.window.Fresh(f.seq) {
-		m.stats.Repeated++
 		if f.incarnation < s.incarnation && f.src == at {
 			m.remind(now, at)
 			m.drain(now, &e)
@@ -89,7 +87,6 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		} else {
 			p.floodedAt = now
 		}
-		m.stats.Delivered++
 		e.Out = append(e.Out, Delivered{From: m.members[f.src].ID, Body: f.body})
 	case f.kind == kindFlood:
 		m.stats.Forwarded++
@@ -110,7 +107,6 @@ func (m *Machine) outOfRange(at uint16) bool { return int(at) >= len(m.members) 
 // step, and a member can send an unlimited number of validly signed frames.
 func (m *Machine) worthChecking(now protocols.Time, n *neighbour, s *source, f *frame, size int) bool {
 	if f.kind == kindLinkState && f.incarnation == s.linkIncarnation && f.seq <= s.linkSeq {
-		m.stats.Repeated++
 		return false
 	}
 	budget := s.bucket // a copy: the source is not charged yet
@@ -131,7 +127,6 @@ func (m *Machine) worthChecking(now protocols.Time, n *neighbour, s *source, f *
 // moves to a later incarnation.
 func (m *Machine) handleOwnFrame(now protocols.Time, at uint16, f frame, raw []byte, e *Effects) {
 	if f.incarnation < m.incarnation || f.incarnation == m.incarnation && f.seq <= m.seq || f.incarnation == maxSeq-1 {
-		m.stats.Repeated++
 		return
 	}
 	if !verify(m.members[m.self].Identity[:], raw) {
@@ -140,7 +135,7 @@ func (m *Machine) handleOwnFrame(now protocols.Time, at uint16, f frame, raw []b
 	}
 	m.setIncarnation(f.incarnation+1, e)
 	m.linkDue = now // peers keep the old link state until the new incarnation sends one
-	e.Out = append(e.Out, Rebooted{Incarnation: m.incarnation})
+	e.Out = append(e.Out, IncarnationRaised{Incarnation: m.incarnation})
 }
 
 // strike records a bad signature. A neighbour that sends several is ignored for a while, because each verification

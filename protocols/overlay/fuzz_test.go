@@ -19,9 +19,9 @@ func seeds(w *world) [][]byte {
 		append(bytes.Clone(routed), 0),
 		w.frame(0, frame{kind: kindFlood, dst: 2}),
 		w.frame(0, frame{kind: kindFlood, dst: 3}),
-		w.frame(0, frame{kind: kindLinkState, dst: everybody, body: encodeLinks([32]byte{}, []link{{1, 1}, {3, 16}})}),
+		w.frame(0, frame{kind: kindLinkState, dst: everybody, body: encodeLinks([]link{{1, 1}, {3, 16}})}),
 		w.frame(0, frame{kind: kindLinkState, dst: everybody, body: make([]byte, 33)}),
-		encodeLinks([32]byte{}, []link{{1, 1}, {3, 16}}),
+		encodeLinks([]link{{1, 1}, {3, 16}}),
 		w.frame(0, frame{dst: 3, route: []uint16{0, 1, 4, 3}}),
 		{},
 	}
@@ -35,11 +35,10 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var fr frame
 		var links []link
-		var key [32]byte
 		var errFr, errLi error
 		alloc.Limit(t, len(b), 8, 0, func() {
 			fr, errFr = decode(b)
-			key, links, errLi = decodeLinks(b, 0, protocols.MaxRoster)
+			links, errLi = decodeLinks(b, 0, protocols.MaxRoster)
 		})
 		if errFr == nil {
 			if again := append(fr.encode(), fr.signature...); !bytes.Equal(again, b) {
@@ -49,7 +48,7 @@ func FuzzDecode(f *testing.F) {
 			t.Fatal(errFr)
 		}
 		if errLi == nil {
-			if again := encodeLinks(key, links); !bytes.Equal(again, b) {
+			if again := encodeLinks(links); !bytes.Equal(again[32:], b[32:]) { // the reserved bytes are ignored
 				t.Fatalf("%x decodes, but re-encodes to %x", b, again)
 			}
 		} else if !errors.Is(errLi, errLinks) {
@@ -105,13 +104,13 @@ func TestDecodeErrors(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	links := encodeLinks([32]byte{5}, []link{{1, 1}, {3, 16}})
+	links := encodeLinks([]link{{1, 1}, {3, 16}})
 	for _, r := range []struct {
 		name string
 		b    []byte
 	}{
 		{"empty", nil},
-		{"no key", links[:31]},
+		{"reserved bytes cut", links[:31]},
 		{"count", with(links, 32, 1)},
 		{"count of all", append(with(links[:33], 32, 4), make([]byte, 12)...)},
 		{"cut", links[:len(links)-1]},
@@ -122,13 +121,12 @@ func TestDecodeErrors(t *testing.T) {
 		{"no cost", with(links, 35, 0)},
 		{"cost", with(links, 35, maxCost+1)},
 	} {
-		if _, _, err := decodeLinks(r.b, 0, 4); !errors.Is(err, errLinks) {
+		if _, err := decodeLinks(r.b, 0, 4); !errors.Is(err, errLinks) {
 			t.Errorf("decoding links (%s): error %v, want errLinks", r.name, err)
 		}
 	}
-	if key, got, err := decodeLinks(links, 0, 4); err != nil || key != [32]byte{5} ||
-		!slices.Equal(got, []link{{1, 1}, {3, 16}}) {
-		t.Error(got, err)
+	if got, err := decodeLinks(with(links, 0, 5), 0, 4); err != nil || !slices.Equal(got, []link{{1, 1}, {3, 16}}) {
+		t.Errorf("links with a reserved byte set = %v, %v; want both links", got, err)
 	}
 }
 
@@ -158,7 +156,7 @@ func FuzzStep(f *testing.F) {
 			}
 			for _, s := range n.sources {
 				if s.queue.bytes > maxQueued || len(s.links) >= len(w.members) {
-					t.Fatal("bounds")
+					t.Fatal("a queue or a link state exceeds its bound")
 				}
 			}
 		}

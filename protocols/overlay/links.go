@@ -37,7 +37,6 @@ type source struct {
 	bucket      protocols.Bucket
 	queue       queue
 
-	key                      [32]byte
 	linkIncarnation, linkSeq uint64             // identify the newest link state received
 	pendingLinks             *receivedLinkState // that link state, while it waits for linkTokens
 	links                    []link
@@ -130,7 +129,7 @@ func (m *Machine) floodLinks(now protocols.Time) {
 	m.linkSent = now
 	m.linkDue = now + m.linkWait
 	m.linkWait = min(2*m.linkWait, linkStateRefresh)
-	raw := m.sign(frame{kind: kindLinkState, dst: everybody, body: encodeLinks(m.cfg.Key, m.links())})
+	raw := m.sign(frame{kind: kindLinkState, dst: everybody, body: encodeLinks(m.links())})
 	m.sources[m.self].linkFrame = raw
 	m.enqueue(m.self, raw, m.upExcept(m.self)...)
 }
@@ -169,7 +168,7 @@ func (m *Machine) applyLinkState(now protocols.Time, src uint16, e *Effects) {
 		return
 	}
 	s.pendingLinks = nil
-	key, links, err := decodeLinks(n.body, src, len(m.members))
+	links, err := decodeLinks(n.body, src, len(m.members))
 	if err != nil {
 		e.Blame(m.members[src].ID, FaultLinkState, err.Error())
 		return
@@ -178,10 +177,6 @@ func (m *Machine) applyLinkState(now protocols.Time, src uint16, e *Effects) {
 		m.version++
 	}
 	s.links, s.linkFrame, s.newest, s.linkAt = links, n.raw, n.raw, now
-	if key != s.key {
-		s.key = key
-		e.Out = append(e.Out, Announced{m.members[src].ID, key})
-	}
 	// An honest source has sent its link state to its own neighbours. Sending it to them again would cost a full mesh
 	// n³ frames instead of n². A faulty source can give members different views of its links in any case.
 	hasIt := func(at uint16) bool { return s.claims(at) && m.sources[at].claims(src) }

@@ -35,8 +35,8 @@ type Member struct {
 
 // Config configures a Machine. All fields are required unless they are marked as optional.
 type Config struct {
-	// Context is a hash of the federation, the epoch and the roster. Epoch is the number of the epoch. Frames with
-	// another context or epoch are dropped.
+	// Context is a hash of the federation and the roster. Epoch is optional, and package peers leaves it at 0. Frames
+	// with another context or epoch are dropped.
 	Context [32]byte
 	Epoch   uint32
 	// Members is the roster, in order. It must contain Self.
@@ -44,9 +44,6 @@ type Config struct {
 	Self    protocols.NodeID
 	// Sign makes an Ed25519 signature by this member's identity key.
 	Sign func(preimage []byte) [64]byte
-	// Key is this member's overlay key for package sealed, which its link state announces to all members. It is
-	// optional.
-	Key [32]byte
 	// Faulty is the number of Byzantine members that routing must tolerate. A retry uses Faulty+1 disjoint routes, but
 	// at most four. It is optional; 0 means protocols.MaxFaulty of the roster's size.
 	Faulty int
@@ -57,7 +54,7 @@ const maxDisjoint = 4
 
 func (c *Config) disjoint() int { return min(max(c.Faulty+1, 2), maxDisjoint) }
 
-// Event is a Delivered, Rebooted, Reach or Announced.
+// Event is a Delivered, IncarnationRaised or Reach.
 type Event interface{ event() }
 
 // Delivered is a body that From sent to this member, with a verified signature. The same body may arrive more than
@@ -67,9 +64,10 @@ type Delivered struct {
 	Body []byte
 }
 
-// Rebooted reports that this member was restored from old records: another member holds a frame that this member signed
-// and does not remember. The machine continues with Incarnation, which is later than that frame's incarnation.
-type Rebooted struct{ Incarnation uint64 }
+// IncarnationRaised reports that this member was restored from old records: another member holds a frame that this
+// member signed and does not remember. The machine continues with Incarnation, which is later than that frame's
+// incarnation.
+type IncarnationRaised struct{ Incarnation uint64 }
 
 // Reach reports that a member has become reachable or unreachable over links that both of their ends claim. A member to
 // which a path of honest members exists is reported as up once their link states have arrived. Byzantine members can
@@ -79,17 +77,9 @@ type Reach struct {
 	Up     bool
 }
 
-// Announced reports a new Config.Key of a member. The member signed the key with its identity key, so no forwarder can
-// have replaced it.
-type Announced struct {
-	Member protocols.NodeID
-	Key    [32]byte
-}
-
-func (Announced) event() {}
-func (Delivered) event() {}
-func (Rebooted) event()  {}
-func (Reach) event()     {}
+func (Delivered) event()         {}
+func (IncarnationRaised) event() {}
+func (Reach) event()             {}
 
 // Effects are the effects of a Machine. Work is always empty.
 type Effects = protocols.Effects[Event]
@@ -231,13 +221,9 @@ func (m *Machine) Originate(now protocols.Time, to protocols.NodeID, body []byte
 		// without this rule they would use the same route for ever.
 		try, p.answeredAt = 2, now
 	}
-	if try == 0 {
-		p.tried = p.tried[:0]
-	}
 	switch {
 	case try >= 2 || len(p.routes) == 0 && (try > 0 || now >= p.reverseAt+reverseFor || p.reverse == nil):
 		m.stats.Floods++
-		p.try(m.upExcept(at))
 		m.enqueue(m.self, m.sign(frame{kind: kindFlood, dst: at, body: body}), m.upExcept(m.self)...)
 	case try == 1:
 		for _, route := range p.routes {
@@ -279,7 +265,6 @@ const (
 
 func (m *Machine) along(to uint16, route []uint16, body []byte) {
 	m.stats.Routed++
-	m.paths[to].try(route[1 : len(route)-1])
 	m.enqueue(m.self, m.sign(frame{kind: kindRouted, dst: to, route: route, body: body}), route[1])
 }
 

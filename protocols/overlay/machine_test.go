@@ -19,10 +19,10 @@ func TestLine(t *testing.T) {
 	before := w.frames
 	w.Run(1000)
 	if w.arrived(4, 0, "along") != 1 {
-		t.Fatal("it did not arrive")
+		t.Fatal("the routed frame did not arrive")
 	}
 	if w.frames-before != 3 { // and one before
-		t.Errorf("%d frames for four hops", 1+w.frames-before)
+		t.Errorf("%d frames for four hops, want 4", 1+w.frames-before)
 	}
 	w.send(4, 0, "flooded", 2)
 	w.Run(1000)
@@ -31,16 +31,15 @@ func TestLine(t *testing.T) {
 	}
 	for _, i := range []int{1, 2, 3} {
 		if len(w.nodes[i].got) != 0 {
-			t.Errorf("%d got what is not for it", i)
+			t.Errorf("forwarder %d delivered a frame for another member", i)
 		}
 	}
 	r, _ := w.nodes[0].Route(id(4))
-	if r.Disjoint != 1 || !slices.Equal(r.Hops, []protocols.NodeID{id(1), id(2), id(3)}) ||
-		!slices.Equal(r.Tried, r.Hops) {
-		t.Errorf("route to member 4 = %+v, want one path, through 1, 2 and 3, which was tried", r)
+	if r.Disjoint != 1 || !slices.Equal(r.Hops, []protocols.NodeID{id(1), id(2), id(3)}) {
+		t.Errorf("route to member 4 = %+v, want one path, through 1, 2 and 3", r)
 	}
 	if g := w.nodes[2].known; len(slices.Concat(g...)) != 2*4 || len(g[0]) != 1 || g[0][0].to != 1 {
-		t.Errorf("links %v", g)
+		t.Errorf("graph of member 2 = %v, want the line", g)
 	}
 	if s := w.nodes[2].Stats(); s.Forwarded != 2 {
 		t.Errorf("counters of member 2 = %+v, want 2 forwarded", s)
@@ -56,11 +55,11 @@ func TestRetriesEscalate(t *testing.T) {
 	}
 	w.send(0, 4, "early", 0) // no link state has come yet
 	if s := w.nodes[0].Stats(); s.Floods != 1 || s.Routed != 0 {
-		t.Errorf("without a view: %+v", s)
+		t.Errorf("counters without link states = %+v, want 1 flood and no routed frame", s)
 	}
 	w.Run(20_000)
 	if w.arrived(4, 0, "early") != 1 {
-		t.Error("the early one did not arrive")
+		t.Error("the frame that was flooded before any link state did not arrive")
 	}
 	for try, want := range []int{1, 2, 1, 1} {
 		body := fmt.Sprint("try ", try)
@@ -89,16 +88,16 @@ func TestFailuresChangeTheOrderOnly(t *testing.T) {
 	w.Run(20_000)
 	via := func() protocols.NodeID { r, _ := w.nodes[0].Route(id(3)); return r.Hops[0] }
 	first := via()
-	w.nodes[slices.IndexFunc(w.members, func(m Member) bool { return m.ID == first })].deaf = true
+	w.nodes[slices.IndexFunc(w.members, func(m Member) bool { return m.ID == first })].dropsInbound = true
 	w.send(0, 3, "one", 0)
 	w.Run(500)
 	if w.arrived(3, 0, "one") != 0 {
-		t.Fatal("not on the route that Route names")
+		t.Fatal("the frame arrived, so it did not take the broken route that Route reports")
 	}
 	w.nodes[0].Unanswered(w.Now, id(3))
 	w.send(0, 3, "a handshake", 1)
 	if via() != first {
-		t.Error("a failure counts that cannot be known yet, or an attempt that did not fail")
+		t.Error("the best route changed before an answer was due")
 	}
 	w.Run(500)
 	w.nodes[0].Unanswered(w.Now, id(3))
@@ -106,7 +105,7 @@ func TestFailuresChangeTheOrderOnly(t *testing.T) {
 	w.send(0, 3, "one", 1)
 	w.Run(500)
 	if w.arrived(3, 0, "one") != 1 {
-		t.Fatal("not on the other route")
+		t.Fatal("the retry did not arrive over the other route")
 	}
 	if via() == first {
 		t.Error("the route that failed is still the first choice")
@@ -121,7 +120,7 @@ func TestFailuresChangeTheOrderOnly(t *testing.T) {
 	}
 	w.Run(forgetAfter + linkStateRefresh)
 	if via() != first {
-		t.Error("the failure is held against the route for ever")
+		t.Error("the failed route still ranks last after forgetAfter")
 	}
 }
 
@@ -160,7 +159,7 @@ func TestRepliesGetPastAForwarderThatDropsThem(t *testing.T) {
 	w.send(2, 0, "answer", 0)
 	w.Run(500)
 	if w.arrived(0, 2, "answer") != 0 {
-		t.Fatal("the answer does not pass the one who drops it: the test tests nothing")
+		t.Fatal("the answer arrived, want it routed through the forwarder that drops it")
 	}
 	w.send(0, 2, "question", 2)
 	w.Run(500)
@@ -170,16 +169,16 @@ func TestRepliesGetPastAForwarderThatDropsThem(t *testing.T) {
 	}
 	w.Run(500)
 	if w.arrived(0, 2, "again") == 0 {
-		t.Error("a flood is not answered by one")
+		t.Error("the answer to a flood did not arrive, want it flooded")
 	}
 	if floods := w.nodes[2].Stats().Floods - before; floods > 1 {
-		t.Errorf("%d floods at once", floods)
+		t.Errorf("%d answers were flooded at once, want 1", floods)
 	}
 	w.Run(answerFor)
 	before = w.nodes[2].Stats().Floods
 	w.send(2, 0, "later", 0)
 	if w.nodes[2].Stats().Floods != before {
-		t.Error("it floods though the others have stopped")
+		t.Error("the member still floods its answers after answerFor")
 	}
 }
 
@@ -222,22 +221,22 @@ func TestForwardingRule(t *testing.T) {
 			func(w *world) []byte { return w.frame(2, frame{kind: kindFlood, dst: 4, seq: 1}) }, "-",
 		},
 		{
-			"next hop is nobody", 0,
+			"next hop out of range", 0,
 			func(w *world) []byte { return w.frame(0, frame{dst: 4, route: []uint16{0, 2, 9999, 4}}) }, FaultMisrouted,
 		},
 		{
-			"earlier hop is nobody", 1,
+			"earlier hop out of range", 1,
 			func(w *world) []byte { return w.frame(0, frame{dst: 2, route: []uint16{0, 5, 1, 2}}) }, FaultMisrouted,
 		},
 		{
 			"not on the route", 1,
 			func(w *world) []byte { return w.frame(0, frame{dst: 4, route: []uint16{0, 1, 4}}) }, FaultMisrouted,
 		},
-		{"not from the one before", 3, func(w *world) []byte { return w.frame(0, good) }, FaultMisrouted},
+		{"not from the previous hop", 3, func(w *world) []byte { return w.frame(0, good) }, FaultMisrouted},
 		{
 			"route that begins here", 1,
 			func(w *world) []byte { return w.frame(2, frame{dst: 4, route: []uint16{2, 3, 4}, incarnation: 9}) },
-			"-rebooted",
+			"-raised",
 		},
 		{"signature", 1, func(w *world) []byte {
 			b := w.frame(0, good)
@@ -268,15 +267,15 @@ func TestForwardingRule(t *testing.T) {
 			s := &m.sources[0]
 			before := *s
 			left := s.bucket.Left(w.Now)
-			from := protocols.NodeID("stranger")
+			from := protocols.NodeID("non-member")
 			if r.from >= 0 {
 				from = id(r.from)
 			}
 			e := m.Step(w.Now, from, r.raw(w))
 			good := r.fault == ""
 			switch {
-			case good != (len(e.Send) == 1), len(e.Out) != 0 && r.fault != "-rebooted":
-				t.Errorf("sends %d, decides %d", len(e.Send), len(e.Out))
+			case good != (len(e.Send) == 1), len(e.Out) != 0 && r.fault != "-raised":
+				t.Errorf("the frame caused %d sends and %d events", len(e.Send), len(e.Out))
 			case good && e.Send[0].To != id(3):
 				t.Errorf("sent to %s", e.Send[0].To)
 			}
@@ -288,11 +287,11 @@ func TestForwardingRule(t *testing.T) {
 				t.Errorf("faults %+v, want %s by %s", e.Faults, r.fault, from)
 			}
 			if charged := s.bucket.Left(w.Now) != left; charged != good {
-				t.Errorf("the source is charged: %v", charged)
+				t.Errorf("the source is charged: %v, want %v", charged, good)
 			}
 			if marked := s.window.Next() != before.window.Next(); marked != good ||
 				s.incarnation != before.incarnation {
-				t.Errorf("the number is used up: %v", marked)
+				t.Errorf("the sequence number is marked as seen: %v, want %v", marked, good)
 			}
 		})
 	}
@@ -365,7 +364,7 @@ func TestKeptFrames(t *testing.T) {
 		return w.frame(0, frame{dst: 4, route: route, seq: seq, body: bytes.Repeat([]byte{byte(len(route))}, 5000)})
 	}
 	links := func(seq uint64, of ...link) []byte {
-		return w.frame(0, frame{kind: kindLinkState, dst: everybody, seq: seq, body: encodeLinks([32]byte{}, of)})
+		return w.frame(0, frame{kind: kindLinkState, dst: everybody, seq: seq, body: encodeLinks(of)})
 	}
 	w.nodes[0].seq = 20_000 // what follows is its own
 	w.startProcess(2)
@@ -374,7 +373,7 @@ func TestKeptFrames(t *testing.T) {
 		w.step(1, 2, links(2000+i, link{1, uint8(1 + i%2)}))
 	}
 	if w.nodes[2].Stats().OverBudget == 0 {
-		t.Fatal("the source has budget left: the test tests nothing")
+		t.Fatal("no replayed frame was refused, want the replays to reach the source's budget")
 	}
 	w.step(0, 2, links(9000, link{1, 1}, link{2, 1}))
 	sent, passed := 0, 0
@@ -396,7 +395,7 @@ func TestKeptFrames(t *testing.T) {
 		t.Errorf("%d of %d new frames passed", passed, sent)
 	}
 	if s := w.nodes[2].sources[0]; len(s.links) != 2 {
-		t.Errorf("it believes in links %v", s.links)
+		t.Errorf("links of the source = %v, want the two links of its newest link state", s.links)
 	}
 	w.noFaults()
 }
@@ -418,11 +417,11 @@ func TestSourceBudget(t *testing.T) {
 		t.Errorf("%d bytes of one source passed in two seconds, want at most %d", passed, limit)
 	}
 	if m.Stats().OverBudget == 0 {
-		t.Error("nothing was refused")
+		t.Error("no frame was refused, want the source over its budget")
 	}
 	e := m.Step(w.Now, id(2), w.frame(3, frame{dst: 0, route: []uint16{3, 2, 1, 0}}))
 	if len(e.Send) != 1 {
-		t.Error("another source suffers")
+		t.Error("the frame of another source was not forwarded")
 	}
 	w.noFaults()
 }
@@ -465,7 +464,7 @@ func TestQueuesTakeTurns(t *testing.T) {
 	}
 	for _, s := range m.sources {
 		if s.queue.bytes != 0 || len(s.queue.frames) != 0 {
-			t.Error("something is left over")
+			t.Error("a queue is not empty at the end")
 		}
 	}
 }
@@ -473,16 +472,16 @@ func TestQueuesTakeTurns(t *testing.T) {
 func TestLinkStates(t *testing.T) {
 	t.Run("expire", func(t *testing.T) {
 		w := newWorld(t, 10, 3).line(3)
-		w.nodes[1].deaf = true
+		w.nodes[1].dropsInbound = true
 		w.nodes[1].mangle = func(int, []byte) [][]byte { return nil }
 		w.Run(linkStateExpiry + linkStateRefresh)
 		if r, _ := w.nodes[0].Route(id(2)); r.Disjoint > 0 {
 			t.Errorf("route after the link states expired = %+v, want no path", r)
 		}
-		w.nodes[1].deaf, w.nodes[1].mangle = false, nil
+		w.nodes[1].dropsInbound, w.nodes[1].mangle = false, nil
 		w.Run(linkStateRefresh + 1000)
 		if r, _ := w.nodes[0].Route(id(2)); r.Disjoint == 0 {
-			t.Error("not learned again")
+			t.Error("no route exists after the link states flow again")
 		}
 	})
 	t.Run("at rest", func(t *testing.T) {
@@ -492,10 +491,10 @@ func TestLinkStates(t *testing.T) {
 		w.Run(2 * linkStateRefresh)
 		// Each member floods its link state twice, and each flood crosses two links: 2 * (2+2+2) frames.
 		if got := w.frames - before; got != 12 {
-			t.Errorf("%d frames in ten minutes", got)
+			t.Errorf("%d frames in ten idle minutes, want 12", got)
 		}
 	})
-	t.Run("changes are told", func(t *testing.T) {
+	t.Run("changes are announced", func(t *testing.T) {
 		w := newWorld(t, 12, 4)
 		w.connect(0, 1)
 		w.connect(1, 2)
@@ -517,23 +516,23 @@ func TestLinkStates(t *testing.T) {
 			t.Errorf("%d frames in half a second", got)
 		}
 	})
-	t.Run("one who comes late", func(t *testing.T) {
+	t.Run("a member that connects late", func(t *testing.T) {
 		w := newWorld(t, 13, 4).line(3)
 		w.Run(linkStateRefresh)
 		w.connect(2, 3)
 		w.Run(100)
 		if r, _ := w.nodes[3].Route(id(0)); r.Disjoint == 0 {
-			t.Error("the neighbour did not tell what it knows")
+			t.Error("the new member has no route, want its neighbour to send all link states")
 		}
 	})
 	t.Run("one end only", func(t *testing.T) {
 		w := newWorld(t, 14, 5).line(5)
-		body := encodeLinks([32]byte{}, []link{{0, 1}, {2, 1}, {3, 1}, {4, 1}})
+		body := encodeLinks([]link{{0, 1}, {2, 1}, {3, 1}, {4, 1}})
 		w.step(1, 2, w.frame(1, frame{kind: kindLinkState, dst: everybody, body: body}))
 		w.step(1, 0, w.frame(1, frame{kind: kindLinkState, dst: everybody, body: body}))
 		w.Now += 10 * recomputeAfter
 		if r, _ := w.nodes[0].Route(id(4)); len(r.Hops) != 3 {
-			t.Errorf("a link that its other end does not know is used: %v", r.Hops)
+			t.Errorf("the route %v uses a link that only one end claims", r.Hops)
 		}
 		w.noFaults()
 	})
@@ -541,50 +540,33 @@ func TestLinkStates(t *testing.T) {
 		w := newWorld(t, 15, 3).line(3)
 		before := w.nodes[2].version
 		for i := range 100 {
-			body := encodeLinks([32]byte{}, []link{{0, uint8(1 + i%2)}, {2, 1}})
+			body := encodeLinks([]link{{0, uint8(1 + i%2)}, {2, 1}})
 			w.step(1, 2, w.frame(1, frame{kind: kindLinkState, dst: everybody, seq: uint64(1000 + i), body: body}))
 		}
 		if got := w.nodes[2].version - before; got > linkStateBurst {
 			t.Errorf("%d changes of the graph at once", got)
 		}
 	})
-	t.Run("old ones cost their source nothing", func(t *testing.T) {
+	t.Run("old link states cost their source nothing", func(t *testing.T) {
 		w := newWorld(t, 24, 3).line(3)
-		say := func(seq uint64, cost uint8) {
-			body := encodeLinks([32]byte{}, []link{{0, cost}, {2, 1}})
+		announce := func(seq uint64, cost uint8) {
+			body := encodeLinks([]link{{0, cost}, {2, 1}})
 			w.step(1, 2, w.frame(1, frame{kind: kindLinkState, dst: everybody, seq: seq, body: body}))
 		}
-		say(5000, 2)
+		announce(5000, 2)
 		for i := range uint64(50) { // old link states that a neighbour replays after a restart
-			say(2000+i, 1)
+			announce(2000+i, 1)
 		}
-		say(5001, 3)
+		announce(5001, 3)
 		if got := w.nodes[2].sources[1].linkSeq; got != 5001 {
-			t.Errorf("the link state that counts is number %d", got)
+			t.Errorf("the current link state has number %d, want 5001", got)
 		}
 	})
-	t.Run("of no form", func(t *testing.T) {
+	t.Run("malformed", func(t *testing.T) {
 		w := newWorld(t, 16, 3).line(3)
 		w.step(1, 2, w.frame(1, frame{kind: kindLinkState, dst: everybody, body: append(make([]byte, 32), 1, 0, 1, 1)}))
 		if len(w.faults) != 1 || w.faults[0] != "2 blames member 1: "+FaultLinkState {
 			t.Errorf("faults = %v, want one by 2 against member 1 for its link state", w.faults)
-		}
-	})
-	t.Run("with a key", func(t *testing.T) {
-		w := newWorld(t, 23, 4)
-		cfg := w.config(3)
-		cfg.Key = [32]byte{9}
-		m, _, err := New(cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.nodes[3].Machine, w.Nodes[3].M = m, m
-		w.line(4)
-		w.Run(linkStateRefresh)
-		for i, n := range w.nodes[:3] {
-			if len(n.keys) != 1 || n.keys[0] != (Announced{id(3), [32]byte{9}}) {
-				t.Errorf("%d heard of keys %v", i, n.keys)
-			}
 		}
 	})
 	t.Run("from before a restart", func(t *testing.T) {
@@ -650,23 +632,23 @@ func TestRestart(t *testing.T) {
 	w.send(0, 2, "after a restart", 0)
 	w.Run(1000)
 	if w.arrived(2, 0, "after a restart") != 1 {
-		t.Error("not accepted after a restart")
+		t.Error("the frame of the restarted member was not delivered")
 	}
 	w.Nodes[0].Disk = saved
 	w.startProcess(0)
 	if w.nodes[0].Incarnation() != first+1 {
-		t.Fatal("the records are not the old ones")
+		t.Fatal("the restored member does not use the incarnation of its old records")
 	}
 	w.cut(0, 1)
 	w.connect(0, 1)
 	w.Run(10_000)
-	if n := w.nodes[0]; n.reboots != 1 || n.Incarnation() <= first+3 {
-		t.Fatalf("%d reboots, incarnation %d", n.reboots, n.Incarnation())
+	if n := w.nodes[0]; n.raises != 1 || n.Incarnation() <= first+3 {
+		t.Fatalf("%d raises of the incarnation, incarnation %d", n.raises, n.Incarnation())
 	}
 	w.send(0, 2, "after all", 0)
 	w.Run(1000)
 	if w.arrived(2, 0, "after all") != 1 {
-		t.Error("not accepted")
+		t.Error("the frame of the restored member was not delivered")
 	}
 	w.startProcess(0)
 	if got := w.nodes[0].Incarnation(); got <= first+4 {
@@ -692,13 +674,13 @@ func TestRestartWithOldRecords(t *testing.T) {
 		w.connect(0, 1)
 		w.Queue = nil // drop all frames that both have sent
 		w.Run(3 * linkStateMin)
-		if n := w.nodes[0]; n.reboots != 1 {
-			t.Fatalf("away for %d ms: %d reboots, incarnation %d", away, n.reboots, n.Incarnation())
+		if n := w.nodes[0]; n.raises != 1 {
+			t.Fatalf("away for %d ms: %d raises of the incarnation, incarnation %d", away, n.raises, n.Incarnation())
 		}
 		w.send(0, 2, "after all", 0)
 		w.Run(1000)
 		if w.arrived(2, 0, "after all") != 1 {
-			t.Error("not accepted")
+			t.Error("the frame of the restored member was not delivered")
 		}
 		w.noFaults()
 	}
@@ -710,20 +692,20 @@ func TestForgedOwnEcho(t *testing.T) {
 	b := w.frame(0, frame{kind: kindFlood, dst: 2, incarnation: 99})
 	b[len(b)-1] ^= 1
 	w.step(1, 0, b)
-	if w.nodes[0].reboots != 0 || len(w.faults) != 1 {
-		t.Errorf("%d reboots, faults %v", w.nodes[0].reboots, w.faults)
+	if w.nodes[0].raises != 0 || len(w.faults) != 1 {
+		t.Errorf("%d raises of the incarnation, faults %v", w.nodes[0].raises, w.faults)
 	}
 }
 
 func TestConfig(t *testing.T) {
 	w := newWorld(t, 20, 3)
 	for name, change := range map[string]func(*Config){
-		"no signer":         func(c *Config) { c.Sign = nil },
-		"one member":        func(c *Config) { c.Members = c.Members[:1] },
-		"too many":          func(c *Config) { c.Members = make([]Member, protocols.MaxRoster+1) },
-		"not a member":      func(c *Config) { c.Self = "stranger" },
-		"twice":             func(c *Config) { c.Members = append(slices.Clone(c.Members), c.Members[1]) },
-		"fewer than nobody": func(c *Config) { c.Faulty = -1 },
+		"no signer":       func(c *Config) { c.Sign = nil },
+		"one member":      func(c *Config) { c.Members = c.Members[:1] },
+		"too many":        func(c *Config) { c.Members = make([]Member, protocols.MaxRoster+1) },
+		"not a member":    func(c *Config) { c.Self = "non-member" },
+		"twice":           func(c *Config) { c.Members = append(slices.Clone(c.Members), c.Members[1]) },
+		"negative Faulty": func(c *Config) { c.Faulty = -1 },
 	} {
 		cfg := w.config(0)
 		change(&cfg)
@@ -745,7 +727,7 @@ func TestConfig(t *testing.T) {
 	for _, r := range []struct {
 		to   protocols.NodeID
 		body string
-	}{{id(0), "x"}, {"stranger", "x"}, {id(1), ""}, {id(1), strings.Repeat("x", MaxBody+1)}} {
+	}{{id(0), "x"}, {"non-member", "x"}, {id(1), ""}, {id(1), strings.Repeat("x", MaxBody+1)}} {
 		func() {
 			defer func() {
 				if recover() == nil {
@@ -755,12 +737,12 @@ func TestConfig(t *testing.T) {
 			w.nodes[0].Originate(0, r.to, []byte(r.body), 0)
 		}()
 	}
-	if _, ok := w.nodes[0].Route("stranger"); ok {
-		t.Error("a route to a non-member")
+	if _, ok := w.nodes[0].Route("non-member"); ok {
+		t.Error("Route reports a route to a non-member")
 	}
-	w.Do(0, w.nodes[0].Link(w.Now, "stranger", true, 0))
+	w.Do(0, w.nodes[0].Link(w.Now, "non-member", true, 0))
 	if len(w.nodes[0].links()) != 0 {
-		t.Error("a link to a non-member")
+		t.Error("Link accepted a link to a non-member")
 	}
 }
 
@@ -795,7 +777,7 @@ func TestNeighbourBudget(t *testing.T) {
 		t.Errorf("beyond its budget %d of 100 were refused", got)
 	}
 	if e := m.Step(w.Now, id(2), w.frame(3, frame{dst: 0, route: []uint16{3, 2, 1, 0}})); len(e.Send) != 1 {
-		t.Error("another neighbour suffers")
+		t.Error("the frame of another neighbour was not forwarded")
 	}
 }
 
@@ -805,7 +787,7 @@ func TestWorkOfOneMember(t *testing.T) {
 	const seconds = 2
 	for name, f := range map[string]frame{
 		"to a member": {dst: 3, route: []uint16{0, 1, 2, 3}, body: []byte{1}},
-		"link states": {kind: kindLinkState, dst: everybody, body: encodeLinks([32]byte{}, []link{{1, 1}})},
+		"link states": {kind: kindLinkState, dst: everybody, body: encodeLinks([]link{{1, 1}})},
 	} {
 		w := newWorld(t, 22, 4).line(4)
 		m := w.nodes[1].Machine

@@ -168,7 +168,6 @@ type paths struct {
 	reverseAt           protocols.Time // when that frame arrived
 	floodedAt           protocols.Time // when the last flood from the member to this member arrived
 	answeredAt          protocols.Time // when this member last replied with a flood
-	tried               []uint16       // the forwarders of all attempts to send the last body
 }
 
 // recomputeAfter is the minimum time in milliseconds between two route computations for one destination, unless this
@@ -222,13 +221,5 @@ func (p *paths) fail(now protocols.Time) {
 	if p.last >= 0 && now >= p.since+answerWithin {
 		p.failures[p.last]++
 		p.failedAt, p.last = now, -1
-	}
-}
-
-func (p *paths) try(over []uint16) {
-	for _, i := range over {
-		if !slices.Contains(p.tried, i) {
-			p.tried = append(p.tried, i)
-		}
 	}
 }

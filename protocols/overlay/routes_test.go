@@ -76,7 +76,7 @@ func TestDisjointRoutes(t *testing.T) {
 		used := map[uint16]bool{}
 		for _, r := range routes {
 			if r[0] != 0 || r[len(r)-1] != uint16(n-1) {
-				t.Fatalf("route %v", r)
+				t.Fatalf("route %v does not lead from 0 to %d", r, n-1)
 			}
 			for i := 1; i < len(r); i++ {
 				if g.cost(r[i-1], r[i]) == 0 {
@@ -115,7 +115,7 @@ func TestDisjointRoutes(t *testing.T) {
 			}
 		}
 		if !slices.EqualFunc(routes, g.disjoint(0, uint16(n-1), k), slices.Equal[[]uint16]) {
-			t.Fatal("another result for the same graph")
+			t.Fatal("a second search of the same graph returned other routes")
 		}
 	})
 }
@@ -164,10 +164,10 @@ func TestDisjointOnKnownGraphs(t *testing.T) {
 			[][3]int{{0, 1, 1}, {0, 2, 1}, {1, 3, 1}, {2, 3, 1}, {3, 4, 1}, {3, 5, 1}, {4, 6, 1}, {5, 6, 1}},
 			[][]uint16{{0, 1, 3, 4, 6}},
 		},
-		{"the shortest in the way", [][3]int{{0, 1, 1}, {1, 2, 1}, {2, 3, 1}, {0, 2, 4}, {1, 3, 4}},
+		{"the shortest route blocks two routes", [][3]int{{0, 1, 1}, {1, 2, 1}, {2, 3, 1}, {0, 2, 4}, {1, 3, 4}},
 			[][]uint16{{0, 1, 3}, {0, 2, 3}}},
 		{
-			"dearer than the way round",
+			"the cheapest pair avoids the cheapest route",
 			[][3]int{{0, 1, 1}, {1, 2, 1}, {2, 4, 1}, {0, 2, 4}, {1, 4, 4}, {0, 3, 5}, {3, 4, 4}},
 			[][]uint16{{0, 1, 4}, {0, 2, 4}},
 		},

@@ -5,7 +5,7 @@ package overlay
 import (
 	"crypto/ed25519"
 
-	"github.com/frostfed/frostfed/crypto/memberkey" // without which no program with this tag runs, but tests
+	"github.com/frostfed/frostfed/crypto/memberkey"
 )
 
 // The build tag exponents (see crypto/internal/secp) makes simulations fast by replacing cryptography with insecure

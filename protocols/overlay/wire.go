@@ -112,10 +112,11 @@ func verify(key ed25519.PublicKey, raw []byte) bool {
 	return verifySignature(key, preimage(raw[:at]), raw[at:])
 }
 
-// The body of a link state holds the source's Config.Key and its neighbours:
+// The body of a link state lists the source's neighbours:
 //
-//	key [32] | count u8 | (member u16 | cost u8) ...
+//	reserved [32] | count u8 | (member u16 | cost u8) ...
 //
+// Senders set reserved to zeros, and receivers ignore it.
 // The neighbours are in ascending order, and do not include the source. cost is from 1 to maxCost. The cost of a route
 // is the sum of the costs of its links.
 const maxCost = 16
@@ -128,23 +129,24 @@ type link struct {
 var errLinks = errors.New("malformed link state")
 
 // decodeLinks parses the body of a link state of src in a roster of n.
-func decodeLinks(b []byte, src uint16, n int) (key [32]byte, links []link, err error) {
-	ok := codec.Read(b, func(c *codec.Codec) { formLinks(c, &key, &links) }) && len(links) < n
+func decodeLinks(b []byte, src uint16, n int) (links []link, err error) {
+	ok := codec.Read(b, func(c *codec.Codec) { formLinks(c, &links) }) && len(links) < n
 	for i, l := range links {
 		ok = ok && l.to != src && int(l.to) < n && l.cost > 0 && l.cost <= maxCost && (i == 0 || l.to > links[i-1].to)
 	}
 	if !ok {
-		return key, nil, errLinks
+		return nil, errLinks
 	}
-	return key, links, nil
+	return links, nil
 }
 
-func encodeLinks(key [32]byte, links []link) []byte {
-	return codec.Write(func(c *codec.Codec) { formLinks(c, &key, &links) })
+func encodeLinks(links []link) []byte {
+	return codec.Write(func(c *codec.Codec) { formLinks(c, &links) })
 }
 
-func formLinks(c *codec.Codec, key *[32]byte, links *[]link) {
-	c.Fixed(key[:])
+func formLinks(c *codec.Codec, links *[]link) {
+	var reserved [32]byte
+	c.Fixed(reserved[:])
 	codec.List(c, 1, links, func(l *link) {
 		codec.Int(c, 2, &l.to)
 		codec.Int(c, 1, &l.cost)

@@ -23,11 +23,10 @@ type world struct {
 
 type node struct {
 	*Machine
-	got     []Delivered
-	reboots int
-	keys    []Announced
-	reached map[protocols.NodeID]bool
-	deaf    bool // frames to it are lost
+	got          []Delivered
+	raises       int
+	reached      map[protocols.NodeID]bool
+	dropsInbound bool // frames to it are lost
 	// mangle, if set, changes what the machine sends: nil drops it.
 	mangle func(to int, raw []byte) [][]byte
 }
@@ -107,13 +106,11 @@ func (w *world) event(i int, ev Event) {
 	switch ev := ev.(type) {
 	case Delivered:
 		n.got = append(n.got, ev)
-	case Rebooted:
-		n.reboots++
-	case Announced:
-		n.keys = append(n.keys, ev)
+	case IncarnationRaised:
+		n.raises++
 	case Reach:
 		if n.reached[ev.Member] == ev.Up {
-			w.Fatalf("%d hears twice that %s is reached: %v", i, ev.Member, ev.Up)
+			w.Fatalf("member %d got the same Reach event twice for %s (up: %v)", i, ev.Member, ev.Up)
 		}
 		n.reached[ev.Member] = ev.Up
 	}
@@ -135,7 +132,7 @@ func (w *world) hand(i, to int, e protocols.Envelope) {
 
 func (w *world) fly(from, to int, raw []byte) {
 	w.frames++
-	if !w.nodes[to].deaf {
+	if !w.nodes[to].dropsInbound {
 		w.Carry(from, to, raw)
 	}
 }

@@ -156,7 +156,7 @@ func (m *Machine) LinkDown(now protocols.Time, id protocols.NodeID) Effects {
 	if p := m.peer(id); p != nil {
 		p.linked = false
 		m.update(now, p, &e)
-		m.removeStrangers()
+		m.removeUnknownPeers()
 	}
 	return e
 }

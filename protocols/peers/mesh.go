@@ -172,7 +172,7 @@ func (m *Machine) handleOverlay(now protocols.Time, effects overlay.Effects, e *
 			p := m.peer(event.Member)
 			p.routed = event.Up
 			m.update(now, p, e)
-		case overlay.Rebooted:
+		case overlay.IncarnationRaised:
 			m.mesh.sealed.SetIncarnation(event.Incarnation)
 		}
 	}

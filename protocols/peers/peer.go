@@ -28,7 +28,7 @@ type peer struct {
 	inRoster bool // set by SetRoster
 	linked   bool // set by LinkUp and LinkDown
 	routed   bool // the current overlay knows a route
-	heard    bool // a frame has arrived since the present path came into use
+	received bool // a frame has arrived since the present path came into use
 	stalled  bool // package acked has reported that the peer does not acknowledge
 	resend   bool // the caller must get an Up event, even if the peer is up already
 
@@ -83,17 +83,17 @@ func (m *Machine) startConversation(p *peer) {
 	if err := m.acked.Add(p.id, m.nonce()); err != nil {
 		panic(fmt.Sprintf("peers: %v", err)) // the peer is new and is not this node
 	}
-	p.path, p.heard, p.stalled, p.discarded = Unreachable, false, false, false
+	p.path, p.received, p.stalled, p.discarded = Unreachable, false, false, false
 }
 
-// removeStrangers forgets the nodes that are neither in the roster nor linked.
-func (m *Machine) removeStrangers() {
+// removeUnknownPeers forgets the nodes that are neither in the roster nor linked.
+func (m *Machine) removeUnknownPeers() {
 	m.peers = slices.DeleteFunc(m.peers, func(p *peer) bool {
-		stranger := !p.inRoster && !p.linked
-		if stranger {
+		isUnknown := !p.inRoster && !p.linked
+		if isUnknown {
 			m.acked.Remove(p.id)
 		}
-		return stranger
+		return isUnknown
 	})
 }
 
@@ -108,7 +108,7 @@ func (m *Machine) update(now protocols.Time, p *peer, e *Effects) {
 	} else {
 		p.remindAt = protocols.Never
 	}
-	up := p.heard && !p.stalled
+	up := p.received && !p.stalled
 	switch {
 	case up && (!p.up || p.resend):
 		e.Out = append(e.Out, Up{p.id})
@@ -132,7 +132,7 @@ func (p *peer) bestPath() Path {
 func (m *Machine) setPath(now protocols.Time, p *peer, path Path) {
 	// A peer that gains a direct link stays up. A peer that loses its link must answer again first, because it may have
 	// crashed, which the overlay learns only seconds later.
-	p.path, p.heard, p.probeAt = path, p.heard && path == Direct, protocols.Never
+	p.path, p.received, p.probeAt = path, p.received && path == Direct, protocols.Never
 	if path == Unreachable {
 		m.acked.PeerDown(now, p.id)
 		return
@@ -143,7 +143,7 @@ func (m *Machine) setPath(now protocols.Time, p *peer, path Path) {
 
 // receiveFrame processes a frame of package acked that arrived over a link or through the overlay.
 func (m *Machine) receiveFrame(now protocols.Time, p *peer, protocol protocols.Protocol, frame []byte, e *Effects) {
-	p.heard = p.path != Unreachable
+	p.received = p.path != Unreachable
 	if p.path == Forwarded {
 		p.probeAt = now + probeAfter
 	}

@@ -52,7 +52,7 @@ func (m *Machine) SetRoster(now protocols.Time, roster []Peer) Effects {
 		}
 		m.update(now, p, &e)
 	}
-	m.removeStrangers()
+	m.removeUnknownPeers()
 	return e
 }
 

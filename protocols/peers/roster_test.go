@@ -59,7 +59,7 @@ func TestNeighbourThatIsStuckHalfwayCatchesUp(t *testing.T) {
 	w.run(21*second).wantConnected(second, 0, 1, 2)
 }
 
-func TestSleeperCatchesUpFromANeighbourThatItDoesNotKnow(t *testing.T) {
+func TestOfflineNodeCatchesUpFromANeighbourThatItDoesNotKnow(t *testing.T) {
 	// While node 0 is offline, all other founders are replaced.
 	w := newNetwork(t, 5, []int{0, 1, 2}, []int{0, 1, 2, 3}, []int{0, 2, 3}, []int{0, 2, 3, 4}, []int{0, 3, 4})
 	w.advance(3, 4)
@@ -117,7 +117,7 @@ func TestStatusShowsANeighbourWithAnotherRoster(t *testing.T) {
 	}
 }
 
-func TestBootNumberIncreasesWithEachRosterAndRestart(t *testing.T) {
+func TestIncarnationIncreasesWithEachRosterAndRestart(t *testing.T) {
 	w := newNetwork(t, 4, upTo(3), upTo(4), upTo(2), upTo(3))
 	last := w.nodes[0].disk[0].Value
 	for name, step := range []func(){
@@ -126,11 +126,11 @@ func TestBootNumberIncreasesWithEachRosterAndRestart(t *testing.T) {
 		func() { w.advance(0, 2); w.advance(0, 3) }, // through a roster without an overlay, back to the first roster
 	} {
 		step()
-		boot := w.nodes[0].disk[0]
-		if bytes.Compare(boot.Value, last) <= 0 || boot.Deferred {
-			t.Fatalf("step %d persisted %+v, want a durable boot above %x", name, boot, last)
+		record := w.nodes[0].disk[0]
+		if bytes.Compare(record.Value, last) <= 0 || record.Deferred {
+			t.Fatalf("step %d persisted %+v, want a durable incarnation above %x", name, record, last)
 		}
-		last = boot.Value
+		last = record.Value
 	}
 }
 

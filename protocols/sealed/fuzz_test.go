@@ -39,7 +39,7 @@ func FuzzDecode(f *testing.F) {
 			p, err := decodePacket(b)
 			if err == nil && p.kind == kindData &&
 				(len(p.header) != dataHeader || !bytes.Equal(append(bytes.Clone(p.header), p.sealed...), b)) {
-				t.Fatalf("%x is taken apart wrongly", b)
+				t.Fatalf("the header and the ciphertext of %x do not add up to the packet", b)
 			}
 			if err != nil && !errors.Is(err, errPacket) {
 				t.Fatal(err)
@@ -113,7 +113,7 @@ func TestPieces(t *testing.T) {
 			}
 		}
 		if len(s.partial) != 0 || s.partialBytes != 0 {
-			t.Fatal("something is left over")
+			t.Fatal("a partial message is kept after its last piece")
 		}
 	})
 }
@@ -148,7 +148,7 @@ func FuzzStep(f *testing.F) {
 				}
 			}
 			if len(e.Out) > 1 {
-				t.Fatalf("%d packets for one", len(e.Out))
+				t.Fatalf("one forged packet caused %d packets, want at most 1", len(e.Out))
 			}
 			if s := n.stats(from); s.Unconfirmed > maxUnconfirmed || s.Sessions > maxEstablished+1 {
 				t.Fatalf("counters = %+v, want at most %d unconfirmed and %d sessions",

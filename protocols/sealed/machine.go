@@ -79,12 +79,12 @@ const (
 // A Member is an entry of the roster.
 type Member struct {
 	ID      protocols.NodeID
-	Overlay [32]byte // the X25519 public key from its card; zero if it is not known yet
+	Overlay [32]byte // the X25519 public key from its card
 }
 
 // Config configures a Machine. All fields are required.
 type Config struct {
-	// Context is a hash of federation, epoch and roster.
+	// Context is a hash of the federation and the roster.
 	Context [32]byte
 	// Members is the roster, in order. It must contain Self.
 	Members []Member
@@ -169,7 +169,7 @@ func New(cfg Config) (*Machine, Effects, error) {
 func (p *peer) check(secret *[32]byte, e *Effects) {
 	p.unusable = true
 	if p.static == [32]byte{} {
-		return // the key is not known yet
+		return // a missing key is no fault
 	}
 	if _, err := curve25519.X25519(secret[:], p.static[:]); err != nil ||
 		p.static == p.m.cfg.Members[p.m.index].Overlay {
@@ -177,19 +177,6 @@ func (p *peer) check(secret *[32]byte, e *Effects) {
 		return
 	}
 	p.unusable = false
-}
-
-// SetKey sets the overlay key of a peer, unless a key is already known. It is for a key that the peer itself has
-// announced, which must not override the key in the peer's card.
-func (m *Machine) SetKey(id protocols.NodeID, overlay [32]byte) Effects {
-	var e Effects
-	if p := m.peers[id]; p != nil && p.static == [32]byte{} {
-		secret := m.cfg.Secret()
-		defer clear(secret[:])
-		p.static = overlay
-		p.check(&secret, &e)
-	}
-	return e
 }
 
 // PublicKey returns the X25519 public key of an overlay secret.
@@ -269,12 +256,6 @@ func (m *Machine) Deadline() protocols.Time {
 		d = min(d, p.deadline())
 	}
 	return d
-}
-
-// Established reports whether a session with a peer exists, so that messages are sent without a handshake.
-func (m *Machine) Established(id protocols.NodeID) bool {
-	p := m.peers[id]
-	return p != nil && p.current != nil
 }
 
 // random fills b from Config.Rand.

@@ -79,7 +79,7 @@ func TestIntendedMember(t *testing.T) {
 		w.nodes[alice].send(bob, "for bob")
 		w.nodes[mallory].hand(alice, w.nodes[alice].one(kindFirst))
 		if out := w.nodes[mallory].take(); len(out) != 0 {
-			t.Fatalf("answered: %+v", out)
+			t.Fatalf("mallory answered a first message for bob with %+v", out)
 		}
 		if s := w.nodes[mallory].stats(alice); s.Refused != 1 || s.Unconfirmed != 0 {
 			t.Errorf("mallory's counters = %+v, want 1 refused and none unconfirmed", s)
@@ -93,13 +93,13 @@ func TestIntendedMember(t *testing.T) {
 		w.nodes[mallory].hand(alice, w.nodes[alice].one(kindFirst))
 		w.nodes[alice].hand(bob, w.nodes[mallory].one(kindAnswer))
 		if out := w.nodes[alice].take(); len(out) != 0 {
-			t.Fatalf("sealed for whoever answered: %+v", out)
+			t.Fatalf("alice accepted mallory's answer as bob's, and sent %+v", out)
 		}
 		if s := w.nodes[alice].stats(bob); s.Refused != 1 || s.Established || s.Waiting != 1 {
 			t.Errorf("alice's counters = %+v, want 1 refused, 1 waiting and no session established", s)
 		}
 	})
-	t.Run("keys of the one between", func(t *testing.T) {
+	t.Run("keys of the forwarder", func(t *testing.T) {
 		// Mallory impersonates Bob towards Alice, with her own overlay key.
 		w := newWorld(t, 3)
 		cfg := w.config(bob)
@@ -135,7 +135,7 @@ func TestIntendedMember(t *testing.T) {
 		w.nodes[alice].send(mallory, "for mallory")
 		w.nodes[bob].hand(alice, w.nodes[alice].one(kindFirst))
 		if len(w.nodes[bob].take()) != 0 || w.nodes[bob].stats(alice).Refused != 1 {
-			t.Error("bob takes what is meant for mallory")
+			t.Error("bob accepted a first message that was meant for mallory")
 		}
 	})
 	t.Run("data under another name", func(t *testing.T) {
@@ -160,7 +160,7 @@ func TestReflection(t *testing.T) {
 	first := w.nodes[alice].one(kindFirst)
 	w.nodes[alice].hand(bob, first)
 	if s := w.nodes[alice].stats(bob); s.Refused != 1 || s.Unconfirmed != 0 {
-		t.Errorf("own first message: %+v", s)
+		t.Errorf("counters after a reflected first message = %+v, want 1 refused", s)
 	}
 	w.nodes[bob].hand(alice, first)
 	w.settle()
@@ -170,7 +170,7 @@ func TestReflection(t *testing.T) {
 	copy(data[1:], dataHead(w.nodes[alice].peers["bob"].current.own, 0)[1:5])
 	w.nodes[alice].hand(bob, data)
 	if s := w.nodes[alice].stats(bob); s.Refused != 2 {
-		t.Errorf("own data: %+v", s)
+		t.Errorf("counters after reflected data = %+v, want 2 refused", s)
 	}
 	w.nodes[alice].expect(bob)
 }
@@ -190,7 +190,7 @@ func TestContext(t *testing.T) {
 		w.nodes[alice].send(bob, "hello")
 		w.nodes[bob].hand(alice, w.nodes[alice].one(kindFirst))
 		if len(w.nodes[bob].take()) != 0 || w.nodes[bob].stats(alice).Refused != 1 {
-			t.Errorf("%s: answered", name)
+			t.Errorf("%s: the first message was answered, want it refused", name)
 		}
 	}
 }
@@ -205,7 +205,7 @@ func TestRepeatedFirstMessage(t *testing.T) {
 	answer := w.nodes[bob].one(kindAnswer)
 	w.nodes[bob].hand(alice, old)
 	if again := w.nodes[bob].one(kindAnswer); !bytes.Equal(again, answer) {
-		t.Error("another answer for the same message")
+		t.Error("a repeated first message got a different answer")
 	}
 	w.nodes[bob].send(alice, "bob waits, too")
 	first := w.nodes[bob].one(kindFirst) // his own: the session is not confirmed
@@ -235,7 +235,7 @@ func TestRepeatedFirstMessage(t *testing.T) {
 	}
 	w.nodes[bob].send(alice, "secret")
 	if p := w.nodes[bob].one(kindFirst); len(p) != firstSize {
-		t.Error("sent on a session nobody confirmed")
+		t.Error("bob sent data in an unconfirmed session")
 	}
 }
 
@@ -318,7 +318,7 @@ func TestHandshakeIsRepeated(t *testing.T) {
 	var firsts [][]byte
 	for range 7 {
 		w.Run(10_000)
-		w.nodes[alice].send(bob, "one") // somebody still waits
+		w.nodes[alice].send(bob, "one") // the session is still needed
 		for _, p := range w.nodes[alice].take() {
 			if !bytes.Equal(p.Body, first) {
 				first = p.Body
@@ -379,7 +379,7 @@ func TestHandshakeIsAbandoned(t *testing.T) {
 	w.Run(10 * retryMax)
 	if len(w.nodes[alice].take()) != 0 || w.nodes[alice].stats(bob).Waiting != 0 ||
 		w.nodes[alice].Deadline() != protocols.Never {
-		t.Error("goes on although nobody waits")
+		t.Error("the handshake continues although no message needs the session")
 	}
 	w.nodes[alice].send(bob, "two")
 	w.settle()
@@ -411,7 +411,7 @@ func TestSimultaneousOpen(t *testing.T) {
 		w.Run(RetireAfter)
 		for _, n := range w.nodes {
 			if len(n.order[0].sessions) != 1 {
-				t.Error("the other session stays")
+				t.Error("the second session is kept after RetireAfter")
 			}
 		}
 		w.nodes[bob].send(alice, "later")
@@ -497,7 +497,7 @@ func TestRekeying(t *testing.T) {
 	w.nodes[bob].expect(alice, "under the old keys")
 	w.settle()
 	if w.nodes[alice].peers["bob"].current == old {
-		t.Fatal("still the old keys")
+		t.Fatal("alice still uses the old session after rekeying")
 	}
 	w.nodes[bob].hand(alice, late)
 	w.nodes[bob].expect(alice, "on its way")
@@ -509,7 +509,7 @@ func TestRekeying(t *testing.T) {
 	w.nodes[alice].expect(bob, "under the new keys")
 	w.Run(RetireAfter)
 	if n := len(w.nodes[bob].peers["alice"].sessions); n != 1 {
-		t.Errorf("%d sessions", n)
+		t.Errorf("%d sessions after RetireAfter, want 1", n)
 	}
 }
 
@@ -526,7 +526,7 @@ func TestExhaustedSessionsAreRekeyed(t *testing.T) {
 		w.settle()
 		w.nodes[bob].expect(alice, "x")
 		if w.nodes[alice].peers["bob"].current == s {
-			t.Errorf("%s: not replaced", name)
+			t.Errorf("the session that has used up its %s was not replaced", name)
 		}
 	}
 }
@@ -567,7 +567,7 @@ func TestIdleSessionsEnd(t *testing.T) {
 	w := open(t)
 	w.Run(IdleAfter - 1)
 	if !w.nodes[alice].stats(bob).Established {
-		t.Fatal("ended too early")
+		t.Fatal("the session ended before IdleAfter")
 	}
 	w.Run(1)
 	for _, i := range []int{alice, bob} {
@@ -601,7 +601,7 @@ func TestBounds(t *testing.T) {
 		}
 		w.nodes[bob].hand(alice, genuine)
 		if len(w.nodes[bob].take()) != 0 {
-			t.Error("a hundred handshakes were worked on at once")
+			t.Error("bob answered after 100 handshake messages at once, want the rate limit to refuse it")
 		}
 		w.Now += 1000 / handshakesPerSecond
 		w.nodes[bob].hand(alice, genuine)
@@ -730,40 +730,6 @@ func TestNew(t *testing.T) {
 	}
 }
 
-// SetKey makes a peer without a key usable, and never replaces a known key.
-func TestSetKey(t *testing.T) {
-	w := newWorld(t, 3)
-	known := w.members[bob].Overlay
-	w.members[bob].Overlay = [32]byte{}
-	m, e, err := New(w.config(alice))
-	if err != nil || len(e.Faults) != 0 {
-		t.Fatal(err, e.Faults)
-	}
-	w.nodes[alice].Machine = m
-	w.members[bob].Overlay = known
-	w.restart(bob)
-	// The two members know different keys, but have the same roster.
-	w.nodes[bob].Machine.cfg.Context = m.cfg.Context
-	w.nodes[alice].send(bob, "too early")
-	w.settle()
-	if e := m.SetKey("bob", known); len(e.Faults) != 0 {
-		t.Fatal(e.Faults)
-	}
-	w.nodes[alice].send(bob, "now")
-	w.settle()
-	w.nodes[bob].expect(alice, "now")
-	m.SetKey("bob", w.members[mallory].Overlay)
-	if m.peers["bob"].static != known {
-		t.Error("a key that was known was replaced")
-	}
-	m.peers["mallory"].static = [32]byte{}
-	if e := m.SetKey("mallory", w.members[alice].Overlay); len(e.Faults) != 1 || e.Faults[0].Kind != FaultOverlayKey ||
-		!m.peers["mallory"].unusable {
-		t.Errorf("our own key: %+v", e.Faults)
-	}
-	m.SetKey("stranger", known)
-}
-
 // A card may hold any 32 bytes as its overlay key. No packets are exchanged with a member whose key is unusable or
 // unknown, and the other members are not affected.
 func TestUnusableKeys(t *testing.T) {
@@ -787,10 +753,10 @@ func TestUnusableKeys(t *testing.T) {
 			t.Errorf("sending to a member with key %s = %+v, want no packet", name, e)
 		}
 		if e := m.Step(0, "mallory", append([]byte{kindFirst}, make([]byte, firstSize-1)...)); len(e.Out) != 0 {
-			t.Errorf("%s: answered", name)
+			t.Errorf("%s: the first message was answered, want it refused", name)
 		}
 		if e := m.Send(0, "bob", []byte("x"), 0); len(e.Out) != 1 {
-			t.Errorf("%s: bob suffers", name)
+			t.Errorf("with mallory's key %s, no handshake with bob starts", name)
 		}
 	}
 }

@@ -79,7 +79,7 @@ func TestNoiseZeroEphemeralPoisons(t *testing.T) {
 		t.Fatal("a zero ephemeral key is accepted")
 	}
 	if _, _, _, err := i.ReadMessage(nil, genuine); err == nil {
-		t.Error("the state recovers: the candidate rule is no longer needed for this")
+		t.Error("the state recovers from a zero ephemeral key, so the workaround may be obsolete")
 	}
 }
 
@@ -159,7 +159,7 @@ func TestNoiseCipherInvalidatesState(t *testing.T) {
 	i1, _, _, _ := done(t)
 	i1.Cipher()
 	if _, err := i1.Encrypt(nil, nil, []byte("x")); err == nil {
-		t.Error("both styles work")
+		t.Error("the CipherState still encrypts after Cipher was called")
 	}
 }
 
@@ -180,7 +180,7 @@ func TestNoiseMissingKeysAreFoundLate(t *testing.T) {
 		t.Fatal("the constructor refuses now:", err)
 	}
 	if _, _, _, err := s.WriteMessage(nil, nil); err == nil {
-		t.Error("a handshake without keys")
+		t.Error("a handshake message was written without keys")
 	}
 }
 
@@ -248,7 +248,7 @@ func TestNoiseRandomIsTheEphemeral(t *testing.T) {
 	a, _, _ := write(t, i, "x")
 	b, _, _ := write(t, j, "x")
 	if !bytes.Equal(a, b) {
-		t.Error("the same ephemeral secret, another message")
+		t.Error("the same ephemeral secret gave two different messages")
 	}
 }
 
@@ -260,7 +260,7 @@ func TestNoiseFirstMessageIsWeak(t *testing.T) {
 	m, _, _ := write(t, i, "payload")
 	for _, s := range []*noise.HandshakeState{r, again} {
 		if payload, _, _, err := s.ReadMessage(nil, m); err != nil || string(payload) != "payload" {
-			t.Error("a first message is accepted once only")
+			t.Error("the library refused a replayed first message, want it accepted")
 		}
 	}
 }

@@ -142,7 +142,7 @@ func (w *world) settle() {
 			return
 		}
 	}
-	w.Fatal("they never stop talking")
+	w.Fatal("the members still exchange packets after 100 rounds")
 }
 
 // expect checks the messages that a member has received since the last call, in order.
@@ -169,7 +169,7 @@ type stats struct {
 func (n *node) stats(peer int) stats {
 	p := n.peers[names[peer]]
 	s := stats{
-		Established: n.Machine.Established(names[peer]), Waiting: len(p.waiting), Handshakes: p.handshakes,
+		Established: p.current != nil, Waiting: len(p.waiting), Handshakes: p.handshakes,
 		Repeated: p.repeated, Refused: p.refused,
 	}
 	for _, session := range p.sessions {

@@ -89,7 +89,7 @@ func history(t *testing.T, seed uint64) [32]byte {
 	}
 	for m, must := range last {
 		if must && received[m] != 1 {
-			t.Errorf("%.40q did not arrive after calm", m)
+			t.Errorf("%.40q did not arrive although the faults had stopped", m)
 		}
 	}
 	return [32]byte(trace.Sum(nil))
