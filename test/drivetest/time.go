@@ -73,7 +73,7 @@ func (w *World[M, O]) Until(d protocols.Time, done func() bool) {
 				ticks, since = 0, w.Now
 			}
 			if ticks++; ticks > 100*len(w.Nodes) {
-				w.Fatalf("%s wants to be ticked without end", w.Nodes[who].ID)
+				w.Fatalf("the deadline of %s stays in the past", w.Nodes[who].ID)
 			}
 			w.Do(who, w.Nodes[who].M.Tick(w.Now))
 		}
@@ -93,7 +93,7 @@ func (w *World[M, O]) Calm(d protocols.Time) {
 	for w.busy = true; w.busy; {
 		w.busy = false
 		if w.Until(d, func() bool { return w.busy }); w.Now > end {
-			w.Fatal("after an hour somebody still repeats something")
+			w.Fatal("a member still sends messages after an hour")
 		}
 	}
 }

@@ -9,33 +9,33 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// gossip is a machine that broadcasts each new word when it receives the word, after a restart, and once more after a
+// gossip is a machine that broadcasts each new item when it receives the item, after a restart, and once more after a
 // delay.
 type gossip struct {
 	self  protocols.NodeID
-	words []string
+	items []string
 	again protocols.Time
 }
 
 var people = []protocols.NodeID{"alice", "bob", "carol"}
 
-func (g *gossip) tell(e *protocols.Effects[string], word string) {
+func (g *gossip) broadcast(e *protocols.Effects[string], item string) {
 	for _, id := range people {
 		if id != g.self {
-			e.Send = append(e.Send, protocols.Envelope{To: id, Protocol: protocols.Echo, Body: []byte(word)})
+			e.Send = append(e.Send, protocols.Envelope{To: id, Protocol: protocols.Echo, Body: []byte(item)})
 		}
 	}
 }
 
 func (g *gossip) Step(now protocols.Time, _ protocols.NodeID, body []byte) (e protocols.Effects[string]) {
-	word := string(body)
-	body[0] = 'X' // it is the receiver's
-	if !slices.Contains(g.words, word) {
-		g.words, g.again = append(g.words, word), now+1000
-		e.Persist = []protocols.Record{{Key: word, Value: []byte{}}}
-		e.Out = []string{word}
-		e.Work = []protocols.Job{{ID: word, Run: func() any { return strings.ToUpper(word) }}}
-		g.tell(&e, word)
+	item := string(body)
+	body[0] = 'X' // the receiver owns the body
+	if !slices.Contains(g.items, item) {
+		g.items, g.again = append(g.items, item), now+1000
+		e.Persist = []protocols.Record{{Key: item, Value: []byte{}}}
+		e.Out = []string{item}
+		e.Work = []protocols.Job{{ID: item, Run: func() any { return strings.ToUpper(item) }}}
+		g.broadcast(&e, item)
 	}
 	return e
 }
@@ -46,22 +46,22 @@ func (g *gossip) Done(_ protocols.Time, id string, result any) protocols.Effects
 
 func (g *gossip) Tick(protocols.Time) (e protocols.Effects[string]) {
 	g.again = protocols.Never
-	for _, word := range g.words {
-		g.tell(&e, word)
+	for _, item := range g.items {
+		g.broadcast(&e, item)
 	}
 	return e
 }
 
 func (g *gossip) Deadline() protocols.Time { return g.again }
 
-// history makes alice broadcast a word with network faults and crashes, and returns a trace of the run.
+// history makes alice broadcast items with network faults and crashes, and returns a trace of the run.
 func history(t *testing.T, seed uint64, crashes *[3]int) string {
 	var b strings.Builder
 	w := New[*gossip, string](t, seed, people...)
 	w.Restore = func(i int, records []protocols.Record) (*gossip, protocols.Effects[string]) {
 		g := &gossip{self: people[i], again: protocols.Never}
 		for _, r := range records {
-			g.words, g.again = append(g.words, r.Key), w.Now
+			g.items, g.again = append(g.items, r.Key), w.Now
 		}
 		return g, protocols.Effects[string]{}
 	}
@@ -76,17 +76,17 @@ func history(t *testing.T, seed uint64, crashes *[3]int) string {
 	}
 	w.Send = func(from, to int, e protocols.Envelope) {
 		if _, durable := w.Nodes[from].Disk[string(e.Body)]; !durable {
-			t.Errorf("%s says %s before it is on disk", people[from], e.Body)
+			t.Errorf("%s sends %s before it is on disk", people[from], e.Body)
 		}
 		w.Carry(from, to, e.Body)
 	}
-	w.Out = func(i int, word string) { fmt.Fprintf(&b, "%d %s: %s\n", w.Now, people[i], word) }
+	w.Out = func(i int, item string) { fmt.Fprintf(&b, "%d %s: %s\n", w.Now, people[i], item) }
 	for i := range people {
 		w.Start(i)
 	}
 	for k := range 50 {
-		if w.Run(100); w.Up(0) && len(w.Nodes[0].M.words) < 5 {
-			w.Do(0, w.Nodes[0].M.Step(w.Now, "", fmt.Appendf(nil, "word %d", k)))
+		if w.Run(100); w.Up(0) && len(w.Nodes[0].M.items) < 5 {
+			w.Do(0, w.Nodes[0].M.Step(w.Now, "", fmt.Appendf(nil, "item %d", k)))
 		}
 		for i := range people {
 			if !w.Up(i) && w.Rand.IntN(2) == 0 {
@@ -102,11 +102,11 @@ func history(t *testing.T, seed uint64, crashes *[3]int) string {
 		w.Start(i)
 	}
 	if w.Until(10_000, w.Quiet); !w.Quiet() {
-		t.Error("no silence in the end")
+		t.Error("the traffic does not stop")
 	}
 	for _, n := range w.Nodes {
-		if len(n.M.words) == 0 || len(n.M.words) != len(w.Nodes[0].M.words) || len(n.M.words) != len(n.Disk) {
-			t.Errorf("%s knows %v, and on disk %v", n.ID, n.M.words, n.Disk)
+		if len(n.M.items) == 0 || len(n.M.items) != len(w.Nodes[0].M.items) || len(n.M.items) != len(n.Disk) {
+			t.Errorf("%s knows %v, and on disk %v", n.ID, n.M.items, n.Disk)
 		}
 	}
 	return b.String()
@@ -135,16 +135,16 @@ func TestCarry(t *testing.T) {
 	w.Start(1)
 	var want []string
 	for k := range 20 {
-		word := fmt.Sprint(100 + k)
-		want = append(want, word)
-		w.Carry(0, 1, []byte(word))
+		item := fmt.Sprint(100 + k)
+		want = append(want, item)
+		w.Carry(0, 1, []byte(item))
 		w.Carry(2, 1, []byte("lost"))
 	}
 	if lost := w.Lose(func(from, _ int) bool { return from == 2 }); len(lost) != 20 {
 		t.Errorf("%d of 20 lost", len(lost))
 	}
 	w.Run(50)
-	if got := w.Nodes[1].M.words; !slices.Equal(got, want) {
-		t.Errorf("words that arrived = %v, want %v", got, want)
+	if got := w.Nodes[1].M.items; !slices.Equal(got, want) {
+		t.Errorf("items that arrived = %v, want %v", got, want)
 	}
 }

@@ -20,13 +20,13 @@ import (
 var (
 	small  = flag.Bool("small", false, "search the small state spaces, which takes about two minutes")
 	full   = flag.Bool("full", false, "search the large state spaces too")
-	heavy  = flag.Bool("heavy", false, "with -full: also what needs 4.5 GB and a quarter of an hour")
+	heavy  = flag.Bool("heavy", false, "with -full: also the search that needs 4.5 GB and a quarter of an hour")
 	update = flag.Bool("update", false, "with -full: write the tables of docs/multi-hop.md instead of comparing them")
 )
 
 const page = "../../docs/multi-hop.md"
 
-// This map translates the text of an assertion in Spin's report into the property that it checks.
+// verdicts translates the text of an assertion in Spin's report into the property that it checks.
 var verdicts = []struct{ text, broken string }{
 	{"(b==", "totality"},
 	{"deliv[e]", "agreement"},
@@ -115,7 +115,7 @@ func TestModel(t *testing.T) {
 	if *full && *update {
 		old := docblock.Read(t, page, "model")
 		for i, line := range lines {
-			if line == "" { // not run: keep what stands there
+			if line == "" { // this row was not run, so its old line is kept
 				lines[i] = oldLine(old, rows[i])
 			}
 		}
@@ -208,7 +208,7 @@ func TestQuorums(t *testing.T) {
 	}
 	for _, define := range []string{"#define ECHOQ ((NM+FF)/2+1)", "#define READYA (FF+1)", "#define READYD (2*FF+1)"} {
 		if !strings.Contains(string(source), define) {
-			t.Errorf("the model does not say %s", define)
+			t.Errorf("bracha.pml does not contain %s", define)
 		}
 	}
 }
@@ -258,7 +258,7 @@ func search(t *testing.T, dir, flags, cc string, all bool) result {
 	var res result
 	m := statesLine.FindStringSubmatch(out)
 	if m == nil {
-		t.Fatalf("no number of states in what pan says:\n%s", out)
+		t.Fatalf("no number of states in the output of pan:\n%s", out)
 	}
 	states, err := strconv.ParseFloat(m[1], 64) // eight digits of it above 1e8
 	if err != nil {

@@ -1,6 +1,7 @@
 package natlab
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"sync"
@@ -113,7 +114,7 @@ func (d *delay) take(oneWay time.Duration) {
 			d.wg.Go(func() { d.give(held) })
 		}
 		select {
-		case held <- packet{append([]byte(nil), buffer[:n]...), time.Now().Add(wait)}:
+		case held <- packet{bytes.Clone(buffer[:n]), time.Now().Add(wait)}:
 		default:
 		}
 	}

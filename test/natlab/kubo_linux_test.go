@@ -181,7 +181,7 @@ func TestFiveMembersAtHomeNeedOnlyStockKubo(t *testing.T) {
 	first.process.Kill(t)
 	relay.process.Kill(t)
 	lost := time.Now()
-	f.await("all are connected without their only seed and without the relay of carol and dave", func(l link) bool {
+	f.await("all are connected without their only seed node and the relay of carol and dave", func(l link) bool {
 		return l.isUp() && l.seenAfter(lost.Add(time.Second))
 	})
 

@@ -49,7 +49,7 @@ func TestAccess(t *testing.T) {
 					if err != nil {
 						t.Errorf("%s, %s over %s: %v", c.access, probe.name, family.name, err)
 					} else if got != c.is {
-						t.Errorf("%s, %s over %s: %+v, not %+v", c.access, probe.name, family.name, got, c.is)
+						t.Errorf("%s, %s over %s: %+v, want %+v", c.access, probe.name, family.name, got, c.is)
 					}
 				})
 			}
@@ -94,7 +94,7 @@ func TestPunch(t *testing.T) {
 					var err error
 					met[i][j], err = l.Punch("a-"+string(a.access), "b-"+string(b.access), "witness", family.v6)
 					if want := punchable(a.is, b.is); err != nil || met[i][j] != want {
-						t.Errorf("%s with %s over %s: met %v, not %v: %v",
+						t.Errorf("%s with %s over %s: connected: %v, want %v: %v",
 							a.access, b.access, family.name, met[i][j], want, err)
 					}
 				})
@@ -176,7 +176,7 @@ func TestCuts(t *testing.T) {
 	expect := func(when string, ba, bc, ac bool) {
 		t.Helper()
 		if got, want := [3]bool{reach("b", "a"), reach("b", "c"), reach("a", "c")}, [3]bool{ba, bc, ac}; got != want {
-			t.Errorf("%s: b reaches a, b reaches c, a reaches c: %v, not %v", when, got, want)
+			t.Errorf("%s: b reaches a, b reaches c, a reaches c: %v, want %v", when, got, want)
 		}
 	}
 	expect("at first", true, true, true)

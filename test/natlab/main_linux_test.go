@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/test/kit"
 )
 
-var full = flag.Bool("full", false, "federations too, not only the laboratory itself")
+var full = flag.Bool("full", false, "also run federations in the laboratory")
 
 // missing says why the laboratory cannot be built here.
 var missing error

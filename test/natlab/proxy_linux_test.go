@@ -78,7 +78,7 @@ func TestMembersBehindAProxyLeakNoPacketAndNoAddress(t *testing.T) {
 	for _, m := range hidden {
 		m.Launch(m.Command("doctor"))
 		if _, report := m.Ended(); !strings.Contains(report, "it answers at /dns4/"+relayName) {
-			t.Errorf("the doctor of %s reports:\n%s\nwant that the seed answers", m.Name, report)
+			t.Errorf("the doctor of %s reports:\n%s\nwant that the seed node answers", m.Name, report)
 		}
 	}
 	f.Start()

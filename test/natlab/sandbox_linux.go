@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -118,10 +119,6 @@ func try() error {
 }
 
 func firstLine(text []byte) string {
-	for i, c := range text {
-		if c == '\n' {
-			return string(text[:i])
-		}
-	}
-	return string(text)
+	line, _, _ := strings.Cut(string(text), "\n")
+	return line
 }

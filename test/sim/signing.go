@@ -168,8 +168,8 @@ func (n *Node) checkNonces(frame protocols.Envelope) {
 		return
 	}
 	for _, message := range acked.Messages(frame.Body) {
-		err := n.world.nonces.Hear(n.ID, 0, frame.To, message[min(len(message), committeeSize):])
-		if err != nil && n.IsHonest() && !errors.Is(err, wiretap.ErrUnread) && !errors.Is(err, wiretap.ErrUnheard) {
+		err := n.world.nonces.Observe(n.ID, 0, frame.To, message[min(len(message), committeeSize):])
+		if err != nil && n.IsHonest() && !errors.Is(err, wiretap.ErrFormat) && !errors.Is(err, wiretap.ErrNoSign) {
 			n.world.failf("%v reuses a nonce, which reveals its share: %v", n, err)
 		}
 	}

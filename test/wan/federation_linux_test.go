@@ -163,7 +163,7 @@ func (f *federation) poll(what string, holds func(context.Context) (bool, error)
 		if ok, err := holds(ctx); ok {
 			return time.Now()
 		} else if ctx.Err() != nil {
-			f.T.Fatalf("waited %v in vain until %s: %v", f.patience(), what, err)
+			f.T.Fatalf("timed out after %v waiting until %s: %v", f.patience(), what, err)
 		}
 		<-tick
 	}

@@ -17,7 +17,7 @@ import (
 
 var (
 	full    = flag.Bool("full", false, "run every case once with four members, to see that the measurement works")
-	measure = flag.Bool("measure", false, "measure, as the flags below say")
+	measure = flag.Bool("measure", false, "measure, with the settings of the flags below")
 
 	binary   = flag.String("binary", "", "absolute path of a frostfed to measure, instead of building this tree")
 	sizes    = flag.String("sizes", "5,16", "numbers of members")

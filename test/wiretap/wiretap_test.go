@@ -2,28 +2,13 @@ package wiretap
 
 import (
 	"crypto/sha256"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
 
-	"golang.org/x/crypto/cryptobyte"
-
 	"github.com/frostfed/frostfed/protocols"
 )
-
-// frame puts messages of the signing channel into a data frame.
-func frame(messages ...[]byte) []byte {
-	b := cryptobyte.NewBuilder([]byte{3})
-	b.AddBytes(make([]byte, 8+1+1+1))
-	for _, m := range messages {
-		b.AddUint8(0)
-		b.AddUint16LengthPrefixed(func(b *cryptobyte.Builder) {
-			b.AddBytes(make([]byte, epochTagSize))
-			b.AddBytes(m)
-		})
-	}
-	return b.BytesOrPanic()
-}
 
 func header(kind, request byte) []byte { return append([]byte{kind, request}, make([]byte, 31+4)...) }
 
@@ -46,57 +31,46 @@ func psig(question []byte, value byte) []byte {
 		[]byte{1, 0, 32}, make([]byte, 31), []byte{value})
 }
 
-// TestTap shows each misuse that the Tap must find, and what it must let pass.
-func TestTap(t *testing.T) {
+func TestNonceReuseIsDetectedAndRepetitionIsNot(t *testing.T) {
 	const signer, coordinator, other = protocols.NodeID("s"), protocols.NodeID("c"), protocols.NodeID("o")
-	type said struct {
+	type sent struct {
 		from, to protocols.NodeID
 		message  []byte
 	}
-	in := func(m []byte) said { return said{coordinator, signer, m} }
-	out := func(m []byte) said { return said{signer, coordinator, m} }
+	in := func(m []byte) sent { return sent{coordinator, signer, m} }
+	out := func(m []byte) sent { return sent{signer, coordinator, m} }
 	for name, r := range map[string]struct {
-		said []said
-		want string // in the complaint; empty: none
+		sent []sent
+		want string // part of the error; empty: none
 	}{
-		"one session": {[]said{out(ready(1, 1)), in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5))}, ""},
-		"repeated": {[]said{
+		"one session": {[]sent{out(ready(1, 1)), in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5))}, ""},
+		"repeated": {[]sent{
 			out(ready(1, 1)), out(ready(1, 1)),
 			in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5)), out(psig(sign(1, 1, 1), 5)),
 		}, ""},
-		"two pairs": {[]said{
+		"two pairs": {[]sent{
 			in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5)), in(sign(1, 2, 2)), out(psig(sign(1, 2, 2), 6)),
 		}, ""},
-		"one pair, two requests": {[]said{
+		"one pair, two requests": {[]sent{
 			in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5)), in(sign(2, 1, 1)), out(psig(sign(2, 1, 1), 6)),
 		}, "twice"},
-		"one pair, two sessions": {[]said{
+		"one pair, two sessions": {[]sent{
 			in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5)), in(sign(1, 2, 1)), out(psig(sign(1, 2, 1), 5)),
 		}, "twice"},
-		"two answers to one session": {[]said{
+		"two answers to one session": {[]sent{
 			in(sign(1, 1, 1)), out(psig(sign(1, 1, 1), 5)), out(psig(sign(1, 1, 1), 6)),
 		}, "twice"},
-		"one nonce, two requests":     {[]said{out(ready(1, 1)), out(ready(2, 1))}, "one public nonce"},
-		"one nonce, two coordinators": {[]said{out(ready(1, 1)), {signer, other, ready(1, 1)}}, "one public nonce"},
-		"an answer to nobody":         {[]said{out(psig(sign(1, 1, 1), 5))}, "nobody"},
+		"one nonce, two requests":     {[]sent{out(ready(1, 1)), out(ready(2, 1))}, "one public nonce"},
+		"one nonce, two coordinators": {[]sent{out(ready(1, 1)), {signer, other, ready(1, 1)}}, "one public nonce"},
+		"an answer without a SIGN":    {[]sent{out(psig(sign(1, 1, 1), 5))}, "never observed"},
 	} {
-		tap := New()
-		var told int
-		tap.Signs = func(protocols.NodeID, [32]byte) { told++ }
-		for _, s := range r.said {
-			tap.Frame(s.from, s.to, protocols.Sign, frame(s.message))
+		nonces := NewNonces()
+		var err error
+		for _, s := range r.sent {
+			err = errors.Join(err, nonces.Observe(s.from, 0, s.to, s.message))
 		}
-		err := tap.Err()
 		if (err == nil) != (r.want == "") || err != nil && !strings.Contains(err.Error(), r.want) {
-			t.Errorf("%s: error of the tap = %v, want %q (none if empty)", name, err, r.want)
+			t.Errorf("%s: error = %v, want %q (none if empty)", name, err, r.want)
 		}
-		if answered := strings.Contains(name, "nonce"); !answered && told == 0 {
-			t.Errorf("%s: nobody was told of a signature", name)
-		}
-	}
-	tap := New()
-	tap.Frame(signer, coordinator, protocols.Echo, frame(ready(1, 1), ready(2, 1)))
-	if tap.Err() != nil {
-		t.Error("it reads other channels")
 	}
 }
