@@ -15,7 +15,7 @@ func TestUnusedTransportsDoNotShip(t *testing.T) {
 	for _, p := range strings.Fields(string(out)) {
 		for _, off := range []string{"pion/", "webrtc", "webtransport"} {
 			if strings.Contains(p, off) {
-				t.Errorf("%s ships", p)
+				t.Errorf("the binary links %s, want it left out", p)
 			}
 		}
 	}

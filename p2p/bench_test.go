@@ -14,7 +14,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/frostfed/frostfed/protocols"
-	wild "github.com/frostfed/frostfed/test/stranger"
+	"github.com/frostfed/frostfed/test/rawpeer"
 )
 
 var benchSizes = []int{66, 4 << 10, 64 << 10}
@@ -124,8 +124,8 @@ func BenchmarkConnect(b *testing.B) {
 	b.ReportAllocs()
 	before := processorTime(b)
 	for i := 0; b.Loop(); i++ { // each dial uses a new address, because limits are per address
-		c, err := wild.Dial(b.Context(), to,
-			wild.Options{From: netip.AddrFrom4([4]byte{127, 9, byte(i >> 8), byte(i)})})
+		c, err := rawpeer.Dial(b.Context(), to,
+			rawpeer.Options{From: netip.AddrFrom4([4]byte{127, 9, byte(i >> 8), byte(i)})})
 		if err != nil {
 			b.Fatal(err)
 		}

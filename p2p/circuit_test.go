@@ -88,7 +88,7 @@ func TestCircuitsAreNotNested(t *testing.T) {
 		}
 		// carol - alice - bob - dave
 		if got := askRelay(t, carol, alice.self, connectTo(dave.ID())); got != pbv2.Status_NO_RESERVATION {
-			t.Errorf("over two relays: %s", got)
+			t.Errorf("status of a circuit over two relays = %s, want NO_RESERVATION", got)
 		}
 		ctx := network.WithAllowLimitedConn(deadline(t), "test")
 		if err := carol.Connect(ctx, peer.AddrInfo{
@@ -97,11 +97,11 @@ func TestCircuitsAreNotNested(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := askRelay(t, carol, bob.self, connectTo(dave.ID())); got != pbv2.Status_PERMISSION_DENIED {
-			t.Errorf("a circuit over a circuit: %s", got)
+			t.Errorf("status of a circuit over a circuit = %s, want PERMISSION_DENIED", got)
 		}
 		if got := askRelay(t, carol, bob.self,
 			&pbv2.HopMessage{Type: pbv2.HopMessage_RESERVE.Enum()}); got != pbv2.Status_PERMISSION_DENIED {
-			t.Errorf("a slot over a circuit: %s", got)
+			t.Errorf("status of a reservation over a circuit = %s, want PERMISSION_DENIED", got)
 		}
 	})
 }
@@ -233,11 +233,11 @@ func TestSplicedCircuitIsRefused(t *testing.T) {
 		})
 		var mismatch sec.ErrPeerIDMismatch
 		if !errors.As(err, &mismatch) || mismatch.Expected != bob.self || mismatch.Actual != carol.self {
-			t.Fatalf("alice means bob and is connected to carol: %v", err)
+			t.Fatalf("dialing bob through a relay that connects carol: %v, want a peer ID mismatch", err)
 		}
 		if len(alice.host.Network().ConnsToPeer(carol.self)) != 0 ||
 			len(carol.host.Network().ConnsToPeer(alice.self)) != 0 {
-			t.Error("a connection is left")
+			t.Error("alice and carol are connected after the failed handshake")
 		}
 		// The same relay works for a peer that it does not redirect.
 		if err := alice.host.Connect(deadline(t), peer.AddrInfo{
@@ -268,10 +268,10 @@ func TestCircuitIsEndToEnd(t *testing.T) {
 		bob.awaitEvent(Frame{From: alice.ID(), Protocol: protocols.Sign, Body: secret})
 		tapped := evil.copied()
 		if len(tapped)-before < len(secret) {
-			t.Fatalf("%d bytes passed the relay: the test tests nothing", len(tapped)-before)
+			t.Fatalf("only %d bytes passed the relay, want the whole frame", len(tapped)-before)
 		}
 		if bytes.Contains(tapped, secret[:20]) {
-			t.Error("the relay reads it")
+			t.Error("the relay saw the plaintext")
 		}
 
 		// Corrupt the traffic until Bob has lost Alice. If both have dialed, there may be a second circuit.

@@ -20,7 +20,6 @@ import (
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 	"github.com/frostfed/frostfed/p2p/reach"
-	"github.com/frostfed/frostfed/protocols"
 )
 
 // New returns errors that wrap these values.
@@ -51,7 +50,6 @@ type Config struct {
 	Neighbours  []peer.ID             // if not nil, connections to all other peers are refused
 	MemberAddrs map[peer.ID][]string  // multiaddrs from the members' cards
 	Capacity    int                   // the most members that SetMembers will pass; 0 means len(Members)
-	Protocols   []protocols.Protocol  // nil means all channels of package protocols
 	AddrBook    find.Store            // persists peer addresses; may be nil
 	Logger      *slog.Logger          // nil disables logging
 	Registerer  prometheus.Registerer // nil disables metrics
@@ -63,8 +61,8 @@ type Config struct {
 	// from non-member peers. It is for federations within one private network.
 	AllowPrivate bool
 
-	Federation [32]byte   // ID under which the node announces itself in the DHT; zero disables that
-	Cards      find.Cards // signs and verifies address records; nil disables their exchange
+	Federation  [32]byte         // ID under which the node announces itself in the DHT; zero disables that
+	AddrRecords find.AddrRecords // signs and verifies address records; nil disables their exchange
 
 	// Findable announces this node in the DHT under the fingerprint of its peer ID, for Host.Locate. It replaces
 	// Federation.
@@ -99,8 +97,7 @@ type Config struct {
 	resolver  *madns.Resolver // nil means the system's resolver
 	transport newTransport    // nil means TCP and WebSocket; tests in virtual time replace it
 
-	timing timing           // zero means defaultTiming; tests shorten it
-	clock  func() time.Time // nil means time.Now; tests use it to skew the clock
+	timing timing // zero means defaultTiming; tests shorten it
 }
 
 // addresses holds the parsed multiaddrs of a Config.

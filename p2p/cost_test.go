@@ -19,7 +19,7 @@ import (
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/bounds"
-	wild "github.com/frostfed/frostfed/test/stranger"
+	"github.com/frostfed/frostfed/test/rawpeer"
 )
 
 // BenchmarkWorkOfNonMembers measures the CPU time of each action that non-members can perform, including their own end.
@@ -29,10 +29,10 @@ func BenchmarkWorkOfNonMembers(t *testing.B) {
 	alice := start(t, config(t, "alice", nil))
 	alice.HandleQuestions(HistoryProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return nil })
 	dialed := 0
-	dial := func() *wild.Conn { // limits are per address, too
+	dial := func() *rawpeer.Conn { // limits are per address, too
 		dialed++
-		c, err := wild.Dial(t.Context(), info(t, alice),
-			wild.Options{From: netip.AddrFrom4([4]byte{127, 9, 1, byte(dialed)})})
+		c, err := rawpeer.Dial(t.Context(), info(t, alice),
+			rawpeer.Options{From: netip.AddrFrom4([4]byte{127, 9, 1, byte(dialed)})})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -99,7 +99,7 @@ func BenchmarkWorkOfNonMembers(t *testing.B) {
 			t.Fatal(err)
 		}
 		defer s.Reset()
-		r, err := wild.Agreed(s, find.Protocol)
+		r, err := rawpeer.Agreed(s, find.Protocol)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -115,9 +115,9 @@ func BenchmarkWorkOfNonMembers(t *testing.B) {
 		}
 	})
 	t.Logf("together %.0f checks, of %v each", total, check)
-	if total > bounds.StrangersWork {
+	if total > bounds.NonMembersWork {
 		t.Errorf("non-members can cost as much as %.0f signature checks a second, want at most %d", total,
-			bounds.StrangersWork)
+			bounds.NonMembersWork)
 	}
 }
 
@@ -151,8 +151,8 @@ func TestMemoryOfNonMembers(t *testing.T) {
 		alice := start(t, config(t, "alice", ids))
 		before := heap()
 		for i := range 250 {
-			c, err := wild.Dial(deadline(t), info(t, alice),
-				wild.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 1, byte(i)}))})
+			c, err := rawpeer.Dial(deadline(t), info(t, alice),
+				rawpeer.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 1, byte(i)}))})
 			if err != nil {
 				continue
 			}
@@ -167,8 +167,9 @@ func TestMemoryOfNonMembers(t *testing.T) {
 		if conns < 30 {
 			t.Errorf("non-members have only %d connections", conns)
 		}
-		if held += nonMembersMemory(len(ids)); held > bounds.StrangersMemory {
-			t.Errorf("non-members can have a member hold %d MiB, want at most %d", held>>20, bounds.StrangersMemory>>20)
+		if held += nonMembersMemory(len(ids)); held > bounds.NonMembersMemory {
+			t.Errorf("non-members can have a member hold %d MiB, want at most %d", held>>20,
+				bounds.NonMembersMemory>>20)
 		}
 	})
 }

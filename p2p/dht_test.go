@@ -58,7 +58,7 @@ func TestFindFederation(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if other := eve.FindFederation(ctx, [32]byte{9}); len(other) != 0 {
-			t.Errorf("of another federation: %v", other)
+			t.Errorf("peers found for another federation = %v, want none", other)
 		}
 	})
 }
@@ -116,9 +116,9 @@ func TestMaliciousSeedNodes(t *testing.T) {
 			}
 			return &kadpb.Message{CloserPeers: p, ProviderPeers: p}
 		}
-		_, one := attacker(t, "liar1", func(*kadpb.Message) *kadpb.Message { return flood })
-		_, two := attacker(t, "liar2", wrong)
-		_, three := attacker(t, "liar3", func(*kadpb.Message) *kadpb.Message { return nil })
+		_, one := attacker(t, "attacker1", func(*kadpb.Message) *kadpb.Message { return flood })
+		_, two := attacker(t, "attacker2", wrong)
+		_, three := attacker(t, "attacker3", func(*kadpb.Message) *kadpb.Message { return nil })
 		honest := start(t, config(t, "seed", nil))
 		seeds := []string{one, two, three, honest.Addrs()[0]}
 		alice := start(t, federationConfig(t, "alice", ids, seeds...))
@@ -151,7 +151,7 @@ func TestSeedByName(t *testing.T) {
 		bob.awaitUp(ids...)
 		if s := alice.Seeds(); len(s) != 1 || !s[0].Connected || s[0].ID != seed.ID() ||
 			s[0].Addrs[0] != "/dnsaddr/seeds.example" {
-			t.Errorf("seeds: %+v", s)
+			t.Errorf("unexpected state of the seed nodes: %+v", s)
 		}
 	})
 }
@@ -204,7 +204,7 @@ func TestTableFillsAgain(t *testing.T) {
 		})
 		alice := start(t, config(t, "alice", nil, addr))
 		eventually(t, "alice is connected", func() bool { return alice.Seeds()[0].Connected })
-		eventually(t, "the server has failed", func() bool { return counter(t, alice.metrics.refills) > 1 })
+		eventually(t, "the server has failed", func() bool { return counter(t, alice.metrics.reentries) > 1 })
 		if alice.find.Serves(server.ID()) {
 			t.Fatal("a server that does not answer is in the table")
 		}

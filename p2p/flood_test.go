@@ -13,16 +13,16 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"google.golang.org/protobuf/proto"
 
-	wild "github.com/frostfed/frostfed/test/stranger"
+	"github.com/frostfed/frostfed/test/rawpeer"
 )
 
-// braggart connects a non-member from its own IP address. The peer claims the given protocols and as many addresses as
-// libp2p reads, which is nine messages of 8 KiB.
-func braggart(tb testing.TB, to *node, i int, protocols ...string) *wild.Conn {
+// addressFlooder connects a non-member from its own IP address. The peer claims the given protocols and as many
+// addresses as libp2p reads, which is nine messages of 8 KiB.
+func addressFlooder(tb testing.TB, to *node, i int, protocols ...string) *rawpeer.Conn {
 	tb.Helper()
-	say := []byte("\x13/multistream/1.0.0\n\x0f" + identify.ID + "\n")
+	reply := []byte("\x13/multistream/1.0.0\n\x0f" + identify.ID + "\n")
 	for part := range 9 {
-		m := &identifypb.Identify{AgentVersion: proto.String("braggart"), Protocols: protocols}
+		m := &identifypb.Identify{AgentVersion: proto.String("flooder"), Protocols: protocols}
 		for port := range 750 {
 			m.ListenAddrs = append(m.ListenAddrs,
 				ma.StringCast(fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", 1+part*750+port)).Bytes())
@@ -31,12 +31,12 @@ func braggart(tb testing.TB, to *node, i int, protocols ...string) *wild.Conn {
 		if err != nil {
 			tb.Fatal(err)
 		}
-		say = append(binary.AppendUvarint(say, uint64(len(raw))), raw...)
+		reply = append(binary.AppendUvarint(reply, uint64(len(raw))), raw...)
 	}
 	target := info(tb, to)
-	c, err := wild.Dial(deadline(tb), target, wild.Options{
+	c, err := rawpeer.Dial(deadline(tb), target, rawpeer.Options{
 		Dialer: from(tb, netip.AddrFrom4([4]byte{127, 9, byte(i >> 8), byte(i)})),
-		Answer: func(s network.MuxedStream) { s.Write(say); s.Close() },
+		Answer: func(s network.MuxedStream) { s.Write(reply); s.Close() },
 	})
 	if err != nil {
 		tb.Fatal(err)
@@ -44,10 +44,10 @@ func braggart(tb testing.TB, to *node, i int, protocols ...string) *wild.Conn {
 	return c
 }
 
-// bragged returns the peers whose claimed addresses n has stored.
-func bragged(n *node) (out []peer.ID) {
+// addressFlooders returns the peers whose claimed addresses n has stored.
+func addressFlooders(n *node) (out []peer.ID) {
 	for _, id := range n.host.Network().Peers() {
-		if agent, _ := n.host.Peerstore().Get(id, "AgentVersion"); agent == "braggart" {
+		if agent, _ := n.host.Peerstore().Get(id, "AgentVersion"); agent == "flooder" {
 			out = append(out, id)
 		}
 	}
@@ -61,12 +61,12 @@ func TestNonMembersAreForgotten(t *testing.T) {
 		bob := start(t, config(t, "bob", ids, alice.Addrs()[0]))
 		alice.awaitUp(ids...)
 		const nonMembers = 20
-		var conns []*wild.Conn
+		var conns []*rawpeer.Conn
 		for i := range nonMembers {
-			conns = append(conns, braggart(t, alice, i))
+			conns = append(conns, addressFlooder(t, alice, i))
 		}
-		eventually(t, "all have told their addresses", func() bool { return len(bragged(alice)) == nonMembers })
-		for _, id := range bragged(alice) {
+		eventually(t, "all addresses have arrived", func() bool { return len(addressFlooders(alice)) == nonMembers })
+		for _, id := range addressFlooders(alice) {
 			if known := alice.host.Peerstore().Addrs(id); len(known) < 100 || len(known) > 500 {
 				t.Errorf("%d addresses of a non-member are known", len(known))
 			}

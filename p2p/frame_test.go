@@ -97,7 +97,7 @@ func TestInstances(t *testing.T) {
 		"a late heartbeat, once":        {[]byte{1, 2, 1}, false},
 		"two processes":                 {[]byte{1, 2, 1, 2, 1}, true},
 		"three processes":               {[]byte{1, 2, 3, 1, 2, 3}, true},
-		"the other one is long gone":    {append([]byte{1, 2, 1, 2}, bytes.Repeat([]byte{2}, calmRun)...), false},
+		"the other one is long gone":    {append([]byte{1, 2, 1, 2}, bytes.Repeat([]byte{2}, stableRun)...), false},
 		"a new start after two":         {[]byte{1, 2, 1, 2, 3}, false},
 		"a new start beside two":        {[]byte{1, 2, 1, 2, 3, 1, 2}, true},
 		"inventing more than are kept":  {[]byte{1, 2, 3, 4, 5, 6, 1, 2}, false},
@@ -109,7 +109,7 @@ func TestInstances(t *testing.T) {
 				in.observe([instanceSize]byte{i})
 			}
 			if in.cloned() != test.want {
-				t.Errorf("cloned = %v", in.cloned())
+				t.Errorf("cloned = %v, want %v", in.cloned(), test.want)
 			}
 		})
 	}

@@ -18,25 +18,25 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// testCards are cards of a format for tests: "card ID ISSUED ADDR...".
-type testCards struct{ self peer.ID }
+// testRecords are address records of a format for tests: "record ID ISSUED ADDR...".
+type testRecords struct{ self peer.ID }
 
-// clock makes each card newer than all before.
+// clock makes each address record newer than all before.
 var clock atomic.Uint64
 
-func (c testCards) Own(addrs []string, after uint64) (string, uint64, error) {
+func (c testRecords) Own(addrs []string, after uint64) (string, uint64, error) {
 	issued := max(clock.Add(1), after+1)
-	return cardText(c.self, issued, addrs...), issued, nil
+	return recordText(c.self, issued, addrs...), issued, nil
 }
 
-func cardText(id peer.ID, issued uint64, addrs ...string) string {
-	return strings.Join(append([]string{"card", id.String(), fmt.Sprint(issued)}, addrs...), " ")
+func recordText(id peer.ID, issued uint64, addrs ...string) string {
+	return strings.Join(append([]string{"record", id.String(), fmt.Sprint(issued)}, addrs...), " ")
 }
 
-func (testCards) Read(text string) (protocols.NodeID, uint64, []string, error) {
+func (testRecords) Read(text string) (protocols.NodeID, uint64, []string, error) {
 	f := strings.Fields(text)
-	if len(f) < 3 || f[0] != "card" {
-		return "", 0, nil, errors.New("not a card")
+	if len(f) < 3 || f[0] != "record" {
+		return "", 0, nil, errors.New("not an address record")
 	}
 	id, err := peer.Decode(f[1])
 	if err != nil {
@@ -46,20 +46,21 @@ func (testCards) Read(text string) (protocols.NodeID, uint64, []string, error) {
 	return protocols.NodeID(id), issued, f[3:], err
 }
 
-func carded(tb testing.TB, name string, members []peer.ID, seeds ...string) Config {
+func gossiping(tb testing.TB, name string, members []peer.ID, seeds ...string) Config {
 	cfg := config(tb, name, members, seeds...)
 	_, self := key(tb, name)
-	cfg.Cards = testCards{self}
+	cfg.AddrRecords = testRecords{self}
 	return cfg
 }
 
-// told returns the gossip item for a card.
-func told(card string) []byte { return append([]byte{2}, card...) }
+// recordItem returns the gossip item for an address record.
+func recordItem(record string) []byte { return append([]byte{2}, record...) }
 
-// cardOf returns the timestamp and the addresses of the newest card of a member that n would gossip.
-func (n *node) cardOf(id peer.ID) (issued uint64, addrs []string) {
+// recordOf returns the timestamp and the addresses of the newest address record of a member that n would gossip.
+func (n *node) recordOf(id peer.ID) (issued uint64, addrs []string) {
 	for _, item := range n.find.Items() {
-		if of, at, list, err := (testCards{}).Read(string(item[1:])); err == nil && peer.ID(of) == id && at >= issued {
+		of, at, list, err := testRecords{}.Read(string(item[1:]))
+		if err == nil && peer.ID(of) == id && at >= issued {
 			issued, addrs = at, list
 		}
 	}
@@ -67,67 +68,67 @@ func (n *node) cardOf(id peer.ID) (issued uint64, addrs []string) {
 }
 
 // Gossip works without a DHT. Bob changes his address while Carol is offline. Carol can then reach only Alice, who
-// sends her Bob's new card.
+// sends her Bob's new address record.
 func TestMemberIntroducesMembers(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
-		alice := start(t, carded(t, "alice", ids))
+		alice := start(t, gossiping(t, "alice", ids))
 		saved := &memBook{saved: make(map[protocols.NodeID][]string)}
-		carolConfig := carded(t, "carol", ids, alice.Addrs()[0])
+		carolConfig := gossiping(t, "carol", ids, alice.Addrs()[0])
 		carolConfig.AddrBook = saved
 		carolConfig.Reachability = ReachPrivate // no DHT server, and alice will not be asked
-		bob := start(t, carded(t, "bob", ids, alice.Addrs()[0]))
+		bob := start(t, gossiping(t, "bob", ids, alice.Addrs()[0]))
 		carol := start(t, carolConfig)
 		for _, n := range []*node{alice, bob, carol} {
 			n.awaitUp(ids...)
 		}
-		eventually(t, "carol saved a card of bob", func() bool {
+		eventually(t, "carol saved an address record of bob", func() bool {
 			saved.mu.Lock()
 			defer saved.mu.Unlock()
 			return slices.ContainsFunc(saved.saved[bob.ID()], func(line string) bool {
-				return strings.HasPrefix(line, "card ")
+				return strings.HasPrefix(line, "record ")
 			})
 		})
 		carol.stop()
 		bob.stop()
-		moved := start(t, carded(t, "bob", ids, alice.Addrs()[0]))
+		moved := start(t, gossiping(t, "bob", ids, alice.Addrs()[0]))
 		alice.awaitCount(PeerUp{bob.ID()}, 2)
 		carol = start(t, carolConfig)
 		carol.awaitUp(ids...)
-		eventually(t, "carol knows where bob is, by his card", func() bool {
-			_, addrs := carol.cardOf(bob.self)
+		eventually(t, "carol knows where bob is, by his address record", func() bool {
+			_, addrs := carol.recordOf(bob.self)
 			return slices.Contains(addrs, moved.host.Addrs()[0].String())
 		})
 	})
 }
 
-// Every member forwards a new card to all members. A member that keeps signing new cards must not be able to cause
-// unlimited gossip.
-func TestManyCardsOfOneMember(t *testing.T) {
+// Every member forwards a new address record to all members. A member that keeps signing new address records must not
+// be able to cause unlimited gossip.
+func TestManyAddressRecordsOfOneMember(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 4)
-		alice := start(t, carded(t, "alice", ids))
-		bob := start(t, carded(t, "bob", ids, alice.Addrs()[0]))
+		alice := start(t, gossiping(t, "alice", ids))
+		bob := start(t, gossiping(t, "bob", ids, alice.Addrs()[0]))
 		alice.awaitUp(ids[:2]...)
 		bob.awaitUp(ids[:2]...)
-		heard := func() (n float64) {
+		received := func() (n float64) {
 			for _, outcome := range []string{"new", "known", "limited"} {
-				n += counter(t, bob.metrics.cards.WithLabelValues(outcome))
+				n += counter(t, bob.metrics.addrRecords.WithLabelValues(outcome))
 			}
 			return n
 		}
-		before := heard()
+		before := received()
 		for range 100 {
-			alice.find.HandleItem(ids[2], told(cardText(ids[3], clock.Add(1), "/ip4/51.15.1.2/tcp/1")))
+			alice.find.HandleItem(ids[2], recordItem(recordText(ids[3], clock.Add(1), "/ip4/51.15.1.2/tcp/1")))
 			<-time.After(2 * fast.find.Gossip)
 		}
-		if n := heard() - before; n == 0 || n > 4*8 {
-			t.Errorf("bob was told %v cards", n)
+		if n := received() - before; n == 0 || n > 4*8 {
+			t.Errorf("bob received %v address records, want 1 to 32", n)
 		}
 	})
 }
 
-// leavingBook removes a member while its card is being saved.
+// leavingBook removes a member while its address record is being saved.
 type leavingBook struct {
 	find.Store
 	leave func()
@@ -135,11 +136,11 @@ type leavingBook struct {
 
 func (b *leavingBook) Save(protocols.NodeID, []string) error { b.leave(); return nil }
 
-// A member can send new cards of itself until the moment it is expelled.
-func TestMemberLeavesWhileItsCardIsSaved(t *testing.T) {
+// A member can send new address records of itself until the moment it is expelled.
+func TestMemberLeavesWhileItsAddressRecordIsSaved(t *testing.T) {
 	_, ids := roster(t, 2)
 	book := &leavingBook{Store: &memBook{}}
-	cfg := carded(t, "alice", ids)
+	cfg := gossiping(t, "alice", ids)
 	cfg.AddrBook = book
 	alice := start(t, cfg)
 	book.leave = func() {
@@ -147,23 +148,23 @@ func TestMemberLeavesWhileItsCardIsSaved(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if !alice.find.HandleItem(ids[1], told(cardText(ids[1], 10, "/ip4/51.15.1.2/tcp/1"))) {
-		t.Error("a good card is a fault")
+	if !alice.find.HandleItem(ids[1], recordItem(recordText(ids[1], 10, "/ip4/51.15.1.2/tcp/1"))) {
+		t.Error("a good address record is a fault")
 	}
 	if alice.link(ids[1]) != nil {
 		t.Fatal("bob is still a member")
 	}
 }
 
-// After its clock was set back, a member must still be able to issue a card that peers accept as the newest.
-func TestOwnOlderCard(t *testing.T) {
+// After its clock was set back, a member must still be able to issue an address record that peers accept as the newest.
+func TestOwnOlderAddressRecord(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
-		alice := start(t, carded(t, "alice", ids))
+		alice := start(t, gossiping(t, "alice", ids))
 		ahead := clock.Load() + 1_000_000
-		alice.find.HandleItem(ids[1], told(cardText(ids[0], ahead, "/ip4/51.15.1.2/tcp/1")))
+		alice.find.HandleItem(ids[1], recordItem(recordText(ids[0], ahead, "/ip4/51.15.1.2/tcp/1")))
 		eventually(t, "she signs a newer one", func() bool {
-			issued, _ := alice.cardOf(alice.self)
+			issued, _ := alice.recordOf(alice.self)
 			return issued > ahead
 		})
 	})
@@ -174,7 +175,7 @@ func TestPrivateAddressesAreForMembers(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		lan := ma.StringCast("/ip4/192.168.7.7/tcp/9470")
-		cfg := carded(t, "alice", ids)
+		cfg := gossiping(t, "alice", ids)
 		cfg.AllowLoopback, cfg.Reachability = false, ReachPublic
 		cfg.Announce = []string{lan.String(), "/ip4/51.15.1.2/tcp/9470"}
 		alice := start(t, cfg)
@@ -189,21 +190,21 @@ func TestPrivateAddressesAreForMembers(t *testing.T) {
 			return ma.Contains(eve.Peerstore().Addrs(alice.self), ma.StringCast("/ip4/51.15.1.2/tcp/9470"))
 		})
 		if ma.Contains(eve.Peerstore().Addrs(alice.self), lan) {
-			t.Error("a non-member is told the private address")
+			t.Error("a non-member has learnt the private address")
 		}
 		var addrs []string
-		eventually(t, "she has a card", func() bool { _, addrs = alice.cardOf(alice.self); return len(addrs) > 0 })
+		eventually(t, "she has a record", func() bool { _, addrs = alice.recordOf(alice.self); return len(addrs) > 0 })
 		if slices.Contains(addrs, lan.String()) {
-			t.Error("the card names the private address")
+			t.Error("the address record names the private address")
 		}
-		bobConfig := carded(t, "bob", ids)
+		bobConfig := gossiping(t, "bob", ids)
 		bobConfig.AllowLoopback, bobConfig.Reachability = false, ReachPublic
 		bobConfig.MemberAddrs = map[peer.ID][]string{alice.self: {at.Addrs[0].String()}}
 		bob := start(t, bobConfig)
 		bob.awaitUp(ids...)
-		eventually(t, "bob is told", func() bool { return ma.Contains(bob.find.Addrs(alice.self), lan) })
+		eventually(t, "bob learns it", func() bool { return ma.Contains(bob.find.Addrs(alice.self), lan) })
 		if !bob.find.IsTrustedAddr(alice.self, lan) || bob.find.IsTrustedAddr(eve.ID(), lan) {
-			t.Error("who may name a private address")
+			t.Error("want the private address trusted for alice, and not for eve")
 		}
 	})
 }
@@ -220,10 +221,10 @@ func TestPrivateAddressesAreNotDialed(t *testing.T) {
 		}
 		err := alice.paths.Dial(deadline(t), peer.AddrInfo{ID: bait.ID(), Addrs: bait.Addrs()})
 		if err == nil || alice.paths.Connected(bait.ID()) {
-			t.Fatal("dialed")
+			t.Fatal("alice dialed a private address from a non-member")
 		}
 		if got := counter(t, alice.metrics.limited.WithLabelValues("private_address")); got == 0 {
-			t.Error("not counted")
+			t.Error("the refused dial is not counted")
 		}
 	})
 }

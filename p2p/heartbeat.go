@@ -75,7 +75,7 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 			}
 			// A peer can stop serving this node and keep the connection. Either it has removed this node from its
 			// members, or it ran on the host of an application that is still running.
-			if failures > 0 && isUnwelcome(err) {
+			if failures > 0 && isRejection(err) {
 				l.setDown()
 			}
 			// Usually the stream was lost because a better connection replaced its connection. Retry soon, because the
@@ -124,7 +124,7 @@ func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64, tim
 	l.cloned = status == statusCloned
 	l.mu.Unlock()
 	if news {
-		h.log.Warn("our identity is in use by another process", "witness", l.id)
+		h.log.Warn("this member's identity is in use by another process", "witness", l.id)
 		h.post(ctx, l, IdentityInUse{Witness: l.node})
 	}
 	h.publish(ctx, l)
@@ -181,7 +181,7 @@ func (h *Host) answerHeartbeat(ctx context.Context, l *link, s network.Stream) {
 		status, news := l.observe(instance)
 		if news {
 			h.log.Warn("two processes use the identity of a member", "member", l.id)
-			h.fault(ctx, l, FaultCloned, "two instances take turns")
+			h.fault(ctx, l, FaultCloned, "two processes send heartbeats alternately")
 		}
 		if _, err := s.Write(encodePong(ping, status)); err != nil {
 			return
@@ -227,14 +227,14 @@ type instances struct {
 
 const (
 	cloneReturns = 2  // a single reappearance may be a delayed packet
-	calmRun      = 12 // after this many heartbeats (one to three minutes), the other process counts as stopped
+	stableRun    = 12 // after this many heartbeats (one to three minutes), the other process counts as stopped
 )
 
 func (in *instances) cloned() bool { return in.returns >= cloneReturns }
 
 func (in *instances) observe(instance [instanceSize]byte) {
 	if instance == in.current {
-		if in.run++; in.run >= calmRun {
+		if in.run++; in.run >= stableRun {
 			in.returns = 0
 		}
 		return

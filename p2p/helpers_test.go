@@ -230,7 +230,7 @@ func within(tb testing.TB, d time.Duration, what string, ok func() bool) {
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
-			tb.Fatalf("never: %s", what)
+			tb.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }

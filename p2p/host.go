@@ -18,7 +18,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
-	"golang.org/x/sync/singleflight"
 
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/p2p/reach"
@@ -39,8 +38,7 @@ type Host struct {
 	gate       gater
 	lobby      *lobby // nil without Config.Lobby
 
-	probeConfig Config             // configures the probers that LocateAt creates
-	probes      singleflight.Group // merges concurrent calls of Probe, by member
+	probeConfig Config // configures the probers that LocateAt creates
 
 	self      peer.ID
 	mode      Reachability
@@ -57,8 +55,7 @@ type Host struct {
 	wake   chan struct{} // an inbox is no longer empty
 
 	timing  timing
-	clock   func() time.Time // the wall clock, for the clock protocol
-	closing atomic.Bool      // set by Close; Send then drops all frames
+	closing atomic.Bool // set by Close; Send then drops all frames
 	cancel  context.CancelFunc
 
 	closeOnce sync.Once
@@ -94,11 +91,10 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 		log:        cfg.Logger,
 		self:       self,
 		findable:   cfg.Findable,
-		protocols:  cfg.Protocols,
+		protocols:  Channels(),
 		events:     make(chan Event),
 		wake:       make(chan struct{}, 1),
 		timing:     cfg.timing,
-		clock:      cfg.clock,
 		nonMembers: newNonMembers(),
 	}
 	h.probeConfig = Config{Agent: cfg.Agent, Proxy: cfg.Proxy, roots: cfg.roots, transport: cfg.transport}
@@ -118,14 +114,8 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 	if cfg.PublicNetwork {
 		h.timing.find.Lookup *= publicLookups
 	}
-	if h.clock == nil {
-		h.clock = time.Now
-	}
 	if h.log == nil {
 		h.log = slog.New(slog.DiscardHandler)
-	}
-	if h.protocols == nil {
-		h.protocols = Channels()
 	}
 	rand.Read(h.instance[:])
 	h.capacity = max(cfg.Capacity, len(cfg.Members))
@@ -162,7 +152,7 @@ func (h *Host) newFinder(cfg Config, addrs addresses) (*find.Finder, error) {
 		Federation: cfg.Federation, Server: h.mode == ReachPublic, Local: cfg.AllowLoopback || cfg.AllowPrivate,
 		Public:   cfg.PublicNetwork,
 		CanDial:  func(a ma.Multiaddr) bool { return canDial(cmp.Or(cfg.Host, h.host).Network(), a) },
-		Findable: cfg.Findable, Client: cfg.Lobby, Cards: cfg.Cards, SendItems: h.sendGossip,
+		Findable: cfg.Findable, Client: cfg.Lobby, AddrRecords: cfg.AddrRecords, SendItems: h.sendGossip,
 		Found: func(id peer.ID) {
 			if l := h.link(id); l != nil {
 				l.moved.Store(true)
@@ -171,8 +161,8 @@ func (h *Host) newFinder(cfg Config, addrs addresses) (*find.Finder, error) {
 		},
 		Metrics: find.Metrics{
 			Limited: h.metrics.limited.WithLabelValues("dht"), BadAnswers: h.metrics.badAnswers,
-			Reentries: h.metrics.refills,
-			Lookups:   h.metrics.lookups, Adverts: h.metrics.adverts, Cards: h.metrics.cards,
+			Reentries: h.metrics.reentries,
+			Lookups:   h.metrics.lookups, Adverts: h.metrics.adverts, AddrRecords: h.metrics.addrRecords,
 		},
 	})
 }
@@ -222,7 +212,7 @@ func (h *Host) start(ctx context.Context, cfg Config, addrs addresses) error {
 	for _, p := range h.protocols {
 		h.handle(wireID(p), func(l *link, s network.Stream) { h.read(ctx, p, l, s) })
 	}
-	if cfg.Cards != nil {
+	if cfg.AddrRecords != nil {
 		h.handle(gossipID, func(l *link, s network.Stream) { h.readGossip(ctx, l, s) })
 	}
 	h.handle(heartbeatID, func(l *link, s network.Stream) { h.answerHeartbeat(ctx, l, s) })

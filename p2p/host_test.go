@@ -56,7 +56,7 @@ func TestSeedNeedNotBeMember(t *testing.T) {
 		alice.awaitUp(ids...)
 		bob.awaitUp(ids...)
 		if s := alice.Seeds(); len(s) != 1 || !s[0].Connected || s[0].LastError != "" {
-			t.Errorf("seeds: %+v", s)
+			t.Errorf("unexpected state of the seed nodes: %+v", s)
 		}
 	})
 }
@@ -133,10 +133,10 @@ func TestNewRefuses(t *testing.T) {
 			h, err := New(t.Context(), cfg)
 			if err == nil {
 				h.Close()
-				t.Fatal("started")
+				t.Fatal("New succeeded, want an error")
 			}
 			if test.want != nil && !errors.Is(err, test.want) || !strings.Contains(err.Error(), test.text) {
-				t.Fatalf("error: %v", err)
+				t.Fatalf("unexpected result: error %v", err)
 			}
 		})
 	}

@@ -96,7 +96,7 @@ func TestNonMemberIsRefusedAndCounted(t *testing.T) {
 			t.Error("a non-member's frame came through")
 		}
 		if alice.Send(protocols.NodeID(mallory.ID()), protocols.Echo, []byte("x")) {
-			t.Error("sends to non-members")
+			t.Error("Send accepted a frame for a non-member")
 		}
 	})
 }
@@ -117,7 +117,7 @@ func TestNotListedByPeer(t *testing.T) {
 			}
 		}
 		if bob.Send(alice.ID(), protocols.Echo, []byte("x")) {
-			t.Error("sends to a peer that refuses us")
+			t.Error("Send accepted a frame for a peer that does not list this node")
 		}
 	})
 }
@@ -131,7 +131,7 @@ func TestBadFrameSizeIsAFault(t *testing.T) {
 				bob := nonMember(t, "bob") // has a member's identity, but violates the protocol
 				s := open(t, bob, alice, wireID(protocols.Sign), binary.BigEndian.AppendUint32(nil, header))
 				if code := resetCode(t, s); code != network.StreamProtocolViolation {
-					t.Errorf("reset with %#x", code)
+					t.Errorf("the stream was reset with the unexpected code %#x", code)
 				}
 				alice.awaitEvent(PeerFault{protocols.Fault{
 					Culprit: protocols.NodeID(bob.ID()), Kind: FaultFrameSize, Detail: string(protocols.Sign),
@@ -285,7 +285,7 @@ func TestRSAPeerIsRefused(t *testing.T) {
 			t.Error("connected to an RSA identity")
 		}
 		if counter(t, alice.metrics.limited.WithLabelValues("identity")) == 0 {
-			t.Error("nobody is told")
+			t.Error("the refused identity is not counted")
 		}
 	})
 }
@@ -348,7 +348,7 @@ func TestSilentMemberIsDisconnected(t *testing.T) {
 		alice.mu.Lock()
 		defer alice.mu.Unlock()
 		for _, e := range alice.seen {
-			t.Errorf("event %#v of a member that never spoke", e)
+			t.Errorf("event %#v of a member that never answered", e)
 		}
 	})
 }
@@ -458,7 +458,7 @@ func TestFloodHoldsBackOnlyTheFlooder(t *testing.T) {
 		}
 		for sent := 0; bob.Send(alice.ID(), protocols.Echo, make([]byte, MaxFrame)); sent += MaxFrame {
 			if sent > 256<<20 {
-				t.Fatal("256 MiB sent to a daemon that takes nothing")
+				t.Fatal("256 MiB were sent to a host that reads no events")
 			}
 		}
 		link := alice.link(bob.self)

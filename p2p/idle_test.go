@@ -41,7 +41,7 @@ func newWideArea(t *testing.T, n int) *wideArea {
 	for i, id := range w.ids {
 		cfg := config(t, fmt.Sprint("member", i), w.ids)
 		cfg.timing, cfg.AllowLoopback = defaultTiming, false
-		cfg.Listen, cfg.MemberAddrs, cfg.Cards, cfg.Federation = addrs[id], addrs, testCards{id}, [32]byte{1}
+		cfg.Listen, cfg.MemberAddrs, cfg.AddrRecords, cfg.Federation = addrs[id], addrs, testRecords{id}, [32]byte{1}
 		w.configs = append(w.configs, cfg)
 		w.switchOn(i)
 	}

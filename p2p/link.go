@@ -29,7 +29,7 @@ type link struct {
 	inbound *rate.Limiter
 
 	busy  atomic.Bool // set by the writers after each write, and cleared by the supervisor at each heartbeat
-	moved atomic.Bool // set when the member has a new card, and cleared by the supervisor before it dials
+	moved atomic.Bool // set when the member has a new address record, and cleared by the supervisor before it dials
 
 	mu            sync.Mutex
 	up            bool   // connected, and the peer has shown that it accepts us

@@ -23,7 +23,7 @@ import (
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/p2p/reach"
 	"github.com/frostfed/frostfed/protocols"
-	wild "github.com/frostfed/frostfed/test/stranger"
+	"github.com/frostfed/frostfed/test/rawpeer"
 )
 
 const password = "the code"
@@ -107,9 +107,9 @@ func (c *crowd) halfOpen(to peer.AddrInfo) func(virtualDialer) {
 }
 
 // connected completes the handshake with a new identity, calls act, and stays for as long as it may.
-func (c *crowd) connected(to peer.AddrInfo, act func(*wild.Conn)) func(virtualDialer) {
+func (c *crowd) connected(to peer.AddrInfo, act func(*rawpeer.Conn)) func(virtualDialer) {
 	return func(d virtualDialer) {
-		conn, err := wild.Dial(c.ctx, to, wild.Options{Dialer: d})
+		conn, err := rawpeer.Dial(c.ctx, to, rawpeer.Options{Dialer: d})
 		if err != nil {
 			return
 		}
@@ -123,7 +123,7 @@ func (c *crowd) connected(to peer.AddrInfo, act func(*wild.Conn)) func(virtualDi
 }
 
 // askWrongly asks questions without the password, four a second.
-func (c *crowd) askWrongly(conn *wild.Conn) {
+func (c *crowd) askWrongly(conn *rawpeer.Conn) {
 	for {
 		s, err := conn.Open(c.ctx, wireID(FoundProtocol))
 		if err != nil || writeBody(s, []byte("a guess")) != nil || !repeat.Pause(c.ctx, 250*time.Millisecond) {
@@ -134,7 +134,7 @@ func (c *crowd) askWrongly(conn *wild.Conn) {
 }
 
 // holdStreams opens streams for questions and asks nothing.
-func (c *crowd) holdStreams(conn *wild.Conn) {
+func (c *crowd) holdStreams(conn *rawpeer.Conn) {
 	for range lobbyStreams {
 		_, _ = conn.Open(c.ctx, wireID(FoundProtocol))
 	}
@@ -238,7 +238,7 @@ func TestLobbyClosesAConnectionThatSendsTooMuch(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		meeting := hostMeeting(t, founderConfig(t, 0))
 		dialer := from(t, netip.AddrFrom4([4]byte{127, 9, 0, 1}))
-		conn, err := wild.Dial(t.Context(), info(t, meeting), wild.Options{Dialer: dialer})
+		conn, err := rawpeer.Dial(t.Context(), info(t, meeting), rawpeer.Options{Dialer: dialer})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -290,7 +290,7 @@ func TestNonMembersCannotHideTheMeetingInTheDHT(t *testing.T) {
 		for i := range 260 {
 			identity, id := key(t, fmt.Sprint("squatter-", i))
 			dialer := from(t, netip.AddrFrom4([4]byte{127, byte(10 + i>>8), byte(i), 1}))
-			conn, err := wild.Dial(t.Context(), info(t, seed), wild.Options{Identity: identity, Dialer: dialer})
+			conn, err := rawpeer.Dial(t.Context(), info(t, seed), rawpeer.Options{Identity: identity, Dialer: dialer})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -309,7 +309,7 @@ func TestNonMembersCannotHideTheMeetingInTheDHT(t *testing.T) {
 
 		founder := start(t, founderConfig(t, 1, seed.Addrs()[0]))
 		for i := range 8 {
-			attacker := nonMember(t, fmt.Sprint("liar-", i))
+			attacker := nonMember(t, fmt.Sprint("attacker-", i))
 			attacker.SetStreamHandler(find.Protocol, func(s network.Stream) {
 				var m kadpb.Message
 				if pbio.NewDelimitedReader(s, 1<<16).ReadMsg(&m) == nil {

@@ -16,7 +16,7 @@ import (
 )
 
 // ErrCapacity means that SetMembers was given more members than Config.Capacity allows.
-var ErrCapacity = errors.New("more members than this node has room for")
+var ErrCapacity = errors.New("too many members")
 
 // memberTag marks members in the connection manager. Connections of tagged peers are never trimmed, and count against
 // the quota of members.
@@ -95,7 +95,7 @@ func (h *Host) SetMembers(members []Member) error {
 		ids = append(ids, id)
 	}
 	if len(ids) > h.capacity {
-		return fmt.Errorf("%w: %d, and room for %d", ErrCapacity, len(ids), h.capacity)
+		return fmt.Errorf("%w: %d, and the limit is %d", ErrCapacity, len(ids), h.capacity)
 	}
 
 	h.mu.Lock()

@@ -70,7 +70,7 @@ func TestMembersComeAndGo(t *testing.T) {
 			}
 			n.awaitEvent(Frame{From: carol.ID(), Protocol: protocols.Echo, Body: []byte("hello")})
 			if n.downs(n) > 0 || alice.downs(bob) > 0 || bob.downs(alice) > 0 {
-				t.Error("who stays was lost for a moment")
+				t.Error("a remaining member was reported down")
 			}
 		}
 
@@ -80,17 +80,17 @@ func TestMembersComeAndGo(t *testing.T) {
 		bob.awaitEvent(PeerDown{ID: alice.ID()})
 		bob.awaitEvent(PeerDown{ID: carol.ID()})
 		if alice.Send(bob.ID(), protocols.Echo, []byte("x")) || len(alice.Peers()) != 1 {
-			t.Error("alice still speaks with bob")
+			t.Error("alice still sends to the removed member, or lists him")
 		}
 		eventually(t, "bob is refused", func() bool {
 			return bob.Peers()[0].LastError == errRefused.Error() || bob.Peers()[1].LastError == errRefused.Error()
 		})
 		s := open(t, bob.host, alice, wireID(protocols.Echo), appendFrame(nil, []byte("let me in")))
 		if code := resetCode(t, s); code != network.StreamGated {
-			t.Errorf("reset with %#x", code)
+			t.Errorf("the stream was reset with the unexpected code %#x", code)
 		}
 		if alice.downs(bob)+carol.downs(bob) > 0 {
-			t.Error("PeerDown of one who is no member")
+			t.Error("PeerDown was reported for a removed member")
 		}
 
 		// Bob is added again.
@@ -114,10 +114,10 @@ func TestSetMembersRefuses(t *testing.T) {
 			many = append(many, Member{ID: protocols.NodeID(id)})
 		}
 		if err := alice.SetMembers(many); !errors.Is(err, ErrCapacity) {
-			t.Errorf("more than the limits are made for: %v", err)
+			t.Errorf("SetMembers beyond the capacity: %v, want ErrCapacity", err)
 		}
 		if err := alice.SetMembers([]Member{{ID: "nobody"}}); !errors.Is(err, ErrIdentity) {
-			t.Errorf("no peer ID: %v", err)
+			t.Errorf("SetMembers with a malformed peer ID: %v, want ErrIdentity", err)
 		}
 		if len(alice.Peers()) != 2 {
 			t.Error("a refused roster took effect")
@@ -177,7 +177,7 @@ func TestMembersChangeUnderLoad(t *testing.T) {
 		}
 		for i, n := range nodes {
 			to := nodes[(i+1)%3]
-			eventually(t, "they speak again", func() bool { return n.Send(to.ID(), protocols.Sign, []byte("done")) })
+			eventually(t, "sending works again", func() bool { return n.Send(to.ID(), protocols.Sign, []byte("done")) })
 		}
 	})
 }

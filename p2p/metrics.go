@@ -21,21 +21,21 @@ const (
 // metrics holds the Prometheus collectors of a host. Every label has a fixed set of values, except that the label
 // member has one value per member.
 type metrics struct {
-	reg        prometheus.Registerer
-	all        []prometheus.Collector
-	frames     *prometheus.CounterVec
-	bytes      *prometheus.CounterVec
-	drops      *prometheus.CounterVec
-	faults     *prometheus.CounterVec
-	refused    prometheus.Counter
-	punches    *prometheus.CounterVec
-	limited    *prometheus.CounterVec
-	badAnswers prometheus.Counter
-	refills    prometheus.Counter
-	lookups    *prometheus.HistogramVec
-	adverts    *prometheus.CounterVec
-	cards      *prometheus.CounterVec
-	relays     *prometheus.CounterVec
+	reg         prometheus.Registerer
+	all         []prometheus.Collector
+	frames      *prometheus.CounterVec
+	bytes       *prometheus.CounterVec
+	drops       *prometheus.CounterVec
+	faults      *prometheus.CounterVec
+	refused     prometheus.Counter
+	punches     *prometheus.CounterVec
+	limited     *prometheus.CounterVec
+	badAnswers  prometheus.Counter
+	reentries   prometheus.Counter
+	lookups     *prometheus.HistogramVec
+	adverts     *prometheus.CounterVec
+	addrRecords *prometheus.CounterVec
+	relays      *prometheus.CounterVec
 }
 
 func newMetrics(h *Host) *metrics {
@@ -66,12 +66,12 @@ func newMetrics(h *Host) *metrics {
 			"service"),
 		badAnswers: prometheus.NewCounter(opts("dht_bad_answers_total",
 			"DHT answers that exceeded a limit. The server is malicious or runs other software.")),
-		refills: prometheus.NewCounter(opts("dht_reentries_total",
+		reentries: prometheus.NewCounter(opts("dht_reentries_total",
 			"Attempts to join the DHT with an empty routing table. It grows while all seed nodes are down.")),
 		adverts: counters("dht_adverts_total",
 			"Rounds of advertising this member in the DHT, by outcome: ok or failed.", "outcome"),
-		cards: counters("cards_total",
-			"Cards received from members: new, known, bad or limited.", "outcome"),
+		addrRecords: counters("address_records_total",
+			"Address records received from members: new, known, bad or limited.", "outcome"),
 		relays: counters("bad_relays_total",
 			"Relays that failed: silent, slow (a round trip above 1 s while there was another relay), garbled, or "+
 				"broken (a circuit ended, also when a member restarts).", "reason"),
@@ -82,8 +82,8 @@ func newMetrics(h *Host) *metrics {
 		}, []string{"outcome"}),
 	}
 	m.all = []prometheus.Collector{
-		m.frames, m.bytes, m.drops, m.faults, m.refused, m.punches, m.limited, m.badAnswers, m.refills, m.lookups,
-		m.adverts, m.cards, m.relays, links{h},
+		m.frames, m.bytes, m.drops, m.faults, m.refused, m.punches, m.limited, m.badAnswers, m.reentries, m.lookups,
+		m.adverts, m.addrRecords, m.relays, links{h},
 	}
 	return m
 }
@@ -129,7 +129,7 @@ type links struct{ h *Host }
 
 var (
 	upDesc = prometheus.NewDesc("frostfed_p2p_member_up",
-		"1 if that member is connected and accepts this one.", []string{"member"}, nil)
+		"1 if that member is connected and accepts this member.", []string{"member"}, nil)
 	rttDesc = prometheus.NewDesc("frostfed_p2p_member_rtt_seconds",
 		"Round trip of the last heartbeat.", []string{"member"}, nil)
 	relayedDesc = prometheus.NewDesc("frostfed_p2p_member_relayed",
@@ -137,9 +137,9 @@ var (
 	slotsDesc = prometheus.NewDesc("frostfed_p2p_relay_slots",
 		"Relay reservations of this member. A private member cannot be dialed while this is 0.", nil, nil)
 	publicDesc = prometheus.NewDesc("frostfed_p2p_public",
-		"1 if others can dial this member.", nil, nil)
+		"1 if other nodes can dial this member.", nil, nil)
 	membersDesc = prometheus.NewDesc("frostfed_p2p_members_up",
-		"Other members that are connected and accept this one.", nil, nil)
+		"Other members that are connected and accept this member.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.

@@ -27,7 +27,7 @@ func TestNeighbours(t *testing.T) {
 			n  *node
 			to peer.ID
 		}{{alice, ids[2]}, {carol, ids[0]}, {carol, ids[1]}} {
-			eventually(t, "says why not", func() bool {
+			eventually(t, "the node reports that the member is no neighbour", func() bool {
 				for _, p := range pair.n.Peers() {
 					if peer.ID(p.ID) == pair.to {
 						return strings.Contains(p.LastError, "neighbours") && !p.Connected
@@ -43,7 +43,7 @@ func TestNeighbours(t *testing.T) {
 			eventually(t, "alice drops dave", func() bool { return !dave.paths.Connected(peer.ID(alice.ID())) })
 		}
 		if alice.paths.Connected(peer.ID(dave.ID())) {
-			t.Error("a non-member to the list is connected")
+			t.Error("alice is connected to a node that is not on her list of neighbours")
 		}
 		eventually(t, "dave reaches bob", func() bool { return bob.paths.Connected(peer.ID(dave.ID())) })
 	})

@@ -7,7 +7,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/frostfed/frostfed/p2p/find"
@@ -111,13 +110,10 @@ func (h *Host) FindFederation(ctx context.Context, id [32]byte) []find.Hint {
 	return h.find.Federation(ctx, id)
 }
 
-// ReachInfo describes whether peers can dial this node, and the evidence for that.
+// ReachInfo describes how peers can reach this node.
 type ReachInfo struct {
-	Mode        Reachability // as configured
-	Public      bool
-	Reachable   []string           // multiaddrs at which an AutoNAT dial-back succeeded
-	Unreachable []string           // multiaddrs at which an AutoNAT dial-back failed
-	Relays      []protocols.NodeID // relays on which this node has a reservation
+	Public bool
+	Relays []protocols.NodeID // relays on which this node has a reservation
 
 	PublicNetwork bool // as configured
 	DHTServers    int  // in the routing table
@@ -125,10 +121,7 @@ type ReachInfo struct {
 
 // Reach returns the state of this node's reachability.
 func (h *Host) Reach() ReachInfo {
-	reachable, unreachable := h.paths.Proven()
-	return ReachInfo{Mode: h.mode, Public: h.paths.Public(),
+	return ReachInfo{Public: h.paths.Public(),
 		PublicNetwork: h.find.IsPublic(), DHTServers: h.find.Servers(),
-		Reachable:   protocols.Map(reachable, ma.Multiaddr.String),
-		Unreachable: protocols.Map(unreachable, ma.Multiaddr.String),
-		Relays:      protocols.Map(h.paths.Slots(), func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) })}
+		Relays: protocols.Map(h.paths.Slots(), func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) })}
 }

@@ -5,8 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -69,10 +67,9 @@ func ResolveSeed(ctx context.Context, text string) ([]peer.AddrInfo, error) {
 
 // Reached describes a peer that a Prober has connected to.
 type Reached struct {
-	Addr      string               // the remote multiaddr of the connection
-	Took      time.Duration        // the time to connect and to complete identify
-	Agent     string               // software name and version, as the peer reports them
-	Protocols []protocols.Protocol // the frostfed channels that it supports, sorted
+	Addr  string        // the remote multiaddr of the connection
+	Took  time.Duration // the time to connect and to complete identify
+	Agent string        // software name and version, as the peer reports them
 
 	supported []protocol.ID // all libp2p protocols that it supports
 }
@@ -107,7 +104,7 @@ func (p *Prober) Dial(ctx context.Context, id protocols.NodeID, addrs []string) 
 		}
 	}
 	if len(to.Addrs) == 0 {
-		return Reached{}, fmt.Errorf("%w: none is known", ErrAddress)
+		return Reached{}, fmt.Errorf("%w: no address of the peer is known", ErrAddress)
 	}
 	p.host.Peerstore().ClearAddrs(to.ID) // forget the addresses of an earlier Dial
 	begin := time.Now()
@@ -127,12 +124,6 @@ func (p *Prober) Dial(ctx context.Context, id protocols.NodeID, addrs []string) 
 		return out, fmt.Errorf("read protocols: %w", err)
 	}
 	out.supported = supported
-	for _, s := range supported {
-		if name, ok := strings.CutPrefix(string(s), Prefix); ok {
-			out.Protocols = append(out.Protocols, protocols.Protocol(name))
-		}
-	}
-	slices.Sort(out.Protocols)
 	return out, nil
 }
 

@@ -3,7 +3,6 @@ package p2p
 import (
 	"errors"
 	"net/netip"
-	"slices"
 	"strings"
 	"testing"
 
@@ -37,10 +36,8 @@ func TestProbe(t *testing.T) {
 		if got.Agent != "frostfed-test/alice" || got.Took <= 0 || !strings.HasPrefix(alice.Addrs()[0], got.Addr) {
 			t.Errorf("got %+v", got)
 		}
-		for _, want := range alice.protocols {
-			if !slices.Contains(got.Protocols, want) {
-				t.Errorf("%s is missing in %v", want, got.Protocols)
-			}
+		if err := got.CheckDHT(false); err != nil {
+			t.Errorf("CheckDHT of a public member: %v, want no error", err)
 		}
 	})
 }

@@ -61,7 +61,7 @@ func (p Proxy) dialer() (proxy.ContextDialer, error) {
 			"write 127.0.0.1:9050, without socks5://; a login belongs in the proxy's user and password file")
 	}
 	if (p.User == "") != (p.PasswordFile == "") {
-		return nil, hint.Add(fmt.Errorf("%w: its user and its password file belong together", ErrProxy),
+		return nil, hint.Add(fmt.Errorf("%w: only one of its user and its password file is set", ErrProxy),
 			"give both or neither")
 	}
 	var login *proxy.Auth
@@ -69,7 +69,7 @@ func (p Proxy) dialer() (proxy.ContextDialer, error) {
 		text, err := textfile.Read(p.PasswordFile, maxPasswordFile)
 		if err != nil {
 			return nil, hint.Add(fmt.Errorf("%w: read its password: %w", ErrProxy, err),
-				"give the whole path of a file whose first line is the password")
+				"give the full path of a file whose first line is the password")
 		}
 		line, _, _ := strings.Cut(string(text), "\n")
 		login = &proxy.Auth{User: p.User, Password: strings.TrimSuffix(line, "\r")}
@@ -98,7 +98,7 @@ func checkProxy(cfg Config) error {
 	case cfg.Reachability == ReachPublic:
 		conflict = "public reachability"
 	case slices.ContainsFunc(cfg.Seeds, NeedsDNS):
-		conflict = "a /dnsaddr seed, which needs a DNS look-up"
+		conflict = "a /dnsaddr seed node, which needs a DNS look-up"
 	default:
 		return nil
 	}

@@ -140,7 +140,7 @@ func TestMembersWithProxiesMeetThroughARelay(t *testing.T) {
 	}
 }
 
-func TestSeedThatOnlyTheProxyCanResolveLeadsIntoTheDHT(t *testing.T) {
+func TestSeedNodeThatOnlyTheProxyCanResolveServesTheDHT(t *testing.T) {
 	seed := start(t, config(t, "seed", nil))
 	cfg := proxied(t, startProxy(t).Proxy, "alice", nil, byHiddenName(seed))
 	cfg.AllowLoopback = false // as on the internet, where the routing table limits the servers of one network

@@ -25,7 +25,7 @@ const NoDefaultSeeds = "FROSTFED_NO_DEFAULT_SEEDS"
 
 // Errors of Host.AwaitDHT.
 var (
-	ErrNoDHT   = errors.New("no seed leads into the DHT")
+	ErrNoDHT   = errors.New("no seed node gives access to the DHT")
 	ErrNoRelay = errors.New("this node cannot be dialed, and no relay has given it a reservation")
 )
 
@@ -40,7 +40,7 @@ func SeedsOf(configured []string, publicNetwork bool) ([]string, error) {
 		return configured, nil
 	}
 	if testing.Testing() || os.Getenv(NoDefaultSeeds) != "" {
-		return nil, fmt.Errorf("%w: the public network needs seeds in a test, or if %s is set",
+		return nil, fmt.Errorf("%w: the public network needs configured seed nodes in a test, or if %s is set",
 			ErrAddress, NoDefaultSeeds)
 	}
 	return protocols.Map(dht.DefaultBootstrapPeers, ma.Multiaddr.String), nil

@@ -56,7 +56,7 @@ var (
 var ErrAnswer = errors.New("malformed answer")
 
 // ErrBusy means that the node refused the question because of a rate or resource limit. The caller may try again later.
-var ErrBusy = errors.New("the node answers no more questions for the moment")
+var ErrBusy = errors.New("the node is too busy to answer")
 
 // ErrNoAnswer means that the node has no answer to the question.
 var ErrNoAnswer = errors.New("the node has no answer")

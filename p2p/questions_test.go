@@ -14,7 +14,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/frostfed/frostfed/protocols"
-	wild "github.com/frostfed/frostfed/test/stranger"
+	"github.com/frostfed/frostfed/test/rawpeer"
 )
 
 // where returns the address of a node, without its ID.
@@ -39,7 +39,7 @@ func TestNonMembersAsk(t *testing.T) {
 		alice := start(t, config(t, "alice", ids))
 		frank := outsider(t, "frank")
 		if _, err := frank.Ask(t.Context(), alice.ID(), where(t, alice), HistoryProtocol, []byte("?")); err == nil {
-			t.Error("answered before anybody can answer")
+			t.Error("the question was answered before a handler was set")
 		}
 		alice.HandleQuestions(HistoryProtocol, func(_ context.Context, from protocols.NodeID, question []byte) []byte {
 			switch {
@@ -124,10 +124,10 @@ func TestQuietNonMembers(t *testing.T) {
 		if _, err := frank.Ask(t.Context(), alice.ID(), where(t, alice), HistoryProtocol, []byte("?")); err != nil {
 			t.Fatal(err)
 		}
-		var conns []*wild.Conn
+		var conns []*rawpeer.Conn
 		for range 10 {
-			c, err := wild.Dial(deadline(t), info(t, alice),
-				wild.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 0, 1}))})
+			c, err := rawpeer.Dial(deadline(t), info(t, alice),
+				rawpeer.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 0, 1}))})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -188,7 +188,7 @@ func TestNonMembersAnswerBadly(t *testing.T) {
 }
 
 // A node that stops does not wait for an answer that never comes.
-func TestAskerGivesUp(t *testing.T) {
+func TestAskEndsWithItsContext(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		mallory := nonMember(t, "mallory")
 		frank := outsider(t, "frank")
@@ -207,7 +207,7 @@ func TestAskerGivesUp(t *testing.T) {
 			t.Errorf("answer after giving up = %q, want an error", got)
 		}
 		if took := time.Since(begin); took >= frank.timing.body {
-			t.Errorf("it gave up after %v", took)
+			t.Errorf("Ask returned after %v, want it to end with its context", took)
 		}
 	})
 }

@@ -13,7 +13,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/frostfed/frostfed/protocols"
-	wild "github.com/frostfed/frostfed/test/stranger"
+	"github.com/frostfed/frostfed/test/rawpeer"
 )
 
 // The largest federation gets the connections and streams that it needs, however many resources non-members hold.
@@ -126,7 +126,7 @@ func TestNonMembersHaveARate(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Done()
-		if err := c.SetPeer("stranger"); err != nil {
+		if err := c.SetPeer("non-member"); err != nil {
 			t.Fatal(err)
 		}
 		streams := 0
@@ -168,7 +168,7 @@ func TestStreamsWithoutEnd(t *testing.T) {
 		alice := start(t, config(t, "alice", ids))
 		for _, name := range []string{"mallory", "bob"} {
 			identity, _ := key(t, name)
-			c, err := wild.Dial(deadline(t), info(t, alice), wild.Options{
+			c, err := rawpeer.Dial(deadline(t), info(t, alice), rawpeer.Options{
 				Identity: identity, Dialer: from(t, netip.AddrFrom4([4]byte{127, 0, 0, 9})),
 			})
 			if err != nil {
@@ -239,7 +239,7 @@ func flood(t *testing.T, n *node, at netip.Addr) <-chan struct{} {
 		again := time.NewTicker(2 * time.Second)
 		defer again.Stop()
 		for round := 1; ; round++ {
-			if c, err := wild.Dial(t.Context(), target, wild.Options{Dialer: from(t, at)}); err == nil {
+			if c, err := rawpeer.Dial(t.Context(), target, rawpeer.Options{Dialer: from(t, at)}); err == nil {
 				for range 74 {
 					c.OpenSilent(t.Context()) // may be refused
 				}

@@ -77,7 +77,7 @@ func TestRestartReconnects(t *testing.T) {
 		again.awaitEvent(Frame{From: carol.ID(), Protocol: protocols.Sign, Body: []byte("welcome back")})
 		for _, p := range carol.Peers() {
 			if p.Cloned {
-				t.Error("a restart is taken for a clone")
+				t.Error("a restarted member is reported as cloned")
 			}
 		}
 	})
@@ -149,7 +149,7 @@ func TestOwnAddressAsSeed(t *testing.T) {
 		_, self := key(t, "alice")
 		alice := start(t, config(t, "alice", ids, deadAddr+"/p2p/"+self.String()))
 		if len(alice.Seeds()) != 0 {
-			t.Errorf("seeds: %+v", alice.Seeds())
+			t.Errorf("unexpected state of the seed nodes: %+v", alice.Seeds())
 		}
 	})
 }
@@ -178,7 +178,7 @@ func TestIdentityInUseTwice(t *testing.T) {
 		one.awaitUp(ids...)
 		two := start(t, config(t, "bob", ids, alice.Addrs()[0]))
 		alice.awaitEvent(PeerFault{
-			protocols.Fault{Culprit: one.ID(), Kind: FaultCloned, Detail: "two instances take turns"},
+			protocols.Fault{Culprit: one.ID(), Kind: FaultCloned, Detail: "two processes send heartbeats alternately"},
 		})
 		one.awaitEvent(IdentityInUse{Witness: alice.ID()})
 		two.awaitEvent(IdentityInUse{Witness: alice.ID()})

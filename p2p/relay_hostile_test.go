@@ -22,24 +22,24 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// manner is the behaviour of a hostileRelay.
-type manner int32
+// behaviour is the behaviour of a hostileRelay.
+type behaviour int32
 
 const (
-	carries manner = iota // relays correctly
-	ignores               // ignores requests for circuits, and drops the traffic of existing circuits
-	drops                 // accepts circuits, and drops all their traffic
-	delays                // delays all traffic by more than half a second in each direction
-	garbles               // changes bytes
-	babbles               // answers requests with garbage
+	carries behaviour = iota // relays correctly
+	ignores                  // ignores requests for circuits, and drops the traffic of existing circuits
+	drops                    // accepts circuits, and drops all their traffic
+	delays                   // delays all traffic by more than half a second in each direction
+	garbles                  // changes bytes
+	babbles                  // answers requests with garbage
 )
 
 // hostileRelay is a relay that grants reservations to every peer and can change its behaviour.
 type hostileRelay struct {
 	host.Host
-	addr   string
-	manner atomic.Int32
-	busy   sync.WaitGroup
+	addr      string
+	behaviour atomic.Int32
+	busy      sync.WaitGroup
 }
 
 func newHostileRelay(t *testing.T, i int) *hostileRelay {
@@ -77,7 +77,7 @@ func newHostileRelay(t *testing.T, i int) *hostileRelay {
 	return m
 }
 
-func (m *hostileRelay) is(x manner) bool { return manner(m.manner.Load()) == x }
+func (m *hostileRelay) is(x behaviour) bool { return behaviour(m.behaviour.Load()) == x }
 
 // connect opens the circuit that was requested on s, and treats it according to the relay's manner.
 func (m *hostileRelay) connect(s network.Stream, to peer.ID) {
@@ -152,8 +152,8 @@ func (m *hostileRelay) carry(to io.Writer, from io.Reader) {
 // faulty relay for a while.
 func TestBadRelayIsLeft(t *testing.T) {
 	for name, test := range map[string]struct {
-		manner manner
-		reason string
+		behaviour behaviour
+		reason    string
 	}{
 		"ignores": {ignores, "silent"},
 		"drops":   {drops, "silent"},
@@ -177,16 +177,16 @@ func TestBadRelayIsLeft(t *testing.T) {
 				within(t, time.Minute, "they meet", func() bool { return alice.Peers()[0].Up && bob.Peers()[0].Up })
 				alice.awaitPath(bob.self, PathRelayed, bad.ID())
 
-				bad.manner.Store(int32(test.manner))
+				bad.behaviour.Store(int32(test.behaviour))
 				blamed := func() bool {
-					if test.manner == babbles { // this relay misbehaves only on a new request
+					if test.behaviour == babbles { // this relay misbehaves only on a new request
 						alice.host.Network().ClosePeer(bob.self)
 					}
 					return counter(t, alice.metrics.relays.WithLabelValues(test.reason))+counter(t,
 						bob.metrics.relays.WithLabelValues(test.reason)) > 0
 				}
-				if test.manner != delays { // a slow relay is tolerated while no other relay exists
-					within(t, 2*time.Minute, "they say that the relay is "+test.reason, blamed)
+				if test.behaviour != delays { // a slow relay is tolerated while no other relay exists
+					within(t, 2*time.Minute, "a member reports the relay as "+test.reason, blamed)
 				}
 				begin := time.Now()
 				seed := start(t, seedConfig)
@@ -199,7 +199,7 @@ func TestBadRelayIsLeft(t *testing.T) {
 				})
 				t.Logf("they meet again %v after another relay came", time.Since(begin))
 				if !blamed() {
-					t.Errorf("nobody says that the relay is %s", test.reason)
+					t.Errorf("no member reported the relay as %s", test.reason)
 				}
 			})
 		})
@@ -207,7 +207,7 @@ func TestBadRelayIsLeft(t *testing.T) {
 }
 
 // Two private members have reservations on two relays that become faulty. They move to other relays.
-func TestSlotsOnBadRelaysAreGivenUp(t *testing.T) {
+func TestReservationsOnBadRelaysAreGivenUp(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		bad := []*hostileRelay{newHostileRelay(t, 1), newHostileRelay(t, 2)}
@@ -220,12 +220,12 @@ func TestSlotsOnBadRelaysAreGivenUp(t *testing.T) {
 			return start(t, cfg)
 		}
 		alice, bob := member("alice"), member("bob")
-		within(t, time.Minute, "they meet and have their slots", func() bool {
+		within(t, time.Minute, "they meet and have their reservations", func() bool {
 			return alice.Peers()[0].Up && bob.Peers()[0].Up && len(alice.paths.Slots()) == 2 &&
 				len(bob.paths.Slots()) == 2
 		})
 		for _, m := range bad {
-			m.manner.Store(int32(drops))
+			m.behaviour.Store(int32(drops))
 		}
 		start(t, seedConfig)
 		begin := time.Now()

@@ -210,7 +210,7 @@ func TestNoRelay(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := client.Reserve(deadline(t), mallory, info(t, alice)); err == nil {
-			t.Fatal("it relays")
+			t.Fatal("a host with NoRelay granted a reservation")
 		}
 	})
 }
@@ -242,7 +242,7 @@ func TestReachabilityFollowsProof(t *testing.T) {
 		cfg.AllowLoopback = false
 		alice := start(t, cfg)
 		if alice.paths.Public() {
-			t.Fatal("public without proof")
+			t.Fatal("the node is public before AutoNAT has confirmed an address")
 		}
 		prove, err := alice.host.EventBus().Emitter(new(event.EvtHostReachableAddrsChanged), eventbus.Stateful)
 		if err != nil {
@@ -263,7 +263,7 @@ func TestReachabilityFollowsProof(t *testing.T) {
 			return hop
 		}
 		if serves() {
-			t.Fatal("a node that is not known to be public serves")
+			t.Fatal("a private node serves the DHT and relays")
 		}
 		if err := prove.Emit(event.EvtHostReachableAddrsChanged{Unknown: []ma.Multiaddr{addr}}); err != nil {
 			t.Fatal(err)
@@ -283,7 +283,7 @@ func TestUnknownReachability(t *testing.T) {
 	cfg := config(t, "alice", nil)
 	cfg.Reachability = "maybe"
 	if _, err := New(context.Background(), cfg); !errors.Is(err, ErrReachability) {
-		t.Fatalf("error: %v", err)
+		t.Fatalf("unexpected result: error %v", err)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	ma "github.com/multiformats/go-multiaddr"
 
-	wild "github.com/frostfed/frostfed/test/stranger"
+	"github.com/frostfed/frostfed/test/rawpeer"
 )
 
 // If a peer disconnects before its connection is accepted, its resources are released, although libp2p drops such a
@@ -49,13 +49,13 @@ func TestClosedConnectionsReleaseTheirResources(t *testing.T) {
 			})
 			return n
 		}
-		c, err := wild.Dial(deadline(t), peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{l.Multiaddr()}},
-			wild.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 0, 1}))})
+		c, err := rawpeer.Dial(deadline(t), peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{l.Multiaddr()}},
+			rawpeer.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 0, 1}))})
 		if err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "it counts", func() bool { return inbound() == 1 })
+		eventually(t, "the connection is counted", func() bool { return inbound() == 1 })
 		c.Close()
-		eventually(t, "it counts no longer", func() bool { return inbound() == 0 })
+		eventually(t, "the connection is no longer counted", func() bool { return inbound() == 0 })
 	})
 }

@@ -276,7 +276,7 @@ func testLookup(t *testing.T, honest, hostile int, attacks []attack) {
 	t.Logf("five members up after %v", time.Since(begin))
 	for i := range 3 {
 		took, others := o.search(fmt.Sprint("eve", i), 210+i, ids)
-		t.Logf("found within %v, among %d false ones", took, others)
+		t.Logf("found within %v, among %d non-members", took, others)
 		if took > 3*time.Second {
 			t.Errorf("the federation is found only after %v", took)
 		}
@@ -293,7 +293,7 @@ func testLookup(t *testing.T, honest, hostile int, attacks []attack) {
 }
 
 // The members connect although every DHT server returns false addresses and the seed node is down. They use saved
-// addresses, the charter's cards, or the signed cards that one member gossips.
+// addresses, the charter's cards, or the address records that one member gossips.
 func TestRosterConnectsDespitePoisonedDHT(t *testing.T) { virtually(t, testPoisoned) }
 
 func testPoisoned(t *testing.T) {
@@ -301,7 +301,7 @@ func testPoisoned(t *testing.T) {
 	// These servers answer every request with dead addresses for the requested peer or for all members.
 	var attackers []string
 	for i := range 4 {
-		_, addr := attacker(t, fmt.Sprint("liar-", i), func(q *kadpb.Message) *kadpb.Message {
+		_, addr := attacker(t, fmt.Sprint("attacker-", i), func(q *kadpb.Message) *kadpb.Message {
 			a := new(kadpb.Message)
 			for _, id := range append([]peer.ID{peer.ID(q.Key)}, ids...) {
 				p := &kadpb.Message_Peer{Id: []byte(id), Addrs: [][]byte{ma.StringCast("/ip4/127.3.0.1/tcp/9").Bytes()}}
@@ -314,7 +314,7 @@ func testPoisoned(t *testing.T) {
 	poisoned := append(attackers, deadAddr+"/p2p/"+numbered(t, 1).String())
 
 	member := func(i int, seeds ...string) Config {
-		cfg := carded(t, names[i], ids, seeds...)
+		cfg := gossiping(t, names[i], ids, seeds...)
 		cfg.Federation, cfg.timing = federation, defaultTiming
 		return cfg
 	}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/protocols"
-	wild "github.com/frostfed/frostfed/test/stranger"
+	"github.com/frostfed/frostfed/test/rawpeer"
 )
 
 // configOfSeed returns the configuration of a seed node, with the limits and the timing of production.
@@ -27,14 +27,14 @@ func configOfSeed(t *testing.T) Config {
 }
 
 // holdDHTStreams opens as many DHT streams as a non-member may, and sends no request.
-func (c *crowd) holdDHTStreams(conn *wild.Conn) {
+func (c *crowd) holdDHTStreams(conn *rawpeer.Conn) {
 	for range nonMemberStreams - 1 { // the seed opens a stream too
 		_, _ = conn.Open(c.ctx, find.Protocol)
 	}
 }
 
 // reserveSlot asks for a slot on the relay.
-func (c *crowd) reserveSlot(conn *wild.Conn) {
+func (c *crowd) reserveSlot(conn *rawpeer.Conn) {
 	if s, err := conn.Open(c.ctx, proto.ProtoIDv2Hop); err == nil {
 		_ = pbio.NewDelimitedWriter(s).WriteMsg(&pbv2.HopMessage{Type: pbv2.HopMessage_RESERVE.Enum()})
 	}
@@ -51,7 +51,7 @@ func TestNonMembersCannotKeepFoundersFromTheSeed(t *testing.T) {
 		"streams from 6 addresses": func(c *crowd, to peer.AddrInfo) {
 			c.add(6*nonMembersPerIP, 6, c.connected(to, c.holdDHTStreams))
 		},
-		"relay slots from 17 addresses": func(c *crowd, to peer.AddrInfo) {
+		"reservations from 17 addresses": func(c *crowd, to peer.AddrInfo) {
 			c.add(17*8, 17, c.connected(to, c.reserveSlot))
 		},
 	} {
@@ -67,7 +67,7 @@ func TestNonMembersCannotKeepFoundersFromTheSeed(t *testing.T) {
 					t.Errorf("a founder looks for the meeting through a crowded seed: %v, want no error", err)
 				}
 				if _, err := client.Reserve(t.Context(), meeting.host, info(t, seed)); err != nil {
-					t.Errorf("the meeting asks a crowded seed for a relay slot: %v, want no error", err)
+					t.Errorf("the meeting asks a crowded seed for a reservation: %v, want no error", err)
 				}
 			})
 		})
@@ -83,11 +83,11 @@ func TestSeedHoldsNoMoreStreamsThanPlacesAndKeepsItsMembers(t *testing.T) {
 		seed := start(t, cfg)
 		c := newCrowd(t)
 		for i := range 6*nonMembersPerIP + 1 {
-			options := wild.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 0, byte(1 + i%7)}))}
+			options := rawpeer.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 0, byte(1 + i%7)}))}
 			if i == 0 { // the oldest connection of the only network
 				options.Identity = identity
 			}
-			conn, err := wild.Dial(t.Context(), info(t, seed), options)
+			conn, err := rawpeer.Dial(t.Context(), info(t, seed), options)
 			if err != nil {
 				t.Fatalf("connection %d: %v, want no error", i, err)
 			}

@@ -19,7 +19,7 @@ import (
 // first few dials normally fail when all members restart together.
 const warnAfter = 4
 
-var errNoNeighbour = errors.New("not among the neighbours of this node's configuration")
+var errNoNeighbour = errors.New("the member is not among this node's configured neighbours")
 
 // errClosedAtOnce means that a dial succeeded but the peer closed the connection immediately, perhaps because it is at
 // its limit. The peer is dialed again as if the dial had failed.

@@ -28,7 +28,7 @@ func TestDialEndsWhenDialed(t *testing.T) {
 		eventually(t, "bob is connected", func() bool { return alice.paths.Direct(bob.ID()) != nil })
 		select {
 		case err := <-done:
-			t.Fatalf("it ended before it was told: %v", err)
+			t.Fatalf("the dial ended before the supervisor was woken: %v", err)
 		default:
 		}
 		l.wakeSupervisor()
@@ -38,7 +38,7 @@ func TestDialEndsWhenDialed(t *testing.T) {
 				t.Error(err)
 			}
 		case <-deadline(t).Done():
-			t.Fatal("the dial goes on")
+			t.Fatal("the dial continues although the member is connected")
 		}
 	})
 }

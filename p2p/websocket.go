@@ -70,7 +70,7 @@ func (c Certificate) load() (*tls.Certificate, error) {
 	cert, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)
 	if err != nil {
 		return nil, hint.Add(fmt.Errorf("load the certificate for WebSocket: %w", err),
-			"give the whole paths of the certificate chain and of its private key, both in PEM")
+			"give the full paths of the certificate chain and of its private key, both in PEM")
 	}
 	return &cert, nil
 }
@@ -196,7 +196,7 @@ func dialWebSocket(ctx context.Context, dialer gorilla.Dialer, to ma.Multiaddr) 
 	return webSocketConn{&websocket.Conn{Conn: raw, DefaultMessageType: gorilla.BinaryMessage}}, nil
 }
 
-var errUpgradeAnswer = errors.New("the answer to the request for a WebSocket is too long")
+var errUpgradeAnswer = errors.New("the response to the WebSocket upgrade request is too long")
 
 // An upgradingConn fails once it has read a number of bytes, unless it is upgraded by then.
 type upgradingConn struct {

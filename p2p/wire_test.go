@@ -31,7 +31,7 @@ func TestWireFormsAreComplete(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		cfg := config(t, "alice", ids)
-		cfg.Cards = testCards{ids[0]}
+		cfg.AddrRecords = testRecords{ids[0]}
 		alice := start(t, cfg)
 		alice.HandleQuestions(FoundProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return nil })
 		var supported []protocols.Protocol

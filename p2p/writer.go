@@ -199,8 +199,8 @@ func refused(err error) bool {
 	return errors.As(err, &reset) && reset.Remote && reset.ErrorCode == network.StreamGated
 }
 
-// isUnwelcome reports whether a heartbeat failed because the peer does not list us, or no longer runs this package.
-func isUnwelcome(err error) bool {
+// isRejection reports whether a heartbeat failed because the peer does not list us, or no longer runs this package.
+func isRejection(err error) bool {
 	return errors.Is(err, errRefused) || errors.Is(err, multistream.ErrNotSupported[protocol.ID]{})
 }
 

@@ -32,8 +32,8 @@ func (b addrBook) Save(id protocols.NodeID, lines []string) error {
 	return b.db.SavePeer(id, []byte(strings.Join(lines, " ")))
 }
 
-// addrRecords implements find.Cards with libp2p's signed peer records. Members pass these records on to each other, so
-// a member whose address has changed needs no new card in the log.
+// addrRecords implements find.AddrRecords with libp2p's signed peer records. Members pass these records on to each
+// other, so a member whose address has changed needs no new card in the log.
 type addrRecords struct{ identity crypto.PrivKey }
 
 // maxRecordAddr is the length of the longest address in a record. Only addresses through relays are longer.

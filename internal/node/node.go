@@ -173,7 +173,7 @@ func (n *Node) newHost(cfg Config, keys *memberkey.Keys, invitation *membership.
 	pc.Federation = n.Charter.ID()
 	pc.Registerer = cfg.Metrics
 	pc.Capacity = daemon.MaxLinks
-	pc.Cards, pc.AddrBook = addrRecords{pc.Identity}, addrBook{n.db}
+	pc.AddrRecords, pc.AddrBook = addrRecords{pc.Identity}, addrBook{n.db}
 	n.names.set(n.FirstPeers())
 	pc.Logger = slog.New(namingHandler{logging.Limit(cfg.Log).Handler(), &n.names})
 	if pc.Neighbours, err = Neighbours(n.Charter, cfg.Network.Neighbours); err != nil {

@@ -68,7 +68,7 @@ type requestSender struct {
 	badAnswers func()        // counts answers that exceed a bound
 }
 
-var errAnswer = errors.New("answer of the DHT is out of bounds")
+var errAnswer = errors.New("the DHT response exceeds a limit")
 
 // SendRequest implements the DHT's MessageSender.
 func (a *requestSender) SendRequest(ctx context.Context, to peer.ID, m *kadpb.Message) (*kadpb.Message, error) {

@@ -68,11 +68,11 @@ func TestAnswersAreChecked(t *testing.T) {
 			err := a.check(request, test.answer)
 			if honest := name == "honest" || name == "private addresses" ||
 				name == "garbage addresses"; honest != (badAnswers == 0) {
-				t.Errorf("%d lies are counted", badAnswers)
+				t.Errorf("%d bad answers are counted", badAnswers)
 			}
 			if test.peers < 0 {
 				if !errors.Is(err, errAnswer) {
-					t.Fatalf("error: %v", err)
+					t.Fatalf("unexpected result: error %v", err)
 				}
 				return
 			}
@@ -106,10 +106,10 @@ func TestHints(t *testing.T) {
 		}
 	}
 	if got := (hints{}).filter(slices.Clone(all)); !slices.EqualFunc(got, public, ma.Multiaddr.Equal) {
-		t.Errorf("kept %v", got)
+		t.Errorf("the filter kept %v, want %v", got, public)
 	}
 	if got := (hints{local: true}).filter(slices.Clone(all)); len(got) != maxFound {
-		t.Errorf("kept %d", len(got))
+		t.Errorf("the local filter kept %d addresses, want %d", len(got), maxFound)
 	}
 }
 
@@ -123,7 +123,7 @@ func TestLongAddresses(t *testing.T) {
 			"/ip4/51.15.1.2/tcp/1/sni/" + strings.Repeat("a", 1000): false,
 		} {
 			if h.good(ma.StringCast(addr)) != want {
-				t.Errorf("%+v takes %.40s: %v", h, addr, !want)
+				t.Errorf("%+v accepts %.40s: %v, want %v", h, addr, !want, want)
 			}
 		}
 	}

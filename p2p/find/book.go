@@ -19,8 +19,8 @@ import (
 )
 
 // A Store persists lines of text for each peer across restarts. For a member, the lines hold the addresses at which it
-// was last reached, the subnet from which it last connected, and its newest card. For a few DHT servers, they hold the
-// server's address.
+// was last reached, the subnet from which it last connected, and its newest address record. For a few DHT servers, they
+// hold the server's address.
 //
 // Save is called only when the lines change, and never concurrently. Saving no lines deletes the peer.
 type Store interface {
@@ -42,12 +42,13 @@ const (
 
 // book is the address book. It exists because libp2p forgets a peer's addresses 15 minutes after the peer disconnects.
 // Apart from the configured addresses, it holds the addresses at which each member was last reached, those in its
-// newest card, and the private addresses that it has gossiped. Addresses from DHT answers never enter the book.
+// newest address record, and the private addresses that it has gossiped. Addresses from DHT answers never enter the
+// book.
 type book struct {
 	mu       sync.Mutex
 	roster   map[peer.ID][]ma.Multiaddr // addresses from the last call of SetMembers
 	learned  map[peer.ID][]ma.Multiaddr // from identify; at most maxLearned each, best first
-	carded   map[peer.ID]card
+	signed   map[peer.ID]addrRecord
 	gossiped map[peer.ID][]ma.Multiaddr
 	served   map[peer.ID][]ma.Multiaddr // non-member DHT servers; at most maxServers
 	came     map[peer.ID]netip.Prefix   // subnet of the last inbound connection; reveals a member's NAT
@@ -57,7 +58,7 @@ type book struct {
 }
 
 func (f *Finder) openBook() error {
-	f.book = book{learned: make(map[peer.ID][]ma.Multiaddr), carded: make(map[peer.ID]card),
+	f.book = book{learned: make(map[peer.ID][]ma.Multiaddr), signed: make(map[peer.ID]addrRecord),
 		gossiped: make(map[peer.ID][]ma.Multiaddr), served: make(map[peer.ID][]ma.Multiaddr),
 		came: make(map[peer.ID]netip.Prefix)}
 	if f.cfg.Store == nil {
@@ -86,8 +87,8 @@ func (f *Finder) load(id peer.ID, lines []string) {
 			list = append(list, line)
 		} else if from, ok := strings.CutPrefix(line, cameFrom); ok && f.remembers(id) {
 			b.came[id], _ = netip.ParsePrefix(from) // a damaged line gives the zero prefix
-		} else if c, err := f.readCard(line); err == nil && c.of == id && f.cfg.IsMember(id) {
-			b.carded[id] = c
+		} else if c, err := f.readRecord(line); err == nil && c.of == id && f.cfg.IsMember(id) {
+			b.signed[id] = c
 		}
 	}
 	addrs, err := peers.Parse("saved", list[:min(len(list), maxLearned)])
@@ -133,15 +134,15 @@ func (f *Finder) Addrs(id peer.ID) []ma.Multiaddr {
 	b := &f.book
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return ma.Unique(slices.Concat(b.learned[id], b.carded[id].addrs, b.gossiped[id], f.cfg.Known[id], b.roster[id],
+	return ma.Unique(slices.Concat(b.learned[id], b.signed[id].addrs, b.gossiped[id], f.cfg.Known[id], b.roster[id],
 		b.served[id]))
 }
 
-// Relays returns the relays in a member's newest card, each once.
+// Relays returns the relays in a member's newest address record, each once.
 func (f *Finder) Relays(id peer.ID) (relays []peer.ID) {
 	f.book.mu.Lock()
 	defer f.book.mu.Unlock()
-	for _, a := range f.book.carded[id].addrs {
+	for _, a := range f.book.signed[id].addrs {
 		if relay, _ := peers.RelayOf(a); relay != "" && !slices.Contains(relays, relay) {
 			relays = append(relays, relay)
 		}
@@ -162,7 +163,7 @@ func (f *Finder) IsTrustedAddr(id peer.ID, a ma.Multiaddr) bool {
 	}
 	given := slices.Concat(f.cfg.Known[id], b.roster[id])
 	return slices.ContainsFunc(given, named) ||
-		ma.Contains(slices.Concat(given, b.learned[id], b.carded[id].addrs, b.gossiped[id]), a)
+		ma.Contains(slices.Concat(given, b.learned[id], b.signed[id].addrs, b.gossiped[id]), a)
 }
 
 // NamesRelay reports whether the operator or a member has given a circuit address that leads through a relay at a.
@@ -195,7 +196,7 @@ func (f *Finder) IsKnownSubnet(remote ma.Multiaddr) bool {
 				add(addrs)
 			}
 		}
-		for _, c := range b.carded {
+		for _, c := range b.signed {
 			add(c.addrs)
 		}
 		for _, from := range b.came {
@@ -292,13 +293,14 @@ func (b *book) setGossiped(id peer.ID, addrs []ma.Multiaddr) {
 	b.gossiped[id], b.subnets = addrs[:min(len(addrs), maxLearned)], nil
 }
 
-// newer stores a card if it is newer than the stored card of its member, and reports whether it did.
-func (f *Finder) newer(c card) bool {
+// newer stores an address record if it is newer than the stored address record of its member, and reports whether it
+// did.
+func (f *Finder) newer(c addrRecord) bool {
 	b := &f.book
 	b.mu.Lock()
-	took := c.issued > b.carded[c.of].issued
+	took := c.issued > b.signed[c.of].issued
 	if took {
-		b.carded[c.of], b.subnets = c, nil
+		b.signed[c.of], b.subnets = c, nil
 	}
 	b.mu.Unlock()
 	if took {
@@ -319,11 +321,11 @@ func (f *Finder) save(id peer.ID) {
 	if from := b.came[id]; from.IsValid() {
 		lines = append(lines, cameFrom+from.String())
 	}
-	if c, ok := b.carded[id]; ok {
+	if c, ok := b.signed[id]; ok {
 		lines = append(lines, c.text)
 	}
 	b.mu.Unlock()
 	if err := f.cfg.Store.Save(protocols.NodeID(id), lines); err != nil {
-		f.cfg.Log.Warn("save addresses", "peer", id, "err", err)
+		f.cfg.Log.Warn("could not save addresses", "peer", id, "err", err)
 	}
 }

@@ -1,10 +1,9 @@
 // Package find discovers the addresses of peers. A member learns the addresses of other members from its configuration,
-// from earlier connections, and from cards, which are signed address records that members gossip. A node that knows
-// only a seed node queries a Kademlia DHT. Every address is only a hint: the Noise handshake proves which peer answers
-// there.
+// from earlier connections, and from the signed address records that members gossip. A node that knows only a seed
+// node queries a Kademlia DHT. Every address is only a hint: the Noise handshake proves which peer answers there.
 //
 //   - book.go keeps the addresses of members, also across restarts.
-//   - cards.go gossips addresses between members.
+//   - gossip.go gossips addresses between members.
 //   - seeds.go stays connected to the seed nodes.
 //   - dht.go runs the DHT and looks up members.
 //   - diversity.go adapts the DHT's diversity filter to servers that are known only by a host name.
@@ -58,21 +57,21 @@ type Config struct {
 
 	CanDial func(ma.Multiaddr) bool // whether this node has a transport for an address; needed with Public
 
-	Cards     Cards                                // nil disables the exchange of cards
-	SendItems func(member peer.ID, items [][]byte) // sends items to a member's HandleItem
-	Found     func(member peer.ID)                 // called when a member has a new card
+	AddrRecords AddrRecords                          // nil disables the exchange of address records
+	SendItems   func(member peer.ID, items [][]byte) // sends items to a member's HandleItem
+	Found       func(member peer.ID)                 // called when a member has a new address record
 
 	Metrics Metrics
 }
 
 // Metrics holds the collectors that a Finder updates.
 type Metrics struct {
-	Limited    prometheus.Counter       // DHT requests refused by the rate limit
-	BadAnswers prometheus.Counter       // answers that are out of bounds
-	Reentries  prometheus.Counter       // attempts to join the DHT while the routing table is empty
-	Lookups    *prometheus.HistogramVec // seconds, by outcome
-	Adverts    *prometheus.CounterVec   // by outcome
-	Cards      *prometheus.CounterVec   // by outcome
+	Limited     prometheus.Counter       // DHT requests refused by the rate limit
+	BadAnswers  prometheus.Counter       // answers that are out of bounds
+	Reentries   prometheus.Counter       // attempts to join the DHT while the routing table is empty
+	Lookups     *prometheus.HistogramVec // seconds, by outcome
+	Adverts     *prometheus.CounterVec   // by outcome
+	AddrRecords *prometheus.CounterVec   // by outcome
 }
 
 func outcome(ok bool) string {
@@ -109,11 +108,11 @@ var DefaultTiming = Timing{
 // A Finder finds the addresses of peers. Its methods are safe for concurrent use. Methods that use the network may be
 // called only after Serve.
 type Finder struct {
-	cfg     Config
-	started time.Time
-	book    book
-	cards   cards
-	seeds   []*seed
+	cfg         Config
+	started     time.Time
+	book        book
+	gossipState gossipState
+	seeds       []*seed
 
 	host      host.Host
 	paths     *reach.Manager
@@ -131,7 +130,7 @@ type Finder struct {
 // New returns a Finder that knows the configured and stored addresses. It does not use the network.
 func New(cfg Config) (*Finder, error) {
 	f := &Finder{
-		cfg: cfg, started: time.Now(), cards: newCards(), lookups: make(chan struct{}, maxLookups),
+		cfg: cfg, started: time.Now(), gossipState: newGossipState(), lookups: make(chan struct{}, maxLookups),
 		meeting: make(chan struct{}, 1),
 	}
 	seeds, err := parseSeeds(cfg.Seeds)
@@ -170,8 +169,8 @@ func (f *Finder) Serve(ctx context.Context, h host.Host, paths *reach.Manager) e
 // If it were called earlier, peers would observe this node at an ephemeral port that cannot be dialed.
 func (f *Finder) Enter(ctx context.Context) error {
 	f.entering.Store(true)
-	if f.cfg.Cards != nil {
-		if err := f.startCards(ctx); err != nil {
+	if f.cfg.AddrRecords != nil {
+		if err := f.startGossip(ctx); err != nil {
 			return fmt.Errorf("watch own addresses: %w", err)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 )
 
-var errRequest = errors.New("request to the DHT is out of bounds")
+var errRequest = errors.New("the DHT request is too large")
 
 // maxRequest is the largest DHT request that is accepted, in bytes. A request holds a key and at most the addresses of
 // its sender, so it rarely exceeds 2 KiB.

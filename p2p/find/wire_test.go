@@ -17,7 +17,7 @@ func TestWireForm(t *testing.T) {
 	addr := ma.StringCast("/ip4/192.0.2.1/tcp/9470")
 	t.Run("addresses", func(t *testing.T) {
 		var frames [][]byte
-		for _, item := range [][]byte{encodeAddrs([]ma.Multiaddr{addr, addr}), encodeCard("card")} {
+		for _, item := range [][]byte{encodeAddrs([]ma.Multiaddr{addr, addr}), encodeRecord("card")} {
 			frames = append(frames, append(binary.BigEndian.AppendUint32(nil, uint32(len(item))), item...))
 		}
 		wireform.Hold(t, frames, "addresses/2")

@@ -55,7 +55,7 @@ func (w *Manager) blame(c circuit, reason string) {
 	}
 	w.faults[c] = f
 	if f.count >= enoughFaults && !was {
-		w.cfg.Log.Warn("relay failed; using others if there are any", "relay", c.relay, "member", c.member, "reason",
+		w.cfg.Log.Warn("relay failed; preferring other relays", "relay", c.relay, "member", c.member, "reason",
 			reason, "for", w.cfg.Timing.Avoid)
 	}
 }

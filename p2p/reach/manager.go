@@ -111,13 +111,12 @@ type Manager struct {
 	slots   *autorelay.AutoRelay
 	news    chan struct{} // signals that a new relay candidate may exist
 
-	mu                     sync.Mutex
-	public                 bool
-	reachable, unreachable []ma.Multiaddr            // proven by AutoNAT version 2
-	relays                 []peer.ID                 // relays with a reservation and a public address
-	punched                map[peer.ID]time.Time     // when a hole was punched to each connected peer
-	faults                 map[circuit]faults        // recent failures, by relay and member
-	circuits               map[peer.ID]*rate.Limiter // limits inbound circuits, by relay; at most maxRelays
+	mu       sync.Mutex
+	public   bool
+	relays   []peer.ID                 // relays with a reservation and a public address
+	punched  map[peer.ID]time.Time     // when a hole was punched to each connected peer
+	faults   map[circuit]faults        // recent failures, by relay and member
+	circuits map[peer.ID]*rate.Limiter // limits inbound circuits, by relay; at most maxRelays
 }
 
 // New returns a Manager, which does nothing until Start is called.

@@ -7,7 +7,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
-	ma "github.com/multiformats/go-multiaddr"
 )
 
 // Public reports whether peers can dial this node directly.
@@ -15,13 +14,6 @@ func (w *Manager) Public() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.public
-}
-
-// Proven returns the addresses of this node at which an AutoNAT dial-back succeeded, and those at which it failed.
-func (w *Manager) Proven() (reachable, unreachable []ma.Multiaddr) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.reachable, w.unreachable
 }
 
 // startPublic translates the per-address results of AutoNAT v2 into the reachability event of AutoNAT v1. libp2p's
@@ -47,7 +39,7 @@ func (w *Manager) startPublic(ctx context.Context) error {
 		w.cfg.Log.Info("reachability", "now", now.String())
 		_ = emitter.Emit(event.EvtLocalReachabilityChanged{Reachability: now})
 		if err := w.service.turn(public && !w.cfg.NoRelay); err != nil {
-			w.cfg.Log.Warn("relay service", "err", err)
+			w.cfg.Log.Warn("could not start or stop the relay service", "err", err)
 		}
 	}
 	turn(w.cfg.Public)
@@ -63,11 +55,8 @@ func (w *Manager) startPublic(ctx context.Context) error {
 			select {
 			case e := <-sub.Out():
 				found := e.(event.EvtHostReachableAddrsChanged)
-				w.mu.Lock()
-				w.reachable, w.unreachable = found.Reachable, found.Unreachable
-				w.mu.Unlock()
 				switch {
-				case !w.cfg.Learn: // reachability is configured, so the result is only displayed
+				case !w.cfg.Learn: // reachability is configured, so the result is ignored
 				case len(found.Reachable) > 0:
 					private.Stop()
 					if !w.Public() {

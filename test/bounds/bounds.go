@@ -20,10 +20,10 @@ const (
 	// second.
 	MemberFrames = 1_300
 
-	// StrangersMemory and StrangersWork bound the load that all non-member peers together can put on a member of a
+	// NonMembersMemory and NonMembersWork bound the load that all non-member peers together can put on a member of a
 	// federation of five.
-	StrangersMemory = 160 << 20
-	StrangersWork   = 20_000
+	NonMembersMemory = 160 << 20
+	NonMembersWork   = 20_000
 
 	// HTTPMemory is what the anonymous connections of one HTTP listener can hold, in bytes, apart from large responses.
 	HTTPMemory = 96 << 20
@@ -38,12 +38,12 @@ func Table() string {
 	row := func(who, what string, most int, unit, test string) {
 		fmt.Fprintf(&b, "| %s | %s | %d %s | %s |\n", who, what, most, unit, test)
 	}
-	row("one member", "memory for its connections, and for what it does not read",
+	row("one member", "memory for its connections and its unread frames",
 		MemberConnection>>20, "MiB", "p2p: TestMemoryOfOneMember")
-	row("one member", "work, with frames for others",
+	row("one member", "work for the frames that it sends on the overlay",
 		MemberFrames, "checks/s", "protocols/overlay: TestWorkOfOneMember")
-	row("all strangers", "memory", StrangersMemory>>20, "MiB", "p2p: TestMemoryOfNonMembers")
-	row("all strangers", "work", StrangersWork, "checks/s", "p2p: BenchmarkWorkOfNonMembers")
+	row("all non-members", "memory", NonMembersMemory>>20, "MiB", "p2p: TestMemoryOfNonMembers")
+	row("all non-members", "work", NonMembersWork, "checks/s", "p2p: BenchmarkWorkOfNonMembers")
 	return b.String()
 }
 
@@ -54,7 +54,7 @@ func HTTPTable() string {
 	row := func(what, one, all, test string) { fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", what, one, all, test) }
 	mib := func(n int) string { return fmt.Sprintf("%d MiB", n>>20) }
 	one, all := fmt.Sprintf("1/%d of a core", httpd.ClientDivisor), fmt.Sprintf("1/%d of a core", httpd.AllDivisor)
-	const fair = "what others leave free"
+	const fair = "what other addresses leave free"
 	row("connections", fair, fmt.Sprintf("2 × %d", httpd.MaxAnonymous),
 		"internal/httpd: TestOneAddressOnlyDisplacesItsOwnConnections")
 	row("memory for connections and requests", fair, mib(HTTPMemory),

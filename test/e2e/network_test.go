@@ -23,7 +23,7 @@ import (
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/daemons"
-	"github.com/frostfed/frostfed/test/stranger"
+	"github.com/frostfed/frostfed/test/rawpeer"
 )
 
 // The members listen at addresses that are not on their cards, so they can only meet through the seed.
@@ -80,7 +80,7 @@ func sendStrangers(t *testing.T, members []peer.AddrInfo) *atomic.Int64 {
 func visit(ctx context.Context, to peer.AddrInfo, from netip.Addr, n int, connected *atomic.Int64) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	s, err := stranger.Dial(ctx, to, stranger.Options{From: from, Answer: func(s network.MuxedStream) {
+	s, err := rawpeer.Dial(ctx, to, rawpeer.Options{From: from, Answer: func(s network.MuxedStream) {
 		if n%2 == 0 { // the other non-member peers leave the member's streams unanswered
 			s.Reset()
 		}

@@ -20,58 +20,59 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Members gossip their own addresses, including private addresses, and the newest card of every member. They do so when
-// they connect and when something changes. One reachable member therefore supplies the addresses of all members, and a
-// member that has been connected before rarely needs the DHT.
+// Members gossip their own addresses, including private addresses, and the newest address record of every member. They
+// do so when they connect and when something changes. One reachable member therefore supplies the addresses of all
+// members, and a member that has been connected before rarely needs the DHT.
 //
 // Gossip consists of items:
 //
 //	kind (1 byte: 1) || { length (1 byte) || multiaddr }*    own addresses, at most maxLearned
-//	kind (1 byte: 2) || card (text, at most maxCardText)
+//	kind (1 byte: 2) || record (text, at most maxRecordText)
 const (
-	itemAddrs   = 1
-	itemCard    = 2
-	maxCardText = 4 << 10
+	itemAddrs     = 1
+	itemRecord    = 2
+	maxRecordText = 4 << 10
 
-	// cardBurst is the number of cards that one member can make this node verify at once: two for every member. After
-	// that the limit is one card per second.
-	cardBurst = 2 * protocols.MaxMembers
+	// recordBurst is the number of address records that one member can make this node verify at once: two for every
+	// member. After that the limit is one address record per second.
+	recordBurst = 2 * protocols.MaxMembers
 
-	// newsBurst is how many new cards of one member are passed on at once. After that the limit is one a minute,
-	// because every member sends each new card to every other member. A member sends its own card to each member that
-	// it connects to.
-	newsBurst = 8
+	// forwardBurst is how many new address records of one member are passed on at once. After that the limit is one a
+	// minute, because every member sends each new address record to every other member. A member sends its own address
+	// record to each member that it connects to.
+	forwardBurst = 8
 )
 
-// Cards creates and verifies cards. A card is a signed record that binds addresses to a peer.
-type Cards interface {
-	// Own signs a card of this node with addrs. issued is the card's timestamp in Unix seconds. It must be later than
-	// after, even if the clock has been set back.
+// AddrRecords creates and verifies address records. An address record is a signed record that binds addresses to a
+// peer.
+type AddrRecords interface {
+	// Own signs an address record of this node with addrs. issued is the address record's timestamp in Unix seconds. It
+	// must be later than after, even if the clock has been set back.
 	Own(addrs []string, after uint64) (text string, issued uint64, err error)
-	// Read verifies the card of any peer and returns its contents.
+	// Read verifies the address record of any peer and returns its contents.
 	Read(text string) (id protocols.NodeID, issued uint64, addrs []string, err error)
 }
 
-// card is a card whose signature has been verified.
-type card struct {
+// An addrRecord is an address record whose signature has been verified.
+type addrRecord struct {
 	text   string
 	of     peer.ID
 	issued uint64
 	addrs  []ma.Multiaddr
 }
 
-var errCard = errors.New("bad card")
+var errRecord = errors.New("bad address record")
 
-func (f *Finder) readCard(text string) (card, error) {
-	if f.cfg.Cards == nil || len(text) > maxCardText {
-		return card{}, errCard
+func (f *Finder) readRecord(text string) (addrRecord, error) {
+	if f.cfg.AddrRecords == nil || len(text) > maxRecordText {
+		return addrRecord{}, errRecord
 	}
-	id, issued, list, err := f.cfg.Cards.Read(text)
+	id, issued, list, err := f.cfg.AddrRecords.Read(text)
 	if err != nil {
-		return card{}, fmt.Errorf("%w: %w", errCard, err)
+		return addrRecord{}, fmt.Errorf("%w: %w", errRecord, err)
 	}
 	// An address that this version cannot parse is skipped, and the other addresses are kept.
-	c := card{text: text, of: peer.ID(id), issued: issued}
+	c := addrRecord{text: text, of: peer.ID(id), issued: issued}
 	for _, s := range list[:min(len(list), maxLearned)] {
 		if a, err := ma.NewMultiaddr(s); err == nil {
 			c.addrs = append(c.addrs, a)
@@ -80,50 +81,50 @@ func (f *Finder) readCard(text string) (card, error) {
 	return c, nil
 }
 
-// cards holds the state of the gossip.
-type cards struct {
+// gossipState holds the state of the gossip.
+type gossipState struct {
 	news chan struct{} // signals that there is something to gossip
 
 	mu     sync.Mutex
-	own    card
-	after  uint64             // this node's next card must be issued later than this
+	own    addrRecord
+	after  uint64             // this node's next address record must be issued later than this
 	due    map[peer.ID]bool   // members that get all items in the next round
-	fresh  map[peer.ID]string // new cards, by owner, that all other members get in the next round
+	fresh  map[peer.ID]string // new address records, by owner, that all other members get in the next round
 	limits map[peer.ID]limits
 }
 
 // limits holds the rate limits of one member. They outlive its connections.
 type limits struct {
-	gossiped *rate.Limiter // limits the cards that the member sends
-	renewed  *rate.Limiter // limits the member's own new cards that this node forwards
+	gossiped *rate.Limiter // limits the address records that the member sends
+	renewed  *rate.Limiter // limits the member's own new address records that this node forwards
 }
 
-func newCards() cards {
-	return cards{
+func newGossipState() gossipState {
+	return gossipState{
 		news: make(chan struct{}, 1), due: make(map[peer.ID]bool), fresh: make(map[peer.ID]string),
 		limits: make(map[peer.ID]limits),
 	}
 }
 
-func (c *cards) limitsOf(id peer.ID) limits {
+func (c *gossipState) limitsOf(id peer.ID) limits {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l, ok := c.limits[id]
 	if !ok {
-		l = limits{rate.NewLimiter(1, cardBurst), rate.NewLimiter(rate.Every(time.Minute), newsBurst)}
+		l = limits{rate.NewLimiter(1, recordBurst), rate.NewLimiter(rate.Every(time.Minute), forwardBurst)}
 		c.limits[id] = l
 	}
 	return l
 }
 
-func (c *cards) wake() {
+func (c *gossipState) wake() {
 	select {
 	case c.news <- struct{}{}:
 	default:
 	}
 }
 
-func (f *Finder) startCards(ctx context.Context) error {
+func (f *Finder) startGossip(ctx context.Context) error {
 	changed, err := f.host.EventBus().Subscribe(new(event.EvtLocalAddressesUpdated), eventbus.BufSize(16))
 	if err != nil {
 		return err
@@ -136,7 +137,7 @@ func (f *Finder) startCards(ctx context.Context) error {
 			select {
 			case <-changed.Out():
 				f.Refresh(f.cfg.Members()...)
-			case <-f.cards.news:
+			case <-f.gossipState.news:
 				if soon == nil {
 					soon = time.After(f.cfg.Timing.Gossip)
 				}
@@ -152,14 +153,15 @@ func (f *Finder) startCards(ctx context.Context) error {
 	return nil
 }
 
-// gossip sends all addresses and cards to the members in cards.due, and only the new cards to the other members.
+// gossip sends all addresses and address records to the members in gossipState.due, and only the new address records to
+// the other members.
 func (f *Finder) gossip() {
-	c := &f.cards
+	c := &f.gossipState
 	c.mu.Lock()
 	due, fresh := c.due, c.fresh
 	c.due, c.fresh = make(map[peer.ID]bool), make(map[peer.ID]string)
 	c.mu.Unlock()
-	all, news := f.Items(), protocols.Map(slices.Collect(maps.Values(fresh)), encodeCard)
+	all, news := f.Items(), protocols.Map(slices.Collect(maps.Values(fresh)), encodeRecord)
 	for _, id := range f.cfg.Members() {
 		if due[id] {
 			f.cfg.SendItems(id, all)
@@ -169,20 +171,20 @@ func (f *Finder) gossip() {
 	}
 }
 
-// passOn queues a new card for the next gossip to all members.
-func (c *cards) passOn(fresh card) {
+// passOn queues a new address record for the next gossip to all members.
+func (c *gossipState) passOn(fresh addrRecord) {
 	c.mu.Lock()
 	c.fresh[fresh.of] = fresh.text
 	c.mu.Unlock()
 	c.wake()
 }
 
-// holds reports whether the book has this card. Every member repeats every card, and verifying the copies would cost
-// a federation of n members n³ signature checks at its start.
+// holds reports whether the book has this address record. Every member repeats every address record, and verifying the
+// copies would cost a federation of n members n³ signature checks at its start.
 func (b *book) holds(text string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, c := range b.carded {
+	for _, c := range b.signed {
 		if c.text == text {
 			return true
 		}
@@ -190,17 +192,17 @@ func (b *book) holds(text string) bool {
 	return false
 }
 
-// Refresh schedules sending all addresses and cards to the given members.
+// Refresh schedules sending all addresses and address records to the given members.
 func (f *Finder) Refresh(ids ...peer.ID) {
-	f.cards.mu.Lock()
+	f.gossipState.mu.Lock()
 	for _, id := range ids {
-		f.cards.due[id] = true
+		f.gossipState.due[id] = true
 	}
-	f.cards.mu.Unlock()
-	f.cards.wake()
+	f.gossipState.mu.Unlock()
+	f.gossipState.wake()
 }
 
-// sign issues a new card if this node's publishable addresses have changed.
+// sign issues a new address record if this node's publishable addresses have changed.
 func (f *Finder) sign() {
 	var addrs []ma.Multiaddr
 	for _, a := range f.host.Addrs() {
@@ -209,7 +211,7 @@ func (f *Finder) sign() {
 		}
 	}
 	addrs = addrs[:min(len(addrs), maxLearned)]
-	c := &f.cards
+	c := &f.gossipState
 	c.mu.Lock()
 	same := slices.EqualFunc(addrs, c.own.addrs, ma.Multiaddr.Equal) && c.own.issued >= c.after
 	after := max(c.own.issued, c.after)
@@ -221,13 +223,13 @@ func (f *Finder) sign() {
 	for i, a := range addrs {
 		list[i] = a.String()
 	}
-	text, issued, err := f.cfg.Cards.Own(list, after)
+	text, issued, err := f.cfg.AddrRecords.Own(list, after)
 	if err != nil {
 		f.cfg.Log.Warn("could not sign address record", "err", err)
 		return
 	}
 	c.mu.Lock()
-	c.own = card{text: text, of: f.cfg.Self, issued: issued, addrs: addrs}
+	c.own = addrRecord{text: text, of: f.cfg.Self, issued: issued, addrs: addrs}
 	c.mu.Unlock()
 	f.Refresh(f.cfg.Members()...)
 }
@@ -240,9 +242,10 @@ func (f *Finder) elsewhere(in []ma.Multiaddr) []ma.Multiaddr {
 	return out[:min(len(out), maxLearned)]
 }
 
-// ours handles a card of this node that a peer has sent back. The card may date from before a restart, when the clock
-// was ahead. The current card must then be issued again with a later timestamp, or peers would ignore it.
-func (c *cards) ours(echoed card) {
+// ours handles an address record of this node that a peer has sent back. The address record may date from before a
+// restart, when the clock was ahead. The current address record must then be issued again with a later timestamp, or
+// peers would ignore it.
+func (c *gossipState) ours(echoed addrRecord) {
 	c.mu.Lock()
 	stale := echoed.text != c.own.text && echoed.issued >= c.own.issued
 	if stale {
@@ -254,19 +257,19 @@ func (c *cards) ours(echoed card) {
 	}
 }
 
-// Items returns all gossip items: this node's addresses, and the newest card of every member.
+// Items returns all gossip items: this node's addresses, and the newest address record of every member.
 func (f *Finder) Items() [][]byte {
 	out := [][]byte{encodeAddrs(f.elsewhere(f.host.Addrs()))}
-	f.cards.mu.Lock()
-	own := f.cards.own.text
-	f.cards.mu.Unlock()
+	f.gossipState.mu.Lock()
+	own := f.gossipState.own.text
+	f.gossipState.mu.Unlock()
 	if own != "" {
-		out = append(out, encodeCard(own))
+		out = append(out, encodeRecord(own))
 	}
 	f.book.mu.Lock()
 	defer f.book.mu.Unlock()
-	for c := range maps.Values(f.book.carded) {
-		out = append(out, encodeCard(c.text))
+	for c := range maps.Values(f.book.signed) {
+		out = append(out, encodeRecord(c.text))
 	}
 	return out
 }
@@ -281,12 +284,12 @@ func encodeAddrs(addrs []ma.Multiaddr) []byte {
 	return item
 }
 
-func encodeCard(text string) []byte { return append([]byte{itemCard}, text...) }
+func encodeRecord(text string) []byte { return append([]byte{itemRecord}, text...) }
 
 // HandleItem processes one gossip item from a member. The item must not be empty. HandleItem returns false if the item
 // is malformed.
 func (f *Finder) HandleItem(from peer.ID, item []byte) bool {
-	count := func(outcome string) { f.cfg.Metrics.Cards.WithLabelValues(outcome).Inc() }
+	count := func(outcome string) { f.cfg.Metrics.AddrRecords.WithLabelValues(outcome).Inc() }
 	kind, item := item[0], item[1:]
 	switch kind {
 	case itemAddrs:
@@ -295,32 +298,33 @@ func (f *Finder) HandleItem(from peer.ID, item []byte) bool {
 			f.book.setGossiped(from, f.elsewhere(addrs))
 		}
 		return ok
-	case itemCard:
+	case itemRecord:
 		if f.book.holds(string(item)) {
 			count("known")
 			return true
 		}
-		if !f.cards.limitsOf(from).gossiped.Allow() {
+		if !f.gossipState.limitsOf(from).gossiped.Allow() {
 			count("limited")
 			return true
 		}
-		c, err := f.readCard(string(item))
+		c, err := f.readRecord(string(item))
 		if err != nil {
-			// The sender is not blamed, because the card may belong to a roster that this node does not have yet.
+			// The sender is not blamed, because the address record may belong to a roster that this node does not have
+			// yet.
 			count("bad")
-			return len(item) <= maxCardText
+			return len(item) <= maxRecordText
 		}
 		if c.of == f.cfg.Self {
-			f.cards.ours(c)
+			f.gossipState.ours(c)
 		}
 		if !f.cfg.IsMember(c.of) || !f.newer(c) {
 			count("known")
 			return true
 		}
 		count("new")
-		if f.cards.limitsOf(c.of).renewed.Allow() {
+		if f.gossipState.limitsOf(c.of).renewed.Allow() {
 			f.cfg.Found(c.of)
-			f.cards.passOn(c)
+			f.gossipState.passOn(c)
 		}
 	}
 	return true // unknown kinds are ignored, because a later version may add kinds

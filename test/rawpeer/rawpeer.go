@@ -1,6 +1,6 @@
-// Package stranger implements a misbehaving libp2p peer for tests. It can open any stream and send any bytes, and by
+// Package rawpeer implements a misbehaving libp2p peer for tests. It can open any stream and send any bytes, and by
 // default it answers nothing. It is far cheaper than a libp2p host, so a test can run thousands of them.
-package stranger
+package rawpeer
 
 import (
 	"bufio"

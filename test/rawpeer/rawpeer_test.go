@@ -1,4 +1,4 @@
-package stranger
+package rawpeer
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 )
 
 // A real libp2p host accepts the connection, and receives the data that is sent on it.
-func TestStranger(t *testing.T) {
+func TestRealHostAcceptsARawPeer(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()
 	h, err := libp2p.New(libp2p.NoTransports, libp2p.Transport(tcp.NewTCPTransport),
@@ -52,7 +52,7 @@ func TestStranger(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !slices.Contains(known, "/echo") || !slices.Contains(known, "/ipfs/id/1.0.0") {
-		t.Errorf("protocols: %v", known)
+		t.Errorf("protocols = %v, want /echo and identify among them", known)
 	}
 	s, err := c.Open(ctx, "/echo")
 	if err != nil {
@@ -68,11 +68,11 @@ func TestStranger(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if heard, err := io.ReadAll(r); err != nil || string(heard) != "hello" {
-		t.Errorf("heard %q, %v", heard, err)
+	if got, err := io.ReadAll(r); err != nil || string(got) != "hello" {
+		t.Errorf("echo = %q, %v; want hello", got, err)
 	}
 	if addr := <-from; !strings.HasPrefix(addr, "/ip4/127.1.2.3/") {
-		t.Errorf("came from %s", addr)
+		t.Errorf("the connection came from %s, want 127.1.2.3", addr)
 	}
 	select {
 	case <-asked:
@@ -83,7 +83,7 @@ func TestStranger(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Agreed(s, "/nothing"); err == nil {
-		t.Error("a protocol that nobody speaks was agreed on")
+		t.Error("the host agreed to a protocol that it does not support")
 	}
 	h.Close()
 	select {

@@ -38,11 +38,13 @@ func someone(tb testing.TB) peer.ID {
 func finder(t *testing.T, store Store, members ...peer.ID) *Finder {
 	t.Helper()
 	f, err := New(Config{
-		Self: members[0], Log: slog.New(slog.DiscardHandler), Store: store, Cards: unsigned{},
+		Self: members[0], Log: slog.New(slog.DiscardHandler), Store: store, AddrRecords: unsigned{},
 		Members:  func() []peer.ID { return members[1:] },
 		IsMember: func(id peer.ID) bool { return slices.Contains(members[1:], id) },
 		Found:    func(peer.ID) {},
-		Metrics:  Metrics{Cards: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "cards"}, []string{"outcome"})},
+		Metrics: Metrics{
+			AddrRecords: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "records"}, []string{"outcome"}),
+		},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -50,7 +52,7 @@ func finder(t *testing.T, store Store, members ...peer.ID) *Finder {
 	return f
 }
 
-// unsigned implements Cards without signatures.
+// unsigned implements AddrRecords without signatures.
 type unsigned struct {
 	Of     peer.ID
 	Issued uint64
@@ -73,7 +75,7 @@ func TestGossipIsChecked(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return encodeCard(string(text))
+		return encodeRecord(string(text))
 	}
 	addr := func(i int) string { return fmt.Sprintf("/ip4/51.15.1.2/tcp/%d", i+1) }
 	var many []string
@@ -87,14 +89,14 @@ func TestGossipIsChecked(t *testing.T) {
 		port int // of carol's first address afterwards
 		n    int
 	}{
-		{"a card", item(carol, 10, addr(1)), true, 1, 1},
-		{"an older card", item(carol, 9, addr(2)), true, 1, 1},
+		{"an address record", item(carol, 10, addr(1)), true, 1, 1},
+		{"an older address record", item(carol, 9, addr(2)), true, 1, 1},
 		{"the same age", item(carol, 10, addr(3)), true, 1, 1},
-		{"a newer card", item(carol, 11, addr(4)), true, 4, 1},
-		{"a non-member's card", item(nonMember, 99, addr(5)), true, 4, 1},
-		{"our own card, by another", item(alice, 99, addr(6)), true, 4, 1},
-		{"no card", encodeCard("hello"), true, 4, 1},
-		{"too long", encodeCard(strings.Repeat("x", maxCardText+1)), false, 4, 1},
+		{"a newer address record", item(carol, 11, addr(4)), true, 4, 1},
+		{"a non-member's address record", item(nonMember, 99, addr(5)), true, 4, 1},
+		{"our own address record, by another", item(alice, 99, addr(6)), true, 4, 1},
+		{"no address record", encodeRecord("hello"), true, 4, 1},
+		{"too long", encodeRecord(strings.Repeat("x", maxRecordText+1)), false, 4, 1},
 		{"many addresses", item(carol, 12, many...), true, 0, maxLearned},
 		{"garbage among them", item(carol, 13, "nowhere", addr(7)), true, 7, 1},
 		{"of a later version", []byte{77, 1, 2, 3}, true, 7, 1},
@@ -110,23 +112,23 @@ func TestGossipIsChecked(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			if ok := f.HandleItem(bob, test.item); ok != test.ok {
-				t.Errorf("ok = %v", ok)
+				t.Errorf("HandleItem = %v, want %v", ok, test.ok)
 			}
 			if got := f.Addrs(carol); len(got) != test.n || got[0].String() != addr(test.port) {
 				t.Errorf("carol's addresses: %v", got)
 			}
 		})
 	}
-	// A flood of cards is not verified.
+	// A flood of address records is not verified.
 	for i := range 1000 {
 		f.HandleItem(bob, item(carol, uint64(100+i), addr(1)))
 	}
 	var limited dto.Metric
-	if err := f.cfg.Metrics.Cards.WithLabelValues("limited").Write(&limited); err != nil {
+	if err := f.cfg.Metrics.AddrRecords.WithLabelValues("limited").Write(&limited); err != nil {
 		t.Fatal(err)
 	}
 	if n := limited.GetCounter().GetValue(); n < 700 {
-		t.Errorf("%v cards of 1000 were not looked at", n)
+		t.Errorf("%v address records of 1000 were not looked at", n)
 	}
 }
 
@@ -159,6 +161,6 @@ func (crowd) Save(protocols.NodeID, []string) error { return nil }
 
 func TestServersAreBounded(t *testing.T) {
 	if n := len(finder(t, crowd{t}, someone(t)).servers()); n != maxServers {
-		t.Errorf("%d servers are remembered", n)
+		t.Errorf("%d servers are remembered, want %d", n, maxServers)
 	}
 }
