@@ -36,13 +36,13 @@ groups:
         expr: frostfed_spending_held{hold="unknown_spend"} == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has seen a spend that the log does not know"
+          summary: "{{ $labels.instance }} has seen a spend that the members never approved"
       - alert: FrostfedNoBlocks
         expr: changes(frostfed_chain_height[10m]) == 0
         for: 3h
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has read no block for three hours"
+          summary: "{{ $labels.instance }} has processed no block for three hours"
       - alert: FrostfedChainLag
         expr: abs(frostfed_chain_lag_blocks) > 3
         for: 30m
@@ -92,4 +92,4 @@ groups:
         expr: frostfed_pool_unfetched_will_age_seconds > 900
         labels: {severity: warning}
         annotations:
-          summary: "No keeper has told {{ $labels.instance }} that it has the newest last wills"
+          summary: "No keeper has sent {{ $labels.instance }} a receipt for the newest last wills"

@@ -64,7 +64,7 @@ tests:
         alertname: FrostfedUnknownSpend
         exp_alerts:
           - exp_labels: {severity: critical, hold: unknown_spend, instance: a}
-            exp_annotations: {summary: 'a has seen a spend that the log does not know'}
+            exp_annotations: {summary: 'a has seen a spend that the members never approved'}
   - interval: 1m
     input_series:
       - {series: 'frostfed_chain_height{instance="a"}', values: '7x300'}
@@ -74,7 +74,7 @@ tests:
         alertname: FrostfedNoBlocks
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
-            exp_annotations: {summary: 'a has read no block for three hours'}
+            exp_annotations: {summary: 'a has processed no block for three hours'}
   - interval: 1m
     input_series:
       - {series: 'frostfed_chain_lag_blocks{instance="a"}', values: '-5x60'}
@@ -167,4 +167,4 @@ tests:
         alertname: FrostfedNoKeeper
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
-            exp_annotations: {summary: 'No keeper has told a that it has the newest last wills'}
+            exp_annotations: {summary: 'No keeper has sent a a receipt for the newest last wills'}

@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// TestCompose sees that the services of compose.yaml, its founding and its monitoring name the same members, and
+// TestCompose checks that the services of compose.yaml, its founding and its monitoring name the same members, and
 // that the files exist which it mounts.
 func TestCompose(t *testing.T) {
 	read := func(name string, into any) {
@@ -65,10 +65,10 @@ func TestCompose(t *testing.T) {
 	slices.Sort(members)
 	slices.Sort(targets)
 	if !slices.Equal(members, founded) {
-		t.Errorf("services %v, and the members that are founded: %v", members, founded)
+		t.Errorf("the member services are %v, want the founders %v", members, founded)
 	}
 	if got := prometheus.Scrapes[0].Static[0].Targets; !slices.Equal(targets, got) {
-		t.Errorf("Prometheus asks %v", got)
+		t.Errorf("Prometheus scrapes %v, want %v", got, targets)
 	}
 }
 
@@ -126,9 +126,9 @@ func TestComposeRuns(t *testing.T) {
 	run("", append(compose, "restart", "alice")...)
 	awaitHealth()
 	if got := in("alice", "", "frostfed", "payout", "show", "first"); !strings.Contains(got, "confirmed") {
-		t.Errorf("after a restart: %s", got)
+		t.Errorf("the payout after a restart is %s, want it confirmed", got)
 	}
 	if got := in("alice", "", "frostfed", "open", "--print"); !strings.HasPrefix(got, "https://127.0.0.1:9473/#t=") {
-		t.Errorf("the page is at %s", got)
+		t.Errorf("the page is at %s, want https://127.0.0.1:9473", got)
 	}
 }

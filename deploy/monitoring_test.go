@@ -34,7 +34,7 @@ func TestAlertsAndDashboardUseRealMetricsAndAlertsHaveRunbooks(t *testing.T) {
 		}
 	}
 	if len(known) < 30 {
-		t.Fatalf("docs/run/metrics.md has only these: %v", known)
+		t.Fatalf("docs/run/metrics.md lists only the metrics %v, want at least 30", known)
 	}
 	check := func(where, query string) {
 		t.Helper()
@@ -117,7 +117,7 @@ func TestAlertsAndDashboardUseRealMetricsAndAlertsHaveRunbooks(t *testing.T) {
 		}
 	}
 	if queries == 0 {
-		t.Error("the dashboard asks for nothing")
+		t.Error("the dashboard has no query")
 	}
 }
 

@@ -184,9 +184,10 @@ func TestDoctorFailsWhileTheRecoveryCopyIsStaleOrUnset(t *testing.T) {
 	t.Log("a member that cannot write its recovery copy keeps working")
 	awaitOutput(t, one, "^problem +recovery copy: .* is stale", "doctor").want(t, exitError)
 	awaitOutput(t, one, "^recovery file .*STALE: .*no such file", "status")
-	awaitOutput(t, two, "^warning +recovery copy: no second place", "doctor")
+	awaitOutput(t, two, "^warning +recovery copy: recovery_copy is not set", "doctor")
 	c.Fund(1_000_000)
-	awaitOutput(t, two, "^problem +recovery copy: no second place", "doctor").want(t, exitError, "set recovery_copy")
+	awaitOutput(t, two, "^problem +recovery copy: recovery_copy is not set", "doctor").
+		want(t, exitError, "set recovery_copy")
 
 	t.Log("the copy is updated once its folder exists")
 	if err := os.Mkdir(drive, 0o700); err != nil {

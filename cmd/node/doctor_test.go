@@ -82,7 +82,7 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 	c.Stop("member1")
 	file.Seeds = c.Start("member2").Addrs()
 	check(file.Write(dir))
-	await(exitOK, "15s", "^warning +daemon: it does not run",
+	await(exitOK, "15s", "^warning +daemon: it is not running",
 		"^ok +database: all", "^ok +member member2: it answers")
 
 	taken, err := net.Listen("tcp", "127.0.0.1:0")

@@ -18,7 +18,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
-// user is the one without rights in images by convention; no system gives its number to a person or a service.
+// user is the conventional ID of the unprivileged user in container images.
 const user = 65532
 
 func main() {
@@ -32,7 +32,7 @@ func main() {
 	}
 }
 
-// write makes the image file to from a static binary for Linux. SOURCE_DATE_EPOCH is the time of all that is in it.
+// write packs a static Linux binary into the image file named to. All its timestamps are SOURCE_DATE_EPOCH.
 func write(binary, arch, version, to string) error {
 	program, err := os.ReadFile(binary)
 	if err != nil {

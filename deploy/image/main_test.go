@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
-// TestImage reads an image back as container tools do, and sees that it is the same each time.
+// TestImage reads an image back as container tools do, and checks that it is reproducible.
 func TestImage(t *testing.T) {
 	t.Setenv("SOURCE_DATE_EPOCH", "1700000000")
 	dir := t.TempDir()
@@ -41,7 +41,8 @@ func TestImage(t *testing.T) {
 		t.Fatal(err)
 	}
 	if config.Architecture != "arm64" || config.Config.User != "65532:65532" {
-		t.Errorf("an image for %s that runs as %s", config.Architecture, config.Config.User)
+		t.Errorf("the image is for %s and runs as %s, want arm64 and 65532:65532",
+			config.Architecture, config.Config.User)
 	}
 	files := make(map[string]*tar.Header)
 	r := tar.NewReader(mutate.Extract(image))
@@ -56,9 +57,9 @@ func TestImage(t *testing.T) {
 		files[filepath.Clean(h.Name)] = h
 	}
 	if f := files["usr/bin/frostfed"]; f == nil || f.Mode != 0o755 || f.Size != int64(len("a program")) {
-		t.Errorf("the binary is %+v", f)
+		t.Errorf("the binary is %+v, want the program with mode 0755", f)
 	}
 	if f := files["var/lib/frostfed"]; f == nil || f.Mode != 0o700 || f.Uid != user {
-		t.Errorf("the data folder is %+v", f)
+		t.Errorf("the data folder is %+v, want mode 0700 and user %d", f, user)
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/frostfed/frostfed/internal/httpd"
 )
 
-// subjectFields are the fields that say what a call is about. No other field is recorded, so a new field that holds a
-// secret stays out of the audit log.
+// subjectFields are the fields that identify the subject of a call. No other field is recorded, so a new field that
+// holds a secret stays out of the audit log.
 var subjectFields = []protoreflect.Name{
 	"address", "daily_sat", "fee_sat", "key", "key_id", "label", "member", "module", "name", "override_policy",
 	"payee_sat", "payment", "payout", "payout_id", "reason", "replaces", "request_id", "right", "skip_vote",

@@ -15,7 +15,7 @@ func line(e *pb.AuditEntry) string {
 	return fmt.Sprintf("%s: %s %s: %s", e.Caller, e.Method, strings.Join(e.Subjects, " "), e.Result)
 }
 
-func TestAuditLogTellsWhichTokenDidWhat(t *testing.T) {
+func TestAuditLogRecordsTheTokenOfEachCall(t *testing.T) {
 	f := start(t)
 	var during []*pb.AuditEntry
 	f.fake.onVote = func() { during, _ = f.audit.store.list("voter", fromNewest, 1) }
@@ -24,7 +24,7 @@ func TestAuditLogTellsWhichTokenDidWhat(t *testing.T) {
 		"Authorization", "Bearer "+voter, "X-Forwarded-For", "192.0.2.1")
 	wantOK(t, "reading", status(t, reader))
 	wantRefusal(t, "leaving", errorOf(reader.Leave(t.Context(), new(pb.LeaveRequest))), rightMissing, "admin")
-	wantRefusal(t, "a stranger", errorOf(f.remote("").Leave(t.Context(), new(pb.LeaveRequest))), badToken, "")
+	wantRefusal(t, "no token", errorOf(f.remote("").Leave(t.Context(), new(pb.LeaveRequest))), badToken, "")
 
 	f = f.restart()
 	if len(during) != 1 || during[0].Result != "" {

@@ -22,9 +22,9 @@ const maxAuditEntries = 100_000
 var (
 	// entryBucket holds the entries by their numbers.
 	entryBucket = []byte("entries")
-	// shareBucket has a bucket for each share, whose keys are the numbers of its entries. The sequence of such a bucket
-	// is the count of its keys.
-	shareBucket = []byte("shares")
+	// callerBucket has a bucket for each caller, whose keys are the numbers of its entries. The sequence of such a
+	// bucket is the count of its keys.
+	callerBucket = []byte("shares")
 )
 
 // An auditStore keeps the audit log in a database of its own.
@@ -46,7 +46,7 @@ func openAuditStore(path string) (*auditStore, error) {
 
 func numberKey(number int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(number)) }
 
-func shareOf(caller string) []byte {
+func callerKeyOf(caller string) []byte {
 	if strings.HasPrefix(caller, sessionPrefix) {
 		return []byte(sessionPrefix)
 	}
@@ -85,30 +85,30 @@ func (s *auditStore) put(entry *pb.AuditEntry) error {
 
 // add numbers a new entry, and makes room for it.
 func (s *auditStore) add(tx *bolt.Tx, entry *pb.AuditEntry) error {
-	shares, err := tx.CreateBucketIfNotExists(shareBucket)
+	callers, err := tx.CreateBucketIfNotExists(callerBucket)
 	if err != nil {
 		return err
 	}
 	number, err := tx.Bucket(entryBucket).NextSequence()
 	if err == nil && number > s.limit {
-		err = dropOne(shares, tx.Bucket(entryBucket))
+		err = dropOne(callers, tx.Bucket(entryBucket))
 	}
 	if err != nil {
 		return err
 	}
 	entry.Number = int64(number)
-	own, err := shares.CreateBucketIfNotExists(shareOf(entry.Caller))
+	own, err := callers.CreateBucketIfNotExists(callerKeyOf(entry.Caller))
 	if err != nil {
 		return err
 	}
 	return errors.Join(own.Put(numberKey(entry.Number), nil), own.SetSequence(own.Sequence()+1))
 }
 
-// dropOne deletes the oldest entry of the largest share.
-func dropOne(shares, entries *bolt.Bucket) error {
+// dropOne deletes the oldest entry of the caller with the most entries.
+func dropOne(callers, entries *bolt.Bucket) error {
 	var largest *bolt.Bucket
-	err := shares.ForEachBucket(func(name []byte) error {
-		if b := shares.Bucket(name); largest == nil || b.Sequence() > largest.Sequence() {
+	err := callers.ForEachBucket(func(name []byte) error {
+		if b := callers.Bucket(name); largest == nil || b.Sequence() > largest.Sequence() {
 			largest = b
 		}
 		return nil
@@ -126,7 +126,7 @@ func (s *auditStore) list(caller string, below int64, limit int) (list []*pb.Aud
 		entries := tx.Bucket(entryBucket)
 		index := entries
 		if entries != nil && caller != "" {
-			index = tx.Bucket(shareBucket).Bucket(shareOf(caller))
+			index = tx.Bucket(callerBucket).Bucket(callerKeyOf(caller))
 		}
 		if index == nil {
 			return nil

@@ -34,7 +34,7 @@ import (
 
 const tradePath = rpc.AdminServiceTradeSessionProcedure
 
-// raceEnabled says that processor times are many times those of a normal build.
+// raceEnabled is true under the race detector, which multiplies processor times.
 var raceEnabled = func() bool {
 	info, ok := debug.ReadBuildInfo()
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
@@ -81,7 +81,7 @@ func startTarget(t *testing.T, page, secure bool) *target {
 	return &target{l, t, token, secure}
 }
 
-// connect returns a connection on which the protocol, "h2" or "http/1.1", can be spoken.
+// connect returns a connection on which the protocol, "h2" or "http/1.1", can be used.
 func (x *target) connect(from, protocol string) net.Conn {
 	if !x.secure {
 		return x.Dial(from)

@@ -22,7 +22,7 @@ type caller struct {
 
 type callerKey struct{}
 
-// An entrance says how one kind of listener recognises its callers.
+// An entrance defines how one kind of listener recognises its callers.
 type entrance struct {
 	checkHost func(host string) error
 	identify  func(*http.Request) (*grant, error)

@@ -39,7 +39,7 @@ var (
 	errNoToken = refuse(badToken, "send a token from the member's operator as 'Authorization: Bearer TOKEN'",
 		"this address only answers callers with a token")
 	errUnknown = refuse(badToken, "check that it is complete and for this member; sessions end at a restart",
-		"this member does not know the token")
+		"the token is unknown to this member")
 	errExpired = refuse(badToken, askOperator, "the token has expired")
 	errRevoked = refuse(badToken, askOperator, "the token was revoked")
 	errSecret  = refuse(badToken, "create another session, and use it at once",

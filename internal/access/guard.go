@@ -128,7 +128,7 @@ func (g *grant) ownID(id string) string {
 
 func (g *grant) checkOwner(resource, requestID string) error {
 	if !strings.HasPrefix(requestID, g.idPrefix()) {
-		return errRight("this token has not created "+resource+", and ending it", approve)
+		return errRight("ending "+resource+", which this token has not created,", approve)
 	}
 	return nil
 }

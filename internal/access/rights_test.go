@@ -78,7 +78,7 @@ func TestProposeReachesNoMethodThatVotes(t *testing.T) {
 	}
 }
 
-func TestContentThatNeedsMoreThanItsMethod(t *testing.T) {
+func TestOverridesAndSigningKeysNeedTheirOwnRights(t *testing.T) {
 	f := start(t)
 	override := &pb.VoteProposalRequest{Name: "proposals/1", Vote: pb.Vote_VOTE_YES, OverridePolicy: true}
 	err := errorOf(f.remote(f.token("approver", approve)).VoteProposal(t.Context(), override))
@@ -109,7 +109,7 @@ func TestSocketsGiveTheirOwnRights(t *testing.T) {
 	lowered := f.dial(client.Target{Address: socket, Token: f.token("shop", propose)})
 	wantRefusal(t, "a token on the operator's socket", vote(lowered), rightMissing, "approve")
 	wrong := f.dial(client.Target{Address: socket, Token: "wrong"})
-	wantRefusal(t, "a wrong token on the operator's socket", status(t, wrong), badToken, "does not know")
+	wantRefusal(t, "a wrong token on the operator's socket", status(t, wrong), badToken, "unknown")
 }
 
 func TestOtherSitesAndNamesAreRefused(t *testing.T) {
@@ -181,11 +181,11 @@ func TestLargestRequestsFitAndLargerRequestsAreRefused(t *testing.T) {
 
 	secret := `{"secret": "` + strings.Repeat("a", anonymousBody) + `"}`
 	if got, body := f.post(f.apiURL+rpc.AdminServiceTradeSessionProcedure, secret); got != http.StatusTooManyRequests {
-		t.Errorf("a stranger's long secret: %d %s, want 429", got, body)
+		t.Errorf("a long secret without a token: %d %s, want 429", got, body)
 	}
 }
 
-func TestReadersShareATestOfTheLog(t *testing.T) {
+func TestReadersShareOneHealthCheck(t *testing.T) {
 	f := start(t)
 	reader := f.remote(f.token("reader", read))
 	const calls = 30
@@ -199,7 +199,7 @@ func TestReadersShareATestOfTheLog(t *testing.T) {
 	}
 }
 
-func TestASharedTestOfTheLogDoesNotHideALaterFault(t *testing.T) {
+func TestASharedHealthCheckDoesNotHideALaterFault(t *testing.T) {
 	f := start(t)
 	reader := f.remote(f.token("reader", read))
 	for _, want := range []bool{true, false} {

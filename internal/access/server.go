@@ -131,8 +131,8 @@ func New(cfg Config) *Server {
 	return s
 }
 
-// Start opens the listeners. The operator's socket opens last, so that all others are there once it answers. The caller
-// must hold the lock of the data folder.
+// Start opens the listeners. The operator's socket opens last, so that the other listeners are open once it
+// answers. The caller must hold the lock of the data folder.
 func (s *Server) Start(h Handlers) error {
 	if s.cfg.Metrics != "" {
 		if err := s.serveMetrics(h.Metrics); err != nil {

@@ -28,7 +28,7 @@ func TestRevocationEndsStreamsAndSurvivesARestart(t *testing.T) {
 	wantOK(t, "a token after a restart", status(t, f.remote(kept)))
 	wantRefusal(t, "a revoked token after a restart", status(t, f.remote(revoked)), badToken, "revoked")
 	wantOK(t, "a new token with the old name", status(t, f.remote(f.token("revoked", read))))
-	wantRefusal(t, "the old token with that name", status(t, f.remote(revoked)), badToken, "does not know")
+	wantRefusal(t, "the old token with that name", status(t, f.remote(revoked)), badToken, "unknown")
 
 	file, err := os.ReadFile(f.cfg.path(TokenFile))
 	if err != nil || strings.Contains(string(file), kept) {
@@ -98,7 +98,7 @@ func TestSecretOfASessionWorksOnceAndCreatesNoCredentials(t *testing.T) {
 	if err != nil || res.Body.Close() != nil || res.StatusCode != http.StatusOK {
 		t.Fatalf("GET %s: %v, %v; want the page without a token", opened.PageUrl, res, err)
 	}
-	wantRefusal(t, "the secret as a token", status(t, page(opened.Secret)), badToken, "does not know")
+	wantRefusal(t, "the secret as a token", status(t, page(opened.Secret)), badToken, "unknown")
 
 	trade := &pb.TradeSessionRequest{Secret: opened.Secret}
 	traded, err := page("the token of an old session").TradeSession(t.Context(), trade)

@@ -63,7 +63,7 @@ func (o *order) mayRepeat(earlier *order) bool {
 	})
 }
 
-// A journal is a folder with one file for each order whose outcome the wallet has not been told.
+// A journal is a folder with one file for each order whose outcome the wallet has not received.
 type journal string
 
 const (

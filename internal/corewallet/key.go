@@ -18,7 +18,7 @@ import (
 // Errors about the wallet's key and addresses.
 var (
 	ErrNoKey     = errors.New("the federation has no treasury key yet")
-	ErrChain     = errors.New("the wallet is for another chain than the federation")
+	ErrChain     = errors.New("the wallet is on a different network than the federation")
 	ErrOtherKey  = errors.New("the wallet was not made for the current treasury key")
 	ErrUnwatched = errors.New("the members would not notice a payment to this address")
 )

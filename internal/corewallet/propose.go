@@ -52,7 +52,7 @@ func (p *proposer) decide(ctx context.Context) error {
 			return err
 		}
 	}
-	// The payout has the last word. Another proposal may have paid the same transaction, the member may have skipped
+	// The payout decides the outcome. Another proposal may have paid the same transaction, the member may have skipped
 	// the end of the proposal by a snapshot, and an approved payout may have been cancelled.
 	payout, lookUpErr := persist(ctx, func() (*pb.Payout, error) {
 		return p.member.GetPayout(ctx, &pb.GetPayoutRequest{Name: p.order.payoutName()})
@@ -123,8 +123,8 @@ func (p *proposer) create(ctx context.Context, requestID string) (*pb.Proposal, 
 		p.maybeSent = p.maybeSent || err == nil || client.OutcomeUnknown(err) && !isDenied(err)
 		return proposal, err
 	})
-	// An error shows only that one call has changed nothing. An earlier call may have created the proposal all the
-	// same, unless the member has looked the request ID up before it refused.
+	// An error shows only that one call has changed nothing. An earlier call may have created the proposal
+	// anyway, unless the member has looked the request ID up before it refused.
 	switch reason := client.ErrorInfo(err).GetReason(); {
 	case err == nil || reason == pb.ErrorInfo_REASON_REQUEST_ID_REUSED:
 		return proposal, err
@@ -185,7 +185,7 @@ func persist[T any](ctx context.Context, call func() (T, error)) (T, error) {
 	for isTransient(err) && repeat.Pause(ctx, retryPause) {
 		next, nextErr := call()
 		if isTransient(nextErr) && ctx.Err() != nil {
-			break // the previous error says more than the end of ctx
+			break // the previous error is more informative than the end of ctx
 		}
 		result, err = next, nextErr
 	}

@@ -73,7 +73,7 @@ func (s *Signer) Sign(ctx context.Context, unsigned []byte, deliver func(signed 
 	}
 	if err != nil {
 		return fmt.Errorf("%w: the members have approved transaction %s and will broadcast it, "+
-			"but the wallet has not got its signatures: %w", ErrUnknown, o.TxID, err)
+			"but the wallet has not received its signatures: %w", ErrUnknown, o.TxID, err)
 	}
 	journal(s.Journal).remove(o)
 	return nil
@@ -124,7 +124,7 @@ func (s *Signer) settleEarlier(ctx context.Context, o *order) (isApproved bool, 
 				ErrUnknown, earlier.TxID, err)
 		case earlier.TxID != o.TxID:
 			return false, fmt.Errorf("%w: the members have approved the earlier transaction %s to the same address, "+
-				"although the wallet got no answer. If you do want a further payment, first delete %s",
+				"although the wallet got no answer. To make another payment, first delete %s",
 				ErrUnknown, earlier.TxID, book.path(earlier.TxID))
 		default:
 			isApproved = true

@@ -68,7 +68,7 @@ func (b *byzantine) dealBadShare() error {
 }
 
 func (b *byzantine) equivocate() error {
-	b.step("In a key generation, trudy shows alice another broadcast than everybody else")
+	b.step("In a key generation, trudy equivocates: alice gets a different broadcast than the rest")
 	return b.catchEquivocation("trudy", b.cheats["trudy"])
 }
 
@@ -119,7 +119,7 @@ func (s *stage) cheatInKeyGeneration(
 	}); err != nil {
 		return err
 	}
-	s.fact("%s is caught by the signatures on the messages", name)
+	s.fact("the signatures on the messages prove that %s has cheated", name)
 	s.reportEvidence(c)
 	if err := s.awaitExpulsion(name); err != nil {
 		return err
@@ -128,7 +128,7 @@ func (s *stage) cheatInKeyGeneration(
 	if err := s.signBIP340(key); err != nil {
 		return err
 	}
-	s.fact("the key is made all the same, and btcec accepts its signature: %x...", key.PublicKey()[:8])
+	s.fact("the key is still generated, and btcec accepts its signature: %x...", key.PublicKey()[:8])
 	return nil
 }
 

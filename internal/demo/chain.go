@@ -19,7 +19,7 @@ const (
 	safeDepth = 6
 )
 
-// blocks is the chain as an outsider reads it. The demos check payments here, and not in the members' books.
+// blocks is the chain as an outsider reads it. The demos check payments here, and not in the members' ledgers.
 type blocks struct {
 	txs      map[chainhash.Hash]*wire.MsgTx
 	spenders map[wire.OutPoint]*wire.MsgTx

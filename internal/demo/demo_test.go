@@ -9,19 +9,18 @@ import (
 	"github.com/frostfed/frostfed/internal/demo"
 )
 
-var full = flag.Bool("full", false, "tell all stories at their full size")
+var full = flag.Bool("full", false, "run all demos at their full size")
 
-// The demos check their own claims, so a test only has to see that a demo ends well. The tests of the command run
-// the tour.
-func tell(t *testing.T, story func(context.Context, demo.Options) error) {
+// The demos check their own claims, so a test only checks that a demo succeeds. The tests of cmd/node run the tour.
+func run(t *testing.T, scenario func(context.Context, demo.Options) error) {
 	t.Parallel()
 	var last demo.Event
-	err := story(t.Context(), demo.Options{Report: func(e demo.Event) {
+	err := scenario(t.Context(), demo.Options{Report: func(e demo.Event) {
 		t.Logf("%5.1fs %s", e.Time, e.Text)
 		last = e
 	}})
 	if err != nil || last.Kind != demo.KindDone {
-		t.Errorf("the story ends with %+v and the error %v, want it to be done", last, err)
+		t.Errorf("the demo ends with the event %+v and the error %v, want the event %q", last, err, demo.KindDone)
 	}
 }
 
@@ -30,7 +29,7 @@ func TestWillsPayAllMinersAfterTheMembersHaveVanished(t *testing.T) {
 	if *full {
 		sizes = []int{1, 1000, demo.MaxMiners}
 	}
-	tell(t, func(ctx context.Context, o demo.Options) (err error) {
+	run(t, func(ctx context.Context, o demo.Options) (err error) {
 		for _, miners := range sizes {
 			err = errors.Join(err, demo.Pool(ctx, o, miners))
 		}
@@ -42,24 +41,24 @@ func TestThreeCheatsAreConvictedAndExpelled(t *testing.T) {
 	if !*full {
 		t.Skip("needs -full")
 	}
-	tell(t, demo.Byzantine)
+	run(t, demo.Byzantine)
 }
 
 func TestALineOfMembersSigns(t *testing.T) {
 	if !*full {
 		t.Skip("needs -full")
 	}
-	tell(t, demo.Multihop)
+	run(t, demo.Multihop)
 }
 
 func TestEachLayerOfTheNetworkDoesItsJob(t *testing.T) {
 	if !*full {
 		t.Skip("needs -full")
 	}
-	tell(t, demo.Network)
+	run(t, demo.Network)
 }
 
-func TestAnInterruptedStoryReportsOnlyTheInterruption(t *testing.T) {
+func TestAnInterruptedDemoReportsOnlyTheInterruption(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	err := demo.Tour(ctx, demo.Options{Report: func(e demo.Event) {

@@ -78,7 +78,7 @@ func (s *stage) reportEvidence(c conviction) {
 }
 
 // catchBadSigner makes a member send wrong partial signatures, and asks for signatures of an Ed25519 key until that
-// member is caught. Every request must be signed all the same.
+// member is caught. Every request must still be signed.
 func (s *stage) catchBadSigner(name string, member *cheat.Member, key *frostfed.Key) error {
 	secrets, err := s.secretsOf(name)
 	if err != nil {
@@ -90,7 +90,7 @@ func (s *stage) catchBadSigner(name string, member *cheat.Member, key *frostfed.
 			return err
 		}
 		if c, err := s.convictionOf(name, sign.FaultBadPartial); err == nil {
-			s.fact("the coordinator names %s, and the other members complete the signature", name)
+			s.fact("the coordinator identifies %s, and the other members complete the signature", name)
 			s.reportEvidence(c)
 			return nil
 		}

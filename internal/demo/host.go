@@ -33,7 +33,7 @@ func startSeed(ctx context.Context) (*p2p.Host, error) {
 	return p2p.New(ctx, p2p.Config{Identity: identity, Listen: []string{loopback}, AllowLoopback: true, Seed: true})
 }
 
-// newHost returns a libp2p host on the loopback interface that speaks TCP and Noise, as the members' own hosts do.
+// newHost returns a libp2p host on the loopback interface that uses TCP and Noise, as the members' own hosts do.
 func newHost(identity crypto.PrivKey, options ...libp2p.Option) (host.Host, error) {
 	return libp2p.New(append(options,
 		libp2p.Identity(identity), libp2p.ListenAddrStrings(loopback), libp2p.Transport(tcp.NewTCPTransport),

@@ -86,7 +86,7 @@ func (l *line) count(sender string, p protocols.Protocol, frame []byte) {
 	}
 }
 
-// takeTraffic returns the counts, and begins anew.
+// takeTraffic returns the counts, and resets them.
 func (l *line) takeTraffic() map[string]*traffic {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -119,7 +119,7 @@ func (l *line) checkRoutes() error {
 	for from, name := range l.names {
 		for _, id := range l.hosts.byName[name].Network().Peers() {
 			if !(firewall{l, from}).allows(id) {
-				return fmt.Errorf("%s has a connection to %v, which is no neighbour", name, id)
+				return fmt.Errorf("%s has a connection to %v, which is not its neighbour", name, id)
 			}
 		}
 		listed, err := l.Member(name).Client().ListMembers(l.ctx, &pb.ListMembersRequest{})
@@ -159,11 +159,11 @@ func (l *line) sign() error {
 	sent := l.takeTraffic()
 	for _, name := range l.names {
 		t := sent[name]
-		l.fact("%-5s has sent %4d frames (%3d kB) to neighbours, and %4d frames (%3d kB) on longer routes",
+		l.fact("%-5s has sent %4d frames (%3d kB) to neighbours, and %4d frames (%3d kB) on multi-hop routes",
 			name, t.direct.count, t.direct.bytes/1000, t.overlay.count, t.overlay.bytes/1000)
 	}
 
-	l.step("alice asks for a signature, and the story listens on every link")
+	l.step("alice asks for a signature, and the demo records the frames on every link")
 	return l.signUnread(key)
 }
 
@@ -187,7 +187,7 @@ func (l *line) signUnread(key *frostfed.Key) error {
 	case readable > 0:
 		return fmt.Errorf("%d forwarded frames show the message", readable)
 	}
-	l.fact("%d frames took longer routes, and no forwarder could see the message in them (Noise KK)", forwarded)
+	l.fact("%d frames took multi-hop routes, and none showed the message to a forwarder (Noise KK)", forwarded)
 	return nil
 }
 

@@ -80,9 +80,9 @@ func (l *layers) meet() error {
 	}
 	n, queries := len(l.names), l.seed.received(find.Protocol)
 	if queries == 0 {
-		return errors.New("the seed has received no DHT query")
+		return errors.New("the seed node has received no DHT query")
 	}
-	l.fact("the seed has answered %d bytes of DHT queries; it is no member, and holds no share", queries)
+	l.fact("the seed node has received %d bytes of DHT queries; it is not a member, and holds no share", queries)
 	l.fact("all %d pairs of members are connected, each by an authenticated Noise channel", n*(n-1)/2)
 	l.step("A relay: dave and erin listen on no address, as behind a NAT, and all five generate a key")
 	return nil
@@ -96,10 +96,10 @@ func (l *layers) useRelay() error {
 		connection := erin.GetConnection()
 		if err == nil && (connection.GetPath() != pb.Connection_PATH_RELAYED ||
 			!strings.Contains(connection.GetAddress(), l.seed.host.ID().String())) {
-			err = fmt.Errorf("dave's connection to erin is %v, want a circuit through the seed", connection)
+			err = fmt.Errorf("dave's connection to erin is %v, want a circuit through the seed node", connection)
 		}
 		if err == nil && l.seed.relayed() == before {
-			err = errors.New("the seed has relayed nothing")
+			err = errors.New("the seed node has relayed nothing")
 		}
 		return err
 	}); err != nil {
@@ -109,7 +109,7 @@ func (l *layers) useRelay() error {
 	if err != nil {
 		return err
 	}
-	l.fact("dave reaches erin through the seed, which has relayed %d encrypted bytes", l.seed.relayed())
+	l.fact("dave reaches erin through the seed node, which has relayed %d encrypted bytes", l.seed.relayed())
 	l.fact("Ed25519, %s: %x", committee(status), l.key.PublicKey())
 	return nil
 }

@@ -121,7 +121,7 @@ func (p *miningPool) findBlock() error {
 	}); err != nil {
 		return err
 	}
-	p.fact("the members divide %s by the shares, and sign last wills that pay every miner", btc(bitcoin.Sat(reward)))
+	p.fact("the members divide %s among the miners, and sign last wills that pay them", btc(bitcoin.Sat(reward)))
 	p.fact("the smallest miner verifies its %s and its will from public files", btc(report.Provisional))
 	return nil
 }
@@ -159,7 +159,7 @@ func (p *miningPool) audit(chain blocks) error {
 			payments++
 		}
 	}
-	p.fact("%d transactions pay %s, and the blocks show that all %d miners have their part",
+	p.fact("%d transactions pay %s, and the blocks show that all %d miners were paid",
 		payments-p.payments, btc(paid-p.paid), len(p.earned))
 	p.paid, p.payments = paid, payments
 	return nil
@@ -201,12 +201,12 @@ func (p *miningPool) vanish() error {
 
 func (p *miningPool) payByWills() error {
 	delay := poolParams.Terms.WillDelay
-	p.step("After %d blocks (%d on mainnet) the wills open, and the keeper sends them",
+	p.step("After %d blocks (%d on mainnet) the time locks expire, and the keeper broadcasts the wills",
 		delay, pool.DefaultTerms().WillDelay)
 	if err := p.mineAlone(int(delay)); err != nil {
 		return err
 	}
-	for range 2 { // a will is one transaction that splits the UTXO, and then those that pay the miners
+	for range 2 { // a will is one transaction that splits the UTXO, and then the payments to the miners
 		if err := errors.Join(p.keeper.Send(p.ctx), p.mineAlone(1)); err != nil {
 			return err
 		}

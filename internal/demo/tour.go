@@ -18,7 +18,7 @@ import (
 
 const bondAmount = 10 * milliBTC
 
-// A tour is the life of one federation.
+// A tour follows one federation from its founding through two changes of members.
 type tour struct {
 	*stage
 	seeds   []string
@@ -85,7 +85,7 @@ func (s *stage) meetWithoutAddresses() error {
 			return err
 		}
 		if len(card.Addrs) > 0 {
-			return fmt.Errorf("the card of %s gives away the addresses %v", name, card.Addrs)
+			return fmt.Errorf("the card of %s contains the addresses %v", name, card.Addrs)
 		}
 	}
 	s.Each(func(ctx context.Context, m *frostfed.Member) error {
@@ -201,7 +201,7 @@ func (t *tour) rejectConflict(name string, order frostfed.Order) error {
 }
 
 func (t *tour) pay() error {
-	t.step("The members approve the true payroll")
+	t.step("The members approve the correct payroll")
 	tx, err := t.payOrder(payroll())
 	if err != nil {
 		return err
@@ -299,7 +299,7 @@ func (t *tour) receiveAgain() error {
 	if tx == nil {
 		return fmt.Errorf("no block spends the payment %v", output)
 	}
-	t.fact("the address has outlived both changes: %s spend the %s", list(t.Names()), btc(amount))
+	t.fact("the address still works after both changes: %s spend the %s", list(t.Names()), btc(amount))
 	t.fact("txid %v", tx.TxHash())
 	return nil
 }

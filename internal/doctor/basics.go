@@ -63,7 +63,7 @@ func (e *exam) readStatus(ctx context.Context) []Check {
 	status, err := e.Member.GetStatus(ctx, &pb.GetStatusRequest{})
 	switch {
 	case errors.Is(err, syscall.ENOENT), errors.Is(err, syscall.ECONNREFUSED):
-		return []Check{warning(name, "it does not run, so the log and the waits are not checked",
+		return []Check{warning(name, "it is not running, so consensus and pending work are not checked",
 			"start it with 'frostfed run'")}
 	case err != nil:
 		return failed(name, err, "read its log, and restart it if it hangs")
@@ -91,7 +91,7 @@ func (e *exam) checkSeed() []Check {
 	if err := keystore.Check(e.keysDir()); err != nil {
 		return failed("seed", err, restoreBackup+"; without the seed this member is lost")
 	}
-	return []Check{ok("seed", "keys/seed.age exists, is private and parses; it was not decrypted")}
+	return []Check{ok("seed", "keys/seed.age exists, has a safe mode and parses; it was not decrypted")}
 }
 
 func (e *exam) readCharter() []Check {
@@ -122,7 +122,7 @@ func (e *exam) checkPoolSource() []Check {
 	if terms, _ := node.TermsOf(e.charter.Modules); terms == nil || terms.Pool == nil {
 		return nil
 	}
-	return []Check{warning("pool node", "this member has none, and a reward is credited only when t pool nodes agree",
+	return []Check{warning("pool node", "none is configured, and a reward is credited only when t pool nodes agree",
 		"set pool.source in "+config.Name+"; see docs/run/pools.md")}
 }
 
@@ -140,14 +140,14 @@ func (e *exam) readDatabase() []Check {
 	_, notStarted := os.Stat(filepath.Join(e.Dir, "started.txt"))
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && notStarted != nil:
-		return []Check{skipped(name, "there is none, because this member has never run")}
+		return []Check{skipped(name, "there is no database yet, because this member has never run")}
 	case errors.Is(err, fs.ErrNotExist):
 		return []Check{problem(name, node.ErrDatabaseLost.Error(), restore)}
 	case errors.Is(err, store.ErrLocked):
 		return []Check{problem(name, "a process has it open, but serves no API",
 			fmt.Sprintf("find the process with 'lsof %s'; a daemon that is starting needs a moment", path))}
 	case errors.Is(err, store.ErrSchema):
-		return failed(name, err, "run the version that has written it")
+		return failed(name, err, "run the release that wrote the database")
 	case err != nil:
 		return failed(name, err, restore)
 	case e.charter != nil && e.card != nil && !bytes.Equal(contents.Owner, e.owner()):
@@ -160,13 +160,13 @@ func (e *exam) readDatabase() []Check {
 	return []Check{ok(name, "all %d records are intact", len(contents.Records))}
 }
 
-// owner returns the stamp that this member's database must have.
+// owner returns the federation ID and peer ID that this member's database must contain.
 func (e *exam) owner() []byte {
 	id := e.charter.ID()
 	return append(id[:], e.card.NodeID()...)
 }
 
-// words turns the name of an enum value, such as BOUND_OPEN_PROPOSALS with the prefix BOUND_, into "open proposals".
-func words(value fmt.Stringer, prefix string) string {
+// enumText turns an enum value, such as BOUND_OPEN_PROPOSALS with the prefix BOUND_, into "open proposals".
+func enumText(value fmt.Stringer, prefix string) string {
 	return strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(value.String(), prefix)), "_", " ")
 }

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -26,7 +27,7 @@ func names(members []*pb.MemberRef) string {
 // askMembers reports how the daemon reaches the other members.
 func (e *exam) askMembers(ctx context.Context) []Check {
 	if role := e.status.Role; role == pb.Role_ROLE_DEPARTED || role == pb.Role_ROLE_OUTSIDER {
-		seen := "this node is not in the federation; its role is " + words(role, "ROLE_")
+		seen := "this node is not in the federation; its role is " + enumText(role, "ROLE_")
 		return append(ratePeering(e.status.Peering), skipped("members", seen))
 	}
 	list, err := e.Member.ListMembers(ctx, &pb.ListMembersRequest{PageSize: maxPage})
@@ -50,7 +51,7 @@ func rateMember(m *pb.Member) Check {
 		return ok(name, "it answers within %v", round(m.RoundTrip.AsDuration()))
 	case pb.Member_REACHABILITY_FORWARDED:
 		return warning(name, "it answers only through "+names(m.Forwarders),
-			"open the port in its firewall or in yours and set announce, or set a seed that runs 'frostfed relay'")
+			"open the port in its firewall or yours and set announce, or add a seed node that runs 'frostfed relay'")
 	case pb.Member_REACHABILITY_SILENT:
 		return warning(name, "there is a connection or a route, but it does not answer",
 			"ask its operator whether it hangs; if large packets get lost, set the sysctl net.ipv4.tcp_mtu_probing=1")
@@ -86,12 +87,12 @@ func (e *exam) checkLog(ctx context.Context) []Check {
 	case err != nil:
 		return failed(name, err, readLog)
 	case health.Latency == nil:
-		return []Check{problem(name, fmt.Sprintf("it has not taken a test statement within %v", round(timeout)),
+		return []Check{problem(name, fmt.Sprintf("a no-op was not committed within %v", round(timeout)),
 			"t members must be online and vote: see the findings about members and waits")}
 	case !health.Healthy:
-		return []Check{warning(name, "it moves, but without this member's votes", "see the findings about waits")}
+		return []Check{warning(name, "it advances, but this member does not vote", "see the findings about waits")}
 	}
-	return []Check{ok(name, "it has taken a test statement within %v, and has %d entries",
+	return []Check{ok(name, "a no-op was committed within %v; the log has %d entries",
 		round(health.Latency.AsDuration()), health.Status.GetLog().GetAppliedCount())}
 }
 
@@ -120,7 +121,7 @@ func (e *exam) checkSpending(ctx context.Context) (checks []Check) {
 	case w.Hold != pb.WalletStatus_HOLD_NONE:
 		return append(checks, warning(name, w.HoldDescription, "wait until the node and the federation reach the tip"))
 	}
-	return append(checks, ok(name, "this member may spend; the federation has read block %d", w.Height))
+	return append(checks, ok(name, "this member may spend; the federation has processed block %d", w.Height))
 }
 
 func (e *exam) checkEvidence(ctx context.Context) []Check {
@@ -166,10 +167,8 @@ const (
 
 func rateUsage(usage []*pb.Usage) (checks []Check) {
 	for _, u := range usage {
-		action, subject := limitActions[u.Bound], words(u.Bound, "BOUND_")
-		if action == "" {
-			action = "use the daemon's version of this command"
-		}
+		action := cmp.Or(limitActions[u.Bound], "run 'frostfed doctor' of the same release as the daemon")
+		subject := enumText(u.Bound, "BOUND_")
 		seen := fmt.Sprintf("%d of %d are in use", u.Used, u.Limit)
 		switch {
 		case u.Limit == 0:

@@ -43,7 +43,7 @@ func (e *exam) dialMembers(ctx context.Context) []Check {
 	}
 	targets, checks := e.targets(ctx)
 	if len(targets) == 0 {
-		return append(checks, skipped("members", "no seed and no other member is known"))
+		return append(checks, skipped("members", "no seed node and no other member is known"))
 	}
 	if err := dialAll(ctx, e.config, targets); err != nil {
 		return failed("members", err, "check the limits on open files and sockets")
@@ -76,12 +76,12 @@ func (e *exam) targets(ctx context.Context) (targets []*target, checks []Check) 
 	}
 	seeds, err := p2p.SeedsOf(e.config.Seeds, e.config.PublicNetwork == config.Yes)
 	if err != nil {
-		checks = append(checks, failed("seed", err, "set seeds in config.toml")...)
+		checks = append(checks, failed(seedNode, err, "set seeds in config.toml")...)
 	}
 	for _, seed := range seeds {
 		found, err := p2p.ResolveSeed(ctx, seed)
 		if err != nil {
-			checks = append(checks, warning("seed", oneLine(err), "check DNS, or set other seeds").about(seed))
+			checks = append(checks, warning(seedNode, oneLine(err), "check DNS, or change seeds").about(seed))
 		}
 		for _, info := range found {
 			for _, addr := range info.Addrs {
@@ -130,12 +130,12 @@ func rateDials(targets []*target, hasRun bool) (checks []Check) {
 	checks = protocols.Map(targets, (*target).check)
 	answered := protocols.Count(targets, func(t *target) bool { return t.err == nil })
 	tried := slices.ContainsFunc(targets, func(t *target) bool { return !errors.Is(t.err, errNoAddress) })
-	const name, action = "members", "check that this machine may dial out, then ask the other operators"
+	const name, action = "members", "check that outgoing connections are allowed, then ask the other operators"
 	switch {
 	case answered > 0:
-		return append(checks, ok(name, "%d of %d seeds and known members answer", answered, len(targets)))
+		return append(checks, ok(name, "%d of %d seed nodes and known members answer", answered, len(targets)))
 	case !tried:
-		return append(checks, warning(name, "no address of a seed or a member is known", "set seeds in config.toml"))
+		return append(checks, warning(name, "no peer's address is known", "set seeds in config.toml"))
 	case !hasRun:
 		return append(checks, warning(name, "nobody answers yet", action))
 	}
@@ -145,7 +145,7 @@ func rateDials(targets []*target, hasRun bool) (checks []Check) {
 func (t *target) check() Check {
 	name, subject, action := "member", t.name, "ask its operator whether it runs; a member behind NAT cannot be dialed"
 	if t.name == "" {
-		name, subject, action = "seed", peer.ID(t.id).String(), "ask its operator, or set other seeds"
+		name, subject, action = seedNode, peer.ID(t.id).String(), otherSeeds
 	}
 	var wrong *p2p.WrongPeerError
 	switch {

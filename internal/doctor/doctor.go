@@ -31,7 +31,7 @@ const (
 	Skipped Verdict = "skipped" // the check could not be made
 )
 
-// A Check is one finding. Its texts may hold words that a peer has chosen.
+// A Check is one finding. Its texts may contain text that a peer has chosen.
 type Check struct {
 	Name    string  `json:"name"`              // stable, for programs
 	Subject string  `json:"subject,omitempty"` // the file, member or limit, if there are several

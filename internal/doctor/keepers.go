@@ -23,21 +23,21 @@ func (e *exam) checkKeepers() []Check {
 		folder = filepath.Join(e.Dir, folder)
 	}
 	u, err := keeper.Folder(folder).Unfetched()
-	seen := fmt.Sprintf("no keeper has told this member that it has fetched %d of the %d last wills; "+
-		"the oldest is %v old", u.Wills, u.Total, u.Age.Round(time.Second))
+	seen := fmt.Sprintf("no keeper has sent a receipt for %d of the %d last wills; the oldest is %v old",
+		u.Wills, u.Total, u.Age.Round(time.Second))
 	switch {
 	case err != nil:
 		return failed(name, err, "restart the daemon, which writes the pool's missing public files again")
 	case u.Total == 0: // There is no pool, or it holds nothing that a will could pay.
 		return nil
 	case u.Wills == 0:
-		return []Check{ok(name, "a keeper says that it has all %d last wills; this member cannot verify that", u.Total)}
+		return []Check{ok(name, "a keeper has sent a receipt for all %d last wills; receipts are not signed", u.Total)}
 	case e.config.Pool.Public == "":
-		return []Check{warning(name, seen, "set pool.public in "+config.Name+", and ask others to run "+
+		return []Check{warning(name, seen, "set pool.public in "+config.Name+", and ask somebody to run "+
 			"'frostfed pool keep' with this member as a mirror; see docs/run/keeper.md")}
 	case u.Age < fetchTime:
 		return []Check{ok(name, "%s", seen)}
 	}
-	return []Check{warning(name, seen, "ask others to run 'frostfed pool keep' with this member as a mirror; "+
+	return []Check{warning(name, seen, "ask somebody to run 'frostfed pool keep' with this member as a mirror; "+
 		"a proxy must pass on POST requests, and must not cache /latest; see docs/run/keeper.md")}
 }

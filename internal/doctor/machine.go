@@ -50,7 +50,7 @@ func (e *exam) checkFiles(context.Context) (checks []Check) {
 		checks = append(checks, checkNamedFiles(*e.config)...)
 	}
 	if len(checks) == 0 {
-		return []Check{ok(name, "the owners and modes in %s are right", e.Dir)}
+		return []Check{ok(name, "the owners and modes in %s are safe", e.Dir)}
 	}
 	return checks
 }
@@ -78,9 +78,9 @@ func checkNamedFiles(f config.File) (checks []Check) {
 
 const (
 	// A failed write stops the daemon, so the checks complain well before the disk is full.
-	minFreeBytes  = 64 << 20
-	fairFreeBytes = 1 << 30
-	minFreeFiles  = 100
+	minFreeBytes = 64 << 20
+	lowFreeBytes = 1 << 30
+	minFreeFiles = 100
 
 	// A member writes each vote before it sends the vote, so a slow disk delays every entry of the log.
 	slowSync = 100 * time.Millisecond
@@ -99,7 +99,7 @@ func (e *exam) databaseDir() string {
 }
 
 func (e *exam) checkSpace(context.Context) []Check {
-	bytes, files, err := room(e.databaseDir())
+	bytes, files, err := freeSpace(e.databaseDir())
 	if errors.Is(err, errors.ErrUnsupported) {
 		return []Check{skipped("disk", "this system does not report free space")}
 	} else if err != nil {
@@ -109,14 +109,14 @@ func (e *exam) checkSpace(context.Context) []Check {
 }
 
 func rateSpace(bytes uint64, files int64) Check {
-	const name, action = "disk", "make room, because a failed write stops the daemon"
+	const name, action = "disk", "free some disk space, because a failed write stops the daemon"
 	seen := fmt.Sprintf("%d MiB are free", bytes>>20)
 	switch {
 	case bytes < minFreeBytes:
 		return problem(name, seen, action)
 	case files >= 0 && files < minFreeFiles:
-		return problem(name, fmt.Sprintf("there is room for only %d more files", files), action)
-	case bytes < fairFreeBytes:
+		return problem(name, fmt.Sprintf("only %d inodes are free", files), action)
+	case bytes < lowFreeBytes:
 		return warning(name, seen, action)
 	}
 	return ok(name, "%d GiB are free", bytes>>30)
@@ -127,7 +127,7 @@ func (e *exam) checkSpeed(context.Context) []Check {
 	took, err := timeWrites(e.databaseDir())
 	if err != nil {
 		return failed(name, fmt.Errorf("write to the data folder: %w", err),
-			"make room, mount the file system writable, or replace the disk")
+			"free some disk space, mount the file system writable, or replace the disk")
 	}
 	slices.Sort(took)
 	median, worst := took[len(took)/2], took[len(took)-1]
@@ -171,7 +171,7 @@ func (e *exam) checkPorts(context.Context) []Check {
 		return []Check{skipped(name, noConfig)}
 	}
 	if e.config.Proxy.Address != "" {
-		return []Check{skipped(name, "a member with a proxy listens nowhere")}
+		return []Check{skipped(name, "a member with a proxy accepts no incoming connections")}
 	}
 	if err := e.config.CheckPorts(false); err != nil {
 		return failed(name, err, "set an address of this machine in "+config.Name)

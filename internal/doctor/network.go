@@ -10,19 +10,22 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-const otherSeeds = "ask its operator, or change seeds or public_network in config.toml"
+const (
+	seedNode   = "seed node" // the name of a check; the check "seed" is about the member's secret
+	otherSeeds = "ask its operator, or change seeds or public_network in config.toml"
+)
 
 // ratePeering reports on each seed node, and on the public network if this member uses it.
 func ratePeering(p *pb.Peering) (checks []Check) {
 	for _, seed := range p.GetSeeds() {
-		check := ok("seed", "it is connected")
+		check := ok(seedNode, "it is connected")
 		switch {
 		case seed.Connected && seed.Problem != "":
-			check = warning("seed", "it is connected, but "+seed.Problem, otherSeeds)
+			check = warning(seedNode, "it is connected, but "+seed.Problem, otherSeeds)
 		case seed.Problem != "":
-			check = warning("seed", "it does not answer: "+seed.Problem, otherSeeds)
+			check = warning(seedNode, "it does not answer: "+seed.Problem, otherSeeds)
 		case !seed.Connected:
-			check = skipped("seed", "the first dial has not ended yet")
+			check = skipped(seedNode, "the first dial has not ended yet")
 		}
 		checks = append(checks, check.about(seed.Address))
 	}
@@ -33,14 +36,14 @@ func ratePeering(p *pb.Peering) (checks []Check) {
 	case !p.GetPublicNetwork():
 		return checks
 	case p.DhtServerCount == 0:
-		return append(checks, warning(name, seen, "check that this machine may dial out, and check the seeds"))
+		return append(checks, warning(name, seen, "check the seed nodes, and that outgoing connections work"))
 	case !p.Dialable && len(p.Relays) < 2:
-		return append(checks, warning(name, seen, "wait a minute; if it stays so, add seeds or forward the port"))
+		return append(checks, warning(name, seen, "wait a minute, then add seed nodes or forward the port"))
 	}
 	return append(checks, ok(name, "%s", seen))
 }
 
-// A quorumView holds the ways by which this member now reaches the other members of the committee. Machines are named
+// A quorumView holds the routes by which this member now reaches the other members of the committee. Machines are named
 // as members are, by "members/" and their peer ID.
 type quorumView struct {
 	status  *pb.Status
@@ -118,12 +121,12 @@ func (v quorumView) rateDependence() (checks []Check) {
 			action = "have one more member open its port and set announce, or " + action
 		}
 		if lost > spare {
-			seen := "the quorum depends on this machine: only it leads to " + someNames(behind[machine])
+			seen := "the quorum depends on this machine: it is the only route to " + someNames(behind[machine])
 			checks = append(checks, warning(name, seen, action).about(subject))
 		}
 	}
 	if len(checks) == 0 {
-		return []Check{ok(name, "the quorum depends on no single seed, relay or forwarding member")}
+		return []Check{ok(name, "the quorum depends on no single seed node, relay or forwarding member")}
 	}
 	return checks
 }
@@ -131,9 +134,9 @@ func (v quorumView) rateDependence() (checks []Check) {
 // moreRelays says how this member gets further relays.
 func (v quorumView) moreRelays() string {
 	if v.status.Peering.GetPublicNetwork() {
-		return "give all members a further seed that is an IPFS node or runs 'frostfed relay'"
+		return "give all members another seed node that is an IPFS node or runs 'frostfed relay'"
 	}
-	return "give all members a further seed that runs 'frostfed relay', or set public_network in config.toml"
+	return "give all members another seed node that runs 'frostfed relay', or set public_network in config.toml"
 }
 
 // describe returns the name by which an operator knows a machine, and whether it is one of the members that answer.
@@ -144,7 +147,7 @@ func (v quorumView) describe(machine string) (subject string, isMember bool) {
 	id := strings.TrimPrefix(machine, "members/")
 	seeds := v.status.Peering.GetSeeds()
 	if seed := protocols.Find(seeds, func(s *pb.Seed) bool { return s.PeerId == id }); seed != nil {
-		return "seed " + seed.Address, false
+		return "seed node " + seed.Address, false
 	}
 	return "relay " + id, false
 }

@@ -32,12 +32,13 @@ func TestDoctorNamesEachMachineOnWhichTheQuorumDepends(t *testing.T) {
 		want   []string // the subjects of the warnings
 	}{
 		"servers": {nil, []*pb.Member{public("b"), public("c"), public("d")}, nil},
-		"one seed": {
-			[]string{"S"}, []*pb.Member{private("b", "S"), private("c", "S"), private("d", "S")}, []string{"seed /S"},
+		"one seed node": {
+			[]string{"S"}, []*pb.Member{private("b", "S"), private("c", "S"), private("d", "S")},
+			[]string{"seed node /S"},
 		},
 		"two relays":         {[]string{"S", "R"}, []*pb.Member{private("b", "S"), private("c"), private("d")}, nil},
 		"one member at risk": {nil, []*pb.Member{public("b"), public("c"), private("d", "R")}, nil},
-		"a stranger's relay": {
+		"a third party's relay": {
 			nil, []*pb.Member{public("b"), private("c", "R"), private("d", "R")}, []string{"relay R"},
 		},
 		"a member that relays": {nil, []*pb.Member{public("b"), public("c"), private("d", "b")}, []string{"member b"}},
@@ -62,7 +63,7 @@ func TestDoctorNamesEachMachineOnWhichTheQuorumDepends(t *testing.T) {
 	}
 }
 
-func TestDoctorWarnsOfASeedThatAnswersWithoutOurDHT(t *testing.T) {
+func TestDoctorWarnsOfASeedNodeThatAnswersWithoutOurDHT(t *testing.T) {
 	checks := ratePeering(&pb.Peering{Seeds: []*pb.Seed{{Address: "/S", Connected: true, Problem: "it serves no DHT"}}})
 	if len(checks) != 1 || checks[0].Verdict != Warning || !strings.Contains(checks[0].Seen, "it serves no DHT") {
 		t.Errorf("findings %+v, want one warning with the cause", checks)

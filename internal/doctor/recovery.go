@@ -14,13 +14,13 @@ import (
 	"github.com/frostfed/frostfed/recovery"
 )
 
-// checkRecovery verifies the recovery file, and compares it with its copy in the second place.
+// checkRecovery verifies the recovery file, and compares it with its copy at the path recovery_copy.
 func (e *exam) checkRecovery(ctx context.Context) []Check {
 	const name, rewrite = "recovery file", "start or restart the daemon, which writes it again"
 	text, err := recoveryfile.Read(e.Dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && e.status.GetRecovery().GetChecksum() == "":
-		return []Check{skipped(name, "there is none yet; the daemon writes it when the federation has its first key")}
+		return []Check{skipped(name, "the daemon writes this file when the federation has its first key")}
 	case err != nil:
 		return failed(name, err, rewrite)
 	}
@@ -44,7 +44,7 @@ func (e *exam) checkRecovery(ctx context.Context) []Check {
 
 func (e *exam) checkRecoveryCopy(ctx context.Context) Check {
 	const name = "recovery copy"
-	const setPlace = "set recovery_copy in " + config.Name + " to a file on another disk or machine, and restart " +
+	const setPath = "set recovery_copy in " + config.Name + " to a file on another disk or machine, and restart " +
 		"the daemon; see docs/run/recover.md"
 	var path string
 	if e.status != nil {
@@ -57,15 +57,15 @@ func (e *exam) checkRecoveryCopy(ctx context.Context) Check {
 	case err == nil:
 		return ok(name, "%s is current", path)
 	case errors.Is(err, recoveryfile.ErrUnset) && !e.holdsMoney(ctx):
-		return warning(name, "no second place is set, so the keys are lost if all members lose their disks", setPlace)
+		return warning(name, "recovery_copy is not set, so the keys are lost if all members lose their disks", setPath)
 	case errors.Is(err, recoveryfile.ErrUnset):
-		return problem(name, "no second place is set, so the funds are lost if all members lose their disks", setPlace)
+		return problem(name, "recovery_copy is not set, so the funds are lost if all members lose their disks", setPath)
 	}
 
 	seen := fmt.Sprintf("%s is stale: %s", path, oneLine(err))
 	switch failure := e.status.GetRecovery().GetCopyFailure(); {
 	case errors.Is(err, recoveryfile.ErrInside):
-		return problem(name, seen, setPlace)
+		return problem(name, seen, setPath)
 	case errors.Is(err, recoveryfile.ErrForeign):
 		return problem(name, seen, "move that file away and keep it; the daemon then writes a new copy")
 	case errors.Is(err, recoveryfile.ErrNewer):

@@ -4,4 +4,4 @@ package doctor
 
 import "errors"
 
-func room(string) (bytes uint64, files int64, err error) { return 0, 0, errors.ErrUnsupported }
+func freeSpace(string) (bytes uint64, files int64, err error) { return 0, 0, errors.ErrUnsupported }

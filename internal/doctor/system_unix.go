@@ -7,11 +7,11 @@ import (
 	"syscall"
 )
 
-// room returns how many bytes can still be written, and how many files can be made, or -1 if that is not known.
-func room(dir string) (bytes uint64, files int64, err error) {
+// freeSpace returns the free bytes and the free inodes of a file system. files is -1 if it is not known.
+func freeSpace(dir string) (bytes uint64, files int64, err error) {
 	var st syscall.Statfs_t
 	if err := syscall.Statfs(dir, &st); err != nil {
-		return 0, 0, fmt.Errorf("ask for free space of %s: %w", dir, err)
+		return 0, 0, fmt.Errorf("read the free space of %s: %w", dir, err)
 	}
 	files = -1
 	if st.Files > 0 {

@@ -162,12 +162,12 @@ func rateNewRules(brings, drops []string, status *pb.Status) Check {
 	case len(brings) == 0:
 		return ok(name, "this program has no module version that is newer than those in force")
 	}
-	seen := "this program brings " + strings.Join(brings, ", ")
+	seen := "this program adds " + strings.Join(brings, ", ")
 	for _, wait := range status.GetWaits() {
 		if wait.Reason == pb.Wait_REASON_UPGRADE && len(wait.Members) == 1 &&
 			wait.Members[0].Name == status.Self.GetName() {
 			return warning(name, seen+"; this is the last member to upgrade, so the new rules take effect when it "+
-				"starts, and then no member can go back", "first ask the other operators whether it works well")
+				"starts, and then no member can go back", "first ask the other operators whether the release works")
 		}
 	}
 	return ok(name, "%s; the new rules take effect when all members run them, and then no member can go back", seen)

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -45,7 +46,7 @@ var remedies = []remedy{
 		pb.Wait_REASON_VOTES, pb.Wait_REASON_OPERATOR),
 	when(Warning, "send your card to the members, and ask them to run 'frostfed member admit'",
 		pb.Wait_REASON_ADMISSION),
-	when(Warning, "wait; only if the log cannot move and no copy of this member runs, use 'frostfed admin vouch'",
+	when(Warning, "wait; only if the log cannot advance and no copy of this member runs, use 'frostfed admin vouch'",
 		pb.Wait_REASON_NOT_VOTING),
 	when(Warning, "agree on one release with the other operators; see docs/run/upgrade.md", pb.Wait_REASON_UPGRADE),
 	when(Warning, "keep the daemon running", pb.Wait_REASON_RELEASE),
@@ -66,7 +67,7 @@ var remedies = []remedy{
 	when(Warning, "pay into an address from 'frostfed wallet address', or use 'frostfed payout cancel'",
 		pb.Wait_REASON_FUNDS),
 	when(Warning, "wait for lower fees, or for more payouts to share the fee", pb.Wait_REASON_TOO_SMALL),
-	when(Warning, "the operators of these nodes pay what 'frostfed member deposit' shows",
+	when(Warning, "the operators of these nodes must pay the amount that 'frostfed member deposit' shows",
 		pb.Wait_REASON_DEPOSIT_MISSING),
 	when(Warning, "'frostfed member bonds' shows the fee reserve, and the address for donations to it",
 		pb.Wait_REASON_TRANSITION_DUE, pb.Wait_REASON_FEE_RESERVE_LOW),
@@ -83,19 +84,17 @@ var remedies = []remedy{
 	when(Problem, "run 'frostfed admin pause', and compare your Bitcoin node with the other operators' nodes",
 		pb.Wait_REASON_DEEP_REORGANISATION),
 	when(Problem, unknownSpend, pb.Wait_REASON_UNKNOWN_SPEND),
-	when(Problem, "assume that the key is stolen, and take your bond with 'frostfed member exit'",
+	when(Problem, "assume that the key is stolen, and withdraw your bond with 'frostfed member exit'",
 		pb.Wait_REASON_STATE_OUTPUT_SPENT),
-	when(Problem, "make the folder of the pool's public files writable, or make room on its disk",
+	when(Problem, "make the folder of the pool's public files writable, or free space on its disk",
 		pb.Wait_REASON_PUBLISHING_FAILED),
 }
 
-// remedyFor also has an answer for a reason that only a newer daemon knows.
+// remedyFor returns the remedy for a reason, or a general remedy for a reason that only a newer daemon knows.
 func remedyFor(reason pb.Wait_Reason) remedy {
 	for _, r := range remedies {
-		for _, candidate := range r.reasons {
-			if candidate == reason {
-				return r
-			}
+		if slices.Contains(r.reasons, reason) {
+			return r
 		}
 	}
 	return when(Warning, "if this lasts, "+readLog)
@@ -109,7 +108,7 @@ func rateWaits(waits []*pb.Wait) (checks []Check) {
 			seen += " (" + who + ")"
 		}
 		r := remedyFor(w.Reason)
-		subject := cmp.Or(w.ModuleReason, words(w.Reason, "REASON_"))
+		subject := cmp.Or(w.ModuleReason, enumText(w.Reason, "REASON_"))
 		checks = append(checks, Check{Name: "wait", Subject: subject, Verdict: r.verdict, Seen: seen, Action: r.action})
 	}
 	if len(checks) == 0 {

@@ -192,7 +192,7 @@ func TestSlowAndIdleConnectionsAreClosed(t *testing.T) {
 	for _, c := range []struct {
 		name, sends string
 		within      time.Duration
-		says        string
+		answer      string
 	}{
 		{"silent", "", anonymousTimeout, ""},
 		{"half a header", head, anonymousTimeout, ""},
@@ -212,8 +212,9 @@ func TestSlowAndIdleConnectionsAreClosed(t *testing.T) {
 				if c.sends != "" {
 					_, _ = io.WriteString(conn, c.sends)
 				}
-				if got, err := io.ReadAll(conn); err != nil || !strings.Contains(string(got), c.says) {
-					t.Errorf("read %q, %v; want %q and the end of the connection within %v", got, err, c.says, c.within)
+				if got, err := io.ReadAll(conn); err != nil || !strings.Contains(string(got), c.answer) {
+					t.Errorf("read %q, %v; want %q and the end of the connection within %v",
+						got, err, c.answer, c.within)
 				}
 			})
 		})
@@ -362,7 +363,7 @@ func TestPacedWorkIsSharedAmongTheClientsOfAProxy(t *testing.T) {
 	})
 }
 
-func TestOnlyNearPeersMayNameTheClient(t *testing.T) {
+func TestOnlyLocalAndPrivatePeersCanSetTheClientAddress(t *testing.T) {
 	for _, c := range []struct{ peer, forwarded, want string }{
 		{"127.0.0.1:1", "192.0.2.9, 192.0.2.1", "192.0.2.1"},
 		{"10.0.0.1:1", "2001:db8::1", "2001:db8::1"},

@@ -98,13 +98,13 @@ var (
 	limitStreams = &Limit{"streams", http.StatusTooManyRequests,
 		"too many requests without a valid token on one connection"}
 	limitCalls = &Limit{"calls", http.StatusTooManyRequests,
-		fmt.Sprintf("this caller has %d calls in progress; wait until one ends", MaxCalls)}
+		fmt.Sprintf("this caller has %d calls in progress; wait until a call ends", MaxCalls)}
 	limitUpload = &Limit{"upload", http.StatusTooManyRequests,
-		fmt.Sprintf("this caller's calls in progress have %d MiB together; wait until one ends", maxUpload>>20)}
+		fmt.Sprintf("this caller's calls in progress have %d MiB together; wait until a call ends", maxUpload>>20)}
 	limitClientWaiting = &Limit{"client_queue", http.StatusTooManyRequests,
 		fmt.Sprintf("%d requests from this address are waiting; send fewer requests at once", maxClientWaiting)}
 	limitBusy = &Limit{"busy", http.StatusServiceUnavailable,
-		"the server has used up its time for anonymous requests; try again in some seconds"}
+		"the server has used up its time for anonymous requests; try again in a few seconds"}
 )
 
 func limitBody(most int64) *Limit {

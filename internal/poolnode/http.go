@@ -27,11 +27,11 @@ func HTTP(pattern string) (Source, error) {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" ||
 		!strings.Contains(pattern, placeholder) {
 		// The text of err would repeat a password in the URL.
-		return nil, hint.New("the pool node's URL is no http or https URL with "+placeholder+" in it",
+		return nil, hint.New("the pool node's URL must be an http or https URL that contains "+placeholder,
 			"write it like http://127.0.0.1:46884/weights/"+placeholder)
 	}
 	if strings.Contains(pattern, "@") { // u.User misses a password that contains a slash.
-		return nil, hint.New("the pool node's URL holds a password",
+		return nil, hint.New("the pool node's URL contains a password",
 			"serve the weights on a private address without a password, or fetch them with a command")
 	}
 	client := &http.Client{

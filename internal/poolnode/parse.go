@@ -34,7 +34,7 @@ const maxRows = 4_000_000
 //
 // The fields block and fees are optional. Weights are whole numbers or strings of digits, and only their ratios count.
 // A pool with rules of its own gives credits instead of weights and fees; see [pool.Shares]. Miners are named as
-// [pool.ParseAccount] reads them, so no name is an error.
+// [pool.ParseAccount] reads them, so every name is accepted.
 //
 // CSV has the header address,weight. The last row needs a line end too, or else a file that is still being written
 // could pass for a complete file.
@@ -83,7 +83,7 @@ func (t *table) add(name, number string) error {
 // done returns the rows, or an error if all numbers are 0.
 func (t *table) done() (map[string]uint64, error) {
 	if t.sum == 0 {
-		return nil, hint.New("nobody has a weight", "check that the pool has shares before this block")
+		return nil, hint.New("no miner has a weight above 0", "check that the pool has shares before this block")
 	}
 	return t.rows, nil
 }
@@ -172,7 +172,7 @@ func parseJSON(data []byte) (Answer, error) {
 	case r.err != nil:
 		return Answer{}, r.err
 	case version != 1:
-		return Answer{}, hint.New("the pool's answer has no version that this member knows",
+		return Answer{}, hint.New("the version of the pool's answer is missing or unknown",
 			`add "version": 1, or update frostfed`)
 	case (answer.Weights == nil) == (answer.Credits == nil):
 		return Answer{}, hint.New("the pool's answer must have weights or credits, and not both",
@@ -231,7 +231,7 @@ func (r *jsonReader) text() string {
 	token := r.token()
 	s, ok := token.(string)
 	if !ok && r.err == nil {
-		r.fail(hint.Add(fmt.Errorf("%q is no text", clip(fmt.Sprint(token))), "put it in quotation marks"))
+		r.fail(hint.Add(fmt.Errorf("%q is not a string", clip(fmt.Sprint(token))), "put it in quotation marks"))
 	}
 	return s
 }
@@ -292,7 +292,7 @@ func (r *jsonReader) fees() map[string]bitcoin.Sat {
 			"sat":     func() { sat = bitcoin.Sat(r.number()) },
 		})
 		if r.err == nil && (address == "" || sat > bitcoin.MaxMoney-fees[address]) {
-			r.fail(hint.New("a fee needs an address and a possible amount", `write {"address": "…", "sat": 1000}`))
+			r.fail(hint.New("a fee needs an address and a valid amount", `write {"address": "…", "sat": 1000}`))
 		}
 		fees[address] += sat
 	}

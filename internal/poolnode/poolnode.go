@@ -23,7 +23,7 @@ var ErrNotYet = errors.New("the pool node does not know this block's weights yet
 // context must have a deadline.
 type Source func(ctx context.Context, block chainhash.Hash) (pool.Shares, error)
 
-// An Answer is what a pool node says about one block.
+// An Answer is a pool node's response for one block.
 type Answer struct {
 	pool.Shares
 

@@ -33,7 +33,7 @@ func wantAnswer(t *testing.T, source Source) {
 	t.Helper()
 	shares, err := source(t.Context(), block)
 	if err != nil || !maps.Equal(shares.Weights, weights) || shares.Fees["bc1qfee"] != 3146000 {
-		t.Errorf("shares = %+v, %v; want those of %s", shares, err, answer)
+		t.Errorf("shares = %+v, %v; want the shares in %s", shares, err, answer)
 	}
 }
 
@@ -83,7 +83,7 @@ func TestTheOutputOfACommandIsBounded(t *testing.T) {
 	}
 }
 
-func TestAFolderTellsAMissingFileFromABrokenFile(t *testing.T) {
+func TestAFolderDistinguishesAMissingFileFromABrokenFile(t *testing.T) {
 	dir := t.TempDir()
 	source, err := Folder(dir)
 	if err != nil {
@@ -147,7 +147,7 @@ func TestUnusableSettingsAreRefusedWithAHint(t *testing.T) {
 	}
 }
 
-func TestNoNameOfAMinerSpoilsAnAnswer(t *testing.T) {
+func TestEveryNameOfAMinerIsAccepted(t *testing.T) {
 	long := strings.Repeat("x", 500)
 	got, err := Parse([]byte("\ufeffaddress,weight,\r\nbc1qa, 3,,\r\n,,\r\n,4\r\n" + long + ",5\r\n"))
 	if want := map[string]uint64{"bc1qa": 3, "": 4, long: 5}; err != nil || !maps.Equal(got.Weights, want) {
@@ -159,7 +159,7 @@ func TestErrorsInAnAnswerNameTheLineAndTheRemedy(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"", "empty"},
 		{"bc1qa,3\n", `line 1: the header is "bc1qa,3"`},
-		{"address,weight\n", "nobody has a weight"},
+		{"address,weight\n", "no miner has a weight"},
 		{"address,weight\nbc1qa,3", "no line end"},
 		{"address,weight\nbc1qa,3\nbc1qa,4\n", `line 3: "bc1qa" appears twice`},
 		{"address,weight\nbc1qa,3,4\n", "line 2: wrong number of fields"},
@@ -171,8 +171,8 @@ func TestErrorsInAnAnswerNameTheLineAndTheRemedy(t *testing.T) {
 		{"{\"version\": 1, \"weights\": {\"a\": 1,\n\"a\": 1}}", `line 2: "a" appears twice`},
 		{`{"version": 1, "weights": {"a": 1.5}}`, `"1.5" is not a whole number`},
 		{`{"version": 1, "weights": {"a": null}}`, `"" is not a whole number`},
-		{`{"version": 1, "weights": {}}`, "nobody has a weight"},
-		{`{"version": 2, "weights": {"a": 1}}`, "no version that this member knows"},
+		{`{"version": 1, "weights": {}}`, "no miner has a weight"},
+		{`{"version": 2, "weights": {"a": 1}}`, "missing or unknown"},
 		{`{"version": 1}`, "weights or credits"},
 		{`{"version": 1, "weights": {"a": 1}, "credits": {"a": 1}}`, "and not both"},
 		{`{"version": 1, "weights": {"a": 1}} {}`, "after the closing brace"},

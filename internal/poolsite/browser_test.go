@@ -84,43 +84,43 @@ func (s *site) visit(miner string) { s.Open(s.link + "&miner=" + url.QueryEscape
 func TestThePageShowsOnlyWhatItVerified(t *testing.T) {
 	s := newSite(t)
 	s.Open(strings.Split(s.link, "#")[0])
-	s.Says("northpool", "Statement of block 1,234, 3 hours old", "but by whom?", "Undecided", "1.18118677 BTC")
-	s.Look("miner-start")
+	s.AwaitText("northpool", "Statement of block 1,234, 3 hours old", "but by whom?", "Undecided", "1.18118677 BTC")
+	s.CheckLayout("miner-start")
 	browser.Eval[bool](s.Browser, fmt.Sprintf(`(miner.value = %q, miner.focus(), true)`, cay+".rig1"))
 	s.Press(browser.Enter)
-	s.Says("0.00020000 BTC", "while fees are at most 6 sat/vB", "but by whom?")
+	s.AwaitText("0.00020000 BTC", "while fees are at most 6 sat/vB", "but by whom?")
 	if hash := browser.Eval[string](s.Browser, "location.hash"); !strings.Contains(hash, s.ID.String()) ||
 		!strings.Contains(hash, s.Key.Address()) {
 		t.Errorf("the link after a check is %s, want the federation's ID and the pool's address in it", hash)
 	}
 
 	s.visit(ann)
-	s.Says("Your balance at block 1,234 0.01761000 BTC", "1.18118677 BTC of rewards is undecided",
-		"Last wills cover your balance", "open from block 1,200", "That the UTXOs exist")
+	s.AwaitText("Your balance at block 1,234 0.01761000 BTC", "1.18118677 BTC of rewards is undecided",
+		"Last wills cover your balance", "valid from block 1,200", "That the UTXOs exist")
 	browser.Eval[bool](s.Browser, `document.querySelector('details').open = true`)
-	s.Look("miner-balance")
+	s.CheckLayout("miner-balance")
 
 	s.visit(ben)
-	s.Says("below the payout threshold, which is 0.00003100 BTC", "No verified last will covers 0.00000420 BTC")
-	s.Silent("reaches the payout threshold", "in about")
-	s.Look("miner-small")
+	s.AwaitText("below the payout threshold, which is 0.00003100 BTC", "No verified last will covers 0.00000420 BTC")
+	s.WantNoText("reaches the payout threshold", "in about")
+	s.CheckLayout("miner-small")
 	s.visit("typo")
-	s.Says("This name is no regtest address", "A will cannot pay a name")
-	s.Look("miner-name")
+	s.AwaitText("This name is not a regtest address", "A will cannot pay a name")
+	s.CheckLayout("miner-name")
 
 	s.Time = time.Now().Add(-9 * 24 * time.Hour)
 	s.Publish(s.entries[:3]...)
-	s.visit(pooltest.Miner("stranger"))
-	s.Says("This statement is 9 days old", "No table of this statement lists you")
-	s.Look("miner-stale")
+	s.visit(pooltest.Miner("unknown"))
+	s.AwaitText("This statement is 9 days old", "No table of this statement lists you")
+	s.CheckLayout("miner-stale")
 
 	s.Time = time.Now()
 	forger := *s.Federation
 	forger.Key = "forger"
 	s.Publish(forger.Add(s.UTXO(map[string]bitcoin.Sat{ann: 777_000}), pool.Carry))
 	s.visit(ann)
-	s.Says("A check has failed", "its signature is wrong", "No valid will covers 0.00777000 BTC")
-	s.Look("miner-forged")
+	s.AwaitText("A check has failed", "its signature is wrong", "No valid will covers 0.00777000 BTC")
+	s.CheckLayout("miner-forged")
 
 	noWill := s.Add(s.UTXO(map[string]bitcoin.Sat{ann: 55_000}), pool.Carry)
 	noTable := s.Add(s.UTXO(map[string]bitcoin.Sat{ann: 66_000}), pool.Carry)
@@ -128,19 +128,19 @@ func TestThePageShowsOnlyWhatItVerified(t *testing.T) {
 	s.remove(pool.TableFolder(noTable.Index))
 	s.Publish(noWill, noTable)
 	s.visit(ann)
-	s.Says("The verified part of your balance at block 1,234 0.00055000 BTC", "This server lacks a will")
-	s.Silent("A check has failed")
-	s.Look("miner-missing")
+	s.AwaitText("The verified part of your balance at block 1,234 0.00055000 BTC", "This server lacks a will")
+	s.WantNoText("A check has failed")
+	s.CheckLayout("miner-missing")
 
 	s.Open(s.link + "&pool=" + forger.Key.Address())
-	s.Says("Do not rely on this mirror", "does not descend")
+	s.AwaitText("Do not rely on this mirror", "does not descend")
 	s.Open(strings.Replace(s.link, s.ID.String(), strings.Repeat("1", 64), 1))
-	s.Says("Do not rely on this mirror", "another federation")
-	s.Look("miner-other-federation")
+	s.AwaitText("Do not rely on this mirror", "another federation")
+	s.CheckLayout("miner-other-federation")
 	s.remove(pool.LatestName)
 	s.visit(ann)
-	s.Says("Nothing could be checked")
-	s.Look("miner-down")
+	s.AwaitText("Nothing could be checked")
+	s.CheckLayout("miner-down")
 }
 
 func (s *site) remove(name string) {
@@ -185,7 +185,7 @@ func (s *site) inGo(miner string) string {
 func TestTheBrowserAndPackagePoolReachTheSameVerdicts(t *testing.T) {
 	s := newSite(t)
 	s.Open(s.link)
-	s.Says("All miners together")
+	s.AwaitText("All miners together")
 	compare := func(what, miner string) string {
 		got, want := s.inBrowser(miner), s.inGo(miner)
 		if got != want {
@@ -193,7 +193,7 @@ func TestTheBrowserAndPackagePoolReachTheSameVerdicts(t *testing.T) {
 		}
 		return want
 	}
-	for _, miner := range append([]string{ann, ben, pooltest.Miner("stranger")}, otherMiners...) {
+	for _, miner := range append([]string{ann, ben, pooltest.Miner("unknown")}, otherMiners...) {
 		compare(miner, miner)
 	}
 

@@ -223,8 +223,8 @@ func BenchmarkPhoneLoadsLittleForEachUTXOOf100000Miners(b *testing.B) {
 		for _, miner := range []pool.AccountID{p.miners[0], waiting.ID} {
 			site := serveMetered(b, poolsite.Handler(folder)) // another origin, for which nothing is cached
 			phone.Open(poolsite.Link(site.Addr(), p.ID) + "&miner=" + miner.Text(bitcoin.Regtest))
-			phone.Says("Your balance at block", "open from block")
-			phone.Silent("A check has failed", "This server lacks")
+			phone.AwaitText("Your balance at block", "valid from block")
+			phone.WantNoText("A check has failed", "This server lacks")
 			statement := site.below(pool.LatestName, "statements/", "keys/")
 			for _, e := range entries {
 				perUTXO = max(perUTXO, statement+site.below(pool.TableFolder(e.Index), pool.WillFolder(e.Will)))

@@ -113,11 +113,11 @@ func (b *Browser) Text() string {
 	return strings.Join(strings.Fields(Eval[string](b, `document.body.innerText`)), " ")
 }
 
-// Says waits until the page contains all texts.
-func (b *Browser) Says(texts ...string) {
+// AwaitText waits until the page contains all texts.
+func (b *Browser) AwaitText(texts ...string) {
 	b.t.Helper()
 	for _, text := range texts {
-		kit.Eventually(b.t, "the page says "+text, func(context.Context) error {
+		kit.Eventually(b.t, "the page shows "+text, func(context.Context) error {
 			if got := b.Text(); !strings.Contains(got, text) {
 				return errors.New(got)
 			}
@@ -126,13 +126,13 @@ func (b *Browser) Says(texts ...string) {
 	}
 }
 
-// Silent checks that the page contains none of the texts.
-func (b *Browser) Silent(texts ...string) {
+// WantNoText checks that the page contains none of the texts.
+func (b *Browser) WantNoText(texts ...string) {
 	b.t.Helper()
 	all := b.Text()
 	for _, text := range texts {
 		if strings.Contains(all, text) {
-			b.t.Errorf("the page says %q: %s", text, all)
+			b.t.Errorf("the page shows %q, want it absent: %s", text, all)
 		}
 	}
 }
@@ -162,8 +162,8 @@ func (b *Browser) Focus() string {
 	return Eval[string](b, `(e => e.innerText?.trim() || e.id)(document.activeElement)`)
 }
 
-// Look checks the page at desktop and phone sizes, and saves screenshots if they were requested.
-func (b *Browser) Look(name string) {
+// CheckLayout checks the page at desktop and phone sizes, and saves screenshots if they were requested.
+func (b *Browser) CheckLayout(name string) {
 	b.t.Helper()
 	for _, view := range []struct {
 		name, scheme string

@@ -49,7 +49,7 @@ func payeeScript(reference string) []byte {
 // the federation.
 func (f *Federation) StartNode() {
 	f.T.Helper()
-	f.Node.Start(f.T, Payee("stranger"))
+	f.Node.Start(f.T, Payee("miner"))
 	f.Node.Mine(f.T, 1)
 }
 

@@ -21,11 +21,11 @@ import (
 
 const exitHalted = 5
 
-// wantHalt checks that a daemon ends with the exit code that keeps a supervisor from restarting it, and says why.
+// wantHalt checks that a daemon ends with the exit code that keeps a supervisor from restarting it, and logs why.
 func wantHalt(t *testing.T, m *daemons.Member, reason string) {
 	t.Helper()
 	if code, log := m.Ended(); code != exitHalted || !strings.Contains(log, reason) {
-		t.Fatalf("%s ended with exit code %d, want %d and the word %q in its log:\n%s", m.Name, code, exitHalted,
+		t.Fatalf("%s ended with exit code %d, want %d and the text %q in its log:\n%s", m.Name, code, exitHalted,
 			reason, log)
 	}
 }

@@ -27,29 +27,29 @@ func (w *world) wantRate(what string, tx *wire.MsgTx, least, most int64) {
 	}
 }
 
-// evict starts a rush, and checks that the transactions have left the mempool. It returns the mempool's floor.
+// evict starts a spike, and checks that the transactions have left the mempool. It returns the mempool's floor.
 func (w *world) evict(rate int64, txs ...*wire.MsgTx) (floor int64) {
 	w.t.Helper()
 	for _, tx := range txs {
 		if !w.inMempool(tx.TxHash()) {
-			w.t.Fatalf("%v is not in the mempool before the rush", tx.TxHash())
+			w.t.Fatalf("%v is not in the mempool before the spike", tx.TxHash())
 		}
 	}
-	floor = w.rush(rate)
+	floor = w.spikeFees(rate)
 	for _, tx := range txs {
 		if w.inMempool(tx.TxHash()) {
-			w.t.Fatalf("a rush at %d sat/vB has not evicted %v", rate, tx.TxHash())
+			w.t.Fatalf("a spike at %d sat/vB has not evicted %v", rate, tx.TxHash())
 		}
 	}
 	return floor
 }
 
 // TestFeeSpikeIsFollowedByEvictedPayoutAndItsSuccessor checks rules W13 and T3 on a real node: a full mempool evicts a
-// payout while a second payout waits for its change. Both confirm during the rush, at the market's rate.
+// payout while a second payout waits for its change. Both confirm during the spike, at the market's rate.
 func TestFeeSpikeIsFollowedByEvictedPayoutAndItsSuccessor(t *testing.T) {
 	w := newWorld(newMarket(t), 4)
 	w.Fund(10_000_000)
-	alice, bob := w.stranger("alice"), w.stranger("bob")
+	alice, bob := w.outsider("alice"), w.outsider("bob")
 	w.order(orderFor("first", alice, 1_000_000))
 	first := w.awaitPayments(1)[0]
 	w.wantRate("the first attempt", first, 1, 1)
@@ -64,15 +64,15 @@ func TestFeeSpikeIsFollowedByEvictedPayoutAndItsSuccessor(t *testing.T) {
 	w.audit(nil)
 }
 
-// TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheRushEnds checks rules W15 and W20 on a real node: the members
-// stop at fee_max and say so. When the mempool has room again they send the payout again, and pay no more for it.
-func TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheRushEnds(t *testing.T) {
+// TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheSpikeEnds checks rules W15 and W20 on a real node: the members
+// stop at fee_max and report it. When the mempool has room again they send the payout again, and pay no more for it.
+func TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheSpikeEnds(t *testing.T) {
 	const feeMax = 10
 	w := newWorld(newMarket(t), 4, frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
 		cfg.FeeMax = bitcoin.PerVByte(feeMax)
 	}))
 	w.Fund(10_000_000)
-	alice := w.stranger("alice")
+	alice := w.outsider("alice")
 	w.order(orderFor("payout", alice, 1_000_000))
 	w.evict(5*feeMax, w.awaitPayments(1)...)
 
@@ -81,7 +81,7 @@ func TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheRushEnds(t *testing.T)
 		w.awaitPayments(1)
 	}
 	if !w.waitsFor(wallet.WaitAtLimit) {
-		t.Errorf("the members do not say that the fee is at its limit%s", w.waits())
+		t.Errorf("the members do not report that the fee is at its limit%s", w.waits())
 	}
 	w.wantReceived(alice, 0)
 
@@ -100,19 +100,19 @@ func TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheRushEnds(t *testing.T)
 func TestFeeBumpsOutbidPayeesPin(t *testing.T) {
 	w := newWorld(newMarket(t), 4)
 	w.Fund(10_000_000)
-	floor := w.rush(9)
+	floor := w.spikeFees(9)
 	w.Mine(1) // the members report the floor with this block, and the state has it with the next
 	w.Mine(1)
 	w.price = floor + 2
 
 	const amount = 1_000_000
-	alice := w.stranger("alice")
+	alice := w.outsider("alice")
 	order := orderFor("payout", alice, amount)
 	order.Payees = append(order.Payees, frostfed.Payee{Address: addressOf(freeScript), Amount: amount})
 	w.order(order)
 	first := w.awaitPayments(1)[0]
 	index := slices.IndexFunc(first.TxOut, func(out *wire.TxOut) bool { return bytes.Equal(out.PkScript, freeScript) })
-	payees := coin{wire.OutPoint{Hash: first.TxHash(), Index: uint32(index)}, amount}
+	payees := freeUTXO{wire.OutPoint{Hash: first.TxHash(), Index: uint32(index)}, amount}
 
 	for _, version := range []int32{2, 3} {
 		large := payees.spend(version, floor, repeatOutput(23, 330, freeScript)...)
@@ -135,9 +135,9 @@ func TestFeeBumpsOutbidPayeesPin(t *testing.T) {
 	w.audit(nil)
 }
 
-// TestFeeForConsolidationLetsSmallCoinsPayLargeAmountAndTheRest checks rules T3 and T11 on a real node: an amount that
+// TestFeeForConsolidationLetsSmallUTXOsPayLargeAmountAndTheRest checks rules T3 and T11 on a real node: an amount that
 // needs more inputs than a transaction can have is paid after sweeps, and "the rest" leaves nothing behind.
-func TestFeeForConsolidationLetsSmallCoinsPayLargeAmountAndTheRest(t *testing.T) {
+func TestFeeForConsolidationLetsSmallUTXOsPayLargeAmountAndTheRest(t *testing.T) {
 	const small = 10_000
 	count := scale(200, 600)
 	w := newWorld(newMarket(t), 4)
@@ -145,16 +145,16 @@ func TestFeeForConsolidationLetsSmallCoinsPayLargeAmountAndTheRest(t *testing.T)
 	w.check("reserve an address", err)
 	script := must(bitcoin.ParseAddress(bitcoin.Regtest, address))
 	for i := range count / 200 {
-		w.submit(fmt.Sprint("small coins ", i), w.takeCoin().spend(2, 1, repeatOutput(200, small, script)...))
+		w.submit(fmt.Sprint("small UTXOs ", i), w.takeUTXO().spend(2, 1, repeatOutput(200, small, script)...))
 	}
 	w.Mine(6)
 
-	alice, bob := w.stranger("alice"), w.stranger("bob")
+	alice, bob := w.outsider("alice"), w.outsider("bob")
 	large := bitcoin.Sat(count*small) * 9 / 10
 	w.order(orderFor("large", alice, large))
 	w.confirm("large", 2+count/100)
 	if len(w.rows(treasury.KindSweep)) == 0 {
-		t.Errorf("%d sat were paid from coins of %d sat without a sweep", large, small)
+		t.Errorf("%d sat were paid from UTXOs of %d sat without a sweep", large, small)
 	}
 	w.order(frostfed.Order{Reference: "all", Rest: bob})
 	w.confirm("all", 2+count/100)
@@ -174,7 +174,7 @@ func TestFeeForConsolidationLetsSmallCoinsPayLargeAmountAndTheRest(t *testing.T)
 func TestFederationOnBtcdPays(t *testing.T) {
 	w := newWorld(newBtcdMarket(t), 4)
 	w.Fund(10_000_000)
-	alice, bob := w.stranger("alice"), w.stranger("bob")
+	alice, bob := w.outsider("alice"), w.outsider("bob")
 	w.order(orderFor("first", alice, 1_000_000))
 	if tx := w.confirm("first", 1)[0]; tx.Version != 2 {
 		t.Errorf("the payout has version %d, want 2", tx.Version)

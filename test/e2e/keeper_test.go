@@ -76,13 +76,13 @@ func TestOneKeeperPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *test
 
 	d.findBlock()
 	d.awaitWills(1)
-	if seen := d.keeperCheck(); !strings.Contains(seen, "no keeper has told this member") {
-		t.Errorf("before any keeper runs, doctor says %q, want that no keeper has the will", seen)
+	if seen := d.keeperCheck(); !strings.Contains(seen, "no keeper has sent a receipt") {
+		t.Errorf("before any keeper runs, doctor reports %q, want a missing receipt", seen)
 	}
 	firstURL, secondURL := "http://"+kit.FreeAddress(t), "http://"+kit.FreeAddress(t)
 	first := d.startKeeper("first", firstURL, d.node.Addr, 200*time.Millisecond, append(d.mirrors, secondURL))
 	kit.Eventually(t, "doctor sees the keeper", func(context.Context) error {
-		if seen := d.keeperCheck(); !strings.Contains(seen, "a keeper says that it has all") {
+		if seen := d.keeperCheck(); !strings.Contains(seen, "a keeper has sent a receipt for all") {
 			return errors.New(seen)
 		}
 		return nil
@@ -261,19 +261,19 @@ func (d *keeperDrill) raiseFees() {
 	var hash string
 	d.call(&hash, "getblockhash", 1)
 	coinbase := d.node.Block(d.t, hash).Transactions[0]
-	source := coin{wire.OutPoint{Hash: coinbase.TxHash()}, bitcoin.Sat(coinbase.TxOut[0].Value)}
+	source := freeUTXO{wire.OutPoint{Hash: coinbase.TxHash()}, bitcoin.Sat(coinbase.TxOut[0].Value)}
 	split := source.spend(2, tenfold, repeatOutput(count, value, freeScript)...)
 	d.price = tenfold
 	d.mine(max(0, 1+coinbaseMaturity-int(d.height())), freeScript)
-	d.submit("the strangers' coins", split)
+	d.submit("the third parties' UTXOs", split)
 	d.mine(1, freeScript)
 	for i, txid := uint32(0), split.TxHash(); i < count; i++ {
-		d.coins = append(d.coins, coin{wire.OutPoint{Hash: txid, Index: i}, value})
+		d.spare = append(d.spare, freeUTXO{wire.OutPoint{Hash: txid, Index: i}, value})
 	}
-	d.t.Logf("the mempool now wants %d sat/vB", d.rush(tenfold))
+	d.t.Logf("the mempool now requires %d sat/vB", d.spikeFees(tenfold))
 }
 
-// keeperCheck returns what doctor says about keepers at the first member.
+// keeperCheck returns doctor's finding about keepers at the first member.
 func (d *keeperDrill) keeperCheck() string {
 	d.t.Helper()
 	output, _ := d.members.Members[0].Try("doctor", "--json") // Other findings may fail the command.

@@ -47,7 +47,7 @@ func TestFederationWithBondsAndPoolAccountsForEverySatoshi(t *testing.T) {
 	terms := bonds.DefaultParams(1_000_000)
 	terms.Renewal, terms.Delay, terms.DepositDelay = 60, 200, 200
 	w := newWorld(newMarket(t), 4, frostfedtest.WithBonds(terms), frostfedtest.WithPool(poolParams))
-	weights := map[string]uint64{w.stranger("alice"): 600, w.stranger("bob"): 398, w.stranger("carol"): 1, unpayable: 1}
+	weights := map[string]uint64{w.outsider("alice"): 600, w.outsider("bob"): 398, w.outsider("carol"): 1, unpayable: 1}
 	l := &life{miners: newMiners(w, weights), terms: terms, everybody: w.Names()}
 
 	for _, step := range []struct {
@@ -60,7 +60,7 @@ func TestFederationWithBondsAndPoolAccountsForEverySatoshi(t *testing.T) {
 		{"a member is expelled", l.expel},
 		{"the first address is paid", l.payFirstAddress},
 		{"fees spike", l.spike},
-		{"the pool goes on", l.goOn},
+		{"the pool keeps mining", l.keepMining},
 	} {
 		step.run()
 		l.auditAll()
@@ -122,11 +122,11 @@ func (l *life) payFirstAddress() {
 	}
 }
 
-// spike has a rush evict a renewal of the bonds, the first payday and a payout.
+// spike has a fee spike evict a renewal of the bonds, the first payday and a payout.
 func (l *life) spike() {
 	l.price = 1000 // no block takes the renewal before the payday is due
 	l.Mine(int(l.firstReward + coinbaseMaturity - 1 - l.height()))
-	supplier := l.stranger("supplier")
+	supplier := l.outsider("supplier")
 	l.order(orderFor("invoice", supplier, 2_000_000))
 	transitions := len(l.rows(bonds.KindTransition))
 	floor := l.evict(50, l.awaitPayments(3)...)
@@ -145,8 +145,8 @@ func (l *life) spike() {
 	l.Sync()
 }
 
-// goOn mines further rewards. With -full, that takes the pool through more paydays and renewals of the bonds.
-func (l *life) goOn() {
+// keepMining mines further rewards. With -full, that takes the pool through more paydays and renewals of the bonds.
+func (l *life) keepMining() {
 	for range scale(1, 3) {
 		l.findBlock()
 		for range scale(0, 20) {
@@ -273,7 +273,7 @@ func (l *life) end() {
 		exits := l.exit(name)
 		l.check("exit as "+name, exits[0].Err)
 		l.Mine(1)
-		l.wantReceived(l.stranger(name), l.terms.Amount-bitcoin.Sat(l.fee(exits[0].Tx)))
+		l.wantReceived(l.outsider(name), l.terms.Amount-bitcoin.Sat(l.fee(exits[0].Tx)))
 		l.wantRate("the exit of "+name, l.mined(exits[0].Tx.TxHash()), exitRate, exitRate)
 	}
 
@@ -304,7 +304,7 @@ const exitRate = 2
 // exit makes a stopped member withdraw its funds, which must be in a single output.
 func (l *life) exit(name string) []frostfed.ExitTx {
 	l.t.Helper()
-	order := frostfed.ExitOrder{To: l.stranger(name), FeeRate: bitcoin.PerVByte(exitRate)}
+	order := frostfed.ExitOrder{To: l.outsider(name), FeeRate: bitcoin.PerVByte(exitRate)}
 	exits, err := frostfed.Exit(l.t.Context(), l.Config(name), order)
 	if err != nil || len(exits) != 1 {
 		l.t.Fatalf("the exit of %s has %d transactions (error: %v), want 1", name, len(exits), err)

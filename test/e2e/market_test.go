@@ -41,15 +41,15 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// A coin is an output of freeScript.
-type coin struct {
+// A freeUTXO is an output of freeScript.
+type freeUTXO struct {
 	wire.OutPoint
 	value bitcoin.Sat
 }
 
 // spend returns a transaction that spends a UTXO to some outputs at a fee rate in sat/vB. Its last output is the
 // change.
-func (c coin) spend(version int32, rate int64, outputs ...*wire.TxOut) *wire.MsgTx {
+func (c freeUTXO) spend(version int32, rate int64, outputs ...*wire.TxOut) *wire.MsgTx {
 	tx := wire.NewMsgTx(version)
 	tx.AddTxIn(wire.NewTxIn(&c.OutPoint, nil, wire.TxWitness{freeWitness}))
 	change := wire.NewTxOut(int64(c.value), freeScript)
@@ -79,8 +79,8 @@ type market struct {
 	client *rpc.Client
 	isBtcd bool
 
-	// coins holds the confirmed UTXOs that third parties have not spent yet.
-	coins []coin
+	// spare holds the confirmed UTXOs that third parties have not spent yet.
+	spare []freeUTXO
 
 	// price is the fee rate in sat/vB that a transaction needs to enter a block, together with its unconfirmed
 	// ancestors. It is 0 while blocks take everything.
@@ -106,7 +106,7 @@ func newMarket(t *testing.T, args ...string) *market {
 	return m
 }
 
-// newBtcdMarket starts a btcd. It has no rushes, and its blocks can pay only to freeScript.
+// newBtcdMarket starts a btcd. It has no fee spikes, and its blocks can pay only to freeScript.
 func newBtcdMarket(t *testing.T) *market {
 	t.Helper()
 	m := startMarket(t, kit.NewBtcd(t))
@@ -205,30 +205,30 @@ func (m *market) floor() int64 {
 	return satoshis(mempool.MempoolMinFee)
 }
 
-// rush fills the mempool until it evicts all transactions below a fee rate in sat/vB. Afterwards blocks include only
-// transactions that outbid the third parties. rush returns the mempool's minimum fee rate in sat/vB, rounded up.
-func (m *market) rush(rate int64) (floor int64) {
+// spikeFees fills the mempool until it evicts all transactions below a fee rate in sat/vB. Afterwards blocks include
+// only transactions that outbid the third parties. It returns the mempool's minimum fee rate in sat/vB, rounded up.
+func (m *market) spikeFees(rate int64) (floor int64) {
 	m.t.Helper()
 	for {
 		if perKvB := m.floor(); perKvB > 1000*rate {
 			m.price = rate + 1
 			return (perKvB + 999) / 1000
 		}
-		err := m.client.Submit(m.t.Context(), m.takeCoin().spend(2, rate, repeatOutput(200, 330, freeScript)...))
+		err := m.client.Submit(m.t.Context(), m.takeUTXO().spend(2, rate, repeatOutput(200, 330, freeScript)...))
 		if err != nil && !isOutbid(err) {
-			m.t.Fatalf("send a stranger's transaction at %d sat/vB: %v", rate, err)
+			m.t.Fatalf("send a third party's transaction at %d sat/vB: %v", rate, err)
 		}
 	}
 }
 
-// calm ends a rush. It mines a block that empties the mempool, and lets days pass so that the node forgets its floor.
+// calm ends a spike. It mines a block that empties the mempool, and lets days pass so that the node forgets its floor.
 func (m *market) calm() {
 	m.t.Helper()
 	m.price = 0
 	m.node.Mine(m.t, 1)
 	m.setClock(m.now.Add(3 * 24 * time.Hour))
 	if floor := m.floor(); floor > 1000 { // the floor decays only when it is read, and a block restarts the decay
-		m.t.Fatalf("the floor is still %d sat/kvB three days after the rush", floor)
+		m.t.Fatalf("the floor is still %d sat/kvB three days after the spike", floor)
 	}
 	m.wakeups.Wake()
 }
@@ -245,13 +245,13 @@ func isOutbid(err error) bool {
 	return errors.As(err, &rejected) && (rejected.Kind == chain.RejectFee || rejected.Kind == chain.RejectConflict)
 }
 
-func (m *market) takeCoin() coin {
+func (m *market) takeUTXO() freeUTXO {
 	m.t.Helper()
-	if len(m.coins) == 0 {
-		m.t.Fatal("the strangers have no coins left")
+	if len(m.spare) == 0 {
+		m.t.Fatal("the third parties have no UTXOs left")
 	}
-	c := m.coins[0]
-	m.coins = m.coins[1:]
+	c := m.spare[0]
+	m.spare = m.spare[1:]
 	return c
 }
 

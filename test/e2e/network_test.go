@@ -26,8 +26,8 @@ import (
 	"github.com/frostfed/frostfed/test/rawpeer"
 )
 
-// The members listen at addresses that are not on their cards, so they can only meet through the seed.
-func TestMembersMeetThroughASeedAndPayWithoutItAmongStrangers(t *testing.T) {
+// The members listen at addresses that are not on their cards, so they can only meet through the seed node.
+func TestMembersMeetThroughASeedNodeAndPayWithoutItUnderAFlood(t *testing.T) {
 	long(t)
 	f := newFederation(t)
 	relay := f.process("relay")
@@ -44,7 +44,7 @@ func TestMembersMeetThroughASeedAndPayWithoutItAmongStrangers(t *testing.T) {
 	f.Fund(len(members))
 	relay.Kill()
 
-	connected := sendStrangers(t, members)
+	connected := sendNonMembers(t, members)
 	for i, m := range f.Members {
 		m.Kill()
 		f.Pay("without-" + m.Name)
@@ -52,13 +52,13 @@ func TestMembersMeetThroughASeedAndPayWithoutItAmongStrangers(t *testing.T) {
 		f.AwaitHealth()
 	}
 	if connected.Load() == 0 {
-		t.Error("no stranger has connected, so the test shows nothing")
+		t.Error("no non-member peer has connected, so the test shows nothing")
 	}
 }
 
-// sendStrangers connects a thousand non-member peers per minute to each member until the test ends. Each peer has its
+// sendNonMembers connects a thousand non-member peers per minute to each member until the test ends. Each peer has its
 // own identity and address. It returns the number of peers that have connected so far.
-func sendStrangers(t *testing.T, members []peer.AddrInfo) *atomic.Int64 {
+func sendNonMembers(t *testing.T, members []peer.AddrInfo) *atomic.Int64 {
 	var connected atomic.Int64
 	var wg sync.WaitGroup
 	t.Cleanup(wg.Wait)

@@ -21,7 +21,7 @@ func TestOperatorsFoundPayAdmitAndRemove(t *testing.T) {
 	alice := f.Members[0]
 	f.FoundByCode()
 	f.Start()
-	f.awaitGreen(5)
+	f.awaitStatus(5)
 	address := regexp.MustCompile(`bcrt1p\w+`).FindString(alice.Run("wallet", "address"))
 	f.FundAt(address, 1)
 	alice.Await(`1\.00000000 BTC`, "status")
@@ -36,13 +36,13 @@ func TestOperatorsFoundPayAdmitAndRemove(t *testing.T) {
 	for _, m := range f.Members[:4] {
 		m.Run("member", "admit", card)
 	}
-	f.awaitGreen(6)
+	f.awaitStatus(6)
 
 	f.Members[4].Kill()
 	for _, m := range f.Members[:4] {
 		m.Run("member", "remove", "erin")
 	}
-	f.awaitGreen(5)
+	f.awaitStatus(5)
 
 	// With exactly four members left, the payout needs the newcomer's vote and its share.
 	f.Members[3].Kill()
@@ -59,8 +59,8 @@ func TestOperatorsFoundPayAdmitAndRemove(t *testing.T) {
 	}
 }
 
-// awaitGreen waits until 'status' succeeds at every running member, with a committee of n members.
-func (f *federation) awaitGreen(n int) {
+// awaitStatus waits until 'status' succeeds at every running member, with a committee of n members.
+func (f *federation) awaitStatus(n int) {
 	f.T.Helper()
 	for _, m := range f.Running() {
 		m.Await(fmt.Sprintf(`"members":\[(\{[^}]*\},?){%d}\]`, n), "status", "--json")

@@ -154,14 +154,14 @@ func (p *miners) auditAccounts() (outputs []wire.OutPoint) {
 }
 
 // TestFeeSpikesDuringPaydayDropNoMiner checks rule W13 for a pool on a real node. A miner's balance is just worth
-// paying at 1 sat/vB. One rush evicts the payday's fan-out and a larger rush its page, and everybody is paid.
+// paying at 1 sat/vB. One spike evicts the payday's fan-out and a larger spike its page, and everybody is paid.
 func TestFeeSpikesDuringPaydayDropNoMiner(t *testing.T) {
 	w := newWorld(newMarket(t), 4, frostfedtest.WithPool(poolParams))
-	small := w.stranger("small miner")
+	small := w.outsider("small miner")
 	weights := map[string]uint64{small: 1} // a millionth of the reward is 5,000 sat
 	count := scale(3, 99)
 	for i := range count {
-		weights[w.stranger(fmt.Sprint("miner ", i))] = uint64(999_999 / count)
+		weights[w.outsider(fmt.Sprint("miner ", i))] = uint64(999_999 / count)
 	}
 	p := newMiners(w, weights)
 	p.findBlock()

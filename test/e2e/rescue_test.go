@@ -47,7 +47,7 @@ func TestRescueRecoversEverySatoshiFromFirstBackups(t *testing.T) {
 		t.Skip("needs python3")
 	}
 	f := newFederation(t)
-	d := &drill{federation: f, books: newBooks(t, f.Node), safe: t.TempDir()}
+	d := &drill{federation: f, tracker: newTracker(t, f.Node), safe: t.TempDir()}
 	d.found()
 	d.changeMembers()
 	d.fillBranches()
@@ -153,7 +153,7 @@ func (d *drill) exportKeys() {
 	d.wantWalletToSpendAll(g, "rescue")
 }
 
-// wantWalletToSpendAll has a wallet sign away all that it holds, and compares that with the books.
+// wantWalletToSpendAll has a wallet sign away all that it holds, and compares that with the tracker.
 func (d *drill) wantWalletToSpendAll(g *guide, wallet string) {
 	var signed struct{ Hex string }
 	d.decode(&signed, g.run(fmt.Sprintf(`bitcoin-cli -rpcwallet=%s -named sendall recipients='["%s"]' `+

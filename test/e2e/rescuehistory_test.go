@@ -29,7 +29,7 @@ var regtestAddress = regexp.MustCompile(`bcrt1p\w+`)
 // A drill is a federation of daemons with bonds and a pool, which is about to lose everything except its backups.
 type drill struct {
 	*federation
-	*books
+	*tracker
 
 	// safe is the folder that survives the disaster.
 	safe string
@@ -186,7 +186,7 @@ func (d *drill) changeMembers() {
 }
 
 // fillBranches leaves money on every branch of the newest key, and on the first key. It also leaves the deposit of an
-// applicant, and the deposit of a newcomer that the members have never heard of.
+// applicant, and the deposit of a newcomer that the members do not know.
 func (d *drill) fillBranches() {
 	d.payByInbox("invoice", d.Running()[:3]) // leaves change
 	d.findBlock()

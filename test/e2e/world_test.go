@@ -66,12 +66,12 @@ func newWorld(m *market, n int, options ...frostfedtest.Option) *world {
 		txs:       make(map[chainhash.Hash]*wire.MsgTx),
 	}
 	const count, value = 200, 10_000_000
-	source := coin{value: (count + 1) * value}
+	source := freeUTXO{value: (count + 1) * value}
 	source.OutPoint = w.Send(addressOf(freeScript), source.value)
 	split := source.spend(2, 2, repeatOutput(count, value, freeScript)...)
-	w.submit("the strangers' coins", split)
+	w.submit("the third parties' UTXOs", split)
 	for i, txid := uint32(0), split.TxHash(); i < count; i++ {
-		w.coins = append(w.coins, coin{wire.OutPoint{Hash: txid, Index: i}, value})
+		w.spare = append(w.spare, freeUTXO{wire.OutPoint{Hash: txid, Index: i}, value})
 	}
 	w.Mine(1)
 	return w
@@ -83,8 +83,8 @@ func (w *world) Mine(blocks int) {
 	w.Cluster.Mine(blocks)
 }
 
-// stranger returns the address of somebody outside the federation.
-func (w *world) stranger(name string) string {
+// outsider returns the address of somebody outside the federation.
+func (w *world) outsider(name string) string {
 	script := witnessScript([]byte(name))
 	w.outside[string(script)] = true
 	return addressOf(script)

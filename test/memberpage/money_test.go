@@ -21,8 +21,8 @@ func TestOperatorReceivesAndPays(t *testing.T) {
 	})
 	p := newPage(t, frostfedtest.WithBitcoin(), limit)
 	p.logIn("alice", pb.Right_RIGHT_ADMIN)
-	p.Says("Healthy.", "No proposal waits for you.", "0.00000000 BTC")
-	p.Look("empty")
+	p.AwaitText("Healthy.", "No proposal waits for you.", "0.00000000 BTC")
+	p.CheckLayout("empty")
 
 	for _, step := range []func(page){
 		lostAnswerReservesOneAddress,
@@ -45,10 +45,10 @@ func lostAnswerReservesOneAddress(p page) {
 	p.fill("input", "first funding")
 	p.loseAnswer("CreateReceivingAddress")
 	p.Click("Reserve")
-	p.Says("The outcome is unknown")
+	p.AwaitText("The outcome is unknown")
 	p.Click("Try again")
-	p.Says("have another member confirm")
-	p.Look("address")
+	p.AwaitText("have another member confirm")
+	p.CheckLayout("address")
 	p.confirm("Close")
 
 	api := p.cluster.Member("alice").Client()
@@ -58,25 +58,25 @@ func lostAnswerReservesOneAddress(p page) {
 		p.t.Fatalf("two attempts have reserved %d addresses, want 1", n)
 	}
 	address := reserved.ReceivingAddresses[0].Address
-	p.Says(address, "Not paid yet")
+	p.AwaitText(address, "Not paid yet")
 	p.cluster.Send(address, 300_000_000)
 	p.cluster.Mine(1)
-	p.Says("Immature", "Deposit “first funding”", "Reserve a new address for each payment")
+	p.AwaitText("Immature", "Deposit “first funding”", "Reserve a new address for each payment")
 	p.cluster.Mine(5)
-	p.Says("Spendable 3.00000000")
+	p.AwaitText("Spendable 3.00000000")
 }
 
 func badListIsNotProposed(p page) {
 	p.Click("New payout")
-	p.Look("form")
+	p.CheckLayout("form")
 	p.fill("textarea", list(p.t, "week 46", 1, 5000)+"\nbc1qnonsense,7000")
 	p.Click("Check the list")
-	p.Says("Nothing was proposed", "Line 3:", "Line 5:")
-	p.Look("form-problems")
+	p.AwaitText("Nothing was proposed", "Line 3:", "Line 5:")
+	p.CheckLayout("form-problems")
 	p.fill("textarea", list(p.t, "week 46", 5000))
 	p.fill("#list-reference", "week 45")
 	p.Click("Check the list")
-	p.Says("The list has the reference “week 46”, and the form has “week 45”")
+	p.AwaitText("The list has the reference “week 46”, and the form has “week 45”")
 	p.confirm("Close")
 	if open := p.openProposals(); len(open) != 0 {
 		p.t.Fatalf("bad lists have opened proposals: %v", open)
@@ -97,17 +97,17 @@ func (p page) checkFile(content string) {
 
 func lostAnswerProposesOnce(p page) {
 	p.checkFile(list(p.t, "week 46", 15_000_000, 10_000_000))
-	p.Says("Pay “week 46”?", "0.25000000 BTC to 2 addresses", address(p.t, 1))
-	p.Look("form-review")
+	p.AwaitText("Pay “week 46”?", "0.25000000 BTC to 2 addresses", address(p.t, 1))
+	p.CheckLayout("form-review")
 	p.loseAnswer("CreateProposal")
 	p.Click("Propose and approve")
-	p.Says("The outcome is unknown", "Never send this list under another reference")
-	p.Silent("Nothing has changed")
-	p.Look("form-unknown")
+	p.AwaitText("The outcome is unknown", "Never send this list under another reference")
+	p.WantNoText("Nothing has changed")
+	p.CheckLayout("form-unknown")
 	p.Click("Try again")
-	p.Says("is paid once 3 members have approved")
+	p.AwaitText("is paid once 3 members have approved")
 	p.confirm("Close")
-	p.Says("You approved", "1 of 3 approvals")
+	p.AwaitText("You approved", "1 of 3 approvals")
 
 	open := p.openProposals()
 	if len(open) != 1 {
@@ -115,14 +115,14 @@ func lostAnswerProposesOnce(p page) {
 	}
 	p.approve(open[0].Name, "bob", "carol")
 	p.cluster.AwaitBroadcast()
-	p.Says("Paying", "Leaving")
-	p.Look("paying")
+	p.AwaitText("Paying", "Leaving")
+	p.CheckLayout("paying")
 }
 
 // A payout of 0.25 BTC from a UTXO of 3 BTC returns 2.74 BTC to the treasury, and none of that is income.
 func changeIsNotIncome(p page) {
 	p.cluster.Mine(1)
-	p.Says("Payout “week 46”", "1 confirmation")
+	p.AwaitText("Payout “week 46”", "1 confirmation")
 	column := func(name string) []string {
 		return browser.Eval[[]string](p.Browser,
 			`[...document.querySelectorAll('#ledger td[data-column=`+name+`]')].map(cell => cell.textContent)`)
@@ -136,34 +136,34 @@ func changeIsNotIncome(p page) {
 	if got := column("Fee"); !strings.HasPrefix(got[0], "0.000") || got[1] != "" {
 		p.t.Errorf("the column Fee is %q, want a small fee for the payout alone", got)
 	}
-	p.Says("Balance 2.749")
+	p.AwaitText("Balance 2.749")
 }
 
 func paidListIsNotPaidAgain(p page) {
 	p.checkFile(list(p.t, "week 46", 15_000_000, 10_000_000))
-	p.Says("The members have approved this list before")
-	p.Silent("Propose and approve")
+	p.AwaitText("The members have approved this list before")
+	p.WantNoText("Propose and approve")
 	p.checkFile(list(p.t, "week 46", 15_000_000, 10_000_001))
-	p.Says("This member refuses the list", "Differs from the accepted payout")
-	p.Silent("Propose and approve")
-	p.Look("form-reference-used")
+	p.AwaitText("This member refuses the list", "Differs from the accepted payout")
+	p.WantNoText("Propose and approve")
+	p.CheckLayout("form-reference-used")
 	p.confirm("Close")
 }
 
 func listsWithOneReferenceShowTheirDifference(p page) {
 	honest := p.propose("bob", payout(p.t, "week 47", 2_150_000, 1_412_000, 9_038_000))
 	p.approve(honest, "carol")
-	p.Says("1 proposal waits for you.", "Your approval decides it.")
-	p.Look("inbox")
+	p.AwaitText("1 proposal waits for you.", "Your approval decides it.")
+	p.CheckLayout("inbox")
 	p.propose("dave", payout(p.t, "week 47", 2_150_000, 1_912_000, 9_038_000))
-	p.Says("2 proposals wait for you.", "Differs from proposal", address(p.t, 1), "0.01412000", "0.01912000")
-	p.Silent(address(p.t, 0), address(p.t, 2))
-	p.Look("conflict")
+	p.AwaitText("2 proposals wait for you.", "Differs from proposal", address(p.t, 1), "0.01412000", "0.01912000")
+	p.WantNoText(address(p.t, 0), address(p.t, 2))
+	p.CheckLayout("conflict")
 
 	// By keyboard alone. The dialog starts on Close, and Escape changes nothing.
 	focusOn := func(text string) { p.await(`document.activeElement.innerText.trim().startsWith('` + text + `')`) }
 	p.logIn("alice", pb.Right_RIGHT_ADMIN)
-	p.Says("2 proposals wait for you.")
+	p.AwaitText("2 proposals wait for you.")
 	p.Press(browser.Tab)
 	focusOn("Skip to the proposals")
 	p.Press(browser.Enter)
@@ -174,49 +174,49 @@ func listsWithOneReferenceShowTheirDifference(p page) {
 	}
 	p.Press(browser.Enter)
 	focusOn("Close")
-	p.Says(address(p.t, 0), address(p.t, 2))
-	p.Look("approve")
+	p.AwaitText(address(p.t, 0), address(p.t, 2))
+	p.CheckLayout("approve")
 	p.Press(browser.Escape)
 	focusOn("Review and approve")
-	p.Says("2 proposals wait for you.")
+	p.AwaitText("2 proposals wait for you.")
 	p.Press(browser.Enter, browser.Tab)
 	focusOn("Approve")
 	p.Press(browser.Enter)
 	p.cluster.AwaitBroadcast()
 	p.cluster.Mine(1)
-	p.Says("Payout “week 47”", "0.12600000", "No proposal waits for you.")
+	p.AwaitText("Payout “week 47”", "0.12600000", "No proposal waits for you.")
 }
 
 func onlyAnOverrideApprovesBeyondTheLimit(p page) {
 	large := p.propose("bob", payout(p.t, "bonus", 900_000_000))
 	p.approve(large, "carol")
-	p.Says("This member has voted no by itself")
-	p.Silent("Review and approve")
-	p.Look("refused")
+	p.AwaitText("This member voted no automatically")
+	p.WantNoText("Review and approve")
+	p.CheckLayout("refused")
 	p.Click("Approve anyway")
-	p.Says("bypasses your limits")
+	p.AwaitText("bypasses your limits")
 	p.confirm("Override and approve")
-	p.Says("bonus Queued")
-	p.Look("queued")
+	p.AwaitText("bonus Queued")
+	p.CheckLayout("queued")
 
 	p.Click("Cancel")
 	p.confirm("Propose to cancel")
-	p.Says("Cancel the payout “bonus”")
+	p.AwaitText("Cancel the payout “bonus”")
 	p.approve(p.openProposals()[0].Name, "bob", "carol")
-	p.Says("bonus Cancelled")
+	p.AwaitText("bonus Cancelled")
 }
 
 func pauseAndResume(p page) {
 	p.Click("Pause spending")
 	p.fill("input", "checking the books")
-	p.Look("pause")
+	p.CheckLayout("pause")
 	p.confirm("Pause")
-	p.Says("Spending is paused.", "You have paused spending “checking the books”")
-	p.Silent("Healthy.")
-	p.Look("paused")
+	p.AwaitText("Spending is paused.", "You have paused spending “checking the books”")
+	p.WantNoText("Healthy.")
+	p.CheckLayout("paused")
 	p.Click("Resume spending")
 	p.confirm("Resume")
-	p.Says("Healthy.")
+	p.AwaitText("Healthy.")
 }
 
 func downloadIsTheFileOfTheCommand(p page) {
@@ -248,7 +248,7 @@ func downloadIsTheFileOfTheCommand(p page) {
 func readOnlySessionOffersNoChange(p page) {
 	p.propose("bob", payout(p.t, "week 48", 2_000_000))
 	p.logIn("alice", pb.Right_RIGHT_READ)
-	p.Says("Read-only", "Pay “week 48”", "Download CSV")
-	p.Silent("Review and approve", "Reject", "New payout", "New address", "Pause spending")
-	p.Look("read-only")
+	p.AwaitText("Read-only", "Pay “week 48”", "Download CSV")
+	p.WantNoText("Review and approve", "Reject", "New payout", "New address", "Pause spending")
+	p.CheckLayout("read-only")
 }

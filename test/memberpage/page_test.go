@@ -124,7 +124,7 @@ func (p page) await(script string) {
 	p.t.Helper()
 	kit.Eventually(p.t, script, func(context.Context) error {
 		if !browser.Eval[bool](p.Browser, "Boolean("+script+")") {
-			return fmt.Errorf("the focus is on %.80q, and the page says: %s", p.Focus(), p.Text())
+			return fmt.Errorf("the focus is on %.80q, and the page shows: %s", p.Focus(), p.Text())
 		}
 		return nil
 	})

@@ -17,52 +17,52 @@ import (
 func TestLinkWorksOnceAndLeavesNoSecretBehind(t *testing.T) {
 	p := newPage(t)
 	link := p.logIn("alice", pb.Right_RIGHT_ADMIN)
-	p.Says("Healthy.")
+	p.AwaitText("Healthy.")
 	if left := browser.Eval[string](p.Browser, `location.hash + document.cookie`); left != "" {
 		t.Errorf("the URL's fragment and the cookies are %q, want nothing", left)
 	}
 	p.Open(link)
-	p.Says("This page has no session.", "frostfed open")
-	p.Look("no-session")
+	p.AwaitText("This page has no session.", "frostfed open")
+	p.CheckLayout("no-session")
 }
 
-func TestPageIsGreenOnlyWhileTheLogMoves(t *testing.T) {
+func TestPageIsHealthyOnlyWhileTheLogAdvances(t *testing.T) {
 	p := newPage(t)
 	p.cluster.Key("orders")
 	p.logIn("alice", pb.Right_RIGHT_ADMIN)
-	p.Says("Healthy.", "4 of 4 online", "orders")
-	p.Silent("Balance", "Ledger", "Payouts", "regtest") // this federation holds no bitcoin
-	p.Look("without-bitcoin")
+	p.AwaitText("Healthy.", "4 of 4 online", "orders")
+	p.WantNoText("Balance", "Ledger", "Payouts", "regtest") // this federation holds no bitcoin
+	p.CheckLayout("without-bitcoin")
 	p.Click("orders")
-	p.Says("Public key", "tr(")
-	p.Look("key")
+	p.AwaitText("Public key", "tr(")
+	p.CheckLayout("key")
 	p.confirm("Close")
 
 	p.cluster.Stop("dave")
-	p.Says("3 of 4 online", "If one more member goes offline")
+	p.AwaitText("3 of 4 online", "If one more member goes offline")
 	p.cluster.Stop("carol")
-	p.Says("Too few members are online.")
-	p.Silent("Healthy.")
-	p.Look("no-quorum")
+	p.AwaitText("Too few members are online.")
+	p.WantNoText("Healthy.")
+	p.CheckLayout("no-quorum")
 
 	p.cluster.Stop("alice")
-	p.Says("The member does not answer.", "frostfed doctor")
+	p.AwaitText("The member does not answer.", "frostfed doctor")
 	p.await(`[...document.querySelectorAll('#page button')].every(button => button.closest('[inert]'))`)
-	p.Look("down")
+	p.CheckLayout("down")
 
 	p.cluster.Start("carol")
 	p.cluster.Start("alice")
 	p.logIn("alice", pb.Right_RIGHT_ADMIN)
-	p.Says("Healthy.")
+	p.AwaitText("Healthy.")
 }
 
 func TestRestartEndsTheSession(t *testing.T) {
 	p := newPage(t)
 	p.logIn("alice", pb.Right_RIGHT_ADMIN)
-	p.Says("Healthy.")
+	p.AwaitText("Healthy.")
 	p.cluster.Restart("alice")
 	link := p.newLink("alice", pb.Right_RIGHT_ADMIN) // the page's listener starts with the first session
-	p.Says("This page has no session.")
+	p.AwaitText("This page has no session.")
 
 	// The new link differs only in its fragment, so the page must load itself again. The driver cannot follow that, and
 	// so loads the page in its place.
@@ -70,7 +70,7 @@ func TestRestartEndsTheSession(t *testing.T) {
 		location.href = %q`, link)
 	p.await(`window.reloads`)
 	p.Open(link)
-	p.Says("Healthy.")
+	p.AwaitText("Healthy.")
 }
 
 func TestOperatorAdmitsANewcomer(t *testing.T) {
@@ -85,28 +85,28 @@ func TestOperatorAdmitsANewcomer(t *testing.T) {
 	p.check("open", err)
 	t.Cleanup(func() { p.check("close", frank.Close()) })
 	p.logIn("frank", pb.Right_RIGHT_ADMIN)
-	p.Says("Not admitted yet.")
-	p.Silent("New payout")
-	p.Look("outsider")
+	p.AwaitText("Not admitted yet.")
+	p.WantNoText("New payout")
+	p.CheckLayout("outsider")
 
 	p.cluster.Stop("dave") // the newcomer then stays an applicant
 	admit := &pb.Proposal_AdmitMember_{AdmitMember: &pb.Proposal_AdmitMember{Card: string(card)}}
 	p.approve(p.propose("bob", &pb.Proposal{Change: admit}), "carol")
 	p.logIn("alice", pb.Right_RIGHT_APPROVE)
-	p.Says("Admit a new member", "frank", string(card))
-	p.Look("admit")
+	p.AwaitText("Admit a new member", "frank", string(card))
+	p.CheckLayout("admit")
 	p.Click("Reject")
 	p.confirm("Reject")
-	p.Says("You rejected", "Rejected by alice")
+	p.AwaitText("You rejected", "Rejected by alice")
 	p.Click("Review and approve")
 	p.confirm("Approve")
-	p.Says("frank Applicant")
-	p.Look("reconfiguration")
+	p.AwaitText("frank Applicant")
+	p.CheckLayout("reconfiguration")
 
 	p.logIn("frank", pb.Right_RIGHT_ADMIN)
-	p.Says("Admitted, but not a member yet.")
-	p.Silent("New payout", "Pause spending")
-	p.Look("applicant")
+	p.AwaitText("Admitted, but not a member yet.")
+	p.WantNoText("New payout", "Pause spending")
+	p.CheckLayout("applicant")
 }
 
 func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
@@ -115,7 +115,7 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 	txid := strings.Repeat("5e", 32)
 	p := newPage(t, frostfedtest.WithBitcoin())
 	p.logIn("alice", pb.Right_RIGHT_ADMIN)
-	p.Says("Healthy.")
+	p.AwaitText("Healthy.")
 
 	rest := payout(t, markup, 70_000)
 	rest.GetCreatePayout().Order.RestAddress = address(t, 9)
@@ -156,10 +156,10 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 		Name: hostile.Name, DisplayName: hostile.DisplayName, Role: pb.Role_ROLE_LEAVING,
 		Causes: []pb.Member_Cause{pb.Member_CAUSE_CHEATED}, Reachability: pb.Member_REACHABILITY_SILENT,
 	}}})
-	p.Says("18 proposals wait for you.", "Pay “"+markup+"”", "all the rest of the treasury", "lacks this version",
+	p.AwaitText("18 proposals wait for you.", "Pay “"+markup+"”", "all the rest of the treasury", "lacks this version",
 		"Not verified")
-	p.Silent("The page cannot show this request", "undefined", "NaN")
-	p.Look("kinds")
+	p.WantNoText("The page cannot show this request", "undefined", "NaN")
+	p.CheckLayout("kinds")
 
 	p.overlay("GetWalletStatus", &pb.WalletStatus{
 		Hold:          pb.WalletStatus_HOLD_UNKNOWN_SPEND,
@@ -176,10 +176,10 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 		{Account: "hub", Kind: pb.LedgerEntry_KIND_MINING_REWARD, InSat: -312_500_000, Reversal: true, Txid: txid},
 		{Account: "hub", Kind: pb.LedgerEntry_KIND_MINING_REWARD, InSat: 312_500_000, ReversedBy: 2, Label: markup},
 	}})
-	p.Says("An unknown transaction has spent", "The Bitcoin node is not ready", "Waiting until 3 members deal",
+	p.AwaitText("An unknown transaction has spent", "The Bitcoin node is not ready", "Waiting until 3 members deal",
 		"21,000,000.00000000", "−3.12500000")
-	p.Silent("Healthy.")
-	p.Look("problems")
+	p.WantNoText("Healthy.")
+	p.CheckLayout("problems")
 	if browser.Eval[bool](p.Browser, `'hacked' in window || document.querySelector('main img') !== null`) {
 		t.Error("text from another member has become markup")
 	}

@@ -11,16 +11,16 @@ import (
 	"github.com/frostfed/frostfed/test/daemons"
 )
 
-// books is what the blocks say about the federation, without asking any member. The federation's outputs are all
+// A chainView is the federation's funds according to the blocks alone. The federation's outputs are all
 // Taproot outputs, because miners and payees have other addresses.
-type books struct {
+type chainView struct {
 	utxos map[wire.OutPoint]int64
 	paid  map[string]int64 // by script, of all that has left the federation
 	fees  int64
 }
 
-func (s *soak) readBlocks() books {
-	b := books{utxos: make(map[wire.OutPoint]int64), paid: make(map[string]int64)}
+func (s *soak) readBlocks() chainView {
+	b := chainView{utxos: make(map[wire.OutPoint]int64), paid: make(map[string]int64)}
 	var tip int
 	s.check("ask for the height", s.Node.Call(s.t.Context(), &tip, "getblockcount"))
 	for height := 1; height <= tip; height++ {
@@ -33,7 +33,7 @@ func (s *soak) readBlocks() books {
 	return b
 }
 
-func (b *books) add(tx *wire.MsgTx) {
+func (b *chainView) add(tx *wire.MsgTx) {
 	var spent, created int64
 	for _, in := range tx.TxIn {
 		spent += b.utxos[in.PreviousOutPoint]

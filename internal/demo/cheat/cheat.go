@@ -1,6 +1,6 @@
 // Package cheat turns a member into a cheat, for demonstrations. It changes the frames that an ordinary member sends,
-// and signs the changed messages with that member's own keys. The other members cannot tell this from a modified
-// program.
+// and signs the changed messages with that member's own keys. The other members cannot distinguish this from a
+// modified program.
 //
 // The package repeats the formats of the messages that it changes, so that the product needs no hooks for it. Each
 // change keeps the length of its message, so that the frames of package acked stay valid.
@@ -59,29 +59,29 @@ func (m *Member) SignBadly(own *memberkey.Keys) {
 		kindPartials   = 4
 		partialsOffset = 3 // after their number and their size
 	)
-	digests := make(map[string][]byte) // that the member has announced, by lot
+	digests := make(map[string][]byte) // that the member has announced, by batch
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.keys = own
 	m.tactic = func(_ protocols.NodeID, p protocols.Protocol, message []byte) {
 		var committee, kind uint32
-		var lot, hash, rest []byte
+		var batch, hash, rest []byte
 		isSigning := p == protocols.Sign && codec.Read(message, func(c *codec.Codec) {
 			codec.Int(c, 4, &committee)
 			codec.Int(c, 1, &kind)
-			c.Next(32+4, &lot)
+			c.Next(32+4, &batch)
 			c.Next(32, &hash)
 			c.Rest(&rest)
 		})
 		switch {
 		case isSigning && kind == kindReady:
-			digests[string(lot)] = bytes.Clone(hash)
-		case isSigning && kind == kindPartials && digests[string(lot)] != nil:
+			digests[string(batch)] = bytes.Clone(hash)
+		case isSigning && kind == kindPartials && digests[string(batch)] != nil:
 			rest = message[len(message)-len(rest):]
 			signature, partials := rest[:ed25519.SignatureSize], rest[ed25519.SignatureSize+partialsOffset:]
 			partials[16] ^= 1
-			vouched := memberkey.Hash(tag, sized(string(m.id())), digests[string(lot)], hash, partials)
-			copy(signature, ed25519.Sign(m.keys.Identity, append([]byte(tag), vouched[:]...)))
+			signed := memberkey.Hash(tag, sized(string(m.id())), digests[string(batch)], hash, partials)
+			copy(signature, ed25519.Sign(m.keys.Identity, append([]byte(tag), signed[:]...)))
 		}
 	}
 }
@@ -104,7 +104,7 @@ func (m *Member) DealBadShare(own *memberkey.Keys, ceremony evidence.Ceremony, v
 	return nil
 }
 
-// Equivocate makes the member show a victim another dealing than everybody else in the next key generation. The number
+// Equivocate makes the member send a victim a different dealing than the rest in the next key generation. The number
 // of the ceremony is ignored.
 func (m *Member) Equivocate(own *memberkey.Keys, ceremony evidence.Ceremony, victim protocols.NodeID) {
 	m.changeDealing(own, ceremony, func(to protocols.NodeID, _ [32]byte, dealing []byte) {
@@ -114,7 +114,7 @@ func (m *Member) Equivocate(own *memberkey.Keys, ceremony evidence.Ceremony, vic
 	})
 }
 
-// changeDealing lets a function change the member's dealing in place, for each receiver. id is that of the ceremony.
+// changeDealing lets a function change the member's dealing in place, for each receiver. id is the ceremony's ID.
 func (m *Member) changeDealing(
 	own *memberkey.Keys, ceremony evidence.Ceremony, change func(to protocols.NodeID, id [32]byte, dealing []byte),
 ) {

@@ -18,8 +18,8 @@ export class CallError extends Error {
 
   /** Whether the call may have taken effect. Only the member's own typed error proves that nothing has changed. */
   get outcomeUnknown() {
-    const refusedAtTheDoor = ['unauthenticated', 'permission_denied'].includes(this.code);
-    return this.reason ? this.reason === 'REASON_OUTCOME_UNKNOWN' : !refusedAtTheDoor;
+    const isDenied = ['unauthenticated', 'permission_denied'].includes(this.code);
+    return this.reason ? this.reason === 'REASON_OUTCOME_UNKNOWN' : !isDenied;
   }
 }
 
@@ -30,7 +30,7 @@ async function post(path, message, seconds) {
       method: 'POST',
       headers: { ...headers('application/json'), 'Connect-Timeout-Ms': seconds * 1000 },
       body: JSON.stringify(message),
-      signal: AbortSignal.timeout((seconds + 2) * 1000), // later than the member, whose answer says more
+      signal: AbortSignal.timeout((seconds + 2) * 1000), // later than the member, whose error is more informative
     });
     answer = await response.json();
   } catch {

@@ -4,7 +4,7 @@ import { dateTime, int, plural, sentence } from './format.js';
 import { logIn, may } from './api.js';
 import { isMember, isStale, start, state } from './member/state.js';
 import { badge, foreign } from './member/parts.js';
-import { problems, silence, verdict, waits } from './member/health.js';
+import { problems, staleAdvice, verdict, waits } from './member/health.js';
 import { inbox, proposals } from './member/inbox.js';
 import { payouts } from './member/payouts.js';
 import { ledger } from './member/ledger.js';
@@ -22,7 +22,7 @@ function headline() {
   if (isStale()) {
     return html`<h1 aria-live="polite"><span class="bad">The member does not answer.</span>
         <span class="soft">This page is out of date.</span></h1>
-      <p class="lead">The last answer came on ${dateTime(state.loaded)}. ${silence()}</p>`;
+      <p class="lead">The last answer came on ${dateTime(state.loaded)}. ${staleAdvice()}</p>`;
   }
   const { tone, text, why } = verdict(), count = inbox().length;
   const yours = count ? html`<span class="act">${plural(count, 'proposal waits', 'proposals wait')} for you.</span>`
@@ -52,7 +52,7 @@ function overview() {
 function view() {
   if (state.denied) return denied();
   if (state.status) return overview();
-  return isStale() ? alone(html`<span class="bad">The member does not answer.</span>`, html`<p>${silence()}</p>`)
+  return isStale() ? alone(html`<span class="bad">The member does not answer.</span>`, html`<p>${staleAdvice()}</p>`)
     : alone(html`<span class="soft">Connecting…</span>`);
 }
 

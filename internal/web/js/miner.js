@@ -71,10 +71,10 @@ function view() {
       ${form()}
       <div aria-live="polite">
         ${failed ? box('alarm', 'A check has failed', html`<span class="mono">${failed.problem}</span>`,
-          'Try another mirror. If the result stays, tell the pool’s operators.') : ''}
+          'Try another mirror. If the result is the same, contact the pool’s operators.') : ''}
         ${ageOf(statement) > STALE ? box('notice', `This statement is ${age(statement)}`,
           `Members sign a new statement about once a day. Try another mirror. If no mirror has a newer statement, the
-          federation may have stopped, and the last wills matter.`) : ''}
+          federation may have stopped, and keepers will broadcast the last wills.`) : ''}
         ${report ? balance(report, failed) : s.miner ? '' : overview(statement)}
       </div>
       ${s.miner && !report ? html`<section><p class="soft">Checked ${s.progress}…</p></section>` : ''}
@@ -90,9 +90,9 @@ function view() {
 const failure = error => error instanceof Invalid
   ? html`<section><h1 class="title">Do not rely on this mirror</h1></section>
     ${box('alarm', 'The pool’s statement is not valid', html`<span class="mono">${error.message}</span>`,
-      'Check your link, and try another mirror. If the result stays, tell the pool’s operators.')}`
+      'Check your link, and try another mirror. If the result is the same, contact the pool’s operators.')}`
   : html`<section><h1 class="title">Nothing could be checked</h1></section>
-    ${box('notice', 'This server did not give the pool’s statement', html`<span class="mono">${error.message}</span>`,
+    ${box('notice', 'This server did not send the pool’s statement', html`<span class="mono">${error.message}</span>`,
       'Try again in a minute, or at another mirror. Your balance does not depend on this page.')}`;
 
 function form() {
@@ -141,12 +141,12 @@ const balance = (r, failed) => html`<section class="owed">
 function outlook(r) {
   const { script } = s.account, waiting = r.provisional + r.credited;
   if (!script) {
-    return `This name is no ${s.statement.network} address. Check it for typing errors. A name keeps its credit, but is
-      not paid unless the operators assign an address to it.`;
+    return `This name is not a ${s.statement.network} address. Check it for typing errors. A name keeps its credit,
+      but is not paid unless the operators assign an address to it.`;
   }
   if (r.unverified) return html`The owners of ${btc(r.unverified)} were not verified, so your balance may be higher.`;
   if (!total(r)) return 'No table of this statement lists you. The files do not show past payments; your wallet does.';
-  if (!waiting) return 'A payday is paying this balance. Its transaction was in no block yet.';
+  if (!waiting) return 'A payday is paying this balance. Its transaction had not confirmed yet.';
   if (waiting < threshold(script, 1)) {
     return html`The waiting balance is below the payout threshold, which is ${btc(threshold(script, 1))} at 1 sat/vB.
       It stays in the pool until it reaches the threshold.`;
@@ -170,7 +170,7 @@ const item = (mark, title, text) => html`<li>
 
 const checks = r => html`<section><h2>Checked in this browser</h2><ul class="checks">
   ${wasNamed
-    ? item('good', 'The statement is signed', 'Its key leads back to the federation that your link names.')
+    ? item('good', 'The statement is signed', 'Its key is certified by the federation in your link.')
     : item('open', 'The statement is signed, but by whom?',
       'Your link named no federation. Compare the ID below with the ID that your pool publishes.')}
   ${r ? [tableCheck(r), willCheck(r)] : ''}</ul></section>`;
@@ -192,7 +192,7 @@ function willCheck(r) {
   if (has('failed')) return item('bad', 'A last will is not valid', html`No valid will covers ${btc(r.uncovered)}.`);
   const paid = pick => btc(covered.reduce((sat, u) => sat + pick(...u.rungs), 0));
   const pays = covered.length ? html`If the members disappear, signed transactions pay you between ${paid(Math.min)} and
-    ${paid(Math.max)}, depending on fees. All of these wills are open from block
+    ${paid(Math.max)}, depending on fees. All of these wills are valid from block
     ${int(covered.reduce((height, u) => Math.max(height, u.opens), 0))}. ` : '';
   const scope = r.unverified ? 'the verified part' : 'your balance';
   if (!r.uncovered) return item('good', `Last wills cover ${scope}`, pays);
@@ -206,8 +206,8 @@ function notChecked(statement) {
   return html`<section><h2>Not checked</h2><ul class="notes soft">
     <li>That this federation is your pool’s. Its ID is <code>${statement.federation}</code></li>
     <li>That the UTXOs exist and are unspent, and that this statement is the newest.</li>
-    <li>That the pool counted your shares correctly, that the members will not steal, or that anybody will send a last
-      will.</li>
+    <li>That the pool counted your shares correctly, that the members will not steal, or that anybody will broadcast a
+      last will.</li>
     <li>That this page is honest: it comes from the same server as the files. This command does not depend on the page,
       and asks your own Bitcoin node for the UTXOs:
       <code class="command">frostfed verify balance ${miner} <span>--mirror</span> ${new URL('.', location).href}

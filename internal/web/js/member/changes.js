@@ -1,4 +1,4 @@
-// One description for each kind of proposal, with all that an operator needs to judge it.
+// One description for each kind of proposal, with all that an operator needs to review it.
 import { html } from '../../lib/lit-html.js';
 import { btc, int, plural } from '../format.js';
 import { call, listAll } from '../api.js';
@@ -36,7 +36,7 @@ function lookUp(proposal, view) {
 
 const list = (label, items) => scrolling(label, html`<ul>${items.map(item => html`<li>${mono(item)}</li>`)}</ul>`);
 
-const fold = text => text.toLowerCase().replace(/[^a-z0-9]/g, '').replace(/o/g, '0').replace(/[il]/g, '1');
+const normalise = text => text.toLowerCase().replace(/[^a-z0-9]/g, '').replace(/o/g, '0').replace(/[il]/g, '1');
 const proposed = p => sum((p.spend ?? p.createPayout.order)?.payees?.map(x => x.amountSat) ?? []);
 
 /** Warns of other references that look alike or have the same amount, because a faulty member can copy a list. */
@@ -46,7 +46,7 @@ function lookAlikes(own, total) {
   const others = [
     ...state.proposals.filter(p => p.createPayout).map(p => [p.createPayout.payoutId, proposed(p)]),
     ...approved.map(p => [idOf(p.name), Number(p.amountSat)]),
-  ].filter(([id, amount]) => id !== own && (fold(id) === fold(own) || total > 0 && amount === total));
+  ].filter(([id, amount]) => id !== own && (normalise(id) === normalise(own) || total > 0 && amount === total));
   const ids = [...new Set(others.map(([id]) => id))];
   return ids.length > 0 && ['Looks like', html`<b class="warn">${ids.map(id => html`${quoted(id)} `)}</b><br>
     The amount is the same, or the reference is similar. Both can be paid.`];
@@ -97,18 +97,18 @@ const CHANGES = {
     body: facts(['Peer ID', mono(idOf(c.member))]),
   }),
   rotateShares: () => ({
-    title: 'Renew all shares',
-    body: html`<p>The same members get new shares of all keys, and make a new treasury key. Existing addresses
-      keep working.</p>`,
+    title: 'Rotate all key shares',
+    body: html`<p>The same members get new shares of all keys, and generate a new treasury key. Existing
+      addresses keep working.</p>`,
   }),
   createKey: c => ({
-    title: html`Make the key ${quoted(c.keyId)}`,
+    title: html`Create the key ${quoted(c.keyId)}`,
     effect: 'The key will sign whatever enough members’ validators approve.',
     body: facts(['Scheme', SUITES[c.suite] ?? c.suite]),
   }),
   retireKey: c => ({
     title: html`Retire the key ${quoted(idOf(c.key))}`,
-    body: html`<p class="warn">Later committees will not have this key. Move all that it controls first.</p>`,
+    body: html`<p class="warn">Later committees will not have this key. Move its funds first.</p>`,
   }),
   upgradeModule: c => {
     const own = state.status.modules.find(m => m.module === c.module);
@@ -127,8 +127,8 @@ const CHANGES = {
     const target = state.openPayouts.find(p => p.name === c.payout);
     return {
       title: html`Cancel the payout ${quoted(idOf(c.payout))}`,
-      effect: 'Rows that a transaction pays already may be paid all the same.',
-      body: target && facts(['Amount', btc(target.amountSat)], ['In no transaction', btc(target.queuedSat)]),
+      effect: 'Payees that are already in a transaction may still be paid.',
+      body: target && facts(['Amount', btc(target.amountSat)], ['Not yet in a transaction', btc(target.queuedSat)]),
     };
   },
   resumeSpending: c => ({
@@ -138,7 +138,7 @@ const CHANGES = {
   }),
   abandonPayment: c => ({
     title: `Abandon payment ${idOf(c.payment)}`,
-    body: html`<p class="warn">A reorganisation has removed its input, and its payees will be paid afresh. If that input
+    body: html`<p class="warn">A reorganisation has removed its input, and its payees will be paid again. If that input
       ever returns, they can be paid twice.</p>`,
   }),
   bumpFee: (c, p) => ({
@@ -161,7 +161,7 @@ const CHANGES = {
       ['Unpaid per member', `${int(c.unpaid)}, now ${int(state.wallet.addressQuota.unpaid)}`]),
   }),
   assignMiner: (c, p) => ({
-    title: html`${c.address ? 'Assign an address to' : 'Take back the address of'} the miner ${quoted(c.miner)}`,
+    title: html`${c.address ? 'Assign an address to' : 'Remove the address of'} the miner ${quoted(c.miner)}`,
     effect: c.address && 'The pool then pays all that it owes this miner to the address.',
     body: facts(c.address && ['Address', mono(c.address)], ['Owed', lookUp(p, async () => {
       const miner = await call('GetMiner', { name: `miners/${c.miner}` });

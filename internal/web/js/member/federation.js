@@ -9,7 +9,7 @@ const isSelf = m => m.name === state.status.self.name;
 const answers = m => ['self', 'direct', 'forwarded'].includes(enumText(m.reachability));
 
 const CAUSES = {
-  CAUSE_LEFT: 'asked to leave', CAUSE_CHEATED: 'cheated', CAUSE_SILENT: 'silent for too long',
+  CAUSE_LEFT: 'asked to leave', CAUSE_CHEATED: 'cheated', CAUSE_SILENT: 'offline for too long',
   CAUSE_STALLED: 'stalled a change of members', CAUSE_VOTED_OUT: 'voted out', CAUSE_REPLACED: 'replaced',
   CAUSE_UNBONDED: 'paid no bond',
 };
@@ -49,7 +49,7 @@ export const SUITES = {
 
 const showKey = key => show(html`Key ${quoted(idOf(key.name))}`, () => html`
   ${facts(
-    ['Signs', key.kind === 'KIND_TREASURY' ? 'only what the log decides' : 'whatever enough validators approve'],
+    ['Signs', key.kind === 'KIND_TREASURY' ? 'only approved transactions' : 'whatever enough validators approve'],
     ['Scheme', SUITES[key.suite]],
     ['Public key', mono(hex(key.publicKey))],
     key.outputDescriptor && ['Descriptor', mono(key.outputDescriptor)],

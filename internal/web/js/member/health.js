@@ -8,13 +8,13 @@ import { enumText, foreign, mono, quoted, until } from './parts.js';
 const PROBLEMS = {
   REASON_STOPPED: ['This member has stopped following the log', 'doctor'],
   REASON_LOCAL_PROBLEM: ['This member has a local problem', 'doctor'],
-  REASON_KEYS_FAILED: ['This member cannot do its part for the keys', 'doctor'],
+  REASON_KEYS_FAILED: ['Key generation or resharing has failed at this member', 'doctor'],
   REASON_BITCOIN_NODE: ['The Bitcoin node is not ready', 'doctor'],
   REASON_PUBLISHING_FAILED: ['The pool’s files are not published', 'doctor'],
-  REASON_DEEP_REORGANISATION: ['A block that was 100 deep has left the chain', 'doctor'],
+  REASON_DEEP_REORGANISATION: ['A reorganisation has removed a block that was 100 deep', 'doctor'],
   REASON_TOO_FEW_MEMBERS: ['Too few members would remain', 'member invite'],
   REASON_REPLACED_MEMBER_NEEDED: ['A change of members is stuck', 'member list'],
-  REASON_MEMBER_SILENT: ['Silent members will be removed', 'member list'],
+  REASON_MEMBER_SILENT: ['Unresponsive members will be removed', 'member list'],
   REASON_PROOF_TOO_LARGE: ['A member has cheated', 'member evidence'],
   REASON_FEE_RESERVE_LOW: ['The fee reserve of the bonds is low', 'member bonds'],
   REASON_STATE_OUTPUT_SPENT: ['The bonds can no longer be renewed', 'member bonds'],
@@ -37,24 +37,24 @@ export function verdict() {
       REASON_QUORUM: 'Too few members are online.',
       REASON_FOUNDERS_MISSING: 'The founding is not complete.',
       REASON_NOT_VOTING: 'This member does not vote.',
-      REASON_COMMAND: 'The log does not move.',
+      REASON_COMMAND: 'Consensus has stalled.',
     }[healthWait?.reason] ?? 'Not ready.';
     return { tone: 'bad', text, why };
   }
   const spare = committee.reachableCount - committee.threshold;
-  const moves = `The log moves, so at least ${committee.threshold} of ${committee.members.length} members vote.`;
+  const voting = `Consensus works: at least ${committee.threshold} of ${committee.members.length} members are voting.`;
   const margin = spare > 0 ? '' : ' If one more member goes offline, the federation halts.';
   if (state.wallet && state.wallet.hold !== 'HOLD_NONE') {
     const text = state.wallet.hold === 'HOLD_CHAIN_BEHIND' ? 'Catching up with the chain.' : 'Spending is paused.';
-    return { tone: 'warn', text, why: moves + margin };
+    return { tone: 'warn', text, why: voting + margin };
   }
-  return { tone: 'good', text: 'Healthy.', why: moves + margin };
+  return { tone: 'good', text: 'Healthy.', why: voting + margin };
 }
 
 const note = (tone, title, body) => html`<li class="note ${tone}-box"><h2>${title}</h2>${body}</li>`;
 
 const unknownSpends = spends => note('bad', 'An unknown transaction has spent the federation’s bitcoin', html`
-  <p>All members have paused, because the key may be compromised. Find the cause before you propose to go on with
+  <p>All members have paused, because the key may be compromised. Find the cause before you vote to resume with
     <code>frostfed admin resume --after TXID</code>.</p>
   <ul>${spends.map(s => html`<li>${mono(s.txid)} in block ${int(s.height)}</li>`)}</ul>`);
 
@@ -100,6 +100,6 @@ export function waits() {
 }
 
 /** Explains why the page is stale. */
-export const silence = () => html`${state.failure?.code ? sentence(state.failure.message) : ''}
+export const staleAdvice = () => html`${state.failure?.code ? sentence(state.failure.message) : ''}
   The page keeps trying. On the member’s machine, <code>frostfed doctor</code> finds the cause. After a restart,
   <code>frostfed open</code> starts a new session.`;

@@ -1,9 +1,9 @@
-// The open proposals. Those that wait for the operator come first.
+// The open proposals. Proposals that wait for the operator come first.
 import { html } from '../../lib/lit-html.js';
 import { btc, dateTime, pips, plural, sentence } from '../format.js';
 import { call, may } from '../api.js';
 import { isMember, state } from './state.js';
-import { badge, foreign, idOf, mono, scrolling, sum, until, who } from './parts.js';
+import { badge, foreign, idOf, mono, scrolling, until, who } from './parts.js';
 import { confirm } from './dialog.js';
 import { describe } from './changes.js';
 
@@ -87,7 +87,7 @@ function card(p) {
     ${d.body}
     ${d.rows ? html`<details><summary>All rows</summary>${d.rows}</details>` : ''}
     ${p.conflicts.map(conflict)}
-    ${p.ownObjection ? html`<p class="warn">This member has voted no by itself: ${foreign(p.ownObjection)}.</p>` : ''}
+    ${p.ownObjection ? html`<p class="warn">This member voted no automatically: ${foreign(p.ownObjection)}.</p>` : ''}
     ${waitsForMember ? html`<p class="soft">This member has not voted. ${until(p.ownWait)}</p>` : ''}
     ${tally(p)}${actions(p, d)}</article>`;
 }

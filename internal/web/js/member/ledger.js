@@ -3,7 +3,7 @@ import { html } from '../../lib/lit-html.js';
 import { btc, capital, dateTime, int, short } from '../format.js';
 import { listAll } from '../api.js';
 import { refresh, state } from './state.js';
-import { badge, enumText, moreButton, quoted, sum, who } from './parts.js';
+import { badge, enumText, moreButton, quoted, who } from './parts.js';
 import { closeButton, show } from './dialog.js';
 import { ACCOUNTS } from './wallet.js';
 import { ledgerCSV } from './csv.js';
@@ -17,7 +17,7 @@ function row(e) {
     <th scope="row"><b class=${e.kind === 'KIND_UNKNOWN_SPEND' ? 'bad' : ''}>${capital(kind)}</b>
       ${name ? quoted(name) : ''}
       ${e.account === 'treasury' ? '' : badge(ACCOUNTS[e.account] ?? e.account)}
-      ${e.reversal ? badge('taken back by a reorganisation', 'warn') : ''}
+      ${e.reversal ? badge('reversed by a reorganisation', 'warn') : ''}
       <small>${e.blockTime ? `${dateTime(e.blockTime)}, ` : ''}block ${int(e.height)}
         ${e.txid ? html`· ${short(e.txid, 8, 4)}` : ''}</small>
       ${e.approvers.length ? html`<small>Approved by ${who(e.approvers)}</small>` : ''}</th>
@@ -46,7 +46,7 @@ export function ledger() {
       <thead><tr><th scope="col">Newest first, amounts in BTC</th>
         <th scope="col">In</th><th scope="col">Out</th><th scope="col">Fee</th></tr></thead>
       <tbody>${entries.map(row)}</tbody></table>`
-    : html`<p class="none">No block holds a payment to or from the federation yet.</p>`}
+    : html`<p class="none">No payment to or from the federation has confirmed yet.</p>`}
     ${state.ledger.nextPageToken ? moreButton(state.ledgerRows, 'wallet history', rows => {
       state.ledgerRows = rows;
       refresh();

@@ -1,4 +1,4 @@
-// The payouts that the members have approved: all that are under way, and the newest of the others.
+// The payouts that the members have approved: all that are under way, and the newest finished payouts.
 import { html, nothing } from '../../lib/lit-html.js';
 import { btc, int, plural, short } from '../format.js';
 import { call, may, newRequestId } from '../api.js';
@@ -34,8 +34,8 @@ function cancel(p) {
   const requestId = newRequestId();
   confirm({
     title: html`Cancel ${quoted(idOf(p.name))}?`, verb: 'Propose to cancel', style: 'danger',
-    body: html`<p class="soft">${state.status.committee.threshold} members must approve. Rows that a transaction pays
-      already may be paid all the same, so do not pay them again before the payout has ended.</p>`,
+    body: html`<p class="soft">${state.status.committee.threshold} members must approve. Payees that are already in a
+      transaction may still be paid, so do not pay them again before the payout has ended.</p>`,
     change: () => call('CreateProposal', { proposal: { cancelPayout: { payout: p.name } }, requestId }),
   });
 }

@@ -3,7 +3,7 @@ import { CallError, call, events, listAll } from '../api.js';
 
 const POLL_MS = 3000; // votes and reachability change without an event
 const STALE_MS = 15000; // GetStatus may test the log for five seconds before it answers
-export const ROWS = 8; // the payouts and ledger entries that are shown at first
+const ROWS = 8; // the payouts and ledger entries that are shown at first
 
 /** The request_id of each receiving address that the page reserves begins with this. */
 export const ADDRESS_PREFIX = 'page-';
@@ -18,7 +18,7 @@ export const state = {
   denied: null, // the error that has ended the session
 };
 
-/** Old news must never look like good news: a stale page says so, and takes no clicks. */
+/** A stale page must not look healthy, so it shows a warning and disables its buttons. */
 export const isStale = () => state.failure !== null || Date.now() - state.loaded > STALE_MS;
 export const isMember = () => ['ROLE_MEMBER', 'ROLE_LEAVING'].includes(state.status.role);
 

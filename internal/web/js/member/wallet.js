@@ -24,7 +24,7 @@ export function balance() {
   const change = Number(b.changeSat);
   const parts = [
     { key: 'spendable', label: 'Spendable', amount: Number(b.spendableSat) },
-    { key: 'immature', label: 'Immature', note: 'not deep enough yet', amount: Number(b.immatureSat) },
+    { key: 'immature', label: 'Immature', note: 'needs more confirmations', amount: Number(b.immatureSat) },
     { key: 'change', label: 'Change', note: 'returns with a payment', amount: change },
     { key: 'leaving', label: 'Leaving', note: 'in unconfirmed payments', amount: Number(b.reservedSat) - change },
   ].filter(p => p.amount > 0);
@@ -88,8 +88,8 @@ function pause() {
 
 const resume = () => confirm({
   title: 'Resume spending?', verb: 'Resume', change: () => call('UnpauseSpending'),
-  body: html`<p class="soft">This member then votes for spends and signs them again, including those that have waited
-    during the pause.</p>`,
+  body: html`<p class="soft">This member then votes for spends and signs them again, including the spends that were
+    proposed during the pause.</p>`,
 });
 
 export function spending() {

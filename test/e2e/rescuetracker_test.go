@@ -10,9 +10,9 @@ import (
 	"github.com/frostfed/frostfed/test/kit"
 )
 
-// books pay a federation from the Bitcoin node's wallet, and follow that money through the blocks. They know nothing of
-// the federation's keys, so they also find money that a rescue has overlooked.
-type books struct {
+// A tracker pays a federation from the Bitcoin node's wallet, and follows that money through the blocks. It knows
+// nothing of the federation's keys, so it also finds money that a rescue has overlooked.
+type tracker struct {
 	t    *testing.T
 	node *kit.Bitcoin
 
@@ -20,8 +20,8 @@ type books struct {
 	paid map[wire.OutPoint]bitcoin.Sat
 }
 
-func newBooks(t *testing.T, node *kit.Bitcoin) *books {
-	b := &books{t, node, make(map[wire.OutPoint]bitcoin.Sat)}
+func newTracker(t *testing.T, node *kit.Bitcoin) *tracker {
+	b := &tracker{t, node, make(map[wire.OutPoint]bitcoin.Sat)}
 	var address string
 	b.call(new(any), "createwallet", "payer")
 	b.call(&address, "getnewaddress")
@@ -30,20 +30,20 @@ func newBooks(t *testing.T, node *kit.Bitcoin) *books {
 	return b
 }
 
-func (b *books) call(result any, method string, params ...any) {
+func (b *tracker) call(result any, method string, params ...any) {
 	b.t.Helper()
 	if err := b.node.Call(b.t.Context(), result, method, params...); err != nil {
 		b.t.Fatal(err)
 	}
 }
 
-func (b *books) height() (height int) {
+func (b *tracker) height() (height int) {
 	b.call(&height, "getblockcount")
 	return height
 }
 
 // pay sends a payment to the mempool, and returns its outpoint.
-func (b *books) pay(address string, amount bitcoin.Sat) wire.OutPoint {
+func (b *tracker) pay(address string, amount bitcoin.Sat) wire.OutPoint {
 	b.t.Helper()
 	var sent struct{ TxID string }
 	b.call(&sent, "send", map[string]float64{address: float64(amount) / 1e8}, nil, "unset", 2,
@@ -57,7 +57,7 @@ func (b *books) pay(address string, amount bitcoin.Sat) wire.OutPoint {
 }
 
 // reward mines a block that pays an address, and returns the block's hash.
-func (b *books) reward(address string) string {
+func (b *tracker) reward(address string) string {
 	b.t.Helper()
 	var hashes []string
 	b.call(&hashes, "generatetoaddress", 1, address)
@@ -73,7 +73,7 @@ type balance struct {
 }
 
 // follow reads all blocks, and returns where the money is now.
-func (b *books) follow() balance {
+func (b *tracker) follow() balance {
 	b.t.Helper()
 	result := balance{unspent: make(map[wire.OutPoint]*wire.TxOut)}
 	for height := range b.height() {
