@@ -93,7 +93,7 @@ const CHANGES = {
   }),
   removeMember: c => ({
     title: html`Remove ${member(c.member)}`,
-    effect: 'The remaining members get new shares. A member stays until four other members would remain.',
+    effect: 'The remaining members get new shares. This cannot be undone, and may leave fewer than four members.',
     body: facts(['Peer ID', mono(idOf(c.member))]),
   }),
   rotateShares: () => ({
