@@ -124,6 +124,7 @@ var largeBodies = map[string]int64{
 	rpc.MemberServiceCreatePayoutProcedure:         orderBody,
 	rpc.MemberServiceCreateProposalProcedure:       orderBody,
 	rpc.MemberServiceCreateSigningRequestProcedure: signingBody,
+	rpc.MemberServiceParsePayoutListProcedure:      orderBody,
 }
 
 // maxBody returns how much of a request's body is read. That is nothing if the caller may not make the call.

@@ -161,7 +161,9 @@ func TestLargestRequestsFitAndLargerRequestsAreRefused(t *testing.T) {
 		payee := &pb.Payee{Address: strings.Repeat("a", 90), AmountSat: 21e14}
 		psbt := &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: make([]byte, signer.MaxOpenBytes)}}
 		signing := &pb.CreateSigningRequestRequest{SigningRequest: &pb.SigningRequest{Payload: psbt}}
+		list := &pb.ParsePayoutListRequest{Text: strings.Repeat(payee.Address+",1000,label\n", bitcoin.MaxPayees)}
 		for _, err := range []error{
+			errorOf(c.ParsePayoutList(t.Context(), list)),
 			errorOf(c.CreateProposal(t.Context(), order(repeat(bitcoin.MaxPayees, payee)))),
 			errorOf(c.CreateProposal(t.Context(), order(&pb.Order{Psbt: make([]byte, treasury.MaxPSBT)}))),
 			errorOf(c.CreateSigningRequest(t.Context(), signing)),
