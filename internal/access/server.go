@@ -25,6 +25,7 @@ import (
 
 	"github.com/frostfed/frostfed/api/client"
 	rpc "github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/filemode"
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/httpd"
 )
@@ -54,9 +55,10 @@ type Config struct {
 	Registerer prometheus.Registerer // nil: no metrics
 }
 
-// Check returns the problems of a configuration, joined by hint.Join.
+// Check returns the problems of a configuration and of the file modes, joined by hint.Join.
 func (c Config) Check() error {
-	var problems []error
+	// The file of tokens holds only hashes, but a user who can change it can add a token with the right admin.
+	problems := []error{filemode.CheckWriters(c.path(TokenFile)), filemode.CheckPrivate(c.path(KeyFile))}
 	if c.ReadSocket != "" && c.path(c.ReadSocket) == c.path(client.SocketName) {
 		err := fmt.Errorf("the read socket cannot be %s, which has all rights", client.SocketName)
 		problems = append(problems, hint.Add(err, "choose another name, such as read.sock"))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/filemode"
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/test/kit"
 )
@@ -67,6 +68,24 @@ func TestCheckFindsEachMistake(t *testing.T) {
 	c := Config{Dir: "/d", ReadSocket: "/d/./api.sock", Hosts: []string{"a:1"}, CertFile: "c", Listen: "9472"}
 	if got := hint.Split(c.Check()); len(got) != 4 {
 		t.Errorf("Check finds %v, want 4 problems", got)
+	}
+}
+
+func TestCheckRefusesTokensThatOthersCanChangeAndAKeyThatOthersCanRead(t *testing.T) {
+	for _, c := range []struct {
+		file string
+		mode fs.FileMode
+		want error
+	}{
+		{TokenFile, 0o644, nil}, {TokenFile, 0o666, filemode.ErrWriters},
+		{KeyFile, 0o600, nil}, {KeyFile, 0o644, filemode.ErrReaders},
+	} {
+		cfg := Config{Dir: t.TempDir()}
+		path := cfg.path(c.file)
+		wantOK(t, "writing the file", errors.Join(os.WriteFile(path, nil, 0o600), os.Chmod(path, c.mode)))
+		if err := cfg.Check(); !errors.Is(err, c.want) {
+			t.Errorf("Check with %s of mode %04o = %v, want %v", c.file, c.mode, err, c.want)
+		}
 	}
 }
 

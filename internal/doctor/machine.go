@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/access"
 	"github.com/frostfed/frostfed/internal/config"
 	"github.com/frostfed/frostfed/internal/filemode"
 	"github.com/frostfed/frostfed/internal/service"
@@ -32,7 +33,7 @@ func (e *exam) checkFiles(context.Context) (checks []Check) {
 		seen := fmt.Sprintf("other users can enter the data folder (mode %04o)", mode)
 		checks = append(checks, warning(name, seen, "unless they must reach a socket: chmod 700 "+e.Dir).about(e.Dir))
 	}
-	for _, file := range []string{".", config.Name, "charter.toml", "invitation.txt", "state"} {
+	for _, file := range []string{".", config.Name, "charter.toml", "invitation.txt", "state", access.TokenFile} {
 		path := filepath.Join(e.Dir, file)
 		checks = append(checks, failed(name, filemode.CheckWriters(path), "chmod go-w "+path)...)
 		// The daemon trusts its own groups, but it cannot know who else is in them.
