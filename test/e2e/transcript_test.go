@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/internal/repeat"
 	"github.com/frostfed/frostfed/test/daemons"
 	"github.com/frostfed/frostfed/test/kit"
@@ -25,7 +26,8 @@ const guides = "../../docs/run"
 // readings lists the orders in which TestGuides follows the pages. Each reading begins without a federation.
 var readings = [][]string{
 	{"bonds.md"},
-	{"install.md", "paying.md", "members.md", "closing.md"},
+	{"pools.md", "keeper.md"},
+	{"install.md", "paying.md", "bitcoin-core-wallet.md", "members.md", "closing.md"},
 	{"install.md", "page.md", "monitoring.md", "validator.md", "recover.md"},
 }
 
@@ -36,6 +38,8 @@ var (
 	fencedBlock    = regexp.MustCompile("(?ms)^ *```(\\w*)\n(.*?)^ *```")
 	namedPrompt    = regexp.MustCompile(`(?m)^ *([a-z,]+)\$ `)
 	settingsHeader = regexp.MustCompile(`^\s*# config\.toml of ([a-z,]+)\n`)
+	sectionLine    = regexp.MustCompile(`(?m)^ *\[(\w+)\]$`)
+	networkFlag    = regexp.MustCompile(`--network \w+`)
 	fileHeader     = regexp.MustCompile(`^\s*# (/\S+)\n`)
 	settingLine    = regexp.MustCompile(`(?m)^ *(\w+) = (.*)$`)
 	signetAddress  = regexp.MustCompile(`tb1\w{39,}`)
@@ -48,9 +52,11 @@ var (
 //     operators share one working directory, which stands for the files that they send to each other.
 //   - The command must succeed, and must print the lines below it in that order. "…" matches any text. The command is
 //     repeated while it exits with code 3 (not ready) or prints something else.
-//   - "cat FILE" writes the lines below it into FILE. ADDRESS is the last address that the operator has seen.
+//   - A command that ends with "&" runs in the background, and must end before the next page begins.
+//   - "cat FILE" writes the lines below it into FILE. ADDRESS is the last address that the operator has seen, and ID
+//     is the federation's ID.
 //   - A block that begins with "# config.toml of alice" changes settings, and a block that begins with "# /path"
-//     becomes that file.
+//     becomes that file. A block that begins with "signer=" sets the Bitcoin node's external signer.
 func TestGuides(t *testing.T) {
 	long(t)
 	for _, pages := range readings {
@@ -82,22 +88,30 @@ type reading struct {
 	node      *kit.Bitcoin
 	operators map[string]*operator
 	examples  *strings.Replacer // replaces the paths and ports of the pages by those of the test
+
+	background sync.WaitGroup // the commands that end with "&"
 }
 
 // An operator has a home directory, a shell environment and a member.
 type operator struct {
 	*daemons.Member
 	env     []string
-	init    string // the flags that replace "--network signet"
+	init    string // the flags that replace the flag --network of init
 	address string // the last address that a command has printed
 }
 
 func newReading(t *testing.T) *reading {
 	r := &reading{t: t, dir: must(os.MkdirTemp(scratch, "")), operators: make(map[string]*operator)}
+	mirror := kit.FreeAddress(t)
 	r.examples = strings.NewReplacer("/mnt/nas/frostfed", r.dir, "/media/usb", r.dir, "/etc/frostfed", r.dir,
-		"127.0.0.1:9471", kit.FreeAddress(t), "backup create", "backup create --work-factor 10",
-		"backup restore", "backup restore --work-factor 10")
-	r.node = kit.NewBitcoind(t, "-fallbackfee=0.0001", "-keypool=1")
+		"/etc/bitcoin", r.dir, "/var/lib/bitcoind/signer", filepath.Join(r.dir, "journal"),
+		"/usr/bin/frostfed", must(program()), "127.0.0.1:9471", kit.FreeAddress(t),
+		"127.0.0.1:9472", kit.FreeAddress(t), "127.0.0.1:9482", mirror, "https://pool.example", "http://"+mirror,
+		"backup create", "backup create --work-factor 10", "backup restore", "backup restore --work-factor 10")
+	t.Cleanup(r.background.Wait)
+
+	// The signer is a script that a page writes later, so that the node needs no restart.
+	r.node = kit.NewBitcoind(t, "-fallbackfee=0.0001", "-keypool=1", "-signer="+filepath.Join(r.dir, "signer"))
 	r.node.Start(t, daemons.Payee("miner"))
 
 	// The node's wallet plays all payers.
@@ -162,13 +176,19 @@ func (r *reading) follow(page string) {
 	for _, block := range fencedBlock.FindAllStringSubmatch(text, -1) {
 		body := continuation.ReplaceAllString(block[2], " ")
 		if header := settingsHeader.FindStringSubmatch(body); header != nil {
+			prefix := ""
+			if section := sectionLine.FindStringSubmatch(body); section != nil {
+				prefix = section[1] + "."
+			}
 			for _, o := range r.named(header[1]) {
 				for _, setting := range settingLine.FindAllStringSubmatch(body, -1) {
-					o.Configure(setting[1], setting[2])
+					o.Configure(prefix+setting[1], setting[2])
 				}
 			}
 		} else if header := fileHeader.FindStringSubmatch(body); header != nil {
 			r.write(filepath.Base(header[1]), body)
+		} else if command, ok := strings.CutPrefix(body, "signer="); ok {
+			r.write("signer", "#!/bin/sh\nexec "+strings.TrimSpace(command)+` "$@"`)
 		}
 		steps := namedPrompt.Split(body, -1)[1:]
 		for i, prompt := range namedPrompt.FindAllStringSubmatch(body, -1) {
@@ -177,10 +197,11 @@ func (r *reading) follow(page string) {
 			r.step(page, r.named(prompt[1]), strings.TrimSpace(command), output)
 		}
 	}
+	r.background.Wait()
 }
 
 func (r *reading) write(name, text string) {
-	if err := os.WriteFile(filepath.Join(r.dir, name), []byte(text), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(r.dir, name), []byte(text), 0o700); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -200,9 +221,18 @@ func (r *reading) step(page string, operators []*operator, command, want string)
 		}
 		return
 	}
-	var wg sync.WaitGroup
+	if strings.Contains(command, "--federation ID") {
+		charter := must(node.Dir(operators[0].Dir).Charter())
+		command = strings.Replace(command, "--federation ID", "--federation "+charter.ID().String(), 1)
+	}
+	var foreground sync.WaitGroup
+	group := &foreground
+	command, isBackground := strings.CutSuffix(command, " &")
+	if isBackground {
+		group = &r.background
+	}
 	for i, o := range operators {
-		wg.Go(func() {
+		group.Go(func() {
 			got, err := r.shell(o, command, want)
 			if err != nil {
 				r.t.Errorf("%s: %s$ %s: %v\ngot:\n%swant:\n%s", page, o.Name, command, err, got, want)
@@ -211,14 +241,17 @@ func (r *reading) step(page string, operators []*operator, command, want string)
 			}
 		})
 	}
-	if wg.Wait(); r.t.Failed() {
+	if foreground.Wait(); r.t.Failed() {
 		r.t.FailNow()
 	}
 }
 
 // shell repeats a command until it succeeds and prints the lines in want. It answers every question with yes.
 func (r *reading) shell(o *operator, command, want string) (got string, err error) {
-	command = strings.NewReplacer("--network signet", o.init, "ADDRESS", o.address).Replace(command)
+	if strings.HasPrefix(command, "frostfed init") {
+		command = networkFlag.ReplaceAllLiteralString(command, o.init)
+	}
+	command = strings.ReplaceAll(command, "ADDRESS", o.address)
 	ctx, cancel := context.WithTimeout(r.t.Context(), kit.Patience)
 	defer cancel()
 	for {
