@@ -69,7 +69,7 @@ var layers = map[string]layer{
 	"internal/recoveryfile": {imports: "internal/durable recovery"},
 	"internal/chainnode":    {imports: "bitcoin bitcoin/chain modules/chain"},
 	"internal/ledgercsv":    {imports: "api/..."},
-	"internal/operator":     {imports: "api/..."},
+	"internal/operator":     {imports: "api/... internal/repeat"},
 	"internal/poolnode":     {imports: shell + "bitcoin pool"},
 	"internal/poolsite":     {imports: shell + "internal/web pool pool/keeper"},
 	"internal/codec":        {pure: true},
