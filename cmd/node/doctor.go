@@ -28,7 +28,7 @@ func doctorCmd(a *app) *cobra.Command {
 recovery file and its copy, Bitcoin node and clock. If the daemon is running, the command
 also checks the other members, the progress of the replicated log, the resource limits,
 and everything that the member is waiting for. If the daemon is stopped, the command
-checks the ports, and dials the seed nodes and the other members.
+checks the ports, and dials the seed nodes and the members in the charter or invitation.
 
 Run it on the member's machine, as the daemon's user. It needs no passphrase. The
 exit code is 1 if there is a problem; warnings do not change it.
