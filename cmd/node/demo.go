@@ -31,7 +31,8 @@ share a regtest chain inside the process. No traffic leaves this machine. Each r
 checked before it is printed, and the exit code is 0 only if all checks pass.
 
 The members' data folders are temporary, unless you give a new or empty folder for them
-with --dir. With --keep, you can run other frostfed commands on those folders.
+with --dir. With --keep, the members keep running until you interrupt the demo, so that
+you can run other frostfed commands on their folders.
 
 Release builds leave out the demos, because the demos contain code that cheats and mines
 blocks. Run them from the source code: 'go run ./cmd/node demo'.
@@ -59,7 +60,7 @@ func demoPoolCmd(a *app) *cobra.Command {
 a program without keys, then pays every miner by broadcasting the last wills: time-locked
 transactions that the members signed in advance.
 
-With --keep, the demo ends before the members vanish.`,
+With --keep, the members do not vanish. They keep running until you interrupt the demo.`,
 		Example: `  frostfed demo pool
   frostfed demo pool --miners 50 --keep --dir ./demo`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

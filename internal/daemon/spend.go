@@ -131,7 +131,8 @@ func (s *spending) step(t turn) (done bool, err error) {
 }
 
 // back approves the oldest of the open requests with this content. Members that call at the same moment each open a
-// request, and validators could split their votes and daily limits among these. So the later requests are withdrawn.
+// request, and validators could split their votes and daily limits among these requests. This member therefore
+// withdraws its own request if an older request is open whose author is not in s.unreliable.
 func (s *spending) back(t turn, open []replica.Request) error {
 	if slices.ContainsFunc(open, func(r replica.Request) bool {
 		return r.ID < s.own && !slices.Contains(s.unreliable, r.Author)

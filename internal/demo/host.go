@@ -41,8 +41,8 @@ func newHost(identity crypto.PrivKey, options ...libp2p.Option) (host.Host, erro
 	)...)
 }
 
-// A tap sees each frame that a member sends. It may change the frame in place, and returns false to drop it. It is
-// called from many goroutines.
+// A tap sees each frame that a member sends. It may change the frame in place, and returns false to drop the
+// frame. The tap is called from many goroutines.
 type tap func(to protocols.NodeID, p protocols.Protocol, frame []byte) bool
 
 // hosts holds the libp2p hosts of the members that have a tap. Such a member runs the unchanged library on a host

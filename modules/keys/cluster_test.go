@@ -56,7 +56,7 @@ type member struct {
 	// tamper, if set, replaces the statements that the keys' reactor desires.
 	tamper func(n *node, local module.Local, statements [][]byte) [][]byte
 
-	// intercept, if set, sees each input of the keys' reactor first, and returns true to swallow it.
+	// intercept, if set, sees each input before the keys' reactor. If it returns true, the reactor gets nothing.
 	intercept func(n *node, input module.Input, out *module.Effects) bool
 }
 

@@ -126,7 +126,8 @@ func (t *trial) view(name string) map[string]card {
 	return view
 }
 
-// restart simulates a restart of a member. Its channels are lost, but its sent and received messages are kept.
+// restart simulates a restart of a member. The member loses the state of its encrypted channels, but keeps its sent and
+// received messages.
 func (t *trial) restart(name string) {
 	t.incarnations[name]++
 	t.members[name].node = t.pattern.make(t.people[name], t.view(name), t.incarnations[name], t.random)

@@ -26,7 +26,8 @@ type Tactic struct {
 	// move is called again and again; see agent.move.
 	move func(a *agent)
 
-	// statement sees each statement of the node to package keys, and may change it. It returns false to hold it back.
+	// statement sees each statement of the node to package keys, and may change it. If the hook returns false, the
+	// node does not send the statement this time.
 	statement func(a *agent, s *keysStatement) bool
 
 	// silences names a module to which the node's Core makes no statements, because the tactic makes them instead.
