@@ -93,9 +93,12 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 	check(file.Write(dir))
 	check(os.Chmod(filepath.Join(dir, "charter.toml"), 0o666))
 	check(os.Chmod(filepath.Join(dir, "keys", "seed.age"), 0o644))
+	check(os.WriteFile(filepath.Join(dir, "api.key"), nil, 0o600))
+	check(os.Chmod(filepath.Join(dir, "api.key"), 0o644))
 	check(os.RemoveAll(filepath.Join(dir, "state")))
 	await(exitError, "15s", "^problem +listen: metrics", "^problem +bitcoin node: ", "^problem +validator: ",
-		"^problem +files: .*charter.toml", "^problem +seed: ", "^problem +database: .*missing", "there are 6 problems")
+		"^problem +files: .*charter.toml", "^problem +files: .*api.key", "^problem +seed: ",
+		"^problem +database: .*missing", "there are 7 problems")
 
 	check(os.WriteFile(config.Path(dir), fmt.Appendf(nil, "lam = true\n%s", file.Text()), 0o600))
 	doctor().want(t, exitError, `^problem +config: .*unknown key "lam"`, "^skipped +bitcoin node: ")

@@ -43,9 +43,10 @@ func (e *exam) checkFiles(context.Context) (checks []Check) {
 			checks = append(checks, warning(name, seen, action).about(path))
 		}
 	}
-	database := filepath.Join(e.stateDir(), store.File)
-	if _, err := os.Stat(database); err == nil {
-		checks = append(checks, failed(name, filemode.CheckPrivate(database), "chmod 600 "+database)...)
+	for _, secret := range []string{filepath.Join(e.stateDir(), store.File), filepath.Join(e.Dir, access.KeyFile)} {
+		if _, err := os.Stat(secret); err == nil {
+			checks = append(checks, failed(name, filemode.CheckPrivate(secret), "chmod 600 "+secret)...)
+		}
 	}
 	if e.config != nil {
 		checks = append(checks, checkNamedFiles(*e.config)...)
