@@ -78,7 +78,7 @@ type Payee struct {
 	Amount  bitcoin.Sat
 }
 
-// Pay casts this member's vote for an order. It returns when t members have approved, and the payout is queued. The
+// Pay approves an order for this member. It returns when t members have approved, and the payout is queued. The
 // federation then pays as soon as it has the funds, and bumps the fee until the transaction confirms.
 //
 // A member with [Config.ValidateSpends] votes for whatever its validator approves, so among such members one call is
@@ -86,7 +86,8 @@ type Payee struct {
 //
 // It is always safe to repeat the call: if the order was accepted before, Pay returns its status. The error wraps
 // [ErrReferenceUsed] if the reference belongs to a different or a cancelled payout, and [ErrRefused] if the members
-// have voted no.
+// have voted no. An order that exceeds this member's own limits fails at once, but t other members can still pay it.
+// A retry after that error must therefore keep the reference, or the payees may be paid twice.
 func (w Wallet) Pay(ctx context.Context, order Order) (Payout, error) {
 	list, err := order.list(w.node.Charter.Network)
 	if err != nil {

@@ -45,7 +45,8 @@ func (t turn) approveSpend(id module.RequestID) error {
 // spend puts a payout list or a PSBT to the vote. It supports the oldest open request with that content, and opens a
 // request if no such request exists. It casts no vote itself, so that this member's limits and validator always apply.
 //
-// It reports a failure only while no request with that content is open, because any such request could still be paid.
+// A request that the treasury or this member's limits refuse fails at once. Once the call has opened or approved a
+// request, it reports a failure only while no request with that content is open, because such a request could be paid.
 func (d *Daemon) spend(ctx context.Context, request []byte, deadline int64) error {
 	s := &spending{self: d.self, request: request, deadline: deadline}
 	var isOver bool
