@@ -20,7 +20,7 @@ const anywhere = "internal/codec internal/hint internal/redact internal/release"
 const (
 	machine     = "protocols crypto/... "
 	application = machine + "protocols/module "
-	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/bond bitcoin/signing pool recovery "
+	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/bond pool recovery "
 	shell       = "internal/durable internal/filemode internal/httpd internal/keystore internal/logging " +
 		"internal/process internal/recoveryfile internal/repeat internal/store internal/textfile "
 	everything = ". api/... bitcoin/... crypto/... frostfedtest internal/... modules/... p2p/... pool/... " +
@@ -60,7 +60,7 @@ var layers = map[string]layer{
 		"bitcoin bitcoin/bond protocols/agree protocols/echo protocols/membership"},
 	"modules/hub": {pure: true, imports: application +
 		"modules/approval modules/blobmap modules/chain modules/keys modules/wallet bitcoin pool"},
-	"modules/signer": {pure: true, imports: application + "modules/keys bitcoin bitcoin/signing"},
+	"modules/signer": {pure: true, imports: application + "modules/keys bitcoin"},
 
 	"p2p": {imports: "p2p/... protocols internal/repeat internal/textfile"},
 	"api": {imports: "api/... internal/repeat"},
@@ -94,7 +94,7 @@ var layers = map[string]layer{
 	"internal/service":  {imports: everything},
 
 	"frostfedtest": {imports: ". bitcoin/... modules/... pool protocols/module " + shell},
-	"examples":     {imports: ". api/... bitcoin bitcoin/signing pool frostfedtest protocols/module"},
+	"examples":     {imports: ". api/... bitcoin pool frostfedtest protocols/module"},
 
 	"cmd":  {imports: everything + " test/lab"},
 	"test": {imports: everything + " test/..."},

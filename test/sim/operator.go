@@ -214,8 +214,8 @@ func (w *World) replaceBlocker(n *Node) {
 	})
 }
 
-// watchKeyGeneration lets the operators look at the waits if a signer key takes long. No time-out ends such a ceremony,
-// so they replace the members that block it. These must all be faulty (L3).
+// watchKeyGeneration lets the operators look at the waits if a signer key takes long. They replace the members that
+// block the ceremony, and those members must all be faulty (L3).
 func (w *World) watchKeyGeneration(number uint64) {
 	known := len(w.ledger.checkedRecords)
 	var look func()
