@@ -43,7 +43,7 @@ type Limits struct {
 	Payee bitcoin.Sat // for one address in one spend
 	Spend bitcoin.Sat // for one spend
 	Daily bitcoin.Sat // for all spends within 144 blocks, including their fees
-	Fee   bitcoin.Sat // for the fee of a PSBT, a sweep or a payday
+	Fee   bitcoin.Sat // for the fee of a PSBT or a sweep
 
 	// Allowed lists the only addresses that payouts and PSBTs may pay. If it is empty, all addresses are allowed.
 	Allowed []string

@@ -405,7 +405,7 @@ type Limits struct {
 	SpendSat int64 `protobuf:"varint,2,opt,name=spend_sat,json=spendSat,proto3" json:"spend_sat,omitempty"`
 	// The most that all spends within 144 blocks may pay, including their fees.
 	DailySat int64 `protobuf:"varint,3,opt,name=daily_sat,json=dailySat,proto3" json:"daily_sat,omitempty"`
-	// The highest fee of a PSBT, a sweep or a payday.
+	// The highest fee of a PSBT or a sweep.
 	FeeSat int64 `protobuf:"varint,4,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
 	// The only addresses that payouts and PSBTs may pay. If it is empty, all addresses are allowed.
 	AllowedAddresses []string `protobuf:"bytes,5,rep,name=allowed_addresses,json=allowedAddresses,proto3" json:"allowed_addresses,omitempty"`

@@ -140,7 +140,7 @@ func (f *File) Settings() []Setting {
 		setting("policy.daily_limit", &f.Policy.DailyLimit, "",
 			"Largest total of all spends within 144 blocks, including fees. Empty: no limit.").reloadable(),
 		setting("policy.fee_limit", &f.Policy.FeeLimit, "",
-			"Highest fee of a PSBT, a sweep or a payday. Empty: no limit.").reloadable(),
+			"Highest fee of a PSBT or a sweep. Empty: no limit.").reloadable(),
 		setting("policy.allow_list", &f.Policy.AllowList, none,
 			"The only addresses that payouts and PSBTs may pay, at most 1000. Empty: all addresses.").reloadable(),
 		setting("policy.external", &f.Policy.External, none,

@@ -31,8 +31,8 @@ type Spend struct {
 	// Rest is the scriptPubKey that gets the remaining balance, or nil. Its amount is unknown at the vote.
 	Rest []byte
 
-	// Fee is the fee as far as it is known at the vote: exact for a PSBT, an estimate for a sweep or a payday, and 0
-	// for a payout, whose fee follows the market.
+	// Fee is the fee as far as it is known at the vote: exact for a PSBT, and an estimate for a sweep. It is 0 for
+	// a payout, whose fee follows the market, and for a payday, whose fee is deducted from the payees' amounts.
 	Fee bitcoin.Sat
 
 	// Tx is the unsigned transaction of a KindPSBT, and PSBT is the whole packet in binary. Both are nil otherwise.
