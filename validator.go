@@ -90,7 +90,8 @@ type Spend struct {
 	// Rest is the address that receives the wallet's remaining balance, or empty. It is not among the payees.
 	Rest string
 
-	// Fee is exact for a PSBT, an estimate for a sweep or a payday, and 0 for a payout, whose fee follows the market.
+	// Fee is exact for a PSBT, and an estimate for a sweep. It is 0 for a payout, whose fee follows the market, and for
+	// a payday, whose fee is deducted from the payees' amounts.
 	Fee bitcoin.Sat
 
 	// Tx is the unsigned transaction of a PSBT, and nil for all other kinds.
