@@ -81,7 +81,7 @@ func TestUnusableSettingsOfThePoolAreNamed(t *testing.T) {
 		`pool.source: "hydrapool" is unknown`: func(p *config.Pool) { p.Source = "hydrapool" },
 		`pool.url and pool.source = "http"`:   func(p *config.Pool) { p.URL = "http://127.0.0.1/{block}" },
 		"there is no folder":                  func(p *config.Pool) { p.Source, p.Folder = config.SourceFile, "none" },
-		"with {block} in it":                  func(p *config.Pool) { p.Source, p.URL = config.SourceHTTP, "http://a" },
+		"URL that contains {block}":           func(p *config.Pool) { p.Source, p.URL = config.SourceHTTP, "http://a" },
 	} {
 		f := config.Default("regtest")
 		change(&f.Pool)
