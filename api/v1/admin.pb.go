@@ -763,7 +763,8 @@ func (x *TradeSessionRequest) GetSecret() string {
 // The response of TradeSession.
 type TradeSessionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The text for the header "Authorization: Bearer". It works for 12 hours, or until the member stops.
+	// The text for the header "Authorization: Bearer". It works for 12 hours, unless the session is revoked, 64 newer
+	// sessions are traded, or the member stops.
 	Token string `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
 	// The session.
 	Session       *Token `protobuf:"bytes,2,opt,name=session,proto3" json:"session,omitempty"`

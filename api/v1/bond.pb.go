@@ -175,9 +175,9 @@ type BondStatus struct {
 	ReserveSat int64 `protobuf:"varint,11,opt,name=reserve_sat,json=reserveSat,proto3" json:"reserve_sat,omitempty"`
 	// The donations that the next transition will add to the reserve.
 	DonationsSat int64 `protobuf:"varint,12,opt,name=donations_sat,json=donationsSat,proto3" json:"donations_sat,omitempty"`
-	// Whether the reserve pays for fewer than four renewals. The operators should then donate.
+	// Whether the reserve and the donations together pay for fewer than four renewals. The operators should then donate.
 	ReserveLow bool `protobuf:"varint,13,opt,name=reserve_low,json=reserveLow,proto3" json:"reserve_low,omitempty"`
-	// The fee of a renewal at the present fee rate.
+	// The fee of a renewal at the present fee rate, or 0 before the first transition.
 	RenewalFeeSat int64 `protobuf:"varint,14,opt,name=renewal_fee_sat,json=renewalFeeSat,proto3" json:"renewal_fee_sat,omitempty"`
 	// The height at which the next renewal is due, or 0 before the first transition.
 	RenewalHeight int32 `protobuf:"varint,15,opt,name=renewal_height,json=renewalHeight,proto3" json:"renewal_height,omitempty"`
@@ -698,7 +698,8 @@ func (x *Transition) GetProof() []byte {
 // federation. The data contains no secret, and changes with each transition.
 type ExitData struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The deposits, bonds and refunds, including those in transitions that are not final.
+	// The deposits, bonds and refunds, including those in transitions that are not final. Of the unspent deposits, only
+	// the 16 largest are listed.
 	Claims []*ExitData_Claim `protobuf:"bytes,1,rep,name=claims,proto3" json:"claims,omitempty"`
 	// The same outputs with their scripts, in the form that bond.DecodeUTXOs reads.
 	Data          []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`

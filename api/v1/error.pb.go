@@ -28,7 +28,7 @@ const (
 	// Not used.
 	ErrorInfo_REASON_UNSPECIFIED ErrorInfo_Reason = 0
 	// UNKNOWN. The call has started, and may have taken effect or may still take effect. With every other reason, the
-	// call has changed nothing.
+	// requested change was not made, although the call may have opened a proposal or cast a vote.
 	ErrorInfo_REASON_OUTCOME_UNKNOWN ErrorInfo_Reason = 1
 	// INVALID_ARGUMENT. A field is missing, malformed or too large.
 	ErrorInfo_REASON_INVALID_ARGUMENT ErrorInfo_Reason = 2
@@ -36,7 +36,7 @@ const (
 	ErrorInfo_REASON_NOT_FOUND ErrorInfo_Reason = 3
 	// ALREADY_EXISTS. The request_id was already used for a request with different content.
 	ErrorInfo_REASON_REQUEST_ID_REUSED ErrorInfo_Reason = 4
-	// ALREADY_EXISTS. The name of a key, or the name or a public key on a member's card, is already in use.
+	// ALREADY_EXISTS. The name of a key or a token, or the name or a public key on a member's card, is already in use.
 	ErrorInfo_REASON_NAME_TAKEN ErrorInfo_Reason = 5
 	// FAILED_PRECONDITION. This node is not in the committee.
 	ErrorInfo_REASON_NOT_MEMBER ErrorInfo_Reason = 6
@@ -46,15 +46,16 @@ const (
 	ErrorInfo_REASON_ENDED ErrorInfo_Reason = 8
 	// FAILED_PRECONDITION. The key is not usable yet, or its kind or suite does not allow this.
 	ErrorInfo_REASON_WRONG_KEY ErrorInfo_Reason = 9
-	// FAILED_PRECONDITION. A module does not accept this in its present state.
+	// FAILED_PRECONDITION. A module does not accept this in its present state, or the member's configuration has a
+	// problem.
 	ErrorInfo_REASON_REJECTED ErrorInfo_Reason = 10
-	// RESOURCE_EXHAUSTED. A limit has been reached; see Status.usage.
+	// RESOURCE_EXHAUSTED. A limit has been reached. Status.usage shows the main limits.
 	ErrorInfo_REASON_LIMIT_REACHED ErrorInfo_Reason = 11
 	// UNAVAILABLE. The member has stopped.
 	ErrorInfo_REASON_STOPPED ErrorInfo_Reason = 12
-	// DEADLINE_EXCEEDED. The deadline expired before the member started to process the call.
+	// DEADLINE_EXCEEDED. The deadline expired before the call changed anything.
 	ErrorInfo_REASON_TIMEOUT ErrorInfo_Reason = 13
-	// CANCELED. The caller cancelled the call before the member started to process it.
+	// CANCELED. The caller cancelled the call before it changed anything.
 	ErrorInfo_REASON_CANCELED ErrorInfo_Reason = 14
 	// INTERNAL. The member has a local problem, such as a file that it cannot read.
 	ErrorInfo_REASON_INTERNAL ErrorInfo_Reason = 15
@@ -65,8 +66,8 @@ const (
 	ErrorInfo_REASON_PAYOUT_ID_USED ErrorInfo_Reason = 17
 	// FAILED_PRECONDITION. The limits or the validator of this member refuse the spend.
 	ErrorInfo_REASON_POLICY ErrorInfo_Reason = 18
-	// FAILED_PRECONDITION. The members have refused the proposal, the proposal was withdrawn, or the members have
-	// agreed on a different table for the reward.
+	// FAILED_PRECONDITION. The members have refused the proposal, the proposal ended without a decision (for example,
+	// it was withdrawn), or the members have agreed on a different table for the reward.
 	ErrorInfo_REASON_NOT_APPROVED ErrorInfo_Reason = 19
 	// FAILED_PRECONDITION. The output is not the node's deposit, or is spent, too small, too new or too old.
 	ErrorInfo_REASON_BAD_DEPOSIT ErrorInfo_Reason = 20
@@ -177,7 +178,7 @@ type ErrorInfo struct {
 	Reason ErrorInfo_Reason `protobuf:"varint,1,opt,name=reason,proto3,enum=frostfed.v1.ErrorInfo_Reason" json:"reason,omitempty"`
 	// The next step, as human-readable text. The error's message ends with it too.
 	Hint string `protobuf:"bytes,2,opt,name=hint,proto3" json:"hint,omitempty"`
-	// With REASON_OUTCOME_UNKNOWN from a Create call: the request_id with which to repeat the call.
+	// With REASON_OUTCOME_UNKNOWN from a call that takes a request_id: the request_id with which to repeat the call.
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// With REASON_OUTCOME_UNKNOWN: the name of the proposal or signing request, if it has a name yet.
 	Resource      string `protobuf:"bytes,4,opt,name=resource,proto3" json:"resource,omitempty"`

@@ -43,12 +43,13 @@ const (
 	Event_TYPE_APPLICANT_DROPPED Event_Type = 6
 	// An applicant has become a member.
 	Event_TYPE_MEMBER_JOINED Event_Type = 7
-	// A member is due to depart; Member.causes has the reason.
+	// A member is due to depart; Member.causes has the reason. The event is also sent if the departure must wait
+	// because fewer than four members would remain.
 	Event_TYPE_MEMBER_DEPARTING Event_Type = 8
 	// A member has departed from the federation.
 	Event_TYPE_MEMBER_DEPARTED Event_Type = 9
-	// According to this member's clock, a node has been silent for too long, or is late with a required protocol
-	// message.
+	// According to this member's clock, a node has been silent for too long, is late with a required protocol message,
+	// or is late with its bond.
 	Event_TYPE_MEMBER_OVERDUE Event_Type = 10
 	// A peer has violated the protocol. Each process reports a kind of violation once for each peer.
 	Event_TYPE_MEMBER_FAULTY Event_Type = 11

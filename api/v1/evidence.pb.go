@@ -25,7 +25,8 @@ const (
 // A proof of cheating that anybody can verify. It is a file in the data folder, and is kept until somebody deletes it.
 type Evidence struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "evidence/{ID}", with 64 hexadecimal digits. All proofs of one offence have the same ID.
+	// "evidence/{ID}", with 64 hexadecimal digits. All proofs of one kind of offence by one culprit within one committee,
+	// key ceremony or signing session have the same ID.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The node that has cheated.
 	Culprit *MemberRef `protobuf:"bytes,2,opt,name=culprit,proto3" json:"culprit,omitempty"`

@@ -92,7 +92,8 @@ type Key_Kind int32
 const (
 	// Not used.
 	Key_KIND_UNSPECIFIED Key_Kind = 0
-	// The key signs only what the members have agreed on in the log. Each committee generates one treasury key.
+	// The key signs only what the members have agreed on in the log, and one test message that proves that the key
+	// works. Each committee generates one treasury key.
 	Key_KIND_TREASURY Key_Kind = 1
 	// The key signs any request that the validators of t members approve.
 	Key_KIND_SIGNER Key_Kind = 2

@@ -47,7 +47,8 @@ const (
 	LedgerEntry_KIND_CANCELLATION LedgerEntry_Kind = 8
 	// A payment that its module does not describe.
 	LedgerEntry_KIND_PAYMENT LedgerEntry_Kind = 9
-	// A spend of the federation's UTXOs by a transaction that is not recorded in the log.
+	// A spend of the federation's UTXOs that is neither a payment nor another expected spend, such as a bond exit or a
+	// last will.
 	LedgerEntry_KIND_UNKNOWN_SPEND LedgerEntry_Kind = 10
 	// A UTXO that was not worth sweeping when its key was retired.
 	LedgerEntry_KIND_WRITE_OFF LedgerEntry_Kind = 11
@@ -154,11 +155,12 @@ type LedgerEntry struct {
 	Kind LedgerEntry_Kind `protobuf:"varint,3,opt,name=kind,proto3,enum=frostfed.v1.LedgerEntry_Kind" json:"kind,omitempty"`
 	// With KIND_MODULE: the module's own name for the kind.
 	ModuleKind string `protobuf:"bytes,4,opt,name=module_kind,json=moduleKind,proto3" json:"module_kind,omitempty"`
-	// The amount received. All three amounts are negative in a reversal, and never otherwise.
+	// The amount received. All three amounts are negated in a reversal, and are never negative otherwise.
 	InSat int64 `protobuf:"varint,5,opt,name=in_sat,json=inSat,proto3" json:"in_sat,omitempty"`
 	// The amount paid out.
 	OutSat int64 `protobuf:"varint,6,opt,name=out_sat,json=outSat,proto3" json:"out_sat,omitempty"`
-	// The fee. If a transaction has several entries, its first entry carries the entire fee.
+	// The fee. If a transaction has several entries, its first entry carries the entire fee. The fee of an unknown spend
+	// or a bond exit is part of out_sat instead.
 	FeeSat int64 `protobuf:"varint,7,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
 	// The transaction. It is empty for an opening balance.
 	Txid string `protobuf:"bytes,8,opt,name=txid,proto3" json:"txid,omitempty"`
@@ -166,16 +168,17 @@ type LedgerEntry struct {
 	Height int32 `protobuf:"varint,9,opt,name=height,proto3" json:"height,omitempty"`
 	// The timestamp of that block, if it is known.
 	BlockTime *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=block_time,json=blockTime,proto3" json:"block_time,omitempty"`
-	// The address that a deposit has paid.
+	// The address that a deposit or a mining reward has paid.
 	Address string `protobuf:"bytes,11,opt,name=address,proto3" json:"address,omitempty"`
-	// The label of that address.
+	// The label of that address, if it is a reserved receiving address.
 	Label string `protobuf:"bytes,12,opt,name=label,proto3" json:"label,omitempty"`
-	// The ID of a payout, "payday/{number}", the number of a transition, or the name of a bond's owner.
+	// The ID of a payout, "payday/{number}", the number of a transition, the name of a bond's owner, or an outpoint for
+	// KIND_WILL. It is empty if none of these applies.
 	Reference string `protobuf:"bytes,13,opt,name=reference,proto3" json:"reference,omitempty"`
 	// "payments/{number}" of the payment that the transaction belongs to, or empty.
 	Payment string `protobuf:"bytes,14,opt,name=payment,proto3" json:"payment,omitempty"`
-	// "proposals/{number}" of the proposal that approved the spend. It is empty if the spend was automatic and needed no
-	// vote.
+	// "proposals/{number}" of the proposal that approved the spend. It is empty for incoming funds, for a cancellation,
+	// and for a spend that had no proposal.
 	Proposal string `protobuf:"bytes,15,opt,name=proposal,proto3" json:"proposal,omitempty"`
 	// The members that voted for that proposal.
 	Approvers []*MemberRef `protobuf:"bytes,16,rep,name=approvers,proto3" json:"approvers,omitempty"`
@@ -183,7 +186,8 @@ type LedgerEntry struct {
 	Reversal bool `protobuf:"varint,17,opt,name=reversal,proto3" json:"reversal,omitempty"`
 	// The number of the entry that this entry reverses. It is 0 if the reversed movement is part of an opening balance.
 	Reverses int64 `protobuf:"varint,18,opt,name=reverses,proto3" json:"reverses,omitempty"`
-	// The number of the entry that has reversed this entry, or 0. It is the only field that can change.
+	// The number of the entry that has reversed this entry, or 0. No other field can change, except that label appears if
+	// the address is reserved after the deposit.
 	ReversedBy    int64 `protobuf:"varint,19,opt,name=reversed_by,json=reversedBy,proto3" json:"reversed_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

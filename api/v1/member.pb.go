@@ -35,7 +35,7 @@ const (
 	Role_ROLE_APPLICANT Role = 2
 	// It is in the current committee.
 	Role_ROLE_MEMBER Role = 3
-	// It is departing, but the other members still need it to run.
+	// It is departing. Unless it is faulty, it should keep running until its role is ROLE_DEPARTED.
 	Role_ROLE_LEAVING Role = 4
 	// It has departed.
 	Role_ROLE_DEPARTED Role = 5
@@ -297,11 +297,12 @@ type Member struct {
 	// For an applicant: the member whose place it takes, if any.
 	Replaces *MemberRef `protobuf:"bytes,5,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	// Why the node is departing or has departed. A member's departure is postponed as long as fewer than four members
-	// would remain.
+	// would remain, unless the members have voted it out.
 	Causes []Member_Cause `protobuf:"varint,6,rep,packed,name=causes,proto3,enum=frostfed.v1.Member_Cause" json:"causes,omitempty"`
 	// Whether and how messages reach the node.
 	Reachability Member_Reachability `protobuf:"varint,7,opt,name=reachability,proto3,enum=frostfed.v1.Member_Reachability" json:"reachability,omitempty"`
-	// The members that forward messages to the node, in order.
+	// The members that forward messages to the node, in order. It is empty if the route is so long that messages are
+	// flooded.
 	Forwarders []*MemberRef `protobuf:"bytes,8,rep,name=forwarders,proto3" json:"forwarders,omitempty"`
 	// The mean round-trip time, if it is known.
 	RoundTrip *durationpb.Duration `protobuf:"bytes,9,opt,name=round_trip,json=roundTrip,proto3" json:"round_trip,omitempty"`

@@ -309,7 +309,7 @@ type Payout struct {
 	// "payouts/{payout ID}".
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The order, which is the only field that CreatePayout reads. In a response it contains only payees, rest_address and
-	// last_height, and only until the payout's state is final. ListPayouts omits it.
+	// last_height, and only until the payout's state is final. It is unset for a PSBT, and ListPayouts omits it.
 	Order *Order `protobuf:"bytes,2,opt,name=order,proto3" json:"order,omitempty"`
 	// How far the payout has come.
 	State Payout_State `protobuf:"varint,3,opt,name=state,proto3,enum=frostfed.v1.Payout_State" json:"state,omitempty"`
@@ -478,7 +478,8 @@ type OrderConflict struct {
 	Rows []*OrderConflict_Row `protobuf:"bytes,3,rep,name=rows,proto3" json:"rows,omitempty"`
 	// The number of all rows that differ.
 	RowCount int32 `protobuf:"varint,4,opt,name=row_count,json=rowCount,proto3" json:"row_count,omitempty"`
-	// A human-readable summary. It also covers differences outside the rows, such as in last_height or context.
+	// A human-readable summary. It also covers differences outside the rows, such as in last_height. The context is
+	// compared only with that of an open proposal.
 	Description   string `protobuf:"bytes,5,opt,name=description,proto3" json:"description,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -550,8 +551,9 @@ func (x *OrderConflict) GetDescription() string {
 }
 
 // A set of transactions that replace each other by RBF, so that at most one of them confirms. Each transaction is
-// called an attempt. The wallet uses payments for payouts, sweeps, bond transitions and paydays. A payment is kept
-// until its outcome has 100 confirmations; after that, only the ledger records the outcome.
+// called an attempt. The wallet uses payments for payouts, sweeps, bond transitions, paydays and the renewals of a
+// pool's UTXOs. A payment is kept until it is abandoned or its outcome has 100 confirmations; after that, only the
+// ledger records the outcome.
 type Payment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "payments/{number}". The number is the same at all members.
@@ -756,11 +758,13 @@ type CreatePayoutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: a payout with an order.
 	Payout *Payout `protobuf:"bytes,1,opt,name=payout,proto3" json:"payout,omitempty"`
-	// Required: 1 to 64 printable ASCII characters, such as "week 47". It is an idempotency key that all members share
-	// and that never expires. The Go library calls it the reference.
+	// Required: 1 to 64 printable ASCII characters, such as "week 47". It is an idempotency key that all members share.
+	// Once a payout is approved, its ID can be used again only if the payout ends in STATE_EXPIRED. The Go library calls
+	// it the reference.
 	PayoutId string `protobuf:"bytes,2,opt,name=payout_id,json=payoutId,proto3" json:"payout_id,omitempty"`
 	// The deadline of the proposal that this call opens; see Proposal.expire_time. The members enforce it even if this
-	// member has stopped. The default and the limit are seven days from now.
+	// member has stopped. The limit is seven days from now. If it is unset, the proposal has no deadline, but the members
+	// vote against the proposal after seven days.
 	ExpireTime    *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -876,21 +880,22 @@ func (x *CheckPayoutRequest) GetOrder() *Order {
 // CreatePayout.
 type CheckPayoutResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The outputs that the order would pay, sorted by script. Change and the output for rest_address are not included.
+	// The outputs that the order would pay: sorted by script for a list of payees, and in the transaction's order for a
+	// PSBT. Change and the output for rest_address are not included.
 	Payees []*Payee `protobuf:"bytes,1,rep,name=payees,proto3" json:"payees,omitempty"`
 	// The sum of their amounts.
 	AmountSat int64 `protobuf:"varint,2,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
 	// The fee: exact for a PSBT, and otherwise an estimate at the present fee rate.
 	FeeSat int64 `protobuf:"varint,3,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
-	// The additional amount that the treasury would need to pay this order after all queued payouts, or 0. An order that
-	// exceeds the available funds can still be approved, and then waits for funds.
+	// The additional amount that the treasury would need to pay this order after all queued payouts, or 0. It is 0 for a
+	// PSBT. A list of payees that exceeds the available funds can still be approved, and then waits for funds.
 	MissingSat int64 `protobuf:"varint,4,opt,name=missing_sat,json=missingSat,proto3" json:"missing_sat,omitempty"`
 	// Why CreatePayout would fail at this member, or empty. The validator is not asked.
 	Refusal string `protobuf:"bytes,5,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	// The reason and the hint of that error.
 	RefusalInfo *ErrorInfo `protobuf:"bytes,6,opt,name=refusal_info,json=refusalInfo,proto3" json:"refusal_info,omitempty"`
 	// Why this member would not vote immediately: a pause, a problem with its Bitcoin node, or its daily limit. It is
-	// unset if the member would vote immediately.
+	// unset if none of these applies.
 	OwnWait *Wait `protobuf:"bytes,7,opt,name=own_wait,json=ownWait,proto3" json:"own_wait,omitempty"`
 	// The payout, if the members have accepted this same order before. CreatePayout would return it, and pay nothing.
 	Accepted *Payout `protobuf:"bytes,8,opt,name=accepted,proto3" json:"accepted,omitempty"`

@@ -31,7 +31,7 @@ const (
 	PoolUtxo_STATE_UNDECIDED PoolUtxo_State = 1
 	// It has been divided among miners, but the operators can still correct the division.
 	PoolUtxo_STATE_PROVISIONAL PoolUtxo_State = 2
-	// It holds credited balances that wait for a later payday.
+	// It holds credited balances that wait for a later payday, or that an approved payday is about to spend.
 	PoolUtxo_STATE_CARRY PoolUtxo_State = 3
 	// It holds credited balances that a payday is paying.
 	PoolUtxo_STATE_PAGE PoolUtxo_State = 4
@@ -160,8 +160,8 @@ type Pool struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The address that the pool's blocks should pay. It is empty until the founders have endorsed the first address.
 	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
-	// The height from which the next payday (the daily payment to miners) is due. It is proposed as soon as a UTXO that
-	// has been divided among miners is spendable.
+	// The height from which the next payday (the daily payment to miners) is due. It is proposed once a UTXO that has
+	// been divided among miners is spendable, if the balances justify the transaction fees.
 	NextPaydayHeight int32 `protobuf:"varint,2,opt,name=next_payday_height,json=nextPaydayHeight,proto3" json:"next_payday_height,omitempty"`
 	// "proposals/{number}" of the payday that waits for votes, or empty.
 	PaydayProposal string `protobuf:"bytes,3,opt,name=payday_proposal,json=paydayProposal,proto3" json:"payday_proposal,omitempty"`
@@ -174,7 +174,7 @@ type Pool struct {
 	RenewalBlocks int32 `protobuf:"varint,6,opt,name=renewal_blocks,json=renewalBlocks,proto3" json:"renewal_blocks,omitempty"`
 	// The age of a UTXO, in blocks, at which its last will (the presigned fallback payment to miners) can be mined.
 	WillDelayBlocks int32 `protobuf:"varint,7,opt,name=will_delay_blocks,json=willDelayBlocks,proto3" json:"will_delay_blocks,omitempty"`
-	// The federation's fee on each reward, in basis points.
+	// The federation's fee on each reward that the members divide automatically, in basis points.
 	CutBasisPoints int32 `protobuf:"varint,8,opt,name=cut_basis_points,json=cutBasisPoints,proto3" json:"cut_basis_points,omitempty"`
 	// The address that receives the federation's fee, or empty.
 	CutAddress string `protobuf:"bytes,9,opt,name=cut_address,json=cutAddress,proto3" json:"cut_address,omitempty"`
@@ -284,7 +284,7 @@ func (x *Pool) GetAssignments() []*Assignment {
 	return nil
 }
 
-// A payout address for a miner whose user name is not a Bitcoin address. It applies from the next payday.
+// A payout address for a miner whose user name is not a Bitcoin address. It applies to paydays that are proposed later.
 type Assignment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: the name. A worker suffix after a full stop is ignored.
@@ -523,7 +523,7 @@ func (x *PoolUtxo) GetPayment() string {
 }
 
 // A payment to the pool. Its table, which divides it among miners, can be decided, replaced or removed until a payday
-// spends the reward.
+// that spends the reward is approved.
 type Reward struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "rewards/{txid}:{index}".
@@ -532,7 +532,8 @@ type Reward struct {
 	ValueSat int64 `protobuf:"varint,2,opt,name=value_sat,json=valueSat,proto3" json:"value_sat,omitempty"`
 	// Its block.
 	Height int32 `protobuf:"varint,3,opt,name=height,proto3" json:"height,omitempty"`
-	// The block whose coinbase made the payment. It is empty for any other payment.
+	// The block whose coinbase made the payment. It is empty for any other payment, and for all but the four largest
+	// outputs that one coinbase pays to the pool.
 	BlockHash string `protobuf:"bytes,4,opt,name=block_hash,json=blockHash,proto3" json:"block_hash,omitempty"`
 	// Whether the reward has a table.
 	Decided bool `protobuf:"varint,5,opt,name=decided,proto3" json:"decided,omitempty"`

@@ -152,10 +152,11 @@ func (Proposal_State) EnumDescriptor() ([]byte, []int) {
 	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 0}
 }
 
-// A change that the members vote on in the log. It takes effect when t members have voted yes.
+// A change that the members vote on in the log. It takes effect when t members have voted yes, if the module still
+// accepts it.
 //
 // CreateProposal reads expire_time and the change, and ignores all other fields. The change is unset in a response if
-// it is malformed, or if the proposal has ended and the change is larger than 4 KiB.
+// it is malformed, if the state is STATE_UNKNOWN, or if the proposal has ended and the change is larger than 4 KiB.
 type Proposal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "proposals/{number}". The number is the same at all members.
@@ -190,8 +191,9 @@ type Proposal struct {
 	Spend *Proposal_Spend `protobuf:"bytes,14,opt,name=spend,proto3" json:"spend,omitempty"`
 	// For an open proposal: why this member has not voted. It is unset if the member has voted, or is about to.
 	OwnWait *Wait `protobuf:"bytes,15,opt,name=own_wait,json=ownWait,proto3" json:"own_wait,omitempty"`
-	// Whether the proposal is open, and this member will not vote for it unless its operator calls VoteProposal. The
-	// filter "awaits_operator = true" lists the operator's inbox.
+	// Whether the proposal is open, and this member will not vote for it unless its operator calls VoteProposal. It is
+	// also true while a module of the application postpones its own vote on a request that is not a spend. The filter
+	// "awaits_operator = true" lists the operator's inbox.
 	AwaitsOperator bool `protobuf:"varint,16,opt,name=awaits_operator,json=awaitsOperator,proto3" json:"awaits_operator,omitempty"`
 	// This member's vote in the log, or VOTE_UNSPECIFIED if it has not voted.
 	OwnVote Vote `protobuf:"varint,17,opt,name=own_vote,json=ownVote,proto3,enum=frostfed.v1.Vote" json:"own_vote,omitempty"`
@@ -1230,7 +1232,8 @@ func (*Proposal_RotateShares) Descriptor() ([]byte, []int) {
 // Makes a signer key.
 type Proposal_CreateKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required: 1 to 64 lower-case letters, digits and the characters "._-/".
+	// Required: 1 to 64 lower-case letters, digits and the characters "._-/". It must begin with a letter or a digit,
+	// and must not begin with "treasury/".
 	KeyId string `protobuf:"bytes,1,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
 	// Required: the signature scheme.
 	Suite         Suite `protobuf:"varint,2,opt,name=suite,proto3,enum=frostfed.v1.Suite" json:"suite,omitempty"`

@@ -40,7 +40,7 @@ const (
 	SigningRequest_STATE_EXPIRED SigningRequest_State = 4
 	// The proposer has cancelled the request.
 	SigningRequest_STATE_CANCELLED SigningRequest_State = 5
-	// The key was retired, or the proposer has left the committee.
+	// The key was retired, the proposer has left the committee, or the signed PSBT cannot be encoded.
 	SigningRequest_STATE_FAILED SigningRequest_State = 6
 )
 
@@ -178,7 +178,8 @@ type SigningRequest struct {
 	RequestId string `protobuf:"bytes,10,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// When the request was created. Only the proposer knows it.
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
-	// From this time on no honest member signs. The default is ten minutes from now, and the limit is 24 hours.
+	// No honest member signs once its own clock has reached this time. The default is ten minutes from now, and the limit
+	// is 24 hours.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	// When the request ended.
 	EndTime *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
@@ -855,7 +856,8 @@ type SigningRequest_Bip322 struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The message.
 	Message []byte `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
-	// The unhardened BIP 32 path of the internal key. It is [0, index] for an address of ListAddresses.
+	// The unhardened BIP 32 path of the internal key. For an address of ListAddresses it is [0, index], or [1, index]
+	// for a change address.
 	Path []uint32 `protobuf:"varint,2,rep,packed,name=path,proto3" json:"path,omitempty"`
 	// The root of the address's script tree, or empty for an address without scripts.
 	MerkleRoot    []byte `protobuf:"bytes,3,opt,name=merkle_root,json=merkleRoot,proto3" json:"merkle_root,omitempty"`

@@ -47,7 +47,8 @@ const (
 	Usage_BOUND_STORED_SIGNING_BYTES Usage_Bound = 8
 	// With bitcoin: the unconfirmed payments of the account that has the most.
 	Usage_BOUND_UNCONFIRMED_PAYMENTS Usage_Bound = 9
-	// With bitcoin: this member's receiving addresses that have not received a confirmed payment.
+	// With bitcoin: this member's receiving addresses for which ReceivingAddress.paid is false. A member that has left
+	// and joined again starts at 0.
 	Usage_BOUND_UNPAID_ADDRESSES Usage_Bound = 10
 	// With bitcoin: the receiving addresses that this member has reserved since the last block.
 	Usage_BOUND_ADDRESSES_PER_BLOCK Usage_Bound = 11
@@ -139,13 +140,13 @@ type Status struct {
 	Committee *Committee `protobuf:"bytes,7,opt,name=committee,proto3" json:"committee,omitempty"`
 	// This node's copy of the log.
 	Log *Log `protobuf:"bytes,8,opt,name=log,proto3" json:"log,omitempty"`
-	// Everything that this node is waiting for.
+	// What this node is waiting for.
 	Waits []*Wait `protobuf:"bytes,9,rep,name=waits,proto3" json:"waits,omitempty"`
 	// The version of the frostfed library in this program.
 	LibraryVersion string `protobuf:"bytes,10,opt,name=library_version,json=libraryVersion,proto3" json:"library_version,omitempty"`
 	// The modules that this program can run.
 	Modules []*ModuleVersion `protobuf:"bytes,11,rep,name=modules,proto3" json:"modules,omitempty"`
-	// How close this member is to each limit.
+	// How close this member is to the limits that Usage.Bound lists.
 	Usage []*Usage `protobuf:"bytes,12,rep,name=usage,proto3" json:"usage,omitempty"`
 	// Whether this member is ready and casts consensus votes, t members are reachable, and a command of this member was
 	// committed to the log within the last 30 seconds. A commit needs the votes of t members, so being connected is not

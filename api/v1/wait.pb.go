@@ -51,7 +51,7 @@ const (
 	Wait_REASON_CLOSING_ENTRY Wait_Reason = 11
 	// Members must vote on open proposals.
 	Wait_REASON_VOTES Wait_Reason = 12
-	// This program has a newer version of a module than some members.
+	// This member, or enough other members, can run a newer version of a module, and some members cannot run it yet.
 	Wait_REASON_UPGRADE Wait_Reason = 13
 	// A local error prevents this member from submitting a command to the log.
 	Wait_REASON_LOCAL_PROBLEM Wait_Reason = 14
@@ -67,7 +67,7 @@ const (
 	Wait_REASON_APPLICANT_IN_LINE Wait_Reason = 19
 	// Members are due to depart, but fewer than four members would remain. The operators must act.
 	Wait_REASON_TOO_FEW_MEMBERS Wait_Reason = 20
-	// Members have sent nothing for a long time, and will be removed.
+	// Members have sent nothing for a long time, and may be removed if they stay silent.
 	Wait_REASON_MEMBER_SILENT Wait_Reason = 21
 	// A proof of cheating does not fit into the log. The operators must act.
 	Wait_REASON_PROOF_TOO_LARGE Wait_Reason = 22
@@ -95,7 +95,7 @@ const (
 	Wait_REASON_SIGNER_MEMBERSHIP Wait_Reason = 33
 	// According to this member's copy of the log, the key of a signing request is not usable.
 	Wait_REASON_SIGNER_KEY Wait_Reason = 34
-	// A signing request waits for its turn at this member's validator.
+	// A signing request is being decoded, or waits for its turn at this member's validator.
 	Wait_REASON_SIGNER_QUEUE Wait_Reason = 35
 	// This member's validator is running.
 	Wait_REASON_SIGNER_VALIDATOR Wait_Reason = 36
@@ -152,9 +152,9 @@ const (
 	Wait_REASON_OPERATOR Wait_Reason = 60
 	// The treasury's UTXOs do not cover a payout.
 	Wait_REASON_FUNDS Wait_Reason = 61
-	// The treasury must wait until change outputs confirm, or until a sweep has consolidated its UTXOs.
+	// A payout waits for change outputs to confirm, for a sweep to consolidate the UTXOs, or for an older payout.
 	Wait_REASON_UTXOS_BUSY Wait_Reason = 62
-	// A payout, a payday or a renewal is too small to justify its transaction fee.
+	// A payout, a sweep, a payday or a renewal is too small to justify its transaction fee.
 	Wait_REASON_TOO_SMALL Wait_Reason = 63
 	// The transaction that paid a payout's payees was replaced by a transaction that does not pay them.
 	Wait_REASON_REPLACED Wait_Reason = 64

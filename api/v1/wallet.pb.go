@@ -21,7 +21,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Why a member neither votes for a spend nor signs one.
+// Why a member neither votes for a spend nor signs one. Pauses and unknown spends do not stop bond transitions or the
+// renewals of a pool's UTXOs.
 type WalletStatus_Hold int32
 
 const (
@@ -33,7 +34,7 @@ const (
 	WalletStatus_HOLD_PAUSED WalletStatus_Hold = 2
 	// All members pause after an unknown spend. A proposal with resume_spending ends that.
 	WalletStatus_HOLD_UNKNOWN_SPEND WalletStatus_Hold = 3
-	// The federation or this member's node has not reached the tip.
+	// This member's Bitcoin node is unusable, or the node and the federation are too far apart or on different forks.
 	WalletStatus_HOLD_CHAIN_BEHIND WalletStatus_Hold = 4
 )
 
@@ -90,9 +91,10 @@ type Balance struct {
 	Height int32 `protobuf:"varint,1,opt,name=height,proto3" json:"height,omitempty"`
 	// The value of the UTXOs that have enough confirmations and are not reserved by a payment.
 	SpendableSat int64 `protobuf:"varint,2,opt,name=spendable_sat,json=spendableSat,proto3" json:"spendable_sat,omitempty"`
-	// The value of deposits with fewer than 6 confirmations, and of coinbase outputs with fewer than 100.
+	// The value of the unreserved UTXOs that have too few confirmations. A coinbase output needs 100 confirmations. A
+	// deposit needs 6, and so does the change of a PSBT that has a third party's input.
 	ImmatureSat int64 `protobuf:"varint,3,opt,name=immature_sat,json=immatureSat,proto3" json:"immature_sat,omitempty"`
-	// The value of the UTXOs that unconfirmed payments are spending.
+	// The value of the UTXOs that payments have reserved.
 	ReservedSat int64 `protobuf:"varint,4,opt,name=reserved_sat,json=reservedSat,proto3" json:"reserved_sat,omitempty"`
 	// The part of reserved_sat that will return to the treasury as change.
 	ChangeSat int64 `protobuf:"varint,5,opt,name=change_sat,json=changeSat,proto3" json:"change_sat,omitempty"`
@@ -191,7 +193,7 @@ type WalletStatus struct {
 	Height int32 `protobuf:"varint,1,opt,name=height,proto3" json:"height,omitempty"`
 	// The hash of that block.
 	BlockHash string `protobuf:"bytes,2,opt,name=block_hash,json=blockHash,proto3" json:"block_hash,omitempty"`
-	// The fee rate of new payments. It is 0 until t members have reported their estimates.
+	// The fee rate of new payments. It is 0 until t members have sent their fee reports.
 	FeeRateSatPerKvb int64 `protobuf:"varint,3,opt,name=fee_rate_sat_per_kvb,json=feeRateSatPerKvb,proto3" json:"fee_rate_sat_per_kvb,omitempty"`
 	// The highest fee rate that t members allow.
 	MaxFeeRateSatPerKvb int64 `protobuf:"varint,4,opt,name=max_fee_rate_sat_per_kvb,json=maxFeeRateSatPerKvb,proto3" json:"max_fee_rate_sat_per_kvb,omitempty"`
@@ -211,8 +213,9 @@ type WalletStatus struct {
 	AddressQuota *AddressQuota `protobuf:"bytes,11,opt,name=address_quota,json=addressQuota,proto3" json:"address_quota,omitempty"`
 	// The treasury keys that are usable and not retired, oldest first.
 	TreasuryKeys []*WalletStatus_TreasuryKey `protobuf:"bytes,12,rep,name=treasury_keys,json=treasuryKeys,proto3" json:"treasury_keys,omitempty"`
-	// The members notice payments to the addresses /0/0 to /0/(this number - 1) of each treasury key. A proposal with
-	// raise_address_quota extends the range, and a proposal with import_outputs finds a payment beyond it.
+	// The members notice payments to the addresses /0/0 to /0/(this number - 1) of the current treasury key. An older key
+	// keeps the range that it had when it was replaced. A proposal with raise_address_quota extends the range, and a
+	// proposal with import_outputs finds a payment beyond it.
 	WatchedAddressCount int32 `protobuf:"varint,13,opt,name=watched_address_count,json=watchedAddressCount,proto3" json:"watched_address_count,omitempty"`
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
@@ -342,8 +345,8 @@ func (x *WalletStatus) GetWatchedAddressCount() int32 {
 // The limits on the receiving addresses that members reserve.
 type AddressQuota struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The number of addresses that are watched beyond the reserved addresses. Each of n members can reserve lookahead/n
-	// addresses between two blocks.
+	// After each block, at least this many addresses are watched beyond the reserved addresses. Each of n members can
+	// reserve lookahead/n addresses between two blocks, and at least one address.
 	Lookahead int32 `protobuf:"varint,1,opt,name=lookahead,proto3" json:"lookahead,omitempty"`
 	// The largest number of reserved but still unpaid addresses that one member may have.
 	Unpaid        int32 `protobuf:"varint,2,opt,name=unpaid,proto3" json:"unpaid,omitempty"`
@@ -401,9 +404,10 @@ type Limits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The most that one spend may pay to one address.
 	PayeeSat int64 `protobuf:"varint,1,opt,name=payee_sat,json=payeeSat,proto3" json:"payee_sat,omitempty"`
-	// The most that one spend may pay in total.
+	// The most that one spend may pay in total, including the fee of a PSBT or a sweep.
 	SpendSat int64 `protobuf:"varint,2,opt,name=spend_sat,json=spendSat,proto3" json:"spend_sat,omitempty"`
-	// The most that all spends within 144 blocks may pay, including their fees.
+	// The most that all spends within 144 blocks may pay, including their fees. Bond transitions and the renewals of a
+	// pool's UTXOs do not count.
 	DailySat int64 `protobuf:"varint,3,opt,name=daily_sat,json=dailySat,proto3" json:"daily_sat,omitempty"`
 	// The highest fee of a PSBT or a sweep.
 	FeeSat int64 `protobuf:"varint,4,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
@@ -502,9 +506,10 @@ type ReceivingAddress struct {
 	RequestId string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// The key from which the address is derived, in 33 bytes.
 	TreasuryKey []byte `protobuf:"bytes,6,opt,name=treasury_key,json=treasuryKey,proto3" json:"treasury_key,omitempty"`
-	// Whether the address has received a confirmed payment.
+	// Whether the address has received a confirmed payment since it was reserved. Imported outputs do not count, and
+	// neither do payments below the tracked minimum, which is 330 sat except during a dust flood.
 	Paid bool `protobuf:"varint,7,opt,name=paid,proto3" json:"paid,omitempty"`
-	// The height of the first block that contains a payment to the address.
+	// The height of the first block that contains such a payment, or 0.
 	PaidHeight    int32 `protobuf:"varint,8,opt,name=paid_height,json=paidHeight,proto3" json:"paid_height,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1495,7 +1500,8 @@ func (x *WalletStatus_Node) GetFeeRateSatPerKvb() int64 {
 	return 0
 }
 
-// A member's announcement that it neither votes for spends nor signs them.
+// A member's announcement that it neither votes for spends nor signs them. The member still signs bond transitions
+// and the renewals of a pool's UTXOs.
 type WalletStatus_Pause struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The member.
@@ -1550,7 +1556,8 @@ func (x *WalletStatus_Pause) GetReason() string {
 	return ""
 }
 
-// A transaction that has spent the federation's UTXOs, but is not recorded in the log.
+// A transaction that has spent the federation's UTXOs, but is neither a payment nor another expected spend, such as a
+// bond exit or a last will.
 type WalletStatus_UnknownSpend struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The transaction.
@@ -1605,7 +1612,7 @@ func (x *WalletStatus_UnknownSpend) GetHeight() int32 {
 	return 0
 }
 
-// A key that holds UTXOs.
+// A key that can hold UTXOs.
 type WalletStatus_TreasuryKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The key in 33 bytes.
@@ -1615,7 +1622,7 @@ type WalletStatus_TreasuryKey struct {
 	// Whether new addresses and change use this key.
 	Current bool `protobuf:"varint,3,opt,name=current,proto3" json:"current,omitempty"`
 	// One descriptor for each further branch that the members watch, such as that of a pool's rewards. A wallet needs
-	// them too to see all funds. Only the recovery file describes bonds.
+	// them too to see all funds. These descriptors do not cover bonds, but the recovery file does.
 	OtherOutputDescriptors []string `protobuf:"bytes,4,rep,name=other_output_descriptors,json=otherOutputDescriptors,proto3" json:"other_output_descriptors,omitempty"`
 	unknownFields          protoimpl.UnknownFields
 	sizeCache              protoimpl.SizeCache

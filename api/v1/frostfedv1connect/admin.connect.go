@@ -62,7 +62,8 @@ type AdminServiceClient interface {
 	// Unix socket and without a token. Otherwise the holder of a token could create another token, and keep access after
 	// the first is revoked.
 	CreateToken(context.Context, *v1.CreateTokenRequest) (*v1.CreateTokenResponse, error)
-	// Lists all tokens, and then all sessions, oldest first. There are at most 384, so the list has no pages.
+	// Lists the tokens, then the traded sessions, and then the untraded sessions, each group oldest first. There are at
+	// most 384, so the list has no pages.
 	ListTokens(context.Context, *v1.ListTokensRequest) (*v1.ListTokensResponse, error)
 	// Revokes a token or a session immediately, and aborts its running calls and streams. Its earlier calls are not
 	// undone.
@@ -237,7 +238,8 @@ type AdminServiceHandler interface {
 	// Unix socket and without a token. Otherwise the holder of a token could create another token, and keep access after
 	// the first is revoked.
 	CreateToken(context.Context, *v1.CreateTokenRequest) (*v1.CreateTokenResponse, error)
-	// Lists all tokens, and then all sessions, oldest first. There are at most 384, so the list has no pages.
+	// Lists the tokens, then the traded sessions, and then the untraded sessions, each group oldest first. There are at
+	// most 384, so the list has no pages.
 	ListTokens(context.Context, *v1.ListTokensRequest) (*v1.ListTokensResponse, error)
 	// Revokes a token or a session immediately, and aborts its running calls and streams. Its earlier calls are not
 	// undone.

@@ -204,15 +204,17 @@ const (
 
 // MemberServiceClient is a client for the frostfed.v1.MemberService service.
 type MemberServiceClient interface {
-	// Returns the state of this member, and everything that it is waiting for. If no command of this member was committed
-	// to the log in the last 30 seconds, the call first runs the test of CheckHealth for up to five seconds.
+	// Returns the state of this member, and everything that it is waiting for. If the member is otherwise healthy, but
+	// none of its commands was committed to the log in the last 30 seconds, the call first runs the test of CheckHealth
+	// for up to five seconds.
 	GetStatus(context.Context, *v1.GetStatusRequest) (*v1.Status, error)
 	// Tests whether consensus makes progress. The member submits a no-op to the log, and is healthy if the no-op is
-	// committed before the timeout, which needs the votes of t members. Concurrent calls share one no-op.
+	// committed before the timeout and Status.healthy is true. A commit needs the votes of t members. Concurrent calls
+	// share no-ops.
 	CheckHealth(context.Context, *v1.CheckHealthRequest) (*v1.CheckHealthResponse, error)
 	// Returns a member, an applicant, or a node that has left recently.
 	GetMember(context.Context, *v1.GetMemberRequest) (*v1.Member, error)
-	// Lists members, applicants and nodes that have left recently, ordered by name.
+	// Lists members, applicants and nodes that have left recently, ordered by resource name.
 	ListMembers(context.Context, *v1.ListMembersRequest) (*v1.ListMembersResponse, error)
 	// Lists all committees (successive sets of members) since the founding, oldest first. If this member has never seen
 	// the card of a former member, it uses that member's peer ID as the display name.
@@ -223,10 +225,11 @@ type MemberServiceClient interface {
 	// Announces that this member is leaving, and returns when the announcement is committed to the log. Leaving needs no
 	// approval and cannot be undone. Keep the member running until its role is ROLE_DEPARTED.
 	Leave(context.Context, *v1.LeaveRequest) (*v1.LeaveResponse, error)
-	// Makes this member cast consensus votes again. A member stops voting after it was restored from a backup, or when it
-	// sees votes from another running copy of itself. Call Vouch only if the log cannot advance without this member, and
-	// you are sure that no other copy is running. The member may cast a vote that conflicts with an earlier vote of which
-	// it has no record, so it counts as one of the f faulty members that the federation tolerates.
+	// Makes this member cast consensus votes again, unless the log has forked. A member stops voting after it was
+	// restored from a backup, or when it sees a vote of its own of which it has no record, for example from another
+	// running copy of itself. Call Vouch only if the log cannot advance without this member, and you are sure that no
+	// other copy is running. The member may cast a vote that conflicts with an earlier vote of which it has no record, so
+	// it counts as one of the f faulty members that the federation tolerates.
 	Vouch(context.Context, *v1.VouchRequest) (*v1.VouchResponse, error)
 	// Proposes a change, and returns when the proposal is committed to the log. The other members then vote on this
 	// proposal; they should not create their own.
@@ -235,8 +238,9 @@ type MemberServiceClient interface {
 	GetProposal(context.Context, *v1.GetProposalRequest) (*v1.Proposal, error)
 	// Lists proposals, oldest first.
 	ListProposals(context.Context, *v1.ListProposalsRequest) (*v1.ListProposalsResponse, error)
-	// Casts or changes this member's vote, and returns when the vote is committed to the log. If the proposal has already
-	// ended, the call succeeds only if this member's vote was counted and equals the requested vote.
+	// Casts or changes this member's vote, and returns when the vote is committed to the log. Without override_policy, a
+	// yes vote on a spend is subject to this member's limits, pause and validator, and cannot replace a no vote. If the
+	// proposal has already ended, the call succeeds only if this member's vote was counted and equals the requested vote.
 	VoteProposal(context.Context, *v1.VoteProposalRequest) (*v1.Proposal, error)
 	// Withdraws a proposal that this member created, and returns when the withdrawal is committed to the log.
 	WithdrawProposal(context.Context, *v1.WithdrawProposalRequest) (*v1.Proposal, error)
@@ -285,7 +289,8 @@ type MemberServiceClient interface {
 	// Lists the entries of this member's ledger, oldest first.
 	ListLedgerEntries(context.Context, *v1.ListLedgerEntriesRequest) (*v1.ListLedgerEntriesResponse, error)
 	// Streams the ledger entries that follow after_number, and then each new entry. The stream never skips an entry, so a
-	// client can rebuild every balance from it alone, and can resume after a restart.
+	// client can rebuild every balance from it alone, and can resume after a restart. If the member has caught up from a
+	// snapshot, one opening entry per account stands for the movements that the member has not seen.
 	StreamLedger(context.Context, *v1.StreamLedgerRequest) (*connect.ServerStreamForClient[v1.StreamLedgerResponse], error)
 	// Votes to pay an order (a list of payees, or a PSBT), and returns when t members have approved it. A member whose
 	// validator checks spends votes automatically. The other members approve by making the same call, or by voting on the
@@ -295,28 +300,29 @@ type MemberServiceClient interface {
 	// Parses the text of a payout file into an order, so that clients need no parser of their own. If the list is
 	// invalid, the call still succeeds and returns the problems in its response.
 	ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error)
-	// Reports what CreatePayout would do with an order, and changes nothing. A refusal is a part of the response, but a
-	// malformed order fails the call.
+	// Reports what CreatePayout would do with an order, and changes nothing. It does not ask the validator. A refusal is
+	// a part of the response, but a malformed order fails the call.
 	CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error)
 	// Returns a payout that the members have approved. Before the approval, a payout exists only as a proposal.
 	GetPayout(context.Context, *v1.GetPayoutRequest) (*v1.Payout, error)
 	// Lists payouts, oldest first and without their orders.
 	ListPayouts(context.Context, *v1.ListPayoutsRequest) (*v1.ListPayoutsResponse, error)
-	// Waits until a payout has reached the requested state, and returns it. If the timeout expires first, the call
-	// returns the payout in its current state.
+	// Waits until a payout has reached or passed the requested state, or has ended, and returns it. If the timeout
+	// expires first, the call returns the payout in its current state.
 	WaitPayout(context.Context, *v1.WaitPayoutRequest) (*v1.Payout, error)
 	// Votes to cancel a payout, and returns when t members have approved the cancellation. Payees that are already in a
 	// transaction may still be paid, so only the payout's final state shows whether the cancellation worked.
 	CancelPayout(context.Context, *v1.CancelPayoutRequest) (*v1.Payout, error)
-	// Returns a payment with its signed transaction. A payment is available until its outcome has 100 confirmations.
+	// Returns a payment, with its newest signed transaction if this member has one. A payment is available until its
+	// outcome has 100 confirmations.
 	GetPayment(context.Context, *v1.GetPaymentRequest) (*v1.Payment, error)
 	// Lists the payments of all accounts that are neither confirmed nor conflicted, oldest first.
 	ListPayments(context.Context, *v1.ListPaymentsRequest) (*v1.ListPaymentsResponse, error)
 	// Returns this member's spending limits.
 	GetLimits(context.Context, *v1.GetLimitsRequest) (*v1.Limits, error)
-	// Immediately stops this member from voting for spends and from signing them. The call returns when the pause is
-	// committed to the log, after which the pause survives a restart. If the call fails with REASON_OUTCOME_UNKNOWN, the
-	// member stays paused at least until its process stops.
+	// Immediately stops this member from voting for spends and from signing them. Bond transitions and renewals of the
+	// pool's UTXOs continue. The call returns when the pause is committed to the log, after which the pause survives a
+	// restart. If the call fails with REASON_OUTCOME_UNKNOWN, the member stays paused at least until its process stops.
 	PauseSpending(context.Context, *v1.PauseSpendingRequest) (*v1.PauseSpendingResponse, error)
 	// Ends this member's pause, and returns when that change is committed to the log.
 	UnpauseSpending(context.Context, *v1.UnpauseSpendingRequest) (*v1.UnpauseSpendingResponse, error)
@@ -327,15 +333,16 @@ type MemberServiceClient interface {
 	// Returns the address to which a node pays the deposit for its bond. The call also works on a new node that has an
 	// invitation and has not been admitted yet.
 	GetDepositAddress(context.Context, *v1.GetDepositAddressRequest) (*v1.DepositAddress, error)
-	// Checks with this member's Bitcoin node that an output is the deposit of a new member, is unspent, and has 6
-	// confirmations. Call it before you propose the admission, and before you vote for it.
+	// Checks with this member's Bitcoin node that an output is the deposit of a new member, is unspent, and has at least
+	// 6 confirmations. Call it before you propose the admission, and before you vote for it.
 	VerifyDeposit(context.Context, *v1.VerifyDepositRequest) (*v1.Deposit, error)
-	// Returns a bond transition (a transaction that locks, renews or refunds bonds) with its proof. To build the proof,
-	// the member reads blocks from its Bitcoin node.
+	// Returns a bond transition (a transaction that locks, renews or refunds bonds) with its proof, once the transition
+	// has 6 confirmations. To build the proof, the member reads blocks from its Bitcoin node.
 	GetTransition(context.Context, *v1.GetTransitionRequest) (*v1.Transition, error)
-	// Lists the bond transitions, oldest first and without their proofs.
+	// Lists the bond transitions that have at least 6 confirmations, oldest first and without their proofs.
 	ListTransitions(context.Context, *v1.ListTransitionsRequest) (*v1.ListTransitionsResponse, error)
-	// Returns the outputs that the owner of a bond can spend without the federation.
+	// Returns the outputs that the owner of a bond can spend without the federation once their time locks have expired.
+	// It includes the outputs of transitions that have not confirmed yet.
 	GetExitData(context.Context, *v1.GetExitDataRequest) (*v1.ExitData, error)
 	// Returns the address and the terms of the mining pool.
 	GetPool(context.Context, *v1.GetPoolRequest) (*v1.Pool, error)
@@ -1388,15 +1395,17 @@ func (c *memberServiceClient) WithdrawCorrection(ctx context.Context, req *v1.Wi
 
 // MemberServiceHandler is an implementation of the frostfed.v1.MemberService service.
 type MemberServiceHandler interface {
-	// Returns the state of this member, and everything that it is waiting for. If no command of this member was committed
-	// to the log in the last 30 seconds, the call first runs the test of CheckHealth for up to five seconds.
+	// Returns the state of this member, and everything that it is waiting for. If the member is otherwise healthy, but
+	// none of its commands was committed to the log in the last 30 seconds, the call first runs the test of CheckHealth
+	// for up to five seconds.
 	GetStatus(context.Context, *v1.GetStatusRequest) (*v1.Status, error)
 	// Tests whether consensus makes progress. The member submits a no-op to the log, and is healthy if the no-op is
-	// committed before the timeout, which needs the votes of t members. Concurrent calls share one no-op.
+	// committed before the timeout and Status.healthy is true. A commit needs the votes of t members. Concurrent calls
+	// share no-ops.
 	CheckHealth(context.Context, *v1.CheckHealthRequest) (*v1.CheckHealthResponse, error)
 	// Returns a member, an applicant, or a node that has left recently.
 	GetMember(context.Context, *v1.GetMemberRequest) (*v1.Member, error)
-	// Lists members, applicants and nodes that have left recently, ordered by name.
+	// Lists members, applicants and nodes that have left recently, ordered by resource name.
 	ListMembers(context.Context, *v1.ListMembersRequest) (*v1.ListMembersResponse, error)
 	// Lists all committees (successive sets of members) since the founding, oldest first. If this member has never seen
 	// the card of a former member, it uses that member's peer ID as the display name.
@@ -1407,10 +1416,11 @@ type MemberServiceHandler interface {
 	// Announces that this member is leaving, and returns when the announcement is committed to the log. Leaving needs no
 	// approval and cannot be undone. Keep the member running until its role is ROLE_DEPARTED.
 	Leave(context.Context, *v1.LeaveRequest) (*v1.LeaveResponse, error)
-	// Makes this member cast consensus votes again. A member stops voting after it was restored from a backup, or when it
-	// sees votes from another running copy of itself. Call Vouch only if the log cannot advance without this member, and
-	// you are sure that no other copy is running. The member may cast a vote that conflicts with an earlier vote of which
-	// it has no record, so it counts as one of the f faulty members that the federation tolerates.
+	// Makes this member cast consensus votes again, unless the log has forked. A member stops voting after it was
+	// restored from a backup, or when it sees a vote of its own of which it has no record, for example from another
+	// running copy of itself. Call Vouch only if the log cannot advance without this member, and you are sure that no
+	// other copy is running. The member may cast a vote that conflicts with an earlier vote of which it has no record, so
+	// it counts as one of the f faulty members that the federation tolerates.
 	Vouch(context.Context, *v1.VouchRequest) (*v1.VouchResponse, error)
 	// Proposes a change, and returns when the proposal is committed to the log. The other members then vote on this
 	// proposal; they should not create their own.
@@ -1419,8 +1429,9 @@ type MemberServiceHandler interface {
 	GetProposal(context.Context, *v1.GetProposalRequest) (*v1.Proposal, error)
 	// Lists proposals, oldest first.
 	ListProposals(context.Context, *v1.ListProposalsRequest) (*v1.ListProposalsResponse, error)
-	// Casts or changes this member's vote, and returns when the vote is committed to the log. If the proposal has already
-	// ended, the call succeeds only if this member's vote was counted and equals the requested vote.
+	// Casts or changes this member's vote, and returns when the vote is committed to the log. Without override_policy, a
+	// yes vote on a spend is subject to this member's limits, pause and validator, and cannot replace a no vote. If the
+	// proposal has already ended, the call succeeds only if this member's vote was counted and equals the requested vote.
 	VoteProposal(context.Context, *v1.VoteProposalRequest) (*v1.Proposal, error)
 	// Withdraws a proposal that this member created, and returns when the withdrawal is committed to the log.
 	WithdrawProposal(context.Context, *v1.WithdrawProposalRequest) (*v1.Proposal, error)
@@ -1469,7 +1480,8 @@ type MemberServiceHandler interface {
 	// Lists the entries of this member's ledger, oldest first.
 	ListLedgerEntries(context.Context, *v1.ListLedgerEntriesRequest) (*v1.ListLedgerEntriesResponse, error)
 	// Streams the ledger entries that follow after_number, and then each new entry. The stream never skips an entry, so a
-	// client can rebuild every balance from it alone, and can resume after a restart.
+	// client can rebuild every balance from it alone, and can resume after a restart. If the member has caught up from a
+	// snapshot, one opening entry per account stands for the movements that the member has not seen.
 	StreamLedger(context.Context, *v1.StreamLedgerRequest, *connect.ServerStream[v1.StreamLedgerResponse]) error
 	// Votes to pay an order (a list of payees, or a PSBT), and returns when t members have approved it. A member whose
 	// validator checks spends votes automatically. The other members approve by making the same call, or by voting on the
@@ -1479,28 +1491,29 @@ type MemberServiceHandler interface {
 	// Parses the text of a payout file into an order, so that clients need no parser of their own. If the list is
 	// invalid, the call still succeeds and returns the problems in its response.
 	ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error)
-	// Reports what CreatePayout would do with an order, and changes nothing. A refusal is a part of the response, but a
-	// malformed order fails the call.
+	// Reports what CreatePayout would do with an order, and changes nothing. It does not ask the validator. A refusal is
+	// a part of the response, but a malformed order fails the call.
 	CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error)
 	// Returns a payout that the members have approved. Before the approval, a payout exists only as a proposal.
 	GetPayout(context.Context, *v1.GetPayoutRequest) (*v1.Payout, error)
 	// Lists payouts, oldest first and without their orders.
 	ListPayouts(context.Context, *v1.ListPayoutsRequest) (*v1.ListPayoutsResponse, error)
-	// Waits until a payout has reached the requested state, and returns it. If the timeout expires first, the call
-	// returns the payout in its current state.
+	// Waits until a payout has reached or passed the requested state, or has ended, and returns it. If the timeout
+	// expires first, the call returns the payout in its current state.
 	WaitPayout(context.Context, *v1.WaitPayoutRequest) (*v1.Payout, error)
 	// Votes to cancel a payout, and returns when t members have approved the cancellation. Payees that are already in a
 	// transaction may still be paid, so only the payout's final state shows whether the cancellation worked.
 	CancelPayout(context.Context, *v1.CancelPayoutRequest) (*v1.Payout, error)
-	// Returns a payment with its signed transaction. A payment is available until its outcome has 100 confirmations.
+	// Returns a payment, with its newest signed transaction if this member has one. A payment is available until its
+	// outcome has 100 confirmations.
 	GetPayment(context.Context, *v1.GetPaymentRequest) (*v1.Payment, error)
 	// Lists the payments of all accounts that are neither confirmed nor conflicted, oldest first.
 	ListPayments(context.Context, *v1.ListPaymentsRequest) (*v1.ListPaymentsResponse, error)
 	// Returns this member's spending limits.
 	GetLimits(context.Context, *v1.GetLimitsRequest) (*v1.Limits, error)
-	// Immediately stops this member from voting for spends and from signing them. The call returns when the pause is
-	// committed to the log, after which the pause survives a restart. If the call fails with REASON_OUTCOME_UNKNOWN, the
-	// member stays paused at least until its process stops.
+	// Immediately stops this member from voting for spends and from signing them. Bond transitions and renewals of the
+	// pool's UTXOs continue. The call returns when the pause is committed to the log, after which the pause survives a
+	// restart. If the call fails with REASON_OUTCOME_UNKNOWN, the member stays paused at least until its process stops.
 	PauseSpending(context.Context, *v1.PauseSpendingRequest) (*v1.PauseSpendingResponse, error)
 	// Ends this member's pause, and returns when that change is committed to the log.
 	UnpauseSpending(context.Context, *v1.UnpauseSpendingRequest) (*v1.UnpauseSpendingResponse, error)
@@ -1511,15 +1524,16 @@ type MemberServiceHandler interface {
 	// Returns the address to which a node pays the deposit for its bond. The call also works on a new node that has an
 	// invitation and has not been admitted yet.
 	GetDepositAddress(context.Context, *v1.GetDepositAddressRequest) (*v1.DepositAddress, error)
-	// Checks with this member's Bitcoin node that an output is the deposit of a new member, is unspent, and has 6
-	// confirmations. Call it before you propose the admission, and before you vote for it.
+	// Checks with this member's Bitcoin node that an output is the deposit of a new member, is unspent, and has at least
+	// 6 confirmations. Call it before you propose the admission, and before you vote for it.
 	VerifyDeposit(context.Context, *v1.VerifyDepositRequest) (*v1.Deposit, error)
-	// Returns a bond transition (a transaction that locks, renews or refunds bonds) with its proof. To build the proof,
-	// the member reads blocks from its Bitcoin node.
+	// Returns a bond transition (a transaction that locks, renews or refunds bonds) with its proof, once the transition
+	// has 6 confirmations. To build the proof, the member reads blocks from its Bitcoin node.
 	GetTransition(context.Context, *v1.GetTransitionRequest) (*v1.Transition, error)
-	// Lists the bond transitions, oldest first and without their proofs.
+	// Lists the bond transitions that have at least 6 confirmations, oldest first and without their proofs.
 	ListTransitions(context.Context, *v1.ListTransitionsRequest) (*v1.ListTransitionsResponse, error)
-	// Returns the outputs that the owner of a bond can spend without the federation.
+	// Returns the outputs that the owner of a bond can spend without the federation once their time locks have expired.
+	// It includes the outputs of transitions that have not confirmed yet.
 	GetExitData(context.Context, *v1.GetExitDataRequest) (*v1.ExitData, error)
 	// Returns the address and the terms of the mining pool.
 	GetPool(context.Context, *v1.GetPoolRequest) (*v1.Pool, error)
