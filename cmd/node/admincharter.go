@@ -170,8 +170,9 @@ func adminCardCmd(a *app) *cobra.Command {
 addresses. The card holds no secret. Send it over an authenticated channel, so that the
 other operators know that it comes from you.
 
-If the setting listen or announce has changed and the member has not joined a federation
-yet, the command signs a new card. It needs the passphrase only in that case.
+If the member's addresses have changed, for example through the setting listen or
+announce, and the member has not founded or joined a federation yet, the command signs a
+new card. It needs the passphrase only in that case.
 
 JSON: card, fingerprint, name, peerId, addresses.`,
 		Example: "  frostfed admin card > alice.card",

@@ -18,8 +18,9 @@ func auditCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "audit",
 		Short: "Show the audit log of API calls",
-		Long: `List the API calls that needed more than read access, newest first, including refused
-calls. If a call has no result, it is still running or the daemon died during the call.
+		Long: `List the API calls that could change something and needed more than read access, newest
+first, including refused calls. If a call has no result, it is still running, or the
+daemon died during the call, or the result could not be written to the audit log.
 
 The member keeps 100,000 entries. When the audit log is full, the member drops the oldest
 entry of the caller that has the most entries.

@@ -154,9 +154,9 @@ func (b *backupCommands) checkCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check FILE",
 		Short: "Check that this member's key shares can be recovered from a backup",
-		Long: `Decrypt a backup, verify its recovery file, and decrypt and verify the member's share of
-every key. The command reads only the files on its command line. It needs no data folder,
-no daemon and no network, so run it on another machine.
+		Long: `Decrypt a backup, verify its recovery file, and decrypt and verify each key share that
+the file holds for this member. The command needs no data folder, no daemon and no
+network, so run it on another machine.
 
 The recovery file inside a backup dates from the day of the backup. To check the file that
 a rescue would use today, pass the daemon's current copy (recovery_copy in config.toml)

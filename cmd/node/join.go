@@ -30,12 +30,13 @@ INVITATION is the line that 'frostfed member invite' prints, or a file that cont
 line. Without the argument, the command prompts for it. Get the invitation from an
 operator whom you trust, over an authenticated channel.
 
-If no member has a public address, and config.toml offers no other way to find the members,
-the command asks once whether to use the public IPFS network. It asks only at a terminal;
-scripts answer with --public-network.
+If no member has a public address, and config.toml offers no other way to find the
+members, the command asks once whether to use the public IPFS network. It asks only at a
+terminal; scripts answer with --public-network.
 
 Afterwards start 'frostfed run'. This node becomes a member after enough members have run
-'frostfed member admit' with its card.
+'frostfed member admit' with its card. In a federation with bonds, this node must first
+pay a deposit; see 'frostfed member deposit'.
 
 JSON: charter, members, card, fingerprint.`,
 		Example: "  frostfed join\n  frostfed join invitation.txt",

@@ -63,9 +63,9 @@ func keyListCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List the keys",
-		Long: `List the federation's keys. Treasury keys hold the wallet's funds, and sign only what the
-members have agreed on in the replicated log. Signer keys sign any request that the
-validators of t members approve.
+		Long: `List the federation's keys. Treasury keys hold the wallet's funds. After an initial test
+signature, they sign only what the members have agreed on in the replicated log. Signer
+keys sign any request that the validators of t members approve.
 
 JSON: ListKeysResponse of the API.`,
 		Example: "  frostfed key list",

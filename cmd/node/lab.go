@@ -93,8 +93,8 @@ member delivers the message. Three methods rely on the members' public keys: one
 path, b+1 disjoint paths, and flooding. Two methods need no keys: certified propagation
 (Koo 2004) and Dolev's flooding (1982). The columns "always" give the fraction of graphs on
 which broadcast succeeds wherever the b members are placed. The column "forged" is the
-fraction of members that accept a forged message when Dolev's method runs with one more
-faulty member than it tolerates.
+fraction of honest members that accept a forged message when Dolev's method runs with one
+more faulty member than it tolerates.
 
 JSON: seed, members, runs and rows.`,
 		Example: `  frostfed dev lab reach
@@ -112,10 +112,10 @@ func (l *labApp) linksCmd() *cobra.Command {
 forward. The table gives the fraction of frames between honest members that arrive.
 
 The column "one path, one-sided links" uses one shortest path, and accepts a link even if
-only one of its ends advertises it. The next three columns show the first, second and third
-attempt of frostfed's routing (protocols/overlay): one path, b+1 disjoint paths, and flooding.
-The column "connected" is the fraction of pairs that have a path of honest members between
-them, which is an upper bound for every method.
+only one of its ends advertises it. The next three columns show the first, second and
+third attempt of frostfed's routing (protocols/overlay): one path, b+1 disjoint paths,
+and flooding. The column "connected" is the fraction of pairs that have a path of honest
+members between them, which is an upper bound for every method.
 
 JSON: seed, members, runs and rows.`,
 		Example: `  frostfed dev lab links

@@ -62,7 +62,8 @@ func memberListCmd(a *app) *cobra.Command {
 		Short: "List the members, and how this member reaches them",
 		Long: `List the members, the applicants (admitted nodes that have no key shares yet), and the
 nodes that have left recently. This member reaches a node directly, through a relay, or
-through other members. A node is shown as silent if it is connected but does not respond.
+through other members. A node is shown as silent if there is a connection or a route to
+it, but it does not respond.
 
 JSON: ListMembersResponse of the API.`,
 		Example: "  frostfed member list",
@@ -155,7 +156,8 @@ func memberAdmitCmd(a *app) *cobra.Command {
 		Long: `Vote to admit the node that CARD describes. CARD is the card's text or a file that
 contains it. The new member receives a share of every key, so first confirm the card's
 fingerprint with its operator. The node becomes a member once its daemon is running and
-has received its shares. All of the federation's addresses and public keys stay valid.`,
+has received its shares. In a federation with bonds, its bond must be locked first.
+All of the federation's addresses and public keys stay valid.`,
 		Example: `  frostfed member admit frank.card
   frostfed member admit frank.card --replace dave --wait
   frostfed member admit frank.card --deposit 9f3c...e1:0`,

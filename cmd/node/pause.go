@@ -18,7 +18,8 @@ func pauseCmd(a *app) *cobra.Command {
 		Long: `Immediately stop this member from voting for spends and from signing them. The member
 keeps running and still takes part in consensus. The pause survives a restart, and lasts
 until you run 'frostfed admin resume'. The federation can still spend as long as at least
-t members have not paused.
+t members have not paused. A pause does not stop bond transitions or a pool's renewals,
+and transactions that are already signed can still confirm.
 
 JSON: effect; proposal (always null).`,
 		Example: "  frostfed admin pause --reason audit",

@@ -92,7 +92,8 @@ key.
 With --mirror, the command needs no running member: it reads the address from the pool's
 public files and verifies it against the federation's ID. A mirror can be out of date, so
 pass the address that you got last time as --known-address. The command then rejects any
-older address, and any later address that former members have forged.`,
+older address, and any address forged by members who had left before the known address
+was created.`,
 		Example: `  frostfed pool address
   frostfed pool address --mirror https://pool.example --federation 9d26fa79... --known-address bc1p...`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

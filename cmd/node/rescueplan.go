@@ -86,8 +86,8 @@ command needs no secret, and broadcasts nothing.
 A plan is one unsigned transaction with at most 1,000 inputs. Keys that are held by
 different committees (sets of members) need separate plans, because a retired key can be
 used only by the committee that retired it. The signers of each plan are chosen from
---signers, in the order given. The command lists each UTXO that it leaves out, with the
-reason.
+--signers, in the order given. The command counts the UTXOs that it leaves out, grouped
+by reason. With --json, it lists each of them.
 
 JSON: plans (name, id, keys, signers, inputs, totalSat, feeSat, outputs), leftOut (outpoint,
 amountSat, reason).`,

@@ -94,7 +94,7 @@ func tokenListCmd(a *app) *cobra.Command {
 		Short: "List tokens, and sessions of the page",
 		Long: `List the API tokens with their rights, and the browser sessions that 'frostfed open' has
 created, whose names begin with "session:". Expired and revoked entries stay in the list
-until their space is needed.
+until their space is needed. A restart of the daemon removes all sessions.
 
 JSON: ListTokensResponse of the API.`,
 		Example: "  frostfed admin token list",

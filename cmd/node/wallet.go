@@ -67,8 +67,9 @@ func walletAddressCmd(a *app) *cobra.Command {
 		Use:   "address",
 		Short: "Get a new receiving address",
 		Long: `Reserve a new receiving address of the treasury, and print it. No member will issue the
-same address again, and the address keeps working when the members change. The ledger
-shows the address's label next to each payment to it.
+same address again. After a change of members, the address keeps working until the
+operators retire its key. The ledger shows the address's label next to each payment
+to it.
 
 JSON: ReceivingAddress of the API.`,
 		Example: "  frostfed wallet address\n  frostfed wallet address --label shop --request-id invoice-12",
@@ -300,7 +301,7 @@ func walletImportCmd(a *app) *cobra.Command {
 		Short: "Track a payment that the federation has missed",
 		Long: `Vote to track an unspent output that the federation ignored, either because it was too
 small or because its address was not watched. OUTPOINT is TXID:VOUT. After the approval,
-each member looks up the output in its own Bitcoin node.`,
+each member looks up the output in its own Bitcoin node. A light client cannot do that.`,
 		Example: "  frostfed wallet import 9f3c...e1:0 --index 4711",
 	}
 	cmd.Flags().Int32Var(&index, "index", 0, "the `INDEX` of the receiving address, as in the path /0/INDEX")
@@ -326,9 +327,9 @@ func walletAbandonCmd(a *app) *cobra.Command {
 		Use:   "abandon PAYMENT",
 		Short: "Abandon a payment that lost an input in a chain reorganisation",
 		Long: `Vote to abandon a payment that lost an input in a chain reorganisation. Its payouts are
-then paid again from other UTXOs. 'frostfed status' shows the number of such a payment. If
-the lost input is ever confirmed again, both payments can confirm, and the payees are paid
-twice.`,
+then paid again from other UTXOs, except that a payout from a PSBT is cancelled.
+'frostfed status' shows the number of such a payment. If the lost input is ever confirmed
+again, both payments can confirm, and the payees are paid twice.`,
 		Example: "  frostfed wallet abandon 12",
 	}, "the members have decided", func(s *session, args []string) error {
 		abandon := &pb.Proposal_AbandonPayment{Payment: "payments/" + args[0]}
