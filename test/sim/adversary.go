@@ -82,7 +82,7 @@ type agent struct {
 	firstCommands map[commandName]command
 	relays        []replica.Op
 
-	// digests holds the digest in the node's READY for each batch of signatures.
+	// digests maps each batch of signatures to the digest that the node sent in its READY message for that batch.
 	digests map[string][]byte
 
 	// sendAt is when the agent will send what it is holding back.

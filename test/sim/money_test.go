@@ -145,7 +145,7 @@ func TestAbsurdOperationsHaltNeitherTheLogNorAPayout(t *testing.T) {
 }
 
 // TestFundsSurviveAFaultyMemberAndALeaverThatSwitchesOff checks that the next committee can spend from the first key,
-// also what is paid to that key long afterwards, although the faulty member never signs.
+// although the faulty member never signs. This includes payments that the key receives long after the change.
 func TestFundsSurviveAFaultyMemberAndALeaverThatSwitchesOff(t *testing.T) {
 	w := funded(t, Config{Founders: 4}, Money{})
 	w.Corrupt(w.Nodes[0], WithholdSignatures, BankSignatures)

@@ -283,7 +283,8 @@ func (n *Node) tick() {
 	n.Do(p.machine.Tick)
 }
 
-// carryOut handles one batch as a driver must: it commits before it sends frames or reports events.
+// carryOut handles one batch of effects. Like the daemon, it writes the records to disk before it sends frames or
+// reports events.
 func (n *Node) carryOut(batch core.Effects) {
 	w, p := n.world, n.process
 	w.ledger.observe(n, batch)
