@@ -195,25 +195,6 @@ func (c *Codec) Next(n int, v *[]byte) {
 // Rest is like Next, but reading consumes all remaining input.
 func (c *Codec) Rest(v *[]byte) { c.Next(len(c.data), v) }
 
-// Sized reads or writes a nested part with a length prefix of the given size in bytes. While the part is being read,
-// the input appears to end where the part ends.
-func (c *Codec) Sized(size int, part func()) {
-	if c.reading {
-		inner := c.take(c.count(size, 0))
-		after := c.data
-		c.data = inner
-		part()
-		c.end()
-		c.data = after
-		return
-	}
-	start := len(c.data)
-	c.count(size, 0)
-	part()
-	number := Codec{data: c.data[:start]}
-	number.count(size, len(c.data)-start-size)
-}
-
 // List reads or writes a list of items, prefixed with their count. The count has the given size in bytes.
 func List[T any](c *Codec, size int, list *[]T, item func(*T)) {
 	Repeat(c, c.count(size, len(*list)), list, item)

@@ -19,7 +19,6 @@ type letter struct {
 	words  [][]byte
 	stamps []*uint16
 	pair   []uint8
-	note   string
 	tail   []byte
 }
 
@@ -32,16 +31,8 @@ func (l *letter) form(c *codec.Codec) {
 	c.Fixed(l.key[:2], l.key[2:])
 	codec.Bytes(c, 1, &l.to)
 	codec.List(c, 2, &l.words, func(w *[]byte) { codec.Bytes(c, 3, w) })
-	c.Sized(2, func() {
-		codec.Items(c, &l.stamps, func(s **uint16) { codec.Int(c, 2, codec.New(c, s)) })
-	})
+	codec.List(c, 2, &l.stamps, func(s **uint16) { codec.Int(c, 2, codec.New(c, s)) })
 	codec.Repeat(c, 2, &l.pair, func(n *uint8) { codec.Int(c, 1, n) })
-	c.Sized(1, func() {
-		if c.More(l.note != "") {
-			codec.Bytes(c, 1, &l.note)
-			c.Check(l.note != "")
-		}
-	})
 	if c.More(l.tail != nil) {
 		c.Rest(&l.tail)
 	}
@@ -50,10 +41,10 @@ func (l *letter) form(c *codec.Codec) {
 var (
 	full = letter{
 		2, -2, true, [4]byte{1, 2, 3, 4}, "bob", [][]byte{[]byte("a"), []byte("bc")},
-		[]*uint16{new(uint16), new(uint16)}, []uint8{5, 6}, "hi", []byte("xyz"),
+		[]*uint16{new(uint16), new(uint16)}, []uint8{5, 6}, []byte("xyz"),
 	}
 	written = "\x07\x02\xff\xff\xff\xff\xff\xff\xff\xfe\x01\x01\x02\x03\x04\x03bob\x00\x02\x00\x00\x01a\x00\x00\x02bc" +
-		"\x00\x04\x00\x00\x00\x00\x05\x06\x03\x02hixyz"
+		"\x00\x02\x00\x00\x00\x00\x05\x06xyz"
 )
 
 func TestFormWritesAndReadsTheSameValue(t *testing.T) {
@@ -86,14 +77,25 @@ func TestEncodingIsCanonical(t *testing.T) {
 	}
 }
 
+func TestItemsExtendToTheEndOfTheInput(t *testing.T) {
+	var got []uint16
+	form := func(c *codec.Codec) { codec.Items(c, &got, func(n *uint16) { codec.Int(c, 2, n) }) }
+	const raw = "\x00\x01\x00\x02"
+	if !codec.Read([]byte(raw), form) || !reflect.DeepEqual(got, []uint16{1, 2}) || string(codec.Write(form)) != raw {
+		t.Errorf("read %v and wrote %q, want [1 2] and %q", got, codec.Write(form), raw)
+	}
+	if codec.Read([]byte(raw[:3]), form) {
+		t.Error("Read accepted half an item")
+	}
+}
+
 func TestParseReturnsTheKindOfError(t *testing.T) {
 	form := func(c *codec.Codec) {
 		c.Const(7)
-		c.Sized(1, func() { codec.Int(c, 1, new(uint8)) })
+		codec.Bytes(c, 1, new([]byte))
 	}
 	for raw, want := range map[string]error{"\x07\x01x": nil, "": codec.ErrShort, "\x07\x01": codec.ErrShort,
-		"\x07\x00":  codec.ErrShort,
-		"\x08\x01x": codec.ErrValue, "\x07\x01xy": codec.ErrLong, "\x07\x02xy": codec.ErrLong} {
+		"\x08\x01x": codec.ErrValue, "\x07\x01xy": codec.ErrLong} {
 		if err := codec.Parse([]byte(raw), form); !errors.Is(err, want) {
 			t.Errorf("Parse(%q) = %v, want %v", raw, err, want)
 		}
@@ -130,7 +132,6 @@ func TestOversizedLengthsAreRefused(t *testing.T) {
 	for name, form := range map[string]func(*codec.Codec){
 		"list":  func(c *codec.Codec) { codec.List(c, 4, new([][1000]byte), func(v *[1000]byte) { c.Fixed(v[:]) }) },
 		"bytes": func(c *codec.Codec) { codec.Bytes(c, 4, new([]byte)) },
-		"part":  func(c *codec.Codec) { c.Sized(4, func() { c.Rest(new([]byte)) }) },
 	} {
 		if codec.Read(raw, form) || testing.AllocsPerRun(10, func() { codec.Read(raw, form) }) > 4 {
 			t.Errorf("%s: Read of a count without items succeeded or allocated, want a cheap refusal", name)
@@ -139,7 +140,7 @@ func TestOversizedLengthsAreRefused(t *testing.T) {
 	long := []byte(strings.Repeat("x", 300))
 	for name, form := range map[string]func(*codec.Codec){
 		"bytes": func(c *codec.Codec) { codec.Bytes(c, 1, &long) },
-		"part":  func(c *codec.Codec) { c.Sized(1, func() { c.Rest(&long) }) },
+		"list":  func(c *codec.Codec) { codec.List(c, 1, &long, func(b *byte) { codec.Int(c, 1, b) }) },
 	} {
 		func() {
 			defer func() {

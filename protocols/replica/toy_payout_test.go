@@ -154,7 +154,13 @@ func (m *toyPayouts) Restore(snapshot []byte) error {
 
 func (m *toyPayouts) form(c *codec.Codec) {
 	codec.List(c, 4, &m.used, func(reference *string) { codec.Bytes(c, 1, reference) })
-	codec.List(c, 4, &m.queue, func(l *payoutList) { c.Sized(3, func() { l.form(c) }) })
+	codec.List(c, 4, &m.queue, func(l *payoutList) {
+		// A list extends to the end of its input, so it needs a length prefix here.
+		raw := codec.Write(l.form)
+		if codec.Bytes(c, 3, &raw); c.Reading() {
+			c.Check(codec.Read(raw, l.form))
+		}
+	})
 	codec.Int(c, 8, &m.spent)
 }
 
