@@ -80,11 +80,6 @@ func (m *Module) RequestImport(w Watch, op wire.OutPoint) {
 	}
 }
 
-// IsImporting reports whether an import of an output waits for the members' answer.
-func (m *Module) IsImporting(op wire.OutPoint) bool {
-	return slices.ContainsFunc(m.imports, func(p pendingImport) bool { return p.outPoint == op })
-}
-
 func (m *Module) beginImport(p pendingImport) {
 	m.lastImport++
 	p.number = m.lastImport

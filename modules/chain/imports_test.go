@@ -110,7 +110,7 @@ func TestImportWaitsForNodesWithAUTXOSetWhileBlocksGoOn(t *testing.T) {
 		t.Errorf("the member waits until %q, want its node's error", wait.Until)
 	}
 	c.members[0].lacksOutputs = false
-	if c.show(c.chain); c.IsImporting(wire.OutPoint{}) {
+	if c.show(c.chain); len(c.imports) > 0 {
 		t.Error("the import still waits although three members can answer")
 	}
 }

@@ -114,7 +114,7 @@ func TestRetiredKeyIsForgotten(t *testing.T) {
 	c.settle()
 	c.mine(payTx(address, wire.NewTxOut(5000, watch.Script)))
 	c.wantBalance(7000)
-	if _, ok := c.Key(old); ok || c.IsImporting(wire.OutPoint{}) {
+	if _, ok := c.Key(old); ok || len(c.imports) > 0 {
 		t.Error("the state still has the key or its import")
 	}
 	c.show(genesis.mineEmpty(5))
