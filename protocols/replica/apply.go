@@ -22,7 +22,7 @@ func (r *Replica) queueEntries() {
 
 // applyEntries applies committed entries until none is left or a decided finding is missing (R5).
 func (r *Replica) applyEntries(now protocols.Time, out *Effects) {
-	for len(r.unapplied) > 0 && r.stopped == nil && !r.downloader.isNeeded {
+	for len(r.unapplied) > 0 && r.stopped == nil && r.downloader.outdated == nil {
 		entry := r.unapplied[0]
 		if !r.state.precedes(entry) {
 			r.stop(ErrDiverged, out)
@@ -36,7 +36,12 @@ func (r *Replica) applyEntries(now protocols.Time, out *Effects) {
 		for _, d := range decisions {
 			r.history.blobs.pin(r.history.recent, d.finding)
 		}
-		if err := r.applyEntry(now, entry, out); err != nil {
+		err := r.applyEntry(now, entry, out)
+		if r.downloader.outdated = asOutdated(err); r.downloader.outdated != nil {
+			r.changeCommittee() // This member must not vote with a half changed state.
+			return
+		}
+		if err != nil {
 			r.stop(err, out)
 			return
 		}
@@ -93,7 +98,7 @@ func (r *Replica) installSnapshot(now protocols.Time, out *Effects) {
 	}
 	before, versionsBefore := r.state.logState, r.state.versions.inForce
 	err := r.state.restore(d.root, d.blobs)
-	if isOutdated(err) {
+	if asOutdated(err) != nil {
 		return // The peer is behind or faulty.
 	}
 	if err != nil {
@@ -106,7 +111,7 @@ func (r *Replica) installSnapshot(now protocols.Time, out *Effects) {
 		r.state.saveVersions(out)
 	}
 	r.queueEntries()
-	r.downloader.isNeeded = false
+	r.downloader.outdated = nil
 	r.follower.missing = nil
 	r.reconcileAt = 0
 	out.Out = append(out.Out, Gap{From: before.slot, To: d.slot})
@@ -133,10 +138,12 @@ func (r *Replica) installSnapshot(now protocols.Time, out *Effects) {
 	}
 }
 
-// isOutdated reports whether an error means that a version is older than any that this release runs.
-func isOutdated(err error) bool {
-	var e *VersionError
-	return errors.As(err, &e) && e.Version < e.Oldest
+// asOutdated returns err if it reports a version that is older than any that this release runs, and otherwise nil.
+func asOutdated(err error) *VersionError {
+	if e, ok := errors.AsType[*VersionError](err); ok && e.Version < e.Oldest {
+		return e
+	}
+	return nil
 }
 
 // changeCommittee discards all that was signed for the previous committee.

@@ -30,8 +30,9 @@ type downloader struct {
 	peers   peerTable
 	timeout func() protocols.Time // Replica.fetchTimeout
 
-	// isNeeded is true while this release no longer runs the charter's versions, so it cannot apply slot 0 (U3).
-	isNeeded bool
+	// outdated is set while the next entry needs a version that is older than any that this release runs (U3). The
+	// state is then unusable until a snapshot replaces it.
+	outdated *VersionError
 
 	offerFetch fetch
 	downloads  map[module.MemberID]*download // by the peer that serves it; each is for a slot after the state's
@@ -75,7 +76,7 @@ func (d *download) add(source blobSet) bool {
 // sources returns the peers from which a node needs a snapshot to apply a slot.
 func (d *downloader) sources(slot uint64) []module.MemberID {
 	return d.peers.reachable(func(id module.MemberID) bool {
-		return d.peers[id].first > slot || d.isNeeded && d.peers[id].length > 0
+		return d.peers[id].first > slot || d.outdated != nil && d.peers[id].length > 0
 	})
 }
 

@@ -27,7 +27,7 @@ type receipt struct {
 // apply executes a valid entry that the state precedes. blobs must hold the findings that the entry decides.
 //
 // It returns a *VersionError if the entry puts a version in force that this release lacks, and an error that wraps
-// ErrPanic if a module panics. The state is then half changed and must not be used again.
+// ErrPanic if a module panics. The state is then half changed, and must not be used unless restore replaces it.
 func (s *state) apply(entry *Entry, blobs blobSet) (*execution, error) {
 	x := &execution{state: s}
 	return x, contain(func() error { return x.run(entry, blobs) })

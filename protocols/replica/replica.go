@@ -151,13 +151,14 @@ func (r *Replica) resume(records []protocols.Record) error {
 // snapshot instead (U3).
 func (r *Replica) begin() error {
 	for _, v := range r.state.versions.inForce {
-		if err := supports(r.state.installed, v); isOutdated(err) {
-			r.downloader.isNeeded = true
+		err := supports(r.state.installed, v)
+		if outdated := asOutdated(err); outdated != nil {
+			r.downloader.outdated = outdated
 		} else if err != nil {
 			return err
 		}
 	}
-	if r.downloader.isNeeded {
+	if r.downloader.outdated != nil {
 		return nil
 	}
 	return contain(func() error {
@@ -296,7 +297,7 @@ func (r *Replica) Vouch(now protocols.Time) (Effects, error) {
 // UpToDate reports whether the state reflects every entry that this node has, and the replica has not stopped. Peers
 // may have later entries.
 func (r *Replica) UpToDate() bool {
-	return len(r.unapplied) == 0 && r.stopped == nil && !r.downloader.isNeeded
+	return len(r.unapplied) == 0 && r.stopped == nil && r.downloader.outdated == nil
 }
 
 // Committee returns the current committee. The caller must not modify it.

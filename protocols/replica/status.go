@@ -90,7 +90,7 @@ func (r *Replica) Status(now protocols.Time) Status {
 	case r.seat == nil || !r.UpToDate():
 		status.NotVoting = ErrBehind
 	}
-	if !r.downloader.isNeeded {
+	if r.downloader.outdated == nil {
 		status.Waits = slices.Concat(status.Waits, r.logWaits(now), r.problems.waits(), r.reactors.waits(now))
 	}
 	return status
@@ -99,8 +99,12 @@ func (r *Replica) Status(now protocols.Time) Status {
 // catchUpWaits returns what this node lacks of the log.
 func (r *Replica) catchUpWaits() []module.Wait {
 	var waits []module.Wait
-	if sources := r.downloader.sources(r.state.slot); len(sources) > 0 || r.downloader.isNeeded {
-		waits = append(waits, module.Wait{Reason: WaitSnapshot, Until: "a peer sends a snapshot", Members: sources})
+	if sources, old := r.downloader.sources(r.state.slot), r.downloader.outdated; len(sources) > 0 || old != nil {
+		until := "a peer sends a snapshot"
+		if old != nil {
+			until += fmt.Sprintf(" in which module %q has at least version %d", old.Name, old.Oldest)
+		}
+		waits = append(waits, module.Wait{Reason: WaitSnapshot, Until: until, Members: sources})
 	}
 	if ahead := r.follower.ahead(); len(ahead) > 0 {
 		until := fmt.Sprintf("a peer sends the entries from slot %d on", r.history.length())

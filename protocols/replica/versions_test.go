@@ -73,6 +73,25 @@ func TestUpgradeFollowsLastAnnouncement(t *testing.T) {
 	}
 }
 
+// TestNodeSkipsAnOutdatedVersionOfAnAddedModule checks rule U3: a node that replays the log does not stop at the entry
+// that added a module at a version which its release has dropped. It continues from a snapshot.
+func TestNodeSkipsAnOutdatedVersionOfAnAddedModule(t *testing.T) {
+	releases := map[int]release{0: {1, 2}, 1: {1, 2}, 2: {1, 2}, 3: {1, 2}, 4: {2, 3}}
+	c := newReleaseCluster(t, testCharter[:3], releases)
+	c.waitIdle()
+	c.vote(c.open(0, Name, UpgradeRequest(ModuleVersion{vaultName, 1})), true, 0, 1, 2)
+	c.waitIdle()
+	c.state(0, vaultPut, "under version 2")
+	c.waitIdle()
+
+	newcomer := c.addApplicant(0)
+	c.waitCaughtUp()
+	if halted := eventsOf[Halted](c.members[newcomer].events); len(halted) > 0 || c.vaultVersion(newcomer) != 2 {
+		t.Errorf("the new node has version %d and the Halted events %v, want version 2 and no such event",
+			c.vaultVersion(newcomer), halted)
+	}
+}
+
 // TestMemberWithoutVersionStops checks rules U2 and U3: operators can upgrade or add a module once t members run it.
 // The remaining member stops, says why, and resumes with the new release.
 func TestMemberWithoutVersionStops(t *testing.T) {
