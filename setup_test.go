@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/internal/backup"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
 )
 
@@ -211,6 +212,28 @@ func TestOpenRefusesALostDatabaseUnlessRestoredIsSet(t *testing.T) {
 	restored.Restored = true
 	must(t, "Close", open(t, restored).Close())
 	must(t, "Close", open(t, cfg).Close())
+}
+
+func TestRestoredIsRememberedAfterAFailedOpen(t *testing.T) {
+	t.Parallel()
+	configs, cards := initMembers(t, "alice", "bob", "carol")
+	cfg := configs[0]
+	must(t, "Found", frostfed.Found(t.Context(), cfg, byCards(cards...)))
+	must(t, "Close", open(t, cfg).Close())
+	must(t, "delete the database", os.RemoveAll(filepath.Join(cfg.Dir, "state")))
+
+	// The host is checked after the new database has been created.
+	failing := cfg
+	host, err := libp2p.New(libp2p.NoListenAddrs)
+	must(t, "libp2p.New", err)
+	defer host.Close()
+	failing.Host, failing.Restored = host, true
+	_, err = frostfed.Open(t.Context(), failing)
+	wantError(t, "Open on a host with another identity", err, frostfed.ErrHost)
+
+	if _, err := os.Stat(filepath.Join(cfg.Dir, backup.RestoredFile)); err != nil {
+		t.Errorf("the folder is not marked as restored after the failed Open: %v", err)
+	}
 }
 
 func TestSetupErrorsIncludeTheirHint(t *testing.T) {

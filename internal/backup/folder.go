@@ -15,10 +15,10 @@ import (
 const (
 	keysDir = "keys"
 
-	// RestoredFile marks a data folder that Restore has made. While this file exists, the member starts as with the
-	// flag --restored.
+	// RestoredFile marks a data folder as restored. While this file exists, the member starts as with the flag
+	// --restored.
 	RestoredFile = "restored.txt"
-	restoredText = "This folder comes from a backup, so the member has forgotten its votes. Do not delete this file.\n"
+	restoredText = "This folder was restored, so the member has forgotten its votes. Do not delete this file.\n"
 )
 
 // Errors about the places that Create and Restore write to.
@@ -74,8 +74,8 @@ func (b *Backup) Restore(dir string, passphrase []byte, workFactor int) error {
 		return fmt.Errorf("make the data folder: %w", err)
 	}
 	// The mark comes first and the seed last, so a crash cannot leave a member that starts without the mark.
-	if err := durable.Create(filepath.Join(dir, RestoredFile), []byte(restoredText), 0o600); err != nil {
-		return fmt.Errorf("write the data folder: %w", err)
+	if err := MarkRestored(dir); err != nil {
+		return err
 	}
 	for name, content := range b.files {
 		if err := durable.Create(filepath.Join(dir, name), content, 0o600); err != nil {
@@ -83,6 +83,14 @@ func (b *Backup) Restore(dir string, passphrase []byte, workFactor int) error {
 		}
 	}
 	return keystore.Create(filepath.Join(dir, keysDir), b.Seed, passphrase, workFactor)
+}
+
+// MarkRestored writes [RestoredFile] into a data folder.
+func MarkRestored(dir string) error {
+	if err := durable.Replace(filepath.Join(dir, RestoredFile), []byte(restoredText), 0o600); err != nil {
+		return fmt.Errorf("mark the data folder as restored: %w", err)
+	}
+	return nil
 }
 
 // CheckEmpty returns an error that wraps [ErrNotEmpty] unless a backup can be restored into a folder.

@@ -293,7 +293,8 @@ func (d Dir) markStarted() error {
 	return nil
 }
 
-// isRestored reports whether the folder was made from a backup, and the database does not know that yet.
+// isRestored reports whether the folder was restored from a backup or a copy, and the database does not know that
+// yet.
 func (d Dir) isRestored() bool {
 	_, err := os.Lstat(d.path(backup.RestoredFile))
 	return !errors.Is(err, fs.ErrNotExist)

@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/backup"
 	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/internal/daemon"
 	"github.com/frostfed/frostfed/internal/durable"
@@ -90,13 +91,16 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Restored = cfg.Restored || cfg.Dir.isRestored()
-	if !cfg.Restored {
-		if err := cfg.Dir.checkDatabase(); err != nil {
-			return nil, err
-		}
-	}
 	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	if cfg.Restored = cfg.Restored || cfg.Dir.isRestored(); cfg.Restored {
+		// If this start fails before the database has recorded the restore, the next start must still know about it.
+		err = backup.MarkRestored(string(cfg.Dir))
+	} else {
+		err = cfg.Dir.checkDatabase()
+	}
+	if err != nil {
 		return nil, err
 	}
 
