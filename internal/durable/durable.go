@@ -3,6 +3,7 @@
 package durable
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -18,7 +19,23 @@ var Step = func() {}
 
 // Create writes a new file. If the file already exists, the error matches fs.ErrExist.
 func Create(path string, body []byte, mode fs.FileMode) error {
-	return write(path, body, mode, os.Link)
+	return write(path, body, mode, moveToNew)
+}
+
+// link is a variable so that a test can imitate a file system without hard links.
+var link = os.Link
+
+// moveToNew gives a file a name that must not exist yet. A hard link does that atomically. FAT and exFAT, which are
+// common on USB sticks, have no hard links, so there the check and the renaming are two steps.
+func moveToNew(from, to string) error {
+	err := link(from, to)
+	if !errors.Is(err, fs.ErrPermission) && !errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	if _, err := os.Lstat(to); !errors.Is(err, fs.ErrNotExist) {
+		return cmp.Or[error](err, &fs.PathError{Op: "create", Path: to, Err: fs.ErrExist})
+	}
+	return os.Rename(from, to)
 }
 
 // Replace writes a file, and replaces any existing file at that path.

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 )
 
@@ -39,4 +40,10 @@ func TestCreateNeverReplacesAndReplaceLeavesNoTemporaryFile(t *testing.T) {
 	if err := Replace(filepath.Join(dir, "none", "file"), nil, 0o600); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("Replace in a missing folder = %v, want %v", err, fs.ErrNotExist)
 	}
+}
+
+func TestCreateWorksWithoutHardLinks(t *testing.T) {
+	link = func(from, to string) error { return &os.LinkError{Op: "link", Old: from, New: to, Err: syscall.EPERM} }
+	t.Cleanup(func() { link = os.Link })
+	TestCreateNeverReplacesAndReplaceLeavesNoTemporaryFile(t)
 }
