@@ -217,8 +217,11 @@ type WalletStatus struct {
 	// keeps the range that it had when it was replaced. A proposal with raise_address_quota extends the range, and a
 	// proposal with import_outputs finds a payment beyond it.
 	WatchedAddressCount int32 `protobuf:"varint,13,opt,name=watched_address_count,json=watchedAddressCount,proto3" json:"watched_address_count,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// Whether the condition of HOLD_CHAIN_BEHIND is met. The field hold shows only one reason, and a pause takes
+	// precedence there.
+	ChainBehind   bool `protobuf:"varint,14,opt,name=chain_behind,json=chainBehind,proto3" json:"chain_behind,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WalletStatus) Reset() {
@@ -340,6 +343,13 @@ func (x *WalletStatus) GetWatchedAddressCount() int32 {
 		return x.WatchedAddressCount
 	}
 	return 0
+}
+
+func (x *WalletStatus) GetChainBehind() bool {
+	if x != nil {
+		return x.ChainBehind
+	}
+	return false
 }
 
 // The limits on the receiving addresses that members reserve.
@@ -1703,7 +1713,7 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\baccounts\x18\a \x03(\v2\x1c.frostfed.v1.Balance.AccountR\baccounts\x1a@\n" +
 	"\aAccount\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1b\n" +
-	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\"\xad\n" +
+	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\"\xd0\n" +
 	"\n" +
 	"\fWalletStatus\x12\x16\n" +
 	"\x06height\x18\x01 \x01(\x05R\x06height\x12\x1d\n" +
@@ -1720,7 +1730,8 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	" \x03(\v2&.frostfed.v1.WalletStatus.UnknownSpendR\runknownSpends\x12>\n" +
 	"\raddress_quota\x18\v \x01(\v2\x19.frostfed.v1.AddressQuotaR\faddressQuota\x12J\n" +
 	"\rtreasury_keys\x18\f \x03(\v2%.frostfed.v1.WalletStatus.TreasuryKeyR\ftreasuryKeys\x122\n" +
-	"\x15watched_address_count\x18\r \x01(\x05R\x13watchedAddressCount\x1a\xdc\x01\n" +
+	"\x15watched_address_count\x18\r \x01(\x05R\x13watchedAddressCount\x12!\n" +
+	"\fchain_behind\x18\x0e \x01(\bR\vchainBehind\x1a\xdc\x01\n" +
 	"\x04Node\x12\x18\n" +
 	"\afailure\x18\x01 \x01(\tR\afailure\x12\x16\n" +
 	"\x06height\x18\x02 \x01(\x05R\x06height\x12\x1d\n" +

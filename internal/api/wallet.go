@@ -72,6 +72,7 @@ func (s *service) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatusRequ
 		},
 		Hold:            holdOf(c.Held),
 		HoldDescription: errorText(c.Held),
+		ChainBehind:     c.IsBehind,
 		Pauses: protocols.Map(c.Pauses, func(p wallet.Pause) *pb.WalletStatus_Pause {
 			return &pb.WalletStatus_Pause{Member: r.ref(p.Member), Reason: p.Reason}
 		}),

@@ -160,6 +160,10 @@ type ChainStatus struct {
 	// Held reports why this member spends nothing at present, and is nil if it may spend.
 	Held error
 
+	// IsBehind is true if the state or this member's node has not reached the tip. Held reports that only if spending
+	// is not paused as well.
+	IsBehind bool
+
 	Pauses        []wallet.Pause
 	UnknownSpends []wallet.UnknownSpend
 
@@ -192,6 +196,7 @@ func (w Wallet) ChainStatus(ctx context.Context) (ChainStatus, error) {
 		if key, ok := b.Chain.CurrentKey(); ok {
 			s.CurrentKey = key.PublicKey()
 		}
+		s.IsBehind = b.ChainReactor.Ready() != nil
 		s.Height, s.Hash = b.Chain.Tip()
 		s.FeeRate, _ = b.Chain.FeeRate()
 		s.Node, s.NodeErr = b.ChainReactor.NodeStatus()

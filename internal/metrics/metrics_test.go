@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -108,9 +109,16 @@ func TestMetricsShowTheFederation(t *testing.T) {
 		t.Errorf("the log grew by %d entries during %d scrapes, want no entry for a scrape", added, scrapes)
 	}
 
+	// Without a quorum the federation falls behind the chain. A pause must not hide that.
+	if _, err := m.Client().PauseSpending(t.Context(), new(pb.PauseSpendingRequest)); err != nil {
+		t.Fatal(err)
+	}
 	c.Stop("member2")
+	if _, err := c.Regtest().Mine(3, []byte{txscript.OP_TRUE}); err != nil {
+		t.Fatal(err)
+	}
 	m = c.Restart("member1")
-	await(t, m, "/readyz", http.StatusServiceUnavailable, `"check":"log"`)
+	await(t, m, "/readyz", http.StatusServiceUnavailable, `"check":"log"`, "has not reached the tip")
 	await(t, m, "/metrics", http.StatusOK, `frostfed_unready{check="log"} 1`, `frostfed_member_up{member="member2"} 0`)
 	await(t, m, "/livez", http.StatusOK, "ok")
 }

@@ -102,7 +102,7 @@ func (s *sample) failures() []failure {
 	switch {
 	case s.wallet.GetNode().GetFailure() != "":
 		failures = append(failures, failure{checkChain, "the Bitcoin node cannot be used"})
-	case s.wallet.GetHold() == pb.WalletStatus_HOLD_CHAIN_BEHIND:
+	case s.wallet.GetChainBehind():
 		failures = append(failures, failure{checkChain, "the federation or the Bitcoin node has not reached the tip"})
 	}
 	return failures
