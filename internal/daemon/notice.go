@@ -75,6 +75,9 @@ func noticeOf(event module.Event, name func(module.MemberID) string) Notice {
 		if e.Copied {
 			return alarm("problem", nil, "another process has voted as this member, so the member abstains")
 		}
+		if e.Restored {
+			return info("", nil, "a peer holds a vote from before the restore, so the member abstains for now")
+		}
 		return warning("problem", nil, "the database is older than a vote that a peer holds, so the member abstains")
 	case agree.Forked:
 		return alarm("problem", nil, "the log has forked, so more than f members are faulty")

@@ -31,6 +31,9 @@ type Ahead struct {
 type Older struct {
 	Slot   uint64 // of the vote
 	Copied bool
+
+	// Restored is true if the member is still recovering from a restore (A11), so that forgotten votes are expected.
+	Restored bool
 }
 
 // Forked reports that two entries were decided for Slot, so more than f members are faulty. The member never votes in
