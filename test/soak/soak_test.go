@@ -31,6 +31,7 @@ const (
 	blockInterval  = 2 * time.Second
 	payoutInterval = 2 * time.Second
 	retryInterval  = 200 * time.Millisecond
+	replayStep     = 500 // entries of the log
 )
 
 // A soak is a federation that keeps paying.
@@ -180,6 +181,7 @@ func (s *soak) pay(ctx context.Context) error {
 // awaitProgress waits until every member has seen a new payout approved. A restored member votes again only then, and
 // the next disturbance may need its vote.
 func (s *soak) awaitProgress() {
+	s.awaitReplay()
 	s.mu.Lock()
 	next := fmt.Sprint("payouts/payout-", len(s.references))
 	s.mu.Unlock()
@@ -188,6 +190,31 @@ func (s *soak) awaitProgress() {
 		return err
 	})
 	s.AwaitHealth()
+}
+
+// awaitReplay waits until every member has applied the entries that any member has applied so far. A newcomer or a
+// restored member replays up to an hour of the log, so the time-out applies to each replayStep entries.
+func (s *soak) awaitReplay() {
+	applied := func(ctx context.Context, m *daemons.Member) (int64, error) {
+		status, err := m.API.GetStatus(ctx, new(pb.GetStatusRequest))
+		return status.GetLog().GetAppliedCount(), err
+	}
+	var length int64
+	s.Await("the member answers", func(ctx context.Context, m *daemons.Member) error {
+		count, err := applied(ctx, m)
+		length = max(length, count)
+		return err
+	})
+	for goal := int64(0); goal < length; {
+		goal = min(goal+replayStep, length)
+		s.Await(fmt.Sprintf("%d entries are applied", goal), func(ctx context.Context, m *daemons.Member) error {
+			count, err := applied(ctx, m)
+			if err == nil && count < goal {
+				err = fmt.Errorf("it has applied %d", count)
+			}
+			return err
+		})
+	}
 }
 
 // awaitPayouts waits until no payment is under way.
