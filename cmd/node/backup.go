@@ -103,6 +103,7 @@ checks it. The daemon may keep running.
 
 The seed never changes, so one backup is enough. The recovery file does change: set
 recovery_copy in config.toml, so that the daemon keeps a current copy on another disk.
+A restore brings back today's settings, so make a new backup after you change [policy].
 
 Keep FILE and the passphrase in different places. Anybody who has both can decrypt all key
 shares of this member, including shares that it receives later. See docs/run/recover.md.
@@ -138,6 +139,10 @@ func (b *backupCommands) create(cmd *cobra.Command, path string) error {
 	}
 	defer made.Wipe()
 	opened, checkErr := made.Check()
+	if checkErr != nil && !isBeforeJoining(checkErr) {
+		return hinted(fmt.Errorf("the backup in %s does not pass its check: %w", clean(path), checkErr),
+			"do not rely on this file; run 'frostfed doctor'")
+	}
 	view := viewBackup(made, opened)
 	return b.show(view, func(w io.Writer) {
 		view.print(w)
@@ -148,6 +153,11 @@ func (b *backupCommands) create(cmd *cobra.Command, path string) error {
 		}
 		fmt.Fprintf(w, "A rescue also needs the newest recovery file; '%s' checks its copy.\n", b.next("doctor"))
 	})
+}
+
+// isBeforeJoining reports whether an error of Backup.Check is normal for a backup made before the member joined.
+func isBeforeJoining(err error) bool {
+	return errors.Is(err, backup.ErrNoRecovery) || errors.Is(err, backup.ErrNotMember)
 }
 
 func (b *backupCommands) checkCmd() *cobra.Command {
@@ -217,8 +227,8 @@ func (b *backupCommands) restore(cmd *cobra.Command, path string) error {
 	}
 	return b.open(cmd, path, func(restored *backup.Backup, phrase []byte) error {
 		opened, err := restored.Check()
-		if err != nil && !errors.Is(err, backup.ErrNoRecovery) && !errors.Is(err, backup.ErrNotMember) {
-			return err // the two excepted errors are normal for a backup made before the member joined
+		if err != nil && !isBeforeJoining(err) {
+			return err
 		}
 		if err := restored.Restore(dir, phrase, b.workFactor); err != nil {
 			return err
@@ -228,6 +238,8 @@ func (b *backupCommands) restore(cmd *cobra.Command, path string) error {
 			view.print(w)
 			fmt.Fprintf(w, "\nThe member is restored in %s. Next:\n", clean(dir))
 			fmt.Fprintln(w, "  - Make sure that the old member is switched off, and stays off.")
+			fmt.Fprintln(w, "  - config.toml dates from the day of the backup. Repeat any later changes, above all")
+			fmt.Fprintln(w, "    to the spending limits and the validator in [policy].")
 			fmt.Fprintf(w, "  - Check the addresses and paths in config.toml: %s\n", b.next("admin config check"))
 			fmt.Fprintf(w, "  - Start it: %s\n", b.next("run"))
 			fmt.Fprintln(w, "    If the members or their addresses have changed, add --seed with a member's address.")
