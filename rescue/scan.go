@@ -98,7 +98,7 @@ func ParseScan(text []byte) (*Scan, error) {
 
 func parseScan(text []byte) (*Scan, error) {
 	var result struct {
-		Success  bool
+		Success  *bool
 		Height   bitcoin.Height
 		Unspents []utxoJSON
 	}
@@ -110,7 +110,10 @@ func parseScan(text []byte) (*Scan, error) {
 	if err := json.Unmarshal(text, &result); err != nil {
 		return nil, err
 	}
-	if !result.Success {
+	if result.Success == nil {
+		return nil, errors.New(`it has no field "success"; of a whole JSON-RPC reply, save only the field "result"`)
+	}
+	if !*result.Success {
 		return nil, errors.New("the node has not finished the scan")
 	}
 	scan := &Scan{Height: result.Height}

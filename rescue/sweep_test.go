@@ -210,4 +210,8 @@ func TestABadScanIsRefused(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", name, err, ErrScan)
 		}
 	}
+	_, err := ParseScan([]byte(`{"result":` + string(good) + `,"error":null}`))
+	if !errors.Is(err, ErrScan) || !strings.Contains(err.Error(), `only the field "result"`) {
+		t.Errorf("a whole JSON-RPC reply: got %v, want advice to save only the result", err)
+	}
 }

@@ -150,7 +150,7 @@ var rescueHints = []struct {
 	{rescue.ErrCheated, exitError, planAgain + " and without this member in --signers"},
 	{rescue.ErrTwoNonces, exitError, planAgain + "; each signer runs 'frostfed rescue sign' only once"},
 	{rescue.ErrInterrupted, exitError, "nothing is lost: unless that command still runs, " + planAgain},
-	{rescue.ErrScan, exitError, "run scantxoutset again, and let it finish"},
+	{rescue.ErrScan, exitError, "let scantxoutset finish, and save its output as docs/run/rescue.md shows"},
 	{rescue.ErrRecovery, exitError, "find the newest recovery file, give it to everybody, and plan with it"},
 	{rescue.ErrSigners, exitError, "correct --signers"},
 	{rescue.ErrNotSigner, exitError, "check the backup, or have the planner put this name into --signers"},

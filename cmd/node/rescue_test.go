@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/internal/backup"
 	"github.com/frostfed/frostfed/internal/keystore"
 	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/rescue"
 	"github.com/frostfed/frostfed/test/kit"
 )
 
@@ -234,4 +235,19 @@ func TestForgedRecoveryFileIsNoticedAndCannotLockABackup(t *testing.T) {
 	w.run("n\n", "sign @plans --backup @alice --seed-only").want(t, exitError, "not confirmed")
 	w.run("", "bond descriptors --backup @alice").want(t, exitError, "lacks addresses")
 	w.run("", "bond descriptors --backup @alice --seed-only").want(t, exitError, "covered by 'frostfed rescue plan'")
+}
+
+func TestImmatureCoinbasesShareOneRow(t *testing.T) {
+	leftOut := func(height bitcoin.Height, reason error) rescue.LeftOut {
+		return rescue.LeftOut{UTXO: rescue.UTXO{Height: height, Amount: 1e8}, Reason: reason}
+	}
+	immature := func(height bitcoin.Height) rescue.LeftOut {
+		return leftOut(height, fmt.Errorf("%w until %d", rescue.ErrImmature, height+99))
+	}
+	var out strings.Builder
+	printLeftOut(&out, []rescue.LeftOut{immature(2), leftOut(9, rescue.ErrSigners), immature(3), immature(1)})
+	want := regexp.MustCompile(`\n *3 +3\.0+ +immature coinbase until 102\n *1 +1\.0+ +wrong signers\n$`)
+	if !want.MatchString(out.String()) {
+		t.Errorf("got %q, want a match of %q", out.String(), want)
+	}
 }

@@ -193,12 +193,22 @@ func (r *rescuer) showSweep(federation *rescue.Federation, sweep *rescue.Sweep, 
 	return err
 }
 
-// printLeftOut prints one row for each reason, because there may be thousands of UTXOs.
+// printLeftOut prints one row for each reason, because there may be thousands of UTXOs. All immature coinbases share
+// the row of the youngest coinbase, which shows when they are all mature.
 func printLeftOut(w io.Writer, utxos []rescue.LeftOut) {
+	var youngest rescue.LeftOut
+	for _, u := range utxos {
+		if errors.Is(u.Reason, rescue.ErrImmature) && u.Height >= youngest.Height {
+			youngest = u
+		}
+	}
 	var reasons []string
 	counts, sums := make(map[string]int), make(map[string]bitcoin.Sat)
 	for _, u := range utxos {
 		reason := u.Reason.Error()
+		if errors.Is(u.Reason, rescue.ErrImmature) {
+			reason = youngest.Reason.Error()
+		}
 		if counts[reason] == 0 {
 			reasons = append(reasons, reason)
 		}
