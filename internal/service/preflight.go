@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 
 	"github.com/frostfed/frostfed/api/client"
 	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
@@ -54,7 +55,7 @@ func Preflight(dir string, override func(*config.File), isRestored bool) (Report
 	for _, path := range Programs(f) {
 		problems = append(problems, filemode.CheckProgram(path))
 	}
-	r.Warnings = append(missingPrograms(f), process.LowLimits()...)
+	r.Warnings = slices.Concat(missingPrograms(f), missingCopyFolder(f), process.LowLimits())
 	if charter != nil {
 		_, err := node.Neighbours(charter, f.Neighbours)
 		problems = append(problems, CheckNetwork(f, charter.Network), err)
@@ -148,6 +149,18 @@ func missingPrograms(f config.File) (warnings []error) {
 		}
 	}
 	return warnings
+}
+
+// missingCopyFolder only warns, because the folder may be on a disk that is mounted later.
+func missingCopyFolder(f config.File) []error {
+	if f.RecoveryCopy == "" {
+		return nil
+	}
+	if _, err := os.Stat(filepath.Dir(f.RecoveryCopy)); err != nil {
+		return []error{hint.Add(fmt.Errorf("recovery_copy: %w", err),
+			"create or mount the folder; until then the recovery file has no current copy")}
+	}
+	return nil
 }
 
 // missingLogin only warns, because the Bitcoin node may start later and write its cookie then.
