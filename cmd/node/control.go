@@ -32,7 +32,10 @@ JSON: an empty object.`,
 		Example: "  frostfed admin stop",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			res, err := callAdmin(cmd.Context(), a, adminClient.Stop, new(pb.StopRequest))
-			if err != nil {
+			if errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED) {
+				return notReady(errors.New("no daemon runs on this data folder"),
+					"it has stopped already or is still starting; if you meant another member, check --dir")
+			} else if err != nil {
 				return err
 			}
 			if err := awaitStop(cmd.Context(), a); err != nil {

@@ -228,7 +228,8 @@ func (s *session) pay(payout *pb.Proposal_CreatePayout, until payoutWait) error 
 		return s.showPayout(payout.PayoutId, nil, until)
 	}
 	if check.MissingSat > 0 {
-		fmt.Fprintf(s.err, "frostfed: note: the treasury lacks %s, so this payout will wait for funds\n",
+		fmt.Fprintf(s.err, "frostfed: note: the treasury lacks %s for this payout and all queued payouts together.\n"+
+			"Each payout waits until the funds cover it, so this payout may wait. Do not pay it in another way.\n",
 			amount(check.MissingSat))
 	}
 	p, err := s.decide(&pb.Proposal{Change: &pb.Proposal_CreatePayout_{CreatePayout: payout}})

@@ -171,7 +171,7 @@ func showBalance(a *app, r *pool.Report, position *keeper.Position) error {
 	case hasFailed:
 		return hinted(err, advice)
 	case err != nil:
-		return notReady(err, "a new will takes some minutes to be signed: try again later, or at another mirror")
+		return notReady(err, "this mirror may not have copied all files yet: try again later, or at another mirror")
 	}
 	return nil
 }

@@ -81,7 +81,8 @@ func decode(text []byte) (f File, isDecoded bool, _ error) {
 		for _, e := range unknown.Errors {
 			line, _ := e.Position()
 			err := fmt.Errorf("line %d: unknown key %q", line, strings.Join(e.Key(), "."))
-			problems = append(problems, hint.Add(err, "'frostfed admin config default' prints all keys"))
+			const advice = "check its spelling and its [section]; 'frostfed admin config default' prints all keys"
+			problems = append(problems, hint.Add(err, advice))
 		}
 		return f, true, hint.Join(problems...)
 	case errors.As(err, &malformed):

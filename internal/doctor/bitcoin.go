@@ -54,7 +54,7 @@ func nodeAction(err error) string {
 	}
 	switch notReady.Kind {
 	case chain.Syncing:
-		return "wait until the node has synced"
+		return "wait until the node has synced; a new regtest node must mine a block first"
 	case chain.WrongNetwork:
 		return "set chain.url to a node of the federation's network"
 	case chain.Stalled:

@@ -169,7 +169,7 @@ func (m *Module) isBehindBlocker(p *payout) bool {
 }
 
 func (r *Reactor) fundsWait(p *payout, missing bitcoin.Sat) module.Wait {
-	wait := waitUntil(WaitFunds, "a further %v are deposited and deep enough, or operators drop it", missing)
+	wait := waitUntil(WaitFunds, "a further %v are deposited and deep enough, or operators cancel the payout", missing)
 	if r.tied > 0 {
 		wait.Until += fmt.Sprintf(", or payments release the %v that they reserve, beginning with payment %d",
 			r.tied, r.tiedBy)

@@ -196,7 +196,7 @@ function willCheck(r) {
     ${int(covered.reduce((height, u) => Math.max(height, u.opens), 0))}. ` : '';
   const scope = r.unverified ? 'the verified part' : 'your balance';
   if (!r.uncovered) return item('good', `Last wills cover ${scope}`, pays);
-  const reason = has('not checked') ? 'This server lacks a will. A new will takes some minutes to be signed.'
+  const reason = has('not checked') ? 'This server lacks a will. Try again later, or at another server.'
     : s.account.script ? 'An amount that is too small for its fees gets no will.' : 'A will cannot pay a name.';
   return item('open', html`No verified last will covers ${btc(r.uncovered)}`, html`${pays}${reason}`);
 }

@@ -105,8 +105,8 @@ function review(draft, createPayout, checked) {
     ${checked.conflicts.map(conflict)}
     ${blocked ?? html`
       ${checked.proposal ? html`<p>Proposal ${idOf(checked.proposal)} has exactly this list.</p>` : ''}
-      ${Number(checked.missingSat) ? html`<p class="warn">The treasury lacks ${btc(checked.missingSat)}. If the members
-        approve, the payout waits for funds.</p>` : ''}
+      ${Number(checked.missingSat) ? html`<p class="warn">The treasury lacks ${btc(checked.missingSat)} for this payout
+        and all queued payouts together. If the members approve, the payout may wait for funds.</p>` : ''}
       ${checked.ownWait ? html`<p class="warn">This member cannot vote at once. ${until(checked.ownWait)}</p>` : ''}`}
     ${attempt.view('Trying again is safe. Never send this list under another reference: both could be paid.')}
     <div class="row">
