@@ -38,7 +38,9 @@ func (r *Replica) applyEntries(now protocols.Time, out *Effects) {
 		}
 		err := r.applyEntry(now, entry, out)
 		if r.downloader.outdated = asOutdated(err); r.downloader.outdated != nil {
-			r.changeCommittee() // This member must not vote with a half changed state.
+			// This node cannot validate later entries, and has not seen the results of its commands in this entry.
+			r.changeCommittee()
+			r.operator.abandon(ErrResultUnknown, out)
 			return
 		}
 		if err != nil {

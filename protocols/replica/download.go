@@ -30,8 +30,8 @@ type downloader struct {
 	peers   peerTable
 	timeout func() protocols.Time // Replica.fetchTimeout
 
-	// outdated is set while the next entry needs a version that is older than any that this release runs (U3). The
-	// state is then unusable until a snapshot replaces it.
+	// outdated is set while the next entry needs a version that is older than any that this release runs (U3). No
+	// entry is then applied until a snapshot replaces the state.
 	outdated *VersionError
 
 	offerFetch fetch
@@ -75,9 +75,7 @@ func (d *download) add(source blobSet) bool {
 
 // sources returns the peers from which a node needs a snapshot to apply a slot.
 func (d *downloader) sources(slot uint64) []module.MemberID {
-	return d.peers.reachable(func(id module.MemberID) bool {
-		return d.peers[id].first > slot || d.outdated != nil && d.peers[id].length > 0
-	})
+	return d.peers.reachable(func(id module.MemberID) bool { return d.peers[id].first > slot || d.outdated != nil })
 }
 
 // request sends the requests that are due for a node whose next slot is slot, and returns when it must be called again.

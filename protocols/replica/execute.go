@@ -26,8 +26,9 @@ type receipt struct {
 
 // apply executes a valid entry that the state precedes. blobs must hold the findings that the entry decides.
 //
-// It returns a *VersionError if the entry puts a version in force that this release lacks, and an error that wraps
-// ErrPanic if a module panics. The state is then half changed, and must not be used unless restore replaces it.
+// It returns a *VersionError if the entry puts a version in force that this release lacks. The modules have then
+// executed the whole entry and may be read, but no further entry can be applied unless restore replaces the state. It
+// returns an error that wraps ErrPanic if a module panics. The state is then half changed and must not be used again.
 func (s *state) apply(entry *Entry, blobs blobSet) (*execution, error) {
 	x := &execution{state: s}
 	return x, contain(func() error { return x.run(entry, blobs) })

@@ -92,6 +92,28 @@ func TestNodeSkipsAnOutdatedVersionOfAnAddedModule(t *testing.T) {
 	}
 }
 
+// TestMemberWithAnOutdatedVersionDoesNotRepeatItsCommand checks rules R6 and U3: a member whose vote is in the entry
+// that it cannot apply reports that the result is unknown, and rejoins from a snapshot.
+func TestMemberWithAnOutdatedVersionDoesNotRepeatItsCommand(t *testing.T) {
+	const newer = 3
+	c := newReleaseCluster(t, testCharter[:3], map[int]release{0: {1, 2}, 1: {1, 2}, 2: {1, 2}, newer: {2, 3}})
+	c.waitIdle()
+	id := c.open(0, Name, UpgradeRequest(ModuleVersion{vaultName, 1}))
+	c.vote(id, true, 0, 1)
+	c.waitIdle()
+	c.vote(id, true, newer)
+	c.Run(minute)
+	results := eventsOf[Confirmed](c.members[newer].events)
+	if len(results) != 1 || !errors.Is(results[0].Err, ErrResultUnknown) {
+		t.Errorf("Confirmed events = %v, want one with %v", results, ErrResultUnknown)
+	}
+	c.state(0, vaultPut, "under version 2")
+	c.waitCaughtUp()
+	if got := c.vaultVersion(newer); got != 2 {
+		t.Errorf("version at the member = %d, want 2", got)
+	}
+}
+
 // TestMemberWithoutVersionStops checks rules U2 and U3: operators can upgrade or add a module once t members run it.
 // The remaining member stops, says why, and resumes with the new release.
 func TestMemberWithoutVersionStops(t *testing.T) {
