@@ -41,11 +41,11 @@ type statement struct {
 	group      [32]byte
 	batch      batchID
 	signerIDs  []int
-	parts      []part
+	items      []signedItem
 }
 
-// A part is one item of a statement.
-type part struct {
+// A signedItem is one item of a batch, with the nonces and the partial signature of the statement's signer.
+type signedItem struct {
 	item      Item
 	aggNonces []byte
 	nonce     []byte
@@ -72,10 +72,10 @@ func attestationPreimage(signer protocols.NodeID, digest, ref [32]byte, psigs []
 
 // preimage rebuilds the READY digest and the SIGN message from the statement, and returns their attestationPreimage.
 func (s *statement) preimage() []byte {
-	items := protocols.Map(s.parts, func(p part) Item { return p.item })
-	aggNonces := protocols.Map(s.parts, func(p part) []byte { return p.aggNonces })
-	nonces := protocols.Map(s.parts, func(p part) []byte { return p.nonce })
-	psigs := protocols.Map(s.parts, func(p part) []byte { return p.psig })
+	items := protocols.Map(s.items, func(p signedItem) Item { return p.item })
+	aggNonces := protocols.Map(s.items, func(p signedItem) []byte { return p.aggNonces })
+	nonces := protocols.Map(s.items, func(p signedItem) []byte { return p.nonce })
+	psigs := protocols.Map(s.items, func(p signedItem) []byte { return p.psig })
 	ask := message{kind: kindSign, batch: s.batch, ref: noncesHash(nonces), signers: s.signerIDs, list: aggNonces}
 	return attestationPreimage(s.signer, digestItems(s.federation, s.batch.request, s.group, items), ask.hash(), psigs)
 }
@@ -89,14 +89,14 @@ func (s *statement) form(c *codec.Codec) {
 	c.Fixed(s.group[:])
 	s.batch.form(c)
 	formSignerIDs(c, &s.signerIDs)
-	codec.List(c, 1, &s.parts, func(p *part) {
+	codec.List(c, 1, &s.items, func(p *signedItem) {
 		codec.Bytes(c, 3, &p.item.Message)
 		formTweaks(c, &p.item)
 		codec.Bytes(c, 2, &p.aggNonces)
 		codec.Bytes(c, 1, &p.nonce)
 		c.Next(psigSize, &p.psig)
 	})
-	c.Check(len(s.parts) <= maxBatch)
+	c.Check(len(s.items) <= maxBatch)
 }
 
 // formTweaks encodes or decodes the tweaks of an item.
@@ -185,10 +185,10 @@ func VerifyProof(federation [32]byte, proof []byte, verify protocols.Verify) (Co
 		return fail("the partial signatures are valid")
 	}
 	return Conviction{Culprit: st.signer, PublicKey: slices.Clone(key.PublicKey()), Request: st.batch.request,
-		Item: st.batch.first + wrong, Message: slices.Clone(st.parts[wrong].item.Message)}, nil
+		Item: st.batch.first + wrong, Message: slices.Clone(st.items[wrong].item.Message)}, nil
 }
 
-// firstInvalid returns the index of the first part whose partial signature does not verify, or -1 if all verify. It
+// firstInvalid returns the index of the first item whose partial signature does not verify, or -1 if all verify. It
 // returns an error if the statement cannot be evaluated. No honest signer signs such a statement, but it does not
 // identify an invalid partial signature.
 func (s *statement) firstInvalid(participants []protocols.NodeID, key scheme) (int, error) {
@@ -200,20 +200,21 @@ func (s *statement) firstInvalid(participants []protocols.NodeID, key scheme) (i
 	}
 	// The attested hashes do not fix the boundaries between nonces. Without this check, a forger could split the nonces
 	// of an honest signer differently, so that its partial signatures appear invalid.
-	for _, p := range s.parts {
-		if len(p.nonce) != key.nonceSize() || len(p.aggNonces) != len(s.parts[0].aggNonces) {
+	for _, p := range s.items {
+		if len(p.nonce) != key.nonceSize() || len(p.aggNonces) != len(s.items[0].aggNonces) {
 			return 0, errors.New("a nonce has the wrong length")
 		}
 	}
-	targets, err := key.bind(protocols.Map(s.parts, func(p part) Item { return p.item }))
+	targets, err := key.bind(protocols.Map(s.items, func(p signedItem) Item { return p.item }))
 	if err != nil {
 		return 0, err
 	}
-	signings, err := key.open(s.signerIDs, targets, protocols.Map(s.parts, func(p part) []byte { return p.aggNonces }))
+	aggNonces := protocols.Map(s.items, func(p signedItem) []byte { return p.aggNonces })
+	signings, err := key.open(s.signerIDs, targets, aggNonces)
 	if err != nil {
 		return 0, err
 	}
-	for i, p := range s.parts {
+	for i, p := range s.items {
 		if !signings[i].check(position, p.nonce, p.psig) {
 			return i, nil
 		}
@@ -228,7 +229,7 @@ func (m *Machine) statement(b *batch, signerID int, signers []int, aggNonces, no
 		group: b.key.group, batch: b.name, signerIDs: signers,
 	}
 	for i, it := range b.items[b.name.first:b.end] {
-		st.parts = append(st.parts, part{it, aggNonces[i], nonces[i], psigs[i]})
+		st.items = append(st.items, signedItem{it, aggNonces[i], nonces[i], psigs[i]})
 	}
 	return st
 }

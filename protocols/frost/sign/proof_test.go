@@ -118,7 +118,7 @@ func lyingCoordinator(t *testing.T, keys []Key, seed uint64) {
 				federation: [32]byte{1}, signer: name(1), group: key.group, batch: p.batch, signerIDs: msg.signers,
 			}
 			for j := range p.list {
-				st.parts = append(st.parts, part{d.items[j], msg.list[j], ready[0].list[j], p.list[j]})
+				st.items = append(st.items, signedItem{d.items[j], msg.list[j], ready[0].list[j], p.list[j]})
 			}
 			if !verifyHost(name(1), st.preimage(), p.attestation[:]) {
 				t.Fatal("the attestation covers another statement")
@@ -142,10 +142,10 @@ func lyingCoordinator(t *testing.T, keys []Key, seed uint64) {
 		innocent(st, sigs[i]) // what it did sign is right
 		for range 20 {
 			forged := *st
-			forged.parts = slices.Clone(st.parts)
-			p := &forged.parts[rng.IntN(len(forged.parts))]
+			forged.items = slices.Clone(st.items)
+			p := &forged.items[rng.IntN(len(forged.items))]
 			other := statements[rng.IntN(len(statements))]
-			q := other.parts[rng.IntN(len(other.parts))]
+			q := other.items[rng.IntN(len(other.items))]
 			switch rng.IntN(8) {
 			case 0:
 				p.aggNonces = q.aggNonces
@@ -162,7 +162,7 @@ func lyingCoordinator(t *testing.T, keys []Key, seed uint64) {
 			case 6:
 				forged.batch.first += maxBatch
 			case 7:
-				forged.parts = append(forged.parts, q)
+				forged.items = append(forged.items, q)
 			}
 			innocent(&forged, sigs[rng.IntN(len(sigs))])
 		}
@@ -197,17 +197,17 @@ func TestCutNoncesConvictNobody(t *testing.T) {
 			t.Fatalf("%s: answers = %v, want PSIG", what, kinds(answers))
 		}
 		key := d.signer.keys[d.keys[1].ID]
-		for field, nonce := range map[string]func(p *part) *[]byte{
-			"own":       func(p *part) *[]byte { return &p.nonce },
-			"aggregate": func(p *part) *[]byte { return &p.aggNonces },
+		for field, nonce := range map[string]func(p *signedItem) *[]byte{
+			"own":       func(p *signedItem) *[]byte { return &p.nonce },
+			"aggregate": func(p *signedItem) *[]byte { return &p.aggNonces },
 		} {
 			st := &statement{
 				federation: [32]byte{1}, signer: name(1), group: key.group, batch: ask.batch, signerIDs: ask.signers,
 			}
 			for j, psig := range answers[0].list {
-				st.parts = append(st.parts, part{d.items[j], ask.list[j], ready.list[j], psig})
+				st.items = append(st.items, signedItem{d.items[j], ask.list[j], ready.list[j], psig})
 			}
-			a, b := nonce(&st.parts[1]), nonce(&st.parts[2])
+			a, b := nonce(&st.items[1]), nonce(&st.items[2])
 			end := len(*a) - 1
 			*a, *b = (*a)[:end], slices.Concat((*a)[end:], *b)
 			if !verifyHost(name(1), st.preimage(), answers[0].attestation[:]) {

@@ -231,7 +231,8 @@ func (w *world) statement(signer int, msg *message) *statement {
 		federation: [32]byte{1}, signer: name(signer), group: key.group, batch: msg.batch, signerIDs: sign.signers,
 	}
 	for i := range min(len(msg.list), len(sign.list)) {
-		st.parts = append(st.parts, part{items[msg.batch.first+i], sign.list[i], w.pubs[sign.ref][i], msg.list[i]})
+		st.items = append(st.items,
+			signedItem{items[msg.batch.first+i], sign.list[i], w.pubs[sign.ref][i], msg.list[i]})
 	}
 	return st
 }
