@@ -50,7 +50,8 @@ from config.toml. If config.toml sets a proxy, the search uses that proxy.
 Any peer can claim to be a member. A response proves only that the peer holds the private
 key of its peer ID. The exit code is 3 if no peer is found or no seed node is reachable.
 
-JSON: federation, peers (peer, addresses, answers, address, agent, error).`,
+JSON: federation, peers (peer, addresses, answers, address, agent, error). addresses are the
+advertised addresses, answers is true if the peer responded, and address is where it did.`,
 		Example: "  frostfed dev find 6ea768d9365f602e2b0f... --seed /dnsaddr/seeds.example.org",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := hex.DecodeString(args[0])

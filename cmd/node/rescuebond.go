@@ -103,8 +103,8 @@ secret, and broadcasts nothing. Continue with 'frostfed rescue sign'.
 
 A bond or a deposit can be sent only to its owner's refund address, which each signer
 derives from the script of the output being spent. The transaction fee comes out of the
-refund and is at most a tenth of the amount. No fine is deducted. Only the fee reserve is
-sent to the address given with --to.
+refund and is at most a tenth of the amount, even with --allow-high-fee. No fine is
+deducted. Only the fee reserve is sent to the address given with --to.
 
 JSON: as for 'frostfed rescue plan'. A refund also has an owner.`,
 		Example: `  frostfed rescue bond plan bonds-1 --recovery recovery.json --scan bond-scan.json \

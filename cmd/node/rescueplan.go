@@ -30,7 +30,8 @@ func rescueDescriptorsCmd(a *app) *cobra.Command {
 		Use:   "descriptors",
 		Short: "Print the descriptors with which a Bitcoin node finds all funds",
 		Long: `Print the argument of 'bitcoin-cli scantxoutset start' as one line of JSON. It covers every branch of
-every Bitcoin key, including retired keys, and holds no secret. It does not cover bonds.
+every Bitcoin key, including retired keys, and holds no secret. It does not find bonds,
+because their outputs also have a script path.
 
 A recovery file from somebody else may have been altered to look newer than it is. When
 you use another operator's file, pass your own file with --own so that the command can

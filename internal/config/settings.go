@@ -80,7 +80,8 @@ func (f *File) Settings() []Setting {
 			"For tests: the only members to connect to, by a founder's name or by peer ID. Empty: all members."),
 		setting("recovery_copy", &f.RecoveryCopy, "",
 			"Absolute path of a file on another disk or machine, where the member keeps a current copy of its",
-			"recovery file. Backups alone cannot rescue the funds. Empty: no copy.").env("FROSTFED_RECOVERY_COPY"),
+			"recovery file. Backups lack the keys that are made after them. Empty: no copy.").
+			env("FROSTFED_RECOVERY_COPY"),
 		setting("metrics", &f.Metrics, "",
 			"IP address and port for /metrics, /livez and /readyz, such as 127.0.0.1:9471. Anyone who reaches the",
 			"port can read them. Empty: off.").env("FROSTFED_METRICS"),

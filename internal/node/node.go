@@ -96,6 +96,7 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	if cfg.Restored = cfg.Restored || cfg.Dir.isRestored(); cfg.Restored {
 		// If this start fails before the database has recorded the restore, the next start must still know about it.
+		// An unnecessary mark only makes the member abstain until its next command is decided.
 		err = backup.MarkRestored(string(cfg.Dir))
 	} else {
 		err = cfg.Dir.checkDatabase()
