@@ -31,7 +31,7 @@ type Protocol string
 
 // The channels of this version.
 const (
-	Echo       Protocol = "echo/3"       // reliable broadcast, which also carries key generation
+	Echo       Protocol = "echo/3"       // reliable broadcast; the module keys sends its broadcasts on Module
 	Sign       Protocol = "sign/4"       // signing sessions
 	Federation Protocol = "federation/5" // the hash of each node's roster
 	Overlay    Protocol = "overlay/1"    // frames that members forward to each other

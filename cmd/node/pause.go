@@ -78,11 +78,12 @@ func vouchCmd(a *app) *cobra.Command {
 		Long: `Make this member take part in consensus again. A member stops casting consensus votes
 after it was restored from a backup, or when it sees votes from another running copy of
 itself. After a restore, it resumes voting automatically once the replicated log has
-advanced.
+advanced. After it has seen another copy, it resumes only through this command.
 
-Use this command only if the log cannot advance without this member, and you are sure that
-no other copy of the member is running. The member may cast a vote that conflicts with an
-earlier vote of which it has no record, and be expelled for that.
+After a restore, use this command only if the log cannot advance without this member. In
+both cases, make sure that no other copy of the member is running. The member may cast a
+vote that conflicts with an earlier vote of which it has no record, and be expelled for
+that.
 
 JSON: effect; proposal (always null).`,
 		Example: "  frostfed admin vouch",
