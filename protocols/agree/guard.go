@@ -35,11 +35,11 @@ func (m *Machine) abstains() error {
 		return ErrCopied
 	case 1+protocols.Count(m.peers, func(p peer) bool { return p.firstUnopened > 0 }) < m.quorum:
 		return ErrListening
-	case m.slot < m.guard.abstainBelow:
-		return ErrOlder
 	case m.guard.restored && m.quorum < len(m.peers):
 		// A committee of one or two is exempt: it decides nothing without this member, and has no faulty member.
 		return ErrRestored
+	case m.slot < m.guard.abstainBelow:
+		return ErrOlder
 	}
 	return nil
 }

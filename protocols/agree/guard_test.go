@@ -63,6 +63,21 @@ func TestRestoredMemberTrustsNoGreeting(t *testing.T) {
 	w.wantAllApplied()
 }
 
+// TestRestoredMemberReportsTheRestore checks that a forgotten vote, which is normal after a restore, does not hide the
+// restore as the reason for abstaining.
+func TestRestoredMemberReportsTheRestore(t *testing.T) {
+	w := scripted(t, 3)
+	n := w.nodes[2]
+	backup := maps.Clone(n.Disk)
+	w.decideAtOneMember(true)
+	n.rollBack(backup)
+	n.startAs(true)
+	n.M.PeerUp(w.Now, name(0))
+	w.inject(2, greeting(3, hash{}, vote{}))
+	w.Run(50)
+	wantAbstains(t, n, "in the slot of the forgotten vote", ErrRestored)
+}
+
 // TestRestoredMemberVotesAfterRecovered checks rule A11: the abstention outlasts restarts and the catching up, and ends
 // when something new is decided.
 func TestRestoredMemberVotesAfterRecovered(t *testing.T) {
