@@ -118,9 +118,11 @@ func TestCircuitsOfNonMembersAreCut(t *testing.T) {
 		}
 		received := make(chan int64, 1)
 		eve.SetStreamHandler("/test", func(s network.Stream) {
+			// The relay's reset discards unread bytes, so one byte is read before the flood begins.
+			first, _ := io.CopyN(io.Discard, s, 1)
 			s.Write([]byte("?"))
 			n, _ := io.Copy(io.Discard, s)
-			received <- n
+			received <- first + n
 		})
 		ctx := network.WithAllowLimitedConn(deadline(t), "test")
 		if err := mallory.Connect(ctx,
@@ -131,6 +133,9 @@ func TestCircuitsOfNonMembersAreCut(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if _, err := s.Write([]byte("!")); err != nil {
+			t.Fatal(err)
+		}
 		if _, err := io.ReadFull(s, make([]byte, 1)); err != nil { // wait until the listener has responded
 			t.Fatal(err)
 		}
@@ -138,7 +143,7 @@ func TestCircuitsOfNonMembersAreCut(t *testing.T) {
 			_, err = s.Write(make([]byte, 4<<10))
 		}
 		if n := <-received; n == 0 || n > nonMemberBytes {
-			t.Errorf("%d bytes passed, want at most %d", n, nonMemberBytes)
+			t.Errorf("%d bytes passed, want 1 to %d", n, nonMemberBytes)
 		}
 		eventually(t, "the circuit is closed", func() bool { return len(mallory.Network().ConnsToPeer(eve.ID())) == 0 })
 
