@@ -195,7 +195,7 @@ func (r *rescuer) showSweep(federation *rescue.Federation, sweep *rescue.Sweep, 
 }
 
 // printLeftOut prints one row for each reason, because there may be thousands of UTXOs. All immature coinbases share
-// the row of the youngest coinbase, which shows when they are all mature.
+// one row, which shows the block height at which the youngest coinbase matures.
 func printLeftOut(w io.Writer, utxos []rescue.LeftOut) {
 	var youngest rescue.LeftOut
 	for _, u := range utxos {

@@ -26,7 +26,7 @@ func Create(path string, body []byte, mode fs.FileMode) error {
 var link = os.Link
 
 // moveToNew gives a file a name that must not exist yet. A hard link does that atomically. FAT and exFAT, which are
-// common on USB sticks, have no hard links, so there the check and the renaming are two steps.
+// common on USB sticks, have no hard links, so there moveToNew checks that the name is free and then renames.
 func moveToNew(from, to string) error {
 	err := link(from, to)
 	if !errors.Is(err, fs.ErrPermission) && !errors.Is(err, errors.ErrUnsupported) {

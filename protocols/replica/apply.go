@@ -38,7 +38,8 @@ func (r *Replica) applyEntries(now protocols.Time, out *Effects) {
 		}
 		err := r.applyEntry(now, entry, out)
 		if r.downloader.outdated = asOutdated(err); r.downloader.outdated != nil {
-			// This node cannot validate later entries, and has not seen the results of its commands in this entry.
+			// This node stops voting, because it cannot validate later entries. The failed entry may contain its
+			// operator's calls, so those calls end with an unknown result instead of being sent again.
 			r.changeCommittee()
 			r.operator.abandon(ErrResultUnknown, out)
 			return
