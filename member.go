@@ -72,7 +72,9 @@ func (m *Member) Err() error { return m.node.Err() }
 func (m *Member) Addrs() []string { return m.node.Host.Addrs() }
 
 // Key returns the signer key with the given name. If the key does not exist, Key votes to create it, and waits until t
-// members have approved and all members have generated it. The generation needs every member to be online.
+// members have approved and all members have generated it. The generation needs every member, so while a
+// member is offline it waits until t members [Member.Replace] or [Member.Remove] it. [Status.Waits] names that member,
+// and so does the error after a deadline.
 //
 // A name has 1 to 64 lower-case letters, digits and the characters "._-/". The suite of a new key is [Bitcoin] unless
 // [WithSuite] sets another. A federation holds up to 64 signer keys.
@@ -137,9 +139,7 @@ func (m *Member) Admit(ctx context.Context, card Card, opts ...AdmitOption) erro
 }
 
 // Replace is [Member.Admit] for a new member that takes the place of the named member. The old member stays in the
-// committee until the new member joins, but need not be online. Let one replacement complete before you approve the
-// next. A single change of members can add only a few new members, and an old member whose replacement has to wait for
-// a later change must be online for the current change.
+// committee until the new member joins, but need not be online.
 func (m *Member) Replace(ctx context.Context, name string, card Card, opts ...AdmitOption) error {
 	if name == "" {
 		return ErrUnknownMember
@@ -163,8 +163,9 @@ func (m *Member) admit(ctx context.Context, card Card, replaces string, opts []A
 func (m *Member) Remove(ctx context.Context, name string) error { return m.node.Remove(ctx, name) }
 
 // Leave announces that this member is leaving, which needs no approval and cannot be undone. It returns when the
-// announcement is committed to the log. The departure is postponed as long as fewer than four members would remain.
-// Keep the member running until its role is [RoleDeparted].
+// announcement is committed to the log. If the rest would tolerate fewer faults, or none, the member keeps its seat
+// until the others vote it out or admit a newcomer. It may stop at any time, and counts as absent until its role is
+// [RoleDeparted].
 func (m *Member) Leave(ctx context.Context) error { return m.node.Leave(ctx) }
 
 // Rotate votes to replace the given committee by a new committee of the same members, and waits for the decision. The

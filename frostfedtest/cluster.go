@@ -216,7 +216,8 @@ func (c *Cluster) Remove(name string) {
 	c.AwaitDeparture(name)
 }
 
-// Leave makes a member leave the federation, and then stops it. At least four other members must remain and be running.
+// Leave makes a member leave the federation, and then stops it. The other members must be running, and must
+// tolerate as many faults without it, and at least one. So with 4, 7, 10, ... members, use [Cluster.Remove].
 func (c *Cluster) Leave(name string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)

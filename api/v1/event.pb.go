@@ -44,7 +44,7 @@ const (
 	// An applicant has become a member.
 	Event_TYPE_MEMBER_JOINED Event_Type = 7
 	// A member is due to depart; Member.causes has the reason. The event is also sent if the departure must wait
-	// because fewer than four members would remain.
+	// for a vote or a newcomer.
 	Event_TYPE_MEMBER_DEPARTING Event_Type = 8
 	// A member has departed from the federation.
 	Event_TYPE_MEMBER_DEPARTED Event_Type = 9

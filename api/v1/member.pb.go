@@ -163,15 +163,15 @@ const (
 	Member_CAUSE_LEFT Member_Cause = 1
 	// A proof that it has cheated was committed to the log.
 	Member_CAUSE_CHEATED Member_Cause = 2
-	// t members have received nothing from it for too long.
+	// The members have voted it out with the fine for silence.
 	Member_CAUSE_SILENT Member_Cause = 3
-	// t members have waited too long for its steps in a change of members.
+	// As an applicant, it has held up a change of members for too long.
 	Member_CAUSE_STALLED Member_Cause = 4
 	// The members have approved its removal.
 	Member_CAUSE_VOTED_OUT Member_Cause = 5
 	// An applicant takes its place.
 	Member_CAUSE_REPLACED Member_Cause = 6
-	// It has not paid the deposit for its bond in time.
+	// As an applicant, it has not paid the deposit for its bond in time.
 	Member_CAUSE_UNBONDED Member_Cause = 7
 )
 
@@ -296,8 +296,8 @@ type Member struct {
 	Card string `protobuf:"bytes,4,opt,name=card,proto3" json:"card,omitempty"`
 	// For an applicant: the member whose place it takes, if any.
 	Replaces *MemberRef `protobuf:"bytes,5,opt,name=replaces,proto3" json:"replaces,omitempty"`
-	// Why the node is departing or has departed. A member's departure is postponed as long as fewer than four members
-	// would remain, unless the members have voted it out.
+	// Why the node is departing or has departed. A member's departure is postponed as long as the rest would
+	// tolerate fewer faults, or none, unless the members have voted it out.
 	Causes []Member_Cause `protobuf:"varint,6,rep,packed,name=causes,proto3,enum=frostfed.v1.Member_Cause" json:"causes,omitempty"`
 	// Whether and how messages reach the node.
 	Reachability Member_Reachability `protobuf:"varint,7,opt,name=reachability,proto3,enum=frostfed.v1.Member_Reachability" json:"reachability,omitempty"`

@@ -63,12 +63,10 @@ const (
 	Wait_REASON_RECONFIGURATION Wait_Reason = 17
 	// Applicants have not met the conditions for entry.
 	Wait_REASON_APPLICANT_AT_GATE Wait_Reason = 18
-	// Applicants enter in a later change of members.
-	Wait_REASON_APPLICANT_IN_LINE Wait_Reason = 19
-	// Members are due to depart, but fewer than four members would remain. The operators must act.
+	// Members have left or cheated, but the committee would tolerate fewer faults without them. The operators must act.
 	Wait_REASON_TOO_FEW_MEMBERS Wait_Reason = 20
-	// Members have sent nothing for a long time, and may be removed if they stay silent.
-	Wait_REASON_MEMBER_SILENT Wait_Reason = 21
+	// Members have been silent, have held up a key ceremony, or have had no bond for days. The operators must act.
+	Wait_REASON_MEMBER_OVERDUE Wait_Reason = 21
 	// A proof of cheating does not fit into the log. The operators must act.
 	Wait_REASON_PROOF_TOO_LARGE Wait_Reason = 22
 	// Participants have not yet sent their messages for a key generation.
@@ -109,9 +107,6 @@ const (
 	Wait_REASON_SIGNER_PROPOSER Wait_Reason = 40
 	// This member can create no more signing requests at present.
 	Wait_REASON_SIGNER_LIMIT Wait_Reason = 41
-	// A change of members cannot finish without some members that are about to be replaced. If those members are
-	// offline, remove them.
-	Wait_REASON_REPLACED_MEMBER_NEEDED Wait_Reason = 42
 	// This member's Bitcoin node does not answer, or is syncing.
 	Wait_REASON_BITCOIN_NODE Wait_Reason = 43
 	// The federation has not read all blocks, or this member's node has not reached the tip.
@@ -210,9 +205,8 @@ var (
 		16: "REASON_FOUNDERS_MISSING",
 		17: "REASON_RECONFIGURATION",
 		18: "REASON_APPLICANT_AT_GATE",
-		19: "REASON_APPLICANT_IN_LINE",
 		20: "REASON_TOO_FEW_MEMBERS",
-		21: "REASON_MEMBER_SILENT",
+		21: "REASON_MEMBER_OVERDUE",
 		22: "REASON_PROOF_TOO_LARGE",
 		23: "REASON_KEY_GENERATION",
 		24: "REASON_DEALINGS",
@@ -233,7 +227,6 @@ var (
 		39: "REASON_SIGNER_SIGNATURES",
 		40: "REASON_SIGNER_PROPOSER",
 		41: "REASON_SIGNER_LIMIT",
-		42: "REASON_REPLACED_MEMBER_NEEDED",
 		43: "REASON_BITCOIN_NODE",
 		44: "REASON_CHAIN_BEHIND",
 		45: "REASON_NODE_BEHIND",
@@ -272,85 +265,83 @@ var (
 		78: "REASON_POOL_ADDRESS",
 	}
 	Wait_Reason_value = map[string]int32{
-		"REASON_UNSPECIFIED":            0,
-		"REASON_MODULE":                 1,
-		"REASON_ADMISSION":              2,
-		"REASON_STOPPED":                3,
-		"REASON_SNAPSHOT":               4,
-		"REASON_ENTRIES":                5,
-		"REASON_BLOB":                   6,
-		"REASON_QUORUM":                 7,
-		"REASON_NOT_VOTING":             8,
-		"REASON_COMMAND":                9,
-		"REASON_COMMAND_BUDGET":         10,
-		"REASON_CLOSING_ENTRY":          11,
-		"REASON_VOTES":                  12,
-		"REASON_UPGRADE":                13,
-		"REASON_LOCAL_PROBLEM":          14,
-		"REASON_RELEASE":                15,
-		"REASON_FOUNDERS_MISSING":       16,
-		"REASON_RECONFIGURATION":        17,
-		"REASON_APPLICANT_AT_GATE":      18,
-		"REASON_APPLICANT_IN_LINE":      19,
-		"REASON_TOO_FEW_MEMBERS":        20,
-		"REASON_MEMBER_SILENT":          21,
-		"REASON_PROOF_TOO_LARGE":        22,
-		"REASON_KEY_GENERATION":         23,
-		"REASON_DEALINGS":               24,
-		"REASON_TRANSCRIPT":             25,
-		"REASON_ACKNOWLEDGEMENTS":       26,
-		"REASON_KEY_PROOF":              27,
-		"REASON_KEY_QUEUED":             28,
-		"REASON_KEYS_FAILED":            29,
-		"REASON_KEY_SHARE":              30,
-		"REASON_SIGNERS":                31,
-		"REASON_SIGNING_STOPPED":        32,
-		"REASON_SIGNER_MEMBERSHIP":      33,
-		"REASON_SIGNER_KEY":             34,
-		"REASON_SIGNER_QUEUE":           35,
-		"REASON_SIGNER_VALIDATOR":       36,
-		"REASON_SIGNER_RETRY":           37,
-		"REASON_SIGNER_APPROVALS":       38,
-		"REASON_SIGNER_SIGNATURES":      39,
-		"REASON_SIGNER_PROPOSER":        40,
-		"REASON_SIGNER_LIMIT":           41,
-		"REASON_REPLACED_MEMBER_NEEDED": 42,
-		"REASON_BITCOIN_NODE":           43,
-		"REASON_CHAIN_BEHIND":           44,
-		"REASON_NODE_BEHIND":            45,
-		"REASON_CHAIN_FORK":             46,
-		"REASON_DEEP_REORGANISATION":    47,
-		"REASON_FEE_REPORTS":            48,
-		"REASON_IMPORT":                 49,
-		"REASON_DUST_FLOOD":             50,
-		"REASON_SIGNATURE":              51,
-		"REASON_UNCONFIRMED":            52,
-		"REASON_AT_LIMIT":               53,
-		"REASON_REORGANISED":            54,
-		"REASON_UNKNOWN_SPEND":          55,
-		"REASON_TOO_MANY_PAYMENTS":      56,
-		"REASON_SPENDING_HELD":          57,
-		"REASON_DAILY_LIMIT":            58,
-		"REASON_VALIDATOR":              59,
-		"REASON_OPERATOR":               60,
-		"REASON_FUNDS":                  61,
-		"REASON_UTXOS_BUSY":             62,
-		"REASON_TOO_SMALL":              63,
-		"REASON_REPLACED":               64,
-		"REASON_DEPOSIT_MISSING":        65,
-		"REASON_DEPOSIT_PENDING":        66,
-		"REASON_TRANSITION_DUE":         67,
-		"REASON_FEE_RESERVE_LOW":        68,
-		"REASON_STATE_OUTPUT_SPENT":     69,
-		"REASON_ENDORSEMENTS_MISSING":   70,
-		"REASON_UNDECIDED":              71,
-		"REASON_CORRECTION":             72,
-		"REASON_IMMATURE":               73,
-		"REASON_PAYDAY":                 74,
-		"REASON_WALLET":                 75,
-		"REASON_WILLS":                  76,
-		"REASON_PUBLISHING_FAILED":      77,
-		"REASON_POOL_ADDRESS":           78,
+		"REASON_UNSPECIFIED":          0,
+		"REASON_MODULE":               1,
+		"REASON_ADMISSION":            2,
+		"REASON_STOPPED":              3,
+		"REASON_SNAPSHOT":             4,
+		"REASON_ENTRIES":              5,
+		"REASON_BLOB":                 6,
+		"REASON_QUORUM":               7,
+		"REASON_NOT_VOTING":           8,
+		"REASON_COMMAND":              9,
+		"REASON_COMMAND_BUDGET":       10,
+		"REASON_CLOSING_ENTRY":        11,
+		"REASON_VOTES":                12,
+		"REASON_UPGRADE":              13,
+		"REASON_LOCAL_PROBLEM":        14,
+		"REASON_RELEASE":              15,
+		"REASON_FOUNDERS_MISSING":     16,
+		"REASON_RECONFIGURATION":      17,
+		"REASON_APPLICANT_AT_GATE":    18,
+		"REASON_TOO_FEW_MEMBERS":      20,
+		"REASON_MEMBER_OVERDUE":       21,
+		"REASON_PROOF_TOO_LARGE":      22,
+		"REASON_KEY_GENERATION":       23,
+		"REASON_DEALINGS":             24,
+		"REASON_TRANSCRIPT":           25,
+		"REASON_ACKNOWLEDGEMENTS":     26,
+		"REASON_KEY_PROOF":            27,
+		"REASON_KEY_QUEUED":           28,
+		"REASON_KEYS_FAILED":          29,
+		"REASON_KEY_SHARE":            30,
+		"REASON_SIGNERS":              31,
+		"REASON_SIGNING_STOPPED":      32,
+		"REASON_SIGNER_MEMBERSHIP":    33,
+		"REASON_SIGNER_KEY":           34,
+		"REASON_SIGNER_QUEUE":         35,
+		"REASON_SIGNER_VALIDATOR":     36,
+		"REASON_SIGNER_RETRY":         37,
+		"REASON_SIGNER_APPROVALS":     38,
+		"REASON_SIGNER_SIGNATURES":    39,
+		"REASON_SIGNER_PROPOSER":      40,
+		"REASON_SIGNER_LIMIT":         41,
+		"REASON_BITCOIN_NODE":         43,
+		"REASON_CHAIN_BEHIND":         44,
+		"REASON_NODE_BEHIND":          45,
+		"REASON_CHAIN_FORK":           46,
+		"REASON_DEEP_REORGANISATION":  47,
+		"REASON_FEE_REPORTS":          48,
+		"REASON_IMPORT":               49,
+		"REASON_DUST_FLOOD":           50,
+		"REASON_SIGNATURE":            51,
+		"REASON_UNCONFIRMED":          52,
+		"REASON_AT_LIMIT":             53,
+		"REASON_REORGANISED":          54,
+		"REASON_UNKNOWN_SPEND":        55,
+		"REASON_TOO_MANY_PAYMENTS":    56,
+		"REASON_SPENDING_HELD":        57,
+		"REASON_DAILY_LIMIT":          58,
+		"REASON_VALIDATOR":            59,
+		"REASON_OPERATOR":             60,
+		"REASON_FUNDS":                61,
+		"REASON_UTXOS_BUSY":           62,
+		"REASON_TOO_SMALL":            63,
+		"REASON_REPLACED":             64,
+		"REASON_DEPOSIT_MISSING":      65,
+		"REASON_DEPOSIT_PENDING":      66,
+		"REASON_TRANSITION_DUE":       67,
+		"REASON_FEE_RESERVE_LOW":      68,
+		"REASON_STATE_OUTPUT_SPENT":   69,
+		"REASON_ENDORSEMENTS_MISSING": 70,
+		"REASON_UNDECIDED":            71,
+		"REASON_CORRECTION":           72,
+		"REASON_IMMATURE":             73,
+		"REASON_PAYDAY":               74,
+		"REASON_WALLET":               75,
+		"REASON_WILLS":                76,
+		"REASON_PUBLISHING_FAILED":    77,
+		"REASON_POOL_ADDRESS":         78,
 	}
 )
 
@@ -458,12 +449,12 @@ var File_frostfed_v1_wait_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xc7\x10\n" +
+	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\x87\x10\n" +
 	"\x04Wait\x120\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x18.frostfed.v1.Wait.ReasonR\x06reason\x12!\n" +
 	"\fending_event\x18\x02 \x01(\tR\vendingEvent\x120\n" +
 	"\amembers\x18\x03 \x03(\v2\x16.frostfed.v1.MemberRefR\amembers\x12#\n" +
-	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\x92\x0f\n" +
+	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\xd2\x0e\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rREASON_MODULE\x10\x01\x12\x14\n" +
@@ -484,10 +475,9 @@ const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\x0eREASON_RELEASE\x10\x0f\x12\x1b\n" +
 	"\x17REASON_FOUNDERS_MISSING\x10\x10\x12\x1a\n" +
 	"\x16REASON_RECONFIGURATION\x10\x11\x12\x1c\n" +
-	"\x18REASON_APPLICANT_AT_GATE\x10\x12\x12\x1c\n" +
-	"\x18REASON_APPLICANT_IN_LINE\x10\x13\x12\x1a\n" +
-	"\x16REASON_TOO_FEW_MEMBERS\x10\x14\x12\x18\n" +
-	"\x14REASON_MEMBER_SILENT\x10\x15\x12\x1a\n" +
+	"\x18REASON_APPLICANT_AT_GATE\x10\x12\x12\x1a\n" +
+	"\x16REASON_TOO_FEW_MEMBERS\x10\x14\x12\x19\n" +
+	"\x15REASON_MEMBER_OVERDUE\x10\x15\x12\x1a\n" +
 	"\x16REASON_PROOF_TOO_LARGE\x10\x16\x12\x19\n" +
 	"\x15REASON_KEY_GENERATION\x10\x17\x12\x13\n" +
 	"\x0fREASON_DEALINGS\x10\x18\x12\x15\n" +
@@ -507,8 +497,7 @@ const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\x17REASON_SIGNER_APPROVALS\x10&\x12\x1c\n" +
 	"\x18REASON_SIGNER_SIGNATURES\x10'\x12\x1a\n" +
 	"\x16REASON_SIGNER_PROPOSER\x10(\x12\x17\n" +
-	"\x13REASON_SIGNER_LIMIT\x10)\x12!\n" +
-	"\x1dREASON_REPLACED_MEMBER_NEEDED\x10*\x12\x17\n" +
+	"\x13REASON_SIGNER_LIMIT\x10)\x12\x17\n" +
 	"\x13REASON_BITCOIN_NODE\x10+\x12\x17\n" +
 	"\x13REASON_CHAIN_BEHIND\x10,\x12\x16\n" +
 	"\x12REASON_NODE_BEHIND\x10-\x12\x15\n" +

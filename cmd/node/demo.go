@@ -82,7 +82,7 @@ func demoByzantineCmd(a *app) *cobra.Command {
 		Short: "See three cheating members identified and expelled",
 		Long: `Three of seven members cheat, one after the other. The first sends an invalid partial
 signature, the second sends an invalid share during key generation, and the third sends
-two different messages in one broadcast. Each is expelled on evidence that anybody can
+two different messages in one broadcast. Each is convicted on evidence that anybody can
 verify, and the honest members still complete the signature or the key.
 
 With --dir, the demo keeps the evidence files and prints how to verify them.`,

@@ -29,8 +29,8 @@ func keyNewCmd(a *app) *cobra.Command {
 		Short: "Vote to make a signer key",
 		Long: `Vote to create a signer key: a threshold key that signs any request that t members approve
 through their validators (the application's own checks); see 'frostfed sign'. A signer key
-is independent of the treasury key, which holds the federation's funds. Every member must
-be online while the key is generated.`,
+is independent of the treasury key, which holds the federation's funds. Generating a key
+needs every member, so it waits for an absent member until t members replace or remove it.`,
 		Example: "  frostfed key new bridge --wait\n  frostfed key new releases --suite ed25519",
 	}
 	cmd.Flags().StringVar(&suiteName, "suite", "bitcoin", "the signature scheme: "+suites)

@@ -248,9 +248,9 @@ func memberLeaveCmd(a *app) *cobra.Command {
 		Use:   "leave",
 		Short: "Leave the federation",
 		Long: `Announce that this member is leaving the federation. The announcement needs no approval
-and cannot be undone. Keep the daemon running until the member has departed, because the
-other members may need it to reshare the keys. The departure is postponed as long as fewer
-than four members would remain.
+and cannot be undone. If the rest would tolerate fewer faults, or none, the member keeps its
+seat until the others vote it out or admit a newcomer. You may stop the daemon at any time,
+but the member counts as absent until it has departed.
 
 JSON: effect; proposal (always null).`,
 		Example: "  frostfed member leave --wait",

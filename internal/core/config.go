@@ -43,7 +43,7 @@ type Config struct {
 
 // Tuning holds the parameters that tests and simulations change. The zero value selects the defaults.
 type Tuning struct {
-	// Timeouts are those after which a member votes to remove another (M3).
+	// Timeouts are those after which a member warns of another member, or votes to drop an applicant (M3).
 	Timeouts membership.Timeouts
 
 	// Heartbeat, RequestLifetime, KeepEntries and KeepTime are described in replica.Config.

@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // byzantine is a federation in which three members cheat, one after the other.
@@ -59,7 +60,21 @@ func (b *byzantine) signBadly() error {
 	if err := b.catchBadSigner("mallory", b.cheats["mallory"], b.key); err != nil {
 		return err
 	}
-	return b.awaitExpulsion("mallory")
+	if err := b.await(func() error { return b.checkWait(membership.WaitTooFew) }); err != nil {
+		return err
+	}
+	b.fact("mallory keeps her seat, because six members would tolerate only one cheat; that takes a vote")
+	b.Remove("mallory")
+	return b.reportDeparture("mallory", "is voted out")
+}
+
+// checkWait returns an error unless the status has a wait with this reason.
+func (b *byzantine) checkWait(reason string) error {
+	status, err := b.status()
+	if err == nil && !slices.ContainsFunc(status.Waits, func(w frostfed.Wait) bool { return w.Reason == reason }) {
+		return fmt.Errorf("the status does not report %s", reason)
+	}
+	return err
 }
 
 func (b *byzantine) dealBadShare() error {
@@ -121,7 +136,8 @@ func (s *stage) cheatInKeyGeneration(
 	}
 	s.fact("the signatures on the messages prove that %s has cheated", name)
 	s.reportEvidence(c)
-	if err := s.awaitExpulsion(name); err != nil {
+	s.AwaitDeparture(name)
+	if err := s.reportDeparture(name, "is expelled without any operator"); err != nil {
 		return err
 	}
 	key := s.Key(keyName)
@@ -150,8 +166,7 @@ func (s *stage) nextCeremony() (ceremony evidence.Ceremony, _ error) {
 	return ceremony, err
 }
 
-func (s *stage) awaitExpulsion(name string) error {
-	s.AwaitDeparture(name)
+func (s *stage) reportDeparture(name, how string) error {
 	status, err := s.status()
 	if err != nil {
 		return err
@@ -159,7 +174,7 @@ func (s *stage) awaitExpulsion(name string) error {
 	if slices.ContainsFunc(status.Members, func(p frostfed.Peer) bool { return p.Name == name }) {
 		return fmt.Errorf("%s is still a member", name)
 	}
-	s.fact("%s is expelled without any operator, and all keys are reshared to %s", name, committee(status))
+	s.fact("%s %s, and all keys are reshared to %s", name, how, committee(status))
 	return nil
 }
 

@@ -66,8 +66,8 @@ func (r *Reactor) ceremonyWaits(committee module.Committee) (waits []module.Wait
 	}
 	if c.record == none {
 		wait := module.Wait{Reason: WaitGeneration}
-		wait.Until = fmt.Sprintf("all participants of ceremony %d have generated the key %q, or the members that "+
-			"block it are removed", c.number, c.order.Name)
+		wait.Until = fmt.Sprintf("all participants of ceremony %d have generated the key %q, or the operators "+
+			"replace or remove those that block it", c.number, c.order.Name)
 		if g := r.currentGeneration(); g != nil {
 			wait.Members = g.machine.Waiting()
 		}

@@ -13,5 +13,5 @@
 // a closing entry, and the target takes over. That step is the switch, and the whole process is a [Reconfiguration].
 //
 // The [Reactor] is one member's private half. It measures how long other nodes are silent or hold up a reconfiguration,
-// votes to remove them when a time-out expires, and puts proofs of cheating into the log.
+// and puts proofs of cheating into the log. A time-out drops an applicant. For a member it only warns the operator.
 package membership

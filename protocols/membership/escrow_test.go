@@ -72,13 +72,13 @@ func TestMissingDepositCountsOnlyWhileSynced(t *testing.T) {
 	o.wait(30 * day)
 	isSynced = true
 	o.wait(day - 1)
-	o.wantFindings("just before a week with a synced state")
+	o.wantOverdue("just before a week with a synced state")
 	o.wait(1)
-	o.wantFindings("after a week", "node4 unbonded")
+	o.wantOverdue("after a week", "node4 unbonded")
 
 	escrow.unbonded = nil
-	o.wantFindings("with a locked bond")
+	o.wantOverdue("with a locked bond")
 	escrow.unbonded = []module.MemberID{idOf(4)}
 	o.wait(6 * day)
-	o.wantFindings("six days after the next exit")
+	o.wantOverdue("six days after the next exit")
 }

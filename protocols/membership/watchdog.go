@@ -14,9 +14,9 @@ const (
 	day                 = 24 * hour
 )
 
-// Timeouts says how long a member waits for another node before it votes for a removal, in milliseconds (M3). A zero
-// field means the default, which suits mainnet, and protocols.Never turns a time-out off. Members need not use the same
-// values, because a time-out only leads to a vote.
+// Timeouts says how long a member waits for another node, in milliseconds. It then warns its operator of a member, or
+// votes to drop an applicant (M3). A zero field means the default, which suits mainnet, and protocols.Never turns a
+// time-out off. Members need not use the same values.
 type Timeouts struct {
 	// Silence is how long a member may send nothing. The default is three days.
 	Silence protocols.Time
@@ -63,7 +63,10 @@ func (c charge) finding() []byte {
 type timer struct {
 	charge
 	stopwatch
-	timeout protocols.Time // set by each update of the watchdog
+
+	// Each update of the watchdog sets these fields.
+	timeout   protocols.Time
+	isExcused bool // the node is a member that owes nothing at present, so there is nothing to warn of
 }
 
 // A watchdog holds one member's timers for all other nodes, and decides when to store them.
@@ -99,7 +102,7 @@ func (w *watchdog) update(local module.Local, state *Module, owing []module.Memb
 		return // only members vote
 	}
 
-	keep := func(c charge, timeout protocols.Time, run bool) {
+	keep := func(c charge, timeout protocols.Time, run bool) *timer {
 		t := previous[c]
 		if t == nil {
 			t = &timer{charge: c}
@@ -110,17 +113,24 @@ func (w *watchdog) update(local module.Local, state *Module, owing []module.Memb
 			t.confirm()
 		}
 		w.timers = append(w.timers, t)
+		return t
 	}
 	r, _ := state.Reconfiguration() // Between reconfigurations, steps are owed in the ceremonies of signer keys.
 	keepSteps := func(n *Node, timeout protocols.Time) {
-		keep(charge{n.ID, n.Admission, Stalled, r.Change}, timeout, slices.Contains(owing, n.ID))
+		owes := slices.Contains(owing, n.ID)
+		t := keep(charge{n.ID, n.Admission, Stalled, r.Change}, timeout, owes)
+		t.isExcused = !owes && !state.IsGuest(n.ID)
+		if t.isExcused && isConfirmed && t.isExpired(timeout) {
+			t.reset(local.Now()) // or each later key would raise the alert at once
+		}
 	}
 	keepDeposit := func(n *Node, timeout protocols.Time) {
 		// A deposit only stops the timer, because its owner may still undo the deposit. A locked bond deletes the
 		// timer.
 		if state.escrow != nil && !state.escrow.MayEnter(n.ID) {
-			run := state.isUnbonded(n.ID) && (w.isSynced == nil || w.isSynced())
-			keep(charge{n.ID, n.Admission, Unbonded, 0}, timeout, run)
+			owes := state.isUnbonded(n.ID)
+			t := keep(charge{n.ID, n.Admission, Unbonded, 0}, timeout, owes && (w.isSynced == nil || w.isSynced()))
+			t.isExcused = !owes && !state.IsGuest(n.ID)
 		}
 	}
 	for _, n := range state.members.without(local.Self()) {
@@ -150,7 +160,7 @@ func (w *watchdog) resetSilence(now protocols.Time, id module.MemberID) {
 // this process, so that the other nodes have had time to reach this member since its start.
 func (w *watchdog) overdue() (charges []charge) {
 	for _, t := range w.timers {
-		if w.lastCommand != protocols.Never && t.isExpired(t.timeout) {
+		if w.lastCommand != protocols.Never && t.isExpired(t.timeout) && !t.isExcused {
 			charges = append(charges, t.charge)
 		}
 	}
@@ -174,7 +184,7 @@ func (w *watchdog) deadline() protocols.Time {
 // checkpoint returns the record of the timers if it has changed.
 //
 // If a crash loses a regular checkpoint, this member only waits longer, so that record is deferred. The reset of a
-// silence timer is written at once, because losing it could make this member vote against a node that is alive.
+// silence timer is written at once, because losing it could make this member warn of a member that is alive.
 func (w *watchdog) checkpoint(now protocols.Time) []protocols.Record {
 	isDue := now >= w.checkpointAt
 	if !isDue && !w.mustSync {

@@ -13,8 +13,6 @@ const PROBLEMS = {
   REASON_PUBLISHING_FAILED: ['The pool’s files are not published', 'doctor'],
   REASON_DEEP_REORGANISATION: ['A reorganisation has removed a block that was 100 deep', 'doctor'],
   REASON_TOO_FEW_MEMBERS: ['Too few members would remain', 'member invite'],
-  REASON_REPLACED_MEMBER_NEEDED: ['A change of members is stuck', 'member list'],
-  REASON_MEMBER_SILENT: ['Unresponsive members will be removed', 'member list'],
   REASON_PROOF_TOO_LARGE: ['A member has cheated', 'member evidence'],
   REASON_FEE_RESERVE_LOW: ['The fee reserve of the bonds is low', 'member bonds'],
   REASON_STATE_OUTPUT_SPENT: ['The bonds can no longer be renewed', 'member bonds'],
