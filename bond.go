@@ -29,6 +29,13 @@ type AdmitOption struct{ deposit wire.OutPoint }
 // wraps [ErrDeposit]. The new member joins once the transaction that locks its bond has 6 confirmations.
 func WithDeposit(deposit wire.OutPoint) AdmitOption { return AdmitOption{deposit} }
 
+// A RemoveOption changes what [Member.Remove] approves.
+type RemoveOption struct{ fine bool }
+
+// WithFine deducts the charter's fine for silence from the bond of the removed member. A removal with the fine and a
+// removal without it are different proposals, so t members must make the same choice.
+func WithFine() RemoveOption { return RemoveOption{fine: true} }
+
 // An ExitOrder holds the destination and the fee rate for [Exit].
 type ExitOrder struct {
 	To string

@@ -3,6 +3,7 @@ package frostfed
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -160,7 +161,12 @@ func (m *Member) admit(ctx context.Context, card Card, replaces string, opts []A
 
 // Remove votes to remove the named member or applicant, and waits for the decision. The member departs as soon as all
 // remaining members have been online at the same time. At least two members must remain.
-func (m *Member) Remove(ctx context.Context, name string) error { return m.node.Remove(ctx, name) }
+//
+// A removal can lower the threshold, and a member under attack looks dead, so prefer [Member.Replace]. The vote lapses
+// if another member begins to depart first.
+func (m *Member) Remove(ctx context.Context, name string, opts ...RemoveOption) error {
+	return m.node.Remove(ctx, name, slices.Contains(opts, WithFine()))
+}
 
 // Leave announces that this member is leaving, which needs no approval and cannot be undone. It returns when the
 // announcement is committed to the log. If the rest would tolerate fewer faults, or none, the member keeps its seat

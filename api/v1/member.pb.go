@@ -820,7 +820,9 @@ func (*GetInvitationRequest) Descriptor() ([]byte, []int) {
 type LeaveRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: this member's own name, as in Status.self. It guards against calling the wrong member.
-	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// If true, the call changes nothing, and only returns the preview.
+	PreviewOnly   bool `protobuf:"varint,2,opt,name=preview_only,json=previewOnly,proto3" json:"preview_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -862,9 +864,18 @@ func (x *LeaveRequest) GetName() string {
 	return ""
 }
 
+func (x *LeaveRequest) GetPreviewOnly() bool {
+	if x != nil {
+		return x.PreviewOnly
+	}
+	return false
+}
+
 // The response of Leave.
 type LeaveResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// With preview_only: what leaving would lead to.
+	Preview       *Preview `protobuf:"bytes,1,opt,name=preview,proto3" json:"preview,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -899,6 +910,77 @@ func (*LeaveResponse) Descriptor() ([]byte, []int) {
 	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{9}
 }
 
+func (x *LeaveResponse) GetPreview() *Preview {
+	if x != nil {
+		return x.Preview
+	}
+	return nil
+}
+
+// The consequences of a change that cannot be undone. The member words them, so that all clients show the same text.
+type Preview struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The consequences, in the order in which to show them.
+	Facts []*Preview_Fact `protobuf:"bytes,1,rep,name=facts,proto3" json:"facts,omitempty"`
+	// What the operator should consider first, in whole sentences.
+	Warnings []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Whether the change can lower the threshold, or the number of malicious or absent members that are tolerated.
+	Weakens       bool `protobuf:"varint,3,opt,name=weakens,proto3" json:"weakens,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Preview) Reset() {
+	*x = Preview{}
+	mi := &file_frostfed_v1_member_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Preview) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Preview) ProtoMessage() {}
+
+func (x *Preview) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_member_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Preview.ProtoReflect.Descriptor instead.
+func (*Preview) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Preview) GetFacts() []*Preview_Fact {
+	if x != nil {
+		return x.Facts
+	}
+	return nil
+}
+
+func (x *Preview) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *Preview) GetWeakens() bool {
+	if x != nil {
+		return x.Weakens
+	}
+	return false
+}
+
 // The request of Vouch.
 type VouchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -910,7 +992,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_frostfed_v1_member_proto_msgTypes[10]
+	mi := &file_frostfed_v1_member_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -922,7 +1004,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_member_proto_msgTypes[10]
+	mi := &file_frostfed_v1_member_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -935,7 +1017,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *VouchRequest) GetName() string {
@@ -954,7 +1036,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_frostfed_v1_member_proto_msgTypes[11]
+	mi := &file_frostfed_v1_member_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -966,7 +1048,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_member_proto_msgTypes[11]
+	mi := &file_frostfed_v1_member_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -979,7 +1061,62 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{11}
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{12}
+}
+
+// One consequence.
+type Preview_Fact struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What the fact is about, such as "threshold".
+	Label string `protobuf:"bytes,1,opt,name=label,proto3" json:"label,omitempty"`
+	// The fact, such as "3 of 4 can sign (now 4 of 5)". It can contain the names on cards.
+	Text          string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Preview_Fact) Reset() {
+	*x = Preview_Fact{}
+	mi := &file_frostfed_v1_member_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Preview_Fact) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Preview_Fact) ProtoMessage() {}
+
+func (x *Preview_Fact) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_member_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Preview_Fact.ProtoReflect.Descriptor instead.
+func (*Preview_Fact) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{10, 0}
+}
+
+func (x *Preview_Fact) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
+}
+
+func (x *Preview_Fact) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
 }
 
 var File_frostfed_v1_member_proto protoreflect.FileDescriptor
@@ -1053,10 +1190,19 @@ const file_frostfed_v1_member_proto_rawDesc = "" +
 	"Invitation\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x1c\n" +
 	"\tcommittee\x18\x02 \x01(\x03R\tcommittee\"\x16\n" +
-	"\x14GetInvitationRequest\"\"\n" +
+	"\x14GetInvitationRequest\"E\n" +
 	"\fLeaveRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x0f\n" +
-	"\rLeaveResponse\"\"\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
+	"\fpreview_only\x18\x02 \x01(\bR\vpreviewOnly\"?\n" +
+	"\rLeaveResponse\x12.\n" +
+	"\apreview\x18\x01 \x01(\v2\x14.frostfed.v1.PreviewR\apreview\"\xa2\x01\n" +
+	"\aPreview\x12/\n" +
+	"\x05facts\x18\x01 \x03(\v2\x19.frostfed.v1.Preview.FactR\x05facts\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x18\n" +
+	"\aweakens\x18\x03 \x01(\bR\aweakens\x1a0\n" +
+	"\x04Fact\x12\x14\n" +
+	"\x05label\x18\x01 \x01(\tR\x05label\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"\"\n" +
 	"\fVouchRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x0f\n" +
 	"\rVouchResponse*y\n" +
@@ -1081,7 +1227,7 @@ func file_frostfed_v1_member_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_member_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_frostfed_v1_member_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_frostfed_v1_member_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_frostfed_v1_member_proto_goTypes = []any{
 	(Role)(0),                     // 0: frostfed.v1.Role
 	(Member_Reachability)(0),      // 1: frostfed.v1.Member.Reachability
@@ -1097,10 +1243,12 @@ var file_frostfed_v1_member_proto_goTypes = []any{
 	(*GetInvitationRequest)(nil),  // 11: frostfed.v1.GetInvitationRequest
 	(*LeaveRequest)(nil),          // 12: frostfed.v1.LeaveRequest
 	(*LeaveResponse)(nil),         // 13: frostfed.v1.LeaveResponse
-	(*VouchRequest)(nil),          // 14: frostfed.v1.VouchRequest
-	(*VouchResponse)(nil),         // 15: frostfed.v1.VouchResponse
-	(*durationpb.Duration)(nil),   // 16: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
+	(*Preview)(nil),               // 14: frostfed.v1.Preview
+	(*VouchRequest)(nil),          // 15: frostfed.v1.VouchRequest
+	(*VouchResponse)(nil),         // 16: frostfed.v1.VouchResponse
+	(*Preview_Fact)(nil),          // 17: frostfed.v1.Preview.Fact
+	(*durationpb.Duration)(nil),   // 18: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
 }
 var file_frostfed_v1_member_proto_depIdxs = []int32{
 	0,  // 0: frostfed.v1.Member.role:type_name -> frostfed.v1.Role
@@ -1108,16 +1256,18 @@ var file_frostfed_v1_member_proto_depIdxs = []int32{
 	2,  // 2: frostfed.v1.Member.causes:type_name -> frostfed.v1.Member.Cause
 	1,  // 3: frostfed.v1.Member.reachability:type_name -> frostfed.v1.Member.Reachability
 	6,  // 4: frostfed.v1.Member.forwarders:type_name -> frostfed.v1.MemberRef
-	16, // 5: frostfed.v1.Member.round_trip:type_name -> google.protobuf.Duration
+	18, // 5: frostfed.v1.Member.round_trip:type_name -> google.protobuf.Duration
 	5,  // 6: frostfed.v1.Member.connection:type_name -> frostfed.v1.Connection
 	3,  // 7: frostfed.v1.Connection.path:type_name -> frostfed.v1.Connection.Path
-	17, // 8: frostfed.v1.Connection.last_seen_time:type_name -> google.protobuf.Timestamp
+	19, // 8: frostfed.v1.Connection.last_seen_time:type_name -> google.protobuf.Timestamp
 	4,  // 9: frostfed.v1.ListMembersResponse.members:type_name -> frostfed.v1.Member
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	14, // 10: frostfed.v1.LeaveResponse.preview:type_name -> frostfed.v1.Preview
+	17, // 11: frostfed.v1.Preview.facts:type_name -> frostfed.v1.Preview.Fact
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_member_proto_init() }
@@ -1131,7 +1281,7 @@ func file_frostfed_v1_member_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_member_proto_rawDesc), len(file_frostfed_v1_member_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -202,6 +202,8 @@ type Proposal struct {
 	OwnObjection string `protobuf:"bytes,18,opt,name=own_objection,json=ownObjection,proto3" json:"own_objection,omitempty"`
 	// For an open create_payout: up to 8 open proposals that have the same payout ID but a different order.
 	Conflicts []*OrderConflict `protobuf:"bytes,19,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
+	// For an open proposal that changes the members, retires a key or abandons a payment: its consequences.
+	Preview *Preview `protobuf:"bytes,40,opt,name=preview,proto3" json:"preview,omitempty"`
 	// Required: what is proposed.
 	//
 	// Types that are valid to be assigned to Change:
@@ -387,6 +389,13 @@ func (x *Proposal) GetOwnObjection() string {
 func (x *Proposal) GetConflicts() []*OrderConflict {
 	if x != nil {
 		return x.Conflicts
+	}
+	return nil
+}
+
+func (x *Proposal) GetPreview() *Preview {
+	if x != nil {
+		return x.Preview
 	}
 	return nil
 }
@@ -685,7 +694,9 @@ type CreateProposalRequest struct {
 	// If true, creating the proposal does not cast this member's vote; the module's policy or a later VoteProposal call
 	// casts it. By default the author votes yes. For a spend, it votes as soon as its spending limits, its pause and its
 	// validator allow.
-	SkipVote      bool `protobuf:"varint,3,opt,name=skip_vote,json=skipVote,proto3" json:"skip_vote,omitempty"`
+	SkipVote bool `protobuf:"varint,3,opt,name=skip_vote,json=skipVote,proto3" json:"skip_vote,omitempty"`
+	// If true, the call creates nothing. Its result has only the change and the preview.
+	PreviewOnly   bool `protobuf:"varint,4,opt,name=preview_only,json=previewOnly,proto3" json:"preview_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -737,6 +748,13 @@ func (x *CreateProposalRequest) GetRequestId() string {
 func (x *CreateProposalRequest) GetSkipVote() bool {
 	if x != nil {
 		return x.SkipVote
+	}
+	return false
+}
+
+func (x *CreateProposalRequest) GetPreviewOnly() bool {
+	if x != nil {
+		return x.PreviewOnly
 	}
 	return false
 }
@@ -1150,7 +1168,12 @@ func (x *Proposal_AdmitMember) GetDeposit() *Deposit {
 type Proposal_RemoveMember struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: "members/{peer ID}".
-	Member        string `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
+	Member string `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
+	// Required: the number of the other members that are not departing. The removal fails if fewer would remain, so
+	// that a vote does not outlast its preview. CreateProposal with preview_only fills it in.
+	RemainingCount int32 `protobuf:"varint,2,opt,name=remaining_count,json=remainingCount,proto3" json:"remaining_count,omitempty"`
+	// With bonds: whether the member pays the charter's fine for silence.
+	Fine          bool `protobuf:"varint,3,opt,name=fine,proto3" json:"fine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1190,6 +1213,20 @@ func (x *Proposal_RemoveMember) GetMember() string {
 		return x.Member
 	}
 	return ""
+}
+
+func (x *Proposal_RemoveMember) GetRemainingCount() int32 {
+	if x != nil {
+		return x.RemainingCount
+	}
+	return 0
+}
+
+func (x *Proposal_RemoveMember) GetFine() bool {
+	if x != nil {
+		return x.Fine
+	}
+	return false
 }
 
 // Gives the same members new shares of all keys.
@@ -1992,7 +2029,7 @@ var File_frostfed_v1_proposal_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\n" +
-	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/pool.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xab\x1a\n" +
+	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/pool.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x98\x1b\n" +
 	"\bProposal\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Proposal.StateR\x05state\x12\x16\n" +
@@ -2017,7 +2054,8 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\x0fawaits_operator\x18\x10 \x01(\bR\x0eawaitsOperator\x12,\n" +
 	"\bown_vote\x18\x11 \x01(\x0e2\x11.frostfed.v1.VoteR\aownVote\x12#\n" +
 	"\rown_objection\x18\x12 \x01(\tR\fownObjection\x128\n" +
-	"\tconflicts\x18\x13 \x03(\v2\x1a.frostfed.v1.OrderConflictR\tconflicts\x12F\n" +
+	"\tconflicts\x18\x13 \x03(\v2\x1a.frostfed.v1.OrderConflictR\tconflicts\x12.\n" +
+	"\apreview\x18( \x01(\v2\x14.frostfed.v1.PreviewR\apreview\x12F\n" +
 	"\fadmit_member\x18\x14 \x01(\v2!.frostfed.v1.Proposal.AdmitMemberH\x00R\vadmitMember\x12I\n" +
 	"\rremove_member\x18\x15 \x01(\v2\".frostfed.v1.Proposal.RemoveMemberH\x00R\fremoveMember\x12I\n" +
 	"\rrotate_shares\x18\x16 \x01(\v2\".frostfed.v1.Proposal.RotateSharesH\x00R\frotateShares\x12@\n" +
@@ -2040,9 +2078,11 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\vAdmitMember\x12\x12\n" +
 	"\x04card\x18\x01 \x01(\tR\x04card\x12\x1a\n" +
 	"\breplaces\x18\x02 \x01(\tR\breplaces\x12.\n" +
-	"\adeposit\x18\x03 \x01(\v2\x14.frostfed.v1.DepositR\adeposit\x1a&\n" +
+	"\adeposit\x18\x03 \x01(\v2\x14.frostfed.v1.DepositR\adeposit\x1ac\n" +
 	"\fRemoveMember\x12\x16\n" +
-	"\x06member\x18\x01 \x01(\tR\x06member\x1a\x0e\n" +
+	"\x06member\x18\x01 \x01(\tR\x06member\x12'\n" +
+	"\x0fremaining_count\x18\x02 \x01(\x05R\x0eremainingCount\x12\x12\n" +
+	"\x04fine\x18\x03 \x01(\bR\x04fine\x1a\x0e\n" +
 	"\fRotateShares\x1aL\n" +
 	"\tCreateKey\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12(\n" +
@@ -2096,12 +2136,13 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\x0eSTATE_ORPHANED\x10\x05\x12\x10\n" +
 	"\fSTATE_FAILED\x10\x06\x12\x11\n" +
 	"\rSTATE_UNKNOWN\x10\aB\b\n" +
-	"\x06change\"\x86\x01\n" +
+	"\x06change\"\xa9\x01\n" +
 	"\x15CreateProposalRequest\x121\n" +
 	"\bproposal\x18\x01 \x01(\v2\x15.frostfed.v1.ProposalR\bproposal\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x02 \x01(\tR\trequestId\x12\x1b\n" +
-	"\tskip_vote\x18\x03 \x01(\bR\bskipVote\"(\n" +
+	"\tskip_vote\x18\x03 \x01(\bR\bskipVote\x12!\n" +
+	"\fpreview_only\x18\x04 \x01(\bR\vpreviewOnly\"(\n" +
 	"\x12GetProposalRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x8d\x01\n" +
 	"\x14ListProposalsRequest\x12\x1b\n" +
@@ -2173,13 +2214,14 @@ var file_frostfed_v1_proposal_proto_goTypes = []any{
 	(*Wait)(nil),                          // 28: frostfed.v1.Wait
 	(*timestamppb.Timestamp)(nil),         // 29: google.protobuf.Timestamp
 	(*OrderConflict)(nil),                 // 30: frostfed.v1.OrderConflict
-	(*AddressQuota)(nil),                  // 31: frostfed.v1.AddressQuota
-	(*Assignment)(nil),                    // 32: frostfed.v1.Assignment
-	(*durationpb.Duration)(nil),           // 33: google.protobuf.Duration
-	(*Deposit)(nil),                       // 34: frostfed.v1.Deposit
-	(Suite)(0),                            // 35: frostfed.v1.Suite
-	(*Order)(nil),                         // 36: frostfed.v1.Order
-	(*Payee)(nil),                         // 37: frostfed.v1.Payee
+	(*Preview)(nil),                       // 31: frostfed.v1.Preview
+	(*AddressQuota)(nil),                  // 32: frostfed.v1.AddressQuota
+	(*Assignment)(nil),                    // 33: frostfed.v1.Assignment
+	(*durationpb.Duration)(nil),           // 34: google.protobuf.Duration
+	(*Deposit)(nil),                       // 35: frostfed.v1.Deposit
+	(Suite)(0),                            // 36: frostfed.v1.Suite
+	(*Order)(nil),                         // 37: frostfed.v1.Order
+	(*Payee)(nil),                         // 38: frostfed.v1.Payee
 }
 var file_frostfed_v1_proposal_proto_depIdxs = []int32{
 	1,  // 0: frostfed.v1.Proposal.state:type_name -> frostfed.v1.Proposal.State
@@ -2194,37 +2236,38 @@ var file_frostfed_v1_proposal_proto_depIdxs = []int32{
 	28, // 9: frostfed.v1.Proposal.own_wait:type_name -> frostfed.v1.Wait
 	0,  // 10: frostfed.v1.Proposal.own_vote:type_name -> frostfed.v1.Vote
 	30, // 11: frostfed.v1.Proposal.conflicts:type_name -> frostfed.v1.OrderConflict
-	10, // 12: frostfed.v1.Proposal.admit_member:type_name -> frostfed.v1.Proposal.AdmitMember
-	11, // 13: frostfed.v1.Proposal.remove_member:type_name -> frostfed.v1.Proposal.RemoveMember
-	12, // 14: frostfed.v1.Proposal.rotate_shares:type_name -> frostfed.v1.Proposal.RotateShares
-	13, // 15: frostfed.v1.Proposal.create_key:type_name -> frostfed.v1.Proposal.CreateKey
-	14, // 16: frostfed.v1.Proposal.retire_key:type_name -> frostfed.v1.Proposal.RetireKey
-	15, // 17: frostfed.v1.Proposal.upgrade_module:type_name -> frostfed.v1.Proposal.UpgradeModule
-	16, // 18: frostfed.v1.Proposal.module_request:type_name -> frostfed.v1.Proposal.ModuleRequest
-	17, // 19: frostfed.v1.Proposal.create_payout:type_name -> frostfed.v1.Proposal.CreatePayout
-	18, // 20: frostfed.v1.Proposal.cancel_payout:type_name -> frostfed.v1.Proposal.CancelPayout
-	19, // 21: frostfed.v1.Proposal.resume_spending:type_name -> frostfed.v1.Proposal.ResumeSpending
-	20, // 22: frostfed.v1.Proposal.abandon_payment:type_name -> frostfed.v1.Proposal.AbandonPayment
-	22, // 23: frostfed.v1.Proposal.import_outputs:type_name -> frostfed.v1.Proposal.ImportOutputs
-	31, // 24: frostfed.v1.Proposal.raise_address_quota:type_name -> frostfed.v1.AddressQuota
-	32, // 25: frostfed.v1.Proposal.assign_miner:type_name -> frostfed.v1.Assignment
-	23, // 26: frostfed.v1.Proposal.sweep:type_name -> frostfed.v1.Proposal.Sweep
-	24, // 27: frostfed.v1.Proposal.payday:type_name -> frostfed.v1.Proposal.Payday
-	21, // 28: frostfed.v1.Proposal.bump_fee:type_name -> frostfed.v1.Proposal.BumpFee
-	2,  // 29: frostfed.v1.CreateProposalRequest.proposal:type_name -> frostfed.v1.Proposal
-	2,  // 30: frostfed.v1.ListProposalsResponse.proposals:type_name -> frostfed.v1.Proposal
-	0,  // 31: frostfed.v1.VoteProposalRequest.vote:type_name -> frostfed.v1.Vote
-	33, // 32: frostfed.v1.WaitProposalRequest.timeout:type_name -> google.protobuf.Duration
-	34, // 33: frostfed.v1.Proposal.AdmitMember.deposit:type_name -> frostfed.v1.Deposit
-	35, // 34: frostfed.v1.Proposal.CreateKey.suite:type_name -> frostfed.v1.Suite
-	36, // 35: frostfed.v1.Proposal.CreatePayout.order:type_name -> frostfed.v1.Order
-	26, // 36: frostfed.v1.Proposal.ImportOutputs.outputs:type_name -> frostfed.v1.Proposal.ImportOutputs.Output
-	37, // 37: frostfed.v1.Proposal.Spend.payees:type_name -> frostfed.v1.Payee
-	38, // [38:38] is the sub-list for method output_type
-	38, // [38:38] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	31, // 12: frostfed.v1.Proposal.preview:type_name -> frostfed.v1.Preview
+	10, // 13: frostfed.v1.Proposal.admit_member:type_name -> frostfed.v1.Proposal.AdmitMember
+	11, // 14: frostfed.v1.Proposal.remove_member:type_name -> frostfed.v1.Proposal.RemoveMember
+	12, // 15: frostfed.v1.Proposal.rotate_shares:type_name -> frostfed.v1.Proposal.RotateShares
+	13, // 16: frostfed.v1.Proposal.create_key:type_name -> frostfed.v1.Proposal.CreateKey
+	14, // 17: frostfed.v1.Proposal.retire_key:type_name -> frostfed.v1.Proposal.RetireKey
+	15, // 18: frostfed.v1.Proposal.upgrade_module:type_name -> frostfed.v1.Proposal.UpgradeModule
+	16, // 19: frostfed.v1.Proposal.module_request:type_name -> frostfed.v1.Proposal.ModuleRequest
+	17, // 20: frostfed.v1.Proposal.create_payout:type_name -> frostfed.v1.Proposal.CreatePayout
+	18, // 21: frostfed.v1.Proposal.cancel_payout:type_name -> frostfed.v1.Proposal.CancelPayout
+	19, // 22: frostfed.v1.Proposal.resume_spending:type_name -> frostfed.v1.Proposal.ResumeSpending
+	20, // 23: frostfed.v1.Proposal.abandon_payment:type_name -> frostfed.v1.Proposal.AbandonPayment
+	22, // 24: frostfed.v1.Proposal.import_outputs:type_name -> frostfed.v1.Proposal.ImportOutputs
+	32, // 25: frostfed.v1.Proposal.raise_address_quota:type_name -> frostfed.v1.AddressQuota
+	33, // 26: frostfed.v1.Proposal.assign_miner:type_name -> frostfed.v1.Assignment
+	23, // 27: frostfed.v1.Proposal.sweep:type_name -> frostfed.v1.Proposal.Sweep
+	24, // 28: frostfed.v1.Proposal.payday:type_name -> frostfed.v1.Proposal.Payday
+	21, // 29: frostfed.v1.Proposal.bump_fee:type_name -> frostfed.v1.Proposal.BumpFee
+	2,  // 30: frostfed.v1.CreateProposalRequest.proposal:type_name -> frostfed.v1.Proposal
+	2,  // 31: frostfed.v1.ListProposalsResponse.proposals:type_name -> frostfed.v1.Proposal
+	0,  // 32: frostfed.v1.VoteProposalRequest.vote:type_name -> frostfed.v1.Vote
+	34, // 33: frostfed.v1.WaitProposalRequest.timeout:type_name -> google.protobuf.Duration
+	35, // 34: frostfed.v1.Proposal.AdmitMember.deposit:type_name -> frostfed.v1.Deposit
+	36, // 35: frostfed.v1.Proposal.CreateKey.suite:type_name -> frostfed.v1.Suite
+	37, // 36: frostfed.v1.Proposal.CreatePayout.order:type_name -> frostfed.v1.Order
+	26, // 37: frostfed.v1.Proposal.ImportOutputs.outputs:type_name -> frostfed.v1.Proposal.ImportOutputs.Output
+	38, // 38: frostfed.v1.Proposal.Spend.payees:type_name -> frostfed.v1.Payee
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_proposal_proto_init() }

@@ -97,6 +97,7 @@ func (v charterView) rows() [][2]string {
 		{"ID", v.Federation},
 		{"founders", strings.Join(v.Founders, ", ")},
 		{"threshold", fmt.Sprintf("%d of %d", v.Threshold, len(v.Founders))},
+		{"tolerates", tolerance(len(v.Founders))},
 		{"bitcoin", holds},
 	}
 	add := func(name, format string, args ...any) {
@@ -118,6 +119,16 @@ func (v charterView) rows() [][2]string {
 		}
 	}
 	return rows
+}
+
+// tolerance describes the faults that a committee of n members survives.
+func tolerance(n int) string {
+	malicious, absent := protocols.MaxFaulty(n), n-protocols.Threshold(n)
+	text := fmt.Sprintf("%d malicious, or %d absent", malicious, absent)
+	if malicious == 0 {
+		text += "; WARNING: fewer than four members tolerate no cheat"
+	}
+	return text
 }
 
 func adminCharterCmd(a *app) *cobra.Command {

@@ -168,15 +168,23 @@ rotation.`,
 }
 
 func keyRetireCmd(a *app) *cobra.Command {
-	return withVote(a, &cobra.Command{
+	var c consent
+	cmd := &cobra.Command{
 		Use:   "retire NAME",
 		Short: "Vote to stop using a key",
 		Long: `Vote to stop using a key. The key is no longer reshared when the members change, so treat
 any later payment to its addresses as lost. Move the funds of a signer key before you
 retire it. The members refuse to retire a treasury key that is in use.`,
 		Example: "  frostfed key retire releases",
-	}, "the members have decided", func(s *session, args []string) error {
+	}
+	addYesFlag(cmd, &c.yes)
+	return withVote(a, cmd, "the members have decided", func(s *session, args []string) error {
 		retire := &pb.Proposal_RetireKey{Key: "keys/" + args[0]}
-		return s.decideAndShow(&pb.Proposal{Change: &pb.Proposal_RetireKey_{RetireKey: retire}})
+		change := &pb.Proposal{Change: &pb.Proposal_RetireKey_{RetireKey: retire}}
+		p, err := s.previewAndDecide(change, c, "Vote to retire the key "+args[0]+"?")
+		if err != nil {
+			return err
+		}
+		return s.showDecision(p, "")
 	})
 }

@@ -150,6 +150,7 @@ func cardArgument(a *app, arg string) (*membership.Card, error) {
 
 func memberAdmitCmd(a *app) *cobra.Command {
 	var deposit, replace string
+	var c consent
 	cmd := &cobra.Command{
 		Use:   "admit CARD",
 		Short: "Vote to admit a newcomer",
@@ -164,6 +165,7 @@ All of the federation's addresses and public keys stay valid.`,
 	}
 	cmd.Flags().StringVar(&deposit, "deposit", "", "with bonds: the `TXID:INDEX` of the deposit that the newcomer paid")
 	cmd.Flags().StringVar(&replace, "replace", "", "the `MEMBER` that leaves when the newcomer enters")
+	addYesFlag(cmd, &c.yes)
 	return withVote(a, cmd, "the newcomer is a member", func(s *session, args []string) error {
 		card, err := cardArgument(a, args[0])
 		if err != nil {
@@ -177,7 +179,8 @@ All of the federation's addresses and public keys stay valid.`,
 			if err != nil {
 				return err
 			}
-			if p, err = s.decide(&pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}}); err != nil {
+			change := &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}}
+			if p, err = s.previewAndDecide(change, c, "Vote to admit "+card.Name+"?"); err != nil {
 				return err
 			}
 		}
@@ -213,22 +216,30 @@ func (s *session) admission(card *membership.Card, deposit, replace string) (_ *
 }
 
 func memberRemoveCmd(a *app) *cobra.Command {
-	return withVote(a, &cobra.Command{
+	var c consent
+	var fine bool
+	cmd := &cobra.Command{
 		Use:   "remove MEMBER",
 		Short: "Vote to remove a member",
 		Long: `Vote to remove a member or an applicant, given by its name or its peer ID. When a member
 is removed, the remaining members get new shares of all keys, and the threshold is
-recomputed from their number. An approved removal cannot be undone.`,
-		Example: "  frostfed member remove dave --wait",
-	}, "the member has departed", func(s *session, args []string) error {
+recomputed from their number. An approved removal cannot be undone, so the command first
+shows its consequences. To keep the threshold, use 'frostfed member admit --replace'.`,
+		Example: "  frostfed member remove dave\n  frostfed member remove dave --weaken --wait",
+	}
+	addYesFlag(cmd, &c.yes)
+	addWeakenFlag(cmd, &c.weaken)
+	cmd.Flags().BoolVar(&fine, "fine", false, "with bonds: deduct the charter's fine for silence from its bond")
+	return withVote(a, cmd, "the member has departed", func(s *session, args []string) error {
 		m, err := findMember(s.submit, s.member, args[0])
 		if err != nil {
 			return err
 		}
 		var p *pb.Proposal
 		if m.Role != pb.Role_ROLE_DEPARTED && m.Role != pb.Role_ROLE_LEAVING {
-			remove := &pb.Proposal_RemoveMember{Member: m.Name}
-			if p, err = s.decide(&pb.Proposal{Change: &pb.Proposal_RemoveMember_{RemoveMember: remove}}); err != nil {
+			remove := &pb.Proposal_RemoveMember{Member: m.Name, Fine: fine}
+			change := &pb.Proposal{Change: &pb.Proposal_RemoveMember_{RemoveMember: remove}}
+			if p, err = s.previewAndDecide(change, c, "Vote to remove "+m.DisplayName+"?"); err != nil {
 				return err
 			}
 		}
@@ -265,6 +276,11 @@ JSON: effect; proposal (always null).`,
 		}
 		self := status.Self.GetDisplayName()
 		if status.Role != pb.Role_ROLE_DEPARTED {
+			res, err := s.member.Leave(s.submit, &pb.LeaveRequest{Name: status.Self.GetName(), PreviewOnly: true})
+			if err != nil {
+				return err
+			}
+			printPreview(a.err, res.Preview)
 			question := fmt.Sprintf("Shall %s leave %s permanently?", self, status.FederationDisplayName)
 			if err := a.askToConfirm(yes, question); err != nil {
 				return err
@@ -277,7 +293,7 @@ JSON: effect; proposal (always null).`,
 		}
 		return s.showEffect(nil, self+" has departed, and may be switched off.", func() (string, error) {
 			status, err := s.member.GetStatus(s.ctx, &pb.GetStatusRequest{})
-			pending := self + " is leaving; keep it running"
+			pending := self + " is leaving, and counts as absent if it is stopped now"
 			for _, wait := range status.GetWaits() {
 				if wait.Reason == pb.Wait_REASON_RELEASE || wait.Reason == pb.Wait_REASON_TOO_FEW_MEMBERS {
 					return pending + "; " + waitText(wait), nil

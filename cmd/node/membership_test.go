@@ -41,16 +41,27 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 	alice.run("member admit frostcard1:AAAA", exitError, "hint: ask the newcomer")
 	alice.run(alice.hintOf(alice.run("member admit --replace nobody "+card, exitError)), exitOK, "member4")
 
-	admitted := alice.run("member admit "+alice.file(card+"\n"), exitOK)
+	alice.run("member admit "+card, exitError, "joining +erin", `4 of 5 can sign \(now 3 of 4\)`, "not confirmed")
+	admitted := alice.run("member admit --yes "+alice.file(card+"\n"), exitOK)
 	fingerprint := alice.capture(admitted.stderr, `fingerprint ([0-9a-f ]+)\.`)
 	bob.approve(alice.proposalOf(admitted), "^fingerprint +"+fingerprint, "^newcomer +erin", card)
-	carol.run("member admit --wait "+card, exitOK, "erin is a member")
+	carol.run("member admit --yes --wait "+card, exitOK, "erin is a member")
 	dave.until("member list", "^erin +member .*"+fingerprint)
 	dave.run("member admit "+card, exitOK, "erin is a member")
 	erin.until("status --timeout 1s", "^health +ok").want(t, exitOK, "4 of 5 must approve")
 
+	// Each way to vote for a removal shows the same preview, and needs the flag.
+	preview := []string{
+		"staying +erin, member2, member3, member4$", `3 of 4 can sign \(now 4 of 5\)`, `1 malicious \(now 1\)`,
+		"member1 answers now", "hint: .*--weaken",
+	}
+	erin.run("member remove member1 --yes", exitUsage, preview...)
+	erin.run("member remove member1 --yes --weaken --fine", exitError, "with bonds")
+	erin.run("proposal list", exitOK, "No proposal is open")
+	number := erin.proposalOf(erin.run("member remove member1 --yes --weaken", exitOK))
+	erin.run("proposal approve --yes "+number, exitUsage, preview...)
+
 	// Enough votes against a proposal end it, and the command that waits for it fails.
-	number := erin.proposalOf(erin.run("member remove member1", exitOK))
 	for _, term := range all[:2] {
 		term.until("proposal show "+number, "^removes +member1, 12D3")
 		term.run("proposal reject "+number, exitOK)
@@ -58,14 +69,14 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 	carol.until("proposal show "+number, "^state +refused")
 	carol.run(carol.hintOf(carol.run("proposal approve --yes "+number, exitRefused)), exitOK, "^no +member")
 
-	dave.run("member leave", exitError, "not confirmed")
+	dave.run("member leave", exitError, "departing +member4", "not confirmed")
 	dave.run("member leave --yes --wait", exitOK, "may be switched off")
 	dave.run("status --timeout 200ms", exitNotReady, "^health +NOT OK: it has left", "'frostfed admin stop'")
 	alice.until("member history", `^3 .* 3 of 4 +- +member4`).want(t, exitOK, `^2 .* 4 of 5 +erin +-`)
 
 	_, card = alice.invite(c, "frank")
-	together(all[:3], "member admit --wait --replace erin "+card, "frank is a member")
-	together(all[:3], "member remove --wait frank", "frank has departed")
+	together(all[:3], "member admit --yes --wait --replace erin "+card, "frank is a member")
+	together(all[:3], "member remove --yes --weaken --wait frank", "frank has departed")
 	alice.run("status --timeout 1m", exitOK, "^members +member1, member2, member3$")
 	alice.wantJSON("member list", "member history", "member invite", "member remove frank")
 }
@@ -82,7 +93,7 @@ func TestADepositIsCheckedBeforeEachApproval(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	admit := "member admit " + card + " --deposit " + c.Send(deposit.Address, deposit.Amount).String()
+	admit := "member admit --yes " + card + " --deposit " + c.Send(deposit.Address, deposit.Amount).String()
 	c.Mine(5)
 	alice.run(admit, exitError, "hint: .*6 blocks deep")
 	blocks := c.Mine(1)

@@ -116,7 +116,7 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	alice.run("wallet watch --lookahead 4000", exitOK, "4000 for --lookahead")
 	alice.run("wallet watch --lookahead 0", exitUsage)
 	alice.run("wallet import --index 3 "+txid+":0", exitOK, "^state +open")
-	alice.run(alice.hintOf(alice.run("wallet abandon 1", exitError, "not orphaned"))+" --timeout 1m", exitOK)
+	alice.run(alice.hintOf(alice.run("wallet abandon -y 1", exitError, "not orphaned"))+" --timeout 1m", exitOK)
 	alice.run("admin resume --after "+txid, exitError, "not the newest unknown spend")
 }
 

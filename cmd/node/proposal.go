@@ -111,7 +111,8 @@ warnings (about other payouts or new members that look similar).`,
 }
 
 func proposalApproveCmd(a *app) *cobra.Command {
-	var yes, override bool
+	var c consent
+	var override bool
 	cmd := &cobra.Command{
 		Use:   "approve NUMBER",
 		Short: "Review a proposal, and vote for it",
@@ -126,7 +127,8 @@ discards such a delayed vote.
 JSON: Proposal of the API.`,
 		Example: "  frostfed proposal approve 7\n  frostfed proposal approve 7 --yes",
 	}
-	addYesFlag(cmd, &yes)
+	addYesFlag(cmd, &c.yes)
+	addWeakenFlag(cmd, &c.weaken)
 	cmd.Flags().BoolVar(&override, "override", false,
 		"vote yes regardless of this member's checks, limits, pause and validator")
 	s := new(session)
@@ -146,7 +148,7 @@ JSON: Proposal of the API.`,
 			return &failure{exitRefused, errors.New(r.problem), fmt.Sprintf(
 				"ask its author, or vote against it with 'frostfed proposal reject %s'", args[0])}
 		}
-		if err := a.askToConfirm(yes, "Approve proposal "+args[0]+"?"); err != nil {
+		if err := a.confirmVote(r.Preview, c, "Approve proposal "+args[0]+"?"); err != nil {
 			return err
 		}
 		fmt.Fprintln(a.err)

@@ -84,8 +84,6 @@ func (r *proposalReview) examine(ctx context.Context, c memberClient) error {
 		r.add("address", cmp.Or(change.AssignMiner.GetAddress(), "none"))
 	case *pb.Proposal_ModuleRequest_:
 		r.add("request", fmt.Sprintf("%x", change.ModuleRequest.Body))
-	case *pb.Proposal_RetireKey_:
-		r.add("note", "later committees cannot sign with this key, so move its funds first")
 	}
 	if r.Spend != nil {
 		r.add("fee", amount(r.Spend.FeeSat))
@@ -194,6 +192,7 @@ func (r *proposalReview) print(w io.Writer) {
 		order = &pb.Order{Payees: r.Spend.Payees}
 	}
 	printOrder(w, order)
+	printPreview(w, r.Preview)
 	printConflicts(w, r.Conflicts) // last, so that a long list does not hide them
 	for _, warning := range r.warnings {
 		fmt.Fprintf(w, "\nWARNING: %s.\n", clean(warning))

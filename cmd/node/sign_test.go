@@ -108,6 +108,7 @@ func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 	alice.run(alice.hintOf(alice.run("sign show xyz", exitError)), exitOK, request)
 	alice.wantJSON("key list", "key show bridge", "key new bridge", "sign list", "sign show "+request)
 
-	together(all, "key retire releases --wait", "approved")
+	all[0].run("key retire releases", exitError, "WARNING: Later committees cannot sign", "not confirmed")
+	together(all, "key retire releases --yes --wait", "approved")
 	alice.run("key show releases", exitError)
 }

@@ -323,7 +323,8 @@ each member looks up the output in its own Bitcoin node. A light client cannot d
 }
 
 func walletAbandonCmd(a *app) *cobra.Command {
-	return withVote(a, &cobra.Command{
+	var c consent
+	cmd := &cobra.Command{
 		Use:   "abandon PAYMENT",
 		Short: "Abandon a payment that lost an input in a chain reorganisation",
 		Long: `Vote to abandon a payment that lost an input in a chain reorganisation. Its payouts are
@@ -331,8 +332,15 @@ then paid again from other UTXOs, except that a payout from a PSBT is cancelled.
 'frostfed status' shows the number of such a payment. If the lost input is ever confirmed
 again, both payments can confirm, and the payees are paid twice.`,
 		Example: "  frostfed wallet abandon 12",
-	}, "the members have decided", func(s *session, args []string) error {
+	}
+	addYesFlag(cmd, &c.yes)
+	return withVote(a, cmd, "the members have decided", func(s *session, args []string) error {
 		abandon := &pb.Proposal_AbandonPayment{Payment: "payments/" + args[0]}
-		return s.decideAndShow(&pb.Proposal{Change: &pb.Proposal_AbandonPayment_{AbandonPayment: abandon}})
+		change := &pb.Proposal{Change: &pb.Proposal_AbandonPayment_{AbandonPayment: abandon}}
+		p, err := s.previewAndDecide(change, c, "Vote to abandon payment "+args[0]+"?")
+		if err != nil {
+			return err
+		}
+		return s.showDecision(p, "")
 	})
 }

@@ -50,7 +50,7 @@ func isAudited(procedure string) bool {
 // begin writes the entry of a call to the disk before the call runs, so that no crash leaves an effect without an
 // entry. It returns nil for a call that is not audited.
 func (a auditor) begin(c caller, procedure string, request any) (*pb.AuditEntry, error) {
-	if !isAudited(procedure) {
+	if r, ok := request.(interface{ GetPreviewOnly() bool }); ok && r.GetPreviewOnly() || !isAudited(procedure) {
 		return nil, nil
 	}
 	entry := newEntry(c, procedure)

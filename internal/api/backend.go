@@ -64,6 +64,8 @@ type federationSource interface {
 	Nodes(context.Context) (daemon.Nodes, error)
 	Committees(context.Context) ([]daemon.PastCommittee, error)
 	Invite(context.Context) (*membership.Invitation, error)
+	Preview(ctx context.Context, request []byte) (*daemon.Preview, error)
+	PreviewLeave(context.Context) (*daemon.Preview, error)
 	Leave(context.Context) error
 	Vouch(context.Context) error
 }

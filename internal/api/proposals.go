@@ -37,6 +37,9 @@ func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposal
 	if err != nil {
 		return nil, err
 	}
+	if request.GetPreviewOnly() {
+		return s.previewProposal(ctx, r, request.GetProposal())
+	}
 	if o.Module, o.Body, err = r.encodeChange(request.GetProposal()); err != nil {
 		return nil, err
 	}
@@ -231,6 +234,9 @@ func (r roster) proposal(p daemon.Proposal, self module.MemberID) *pb.Proposal {
 	}
 	if p.HasBody {
 		r.setChange(out, p.Module, p.Body)
+	}
+	if p.Outcome == archive.Open {
+		out.Preview = previewOf(out, p.Preview)
 	}
 	isSelf := func(n archive.Node) bool { return n.ID == self }
 	if slices.ContainsFunc(p.Yes, isSelf) {

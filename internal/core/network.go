@@ -61,7 +61,7 @@ func (c *Core) fromPeers(now protocols.Time, fx peers.Effects, out *Effects) {
 }
 
 func (c *Core) receive(now protocols.Time, message peers.Received, out *Effects) {
-	c.membershipReactor.NoteMessage(now, message.From)
+	c.MembershipReactor.NoteMessage(now, message.From)
 	switch message.Protocol {
 	case protocols.Log:
 		c.fromReplica(now, c.Replica.Step(now, message.From, message.Body), out)

@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -24,6 +25,9 @@ type Proposal struct {
 
 	// Effect is what a PSBT or a sweep would take out of the treasury's present UTXOs, or nil.
 	Effect *approval.Spend
+
+	// Preview is nil unless the proposal is for the membership module.
+	Preview *Preview
 
 	// Wait names the members that have not voted. OwnWait reports why this member has not voted, or is zero.
 	Wait, OwnWait module.Wait
@@ -48,6 +52,9 @@ func (t turn) review(stored archive.Proposal) Proposal {
 			p.IsSpend = p.IsSpend || ok
 		}
 		p.IsSpend = p.IsSpend || isSpend(p.Module, p.Body)
+	}
+	if p.Module == membership.Name {
+		p.Preview = t.preview(p.ID, p.Body)
 	}
 	p.Wait = t.votesWait(p)
 	if !slices.Contains(p.Wait.Members, t.self) || p.Objection != "" {

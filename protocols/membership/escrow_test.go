@@ -82,3 +82,12 @@ func TestMissingDepositCountsOnlyWhileSynced(t *testing.T) {
 	o.wait(6 * day)
 	o.wantOverdue("six days after the next exit")
 }
+
+// TestOnlyABondedMemberCanBeFined checks rule M3.
+func TestOnlyABondedMemberCanBeFined(t *testing.T) {
+	b := newBench(t, 4)
+	b.wantRefusal("a fine without bonds", request(RemoveRequestWithFine(idOf(0), 3)), ErrFine)
+	b.m.SetGate(new(fakeEscrow))
+	b.decide(admit(4))
+	b.wantRefusal("a fine for an applicant", request(RemoveRequestWithFine(idOf(4), 4)), ErrFine)
+}

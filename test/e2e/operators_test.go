@@ -34,13 +34,13 @@ func TestOperatorsFoundPayAdmitAndRemove(t *testing.T) {
 	frank.Start()
 	card := f.write("frank.card", frank.Run("admin", "card"))
 	for _, m := range f.Members[:4] {
-		m.Run("member", "admit", card)
+		m.Run("member", "admit", "-y", card)
 	}
 	f.awaitStatus(6)
 
 	f.Members[4].Kill()
 	for _, m := range f.Members[:4] {
-		m.Run("member", "remove", "erin")
+		m.Run("member", "remove", "-y", "--weaken", "erin")
 	}
 	f.awaitStatus(5)
 

@@ -101,7 +101,7 @@ func (d *drill) admit(name string, voters []string, flags ...string) {
 	outpoint := d.deposit(m)
 	d.Node.Mine(d.t, bond.Confirmations)
 	for _, voter := range voters {
-		d.member(voter).Await("", append([]string{"member", "admit", card, "--deposit", outpoint}, flags...)...)
+		d.member(voter).Await("", append([]string{"member", "admit", "-y", card, "--deposit", outpoint}, flags...)...)
 	}
 }
 
@@ -193,7 +193,7 @@ func (d *drill) fillBranches() {
 
 	grace, card := d.invite("grace")
 	for _, voter := range []string{"alice", "bob", "erin"} {
-		d.member(voter).Run("member", "admit", card)
+		d.member(voter).Run("member", "admit", "-y", card)
 	}
 	d.Members[0].Await(`^grace +missing`, "member", "bonds")
 	d.deposit(grace)

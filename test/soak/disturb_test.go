@@ -133,13 +133,13 @@ func (s *soak) changeMembers() {
 		card := newcomer.Dir + ".card"
 		s.check("write the card", os.WriteFile(card, []byte(newcomer.Run("admin", "card")), 0o600))
 		s.setMembers(append(slices.Clone(voters), newcomer))
-		command = []string{"member", "admit", card}
+		command = []string{"member", "admit", "-y", card}
 	} else {
 		leaver := s.choose(1)[0]
 		leaver.Kill()
 		voters = s.Running()
 		s.setMembers(voters)
-		command = []string{"member", "remove", leaver.Name}
+		command = []string{"member", "remove", "-y", "--weaken", leaver.Name}
 	}
 	for _, m := range voters[:4] { // 4 is the threshold of five and of six members
 		m.Run(command...)

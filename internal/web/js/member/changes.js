@@ -93,7 +93,7 @@ const CHANGES = {
   }),
   removeMember: c => ({
     title: html`Remove ${member(c.member)}`,
-    effect: 'The remaining members get new shares. This cannot be undone, and may leave fewer than four members.',
+    effect: 'The remaining members get new shares.',
     body: facts(['Peer ID', mono(idOf(c.member))]),
   }),
   rotateShares: () => ({
@@ -108,7 +108,6 @@ const CHANGES = {
   }),
   retireKey: c => ({
     title: html`Retire the key ${quoted(idOf(c.key))}`,
-    body: html`<p class="warn">Later committees will not have this key. Move its funds first.</p>`,
   }),
   upgradeModule: c => {
     const own = state.status.modules.find(m => m.module === c.module);
@@ -138,8 +137,7 @@ const CHANGES = {
   }),
   abandonPayment: c => ({
     title: `Abandon payment ${idOf(c.payment)}`,
-    body: html`<p class="warn">A reorganisation has removed its input, and its payees will be paid again. If that input
-      ever returns, they can be paid twice.</p>`,
+    body: html`<p>A reorganisation has removed its input.</p>`,
   }),
   bumpFee: (c, p) => ({
     title: `Bump the fee of payment ${idOf(c.payment)}`,

@@ -1,9 +1,9 @@
 // The open proposals. Proposals that wait for the operator come first.
 import { html } from '../../lib/lit-html.js';
-import { btc, dateTime, pips, plural, sentence } from '../format.js';
+import { btc, capital, dateTime, pips, plural, sentence } from '../format.js';
 import { call, may } from '../api.js';
 import { isMember, state } from './state.js';
-import { badge, foreign, idOf, mono, scrolling, until, who } from './parts.js';
+import { badge, facts, foreign, idOf, mono, scrolling, until, who } from './parts.js';
 import { confirm } from './dialog.js';
 import { describe } from './changes.js';
 
@@ -30,6 +30,12 @@ const origin = p => html`<p class="soft">Proposal ${idOf(p.name)} by
   ${p.author ? who([p.author]) : `the module ${p.module}`}${p.expireTime
     ? `, open until ${dateTime(p.expireTime)}` : ''}</p>`;
 
+/** The consequences of a proposal, in the member's own words. */
+const preview = p => !p.preview ? '' : html`<div class="note ${p.preview.warnings.length ? 'warn-box' : ''}">
+  <h3>After this change</h3>
+  ${p.preview.facts.length ? facts(...p.preview.facts.map(f => [capital(f.label), foreign(f.text)])) : ''}
+  ${p.preview.warnings.map(text => html`<p><b>${foreign(text)}</b></p>`)}</div>`;
+
 function tally(p) {
   const { threshold, members } = state.status.committee, yes = p.yesVoters, no = p.noVoters;
   return html`<p>${pips(yes.length, no.length, members.length, threshold)}
@@ -42,10 +48,10 @@ function tally(p) {
 // exactly what the operator has read, however the cards move meanwhile.
 function approve(p, d, overridePolicy) {
   const held = d.isSpend && !overridePolicy && p.ownWait && p.ownWait.reason !== 'REASON_OPERATOR';
+  const risk = overridePolicy ? 'Override' : p.preview?.weakens && 'Weaken';
   confirm({
-    title: html`Approve: ${d.title}`, verb: overridePolicy ? 'Override and approve' : 'Approve',
-    style: overridePolicy ? 'danger' : 'main',
-    body: html`${origin(p)}${d.body}${d.rows}${p.conflicts.map(conflict)}${tally(p)}
+    title: html`Approve: ${d.title}`, verb: risk ? `${risk} and approve` : 'Approve', style: risk ? 'danger' : 'main',
+    body: html`${origin(p)}${d.body}${preview(p)}${d.rows}${p.conflicts.map(conflict)}${tally(p)}
       ${d.effect ? html`<p class="soft">${d.effect}</p>` : ''}
       ${held ? html`<p class="warn">This member cannot vote at once. ${until(p.ownWait)}</p>` : ''}
       ${overridePolicy ? html`<p class="warn">This vote bypasses your limits, pause and validator.</p>` : ''}`,
@@ -84,7 +90,7 @@ function card(p) {
     <header><div class="head"><h2>${d.title}</h2>
       ${{ VOTE_YES: badge('you approved', 'good'), VOTE_NO: badge('you rejected', 'warn') }[p.ownVote]}</div>
       ${origin(p)}</header>
-    ${d.body}
+    ${d.body}${preview(p)}
     ${d.rows ? html`<details><summary>All rows</summary>${d.rows}</details>` : ''}
     ${p.conflicts.map(conflict)}
     ${p.ownObjection ? html`<p class="warn">This member voted no automatically: ${foreign(p.ownObjection)}.</p>` : ''}

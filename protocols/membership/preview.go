@@ -1,0 +1,70 @@
+package membership
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A Preview shows the committee that a change would lead to if it were decided now. It does not count members that are
+// departing anyway, or other applicants, who may never join.
+type Preview struct {
+	// Request is the change. It is zero for a Leave.
+	Request
+
+	// Before and After are the members without the change and with it.
+	Before, After []*Card
+
+	// Waiting holds the members in After that have left or cheated, and keep their seats (M2).
+	Waiting []*Card
+
+	// Applicants holds the other applicants.
+	Applicants []*Card
+
+	// Understates is true if a removal names fewer remaining members than there would be. A vote for it then stays
+	// valid after further removals, so the committee can become smaller than After.
+	Understates bool
+}
+
+// Weakens reports whether the change can lower the threshold, the fault bound, or the number of members that may be
+// absent. Each member less lowers at least one of them.
+func (p Preview) Weakens() bool {
+	return p.Understates || len(p.After) < len(p.Before)
+}
+
+// Preview returns the preview of a request, or the error that Check would return.
+func (m *Module) Preview(p module.Proposal) (Preview, error) {
+	request, err := ParseRequest(p.Body)
+	if err != nil {
+		return Preview{}, err
+	}
+	if _, err := m.check(p); err != nil {
+		return Preview{}, err
+	}
+	preview, next := Preview{Request: request}, state{members: m.staying(), waiting: m.waiting}
+	if card := request.Admit; card != nil {
+		next.applicants = nodes{{ID: card.NodeID(), Card: card, Replaces: request.Remove, passedGate: true}}
+	} else if request.Remove != "" {
+		next.members = next.members.without(request.Remove)
+		preview.Understates = max(MinMembers, request.Remaining) < len(next.members)
+	}
+	return m.completePreview(preview, next), nil
+}
+
+// PreviewLeave returns the preview of a node's Leave.
+func (m *Module) PreviewLeave(id module.MemberID) Preview {
+	return m.completePreview(Preview{}, state{members: m.staying(), waiting: append(slices.Clone(m.waiting), id)})
+}
+
+// completePreview fills in the lists of p. It applies the rule that chooses real targets to next, the state after the
+// change, so that a preview includes the waiting members that the change lets go.
+func (m *Module) completePreview(p Preview, next state) Preview {
+	target := (&Module{state: next}).chooseTarget()
+	after := slices.Concat(next.members, next.applicants).filter(func(n *Node) bool {
+		return slices.Contains(target, n.ID)
+	})
+	p.Before, p.After = m.staying().cards(), after.cards()
+	p.Waiting = after.filter(func(n *Node) bool { return slices.Contains(next.waiting, n.ID) }).cards()
+	p.Applicants = m.applicants.without(p.Remove).cards()
+	return p
+}

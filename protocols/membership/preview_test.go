@@ -1,0 +1,74 @@
+package membership
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// TestPreviewShowsTheCommitteeThatFollows checks rule M8 by carrying out each change after its preview.
+func TestPreviewShowsTheCommitteeThatFollows(t *testing.T) {
+	removal := func(remaining int) module.Proposal { return request(RemoveRequest(idOf(0), remaining)) }
+	for name, c := range map[string]struct {
+		n       int
+		leavers []int
+		change  module.Proposal
+		weakens bool
+	}{
+		"an admission":                     {4, nil, admit(9), false},
+		"a replacement":                    {4, nil, replace(0, 9), false},
+		"an admission that frees a leaver": {4, []int{1, 2}, admit(9), false},
+		"a removal that only lowers n-t":   {3, nil, removal(2), true},
+		"a removal that lowers t":          {5, nil, removal(4), true},
+		"a removal that frees two leavers": {7, []int{1, 2, 3}, removal(6), true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, c.n)
+			for _, node := range c.leavers {
+				b.leave(node)
+			}
+			var p Preview
+			b.wantError("Preview", nil, func() (err error) {
+				p, err = b.m.Preview(c.change)
+				return err
+			})
+			if len(p.Before) != c.n || p.Weakens() != c.weakens {
+				t.Errorf("%d members before, and Weakens = %t; want %d, %t", len(p.Before), p.Weakens(), c.n, c.weakens)
+			}
+			b.decide(c.change)
+			b.complete()
+			b.wantTarget()
+			if !slices.Equal(idsOf(p.After), b.committee.Members) || !slices.Equal(idsOf(p.Waiting), b.m.waiting) {
+				t.Errorf("the preview has %d members, of which %d wait; the state has %d and %d",
+					len(p.After), len(p.Waiting), len(b.committee.Members), len(b.m.waiting))
+			}
+		})
+	}
+}
+
+// TestPreviewCountsNoOtherApplicant checks rule M8: an applicant may time out, so it must not hide a lower threshold.
+func TestPreviewCountsNoOtherApplicant(t *testing.T) {
+	b := newBench(t, 4)
+	b.decide(admit(4))
+	p, err := b.m.Preview(request(RemoveRequest(idOf(0), 3)))
+	if err != nil || !p.Weakens() {
+		t.Errorf("Weakens = %t with the error %v, want true", p.Weakens(), err)
+	}
+	wantNodes(t, "members afterwards", idsOf(p.After), 1, 2, 3)
+	wantNodes(t, "other applicants", idsOf(p.Applicants), 4)
+	for remaining, want := range map[int]bool{4: false, 3: true} { // the applicant could be seated before the decision
+		if p, _ := b.m.Preview(request(RemoveRequest(idOf(4), remaining))); p.Weakens() != want {
+			t.Errorf("Weakens of the applicant's removal that names %d members = %t", remaining, !want)
+		}
+	}
+	if _, err := b.m.Preview(request(RemoveRequest(idOf(0), 4))); !errors.Is(err, ErrTooFew) {
+		t.Errorf("Preview of a removal that counts the applicant: %v, want %v", err, ErrTooFew)
+	}
+}
+
+func TestPreviewOfALeaveShowsWhetherItWaits(t *testing.T) {
+	wantNodes(t, "members after a leave at five", idsOf(newBench(t, 5).m.PreviewLeave(idOf(0)).After), 1, 2, 3, 4)
+	wantNodes(t, "waiting after a leave at four", idsOf(newBench(t, 4).m.PreviewLeave(idOf(0)).Waiting), 0)
+}
