@@ -21,6 +21,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.member }} has not answered {{ $labels.instance }} for an hour"
+      - alert: FrostfedMemberNeedsDecision
+        expr: frostfed_waits{reason=~"member_overdue|too_few_members|proof_too_large"} > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "The operators of {{ $labels.instance }} must replace or remove a member: {{ $labels.reason }}"
       - alert: FrostfedFault
         expr: increase(frostfed_events_total{type=~"member_faulty|evidence_saved|problem"}[1h]) > 0
         labels: {severity: critical}

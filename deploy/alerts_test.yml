@@ -35,6 +35,16 @@ tests:
             exp_annotations: {summary: 'c has not answered a for an hour'}
   - interval: 1m
     input_series:
+      - {series: 'frostfed_waits{instance="a", reason="member_overdue"}', values: '1x20'}
+      - {series: 'frostfed_waits{instance="a", reason="too_few_members"}', values: '0x20'}
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: FrostfedMemberNeedsDecision
+        exp_alerts:
+          - exp_labels: {severity: critical, reason: member_overdue, instance: a}
+            exp_annotations: {summary: 'The operators of a must replace or remove a member: member_overdue'}
+  - interval: 1m
+    input_series:
       - {series: 'frostfed_events_total{instance="a", type="evidence_saved"}', values: '0x10 1x100'}
       - {series: 'frostfed_events_total{instance="a", type="blocks_read"}', values: '0+1x100'}
     alert_rule_test:

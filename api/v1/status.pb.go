@@ -118,7 +118,7 @@ func (x Usage_Bound) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Usage_Bound.Descriptor instead.
 func (Usage_Bound) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{7, 0}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{8, 0}
 }
 
 // The state of a member and of its federation.
@@ -157,7 +157,9 @@ type Status struct {
 	// This member's recovery file.
 	Recovery *Recovery `protobuf:"bytes,20,opt,name=recovery,proto3" json:"recovery,omitempty"`
 	// How this node finds the other nodes, and how they reach it.
-	Peering       *Peering `protobuf:"bytes,21,opt,name=peering,proto3" json:"peering,omitempty"`
+	Peering *Peering `protobuf:"bytes,21,opt,name=peering,proto3" json:"peering,omitempty"`
+	// The members that the operators may have to replace or remove.
+	Notices       []*Notice `protobuf:"bytes,30,rep,name=notices,proto3" json:"notices,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -304,6 +306,87 @@ func (x *Status) GetPeering() *Peering {
 	return nil
 }
 
+func (x *Status) GetNotices() []*Notice {
+	if x != nil {
+		return x.Notices
+	}
+	return nil
+}
+
+// A problem with a member that only the operators can resolve. No proposal opens by itself.
+type Notice struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The member.
+	Member *MemberRef `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
+	// The problem, in whole sentences.
+	Text string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	// The steps of a replacement, and then the removal as an alternative.
+	Steps []*Notice_Step `protobuf:"bytes,3,rep,name=steps,proto3" json:"steps,omitempty"`
+	// Whether the notice belongs in the inbox. It is false for a member that does not answer, but is not overdue and
+	// holds up nothing.
+	Due           bool `protobuf:"varint,4,opt,name=due,proto3" json:"due,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Notice) Reset() {
+	*x = Notice{}
+	mi := &file_frostfed_v1_status_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Notice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Notice) ProtoMessage() {}
+
+func (x *Notice) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_status_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Notice.ProtoReflect.Descriptor instead.
+func (*Notice) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Notice) GetMember() *MemberRef {
+	if x != nil {
+		return x.Member
+	}
+	return nil
+}
+
+func (x *Notice) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Notice) GetSteps() []*Notice_Step {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *Notice) GetDue() bool {
+	if x != nil {
+		return x.Due
+	}
+	return false
+}
+
 // The connectivity of one node in the peer-to-peer network.
 type Peering struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -323,7 +406,7 @@ type Peering struct {
 
 func (x *Peering) Reset() {
 	*x = Peering{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[1]
+	mi := &file_frostfed_v1_status_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -335,7 +418,7 @@ func (x *Peering) String() string {
 func (*Peering) ProtoMessage() {}
 
 func (x *Peering) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[1]
+	mi := &file_frostfed_v1_status_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -348,7 +431,7 @@ func (x *Peering) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peering.ProtoReflect.Descriptor instead.
 func (*Peering) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{1}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Peering) GetPublicNetwork() bool {
@@ -405,7 +488,7 @@ type Seed struct {
 
 func (x *Seed) Reset() {
 	*x = Seed{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[2]
+	mi := &file_frostfed_v1_status_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -417,7 +500,7 @@ func (x *Seed) String() string {
 func (*Seed) ProtoMessage() {}
 
 func (x *Seed) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[2]
+	mi := &file_frostfed_v1_status_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -430,7 +513,7 @@ func (x *Seed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Seed.ProtoReflect.Descriptor instead.
 func (*Seed) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{2}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Seed) GetAddress() string {
@@ -488,7 +571,7 @@ type Committee struct {
 
 func (x *Committee) Reset() {
 	*x = Committee{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[3]
+	mi := &file_frostfed_v1_status_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -500,7 +583,7 @@ func (x *Committee) String() string {
 func (*Committee) ProtoMessage() {}
 
 func (x *Committee) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[3]
+	mi := &file_frostfed_v1_status_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -513,7 +596,7 @@ func (x *Committee) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Committee.ProtoReflect.Descriptor instead.
 func (*Committee) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{3}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Committee) GetNumber() int64 {
@@ -592,7 +675,7 @@ type Log struct {
 
 func (x *Log) Reset() {
 	*x = Log{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[4]
+	mi := &file_frostfed_v1_status_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -604,7 +687,7 @@ func (x *Log) String() string {
 func (*Log) ProtoMessage() {}
 
 func (x *Log) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[4]
+	mi := &file_frostfed_v1_status_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -617,7 +700,7 @@ func (x *Log) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Log.ProtoReflect.Descriptor instead.
 func (*Log) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{4}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Log) GetAppliedCount() int64 {
@@ -674,7 +757,7 @@ type Recovery struct {
 
 func (x *Recovery) Reset() {
 	*x = Recovery{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[5]
+	mi := &file_frostfed_v1_status_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -686,7 +769,7 @@ func (x *Recovery) String() string {
 func (*Recovery) ProtoMessage() {}
 
 func (x *Recovery) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[5]
+	mi := &file_frostfed_v1_status_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -699,7 +782,7 @@ func (x *Recovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
 func (*Recovery) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{5}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Recovery) GetChecksum() string {
@@ -747,7 +830,7 @@ type ModuleVersion struct {
 
 func (x *ModuleVersion) Reset() {
 	*x = ModuleVersion{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[6]
+	mi := &file_frostfed_v1_status_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -759,7 +842,7 @@ func (x *ModuleVersion) String() string {
 func (*ModuleVersion) ProtoMessage() {}
 
 func (x *ModuleVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[6]
+	mi := &file_frostfed_v1_status_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -772,7 +855,7 @@ func (x *ModuleVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModuleVersion.ProtoReflect.Descriptor instead.
 func (*ModuleVersion) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{6}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ModuleVersion) GetModule() string {
@@ -818,7 +901,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[7]
+	mi := &file_frostfed_v1_status_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +913,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[7]
+	mi := &file_frostfed_v1_status_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +926,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Usage) GetBound() Usage_Bound {
@@ -876,7 +959,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[8]
+	mi := &file_frostfed_v1_status_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -888,7 +971,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[8]
+	mi := &file_frostfed_v1_status_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -901,7 +984,7 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{8}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{9}
 }
 
 // The request of CheckHealth.
@@ -916,7 +999,7 @@ type CheckHealthRequest struct {
 
 func (x *CheckHealthRequest) Reset() {
 	*x = CheckHealthRequest{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[9]
+	mi := &file_frostfed_v1_status_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -928,7 +1011,7 @@ func (x *CheckHealthRequest) String() string {
 func (*CheckHealthRequest) ProtoMessage() {}
 
 func (x *CheckHealthRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[9]
+	mi := &file_frostfed_v1_status_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -941,7 +1024,7 @@ func (x *CheckHealthRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckHealthRequest.ProtoReflect.Descriptor instead.
 func (*CheckHealthRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{9}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CheckHealthRequest) GetTimeout() *durationpb.Duration {
@@ -966,7 +1049,7 @@ type CheckHealthResponse struct {
 
 func (x *CheckHealthResponse) Reset() {
 	*x = CheckHealthResponse{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[10]
+	mi := &file_frostfed_v1_status_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1061,7 @@ func (x *CheckHealthResponse) String() string {
 func (*CheckHealthResponse) ProtoMessage() {}
 
 func (x *CheckHealthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[10]
+	mi := &file_frostfed_v1_status_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1074,7 @@ func (x *CheckHealthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckHealthResponse.ProtoReflect.Descriptor instead.
 func (*CheckHealthResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CheckHealthResponse) GetHealthy() bool {
@@ -1030,7 +1113,7 @@ type ListCommitteesRequest struct {
 
 func (x *ListCommitteesRequest) Reset() {
 	*x = ListCommitteesRequest{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[11]
+	mi := &file_frostfed_v1_status_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1042,7 +1125,7 @@ func (x *ListCommitteesRequest) String() string {
 func (*ListCommitteesRequest) ProtoMessage() {}
 
 func (x *ListCommitteesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[11]
+	mi := &file_frostfed_v1_status_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1055,7 +1138,7 @@ func (x *ListCommitteesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCommitteesRequest.ProtoReflect.Descriptor instead.
 func (*ListCommitteesRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{11}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListCommitteesRequest) GetPageSize() int32 {
@@ -1092,7 +1175,7 @@ type ListCommitteesResponse struct {
 
 func (x *ListCommitteesResponse) Reset() {
 	*x = ListCommitteesResponse{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[12]
+	mi := &file_frostfed_v1_status_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1104,7 +1187,7 @@ func (x *ListCommitteesResponse) String() string {
 func (*ListCommitteesResponse) ProtoMessage() {}
 
 func (x *ListCommitteesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[12]
+	mi := &file_frostfed_v1_status_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1117,7 +1200,7 @@ func (x *ListCommitteesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCommitteesResponse.ProtoReflect.Descriptor instead.
 func (*ListCommitteesResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{12}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListCommitteesResponse) GetCommittees() []*Committee {
@@ -1134,11 +1217,66 @@ func (x *ListCommitteesResponse) GetNextPageToken() string {
 	return ""
 }
 
+// Something that operators can do.
+type Notice_Step struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Who does it, and what for.
+	Text string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	// The command line. CARD stands for the newcomer's card.
+	Command       string `protobuf:"bytes,2,opt,name=command,proto3" json:"command,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Notice_Step) Reset() {
+	*x = Notice_Step{}
+	mi := &file_frostfed_v1_status_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Notice_Step) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Notice_Step) ProtoMessage() {}
+
+func (x *Notice_Step) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_status_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Notice_Step.ProtoReflect.Descriptor instead.
+func (*Notice_Step) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{1, 0}
+}
+
+func (x *Notice_Step) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Notice_Step) GetCommand() string {
+	if x != nil {
+		return x.Command
+	}
+	return ""
+}
+
 var File_frostfed_v1_status_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/status.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa5\x05\n" +
+	"\x18frostfed/v1/status.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd4\x05\n" +
 	"\x06Status\x12#\n" +
 	"\rfederation_id\x18\x01 \x01(\tR\ffederationId\x126\n" +
 	"\x17federation_display_name\x18\x02 \x01(\tR\x15federationDisplayName\x12\x18\n" +
@@ -1157,7 +1295,16 @@ const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\vhealth_wait\x18\x0e \x01(\v2\x11.frostfed.v1.WaitR\n" +
 	"healthWait\x121\n" +
 	"\brecovery\x18\x14 \x01(\v2\x15.frostfed.v1.RecoveryR\brecovery\x12.\n" +
-	"\apeering\x18\x15 \x01(\v2\x14.frostfed.v1.PeeringR\apeering\"\xb7\x01\n" +
+	"\apeering\x18\x15 \x01(\v2\x14.frostfed.v1.PeeringR\apeering\x12-\n" +
+	"\anotices\x18\x1e \x03(\v2\x13.frostfed.v1.NoticeR\anotices\"\xc4\x01\n" +
+	"\x06Notice\x12.\n" +
+	"\x06member\x18\x01 \x01(\v2\x16.frostfed.v1.MemberRefR\x06member\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x12.\n" +
+	"\x05steps\x18\x03 \x03(\v2\x18.frostfed.v1.Notice.StepR\x05steps\x12\x10\n" +
+	"\x03due\x18\x04 \x01(\bR\x03due\x1a4\n" +
+	"\x04Step\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12\x18\n" +
+	"\acommand\x18\x02 \x01(\tR\acommand\"\xb7\x01\n" +
 	"\aPeering\x12%\n" +
 	"\x0epublic_network\x18\x01 \x01(\bR\rpublicNetwork\x12\x1a\n" +
 	"\bdialable\x18\x02 \x01(\bR\bdialable\x12(\n" +
@@ -1248,56 +1395,61 @@ func file_frostfed_v1_status_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_status_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_frostfed_v1_status_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_frostfed_v1_status_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_frostfed_v1_status_proto_goTypes = []any{
 	(Usage_Bound)(0),               // 0: frostfed.v1.Usage.Bound
 	(*Status)(nil),                 // 1: frostfed.v1.Status
-	(*Peering)(nil),                // 2: frostfed.v1.Peering
-	(*Seed)(nil),                   // 3: frostfed.v1.Seed
-	(*Committee)(nil),              // 4: frostfed.v1.Committee
-	(*Log)(nil),                    // 5: frostfed.v1.Log
-	(*Recovery)(nil),               // 6: frostfed.v1.Recovery
-	(*ModuleVersion)(nil),          // 7: frostfed.v1.ModuleVersion
-	(*Usage)(nil),                  // 8: frostfed.v1.Usage
-	(*GetStatusRequest)(nil),       // 9: frostfed.v1.GetStatusRequest
-	(*CheckHealthRequest)(nil),     // 10: frostfed.v1.CheckHealthRequest
-	(*CheckHealthResponse)(nil),    // 11: frostfed.v1.CheckHealthResponse
-	(*ListCommitteesRequest)(nil),  // 12: frostfed.v1.ListCommitteesRequest
-	(*ListCommitteesResponse)(nil), // 13: frostfed.v1.ListCommitteesResponse
-	(*MemberRef)(nil),              // 14: frostfed.v1.MemberRef
-	(Role)(0),                      // 15: frostfed.v1.Role
-	(*Wait)(nil),                   // 16: frostfed.v1.Wait
-	(*timestamppb.Timestamp)(nil),  // 17: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),    // 18: google.protobuf.Duration
+	(*Notice)(nil),                 // 2: frostfed.v1.Notice
+	(*Peering)(nil),                // 3: frostfed.v1.Peering
+	(*Seed)(nil),                   // 4: frostfed.v1.Seed
+	(*Committee)(nil),              // 5: frostfed.v1.Committee
+	(*Log)(nil),                    // 6: frostfed.v1.Log
+	(*Recovery)(nil),               // 7: frostfed.v1.Recovery
+	(*ModuleVersion)(nil),          // 8: frostfed.v1.ModuleVersion
+	(*Usage)(nil),                  // 9: frostfed.v1.Usage
+	(*GetStatusRequest)(nil),       // 10: frostfed.v1.GetStatusRequest
+	(*CheckHealthRequest)(nil),     // 11: frostfed.v1.CheckHealthRequest
+	(*CheckHealthResponse)(nil),    // 12: frostfed.v1.CheckHealthResponse
+	(*ListCommitteesRequest)(nil),  // 13: frostfed.v1.ListCommitteesRequest
+	(*ListCommitteesResponse)(nil), // 14: frostfed.v1.ListCommitteesResponse
+	(*Notice_Step)(nil),            // 15: frostfed.v1.Notice.Step
+	(*MemberRef)(nil),              // 16: frostfed.v1.MemberRef
+	(Role)(0),                      // 17: frostfed.v1.Role
+	(*Wait)(nil),                   // 18: frostfed.v1.Wait
+	(*timestamppb.Timestamp)(nil),  // 19: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),    // 20: google.protobuf.Duration
 }
 var file_frostfed_v1_status_proto_depIdxs = []int32{
-	14, // 0: frostfed.v1.Status.self:type_name -> frostfed.v1.MemberRef
-	15, // 1: frostfed.v1.Status.role:type_name -> frostfed.v1.Role
-	4,  // 2: frostfed.v1.Status.committee:type_name -> frostfed.v1.Committee
-	5,  // 3: frostfed.v1.Status.log:type_name -> frostfed.v1.Log
-	16, // 4: frostfed.v1.Status.waits:type_name -> frostfed.v1.Wait
-	7,  // 5: frostfed.v1.Status.modules:type_name -> frostfed.v1.ModuleVersion
-	8,  // 6: frostfed.v1.Status.usage:type_name -> frostfed.v1.Usage
-	16, // 7: frostfed.v1.Status.health_wait:type_name -> frostfed.v1.Wait
-	6,  // 8: frostfed.v1.Status.recovery:type_name -> frostfed.v1.Recovery
-	2,  // 9: frostfed.v1.Status.peering:type_name -> frostfed.v1.Peering
-	3,  // 10: frostfed.v1.Peering.seeds:type_name -> frostfed.v1.Seed
-	14, // 11: frostfed.v1.Committee.members:type_name -> frostfed.v1.MemberRef
-	14, // 12: frostfed.v1.Committee.next_members:type_name -> frostfed.v1.MemberRef
-	14, // 13: frostfed.v1.Committee.joined_members:type_name -> frostfed.v1.MemberRef
-	14, // 14: frostfed.v1.Committee.departed_members:type_name -> frostfed.v1.MemberRef
-	17, // 15: frostfed.v1.Committee.start_time:type_name -> google.protobuf.Timestamp
-	17, // 16: frostfed.v1.Log.last_command_time:type_name -> google.protobuf.Timestamp
-	0,  // 17: frostfed.v1.Usage.bound:type_name -> frostfed.v1.Usage.Bound
-	18, // 18: frostfed.v1.CheckHealthRequest.timeout:type_name -> google.protobuf.Duration
-	18, // 19: frostfed.v1.CheckHealthResponse.latency:type_name -> google.protobuf.Duration
-	1,  // 20: frostfed.v1.CheckHealthResponse.status:type_name -> frostfed.v1.Status
-	4,  // 21: frostfed.v1.ListCommitteesResponse.committees:type_name -> frostfed.v1.Committee
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	16, // 0: frostfed.v1.Status.self:type_name -> frostfed.v1.MemberRef
+	17, // 1: frostfed.v1.Status.role:type_name -> frostfed.v1.Role
+	5,  // 2: frostfed.v1.Status.committee:type_name -> frostfed.v1.Committee
+	6,  // 3: frostfed.v1.Status.log:type_name -> frostfed.v1.Log
+	18, // 4: frostfed.v1.Status.waits:type_name -> frostfed.v1.Wait
+	8,  // 5: frostfed.v1.Status.modules:type_name -> frostfed.v1.ModuleVersion
+	9,  // 6: frostfed.v1.Status.usage:type_name -> frostfed.v1.Usage
+	18, // 7: frostfed.v1.Status.health_wait:type_name -> frostfed.v1.Wait
+	7,  // 8: frostfed.v1.Status.recovery:type_name -> frostfed.v1.Recovery
+	3,  // 9: frostfed.v1.Status.peering:type_name -> frostfed.v1.Peering
+	2,  // 10: frostfed.v1.Status.notices:type_name -> frostfed.v1.Notice
+	16, // 11: frostfed.v1.Notice.member:type_name -> frostfed.v1.MemberRef
+	15, // 12: frostfed.v1.Notice.steps:type_name -> frostfed.v1.Notice.Step
+	4,  // 13: frostfed.v1.Peering.seeds:type_name -> frostfed.v1.Seed
+	16, // 14: frostfed.v1.Committee.members:type_name -> frostfed.v1.MemberRef
+	16, // 15: frostfed.v1.Committee.next_members:type_name -> frostfed.v1.MemberRef
+	16, // 16: frostfed.v1.Committee.joined_members:type_name -> frostfed.v1.MemberRef
+	16, // 17: frostfed.v1.Committee.departed_members:type_name -> frostfed.v1.MemberRef
+	19, // 18: frostfed.v1.Committee.start_time:type_name -> google.protobuf.Timestamp
+	19, // 19: frostfed.v1.Log.last_command_time:type_name -> google.protobuf.Timestamp
+	0,  // 20: frostfed.v1.Usage.bound:type_name -> frostfed.v1.Usage.Bound
+	20, // 21: frostfed.v1.CheckHealthRequest.timeout:type_name -> google.protobuf.Duration
+	20, // 22: frostfed.v1.CheckHealthResponse.latency:type_name -> google.protobuf.Duration
+	1,  // 23: frostfed.v1.CheckHealthResponse.status:type_name -> frostfed.v1.Status
+	5,  // 24: frostfed.v1.ListCommitteesResponse.committees:type_name -> frostfed.v1.Committee
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_status_proto_init() }
@@ -1313,7 +1465,7 @@ func file_frostfed_v1_status_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_status_proto_rawDesc), len(file_frostfed_v1_status_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

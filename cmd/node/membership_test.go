@@ -74,6 +74,12 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 	dave.run("status --timeout 200ms", exitNotReady, "^health +NOT OK: it has left", "'frostfed admin stop'")
 	alice.until("member history", `^3 .* 3 of 4 +- +member4`).want(t, exitOK, `^2 .* 4 of 5 +erin +-`)
 
+	// At four members a leaver keeps its seat, and every inbox says what to do.
+	erin.run("member leave --yes", exitOK, "waiting to depart +erin")
+	for _, term := range all[:3] {
+		term.until("proposal list", "^NOTICE: erin has asked to leave").
+			want(t, exitOK, "No proposal is open", "(?s)admit CARD --replace erin.*member remove erin")
+	}
 	_, card = alice.invite(c, "frank")
 	together(all[:3], "member admit --yes --wait --replace erin "+card, "frank is a member")
 	together(all[:3], "member remove --yes --weaken --wait frank", "frank has departed")

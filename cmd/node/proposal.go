@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -25,7 +26,8 @@ func proposalListCmd(a *app) *cobra.Command {
 		Use:   "list",
 		Short: "List the open proposals, and your votes",
 		Long: `List all open proposals, such as payouts and changes of members or keys. The column YOU
-shows "to vote" if this member will not vote automatically and needs your decision.
+shows "to vote" if this member will not vote automatically and needs your decision. Notices
+of members that the operators should replace or remove follow the list.
 
 JSON: ListProposalsResponse of the API.`,
 		Example: "  frostfed proposal list\n  frostfed proposal list --all",
@@ -38,7 +40,14 @@ JSON: ListProposalsResponse of the API.`,
 			if err != nil {
 				return err
 			}
-			return a.show(res, func(w io.Writer) { printProposals(w, res.Proposals) })
+			status, err := c.GetStatus(ctx, &pb.GetStatusRequest{})
+			if err != nil {
+				return err
+			}
+			return a.show(res, func(w io.Writer) {
+				printProposals(w, res.Proposals)
+				printNotices(w, slices.DeleteFunc(status.Notices, func(n *pb.Notice) bool { return !n.Due }))
+			})
 		}),
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "also list the proposals that have ended")

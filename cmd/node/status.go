@@ -173,6 +173,7 @@ func (o *overview) print(w io.Writer, verdict string) {
 		fmt.Fprintf(w, "  %s  %s, from %s\n", idOf(p.Name), shorten(clean(proposalTitle(p))),
 			clean(proposalAuthor(p)))
 	}
+	printNotices(w, s.Notices)
 	if len(s.Waits) > 0 {
 		fmt.Fprintln(w, "\nThis member waits for:")
 	}
@@ -184,11 +185,19 @@ func (o *overview) print(w io.Writer, verdict string) {
 	}
 }
 
+func printNotices(w io.Writer, notices []*pb.Notice) {
+	for _, n := range notices {
+		fmt.Fprintf(w, "\nNOTICE: %s\n", clean(n.Text))
+		for _, step := range n.Steps {
+			fmt.Fprintf(w, "  %s:\n    %s\n", clean(step.Text), clean(step.Command))
+		}
+	}
+}
+
 // waitHints names the command that helps with a wait, if the operator can do something about it.
 var waitHints = map[pb.Wait_Reason]string{
 	pb.Wait_REASON_QUORUM:          "frostfed member list",
 	pb.Wait_REASON_NOT_VOTING:      "frostfed admin vouch --help",
-	pb.Wait_REASON_TOO_FEW_MEMBERS: "frostfed member invite --help",
 	pb.Wait_REASON_BITCOIN_NODE:    "frostfed doctor",
 	pb.Wait_REASON_NODE_BEHIND:     "frostfed doctor",
 	pb.Wait_REASON_UNKNOWN_SPEND:   "frostfed admin resume --help",

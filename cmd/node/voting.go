@@ -134,6 +134,7 @@ func (s *session) showEffect(p *pb.Proposal, done string, waitsFor func() (strin
 	if p.GetState() == pb.Proposal_STATE_OPEN {
 		return s.showDecision(p, "")
 	}
+	waitsFor = s.withCeremony(waitsFor)
 	if err := s.await(waitsFor); err != nil {
 		return err
 	}
@@ -145,6 +146,27 @@ func (s *session) showEffect(p *pb.Proposal, done string, waitsFor func() (strin
 		}
 	}
 	return s.showDecision(p, done)
+}
+
+// withCeremony extends each answer of waitsFor by the nodes for which the running key ceremony waits.
+func (s *session) withCeremony(waitsFor func() (string, error)) func() (string, error) {
+	steps := []pb.Wait_Reason{pb.Wait_REASON_KEY_GENERATION, pb.Wait_REASON_DEALINGS, pb.Wait_REASON_ACKNOWLEDGEMENTS}
+	return func() (string, error) {
+		pending, err := waitsFor()
+		if pending == "" || err != nil {
+			return "", err
+		}
+		status, err := s.member.GetStatus(s.ctx, &pb.GetStatusRequest{})
+		if err != nil {
+			return "", err
+		}
+		for _, w := range status.Waits {
+			if slices.Contains(steps, w.Reason) && len(w.Members) > 0 {
+				return pending + "; waiting for " + refNames(w.Members) + " (if this lasts, see 'frostfed status')", nil
+			}
+		}
+		return pending, nil
+	}
 }
 
 // await does nothing without --wait. Otherwise it calls waitsFor until that returns "", and prints each new answer as

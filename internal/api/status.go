@@ -36,6 +36,7 @@ func (s *service) GetStatus(ctx context.Context, _ *pb.GetStatusRequest) (*pb.St
 		Usage:                 protocols.Map(report.Usage, newUsage),
 		Healthy:               report.HealthWait.Reason == "",
 		HealthWait:            r.wait(report.HealthWait),
+		Notices:               protocols.Map(report.Notices, r.notice),
 		Peering:               s.peering(),
 		Recovery:              newRecovery(s.recovery()),
 	}, nil

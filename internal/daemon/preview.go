@@ -2,12 +2,10 @@ package daemon
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/peers"
 )
 
 // A Preview is the preview of a change of members (M8), with what this member knows about the node that would go.
@@ -49,17 +47,10 @@ func (v view) preview(id module.RequestID, request []byte) *Preview {
 	if err != nil {
 		return &Preview{Err: err}
 	}
-	p := &Preview{Preview: change, Answers: v.answers(change.Remove)}
+	p := &Preview{Preview: change, Answers: len(v.absent(change.Remove)) == 0}
 	p.Silence = time.Duration(v.MembershipReactor.Silence(change.Remove)) * time.Millisecond
 	if change.Fine { // the module accepts a fine only with bonds
 		p.FinePoints = v.Bitcoin.Bonds.Params().Fines.Silence
 	}
 	return p
-}
-
-// answers reports whether a node is this node, or acknowledges its messages.
-func (v view) answers(id module.MemberID) bool {
-	return id == v.self || slices.ContainsFunc(v.Peers.Status(), func(s peers.Status) bool {
-		return s.Peer == id && s.Path != peers.Unreachable && !s.Silent
-	})
 }

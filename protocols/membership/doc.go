@@ -1,4 +1,4 @@
-// Package membership decides who belongs to a federation. The rules M1 to M8 are in docs/spec/membership.md.
+// Package membership decides who belongs to a federation. The rules M1 to M9 are in docs/spec/membership.md.
 //
 // A [Card] introduces a node. A [Charter] lists the cards of the founders, and its hash is the federation's ID. An
 // [Invitation] lets a later node find the federation and verify its log.

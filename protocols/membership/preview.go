@@ -43,7 +43,7 @@ func (m *Module) Preview(p module.Proposal) (Preview, error) {
 	}
 	preview, next := Preview{Request: request}, state{members: m.staying(), waiting: m.waiting}
 	if card := request.Admit; card != nil {
-		next.applicants = nodes{{ID: card.NodeID(), Card: card, Replaces: request.Remove, passedGate: true}}
+		next.applicants = nodes{{ID: card.NodeID(), Card: card, Replaces: request.Remove}}
 	} else if request.Remove != "" {
 		next.members = next.members.without(request.Remove)
 		preview.Understates = max(MinMembers, request.Remaining) < len(next.members)
@@ -59,7 +59,7 @@ func (m *Module) PreviewLeave(id module.MemberID) Preview {
 // completePreview fills in the lists of p. It applies the rule that chooses real targets to next, the state after the
 // change, so that a preview includes the waiting members that the change lets go.
 func (m *Module) completePreview(p Preview, next state) Preview {
-	target := (&Module{state: next}).chooseTarget()
+	target := (&Module{state: next}).chooseTarget(next.applicants)
 	after := slices.Concat(next.members, next.applicants).filter(func(n *Node) bool {
 		return slices.Contains(target, n.ID)
 	})

@@ -14,8 +14,8 @@ import (
 	"github.com/frostfed/frostfed/test/kit"
 )
 
-// TestOperatorsFoundPayAdmitAndRemove acts only through the commands.
-func TestOperatorsFoundPayAdmitAndRemove(t *testing.T) {
+// TestOperatorsReplaceADeadMemberByThePrintedAdvice acts only through the commands.
+func TestOperatorsReplaceADeadMemberByThePrintedAdvice(t *testing.T) {
 	f := newFederation(t)
 	f.add("alice", "bob", "carol", "dave", "erin")
 	alice := f.Members[0]
@@ -26,28 +26,35 @@ func TestOperatorsFoundPayAdmitAndRemove(t *testing.T) {
 	f.FundAt(address, 1)
 	alice.Await(`1\.00000000 BTC`, "status")
 
-	f.payByInbox("week-1", f.Members[:4])
+	f.Members[4].Kill()
+	f.payByInbox("week-1", f.Running())
+	alice.Await(`bcrt1p`, "wallet", "address", "--label", "without erin")
 
+	advice := alice.Await(`^NOTICE: erin does not answer.*\n.*\n +frostfed (.*)\n.*\n +frostfed (.*)`, "status")
 	f.add("frank")
 	frank := f.Members[5]
-	frank.Run("join", strings.TrimSpace(alice.Run("member", "invite")))
+	frank.Run("join", strings.TrimSpace(alice.Run(strings.Fields(advice[1])...)))
 	frank.Start()
-	card := f.write("frank.card", frank.Run("admin", "card"))
+	card := strings.TrimSpace(frank.Run("admin", "card"))
 	for _, m := range f.Members[:4] {
-		m.Run("member", "admit", "-y", card)
+		m.Run(strings.Fields(strings.Replace(advice[2], "CARD", card, 1) + " --yes")...)
 	}
-	f.awaitStatus(6)
-
-	f.Members[4].Kill()
-	for _, m := range f.Members[:4] {
-		m.Run("member", "remove", "-y", "--weaken", "erin")
+	for _, m := range f.Running() {
+		m.Await(`^members +alice, bob, carol, dave, frank$`, "status")
 	}
-	f.awaitStatus(5)
 
 	// With exactly four members left, the payout needs the newcomer's vote and its share.
 	f.Members[3].Kill()
 	f.payByInbox("week-2", f.Running())
 	alice.Await(`(?s)week-1.*week-2`, "wallet", "history", "--csv")
+
+	// The first address still works: this payout needs more than the rest of the treasury.
+	f.FundAt(address, 1)
+	list := f.write("large.csv", "address,sats\n"+daemons.Payee("large")+",150000000\n")
+	for _, m := range f.Running() {
+		m.Run("payout", "add", list, "--reference", "large")
+	}
+	f.mineUntilConfirmed("large")
 
 	frank.Kill()
 	if _, err := alice.Try("status"); err == nil || !strings.Contains(err.Error(), "exit status 3") {
@@ -57,6 +64,29 @@ func TestOperatorsFoundPayAdmitAndRemove(t *testing.T) {
 	if code, log := alice.Ended(); code != 0 {
 		t.Errorf("exit code after 'admin stop' = %d, want 0:\n%s", code, log)
 	}
+}
+
+func TestKeyWaitsForADeadMemberUntilItIsVotedOut(t *testing.T) {
+	long(t)
+	f := newFederation(t)
+	f.add("alice", "bob", "carol", "dave", "erin")
+	alice := f.Members[0]
+	f.FoundByFiles()
+	f.Start()
+	f.awaitStatus(5)
+	f.Members[4].Kill()
+	for _, m := range f.Running() {
+		m.Run("key", "new", "notary")
+	}
+	alice.Await(`notary`, "key", "list")
+	alice.Await(`waiting for erin \(`, "key", "new", "notary")
+
+	for _, m := range f.Running() {
+		advice := m.Await(`frostfed (member remove .*)`, "proposal", "list")
+		m.Run(strings.Fields(advice[1] + " --yes")...)
+	}
+	f.awaitStatus(4)
+	alice.Await(`The key can sign`, "key", "new", "notary", "--wait")
 }
 
 // awaitStatus waits until 'status' succeeds at every running member, with a committee of n members.
@@ -78,16 +108,21 @@ func (f *federation) payByInbox(reference string, operators []*daemons.Member) {
 		m.Await(daemons.Payee(reference), "proposal", "show", number)
 		m.Run("proposal", "approve", number, "--yes")
 	}
-	// After a change of members, the payout can wait behind the sweep to the new key.
+	f.mineUntilConfirmed(reference)
+	f.WantPaidOnce(reference)
+}
+
+// mineUntilConfirmed mines several blocks if a payout waits behind the sweep to a new key.
+func (f *federation) mineUntilConfirmed(reference string) {
+	f.T.Helper()
 	kit.Eventually(f.T, reference+" is confirmed", func(context.Context) error {
 		f.Mine(1)
-		shown := operators[0].Run("payout", "show", reference, "--json")
+		shown := f.Running()[0].Run("payout", "show", reference, "--json")
 		if !strings.Contains(shown, "STATE_CONFIRMED") {
 			return errors.New(shown)
 		}
 		return nil
 	})
-	f.WantPaidOnce(reference)
 }
 
 func (f *federation) write(name, text string) (path string) {

@@ -109,6 +109,25 @@ func TestOperatorAdmitsANewcomer(t *testing.T) {
 	p.CheckLayout("applicant")
 }
 
+func TestOperatorRemovesALeaverAfterANoticeAndAPreview(t *testing.T) {
+	p := newPage(t)
+	p.check("leave", p.cluster.Member("dave").Leave(t.Context()))
+	p.logIn("alice", pb.Right_RIGHT_APPROVE)
+	p.AwaitText("A notice waits for you.", "dave has asked to leave", "--replace dave", "member remove dave")
+
+	status, err := p.cluster.Member("alice").Client().GetStatus(t.Context(), new(pb.GetStatusRequest))
+	p.check("status", err)
+	p.cluster.Stop("dave")
+	remove := &pb.Proposal_RemoveMember{Member: status.Notices[0].Member.Name, RemainingCount: 3}
+	p.approve(p.propose("bob", &pb.Proposal{Change: &pb.Proposal_RemoveMember_{RemoveMember: remove}}), "carol")
+	p.AwaitText("alice, bob, carol", "2 of 3 can sign (now 3 of 4)", "0 malicious (now 1)", "dave does not answer")
+	p.CheckLayout("notice")
+	p.Click("Review and approve")
+	p.CheckLayout("preview")
+	p.confirm("Weaken and approve")
+	p.AwaitText("3 of 3 online", "No proposal waits for you.")
+}
+
 func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 	const markup = `<img src=x onerror="window.hacked=1">`
 	hostile := &pb.MemberRef{Name: "members/x", DisplayName: markup + "\u202e" + strings.Repeat("W", 64)}

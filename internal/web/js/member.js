@@ -5,7 +5,7 @@ import { logIn, may } from './api.js';
 import { isMember, isStale, start, state } from './member/state.js';
 import { badge, foreign } from './member/parts.js';
 import { problems, staleAdvice, verdict, waits } from './member/health.js';
-import { inbox, proposals } from './member/inbox.js';
+import { inbox, notices, proposals } from './member/inbox.js';
 import { payouts } from './member/payouts.js';
 import { ledger } from './member/ledger.js';
 import { balance, receive, spending } from './member/wallet.js';
@@ -26,7 +26,8 @@ function headline() {
   }
   const { tone, text, why } = verdict(), count = inbox().length;
   const yours = count ? html`<span class="act">${plural(count, 'proposal waits', 'proposals wait')} for you.</span>`
-    : html`<span class="soft">No proposal waits for you.</span>`;
+    : notices().length ? html`<span class="act">A notice waits for you.</span>`
+      : html`<span class="soft">No proposal waits for you.</span>`;
   return html`<h1 aria-live="polite"><span class=${tone}>${text}</span> ${isMember() ? yours : ''}</h1>
     <p class="lead">${why}</p>`;
 }
@@ -60,7 +61,7 @@ function title() {
   if (state.denied) return 'No session · frostfed';
   if (isStale()) return 'No answer · frostfed';
   if (!state.status) return 'frostfed';
-  const count = inbox().length;
+  const count = inbox().length + notices().length;
   return `${count ? `(${count}) ` : ''}${verdict().text.slice(0, -1)} · ${state.status.self.displayName}`;
 }
 

@@ -12,7 +12,6 @@ const PROBLEMS = {
   REASON_BITCOIN_NODE: ['The Bitcoin node is not ready', 'doctor'],
   REASON_PUBLISHING_FAILED: ['The pool’s files are not published', 'doctor'],
   REASON_DEEP_REORGANISATION: ['A reorganisation has removed a block that was 100 deep', 'doctor'],
-  REASON_TOO_FEW_MEMBERS: ['Too few members would remain', 'member invite'],
   REASON_PROOF_TOO_LARGE: ['A member has cheated', 'member evidence'],
   REASON_FEE_RESERVE_LOW: ['The fee reserve of the bonds is low', 'member bonds'],
   REASON_STATE_OUTPUT_SPENT: ['The bonds can no longer be renewed', 'member bonds'],
@@ -82,13 +81,14 @@ export function problems() {
 const BRIEF_MS = 2000; // each command waits briefly; showing that would move buttons under the pointer
 let firstSeen = new Map(); // by the reason of a present wait
 
-/** Lists the waits that neither the headline, a problem, a proposal nor a payout shows. */
+/** Lists the waits that neither the headline, a problem, a notice, a proposal nor a payout shows. */
 export function waits() {
   const same = (a, b) => a.reason === b?.reason && a.endingEvent.endsWith(b.endingEvent);
   const shown = [state.status.healthWait, ...state.proposals.map(p => p.ownWait),
     ...state.openPayouts.flatMap(p => p.waits)];
   firstSeen = new Map(state.status.waits.map(w => [w.reason, firstSeen.get(w.reason) ?? state.loaded]));
   const rest = state.status.waits.filter(w => !PROBLEMS[w.reason] && !shown.some(s => same(w, s))
+    && !(['REASON_TOO_FEW_MEMBERS', 'REASON_MEMBER_OVERDUE'].includes(w.reason) && state.status.notices.length)
     && state.loaded - firstSeen.get(w.reason) >= BRIEF_MS
     && !(['REASON_VOTES', 'REASON_OPERATOR'].includes(w.reason) && state.proposals.length));
   return !rest.length ? '' : html`<section class="waits" aria-labelledby="waits-title">

@@ -1,4 +1,4 @@
-// The open proposals. Proposals that wait for the operator come first.
+// The notices about members, and the open proposals. Proposals that wait for the operator come first.
 import { html } from '../../lib/lit-html.js';
 import { btc, capital, dateTime, pips, plural, sentence } from '../format.js';
 import { call, may } from '../api.js';
@@ -8,6 +8,7 @@ import { confirm } from './dialog.js';
 import { describe } from './changes.js';
 
 export const inbox = () => state.proposals.filter(p => p.awaitsOperator);
+export const notices = () => state.status.notices.filter(n => n.due);
 
 /** Shows the rows in which another order with the same reference differs. */
 export function conflict(c) {
@@ -98,5 +99,12 @@ function card(p) {
     ${tally(p)}${actions(p, d)}</article>`;
 }
 
-export const proposals = () => html`<section id="inbox" tabindex="-1" aria-label="Open proposals">
+const notice = n => html`<article class="card yours">
+  <header><div class="head"><h2>Decide about ${who([n.member])}</h2></div></header>
+  <p>${foreign(n.text)}</p>
+  ${n.steps.map(step => html`<p><span class="soft">${step.text}:</span><br>
+    <code class="break">${step.command}</code></p>`)}</article>`;
+
+export const proposals = () => html`<section id="inbox" tabindex="-1" aria-label="Inbox">
+  ${notices().map(notice)}
   ${[...inbox(), ...state.proposals.filter(p => !p.awaitsOperator)].map(card)}</section>`;

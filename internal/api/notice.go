@@ -1,0 +1,49 @@
+package api
+
+import (
+	"fmt"
+	"regexp"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// notice words a notice, and adds the commands that resolve it (M9).
+func (r roster) notice(n membership.Notice) *pb.Notice {
+	out := &pb.Notice{Member: r.ref(n.Member.NodeID()), Text: n.Member.Name + " " + n.Problem + ".", Due: n.Due}
+	if !n.Proved {
+		out.Text += " " + looksDead
+	}
+	member, t := r.argument(n.Member), r.committee.Threshold()
+	out.Steps = []*pb.Notice_Step{
+		{Text: "To replace it, which keeps the threshold, invite a newcomer", Command: "frostfed member invite"},
+		{
+			Text:    fmt.Sprintf("Then %d operators admit the newcomer's card", t),
+			Command: "frostfed member admit CARD --replace " + member,
+		},
+	}
+	if len(r.staying) > membership.MinMembers {
+		out.Steps = append(out.Steps, &pb.Notice_Step{
+			Text:    fmt.Sprintf("Or %d operators remove it, which weakens the federation", t),
+			Command: "frostfed member remove " + member + " --weaken",
+		})
+	}
+	return out
+}
+
+var plainName = regexp.MustCompile(`^\w[\w.-]*$`)
+
+// argument identifies a node in a command that operators paste into a shell. A malicious member chooses its own name,
+// so the peer ID stands in for a name that could be read as code or as a flag, or that another node has too.
+func (r roster) argument(card *membership.Card) string {
+	isSafe := plainName.MatchString(card.Name)
+	for id, name := range r.names {
+		isSafe = isSafe && (name != card.Name || id == card.NodeID())
+	}
+	if isSafe {
+		return card.Name
+	}
+	return peer.ID(card.NodeID()).String()
+}

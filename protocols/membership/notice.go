@@ -1,0 +1,60 @@
+package membership
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A Notice tells the operator of a member that may have to be replaced or removed (M9).
+type Notice struct {
+	Member *Card
+
+	// Problem completes a sentence that begins with the member's name, such as "has asked to leave".
+	Problem string
+
+	// Proved is true if the member has left or cheated. Any other problem could come from an attack on the member.
+	Proved bool
+
+	// Due is false for a member that does not answer, but is not overdue and holds up nothing.
+	Due bool
+}
+
+// problems holds Notice.Problem for each reason that a staying member can have.
+var problems = map[Reason]string{
+	Left:     "has asked to leave, but cannot depart without a newcomer or a vote",
+	Cheated:  "has provably cheated, but cannot depart without a newcomer or a vote",
+	Silent:   "is overdue, because it has sent nothing for too long",
+	Stalled:  "is overdue, because it has held up new keys or a change of members for too long",
+	Unbonded: "is overdue, because it has had no bond for too long",
+}
+
+// Notices returns at most one notice for each member, in the order of the committee. It leaves out the members that the
+// admitted applicants will let go. absent lists the members that do not answer at present.
+func (r *Reactor) Notices(absent []module.MemberID) (notices []Notice) {
+	overdue, owing, unprovable := r.watchdog.overdue(), r.owing(), r.unprovable()
+	next := r.state.chooseTarget(r.state.applicants)
+	for _, n := range r.state.members.filter(func(n *Node) bool { return slices.Contains(next, n.ID) }) {
+		notice := Notice{Member: n.Card, Due: true}
+		i := slices.IndexFunc(overdue, func(c charge) bool { return c.node == n.ID })
+		isCheat := slices.ContainsFunc(n.Causes, func(c Cause) bool { return c.Reason == Cheated })
+		switch {
+		case isCheat:
+			notice.Problem, notice.Proved = problems[Cheated], true
+		case slices.Contains(unprovable, n.ID):
+			notice.Problem, notice.Proved = "has provably cheated, but the evidence is too large for the log", true
+		case n.hasCause(Cause{Reason: Left}):
+			notice.Problem, notice.Proved = problems[Left], true
+		case i >= 0:
+			notice.Problem = problems[overdue[i].reason]
+		case !slices.Contains(absent, n.ID):
+			continue
+		case slices.Contains(owing, n.ID):
+			notice.Problem = "does not answer, and new keys or a change of members wait for it"
+		default:
+			notice.Problem, notice.Due = "does not answer", false
+		}
+		notices = append(notices, notice)
+	}
+	return notices
+}
