@@ -31,13 +31,16 @@ import (
 )
 
 const (
-	certLifetime      = 10 * 365 * 24 * time.Hour // of a self-signed certificate
-	certCheckInterval = 10 * time.Second          // between two readings of the files
-	certWarning       = 14 * 24 * time.Hour       // how long before the expiry the log begins to warn
-	certReminder      = 24 * time.Hour            // how often the log repeats a problem
+	certCheckInterval = 10 * time.Second    // between two readings of the files
+	certWarning       = 14 * 24 * time.Hour // how long before the expiry the log begins to warn
+	certReminder      = 24 * time.Hour      // how often the log repeats a problem
 )
 
-// selfSigning keeps two listeners from replacing their shared certificate at the same time.
+// noExpiry marks a certificate that does not expire (RFC 5280, section 4.1.2.5). Clients pin a self-signed certificate,
+// so dates from a wrong clock, or a renewal that such a clock causes, would lock them out.
+var noExpiry = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
+
+// selfSigning keeps two listeners from creating their shared certificate at the same time.
 var selfSigning sync.Mutex
 
 // A certificate is the TLS certificate of a listener. It follows its files, so a renewal needs no restart.
@@ -45,7 +48,7 @@ type certificate struct {
 	certFile, keyFile string   // in PEM
 	hosts             []string // names for which the certificate must be valid
 
-	// If isSelfSigned is true, the member writes the files, for hosts and ips, when they are missing or have expired.
+	// If isSelfSigned is true, the member writes the files, for hosts and ips, when they are missing.
 	isSelfSigned bool
 	ips          []net.IP
 
@@ -153,12 +156,9 @@ func (c *certificate) read() (*tls.Certificate, error) {
 	selfSigning.Lock()
 	defer selfSigning.Unlock()
 	if _, err := os.Stat(c.certFile); !errors.Is(err, fs.ErrNotExist) {
-		cert, err := LoadCertificate(c.certFile, c.keyFile, c.hosts)
-		if err != nil || time.Now().Before(cert.Leaf.NotAfter) {
-			return cert, err
-		}
+		return LoadCertificate(c.certFile, c.keyFile, c.hosts)
 	}
-	if err := c.selfSign(time.Now().Add(certLifetime)); err != nil {
+	if err := c.selfSign(noExpiry); err != nil {
 		return nil, fmt.Errorf("create a TLS certificate: %w", err)
 	}
 	return LoadCertificate(c.certFile, c.keyFile, c.hosts)
@@ -189,7 +189,7 @@ func (c *certificate) selfSign(expires time.Time) error {
 		Subject:               pkix.Name{CommonName: "frostfed"},
 		DNSNames:              append([]string{"localhost"}, c.hosts...),
 		IPAddresses:           c.ips,
-		NotBefore:             time.Now().Add(-time.Hour), // clocks differ
+		NotBefore:             time.Unix(0, 0),
 		NotAfter:              expires,
 		KeyUsage:              x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},

@@ -132,11 +132,14 @@ func TestCertificateFollowsItsFiles(t *testing.T) {
 	if c.reload(t.Context()); c.fingerprint() == expired {
 		t.Error("the renewed certificate is not in use")
 	}
+}
 
-	wantOK(t, "writing", c.selfSign(time.Now().Add(-time.Minute)))
-	c.isSelfSigned = true
-	if c.reload(t.Context()); time.Until(c.current.Load().Leaf.NotAfter) < certLifetime/2 {
-		t.Error("an expired self-signed certificate was not replaced")
+func TestSelfSignedCertificateIsValidByAnyClock(t *testing.T) {
+	f, _ := newFixture(t, Config{Dir: t.TempDir()})
+	cert, err := f.newCertificate("api", netip.IPv6Loopback()).read()
+	wantOK(t, "creating", err)
+	if from, to := cert.Leaf.NotBefore.Year(), cert.Leaf.NotAfter.Year(); from != 1970 || to != 9999 {
+		t.Errorf("the certificate is valid from %d to %d, want from 1970 to 9999", from, to)
 	}
 }
 
