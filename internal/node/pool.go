@@ -103,14 +103,16 @@ type publisher struct {
 	// mu keeps Retain from deleting a folder while Publish finds its files present.
 	mu sync.Mutex
 
-	// unneeded holds the time since which no statement has needed each file or folder, such as "wills/ID". It is stored
-	// at unneededPath, outside the public folder, so that restarts do not put off the deletions for ever.
-	unneeded     map[string]time.Time
+	// unneeded holds for how long no statement had needed each file or folder, such as "wills/ID", at the time pruned.
+	// Only running time counts, so the wall clock cannot cause a deletion. It is stored at unneededPath, outside the
+	// public folder, so that restarts do not put off the deletions for ever.
+	unneeded     map[string]time.Duration
 	unneededPath string
+	pruned       time.Time // the last call of prune, or the start
 }
 
 func newPublisher(folder, unneededPath string, log *slog.Logger) *publisher {
-	p := &publisher{folder: keeper.Folder(folder), log: log, unneededPath: unneededPath}
+	p := &publisher{folder: keeper.Folder(folder), log: log, unneededPath: unneededPath, pruned: time.Now()}
 	raw, err := durable.Read(unneededPath, maxUnneededSize)
 	if err != nil || json.Unmarshal(raw, &p.unneeded) != nil {
 		p.unneeded = nil // the grace period of every file starts again
@@ -141,19 +143,23 @@ func (p *publisher) Retain(names []string) {
 func (p *publisher) prune(now time.Time, needed []string) error {
 	present, err := fs.Glob(os.DirFS(string(p.folder)), "*/*")
 	problems := []error{err}
-	unneeded := make(map[string]time.Time)
+	unneeded := make(map[string]time.Duration)
 	for _, name := range present {
 		isOurs := slices.ContainsFunc([]string{name, name + "/index", name + "/root"}, pool.IsPublicName)
 		if _, isNeeded := slices.BinarySearch(needed, name); isNeeded || !isOurs {
 			continue
 		}
-		if since := cmp.Or(p.unneeded[name], now); now.Sub(since) < grace {
-			unneeded[name] = since
+		age, isKnown := p.unneeded[name]
+		if isKnown {
+			age += now.Sub(p.pruned)
+		}
+		if age < grace {
+			unneeded[name] = age
 		} else {
 			problems = append(problems, p.folder.Remove(name))
 		}
 	}
-	p.unneeded = unneeded
+	p.unneeded, p.pruned = unneeded, now
 	raw, err := json.Marshal(unneeded)
 	if err == nil {
 		err = durable.Replace(p.unneededPath, raw, 0o600)

@@ -46,6 +46,8 @@ func TestPublicFileIsDeletedAWeekAfterItWasLastNeeded(t *testing.T) {
 		p.Retain([]string{needed})
 
 		<-time.After(grace - time.Second)
+		p.Retain([]string{needed})
+		<-time.After(grace) // to the next process, this is the same as a jump of the wall clock
 		p = start()
 		p.Retain([]string{needed})
 		publish("b", again+"/index", pool.LatestName)
