@@ -2,33 +2,37 @@ package p2p
 
 import (
 	"context"
-	"encoding/binary"
 	"time"
-
-	"github.com/libp2p/go-libp2p/core/network"
 )
 
-// The clock protocol lets a member read another member's clock. The requester opens a stream and writes nothing. The
-// member responds with
-//
-//	Unix time in milliseconds (8 bytes, big-endian)
-//
-// and closes the stream. A host answers such requests, but never sends them.
-const clockID = Prefix + "clock/1"
+const (
+	// maxClockRoundTrip is the longest round trip whose reading of a clock counts. Without it, a relay could make an
+	// honest member's clock look slow by delaying its answer.
+	maxClockRoundTrip = 10 * time.Second
 
-func encodeClock(now time.Time) []byte {
-	return binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli()))
+	// clockStep is how far a reading must be from the expected value to cause another PeerClock.
+	clockStep = 2 * time.Second
+)
+
+// A reportedClock is the last PeerClock of a link, with the link's epoch at that time.
+type reportedClock struct {
+	PeerClock
+	epoch uint64
 }
 
-// answerClock serves one request of the clock protocol.
-func (h *Host) answerClock(ctx context.Context, l *link, s network.Stream) {
-	if l.inbound.WaitN(ctx, frameCost) != nil || s.SetDeadline(time.Now().Add(h.timeout(l, h.timing.write))) != nil {
-		s.Reset()
+// noteClock takes the date in the answer to a ping, and posts a PeerClock if it is news. Only the supervisor calls it,
+// after publish.
+func (h *Host) noteClock(ctx context.Context, l *link, date int64, sent time.Time) {
+	l.mu.Lock()
+	epoch, rtt := l.reported, l.rtt
+	l.mu.Unlock()
+	if epoch == 0 || rtt > maxClockRoundTrip {
 		return
 	}
-	if _, err := s.Write(encodeClock(time.Now())); err != nil {
-		s.Reset()
-		return
+	reading := PeerClock{ID: l.node, Date: date, At: sent.Add(rtt / 2)}
+	expected := time.UnixMilli(l.clock.Date).Add(reading.At.Sub(l.clock.At))
+	if epoch != l.clock.epoch || time.UnixMilli(date).Sub(expected).Abs() > clockStep {
+		l.clock = reportedClock{reading, epoch}
+		h.post(ctx, l, reading)
 	}
-	s.Close()
 }

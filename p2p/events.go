@@ -2,12 +2,13 @@ package p2p
 
 import (
 	"context"
+	"time"
 
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// An Event is a Frame, PeerUp, PeerDown, PeerFault or IdentityInUse. The events of one member are delivered in order.
-// Different members are served round-robin.
+// An Event is a Frame, PeerUp, PeerDown, PeerClock, PeerFault or IdentityInUse. The events of one member are delivered
+// in order. Different members are served round-robin.
 type Event interface{ event() }
 
 // Frame is a body received from a member. Body belongs to the receiver.
@@ -23,6 +24,14 @@ type PeerUp struct{ ID protocols.NodeID }
 // PeerDown reports that the last connection to a member has closed, or that the member no longer accepts this node.
 type PeerDown struct{ ID protocols.NodeID }
 
+// PeerClock reports what a member claims that its wall clock shows. It follows each PeerUp, and is repeated when that
+// clock has jumped or drifted.
+type PeerClock struct {
+	ID   protocols.NodeID
+	Date int64     // in Unix milliseconds, from 0 to 2^48-1
+	At   time.Time // when the member read its clock, within five seconds, on this process's monotonic clock
+}
+
 // PeerFault reports that a member violated the protocol. A stream that carried malformed bytes has been reset.
 type PeerFault struct{ Fault protocols.Fault }
 
@@ -33,6 +42,7 @@ type IdentityInUse struct{ Witness protocols.NodeID }
 func (Frame) event()         {}
 func (PeerUp) event()        {}
 func (PeerDown) event()      {}
+func (PeerClock) event()     {}
 func (PeerFault) event()     {}
 func (IdentityInUse) event() {}
 

@@ -20,15 +20,20 @@ import (
 //
 // and the peer answers on the same stream with
 //
-//	sequence (8 bytes) || status (1 byte: 0, or 1 if it sees our identity in use twice)
+//	sequence (8 bytes) || status (1 byte: 0, or 1 if it sees our identity in use twice) || date (8 bytes)
+//
+// The date is the peer's wall clock in Unix milliseconds, modulo 2^48.
 //
 // A node answers only members, so an answer proves that the peer accepts this node as a member. A connection alone does
 // not prove that.
 const (
-	heartbeatID  = Prefix + "heartbeat/1"
+	heartbeatID  = Prefix + "heartbeat/2"
 	instanceSize = 8
 	pingSize     = instanceSize + 8
-	pongSize     = 8 + 1
+	pongSize     = 8 + 1 + 8
+
+	// dateMask keeps a faulty member's date so small that no arithmetic with it overflows.
+	dateMask = 1<<48 - 1
 
 	statusOK     = 0
 	statusCloned = 1
@@ -100,7 +105,7 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 	}
 }
 
-// beat sends one ping, waits for the answer, and records the round-trip time and the status.
+// beat sends one ping, waits for the answer, and records the round-trip time, the status and the clock.
 func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64, timeout time.Duration) error {
 	out.move()
 	if out.s == nil {
@@ -109,7 +114,7 @@ func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64, tim
 		}
 	}
 	start := time.Now()
-	status, err := out.ping(seq, start.Add(timeout))
+	status, date, err := out.ping(seq, start.Add(timeout))
 	if errors.Is(err, errHeartbeat) {
 		h.fault(ctx, l, FaultHeartbeat, "answer")
 	}
@@ -128,6 +133,7 @@ func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64, tim
 		h.post(ctx, l, IdentityInUse{Witness: l.node})
 	}
 	h.publish(ctx, l)
+	h.noteClock(ctx, l, date, start)
 	return nil
 }
 
@@ -135,27 +141,29 @@ func encodePing(instance [instanceSize]byte, seq uint64) []byte {
 	return binary.BigEndian.AppendUint64(instance[:], seq)
 }
 
-func encodePong(ping [pingSize]byte, status byte) []byte { return append(ping[instanceSize:], status) }
+func encodePong(ping [pingSize]byte, status byte, now time.Time) []byte {
+	return binary.BigEndian.AppendUint64(append(ping[instanceSize:], status), uint64(now.UnixMilli()))
+}
 
 // ping writes one heartbeat and reads its answer, both before deadline.
-func (o *outbound) ping(seq uint64, deadline time.Time) (status byte, err error) {
+func (o *outbound) ping(seq uint64, deadline time.Time) (status byte, date int64, err error) {
 	if err := o.s.SetDeadline(deadline); err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	if _, err := o.s.Write(encodePing(o.h.instance, seq)); err != nil {
-		return 0, fmt.Errorf("send heartbeat: %w", err)
+		return 0, 0, fmt.Errorf("send heartbeat: %w", err)
 	}
 	var pong [pongSize]byte
 	if _, err := io.ReadFull(o.s, pong[:]); err != nil {
 		if refused(err) {
-			return 0, errRefused
+			return 0, 0, errRefused
 		}
-		return 0, fmt.Errorf("await heartbeat: %w", err)
+		return 0, 0, fmt.Errorf("await heartbeat: %w", err)
 	}
 	if status = pong[8]; binary.BigEndian.Uint64(pong[:]) != seq || status > statusCloned {
-		return 0, errHeartbeat
+		return 0, 0, errHeartbeat
 	}
-	return status, nil
+	return status, int64(binary.BigEndian.Uint64(pong[9:]) & dateMask), nil
 }
 
 // answerHeartbeat serves one stream of a member's heartbeats.
@@ -183,7 +191,7 @@ func (h *Host) answerHeartbeat(ctx context.Context, l *link, s network.Stream) {
 			h.log.Warn("two processes use the identity of a member", "member", l.id)
 			h.fault(ctx, l, FaultCloned, "two processes send heartbeats alternately")
 		}
-		if _, err := s.Write(encodePong(ping, status)); err != nil {
+		if _, err := s.Write(encodePong(ping, status, time.Now())); err != nil {
 			return
 		}
 	}

@@ -216,7 +216,6 @@ func (h *Host) start(ctx context.Context, cfg Config, addrs addresses) error {
 		h.handle(gossipID, func(l *link, s network.Stream) { h.readGossip(ctx, l, s) })
 	}
 	h.handle(heartbeatID, func(l *link, s network.Stream) { h.answerHeartbeat(ctx, l, s) })
-	h.handle(clockID, func(l *link, s network.Stream) { h.answerClock(ctx, l, s) })
 	if err := h.find.Serve(ctx, h.host, h.paths); err != nil {
 		return err
 	}

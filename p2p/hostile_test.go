@@ -318,7 +318,7 @@ func answerPings(s network.Stream) {
 		if _, err := io.ReadFull(s, ping[:]); err != nil {
 			return
 		}
-		if _, err := s.Write(append(ping[instanceSize:], statusOK)); err != nil {
+		if _, err := s.Write(encodePong(ping, statusOK, time.Now())); err != nil {
 			return
 		}
 	}
@@ -451,9 +451,11 @@ func TestFloodHoldsBackOnlyTheFlooder(t *testing.T) {
 				return nil
 			}
 		}
-		for range 2 {
-			if _, ok := next().(PeerUp); !ok {
-				t.Fatal("an event before PeerUp of both")
+		for range 4 {
+			switch e := next().(type) {
+			case PeerUp, PeerClock:
+			default:
+				t.Fatalf("%T before PeerUp and PeerClock of both", e)
 			}
 		}
 		for sent := 0; bob.Send(alice.ID(), protocols.Echo, make([]byte, MaxFrame)); sent += MaxFrame {

@@ -187,7 +187,7 @@ func protocolLimits(n int, protos []protocols.Protocol) rcmgr.ConcreteLimitConfi
 	for _, p := range protos {
 		set(wireID(p), all, own)
 	}
-	for _, id := range []protocol.ID{heartbeatID, gossipID, clockID} {
+	for _, id := range []protocol.ID{heartbeatID, gossipID} {
 		set(id, all, own)
 	}
 	for _, p := range []protocols.Protocol{FoundProtocol, HistoryProtocol} {

@@ -42,7 +42,9 @@ type link struct {
 	heartbeatConn network.Conn // the connection of the last heartbeat received
 	cloned        bool         // the peer reports that two processes use this node's identity
 
-	upkeep reach.Upkeep // used only by the supervisor
+	// Only the supervisor uses these fields.
+	upkeep reach.Upkeep
+	clock  reportedClock
 }
 
 func newLink(id peer.ID, protos []protocols.Protocol) *link {

@@ -19,10 +19,8 @@ func channel(id protocol.ID) protocols.Protocol {
 func TestWireForm(t *testing.T) {
 	t.Run("heartbeat", func(t *testing.T) {
 		ping := encodePing([instanceSize]byte{1}, 2)
-		wireform.Hold(t, [][]byte{ping, encodePong([pingSize]byte(ping), statusCloned)}, channel(heartbeatID))
-	})
-	t.Run("clock", func(t *testing.T) {
-		wireform.Hold(t, [][]byte{encodeClock(time.UnixMilli(1_700_000_000_123))}, channel(clockID))
+		pong := encodePong([pingSize]byte(ping), statusCloned, time.UnixMilli(1_700_000_000_123))
+		wireform.Hold(t, [][]byte{ping, pong}, channel(heartbeatID))
 	})
 }
 

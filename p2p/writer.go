@@ -235,7 +235,7 @@ func (h *Host) flush(ctx context.Context, l *link) {
 	defer out.reset()
 	if out.open(ctx) == nil {
 		deadline, _ := ctx.Deadline()
-		_, _ = out.ping(0, deadline) // the host is closing, so an error cannot be handled
+		_, _, _ = out.ping(0, deadline) // the host is closing, so an error cannot be handled
 	}
 }
 
