@@ -83,6 +83,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The renewal of the bonds of {{ $labels.instance }} is {{ $value }} blocks overdue"
+      - alert: FrostfedClockWrong
+        expr: frostfed_waits{reason="own_clock"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from the other members' clocks"
       - alert: FrostfedRewardUndecided
         expr: frostfed_pool_undecided_reward_age_blocks > 72
         labels: {severity: warning}

@@ -150,6 +150,16 @@ tests:
             exp_annotations: {summary: 'The renewal of the bonds of a is 145 blocks overdue'}
   - interval: 1m
     input_series:
+      - {series: 'frostfed_waits{instance="a", reason="own_clock"}', values: '1x9'}
+      - {series: 'frostfed_waits{instance="b", reason="peer_clock"}', values: '1x9'}
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: FrostfedClockWrong
+        exp_alerts:
+          - exp_labels: {severity: warning, reason: own_clock, instance: a}
+            exp_annotations: {summary: "The clock of a differs from the other members' clocks"}
+  - interval: 1m
+    input_series:
       - {series: 'frostfed_pool_undecided_reward_age_blocks{instance="a"}', values: '73x5'}
       - {series: 'frostfed_pool_undecided_reward_age_blocks{instance="b"}', values: '3x5'}
     alert_rule_test:

@@ -181,6 +181,10 @@ const (
 	Wait_REASON_PUBLISHING_FAILED Wait_Reason = 77
 	// The pool's newest address is not certified yet.
 	Wait_REASON_POOL_ADDRESS Wait_Reason = 78
+	// This member's clock differs from those of the other members by more than a minute. Its operator must act.
+	Wait_REASON_OWN_CLOCK Wait_Reason = 79
+	// Another member's clock is wrong, or too few members are connected to tell whose clock is.
+	Wait_REASON_PEER_CLOCK Wait_Reason = 80
 )
 
 // Enum value maps for Wait_Reason.
@@ -263,6 +267,8 @@ var (
 		76: "REASON_WILLS",
 		77: "REASON_PUBLISHING_FAILED",
 		78: "REASON_POOL_ADDRESS",
+		79: "REASON_OWN_CLOCK",
+		80: "REASON_PEER_CLOCK",
 	}
 	Wait_Reason_value = map[string]int32{
 		"REASON_UNSPECIFIED":          0,
@@ -342,6 +348,8 @@ var (
 		"REASON_WILLS":                76,
 		"REASON_PUBLISHING_FAILED":    77,
 		"REASON_POOL_ADDRESS":         78,
+		"REASON_OWN_CLOCK":            79,
+		"REASON_PEER_CLOCK":           80,
 	}
 )
 
@@ -449,12 +457,12 @@ var File_frostfed_v1_wait_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\x87\x10\n" +
+	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xb4\x10\n" +
 	"\x04Wait\x120\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x18.frostfed.v1.Wait.ReasonR\x06reason\x12!\n" +
 	"\fending_event\x18\x02 \x01(\tR\vendingEvent\x120\n" +
 	"\amembers\x18\x03 \x03(\v2\x16.frostfed.v1.MemberRefR\amembers\x12#\n" +
-	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\xd2\x0e\n" +
+	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\xff\x0e\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rREASON_MODULE\x10\x01\x12\x14\n" +
@@ -533,7 +541,9 @@ const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\rREASON_WALLET\x10K\x12\x10\n" +
 	"\fREASON_WILLS\x10L\x12\x1c\n" +
 	"\x18REASON_PUBLISHING_FAILED\x10M\x12\x17\n" +
-	"\x13REASON_POOL_ADDRESS\x10NB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
+	"\x13REASON_POOL_ADDRESS\x10N\x12\x14\n" +
+	"\x10REASON_OWN_CLOCK\x10O\x12\x15\n" +
+	"\x11REASON_PEER_CLOCK\x10PB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
 
 var (
 	file_frostfed_v1_wait_proto_rawDescOnce sync.Once

@@ -199,6 +199,7 @@ var waitHints = map[pb.Wait_Reason]string{
 	pb.Wait_REASON_QUORUM:          "frostfed member list",
 	pb.Wait_REASON_NOT_VOTING:      "frostfed admin vouch --help",
 	pb.Wait_REASON_BITCOIN_NODE:    "frostfed doctor",
+	pb.Wait_REASON_OWN_CLOCK:       "frostfed doctor",
 	pb.Wait_REASON_NODE_BEHIND:     "frostfed doctor",
 	pb.Wait_REASON_UNKNOWN_SPEND:   "frostfed admin resume --help",
 	pb.Wait_REASON_DAILY_LIMIT:     "frostfed wallet limits",

@@ -27,11 +27,9 @@ func (s *service) CreatePayout(ctx context.Context, request *pb.CreatePayoutRequ
 	}
 	// Without an expire_time the request has no deadline, so that other members' calls can rely on it. The members
 	// still vote no after a week.
-	var deadline int64
-	if given := request.GetExpireTime(); given != nil {
-		if deadline, err = proposalDeadline(given); err != nil {
-			return nil, err
-		}
+	deadline, err := proposalDeadline(request.GetExpireTime())
+	if err != nil {
+		return nil, err
 	}
 	p, err := s.payouts.PayRequest(ctx, body, deadline)
 	if err != nil {

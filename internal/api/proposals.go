@@ -28,7 +28,7 @@ const (
 )
 
 func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposalRequest) (*pb.Proposal, error) {
-	o := daemon.Opening{Approve: !request.GetSkipVote()}
+	o := daemon.Opening{Approve: !request.GetSkipVote(), Lifetime: proposalLifetime.Milliseconds()}
 	var err error
 	if o.RequestID, err = requestID(request.GetRequestId()); err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposal
 
 	p, err := s.proposals.OpenOnce(ctx, o)
 	if errors.Is(err, replica.ErrExpired) {
-		return nil, invalid("expire_time has passed")
+		return nil, invalid("expire_time: %v", err)
 	}
 	if err != nil {
 		return nil, explainOutcome(err, proposalCollection, o.RequestID)
@@ -58,12 +58,12 @@ func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposal
 	return out, explainOutcome(afterChange(err, p.ID), proposalCollection, o.RequestID)
 }
 
-// proposalDeadline converts an expire_time, which may be unset. It may also have passed if a call is repeated.
+// proposalDeadline converts an expire_time, or returns 0 if it is unset. It may have passed if a call is repeated.
 func proposalDeadline(given *timestamppb.Timestamp) (int64, error) {
 	latest := time.Now().Add(proposalLifetime)
 	switch {
 	case given == nil:
-		return latest.UnixMilli(), nil
+		return 0, nil
 	case given.CheckValid() != nil || given.AsTime().After(latest.Add(clockTolerance)):
 		return 0, invalid("expire_time must be within the next seven days")
 	}

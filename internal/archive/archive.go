@@ -62,6 +62,9 @@ type Config struct {
 
 	// OpeningEntries is wallet.Module.OpeningEntries, or nil if the federation holds no bitcoin.
 	OpeningEntries func() []wallet.Entry
+
+	// ConfirmedDate is the method of [module.Local]. Retention is measured with it.
+	ConfirmedDate func() int64
 }
 
 // An Archive holds the open and the recently ended proposals, and the ledger. It is not safe for concurrent use.
@@ -85,8 +88,8 @@ type Archive struct {
 
 	ledger ledger
 
-	// sweepAt is the date from which Observe next looks for proposals and receipts whose retention is over.
-	sweepAt int64
+	// swept is the confirmed date of the last sweep, or 0.
+	swept int64
 
 	// writes collects the records of the running call.
 	writes []protocols.Record
@@ -120,7 +123,7 @@ func Restore(cfg Config, records []protocols.Record) (*Archive, error) {
 			err = codec.Parse(record.Value, p.form)
 			a.proposals[p.ID] = p
 		case strings.HasPrefix(record.Key, receiptPrefix):
-			r := new(Receipt)
+			r := &Receipt{wasSent: true}
 			err = codec.Parse(record.Value, r.form)
 			a.receipts[r.Key()] = r
 		case strings.HasPrefix(record.Key, committeePrefix):
@@ -169,8 +172,8 @@ func (a *Archive) Observe(date int64, events []module.Event) []protocols.Record 
 	if hasGap {
 		a.bridgeGap(date)
 	}
-	if date >= a.sweepAt {
-		a.sweep(date)
+	if now := a.cfg.ConfirmedDate(); now != 0 && (a.swept == 0 || now < a.swept || now >= a.swept+hour) {
+		a.sweep(now)
 	}
 	return a.takeWrites()
 }
@@ -235,7 +238,7 @@ func (a *Archive) noteObjection(e replica.Objected) {
 }
 
 func (a *Archive) end(date int64, p *Proposal, outcome replica.Outcome) {
-	p.Outcome, p.Ended = outcome, date
+	p.Outcome, p.Ended, p.keptFrom = outcome, date, a.cfg.ConfirmedDate()
 	if len(p.Body) > MaxBody {
 		p.Body, p.HasBody = nil, false
 	}
@@ -293,12 +296,19 @@ func (a *Archive) bridgeGap(date int64) {
 	}
 }
 
-// sweep drops the proposals and receipts whose retention is over.
+// sweep drops the proposals and receipts whose retention is over at a confirmed date, and starts the retention of those
+// that have waited for such a date.
 func (a *Archive) sweep(date int64) {
-	a.sweepAt = date + hour
+	a.swept = date
+	for _, id := range a.order {
+		if p := a.proposals[id]; p.Outcome != Open && p.keptFrom == 0 {
+			p.keptFrom = date
+			a.write(p.key(), codec.Write(p.form))
+		}
+	}
 	for _, author := range slices.Sorted(maps.Keys(a.shares)) {
 		s := a.shares[author]
-		for len(s.proposals) > 0 && date-s.proposals[0].Ended >= Retention {
+		for len(s.proposals) > 0 && date-s.proposals[0].keptFrom >= Retention {
 			a.dropOldest(s)
 		}
 		if len(s.proposals) == 0 {
@@ -307,9 +317,12 @@ func (a *Archive) sweep(date int64) {
 	}
 	for _, r := range a.sortedReceipts() {
 		switch p := a.proposals[r.Proposal]; {
-		case p == nil && r.Ticket == 0 && date-r.sent >= Retention:
+		case p == nil && r.keptFrom == 0:
+			r.keptFrom = date
+			a.saveReceipt(r)
+		case p == nil && r.Ticket == 0 && date-r.keptFrom >= Retention:
 			a.dropReceipt(r)
-		case p != nil && p.Outcome != Open && date-p.Ended >= Retention:
+		case p != nil && p.Outcome != Open && date-p.keptFrom >= Retention:
 			a.dropReceipt(r)
 			a.drop(p)
 		}

@@ -22,7 +22,8 @@ type bench struct {
 	disk map[string][]byte
 	open []replica.Request // in the replicated state
 	slot uint64
-	date int64
+	date int64 // confirmed
+	jump int64 // of the wall clock from date
 
 	balances map[string]bitcoin.Sat // in the replicated state
 }
@@ -38,7 +39,8 @@ func (b *bench) Describe(r replica.Request) string { return "a request" }
 
 func (b *bench) config() Config {
 	name := func(id module.MemberID) string { return "name of " + string(id) }
-	return Config{Self: "self", Log: b, Name: name, OpeningEntries: b.openingEntries}
+	date := func() int64 { return b.date }
+	return Config{Self: "self", Log: b, Name: name, OpeningEntries: b.openingEntries, ConfirmedDate: date}
 }
 
 func (b *bench) restart() {
@@ -60,7 +62,7 @@ func (b *bench) store(records ...protocols.Record) {
 	}
 }
 
-func (b *bench) observe(events ...module.Event) { b.store(b.Observe(b.date, events)...) }
+func (b *bench) observe(events ...module.Event) { b.store(b.Observe(b.date+b.jump, events)...) }
 
 // decide applies an entry that opens and approves a request, and returns the entry's events.
 func (b *bench) decide(r replica.Request) []module.Event {
@@ -84,7 +86,7 @@ func (b *bench) receipt(requestID string) Receipt {
 // send stores a receipt, and returns the request as the log would show it under a number.
 func (b *bench) send(requestID string, id module.RequestID) replica.Request {
 	r := b.receipt(requestID)
-	record := b.Send(b.date, r, replica.Ticket(id))
+	record := b.Send(r, replica.Ticket(id))
 	if record.Deferred {
 		b.t.Error("the record of a receipt is deferred, want it on disk before the command leaves")
 	}
@@ -189,6 +191,23 @@ func TestSnapshotMakesSkippedOutcomesUnknown(t *testing.T) {
 	}
 	if r := b.receipt("still open"); r.IsLost || r.Proposal != 3 || !b.IsOpen(3) {
 		t.Errorf("the receipt of an open request = %+v, want the open proposal 3", r)
+	}
+}
+
+func TestWrongClockDoesNotShortenTheRetention(t *testing.T) {
+	b := newBench(t)
+	b.date, b.jump = 0, 1 // the wall clock shows 1970, and no date is confirmed
+	b.decide(b.send("decided", 1))
+	b.send("unanswered", 2)
+	b.jump = 100 * Retention
+	for _, b.date = range []int64{0, 10 * Retention, 11*Retention - 1, 11 * Retention} {
+		b.restart()
+		b.observe()
+		for _, id := range []string{"decided", "unanswered"} {
+			if got, want := b.receipt(id).WasSent(), b.date < 11*Retention; got != want {
+				t.Errorf("at %d the receipt %q is kept: %t, want %t", b.date, id, got, want)
+			}
+		}
 	}
 }
 

@@ -46,8 +46,9 @@ type Receipt struct {
 	// IsLost is true if a snapshot has skipped entries while Proposal was 0. The proposal may have been in them.
 	IsLost bool
 
-	content module.Hash // of the module's name and the body
-	sent    int64       // the date of the last attempt; 0 before the first
+	content  module.Hash // of the module's name and the body
+	wasSent  bool        // true for every stored receipt
+	keptFrom int64       // the first confirmed date since the last attempt, or 0
 }
 
 // Key returns the key that the request carries in the log, by which the archive recognizes it.
@@ -57,7 +58,7 @@ func (r Receipt) Key() string {
 }
 
 // WasSent reports whether any process has tried to open the proposal.
-func (r Receipt) WasSent() bool { return r.sent != 0 }
+func (r Receipt) WasSent() bool { return r.wasSent }
 
 // Receipt returns the receipt for a request ID of 1 to MaxRequestID bytes. For an unknown ID it returns a new receipt,
 // which [Archive.Send] stores.
@@ -83,8 +84,8 @@ func (a *Archive) Receipts() int { return len(a.receipts) }
 
 // Send notes that the replica has accepted the act that opens a receipt's proposal. The record must be written before
 // the replica's next messages leave.
-func (a *Archive) Send(date int64, r Receipt, ticket replica.Ticket) protocols.Record {
-	r.Ticket, r.sent = ticket, date
+func (a *Archive) Send(r Receipt, ticket replica.Ticket) protocols.Record {
+	r.Ticket, r.wasSent, r.keptFrom = ticket, true, a.cfg.ConfirmedDate()
 	a.receipts[r.Key()] = &r
 	a.sending[ticket] = &r
 	return protocols.Record{Key: r.recordKey(), Value: codec.Write(r.form)}
@@ -121,5 +122,5 @@ func (r *Receipt) form(c *codec.Codec) {
 	codec.Int(c, 8, &r.Proposal)
 	c.Bool(&r.IsLost)
 	c.Fixed(r.content[:])
-	codec.Int(c, 8, &r.sent)
+	codec.Int(c, 8, &r.keptFrom)
 }

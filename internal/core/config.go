@@ -35,6 +35,10 @@ type Config struct {
 	// Date returns the wall clock in Unix milliseconds.
 	Date func() int64
 
+	// ConfirmedDate implements the method of [module.Local]. Nil means Date. When it jumps, the driver must call
+	// Replica.Refresh.
+	ConfirmedDate func() int64
+
 	// Restored must be true at the first start after the database was restored from a backup.
 	Restored bool
 

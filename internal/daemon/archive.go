@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/frostfed/frostfed/internal/archive"
 	"github.com/frostfed/frostfed/protocols"
@@ -28,6 +27,9 @@ type Opening struct {
 	// approval of [Policy.ApproveSpend], and does not wait for the vote.
 	Deadline int64
 	Approve  bool
+
+	// Lifetime, in milliseconds, sets the deadline by the member's date if Deadline is 0. Zero sets none.
+	Lifetime int64
 }
 
 // OpenOnce opens a proposal, and returns it once it is committed. If the request ID has opened a proposal before, even
@@ -78,12 +80,15 @@ func (d *Daemon) advanceOpening(t turn, o Opening, backsSpend bool, awaited repl
 			return receipt, err
 		}
 	}
+	if o.Deadline == 0 && o.Lifetime != 0 {
+		o.Deadline = t.clock.date() + o.Lifetime
+	}
 	options := replica.OpenOptions{Deadline: o.Deadline, Approve: o.Approve && !backsSpend, Key: receipt.Key()}
 	ticket, err := t.Replica.Open(t.now, o.Module, o.Body, options)
 	if err != nil {
-		return receipt, err
+		return receipt, t.withClocks(err)
 	}
-	t.effects.Persist = append(t.effects.Persist, d.archive.Send(time.Now().UnixMilli(), receipt, ticket))
+	t.effects.Persist = append(t.effects.Persist, d.archive.Send(receipt, ticket))
 	return d.archive.Receipt(o.RequestID, o.Module, o.Body)
 }
 

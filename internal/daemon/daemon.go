@@ -119,11 +119,12 @@ type Daemon struct {
 	// After Run, only the loop uses the fields below.
 	network  Network
 	core     *core.Core
-	view     view         // of core and roster
+	view     view         // of core, roster and clock
 	batch    core.Effects // what has happened since the last write
 	waiting  []*call      // calls that need more turns
 	ended    []*call      // calls that get their result after the next write
 	roster   roster
+	clock    clock
 	faults   map[faultKey]int
 	tickets  validations
 	workers  map[string]chan struct{} // by the owner of jobs; holds one token for each running job
@@ -158,12 +159,14 @@ func New(cfg Config) (*Daemon, error) {
 	if d.invited = cfg.Core.Charter.Committee(); cfg.Core.Invitation != nil {
 		d.invited = cfg.Core.Invitation.Committee()
 	}
+	d.clock = clock{wall: cfg.Core.Date, now: d.now, peers: make(map[module.MemberID]int64)}
+	cfg.Core.ConfirmedDate = d.clock.confirmedDate
 	var err error
 	if d.core, d.batch, err = core.New(d.now(), cfg.Core, cfg.Records); err != nil {
 		return nil, err
 	}
-	d.view = view{Core: d.core, self: d.self, ownName: cfg.Name, roster: &d.roster}
-	memory := archive.Config{Self: d.self, Log: d.core.Replica, Name: d.view.name}
+	d.view = view{Core: d.core, self: d.self, ownName: cfg.Name, roster: &d.roster, clock: &d.clock}
+	memory := archive.Config{Self: d.self, Log: d.core.Replica, Name: d.view.name, ConfirmedDate: d.clock.confirmedDate}
 	if b := d.core.Bitcoin; b != nil {
 		memory.OpeningEntries = b.Wallet.OpeningEntries
 	}
@@ -237,6 +240,7 @@ func (d *Daemon) loop() {
 
 // finishBatch lets the core act on the inputs of the batch, and carries out the effects. It may stop the daemon.
 func (d *Daemon) finishBatch() {
+	d.confirmClock()
 	d.batch.Append(d.core.Tick(d.now()))
 	if err := d.checkHistory(); err != nil {
 		d.fail(err)
@@ -267,7 +271,10 @@ func (d *Daemon) drain() {
 }
 
 // begin gives a call its first turn.
-func (d *Daemon) begin(c *call) { d.run(c, turn{view: d.view, now: d.now(), effects: &d.batch}) }
+func (d *Daemon) begin(c *call) {
+	d.confirmClock() // the wall clock may have been corrected while the loop was idle
+	d.run(c, turn{view: d.view, now: d.now(), effects: &d.batch})
+}
 
 // resume gives each waiting call a turn.
 func (d *Daemon) resume(events []module.Event) {
@@ -292,7 +299,7 @@ func (d *Daemon) run(c *call, t turn) {
 func (d *Daemon) settle() ([]module.Event, error) {
 	batch := d.batch
 	d.batch = core.Effects{}
-	batch.Persist = append(batch.Persist, d.archive.Observe(time.Now().UnixMilli(), batch.Out)...)
+	batch.Persist = append(batch.Persist, d.archive.Observe(d.clock.date(), batch.Out)...)
 	if err := errors.Join(d.saveClaims(batch.Out), d.saveRecovery()); err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,6 +43,7 @@ type testNode struct {
 	keys   *memberkey.Keys
 	card   *membership.Card
 	events chan p2p.Event
+	skew   atomic.Int64 // of its wall clock, in milliseconds
 
 	mu      sync.Mutex
 	isCut   bool  // frames to this node are lost
@@ -139,7 +141,7 @@ func (f *federation) start(i int, invitation *membership.Invitation) {
 	cfg := Config{
 		Core: core.Config{
 			Charter: f.charter, Keys: n.keys, Invitation: invitation, HasValidator: true,
-			Rand: rand.Reader, Date: func() int64 { return time.Now().UnixMilli() },
+			Rand: rand.Reader, Date: n.date,
 		},
 		Records: records, Store: n, Log: slog.New(slog.DiscardHandler), Name: n.card.Name,
 		Validator: func(ctx context.Context, _ signer.Validate, _ string) signer.Verdict {
@@ -158,6 +160,8 @@ func (f *federation) start(i int, invitation *membership.Invitation) {
 	for _, peer := range f.nodes[:i] {
 		n.events <- p2p.PeerUp{ID: peer.card.NodeID()}
 		peer.events <- p2p.PeerUp{ID: n.card.NodeID()}
+		n.events <- peer.reading()
+		peer.events <- n.reading()
 	}
 }
 

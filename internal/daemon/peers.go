@@ -101,13 +101,19 @@ func (d *Daemon) updateLinks() {
 func (d *Daemon) receive(event p2p.Event) {
 	switch event := event.(type) {
 	case p2p.Frame:
+		d.confirmClock() // the frame may carry a deadline
 		d.batch.Append(d.core.Step(d.now(), event.From, event.Protocol, event.Body))
 	case p2p.PeerUp:
 		d.roster.up[event.ID] = true
 		d.batch.Append(d.core.LinkUp(d.now(), event.ID))
 	case p2p.PeerDown:
 		delete(d.roster.up, event.ID)
+		delete(d.clock.peers, event.ID)
 		d.batch.Append(d.core.LinkDown(d.now(), event.ID))
+	case p2p.PeerClock:
+		if d.roster.up[event.ID] { // updateLinks may have dropped the peer
+			d.clock.peers[event.ID] = event.Date - event.At.Sub(d.start).Milliseconds()
+		}
 	case p2p.PeerFault:
 		d.batch.Faults = append(d.batch.Faults, event.Fault)
 	case p2p.IdentityInUse:

@@ -36,7 +36,10 @@ func (d *Daemon) Propose(ctx context.Context, moduleName string, request []byte)
 
 // Vote casts or changes this member's vote on a request, and returns once the vote is committed.
 func (d *Daemon) Vote(ctx context.Context, id module.RequestID, yes bool) error {
-	a := &act{request: id, start: func(t turn) (replica.Ticket, error) { return t.Replica.Vote(t.now, id, yes) }}
+	a := &act{request: id, start: func(t turn) (replica.Ticket, error) {
+		ticket, err := t.Replica.Vote(t.now, id, yes)
+		return ticket, t.withClocks(err)
+	}}
 	return d.perform(ctx, a, a.step)
 }
 

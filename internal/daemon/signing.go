@@ -27,7 +27,7 @@ func (d *Daemon) ProposeSigning(ctx context.Context, public []byte, p signer.Pro
 	err := d.do(ctx, func(t turn) error {
 		return t.callSigner(func(local module.Local) (effects module.Effects, err error) {
 			status, effects, err = t.Signer.Propose(local, p)
-			return effects, err
+			return effects, t.withClocks(err)
 		})
 	})
 	switch {
@@ -54,6 +54,7 @@ func (d *Daemon) AwaitSigning(ctx context.Context, id module.Hash) (signer.Statu
 				status.Result = bytes.Clone(status.Result) // subscribers have the same event
 			}
 		}
+		status = t.nameClocks(status)
 		return status.State != signer.Open, err
 	})
 	return status, err
@@ -76,7 +77,20 @@ func (d *Daemon) CancelSigning(ctx context.Context, id module.Hash) (signer.Stat
 
 // Signing returns the status of a request to sign.
 func (d *Daemon) Signing(ctx context.Context, id module.Hash) (signer.Status, error) {
-	return query(ctx, d, func(t turn) (signer.Status, error) { return t.Signer.Get(t.local(signer.Name), id) })
+	return query(ctx, d, func(t turn) (signer.Status, error) {
+		status, err := t.Signer.Get(t.local(signer.Name), id)
+		return t.nameClocks(status), err
+	})
+}
+
+// nameClocks adds the clocks that are wrong now to the reason for a refusal or an expiry.
+func (v view) nameClocks(status signer.Status) signer.Status {
+	if status.State == signer.Refused || status.State == signer.Expired {
+		for _, wait := range v.clockWaits() {
+			status.Reason += "; requests may fail until " + wait.text()
+		}
+	}
+	return status
 }
 
 // Signings returns a page of requests to sign, and the cursor of the next page; see [signer.Reactor.List].

@@ -154,5 +154,5 @@ func (t turn) waits() []Wait {
 		return []Wait{{Wait: module.Wait{Reason: WaitAdmission, Until: until}}}
 	case Applicant, Member, Leaving:
 	}
-	return protocols.Map(t.Waits(t.now), t.nameWait)
+	return append(protocols.Map(t.Waits(t.now), t.nameWait), t.clockWaits()...)
 }

@@ -20,6 +20,7 @@ type view struct {
 	self    module.MemberID
 	ownName string
 	roster  *roster
+	clock   *clock
 }
 
 // name returns the name on a node's card, or its peer ID if this member does not have the card.

@@ -92,7 +92,7 @@ func newestBlocks(ctx context.Context, backend chain.Backend) (tip chain.BlockID
 
 // rateClock compares the clock with the times of the newest blocks. That finds only errors of about an hour or more.
 func rateClock(now time.Time, times []time.Time, isRegtest bool) Check {
-	const name, action = "clock", "correct the clock, and enable NTP; the clock decides when proposals expire"
+	const name, action = "clock", correctClock
 	newest := times[0]
 	median := slices.SortedFunc(slices.Values(times), time.Time.Compare)[len(times)/2]
 	if isRegtest { // blocks that are mined in a burst run ahead of the clock

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 	"time"
 
@@ -85,8 +86,17 @@ func Examine(ctx context.Context, o Options) Report {
 		probes = append(probes, probe{"members", e.askMembers}, probe{"log", e.checkLog},
 			probe{"spending", e.checkSpending}, probe{"evidence", e.checkEvidence}, probe{"status", e.checkStatus})
 	}
-	report.Checks = append(report.Checks, runAll(ctx, o.Timeout, probes)...)
+	report.Checks = append(report.Checks, settleClock(runAll(ctx, o.Timeout, probes))...)
 	return report
+}
+
+// settleClock drops the other findings about the clock if one is a problem. Blocks reveal only errors of an hour, so
+// their verdict would contradict that of the members.
+func settleClock(checks []Check) []Check {
+	if !slices.ContainsFunc(checks, func(c Check) bool { return c.Name == "clock" && c.Verdict == Problem }) {
+		return checks
+	}
+	return slices.DeleteFunc(checks, func(c Check) bool { return c.Name == "clock" && c.Verdict != Problem })
 }
 
 // A probe is a group of checks that does not depend on the other groups.
@@ -161,6 +171,7 @@ func failed(name string, err error, action string) (checks []Check) {
 const (
 	asOwner       = "run this as the user who runs the daemon"
 	restoreBackup = "make a new data folder with 'frostfed backup restore'"
+	correctClock  = "correct the clock, and enable NTP; the clock decides when requests expire"
 	readLog       = "read the daemon's log"
 )
 

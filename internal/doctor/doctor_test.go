@@ -91,6 +91,14 @@ func TestClockIsComparedWithTheNewestBlocks(t *testing.T) {
 	}
 }
 
+func TestMembersOverruleTheBlocksAboutTheClock(t *testing.T) {
+	of := func(reason pb.Wait_Reason) []Check {
+		return settleClock(append(rateWaits([]*pb.Wait{{Reason: reason}}), ok("clock", "it fits the blocks")))
+	}
+	wantVerdicts(t, "own clock", of(pb.Wait_REASON_OWN_CLOCK), Problem)
+	wantVerdicts(t, "another member's clock", of(pb.Wait_REASON_PEER_CLOCK), Warning, OK)
+}
+
 func TestMissingMembersAreAProblemOnlyAfterTheFounding(t *testing.T) {
 	of := func(reachable int32, isReady bool) Check {
 		committee := &pb.Committee{Threshold: 3, Members: make([]*pb.MemberRef, 4), ReachableCount: reachable}

@@ -71,7 +71,9 @@ var remedies = []remedy{
 		pb.Wait_REASON_TRANSITION_DUE, pb.Wait_REASON_FEE_RESERVE_LOW),
 	when(Warning, "check that t members' pool nodes agree about the reward; see docs/run/pools.md",
 		pb.Wait_REASON_UNDECIDED, pb.Wait_REASON_CORRECTION),
+	when(Warning, "compare clocks with that member's operator, and enable NTP", pb.Wait_REASON_PEER_CLOCK),
 
+	when(Problem, correctClock, pb.Wait_REASON_OWN_CLOCK),
 	when(Problem, readLog+"; this member needs a corrected or newer program", pb.Wait_REASON_STOPPED),
 	when(Problem, readLog+", and fix the error that it names",
 		pb.Wait_REASON_LOCAL_PROBLEM, pb.Wait_REASON_KEYS_FAILED),
@@ -107,6 +109,10 @@ func rateWaits(waits []*pb.Wait) (checks []Check) {
 			seen += " (" + who + ")"
 		}
 		r := remedyFor(w.Reason)
+		if w.Reason == pb.Wait_REASON_OWN_CLOCK {
+			checks = append(checks, problem("clock", seen, r.action))
+			continue
+		}
 		subject := cmp.Or(w.ModuleReason, enumText(w.Reason, "REASON_"))
 		checks = append(checks, Check{Name: "wait", Subject: subject, Verdict: r.verdict, Seen: seen, Action: r.action})
 	}

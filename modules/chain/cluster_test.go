@@ -59,6 +59,7 @@ func (e *fakeEnv) Withdraw(module.RequestID)      { panic("the chain module draf
 func (e *fakeEnv) Self() module.MemberID          { return e.self }
 func (e *fakeEnv) Now() protocols.Time            { return e.now }
 func (e *fakeEnv) Date() int64                    { return 0 }
+func (e *fakeEnv) ConfirmedDate() int64           { return 0 }
 func (e *fakeEnv) LastCommand() protocols.Time    { return e.now }
 func (e *fakeEnv) Requests() []module.OpenRequest { return nil }
 

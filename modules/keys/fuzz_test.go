@@ -126,6 +126,7 @@ type stageLocal struct{ *stage }
 func (l stageLocal) Self() module.MemberID        { return l.members[0].id }
 func (stageLocal) Now() protocols.Time            { return 0 }
 func (stageLocal) Date() int64                    { return 0 }
+func (stageLocal) ConfirmedDate() int64           { return 0 }
 func (stageLocal) LastCommand() protocols.Time    { return 0 }
 func (stageLocal) Requests() []module.OpenRequest { return nil }
 

@@ -46,7 +46,9 @@ type node struct {
 	cfg          Config
 	committee    module.Committee
 	keys         map[string]keys.Key
-	skew         int64 // of its wall clock
+	skew         int64 // of its wall clock and its confirmed date
+	jump         int64 // of its wall clock alone
+	unconfirmed  bool  // it has no confirmed date
 	disk         map[string][]byte
 	down         bool
 
@@ -67,8 +69,15 @@ type node struct {
 
 func (n *node) Self() module.MemberID       { return n.id }
 func (n *node) Now() protocols.Time         { return n.cluster.now }
-func (n *node) Date() int64                 { return startDate + int64(n.cluster.now) + n.skew }
+func (n *node) Date() int64                 { return startDate + int64(n.cluster.now) + n.skew + n.jump }
 func (n *node) Committee() module.Committee { return n.committee }
+
+func (n *node) ConfirmedDate() int64 {
+	if n.unconfirmed {
+		return 0
+	}
+	return n.Date() - n.jump
+}
 
 func (n *node) Key(name string) (keys.Key, bool) {
 	key, ok := n.keys[name]

@@ -26,6 +26,7 @@ type alice struct{ module.Local }
 func (alice) Self() module.MemberID { return "alice" }
 func (alice) Now() protocols.Time   { return 0 }
 func (alice) Date() int64           { return 0 }
+func (alice) ConfirmedDate() int64  { return 0 }
 
 func (alice) Committee() module.Committee {
 	return module.NewCommittee(module.Hash{1}, 1, []module.MemberID{"alice", "bob"})

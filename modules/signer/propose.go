@@ -7,6 +7,7 @@ import (
 	"maps"
 
 	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -42,6 +43,9 @@ type ownRequest struct {
 
 	// created and finished are in Unix milliseconds. finished is 0 while the request is open.
 	created, finished int64
+
+	// keptFrom is the confirmed date from which Retention counts. finish sets it, or prune if there was none yet.
+	keptFrom int64
 
 	// verdicts holds the latest verdict of each node. While the request is open it may include nodes that are not
 	// members in this member's state; they do not count.
@@ -109,7 +113,7 @@ func (p *Proposal) check() error {
 
 // newEntry returns the entry for a proposal that this member may open now. It changes nothing.
 func (r *Reactor) newEntry(local module.Local, p Proposal) (*entry, error) {
-	now := local.Date()
+	now := dateOf(local)
 	deadline := cmp.Or(p.Deadline, now+DefaultLifetime)
 	key, ok := r.cfg.Keys.Key(p.Key)
 	switch {
@@ -193,17 +197,28 @@ func (r *Reactor) advanceOwn(local module.Local, fx *module.Effects, e *entry) {
 	committee := local.Committee()
 	refusals := len(e.own.voters(committee, Refuse))
 	switch _, hasKey := r.key(&e.Request); {
-	case local.Date() >= e.Deadline:
+	case dateOf(local) >= e.Deadline:
 		r.finish(local, fx, e, Expired, "the deadline has passed")
 	case !committee.Has(local.Self()):
 		r.finish(local, fx, e, Failed, ErrNotMember.Error())
 	case !hasKey:
 		r.finish(local, fx, e, Failed, "the key has been retired")
 	case refusals > len(committee.Members)-committee.Threshold():
-		r.finish(local, fx, e, Refused, fmt.Sprintf("%d of %d members refused", refusals, len(committee.Members)))
+		reason := fmt.Sprintf("%d of %d members refused", refusals, len(committee.Members))
+		if e.own.isDeadlineRefused(committee) {
+			reason += ", because the deadline is out of range by their clocks; check this member's clock"
+		}
+		r.finish(local, fx, e, Refused, reason)
 	default:
 		r.verifyOffer(committee, fx, e)
 	}
+}
+
+// isDeadlineRefused reports whether an honest member must be among those that have refused the deadline.
+func (o *ownRequest) isDeadlineRefused(committee module.Committee) bool {
+	return protocols.Count(o.voters(committee, Refuse), func(id module.MemberID) bool {
+		return o.verdicts[id].Reason == reasonPassed || o.verdicts[id].Reason == reasonTooFar
+	}) > committee.MaxFaulty()
 }
 
 // voters returns the members whose latest verdict has this vote.
@@ -256,7 +271,8 @@ func (r *Reactor) finishSigned(local module.Local, fx *module.Effects, e *entry,
 // finish ends an open request of this member. The state is final.
 func (r *Reactor) finish(local module.Local, fx *module.Effects, e *entry, state State, reason string) {
 	own, committee := e.own, local.Committee()
-	own.state, own.reason, own.finished, own.offered = state, reason, local.Date(), nil
+	own.state, own.reason, own.finished, own.offered = state, reason, dateOf(local), nil
+	own.keptFrom = local.ConfirmedDate()
 	maps.DeleteFunc(own.verdicts, func(id module.MemberID, _ Verdict) bool { return !committee.Has(id) })
 	r.closeEntry(fx, e)
 	r.store.save(fx, e)

@@ -156,7 +156,7 @@ func (r *Reactor) handleMessage(local module.Local, fx *module.Effects, in modul
 func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, deadline protocols.Time) {
 	deadline = protocols.Never
 	for _, e := range slices.Clone(r.open) {
-		if local.Date() < e.Deadline {
+		if dateOf(local) < e.Deadline {
 			r.advanceReview(local, &fx, e)
 		} else if e.own == nil {
 			r.remove(&fx, e)
@@ -175,10 +175,14 @@ func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, 
 	return fx, false, min(deadline, r.prune(local, &fx))
 }
 
+// dateOf returns the date by which requests begin and end (G5). The wall clock stands in until a date is confirmed, or
+// the calls of a member that starts without peers would never end.
+func dateOf(local module.Local) int64 { return cmp.Or(local.ConfirmedDate(), local.Date()) }
+
 // clockAt converts a future wall-clock time to the monotonic clock. The result is at most a minute from now, because
 // the wall clock can jump.
 func clockAt(local module.Local, date int64) protocols.Time {
-	return local.Now() + protocols.Time(min(date-local.Date(), minute))
+	return local.Now() + protocols.Time(min(date-dateOf(local), minute))
 }
 
 func otherMembers(local module.Local) []module.MemberID {

@@ -9,6 +9,12 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// The reasons for refusing a deadline. The proposer recognizes them.
+const (
+	reasonPassed = "the deadline has passed by this member's clock"
+	reasonTooFar = "the deadline is too far ahead by this member's clock"
+)
+
 // A review is this member's progress with an open request, regardless of which member proposed it. It lives in memory
 // only.
 type review struct {
@@ -51,10 +57,10 @@ func (r *Reactor) handleRequest(local module.Local, fx *module.Effects, from mod
 		send(fx, message{typ: msgVerdict, id: request.ID, verdict: Verdict{vote, reason}}, from)
 	}
 	switch full := r.checkQuota(&request); {
-	case request.Deadline <= local.Date():
-		reject(Refuse, "the deadline has passed by this member's clock")
-	case request.Deadline > local.Date()+MaxLifetime+clockTolerance:
-		reject(Refuse, "the deadline is too far ahead by this member's clock")
+	case request.Deadline <= dateOf(local):
+		reject(Refuse, reasonPassed)
+	case request.Deadline > dateOf(local)+MaxLifetime+clockTolerance:
+		reject(Refuse, reasonTooFar)
 	case full != nil:
 		// The answer is Later and not Refuse, because the quota may be used up by requests whose end this member has
 		// missed. The proposer's next list of open requests frees it.
@@ -205,7 +211,8 @@ func (r *Reactor) Signing(local module.Local) (tasks []module.SigningTask) {
 	for _, e := range r.open {
 		v := e.review
 		// The deadline is checked here too, because Advance is not called while this member catches up with the log.
-		due := v.verdict.Vote == Approve && v.signatures == nil && local.Date() < e.Deadline
+		// The wall clock counts as well, because the confirmed date stands still while the machine is suspended.
+		due := v.verdict.Vote == Approve && v.signatures == nil && max(local.Date(), dateOf(local)) < e.Deadline
 		if due && r.obstacle(local, e).Reason == "" {
 			tasks = append(tasks, module.SigningTask{
 				ID: e.ID, Key: e.PublicKey, Items: v.plan.items, Coordinator: e.Proposer,

@@ -23,8 +23,8 @@ type store struct {
 	// byIdempotencyKey has no element for the empty key.
 	byIdempotencyKey map[string]*entry
 
-	// finished holds the requests that have ended, in the order of their ends.
-	finished []*entry
+	// finished holds the requests that have ended, in the order of keptFrom. Those without keptFrom are in undated.
+	finished, undated []*entry
 
 	// bytes is the sum of ownRequest.stored.
 	bytes int
@@ -44,17 +44,27 @@ func (s *store) index(e *entry, recordSize int) {
 	if e.own.idempotencyKey != "" {
 		s.byIdempotencyKey[e.own.idempotencyKey] = e
 	}
-	if e.own.state != Open {
+	if e.own.keptFrom != 0 {
 		s.finished = append(s.finished, e)
+	} else if e.own.state != Open {
+		s.undated = append(s.undated, e)
 	}
 }
 
 // prune forgets the finished requests whose retention is over (G10), and returns when it must be called again.
 func (r *Reactor) prune(local module.Local, fx *module.Effects) protocols.Time {
-	s := &r.store
+	s, date := &r.store, local.ConfirmedDate()
+	if date == 0 {
+		return protocols.Never
+	}
+	for _, e := range s.undated {
+		e.own.keptFrom = date
+		s.save(fx, e)
+	}
+	s.undated = nil
 	for len(s.finished) > 0 {
 		e := s.finished[0]
-		if until := e.own.finished + Retention; local.Date() < until {
+		if until := e.own.keptFrom + Retention; date < until {
 			return clockAt(local, until)
 		}
 		s.finished[0], s.finished = nil, s.finished[1:]
@@ -93,7 +103,7 @@ func (r *Reactor) Start(records []protocols.Record) error {
 		r.store.index(e, sizes[e])
 	}
 	slices.SortStableFunc(r.store.finished, func(a, b *entry) int {
-		return cmp.Compare(a.own.finished, b.own.finished)
+		return cmp.Compare(a.own.keptFrom, b.own.keptFrom)
 	})
 	return nil
 }
@@ -106,9 +116,9 @@ func (e *entry) formRecord(c *codec.Codec) {
 	codec.Bytes(c, 1, &e.Proposer)
 	e.form(c)
 	codec.Bytes(c, 1, &own.idempotencyKey)
-	codec.Int(c, 8, &own.created, &own.finished)
+	codec.Int(c, 8, &own.created, &own.finished, &own.keptFrom)
 	codec.Int(c, 1, &own.state)
-	c.Check(own.state >= Open && own.state <= Failed)
+	c.Check(own.state >= Open && own.state <= Failed && (own.state != Open || own.keptFrom == 0))
 	codec.Bytes(c, 1, &own.reason)
 	voters := slices.Sorted(maps.Keys(own.verdicts))
 	codec.List(c, 1, &voters, func(id *module.MemberID) {

@@ -37,8 +37,12 @@ type Local interface {
 	Now() protocols.Time
 
 	// Date returns the wall clock in Unix milliseconds. It survives a restart, but it can jump and differs between
-	// members. Use it only for deadlines that users have set.
+	// members. Nothing that cannot be undone may rest on it.
 	Date() int64
+
+	// ConfirmedDate is Date without the jumps that no other member's clock confirms (E5). It is 0 from the start of
+	// this process until the first confirmation. Use it to let things expire.
+	ConfirmedDate() int64
 
 	// LastCommand returns when the log last applied a command of this process, or protocols.Never if it has applied
 	// none. A recent command shows that this member is connected and that the log is moving (M3).

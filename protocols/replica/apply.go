@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -88,10 +89,13 @@ func (r *Replica) applyEntry(now protocols.Time, entry *Entry, out *Effects) err
 func (r *Replica) checkpoint(out *Effects) {
 	slot := r.state.slot
 	if slot > r.history.newest() && (r.isUpgraded || slot%max(1, r.cfg.KeepEntries/4) == 0) {
-		r.history.addCheckpoint(slot, r.cfg.Date(), r.state.snapshot(), out)
-		r.history.prune(r.cfg.Date(), r.cfg.KeepEntries, r.cfg.KeepTime, out)
+		r.history.addCheckpoint(slot, r.date(), r.state.snapshot(), out)
+		r.history.prune(r.date(), r.cfg.KeepEntries, r.cfg.KeepTime, out)
 	}
 }
+
+// date returns the date of a checkpoint. It need not be confirmed, because KeepEntries holds whatever the date is.
+func (r *Replica) date() int64 { return cmp.Or(r.cfg.ConfirmedDate(), r.cfg.Date()) }
 
 // installSnapshot replaces the state by a snapshot from a peer, if one has arrived completely (R9).
 func (r *Replica) installSnapshot(now protocols.Time, out *Effects) {
@@ -109,7 +113,7 @@ func (r *Replica) installSnapshot(now protocols.Time, out *Effects) {
 		r.stop(err, out)
 		return
 	}
-	r.history.restart(d.slot, d.proof, r.cfg.Date(), d.blobs, out)
+	r.history.restart(d.slot, d.proof, r.date(), d.blobs, out)
 	if !slices.Equal(r.state.versions.inForce, versionsBefore) {
 		r.state.saveVersions(out)
 	}

@@ -38,6 +38,10 @@ type Config struct {
 	// Date returns the wall clock in Unix milliseconds.
 	Date func() int64
 
+	// ConfirmedDate implements the method of [module.Local]. Nil means Date. When it jumps, the driver must call
+	// Replica.Refresh.
+	ConfirmedDate func() int64
+
 	// Nonce must be drawn at random at each start. It is how a process recognizes its own commands in the log. Without
 	// it, a restored member could mistake an old command in the log for the command that it has just sent. It would
 	// then stop sending too early, and later commands that it signed before the restore would stay valid (R6).
@@ -77,6 +81,9 @@ func (c Config) withDefaults() Config {
 	c.RequestLifetime = cmp.Or(c.RequestLifetime, 7*24*hour)
 	c.KeepEntries = cmp.Or(c.KeepEntries, 2000)
 	c.KeepTime = cmp.Or(c.KeepTime, hour)
+	if c.ConfirmedDate == nil {
+		c.ConfirmedDate = c.Date
+	}
 	return c
 }
 

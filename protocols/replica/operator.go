@@ -22,7 +22,7 @@ type Ticket uint64
 
 // OpenOptions are the optional parts of a request.
 type OpenOptions struct {
-	// Deadline is a time in Unix milliseconds, or 0. Once a member's own clock has passed the deadline, that member
+	// Deadline is a time in Unix milliseconds, or 0. Once a member's confirmed date has passed it, that member
 	// votes no, even if it had voted yes. The request can still be approved until these votes are in the log.
 	Deadline int64
 
@@ -44,7 +44,7 @@ func (r *Replica) Open(now protocols.Time, name string, request []byte, options 
 	if len(request) > MaxOpenBytes || len(options.Key) > MaxKeySize {
 		return 0, ErrTooLarge
 	}
-	if options.Deadline < 0 || options.Deadline > 0 && options.Deadline <= r.cfg.Date() {
+	if options.Deadline < 0 || options.Deadline > 0 && options.Deadline <= max(r.cfg.Date(), r.cfg.ConfirmedDate()) {
 		return 0, ErrExpired
 	}
 	proposal := module.Proposal{Kind: module.Request, Body: request, Author: r.cfg.Self}
@@ -65,7 +65,7 @@ func (r *Replica) Vote(now protocols.Time, id module.RequestID, yes bool) (Ticke
 		return 0, ErrNotOpen
 	case !yes:
 		return r.act(now, requestOp(OpNo, id))
-	case r.reviewer.timeLeft(req, r.cfg.Date()) == 0:
+	case r.reviewer.isLate(req):
 		return 0, ErrExpired
 	}
 	return r.act(now, requestOp(OpYes, id))

@@ -20,9 +20,10 @@ const (
 // The reactor's state is private, so the replicated state is unharmed (R10).
 type reactorSet struct {
 	self   module.MemberID
-	date   func() int64
 	state  *state
 	byName map[string]module.Reactor // has the same keys as state.installed
+
+	date, confirmedDate func() int64 // see Config
 
 	// lastCommand is when the log last applied a command of this process, or protocols.Never.
 	lastCommand protocols.Time
@@ -160,6 +161,7 @@ type local struct {
 func (l local) Self() module.MemberID       { return l.reactors.self }
 func (l local) Now() protocols.Time         { return l.now }
 func (l local) Date() int64                 { return l.reactors.date() }
+func (l local) ConfirmedDate() int64        { return l.reactors.confirmedDate() }
 func (l local) LastCommand() protocols.Time { return l.reactors.lastCommand }
 
 func (l local) Requests() []module.OpenRequest {

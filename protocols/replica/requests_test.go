@@ -222,6 +222,43 @@ func TestLifetimeSurvivesRestarts(t *testing.T) {
 	}
 }
 
+// TestWrongClockCastsNoVote checks rules R4 and E5: a wall clock that is wrong for a while, even from the start of the
+// process, neither changes a vote nor shortens the lifetime of a request.
+func TestWrongClockCastsNoVote(t *testing.T) {
+	const jump = int64(8 * 24 * hour)
+	c := newCluster(t, 4, 1)
+	skew, isConfirmed := -jump, false
+	c.configure = func(_ int, cfg *Config) {
+		date := cfg.Date
+		cfg.RequestLifetime = 0
+		cfg.Date = func() int64 { return date() + skew }
+		cfg.ConfirmedDate = func() int64 {
+			if !isConfirmed {
+				return 0
+			}
+			return date()
+		}
+	}
+	c.startAll()
+	id := c.open(0, vaultName, nil)
+	for _, step := range []struct {
+		skew        int64
+		isConfirmed bool
+	}{{-jump, false}, {0, true}, {jump, false}, {jump, true}} {
+		skew, isConfirmed = step.skew, step.isConfirmed
+		for i := range c.members {
+			c.start(i)
+		}
+		c.Run(minute)
+		if got := c.Nodes[0].M.Requests(); len(got) != 1 || len(got[0].No) > 0 {
+			t.Fatalf("requests after %+v = %+v, want one without a no vote", step, got)
+		}
+	}
+	if _, err := c.Nodes[1].M.Vote(c.Now, id, true); !errors.Is(err, ErrExpired) {
+		t.Errorf("Vote(yes) while the wall clock is ahead = %v, want %v", err, ErrExpired)
+	}
+}
+
 // TestForgerySkipsRestOfCommand checks rule R3: a command costs at most one failed verification.
 func TestForgerySkipsRestOfCommand(t *testing.T) {
 	open := func(body string) Op { return openOp(vaultName, []byte(body)) }

@@ -24,7 +24,7 @@ type reviewer struct {
 	reactors *reactorSet
 	lifetime protocols.Time
 
-	// seen holds when this member first saw each open request, in Unix milliseconds. It is persisted, or a member that
+	// seen holds the first confirmed date at which this member saw each open request. It is persisted, or a member that
 	// restarts every few days would never let a request expire.
 	seen map[module.RequestID]int64
 
@@ -52,9 +52,15 @@ func (rv *reviewer) timeLeft(req *request, date int64) protocols.Time {
 	return max(0, left)
 }
 
-// track records the new requests and forgets those that have ended. It returns when the next request expires.
+// isLate reports whether a request has expired by the wall clock or by the confirmed date. Either is enough to withhold
+// a yes vote, because that vote can still be cast if the clock was wrong.
+func (rv *reviewer) isLate(req *request) bool {
+	return rv.timeLeft(req, max(rv.reactors.date(), rv.reactors.confirmedDate())) == 0
+}
+
+// track records the new requests and forgets those that have ended. It returns when it must be called again.
 func (rv *reviewer) track(now protocols.Time, out *Effects) protocols.Time {
-	requests, date := &rv.reactors.state.requests, rv.reactors.date()
+	requests, date := &rv.reactors.state.requests, rv.reactors.confirmedDate()
 	for _, id := range slices.Sorted(maps.Keys(rv.seen)) {
 		if requests.find(id) == nil {
 			delete(rv.seen, id)
@@ -64,12 +70,15 @@ func (rv *reviewer) track(now protocols.Time, out *Effects) protocols.Time {
 	}
 	next := protocols.Never
 	for _, req := range requests.open {
-		if _, ok := rv.seen[req.id]; !ok {
+		if _, ok := rv.seen[req.id]; !ok && date != 0 {
 			rv.seen[req.id] = date
 			value := codec.Write(func(c *codec.Codec) { codec.Int(c, 8, &date) })
 			saveLater(out, numberedKey(recordSeen, uint64(req.id)), value)
 		}
 		if left := rv.timeLeft(req, date); left > 0 {
+			if rv.isLate(req) {
+				left = min(left, minute) // nothing announces that the wall clock is right again
+			}
 			next = min(next, after(now, left))
 		}
 	}
@@ -86,7 +95,7 @@ func (rv *reviewer) votes(now protocols.Time, acts []Op, problems *problemSet, o
 		}
 	}
 	var ops []Op
-	date := rv.reactors.date()
+	date := rv.reactors.confirmedDate()
 	for _, req := range rv.reactors.state.requests.inTurn() {
 		yes, no := requestOp(OpYes, req.id), requestOp(OpNo, req.id)
 		vote, hasVoted := req.votes[rv.reactors.self]
@@ -96,7 +105,7 @@ func (rv *reviewer) votes(now protocols.Time, acts []Op, problems *problemSet, o
 			return ops
 		case rv.timeLeft(req, date) == 0 && (vote != OpNo || isAct[yes]):
 			objection = ErrExpired
-		case !hasVoted && !isAct[yes] && !isAct[no]:
+		case !hasVoted && !isAct[yes] && !isAct[no] && !rv.isLate(req):
 			var panicked error
 			objection, panicked = rv.reactors.review(now, req)
 			problems.add(req.module, "review", panicked)

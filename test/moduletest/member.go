@@ -255,6 +255,7 @@ type local[T any] struct {
 func (l local[T]) Self() module.MemberID       { return l.member.ID }
 func (l local[T]) Now() protocols.Time         { return l.member.clock() }
 func (l local[T]) Date() int64                 { return l.member.cluster.Date() }
+func (l local[T]) ConfirmedDate() int64        { return l.Date() }
 func (l local[T]) LastCommand() protocols.Time { return l.member.process.lastCommand }
 
 func (l local[T]) Requests() (requests []module.OpenRequest) {
