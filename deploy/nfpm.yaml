@@ -2,7 +2,7 @@
 name: frostfed
 arch: ${ARCH}
 version: ${VERSION}
-version_schema: none
+version_schema: semver # writes -dev as ~dev, which dpkg sorts before the release
 section: net
 maintainer: The frostfed authors <frostfed@localhost>
 description: |

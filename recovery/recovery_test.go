@@ -14,8 +14,8 @@ import (
 	"github.com/frostfed/frostfed/crypto/reshare"
 )
 
-// The files in testdata are real, and must stay readable for ever. older.json and recovery.json come from one
-// federation of two members with bonds and a pool, before and after a rotation. seed.hex is the seed of its member1.
+// The files in testdata are real. older.json and recovery.json come from one federation of two members with bonds and
+// a pool, before and after a rotation. seed.hex is the seed of its member1.
 func read(t testing.TB, name string) []byte {
 	t.Helper()
 	text, err := os.ReadFile("testdata/" + name)

@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/config"
 	"github.com/frostfed/frostfed/internal/filemode"
 	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/node"
 )
 
 // app is the environment that all commands share: the standard streams, the global flags, and the connection to the
@@ -28,7 +29,8 @@ type app struct {
 	begun   bool   // whether the command line has been accepted
 }
 
-// dir returns the data folder. It is absolute, so that hints work from anywhere.
+// dir returns the data folder. It is absolute, so that hints work from anywhere. Commands get the folder only here,
+// so none of them touches a folder of the withdrawn version, or calls the daemon that runs on it.
 func (a *app) dir() (string, error) {
 	folder := a.folder
 	if folder == "" {
@@ -41,7 +43,11 @@ func (a *app) dir() (string, error) {
 		}
 		folder = filepath.Join(home, ".frostfed")
 	}
-	return filepath.Abs(folder)
+	folder, err := filepath.Abs(folder)
+	if err != nil {
+		return "", err
+	}
+	return folder, node.Dir(folder).CheckVersion()
 }
 
 // next returns a command line for the same data folder as this command.

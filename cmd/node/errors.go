@@ -22,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/internal/store"
 	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/recovery"
@@ -120,6 +121,8 @@ func (a *app) explain(err error) (code int, text, next string) {
 	var list *bitcoin.ListError
 	var call *connect.Error
 	switch {
+	case errors.Is(err, membership.ErrWithdrawnVersion): // first, because a command's own hint assumes a damaged file
+		return exitConfig, err.Error(), "nothing was changed; keep the old files, and see docs/run/upgrade.md"
 	case errors.As(err, &f):
 		return f.code, err.Error(), cmp.Or(f.hint, hint.Of(err))
 	case errors.As(err, &call):

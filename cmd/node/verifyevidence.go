@@ -45,6 +45,9 @@ func federationOf(a *app, f federationFlags) (id [32]byte, charter *membership.C
 	if err == nil {
 		charter, err = node.Dir(dir).Charter()
 	}
+	if errors.Is(err, membership.ErrWithdrawnVersion) {
+		return id, nil, err
+	}
 	if err != nil {
 		return id, nil, usage(errors.New("no federation given"),
 			"give --federation ID or --charter FILE, because anybody can invent a federation of the same name")

@@ -80,7 +80,7 @@ func (b *Backup) Wipe() {
 }
 
 // Open reads, decrypts and verifies the backup at a path. It reads no other file. It returns [ErrPassphrase], an error
-// that wraps [ErrInvalid], or the error of the file system.
+// that wraps [ErrInvalid], membership.ErrWithdrawnVersion, or the error of the file system.
 func Open(path string, passphrase []byte) (*Backup, error) {
 	sealed, err := durable.Read(path, maxSize)
 	if err != nil {
@@ -101,6 +101,9 @@ func decrypt(sealed, passphrase []byte) (*Backup, error) {
 		return nil, err
 	}
 	b, err := parse(archive)
+	if errors.Is(err, membership.ErrWithdrawnVersion) {
+		return nil, err // The backup is intact, and its owner must keep it.
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}

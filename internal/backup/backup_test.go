@@ -12,8 +12,7 @@ import (
 	"github.com/frostfed/frostfed/recovery"
 )
 
-// The stored backup is real, and must stay readable for ever. It was made between the recovery files older.json and
-// recovery.json.
+// The stored backup is real. It was made between the recovery files older.json and recovery.json.
 const (
 	stored        = "testdata/member1.backup"
 	recoveryFiles = "../../recovery/testdata/"

@@ -52,11 +52,23 @@ type Dir string
 
 func (d Dir) path(name string) string { return filepath.Join(string(d), name) }
 
+// CheckVersion returns an error that wraps membership.ErrWithdrawnVersion if the folder is one of frostfed 0.1.0, and
+// ignores every other problem. Init, Keys and Card call it, so the library refuses such a folder before it writes.
+func (d Dir) CheckVersion() error {
+	if _, err := d.Charter(); errors.Is(err, membership.ErrWithdrawnVersion) {
+		return fmt.Errorf("data folder %s: %w", d, err)
+	}
+	return nil
+}
+
 // Init makes a new member in the folder, and returns its card. It encrypts a fresh seed with the passphrase, at the
 // scrypt cost 2^workFactor. It never overwrites a seed.
 func (d Dir) Init(name string, network Network, passphrase []byte, workFactor int) (*membership.Card, error) {
 	if d == "" {
 		return nil, errors.New("no data folder was given")
+	}
+	if err := d.CheckVersion(); err != nil {
+		return nil, err
 	}
 	if keystore.Exists(d.path(keysDir)) {
 		return nil, fmt.Errorf("%w: %s", ErrInitialized, d)
@@ -156,6 +168,9 @@ func random() (out [32]byte) {
 
 // Keys decrypts the seed and derives the member's keys. It changes nothing, so it is safe beside a running member.
 func (d Dir) Keys(passphrase []byte) (*memberkey.Keys, error) {
+	if err := d.CheckVersion(); err != nil {
+		return nil, err
+	}
 	seed, err := keystore.Open(d.path(keysDir), passphrase)
 	if errors.Is(err, keystore.ErrMissing) {
 		return nil, fmt.Errorf("%w: %s", ErrNotInitialized, d)
@@ -169,6 +184,9 @@ func (d Dir) Keys(passphrase []byte) (*memberkey.Keys, error) {
 
 // Card returns the card that Init made.
 func (d Dir) Card() (*membership.Card, error) {
+	if err := d.CheckVersion(); err != nil {
+		return nil, err
+	}
 	text, err := d.read(cardFile, ErrNotInitialized)
 	if err != nil {
 		return nil, err

@@ -1,5 +1,5 @@
 // Package release identifies this release of frostfed.
 package release
 
-// Version is the version of this release, without a leading "v".
-const Version = "0.1.0"
+// Version is the version of this release, without a leading "v". It ends in "-dev" unless the commit is tagged.
+const Version = "0.2.0-dev"

@@ -48,7 +48,7 @@ func (c *Charter) Text() ([]byte, error) {
 }
 
 // ParseCharter reads a charter from a TOML file and verifies every card. It refuses unknown keys. An error wraps
-// [ErrCharter].
+// [ErrCharter], or is [ErrWithdrawnVersion].
 func ParseCharter(text []byte) (*Charter, error) {
 	if len(text) > maxCharterFileSize {
 		return nil, charterErrorf("the file has more than %d bytes", maxCharterFileSize)
@@ -56,6 +56,8 @@ func ParseCharter(text []byte) (*Charter, error) {
 	var file charterFile
 	err := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(&file)
 	switch {
+	case file.Version == withdrawnCharterVersion:
+		return nil, ErrWithdrawnVersion
 	case file.Version != charterVersion && (err == nil || file.Version != 0): // other versions have other keys
 		return nil, charterErrorf("it has version %d, and this program reads version %d", file.Version, charterVersion)
 	case err != nil:

@@ -26,7 +26,7 @@ const (
 		1 + MaxInvitationAddrs*(1+MaxInvitationAddrSize) + 33 + checksumSize
 )
 
-// ErrInvitation is wrapped by all errors about invitations.
+// ErrInvitation is wrapped by all errors about invalid invitations.
 var ErrInvitation = errors.New("not an invitation")
 
 // An Invitation holds all that a new node needs to follow a federation's log. It contains no secret and grants nothing:
@@ -81,7 +81,7 @@ func (v *Invitation) String() string {
 }
 
 // ParseInvitation reads the text form of an invitation and verifies every card. It ignores white space. An error wraps
-// [ErrInvitation].
+// [ErrInvitation], or is [ErrWithdrawnVersion].
 func ParseInvitation(text string) (*Invitation, error) {
 	raw, err := unwrapText(text, invitationPrefix, maxInvitationSize)
 	if err != nil {
@@ -90,6 +90,9 @@ func ParseInvitation(text string) (*Invitation, error) {
 	size := len(raw) - checksumSize
 	if size < 0 || !slices.Equal(raw[size:], checksum(raw[:size])) {
 		return nil, fmt.Errorf("%w: the text is damaged or incomplete", ErrInvitation)
+	}
+	if raw[0] == withdrawnCharterVersion { // An invitation begins with its charter.
+		return nil, ErrWithdrawnVersion
 	}
 	v := new(Invitation)
 	if err := codec.Parse(raw[:size], v.form); err != nil {

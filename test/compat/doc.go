@@ -1,6 +1,7 @@
-// Package compat tests that this tree reads what every earlier release wrote.
+// Package compat tests that this tree reads what every tagged release wrote.
 //
-// Each folder in testdata was recorded by one release, and never changes afterwards. It holds:
+// Each folder testdata/vVERSION was recorded by that version. The folder of a tagged release never changes. The folder
+// of a development version only reveals accidental changes, and is recorded again after a deliberate one. Each holds:
 //
 //   - federation.zip: the data folders of a stopped federation of four members, and its regtest chain. The federation
 //     has bonds, a pool, a signer key and a former member, and one payout is signed but not confirmed.
@@ -9,7 +10,10 @@
 //   - wire: one encoded message of each kind, by package.
 //   - facts.json: what the release itself reported about the federation.
 //
-// All secrets in these files are test data. To record the folder of a new release, run:
+// testdata/withdrawn holds a data folder and a backup of version 0.1.0, which the library and the command must refuse.
+// The tests of cmd/node check both.
+//
+// All secrets in these files are test data. To record the folder of this version, run:
 //
 //	go test ./test/compat -run Record -record
 package compat

@@ -24,7 +24,7 @@ import (
 	"github.com/frostfed/frostfed/modules/hub"
 )
 
-var record = flag.Bool("record", false, "record the folder of this release in testdata; it must not exist yet")
+var record = flag.Bool("record", false, "record the folder of this version in testdata")
 
 // A sharedNode is one regtest node that all members use.
 type sharedNode struct{ *regtest.Chain }
@@ -36,6 +36,12 @@ func TestRecordThisRelease(t *testing.T) {
 		t.Skip("records fixtures only with -record")
 	}
 	out := filepath.Join("testdata", "v"+release.Version)
+	// Only the folder of a development version is replaced. Mkdir refuses the folder of a tagged release.
+	untagged, err := filepath.Glob("testdata/v*-dev")
+	must(t, "list the development versions", err)
+	for _, dir := range untagged {
+		must(t, "remove "+dir, os.RemoveAll(dir))
+	}
 	must(t, "create the release's folder", os.Mkdir(out, 0o755))
 	write := func(name string, data []byte) {
 		path := filepath.Join(out, name)
