@@ -73,6 +73,12 @@ func (w *world) reconnect() {
 	w.Run(10_000)
 }
 
+// enter makes a node of [alone] enter a round of slot 0.
+func (n *node) enter(round uint32) {
+	n.receive(2, roundChange(0, round, nil))
+	n.receive(3, roundChange(0, round, nil))
+}
+
 // TestLockedMemberPrevotesNoOtherEntry checks rule A3: an entry that a single member has decided stays the only one.
 func TestLockedMemberPrevotesNoOtherEntry(t *testing.T) {
 	w := scripted(t, 3)
@@ -87,19 +93,57 @@ func TestLockedMemberPrevotesNoOtherEntry(t *testing.T) {
 func TestOnlyALaterCertificateUnlocks(t *testing.T) {
 	for certified, want := range map[uint32]bool{1: false, 3: true} {
 		n := alone(t)
-		enter := func(round uint32) {
-			n.receive(2, roundChange(0, round, nil))
-			n.receive(3, roundChange(0, round, nil))
-		}
-		enter(2)
+		n.enter(2)
 		n.receive(2, proposal(2, 0, 2, entryA))
 		n.receive(3, voteMessage(3, kindPrevote, 0, 2, entryA))
 		n.w.require(n.M.own().voted(kindPrecommit, 2), "a lock in round 2")
-		enter(4)
+		n.enter(4)
 		n.receive(0, proposal(0, 0, 4, withCertificate(entryB, kindPrevote, 0, certified, 0, 2, 3)))
 		if got := n.M.own().voted(kindPrevote, 4); got != want {
 			t.Errorf("locked in round 2, shown a certificate of round %d: prevoted = %v, want %v", certified, got, want)
 		}
+	}
+}
+
+// TestForgedCertificateDoesNotUnlock checks rule A3. The leader presents the prevotes of an early round as later ones.
+func TestForgedCertificateDoesNotUnlock(t *testing.T) {
+	n := alone(t)
+	n.enter(2)
+	n.receive(2, proposal(2, 0, 2, entryA))
+	n.receive(3, voteMessage(3, kindPrevote, 0, 2, entryA))
+	n.w.require(n.M.own().voted(kindPrecommit, 2), "a lock in round 2")
+	n.enter(4)
+	forged := withCertificate(entryB, kindPrevote, 0, 0, 0, 2, 3)
+	forged.round = 3
+	n.receive(0, proposal(0, 0, 4, forged))
+	if n.M.own().voted(kindPrevote, 4) {
+		t.Error("the member has prevoted against its lock, want no prevote")
+	}
+}
+
+// TestOlderCertificateIsNotAdopted checks rule A5. A leader proposes its prepared entry without looking at its lock.
+func TestOlderCertificateIsNotAdopted(t *testing.T) {
+	n := alone(t)
+	older := withCertificate(entryB, kindPrevote, 0, 0, 0, 2, 3)
+	n.enter(4)
+	n.receive(2, roundChange(0, 5, withCertificate(entryA, kindPrevote, 0, 3, 0, 2, 3)))
+	n.receive(0, proposal(0, 0, 4, older))
+	n.receive(0, roundChange(0, 5, older))
+	if got := n.M.prepared.round; got != 3 {
+		t.Errorf("the prepared entry is from round %d, want round 3", got)
+	}
+}
+
+// TestRestartKeepsTheRoundOfTheLastVote checks rule A9.
+func TestRestartKeepsTheRoundOfTheLastVote(t *testing.T) {
+	n := alone(t)
+	n.enter(2)
+	restarted, _, err := New(n.M.cfg, 0, nil, n.receive(2, proposal(2, 0, 2, entryA)).Persist)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := restarted.View().Round; got != 2 {
+		t.Errorf("the member restarts in round %d, want round 2", got)
 	}
 }
 
