@@ -47,5 +47,6 @@
 //
 // Prevotes, precommits and locks: E. Buchman, J. Kwon, Z. Milosevic, The latest gossip on BFT consensus (2018). Round
 // changes that carry certificates: M. Castro, B. Liskov, Practical Byzantine fault tolerance (1999). The combination is
-// our own, and has no proof of correctness. test/model/agree.pml checks its safety for four members.
+// our own. test/model/voting_rules.py is a hand-written model of one slot, which is proved safe for any number of
+// members; change it together with the rules for votes, locks and restarts. This code and its progress are only tested.
 package agree

@@ -8,4 +8,7 @@
 //
 // Spin is the Debian package spin; a C compiler builds what it generates. Without them the tests are skipped and say
 // so.
+//
+// The package also holds the proof of the agreement's voting rules, which needs Z3 for Python (Debian: python3-z3).
+// Read voting_rules.py for the model, voting_proof.py for the proof, and voting_checks.py for its mutants.
 package model

@@ -1,0 +1,109 @@
+package model
+
+import (
+	"maps"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// TestVotingRulesAreProvedSafe checks rules A1 to A4 and A9 in the model, for any number of members and rounds.
+func TestVotingRulesAreProvedSafe(t *testing.T) {
+	wantChecks(t, "voting_proof.py", "start", "agreement", "validity")
+}
+
+// TestVotingProofCatchesMutants checks that the proof is not vacuous, and that each rule of the model has a mutant.
+func TestVotingProofCatchesMutants(t *testing.T) {
+	want := []string{"a run takes every step, unlocks and decides"}
+	for _, rule := range namesInModel(t, "rule") {
+		want = append(want, "without '"+rule+"' a run violates the theorem")
+	}
+	wantChecks(t, "voting_checks.py", want...)
+}
+
+// The specification's table quotes the code from which each step was written. This test does not show that model and
+// code agree. It makes whoever changes a quoted condition compare them again.
+func TestVotingRulesAreMappedToTheCode(t *testing.T) {
+	const spec = "../../docs/spec/agreement.md"
+	tableRow := regexp.MustCompile("(?m)^\\| (.+) \\| A\\d+ \\| .+ \\| `(\\S+\\.go)`, `(\\w+)` \\| `(.+)` \\|$")
+	mapped := make(map[string]bool)
+	for _, cells := range tableRow.FindAllStringSubmatch(readFile(t, spec), -1) {
+		file, function, quote := cells[2], cells[3], strings.ReplaceAll(cells[4], `\|`, "|")
+		declaration := regexp.MustCompile(`(?ms)^func (\([^)]*\) )?` + function + `\(.*?^}`)
+		if !strings.Contains(declaration.FindString(readFile(t, "../../protocols/agree/"+file)), quote) {
+			t.Errorf("%s in %s does not contain %q: compare it with voting_rules.py, and update %s",
+				function, file, quote, spec)
+		}
+		if step, ok := strings.CutPrefix(cells[1], "`"); ok {
+			mapped[strings.TrimSuffix(step, "`")] = true
+		}
+	}
+	if got, want := slices.Sorted(maps.Keys(mapped)), namesInModel(t, "step"); !slices.Equal(got, want) {
+		t.Errorf("%s maps the steps %q, want %q", spec, got, want)
+	}
+}
+
+func TestVotingProofHasTheQuorumOfTheCode(t *testing.T) {
+	proof, code := readFile(t, "voting_proof.py"), readFile(t, "../../protocols/members.go")
+	for function, formula := range map[string]string{"Threshold": "(2*n + 2) / 3", "MaxFaulty": "(n - 1) / 3"} {
+		if !strings.Contains(proof, "= "+formula+"  # protocols."+function) ||
+			!strings.Contains(code, function+"(n int) int { return "+formula+" }") {
+			t.Errorf("want %s to be %s in both the proof and the code", function, formula)
+		}
+	}
+}
+
+// namesInModel returns the sorted names with which voting_rules.py calls a function.
+func namesInModel(t *testing.T, function string) (names []string) {
+	call := regexp.MustCompile(`\b` + function + `\("([^"]+)"`)
+	for _, match := range call.FindAllStringSubmatch(readFile(t, "voting_rules.py"), -1) {
+		names = append(names, match[1])
+	}
+	if len(names) == 0 {
+		t.Fatalf("voting_rules.py has no call of %s", function)
+	}
+	slices.Sort(names)
+	return names
+}
+
+// wantChecks runs a script, which must succeed and report at least the named checks.
+func wantChecks(t *testing.T, script string, names ...string) {
+	python := needZ3(t)
+	t.Parallel()
+	for _, source := range []string{"voting_rules.py", "voting_proof.py", script} {
+		readFile(t, source) // The cache of go test notices a change only in files that this process has read.
+	}
+	out := command(t, ".", python, "-B", script)
+	for _, name := range names {
+		if !strings.Contains(out, "ok "+name+"\n") {
+			t.Errorf("%s does not report %q:\n%s", script, name, out)
+		}
+	}
+	t.Logf("%d checks", strings.Count(out, "\n"))
+}
+
+// needZ3 returns a Python that has Z3. Debian installs it only for /usr/bin/python3, which may not be first on PATH.
+func needZ3(t *testing.T) string {
+	if !*small && !*full {
+		t.Skip("needs Z3; -small or -full runs it")
+	}
+	for _, python := range []string{"/usr/bin/python3", "python3"} {
+		if exec.CommandContext(t.Context(), python, "-c", "import z3").Run() == nil {
+			return python
+		}
+	}
+	t.Skip("Z3 is not installed for Python, so the proof is NOT checked (Debian: apt install python3-z3)")
+	return ""
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
