@@ -145,8 +145,7 @@ func (s *escrow) requireBonds() {
 func (s *escrow) requireEntry(n *Node) {
 	l := &s.world.ledger
 	s.require(fmt.Sprintf("%v enters a target or is dropped", n), paymentLimit, func() bool {
-		isInLine := l.isChanging && s.hasBond(n) && s.market.Depth(s.last().TxID) >= bond.Confirmations
-		return n.IsMember() || l.hasLeft(n) || n.isGone || isInLine
+		return n.IsMember() || l.hasLeft(n) || n.isGone || slices.Contains(l.target, n)
 	}).ignoresPauses = true
 }
 
@@ -170,7 +169,7 @@ func (s *escrow) checkTarget(target []module.MemberID) {
 }
 
 // checkTransition checks that each node gets back what it puts in: as a bond, or as a refund once it has gone. It loses
-// only the entry fee, and a fine for a cause that the ledger has checked (S6).
+// only the entry fee, and a fine for cheating, which the ledger has checked (S6). The operators vote for no fine.
 func (s *escrow) checkTransition(state bond.State) {
 	w, tx, params := s.world, s.audit.attempts[state.TxID].tx, bondParams()
 	for _, n := range w.Nodes {
@@ -196,11 +195,8 @@ func (s *escrow) checkTransition(state bond.State) {
 			}
 		}
 		var fine bitcoin.Sat
-		switch {
-		case s.hasCause(n, membership.Cheated):
+		if s.hasCause(n, membership.Cheated) {
 			fine = due
-		case s.hasCause(n, membership.Silent):
-			fine = params.Fine(bond.Silence, due)
 		}
 		if got < due-fine || got > due {
 			w.failf("S6: transition %v takes %v of %v, and gives it %v", state.TxID, due, n, got)

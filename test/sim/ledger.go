@@ -34,7 +34,7 @@ type ledger struct {
 	everUsable  []string       // the names of all keys, in the order in which they became usable
 	news        int            // number of decided news items
 	version     uint32         // of the board
-	isChanging  bool           // whether a reconfiguration runs
+	target      []*Node        // of the running reconfiguration, or nil
 	hasCause    map[*Node]bool // whether the node has had a cause for its removal
 	isDeparting map[*Node]bool // whether the node goes or went at a switch without being replaced
 	isOut       map[*Node]bool // whether the node has departed or was dropped
@@ -200,12 +200,12 @@ func (l *ledger) record(event module.Event) {
 		l.recordEnd(event)
 	case replica.Switched:
 		l.committee, l.committees = event.Committee, append(l.committees, event.Committee)
-		l.switchSlot, l.isChanging = uint64(w.Entries()-1), false
+		l.switchSlot, l.target = uint64(w.Entries()-1), nil
 		clear(l.lastCommands)
 		w.logf("slot %d: committee %d is %v", w.Entries()-1, l.committee.Number, w.Members())
 	case membership.TargetChosen:
-		l.isChanging = true
-		w.logf("slot %d: target %d is %v", w.Entries()-1, event.Number, w.nodes(event.Target))
+		l.target = w.nodes(event.Target)
+		w.logf("slot %d: target %d is %v", w.Entries()-1, event.Number, l.target)
 	case membership.Admitted:
 		w.byID[event.Card.NodeID()].isAdmitted = true
 		w.After(0, w.network.rewire)

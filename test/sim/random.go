@@ -155,7 +155,7 @@ func (s *scenario) stall() {
 	}
 }
 
-// sleep takes the fragile node offline for much of the scenario. The node may be removed meanwhile.
+// sleep takes the fragile node offline for much of the scenario. The operators may replace it meanwhile.
 func (s *scenario) sleep() {
 	if n := s.fragile; n != nil && n.isCorrect() {
 		s.Settle()
@@ -222,19 +222,22 @@ func (s *scenario) replace() {
 	}
 }
 
-// leave lets a member leave or has it removed, if the others can tolerate all faults without it.
+// leave lets a member leave, which never lowers f (M2), or has it removed if the others can tolerate all faults.
 func (s *scenario) leave() {
 	staying := s.staying()
-	if len(staying) <= 4 || protocols.MaxFaulty(len(staying)-1) < s.faults() {
+	if len(staying) < 4 {
 		return
 	}
 	n := pick(s.World, staying)
-	s.leaving = append(s.leaving, n)
-	if n.IsHonest() && s.chance(2) {
+	switch {
+	case n.IsHonest() && s.chance(2):
 		s.Leave(n)
-	} else {
+	case protocols.MaxFaulty(len(staying)-1) >= max(1, s.faults()):
 		s.Remove(n)
+	default:
+		return
 	}
+	s.leaving = append(s.leaving, n)
 }
 
 // admitBlocker admits a faulty applicant that never completes a ceremony.
@@ -248,7 +251,7 @@ func (s *scenario) admitBlocker() {
 // escalate lets a faulty member block ceremonies, cheat, or die, and then gives it an occasion.
 func (s *scenario) escalate() {
 	faulty := filter(s.Members(), func(n *Node) bool { return !n.IsHonest() && !n.isGone })
-	if len(faulty) == 0 || !s.canLose() {
+	if len(faulty) == 0 {
 		return
 	}
 	n := pick(s.World, faulty)
@@ -263,9 +266,6 @@ func (s *scenario) escalate() {
 	s.leaving = append(s.leaving, n)
 	pick(s.World, []func(){s.rotate, s.rotate, s.newKey, s.sign})()
 }
-
-// canLose reports whether the committee tolerates its other faults once a faulty member has gone.
-func (s *scenario) canLose() bool { return protocols.MaxFaulty(len(s.staying())-1) >= s.faults()-1 }
 
 func (s *scenario) running() []*Node {
 	return filter(s.Nodes, func(n *Node) bool { return n.IsHonest() && n.process != nil })
