@@ -33,6 +33,9 @@ type Tactic struct {
 	// silences names a module to which the node's Core makes no statements, because the tactic makes them instead.
 	silences string
 
+	// withholdsFinding reports whether the node keeps back its Core's vote for a finding.
+	withholdsFinding func(a *agent, finding module.Hash) bool
+
 	// command changes a command of the node, once for each receiver.
 	command func(a *agent, cmd *command)
 
@@ -272,17 +275,24 @@ func (a *agent) editStatement(op *replica.Op) bool {
 	return true
 }
 
+func (a *agent) votesFor(finding module.Hash) bool {
+	return !slices.ContainsFunc(a.tactics, func(t Tactic) bool {
+		return t.withholdsFinding != nil && t.withholdsFinding(a, finding)
+	})
+}
+
 // editCommand returns what the tactics make of a command, and false if they have held back all that is new in it.
 func (a *agent) editCommand(committee module.Committee, cmd command) (command, bool) {
-	ops := cmd.Ops
-	cmd.Ops, cmd.Findings = nil, slices.Clone(cmd.Findings)
+	ops, findings := cmd.Ops, cmd.Findings
+	cmd.Ops, cmd.Findings = nil, filter(findings, a.votesFor)
 	for _, op := range ops {
 		if a.editStatement(&op) {
 			cmd.Ops = append(cmd.Ops, op)
 		}
 	}
 	applied := a.world.ledger.lastCommands[a.node]
-	isNew := len(ops) == 0 || len(cmd.Ops) > 0 || !slices.Equal(cmd.Findings, applied.Findings)
+	isHeartbeat := len(ops) == 0 && len(cmd.Findings) == len(findings)
+	isNew := isHeartbeat || len(cmd.Ops) > 0 || !slices.Equal(cmd.Findings, applied.Findings)
 	for _, t := range a.tactics {
 		if t.command != nil {
 			t.command(a, &cmd)

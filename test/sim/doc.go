@@ -10,5 +10,6 @@
 //
 // The world itself checks the federation's guarantees, and fails the test at the first violation. It checks safety
 // after every step. Each piece of work comes with a deadline, which runs while the network is calm, whatever the
-// faulty members do. docs/trust/testing.md lists the checks.
+// faulty members do. [PlayOutages] adds so many failures that only safety is left to check.
+// docs/trust/testing.md lists the checks.
 package sim

@@ -206,6 +206,7 @@ func (l *ledger) record(event module.Event) {
 	case membership.TargetChosen:
 		l.target = w.nodes(event.Target)
 		w.logf("slot %d: target %d is %v", w.Entries()-1, event.Number, l.target)
+		w.checkSeats(l.target)
 	case membership.Admitted:
 		w.byID[event.Card.NodeID()].isAdmitted = true
 		w.After(0, w.network.rewire)
@@ -276,7 +277,8 @@ func (l *ledger) recordEnd(ended replica.Ended) {
 	if ended.Outcome == replica.Approved && !w.haveQuorum(l.committee, approvers) {
 		w.failf("S2: request %d to %s was decided, but only %v approve it", ended.ID, ended.Module, approvers)
 	}
-	if wanted != nil && !wanted.isDisputed && (ended.Outcome == replica.Withdrawn || ended.Outcome == replica.Refused) {
+	hasFailed := ended.Outcome == replica.Withdrawn || ended.Outcome == replica.Refused
+	if wanted != nil && !wanted.isDisputed && hasFailed && !w.isSafetyOnly {
 		w.failf("request %d has ended as %s, although all honest members want it", ended.ID, ended.Outcome)
 	}
 }
@@ -286,10 +288,14 @@ func (l *ledger) recordCause(card *membership.Card, cause membership.Cause, cons
 	w.logf("slot %d: %v %s: %v", w.Entries()-1, n, consequence, cause)
 	l.hasCause[n] = true
 	w.checkCause(n, cause.Reason)
+	w.checkRemoval(n, cause.Reason)
 }
 
 // checkCause checks that an honest node is never convicted, and is overdue only after a real absence (S6).
 func (w *World) checkCause(n *Node, reason membership.Reason) {
+	if w.isSafetyOnly && reason != membership.Cheated {
+		return // A censored member looks absent.
+	}
 	timeouts := w.cfg.Tuning.Timeouts
 	patience := map[membership.Reason]Time{
 		membership.Cheated:  protocols.Never,
@@ -350,6 +356,7 @@ func (l *ledger) checkShares(n *Node) {
 		if err != nil {
 			w.failf("S4: %v lacks the record of the key %q: %v", n, key.Name, err)
 		}
+		w.checkSecrecy(key.Name, record)
 		for _, holder := range w.Nodes {
 			err, isMember := record.open(holder), local.Committee().Has(holder.ID)
 			if err != nil && isMember && holder.IsHonest() {

@@ -24,6 +24,20 @@ func TestRandomWorlds(t *testing.T) {
 	}
 }
 
+func TestRandomWorldsWithOutages(t *testing.T) {
+	for seed := *start; seed < *start+*seeds; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			cfg := RandomOutageConfig(seed)
+			cfg.Trace = *trace
+			w := PlayOutages(t, cfg)
+			t.Logf("%d founders, %d committees, the last with %d colluders of %d, %d entries, %d frames, %v",
+				cfg.Founders, w.Committee().Number, len(colluders(w.Members())), len(w.Members()),
+				w.Entries(), w.Frames, duration(w.Now()))
+		})
+	}
+}
+
 func TestRandomWorldsWithMoney(t *testing.T) {
 	for seed := *start; seed < *start+*seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -140,7 +140,7 @@ func (n *Node) finishSigning(status signer.Status) {
 	switch {
 	case s.State == signer.Signed:
 		w.checkSignature(s)
-	case s.State == signer.Expired && w.date() >= status.Deadline:
+	case w.isSafetyOnly, s.State == signer.Expired && w.date() >= status.Deadline:
 	case n.IsHonest() && s.Message[0] == everybody && s.isPossible():
 		w.failf("a signing request that all approve has ended at %v as %v: %s", n, s.State, status.Reason)
 	}

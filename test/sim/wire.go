@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -67,6 +68,14 @@ func (cmd *command) signedForm(c *codec.Codec) {
 	})
 }
 
+// stalledFinding returns the hash by which a command votes that a node is stalled (M3).
+func stalledFinding(n membership.Node) module.Hash {
+	const opOverdue = 4
+	admission := codec.Write(func(c *codec.Codec) { codec.Int(c, 8, &n.Admission) })
+	body := named(string(n.ID), admission, []byte{byte(membership.Stalled)})
+	return module.Sum("frostfed/v1/replica/blob", named(membership.Name, []byte{opOverdue}, body))
+}
+
 // A keyRecord is the blob from which the shares of some keys follow (K9).
 type keyRecord struct {
 	keys       []reshare.Key
@@ -95,6 +104,14 @@ func decodeKeyRecord(raw []byte) (r keyRecord, err error) {
 		c.Rest(&r.data)
 	})
 	return r, err
+}
+
+// threshold returns the number of shares that determine each key of the record.
+func (r keyRecord) threshold() int {
+	if r.generation != nil {
+		return r.generation.Threshold
+	}
+	return must(reshare.OpenRecord(r.data)).NewThreshold()
 }
 
 // open computes shares from the record with a node's seed. Both kinds of record verify them against the public shares.

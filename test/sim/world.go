@@ -55,6 +55,9 @@ type Config struct {
 	// vote of an operator take.
 	Jobs, Validators, Operators Range
 
+	// IgnoreAlerts keeps the operators from replacing faulty members of their own accord.
+	IgnoreAlerts bool
+
 	Tuning core.Tuning
 
 	// Money is nil for a federation that holds no bitcoin.
@@ -102,6 +105,9 @@ type World struct {
 
 	// isStopped keeps all nodes from starting.
 	isStopped bool
+
+	// isSafetyOnly is set by checkOnlySafety.
+	isSafetyOnly bool
 
 	release uint32 // that of new nodes; see Node.release
 

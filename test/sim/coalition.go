@@ -1,0 +1,55 @@
+package sim
+
+import (
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// This file checks that nothing gives the faulty nodes more power than the operators have approved (S7). Only the loss
+// of a key ends the run at once, so that a failure shows how far the adversary gets.
+
+// colluders returns those of the nodes that the adversary controls.
+func colluders(nodes []*Node) []*Node {
+	return filter(nodes, func(n *Node) bool { return !n.IsHonest() })
+}
+
+// checkOnlySafety lifts all deadlines, so that any number of honest nodes may fail beside the faulty ones. Work may
+// fail or stay undone from now on, so [World.Settle] may never return.
+//
+// The caller must keep the faulty nodes, including applicants, within the f of each membership that operators vote for.
+func (w *World) checkOnlySafety() { w.isSafetyOnly = true }
+
+// checkRemoval checks that no time-out is recorded as a cause for the removal of a member.
+func (w *World) checkRemoval(n *Node, reason membership.Reason) {
+	if n.IsMember() && (reason == membership.Silent || reason == membership.Stalled || reason == membership.Unbonded) {
+		w.t.Errorf("M3: after %v a timer removes the member %v as %v", duration(w.Now()), n, reason)
+	}
+}
+
+// checkSeats checks that at most f nodes of a target are faulty. Every target counts, because its nodes receive shares
+// whether or not it takes over.
+func (w *World) checkSeats(target []*Node) {
+	faulty, n, t := colluders(target), len(target), protocols.Threshold(len(target))
+	var power string
+	switch {
+	case len(faulty) >= t:
+		power = "can sign"
+	case !w.isSafetyOnly:
+		return // To test deadlines, the operators admit more than f faulty applicants, which never get a seat.
+	case len(faulty) >= 2*t-n:
+		power = "can fork"
+	case len(faulty) > protocols.MaxFaulty(n):
+		power = "are more than f"
+	default:
+		return
+	}
+	w.t.Errorf("S7: after %v the faulty nodes %v %s in the target %v", duration(w.Now()), faulty, power, target)
+}
+
+// checkSecrecy checks that the seeds of all faulty nodes, including former members, yield fewer than t shares of a key.
+func (w *World) checkSecrecy(name string, record keyRecord) {
+	holders := filter(colluders(w.Nodes), func(n *Node) bool { return record.open(n) == nil })
+	if len(holders) >= record.threshold() {
+		w.failf("S7: the faulty nodes %v hold enough shares to compute the key %q", holders, name)
+	}
+}

@@ -1,0 +1,162 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// TestNewcomerReleasesALeaverOrACheat checks rules M2 and M4: one of four members keeps its seat although it should
+// go, and an admission ends the wait too_few_members without any help from that member.
+func TestNewcomerReleasesALeaverOrACheat(t *testing.T) {
+	for name, lose := range map[string]func(*World, *Node){
+		"leaver": (*World).Leave,
+		"cheat": func(w *World, n *Node) {
+			w.Corrupt(n, SignBadly)
+			w.Run(Second)
+			w.Sign(w.Author(), "k")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := found(t, Config{Founders: 4, Validators: Range{Second, Second}, IgnoreAlerts: true})
+			lost := w.Nodes[3]
+			lose(w, lost)
+			w.Until("the departure waits", Minute, func() bool { return w.Nodes[0].waitsFor(membership.WaitTooFew) })
+			lost.SwitchOff()
+			w.Until("the newcomer is a member", Minute, w.Join(nil).IsMember)
+			if lost.IsMember() {
+				t.Errorf("members = %v, want the newcomer in place of %v", w.Members(), lost)
+			}
+		})
+	}
+}
+
+// TestOverdueMemberIsReplacedDespiteASecondReplacement checks rules M3 and M4: a replacement ends the wait
+// member_overdue, and another one during its ceremony does not put the dead member back into the target.
+func TestOverdueMemberIsReplacedDespiteASecondReplacement(t *testing.T) {
+	w := found(t, Config{Founders: 4, Tuning: impatient, Jobs: Range{3 * Second, 3 * Second}, IgnoreAlerts: true})
+	other, dead := w.Nodes[2], w.Nodes[3]
+	isWaiting := func() bool { return w.Nodes[0].waitsFor(membership.WaitOverdue) }
+	dead.SwitchOff()
+	w.Until("the dead member is overdue", 2*shortTimeout, isWaiting)
+	first := w.Join(dead)
+	w.Until("the first newcomer is admitted", Minute, func() bool { return first.isAdmitted })
+	second := w.Join(other)
+	w.Until("the wait has ended", Minute, func() bool { return !isWaiting() })
+	if want := []*Node{w.Nodes[0], w.Nodes[1], first, second}; !slices.Equal(w.Members(), want) {
+		t.Errorf("members = %v, want %v", w.Members(), want)
+	}
+}
+
+// TestMembersThatAllLookStalledKeepTheirSeats checks rule M3. One honest member of ten is cut off, and three colluders
+// keep the log running but withhold their echoes. If timers removed members, the colluders would become three of four.
+func TestMembersThatAllLookStalledKeepTheirSeats(t *testing.T) {
+	if !*full {
+		t.Skip("needs -full")
+	}
+	w := found(t, Config{Founders: 10, Tuning: impatient, IgnoreAlerts: true})
+	w.checkOnlySafety()
+	for _, n := range w.Nodes[:3] {
+		w.Corrupt(n, WithholdEchoes, SpareColluders)
+	}
+	w.Partition(w.Nodes[9:], Day)
+	wantOnlyAnAlert(t, w.Nodes[3], w.Nodes[4], shortTimeout)
+}
+
+// TestCensoredMemberKeepsItsSeat checks rule M3 while all honest members are online. One of them was restored, so it
+// abstains until the log has its command (A11). Two colluders then decide which entries get a quorum, and leave out
+// that command and the acknowledgement of a second member.
+func TestCensoredMemberKeepsItsSeat(t *testing.T) {
+	if !*full {
+		t.Skip("needs -full")
+	}
+	const timeout = 12 * Minute // Each entry takes several rounds.
+	cfg := Config{Founders: 7, IgnoreAlerts: true}
+	cfg.Tuning.Timeouts.MemberSteps = timeout
+	w := found(t, cfg)
+	w.checkOnlySafety()
+	censored, restored, tactic := w.Nodes[5], w.Nodes[6], decideOnlyCommandsOfFirst(5)
+	w.Run(Minute)
+	restored.Restore(restored.Backup(), true)
+	w.Corrupt(w.Nodes[0], tactic)
+	w.Corrupt(w.Nodes[3], tactic)
+	restored.Start()
+	wantOnlyAnAlert(t, w.Nodes[1], censored, timeout)
+}
+
+// wantOnlyAnAlert starts a rotation, and expects that witness reports victim as stalled, and that nobody has to go.
+func wantOnlyAnAlert(t *testing.T, witness, victim *Node, timeout Time) {
+	t.Helper()
+	w := witness.world
+	alerts := collect[membership.Overdue](w, witness)
+	rotation := w.Request(witness, membership.Name, membership.RotateRequest())
+	w.Run(Minute)
+	w.addFaultyVotes(rotation)
+	w.Until("the victim looks stalled", 4*timeout, func() bool {
+		return slices.ContainsFunc(*alerts, func(e membership.Overdue) bool {
+			return e.Card.NodeID() == victim.ID && e.Reason == membership.Stalled
+		})
+	})
+	w.Run(timeout / 2) // The timers of the other members expire too.
+	if going := filter(w.Nodes, func(n *Node) bool { return w.ledger.hasCause[n] }); len(going) > 0 {
+		t.Errorf("%v have to go, want all members to stay", going)
+	}
+}
+
+// decideOnlyCommandsOfFirst returns a tactic for all colluders together. They propose only the commands of the first
+// count members, and vote only in the rounds that one of them leads.
+func decideOnlyCommandsOfFirst(count int) Tactic {
+	newest := make([]command, count) // by author
+	propose := func(a *agent, _ []command) []command {
+		for _, m := range a.received {
+			if cmd, _, ok := parseCommand(m.Protocol, m.Body); ok && cmd.Author < count {
+				newest[cmd.Author] = cmd
+			}
+		}
+		a.received = nil
+		return filter(newest, func(cmd command) bool {
+			return cmd.Seq == a.world.ledger.lastCommands[a.world.Members()[cmd.Author]].Seq+1
+		})
+	}
+	isCensored := func(cmd command) bool { return cmd.Author >= count }
+	send := func(a *agent, m *message) {
+		if l, ok := parseLog(m.protocol, m.body, logAgreement); ok && l.body[0] == kindRoundChange && len(l.body) > 32 {
+			m.body = nil // It may carry a certificate of an honest leader's entry.
+		}
+		v, ok := parseVote(m.protocol, m.body)
+		if !ok {
+			return
+		}
+		m.body = nil
+		if len(v.proposal) == 0 || !m.to.IsHonest() {
+			return
+		}
+		if committee := a.world.Committee(); v.newEntry() == nil { // The Core repeats an entry with its certificate.
+			raw := v.proposal[noCertificate+64*committee.Threshold():]
+			if slices.ContainsFunc(must(decodeEntry(raw)).commands, isCensored) {
+				if raw = a.editEntry(committee, raw); raw == nil {
+					return
+				}
+				v = v.proposing(raw)
+			}
+		}
+		a.voteTogether(v, m.to)
+	}
+	return Tactic{Name: "decide only some commands", propose: propose, send: send}
+}
+
+// voteTogether sends the agent's proposal to a node, with the prevotes and precommits of all colluders.
+func (a *agent) voteTogether(proposal vote, to *Node) {
+	for _, n := range colluders(a.world.Members()) {
+		for _, kind := range []uint8{prevote, precommit} {
+			v := proposal
+			if v.kind = kind; n != a.node || kind == precommit {
+				v.proposal = nil
+			}
+			v.signature = n.agent.sign(v.preimage(a.world.Committee().ID, n.ID))
+			n.agent.transmit(message{to: to, protocol: protocols.Log, body: v.encode()})
+		}
+	}
+}

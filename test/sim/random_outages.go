@@ -1,0 +1,290 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+const (
+	// maxSeats is the largest committee of a world with outages.
+	maxSeats = 13
+
+	// shortTimeout stands for the three days after which a member is overdue.
+	shortTimeout = 2 * Minute
+
+	// decisionTime is enough for the log to decide a request, if a quorum is present.
+	decisionTime = 5 * Second
+)
+
+// impatient makes time-outs cheap to simulate.
+var impatient = core.Tuning{
+	Timeouts:  membership.Timeouts{Silence: shortTimeout, MemberSteps: shortTimeout, ApplicantSteps: shortTimeout / 2},
+	Heartbeat: shortTimeout / 4,
+}
+
+// RandomOutageConfig returns the world with outages of a seed. Any ten seeds in a row have 4 to 13 founders.
+func RandomOutageConfig(seed uint64) Config {
+	random := rand.New(rand.NewPCG(seed, 3))
+	cfg := Config{
+		Seed:         seed,
+		Founders:     4 + int(seed%(maxSeats-3)),
+		Detection:    Range{0, Time(random.IntN(2)) * 10 * Second},
+		Jobs:         Range{0, Time(random.IntN(2)) * Second},
+		IgnoreAlerts: true,
+		Tuning:       impatient,
+	}
+	cfg.Tuning.KeepEntries, cfg.Tuning.KeepTime = 8<<random.IntN(4), 1
+	return cfg
+}
+
+// PlayOutages runs a random scenario in which f nodes collude, and any number of honest nodes fail as well. No protocol
+// can promise progress then, so the world checks only safety.
+//
+// The operators repair nothing on purpose, and remove or replace healthy members. Their only care is to vote for no
+// membership whose f is less than the number of its colluders.
+func PlayOutages(t testing.TB, cfg Config) *World {
+	s := &outageScenario{
+		scenario: &scenario{World: New(t, cfg)},
+		plan:     rand.New(rand.NewPCG(cfg.Seed, 4)),
+		backups:  make(map[*Node][]drive.Disk),
+	}
+	s.logf("%+v", cfg)
+	s.Settle()
+	s.NewKey("k", keys.Bitcoin)
+	s.Settle()
+	s.checkOnlySafety()
+	s.collude()
+	episodes := s.episodes()
+	for i := 0; i < scenarioLength && len(s.authors()) > 0; i++ {
+		s.play(episodes[s.plan.IntN(len(episodes))])
+	}
+	s.releaseVotes()
+	s.Run(max(0, s.healedAt-s.Now()) + recoveryTime)
+	return s.World
+}
+
+// An outageScenario is a scenario in which failures of honest nodes do not count among the f.
+type outageScenario struct {
+	*scenario
+
+	// plan draws the episodes and their sizes. The world's own source also draws each latency, so with that source any
+	// change to a protocol would give a seed another story, and mutants could not name the seeds that catch them.
+	plan *rand.Rand
+
+	tactics []Tactic // of every colluder
+
+	// outsiders is the number of colluders that have yet to apply for admission.
+	outsiders int
+
+	// heldBack holds the removals on which the colluders do not vote until releaseVotes.
+	heldBack []*Request
+
+	// backups holds the disk of each honest member before each episode.
+	backups map[*Node][]drive.Disk
+
+	// healedAt is when the last outage ends.
+	healedAt Time
+}
+
+// collude hands f nodes to the adversary. Sometimes one of them is not a founder.
+func (s *outageScenario) collude() {
+	tactics := []Tactic{Censor, SendSelectively, WithholdEchoes, WithholdBlobs, AddRandomOps, Replay, SeekFewApprovals}
+	s.tactics = append(filter(tactics, func(Tactic) bool { return s.plan.IntN(4) == 0 }), SpareColluders)
+	if s.plan.IntN(6) == 0 {
+		s.outsiders = 1
+	}
+	for _, n := range s.sample(s.Nodes, s.Committee().MaxFaulty()-s.outsiders) {
+		s.Corrupt(n, s.tactics...)
+	}
+}
+
+// episodes returns what may happen in this world. One kind is more frequent, because a takeover repeats its step.
+func (s *outageScenario) episodes() []func() {
+	attacks := []func(){s.isolate, s.powerOff, s.delayOneWay, s.restoreSome, s.leaveSome, s.removeSome, s.admitOne}
+	others := []func(){s.misleadClocks, s.disturb, s.unseatColluder, s.releaseVotes, s.rotate, s.newKey, s.sign}
+	i := s.plan.IntN(len(attacks))
+	return slices.Concat(attacks, others, slices.Repeat(attacks[i:i+1], 4))
+}
+
+// play runs an episode. Sometimes operators ignore its requests, and sometimes its outages last into the next episode.
+func (s *outageScenario) play(episode func()) {
+	for _, n := range s.authors() {
+		s.backups[n] = append(s.backups[n], n.Backup())
+	}
+	known := len(s.requests)
+	episode()
+	if idle := s.victims(); s.plan.IntN(4) == 0 {
+		for _, r := range s.requests[known:] {
+			r.ignoredBy = slices.Concat(r.ignoredBy, idle)
+		}
+	}
+	s.Run(Time(s.plan.Int64N(int64(decisionTime))))
+	s.addFaultyVotes(filter(s.requests, func(r *Request) bool { return !slices.Contains(s.heldBack, r) })...)
+	if s.plan.IntN(3) > 0 {
+		s.Run(max(0, s.healedAt-s.Now()) + decisionTime)
+	}
+}
+
+// addFaultyVotes lets the faulty members vote for those of the requests that are open.
+func (w *World) addFaultyVotes(requests ...*Request) {
+	for _, n := range colluders(w.Members()) {
+		for _, r := range requests {
+			n.try(func() (replica.Ticket, error) { return n.Core.Replica.Vote(n.Now(), r.ID, true) })
+		}
+	}
+}
+
+// sample returns count of the nodes, or all if there are fewer. It always draws once from the plan.
+func (s *outageScenario) sample(nodes []*Node, count int) []*Node {
+	order := rand.New(rand.NewPCG(s.plan.Uint64(), 0)).Perm(len(nodes))
+	return protocols.Map(order[:min(count, len(nodes))], func(i int) *Node { return nodes[i] })
+}
+
+// victims returns some running honest nodes. They are often n-t, because the log then goes on and timers run, but
+// nothing is decided without the colluders.
+func (s *outageScenario) victims() []*Node {
+	n := len(s.Members())
+	spare := n - protocols.Threshold(n)
+	return s.sample(s.running(), []int{1, 1, spare, spare, spare, 1 + s.plan.IntN(n)}[s.plan.IntN(6)])
+}
+
+// longOutage returns the length of an outage that begins now. Most outlast the time-outs.
+func (s *outageScenario) longOutage() Time {
+	d := []Time{shortTimeout / 8, shortTimeout * 3 / 2, shortTimeout * 3 / 2}[s.plan.IntN(3)]
+	s.healedAt = max(s.healedAt, s.Now()+d)
+	return d
+}
+
+// isolate cuts some nodes off from all others, or only from the honest ones, so that colluders carry all their traffic.
+func (s *outageScenario) isolate() {
+	victims, d := s.victims(), s.longOutage()
+	if s.plan.IntN(3) > 0 {
+		s.Partition(victims, d)
+		return
+	}
+	for _, other := range filter(s.Nodes, func(n *Node) bool { return n.IsHonest() && !slices.Contains(victims, n) }) {
+		for _, n := range victims {
+			s.Cut(n, other, d)
+		}
+	}
+}
+
+func (s *outageScenario) powerOff() {
+	d := s.longOutage()
+	for _, n := range s.victims() {
+		n.Crash()
+		s.After(d, n.Start)
+	}
+}
+
+// delayOneWay holds up all that some nodes send, or all that they receive.
+func (s *outageScenario) delayOneWay() {
+	d, isInbound := s.longOutage(), s.plan.IntN(2) == 0
+	for _, n := range s.victims() {
+		for _, other := range filter(s.Nodes, func(other *Node) bool { return other != n }) {
+			if isInbound {
+				s.Stall(other, n, d)
+			} else {
+				s.Stall(n, other, d)
+			}
+		}
+	}
+}
+
+// restoreSome gives some members an old or an empty disk, and declares that.
+func (s *outageScenario) restoreSome() {
+	for _, n := range filter(s.victims(), (*Node).IsMember) {
+		n.Restore(pick(s.World, append(s.backups[n], drive.Disk{})), true)
+		n.hadOldDisk = false // A declared restore excuses no double vote (A11).
+		d := s.outage()
+		s.healedAt = max(s.healedAt, s.Now()+d)
+		s.After(d, n.Start)
+	}
+}
+
+// misleadClocks sets some wall clocks wrong, and lets the timers of these nodes jump ahead, as after a suspension.
+func (s *outageScenario) misleadClocks() {
+	for _, n := range s.victims() {
+		limit := pick(s.World, []Time{Minute, Hour, 30 * Day})
+		n.clockError = s.draw(Range{-limit, limit})
+		s.logf("the clock of %v is wrong by %v", n, duration(n.clockError))
+		n.process.started -= s.draw(Range{0, 2 * shortTimeout})
+		n.tickAt = s.Now()
+	}
+}
+
+// leaveSome lets honest nodes leave, however few remain. Some switch off without waiting for their release.
+func (s *outageScenario) leaveSome() {
+	switchesOff := s.plan.IntN(8) == 0
+	for _, n := range s.victims() {
+		s.Leave(n)
+		if switchesOff {
+			n.after(Minute, n.SwitchOff)
+		}
+	}
+}
+
+// unseatColluder lets a colluder give up its seat, by a leave or by cheating that the honest members can prove.
+func (s *outageScenario) unseatColluder() {
+	for _, n := range s.sample(colluders(s.Members()), 1) {
+		if s.chance(4) {
+			s.Leave(n)
+			return
+		}
+		cheat := pick(s.World, []Tactic{CheatInResharing, CheatInKeyGeneration, BroadcastTwice, VoteTwice})
+		s.Corrupt(n, append(slices.Clone(s.tactics), cheat)...)
+		s.Rotate()
+	}
+}
+
+// removeSome asks for several removals, each of which is harmless alone. Mostly so many operators stay idle that one
+// vote is missing, which the colluders hold back.
+func (s *outageScenario) removeSome() {
+	honest := filter(s.Members(), (*Node).IsHonest)
+	idle := s.sample(honest, max(0, len(honest)-s.Committee().Threshold()+1))
+	isHeldBack := s.plan.IntN(4) > 0
+	candidates := [][]*Node{honest, honest, s.Members()}[s.plan.IntN(3)]
+	for _, n := range filter(s.sample(candidates, 1+s.plan.IntN(len(honest))), s.isHarmlessToRemove) {
+		if r := s.Remove(n); isHeldBack {
+			r.ignoredBy, s.heldBack = idle, append(s.heldBack, r)
+		}
+	}
+}
+
+// isHarmlessToRemove reports whether the members that stay without n tolerate all colluders that have or may get a
+// seat. Honest applicants do not count, because they may time out.
+func (s *outageScenario) isHarmlessToRemove(n *Node) bool {
+	stays := func(c *Node) bool { return c != n && !s.ledger.isDeparting[c] && !s.ledger.hasLeft(c) }
+	return s.outsiders+protocols.Count(colluders(s.Nodes), stays) <= protocols.MaxFaulty(s.remaining(n))
+}
+
+// releaseVotes lets the colluders vote for all removals at once.
+func (s *outageScenario) releaseVotes() {
+	s.Run(decisionTime)
+	s.logf("the colluders vote on %d removals", len(s.heldBack))
+	s.addFaultyVotes(s.heldBack...)
+	s.heldBack = nil
+}
+
+// admitOne asks to admit a node, in addition or in place of any member.
+func (s *outageScenario) admitOne() {
+	replaces := s.sample(s.Members(), 1)[0]
+	seats := protocols.Count(s.Nodes, func(n *Node) bool { return !s.ledger.hasLeft(n) })
+	if s.plan.IntN(2) == 0 && seats < maxSeats {
+		replaces = nil
+	}
+	if s.outsiders == 0 {
+		s.Join(replaces)
+		return
+	}
+	s.outsiders--
+	s.JoinFaulty(replaces, s.tactics...)
+}
