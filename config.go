@@ -132,11 +132,6 @@ type Config struct {
 	// package recovery. A failure to write the copy does not stop the member: it is logged, and appears in the status
 	// of [Member.Client].
 	RecoveryCopy string
-
-	// Restored must be true at the first Open after Dir was restored from a copy, or its database was lost. Without
-	// this setting, the member could cast consensus votes that conflict with earlier votes of which it has no record,
-	// and be expelled for cheating. A folder that 'frostfed backup restore' has created does not need it.
-	Restored bool
 }
 
 // Reachability is "auto", "public" or "private". A private member is reached through relays and by hole punching.
@@ -162,7 +157,6 @@ func (c Config) node() node.Config {
 		Validator:  c.Validator.adapt(),
 		Modules:    c.Modules,
 		Bitcoin:    c.bitcoin(),
-		Restored:   c.Restored,
 
 		RecoveryCopy: c.RecoveryCopy,
 	}

@@ -11,19 +11,20 @@ import (
 	"github.com/frostfed/frostfed/p2p"
 )
 
-// Errors of [Init], [Found], [Join] and [Open]. Test for them with errors.Is.
+// Errors of [Init], [Found], [Join], [Rejoin] and [Open]. Test for them with errors.Is.
 var (
-	ErrInitialized    = node.ErrInitialized    // the data folder already holds a member
-	ErrNotInitialized = node.ErrNotInitialized // Init has not been called for the data folder
-	ErrNoFederation   = node.ErrNoFederation   // neither Found nor Join has been called
-	ErrFederated      = node.ErrFederated      // the member already belongs to another federation
-	ErrDatabaseLost   = node.ErrDatabaseLost   // the database is gone, and Config.Restored is not set
-	ErrModules        = node.ErrModules        // Config.Modules lacks a module that the federation runs
-	ErrNoChain        = node.ErrNoChain        // the federation holds bitcoin, and Config.Chain is nil
-	ErrBirthday       = node.ErrBirthday       // Terms.Birthday is not a deep block of this member's node
-	ErrPassphrase     = keystore.ErrPassphrase // the passphrase does not open the seed
-	ErrLocked         = store.ErrLocked        // another process uses the data folder
-	ErrHost           = p2p.ErrHost            // Config.Host cannot be used, for example because of its identity
+	ErrInitialized     = node.ErrInitialized     // the data folder already holds a member
+	ErrNotInitialized  = node.ErrNotInitialized  // Init has not been called for the data folder
+	ErrNoFederation    = node.ErrNoFederation    // neither Found nor Join has been called
+	ErrFederated       = node.ErrFederated       // the member already belongs to another federation
+	ErrDatabaseLost    = node.ErrDatabaseLost    // the database is gone, and Rejoin has not been called
+	ErrStaleInvitation = node.ErrStaleInvitation // the member already knows a later committee
+	ErrModules         = node.ErrModules         // Config.Modules lacks a module that the federation runs
+	ErrNoChain         = node.ErrNoChain         // the federation holds bitcoin, and Config.Chain is nil
+	ErrBirthday        = node.ErrBirthday        // Terms.Birthday is not a deep block of this member's node
+	ErrPassphrase      = keystore.ErrPassphrase  // the passphrase does not open the seed
+	ErrLocked          = store.ErrLocked         // another process uses the data folder
+	ErrHost            = p2p.ErrHost             // Config.Host cannot be used, for example because of its identity
 )
 
 // Errors of the methods of [Member] and [Key].

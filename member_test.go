@@ -42,22 +42,20 @@ func TestRemovedMemberLearnsThatItIsOutFromMembersThatNoLongerKnowIt(t *testing.
 
 func TestRestoredMemberCatchesUpFromMembersThatItDoesNotKnow(t *testing.T) {
 	t.Parallel()
-	var restored string
-	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
-		cfg.Restored = name == restored
-	}))
+	c := frostfedtest.NewCluster(t, 2)
 	public := c.Key("bridge").PublicKey()
 	state, backup := filepath.Join(c.Config("member1").Dir, "state"), t.TempDir()
 	c.Stop("member1")
 	must(t, "back up", os.CopyFS(backup, os.DirFS(state)))
 	c.Start("member1")
-	c.Replace("member2")
+	invitation, err := c.Member(c.Replace("member2")).Invite(patient(t))
+	must(t, "Invite", err)
 
 	c.Stop("member1")
 	content, err := os.ReadFile(filepath.Join(backup, "state.db"))
 	must(t, "read the backup", err)
 	must(t, "restore", os.WriteFile(filepath.Join(state, "state.db"), content, 0o600))
-	restored = "member1"
+	must(t, "Rejoin", frostfed.Rejoin(c.Config("member1"), invitation))
 	m := c.Start("member1")
 	c.Settle()
 	signAndVerify(t, keyAt(t, m, "bridge"), public, "after the restore")

@@ -23,6 +23,16 @@ type Card string
 // channel.
 type Invitation string
 
+// Fingerprint identifies the committee that the invitation names. A malicious member can name a past or false
+// committee, so compare the fingerprint with that of new invitations of f+1 other members, a third of the committee.
+func (v Invitation) Fingerprint() (string, error) {
+	parsed, err := membership.ParseInvitation(string(v))
+	if err != nil {
+		return "", err
+	}
+	return parsed.Fingerprint(), nil
+}
+
 // Init makes the data folder of a new member with a fresh seed, and returns the member's card. The name has 1 to 32
 // printable ASCII characters without spaces, and must be unique within the federation.
 //
@@ -185,4 +195,19 @@ func Join(cfg Config, invitation Invitation) error {
 		return err
 	}
 	return hint.Inline(cfg.node().Join(parsed))
+}
+
+// Rejoin must be called once before [Open] if the data folder was restored from a backup or a copy, or its database was
+// lost. Otherwise the member could contradict votes that it has forgotten, or believe a history that former members
+// have forged. Rejoin does not use the network.
+//
+// Get the invitation from a running member after the restore, and confirm its [Invitation.Fingerprint]. If no member
+// has a database left, use package rescue instead. Rejoin returns [ErrStaleInvitation] if the recovery file or its
+// copy shows a later committee, and [ErrLocked] while the member runs.
+func Rejoin(cfg Config, invitation Invitation) error {
+	parsed, err := membership.ParseInvitation(string(invitation))
+	if err != nil {
+		return err
+	}
+	return hint.Inline(cfg.node().Rejoin(parsed))
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/frostfed/frostfed"
-	"github.com/frostfed/frostfed/internal/backup"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
 )
 
@@ -196,44 +195,36 @@ func TestMemberRunsOnTheApplicationsOwnHost(t *testing.T) {
 	signAndVerify(t, keyAt(t, open(t, cfg), "first"), key.PublicKey(), "on the same host again")
 }
 
-func TestOpenRefusesALostDatabaseUnlessRestoredIsSet(t *testing.T) {
+func TestLostDatabaseNeedsARejoinThatOutlastsAFailedOpen(t *testing.T) {
 	t.Parallel()
 	configs, cards := initMembers(t, "alice", "bob")
 	cfg := configs[0]
 	must(t, "Found", frostfed.Found(t.Context(), cfg, byCards(cards...)))
-	must(t, "Close", open(t, cfg).Close())
+	m := open(t, cfg)
+	invitation, err := m.Invite(patient(t))
+	must(t, "Invite", err)
+	wantError(t, "Rejoin of a running member", frostfed.Rejoin(cfg, invitation), frostfed.ErrLocked)
+	must(t, "Close", m.Close())
 
 	must(t, "delete the database", os.RemoveAll(filepath.Join(cfg.Dir, "state")))
-	for range 2 { // a refusal must not leave a new database behind
+	for range 2 { // neither a refusal nor a Join may let the next Open pass
 		_, err := frostfed.Open(t.Context(), cfg)
 		wantError(t, "Open without the database", err, frostfed.ErrDatabaseLost)
+		must(t, "Join", frostfed.Join(cfg, invitation))
 	}
-	restored := cfg
-	restored.Restored = true
-	must(t, "Close", open(t, restored).Close())
-	must(t, "Close", open(t, cfg).Close())
-}
-
-func TestRestoredIsRememberedAfterAFailedOpen(t *testing.T) {
-	t.Parallel()
-	configs, cards := initMembers(t, "alice", "bob", "carol")
-	cfg := configs[0]
-	must(t, "Found", frostfed.Found(t.Context(), cfg, byCards(cards...)))
-	must(t, "Close", open(t, cfg).Close())
-	must(t, "delete the database", os.RemoveAll(filepath.Join(cfg.Dir, "state")))
+	must(t, "Rejoin", frostfed.Rejoin(cfg, invitation))
 
 	// The host is checked after the new database has been created.
 	failing := cfg
-	host, err := libp2p.New(libp2p.NoListenAddrs)
+	failing.Host, err = libp2p.New(libp2p.NoListenAddrs)
 	must(t, "libp2p.New", err)
-	defer host.Close()
-	failing.Host, failing.Restored = host, true
+	defer failing.Host.Close()
 	_, err = frostfed.Open(t.Context(), failing)
 	wantError(t, "Open on a host with another identity", err, frostfed.ErrHost)
-
-	if _, err := os.Stat(filepath.Join(cfg.Dir, backup.RestoredFile)); err != nil {
+	if _, err := os.Stat(filepath.Join(cfg.Dir, "restored.txt")); err != nil {
 		t.Errorf("the folder is not marked as restored after the failed Open: %v", err)
 	}
+	must(t, "Close", open(t, cfg).Close())
 }
 
 func TestSetupErrorsIncludeTheirHint(t *testing.T) {

@@ -203,10 +203,9 @@ func (b *backupCommands) restoreCmd() *cobra.Command {
 		Long: `Recreate this member's data folder from a backup. The folder must be empty or absent.
 First make sure that the member's old daemon is stopped and cannot start again.
 
-At its next start the member fetches the log from the other members. It has lost the
-record of its earlier consensus votes, so it abstains until a new vote can no longer
-conflict with them. If the other members have lost their databases too, do not start the
-daemon: see 'frostfed rescue'.
+A backup does not hold the log, so the member starts only after 'frostfed join --restored'
+with a fresh invitation of a running member. If the other members have lost their databases
+too, see 'frostfed rescue'.
 
 ` + backupJSON,
 		Example: "  frostfed backup restore alice.backup --dir /var/lib/frostfed/member",
@@ -240,9 +239,9 @@ func (b *backupCommands) restore(cmd *cobra.Command, path string) error {
 			fmt.Fprintln(w, "  - Make sure that the old member is switched off, and stays off.")
 			fmt.Fprintln(w, "  - config.toml dates from the day of the backup. Repeat any later changes, above all")
 			fmt.Fprintln(w, "    to the spending limits and the validator in [policy].")
-			fmt.Fprintf(w, "  - Check the addresses and paths in config.toml: %s\n", b.next("admin config check"))
-			fmt.Fprintf(w, "  - Start it: %s\n", b.next("run"))
-			fmt.Fprintln(w, "    If the members or their addresses have changed, add --seed with a member's address.")
+			fmt.Fprintln(w, "  - Ask another operator for the output of 'frostfed member invite'. If no member has")
+			fmt.Fprintln(w, "    a database left, see 'frostfed rescue'.")
+			fmt.Fprintf(w, "  - Rejoin: %s\n", b.next("join --restored INVITATION"))
 		})
 	})
 }

@@ -120,7 +120,7 @@ func TestFirstBackupOpensTheSharesOfLaterCommitteesAndOfRetiredKeys(t *testing.T
 		"^key +treasury/3: the share opens", "^key +late: the share opens", "^retired key +treasury/1: the share opens")
 }
 
-func TestRestoredMemberAbstainsWithoutAFlagAndThenSignsAgain(t *testing.T) {
+func TestRestoredMemberRejoinsAbstainsAndThenSignsAgain(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 4)
 	cfg := c.Config("member1")
@@ -130,7 +130,17 @@ func TestRestoredMemberAbstainsWithoutAFlagAndThenSignsAgain(t *testing.T) {
 	c.Stop("member2")
 	s.run(cfg.Dir, "restore").want(t, exitError, "only into an empty folder")
 	s.must(os.RemoveAll(cfg.Dir))
-	s.run(cfg.Dir, "restore", "--work-factor", "10").want(t, exitOK, "old member is switched off")
+	s.run(cfg.Dir, "restore", "--work-factor", "10").want(t, exitOK, "old member is switched off", "join --restored")
+	s.must(config.Default("regtest").Write(cfg.Dir))
+
+	invitation := execute(t, c.Config("member3").Dir, "", "member", "invite").want(t, exitOK).stdout
+	witness := execute(t, c.Config("member4").Dir, "", "member", "invite").want(t, exitOK, "has the fingerprint")
+	fingerprint, _, _ := strings.Cut(witness.stderr, "\n")
+	execute(t, cfg.Dir, "n\n", "join", "--restored", invitation).want(t, exitError, fingerprint, "at least 2 of")
+	if _, err := frostfed.Open(t.Context(), cfg); !errors.Is(err, frostfed.ErrDatabaseLost) {
+		t.Fatalf("Open without a confirmed invitation = %v, want %v", err, frostfed.ErrDatabaseLost)
+	}
+	execute(t, cfg.Dir, "y\n", "join", "--restored", invitation).want(t, exitOK)
 
 	// The log lacks member2, so the restored member cannot learn that its forgotten votes are harmless. Its database
 	// must remember the restore, because the first start removes the mark.
@@ -141,6 +151,32 @@ func TestRestoredMemberAbstainsWithoutAFlagAndThenSignsAgain(t *testing.T) {
 	c.Start("member2")
 	awaitOutput(t, cfg.Dir, "^health +ok", "status", "--timeout", "2s")
 	c.Key("later")
+}
+
+// Two members never abstain, so nothing but the invitation keeps them from starting a second log with new keys.
+func TestMembersThatHaveAllLostTheirDatabasesAreSentToTheRescue(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	names, dir := c.Names(), c.Config("member1").Dir
+	saved := execute(t, dir, "", "member", "invite").want(t, exitOK).stdout
+	s := newSafe(t, c.Config("member1"))
+	for _, name := range names {
+		c.Stop(name)
+		cfg := c.Config(name)
+		s.must(os.RemoveAll(filepath.Join(cfg.Dir, "state")))
+		if _, err := frostfed.Open(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "rescue") {
+			t.Fatalf("Open = %v, want an error that names the rescue", err)
+		}
+		s.must(frostfed.Rejoin(cfg, frostfed.Invitation(saved)))
+	}
+	before := readRecoveryFile(t, dir).Checksum()
+	for _, name := range names {
+		c.Start(name)
+	}
+	awaitOutput(t, dir, "2 reachable", "status", "--timeout", "200ms").want(t, exitNotReady, "see .frostfed rescue")
+	execute(t, dir, "", "member", "invite").want(t, exitError)
+	s.run(dir, "check", "--recovery", filepath.Join(dir, recoveryfile.Name)).
+		want(t, exitOK, before[:32], "treasury/1: the share opens")
 }
 
 func TestKeyIsNotUsedBeforeTheRecoveryFileHoldsIt(t *testing.T) {

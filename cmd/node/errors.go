@@ -156,7 +156,7 @@ var knownErrors = []struct {
 	{frostfed.ErrNotInitialized, exitError, "make a member with 'frostfed init', or name its data folder with --dir"},
 	{frostfed.ErrNoFederation, exitNotReady, "run 'frostfed found' or 'frostfed join' first"},
 	{frostfed.ErrFederated, exitError, "make another member with 'frostfed init --dir NEW'"},
-	{frostfed.ErrDatabaseLost, exitConfig, "see docs/run/recover.md before you run 'frostfed run --restored'"},
+	{frostfed.ErrDatabaseLost, exitConfig, "see docs/run/recover.md for 'frostfed join --restored' and the rescue"},
 	{frostfed.ErrPassphrase, exitError, "check the passphrase; the seed cannot be used without it"},
 	{frostfed.ErrLocked, exitError, "if that process is this member's daemon, 'frostfed admin stop' ends it"},
 	{frostfed.ErrBirthday, exitError, "check that the Bitcoin nodes of all founders have synced to the same chain"},

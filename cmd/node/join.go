@@ -20,6 +20,7 @@ import (
 
 func joinCmd(a *app) *cobra.Command {
 	var phrase phraseFlags
+	var isRestored, yes bool
 	cmd := &cobra.Command{
 		Use:   "join [INVITATION]",
 		Short: "Join an existing federation",
@@ -38,8 +39,13 @@ Afterwards start 'frostfed run'. This node becomes a member after enough members
 'frostfed member admit' with its card. In a federation with bonds, this node must first
 pay a deposit; see 'frostfed member deposit'.
 
-JSON: charter, members, card, fingerprint.`,
-		Example: "  frostfed join\n  frostfed join invitation.txt",
+A member whose data folder was restored, or whose database was lost, joins again with
+--restored and a fresh invitation. It needs no admission. The command asks you to confirm
+the committee's fingerprint with other operators, because former members could show this
+member a forged log. If no member has a database left, see 'frostfed rescue'.
+
+JSON: members, committeeFingerprint; without --restored also charter, card, fingerprint.`,
+		Example: "  frostfed join\n  frostfed join invitation.txt\n  frostfed join --restored invitation.txt",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir, file, err := a.loadConfig(runFlags{})
 			if err != nil {
@@ -48,6 +54,9 @@ JSON: charter, members, card, fingerprint.`,
 			invitation, err := readInvitation(cmd.Context(), a, args)
 			if err != nil {
 				return err
+			}
+			if isRestored {
+				return rejoin(a, service.Config(dir, file), invitation, yes)
 			}
 			view, err := viewCharter(invitation.Charter)
 			if err := hint.Join(err, service.CheckNetwork(file, invitation.Charter.Network)); err != nil {
@@ -71,11 +80,12 @@ JSON: charter, members, card, fingerprint.`,
 				return err
 			}
 
-			members := protocols.Map(invitation.Members, func(c *membership.Card) string { return c.Name })
+			members := invitedNames(invitation)
 			result := map[string]any{"charter": view, "members": members, "card": card.String()}
-			result["fingerprint"] = cardFingerprint(card)
+			result["fingerprint"], result["committeeFingerprint"] = cardFingerprint(card), invitation.Fingerprint()
 			return a.show(result, func(w io.Writer) {
 				fields(w, append(view.rows(), [2]string{"members now", strings.Join(members, ", ")}))
+				printFingerprint(w, invitation)
 				fmt.Fprintf(w, "\nYour card, with the fingerprint %s:\n%s\n\nNext:\n", cardFingerprint(card), card)
 				fmt.Fprintf(w, "  - Set recovery_copy in config.toml, and make a backup: %s\n",
 					a.next("backup create FILE"))
@@ -87,9 +97,45 @@ JSON: charter, members, card, fingerprint.`,
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&isRestored, "restored", false, "the folder was restored, or its database was lost")
+	addYesFlag(cmd, &yes)
 	addPublicNetworkFlag(cmd)
 	phrase.add(cmd)
 	return cmd
+}
+
+// rejoin gives a restored member its invitation, once the operator has confirmed the committee.
+func rejoin(a *app, cfg frostfed.Config, invitation *membership.Invitation, yes bool) error {
+	members := invitedNames(invitation)
+	fields(a.err, [][2]string{{"members now", strings.Join(members, ", ")}})
+	printFingerprint(a.err, invitation)
+	if err := a.askToConfirm(yes, "Are these the members, and do their operators see this fingerprint?"); err != nil {
+		return err
+	}
+	if err := frostfed.Rejoin(cfg, frostfed.Invitation(invitation.String())); err != nil {
+		return err
+	}
+	result := map[string]any{"members": members, "committeeFingerprint": invitation.Fingerprint()}
+	return a.show(result, func(w io.Writer) {
+		fmt.Fprintf(w, "The member will fetch the log of committee %d. Next:\n", invitation.Number)
+		fmt.Fprintf(w, "  - Check the addresses and paths in config.toml: %s\n", a.next("admin config check"))
+		fmt.Fprintf(w, "  - Start it: %s\n", a.next("run"))
+	})
+}
+
+func invitedNames(invitation *membership.Invitation) []string {
+	return protocols.Map(invitation.Members, func(c *membership.Card) string { return c.Name })
+}
+
+// printFingerprint asks for f+1 confirmations, so that at least one comes from an honest operator.
+func printFingerprint(w io.Writer, invitation *membership.Invitation) {
+	fmt.Fprintf(w, "\n%s\nConfirm it with at least %d of the other operators whom you know to be members today.\n"+
+		"They see it when they run 'frostfed member invite'.\n",
+		fingerprintLine(invitation), invitation.Committee().MaxFaulty()+1)
+}
+
+func fingerprintLine(invitation *membership.Invitation) string {
+	return fmt.Sprintf("Committee %d has the fingerprint %s.", invitation.Number, invitation.Fingerprint())
 }
 
 // readInvitation reads the invitation from the argument, from the file that it names, or from standard input.

@@ -110,11 +110,14 @@ func memberRow(m *pb.Member) []string {
 func memberInviteCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "invite",
-		Short: "Print an invitation for a newcomer",
+		Short: "Print an invitation for a newcomer or a restored member",
 		Long: `Print the invitation that a new member passes to 'frostfed join'. The invitation contains
 no secret and grants no rights. The new member relies on it to identify the federation, so
 send it over an authenticated channel. The new member replies with its card, and the
 members vote on that card with 'frostfed member admit'.
+
+The command also prints the committee's fingerprint, which is the same at all members. The
+operator of a new or restored member will ask you for it.
 
 JSON: Invitation of the API.`,
 		Example: "  frostfed member invite",
@@ -122,6 +125,9 @@ JSON: Invitation of the API.`,
 			req := &pb.GetInvitationRequest{}
 			return ask(cmd, a, memberClient.GetInvitation, req, func(w io.Writer, invitation *pb.Invitation) {
 				fmt.Fprintln(w, invitation.Text)
+				if parsed, err := membership.ParseInvitation(invitation.Text); err == nil {
+					fmt.Fprintln(a.err, fingerprintLine(parsed))
+				}
 				fmt.Fprintln(a.err, "The newcomer gives this invitation to 'frostfed join', and sends you its card. "+
 					"Then run 'frostfed member admit CARD'.")
 			})

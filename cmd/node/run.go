@@ -27,7 +27,6 @@ import (
 type runFlags struct {
 	listen, seeds                          []string
 	chainURL, apiListen, metrics, logLevel string
-	restored                               bool
 	phrase                                 phraseFlags
 }
 
@@ -36,7 +35,6 @@ func (f *runFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.chainURL, "chain-url", "", "JSON-RPC of the Bitcoin node")
 	flags.StringVar(&f.apiListen, "api-listen", "", "IP address and port of the API for callers with a token")
-	flags.BoolVar(&f.restored, "restored", false, "the folder was restored from a copy, or its database was lost")
 	f.phrase.add(cmd)
 }
 
@@ -63,10 +61,9 @@ the daemon within 20 seconds. If the daemon cannot start, it lists the problems.
 code is 6 if you must correct its configuration or its files, and 3 if the member has
 neither founded nor joined a federation.
 
-If you restored the data folder from a file copy or a disk snapshot, start the daemon once
-with --restored. Without that flag, the member may cast consensus votes that conflict with
-votes it cast after the copy was made, and be expelled for cheating. The flag is not needed
-after 'frostfed backup restore'.
+If you restored the data folder from a backup, a file copy or a disk snapshot, first run
+'frostfed join --restored'. Otherwise the member may cast consensus votes that conflict with
+votes it cast after the copy was made, and be expelled for cheating.
 
 A flag overrides its environment variable, which overrides config.toml. The variables
 are FROSTFED_LISTEN and FROSTFED_SEEDS (separated by commas), FROSTFED_CHAIN_URL,
@@ -110,7 +107,7 @@ func runMember(ctx context.Context, a *app, env service.Env, flags runFlags) err
 	a.logProblems(env.Log, slog.LevelWarn, "starting in spite of a problem", hint.Join(report.Warnings...))
 	process.LimitMemory(ctx, env.Log)
 	err = service.Run(ctx, env, service.Options{
-		Dir: dir, File: report.File, Override: a.override(flags), Passphrase: phrase, Restored: flags.restored,
+		Dir: dir, File: report.File, Override: a.override(flags), Passphrase: phrase,
 	})
 	permanent := []error{frostfed.ErrPassphrase, keystore.ErrDamaged, store.ErrOwner, frostfed.ErrModules}
 	for _, cause := range permanent {
@@ -123,7 +120,7 @@ func runMember(ctx context.Context, a *app, env service.Env, flags runFlags) err
 
 // preflight is service.Preflight with the flags, and with a warning about the passphrase's file.
 func preflight(a *app, dir string, flags runFlags) (service.Report, error) {
-	report, err := service.Preflight(dir, a.override(flags), flags.restored)
+	report, err := service.Preflight(dir, a.override(flags))
 	if file := a.phraseFile(flags.phrase); flags.phrase.fd < 0 && filemode.Exposed(file) {
 		report.Warnings = append(report.Warnings, hint.Add(fmt.Errorf("other users can read %s", file),
 			"that is fine in a container with one user; elsewhere run: chmod go= %s", file))

@@ -64,7 +64,7 @@ JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of t
 				return err
 			}
 			return notReady(errors.New("this member is not healthy: "+unhealthyReason(health, timeout)),
-				"%s", unhealthyHint(health.Status.Role))
+				"%s", unhealthyHint(health.Status))
 		}),
 	}
 	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Second, "how long to wait for the no-op to be committed")
@@ -83,8 +83,11 @@ func unhealthyReason(health *pb.CheckHealthResponse, timeout time.Duration) stri
 }
 
 // unhealthyHint returns the next step. A node outside the federation has no fault to look for.
-func unhealthyHint(role pb.Role) string {
-	if role == pb.Role_ROLE_OUTSIDER {
+func unhealthyHint(status *pb.Status) string {
+	if role := status.Role; role == pb.Role_ROLE_OUTSIDER {
+		if status.HealthWait.GetReason() != pb.Wait_REASON_ADMISSION {
+			return "ask the other operators to run their members; if none has a database, see 'frostfed rescue'"
+		}
 		return "send the output of 'frostfed admin card' to the members, who admit it with 'frostfed member admit'"
 	} else if role == pb.Role_ROLE_DEPARTED {
 		return "'frostfed member list' shows why it has departed, and 'frostfed admin stop' ends its daemon"

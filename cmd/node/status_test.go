@@ -10,12 +10,10 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed"
-	"github.com/frostfed/frostfed/frostfedtest"
 )
 
 func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
-	isRestored := false
-	c := newCluster(t, 4, frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.Restored = isRestored }))
+	c := newCluster(t, 4)
 	all := terminalsOf(t, c)
 	alice, carol := all[0], all[2]
 	alice.run("status --timeout 1m", exitOK, "^health +ok", "3 of 4 must approve")
@@ -32,7 +30,10 @@ func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(carol.dir, "state")); err != nil {
 		t.Fatal(err)
 	}
-	isRestored = true
+	invitation := frostfed.Invitation(alice.run("member invite", exitOK).stdout)
+	if err := frostfed.Rejoin(c.Config("member3"), invitation); err != nil {
+		t.Fatal(err)
+	}
 	c.Start("member3")
 	alice.until("status --timeout 300ms", "3 reachable").want(t, exitNotReady, "^health +NOT OK")
 	carol.until("status --timeout 300ms", "frostfed admin vouch").want(t, exitNotReady, "not voting")

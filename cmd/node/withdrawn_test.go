@@ -28,7 +28,7 @@ func TestCommandsRefuseAWithdrawnFolderUntouched(t *testing.T) {
 	old := withdrawnFolder(t)
 	for _, command := range []string{
 		"init --name alice --network regtest", "found --name pool --members 4", "join OLD/invitation.txt",
-		"run", "run --restored", "relay", "status", "open --print", "doctor",
+		"run", "join --restored OLD/invitation.txt", "relay", "status", "open --print", "doctor",
 		"backup create OLD/new.backup", "backup restore BACKUP",
 		"admin card", "admin charter", "admin config check", "admin passphrase", "admin upgrade check",
 		"member exit --to bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", "verify evidence ../../testdata/evidence.pem",
@@ -39,8 +39,6 @@ func TestCommandsRefuseAWithdrawnFolderUntouched(t *testing.T) {
 
 func TestLibraryRefusesAWithdrawnFolderUntouched(t *testing.T) {
 	cfg := frostfed.Config{Dir: withdrawnFolder(t), Passphrase: []byte(withdrawnPassphrase)}
-	restored := cfg
-	restored.Restored = true
 	c := newCluster(t, 2)
 	invitation, err := c.Member("member1").Invite(t.Context())
 	charter, readErr := os.ReadFile(filepath.Join(c.Config("member1").Dir, "charter.toml"))
@@ -49,14 +47,14 @@ func TestLibraryRefusesAWithdrawnFolderUntouched(t *testing.T) {
 	}
 	errOf := func(_ any, err error) error { return err }
 	for call, err := range map[string]error{
-		"Init":             errOf(frostfed.Init(cfg, "alice")),
-		"ReadCard":         errOf(frostfed.ReadCard(cfg)),
-		"Identity":         errOf(frostfed.Identity(cfg)),
-		"Found":            frostfed.Found(t.Context(), cfg, frostfed.ByCharter{Text: charter}),
-		"Join":             frostfed.Join(cfg, invitation),
-		"Open":             errOf(frostfed.Open(t.Context(), cfg)),
-		"Open as restored": errOf(frostfed.Open(t.Context(), restored)),
-		"Exit":             errOf(frostfed.Exit(t.Context(), cfg, frostfed.ExitOrder{})),
+		"Init":     errOf(frostfed.Init(cfg, "alice")),
+		"ReadCard": errOf(frostfed.ReadCard(cfg)),
+		"Identity": errOf(frostfed.Identity(cfg)),
+		"Found":    frostfed.Found(t.Context(), cfg, frostfed.ByCharter{Text: charter}),
+		"Join":     frostfed.Join(cfg, invitation),
+		"Open":     errOf(frostfed.Open(t.Context(), cfg)),
+		"Rejoin":   frostfed.Rejoin(cfg, invitation),
+		"Exit":     errOf(frostfed.Exit(t.Context(), cfg, frostfed.ExitOrder{})),
 	} {
 		if !errors.Is(err, membership.ErrWithdrawnVersion) {
 			t.Errorf("%s = %v, want %v", call, err, membership.ErrWithdrawnVersion)

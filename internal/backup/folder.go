@@ -15,10 +15,10 @@ import (
 const (
 	keysDir = "keys"
 
-	// RestoredFile marks a data folder as restored. While this file exists, the member starts as with the flag
-	// --restored.
-	RestoredFile = "restored.txt"
-	restoredText = "This folder was restored, so the member has forgotten its votes. Do not delete this file.\n"
+	// StartedFile marks the data folder of a member that may have voted. Without its database, such a member starts
+	// only after it has rejoined.
+	StartedFile = "started.txt"
+	startedText = "This member has run, so it must not start with an empty database unless it has rejoined.\n"
 )
 
 // Errors about the places that Create and Restore write to.
@@ -64,7 +64,7 @@ func Create(dir, path string, passphrase []byte, workFactor int) (*Backup, error
 	return Open(path, passphrase)
 }
 
-// Restore makes a data folder from the backup, and marks it as restored. The folder must be empty or absent. The seed
+// Restore makes a data folder from the backup, with a [StartedFile]. The folder must be empty or absent. The seed
 // is encrypted with the passphrase at the scrypt cost 2^workFactor.
 func (b *Backup) Restore(dir string, passphrase []byte, workFactor int) error {
 	if err := CheckEmpty(dir); err != nil {
@@ -74,7 +74,7 @@ func (b *Backup) Restore(dir string, passphrase []byte, workFactor int) error {
 		return fmt.Errorf("make the data folder: %w", err)
 	}
 	// The mark comes first and the seed last, so a crash cannot leave a member that starts without the mark.
-	if err := MarkRestored(dir); err != nil {
+	if err := MarkStarted(dir); err != nil {
 		return err
 	}
 	for name, content := range b.files {
@@ -85,10 +85,10 @@ func (b *Backup) Restore(dir string, passphrase []byte, workFactor int) error {
 	return keystore.Create(filepath.Join(dir, keysDir), b.Seed, passphrase, workFactor)
 }
 
-// MarkRestored writes [RestoredFile] into a data folder.
-func MarkRestored(dir string) error {
-	if err := durable.Replace(filepath.Join(dir, RestoredFile), []byte(restoredText), 0o600); err != nil {
-		return fmt.Errorf("mark the data folder as restored: %w", err)
+// MarkStarted writes [StartedFile] into a data folder.
+func MarkStarted(dir string) error {
+	if err := durable.Replace(filepath.Join(dir, StartedFile), []byte(startedText), 0o600); err != nil {
+		return fmt.Errorf("record that the member has run: %w", err)
 	}
 	return nil
 }

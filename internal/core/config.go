@@ -16,8 +16,8 @@ type Config struct {
 	Charter *membership.Charter
 	Keys    *memberkey.Keys
 
-	// Invitation is how this node learned of the federation, or nil for a founder. The node talks to the committee that
-	// the invitation names until that committee has confirmed its state; see [Core.IsTrusted].
+	// Invitation is the one with which this node has joined or was last restored, and otherwise nil. The node talks to
+	// the committee that the invitation names until that committee has certified its state; see [Core.IsTrusted].
 	Invitation *membership.Invitation
 
 	// Bitcoin is required if the charter lists the module chain, and ignored otherwise.
@@ -39,10 +39,18 @@ type Config struct {
 	// Replica.Refresh.
 	ConfirmedDate func() int64
 
-	// Restored must be true at the first start after the database was restored from a backup.
+	// Restored must be true at the first start after the database was restored from a backup. It needs Invitation.
 	Restored bool
 
 	Tuning Tuning
+}
+
+// Recent returns the committee that every history must include: that of the invitation, or else the founders.
+func (c Config) Recent() module.Committee {
+	if c.Invitation == nil {
+		return c.Charter.Committee()
+	}
+	return c.Invitation.Committee()
 }
 
 // Tuning holds the parameters that tests and simulations change. The zero value selects the defaults.

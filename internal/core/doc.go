@@ -1,5 +1,5 @@
 // Package core wires the protocols and modules of one member into a single deterministic machine. It routes inputs to
-// the parts and collects their effects. Its only rule of its own is [Core.IsTrusted].
+// the parts and collects their effects. No service runs before [Core.IsTrusted].
 //
 //	peers ── Log ──────────── replica ── applies entries to ── membership, keys, signer, [Bitcoin], other modules
 //	  ├───── Echo, Module ─── services (reactors with messages of their own, such as key generation)

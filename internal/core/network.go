@@ -19,7 +19,7 @@ func (c *Core) updateRoster(now protocols.Time, out *Effects) {
 		return
 	}
 	roster := c.Membership.Peers()
-	if !c.trusted {
+	if !c.IsTrusted() {
 		roster = c.cfg.Invitation.Members
 	}
 	if slices.Equal(roster, c.roster) {

@@ -93,7 +93,7 @@ func (c *Core) handle(now protocols.Time, r *reactor, input module.Input, out *E
 // advanceReactors starts the reactors whose modules have come into force, and lets all services do what is due. It does
 // nothing while the replica has entries to apply, because a service would act on a state that is already outdated.
 func (c *Core) advanceReactors(now protocols.Time, out *Effects) {
-	if c.stopped || !c.trusted {
+	if c.stopped || !c.IsTrusted() {
 		return
 	}
 	for _, r := range c.reactors {

@@ -22,7 +22,7 @@ var _ [keys.MaxKeys]struct{} = [recovery.MaxRetiredSigners]struct{}{}
 // key or is not trusted. It is cheap, and it increases with every change of that file.
 func (c *Core) RecoverySerial() uint64 {
 	serial := c.Keys.Revision()
-	if serial == 0 || !c.trusted {
+	if serial == 0 || !c.IsTrusted() {
 		return 0
 	}
 	if b := c.Bitcoin; b != nil {

@@ -161,7 +161,7 @@ func (c *Core) updateSessions(now protocols.Time, out *Effects) {
 		c.sessions.update(now, nil) // Cancelling the signing tasks wipes their nonces.
 		c.sessions = nil
 	}
-	if c.sessions == nil && c.Replica.UpToDate() && committee.Has(c.self) {
+	if c.sessions == nil && c.IsTrusted() && c.Replica.UpToDate() && committee.Has(c.self) {
 		c.openSessions(now, committee, out)
 	}
 	if c.sessions != nil {

@@ -106,10 +106,6 @@ type Daemon struct {
 	self  module.MemberID
 	start time.Time
 
-	// invited is the committee that this member's invitation names, and committee 0 for a founder. The member trusts
-	// only a history that includes this committee.
-	invited module.Committee
-
 	ctx   context.Context // ends when the daemon stops; its cause is the reason
 	stop  context.CancelCauseFunc
 	wg    sync.WaitGroup // all goroutines but those of the validator, which may never return
@@ -156,16 +152,15 @@ func New(cfg Config) (*Daemon, error) {
 		labels:  newAddressIndex(),
 		tickets: make(validations),
 	}
-	if d.invited = cfg.Core.Charter.Committee(); cfg.Core.Invitation != nil {
-		d.invited = cfg.Core.Invitation.Committee()
-	}
 	d.clock = clock{wall: cfg.Core.Date, now: d.now, peers: make(map[module.MemberID]int64)}
 	cfg.Core.ConfirmedDate = d.clock.confirmedDate
 	var err error
 	if d.core, d.batch, err = core.New(d.now(), cfg.Core, cfg.Records); err != nil {
 		return nil, err
 	}
-	d.view = view{Core: d.core, self: d.self, ownName: cfg.Name, roster: &d.roster, clock: &d.clock}
+	d.view = view{
+		Core: d.core, self: d.self, ownName: cfg.Name, roster: &d.roster, clock: &d.clock, invited: cfg.Core.Recent(),
+	}
 	memory := archive.Config{Self: d.self, Log: d.core.Replica, Name: d.view.name, ConfirmedDate: d.clock.confirmedDate}
 	if b := d.core.Bitcoin; b != nil {
 		memory.OpeningEntries = b.Wallet.OpeningEntries

@@ -51,7 +51,7 @@ func (d *Daemon) LearnHistory(ctx context.Context, history []byte) error {
 // checkHistory returns an error if the log contradicts this member's invitation. A threshold of former members can sign
 // a false history that begins in their own time.
 func (d *Daemon) checkHistory() error {
-	invited, committees := d.invited, d.core.Replica.Committees()
+	invited, committees := d.view.invited, d.core.Replica.Committees()
 	if int(invited.Number) < len(committees) && committees[invited.Number].ID != invited.ID {
 		return fmt.Errorf("%w: committee %d in the peers' log differs from the invitation", ErrHalted, invited.Number)
 	}

@@ -129,8 +129,8 @@ func (d *Daemon) noteWitness(id module.MemberID) {
 	}
 	d.roster.witnesses[id] = true
 	committee := d.view.newestCommittee() // not that of the state, whose members may have left long ago
-	if d.invited.Number > committee.Number {
-		committee = d.invited
+	if d.view.invited.Number > committee.Number {
+		committee = d.view.invited
 	}
 	isWitness := func(id module.MemberID) bool { return d.roster.witnesses[id] }
 	if protocols.Count(committee.Members, isWitness) > committee.MaxFaulty() {

@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // A Role is the place of this node in its federation.
@@ -150,6 +151,12 @@ func (t turn) waits() []Wait {
 	case Departed:
 		return nil
 	case Outsider:
+		if t.invited.Has(t.self) {
+			// A restored member needs no admission. Its other waits come from a state that is old or forged.
+			reasons := []string{replica.WaitStopped, replica.WaitSnapshot, replica.WaitVoting}
+			isOther := func(w module.Wait) bool { return !slices.Contains(reasons, w.Reason) }
+			return protocols.Map(slices.DeleteFunc(t.Waits(t.now), isOther), t.nameWait)
+		}
 		until := "the members admit this node's card, and a member sends the log"
 		return []Wait{{Wait: module.Wait{Reason: WaitAdmission, Until: until}}}
 	case Applicant, Member, Leaving:

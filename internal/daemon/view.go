@@ -21,6 +21,7 @@ type view struct {
 	ownName string
 	roster  *roster
 	clock   *clock
+	invited module.Committee // core.Config.Recent
 }
 
 // name returns the name on a node's card, or its peer ID if this member does not have the card.

@@ -128,7 +128,7 @@ func (e *exam) checkPoolSource() []Check {
 
 func (e *exam) readDatabase() []Check {
 	const name = "database"
-	const restore = "read docs/run/recover.md, and then start once with 'frostfed run --restored'"
+	const restore = "read docs/run/recover.md, and then run 'frostfed join --restored'"
 	path := filepath.Join(e.stateDir(), store.File)
 	if e.status != nil {
 		if _, err := os.Stat(path); err != nil {
@@ -137,10 +137,9 @@ func (e *exam) readDatabase() []Check {
 		return []Check{ok(name, "the daemon has it open, and checked it at its start")}
 	}
 	contents, err := store.Read(e.stateDir())
-	_, notStarted := os.Stat(filepath.Join(e.Dir, "started.txt"))
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && notStarted != nil:
-		return []Check{skipped(name, "there is no database yet, because this member has never run")}
+	case errors.Is(err, fs.ErrNotExist) && node.Dir(e.Dir).CheckDatabase() == nil:
+		return []Check{skipped(name, "there is no database yet, because this member has never run in this folder")}
 	case errors.Is(err, fs.ErrNotExist):
 		return []Check{problem(name, node.ErrDatabaseLost.Error(), restore)}
 	case errors.Is(err, store.ErrLocked):

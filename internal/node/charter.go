@@ -46,9 +46,19 @@ func (c Config) Adopt(ctx context.Context, charter *membership.Charter) error {
 	return c.Dir.Found(charter)
 }
 
-// Join makes the member a node of the invitation's federation.
+// Join makes the member a node of the invitation's federation. Repeating the call does nothing.
 func (c Config) Join(invitation *membership.Invitation) error {
 	if err := c.checkModules(invitation.Charter.Modules); err != nil {
+		return err
+	}
+	switch old, _ := c.Dir.Invitation(); { // A damaged invitation is replaced.
+	case old == nil || old.Charter.ID() != invitation.Charter.ID():
+	case old.String() == invitation.String():
+		return nil
+	case old.Number > invitation.Number:
+		return staleInvitation(invitation, c.Dir.path(invitationFile), fmt.Sprint("committee ", old.Number))
+	}
+	if err := c.checkFresh(invitation); err != nil {
 		return err
 	}
 	return c.Dir.Join(invitation)

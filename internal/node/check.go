@@ -19,7 +19,7 @@ import (
 
 // Check returns all problems of the folder that would stop [Open], joined by hint.Join, and the charter if it can be
 // read. It needs no passphrase, does not read the database, and is safe beside a running member.
-func (d Dir) Check(isRestored bool) (*membership.Charter, error) {
+func (d Dir) Check() (*membership.Charter, error) {
 	charter, charterErr := d.Charter()
 	_, cardErr := d.Card()
 	_, invitationErr := d.Invitation()
@@ -27,11 +27,8 @@ func (d Dir) Check(isRestored bool) (*membership.Charter, error) {
 	if errors.Is(seedErr, keystore.ErrMissing) {
 		seedErr = hint.Add(seedErr, "restore the backup into an empty folder: see docs/run/recover.md")
 	}
-	problems := []error{d.checkWriters(), charterErr, cardErr, invitationErr, seedErr, d.checkWritable()}
-	if !isRestored && !d.isRestored() {
-		problems = append(problems, d.checkDatabase())
-	}
-	return charter, hint.Join(problems...)
+	return charter, hint.Join(
+		d.checkWriters(), charterErr, cardErr, invitationErr, seedErr, d.checkWritable(), d.CheckDatabase())
 }
 
 // CheckState returns the error that opening the database would give, and changes nothing. It finds nothing while a

@@ -11,12 +11,10 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/internal/backup"
 	"github.com/frostfed/frostfed/internal/durable"
 	"github.com/frostfed/frostfed/internal/filemode"
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/internal/keystore"
-	"github.com/frostfed/frostfed/internal/store"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -28,7 +26,7 @@ const (
 	cardFile       = "card.txt"
 	charterFile    = "charter.toml"
 	invitationFile = "invitation.txt"
-	startedFile    = "started.txt"
+	restoredFile   = "restored.txt"
 	claimsFile     = "claims.bin"
 	publicDir      = "public"
 	unneededFile   = "unneeded.json"
@@ -39,12 +37,13 @@ const maxFileSize = 1 << 20
 
 // Errors about data folders.
 var (
-	ErrInitialized    = errors.New("the data folder already holds a member")
-	ErrNotInitialized = errors.New("the data folder holds no member")
-	ErrNoFederation   = errors.New("the member has neither founded nor joined a federation")
-	ErrFederated      = errors.New("the member already belongs to another federation")
-	ErrNotFounder     = errors.New("the founders' cards do not include this member's card")
-	ErrDatabaseLost   = errors.New("the member has run before, but its database is missing")
+	ErrInitialized     = errors.New("the data folder already holds a member")
+	ErrNotInitialized  = errors.New("the data folder holds no member")
+	ErrNoFederation    = errors.New("the member has neither founded nor joined a federation")
+	ErrFederated       = errors.New("the member already belongs to another federation")
+	ErrNotFounder      = errors.New("the founders' cards do not include this member's card")
+	ErrDatabaseLost    = errors.New("the member has run before, but its database is missing")
+	ErrStaleInvitation = errors.New("the invitation does not name the newest known committee")
 )
 
 // A Dir is the path of a member's data folder.
@@ -203,7 +202,7 @@ func (d Dir) Charter() (*membership.Charter, error) {
 	return membership.ParseCharter(text)
 }
 
-// Invitation returns the invitation with which the member joined, or nil for a founder.
+// Invitation returns the invitation with which the member has last joined or rejoined, or nil.
 func (d Dir) Invitation() (*membership.Invitation, error) {
 	text, err := d.read(invitationFile, fs.ErrNotExist)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -283,51 +282,6 @@ func (d Dir) writeCharter(charter *membership.Charter) error {
 		return fmt.Errorf("write the charter: %w", err)
 	}
 	return nil
-}
-
-// checkDatabase returns ErrDatabaseLost if the member has run before and has no database. With an empty database, the
-// member could contradict the votes that it has forgotten.
-func (d Dir) checkDatabase() error {
-	if _, err := os.Stat(d.path(startedFile)); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	path := filepath.Join(d.path(stateDir), store.File)
-	_, err := os.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w: put %s back, or start the member as restored", ErrDatabaseLost, path)
-	}
-	return err
-}
-
-// markStarted records, outside the database's folder, that the member has a database.
-func (d Dir) markStarted() error {
-	if _, err := os.Stat(d.path(startedFile)); err == nil {
-		return nil
-	}
-	const text = "This member has run, so it must not start with an empty database unless it is told so.\n"
-	if err := durable.Replace(d.path(startedFile), []byte(text), 0o600); err != nil {
-		return fmt.Errorf("record the first start: %w", err)
-	}
-	return nil
-}
-
-// isRestored reports whether the folder was restored from a backup or a copy, and the database does not know that
-// yet.
-func (d Dir) isRestored() bool {
-	_, err := os.Lstat(d.path(backup.RestoredFile))
-	return !errors.Is(err, fs.ErrNotExist)
-}
-
-// clearRestored removes the mark of a restored folder. Call it after the first batch, in which the log has recorded the
-// restore in the database.
-func (d Dir) clearRestored(db *store.Store) error {
-	if !d.isRestored() {
-		return nil
-	}
-	if err := db.Sync(); err != nil {
-		return err
-	}
-	return os.Remove(d.path(backup.RestoredFile))
 }
 
 // checkWriters returns an error if untrusted users can change the folder. They could choose the members that this

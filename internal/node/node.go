@@ -18,7 +18,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/internal/backup"
 	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/internal/daemon"
 	"github.com/frostfed/frostfed/internal/durable"
@@ -41,7 +40,6 @@ type Config struct {
 	Validator    daemon.Validator
 	Modules      []module.Instance
 	Bitcoin      Bitcoin
-	Restored     bool
 	RecoveryCopy string
 	Metrics      prometheus.Registerer // for the metrics of package p2p; nil: none
 }
@@ -94,14 +92,7 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if cfg.Restored = cfg.Restored || cfg.Dir.isRestored(); cfg.Restored {
-		// If this start fails before the database has recorded the restore, the next start must still know about it.
-		// An unnecessary mark only makes the member abstain until its next command is decided.
-		err = backup.MarkRestored(string(cfg.Dir))
-	} else {
-		err = cfg.Dir.checkDatabase()
-	}
-	if err != nil {
+	if err := cfg.Dir.CheckDatabase(); err != nil {
 		return nil, err
 	}
 
@@ -151,7 +142,7 @@ func (n *Node) newDaemon(cfg Config, keys *memberkey.Keys, invitation *membershi
 			HasValidator: cfg.Validator != nil,
 			Rand:         rand.Reader,
 			Date:         func() int64 { return time.Now().UnixMilli() },
-			Restored:     cfg.Restored,
+			Restored:     cfg.Dir.isRestored(),
 		},
 		Records:      records,
 		Store:        n.db,
@@ -254,6 +245,9 @@ func (n *Node) Invite(ctx context.Context) (*membership.Invitation, error) {
 	invitation, err := membership.NewInvitation(n.Charter, status.Committee.Number, cards, addrs)
 	if err != nil {
 		return nil, err
+	}
+	if status.Committee.Number == 0 {
+		return invitation, nil // There is no key yet, and its ceremony may be waiting for the invited node.
 	}
 	// With bonds, the invitation names the key under which the newcomer pays its deposit.
 	deposit, err := n.Bonds().DepositAddress(ctx, n.Card)

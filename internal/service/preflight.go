@@ -33,7 +33,7 @@ type Report struct {
 // all problems at once, joined by hint.Join. It contacts nobody, changes nothing, and can run beside the daemon.
 //
 // 'frostfed run' and 'frostfed admin config check' both call it, so they cannot disagree.
-func Preflight(dir string, override func(*config.File), isRestored bool) (Report, error) {
+func Preflight(dir string, override func(*config.File)) (Report, error) {
 	f, err := config.Load(dir, override)
 	if _, noCard := node.Dir(dir).Card(); errors.Is(err, config.ErrMissing) {
 		if errors.Is(noCard, node.ErrNotInitialized) {
@@ -42,7 +42,7 @@ func Preflight(dir string, override func(*config.File), isRestored bool) (Report
 		err = hint.Add(err, "put it back, or write a new file with 'frostfed admin config default'")
 	}
 	r := Report{File: f, Running: answers(filepath.Join(dir, client.SocketName))}
-	charter, folderErr := node.Dir(dir).Check(isRestored)
+	charter, folderErr := node.Dir(dir).Check()
 	problems := []error{err, folderErr, filemode.CheckWriters(config.Path(dir))}
 	if f.Network == "" { // the file could not be decoded
 		return r, hint.Join(problems...)

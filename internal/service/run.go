@@ -34,7 +34,6 @@ type Options struct {
 	File       config.File        // as [Preflight] has returned it
 	Override   func(*config.File) // applies flags and environment when the file is reloaded
 	Passphrase []byte             // Run clears it once the seed is open
-	Restored   bool
 }
 
 // A daemon is a running member together with the settings that are in force.
@@ -57,7 +56,7 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 	d.Level.Set(o.File.Level())
 
 	cfg := Config(o.Dir, o.File)
-	cfg.Passphrase, cfg.Restored, cfg.Logger = o.Passphrase, o.Restored, d.Log
+	cfg.Passphrase, cfg.Logger = o.Passphrase, d.Log
 	cfg.API.Reload, cfg.API.Stop = d.reload, func() { d.Stop(nil) }
 	if cfg.Pool, err = poolConfig(o.Dir, o.File.Pool); err != nil {
 		return err

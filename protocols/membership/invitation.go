@@ -73,6 +73,13 @@ func (v *Invitation) Committee() module.Committee {
 	return module.NewCommittee(v.Charter.ID(), v.Number, idsOf(v.Members))
 }
 
+// Fingerprint returns the first 128 bits of the committee's ID, for operators to read to each other. It covers the
+// federation and the committee's number and members, so it is the same in the invitations of all members.
+func (v *Invitation) Fingerprint() string {
+	id := v.Committee().ID
+	return fmt.Sprintf("%x %x %x %x", id[0:4], id[4:8], id[8:12], id[12:16])
+}
+
 // String returns the text form of the invitation, which is one line that begins with "frostinvite1:". It has about 500
 // characters for each founder and for each later member.
 func (v *Invitation) String() string {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -101,6 +102,10 @@ func (r *Replica) date() int64 { return cmp.Or(r.cfg.ConfirmedDate(), r.cfg.Date
 func (r *Replica) installSnapshot(now protocols.Time, out *Effects) {
 	d := r.downloader.takeComplete(now)
 	if d == nil || d.slot <= r.state.slot || r.stopped != nil {
+		return
+	}
+	if !r.namesItsCertifiers(d) {
+		out.Blame(d.from, agree.FaultBadCertificate, "snapshot of another committee or slot")
 		return
 	}
 	before, versionsBefore := r.state.logState, r.state.versions.inForce

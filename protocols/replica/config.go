@@ -23,6 +23,10 @@ type Config struct {
 	// Founders is committee 0. All later committees follow from the log.
 	Founders module.Committee
 
+	// Recent is a committee that the operator knows to be genuine. The node trusts no state until this committee or a
+	// successor has certified it; see [Replica.IsTrusted]. The zero value stands for the founders.
+	Recent module.Committee
+
 	// Charter lists the modules that are in force when the log begins, lower modules first. It must be the same at
 	// every node. The built-in module [Name] comes first, and has version 1 unless it is listed.
 	Charter []ModuleVersion

@@ -40,6 +40,7 @@ type downloader struct {
 
 // A download is one snapshot on its way from one peer.
 type download struct {
+	from  module.MemberID
 	slot  uint64
 	proof []byte      // the certified entry of that slot
 	root  module.Hash // its PrevState
@@ -145,7 +146,7 @@ func (d *downloader) handleOffer(now protocols.Time, from module.MemberID, m mes
 		out.Blame(from, agree.FaultBadCertificate, "snapshot")
 		return true
 	}
-	dl := &download{slot: o.slot, proof: o.proof, root: entry.PrevState, stuckSlot: slot}
+	dl := &download{from: from, slot: o.slot, proof: o.proof, root: entry.PrevState, stuckSlot: slot}
 	dl.startAt, dl.giveUpAt = now+snapshotPatience*d.timeout(), now+downloadPatience*d.timeout()
 	dl.blobs, dl.missing = make(blobSet), []module.Hash{dl.root}
 	dl.add(d.history.blobs.content)

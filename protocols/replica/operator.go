@@ -17,7 +17,8 @@ const (
 // Tickets start at 1. Each act that has a ticket ends with a [Confirmed] event.
 //
 // Acts enter the log in the order of the calls. They are held in memory only, so that restoring an old disk cannot
-// repeat them (R6). If the process ends before the event, the result is unknown.
+// repeat them (R6). If the process ends before the event, the result is unknown. Every act is refused with ErrBehind
+// until the state is trusted (R11).
 type Ticket uint64
 
 // OpenOptions are the optional parts of a request.
@@ -126,6 +127,9 @@ func (r *Replica) maySend(op Op) bool {
 }
 
 func (r *Replica) act(now protocols.Time, ops ...Op) (Ticket, error) {
+	if !r.isTrusted {
+		return 0, ErrBehind // The operator may have been shown a false request under a genuine number.
+	}
 	r.Refresh(now)
 	return r.operator.add(ops)
 }

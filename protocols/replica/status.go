@@ -12,7 +12,7 @@ import (
 // The reasons of the waits that a replica reports (R10).
 const (
 	WaitStopped  = "stopped"        // this node has diverged or halted
-	WaitSnapshot = "snapshot"       // the entries that this node lacks are pruned
+	WaitSnapshot = "snapshot"       // the entries that this node lacks are pruned, or its state is not trusted
 	WaitEntries  = "entries"        // peers have entries that this node lacks
 	WaitBlob     = "blob"           // the next entry decides a finding that this node lacks
 	WaitQuorum   = "quorum"         // fewer than t members are reachable
@@ -99,6 +99,9 @@ func (r *Replica) Status(now protocols.Time) Status {
 // catchUpWaits returns what this node lacks of the log.
 func (r *Replica) catchUpWaits() []module.Wait {
 	var waits []module.Wait
+	if !r.isTrusted {
+		waits = append(waits, r.trustWait())
+	}
 	if sources, old := r.downloader.sources(r.state.slot), r.downloader.outdated; len(sources) > 0 || old != nil {
 		until := "a peer sends a snapshot"
 		if old != nil {

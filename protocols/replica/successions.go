@@ -15,19 +15,6 @@ import (
 // one can be ahead of [Replica.Committee]. The caller must not modify the result.
 func (r *Replica) Committees() []module.Committee { return slices.Clip(r.lineage.committees) }
 
-// IsConfirmedBy reports whether a committee, or a successor of it, has certified the state. It is not enough that the
-// state names the committee as current: t members of any past committee can forge a history that ends in a closing
-// entry with the genuine committee's ID. The method can cost the verification of a certificate.
-func (r *Replica) IsConfirmedBy(committee module.Committee) bool {
-	slot := r.state.slot
-	if slot > r.history.first {
-		slot-- // The last entry that was applied. For a snapshot it is the entry that follows.
-	}
-	return slot < r.history.length() && r.lineage.at(slot).Number >= committee.Number &&
-		r.lineage.committees[committee.Number].ID == committee.ID &&
-		r.lineage.certified(slot, r.history.proof(slot)) != nil
-}
-
 // Successions returns the closing entries of the committees from a number on, as many as fit in maxSize bytes. It
 // returns nil if there are none.
 func (r *Replica) Successions(from uint32, maxSize int) []byte {

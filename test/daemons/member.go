@@ -162,6 +162,12 @@ func (m *Member) Launch(cmd *exec.Cmd) {
 // Start starts the daemon.
 func (m *Member) Start(args ...string) { m.Launch(m.Command(append([]string{"run"}, args...)...)) }
 
+// Rejoin gives a restored member a fresh invitation of a running member.
+func (m *Member) Rejoin(inviter *Member) {
+	m.t.Helper()
+	m.Run("join", "--restored", "--yes", inviter.Await(`frostinvite1:\S+`, "member", "invite")[0])
+}
+
 // StartRelay starts a relay, and returns its address.
 func (m *Member) StartRelay(args ...string) string {
 	m.t.Helper()

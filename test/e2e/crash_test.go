@@ -80,7 +80,8 @@ func TestMemberSignsAgainAfterItsFolderWasRestored(t *testing.T) {
 	if err := errors.Join(os.RemoveAll(bob.Dir), os.Rename(backup, bob.Dir)); err != nil {
 		t.Fatal(err)
 	}
-	bob.Start("--restored")
+	bob.Rejoin(f.Members[0])
+	bob.Start()
 	f.AwaitHealth()
 	f.Members[3].Kill()
 	f.Pay("needs-bob")

@@ -75,7 +75,8 @@ func (s *soak) restoreCopy() {
 	s.awaitProgress()
 	m.Kill()
 	s.check("put the copy back", errors.Join(os.RemoveAll(m.Dir), os.Rename(m.Dir+".copy", m.Dir)))
-	m.Start("--restored")
+	m.Rejoin(s.Running()[0])
+	m.Start()
 }
 
 // restoreBackup deletes a member's folder, and restores the member from a backup, which has no database.
@@ -88,11 +89,8 @@ func (s *soak) restoreBackup() {
 	m.Kill()
 	s.check("delete the folder", os.RemoveAll(m.Dir))
 	m.Run("backup", "restore", backup)
-	var seeds []string // The members on the backup's charter may all have left.
-	for _, other := range s.Running() {
-		seeds = append(seeds, "--seed", other.Card().Addrs[0]+"/p2p/"+other.PeerID().String())
-	}
-	m.Start(seeds...)
+	m.Rejoin(s.Running()[0])
+	m.Start()
 }
 
 // partition splits the members into two groups, of which the larger may or may not have a quorum. A member applies its

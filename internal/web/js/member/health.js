@@ -23,7 +23,7 @@ export function verdict() {
   const { role, healthy, healthWait, committee = {} } = state.status, why = healthWait ? until(healthWait) : '';
   switch (role) {
   case 'ROLE_OUTSIDER':
-    return { tone: 'warn', text: 'Not admitted yet.', why };
+    return { tone: 'warn', text: healthWait?.reason === 'REASON_ADMISSION' ? 'Not admitted yet.' : 'Restoring.', why };
   case 'ROLE_APPLICANT':
     return { tone: 'warn', text: 'Admitted, but not a member yet.', why };
   case 'ROLE_DEPARTED':

@@ -1,0 +1,125 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/backup"
+	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/recoveryfile"
+	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/recovery"
+)
+
+// Rejoin declares that the member's database is lost or old, and gives the member a committee to trust (R11). Nothing
+// else marks a folder as restored, so no restored member starts without a fresh invitation.
+func (c Config) Rejoin(invitation *membership.Invitation) error {
+	if _, err := c.Dir.Charter(); err != nil {
+		return err
+	}
+	if _, err := store.Read(c.Dir.path(stateDir)); errors.Is(err, store.ErrLocked) {
+		return err // A running member would go on voting. Open reports all other problems of the database.
+	}
+	if err := c.checkFresh(invitation); err != nil {
+		return err
+	}
+	// Exit finds the member's deposit by the key in its first invitation.
+	if old, _ := c.Dir.Invitation(); old != nil && old.Treasury != [33]byte{} {
+		invitation = invitation.WithTreasury(old.Treasury)
+	}
+	// The mark comes last, so a crash cannot leave it beside an old invitation.
+	if err := c.Dir.Join(invitation); err != nil {
+		return err
+	}
+	const text = "This folder was restored, so the member has forgotten its votes. Do not delete this file.\n"
+	if err := durable.Replace(c.Dir.path(restoredFile), []byte(text), 0o600); err != nil {
+		return fmt.Errorf("mark the data folder as restored: %w", err)
+	}
+	return nil
+}
+
+// checkFresh returns ErrFederated, or ErrStaleInvitation if the recovery file or its copy contradicts the invitation.
+func (c Config) checkFresh(invitation *membership.Invitation) error {
+	if _, err := c.Dir.hasCharter(invitation.Charter); err != nil {
+		return err
+	}
+	isSame := func(m recovery.Member, card *membership.Card) bool { return m.HostKey == card.Host }
+	for _, path := range []string{c.Dir.path(recoveryfile.Name), c.RecoveryCopy} {
+		file, err := readRecovery(path)
+		switch {
+		case err != nil:
+			return hint.Add(fmt.Errorf("compare the invitation with %s: %w", path, err),
+				"move that file away, and put another member's recovery file there")
+		case file == nil || file.Federation != invitation.Charter.ID():
+		case file.Committee > invitation.Number:
+			return staleInvitation(invitation, path, fmt.Sprint("committee ", file.Committee))
+		case file.Committee == invitation.Number && !slices.EqualFunc(file.Members, invitation.Members, isSame):
+			return staleInvitation(invitation, path, "other members in that committee")
+		}
+	}
+	return nil
+}
+
+// readRecovery returns the recovery file at a path, or nil if none has been written there.
+func readRecovery(path string) (*recovery.File, error) {
+	text, err := durable.Read(path, recovery.MaxSize)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0 {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return recovery.Parse(text)
+}
+
+func staleInvitation(invitation *membership.Invitation, path, content string) error {
+	err := fmt.Errorf("%w: it names committee %d, and %s has %s", ErrStaleInvitation, invitation.Number, path, content)
+	return hint.Add(err, "get a new invitation from another member; if none has a database, see docs/run/rescue.md")
+}
+
+// CheckDatabase returns ErrDatabaseLost if the member has run before, has no database, and has not rejoined. With an
+// empty database, the member could contradict the votes that it has forgotten.
+func (d Dir) CheckDatabase() error {
+	if _, err := os.Stat(d.path(backup.StartedFile)); errors.Is(err, fs.ErrNotExist) || d.isRestored() {
+		return nil
+	}
+	path := filepath.Join(d.path(stateDir), store.File)
+	_, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w: put %s back, or rejoin with a fresh invitation; if no member has a database, rescue "+
+			"the funds", ErrDatabaseLost, path)
+	}
+	return err
+}
+
+// markStarted records, outside the database's folder, that the member has a database.
+func (d Dir) markStarted() error {
+	if _, err := os.Stat(d.path(backup.StartedFile)); err == nil {
+		return nil
+	}
+	return backup.MarkStarted(string(d))
+}
+
+// isRestored reports whether the folder was restored from a backup or a copy, and the database does not know that
+// yet.
+func (d Dir) isRestored() bool {
+	_, err := os.Lstat(d.path(restoredFile))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// clearRestored removes the mark of a restored folder. Call it after the first batch, in which the log has recorded the
+// restore in the database.
+func (d Dir) clearRestored(db *store.Store) error {
+	if !d.isRestored() {
+		return nil
+	}
+	if err := db.Sync(); err != nil {
+		return err
+	}
+	return os.Remove(d.path(restoredFile))
+}

@@ -1,0 +1,61 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Any t members of a past committee can certify a false history that begins in their own time. This file keeps a node
+// that joins or was restored from acting on such a history (R11).
+
+// IsTrusted reports whether [Config].Recent or a successor of it has certified the state. Until then the node follows
+// the log, but consults no reactor, signs no command and refuses its operator's acts.
+func (r *Replica) IsTrusted() bool { return r.isTrusted }
+
+func (r *Replica) updateTrust() {
+	r.isTrusted = r.isTrusted || r.cfg.Recent.Number == 0 || r.isCertifiedSince(r.cfg.Recent)
+}
+
+// isCertifiedSince reports whether a committee, or a successor of it, has certified the state. It is not enough that
+// the state names the committee as current, because a false history can end in a closing entry with the genuine ID.
+func (r *Replica) isCertifiedSince(committee module.Committee) bool {
+	slot := r.state.slot
+	if slot > r.history.first {
+		slot-- // The last entry that was applied. For a snapshot it is the entry that follows.
+	}
+	return slot < r.history.length() && r.lineage.at(slot).Number >= committee.Number &&
+		r.lineage.committees[committee.Number].ID == committee.ID &&
+		r.lineage.certified(slot, r.history.proof(slot)) != nil
+}
+
+// mayTakeSeat reports whether this node may take part in the agreement of the state's committee. The recent committee
+// is open to it even without trust, because that committee may need this node to decide its first entry.
+func (r *Replica) mayTakeSeat() bool {
+	return r.state.committee.Has(r.cfg.Self) && (r.isTrusted || r.state.committee.ID == r.cfg.Recent.ID)
+}
+
+// namesItsCertifiers reports whether the state in a complete download is that of its slot, and has the committee that
+// has certified it. Otherwise a past committee could pass itself off as a later one.
+func (r *Replica) namesItsCertifiers(d *download) bool {
+	if r.lineage.certified(d.slot, d.proof) == nil {
+		return false // A closing entry that has arrived since the offer shows that the slot was not theirs.
+	}
+	im, _, _ := readSnapshot(d.root, d.blobs)
+	if im == nil {
+		return true // state.restore reports why it does not decode.
+	}
+	named, certifiers := im.logState.committee, r.lineage.at(d.slot)
+	return im.logState.slot == d.slot && named.ID == certifiers.ID && named.Number == certifiers.Number &&
+		named.Federation == certifiers.Federation && slices.Equal(named.Members, certifiers.Members)
+}
+
+// trustWait returns the wait of a node whose state is not trusted.
+func (r *Replica) trustWait() module.Wait {
+	const format = "a member of committee %d sends its log; if all have lost their databases, the operators must " +
+		"rescue the funds"
+	isSelf := func(id module.MemberID) bool { return id == r.cfg.Self }
+	others := slices.DeleteFunc(slices.Clone(r.cfg.Recent.Members), isSelf)
+	return module.Wait{Reason: WaitSnapshot, Until: fmt.Sprintf(format, r.cfg.Recent.Number), Members: others}
+}

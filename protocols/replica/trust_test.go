@@ -1,0 +1,102 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// TestPastCommitteeGetsNothingFromARestoredMember checks rule R11. The running founders play former members that carry
+// on their own history. A command in that history would end the member's abstention in the genuine committee.
+func TestPastCommitteeGetsNothingFromARestoredMember(t *testing.T) {
+	const restored = 3
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	c.configure = func(_ int, cfg *Config) {
+		cfg.Recent = module.NewCommittee(c.founders.Federation, 1, protocols.Map(indexes(3, 7), idOf))
+	}
+	c.drop = func(from, _ int, m message) bool {
+		if from == restored && slices.Contains([]messageKind{msgAgreement, msgCommand, msgRelay}, m.kind) {
+			t.Fatalf("the restored member sends a message of kind %d, want only requests for the log", m.kind)
+		}
+		return false
+	}
+	c.restore(restored, drive.Disk{})
+	id := c.pay(0, "bait", 5*autoLimit)
+	c.waitCaughtUp()
+	c.Run(minute)
+
+	r := c.Nodes[restored].M
+	if r.IsTrusted() || !r.IsRestored() {
+		t.Errorf("trusted = %t, restored = %t; want false and true", r.IsTrusted(), r.IsRestored())
+	}
+	_, voteErr := r.Vote(c.Now, id, true)
+	if _, err := r.Vouch(c.Now); !errors.Is(err, ErrBehind) || !errors.Is(voteErr, ErrBehind) {
+		t.Errorf("Vouch = %v, Vote = %v; want %v", err, voteErr, ErrBehind)
+	}
+	got, want := c.wantWait(restored, WaitSnapshot).Members, protocols.Map(indexes(4, 7), idOf)
+	if !slices.Equal(got, want) {
+		t.Errorf("the member waits for %q, want %q", got, want)
+	}
+}
+
+// TestRestoredMemberHelpsToDecideTheEntryThatItWillTrust checks rule R11 in a committee of two that has no entry yet.
+func TestRestoredMemberHelpsToDecideTheEntryThatItWillTrust(t *testing.T) {
+	c := newCluster(t, 2, 1)
+	c.startAll()
+	c.drop = func(_, _ int, m message) bool { return m.kind == msgAgreement && m.number == 1 }
+	c.change(admitRequest(idOf(c.addApplicant(0)), idOf(0)), 0, 1)
+	c.waitCommittee(1, 2)
+	c.configure = func(_ int, cfg *Config) { cfg.Recent = c.Nodes[2].M.Committee() }
+	c.restore(1, drive.Disk{})
+	c.waitCaughtUp()
+	if c.Nodes[1].M.IsTrusted() {
+		t.Fatal("the member trusts a state that only the founders have certified")
+	}
+	c.drop, c.configure = nil, nil
+	c.start(2)
+	c.waitIdle()
+	c.pay(2, "rent", 100)
+	c.waitPaid("rent")
+}
+
+// TestSnapshotMustNameItsCertifiers checks rule R9 with snapshots that the founders have certified.
+func TestSnapshotMustNameItsCertifiers(t *testing.T) {
+	const slot = 99
+	for name, forge := range map[string]func(*logState){
+		"genuine":            func(*logState) {},
+		"another ID":         func(l *logState) { l.committee.ID[0]++ },
+		"another number":     func(l *logState) { l.committee.Number++ },
+		"another federation": func(l *logState) { l.committee.Federation[0]++ },
+		"other members":      func(l *logState) { l.committee.Members = protocols.Map(indexes(3, 7), idOf) },
+		"another slot":       func(l *logState) { l.slot += 5 },
+	} {
+		c := newCluster(t, 4, 1)
+		forger, _ := c.newReplica(0, nil)
+		forger.state.slot = slot
+		forge(&forger.state.logState)
+		forger.state.seal()
+		var blobs byteList
+		for _, blob := range forger.state.snapshot() {
+			blobs = append(blobs, blob)
+		}
+		o := offer{slot: slot, proof: certify(t, c.founders, slot, &Entry{PrevState: forger.state.hash})}
+
+		r, _ := c.newReplica(3, nil)
+		for peer := range 2 {
+			r.PeerUp(c.Now, idOf(peer))
+			c.stepWith(r, peer, message{kind: msgExtent, body: codec.Write((&extent{slot, slot + 1}).form)})
+		}
+		c.stepWith(r, 0, message{kind: msgSnapshot, body: codec.Write(o.form)})
+		out := c.stepWith(r, 0, message{kind: msgBlobs, body: codec.Write(blobs.form)})
+		isInstalled, want := len(eventsOf[Gap](out.Out)) > 0, name == "genuine"
+		if isInstalled != want || (len(out.Faults) == 0) != want {
+			t.Errorf("%s: installed = %t with faults %v, want installed = %t", name, isInstalled, out.Faults, want)
+		}
+	}
+}

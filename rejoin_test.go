@@ -1,0 +1,51 @@
+package frostfed_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+func TestInvitationThatTheMembersFilesContradictIsRefused(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2)
+	fresh, err := c.Member("member2").Invite(patient(t))
+	must(t, "Invite", err)
+	genuine, err := fresh.Fingerprint()
+	must(t, "Fingerprint", err)
+	parsed, err := membership.ParseInvitation(string(fresh))
+	must(t, "ParseInvitation", err)
+	forge := func(number uint32, members ...*membership.Card) frostfed.Invitation {
+		v, err := membership.NewInvitation(parsed.Charter, number, members, nil)
+		must(t, "NewInvitation", err)
+		if v.Fingerprint() == genuine {
+			t.Errorf("a false committee %d has the genuine fingerprint", number)
+		}
+		return frostfed.Invitation(v.String())
+	}
+	older, other := forge(0, parsed.Members...), forge(1, parsed.Members[1], parsed.Members[0])
+
+	cfg := c.Config("member1")
+	c.Stop("member1")
+	must(t, "delete the database", os.RemoveAll(filepath.Join(cfg.Dir, "state")))
+	wantRefusals := func(file string) {
+		for _, invitation := range []frostfed.Invitation{older, other} {
+			wantError(t, "Rejoin beside "+file, frostfed.Rejoin(cfg, invitation), frostfed.ErrStaleInvitation)
+			wantError(t, "Join beside "+file, frostfed.Join(cfg, invitation), frostfed.ErrStaleInvitation)
+		}
+	}
+	wantRefusals("the recovery file")
+	cfg.RecoveryCopy = filepath.Join(t.TempDir(), "copy.json")
+	must(t, "move the recovery file", os.Rename(filepath.Join(cfg.Dir, "recovery.json"), cfg.RecoveryCopy))
+	wantRefusals("its copy")
+	_, err = frostfed.Open(t.Context(), cfg)
+	wantError(t, "Open after the refusals", err, frostfed.ErrDatabaseLost)
+
+	cfg.RecoveryCopy = ""
+	must(t, "Rejoin", frostfed.Rejoin(cfg, fresh))
+	wantError(t, "Join with an older invitation", frostfed.Join(cfg, older), frostfed.ErrStaleInvitation)
+}
