@@ -51,7 +51,8 @@ type member struct {
 	id      module.MemberID
 	events  []module.Event // of the running process
 
-	isFaulty bool
+	isFaulty   bool
+	isRestored bool // what the keys' reactor is told
 
 	// tamper, if set, replaces the statements that the keys' reactor desires.
 	tamper func(n *node, local module.Local, statements [][]byte) [][]byte
@@ -419,7 +420,9 @@ func (c *cluster) newNode(i int, records []protocols.Record) (*node, module.Effe
 	m.events = nil
 	n := &node{member: m, cluster: c, index: i, roster: membership.New(c.charter, drivetest.Verify)}
 	n.state = New(n.roster, drivetest.Verify)
-	n.reactor = NewReactor(n.state, ReactorConfig{HostSecret: m.secrets.Host.Secret, Sign: m.sign})
+	n.reactor = NewReactor(n.state, ReactorConfig{
+		HostSecret: m.secrets.Host.Secret, Sign: m.sign, IsRestored: func() bool { return m.isRestored },
+	})
 	n.watchdog = membership.NewReactor(n.roster, membership.ReactorConfig{
 		Owing:    n.reactor.Owing,
 		Timeouts: membership.Timeouts{MemberSteps: patience, ApplicantSteps: patience},

@@ -27,6 +27,11 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		waits = append(waits, module.Wait{Reason: WaitFailed, Until: until, Members: []module.MemberID{local.Self()}})
 	}
 	waits = append(waits, r.ceremonyWaits(local.Committee())...)
+	if g := r.currentGeneration(); g != nil && r.forgotten.barsEchoes(g.context.Number, local.Committee()) {
+		const until = "the other members echo the key generation, which this restored member must not; if too few " +
+			"of them can, the operators must restart it with a rotation"
+		waits = append(waits, module.Wait{Reason: WaitGeneration, Until: until})
+	}
 	for _, order := range r.state.queue {
 		if c := r.state.running; c == nil || c.order != order {
 			until := fmt.Sprintf("the ceremonies before that of key %q have ended", order.Name)

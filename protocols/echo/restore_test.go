@@ -108,3 +108,41 @@ func TestRestoreErrors(t *testing.T) {
 		t.Errorf("bad config: %v", err)
 	}
 }
+
+// Dave has made alice deliver one payload with the help of carol, who has lost her records since. With a second echo of
+// carol, bob would deliver another payload.
+func TestForgetfulMemberDoesNotEchoASecondPayload(t *testing.T) {
+	const alice, bob, carol = 0, 1, 2
+	c := newCluster(t, 4)
+	deal := func(payload string, receivers ...int) {
+		for _, i := range receivers {
+			c.step(i, "dave", sendOf("dave", "topic", payload))
+			c.step(i, "dave", voteOf(kindEcho, "dave", "topic", payload))
+			c.step(i, "dave", voteOf(kindReady, "dave", "topic", payload))
+		}
+		c.run()
+	}
+	c.mute["dave"], c.mute["bob"] = true, true
+	deal("one", alice, carol)
+	c.wantDelivered("one", alice)
+
+	c.Stop(carol)
+	clear(c.Nodes[carol].Disk)
+	c.Start(carol)
+	c.machines[carol].cfg.Forgetful = true
+	c.mute["alice"], c.mute["bob"] = true, false
+	deal("two", bob, carol)
+	if len(c.delivered[bob]) > 0 {
+		t.Errorf("bob delivered %q after alice delivered %q", c.delivered[bob][0].Payload, "one")
+	}
+}
+
+func TestForgetfulMemberSendsAndDelivers(t *testing.T) {
+	for sender := range 2 {
+		c := newCluster(t, 4)
+		c.machines[0].cfg.Forgetful = true
+		c.broadcast(sender, "topic", "one")
+		c.Run(10_000)
+		c.wantDelivered("one", 0, 1, 2, 3)
+	}
+}

@@ -1,0 +1,57 @@
+package keys
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	forgottenKey = "forgotten"
+
+	allCeremonies uint64 = math.MaxUint64
+)
+
+// A forgotten value names the ceremonies whose broadcast votes a restore may have lost (K2). It is stored, because a
+// ceremony can outlast the process that knew of the restore.
+type forgotten struct {
+	// last is the number of the last such ceremony: 0 if this node was never restored, and allCeremonies while its
+	// state may be older than the restore. Only update changes it.
+	last uint64
+}
+
+func (f *forgotten) form(c *codec.Codec) { codec.Int(c, 8, &f.last) }
+
+// load takes its own record, and returns the others.
+func (f *forgotten) load(records []protocols.Record) (rest []protocols.Record, _ error) {
+	for _, record := range records {
+		if record.Key != forgottenKey {
+			rest = append(rest, record)
+		} else if err := codec.Parse(record.Value, f.form); err != nil {
+			return nil, fmt.Errorf("keys: record %q: %w", forgottenKey, err)
+		}
+	}
+	return rest, nil
+}
+
+// update follows [ReactorConfig].IsRestored. When that turns false, the state is newer than the restore, so the lost
+// disk knew no ceremony after the state's newest.
+func (f *forgotten) update(isRestored bool, newest uint64, out *module.Effects) {
+	if isRestored == (f.last == allCeremonies) {
+		return
+	}
+	f.last = newest
+	if isRestored {
+		f.last = allCeremonies
+	}
+	out.Persist = append(out.Persist, protocols.Record{Key: forgottenKey, Value: codec.Write(f.form)})
+}
+
+// barsEchoes reports whether this node must echo no other sender in a ceremony. A committee that tolerates no faulty
+// member is exempt, because it may need every echo.
+func (f *forgotten) barsEchoes(ceremony uint64, committee module.Committee) bool {
+	return ceremony <= f.last && committee.MaxFaulty() > 0
+}

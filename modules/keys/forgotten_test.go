@@ -1,0 +1,42 @@
+package keys
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// TestKeyGenerationEndsWithOneRestoredMember checks rule K2, and its exemption for small committees.
+func TestKeyGenerationEndsWithOneRestoredMember(t *testing.T) {
+	for _, n := range []int{2, 4} {
+		c := newCluster(t, n, 1)
+		c.members[0].isRestored = true
+		c.startAll()
+		c.waitUsable("treasury/1")
+	}
+}
+
+// TestRestoredMembersEchoOnlyInLaterCeremonies checks rule K2. Two of four cannot deliver alone, so the ceremony shows
+// whether the restored members echo.
+func TestRestoredMembersEchoOnlyInLaterCeremonies(t *testing.T) {
+	c := found(t, 4)
+	c.members[0].isRestored, c.members[1].isRestored = true, true
+	c.decide(Name, NewKeyRequest("k", Bitcoin))
+	c.Run(5 * second)
+	c.members[0].isRestored, c.members[1].isRestored = false, false
+	for range 2 { // The second process finds the bound that the first has stored.
+		c.stop(0)
+		c.start(0)
+		c.Run(15 * second)
+	}
+	waits := c.node(0).reactor.Waits(c.node(0).local(Name))
+	isAdvice := func(w module.Wait) bool { return strings.Contains(w.Until, "with a rotation") }
+	if _, exists := c.node(0).state.Key("k"); exists || !slices.ContainsFunc(waits, isAdvice) {
+		t.Fatalf("the key exists: %t, waits: %v; want no key, and the advice to rotate", exists, waits)
+	}
+	c.decide(membership.Name, membership.RotateRequest())
+	c.waitUsable("k")
+}
