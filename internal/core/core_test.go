@@ -34,7 +34,7 @@ type federation struct {
 
 	charter    *membership.Charter
 	newcomer   protocols.NodeID       // the node after the founders
-	invitation *membership.Invitation // of the newcomer
+	invitation *membership.Invitation // of the newcomer and of restored members
 }
 
 func must[T any](value T, err error) T {
@@ -61,8 +61,8 @@ func newFederation(t testing.TB, n int) *federation {
 	f.Restore = func(i int, records []protocols.Record) (*member, core.Effects) {
 		date := func() int64 { return int64(f.Now) }
 		cfg := core.Config{Charter: charter, Keys: secrets[i], HasValidator: true, Rand: random, Date: date}
-		if i == n {
-			cfg.Invitation = f.invitation
+		if f.invitation != nil && len(records) == 0 {
+			cfg.Invitation, cfg.Restored = f.invitation, i < n
 		}
 		c, fx, err := core.New(f.Now, cfg, records)
 		if err != nil {
@@ -196,4 +196,17 @@ func TestNewcomerTrustsNoStateThatOnlyFormerCommitteesHaveCertified(t *testing.T
 	if !newcomer.IsTrusted() {
 		t.Errorf("no trust after committee 1 has decided entries; waits: %v", newcomer.Waits(f.Now))
 	}
+}
+
+// A request to sign reaches a restored member before the log does, when none of its services runs yet.
+func TestServiceGetsTheMessagesThatArrivedBeforeItRan(t *testing.T) {
+	f := newFederation(t, 2)
+	f.Run(30_000)
+	f.approve(keys.Name, keys.NewKeyRequest("k", keys.Bitcoin))
+	key, _ := f.Nodes[0].M.Keys.Key("k")
+	f.Stop(1)
+	clear(f.Nodes[1].Disk)
+	f.invitation = must(membership.NewInvitation(f.charter, 1, f.charter.Founders, nil))
+	f.Start(1)
+	f.wantSignature(key, "during a restore")
 }

@@ -28,6 +28,9 @@ type reactor struct {
 	// running is true from the first Tick at which the module is in force (U1). The reactor gets no input
 	// before that.
 	running bool
+
+	// missed holds the peers whose messages deliver has dropped because the reactor was not running yet.
+	missed map[module.MemberID]bool
 }
 
 func newReactor(instance module.Instance, log *replica.Replica) *reactor {
@@ -35,6 +38,7 @@ func newReactor(instance module.Instance, log *replica.Replica) *reactor {
 	r := &reactor{
 		name:   name,
 		log:    log,
+		missed: make(map[module.MemberID]bool),
 		prefix: fmt.Sprintf("%s%d/%s/", reactorPrefix, len(name), name),
 		header: append([]byte{byte(len(name))}, name...),
 	}
@@ -79,6 +83,9 @@ func (c *Core) Call(
 func (c *Core) deliver(now protocols.Time, from module.MemberID, message []byte, out *Effects) {
 	for _, r := range c.reactors {
 		if body, ok := bytes.CutPrefix(message, r.header); ok {
+			if !r.running {
+				r.missed[from] = true
+			}
 			c.handle(now, r, module.Message{From: from, Body: body}, out)
 		}
 	}
@@ -99,6 +106,9 @@ func (c *Core) advanceReactors(now protocols.Time, out *Effects) {
 	for _, r := range c.reactors {
 		if !r.running && r.local(now).Version() > 0 {
 			r.running = true
+			for _, id := range slices.Sorted(maps.Keys(r.missed)) {
+				c.fromPeers(now, c.Peers.Reset(now, id), out) // A service sends again only after PeerUp.
+			}
 			for _, id := range slices.Sorted(maps.Keys(c.up)) {
 				c.handle(now, r, module.PeerUp{Peer: id}, out)
 			}

@@ -121,6 +121,16 @@ func (m *Machine) Send(now protocols.Time, message protocols.Envelope) Effects {
 	return Effects{}
 }
 
+// Reset reports that the caller has dropped messages of a peer. Both nodes then get [Up], as after any other loss.
+func (m *Machine) Reset(now protocols.Time, id protocols.NodeID) Effects {
+	var e Effects
+	if p := m.peer(id); p != nil {
+		m.startConversation(p)
+		m.update(now, p, &e)
+	}
+	return e
+}
+
 // Step processes a frame from a direct link, and takes ownership of the frame. The driver must have authenticated the
 // sender. Frames of unknown nodes are ignored, because they may have been in flight when the roster changed.
 func (m *Machine) Step(now protocols.Time, from protocols.NodeID, protocol protocols.Protocol, frame []byte) Effects {

@@ -15,6 +15,9 @@ func (r *Replica) commit(entry *Entry, proof []byte, out *Effects) {
 	r.history.append(proof, out)
 	r.unapplied = append(r.unapplied, entry)
 	r.deadline = 0
+	if r.seat != nil {
+		clear(r.seat.greeted)
+	}
 }
 
 // queueEntries fills unapplied from the history, after the state has been restored.
@@ -163,6 +166,7 @@ func (r *Replica) changeCommittee() {
 	r.seat = nil
 	r.mempool = newMempool(r.state.seqs)
 	r.relay.sent = nil
+	r.relay.dropBefore(r.state.firstSlot)
 	// The old agreement has ended, so the server must announce the closing entry to the old members.
 	r.server.announced = 0
 }

@@ -44,14 +44,15 @@ func (rl *relay) receive(from module.MemberID, m message) bool {
 	if !codec.Read(m.body, g.form) || g.guest != from {
 		return false
 	}
-	rl.forget(from)
+	rl.waiting = slices.DeleteFunc(rl.waiting, func(w relayed) bool { return w.guest == from })
 	rl.waiting = append(rl.waiting, newRelayed(g, m.number))
 	return true
 }
 
-// forget drops a peer's statement.
-func (rl *relay) forget(id module.MemberID) {
-	rl.waiting = slices.DeleteFunc(rl.waiting, func(w relayed) bool { return w.guest == id })
+// dropBefore drops the statements that were signed before a committee's first slot, and so for an earlier committee.
+// A guest that goes down keeps its statement: it need not notice the outage, and then would not send it again.
+func (rl *relay) dropBefore(firstSlot uint64) {
+	rl.waiting = slices.DeleteFunc(rl.waiting, func(w relayed) bool { return w.slot < firstSlot })
 }
 
 // ops returns the waiting statements that are valid in s. The other statements stay queued, because their guests may be

@@ -32,7 +32,8 @@ type seat struct {
 	// joined holds the members that have sent a message for this committee, so they know of the switch.
 	joined map[module.MemberID]bool
 
-	// greeted holds the members whose msgJoined was answered since they last came up.
+	// greeted holds the members whose msgJoined was answered since they last came up, and since the last entry. A
+	// member that gives up its seat to wait for a snapshot (U3) asks a second time.
 	greeted map[module.MemberID]bool
 }
 

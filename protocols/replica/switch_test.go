@@ -23,6 +23,16 @@ func (c *cluster) addApplicant(like int) int {
 	return i
 }
 
+// addStuckApplicant admits a node to four members, and returns its index.
+func (c *cluster) addStuckApplicant() int {
+	c.Helper()
+	c.faulty[3] = true // It blocks the ceremony, so the applicant stays one.
+	applicant := c.addApplicant(0)
+	c.change(admitRequest(idOf(applicant), ""), 0, 1, 2)
+	c.waitFor("the admission", func(m *member) bool { return m.roster.IsGuest(idOf(applicant)) })
+	return applicant
+}
+
 // change has the first of the voters open a request to the roster, and all of them vote for it.
 func (c *cluster) change(request []byte, voters ...int) {
 	c.Helper()
@@ -256,10 +266,7 @@ func TestTimerFiresInIdleLog(t *testing.T) {
 func TestGuestStatementIsRelayed(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
-	c.faulty[3] = true // It blocks the ceremony, so the applicant stays one.
-	applicant := c.addApplicant(0)
-	c.change(admitRequest(idOf(applicant), ""), 0, 1, 2)
-	c.waitFor("the admission", func(m *member) bool { return m.roster.IsGuest(idOf(applicant)) })
+	applicant := c.addStuckApplicant()
 	ticket := c.leave(applicant)
 	c.waitFor("the applicant to go", func(m *member) bool { return !m.roster.IsGuest(idOf(applicant)) })
 	if err := c.confirmed(applicant, ticket).Err; err != nil {
