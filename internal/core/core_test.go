@@ -33,7 +33,7 @@ type federation struct {
 	results [][]byte // of the finished signing requests
 
 	charter    *membership.Charter
-	newcomer   protocols.NodeID       // the node after the founders
+	newcomer   *membership.Card       // the node after the founders
 	invitation *membership.Invitation // of the newcomer and of restored members
 }
 
@@ -82,7 +82,7 @@ func newFederation(t testing.TB, n int) *federation {
 			}
 		}
 	}
-	f.Out, f.newcomer = f.handle, ids[n]
+	f.Out, f.newcomer = f.handle, cards[n]
 	for i := range n {
 		f.Start(i)
 	}
@@ -179,9 +179,9 @@ func TestNewcomerTrustsNoStateThatOnlyFormerCommitteesHaveCertified(t *testing.T
 	}
 	f.Lose(func(int, int) bool { return true })
 	f.invitation = must(membership.NewInvitation(f.charter, 1, f.charter.Founders, nil))
-	f.Join(f.newcomer)
+	f.Join(f.newcomer.NodeID())
 	f.Start(4)
-	f.Do(0, source.LinkUp(f.Now, f.newcomer))
+	f.Do(0, source.LinkUp(f.Now, f.newcomer.NodeID()))
 	f.Run(30_000)
 	newcomer := f.Nodes[4].M
 	if committee := newcomer.Replica.Committee(); committee.ID != f.invitation.Committee().ID || newcomer.IsTrusted() {
@@ -209,4 +209,22 @@ func TestServiceGetsTheMessagesThatArrivedBeforeItRan(t *testing.T) {
 	f.invitation = must(membership.NewInvitation(f.charter, 1, f.charter.Founders, nil))
 	f.Start(1)
 	f.wantSignature(key, "during a restore")
+}
+
+func TestRemovedApplicantReadsItsRemovalAndNothingLater(t *testing.T) {
+	f := newFederation(t, 2)
+	f.Run(30_000)
+	f.approve(membership.Name, membership.AdmitRequest(f.newcomer, ""))
+	f.approve(membership.Name, membership.RemoveRequest(f.newcomer.NodeID(), 2))
+	f.approve(keys.Name, keys.NewKeyRequest("later", keys.Bitcoin))
+	f.Join(f.newcomer.NodeID())
+	f.Start(2)
+	f.Do(0, f.Nodes[0].M.LinkUp(f.Now, f.newcomer.NodeID()))
+	f.Run(30_000)
+
+	applicant := f.Nodes[2].M
+	slot, isRemoved := applicant.Membership.Dismissed(f.newcomer.NodeID())
+	if got := applicant.Replica.Status(f.Now).Committed; !isRemoved || got != slot+1 {
+		t.Errorf("the applicant has %d entries and knows of its removal: %t; want %d and true", got, isRemoved, slot+1)
+	}
 }

@@ -36,7 +36,7 @@ func (d *Daemon) History(ctx context.Context, asker module.MemberID, from uint32
 		if !wasMember && t.Membership.Card(asker) == nil {
 			return nil, nil
 		}
-		return t.Replica.Successions(from, maxSize), nil
+		return t.Replica.Successions(asker, from, maxSize), nil
 	})
 }
 

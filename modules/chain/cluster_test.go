@@ -55,6 +55,7 @@ func (e *fakeEnv) IsOpen(module.RequestID) bool   { return false }
 func (e *fakeEnv) Blob(hash module.Hash) []byte   { return e.blobs[hash] }
 func (e *fakeEnv) Emit(event module.Event)        { e.events = append(e.events, event) }
 func (e *fakeEnv) Draft([]byte) module.RequestID  { panic("the chain module drafts nothing") }
+func (e *fakeEnv) Slot() uint64                   { panic("the chain module reads no slot") }
 func (e *fakeEnv) Withdraw(module.RequestID)      { panic("the chain module drafts nothing") }
 func (e *fakeEnv) Self() module.MemberID          { return e.self }
 func (e *fakeEnv) Now() protocols.Time            { return e.now }

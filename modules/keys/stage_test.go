@@ -101,6 +101,7 @@ func (s *stage) Version() uint32               { return 1 }
 func (s *stage) IsOpen(module.RequestID) bool  { return true }
 func (s *stage) Emit(event module.Event)       { s.events = append(s.events, event) }
 func (s *stage) Draft([]byte) module.RequestID { panic("the module makes no drafts") }
+func (s *stage) Slot() uint64                  { return 1 }
 func (s *stage) Withdraw(module.RequestID)     { panic("the module makes no drafts") }
 func (s *stage) Ready(number uint64)           { s.ready = number }
 

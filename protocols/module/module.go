@@ -109,6 +109,9 @@ type View interface {
 type Env interface {
 	View
 
+	// Slot returns the position of the entry in the log, counted from 0.
+	Slot() uint64
+
 	// Emit publishes an event. All members emit the same events in the same order.
 	Emit(Event)
 
@@ -142,6 +145,13 @@ type Governor interface {
 type Host interface {
 	// IsGuest reports whether Apply accepts statements of a node that is not in the committee.
 	IsGuest(id MemberID) bool
+}
+
+// A Dismisser is a Host that remembers its former guests for as long as they stay connected.
+type Dismisser interface {
+	// Dismissed returns the slot of the entry that has removed a guest, which is the last entry that the node may read
+	// (R12). It returns false for any other node.
+	Dismissed(id MemberID) (slot uint64, ok bool)
 }
 
 // A BlobOwner is a Module that keeps large values outside its snapshot, so that they are hashed only once.

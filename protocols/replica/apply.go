@@ -68,6 +68,7 @@ func (r *Replica) applyEntry(now protocols.Time, entry *Entry, out *Effects) err
 		return err
 	}
 	out.Out = append(out.Out, x.events...)
+	r.server.announced = 0 // The entry may have admitted a former member again.
 	r.isUpgraded = x.upgraded
 	if x.upgraded {
 		r.state.saveVersions(out)
@@ -181,15 +182,4 @@ func (r *Replica) stop(reason error, out *Effects) {
 	}
 	out.Out = append(out.Out, event)
 	r.operator.abandon(ErrResultUnknown, out)
-}
-
-// release emits Released when this node has left the committee and may be switched off (M7). A node that has been
-// admitted again must keep running.
-func (r *Replica) release(out *Effects) {
-	isHost := func(m module.Module) bool { return isGuest(m, r.cfg.Self) }
-	isReleased := r.lineage.hasReleased(r.cfg.Self, r.state.slot) && !slices.ContainsFunc(r.state.modules(), isHost)
-	if isReleased && !r.isReleased {
-		out.Out = append(out.Out, Released{})
-	}
-	r.isReleased = isReleased
 }

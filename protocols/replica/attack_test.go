@@ -198,7 +198,7 @@ func TestRepeatedGuestStatementOutlastsItsFirstCopy(t *testing.T) {
 	r, h := c.Nodes[member].M, c.Nodes[bad].M.history
 	relay.number = h.length()
 	r.Step(c.Now, idOf(guest), encode(relay))
-	c.stepWith(r, bad, c.Nodes[bad].M.server.entries(r.state.slot))
+	c.stepWith(r, bad, c.Nodes[bad].M.server.entries(idOf(1), r.state.slot))
 	cmd, want := r.seat.pending, Op{OpRelay, string(relay.body)}
 	if r.state.slot != h.length() || cmd == nil || !slices.Contains(cmd.Ops, want) {
 		t.Errorf("command in slot %d = %+v, want the guest's statement in slot %d", r.state.slot, cmd, h.length())
@@ -214,7 +214,7 @@ func TestStoppedNodeTakesNoEntries(t *testing.T) {
 	r.stop(ErrDiverged, new(Effects))
 	before := r.history.length()
 	c.addEntries(0, 3)
-	c.stepWith(r, 0, c.Nodes[0].M.server.entries(before))
+	c.stepWith(r, 0, c.Nodes[0].M.server.entries(idOf(1), before))
 	if got := r.history.length(); got != before {
 		t.Errorf("length of the stopped node's log = %d, want %d as before", got, before)
 	}

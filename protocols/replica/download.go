@@ -97,6 +97,7 @@ func (d *downloader) request(now protocols.Time, slot uint64, out *Effects) prot
 	for id := range d.downloads {
 		d.offerFetch.expires[id] = now + d.timeout()
 	}
+	sources = slices.DeleteFunc(sources, func(id module.MemberID) bool { return !d.peers.mayOffer(id) })
 	ask, deadline := d.offerFetch.due(now, sources, committee, d.timeout)
 	message{kind: msgSnapshotRequest, number: uint64(committee.Number)}.send(out, ask...)
 	for _, id := range slices.Sorted(maps.Keys(d.downloads)) {
@@ -128,6 +129,8 @@ func (d *downloader) handleOffer(now protocols.Time, from module.MemberID, m mes
 	if !d.offerFetch.owes(from) || d.downloads[from] != nil || m.number > known {
 		return true
 	}
+	p := d.peers[from]
+	p.hasNoOffer = p.first > 0 && p.first == p.length && len(o.successions) == 0
 	for _, s := range o.successions[min(known-m.number, uint64(len(o.successions))):] {
 		if !d.lineage.continues(s) {
 			out.Blame(from, agree.FaultBadCertificate, "closing entry")

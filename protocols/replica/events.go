@@ -88,8 +88,8 @@ type Failed struct{ Err error }
 // From to To-1 (R9).
 type Gap struct{ From, To uint64 }
 
-// Released reports that a member that has left the committee may be switched off. The node holds a certificate of the
-// next committee, which proves that honest members of that committee hold the old committee's last entry (M7). Each
+// Released reports that a member that has left the committee may be switched off. The node knows that the next
+// committee has decided an entry, so honest members of that committee hold the old committee's last entry (M7). Each
 // process emits the event at most once for a departure.
 type Released struct{}
 

@@ -243,6 +243,8 @@ type env struct {
 	execution *execution
 }
 
+func (e env) Slot() uint64 { return e.state.slot }
+
 func (e env) Emit(event module.Event) { e.execution.emit(event) }
 
 func (e env) PutBlob(content []byte) module.Hash {

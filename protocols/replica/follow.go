@@ -142,7 +142,7 @@ func (f *follower) requestBlobs(now protocols.Time, committee module.Committee, 
 
 // catchUp sends the requests that are due, and returns when it must be called again.
 func (r *Replica) catchUp(now protocols.Time, out *Effects) protocols.Time {
-	if r.stopped != nil {
+	if r.stopped != nil || r.hasMissedRelease() {
 		return protocols.Never
 	}
 	committee := r.lineage.newest()

@@ -37,8 +37,8 @@ func FuzzStep(f *testing.F) {
 	for _, kind := range slices.Sorted(maps.Keys(messages)) {
 		f.Add(messages[kind])
 	}
-	f.Add(c.Nodes[1].M.Successions(0, answerSize))
-	want, pruned := c.status(1).State, encode(c.Nodes[2].M.server.extent())
+	f.Add(c.Nodes[1].M.Successions(idOf(1), 0, answerSize))
+	want, pruned := c.status(1).State, encode(c.Nodes[2].M.server.extent(idOf(1)))
 	member := c.Nodes[1].Disk.Shuffled(c.Rand)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, records := range [][]protocols.Record{member, nil} {

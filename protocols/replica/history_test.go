@@ -257,9 +257,9 @@ func TestNewcomerVerifiesChainOfClosingEntries(t *testing.T) {
 	}
 }
 
-// TestDepartedMemberLearnsFromSnapshotThatItIsOut checks rules M7 and R6: a member that was removed while it was away
-// is released, and learns nothing definite about what its operator did meanwhile.
-func TestDepartedMemberLearnsFromSnapshotThatItIsOut(t *testing.T) {
+// TestDepartedMemberIsReleasedWithoutASnapshot checks rules R12 and R6: a member that was removed while it was away is
+// released, and learns nothing definite about what its operator did meanwhile.
+func TestDepartedMemberIsReleasedWithoutASnapshot(t *testing.T) {
 	const removed = 4
 	c := newPruningCluster(t, 5, 1)
 	c.stop(removed)
@@ -275,6 +275,9 @@ func TestDepartedMemberLearnsFromSnapshotThatItIsOut(t *testing.T) {
 	c.waitIdle()
 	if !c.members[removed].isReleased {
 		t.Error("the removed member is still running, want it released")
+	}
+	if gaps := eventsOf[Gap](c.members[removed].events); len(gaps) > 0 {
+		t.Errorf("the removed member has installed a snapshot: %v", gaps)
 	}
 }
 
@@ -458,7 +461,7 @@ func TestOfferNeedsCertificates(t *testing.T) {
 		r, _ := c.newReplica(c.addNode(), nil)
 		for _, id := range c.founders.Members[:2] {
 			r.PeerUp(c.Now, id)
-			r.Step(c.Now, id, encode(c.Nodes[0].M.server.extent()))
+			r.Step(c.Now, id, encode(c.Nodes[0].M.server.extent(r.cfg.Self)))
 		}
 		r.Tick(c.Now)
 		faults := r.Step(c.Now, idOf(0), encode(message{kind: msgSnapshot, body: codec.Write(o.form)})).Faults
@@ -549,12 +552,12 @@ func TestLongChainOfClosingEntriesComesInParts(t *testing.T) {
 	c.outrun(0)
 	r := c.Nodes[0].M
 	for slot := range uint64(5) {
-		r.lineage.append(succession{slot: slot, proof: make([]byte, answerSize/2)})
+		r.lineage.append(succession{slot: slot, proof: make([]byte, answerSize/2), members: c.founders.Members})
 	}
 	var counts []int
 	for known, hasSnapshot := 0, false; !hasSnapshot && len(counts) < 5; {
 		var o offer
-		if !codec.Read(r.server.offer(uint64(known)).body, o.form) {
+		if !codec.Read(r.server.offer(idOf(1), uint64(known)).body, o.form) {
 			t.Fatalf("the offer from committee %d does not decode", known)
 		}
 		counts = append(counts, len(o.successions))

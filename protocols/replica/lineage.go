@@ -86,13 +86,16 @@ func (l *lineage) load(number uint64, value []byte) bool {
 	return entry != nil && entry.NextCommittee == l.newest().ID
 }
 
-// hasReleased reports whether a node has left the committee, and a later committee has decided a slot below applied
-// (M7).
-func (l *lineage) hasReleased(id module.MemberID, applied uint64) bool {
-	for number, committee := range slices.Backward(l.committees) {
-		if committee.Has(id) {
-			return number < len(l.successions) && applied > l.successions[number].slot+1
+// releaseLength returns the number of entries up to and including the first entry after a member's departure (M7). It
+// returns wholeLog for a node that is still a member, or never was one.
+func (l *lineage) releaseLength(id module.MemberID) uint64 {
+	if l.newest().Has(id) {
+		return wholeLog
+	}
+	for number, closing := range slices.Backward(l.successions) {
+		if l.committees[number].Has(id) {
+			return closing.slot + 2
 		}
 	}
-	return false
+	return wholeLog
 }

@@ -110,6 +110,13 @@ type peer struct {
 	isUp   bool             // whether the driver has reported it as reachable
 	extent                  // of its history, as it last claimed
 	budget protocols.Bucket // limits what it can download from this node
+
+	// told is the length in the last extent that the server has made for it.
+	told uint64
+
+	// hasNoOffer is true if it has pruned all that this node may read, and has no further closing entry either (R12).
+	// Its next extent resets it. Without it, a removed node would ask for ever.
+	hasNoOffer bool
 }
 
 // A peerTable holds the known nodes. The driver bounds their number by choosing whom it connects to.
@@ -129,5 +136,8 @@ func (t peerTable) reachable(matches func(module.MemberID) bool) []module.Member
 		return !t[id].isUp || !matches(id)
 	})
 }
+
+// mayOffer reports whether it is worth asking a known peer for a snapshot.
+func (t peerTable) mayOffer(id module.MemberID) bool { return !t[id].hasNoOffer }
 
 func anybody(module.MemberID) bool { return true }

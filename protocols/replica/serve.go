@@ -16,13 +16,14 @@ const (
 	answerSize = 256 << 10
 )
 
-// A server answers the requests of peers that are behind (R9). It needs no state, so it also works after a halt.
+// A server answers the requests of peers that are behind (R9). It also works after a halt.
 type server struct {
-	history *history
-	lineage *lineage
-	peers   peerTable
+	history  *history
+	lineage  *lineage
+	peers    peerTable
+	readable func(module.MemberID) uint64 // Replica.readable
 
-	announced uint64 // length of the history when peers were last told, or 0 after a switch
+	announced uint64 // length of the history when peers were last told, or 0 if the state has changed since
 }
 
 // handle answers a request if the peer is within its budget. It returns false if the request is malformed.
@@ -35,11 +36,11 @@ func (s *server) handle(now protocols.Time, from module.MemberID, m message, out
 	var hashes hashList
 	switch {
 	case m.kind == msgEntryRequest:
-		answer = s.entries(m.number)
+		answer = s.entries(from, m.number)
 	case m.kind == msgSnapshotRequest:
-		answer = s.offer(m.number)
+		answer = s.offer(from, m.number)
 	case codec.Read(m.body, hashes.form):
-		answer = s.blobs(hashes)
+		answer = s.blobs(from, hashes)
 	default:
 		return false
 	}
@@ -48,22 +49,29 @@ func (s *server) handle(now protocols.Time, from module.MemberID, m message, out
 	return true
 }
 
-// extent returns the message that announces which entries this node keeps. It is also the answer to a request that the
+// length returns where the log ends for a peer (R12).
+func (s *server) length(to module.MemberID) uint64 { return min(s.history.length(), s.readable(to)) }
+
+// extent returns the message that announces which entries a peer can get. It is also the answer to a request that the
 // node cannot serve, because the requested data may have been pruned.
-func (s *server) extent() message {
-	e := extent{first: s.history.first, length: s.history.length()}
+func (s *server) extent(to module.MemberID) message {
+	length := s.length(to)
+	s.peers.get(to).told = length
+	e := extent{first: min(s.history.first, length), length: length}
 	return message{kind: msgExtent, body: codec.Write(e.form)}
 }
 
-func (s *server) entries(slot uint64) message {
-	if slot < s.history.first || slot >= s.history.length() {
-		return s.extent()
+func (s *server) entries(to module.MemberID, slot uint64) message {
+	first, length := s.history.first, s.length(to)
+	if slot < first || slot >= length {
+		return s.extent(to)
 	}
-	proofs := fitting(s.history.proofs[slot-s.history.first:])
+	proofs := fitting(s.history.proofs[slot-first : length-first])
 	return message{kind: msgEntries, number: slot, body: codec.Write(proofs.form)}
 }
 
-func (s *server) blobs(hashes hashList) message {
+// blobs needs no check of access, because a peer learns a hash only from an entry or a snapshot that it may read.
+func (s *server) blobs(to module.MemberID, hashes hashList) message {
 	var found byteList
 	for _, hash := range hashes {
 		if blob, ok := s.history.blobs.content[hash]; ok {
@@ -71,7 +79,7 @@ func (s *server) blobs(hashes hashList) message {
 		}
 	}
 	if len(found) == 0 {
-		return s.extent()
+		return s.extent(to)
 	}
 	found = fitting(found)
 	return message{kind: msgBlobs, body: codec.Write(found.form)}
@@ -90,24 +98,32 @@ func fitting(items byteList) byteList {
 }
 
 // offer returns the successions since a committee, and the newest snapshot if all of them fit.
-func (s *server) offer(committee uint64) message {
+func (s *server) offer(to module.MemberID, committee uint64) message {
 	var o offer
-	rest := s.lineage.successions[min(committee, uint64(len(s.lineage.successions))):]
+	readable := s.readable(to)
+	rest := s.lineage.successions[:s.lineage.at(readable).Number]
+	rest = rest[min(committee, uint64(len(rest))):]
 	for size := 0; len(rest) > 0 && size < answerSize; rest = rest[1:] {
 		o.successions = append(o.successions, rest[0])
 		size += len(codec.Write(rest[0].form))
 	}
-	if len(rest) == 0 && len(s.history.checkpoints) > 0 {
-		o.slot = s.history.newest()
-		o.proof = s.history.proof(o.slot)
+	for _, cp := range s.history.checkpoints {
+		if len(rest) == 0 && cp.slot < readable {
+			o.slot, o.proof = cp.slot, s.history.proof(cp.slot)
+		}
 	}
 	return message{kind: msgSnapshot, number: committee, body: codec.Write(o.form)}
 }
 
 // announce tells peers that the history has grown, except those that learn it from the agreement.
 func (s *server) announce(learnsFromAgreement func(module.MemberID) bool, out *Effects) {
-	if s.announced != s.history.length() {
-		s.announced = s.history.length()
-		s.extent().send(out, s.peers.reachable(func(id module.MemberID) bool { return !learnsFromAgreement(id) })...)
+	if s.announced == s.history.length() {
+		return
+	}
+	s.announced = s.history.length()
+	for _, id := range s.peers.reachable(anybody) {
+		if !learnsFromAgreement(id) && s.peers[id].told != s.readable(id) {
+			s.extent(id).send(out, id)
+		}
 	}
 }

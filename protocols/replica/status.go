@@ -106,6 +106,8 @@ func (r *Replica) catchUpWaits() []module.Wait {
 		until := "a peer sends a snapshot"
 		if old != nil {
 			until += fmt.Sprintf(" in which module %q has at least version %d", old.Name, old.Oldest)
+		} else if !slices.ContainsFunc(sources, r.peers.mayOffer) {
+			until += "; they refuse, so ask their operators whether this node has been removed"
 		}
 		waits = append(waits, module.Wait{Reason: WaitSnapshot, Until: until, Members: sources})
 	}
@@ -151,7 +153,7 @@ func (r *Replica) logWaits(now protocols.Time) []module.Wait {
 		})
 		add(WaitVotes, fmt.Sprintf("members vote on the open requests (%d)", len(open)), owing...)
 	}
-	if r.lineage.hasReleased(r.cfg.Self, r.state.slot+1) && !r.lineage.hasReleased(r.cfg.Self, r.state.slot) {
+	if r.state.slot+1 == r.lineage.releaseLength(r.cfg.Self) {
 		add(WaitRelease, fmt.Sprintf("committee %d decides its first entry", committee.Number))
 	}
 	return waits

@@ -15,12 +15,17 @@ import (
 // one can be ahead of [Replica.Committee]. The caller must not modify the result.
 func (r *Replica) Committees() []module.Committee { return slices.Clip(r.lineage.committees) }
 
-// Successions returns the closing entries of the committees from a number on, as many as fit in maxSize bytes. It
-// returns nil if there are none.
-func (r *Replica) Successions(from uint32, maxSize int) []byte {
+// Successions returns the closing entries that a node may read, from the committee with a number on, as many as fit in
+// maxSize bytes. It returns nil if there are none.
+func (r *Replica) Successions(asker module.MemberID, from uint32, maxSize int) []byte {
+	readable := r.readable(asker)
+	end := r.lineage.at(readable).Number
+	if readable == r.lineage.releaseLength(asker) { // See IsReleased.
+		end = min(r.lineage.at(readable-1).Number+1, r.lineage.newest().Number)
+	}
 	var o offer
 	size := len(codec.Write(o.form))
-	for _, s := range r.lineage.successions[min(uint64(from), uint64(len(r.lineage.successions))):] {
+	for _, s := range r.lineage.successions[min(from, end):end] {
 		if size += len(codec.Write(s.form)); size > maxSize {
 			break
 		}

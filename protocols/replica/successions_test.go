@@ -11,19 +11,20 @@ func TestAbsentMemberLearnsItsRemovalFromClosingEntries(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
 	c.stop(0)
-	for founder := range 2 {
+	for founder := range 3 {
 		newcomer := c.addApplicant(1)
-		c.change(admitRequest(idOf(newcomer), idOf(founder)), indexes(1, newcomer)...)
+		c.change(admitRequest(idOf(newcomer), idOf(founder)), indexes(max(1, founder), newcomer)...)
 		c.waitCommittee(indexes(founder+1, newcomer+1)...)
 		c.waitIdle()
 	}
-	source := c.Nodes[2].M
+	source := c.Nodes[3].M
 	absent, _ := c.newReplica(0, nil)
 
-	all := source.Successions(0, 1<<20)
+	all := source.Successions(idOf(0), 0, 1<<20)
 	damaged := slices.Clone(all)
 	damaged[len(damaged)/4] ^= 1
-	for name, data := range map[string][]byte{"damaged": damaged, "later": source.Successions(1, 1<<20), "no": nil} {
+	later := source.Successions(idOf(0), 1, 1<<20)
+	for name, data := range map[string][]byte{"damaged": damaged, "later": later, "no": nil} {
 		if out := absent.LearnSuccessions(data); len(out.Persist) > 0 || len(absent.Committees()) != 1 {
 			t.Fatalf("after %s entries the node knows %d committees, want 1", name, len(absent.Committees()))
 		}
@@ -31,16 +32,16 @@ func TestAbsentMemberLearnsItsRemovalFromClosingEntries(t *testing.T) {
 
 	// One entry at a time. The first closing entry alone does not release the node (M7).
 	for number, wantReleased := range []bool{false, true} {
-		out := absent.LearnSuccessions(source.Successions(uint32(number), len(all)-1))
+		out := absent.LearnSuccessions(source.Successions(idOf(0), uint32(number), len(all)-1))
 		if len(out.Persist) != 1 || absent.IsReleased() != wantReleased {
 			t.Fatalf("closing entry %d: %d records, released = %t; want 1 record, released = %t",
 				number, len(out.Persist), absent.IsReleased(), wantReleased)
 		}
 	}
-	if got, want := absent.Committees()[2].ID, source.Committee().ID; got != want {
+	if got, want := absent.Committees()[2].ID, source.Committees()[2].ID; got != want {
 		t.Errorf("newest committee = %v, want %v", got, want)
 	}
-	if rest := source.Successions(2, 1<<20); rest != nil {
-		t.Errorf("Successions of the newest committee = %x, want nil", rest)
+	if rest := source.Successions(idOf(0), 2, 1<<20); rest != nil {
+		t.Errorf("Successions after the release (R12) = %x, want nil", rest)
 	}
 }

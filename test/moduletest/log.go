@@ -64,6 +64,7 @@ type request struct {
 
 // A logState is the part of the replicated state that belongs to no module.
 type logState struct {
+	slot        uint64 // number of entries applied
 	committee   module.Committee
 	requests    []*request // oldest first
 	lastRequest module.RequestID
@@ -196,6 +197,7 @@ func (x *execution) run(e entry) {
 			cache.Store(x.env(instance.Module))
 		}
 	}
+	x.slot++
 }
 
 func (x *execution) apply(o op) (module.RequestID, error) {
@@ -347,6 +349,8 @@ type env struct {
 	view
 	x *execution
 }
+
+func (e env) Slot() uint64 { return e.x.slot }
 
 func (e env) Emit(event module.Event) { e.x.events = append(e.x.events, event) }
 

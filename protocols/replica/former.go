@@ -1,0 +1,69 @@
+package replica
+
+import (
+	"math"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A node that has left stays connected for a while, so that it can learn of its departure. To such a node, its peers
+// act as if the log ended there (R12).
+
+// wholeLog is the result of readable for a node that has not left.
+const wholeLog uint64 = math.MaxUint64
+
+// readable returns how many entries a peer may read. The driver connects to no node that was never admitted.
+func (r *Replica) readable(id module.MemberID) uint64 {
+	if r.lineage.newest().Has(id) || r.state.hasGuest(id) {
+		return wholeLog
+	}
+	if slot, ok := r.state.dismissed(id); ok {
+		return slot + 1
+	}
+	return r.lineage.releaseLength(id)
+}
+
+// hasGuest reports whether any module accepts statements of a node outside the committee.
+func (s *state) hasGuest(id module.MemberID) bool {
+	return slices.ContainsFunc(s.modules(), func(m module.Module) bool { return isGuest(m, id) })
+}
+
+// dismissed is [module.Dismisser.Dismissed] for all modules.
+func (s *state) dismissed(id module.MemberID) (slot uint64, ok bool) {
+	for _, m := range s.modules() {
+		if dismisser, is := m.(module.Dismisser); is && !ok {
+			slot, ok = dismisser.Dismissed(id)
+		}
+	}
+	return slot, ok
+}
+
+// hasMissedRelease reports whether f+1 members have pruned all entries that this former member may read. One of them is
+// honest, so the new committee has decided an entry and no longer needs this node (M7). A restored node gets no state
+// to trust, so it is enough that the members are those of its invitation.
+func (r *Replica) hasMissedRelease() bool {
+	length, committee := r.lineage.releaseLength(r.cfg.Self), r.lineage.newest()
+	hasPruned := func(id module.MemberID) bool {
+		return r.peers[id] != nil && r.peers[id].extent == extent{first: length, length: length}
+	}
+	return length != wholeLog && r.state.slot < length && (r.isTrusted || committee.ID == r.cfg.Recent.ID) &&
+		protocols.Count(committee.Members, hasPruned) > committee.MaxFaulty()
+}
+
+// release emits Released when this node has left the committee and may be switched off (M7). A node that has been
+// admitted again must keep running.
+func (r *Replica) release(out *Effects) {
+	wasReleased := r.isReleased
+	switch {
+	case r.hasMissedRelease():
+		r.isReleased = true
+		r.operator.abandon(ErrResultUnknown, out)
+	case r.UpToDate() && r.isTrusted:
+		r.isReleased = r.state.slot >= r.lineage.releaseLength(r.cfg.Self) && !r.state.hasGuest(r.cfg.Self)
+	}
+	if r.isReleased && !wasReleased {
+		out.Out = append(out.Out, Released{})
+	}
+}

@@ -1,0 +1,72 @@
+package replica
+
+import (
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// TestFormerMemberReadsOnlyItsReleaseUntilItIsAdmittedAgain checks rule R12.
+func TestFormerMemberReadsOnlyItsReleaseUntilItIsAdmittedAgain(t *testing.T) {
+	const former = 4
+	c := newPruningCluster(t, 5, 1)
+	c.Out = func(i int, event module.Event) {
+		if _, is := event.(Released); !is { // The node does not switch off.
+			c.record(i, event)
+		}
+	}
+	c.change(removeRequest(idOf(former)), 0, 1, 2, 3)
+	c.waitCommittee(0, 1, 2, 3)
+	c.waitIdle()
+	c.drop = func(_, to int, m message) bool {
+		if to == former {
+			t.Fatalf("the former member gets a message of kind %d, want none", m.kind)
+		}
+		return false
+	}
+	c.addEntries(0, keptEntries/2)
+	server := c.Nodes[0].M
+	release := server.state.firstSlot
+	if r := c.Nodes[former].M; !r.IsReleased() || r.state.slot != release+1 {
+		t.Errorf("released = %t after %d entries, want true after %d", r.IsReleased(), r.state.slot, release+1)
+	}
+
+	ask := func(kind messageKind, number uint64) (answer message) {
+		out := server.Step(c.Now, idOf(former), encode(message{kind: kind, number: number}))
+		codec.Read(out.Send[0].Body, answer.form)
+		return answer
+	}
+	var proofs byteList
+	if !codec.Read(ask(msgEntryRequest, release).body, proofs.form) || len(proofs) != 1 {
+		t.Errorf("a request from the release on gets %d entries, want 1", len(proofs))
+	}
+	if got := ask(msgEntryRequest, release+1).kind; got != msgExtent {
+		t.Errorf("a request for later entries gets a message of kind %d, want an extent", got)
+	}
+	var o offer
+	if !codec.Read(ask(msgSnapshotRequest, 0).body, o.form) || o.slot > release {
+		t.Errorf("the offered snapshot is of slot %d, want at most %d", o.slot, release)
+	}
+
+	c.outrun(0)
+	c.drop = nil
+	c.change(admitRequest(idOf(former), ""), 0, 1, 2, 3)
+	c.waitCommittee(0, 1, 2, 3, former)
+}
+
+// TestFaultyMemberCannotReleaseAFormerMember checks rule R12: a report that the release is pruned needs f+1 members.
+func TestFaultyMemberCannotReleaseAFormerMember(t *testing.T) {
+	c := newCluster(t, 5, 1)
+	c.configure = func(_ int, cfg *Config) { // The node was restored after its removal.
+		cfg.Recent = module.NewCommittee(c.founders.Federation, 1, c.founders.Members[:4])
+	}
+	r, _ := c.newReplica(4, nil)
+	r.lineage.append(succession{slot: 10, members: c.founders.Members[:4]})
+	for member, want := range []bool{false, true} {
+		c.stepWith(r, member, message{kind: msgExtent, body: codec.Write((&extent{12, 12}).form)})
+		if r.IsReleased() != want {
+			t.Errorf("released after %d reports = %t, want %t", member+1, r.IsReleased(), want)
+		}
+	}
+}
