@@ -26,13 +26,13 @@ exhaust: ## exhaustive tests of the cryptography in a group of 13 elements
 	go vet -tags toygroup ./crypto/... && go test -tags toygroup ./crypto/...
 
 model: ## the Spin models of broadcast and agreement; needs spin and a C compiler
-	go test ./test/model -full -count=1 -timeout=60m -v
+	FROSTFED_TEST=long go test ./test/model -count=1 -timeout=60m -v
 
 lab: ## regenerate the tables and figures of docs/multi-hop.md
 	go run ./cmd/node dev lab reach --runs 2000 --degrees 2.5,3,4,5,6,7,8,10,12 --csv > docs/multi-hop/reach.csv
 	go run ./cmd/node dev lab links --degrees 4,6,8 --faulty 1,2,3 --runs 10 --csv > docs/multi-hop/links.csv
 	go run ./cmd/node dev lab cost --members 4,7,10,16 --csv > docs/multi-hop/cost.csv
-	go test ./test/lab -run 'Page|Matrix|Ablate' -full -update -count=1
+	FROSTFED_TEST=long go test ./test/lab -run 'Page|Matrix|Ablate' -update -count=1
 	cd test/lab/plot && go run . ../../../docs/multi-hop
 
 timing: ## test that multiplications by secrets take constant time; needs an idle machine
@@ -42,7 +42,7 @@ fuzz: ## run each fuzz target: make fuzz TIME=30s
 	.ci/fuzz $(TIME)
 
 e2e: ## whole federations beside a real Bitcoin node: daemons, crashes, fees, bonds and a pool
-	go test ./test/e2e -timeout=30m -full -count=1 -v
+	FROSTFED_TEST=ci go test ./test/e2e -timeout=30m -count=1 -v
 
 wan: ## real daemons with round trips of 100 ms: the first table of docs/trust/performance.md; needs Linux
 	cd test/wan && go test -run TestMeasure -timeout=0 -measure $(WAN)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"io/fs"
 	"os"
@@ -22,10 +21,9 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/vectortest"
 )
-
-var full = flag.Bool("full", false, "run all of Bitcoin Core's Taproot vectors")
 
 // btcdCases is how many keys the cases computed by btcd have. Both parities occur among them.
 const btcdCases = 8
@@ -121,11 +119,11 @@ func bip341FromBtcd(t *testing.T) bip341 {
 // btcd's module txscript. A signature with SIGHASH_DEFAULT must verify under our sighash, and a control block must
 // lead through our tweak to the key and parity of the output.
 //
-// The files are named by their hashes. An eighth of them run by default, and all with -full.
+// The files are named by their hashes. An eighth of them run by default, and all at level ci.
 func TestVectorsTaprootOfBitcoinCore(t *testing.T) {
 	dir := filepath.Join(vectortest.PackageDir(t, "github.com/btcsuite/btcd/txscript/v2"), "data", "taproot-ref")
 	pattern, wantKeyPaths, wantScriptPaths := "[01]*", 6, 256
-	if *full {
+	if level.AtLeast(level.CI) {
 		pattern, wantKeyPaths, wantScriptPaths = "*", 54, 1987
 	}
 	files, err := fs.Glob(os.DirFS(dir), pattern)

@@ -19,12 +19,14 @@ import (
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/bounds"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/rawpeer"
 )
 
-// BenchmarkWorkOfNonMembers measures the CPU time of each action that non-members can perform, including their own end.
+// TestWorkOfNonMembers measures the CPU time of each action that non-members can perform, including their own end.
 // It then adds up the time of as many actions as the limits allow.
-func BenchmarkWorkOfNonMembers(t *testing.B) {
+func TestWorkOfNonMembers(t *testing.T) {
+	level.Need(t, level.Long)
 	const n = 5
 	alice := start(t, config(t, "alice", nil))
 	alice.HandleQuestions(HistoryProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return nil })

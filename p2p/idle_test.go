@@ -1,7 +1,6 @@
 package p2p
 
 import (
-	"flag"
 	"fmt"
 	"io"
 	"net/netip"
@@ -15,9 +14,8 @@ import (
 
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/bounds"
+	"github.com/frostfed/frostfed/test/level"
 )
-
-var idleFor = flag.Duration("idle", 0, "measure the traffic of 16 idle members for this long, in virtual time")
 
 // A wideArea is a federation with the default timing, public addresses and round trips of 100 ms, in virtual time.
 type wideArea struct {
@@ -97,15 +95,14 @@ func (w *wideArea) lookups() (count int) {
 // TestIdleTrafficOfSixteenMembers counts everything that libp2p and this package send. Package test/sim/speed counts
 // the frames of the core.
 func TestIdleTrafficOfSixteenMembers(t *testing.T) {
-	if *idleFor == 0 {
-		t.Skip("needs -idle=1h")
-	}
+	level.Need(t, level.Long)
+	const span = time.Hour
 	virtually(t, func(t *testing.T) {
 		w := newWideArea(t, 16)
 		check := func(what string, most int) {
 			w.idle(10 * time.Minute)
-			got, lookups := w.idle(*idleFor)
-			t.Logf("%s: a member sends %.1f MB a day; %d look-ups in %v", what, float64(got)/1e6, lookups, *idleFor)
+			got, lookups := w.idle(span)
+			t.Logf("%s: a member sends %.1f MB a day; %d look-ups in %v", what, float64(got)/1e6, lookups, span)
 			if most -= bounds.IdleCore; got > most {
 				t.Errorf("%s: a member sends %d bytes a day, want at most %d", what, got, most)
 			}

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/binary"
-	"flag"
 	"fmt"
 	"slices"
 	"sync"
@@ -24,11 +23,11 @@ import (
 
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/level"
 )
 
-var overlayNodes = flag.Int("nodes", 20,
-	"nodes of TestHostileDHT and of the benchmarks of finding; a fifth of them are malicious. 30 or more: "+
-		"TestEclipsedFederation too")
+// overlayNodes returns the number of servers in a hostile DHT. A fifth of them are malicious.
+func overlayNodes() int { return level.Pick(30, 30, 100) }
 
 // An attack is a way in which malicious DHT servers answer.
 type attack int
@@ -252,18 +251,14 @@ func (o *overlay) search(name string, i int, ids []peer.ID) (took time.Duration,
 // A fifth of the DHT servers are malicious. The members still find each other, and a node that knows two seed nodes and
 // the federation's ID finds them in seconds.
 func TestHostileDHT(t *testing.T) {
-	if *overlayNodes < 30 {
-		t.Skip("starts dozens of nodes; -nodes=30 or more runs it")
-	}
-	hostile := *overlayNodes / 5
-	virtually(t, func(t *testing.T) { testLookup(t, *overlayNodes-hostile, hostile, allAttacks) })
+	level.Need(t, level.CI)
+	hostile := overlayNodes() / 5
+	virtually(t, func(t *testing.T) { testLookup(t, overlayNodes()-hostile, hostile, allAttacks) })
 }
 
 // An attacker that hides the federation controls all the servers closest to the meeting point.
 func TestEclipsedFederation(t *testing.T) {
-	if *overlayNodes < 30 {
-		t.Skip("starts 33 nodes; -nodes=30 or more runs it")
-	}
+	level.Need(t, level.CI)
 	virtually(t, func(t *testing.T) { testLookup(t, 12, 21, []attack{eclipse}) })
 }
 

@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"errors"
-	"flag"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
@@ -18,13 +17,12 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/level"
 )
 
-var full = flag.Bool("full", false, "run the long form of the tests")
-
-// rounds returns how often a loop runs, without and with -full.
+// rounds returns how often a loop runs, below and at level long.
 func rounds(short, long int) int {
-	if *full {
+	if level.AtLeast(level.Long) {
 		return long
 	}
 	return short

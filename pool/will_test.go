@@ -8,6 +8,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // auditWill audits each transaction of a will, and checks that each payable account is on exactly one page.
@@ -106,7 +107,7 @@ func TestWillWithMoreThan200PagesHasTwoLevels(t *testing.T) {
 	u := utxoOf(1, tableOf(n, func(i int) bitcoin.Sat { return (3*miner(i).dustLimit() + 1) / 2 }))
 	if will := must(NewWill(u, testTerms)); will.root.level != 2 || len(will.root.children) != 2 {
 		t.Fatalf("the trunk has level %d and %d children, want two branches", will.root.level, len(will.root.children))
-	} else if *full {
+	} else if level.AtLeast(level.Long) {
 		auditWill(t, will, u)
 	}
 	f, l := newFederation(), newLedger(10, u)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 const testMargin = 100
@@ -32,9 +33,7 @@ func addressAt(key int, branch bitcoin.Branch, index uint32) string {
 // fundedNode returns a bitcoind on whose chain the test federation has a mature coinbase at the pool's address, a UTXO
 // on each branch of each key, and many more UTXOs at receiving addresses. It also returns their sum.
 func fundedNode(t *testing.T, many uint32) (node, bitcoin.Sat) {
-	if !*full {
-		t.Skip("needs -full")
-	}
+	level.Need(t, level.CI)
 	n := node{kit.NewBitcoind(t, "-fallbackfee=0.0001", "-keypool=1"), t}
 	n.Start(t, "bcrt1qrp33g0q5c5txsp9arysrx4k6zdkfs4nce4xj0gdcccefvpysxf3qzf4jry")
 	var faucet string

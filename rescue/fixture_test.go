@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -24,8 +23,6 @@ import (
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/recovery"
 )
-
-var full = flag.Bool("full", false, "also run the tests that need bitcoind")
 
 // The test federation has had two committees of 3 of 4. The first made treasury/1 and the signer key "app". The second
 // inherited "app" and made treasury/2, while treasury/1 was retired and stayed with the first committee.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"flag"
 	"net"
 	"os"
 	"regexp"
@@ -15,8 +14,6 @@ import (
 
 	"github.com/frostfed/frostfed/test/kit"
 )
-
-var full = flag.Bool("full", false, "also run the slow tests, and the tests that need bitcoind")
 
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"frostfed": main})

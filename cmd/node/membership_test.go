@@ -7,6 +7,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // invite starts a newcomer with the code that a member prints, and returns the newcomer's card.
@@ -88,9 +89,7 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 }
 
 func TestADepositIsCheckedBeforeEachApproval(t *testing.T) {
-	if !*full {
-		t.Skip("founding a federation with bonds is slow; run with -full")
-	}
+	level.Need(t, level.CI)
 	c := newCluster(t, 4, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))
 	all := terminalsOf(t, c)
 	alice, bob := all[0], all[1]

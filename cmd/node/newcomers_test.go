@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // A newOperator has a terminal of its own, with a data folder and a passphrase.
@@ -77,9 +78,7 @@ func (o newOperator) await(pattern string, args ...string) {
 
 // This test follows docs/run/install.md. With -v it prints what the operators see.
 func TestFiveOperatorsFoundByCodeAndPayBesideBitcoind(t *testing.T) {
-	if !*full {
-		t.Skip("needs bitcoind and takes long; -full runs it")
-	}
+	level.Need(t, level.CI)
 	const payee = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
 	node := kit.NewBitcoind(t)
 	node.Prepare(t)

@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/internal/poolsite"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/pooltest"
 )
 
@@ -117,9 +118,7 @@ func TestAKnownAddressRefusesOlderKeysAndForgedSuccessors(t *testing.T) {
 }
 
 func TestAMinerIsPaidByAKeeperBesideBitcoind(t *testing.T) {
-	if !*full {
-		t.Skip("runs with -full")
-	}
+	level.Need(t, level.CI)
 	t.Parallel()
 	f, node := pooltest.New(t), kit.NewBitcoind(t)
 	node.Start(t, f.Key.Address())

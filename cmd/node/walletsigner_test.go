@@ -26,6 +26,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // A signerRig is a federation whose first member serves an external signer that may only propose.
@@ -267,9 +268,7 @@ func (c coreChain) Mine(blocks int, payTo []byte) (hashes []chainhash.Hash, err 
 }
 
 func TestBitcoinCoreWalletPaysThroughTheSigner(t *testing.T) {
-	if !*full {
-		t.Skip("needs bitcoind and -full")
-	}
+	level.Need(t, level.CI)
 	program, err := exec.LookPath("frostfed")
 	if err != nil {
 		t.Fatal(err)

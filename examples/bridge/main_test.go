@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -18,11 +17,11 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 )
 
-// newNode starts a bitcoind. If there is none, the test is skipped, except in CI, which keeps a journal.
+// newNode starts a bitcoind. If there is none, the test is skipped.
 func newNode(t *testing.T) *bitcoind {
 	t.Helper()
 	node, err := startBitcoind(t.Context())
-	if errors.Is(err, exec.ErrNotFound) && os.Getenv("FROSTFED_TEST_JOURNAL") == "" {
+	if errors.Is(err, exec.ErrNotFound) {
 		t.Skip("needs a bitcoind on PATH")
 	}
 	if err != nil {

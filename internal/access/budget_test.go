@@ -27,6 +27,7 @@ import (
 	"github.com/frostfed/frostfed/internal/httpd"
 	"github.com/frostfed/frostfed/internal/httpd/httpdtest"
 	"github.com/frostfed/frostfed/test/bounds"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // The tests of this file measure the whole process, so the figures include the attacker's side. Those in a synctest
@@ -176,9 +177,7 @@ func TestMemoryOfAnonymousClients(t *testing.T) {
 }
 
 func TestWorkOfAnonymousClients(t *testing.T) {
-	if !*full {
-		t.Skip("takes seconds of processor time; -full runs it")
-	}
+	level.Need(t, level.CI)
 	pings := http2Frames(func(framer *http2.Framer) {
 		for range 6000 {
 			_ = framer.WritePing(false, [8]byte{})
@@ -256,9 +255,7 @@ func TestTokenHoldersAreNotPaced(t *testing.T) {
 
 // TestWorkOfOneConnection measures, over real TCP, the work that no queue paces.
 func TestWorkOfOneConnection(t *testing.T) {
-	if !*full {
-		t.Skip("measures processor time, which needs an idle machine; -full runs it")
-	}
+	level.Need(t, level.CI)
 	address := strings.Trim(strings.TrimPrefix(start(t).session(read).PageUrl, "http:"), "/")
 	for name, request := range map[string]string{
 		"refused call": "POST " + rpc.MemberServiceLeaveProcedure + " HTTP/1.1\r\nHost: localhost\r\n\r\n",

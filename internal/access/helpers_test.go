@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"io"
 	"log/slog"
 	"net/http"
@@ -24,8 +23,6 @@ import (
 	rpc "github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/web"
 )
-
-var full = flag.Bool("full", false, "also run the slow tests, and the test with nginx")
 
 // A fakeMember answers a few calls. All other calls fail with UNIMPLEMENTED, which shows that they were let through.
 type fakeMember struct {

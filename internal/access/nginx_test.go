@@ -21,6 +21,7 @@ import (
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/test/docblock"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // startNginx puts nginx with the configuration of the guide in front of a server. It returns the address on which nginx
@@ -85,9 +86,7 @@ func (b browser) client(url string) *client.Client {
 }
 
 func TestPageAndAPIWorkBehindNginx(t *testing.T) {
-	if !*full {
-		t.Skip("needs nginx; -full runs it")
-	}
+	level.Need(t, level.CI)
 	const page, api = "https://member.localhost", "https://api.localhost"
 	f := start(t)
 	opened := f.session(admin)

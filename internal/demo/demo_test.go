@@ -3,13 +3,11 @@ package demo_test
 import (
 	"context"
 	"errors"
-	"flag"
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/demo"
+	"github.com/frostfed/frostfed/test/level"
 )
-
-var full = flag.Bool("full", false, "run all demos at their full size")
 
 // The demos check their own claims, so a test only checks that a demo succeeds. The tests of cmd/node run the tour.
 func run(t *testing.T, scenario func(context.Context, demo.Options) error) {
@@ -26,7 +24,7 @@ func run(t *testing.T, scenario func(context.Context, demo.Options) error) {
 
 func TestWillsPayAllMinersAfterTheMembersHaveVanished(t *testing.T) {
 	sizes := []int{250}
-	if *full {
+	if level.AtLeast(level.Long) {
 		sizes = []int{1, 1000, demo.MaxMiners}
 	}
 	run(t, func(ctx context.Context, o demo.Options) (err error) {
@@ -38,23 +36,17 @@ func TestWillsPayAllMinersAfterTheMembersHaveVanished(t *testing.T) {
 }
 
 func TestThreeCheatsAreConvictedAndExpelled(t *testing.T) {
-	if !*full {
-		t.Skip("needs -full")
-	}
+	level.Need(t, level.CI)
 	run(t, demo.Byzantine)
 }
 
 func TestALineOfMembersSigns(t *testing.T) {
-	if !*full {
-		t.Skip("needs -full")
-	}
+	level.Need(t, level.CI)
 	run(t, demo.Multihop)
 }
 
 func TestEachLayerOfTheNetworkDoesItsJob(t *testing.T) {
-	if !*full {
-		t.Skip("needs -full")
-	}
+	level.Need(t, level.CI)
 	run(t, demo.Network)
 }
 

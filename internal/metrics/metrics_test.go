@@ -28,12 +28,10 @@ import (
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/test/docblock"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
-var (
-	update = flag.Bool("update", false, "write the table in docs/run/metrics.md")
-	full   = flag.Bool("full", false, "also run the slow tests")
-)
+var update = flag.Bool("update", false, "write the table in docs/run/metrics.md")
 
 var withMetrics = frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 	if name == "member1" {
@@ -124,9 +122,7 @@ func TestMetricsShowTheFederation(t *testing.T) {
 }
 
 func TestMetricsShowTheBonds(t *testing.T) {
-	if !*full {
-		t.Skip("founds a federation with bonds; -full runs it")
-	}
+	level.Need(t, level.CI)
 	c := frostfedtest.NewCluster(t, 4, withMetrics, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))
 	await(t, c.Member("member1"), "/metrics", http.StatusOK,
 		"frostfed_bonds_reserve_sat ", "frostfed_bonds_renewal_overdue_blocks 0\n")

@@ -2,7 +2,6 @@ package poolsite_test
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"net"
 	"net/url"
@@ -18,10 +17,9 @@ import (
 	"github.com/frostfed/frostfed/internal/poolsite"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/test/browser"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/pooltest"
 )
-
-var full = flag.Bool("full", false, "run the tests in a real browser")
 
 var ann, ben, cay = pooltest.Miner("ann"), pooltest.Miner("ben"), pooltest.Miner("cay")
 
@@ -42,9 +40,7 @@ var otherMiners = []string{
 }
 
 func newSite(t *testing.T) *site {
-	if !*full {
-		t.Skip("runs with -full")
-	}
+	level.Need(t, level.CI)
 	f := pooltest.New(t)
 	f.Rotate("second")
 	owners := map[string]bitcoin.Sat{ann: 1_250_000, ben: 400, cay: 20_000}

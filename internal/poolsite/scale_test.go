@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/keeper"
 	"github.com/frostfed/frostfed/test/browser"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/pooltest"
 )
 
@@ -53,8 +54,8 @@ type largePool struct {
 
 // newLargePool returns a pool whose miners have witness programs of this length. Their weights follow Zipf's law, so
 // the largest miner has 8 % of the hash rate, and the smallest earns 99 sat in each block.
-func newLargePool(b *testing.B, programSize int) *largePool {
-	p := &largePool{Federation: pooltest.New(b)}
+func newLargePool(t *testing.T, programSize int) *largePool {
+	p := &largePool{Federation: pooltest.New(t)}
 	var total float64
 	for i := range minerCount {
 		total += 1 / float64(i+1)
@@ -99,24 +100,23 @@ func (p *largePool) day() (weight bitcoin.Weight, payees int) {
 	return weight, payees
 }
 
-// BenchmarkBlockSpaceOfPaydaysFor100000Miners fails if one of 14 paydays takes 0.5 % of the blocks until the next.
-func BenchmarkBlockSpaceOfPaydaysFor100000Miners(b *testing.B) {
+// TestBlockSpaceOfPaydaysFor100000Miners fails if one of 14 paydays takes 0.5 % of the blocks until the next.
+func TestBlockSpaceOfPaydaysFor100000Miners(t *testing.T) {
+	level.Need(t, level.Long)
 	const blockWeight = 4_000_000
 	// A P2WSH output is as large as a Taproot output, and no payable output is larger.
 	for name, programSize := range map[string]int{"P2WPKH": 20, "P2WSH": 32} {
-		b.Run(name, func(b *testing.B) {
-			for b.Loop() {
-				p, heaviest, most := newLargePool(b, programSize), bitcoin.Weight(0), 0
-				for range 14 {
-					weight, payees := p.day()
-					heaviest, most = max(heaviest, weight), max(most, payees)
-				}
-				percent := 100 * float64(heaviest) / (blockWeight * float64(hub.DefaultParams().PaydayEvery))
-				b.ReportMetric(percent, "%-of-block-space")
-				b.ReportMetric(float64(most), "payees")
-				if percent >= maxSpacePercent {
-					b.Errorf("a payday takes %.3f %% of the block space, want under %.1f %%", percent, maxSpacePercent)
-				}
+		t.Run(name, func(t *testing.T) {
+			p, heaviest, most := newLargePool(t, programSize), bitcoin.Weight(0), 0
+			for range 14 {
+				weight, payees := p.day()
+				heaviest, most = max(heaviest, weight), max(most, payees)
+			}
+			percent := 100 * float64(heaviest) / (blockWeight * float64(hub.DefaultParams().PaydayEvery))
+			t.Logf("%.3f %% of block space", percent)
+			t.Logf("%d payees", most)
+			if percent >= maxSpacePercent {
+				t.Errorf("a payday takes %.3f %% of the block space, want under %.1f %%", percent, maxSpacePercent)
 			}
 		})
 	}
@@ -176,67 +176,66 @@ func (m *meter) below(prefixes ...string) (sum int) {
 }
 
 // serveMetered serves a folder as members and keepers do.
-func serveMetered(b *testing.B, handler http.Handler) *meter {
+func serveMetered(t *testing.T, handler http.Handler) *meter {
 	m := &meter{Listener: must(net.Listen("tcp", "127.0.0.1:0")), bytes: make(map[string]int)}
 	done := make(chan error)
-	go func() { done <- httpd.Server{Handler: handler}.Serve(b.Context(), m) }()
-	b.Cleanup(func() {
+	go func() { done <- httpd.Server{Handler: handler}.Serve(t.Context(), m) }()
+	t.Cleanup(func() {
 		if err := <-done; err != nil {
-			b.Error(err)
+			t.Error(err)
 		}
 	})
 	return m
 }
 
-// BenchmarkPhoneLoadsLittleForEachUTXOOf100000Miners fails if the page loads 200 kB for a reward, a carry or a page. A
+// TestPhoneLoadsLittleForEachUTXOOf100000Miners fails if the page loads 200 kB for a reward, a carry or a page. A
 // real browser visits a keeper, and each visit begins with an empty cache.
-func BenchmarkPhoneLoadsLittleForEachUTXOOf100000Miners(b *testing.B) {
-	for b.Loop() {
-		p := newLargePool(b, 32)
-		for range 3 { // until the carry has a will with two levels
-			p.day()
-		}
-		entries := []pool.Entry{
-			p.Add(p.newReward(), pool.Provisional), p.Add(p.carry[0], pool.Carry), p.Add(p.pages[0], pool.Page),
-		}
-		p.Publish(entries...)
+func TestPhoneLoadsLittleForEachUTXOOf100000Miners(t *testing.T) {
+	level.Need(t, level.Long)
+	p := newLargePool(t, 32)
+	for range 3 { // until the carry has a will with two levels
+		p.day()
+	}
+	entries := []pool.Entry{
+		p.Add(p.newReward(), pool.Provisional), p.Add(p.carry[0], pool.Carry), p.Add(p.pages[0], pool.Page),
+	}
+	p.Publish(entries...)
 
-		folder := keeper.Folder(b.TempDir())
-		k := must(keeper.New(keeper.Config{
-			Federation: p.ID, Folder: folder, Timeout: time.Hour, Backend: struct{ chain.Backend }{}, // Sync needs none
-			Mirrors: []string{"http://" + serveMetered(b, poolsite.Handler(p.Folder)).Addr().String()},
-		}))
-		start := time.Now()
-		if err := k.Sync(b.Context()); err != nil {
-			b.Fatal(err)
-		}
-		b.ReportMetric(time.Since(start).Seconds(), "s-to-copy")
+	folder := keeper.Folder(t.TempDir())
+	k := must(keeper.New(keeper.Config{
+		Federation: p.ID, Folder: folder, Timeout: time.Hour, Backend: struct{ chain.Backend }{}, // Sync needs none
+		Mirrors: []string{"http://" + serveMetered(t, poolsite.Handler(p.Folder)).Addr().String()},
+	}))
+	start := time.Now()
+	if err := k.Sync(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	t.Logf("%.3f s to copy", time.Since(start).Seconds())
 
-		// The largest miner's pages have all five rungs. The other miner's balance waits in the carry.
-		waiting := p.carry[0].Table[0]
-		for _, a := range p.carry[0].Table {
-			if a.Amount > waiting.Amount {
-				waiting = a
-			}
+	// The largest miner's pages have all five rungs. The other miner's balance waits in the carry.
+	waiting := p.carry[0].Table[0]
+	for _, a := range p.carry[0].Table {
+		if a.Amount > waiting.Amount {
+			waiting = a
 		}
-		phone, perUTXO, perVisit, page := browser.New(b), 0, 0, 0
-		for _, miner := range []pool.AccountID{p.miners[0], waiting.ID} {
-			site := serveMetered(b, poolsite.Handler(folder)) // another origin, for which nothing is cached
-			phone.Open(poolsite.Link(site.Addr(), p.ID) + "&miner=" + miner.Text(bitcoin.Regtest))
-			phone.AwaitText("Your balance at block", "valid from block")
-			phone.WantNoText("A check has failed", "This server lacks")
-			statement := site.below(pool.LatestName, "statements/", "keys/")
-			for _, e := range entries {
-				perUTXO = max(perUTXO, statement+site.below(pool.TableFolder(e.Index), pool.WillFolder(e.Will)))
-			}
-			perVisit, page = max(perVisit, site.below("")), site.below("")-statement-site.below("tables/", "wills/")
+	}
+	phone, perUTXO, perVisit, page := browser.New(t), 0, 0, 0
+	for _, miner := range []pool.AccountID{p.miners[0], waiting.ID} {
+		site := serveMetered(t, poolsite.Handler(folder)) // another origin, for which nothing is cached
+		phone.Open(poolsite.Link(site.Addr(), p.ID) + "&miner=" + miner.Text(bitcoin.Regtest))
+		phone.AwaitText("Your balance at block", "valid from block")
+		phone.WantNoText("A check has failed", "This server lacks")
+		statement := site.below(pool.LatestName, "statements/", "keys/")
+		for _, e := range entries {
+			perUTXO = max(perUTXO, statement+site.below(pool.TableFolder(e.Index), pool.WillFolder(e.Will)))
 		}
-		b.ReportMetric(float64(perUTXO)/1000, "kB/largest-UTXO")
-		b.ReportMetric(float64(page)/1000, "kB/page-itself")
-		b.ReportMetric(float64(perVisit)/1000, "kB/first-visit")
-		if perUTXO >= maxBytesPerUTXO || perVisit >= maxBytesPerUTXO*len(entries) {
-			b.Errorf("the phone loads %d bytes for one UTXO, and %d for the page with %d UTXOs; want under %d for each",
-				perUTXO, perVisit, len(entries), maxBytesPerUTXO)
-		}
+		perVisit, page = max(perVisit, site.below("")), site.below("")-statement-site.below("tables/", "wills/")
+	}
+	t.Logf("%.3f kB for the largest UTXO", float64(perUTXO)/1000)
+	t.Logf("%.3f kB for the page itself", float64(page)/1000)
+	t.Logf("%.3f kB for the first visit", float64(perVisit)/1000)
+	if perUTXO >= maxBytesPerUTXO || perVisit >= maxBytesPerUTXO*len(entries) {
+		t.Errorf("the phone loads %d bytes for one UTXO, and %d for the page with %d UTXOs; want under %d for each",
+			perUTXO, perVisit, len(entries), maxBytesPerUTXO)
 	}
 }

@@ -3,7 +3,6 @@ package store
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -16,9 +15,8 @@ import (
 
 	"github.com/frostfed/frostfed/internal/hint"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/level"
 )
-
-var full = flag.Bool("full", false, "flip every bit of the page structure, and try more of all other damage")
 
 const sectorSize = 512
 
@@ -174,14 +172,14 @@ func (x *sample) structure(t *testing.T) []bool {
 	return marked
 }
 
-// By default this flips one bit in every sector and in every third byte of the structure. With -full it flips one
+// By default this flips one bit in every sector and in every third byte of the structure. At level long it flips one
 // bit in every 31st byte, and every bit of the structure.
 func TestFlippedBitIsRefusedOrHarmless(t *testing.T) {
 	x := newSample(t)
 	for at, structure := range x.structure(t) {
-		sampled := at%(sectorSize-1) == 0 || structure && at%3 == 0 || *full && at%31 == 0
+		sampled := at%(sectorSize-1) == 0 || structure && at%3 == 0 || level.AtLeast(level.Long) && at%31 == 0
 		for bit := range 8 {
-			if sampled && bit == at/3%8 || *full && structure {
+			if sampled && bit == at/3%8 || level.AtLeast(level.Long) && structure {
 				damaged := bytes.Clone(x.image)
 				damaged[at] ^= 1 << bit
 				x.try(t, fmt.Sprintf("bit %d of byte %d flipped", bit, at), damaged)
@@ -197,7 +195,7 @@ func TestLostOrMisplacedPageIsRefusedOrHarmless(t *testing.T) {
 	for to := 0; to < len(x.image); to += pageSize {
 		sources := map[string][]byte{"its previous content": x.previous[min(to, len(x.previous)):]}
 		for from := 0; from < len(x.image); from += pageSize {
-			if *full || from == to+pageSize {
+			if level.AtLeast(level.Long) || from == to+pageSize {
 				sources[fmt.Sprint("page ", from/pageSize)] = x.image[from:]
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 var alice = []byte("alice")
@@ -188,7 +189,7 @@ func TestLargeWritesSurviveKills(t *testing.T) {
 // The checks must accept every tree that bbolt builds, also while it splits and merges pages.
 func TestIntactDatabaseIsNeverRefused(t *testing.T) {
 	rounds := 40
-	if *full {
+	if level.AtLeast(level.Long) {
 		rounds = 400
 	}
 	intN := rand.New(rand.NewPCG(1, 2)).IntN

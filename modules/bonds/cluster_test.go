@@ -1,7 +1,6 @@
 package bonds_test
 
 import (
-	"flag"
 	"slices"
 	"testing"
 
@@ -16,11 +15,10 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/market"
 	"github.com/frostfed/frostfed/test/moduletest"
 )
-
-var full = flag.Bool("full", false, "run the longer forms of the tests")
 
 const (
 	amount   bitcoin.Sat = 1_000_000
@@ -83,12 +81,12 @@ func newWorld(t testing.TB, founders int, change ...func(*bonds.Params)) *world 
 	return w
 }
 
-// newBonded returns a federation whose first transition has enough confirmations. Without -full it does not compare
+// newBonded returns a federation whose first transition has enough confirmations. Below level long it does not compare
 // the members' states after each entry, unless the test clears Unchecked.
 func newBonded(t testing.TB, founders int, change ...func(*bonds.Params)) *world {
 	t.Helper()
 	w := newWorld(t, founders, change...)
-	w.Unchecked = !*full
+	w.Unchecked = !level.AtLeast(level.Long)
 	for _, m := range w.Members {
 		w.deposit(m)
 	}

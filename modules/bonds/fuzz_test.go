@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/moduletest"
 )
 
@@ -98,13 +99,13 @@ func TestParamsMustLeaveTimeForRenewal(t *testing.T) {
 // attempts, restarts and reorganisations. In the end every node is bonded or repaid, and nobody is repaid twice.
 func TestRandomHistoriesVerify(t *testing.T) {
 	seeds, moves := uint64(1), 12
-	if *full {
+	if level.AtLeast(level.Long) {
 		seeds, moves = 8, 30
 	}
 	for seed := range seeds {
 		random := rand.New(rand.NewPCG(seed, 1))
 		w := newBonded(t, 4, func(p *bonds.Params) { p.EntryFee, p.DepositDelay = 500_000, 2000 })
-		w.Unchecked = seed > 0 || !*full
+		w.Unchecked = seed > 0 || !level.AtLeast(level.Long)
 		var kept []*wire.MsgTx
 		base := w.market.Height()
 		for range moves {

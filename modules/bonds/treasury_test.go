@@ -7,6 +7,7 @@ import (
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/market"
 )
 
@@ -68,7 +69,7 @@ func TestFirstAddressOutlivesRenewalsAndReplacements(t *testing.T) {
 	w := newBonded(t, 4)
 	first := w.firstAddress()
 	replaced := w.Members[:2]
-	if *full {
+	if level.AtLeast(level.Long) {
 		replaced = w.Members[:4]
 	}
 	for _, founder := range replaced {

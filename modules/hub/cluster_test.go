@@ -3,7 +3,6 @@ package hub_test
 import (
 	"crypto/ed25519"
 	"errors"
-	"flag"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -25,8 +24,6 @@ import (
 	"github.com/frostfed/frostfed/test/market"
 	"github.com/frostfed/frostfed/test/moduletest"
 )
-
-var full = flag.Bool("full", false, "run the longer forms of the tests")
 
 const btc bitcoin.Sat = 100_000_000
 

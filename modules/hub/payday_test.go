@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/market"
 	"github.com/frostfed/frostfed/test/moduletest"
 )
@@ -287,7 +288,7 @@ func TestOlderFanOutWinsAfterAReorganisation(t *testing.T) {
 // account pays much in fees, paydays are a day apart, and no will opens.
 func TestRandomHistoriesKeepExactAccounts(t *testing.T) {
 	seeds := uint64(1)
-	if *full {
+	if level.AtLeast(level.Long) {
 		seeds = 4
 	}
 	for seed := range seeds {
@@ -296,7 +297,7 @@ func TestRandomHistoriesKeepExactAccounts(t *testing.T) {
 }
 
 func runHistory(t *testing.T, seed uint64) {
-	w, random := newWorld(t, setup{unchecked: !*full}), rand.New(rand.NewPCG(seed, 1))
+	w, random := newWorld(t, setup{unchecked: !level.AtLeast(level.Long)}), rand.New(rand.NewPCG(seed, 1))
 	k := w.newKeeper()
 	var paydays []bitcoin.Height
 	w.OnEvent = func(m *member, event module.Event) {

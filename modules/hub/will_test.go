@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/market"
 	"github.com/frostfed/frostfed/test/moduletest"
 )
@@ -352,13 +353,13 @@ func TestMembersFinishAWillThatAKeeperHasBegun(t *testing.T) {
 	w.checkAccounts()
 }
 
-// TestWillThatRanToItsEndIsBooked checks rule P16. With -full the will has two levels.
+// TestWillThatRanToItsEndIsBooked checks rule P16. At level long the will has two levels.
 func TestWillThatRanToItsEndIsBooked(t *testing.T) {
 	miners, txs := 10, 1+1
-	if *full {
+	if level.AtLeast(level.Long) {
 		miners, txs = pool.PageSize*pool.PageSize+1, 1+2+pool.PageSize+1
 	}
-	w := newWorld(t, setup{unchecked: *full})
+	w := newWorld(t, setup{unchecked: level.AtLeast(level.Long)})
 	w.reward(10*btc, equalMiners(miners))
 	k := w.newKeeper()
 	k.poll()

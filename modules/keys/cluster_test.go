@@ -3,7 +3,6 @@ package keys
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -20,8 +19,6 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/drivetest"
 )
-
-var full = flag.Bool("full", false, "run more seeds and larger committees")
 
 // Durations in virtual time.
 const (

@@ -2,7 +2,6 @@ package treasury_test
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,8 +19,6 @@ import (
 	"github.com/frostfed/frostfed/test/market"
 	"github.com/frostfed/frostfed/test/moduletest"
 )
-
-var full = flag.Bool("full", false, "run the longer forms of the tests")
 
 const btc bitcoin.Sat = 100_000_000
 

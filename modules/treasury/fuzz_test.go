@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/moduletest"
 )
 
@@ -84,7 +85,7 @@ func FuzzRestore(f *testing.F) {
 
 func TestMutatedOperationsAreHarmless(t *testing.T) {
 	count := 100
-	if *full {
+	if level.AtLeast(level.Long) {
 		count = 300
 	}
 	w := busyWorld(t)
@@ -96,7 +97,7 @@ func TestMutatedOperationsAreHarmless(t *testing.T) {
 // reorganisations, changes of key, and old attempts that are mined at random moments.
 func TestNoRowIsPaidTwiceInRandomHistories(t *testing.T) {
 	seeds := 1
-	if *full {
+	if level.AtLeast(level.Long) {
 		seeds = 10
 	}
 	for seed := range seeds {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // payMany lets the members accept payouts of one row in one entry. Their references are "name 0", "name 1" and so on.
@@ -28,7 +29,7 @@ func TestPaidReferencesAreKeptForEver(t *testing.T) {
 	first := w.pay(list("first", 50_000))
 	w.Unchecked = true
 	rounds := 4
-	if *full {
+	if level.AtLeast(level.Long) {
 		rounds = 9
 	}
 	for round := range rounds {

@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/market"
 )
 
@@ -25,7 +26,7 @@ func TestFirstAddressIsSweptAfterManyChangesOfMembers(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true})
 	first := must(w.reserve(w.Members[0]))
 	for _, founder := range slices.Clone(w.Members) {
-		w.Unchecked = !*full
+		w.Unchecked = !level.AtLeast(level.Long)
 		w.Admit()
 		w.Remove(founder)
 		founder.Stop()
@@ -167,7 +168,7 @@ func TestSweepNeverPaysMoreThanAQuarter(t *testing.T) {
 // TestManySmallUTXOsPayALargeList checks rules T3 and T11: sweeps consolidate until each row fits into a transaction.
 func TestManySmallUTXOsPayALargeList(t *testing.T) {
 	count := 320
-	if *full {
+	if level.AtLeast(level.Long) {
 		count = 2000
 	}
 	for _, l := range []bitcoin.PayoutList{list("a", bitcoin.Sat(count)*700, 10_000), listWithRest("a")} {

@@ -2,7 +2,6 @@ package wallet_test
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"slices"
 	"testing"
@@ -18,8 +17,6 @@ import (
 	"github.com/frostfed/frostfed/test/market"
 	"github.com/frostfed/frostfed/test/moduletest"
 )
-
-var full = flag.Bool("full", false, "run the longer forms of the tests")
 
 // The two owners of every test. The shop's UTXOs lie on the receive and change branches, the bank's on the pool's.
 const (

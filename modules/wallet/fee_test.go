@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/market"
 	"github.com/frostfed/frostfed/test/moduletest"
 )
@@ -148,10 +149,10 @@ func TestPinnedPaymentIsOutbid(t *testing.T) {
 // payee is paid once, and no fee exceeds the ceiling.
 func TestPaymentsConfirmInAMovingMarket(t *testing.T) {
 	blocks := 60
-	if *full {
+	if level.AtLeast(level.Long) {
 		blocks = 2000
 	}
-	w := newWorldWith(t, moduletest.Config{Unchecked: *full}, false)
+	w := newWorldWith(t, moduletest.Config{Unchecked: level.AtLeast(level.Long)}, false)
 	w.fund(shop, 5e8, 4e8, 3e8, 2e8, 1e8, 6e8, 7e8, 8e8, 9e8, 1e9)
 	forecast, began := market.NewForecast(1, 40), make(map[wallet.PaymentID]bitcoin.Height)
 	w.OnEvent = func(m *member, event module.Event) {

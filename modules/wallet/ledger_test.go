@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/market"
 	"github.com/frostfed/frostfed/test/moduletest"
 )
@@ -102,7 +103,7 @@ func TestImportedOutputIsUnbookedWithItsBlock(t *testing.T) {
 // or waits for a lost UTXO and has not paid.
 func TestRandomHistoriesPayOnceAndStayBalanced(t *testing.T) {
 	seeds := uint64(1)
-	if *full {
+	if level.AtLeast(level.Long) {
 		seeds = 25
 	}
 	results := make(map[wallet.State]int)

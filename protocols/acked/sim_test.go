@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
-	"flag"
 	"fmt"
 	"hash"
 	"slices"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/drivetest"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // A world has three nodes and a network that loses, duplicates, delays and reorders frames, including the frames of
@@ -210,11 +210,9 @@ func run(t *testing.T, seed uint64) []byte {
 	return w.trace.Sum(nil)
 }
 
-var full = flag.Bool("full", false, "the long forms of tests")
-
 func TestSimulation(t *testing.T) {
 	seeds := uint64(50)
-	if *full {
+	if level.AtLeast(level.Long) {
 		seeds = 200
 	}
 	for seed := range seeds {

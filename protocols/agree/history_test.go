@@ -1,27 +1,22 @@
 package agree
 
 import (
-	"flag"
 	"maps"
 	"strconv"
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
-)
-
-var (
-	seeds     = flag.Uint64("seeds", 100, "number of runs of TestHistories")
-	firstSeed = flag.Uint64("start", 1, "seed of the first run")
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // TestHistories checks rules A1, A4 and A9 in random runs. Committees of 1 to 10 members go through crashes,
 // partitions, an older disk and up to f Byzantine members. No honest member may vote twice, decide differently or be
 // blamed, and once the network is calm every command must be decided while the attack goes on. To repeat a run:
 //
-//	go test ./protocols/agree -run TestHistories -seeds=1 -start=SEED
+//	FROSTFED_TEST=long go test ./protocols/agree -run 'TestHistories/^SEED$'
 func TestHistories(t *testing.T) {
 	var total tally
-	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+	for seed := uint64(1); seed <= level.Pick[uint64](100, 100, 1000); seed++ {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) { runHistory(t, seed, &total) })
 	}
 	t.Logf("%+v", total)

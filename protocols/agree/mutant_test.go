@@ -1,13 +1,11 @@
 package agree
 
 import (
-	"flag"
 	"testing"
 
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/mutant"
 )
-
-var full = flag.Bool("full", false, "also build the package with each mutant, and see that a test fails")
 
 // Each mutant breaks a rule, and the named test must fail with the given words.
 var mutants = []mutant.Case{
@@ -51,7 +49,7 @@ var mutants = []mutant.Case{
 		"case m.guard.restored &&", "case m.guard.restored && m.slot < m.firstUnopened() &&"},
 }
 
-// TestMutants checks that each mutant still matches the code. With -full it also runs the tests against the mutants.
+// TestMutants checks that each mutant still matches the code. At level long it also runs the tests against the mutants.
 func TestMutants(t *testing.T) {
 	for _, c := range mutants {
 		patch := mutant.Patch{File: c.File, From: c.From, To: c.To}
@@ -59,7 +57,7 @@ func TestMutants(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if *full {
+	if level.AtLeast(level.Long) {
 		mutant.Try(t, "../..", "protocols/agree", mutants)
 	}
 }

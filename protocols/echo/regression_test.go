@@ -6,6 +6,7 @@ import (
 
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/drivetest"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // Each test in this file covers a known mistake in implementations of reliable broadcast, or a threat of the threat
@@ -233,7 +234,7 @@ func TestEverySplit(t *testing.T) {
 	const all = 3 * 3 * 3 * 3 * 3 * 3 * 3 * 3 * 3
 	for _, r := range rows {
 		stride := 7
-		if *full {
+		if level.AtLeast(level.Long) {
 			stride = 1
 		}
 		bad := 0

@@ -1,13 +1,13 @@
 package echo
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // A world simulates n members, of which the last few are Byzantine. Links reorder and duplicate messages. They also
@@ -265,11 +265,9 @@ func (l *adversary) act() {
 	w.Carry(from, to, body)
 }
 
-var full = flag.Bool("full", false, "the long forms of tests")
-
 func TestSimulation(t *testing.T) {
 	seeds := uint64(30)
-	if *full {
+	if level.AtLeast(level.Long) {
 		seeds = 150
 	}
 	for _, row := range []struct {

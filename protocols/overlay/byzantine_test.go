@@ -2,11 +2,11 @@ package overlay
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // behaviours lists the ways in which Byzantine members treat the frames that they should forward.
@@ -95,8 +95,6 @@ func (w *world) honestPath(from, to int, bad map[int]bool) (connected bool) {
 	return g.connected(from, to, 0)
 }
 
-var full = flag.Bool("full", false, "the long forms of tests")
-
 // Whatever b Byzantine members do with frames and claim about links:
 //
 //   - a flood reaches every member to which a path of honest members exists;
@@ -104,7 +102,7 @@ var full = flag.Bool("full", false, "the long forms of tests")
 //   - no honest member is blamed, and no member delivers a body that was not sent.
 func TestByzantineForwarders(t *testing.T) {
 	runs := 4
-	if *full {
+	if level.AtLeast(level.Long) {
 		runs = 40
 	}
 	var flooded, routed int

@@ -3,7 +3,6 @@ package peers
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"slices"
 	"strings"
 	"testing"
@@ -12,8 +11,6 @@ import (
 	"github.com/frostfed/frostfed/protocols/acked"
 	"github.com/frostfed/frostfed/protocols/overlay"
 )
-
-var full = flag.Bool("full", false, "try more seeds")
 
 func TestLineForwardsAndShowsTheRoute(t *testing.T) {
 	w := newNetwork(t, 4, upTo(4)).link(0, 1, 2, 3).run(2 * second)

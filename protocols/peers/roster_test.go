@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 func TestRosterChangeSpreadsAlongALine(t *testing.T) {
@@ -157,7 +158,7 @@ func TestLargestRosterStillForwards(t *testing.T) {
 // are being lost. Afterwards all nodes must reach each other along a line.
 func TestNodesReconnectAfterRandomTrouble(t *testing.T) {
 	seeds := uint64(4)
-	if *full {
+	if level.AtLeast(level.Long) {
 		seeds = 100
 	}
 	for seed := range seeds {

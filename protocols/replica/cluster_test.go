@@ -3,7 +3,6 @@ package replica
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"fmt"
 	"slices"
 	"testing"
@@ -13,13 +12,12 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/drivetest"
+	"github.com/frostfed/frostfed/test/level"
 )
-
-var full = flag.Bool("full", false, "run the randomized tests with many seeds")
 
 // seeds returns the number of runs of a randomized test.
 func seeds(short uint64) uint64 {
-	if *full {
+	if level.AtLeast(level.Long) {
 		return 25 * short
 	}
 	return short
@@ -27,7 +25,7 @@ func seeds(short uint64) uint64 {
 
 // sizes returns the sizes of committees for an expensive test.
 func sizes() []int {
-	if *full {
+	if level.AtLeast(level.Long) {
 		return []int{4, 7}
 	}
 	return []int{4}

@@ -3,23 +3,21 @@ package sealed
 import (
 	"bytes"
 	"crypto/sha256"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/level"
 )
-
-var full = flag.Bool("full", false, "the long forms of tests")
 
 // Each random seed gives one run of two members that restart. A forwarder between them loses, duplicates, delays,
 // reorders, modifies and misdirects packets. Every delivered message must have been sent by its claimed sender, and is
 // delivered at most once per session. Once the faults stop, all messages arrive. No member is blamed.
 func TestHistories(t *testing.T) {
 	seeds := uint64(3)
-	if *full {
+	if level.AtLeast(level.Long) {
 		seeds = 12
 	}
 	for seed := range seeds {

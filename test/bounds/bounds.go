@@ -43,7 +43,7 @@ func Table() string {
 	row("one member", "work for the frames that it sends on the overlay",
 		MemberFrames, "checks/s", "protocols/overlay: TestWorkOfOneMember")
 	row("all non-members", "memory", NonMembersMemory>>20, "MiB", "p2p: TestMemoryOfNonMembers")
-	row("all non-members", "work", NonMembersWork, "checks/s", "p2p: BenchmarkWorkOfNonMembers")
+	row("all non-members", "work", NonMembersWork, "checks/s", "p2p: TestWorkOfNonMembers")
 	return b.String()
 }
 

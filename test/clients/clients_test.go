@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,9 +16,8 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
-
-var full = flag.Bool("full", false, "run the clients, which installs packages with pip and npm")
 
 const page = "../../docs/run/integrating.md"
 
@@ -39,9 +37,7 @@ type reader struct {
 }
 
 func TestThePageWorksAsWritten(t *testing.T) {
-	if !*full {
-		t.Skip("needs -full")
-	}
+	level.Need(t, level.CI)
 	r := newReader(t)
 	r.follow(t, section(t, "Rights"))
 	t.Run("curl", func(t *testing.T) { r.wantPaid(t, "week 47", r.follow(t, section(t, "With curl"))) })

@@ -17,6 +17,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/test/daemons"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 const exitHalted = 5
@@ -32,7 +33,7 @@ func wantHalt(t *testing.T, m *daemons.Member, reason string) {
 
 // Exactly t members run, so each payout needs the member that is killed.
 func TestPayoutIsPaidOnceWheneverAMemberIsKilled(t *testing.T) {
-	long(t)
+	level.Need(t, level.CI)
 	const payouts = 3
 	f := newFederation(t)
 	f.add("alice", "bob", "carol", "dave")
@@ -63,7 +64,7 @@ func TestPayoutIsPaidOnceWheneverAMemberIsKilled(t *testing.T) {
 }
 
 func TestMemberSignsAgainAfterItsFolderWasRestored(t *testing.T) {
-	long(t)
+	level.Need(t, level.CI)
 	f := newFederation(t)
 	f.add("alice", "bob", "carol", "dave")
 	f.launch(3)
@@ -93,7 +94,7 @@ func TestMemberSignsAgainAfterItsFolderWasRestored(t *testing.T) {
 }
 
 func TestTwoCopiesOfAFolderHaltButRestartsDoNot(t *testing.T) {
-	long(t)
+	level.Need(t, level.CI)
 	f := newFederation(t)
 	f.add("alice", "bob", "carol", "dave")
 	f.launch(1)
@@ -122,7 +123,7 @@ func TestTwoCopiesOfAFolderHaltButRestartsDoNot(t *testing.T) {
 }
 
 func TestMemberHaltsOnAFullDiskAndKeepsWhatItHasAcknowledged(t *testing.T) {
-	long(t)
+	level.Need(t, level.CI)
 	f := newFederation(t)
 	f.add("alice", "bob")
 	f.FoundByFiles("--no-bitcoin")

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 func orderFor(reference, address string, amount bitcoin.Sat) frostfed.Order {
@@ -76,7 +77,7 @@ func TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheSpikeEnds(t *testing.T
 	w.order(orderFor("payout", alice, 1_000_000))
 	w.evict(5*feeMax, w.awaitPayments(1)...)
 
-	for range scale(6, 40) {
+	for range level.Pick(6, 6, 40) {
 		w.Mine(1)
 		w.awaitPayments(1)
 	}
@@ -139,7 +140,7 @@ func TestFeeBumpsOutbidPayeesPin(t *testing.T) {
 // needs more inputs than a transaction can have is paid after sweeps, and "the rest" leaves nothing behind.
 func TestFeeForConsolidationLetsSmallUTXOsPayLargeAmountAndTheRest(t *testing.T) {
 	const small = 10_000
-	count := scale(200, 600)
+	count := level.Pick(200, 200, 600)
 	w := newWorld(newMarket(t), 4)
 	address, err := w.wallet().Address(t.Context(), "tips")
 	w.check("reserve an address", err)

@@ -30,9 +30,10 @@ import (
 	"github.com/frostfed/frostfed/test/daemons"
 	"github.com/frostfed/frostfed/test/e2e"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
-var keeperSeed = flag.Uint64("keeper-seed", 0, "the seed of the moment at which the members die; 0 is a random seed")
+var keeperSeed = flag.Uint64("seed", 0, "the seed of the moment at which the members die; 0 is a random seed")
 
 // The pool of the drill. A large miner is paid by the first payday. A small miner's balance is not worth its fee, and
 // waits in the carry. Both are payable, so wills must pay both. The weights add up to the 50 BTC of a reward.
@@ -66,13 +67,13 @@ type keeperDrill struct {
 // TestOneKeeperPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold checks invariant I10 with real processes and a
 // pruned bitcoind without a wallet. The seed chooses a step of the pool's work, and the time within it.
 func TestOneKeeperPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *testing.T) {
-	e2e.Long(t)
+	level.Need(t, level.CI)
 	d := newKeeperDrill(t)
 	seed := *keeperSeed
 	if seed == 0 {
 		seed = rand.Uint64()
 	}
-	t.Logf("repeat this run with -keeper-seed=%d", seed)
+	t.Logf("repeat this run with -seed=%d", seed)
 
 	d.findBlock()
 	d.awaitWills(1)

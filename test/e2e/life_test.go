@@ -20,6 +20,7 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool/keeper"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // unpayable is a miner whose name is no address. It keeps its credit, and neither a payday nor a will pays it.
@@ -145,11 +146,11 @@ func (l *life) spike() {
 	l.Sync()
 }
 
-// keepMining mines further rewards. With -full, that takes the pool through more paydays and renewals of the bonds.
+// keepMining mines further rewards. At level long, that takes the pool through more paydays and renewals of the bonds.
 func (l *life) keepMining() {
-	for range scale(1, 3) {
+	for range level.Pick(1, 1, 3) {
 		l.findBlock()
-		for range scale(0, 20) {
+		for range level.Pick(0, 0, 20) {
 			l.awaitPayments(0)
 			l.Mine(1)
 		}

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,9 +11,8 @@ import (
 
 	"github.com/frostfed/frostfed/test/daemons"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
-
-var full = flag.Bool("full", false, "run the long tests too, and the other tests at full size")
 
 // scratch holds the data folders and logs of all tests. It is kept if a test fails.
 var scratch string
@@ -40,14 +38,6 @@ var program = sync.OnceValues(func() (string, error) {
 	return path, errors.Join(err, kit.DependOn(sources))
 })
 
-// long skips a test unless -full is given.
-func long(t *testing.T) {
-	t.Helper()
-	if !*full {
-		t.Skip("needs -full")
-	}
-}
-
 // A federation is daemons on loopback.
 type federation struct {
 	*daemons.Federation
@@ -57,9 +47,7 @@ type federation struct {
 // newFederation starts a Bitcoin node. From then on the test runs beside other tests.
 func newFederation(t *testing.T) *federation {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("runs daemons and a Bitcoin node; left out by -short")
-	}
+	level.Need(t, level.CI)
 	t.Parallel()
 	dir, err := os.MkdirTemp(scratch, "") // the folder is kept after a failure
 	if err != nil {

@@ -116,9 +116,6 @@ func newBtcdMarket(t *testing.T) *market {
 
 func startMarket(t *testing.T, node *kit.Bitcoin) *market {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("runs a federation and a Bitcoin node; left out by -short")
-	}
 	t.Parallel()
 	node.Addr = kit.FreeAddress(t) // the earlier port may have been taken while the test waited for its turn
 	node.Start(t, addressOf(freeScript))

@@ -23,12 +23,13 @@ import (
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/daemons"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/rawpeer"
 )
 
 // The members listen at addresses that are not on their cards, so they can only meet through the seed node.
 func TestMembersMeetThroughASeedNodeAndPayWithoutItUnderAFlood(t *testing.T) {
-	long(t)
+	level.Need(t, level.CI)
 	f := newFederation(t)
 	relay := f.process("relay")
 	seed := relay.StartRelay("--listen", freeMultiaddr(t))
@@ -108,7 +109,7 @@ func visit(ctx context.Context, to peer.AddrInfo, from netip.Addr, n int, connec
 }
 
 func TestMembersOnALinePayThroughEachOther(t *testing.T) {
-	long(t)
+	level.Need(t, level.CI)
 	f := newFederation(t)
 	names := []string{"alice", "bob", "carol", "dave"}
 	f.add(names...)
@@ -134,7 +135,7 @@ func TestMembersOnALinePayThroughEachOther(t *testing.T) {
 
 // Two members are both needed for each block and each signature.
 func TestLightClientMemberPays(t *testing.T) {
-	long(t)
+	level.Need(t, level.CI)
 	f := newFederation(t)
 	f.add("alice", "bob")
 	f.Members[1].Configure("backend", "'neutrino'")

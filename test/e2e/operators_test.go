@@ -12,6 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed/test/daemons"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // TestOperatorsReplaceADeadMemberByThePrintedAdvice acts only through the commands.
@@ -67,7 +68,7 @@ func TestOperatorsReplaceADeadMemberByThePrintedAdvice(t *testing.T) {
 }
 
 func TestKeyWaitsForADeadMemberUntilItIsVotedOut(t *testing.T) {
-	long(t)
+	level.Need(t, level.CI)
 	f := newFederation(t)
 	f.add("alice", "bob", "carol", "dave", "erin")
 	alice := f.Members[0]

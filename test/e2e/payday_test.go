@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // coinbaseMaturity is the depth from which the federation spends a reward.
@@ -159,7 +160,7 @@ func TestFeeSpikesDuringPaydayDropNoMiner(t *testing.T) {
 	w := newWorld(newMarket(t), 4, frostfedtest.WithPool(poolParams))
 	small := w.outsider("small miner")
 	weights := map[string]uint64{small: 1} // a millionth of the reward is 5,000 sat
-	count := scale(3, 99)
+	count := level.Pick(3, 3, 99)
 	for i := range count {
 		weights[w.outsider(fmt.Sprint("miner ", i))] = uint64(999_999 / count)
 	}

@@ -9,7 +9,6 @@ import (
 
 // These helpers also serve the tests of package e2e_test.
 var (
-	Long          = long
 	FreeMultiaddr = freeMultiaddr
 )
 

@@ -24,6 +24,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/test/daemons"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 const (
@@ -39,7 +40,7 @@ var rescuers = []string{"alice", "bob", "erin"}
 // changes of members, and then deletes all data folders. What is left is the backup that each node made before its
 // first start, and one member's copy of the recovery file. All commands after that are taken from the guides.
 func TestRescueRecoversEverySatoshiFromFirstBackups(t *testing.T) {
-	long(t)
+	level.Need(t, level.CI)
 	if _, err := kit.FindBitcoind(); err != nil {
 		t.Skip(err)
 	}

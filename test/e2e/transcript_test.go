@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/internal/repeat"
 	"github.com/frostfed/frostfed/test/daemons"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 const guides = "../../docs/run"
@@ -58,7 +59,7 @@ var (
 //   - A block that begins with "# config.toml of alice" changes settings, and a block that begins with "# /path"
 //     becomes that file. A block that begins with "signer=" sets the Bitcoin node's external signer.
 func TestGuides(t *testing.T) {
-	long(t)
+	level.Need(t, level.CI)
 	for _, pages := range readings {
 		t.Run(strings.Join(pages, ","), func(t *testing.T) {
 			t.Parallel()

@@ -22,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/daemons"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 var previousRelease = flag.String("previous", "",
@@ -35,7 +36,7 @@ const (
 
 // The test follows docs/run/upgrade.md, and checks rules U2 and U3 with real processes.
 func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
-	long(t)
+	level.Need(t, level.CI)
 	const alice, bob, carol, dave = 0, 1, 2, 3
 	f := &upgradingFederation{federation: newFederation(t)}
 	older, newer := upgradePrograms(t, f.dir)

@@ -3,7 +3,6 @@ package e2e_test
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,14 +25,6 @@ const (
 
 	pollInterval = 50 * time.Millisecond
 )
-
-// scale returns the second value if the tests run with -full.
-func scale[T any](usual, full T) T {
-	if flag.Lookup("full").Value.String() == "true" {
-		return full
-	}
-	return usual
-}
 
 // A world is a federation of library members on a real Bitcoin node.
 //

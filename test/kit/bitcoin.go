@@ -19,6 +19,8 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 	"github.com/rogpeppe/go-internal/lockedfile"
+
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // RPCUser is the node's RPC user. Its password is in Bitcoin.PasswordFile.
@@ -26,7 +28,7 @@ const RPCUser = "frostfed"
 
 const rpcPassword = "regtest, worth nothing"
 
-// Bitcoin is a Bitcoin node on regtest: bitcoind or btcd.
+// Bitcoin is a Bitcoin node on regtest: bitcoind or btcd. The functions that prepare one skip the test below level ci.
 type Bitcoin struct {
 	Binary string   // see FindBitcoind and FindBtcd
 	Args   []string // further command-line arguments
@@ -116,6 +118,7 @@ func NewBtcd(t testing.TB) *Bitcoin {
 
 func newBitcoin(t testing.TB, dir string, find func() (string, error)) *Bitcoin {
 	t.Helper()
+	level.Need(t, level.CI)
 	binary, err := find()
 	if err != nil {
 		t.Skip(err)

@@ -4,13 +4,12 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/test/docblock"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // Removing any element of the design lets an attack succeed, so every element is needed.
 func TestAblate(t *testing.T) {
-	if !*full {
-		t.Skip("takes long; -full runs it")
-	}
+	level.Need(t, level.CI)
 	r := Ablate(1, 500, nil)
 	for _, row := range r.Rows {
 		if row.Kept == row.Removed {

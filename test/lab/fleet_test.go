@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // These are the ways in which a Byzantine member treats its outgoing frames. It sends
@@ -87,14 +88,15 @@ func TestBroadcastOverByzantineForwarders(t *testing.T) {
 		{"ring", func(*rand.Rand) graph { return ring(n, 1) }},
 		{"random", func(rng *rand.Rand) graph { return randomGraph(n, 3, rng) }},
 	}
-	if !*full {
+	seeds := level.Pick[uint64](1, 5, 40)
+	if !level.AtLeast(level.CI) {
 		graphs = graphs[:1] // in which honest members are always connected
 	}
 	for _, kind := range behaviours {
 		t.Run(kind.name, func(t *testing.T) {
 			t.Parallel()
 			connectedRuns, cutRuns, blamed := 0, 0, 0
-			for seed := range *seeds {
+			for seed := range seeds {
 				for _, graph := range graphs {
 					rng := rand.New(seeded(seed, kind.name, graph.name))
 					g := graph.make(rng)
@@ -160,7 +162,7 @@ func TestBroadcastOverByzantineForwarders(t *testing.T) {
 				}
 			}
 			t.Logf("%d runs connected, %d cut, %d faults of Byzantine members", connectedRuns, cutRuns, blamed)
-			if connectedRuns == 0 || *seeds >= 40 && cutRuns == 0 {
+			if connectedRuns == 0 || seeds >= 40 && cutRuns == 0 {
 				t.Errorf("%d runs were connected and %d were cut, want both kinds", connectedRuns, cutRuns)
 			}
 			if kind.name == "tamper" && blamed == 0 {

@@ -7,21 +7,16 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/test/docblock"
+	"github.com/frostfed/frostfed/test/level"
 )
 
-var (
-	full   = flag.Bool("full", false, "run all experiments of docs/multi-hop.md, and the mutants")
-	seeds  = flag.Uint64("seeds", 1, "the number of random seeds for each randomised test")
-	update = flag.Bool("update", false, "write the tables of docs/multi-hop.md instead of comparing them")
-)
+var update = flag.Bool("update", false, "write the tables of docs/multi-hop.md instead of comparing them")
 
 const page = "../../docs/multi-hop.md"
 
 // The matrix in docs/multi-hop.md matches the code.
 func TestMatrix(t *testing.T) {
-	if !*full {
-		t.Skip("takes long; -full runs it")
-	}
+	level.Need(t, level.CI)
 	docblock.Check(t, page, "multihop", bold(Multihop(1, nil)), *update)
 }
 
@@ -42,7 +37,7 @@ func bold(m Matrix) string {
 // random seed. It delivers all messages unless mallory blocks everything.
 func TestIntendedMemberIsSafe(t *testing.T) {
 	silenced := []string{"drop all", "misroute", "swap keys"}
-	for seed := range *seeds {
+	for seed := range level.Pick[uint64](1, 5, 500) {
 		for _, p := range Patterns() {
 			if p.Name != "XX, peer ID" && p.Name != "IK" && p.Name != "KK" {
 				continue
@@ -83,7 +78,7 @@ func TestWeakPatternsFall(t *testing.T) {
 		{"KK, naive", "zero ephemeral", "none"},
 		{"KK, untrusted keys", "swap keys", "READ+FORGE"},
 	} {
-		for seed := range *seeds {
+		for seed := range level.Pick[uint64](1, 5, 5) {
 			p, a := find(t, test.pattern, test.attack)
 			if c := runCell(seed, p, a); !strings.Contains(c.Outcome, test.achieved) {
 				t.Errorf("seed %d, %s, %s: %s, want %s", seed, test.pattern, test.attack, c.Outcome, test.achieved)

@@ -6,16 +6,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/mutant"
 )
 
 // TestMutants removes the defences from the code, one by one, and checks that a test fails each time.
 //
-//	go test ./test/lab -run '^TestMutants$' -full -v
+//	FROSTFED_TEST=long go test ./test/lab -run '^TestMutants$' -v
 func TestMutants(t *testing.T) {
-	if !*full {
-		t.Skip("needs -full")
-	}
+	level.Need(t, level.Long)
 	const verified = `	if !verify(m.members[f.src].Identity[:], raw) {
 		m.strike(now, at, &e)
 		return e
@@ -139,9 +138,6 @@ func TestMutants(t *testing.T) {
 				binaries[m.by] = binary
 			}
 			run := mutant.Command(binaries[m.by], filepath.Join("../..", m.by), m.name, "-test.run="+m.run)
-			if m.by == "test/lab" {
-				run.Args = append(run.Args, "-seeds=5")
-			}
 			out, err := run.CombinedOutput()
 			if err == nil {
 				t.Errorf("no test failed for this mutant:\n%s", out)

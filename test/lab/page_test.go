@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/test/docblock"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // The options that make lab uses.
@@ -40,10 +41,10 @@ func TestPageShowsItsFiles(t *testing.T) {
 	}
 }
 
-// The CSV files must match the results of the code. By default the test recomputes a few rows of each file, and with
-// -full all rows.
+// The CSV files must match the results of the code. By default the test recomputes a few rows of each file, and at
+// level long all rows.
 func TestFilesAreOfThisCode(t *testing.T) {
-	if !*full {
+	if !level.AtLeast(level.Long) {
 		reach := pageReach
 		reach.Degrees, reach.Faulty = reach.Degrees[:1], reach.Faulty[:1]
 		compare(t, "reach", Reach(reach, nil).Table())
@@ -73,7 +74,7 @@ func readCSV(t *testing.T, name string) [][]string {
 func compare(t *testing.T, name string, part Table) {
 	t.Helper()
 	all := readCSV(t, name)
-	if *full && len(all) != len(part.Rows)+1 {
+	if level.AtLeast(level.Long) && len(all) != len(part.Rows)+1 {
 		t.Errorf("%s.csv has %d lines, want %d; run: make lab", name, len(all), len(part.Rows)+1)
 	}
 	for _, row := range append([][]string{part.Head}, part.Rows...) {

@@ -3,6 +3,8 @@ package lab
 import (
 	"math/rand/v2"
 	"testing"
+
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // Signed flooding reaches exactly the members that are connected through honest members. The stricter methods never
@@ -67,7 +69,7 @@ func TestReach(t *testing.T) {
 // sender's view has b+1 disjoint routes, the frame arrives despite any false link states.
 func TestFalseLinks(t *testing.T) {
 	o := GraphOptions{Seed: 2, Members: 9, Degrees: []float64{2.5, 5}, Faulty: []int{1, 2}, Runs: 2}
-	if *full {
+	if level.AtLeast(level.Long) {
 		o = GraphOptions{Seed: 1, Members: 16, Degrees: []float64{4, 6, 8}, Faulty: []int{1, 2, 3}, Runs: 10}
 	}
 	wide, cut, weaker := 0, 0, 0
@@ -97,9 +99,7 @@ func TestFalseLinks(t *testing.T) {
 
 // More hops cost more.
 func TestCost(t *testing.T) {
-	if !*full {
-		t.Skip("takes long; -full runs it")
-	}
+	level.Need(t, level.CI)
 	all := Cost(1, []int{4, 7}, nil).Rows
 	for i, row := range Cost(1, []int{4}, nil).Rows {
 		if row != all[i] {

@@ -1,12 +1,11 @@
 // Package memberpage tests the member's page in a real browser, against a federation in this process:
 //
-//	go test ./test/memberpage -full [-shots FOLDER]
+//	FROSTFED_TEST=ci go test ./test/memberpage [-shots FOLDER]
 package memberpage
 
 import (
 	"context"
 	"crypto/sha256"
-	"flag"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -23,9 +22,8 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/test/browser"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
-
-var full = flag.Bool("full", false, "run the tests, which need a browser")
 
 // A page is a browser beside a federation of four members.
 type page struct {
@@ -37,9 +35,7 @@ type page struct {
 // newPage starts a federation and a browser. A member keeps the address of its page through a restart.
 func newPage(t *testing.T, options ...frostfedtest.Option) page {
 	t.Helper()
-	if !*full {
-		t.Skip("needs -full")
-	}
+	level.Need(t, level.CI)
 	address := kit.FreeAddress(t)
 	serve := frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 		cfg.ServeAPI = true

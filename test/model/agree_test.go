@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // The bounds within which agree.pml is searched. One search with all of them would be too large, so rounds and
@@ -25,7 +26,7 @@ const (
 func TestAgreementModelHolds(t *testing.T) {
 	needSpin(t)
 	searches := []string{threeRounds, twoRounds + " -DSWITCH -DRESTORE", withBoth}
-	if *full {
+	if level.AtLeast(level.Long) {
 		searches = append(searches, "-DSLOTS=3 -DROUNDS=1 -DSWITCH")
 	}
 	for _, bounds := range searches {

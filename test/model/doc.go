@@ -2,9 +2,9 @@
 // Bracha's broadcast over a multi-hop overlay. agree.pml is the agreement, with restored disks and the switch of
 // committees. Each model begins with what it checks and what it leaves out.
 //
-//	go test ./test/model -small -v                      # the small state spaces
-//	make model                                          # also the large ones, and the table in docs/multi-hop.md
-//	go test ./test/model -full -heavy -v -timeout=60m   # also a search that takes 15 minutes and 4.5 GB
+//	FROSTFED_TEST=ci go test ./test/model -v                    # the small state spaces
+//	make model                                                  # also the large ones, and the table of the docs
+//	FROSTFED_TEST=long go test ./test/model -heavy -timeout=0   # also a search that takes 15 minutes and 4.5 GB
 //
 // Spin is the Debian package spin; a C compiler builds what it generates. Without them the tests are skipped and say
 // so.

@@ -15,13 +15,12 @@ import (
 
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/docblock"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 var (
-	small  = flag.Bool("small", false, "search the small state spaces, which takes about two minutes")
-	full   = flag.Bool("full", false, "search the large state spaces too")
-	heavy  = flag.Bool("heavy", false, "with -full: also the search that needs 4.5 GB and a quarter of an hour")
-	update = flag.Bool("update", false, "with -full: write the tables of docs/multi-hop.md instead of comparing them")
+	heavy  = flag.Bool("heavy", false, "at level long: also the search that needs 4.5 GB and a quarter of an hour")
+	update = flag.Bool("update", false, "at level long: write the tables of docs/multi-hop.md instead of comparing them")
 )
 
 const page = "../../docs/multi-hop.md"
@@ -96,7 +95,7 @@ func TestModel(t *testing.T) {
 	lines := make([]string, len(rows))
 	t.Run("rows", func(t *testing.T) {
 		for i, r := range rows {
-			if !r.quick && !*full || r.heavy && !*heavy {
+			if !r.quick && !level.AtLeast(level.Long) || r.heavy && !*heavy {
 				continue
 			}
 			t.Run(r.what, func(t *testing.T) {
@@ -112,7 +111,7 @@ func TestModel(t *testing.T) {
 			})
 		}
 	})
-	if *full && *update {
+	if level.AtLeast(level.Long) && *update {
 		old := docblock.Read(t, page, "model")
 		for i, line := range lines {
 			if line == "" { // this row was not run, so its old line is kept
@@ -146,7 +145,7 @@ func oldLine(table string, r row) string {
 func TestProjection(t *testing.T) {
 	needSpin(t)
 	dealers := []struct{ name, flags string }{{"honest dealer", "-DDEALER=0 "}}
-	if *full {
+	if level.AtLeast(level.Long) {
 		dealers = append(dealers, struct{ name, flags string }{"Byzantine dealer", ""})
 	}
 	var mu sync.Mutex
@@ -166,7 +165,7 @@ func TestProjection(t *testing.T) {
 				if len(direct) < 50 || len(directEnds) == 0 {
 					t.Errorf("%d reachable, %d ends: the projection is broken", len(direct), len(directEnds))
 				}
-				if *full {
+				if level.AtLeast(level.Long) {
 					two, twoEnds := project("-DKAPPA=2")
 					if !slices.Equal(direct, two) || !slices.Equal(directEnds, twoEnds) {
 						t.Errorf("two routes: %d reachable, %d ends; point to point: %d, %d",
@@ -188,7 +187,7 @@ func TestProjection(t *testing.T) {
 			})
 		}
 	})
-	if !*full {
+	if !level.AtLeast(level.Long) {
 		return
 	}
 	table := "| | point to point: reachable / ends | two routes | one route, Byzantine |\n|---|---|---|---|\n" +
@@ -215,9 +214,7 @@ func TestQuorums(t *testing.T) {
 
 func needSpin(t *testing.T) {
 	t.Helper()
-	if !*small && !*full {
-		t.Skip("takes minutes; -small or -full runs it")
-	}
+	level.Need(t, level.CI)
 	for tool, pkg := range map[string]string{"spin": "spin", "cc": "gcc"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skipf("%s is not installed, so the model is NOT checked (Debian: apt install %s)", tool, pkg)

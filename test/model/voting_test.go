@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // TestVotingRulesAreProvedSafe checks rules A1 to A4 and A9 in the model, for any number of members and rounds.
@@ -87,9 +89,7 @@ func wantChecks(t *testing.T, script string, names ...string) {
 
 // needZ3 returns a Python that has Z3. Debian installs it only for /usr/bin/python3, which may not be first on PATH.
 func needZ3(t *testing.T) string {
-	if !*small && !*full {
-		t.Skip("needs Z3; -small or -full runs it")
-	}
+	level.Need(t, level.CI)
 	for _, python := range []string{"/usr/bin/python3", "python3"} {
 		if exec.CommandContext(t.Context(), python, "-c", "import z3").Run() == nil {
 			return python

@@ -14,6 +14,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // A Mutant is a named bug that can be switched on.
@@ -139,10 +141,10 @@ func patch(source, file string, mutants ...Mutant) string {
 }
 
 // Command returns a command that runs a binary from Build in dir, with the named mutant on. If name is empty, all
-// mutants are off.
+// mutants are off. The binary runs at level ci, since the tests that gate a merge should notice the bug.
 func Command(binary, dir, name string, args ...string) *exec.Cmd {
 	run := exec.Command(binary, args...)
-	run.Dir, run.Env = dir, append(os.Environ(), "MUTANT="+name)
+	run.Dir, run.Env = dir, append(os.Environ(), "MUTANT="+name, level.CI.Env())
 	return run
 }
 

@@ -16,6 +16,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/test/daemons"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 const (
@@ -37,9 +38,7 @@ type federation struct {
 // newFederation makes a member at each site of access. The servers are further sites, with public IPv4 addresses.
 func newFederation(t *testing.T, name string, v6 bool, access map[string]Access, servers ...string) *federation {
 	t.Helper()
-	if !*full {
-		t.Skip("needs -full")
-	}
+	level.Need(t, level.CI)
 	var sites []Site
 	names := slices.Sorted(maps.Keys(access))
 	for _, name := range names {

@@ -73,9 +73,6 @@ func punchable(a, b Behaviour) bool {
 
 // TestPunch checks with plain sockets which pairs can connect over TCP. That is the best that libp2p can achieve.
 func TestPunch(t *testing.T) {
-	if !*full {
-		t.Skip("takes long; -full runs it")
-	}
 	t.Parallel()
 	sites := []Site{{"witness", Public, Public}}
 	for _, c := range claims {
@@ -145,9 +142,6 @@ func TestDelay(t *testing.T) {
 
 // TestCuts checks that a cut drops packets only in the given direction, and only until it is healed.
 func TestCuts(t *testing.T) {
-	if !*full {
-		t.Skip("takes long; -full runs it")
-	}
 	t.Parallel()
 	l := newLab(t, "cuts", time.Millisecond,
 		Site{"a", Public, Public}, Site{"b", Preserving, Preserving}, Site{"c", Public, Public})

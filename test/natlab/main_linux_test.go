@@ -11,9 +11,8 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
-
-var full = flag.Bool("full", false, "also run federations in the laboratory")
 
 // missing says why the laboratory cannot be built here.
 var missing error
@@ -32,6 +31,9 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(m.Run())
 	}
+	if !level.AtLeast(level.CI) {
+		os.Exit(m.Run()) // each test skips itself
+	}
 	flag.Parse()
 	code, err := outside()
 	if errors.Is(err, ErrUnsupported) {
@@ -47,14 +49,8 @@ func TestMain(m *testing.M) {
 
 // outside builds the programs that the federations need, and then runs the tests in the sandbox.
 func outside() (code int, err error) {
-	if testing.Short() {
-		return 0, fmt.Errorf("%w; left out by -short", ErrUnsupported)
-	}
 	if err := Supported(); err != nil {
 		return 0, err
-	}
-	if !*full {
-		return Sandbox()
 	}
 	scratch, err := os.MkdirTemp("", "natlab-")
 	if err != nil {
@@ -101,6 +97,7 @@ func frostfed(t *testing.T) string {
 // newLab builds a laboratory that ends with the test.
 func newLab(t *testing.T, name string, oneWay time.Duration, sites ...Site) *Lab {
 	t.Helper()
+	level.Need(t, level.CI)
 	if missing != nil {
 		t.Skip(missing)
 	}

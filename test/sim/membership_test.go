@@ -6,6 +6,7 @@ import (
 
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // TestNewcomerReleasesALeaverOrACheat checks rules M2 and M4: one of four members keeps its seat although it should
@@ -53,9 +54,7 @@ func TestOverdueMemberIsReplacedDespiteASecondReplacement(t *testing.T) {
 // TestMembersThatAllLookStalledKeepTheirSeats checks rule M3. One honest member of ten is cut off, and three colluders
 // keep the log running but withhold their echoes. If timers removed members, the colluders would become three of four.
 func TestMembersThatAllLookStalledKeepTheirSeats(t *testing.T) {
-	if !*full {
-		t.Skip("needs -full")
-	}
+	level.Need(t, level.CI)
 	w := found(t, Config{Founders: 10, Tuning: impatient, IgnoreAlerts: true})
 	w.checkOnlySafety()
 	for _, n := range w.Nodes[:3] {
@@ -69,9 +68,7 @@ func TestMembersThatAllLookStalledKeepTheirSeats(t *testing.T) {
 // abstains until the log has its command (A11). Two colluders then decide which entries get a quorum, and leave out
 // that command and the acknowledgement of a second member.
 func TestCensoredMemberKeepsItsSeat(t *testing.T) {
-	if !*full {
-		t.Skip("needs -full")
-	}
+	level.Need(t, level.CI)
 	const timeout = 12 * Minute // Each entry takes several rounds.
 	cfg := Config{Founders: 7, IgnoreAlerts: true}
 	cfg.Tuning.Timeouts.MemberSteps = timeout

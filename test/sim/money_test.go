@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/market"
 )
 
@@ -262,7 +263,7 @@ func TestKeeperPaysTheMinersWheneverAllMembersDie(t *testing.T) {
 			})
 		},
 	}
-	if *full {
+	if level.AtLeast(level.Long) {
 		steps["before the payday"] = func(*World) bool { return true }
 		steps["payday decided"] = func(w *World) bool { return w.economy.pool.lastPayday > 0 }
 		steps["page paid"] = func(w *World) bool { return w.economy.received(market.Script("bob")) > 0 }
@@ -323,11 +324,11 @@ func TestPinnedPaymentsConfirmInASpikingMarket(t *testing.T) {
 	faulty := w.Nodes[0]
 	w.Corrupt(faulty, Pin, MisreportFees)
 	count := 4
-	if *full {
+	if level.AtLeast(level.Long) {
 		count = 200
 	}
 	for i := range count {
-		if !*full && i%4 == 0 {
+		if !level.AtLeast(level.Long) && i%4 == 0 {
 			w.Jam(2, bitcoin.PerVByte(15))
 		}
 		wantPaid(t, w, w.Pay(2, BTC/100))

@@ -18,10 +18,11 @@ import (
 	"github.com/frostfed/frostfed/internal/repeat"
 	"github.com/frostfed/frostfed/test/daemons"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 var (
-	duration = flag.Duration("for", 0, "how long to disturb the federation; 0 skips the test")
+	duration = flag.Duration("for", 3*time.Minute, "how long to disturb the federation")
 	seed     = flag.Uint64("seed", 0, "chooses the disturbances; 0 draws a seed")
 )
 
@@ -49,9 +50,7 @@ type soak struct {
 }
 
 func TestNoMoneyIsLostWhileThingsKeepGoingWrong(t *testing.T) {
-	if *duration == 0 {
-		t.Skip("needs -for")
-	}
+	level.Need(t, level.Long)
 	s := found(t)
 	stopPaying, stopMining := s.repeat(payoutInterval, s.pay), s.repeat(blockInterval, s.market.mine)
 

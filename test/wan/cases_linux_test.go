@@ -18,11 +18,11 @@ const unnoticed = 12
 func (f *federation) measure(whileIdle func()) {
 	f.measureKeys()
 	if wanted("healthy") || wanted("slow") || wanted("dead") {
-		f.Fund(3**payouts + unnoticed) // one UTXO for each payout
+		f.Fund(3*payouts + unnoticed) // one UTXO for each payout
 	}
 	if wanted("healthy") {
-		f.measureMessages(rowMessage, rowMessageBytes, (*messages+3)/4)
-		f.measurePayouts(rowPayout, rowPayoutBytes, (*payouts+3)/4)
+		f.measureMessages(rowMessage, rowMessageBytes, (messages+3)/4)
+		f.measurePayouts(rowPayout, rowPayoutBytes, (payouts+3)/4)
 	}
 	if whileIdle != nil {
 		f.measureIdle(rowIdle, whileIdle)
@@ -50,8 +50,8 @@ func (f *federation) measureKeys() {
 	if !wanted("key") {
 		return
 	}
-	recorded, usable := make(samples, *keys), make(samples, *keys)
-	for i := range *keys {
+	recorded, usable := make(samples, keys), make(samples, keys)
+	for i := range keys {
 		recorded[i], usable[i] = f.newKey()
 	}
 	f.report(rowKeyRecorded, recorded.String())
@@ -82,16 +82,16 @@ func (f *federation) repeat(times, bytes row, count int, operation func(i int) t
 
 func (f *federation) measureSlow() {
 	for _, m := range f.faulty() {
-		f.lab.Slow(m.Name, (*slowRTT-*rtt)/2)
+		f.lab.Slow(m.Name, (slowRTT-rtt)/2)
 		defer f.lab.Slow(m.Name, 0)
 	}
-	f.measureMessages(rowMessageSlow, noRow, *messages)
-	f.measurePayouts(rowPayoutSlow, noRow, *payouts)
+	f.measureMessages(rowMessageSlow, noRow, messages)
+	f.measurePayouts(rowPayoutSlow, noRow, payouts)
 }
 
 // measureDead switches machines off, so that no connection is closed and no dial is refused.
 func (f *federation) measureDead() {
-	ballots := f.openPayouts(min(unnoticed, *payouts))
+	ballots := f.openPayouts(min(unnoticed, payouts))
 	for _, m := range f.faulty() {
 		f.must(f.lab.Isolate(m.Name))
 		m.Kill()
@@ -107,8 +107,8 @@ func (f *federation) measureDead() {
 	f.report(rowPayoutUnnoticed, paid.String())
 
 	f.awaitConnections()
-	f.measureMessages(rowMessageDead, noRow, *messages)
-	f.measurePayouts(rowPayoutDead, noRow, *payouts)
+	f.measureMessages(rowMessageDead, noRow, messages)
+	f.measurePayouts(rowPayoutDead, noRow, payouts)
 }
 
 // slice is the period of heartbeats on idle links, so every slice of an idle window has the same number of them.
@@ -121,7 +121,7 @@ func (f *federation) measureIdle(r row, meanwhile func()) {
 	done, result := make(chan struct{}), make(chan []int64, 1)
 	go func() {
 		var sent []int64 // in each slice
-		<-time.After(*settle)
+		<-time.After(settle)
 		tick, last := time.Tick(length), f.sent()
 		for isDone := false; !isDone || time.Duration(len(sent))*length < *idle; {
 			<-tick
@@ -152,7 +152,7 @@ func (f *federation) measureStart() {
 	f.newKey()
 	took := samples{f.sign()}
 	first := time.Since(f.started)
-	for range min(*messages, 10) - 1 {
+	for range min(messages, 10) - 1 {
 		took = append(took, f.sign())
 	}
 	f.results.note(fmt.Sprintf(

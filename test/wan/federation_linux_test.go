@@ -1,7 +1,6 @@
 package wan
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,14 +49,14 @@ func newFederation(t *testing.T, n int, results *table) *federation {
 	}
 	scratch, err := os.MkdirTemp(os.Getenv(scratchEnv), "")
 	f.must(err)
-	f.lab, err = natlab.New(filepath.Base(scratch)[:4], *rtt/2, sites...)
+	f.lab, err = natlab.New(filepath.Base(scratch)[:4], rtt/2, sites...)
 	f.must(err)
 	t.Cleanup(func() { f.must(f.lab.Close()) })
 	rpc := f.startNode(filepath.Join(scratch, "bitcoin"))
 
 	sed, err := exec.LookPath("sed")
 	f.must(err)
-	program := cmp.Or(*binary, filepath.Join(os.Getenv(scratchEnv), "frostfed"))
+	program := filepath.Join(os.Getenv(scratchEnv), "frostfed")
 	for _, site := range sites {
 		m, host := daemons.NewMember(t, program, site.Name, filepath.Join(scratch, site.Name)), f.lab.Host(site.Name)
 		m.StartBy = func(cmd *exec.Cmd) error { return startOrdinary(host, cmd) }
@@ -199,7 +198,7 @@ func (f *federation) open(proposals ...*pb.Proposal) []ballot {
 
 // vote waits until a member knows a proposal, and returns when the log holds the member's vote for it.
 func vote(ctx context.Context, m *daemons.Member, p *pb.Proposal) error {
-	for tick := time.Tick(*rtt); ; <-tick {
+	for tick := time.Tick(rtt); ; <-tick {
 		if _, err := m.API.GetProposal(ctx, &pb.GetProposalRequest{Name: p.Name}); err == nil || ctx.Err() != nil {
 			break
 		}
@@ -209,7 +208,7 @@ func vote(ctx context.Context, m *daemons.Member, p *pb.Proposal) error {
 }
 
 // rest lets the last messages of an operation arrive, so that the next operation finds the log idle.
-func (f *federation) rest() { <-time.After(2 * *rtt) }
+func (f *federation) rest() { <-time.After(2 * rtt) }
 
 // newKey generates a signer key. Both times start when the member that voted last applies the approval, which is when
 // it deals. They end when that member has the certified key in its log, and when the key is usable there.

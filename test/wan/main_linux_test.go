@@ -12,24 +12,30 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/natlab"
 )
 
 var (
-	full    = flag.Bool("full", false, "run every case once with four members, to see that the measurement works")
 	measure = flag.Bool("measure", false, "measure, with the settings of the flags below")
 
-	binary   = flag.String("binary", "", "absolute path of a frostfed to measure, instead of building this tree")
-	sizes    = flag.String("sizes", "5,16", "numbers of members")
-	large    = flag.Int("large", 31, "number of members in the case large")
-	cases    = flag.String("cases", "key,healthy,idle,slow,dead,large", "the cases to run")
-	rtt      = flag.Duration("rtt", 100*time.Millisecond, "round trip between two members")
-	slowRTT  = flag.Duration("slow", time.Second, "round trip to a slow member")
-	messages = flag.Int("messages", 100, "messages in the cases slow and dead; the case healthy takes a quarter")
-	payouts  = flag.Int("payouts", 16, "payouts in the cases slow and dead; the case healthy takes a quarter")
-	keys     = flag.Int("keys", 3, "keys in the case key")
-	settle   = flag.Duration("settle", 15*time.Second, "pause before idle traffic is counted")
-	idle     = flag.Duration("idle", 45*time.Second, "least time for which idle traffic is counted")
+	sizes = flag.String("sizes", "5,16", "numbers of members")
+	cases = flag.String("cases", "key,healthy,idle,slow,dead,large", "the cases to run")
+	idle  = flag.Duration("idle", 45*time.Second, "least time for which idle traffic is counted")
+)
+
+const (
+	rtt     = 100 * time.Millisecond // round trip between two members
+	slowRTT = time.Second            // round trip to a slow member
+)
+
+// The sizes of a measurement. TestMeasure lowers them unless it runs with -measure.
+var (
+	large    = 31               // members in the case large
+	messages = 100              // in the cases slow and dead; the case healthy takes a quarter
+	payouts  = 16               // likewise
+	keys     = 3                // in the case key
+	settle   = 15 * time.Second // pause before idle traffic is counted
 )
 
 // The sandbox cannot fetch modules, so it gets its programs through these variables.
@@ -61,9 +67,10 @@ func run(m *testing.M) (code int, err error) {
 		}
 		return m.Run(), nil
 	}
-	if skipped = errors.New("needs -full or -measure"); *full || *measure {
-		skipped = natlab.Supported()
+	if !*measure && !level.AtLeast(level.CI) {
+		return m.Run(), nil // the test skips itself
 	}
+	skipped = natlab.Supported()
 	if skipped != nil && *measure {
 		return 0, skipped
 	} else if skipped != nil {
@@ -79,10 +86,7 @@ func run(m *testing.M) (code int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if *binary == "" {
-		_, _, err = kit.Build(scratch)
-	}
-	if err == nil {
+	if _, _, err = kit.Build(scratch); err == nil {
 		code, err = natlab.Sandbox(scratchEnv+"="+scratch, bitcoinEnv+"="+bitcoin)
 	}
 	if code != 0 {
@@ -100,8 +104,9 @@ func TestMeasure(t *testing.T) {
 	if skipped != nil {
 		t.Skip(skipped)
 	}
-	if !*measure {
-		*sizes, *large, *messages, *payouts, *keys, *settle, *idle = "4", 4, 2, 1, 1, 0, time.Second
+	if !*measure { // every case runs once, to show that the measurement works
+		level.Need(t, level.CI)
+		*sizes, large, messages, payouts, keys, settle, *idle = "4", 4, 2, 1, 1, 0, time.Second
 	}
 	for name := range strings.SplitSeq(*cases, ",") {
 		if !slices.Contains(strings.Split(flag.Lookup("cases").DefValue, ","), name) {
@@ -135,6 +140,6 @@ func TestMeasure(t *testing.T) {
 		t.Run(strconv.Itoa(n), func(t *testing.T) { newFederation(t, n, results).measure(smaller) })
 	}
 	if wanted("large") {
-		t.Run("LargeFederationSigns", func(t *testing.T) { newFederation(t, *large, results).measureStart() })
+		t.Run("LargeFederationSigns", func(t *testing.T) { newFederation(t, large, results).measureStart() })
 	}
 }

@@ -87,7 +87,7 @@ func (t *table) String() string {
 	}
 	const legend = "\nTimes are in round trips of %v: the median, the 99th percentile or the maximum, and the\n" +
 		"number of samples. A slow member has round trips of %v. All daemons shared %d cores.\n"
-	fmt.Fprintf(&b, legend, *rtt, *slowRTT, runtime.NumCPU())
+	fmt.Fprintf(&b, legend, rtt, slowRTT, runtime.NumCPU())
 	for _, text := range t.notes {
 		fmt.Fprintf(&b, "\n%s\n", text)
 	}
@@ -103,7 +103,7 @@ func (s samples) String() string {
 		return "–"
 	}
 	sorted := slices.Sorted(slices.Values(s))
-	percentile := func(p int) float64 { return float64(sorted[(len(s)*p+99)/100-1]) / float64(*rtt) }
+	percentile := func(p int) float64 { return float64(sorted[(len(s)*p+99)/100-1]) / float64(rtt) }
 	tail := "p99"
 	if len(s) < 100 {
 		tail = "max"
@@ -114,7 +114,7 @@ func (s samples) String() string {
 func TestFewSamplesClaimNoPercentile(t *testing.T) {
 	var s samples
 	for i := range 200 {
-		s = append(s, time.Duration(i+1)**rtt)
+		s = append(s, time.Duration(i+1)*rtt)
 	}
 	for count, want := range map[int]string{99: "50.0, max 99.0 (99)", 200: "100.0, p99 198.0 (200)"} {
 		if got := s[:count].String(); got != want {

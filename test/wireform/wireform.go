@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-var write = flag.Bool("wireform", false, "write testdata/wire.txt for channels that have a new number")
+var write = flag.Bool("update", false, "write testdata/wire.txt for channels that have a new number")
 
 // Hold compares encoded messages, one of each type, with the package's testdata/wire.txt, or with wire-NAME.txt in a
 // subtest NAME. The encodings may change only if the names of all channels that carry them change too.
@@ -46,7 +46,7 @@ func Hold(t *testing.T, messages [][]byte, channels ...protocols.Protocol) {
 		}
 	}
 	if !*write {
-		t.Fatalf("%s does not match the current channels (%v): run the test with -wireform", path, err)
+		t.Fatalf("%s does not match the current channels (%v): run the test with -update", path, err)
 	}
 	if err := os.MkdirAll("testdata", 0o755); err != nil {
 		t.Fatal(err)

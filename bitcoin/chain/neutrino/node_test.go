@@ -3,7 +3,6 @@ package neutrino
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -18,22 +17,19 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // During a reorganisation, a node announces the first blocks of a branch that does not yet have the most work. neutrino
 // then disconnects, and reconnects after this delay, which is 5 s outside of tests.
 func init() { neutrino.ConnectionRetryInterval = 50 * time.Millisecond }
 
-var full = flag.Bool("full", false, "also test the light client against bitcoind")
-
 // TestConformance runs the suite on a light client of each kind of node.
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	t.Run("btcd", func(t *testing.T) { testConformance(t, startBtcd) })
 	t.Run("bitcoind", func(t *testing.T) {
-		if !*full {
-			t.Skip("waits for up to 15 s; -full runs it")
-		}
+		level.Need(t, level.CI)
 		testConformance(t, func(t *testing.T) *node { return startNode(t, kit.NewBitcoind(t)) })
 	})
 }

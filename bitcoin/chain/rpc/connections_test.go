@@ -24,6 +24,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // answerGenesis is a regtest node that knows only getblockhash, and answers it with the genesis block.
@@ -115,6 +116,7 @@ func TestReplacedCertificateIsTrusted(t *testing.T) {
 
 // One client keeps working while bitcoind restarts with a new cookie each time.
 func TestClientSurvivesRestartAndReindex(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	binary, err := kit.FindBitcoind()
 	if err != nil {

@@ -24,10 +24,12 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // TestBtcd runs the conformance suite against a real btcd, over TLS.
 func TestBtcd(t *testing.T) {
+	level.Need(t, level.CI)
 	binary, err := kit.FindBtcd()
 	if err != nil {
 		t.Skip(err)
@@ -37,6 +39,7 @@ func TestBtcd(t *testing.T) {
 
 // TestBitcoind runs the conformance suite against a real bitcoind, with cookie authentication.
 func TestBitcoind(t *testing.T) {
+	level.Need(t, level.CI)
 	binary, err := kit.FindBitcoind()
 	if err != nil {
 		t.Skip(err)

@@ -4,30 +4,26 @@ package secp
 
 import (
 	"encoding/binary"
-	"flag"
 	"math/big"
 	"math/bits"
 	"math/rand/v2"
 	"testing"
 
 	"github.com/btcsuite/btcd/btcec/v2"
+
+	"github.com/frostfed/frostfed/test/level"
 )
 
-var (
-	full = flag.Bool("full", false, "the long forms of tests")
-	seed = flag.Uint64("seed", 1, "of what differential tests draw")
-)
-
-// cases returns the number of cases that a test tries: few by default, and more with -full.
+// cases returns the number of cases that a test tries: few by default, and more at level long.
 func cases(few, many int) int {
-	if *full {
+	if level.AtLeast(level.Long) {
 		return many
 	}
 	return few
 }
 
 // random returns a source that gives the same in each run.
-func random() *rand.Rand { return rand.New(rand.NewPCG(*seed, 0)) }
+func random() *rand.Rand { return rand.New(rand.NewPCG(1, 0)) }
 
 var prime = new(big.Int).Sub(new(big.Int).Lsh(big.NewInt(1), 256), big.NewInt(fold))
 

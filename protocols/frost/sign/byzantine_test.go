@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // impatient makes a coordinator open a session whenever t members are ready, exactly as in the ROAST paper.
@@ -156,7 +157,7 @@ func drop(msg *message, kind byte) []*message {
 func TestByzantineMembersCannotPreventSigning(t *testing.T) {
 	for what, attack := range attacks {
 		t.Run(what, func(t *testing.T) {
-			for seed := uint64(0); seed < 4; seed += *every {
+			for seed := uint64(0); seed < 4; seed += stride() {
 				w := newWorld(t, seed, 3, 5, []func(*Machine){nil, impatient}[seed%2])
 				id := reqID(byte(seed))
 				culprits := w.ranked(id)[seed%3 : seed%3+2]
@@ -283,11 +284,11 @@ func TestFaultyMemberIsAskedLast(t *testing.T) {
 	w.mustSign(reqID(9))
 }
 
-// The honest members get a thousand signatures although the first coordinators are Byzantine. Without -full, 10 members
+// The honest members get a thousand signatures although the first coordinators are Byzantine. Below level long, 10 members
 // sign twenty items.
 func TestThousandSignaturesDespiteByzantineMembers(t *testing.T) {
 	n, faulty, items := 10, 3, 20
-	if *full {
+	if level.AtLeast(level.Long) {
 		n, faulty, items = 50, 16, 1000
 	}
 	w := newWorld(t, 1, protocols.Threshold(n), n, nil)

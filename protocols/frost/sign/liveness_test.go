@@ -1,19 +1,17 @@
 package sign
 
 import (
-	"flag"
 	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/level"
 )
 
-var (
-	full  = flag.Bool("full", false, "the long forms of tests")
-	every = flag.Uint64("every", 3, "tests with many cases run every so many-th of them; 1: all")
-)
+// stride returns n if the tests with many cases run every n-th case.
+func stride() uint64 { return level.Pick[uint64](3, 1, 1) }
 
 // If the first coordinator has crashed, the next coordinator takes over after the coordinator's time-out, or at once if
 // the crash is known.
@@ -87,11 +85,11 @@ func TestDoneWithheld(t *testing.T) {
 
 // A member is lost while a request is signed, at every possible moment, and in each role. It dies; or it restarts; or
 // only messages are lost. With t = n nobody can do without it, and it costs no coordinator its turn unless it was that
-// coordinator itself. Without -every=1 the roles take turns from moment to moment.
+// coordinator itself. At the default level the roles take turns from moment to moment.
 func TestLostAtEveryMoment(t *testing.T) {
 	for after := range protocols.Time(24) {
 		for rank := range 3 {
-			if (uint64(after)+uint64(rank))%*every != 0 {
+			if (uint64(after)+uint64(rank))%stride() != 0 {
 				continue
 			}
 			for how, threshold := range map[string]int{"dies": 2, "restarts": 3, "is cut off": 3} {
@@ -277,7 +275,7 @@ func TestBurst(t *testing.T) {
 		return 50
 	}
 	messages := 30
-	if *full {
+	if level.AtLeast(level.Long) {
 		messages = 500
 	}
 	payout := w.items(70)

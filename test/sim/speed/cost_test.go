@@ -8,6 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // A step is work that leaves history behind.
@@ -64,7 +65,7 @@ func (f *federation) stored() (size int) {
 func TestCostDoesNotGrowWithHistory(t *testing.T) {
 	const window = 12 // entries that a member keeps, and steps in a measurement
 	history := 5 * window
-	if *full {
+	if level.AtLeast(level.Long) {
 		history = 20 * window
 	}
 	for _, s := range []step{entry, signature} {

@@ -10,12 +10,13 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/level"
 )
 
-// forPublishedSizes runs a test for 5 members, and with -full also for 16.
+// forPublishedSizes runs a test for 5 members, and at level long also for 16.
 func forPublishedSizes(t *testing.T, test func(t *testing.T, n int)) {
 	for _, n := range []int{5, 16} {
-		if n == 5 || *full {
+		if n == 5 || level.AtLeast(level.Long) {
 			t.Run(fmt.Sprint("n=", n), func(t *testing.T) { test(t, n) })
 		}
 	}
@@ -61,7 +62,7 @@ func TestSlowOrDeadMembersDoNotSetTheTail(t *testing.T) {
 	}
 	forPublishedSizes(t, func(t *testing.T, n int) {
 		for i, trouble := range troubles {
-			if i > 0 && !*full {
+			if i > 0 && !level.AtLeast(level.Long) {
 				break
 			}
 			t.Run(trouble.name, func(t *testing.T) {
@@ -89,7 +90,7 @@ func TestSlowOrDeadMembersDoNotSetTheTail(t *testing.T) {
 // that wait for an entry, so f silent leaders cost no more than one silent leader.
 func TestSilentLeadersInARowDoNotAddUp(t *testing.T) {
 	for _, n := range sizes[:3] {
-		if n > 7 && !*full {
+		if n > 7 && !level.AtLeast(level.Long) {
 			break
 		}
 		f := newFederation(t, n, 1, core.Tuning{})

@@ -6,6 +6,7 @@ import (
 	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/bounds"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // frameOverhead is the most that package p2p and the layers below it add to a small frame, in bytes: the headers of the
@@ -16,7 +17,7 @@ const frameOverhead = 4 + 12 + 18 + 52 + 52 + 293
 // Package p2p tests the rest of an idle member's traffic.
 func TestIdleCoreIsNearlySilent(t *testing.T) {
 	n, span := 4, 60*minute
-	if *full {
+	if level.AtLeast(level.Long) {
 		n, span = 16, 6*60*minute // an idle member sends a command every six hours
 	}
 	f := newFederation(t, n, 1, core.Tuning{})

@@ -1,7 +1,6 @@
 package speed
 
 import (
-	"flag"
 	"fmt"
 	"math"
 	"slices"
@@ -9,9 +8,8 @@ import (
 
 	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/level"
 )
-
-var full = flag.Bool("full", false, "also test federations of 16 and 31 members")
 
 var sizes = []int{4, 7, 16, 31}
 
@@ -126,7 +124,7 @@ func (c condition) limit(op operation) float64 {
 // a leader that proposed its own vote at once would need 3 round trips for votes that are cast together.
 func TestRoundTrips(t *testing.T) {
 	for _, n := range sizes {
-		if n > 7 && !*full {
+		if n > 7 && !level.AtLeast(level.Long) {
 			break
 		}
 		for _, c := range conditions[:3] {

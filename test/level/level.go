@@ -1,0 +1,58 @@
+// Package level lets a test state when it runs. The environment variable FROSTFED_TEST selects one of three levels,
+// and each level includes the tests of the levels below it. A test that states nothing runs at every level.
+//
+//	level.Need(t, level.CI)          // skips the test at the default level
+//	seeds := level.Pick(1, 10, 200)  // a size for each level
+//
+// For what belongs at which level, see Levels in docs/trust/testing.md.
+package level
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+)
+
+const variable = "FROSTFED_TEST"
+
+// A Level is a value of FROSTFED_TEST.
+type Level string
+
+// The levels, from the lowest to the highest.
+const (
+	Default Level = "default" // also if the variable is empty
+	CI      Level = "ci"
+	Long    Level = "long"
+)
+
+// Env returns the entry of a process's environment that selects l, such as "FROSTFED_TEST=ci".
+func (l Level) Env() string { return variable + "=" + string(l) }
+
+// rank panics for an unknown level, because a misspelt name must not pass by running fewer tests.
+func (l Level) rank() int {
+	rank := slices.Index([]Level{Default, CI, Long}, l)
+	if rank < 0 {
+		panic(fmt.Sprintf("%s is %q; set it to %s, %s or %s", variable, l, Default, CI, Long))
+	}
+	return rank
+}
+
+// selected reads the variable at each call, because go test keys its cached results only by the variables that are
+// read while tests run. For the same reason, do not keep the level in a package's variable.
+func selected() Level { return cmp.Or(Level(os.Getenv(variable)), Default) }
+
+// AtLeast reports whether the tests run at level l or above.
+func AtLeast(l Level) bool { return selected().rank() >= l.rank() }
+
+// Need skips the test below level l.
+func Need(t testing.TB, l Level) {
+	t.Helper()
+	if !AtLeast(l) {
+		t.Skip("needs " + l.Env())
+	}
+}
+
+// Pick returns the value for the level at which the tests run.
+func Pick[T any](byDefault, ci, long T) T { return []T{byDefault, ci, long}[selected().rank()] }
