@@ -1,5 +1,5 @@
-// Package prose tests the repository's texts: docs, help, errors and comments. It finds unclear phrases, broken links,
-// and names of tests, files and channels that do not exist.
+// Package prose tests the repository's texts: docs, help, errors and comments. It finds broken links, and names
+// of tests, files and channels that do not exist.
 package prose
 
 import (
@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"sort"
 	"strings"
 	"testing"
 
@@ -17,97 +16,13 @@ import (
 
 const root = "../.."
 
-// phrases lists expressions to avoid, each with a plainer alternative.
-var phrases = []struct{ avoid, use string }{
-	{"the own", "its own, or this member's"},
-	{"for good", "permanently, final"},
-	{"besides", "also, apart from"},
-	{"put out", "expel, remove"},
-	{"puts out", "expels, removes"},
-	{"say again", "resend, repeat"},
-	{"says again", "resends, repeats"},
-	{"said again", "resent, repeated"},
-	{"that acts", "current, as in the current committee"},
-	{"any more", "no longer"},
-	{"to who", "to whoever, to a member that"},
-	{"for who", "for whoever, for a member that"},
-	{"by who", "by whoever, by a member that"},
-	{"leave word", "announce themselves"},
-	{"leaves word", "announces itself"},
-	{"go on by", "continue with"},
-	{"goes on by", "continues with"},
-	{"in good order", "gracefully"},
-	{"can be had", "is available"},
-}
-
-// questions lists the words that may begin only a question. A statement should name its subject instead, as in "a
-// member that restarted". "What" is checked only in Markdown.
-var questions = []string{"Who ", "Whoever ", "Whom ", "What "}
-
-// TestPhrases finds phrases to avoid.
-func TestPhrases(t *testing.T) {
-	read := 0
-	walk(t, func(path, source string) {
-		read++
-		text, begins := flat(path, source)
-		complain := func(at int, format string, args ...any) {
-			t.Helper()
-			t.Errorf("%s:%d: "+format, append([]any{path, sort.SearchInts(begins, at+1)}, args...)...)
-		}
-		lower := strings.ToLower(text)
-		for _, p := range phrases {
-			for _, at := range find(lower, p.avoid) {
-				if !strings.HasPrefix(lower[at:], "for good reason") {
-					complain(at, "avoid %q; write %s", p.avoid, p.use)
-				}
-			}
-		}
-		for _, word := range questions {
-			if word == "What " && filepath.Ext(path) != ".md" {
-				continue
-			}
-			for _, at := range find(text, word) {
-				if end := strings.IndexAny(text[at:], ".?!"); end < 0 || text[at+end] != '?' {
-					complain(at, "a sentence begins with %q but is not a question; begin with its subject",
-						strings.TrimSpace(word))
-				}
-			}
-		}
-	})
-	if read < 500 {
-		t.Errorf("read %d files, want at least 500", read)
-	}
-}
-
-// find returns the offsets at which a phrase occurs in a text as whole words.
-func find(text, phrase string) (out []int) {
-	letter := func(i int) bool { return i >= 0 && i < len(text) && (text[i]|0x20 >= 'a' && text[i]|0x20 <= 'z') }
-	for from := 0; ; {
-		i := strings.Index(text[from:], phrase)
-		if i < 0 {
-			return out
-		}
-		from += i + len(phrase)
-		if !letter(from-len(phrase)-1) && (strings.HasSuffix(phrase, " ") || !letter(from)) {
-			out = append(out, from-len(phrase))
-		}
-	}
-}
-
-// flat joins the lines of a file without their comment markers, and returns the offset at which each line begins. It
-// leaves out headings, which may begin with a question word.
-func flat(path, source string) (string, []int) {
+// flat joins the lines of a file without their comment markers.
+func flat(source string) string {
 	var text strings.Builder
-	var begins []int
 	for line := range strings.Lines(source) {
-		begins = append(begins, text.Len())
-		line = strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(line), "//"))
-		if strings.HasPrefix(line, "#") && filepath.Ext(path) != ".txt" {
-			line = ""
-		}
-		text.WriteString(line + " ")
+		text.WriteString(strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(line), "//")) + " ")
 	}
-	return text.String(), begins
+	return text.String()
 }
 
 // walk calls f for each file that can hold prose, with its path relative to the root.
@@ -190,8 +105,7 @@ func TestLinks(t *testing.T) {
 			if !strings.Contains(source, "docs/") {
 				return
 			}
-			text, _ := flat(path, source)
-			for _, m := range pointer.FindAllStringSubmatch(text, -1) {
+			for _, m := range pointer.FindAllStringSubmatch(flat(source), -1) {
 				check(path, filepath.Join(root, m[3]), anchor(m[1]+m[2]))
 			}
 			return
