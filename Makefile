@@ -3,7 +3,7 @@ SEEDS ?= 200
 START ?= 1
 TIME  ?= 30s
 
-.PHONY: help check test race sim exhaust model lab timing fuzz e2e wan demo bench cover gen release ci
+.PHONY: help check test ci long sim exhaust model lab timing fuzz wan demo bench cover gen release
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9]+:.*## / { printf "%-8s %s\n", $$1, $$2 }' Makefile
@@ -12,12 +12,14 @@ check: ## golangci-lint on every module: formatting, vet, staticcheck, unused co
 	.ci/lint
 	go vet -tags=release ./cmd/node
 
-test: ## the default tests, with the counts of vectors and the reason for each skip
-	go run ./test/report
+test: ## the tests of the default level, which need only Go
+	go test ./...
 
-race: ## the race detector, on the library, the daemon and the network
-	go run ./test/report -race -short . ./internal/... ./bitcoin/chain/... ./cmd/...
-	go run ./test/report -race -short -cpu=1 ./p2p/... # with more threads, the detector crashes in virtual time
+ci: ## everything that must pass before a change is merged
+	.ci/run
+
+long: ## many seeds, large committees, mutants, the soak test and fuzzing
+	.ci/run long
 
 sim: ## simulated federations: make sim SEEDS=500 START=1
 	go test -tags exponents ./test/sim -run Random -seeds=$(SEEDS) -start=$(START) -count=1 -timeout=0 -v
@@ -41,9 +43,6 @@ timing: ## test that multiplications by secrets take constant time; needs an idl
 fuzz: ## run each fuzz target: make fuzz TIME=30s
 	.ci/fuzz $(TIME)
 
-e2e: ## whole federations beside a real Bitcoin node: daemons, crashes, fees, bonds and a pool
-	FROSTFED_TEST=ci go test ./test/e2e -timeout=30m -count=1 -v
-
 wan: ## real daemons with round trips of 100 ms: the first table of docs/trust/performance.md; needs Linux
 	cd test/wan && go test -run TestMeasure -timeout=0 -measure $(WAN)
 
@@ -53,7 +52,7 @@ demo: ## a federation and a regtest chain in one process
 bench: ## benchmarks of the cryptography and the protocols
 	go test -run='^$$' -bench=. -benchmem ./crypto/... ./protocols/...
 
-cover: ## coverage of the default tests, by package, in docs/trust/coverage.md
+cover: ## coverage of the tests of level ci, by package, in docs/trust/coverage.md
 	.ci/cover
 
 gen: ## regenerate the code of the API
@@ -61,6 +60,3 @@ gen: ## regenerate the code of the API
 
 release: ## binaries, packages, images and checksums of HEAD in dist/, built twice and compared; needs network
 	deploy/release
-
-ci: ## everything that must pass before a change is merged
-	.ci/run

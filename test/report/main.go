@@ -1,84 +1,88 @@
-// Command report runs go test and summarises which tests passed, failed and were skipped:
+// Command report names the tests that a run of CI has skipped silently, and fails if there are any:
 //
-//	go run ./test/report [flags of go test] [packages]
+//	go run ./test/report EXCUSES < EVENTS
 //
-// It prints a line for each package, below it the lines that its tests begin with
-// "vectors:" (how many cases of a file of test vectors ran), failures in full, and
-// at the end how many tests were skipped for which reason. The last line is
-//
-//	N passed, N failed, N skipped
-//
-// Without packages it tests ./... . A flag's value must be joined to it (-run=X)
-// so that it is not taken for a package. The exit code is that of go test.
-//
-// CI runs go test several times with different flags, so a test that one run skips may pass in another run. If the
-// environment variable FROSTFED_TEST_JOURNAL names a file, each run appends its outcomes to that file. Afterwards
-//
-//	go run ./test/report skips JOURNAL LIST
-//
-// fails if a test was skipped and never passed, unless the file LIST excuses the test with a reason.
+// EVENTS is the output of one or more runs of go test -json. A skipped test is accepted if it ran in another of these
+// runs, if it needs level long, or if the file EXCUSES gives a reason.
 package main
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"log"
+	"maps"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
+
+	"github.com/frostfed/frostfed/test/level"
 )
 
 func main() {
-	code, err := run(os.Args[1:], os.Stdout)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "report: error:", err)
+	log.SetFlags(0)
+	if len(os.Args) != 2 {
+		log.Fatal("usage: report EXCUSES < EVENTS")
 	}
-	os.Exit(code)
+	excuses, err := os.ReadFile(os.Args[1])
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := check(os.Stdin, string(excuses)); err != nil {
+		log.Fatalf("%v\nmake each test run, or add it to %s with a reason", err, os.Args[1])
+	}
 }
 
-func run(args []string, out io.Writer) (code int, err error) {
-	if len(args) == 3 && args[0] == "skips" {
-		if err := checkSkipFiles(args[1], args[2], out); err != nil {
-			return 1, err
+// check returns an error that names each silent skip. A line of excuses holds the name of a test and then a reason.
+// Empty lines and lines that begin with # are ignored.
+func check(events io.Reader, excuses string) error {
+	skipped, err := neverRan(events)
+	if err != nil {
+		return err
+	}
+	for line := range strings.Lines(excuses) {
+		words := strings.Fields(line)
+		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
+			continue
 		}
-		return 0, nil
+		if len(words) == 1 {
+			return fmt.Errorf("the excuse of %s has no reason", words[0])
+		}
+		delete(skipped, words[0])
 	}
-	cmd := exec.Command("go", goTest(args)...)
-	cmd.Stderr = os.Stderr
-	events, err := cmd.StdoutPipe()
-	if err != nil {
-		return 1, fmt.Errorf("run go test: %w", err)
+	var problems []error
+	for _, test := range slices.Sorted(maps.Keys(skipped)) {
+		problems = append(problems, fmt.Errorf("%s never ran: %s", test, skipped[test]))
 	}
-	if err := cmd.Start(); err != nil {
-		return 1, fmt.Errorf("run go test: %w", err)
-	}
-	r := newReport(out)
-	readErr := r.read(events)
-	err = cmd.Wait()
-	r.summary()
-	if journal := os.Getenv("FROSTFED_TEST_JOURNAL"); journal != "" {
-		readErr = errors.Join(readErr, appendOutcomes(journal, r.outcomes))
-	}
-	var exit *exec.ExitError
-	switch {
-	case readErr != nil:
-		return 1, readErr
-	case errors.As(err, &exit):
-		return max(exit.ExitCode(), 1), nil // -1: ended by a signal
-	case err != nil:
-		return 1, fmt.Errorf("run go test: %w", err)
-	case r.failed > 0:
-		return 1, errors.New("go test reported failures but ended with exit code 0")
-	}
-	return 0, nil
+	return errors.Join(problems...)
 }
 
-func goTest(args []string) []string {
-	out := append([]string{"test", "-json"}, args...)
-	isPackage := func(a string) bool { return !strings.HasPrefix(a, "-") }
-	if !slices.ContainsFunc(args, isPackage) {
-		out = append(out, "./...")
+// neverRan returns the tests below level long that every run has skipped, each with the last line that it logged
+// before its first skip. A test is named like "test/sim:TestRandomWorlds/7".
+func neverRan(events io.Reader) (map[string]string, error) {
+	logged, skipped, ran := make(map[string]string), make(map[string]string), make(map[string]bool)
+	for lines := json.NewDecoder(events); lines.More(); {
+		var e struct{ Action, Package, Test, Output string }
+		if err := lines.Decode(&e); err != nil {
+			return nil, fmt.Errorf("read the output of go test -json: %w", err)
+		}
+		test := strings.TrimPrefix(e.Package, "github.com/frostfed/frostfed/") + ":" + e.Test
+		switch line := strings.TrimSpace(e.Output); {
+		case e.Test == "":
+		case e.Action == "output" && !strings.HasPrefix(line, "--- SKIP"):
+			logged[test] = line
+		case e.Action == "skip" && skipped[test] == "":
+			skipped[test] = logged[test]
+		case e.Action == "pass" || e.Action == "fail":
+			ran[test] = true
+		}
 	}
-	return out
+	if len(ran) == 0 {
+		return nil, errors.New("no test ran")
+	}
+	maps.DeleteFunc(skipped, func(test, reason string) bool {
+		return ran[test] || strings.HasSuffix(reason, level.Long.Env())
+	})
+	return skipped, nil
 }
