@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 const bondAmount = 1_000_000
@@ -82,6 +83,7 @@ func TestNewcomerLocksABondAndTheLeaverIsRefunded(t *testing.T) {
 }
 
 func TestDustAtTheDepositAddressDoesNotHideTheRefund(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(shortBonds()))
 	deposit, err := c.Member("member1").DepositAddress(patient(t))
@@ -97,6 +99,7 @@ func TestDustAtTheDepositAddressDoesNotHideTheRefund(t *testing.T) {
 }
 
 func TestOnlyTheNewcomersOwnDeepDepositAdmitsIt(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(shortBonds()))
 	member, cfg := c.Member("member1"), newConfig(t)

@@ -24,6 +24,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // newSpend returns a PSBT that spends a Taproot output whose internal key is public, and that output.
@@ -256,6 +257,7 @@ func TestMemberWithoutValidatorSignsNothing(t *testing.T) {
 }
 
 func TestKeysAndResultsSurviveARestartOfAllMembers(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 4)
 	public := c.Key("orders").PublicKey()

@@ -12,10 +12,12 @@ import (
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // Each newcomer knows only the charter and its invitation. The last newcomer meets none of the founders.
 func TestKeySignsAfterEveryFounderWasReplaced(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 4)
 	public := c.Key("bridge").PublicKey()
@@ -29,6 +31,7 @@ func TestKeySignsAfterEveryFounderWasReplaced(t *testing.T) {
 }
 
 func TestRemovedMemberLearnsThatItIsOutFromMembersThatNoLongerKnowIt(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 4)
 	c.Stop("member1")
@@ -41,6 +44,7 @@ func TestRemovedMemberLearnsThatItIsOutFromMembersThatNoLongerKnowIt(t *testing.
 }
 
 func TestRestoredMemberCatchesUpFromMembersThatItDoesNotKnow(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2)
 	public := c.Key("bridge").PublicKey()
@@ -75,6 +79,7 @@ func TestLeaverIsReleasedAndTheKeyStays(t *testing.T) {
 }
 
 func TestApprovals(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 4)
 	members := c.Members()
@@ -148,6 +153,7 @@ func TestApprovals(t *testing.T) {
 
 // TestPastTreasuryKeyCanBeRetired checks rule K8 through the library.
 func TestPastTreasuryKeyCanBeRetired(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2)
 	first, second := c.Member("member1"), c.Member("member2")
@@ -166,6 +172,7 @@ func TestPastTreasuryKeyCanBeRetired(t *testing.T) {
 }
 
 func TestNewcomerReportsThatItWaitsForItsAdmission(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2)
 	configs, cards := initMembers(t, "carol")

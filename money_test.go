@@ -22,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // newChain returns a chain of 100 blocks, so that block 1 is the newest birthday. Each miner has its own chain.
@@ -93,6 +94,7 @@ func TestFederationWithBitcoinNeedsAChainAndSoundTerms(t *testing.T) {
 }
 
 func TestFoundersWithACodeSeeTheTermsAndCheckTheBirthday(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	configs, _ := initMembers(t, "alice", "bob")
 	terms := frostfed.Terms{Birthday: 1, Margin: 50, Bonds: new(shortBonds()), Pool: new(hub.DefaultParams())}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 func byCards(cards ...frostfed.Card) frostfed.Founding {
@@ -69,6 +70,7 @@ func TestFoundersWithACodeSeeOneCheckAndThenSign(t *testing.T) {
 }
 
 func TestNobodyIsFoundedIfOneFounderSeesAnotherCheck(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	configs, _ := initMembers(t, "alice", "bob")
 	_, errs := foundByCode(t, configs, func(i int) bool { return i == 0 })

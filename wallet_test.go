@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // addressOf returns the P2WPKH address of somebody outside the federation.
@@ -233,6 +234,7 @@ func TestLedgerRebuildsTheBalanceUnderReorganisations(t *testing.T) {
 }
 
 func TestFirstAddressIsSweptAfterAChangeOfMembers(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin())
 	first, err := c.Member("member1").Wallet().Address(patient(t), "first")

@@ -148,6 +148,7 @@ func checkTime(t testing.TB) time.Duration {
 // In TestMemoryOfNonMembers, peers from many addresses open all the connections and streams that they can. libp2p
 // accounts for their unread bytes, so its limit is added to the measured memory.
 func TestMemoryOfNonMembers(t *testing.T) {
+	level.Need(t, level.CI)
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 5)
 		alice := start(t, config(t, "alice", ids))

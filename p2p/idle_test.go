@@ -116,6 +116,7 @@ func TestIdleTrafficOfSixteenMembers(t *testing.T) {
 }
 
 func TestLookupsForAnAbsentMemberBackOffAndAreShared(t *testing.T) {
+	level.Need(t, level.CI)
 	virtually(t, func(t *testing.T) {
 		w := newWideArea(t, 6)
 		w.switchOff(0)
@@ -138,6 +139,7 @@ func TestLookupsForAnAbsentMemberBackOffAndAreShared(t *testing.T) {
 }
 
 func TestManyAbsentMembersCauseNoMoreLookupsThanOne(t *testing.T) {
+	level.Need(t, level.CI)
 	virtually(t, func(t *testing.T) {
 		const members, running, span = 12, 6, 2 * time.Minute
 		w := newWideArea(t, members)

@@ -23,6 +23,7 @@ import (
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/p2p/reach"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/rawpeer"
 )
 
@@ -143,6 +144,7 @@ func (c *crowd) holdStreams(conn *rawpeer.Conn) {
 // Attackers occupy every place in the lobby, and reconnect as soon as they are evicted. Every founder is still admitted
 // at its first attempt and keeps its connection.
 func TestNonMembersCannotKeepFoundersOut(t *testing.T) {
+	level.Need(t, level.CI)
 	for name, attack := range map[string]func(*crowd, peer.AddrInfo){
 		"handshakes from one address": func(c *crowd, to peer.AddrInfo) {
 			c.add(300, 1, c.halfOpen(to))
@@ -275,6 +277,7 @@ func fingerprintKey(id protocols.NodeID) []byte {
 // Attackers know the DHT key of the meeting. They announce themselves under it from more networks than a server keeps
 // records for. They also run most DHT servers, which return unresponsive addresses for the host.
 func TestNonMembersCannotHideTheMeetingInTheDHT(t *testing.T) {
+	level.Need(t, level.CI)
 	virtually(t, func(t *testing.T) {
 		internetOf(t).hole = func(to netip.AddrPort) bool { return to.Addr().As4()[1] == 66 }
 		seedConfig := config(t, "seed", nil)

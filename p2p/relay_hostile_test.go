@@ -20,6 +20,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // behaviour is the behaviour of a hostileRelay.
@@ -151,6 +152,7 @@ func (m *hostileRelay) carry(to io.Writer, from io.Reader) {
 // The relay between two members becomes faulty. They reconnect through another relay, record the reason, and avoid the
 // faulty relay for a while.
 func TestBadRelayIsLeft(t *testing.T) {
+	level.Need(t, level.CI)
 	for name, test := range map[string]struct {
 		behaviour behaviour
 		reason    string
@@ -208,6 +210,7 @@ func TestBadRelayIsLeft(t *testing.T) {
 
 // Two private members have reservations on two relays that become faulty. They move to other relays.
 func TestReservationsOnBadRelaysAreGivenUp(t *testing.T) {
+	level.Need(t, level.CI)
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		bad := []*hostileRelay{newHostileRelay(t, 1), newHostileRelay(t, 2)}

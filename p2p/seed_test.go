@@ -16,6 +16,7 @@ import (
 
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/level"
 	"github.com/frostfed/frostfed/test/rawpeer"
 )
 
@@ -43,6 +44,7 @@ func (c *crowd) reserveSlot(conn *rawpeer.Conn) {
 // Each attack would exhaust a quota that all non-members share. The meeting still announces itself and gets a relay
 // reservation, and a founder finds it at its first attempt.
 func TestNonMembersCannotKeepFoundersFromTheSeed(t *testing.T) {
+	level.Need(t, level.CI)
 	for name, attack := range map[string]func(*crowd, peer.AddrInfo){
 		"handshakes from 3 addresses": func(c *crowd, to peer.AddrInfo) {
 			c.add(600, 3, c.halfOpen(to))

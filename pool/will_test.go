@@ -103,6 +103,7 @@ func TestTrunkPaysAtMostOnePercentAndLeavesTheCarryAlone(t *testing.T) {
 }
 
 func TestWillWithMoreThan200PagesHasTwoLevels(t *testing.T) {
+	level.Need(t, level.CI)
 	const n = PageSize*PageSize + 1
 	u := utxoOf(1, tableOf(n, func(i int) bitcoin.Sat { return (3*miner(i).dustLimit() + 1) / 2 }))
 	if will := must(NewWill(u, testTerms)); will.root.level != 2 || len(will.root.children) != 2 {

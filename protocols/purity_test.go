@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/frostfed/frostfed/test/level"
 )
 
 const module = "github.com/frostfed/frostfed/"
@@ -128,6 +130,7 @@ func TestOnlyDemonstrationsImportCheats(t *testing.T) {
 
 // The demonstrations are commands of frostfed, but must not be part of a release binary.
 func TestReleasesHaveNoAttacks(t *testing.T) {
+	level.Need(t, level.CI)
 	packages := func(tags string) []string {
 		out, err := exec.Command("go", "list", "-deps", "-tags="+tags, "../cmd/node").Output()
 		if err != nil {

@@ -26,6 +26,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/recovery"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // A safe is where an operator keeps a backup and its passphrase.
@@ -98,6 +99,7 @@ func TestBackupOpensItsSharesAfterEveryDataFolderIsGone(t *testing.T) {
 
 // The backup never goes stale. For the same reason, a rotation does not help after the theft of a backup.
 func TestFirstBackupOpensTheSharesOfLaterCommitteesAndOfRetiredKeys(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := newCluster(t, 2)
 	cfg := c.Config("member1")
@@ -203,6 +205,7 @@ func TestKeyIsNotUsedBeforeTheRecoveryFileHoldsIt(t *testing.T) {
 }
 
 func TestDoctorFailsWhileTheRecoveryCopyIsStaleOrUnset(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	drive := filepath.Join(t.TempDir(), "drive")
 	place := filepath.Join(drive, "recovery.json")

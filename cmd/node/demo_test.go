@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/demo"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 func TestDemoRefusesWrongFlagsAndAFolderInUse(t *testing.T) {
@@ -31,6 +32,7 @@ func TestDemoRefusesWrongFlagsAndAFolderInUse(t *testing.T) {
 
 // TestDemoPassesItsChecksAndKeepsItsMembers runs the README's first command, and then the commands that it suggests.
 func TestDemoPassesItsChecksAndKeepsItsMembers(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	dir, err := os.MkdirTemp("", "demo") // the path of a socket has at most 103 bytes
 	if err != nil {

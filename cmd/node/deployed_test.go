@@ -20,6 +20,7 @@ import (
 	"github.com/frostfed/frostfed/internal/config"
 	"github.com/frostfed/frostfed/internal/keystore"
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 // A deployment is a founder that runs as a real process, beside a stand-in for systemd. The other founder never starts.
@@ -36,6 +37,7 @@ const deployedPassphrase = "correct horse battery"
 
 func deploy(t *testing.T) *deployment {
 	t.Helper()
+	level.Need(t, level.CI)
 	d := &deployment{t: t, file: config.Default("regtest")}
 	var err error
 	d.root, err = os.MkdirTemp("", "") // the path of t.TempDir is too long for a socket

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 func TestMain(m *testing.M) {
@@ -21,6 +22,7 @@ func TestMain(m *testing.M) {
 
 // TestScripts runs testdata/*.txt: real processes, their output and exit codes.
 func TestScripts(t *testing.T) {
+	level.Need(t, level.CI)
 	commands := map[string]func(*testscript.TestScript, bool, []string){
 		"fails": fails,
 		"swap":  swap,

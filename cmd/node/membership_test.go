@@ -31,6 +31,7 @@ func (term terminal) invite(c *frostfedtest.Cluster, name string) (*frostfed.Mem
 }
 
 func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
+	level.Need(t, level.CI)
 	c := newCluster(t, 4)
 	all := terminalsOf(t, c)
 	alice, bob, carol, dave := all[0], all[1], all[2], all[3]

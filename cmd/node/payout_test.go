@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 const (
@@ -187,6 +188,7 @@ func TestARefusedTransactionFailsTheWaitAndABumpEndsWithTheNewTxid(t *testing.T)
 }
 
 func TestAFailedPayoutIsNeverPaidUnlessTheExitCodeSaysUnknown(t *testing.T) {
+	level.Need(t, level.CI)
 	c := newCluster(t, 4, frostfedtest.WithBitcoin(), frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 		switch name {
 		case "member1":

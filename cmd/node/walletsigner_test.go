@@ -146,6 +146,7 @@ func (r *signerRig) wantUnpaid(txid string) {
 }
 
 func TestSignerWithTheRightToProposeNeverPaysTwice(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	r := newSignerRig(t, frostfedtest.WithBitcoin())
 	undecided := frostfed.Later("not yet")

@@ -23,6 +23,7 @@ func run(t *testing.T, scenario func(context.Context, demo.Options) error) {
 }
 
 func TestWillsPayAllMinersAfterTheMembersHaveVanished(t *testing.T) {
+	level.Need(t, level.CI)
 	sizes := []int{250}
 	if level.AtLeast(level.Long) {
 		sizes = []int{1, 1000, demo.MaxMiners}

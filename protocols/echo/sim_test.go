@@ -266,10 +266,7 @@ func (l *adversary) act() {
 }
 
 func TestSimulation(t *testing.T) {
-	seeds := uint64(30)
-	if level.AtLeast(level.Long) {
-		seeds = 150
-	}
+	seeds := level.Pick[uint64](10, 30, 150)
 	for _, row := range []struct {
 		n, honest int
 		guests    []protocols.NodeID

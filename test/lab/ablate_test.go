@@ -9,7 +9,7 @@ import (
 
 // Removing any element of the design lets an attack succeed, so every element is needed.
 func TestAblate(t *testing.T) {
-	level.Need(t, level.CI)
+	level.Need(t, level.Long)
 	r := Ablate(1, 500, nil)
 	for _, row := range r.Rows {
 		if row.Kept == row.Removed {

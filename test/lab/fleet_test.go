@@ -79,6 +79,7 @@ var behaviours = []struct {
 // Bracha's broadcast runs over Byzantine forwarders. On any graph, members deliver only the message that was sent,
 // and no honest member is blamed. If the honest members are connected, they all deliver.
 func TestBroadcastOverByzantineForwarders(t *testing.T) {
+	level.Need(t, level.CI)
 	const n, b = 7, 2
 	graphs := []struct {
 		name string
@@ -88,10 +89,7 @@ func TestBroadcastOverByzantineForwarders(t *testing.T) {
 		{"ring", func(*rand.Rand) graph { return ring(n, 1) }},
 		{"random", func(rng *rand.Rand) graph { return randomGraph(n, 3, rng) }},
 	}
-	seeds := level.Pick[uint64](1, 5, 40)
-	if !level.AtLeast(level.CI) {
-		graphs = graphs[:1] // in which honest members are always connected
-	}
+	seeds := level.Pick[uint64](5, 5, 40)
 	for _, kind := range behaviours {
 		t.Run(kind.name, func(t *testing.T) {
 			t.Parallel()

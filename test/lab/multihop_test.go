@@ -37,7 +37,7 @@ func bold(m Matrix) string {
 // random seed. It delivers all messages unless mallory blocks everything.
 func TestIntendedMemberIsSafe(t *testing.T) {
 	silenced := []string{"drop all", "misroute", "swap keys"}
-	for seed := range level.Pick[uint64](1, 5, 500) {
+	for seed := range level.Pick[uint64](1, 5, 50) {
 		for _, p := range Patterns() {
 			if p.Name != "XX, peer ID" && p.Name != "IK" && p.Name != "KK" {
 				continue

@@ -41,9 +41,10 @@ func TestPageShowsItsFiles(t *testing.T) {
 	}
 }
 
-// The CSV files must match the results of the code. By default the test recomputes a few rows of each file, and at
+// The CSV files must match the results of the code. In CI the test recomputes a few rows of each file, and at
 // level long all rows.
 func TestFilesAreOfThisCode(t *testing.T) {
+	level.Need(t, level.CI)
 	if !level.AtLeast(level.Long) {
 		reach := pageReach
 		reach.Degrees, reach.Faulty = reach.Degrees[:1], reach.Faulty[:1]

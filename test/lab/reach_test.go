@@ -68,6 +68,7 @@ func TestReach(t *testing.T) {
 // Flooding in protocols/overlay reaches exactly the members that are connected through honest members. If the
 // sender's view has b+1 disjoint routes, the frame arrives despite any false link states.
 func TestFalseLinks(t *testing.T) {
+	level.Need(t, level.CI)
 	o := GraphOptions{Seed: 2, Members: 9, Degrees: []float64{2.5, 5}, Faulty: []int{1, 2}, Runs: 2}
 	if level.AtLeast(level.Long) {
 		o = GraphOptions{Seed: 1, Members: 16, Degrees: []float64{4, 6, 8}, Faulty: []int{1, 2, 3}, Runs: 10}
@@ -99,7 +100,7 @@ func TestFalseLinks(t *testing.T) {
 
 // More hops cost more.
 func TestCost(t *testing.T) {
-	level.Need(t, level.CI)
+	level.Need(t, level.Long)
 	all := Cost(1, []int{4, 7}, nil).Rows
 	for i, row := range Cost(1, []int{4}, nil).Rows {
 		if row != all[i] {

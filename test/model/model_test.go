@@ -20,7 +20,7 @@ import (
 
 var (
 	heavy  = flag.Bool("heavy", false, "at level long: also the search that needs 4.5 GB and a quarter of an hour")
-	update = flag.Bool("update", false, "at level long: write the tables of docs/multi-hop.md instead of comparing them")
+	update = flag.Bool("update", false, "at level long: write the tables of docs/multi-hop.md")
 )
 
 const page = "../../docs/multi-hop.md"

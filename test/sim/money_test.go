@@ -62,6 +62,7 @@ func untilAttempts(w *World, count int) *payment {
 // TestBankedSignaturesHoldUpNoTransitionAndPayNothingTwice checks that it gains a faulty member nothing to keep signed
 // attempts and have them mined later: the payouts are paid once, and a newcomer joins with its bond meanwhile.
 func TestBankedSignaturesHoldUpNoTransitionAndPayNothingTwice(t *testing.T) {
+	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Money{Bonds: true})
 	faulty := w.Nodes[0]
 	w.Corrupt(faulty, BankSignatures, WithholdSignatures)
@@ -124,6 +125,7 @@ func TestDoubleSpentDepositDelaysAPayoutUntilOperatorsAbandonIt(t *testing.T) {
 // TestAbsurdOperationsHaltNeitherTheLogNorAPayout checks that well-formed requests for unknown keys, UTXOs and payments
 // are skipped or refused, and that a faulty member can neither move funds nor change the fee rate.
 func TestAbsurdOperationsHaltNeitherTheLogNorAPayout(t *testing.T) {
+	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Money{Bonds: true, Pool: true})
 	skipped, ended := collect[replica.Skipped](w, w.Nodes[1]), collect[replica.Ended](w, w.Nodes[1])
 	reserved := collect[treasury.Reserved](w, w.Nodes[1])
@@ -165,6 +167,7 @@ func TestFundsSurviveAFaultyMemberAndALeaverThatSwitchesOff(t *testing.T) {
 // TestSlowAnswersDelayNoPayoutAndFineNobody checks that a member that must catch up is not at the mercy of the faulty
 // member, which claims far slots and answers just before each time-out. The payout needs that member's signature.
 func TestSlowAnswersDelayNoPayoutAndFineNobody(t *testing.T) {
+	level.Need(t, level.CI)
 	_, _, tuning := timeouts()
 	tuning.Timeouts.Silence = 5 * Minute
 	tuning.Heartbeat = Minute
@@ -205,6 +208,7 @@ func TestWhoeverCanSignCanAlsoRunTheLog(t *testing.T) {
 // TestMemberThatRefusesEverythingIsVotedOutAndRefunded checks that operators can remove a member that stays online and
 // produces no evidence. Payouts continue meanwhile, and the member is not fined.
 func TestMemberThatRefusesEverythingIsVotedOutAndRefunded(t *testing.T) {
+	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 5}, Money{Bonds: true})
 	refuser := w.Nodes[0]
 	refuse := Tactic{Name: "refuse", command: func(a *agent, cmd *command) {

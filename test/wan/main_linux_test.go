@@ -67,7 +67,7 @@ func run(m *testing.M) (code int, err error) {
 		}
 		return m.Run(), nil
 	}
-	if !*measure && !level.AtLeast(level.CI) {
+	if !*measure && !level.AtLeast(level.Long) {
 		return m.Run(), nil // the test skips itself
 	}
 	skipped = natlab.Supported()
@@ -105,7 +105,7 @@ func TestMeasure(t *testing.T) {
 		t.Skip(skipped)
 	}
 	if !*measure { // every case runs once, to show that the measurement works
-		level.Need(t, level.CI)
+		level.Need(t, level.Long)
 		*sizes, large, messages, payouts, keys, settle, *idle = "4", 4, 2, 1, 1, 0, time.Second
 	}
 	for name := range strings.SplitSeq(*cases, ",") {

@@ -47,8 +47,8 @@ func smallLog(k Scalar) int {
 	return log % smallOrder
 }
 
-// TestMultiplicationsExhaustively multiplies by every distinct k1 + k2·λ with every method. Below level long it tries only
-// a sample.
+// TestMultiplicationsExhaustively multiplies by every distinct k1 + k2·λ with every method. Below level long it
+// tries only a sample.
 func TestMultiplicationsExhaustively(t *testing.T) {
 	points := smallGroup(t)
 	lambda := minusLambda.Neg()

@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/frostfed/frostfed/test/level"
 )
 
 func goTool(t *testing.T, args ...string) (string, error) {
@@ -18,6 +20,7 @@ func goTool(t *testing.T, args ...string) (string, error) {
 
 // TestToyGroupDoesNotShip checks that the daemon contains no file of the toy group, and does not build with that tag.
 func TestToyGroupDoesNotShip(t *testing.T) {
+	level.Need(t, level.CI)
 	const files = `{{if not .Standard}}{{$p := .ImportPath}}{{range .GoFiles}}{{$p}}/{{.}}{{"\n"}}{{end}}{{end}}`
 	daemon, err := goTool(t, "list", "-deps", "-f", files, "./cmd/node")
 	if err != nil || !strings.Contains(daemon, "crypto/internal/secp/point.go\n") {

@@ -284,8 +284,8 @@ func TestFaultyMemberIsAskedLast(t *testing.T) {
 	w.mustSign(reqID(9))
 }
 
-// The honest members get a thousand signatures although the first coordinators are Byzantine. Below level long, 10 members
-// sign twenty items.
+// The honest members get a thousand signatures although the first coordinators are Byzantine. Below level long,
+// 10 members sign twenty items.
 func TestThousandSignaturesDespiteByzantineMembers(t *testing.T) {
 	n, faulty, items := 10, 3, 20
 	if level.AtLeast(level.Long) {

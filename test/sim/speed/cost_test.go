@@ -63,6 +63,7 @@ func (f *federation) stored() (size int) {
 // TestCostDoesNotGrowWithHistory compares early steps with late steps. Allocations stand in for processor time, which
 // is not deterministic; BenchmarkHistory measures it.
 func TestCostDoesNotGrowWithHistory(t *testing.T) {
+	level.Need(t, level.CI)
 	const window = 12 // entries that a member keeps, and steps in a measurement
 	history := 5 * window
 	if level.AtLeast(level.Long) {

@@ -49,6 +49,7 @@ var (
 // TestSlowOrDeadMembersDoNotSetTheTail checks rules E3 and A6 with real payouts. It bounds the slowest repetition, and
 // so every percentile. Only the first payout may take longer, because members learn of the trouble from it.
 func TestSlowOrDeadMembersDoNotSetTheTail(t *testing.T) {
+	level.Need(t, level.CI)
 	const signatureLimit, firstPayoutLimit = 2, 24
 	troubles := []struct {
 		trouble

@@ -123,6 +123,7 @@ func (c condition) limit(op operation) float64 {
 // TestRoundTrips asserts the limits for the slowest repetition, which bounds every percentile. It also checks rule R8:
 // a leader that proposed its own vote at once would need 3 round trips for votes that are cast together.
 func TestRoundTrips(t *testing.T) {
+	level.Need(t, level.CI)
 	for _, n := range sizes {
 		if n > 7 && !level.AtLeast(level.Long) {
 			break
