@@ -47,7 +47,7 @@ func (s *session) previewAndDecide(change *pb.Proposal, c consent, question stri
 	defer cancel()
 	later := *s
 	later.submit = submit
-	return later.decide(&pb.Proposal{Change: p.Change}) // the member may have completed the change
+	return later.decide(&pb.Proposal{Change: p.Change}) // the preview fills in remaining_count
 }
 
 // printPreview prints nothing for nil.

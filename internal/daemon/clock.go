@@ -141,7 +141,7 @@ func correction(by int64) string {
 	return fmt.Sprintf("clock is corrected: it is %d %s %s the others", (by+unit/2)/unit, name, direction)
 }
 
-// confirmClock brings the confirmed date up to date.
+// confirmClock tries to confirm the wall clock, and tells the replica if the confirmed date has jumped.
 func (d *Daemon) confirmClock() {
 	if d.clock.confirm(d.view.newestCommittee()) {
 		d.core.Replica.Refresh(d.now())

@@ -8,7 +8,7 @@
 //	card.txt         the member's card
 //	charter.toml     the federation's charter, once the member has founded or joined one
 //	invitation.txt   the invitation, if the member has joined or rejoined
-//	started.txt      a mark that the member has run, by which Open notices a lost database
+//	started.txt      a mark that the member may have voted, by which Open notices a lost database
 //	restored.txt     a mark that the member has rejoined after a restore; the next start removes it
 //	recovery.json    the recovery file, which a rescue needs beside the seeds; it holds no secret
 //	state/state.db   the log, the member's votes and requests, and the addresses of peers; it holds no secret key

@@ -27,7 +27,7 @@ type Preview struct {
 }
 
 // Weakens reports whether the change can lower the threshold, the fault bound, or the number of members that may be
-// absent. Each member less lowers at least one of them.
+// absent. Every smaller committee has a lower value for at least one of them.
 func (p Preview) Weakens() bool {
 	return p.Understates || len(p.After) < len(p.Before)
 }
