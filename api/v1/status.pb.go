@@ -1222,7 +1222,7 @@ type Notice_Step struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Who does it, and what for.
 	Text string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
-	// The command line. CARD stands for the newcomer's card.
+	// The command line. Words in capitals stand for the newcomer's card and deposit.
 	Command       string `protobuf:"bytes,2,opt,name=command,proto3" json:"command,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

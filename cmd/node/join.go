@@ -92,6 +92,9 @@ JSON: members, committeeFingerprint; without --restored also charter, card, fing
 				fmt.Fprintf(w, "  - Start your member, and keep it running: %s\n", a.next("run"))
 				if view.Bonds != nil {
 					fmt.Fprintf(w, "  - Pay your deposit: %s\n", a.next("member deposit"))
+					fmt.Fprintln(w, "  - Send your card and the deposit's outpoint to the members. They run: "+
+						"frostfed member admit CARD --deposit TXID:INDEX")
+					return
 				}
 				fmt.Fprintln(w, "  - Send your card to the members. They run: frostfed member admit CARD")
 			})

@@ -89,6 +89,20 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 	alice.wantJSON("member list", "member history", "member invite", "member remove frank")
 }
 
+func TestCommandAndLibraryVoteForTheSameFine(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 3, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))
+	alice := terminalsOf(t, c)[0]
+	c.Stop("member3")
+	alice.until("status", "--replace member3 --deposit TXID:INDEX")
+	alice.run("member remove member3 --fine --weaken --yes", exitOK, "fine +5% of the bond", "all funds are lost")
+	if err := c.Member("member2").Remove(t.Context(), "member3", frostfed.WithFine()); err != nil {
+		t.Fatal(err)
+	}
+	c.AwaitDeparture("member3")
+	alice.until("member bonds", `^member3 .*0\.00050000`)
+}
+
 func TestADepositIsCheckedBeforeEachApproval(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 4, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))

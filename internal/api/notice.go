@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -17,12 +18,16 @@ func (r roster) notice(n membership.Notice) *pb.Notice {
 		out.Text += " " + looksDead
 	}
 	member, t := r.argument(n.Member), r.committee.Threshold()
+	admit := &pb.Notice_Step{
+		Text:    fmt.Sprintf("Then %d operators admit the newcomer's card", t),
+		Command: "frostfed member admit CARD --replace " + member,
+	}
+	if r.hasBonds {
+		admit.Text += fmt.Sprintf(", once its deposit has %d confirmations", bond.Confirmations)
+		admit.Command += " --deposit TXID:INDEX"
+	}
 	out.Steps = []*pb.Notice_Step{
-		{Text: "To replace it, which keeps the threshold, invite a newcomer", Command: "frostfed member invite"},
-		{
-			Text:    fmt.Sprintf("Then %d operators admit the newcomer's card", t),
-			Command: "frostfed member admit CARD --replace " + member,
-		},
+		{Text: "To replace it, which keeps the threshold, invite a newcomer", Command: "frostfed member invite"}, admit,
 	}
 	if len(r.staying) > membership.MinMembers {
 		out.Steps = append(out.Steps, &pb.Notice_Step{

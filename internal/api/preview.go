@@ -80,7 +80,8 @@ func membersPreview(p *daemon.Preview) *pb.Preview {
 	list("waiting to depart", p.Waiting, ", until a newcomer joins or the members vote")
 	list("other applicants", p.Applicants, ", not counted here")
 	n, before := len(p.After), len(p.Before)
-	fact("threshold", "%d of %d can sign (now %d of %d)", protocols.Threshold(n), n, protocols.Threshold(before), before)
+	fact("threshold", "%d of %d can sign (now %d of %d)",
+		protocols.Threshold(n), n, protocols.Threshold(before), before)
 	fact("tolerates", "%d malicious (now %d), or %d absent (now %d)", protocols.MaxFaulty(n),
 		protocols.MaxFaulty(before), n-protocols.Threshold(n), before-protocols.Threshold(before))
 	if p.Fine {

@@ -59,7 +59,7 @@ func (m *Module) PreviewLeave(id module.MemberID) Preview {
 // completePreview fills in the lists of p. It applies the rule that chooses real targets to next, the state after the
 // change, so that a preview includes the waiting members that the change lets go.
 func (m *Module) completePreview(p Preview, next state) Preview {
-	target := (&Module{state: next}).chooseTarget(next.applicants)
+	target := next.chooseTarget(next.applicants)
 	after := slices.Concat(next.members, next.applicants).filter(func(n *Node) bool {
 		return slices.Contains(target, n.ID)
 	})

@@ -223,7 +223,7 @@ type MemberServiceClient interface {
 	// stored, contains no secret and grants no rights.
 	GetInvitation(context.Context, *v1.GetInvitationRequest) (*v1.Invitation, error)
 	// Announces that this member is leaving, and returns when the announcement is committed to the log. Leaving needs no
-	// approval and cannot be undone. Keep the member running until its role is ROLE_DEPARTED.
+	// approval and cannot be undone. A member that stops before its role is ROLE_DEPARTED counts as absent.
 	Leave(context.Context, *v1.LeaveRequest) (*v1.LeaveResponse, error)
 	// Makes this member cast consensus votes again, unless the log has forked. A member stops voting after it was
 	// restored from a backup, or when it sees a vote of its own of which it has no record, for example from another
@@ -1414,7 +1414,7 @@ type MemberServiceHandler interface {
 	// stored, contains no secret and grants no rights.
 	GetInvitation(context.Context, *v1.GetInvitationRequest) (*v1.Invitation, error)
 	// Announces that this member is leaving, and returns when the announcement is committed to the log. Leaving needs no
-	// approval and cannot be undone. Keep the member running until its role is ROLE_DEPARTED.
+	// approval and cannot be undone. A member that stops before its role is ROLE_DEPARTED counts as absent.
 	Leave(context.Context, *v1.LeaveRequest) (*v1.LeaveResponse, error)
 	// Makes this member cast consensus votes again, unless the log has forked. A member stops voting after it was
 	// restored from a backup, or when it sees a vote of its own of which it has no record, for example from another
