@@ -29,7 +29,7 @@ func (r *Replica) queueEntries() {
 func (r *Replica) applyEntries(now protocols.Time, out *Effects) {
 	for len(r.unapplied) > 0 && r.stopped == nil && r.downloader.outdated == nil {
 		entry := r.unapplied[0]
-		if !r.state.precedes(entry) {
+		if !r.state.precedes(entry) || entry.isClosing() && !r.isClosedByItsCommittee() {
 			r.stop(ErrDiverged, out)
 			return
 		}

@@ -51,6 +51,14 @@ func (r *Replica) namesItsCertifiers(d *download) bool {
 		named.Federation == certifiers.Federation && slices.Equal(named.Members, certifiers.Members)
 }
 
+// isClosedByItsCommittee reports whether the state's own committee has certified the next entry, which is a closing
+// entry. The check on arrival is not enough, because the lineage may have given the slot to a past committee, which
+// could then name the successor of a later one.
+func (r *Replica) isClosedByItsCommittee() bool {
+	slot := r.state.slot
+	return r.lineage.at(slot).ID == r.state.committee.ID && r.lineage.certified(slot, r.history.proof(slot)) != nil
+}
+
 // trustWait returns the wait of a node whose state is not trusted.
 func (r *Replica) trustWait() module.Wait {
 	const format = "a member of committee %d sends its log; if all have lost their databases, the operators must " +

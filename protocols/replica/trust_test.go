@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"testing"
 
@@ -99,4 +100,69 @@ func TestSnapshotMustNameItsCertifiers(t *testing.T) {
 			t.Errorf("%s: installed = %t with faults %v, want installed = %t", name, isInstalled, out.Faults, want)
 		}
 	}
+}
+
+// TestPastCommitteeCannotNameTheSuccessorOfTheRecentOne checks rule R11. The founders certify a closing entry for a
+// state of committee 1. If the lineage took it, their own committee 2 could certify any state.
+func TestPastCommitteeCannotNameTheSuccessorOfTheRecentOne(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.configure = func(_ int, cfg *Config) { cfg.KeepEntries = 4 } // A checkpoint precedes each entry.
+	c.startAll()
+	c.change(admitRequest(idOf(c.addApplicant(0)), ""), 0, 1, 2)
+	c.waitCommittee(0, 1, 2, 3, 4)
+	c.change(removeRequest(idOf(4)), 0, 1, 2, 3)
+	c.waitCommittee(0, 1, 2, 3)
+	c.waitIdle()
+	log, chain := c.Nodes[0].M.history, c.Nodes[0].M.lineage
+	first, second := chain.successions[0], chain.successions[1]
+	blobs := byteList(slices.Collect(maps.Values(log.blobs.content)))
+
+	var r *Replica
+	restore := func(recent module.Committee) {
+		c.configure = func(_ int, cfg *Config) { cfg.Recent, cfg.Restored = recent, true }
+		r, _ = c.newReplica(3, nil)
+	}
+	send := func(certifiers module.Committee, slot uint64, entry *Entry) {
+		proofs := byteList{certify(t, certifiers, slot, entry)}
+		c.stepWith(r, 0, message{kind: msgEntries, number: slot, body: codec.Write(proofs.form)})
+	}
+	sendOffer := func(o offer) {
+		for peer := range 2 {
+			r.PeerUp(c.Now, idOf(peer))
+			c.stepWith(r, peer, message{kind: msgExtent, body: codec.Write((&extent{second.slot, log.length()}).form)})
+		}
+		c.stepWith(r, 0, message{kind: msgSnapshot, body: codec.Write(o.form)})
+	}
+	sendBlobs := func() { c.stepWith(r, 0, message{kind: msgBlobs, body: codec.Write(blobs.form)}) }
+	wantRefusal := func(attack string) {
+		send(chain.newest(), second.slot+1, decodeProof(log.proof(second.slot+1)))
+		if r.IsTrusted() || len(r.Committees()) != 2 || !errors.Is(r.stopped, ErrDiverged) {
+			t.Errorf("%s: trusted = %t with %d committees, stopped by %v; want false, 2 and %v",
+				attack, r.IsTrusted(), len(r.Committees()), r.stopped, ErrDiverged)
+		}
+	}
+
+	recent := module.NewCommittee(c.founders.Federation, 1, protocols.Map([]int{0, 3, 8, 9}, idOf))
+	restore(recent)
+	late := succession{slot: 999, members: recent.Members}
+	late.proof = certify(t, c.founders, late.slot, &Entry{NextCommittee: recent.ID})
+	sendOffer(offer{successions: []succession{late}})
+	for slot := range second.slot + 1 {
+		send(c.founders, slot, decodeProof(log.proof(slot)))
+		sendBlobs()
+	}
+	wantRefusal("two switches in the founders' time")
+
+	// A missing finding keeps the founders' entries queued until a genuine snapshot is installed before the last one.
+	restore(chain.committees[1])
+	for slot := range second.slot + 1 {
+		entry := decodeProof(log.proof(slot))
+		if slot == first.slot {
+			entry = new(Entry) // No entry is queued behind a closing entry.
+		}
+		send(c.founders, slot, entry)
+	}
+	sendOffer(offer{successions: []succession{first}, slot: second.slot, proof: second.proof})
+	sendBlobs()
+	wantRefusal("an entry that is queued behind a snapshot")
 }
