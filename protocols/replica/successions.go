@@ -38,11 +38,12 @@ func (r *Replica) Successions(asker module.MemberID, from uint32, maxSize int) [
 }
 
 // LearnSuccessions extends [Replica.Committees] by what Successions has returned at any node. It stops at the first
-// entry that the newest committee has not certified.
+// entry that the newest committee has not certified. It does nothing until the lineage has reached [Config].Recent,
+// because former members could otherwise cut this node off from the genuine log without any member's help (R11).
 func (r *Replica) LearnSuccessions(data []byte) Effects {
 	var out Effects
 	var o offer
-	if !codec.Read(data, o.form) {
+	if r.lineage.newest().Number < r.cfg.Recent.Number || !codec.Read(data, o.form) {
 		return out
 	}
 	for _, s := range o.successions {

@@ -166,3 +166,21 @@ func TestPastCommitteeCannotNameTheSuccessorOfTheRecentOne(t *testing.T) {
 	sendBlobs()
 	wantRefusal("an entry that is queued behind a snapshot")
 }
+
+// TestStrangerCannotLeadARestoredMemberAstray checks rule R11. A stored closing entry with a false slot would make the
+// member refuse the genuine log for ever.
+func TestStrangerCannotLeadARestoredMemberAstray(t *testing.T) {
+	c := newCluster(t, 5, 1)
+	c.startAll()
+	c.change(removeRequest(idOf(4)), 0, 1, 2, 3)
+	c.waitCommittee(0, 1, 2, 3)
+	c.waitIdle()
+	recent := c.Nodes[0].M.Committee()
+	c.configure = func(_ int, cfg *Config) { cfg.Recent = recent }
+	c.restore(3, drive.Disk{})
+
+	r := c.Nodes[3].M
+	early := succession{members: recent.Members, proof: certify(t, c.founders, 0, &Entry{NextCommittee: recent.ID})}
+	c.Do(3, r.LearnSuccessions(codec.Write((&offer{successions: []succession{early}}).form)))
+	c.waitFor("the end of the restore", func(*member) bool { return !r.IsRestored() })
+}
