@@ -15,6 +15,7 @@ import (
 const (
 	invitationPrefix = "frostinvite1:"
 	tagInvitation    = "frostfed/v1/invitation/checksum"
+	tagFingerprint   = "frostfed/v1/invitation/fingerprint"
 	checksumSize     = 4
 
 	// MaxInvitationAddrs is the largest number of addresses in an invitation, apart from those in its cards.
@@ -73,11 +74,12 @@ func (v *Invitation) Committee() module.Committee {
 	return module.NewCommittee(v.Charter.ID(), v.Number, idsOf(v.Members))
 }
 
-// Fingerprint returns the first 128 bits of the committee's ID, for operators to read to each other. It covers the
-// federation and the committee's number and members, so it is the same in the invitations of all members.
+// Fingerprint returns a hash of 128 bits, for operators to read to each other. It covers the federation, the
+// committee's number and members, and the treasury key, so it is the same in the invitations of all members.
 func (v *Invitation) Fingerprint() string {
 	id := v.Committee().ID
-	return fmt.Sprintf("%x %x %x %x", id[0:4], id[4:8], id[8:12], id[12:16])
+	sum := module.Sum(tagFingerprint, slices.Concat(id[:], v.Treasury[:]))
+	return fmt.Sprintf("%x %x %x %x", sum[0:4], sum[4:8], sum[8:12], sum[12:16])
 }
 
 // String returns the text form of the invitation, which is one line that begins with "frostinvite1:". It has about 500
