@@ -125,7 +125,7 @@ type Event struct {
 	Value any
 
 	// Lost is the number of events that were dropped directly before this event, because the reader had fallen 1,024
-	// events behind.
+	// events behind, or because the committee of the invitation had not yet certified the log.
 	Lost int
 }
 

@@ -304,8 +304,12 @@ func TestNewcomerShowsNoKeyBeforeTheCommitteeOfItsInvitation(t *testing.T) {
 		invitation, err := membership.NewInvitation(f.charter, 7, f.charter.Founders, nil)
 		f.must(err)
 		f.start(4, invitation)
+		events := f.nodes[4].Subscribe(t.Context())
 		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error { return n.Admit(ctx, f.nodes[4].card, "") })
 		f.pass()
+		if count := len(events); count > 0 {
+			t.Errorf("a subscriber gets %d events, the first a %T; want none", count, (<-events).Value)
+		}
 		status, err := f.nodes[4].Status(f.context())
 		f.must(err)
 		list, err := f.nodes[4].Keys(f.context())

@@ -73,5 +73,9 @@ func (d *Daemon) announce(event module.Event) {
 	if notice.Text != "" {
 		d.cfg.Log.Log(context.Background(), notice.Level, notice.Text, "event", notice.Type)
 	}
+	if _, isReleased := event.(replica.Released); !isReleased && !d.core.IsTrusted() {
+		d.feed.skip() // Former members may have forged the entry, with any key or payment (R11).
+		return
+	}
 	d.feed.publish(event, notice)
 }

@@ -22,7 +22,8 @@ type Event struct {
 	// Notice describes the event for people. It is zero if the event is internal.
 	Notice Notice
 
-	// Lost is the number of events directly before this event that the subscriber was too slow to receive.
+	// Lost is the number of events directly before this event that the subscriber was too slow to receive, or that
+	// were withheld because the state was not trusted.
 	Lost int
 }
 
@@ -62,6 +63,15 @@ func (f *feed) unsubscribe(events chan Event) {
 	defer f.mu.Unlock()
 	delete(f.lost, events)
 	close(events)
+}
+
+// skip counts one event as lost for every subscriber.
+func (f *feed) skip() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for events := range f.lost {
+		f.lost[events]++
+	}
 }
 
 func (f *feed) publish(value module.Event, notice Notice) {
