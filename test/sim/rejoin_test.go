@@ -94,7 +94,7 @@ func TestSwitchDuringAOneWayDelay(t *testing.T) {
 }
 
 // TestDeclaredRestoreCannotConvictAnHonestMember checks that nobody gets a proof of cheating against a member that was
-// restored as the guide says. Rule A11 guards the votes in the log, but not the broadcasts of a key generation.
+// restored as the guide says.
 func TestDeclaredRestoreCannotConvictAnHonestMember(t *testing.T) {
 	w := found(t, Config{Founders: 4})
 	witness, late, victim, faulty := w.Nodes[0], w.Nodes[1], w.Nodes[2], w.Nodes[3]
@@ -139,7 +139,7 @@ func TestDeclaredRestoreCannotConvictAnHonestMember(t *testing.T) {
 	late.Start()
 	victim.Start()
 	w.Run(Minute)
-	deal(2, late, victim) // It signs the second sum.
+	deal(2, late, victim) // It must not sign the second sum too.
 	witness.Start()
 	w.Run(Minute) // The world fails the test if one honest member blames another (S6).
 }

@@ -1,20 +1,12 @@
-//go:build !exponents
-
 package sim
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"encoding/binary"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/btcsuite/btcd/btcec/v2"
-
-	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/internal/codec"
 	"github.com/frostfed/frostfed/internal/core"
 	"github.com/frostfed/frostfed/protocols"
@@ -24,23 +16,6 @@ import (
 )
 
 func blobHash(blob []byte) module.Hash { return module.Sum("frostfed/v1/replica/blob", blob) }
-
-// publicOf interpolates shares, given by the index of their holders, and returns the public key of the secret.
-func publicOf(shares map[int][]byte) []byte {
-	number := func(i int) *btcec.ModNScalar { return new(btcec.ModNScalar).SetInt(uint32(i + 1)) }
-	var secret btcec.ModNScalar
-	for i, share := range shares {
-		var term btcec.ModNScalar
-		term.SetByteSlice(share)
-		for j := range shares {
-			if j != i {
-				term.Mul(number(j)).Mul(number(i).Negate().Add(number(j)).InverseNonConst())
-			}
-		}
-		secret.Add(&term)
-	}
-	return btcec.PrivKeyFromScalar(&secret).PubKey().SerializeCompressed()
-}
 
 // TestRestoredFounderGivesFormerMembersNoShareOfALaterKey checks the guarantee that a former member has no share of a
 // key that was made after it left.
@@ -61,8 +36,6 @@ func TestRestoredFounderGivesFormerMembersNoShareOfALaterKey(t *testing.T) {
 	}
 	w.Run(Minute)
 	spy := w.Members()[1]
-	treasury, _ := spy.Core.Keys.Treasury()
-	live := spy.Core.Keys.Keys()
 	slot := uint64(w.Entries()-1) &^ 1 // of the newest checkpoint
 	spy.flush(len(spy.deferred))
 	blobs := make(map[module.Hash][]byte)
@@ -108,13 +81,16 @@ func TestRestoredFounderGivesFormerMembersNoShareOfALaterKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	var faults []protocols.Fault
 	tell := func(kind uint8, form func(*codec.Codec)) {
 		for _, n := range formers {
 			c.Replica.PeerUp(0, n.ID)
 			c.Replica.Step(0, n.ID, logMessage{kind: kind, body: codec.Write(form)}.encode())
 		}
 		for range 5 {
-			for _, job := range c.Tick(0).Work {
+			effects := c.Tick(0)
+			faults = append(faults, effects.Faults...)
+			for _, job := range effects.Work {
 				c.Done(0, job.ID, job.Run())
 			}
 		}
@@ -128,43 +104,12 @@ func TestRestoredFounderGivesFormerMembersNoShareOfALaterKey(t *testing.T) {
 		}
 	})
 
+	if c.IsTrusted() || len(faults) == 0 || !strings.Contains(faults[0].Detail, "snapshot of another committee") {
+		t.Errorf("IsTrusted = %t with the faults %v, want the snapshot refused", c.IsTrusted(), faults)
+	}
 	for _, sent := range c.Replica.PeerUp(0, formers[2].ID).Send {
-		cmd, _, _ := parseCommand(sent.Protocol, sent.Body)
-		for _, op := range cmd.Ops {
-			s, ok := parseKeysStatement(op)
-			if !ok || s.kind != keysDealing {
-				continue
-			}
-			params := reshare.Params{
-				Federation: w.Charter.ID(), Ceremony: uint32(s.ceremony), OldThreshold: 3, NewThreshold: 3,
-				Receivers: protocols.Map(w.Nodes[:4], func(n *Node) [33]byte { return n.Card.Host }),
-			}
-			for _, key := range live {
-				params.Keys = append(params.Keys, must(decodeKeyRecord(blobs[key.Record])).keys[key.Position])
-			}
-			k, shares := len(live)-1, make(map[int][]byte)
-			for i, n := range formers {
-				shares[i+1] = decryptShare(must(reshare.NewSession(params)).ID(), s.body, n, i+1, k)
-			}
-			if bytes.Equal(publicOf(shares), params.Keys[k].PublicShares[0]) {
-				t.Errorf("the former members %v have computed the share that %v holds of the later key %q",
-					formers, victim, treasury.Name)
-			}
+		if _, _, ok := parseCommand(sent.Protocol, sent.Body); ok {
+			t.Error("the restored founder sends a command, which could hold a dealing, to a former member")
 		}
 	}
-}
-
-// decryptShare returns what dealer 0 gives receiver j of key k, in a committee of four (D2).
-func decryptShare(session [32]byte, dealing []byte, receiver *Node, j, k int) []byte {
-	b4 := func(v int) []byte { return binary.BigEndian.AppendUint32(nil, uint32(v)) }
-	var host, pad, share btcec.ModNScalar
-	var nonce, shared btcec.JacobianPoint
-	host.SetBytes(new(receiver.keys.Host.Secret()))
-	must(btcec.ParsePubKey(dealing[:33])).AsJacobian(&nonce)
-	btcec.ScalarMultNonConst(&host, &nonce, &shared)
-	shared.ToAffine()
-	key := sha256.Sum256(btcec.NewPublicKey(&shared.X, &shared.Y).SerializeCompressed())
-	pad.SetBytes(new(memberkey.Hash("frostfed/v1/reshare pad", key[:], session[:], dealing[:33], b4(0), b4(j), b4(k))))
-	share.SetByteSlice(dealing[33+k*(2*33+4*32)+2*33+j*32:][:32])
-	return new(share.Add(pad.Negate()).Bytes())[:]
 }
