@@ -86,7 +86,8 @@ func viewSummary(s frostfed.Summary) charterView {
 	return view
 }
 
-func (v charterView) rows() [][2]string {
+// rows describes the charter, with the threshold of a committee of n members.
+func (v charterView) rows(n int) [][2]string {
 	percent := func(points uint16) string { return fmt.Sprintf("%g%%", float64(points)/100) }
 	holds := "none; only signer keys"
 	if v.Birthday != nil {
@@ -96,8 +97,8 @@ func (v charterView) rows() [][2]string {
 		{"federation", v.Name + " on " + v.Network},
 		{"ID", v.Federation},
 		{"founders", strings.Join(v.Founders, ", ")},
-		{"threshold", fmt.Sprintf("%d of %d", v.Threshold, len(v.Founders))},
-		{"tolerates", tolerance(len(v.Founders))},
+		{"threshold", fmt.Sprintf("%d of %d", protocols.Threshold(n), n)},
+		{"tolerates", tolerance(n)},
 		{"bitcoin", holds},
 	}
 	add := func(name, format string, args ...any) {
@@ -155,7 +156,7 @@ JSON: federation, name, network, founders, threshold, birthday, bonds, pool.`,
 			if err != nil {
 				return err
 			}
-			return a.show(view, func(w io.Writer) { fields(w, view.rows()) })
+			return a.show(view, func(w io.Writer) { fields(w, view.rows(len(view.Founders))) })
 		},
 	}
 }

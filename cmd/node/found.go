@@ -341,7 +341,7 @@ func (f *foundRun) confirm(ctx context.Context, s frostfed.Summary) (bool, error
 func (f *foundRun) compare(ctx context.Context, view charterView, check, subject string) (bool, error) {
 	err := f.show(foundEvent{Event: "compare", Check: check, Charter: &view}, func(w io.Writer) {
 		fmt.Fprintln(w)
-		fields(w, append(view.rows(), [2]string{"check", check}))
+		fields(w, append(view.rows(len(view.Founders)), [2]string{"check", check}))
 		fmt.Fprintln(w)
 	})
 	if err != nil || f.flags.yes {
@@ -370,7 +370,7 @@ func (f *foundRun) showFounded() error {
 	}
 	return f.show(foundEvent{Event: "founded", Charter: &view}, func(w io.Writer) {
 		if len(f.flags.cards) > 0 {
-			fields(w, view.rows())
+			fields(w, view.rows(len(view.Founders)))
 			fmt.Fprintf(w, "\nSend %s to the other founders. They run 'frostfed found --charter FILE'.\n",
 				node.Dir(f.cfg.Dir).CharterPath())
 		}

@@ -84,7 +84,7 @@ JSON: members, committeeFingerprint; without --restored also charter, card, fing
 			result := map[string]any{"charter": view, "members": members, "card": card.String()}
 			result["fingerprint"], result["committeeFingerprint"] = cardFingerprint(card), invitation.Fingerprint()
 			return a.show(result, func(w io.Writer) {
-				fields(w, append(view.rows(), [2]string{"members now", strings.Join(members, ", ")}))
+				fields(w, append(view.rows(len(members)), [2]string{"members now", strings.Join(members, ", ")}))
 				printFingerprint(w, invitation)
 				fmt.Fprintf(w, "\nYour card, with the fingerprint %s:\n%s\n\nNext:\n", cardFingerprint(card), card)
 				fmt.Fprintf(w, "  - Set recovery_copy in config.toml, and make a backup: %s\n",

@@ -120,7 +120,7 @@ func showLocalnet(a *app, net service.Localnet) error {
 		return hinted(err, "choose a folder that does not exist yet")
 	}
 	return a.show(view, func(w io.Writer) {
-		fields(w, view.rows())
+		fields(w, view.rows(len(view.Founders)))
 		fmt.Fprintf(w, "\nNext, on the host of each member:\n  frostfed run --dir %s --passphrase-file %s\n",
 			clean(first), clean(filepath.Join(first, service.LocalnetPassphrase)))
 	})

@@ -129,7 +129,8 @@ JSON: Invitation of the API.`,
 					fmt.Fprintln(a.err, fingerprintLine(parsed))
 				}
 				fmt.Fprintln(a.err, "The newcomer gives this invitation to 'frostfed join', and sends you its card. "+
-					"Then run 'frostfed member admit CARD'.")
+					"Then run 'frostfed member admit CARD', with '--replace MEMBER' if it takes a member's place. "+
+					"A restored member runs 'frostfed join --restored' instead.")
 			})
 		},
 	}
@@ -189,6 +190,8 @@ All of the federation's addresses and public keys stay valid.`,
 			if p, err = s.previewAndDecide(change, c, "Vote to admit "+card.Name+"?"); err != nil {
 				return err
 			}
+		} else if err := s.checkAdmitted(m, deposit, replace); err != nil {
+			return err
 		}
 		return s.showEffect(p, card.Name+" is a member.", func() (string, error) {
 			switch m, err := s.member.GetMember(s.ctx, req); {
@@ -202,6 +205,37 @@ All of the federation's addresses and public keys stay valid.`,
 			return "", nil
 		})
 	})
+}
+
+// checkAdmitted returns an error if the flags ask for more than the admission of m, which is decided, has achieved.
+func (s *session) checkAdmitted(m *pb.Member, deposit, replace string) error {
+	advice := fmt.Sprintf("cancel that admission with 'frostfed member remove %s', then repeat this command",
+		idOf(m.Name))
+	if m.Role != pb.Role_ROLE_APPLICANT {
+		advice = "give the card of a newcomer"
+	}
+	if replace != "" {
+		old, err := findMember(s.submit, s.member, replace)
+		if err != nil {
+			return err
+		}
+		if old.Role == pb.Role_ROLE_MEMBER && old.Name != m.Replaces.GetName() {
+			return hinted(fmt.Errorf("%s is admitted already, and not in place of %s", m.DisplayName, old.DisplayName),
+				"%s", advice)
+		}
+	}
+	if deposit == "" {
+		return nil
+	}
+	status, err := s.member.GetStatus(s.submit, &pb.GetStatusRequest{})
+	isImport := func(w *pb.Wait) bool { return w.Reason == pb.Wait_REASON_IMPORT }
+	isMissing := func(w *pb.Wait) bool {
+		return w.Reason == pb.Wait_REASON_DEPOSIT_MISSING && slices.Contains(displayNames(w.Members), m.DisplayName)
+	}
+	if slices.ContainsFunc(status.GetWaits(), isMissing) && !slices.ContainsFunc(status.GetWaits(), isImport) {
+		return hinted(fmt.Errorf("%s is admitted already, and without this deposit", m.DisplayName), "%s", advice)
+	}
+	return err
 }
 
 // admission builds the proposal to admit a card. The outpoint deposit and the member name replace may be empty.

@@ -89,6 +89,25 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 	alice.wantJSON("member list", "member history", "member invite", "member remove frank")
 }
 
+func TestAdmissionThatForgetsToReplaceADeadMemberIsRepaired(t *testing.T) {
+	c := newCluster(t, 3)
+	voters := terminalsOf(t, c)[:2]
+	alice := voters[0]
+	c.Stop("member3")
+	alice.until("status", "^NOTICE: member3 does not answer")
+	_, card := alice.invite(c, "erin")
+	alice.run("member admit "+card, exitError, "^WARNING: member3 stays, but does not answer")
+	together(voters, "member admit --yes "+card, "erin")
+	for _, term := range voters {
+		term.until("member list", "^erin +applicant")
+	}
+
+	replace := "member admit --yes --wait --replace member3 " + card
+	cancel := alice.hintOf(alice.run(replace, exitError, "not in place of member3"))
+	together(voters, cancel+" --yes --wait", "erin has departed")
+	together(voters, replace, "erin is a member")
+}
+
 func TestCommandAndLibraryVoteForTheSameFine(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 3, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))

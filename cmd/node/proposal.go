@@ -111,8 +111,8 @@ warnings (about other payouts or new members that look similar).`,
 			return a.show(result, func(w io.Writer) {
 				r.print(w)
 				if r.AwaitsOperator {
-					fmt.Fprintf(w, "\nVote with 'frostfed proposal approve %s' or 'frostfed proposal reject %[1]s'.\n",
-						args[0])
+					fmt.Fprintf(w, "\nVote with '%s' or 'frostfed proposal reject %s'.\n",
+						approveCommand(r.Proposal), args[0])
 				}
 			})
 		}),

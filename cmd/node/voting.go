@@ -242,9 +242,16 @@ func votesNeeded(p *pb.Proposal) string {
 func printTally(w io.Writer, p *pb.Proposal) {
 	fields(w, append([][2]string{{"proposal", idOf(p.Name) + ": " + proposalTitle(p)}}, tallyFields(p)...))
 	if p.State == pb.Proposal_STATE_OPEN {
-		fmt.Fprintf(w, "\nNext, the other operators run the same command, or 'frostfed proposal approve %s'.\n",
-			idOf(p.Name))
+		fmt.Fprintf(w, "\nNext, the other operators run the same command, or '%s'.\n", approveCommand(p))
 	}
+}
+
+func approveCommand(p *pb.Proposal) string {
+	command := "frostfed proposal approve " + idOf(p.Name)
+	if p.Preview.GetWeakens() {
+		command += " --weaken"
+	}
+	return command
 }
 
 func tallyFields(p *pb.Proposal) [][2]string {
@@ -275,7 +282,7 @@ func waitText(w *pb.Wait) string {
 		return ""
 	}
 	event := operator.Until(w)
-	if len(w.Members) > 0 {
+	if len(w.Members) > 0 && !strings.HasSuffix(event, ": "+strings.Join(displayNames(w.Members), ", ")) {
 		event += " (" + refNames(w.Members) + ")"
 	}
 	return cmp.Or(w.ModuleReason, enumText(w.Reason, "REASON_")) + ": " + event

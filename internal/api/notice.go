@@ -22,7 +22,12 @@ func (r roster) notice(n membership.Notice) *pb.Notice {
 		Text:    fmt.Sprintf("Then %d operators admit the newcomer's card", t),
 		Command: "frostfed member admit CARD --replace " + member,
 	}
+	remove := &pb.Notice_Step{
+		Text:    fmt.Sprintf("Or %d operators remove it, which weakens the federation", t),
+		Command: "frostfed member remove " + member + " --weaken",
+	}
 	if r.hasBonds {
+		remove.Text += " (if they all add --fine, it pays the fine for silence)"
 		admit.Text += fmt.Sprintf(", once its deposit has %d confirmations", bond.Confirmations)
 		admit.Command += " --deposit TXID:INDEX"
 	}
@@ -30,10 +35,7 @@ func (r roster) notice(n membership.Notice) *pb.Notice {
 		{Text: "To replace it, which keeps the threshold, invite a newcomer", Command: "frostfed member invite"}, admit,
 	}
 	if len(r.staying) > membership.MinMembers {
-		out.Steps = append(out.Steps, &pb.Notice_Step{
-			Text:    fmt.Sprintf("Or %d operators remove it, which weakens the federation", t),
-			Command: "frostfed member remove " + member + " --weaken",
-		})
+		out.Steps = append(out.Steps, remove)
 	}
 	return out
 }

@@ -78,6 +78,7 @@ func membersPreview(p *daemon.Preview) *pb.Preview {
 	list("joining", cardsWithout(p.After, p.Before), "")
 	list("departing", going, "")
 	list("waiting to depart", p.Waiting, ", until a newcomer joins or the members vote")
+	list("departing already", p.Departing, ", not counted here")
 	list("other applicants", p.Applicants, ", not counted here")
 	n, before := len(p.After), len(p.Before)
 	fact("threshold", "%d of %d can sign (now %d of %d)",
@@ -89,7 +90,7 @@ func membersPreview(p *daemon.Preview) *pb.Preview {
 	}
 
 	removed := protocols.Find(going, func(c *membership.Card) bool { return c.NodeID() == p.Remove })
-	if removed != nil && p.Answers {
+	if removed != nil && !slices.Contains(p.Absent, p.Remove) {
 		fact("last heard", "%s answers now", removed.Name)
 	} else if removed != nil {
 		fact("last heard", "%s does not answer, and has sent nothing for at least %v",
@@ -99,6 +100,15 @@ func membersPreview(p *daemon.Preview) *pb.Preview {
 	if removed != nil && n < before {
 		warn("This weakens the federation, and cannot be undone. A replacement would keep the threshold and the " +
 			"tolerated faults.")
+	}
+	for _, card := range p.After {
+		if slices.Contains(p.Absent, card.NodeID()) {
+			warn("%s stays, but does not answer. No change completes until it returns, or is replaced or removed. "+
+				"Signing may halt if another member stops before that.", card.Name)
+		}
+	}
+	if p.HasBonds && p.Admit != nil && len(p.Deposit) == 0 {
+		warn("This admission names no deposit. The members will not see a deposit that has been paid already.")
 	}
 	if n == protocols.Threshold(n) {
 		warn("If either member then loses its seed, all funds are lost.")

@@ -8,16 +8,17 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A Preview is the preview of a change of members (M8), with what this member knows about the node that would go.
+// A Preview is the preview of a change of members (M8), with what only this member knows.
 type Preview struct {
 	membership.Preview
 
 	// Err says why the change cannot be decided now. If it is not nil, all other fields are zero.
 	Err error
 
-	Answers    bool          // whether the node that is removed or replaced answers this member
-	Silence    time.Duration // see membership.Reactor.Silence
-	FinePoints uint16        // the fine of a removal, in basis points of the bond
+	Absent     []module.MemberID // the members that do not answer this member
+	Silence    time.Duration     // of the member that is removed or replaced; see membership.Reactor.Silence
+	FinePoints uint16            // the fine of a removal, in basis points of the bond
+	HasBonds   bool
 }
 
 // Preview returns the preview of a request to the membership module that has not been opened.
@@ -37,7 +38,7 @@ func (d *Daemon) PreviewLeave(ctx context.Context) (*Preview, error) {
 		if _, ok := t.activeNode(t.self); !ok {
 			return nil, ErrNotMember
 		}
-		return &Preview{Preview: t.Membership.PreviewLeave(t.self)}, nil
+		return &Preview{Preview: t.Membership.PreviewLeave(t.self), Absent: t.absent(t.Replica.Committee().Members...)}, nil
 	})
 }
 
@@ -47,7 +48,8 @@ func (v view) preview(id module.RequestID, request []byte) *Preview {
 	if err != nil {
 		return &Preview{Err: err}
 	}
-	p := &Preview{Preview: change, Answers: len(v.absent(change.Remove)) == 0}
+	p := &Preview{Preview: change, Absent: v.absent(v.Replica.Committee().Members...)}
+	p.HasBonds = v.Bitcoin != nil && v.Bitcoin.Bonds != nil
 	p.Silence = time.Duration(v.MembershipReactor.Silence(change.Remove)) * time.Millisecond
 	if change.Fine { // the module accepts a fine only with bonds
 		p.FinePoints = v.Bitcoin.Bonds.Params().Fines.Silence

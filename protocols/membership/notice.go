@@ -33,8 +33,7 @@ var problems = map[Reason]string{
 // admitted applicants will let go. absent lists the members that do not answer at present.
 func (r *Reactor) Notices(absent []module.MemberID) (notices []Notice) {
 	overdue, owing, unprovable := r.watchdog.overdue(), r.owing(), r.unprovable()
-	next := r.state.chooseTarget(r.state.applicants)
-	for _, n := range r.state.members.filter(func(n *Node) bool { return slices.Contains(next, n.ID) }) {
+	for _, n := range r.state.unreplaced() {
 		notice := Notice{Member: n.Card, Due: true}
 		i := slices.IndexFunc(overdue, func(c charge) bool { return c.node == n.ID })
 		isCheat := slices.ContainsFunc(n.Causes, func(c Cause) bool { return c.Reason == Cheated })
@@ -57,4 +56,13 @@ func (r *Reactor) Notices(absent []module.MemberID) (notices []Notice) {
 		notices = append(notices, notice)
 	}
 	return notices
+}
+
+// unreplaced returns the members that stay even if all applicants enter. The operators have yet to decide about them.
+func (s *state) unreplaced() nodes {
+	if len(s.applicants) == 0 {
+		return s.staying()
+	}
+	next := s.chooseTarget(s.applicants)
+	return s.members.filter(func(n *Node) bool { return slices.Contains(next, n.ID) })
 }

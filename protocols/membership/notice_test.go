@@ -36,6 +36,8 @@ func TestFollowingANoticeEndsIt(t *testing.T) {
 					if got := o.reactor.Notices(culprit); got != nil {
 						t.Errorf("notices after the vote = %+v, want none", got)
 					}
+					o.wantWait(WaitTooFew)
+					o.wantWait(WaitOverdue)
 					o.complete()
 					if got := o.reactor.Waits(o); got != nil {
 						t.Errorf("waits after the switch = %+v, want none", got)

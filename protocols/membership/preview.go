@@ -18,8 +18,8 @@ type Preview struct {
 	// Waiting holds the members in After that have left or cheated, and keep their seats (M2).
 	Waiting []*Card
 
-	// Applicants holds the other applicants.
-	Applicants []*Card
+	// Departing and Applicants hold the nodes that are not counted.
+	Departing, Applicants []*Card
 
 	// Understates is true if a removal names fewer remaining members than there would be. A vote for it then stays
 	// valid after further removals, so the committee can become smaller than After.
@@ -65,6 +65,7 @@ func (m *Module) completePreview(p Preview, next state) Preview {
 	})
 	p.Before, p.After = m.staying().cards(), after.cards()
 	p.Waiting = after.filter(func(n *Node) bool { return slices.Contains(next.waiting, n.ID) }).cards()
+	p.Departing = m.members.filter(func(n *Node) bool { return n.Departing }).cards()
 	p.Applicants = m.applicants.without(p.Remove).cards()
 	return p
 }

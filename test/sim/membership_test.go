@@ -45,7 +45,7 @@ func TestOverdueMemberIsReplacedDespiteASecondReplacement(t *testing.T) {
 	first := w.Join(dead)
 	w.Until("the first newcomer is admitted", Minute, func() bool { return first.isAdmitted })
 	second := w.Join(other)
-	w.Until("the wait has ended", Minute, func() bool { return !isWaiting() })
+	w.Until("the change is complete", Minute, func() bool { return !isWaiting() && first.IsMember() })
 	if want := []*Node{w.Nodes[0], w.Nodes[1], first, second}; !slices.Equal(w.Members(), want) {
 		t.Errorf("members = %v, want %v", w.Members(), want)
 	}
