@@ -120,7 +120,8 @@ func (w *watchdog) update(local module.Local, state *Module, owing []module.Memb
 		owes := slices.Contains(owing, n.ID)
 		t := keep(charge{n.ID, n.Admission, Stalled, r.Change}, timeout, owes)
 		t.isExcused = !owes && !state.IsGuest(n.ID)
-		if t.isExcused && isConfirmed && t.isExpired(timeout) {
+		isBetweenCeremonies := r.Change == 0 && len(owing) == 0
+		if t.isExcused && isBetweenCeremonies && isConfirmed && t.isExpired(timeout) {
 			t.reset(local.Now()) // or each later key would raise the alert at once
 		}
 	}
