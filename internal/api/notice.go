@@ -34,6 +34,10 @@ func (r roster) notice(n membership.Notice) *pb.Notice {
 	out.Steps = []*pb.Notice_Step{
 		{Text: "To replace it, which keeps the threshold, invite a newcomer", Command: "frostfed member invite"}, admit,
 	}
+	if n.Irreplaceable {
+		out.Text += " It cannot be replaced, because a newcomer cannot pay its deposit before the first key exists."
+		out.Steps, remove.Text = nil, fmt.Sprintf("%d operators can remove it, which weakens the federation", t)
+	}
 	if len(r.staying) > membership.MinMembers {
 		out.Steps = append(out.Steps, remove)
 	}

@@ -22,3 +22,11 @@ func TestCommandsOfANoticeHoldNoHostileName(t *testing.T) {
 		}
 	}
 }
+
+func TestNoticeOffersNoReplacementThatCannotEnter(t *testing.T) {
+	r := roster{staying: make([]module.MemberID, 4)}
+	steps := r.notice(membership.Notice{Member: &membership.Card{Name: "dave"}, Irreplaceable: true}).Steps
+	if len(steps) != 1 || steps[0].Command != "frostfed member remove dave --weaken" {
+		t.Errorf("steps = %v, want only the removal", steps)
+	}
+}

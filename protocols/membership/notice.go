@@ -18,6 +18,9 @@ type Notice struct {
 
 	// Due is false for a member that does not answer, but is not overdue and holds up nothing.
 	Due bool
+
+	// Irreplaceable is true while a federation with bonds has no key, to which a newcomer could pay its deposit.
+	Irreplaceable bool
 }
 
 // problems holds Notice.Problem for each reason that a staying member can have.
@@ -34,7 +37,7 @@ var problems = map[Reason]string{
 func (r *Reactor) Notices(absent []module.MemberID) (notices []Notice) {
 	overdue, owing, unprovable := r.watchdog.overdue(), r.owing(), r.unprovable()
 	for _, n := range r.state.unreplaced() {
-		notice := Notice{Member: n.Card, Due: true}
+		notice := Notice{Member: n.Card, Due: true, Irreplaceable: r.state.isFoundingWithBonds()}
 		i := slices.IndexFunc(overdue, func(c charge) bool { return c.node == n.ID })
 		isCheat := slices.ContainsFunc(n.Causes, func(c Cause) bool { return c.Reason == Cheated })
 		switch {
@@ -59,10 +62,15 @@ func (r *Reactor) Notices(absent []module.MemberID) (notices []Notice) {
 }
 
 // unreplaced returns the members that stay even if all applicants enter. The operators have yet to decide about them.
-func (s *state) unreplaced() nodes {
-	if len(s.applicants) == 0 {
-		return s.staying()
+func (m *Module) unreplaced() nodes {
+	if len(m.applicants) == 0 || m.isFoundingWithBonds() {
+		return m.staying()
 	}
-	next := s.chooseTarget(s.applicants)
-	return s.members.filter(func(n *Node) bool { return slices.Contains(next, n.ID) })
+	next := m.chooseTarget(m.applicants)
+	return m.members.filter(func(n *Node) bool { return slices.Contains(next, n.ID) })
+}
+
+func (m *Module) isFoundingWithBonds() bool {
+	running, _ := m.Reconfiguration()
+	return m.escrow != nil && running.Change == 1
 }

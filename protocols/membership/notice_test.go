@@ -47,3 +47,21 @@ func TestFollowingANoticeEndsIt(t *testing.T) {
 		}
 	}
 }
+
+// TestNoticeOfAFounderOutlastsAReplacementThatCannotPay checks rule M9: before the first key there is no address for a
+// deposit, so such an applicant neither enters nor times out.
+func TestNoticeOfAFounderOutlastsAReplacementThatCannotPay(t *testing.T) {
+	b := newFounding(t, 5)
+	b.m.SetGate(&fakeEscrow{unbonded: []module.MemberID{idOf(9)}})
+	b.decide(replace(1, 9))
+	o := newObserver(b, 2, 3, 4)
+	o.owing = []module.MemberID{idOf(1)}
+	if got := o.reactor.Notices(o.owing); len(got) != 1 || !got[0].Due || !got[0].Irreplaceable {
+		t.Fatalf("notices = %+v, want one that is due and offers no replacement", got)
+	}
+	o.decide(remove(1))
+	o.complete()
+	if got := o.reactor.Notices([]module.MemberID{idOf(2)}); len(got) != 1 || got[0].Irreplaceable {
+		t.Errorf("notices after the founding = %+v, want one that offers a replacement", got)
+	}
+}
