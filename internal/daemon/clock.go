@@ -28,6 +28,9 @@ const (
 	maxDrift = 1_000
 )
 
+// connectTime is how long after its start a process expects further members to connect.
+const connectTime protocols.Time = 60_000
+
 // A clock compares this member's wall clock with those of its peers. It supplies the confirmed date (E5), and names
 // wrong clocks (E6). Peers only decide whether a reading of the local wall clock is accepted, so they cannot choose the
 // date.
@@ -65,14 +68,19 @@ func (c *clock) confirmedDate() int64 {
 func (c *clock) date() int64 { return cmp.Or(c.confirmedDate(), c.wall()) }
 
 // confirm accepts the wall clock if another member's clock agrees with it and it is not wrong. It reports whether the
-// confirmed date has jumped. One member is enough, because this member may have only one connection.
+// confirmed date has jumped. One member is enough, because this member may have only one connection. During
+// connectTime it takes more than f, or a liar that connects first could confirm any clock.
 func (c *clock) confirm(committee module.Committee) bool {
 	own := c.origin()
 	agrees := func(id module.MemberID) bool {
 		origin, ok := c.peers[id]
 		return ok && distance(origin, own) <= maxSkew
 	}
-	if distance(own, c.confirmed) <= maxDrift || !slices.ContainsFunc(committee.Members, agrees) ||
+	needed := 1
+	if c.now() < connectTime {
+		needed += committee.MaxFaulty()
+	}
+	if distance(own, c.confirmed) <= maxDrift || protocols.Count(committee.Members, agrees) < needed ||
 		skew(own, c.origins(committee, own), committee.MaxFaulty()) != 0 {
 		return false
 	}
@@ -113,7 +121,7 @@ func (c *clock) waits(committee module.Committee) (waits []module.Wait) {
 	origins, f := c.origins(committee, own), committee.MaxFaulty()
 	if by := skew(own, origins, f); by != 0 {
 		waits = append(waits, module.Wait{Reason: WaitOwnClock, Until: "this member's " + correction(by)})
-	} else if c.confirmed == 0 && len(origins) > 1 {
+	} else if c.confirmed == 0 && len(origins) > 1 && c.now() >= connectTime {
 		const until = "a connected member's clock agrees with this one's; too few are connected to tell which is wrong"
 		waits = append(waits, module.Wait{Reason: WaitPeerClock, Until: until})
 	}

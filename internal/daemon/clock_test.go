@@ -59,7 +59,7 @@ func TestWhichClocksAreConfirmedAndNamed(t *testing.T) {
 	} {
 		date := func(i int) int64 { return 1000*days + test.skews[i]*minutes }
 		c := clock{
-			wall: func() int64 { return date(0) }, now: func() protocols.Time { return 0 },
+			wall: func() int64 { return date(0) }, now: func() protocols.Time { return connectTime },
 			peers: make(map[module.MemberID]int64),
 		}
 		var committee module.Committee
@@ -67,7 +67,7 @@ func TestWhichClocksAreConfirmedAndNamed(t *testing.T) {
 			committee.Members = append(committee.Members, module.MemberID(fmt.Sprint(i)))
 		}
 		for i := 1; i < len(test.skews); i++ {
-			c.peers[module.MemberID(fmt.Sprint(i))] = date(i)
+			c.peers[module.MemberID(fmt.Sprint(i))] = date(i) - int64(connectTime)
 		}
 		c.confirm(committee)
 		var waits strings.Builder
@@ -78,6 +78,20 @@ func TestWhichClocksAreConfirmedAndNamed(t *testing.T) {
 		if got := c.confirmedDate() != 0; got != test.isConfirmed || waits.String() != test.waits {
 			t.Errorf("%s: confirmed %t, waits %q; want %t, %q", name, got, &waits, test.isConfirmed, test.waits)
 		}
+	}
+}
+
+// TestFirstConnectionConfirmsNoClock checks rule E5: a liar can connect first, and repeat a member's wrong clock.
+func TestFirstConnectionConfirmsNoClock(t *testing.T) {
+	committee := module.Committee{Members: []module.MemberID{"0", "1", "2", "3"}}
+	c := clock{wall: func() int64 { return 1000 * days }, now: func() protocols.Time { return connectTime - 1 }}
+	c.peers = map[module.MemberID]int64{"1": c.origin()}
+	if ok, waits := c.confirm(committee), c.waits(committee); ok || waits != nil {
+		t.Errorf("with f members: confirmed %t, waits %v; want neither", ok, waits)
+	}
+	c.peers["2"] = c.origin()
+	if !c.confirm(committee) {
+		t.Error("f+1 members do not confirm the clock")
 	}
 }
 
