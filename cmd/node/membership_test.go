@@ -108,6 +108,23 @@ func TestAdmissionThatForgetsToReplaceADeadMemberIsRepaired(t *testing.T) {
 	together(voters, replace, "erin is a member")
 }
 
+func TestAccompliceCollectsTheVotesForARemovalOnlyOnce(t *testing.T) {
+	all := terminalsOf(t, newCluster(t, 3))
+	alice, mallory := all[0], all[1]
+	const remove = "member remove member3 --weaken --yes"
+	bait := func() string {
+		number := mallory.proposalOf(mallory.run(remove+" --no-vote", exitOK))
+		alice.until("proposal show "+number, "^state +open")
+		return number
+	}
+	first := bait()
+	alice.run(remove, exitOK, "^proposal +"+first+":")
+	mallory.run("proposal withdraw "+first, exitOK)
+	if second := bait(); alice.proposalOf(alice.run(remove, exitOK)) == second {
+		t.Error("the command votes for another proposal of the member that has withdrawn the first")
+	}
+}
+
 func TestCommandAndLibraryVoteForTheSameFine(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 3, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -48,21 +49,39 @@ func Open(ctx context.Context, c Client) ([]*pb.Proposal, error) {
 // oldestTwin returns the oldest open proposal with the same change that this member has not voted against, or nil. So
 // an operator can reject a faulty member's duplicate (its "twin"), which that member might withdraw again and again.
 //
-// Another member's proposal of its own removal does not count. It could collect votes, withdraw, and begin again.
+// A member that has withdrawn a removal after others voted for it could do so for ever, and so protect itself or an
+// accomplice. Its further twins do not count. All operators see that withdrawal, so they choose the same twin.
 func oldestTwin(ctx context.Context, c Client, change *pb.Proposal) (*pb.Proposal, error) {
+	spoilers, err := spoilersOf(ctx, c, change)
+	if err != nil {
+		return nil, err
+	}
 	open, err := Open(ctx, c)
 	for _, p := range open {
-		if p.OwnVote != pb.Vote_VOTE_NO && isTwin(p, change) && !removesItsAuthor(p) {
+		isOwn := p.RequestId != "" // only the author knows the request ID
+		if p.OwnVote != pb.Vote_VOTE_NO && isTwin(p, change) && (isOwn || !spoilers[p.Author.GetName()]) {
 			return p, nil
 		}
 	}
 	return nil, err
 }
 
-func removesItsAuthor(p *pb.Proposal) bool {
-	removed := cmp.Or(p.GetRemoveMember().GetMember(), p.GetAdmitMember().GetReplaces())
-	isForeign := p.RequestId == "" // only the author knows the request ID
-	return isForeign && removed != "" && removed == p.Author.GetName()
+// spoilersOf returns the member that a change removes or replaces, and the members that have withdrawn the change after
+// another member had voted for it. It returns nil for a change that removes nobody.
+func spoilersOf(ctx context.Context, c Client, change *pb.Proposal) (map[string]bool, error) {
+	removed := cmp.Or(change.GetRemoveMember().GetMember(), change.GetAdmitMember().GetReplaces())
+	if removed == "" {
+		return nil, nil
+	}
+	spoilers := map[string]bool{removed: true}
+	withdrawn, err := All(ctx, c.ListProposals, &pb.ListProposalsRequest{Filter: "state = STATE_WITHDRAWN"})
+	for _, p := range withdrawn.GetProposals() {
+		isOther := func(voter *pb.MemberRef) bool { return voter.Name != p.Author.GetName() }
+		if isTwin(p, change) && slices.ContainsFunc(p.YesVoters, isOther) {
+			spoilers[p.Author.GetName()] = true
+		}
+	}
+	return spoilers, err
 }
 
 func isTwin(p, q *pb.Proposal) bool {
