@@ -162,8 +162,8 @@ func (m *Member) admit(ctx context.Context, card Card, replaces string, opts []A
 // Remove votes to remove the named member or applicant, and waits for the decision. The member departs as soon as all
 // remaining members have been online at the same time. At least two members must remain.
 //
-// A removal can lower the threshold, and a member under attack looks dead, so prefer [Member.Replace]. The vote lapses
-// if another member begins to depart first.
+// A removal can lower the threshold, and a member under attack looks dead, so prefer [Member.Replace]. The removal fails
+// if it would leave fewer members than at the time of the call.
 func (m *Member) Remove(ctx context.Context, name string, opts ...RemoveOption) error {
 	return m.node.Remove(ctx, name, slices.Contains(opts, WithFine()))
 }
@@ -178,7 +178,8 @@ func (m *Member) Leave(ctx context.Context) error { return m.node.Leave(ctx) }
 // members get new shares of all keys, which cannot be combined with the old shares. Rotation does not help if a
 // member's secret seed was stolen, because the seed also decrypts the new shares; replace that member instead.
 //
-// The number comes from [Status.Committee]. Rotate does nothing if that committee has ended or is being replaced.
+// The number comes from [Status.Committee]. Rotate does nothing if that committee has ended or is being replaced. To
+// restart a change that is stuck, propose the rotation through [Member.Client].
 func (m *Member) Rotate(ctx context.Context, committee uint32) error {
 	return m.node.Rotate(ctx, committee)
 }

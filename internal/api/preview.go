@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -60,7 +61,9 @@ func warningOnly(text string) *pb.Preview { return &pb.Preview{Warnings: []strin
 // membersPreview words the preview of a change of members (M8).
 func membersPreview(p *daemon.Preview) *pb.Preview {
 	if p.Err != nil {
-		return warningOnly(fmt.Sprintf("This proposal no longer applies: %v.", p.Err))
+		out := warningOnly(fmt.Sprintf("This proposal does not apply at present: %v. Reject it.", p.Err))
+		out.Weakens = errors.Is(p.Err, membership.ErrTooFew) // it applies again if a newcomer is seated
+		return out
 	}
 	out := &pb.Preview{Weakens: p.Weakens()}
 	fact := func(label, format string, args ...any) {
