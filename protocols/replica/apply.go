@@ -23,13 +23,14 @@ func (r *Replica) commit(entry *Entry, proof []byte, out *Effects) {
 // queueEntries fills unapplied from the history, after the state has been restored.
 func (r *Replica) queueEntries() {
 	r.unapplied = protocols.Map(r.history.proofs[r.state.slot-r.history.first:], decodeProof)
+	r.recheckBelow = r.history.length()
 }
 
 // applyEntries applies committed entries until none is left or a decided finding is missing (R5).
 func (r *Replica) applyEntries(now protocols.Time, out *Effects) {
 	for len(r.unapplied) > 0 && r.stopped == nil && r.downloader.outdated == nil {
 		entry := r.unapplied[0]
-		if !r.state.precedes(entry) || entry.isClosing() && !r.isClosedByItsCommittee() {
+		if !r.state.precedes(entry) || !r.isDecidedByItsCommittee() {
 			r.stop(ErrDiverged, out)
 			return
 		}
@@ -165,6 +166,7 @@ func asOutdated(err error) *VersionError {
 // changeCommittee discards all that was signed for the previous committee.
 func (r *Replica) changeCommittee() {
 	r.seat = nil
+	r.recheckBelow = r.history.length()
 	r.mempool = newMempool(r.state.seqs)
 	r.relay.sent = nil
 	r.relay.dropBefore(r.state.firstSlot)

@@ -8,7 +8,14 @@ import (
 )
 
 // Any t members of a past committee can certify a false history that begins in their own time. This file keeps a node
-// that joins or was restored from acting on such a history (R11).
+// that joins or was restored from acting on such a history (R11). It rests on three invariants:
+//
+//  1. Each succession in the lineage is certified by the committee before it, and their slots ascend. So all
+//     successions after the recent committee are genuine. Those that lead to it may be false, and so may their slots.
+//  2. The state changes only by an entry that has its hash and that its own committee has certified, or by a later
+//     snapshot that names its certifiers. In both cases the lineage gives the slot to that committee.
+//  3. Trust begins with such a change by the recent committee or a successor, whose honest members certify only the
+//     hash of the genuine state. By 1 and 2, no earlier committee can change the state afterwards.
 
 // IsTrusted reports whether [Config].Recent or a successor of it has certified the state. Until then the node follows
 // the log, but consults no reactor, signs no command and refuses its operator's acts.
@@ -33,7 +40,8 @@ func (r *Replica) isCertifiedSince(committee module.Committee) bool {
 // mayTakeSeat reports whether this node may take part in the agreement of the state's committee. The recent committee
 // is open to it even without trust, because that committee may need this node to decide its first entry.
 func (r *Replica) mayTakeSeat() bool {
-	return r.state.committee.Has(r.cfg.Self) && (r.isTrusted || r.state.committee.ID == r.cfg.Recent.ID)
+	return r.state.committee.Has(r.cfg.Self) && r.isItsCommitteesTurn() &&
+		(r.isTrusted || r.state.committee.ID == r.cfg.Recent.ID)
 }
 
 // namesItsCertifiers reports whether the state in a complete download is that of its slot, and has the committee that
@@ -51,12 +59,18 @@ func (r *Replica) namesItsCertifiers(d *download) bool {
 		named.Federation == certifiers.Federation && slices.Equal(named.Members, certifiers.Members)
 }
 
-// isClosedByItsCommittee reports whether the state's own committee has certified the next entry, which is a closing
-// entry. The check on arrival is not enough, because the lineage may have given the slot to a past committee, which
-// could then name the successor of a later one.
-func (r *Replica) isClosedByItsCommittee() bool {
+// isItsCommitteesTurn reports whether the lineage gives the next slot to the state's committee. Past members can make
+// the two disagree, by certifying closing entries for two different slots.
+func (r *Replica) isItsCommitteesTurn() bool {
+	return r.lineage.at(r.state.slot).ID == r.state.committee.ID
+}
+
+// isDecidedByItsCommittee reports whether the state's own committee has certified the next entry. The check on arrival
+// is enough only if the state had that committee then.
+func (r *Replica) isDecidedByItsCommittee() bool {
 	slot := r.state.slot
-	return r.lineage.at(slot).ID == r.state.committee.ID && r.lineage.certified(slot, r.history.proof(slot)) != nil
+	return r.isItsCommitteesTurn() &&
+		(slot >= r.recheckBelow || r.lineage.certified(slot, r.history.proof(slot)) != nil)
 }
 
 // trustWait returns the wait of a node whose state is not trusted.

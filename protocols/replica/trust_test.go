@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/internal/codec"
 	"github.com/frostfed/frostfed/internal/drive"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -183,4 +184,78 @@ func TestStrangerCannotLeadARestoredMemberAstray(t *testing.T) {
 	early := succession{members: recent.Members, proof: certify(t, c.founders, 0, &Entry{NextCommittee: recent.ID})}
 	c.Do(3, r.LearnSuccessions(codec.Write((&offer{successions: []succession{early}}).form)))
 	c.waitFor("the end of the restore", func(*member) bool { return !r.IsRestored() })
+}
+
+// TestPastCommitteeCannotContinueTheStateOfALaterOne checks rule R11 with an ordinary entry that the founders certify
+// for the first slot of committee 1.
+func TestPastCommitteeCannotContinueTheStateOfALaterOne(t *testing.T) {
+	c := newCluster(t, 5, 1)
+	c.configure = func(_ int, cfg *Config) { cfg.KeepEntries = 4 } // A checkpoint precedes each entry.
+	c.startAll()
+	c.change(removeRequest(idOf(4)), 0, 1, 2, 3)
+	c.waitCommittee(0, 1, 2, 3)
+	c.waitIdle()
+	log, closing := c.Nodes[0].M.history, c.Nodes[0].M.lineage.successions[0]
+	first := closing.slot + 1
+	forged := certify(t, c.founders, first, &Entry{PrevState: decodeProof(log.proof(first)).PrevState})
+	blobs := byteList(slices.Collect(maps.Values(log.blobs.content)))
+
+	var r *Replica
+	disk := make(drive.Disk)
+	step := func(peer int, kind messageKind, number uint64, form func(*codec.Codec)) {
+		out := c.stepWith(r, peer, message{kind: kind, number: number, body: codec.Write(form)})
+		if err := disk.Commit(out.Persist); err != nil {
+			t.Fatalf("Commit: %v", err)
+		}
+	}
+	send := func(slot uint64, proofs byteList) { step(0, msgEntries, slot, proofs.form) }
+	sendOffer := func(o offer) {
+		for peer := range 2 {
+			r.PeerUp(c.Now, idOf(peer))
+			step(peer, msgExtent, 0, (&extent{first, log.length()}).form)
+		}
+		step(0, msgSnapshot, 0, o.form)
+	}
+	sendBlobs := func() { step(0, msgBlobs, 0, blobs.form) }
+	replay := func(end uint64) {
+		for slot := range end {
+			send(slot, byteList{log.proof(slot)})
+			sendBlobs()
+		}
+	}
+	wantRefusal := func(attack string) {
+		r.Tick(c.Now)
+		if r.state.slot != first || !errors.Is(r.stopped, ErrDiverged) {
+			t.Errorf("%s: at slot %d, stopped by %v; want %d and %v",
+				attack, r.state.slot, r.stopped, first, ErrDiverged)
+		}
+	}
+
+	r, _ = c.newReplica(3, nil)
+	send(0, log.proofs[:closing.slot]) // A missing finding keeps these entries queued.
+	send(closing.slot, byteList{certify(t, c.founders, closing.slot, new(Entry)), forged})
+	sendOffer(offer{successions: []succession{closing}, slot: first, proof: log.proof(first)})
+	sendBlobs()
+	wantRefusal("queued behind a snapshot")
+
+	r, _ = c.newReplica(3, disk.Records())
+	wantRefusal("loaded after a restart")
+
+	r, _ = c.newReplica(3, nil)
+	replay(closing.slot)
+	decisions := []agree.Event{agree.Decided{Proof: closing.proof}, agree.Decided{Proof: forged}}
+	r.handleAgreement(agree.Effects{Out: decisions}, new(Effects))
+	wantRefusal("decided behind the closing entry")
+
+	c.configure = func(_ int, cfg *Config) { cfg.Recent = c.Nodes[0].M.Committee() }
+	r, _ = c.newReplica(3, nil)
+	late := succession{slot: 999, members: closing.members}
+	late.proof = certify(t, c.founders, late.slot, decodeProof(closing.proof))
+	sendOffer(offer{successions: []succession{late}})
+	replay(first)
+	if r.seat != nil {
+		t.Error("the member has joined the agreement of committee 1 in a slot that its lineage gives to the founders")
+	}
+	send(first, byteList{forged})
+	wantRefusal("a succession with a false slot")
 }
