@@ -281,11 +281,11 @@ func TestVouchLetsRestoredMemberVote(t *testing.T) {
 		t.Fatalf("Vouch: %v", err)
 	}
 	c.Do(0, effects)
-	if got := c.keys(0, restoredKey); len(got) > 0 {
-		t.Errorf("records after Vouch = %q, want none", got)
-	}
 	c.pay(0, "rent", 100)
 	c.waitPaid("rent")
+	if got := c.keys(0, restoredKey); len(got) > 0 {
+		t.Errorf("records after the member's command = %q, want none", got)
+	}
 }
 
 // TestGuestCannotUseUpMembersBudgets checks rules R3 and R8: a guest that sends one statement after the other leaves

@@ -184,10 +184,10 @@ func (r *Replica) observe(now protocols.Time, author module.MemberID, cmd *Comma
 	r.endRestored(out)
 }
 
-// endRestored records that the votes of a lost disk can no longer count, or that the operator accepts the risk.
+// endRestored records that the votes of a lost disk can no longer count.
 func (r *Replica) endRestored(out *Effects) {
 	if r.isRestored {
-		r.isRestored = false
+		r.isRestored, r.isVouched = false, false
 		save(out, restoredKey, nil)
 	}
 }

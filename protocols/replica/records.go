@@ -23,6 +23,12 @@ const (
 	restoredKey = "restored"
 )
 
+// The values of the record restoredKey.
+const (
+	markRestored = 1
+	markVouched  = 2
+)
+
 func numberedKey(kind string, number uint64) string { return fmt.Sprintf("%s/%016x", kind, number) }
 
 // save adds a record that must be on disk before the messages of the same effects leave.
@@ -53,7 +59,7 @@ func (r *Replica) loadRecord(record protocols.Record) bool {
 		return true // checkStoredVersions has read it.
 	}
 	if record.Key == restoredKey {
-		r.isRestored = true
+		r.isRestored, r.isVouched = true, slices.Equal(record.Value, []byte{markVouched})
 		return true
 	}
 	kind, rest, _ := strings.Cut(record.Key, "/")

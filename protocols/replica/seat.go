@@ -90,7 +90,7 @@ func (r *Replica) takeSeat(now protocols.Time, out *Effects) error {
 		Verify:   r.cfg.Verify,
 		Host:     host{r},
 		Estimate: r.cfg.Estimate,
-		Restored: r.isRestored,
+		Restored: r.isRestored && !r.isVouched,
 	}
 	var last []byte
 	if r.state.slot > r.state.firstSlot {

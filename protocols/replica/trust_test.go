@@ -259,3 +259,32 @@ func TestPastCommitteeCannotContinueTheStateOfALaterOne(t *testing.T) {
 	send(first, byteList{forged})
 	wantRefusal("a succession with a false slot")
 }
+
+// TestVouchDoesNotHideTheRestoreFromReactors checks rules R11 and A11 in a committee that needs the restored member for
+// its first entry.
+func TestVouchDoesNotHideTheRestoreFromReactors(t *testing.T) {
+	c := newCluster(t, 5, 1)
+	c.startAll()
+	c.drop = func(_, _ int, m message) bool { return m.kind == msgAgreement && m.number == 1 }
+	c.change(removeRequest(idOf(4)), 0, 1, 2, 3)
+	c.waitCommittee(0, 1, 2, 3)
+	c.stop(2)
+	c.drop, c.configure = nil, func(_ int, cfg *Config) { cfg.Recent = c.Nodes[0].M.Committee() }
+	c.restore(3, drive.Disk{})
+	c.waitCaughtUp()
+	effects, err := c.Nodes[3].M.Vouch(c.Now)
+	if err != nil || c.Nodes[3].M.IsTrusted() {
+		t.Fatalf("Vouch = %v, trusted = %t; want nil and false", err, c.Nodes[3].M.IsTrusted())
+	}
+	c.Do(3, effects)
+	c.start(3)
+	c.configure = nil
+	c.start(0) // Members 0 and 1 repeat the messages that were dropped.
+
+	r := c.Nodes[3].M
+	c.waitFor("trust", func(*member) bool { return r.IsTrusted() })
+	if !r.IsRestored() {
+		t.Error("the restore has ended before any reactor could run")
+	}
+	c.waitFor("the end of the restore", func(*member) bool { return !r.IsRestored() })
+}
