@@ -48,4 +48,10 @@ func TestInvitationThatTheMembersFilesContradictIsRefused(t *testing.T) {
 	cfg.RecoveryCopy = ""
 	must(t, "Rejoin", frostfed.Rejoin(cfg, fresh))
 	wantError(t, "Join with an older invitation", frostfed.Join(cfg, older), frostfed.ErrStaleInvitation)
+	wantError(t, "Rejoin with an older invitation", frostfed.Rejoin(cfg, older), frostfed.ErrStaleInvitation)
+
+	must(t, "Rejoin with a false number", frostfed.Rejoin(cfg, forge(99, parsed.Members...)))
+	wantError(t, "Rejoin after a false number", frostfed.Rejoin(cfg, fresh), frostfed.ErrStaleInvitation)
+	must(t, "follow the advice", os.WriteFile(filepath.Join(cfg.Dir, "invitation.txt"), []byte(fresh), 0o600))
+	must(t, "Rejoin after the advice", frostfed.Rejoin(cfg, fresh))
 }

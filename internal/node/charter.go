@@ -51,12 +51,8 @@ func (c Config) Join(invitation *membership.Invitation) error {
 	if err := c.checkModules(invitation.Charter.Modules); err != nil {
 		return err
 	}
-	switch old, _ := c.Dir.Invitation(); { // A damaged invitation is replaced.
-	case old == nil || old.Charter.ID() != invitation.Charter.ID():
-	case old.String() == invitation.String():
+	if old, _ := c.Dir.Invitation(); old != nil && old.String() == invitation.String() {
 		return nil
-	case old.Number > invitation.Number:
-		return staleInvitation(invitation, c.Dir.path(invitationFile), fmt.Sprint("committee ", old.Number))
 	}
 	if err := c.checkFresh(invitation); err != nil {
 		return err

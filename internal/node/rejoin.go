@@ -44,10 +44,19 @@ func (c Config) Rejoin(invitation *membership.Invitation) error {
 	return nil
 }
 
-// checkFresh returns ErrFederated, or ErrStaleInvitation if the recovery file or its copy contradicts the invitation.
+// checkFresh returns ErrFederated, or ErrStaleInvitation if the stored invitation, the recovery file or its copy
+// contradicts the invitation.
 func (c Config) checkFresh(invitation *membership.Invitation) error {
 	if _, err := c.Dir.hasCharter(invitation.Charter); err != nil {
 		return err
+	}
+	old, _ := c.Dir.Invitation() // A damaged invitation is replaced.
+	if old != nil && old.Charter.ID() == invitation.Charter.ID() && old.Number > invitation.Number {
+		// The advice is not to delete the file, because a member without an invitation trusts the founders.
+		return hint.Add(fmt.Errorf("%w: it names committee %d, and %s has committee %d",
+			ErrStaleInvitation, invitation.Number, c.Dir.path(invitationFile), old.Number),
+			"get a new invitation; if the other operators confirm that the stored one is false, keep a copy of that "+
+				"file, overwrite it with the new invitation, and try again")
 	}
 	isSame := func(m recovery.Member, card *membership.Card) bool { return m.HostKey == card.Host }
 	for _, path := range []string{c.Dir.path(recoveryfile.Name), c.RecoveryCopy} {
