@@ -138,7 +138,7 @@ func TestRestoredMemberRejoinsAbstainsAndThenSignsAgain(t *testing.T) {
 	invitation := execute(t, c.Config("member3").Dir, "", "member", "invite").want(t, exitOK).stdout
 	witness := execute(t, c.Config("member4").Dir, "", "member", "invite").want(t, exitOK, "has the fingerprint")
 	fingerprint, _, _ := strings.Cut(witness.stderr, "\n")
-	execute(t, cfg.Dir, "n\n", "join", "--restored", invitation).want(t, exitError, fingerprint, "at least 2 of")
+	execute(t, cfg.Dir, "n\n", "join", "--restored", invitation).want(t, exitError, fingerprint, "at least a third")
 	if _, err := frostfed.Open(t.Context(), cfg); !errors.Is(err, frostfed.ErrDatabaseLost) {
 		t.Fatalf("Open without a confirmed invitation = %v, want %v", err, frostfed.ErrDatabaseLost)
 	}

@@ -130,11 +130,12 @@ func invitedNames(invitation *membership.Invitation) []string {
 	return protocols.Map(invitation.Members, func(c *membership.Card) string { return c.Name })
 }
 
-// printFingerprint asks for f+1 confirmations, so that at least one comes from an honest operator.
+// printFingerprint asks for f+1 confirmations, so that at least one comes from an honest operator. It prints no
+// number, because a forger chooses the size of the invitation's committee.
 func printFingerprint(w io.Writer, invitation *membership.Invitation) {
-	fmt.Fprintf(w, "\n%s\nConfirm it with at least %d of the other operators whom you know to be members today.\n"+
-		"They see it when they run 'frostfed member invite'.\n",
-		fingerprintLine(invitation), invitation.Committee().MaxFaulty()+1)
+	fmt.Fprintf(w, "\n%s\nConfirm it with other operators: at least a third of all members, rounded up.\n"+
+		"Go by whom you know to be members today, because the list above may be forged.\n"+
+		"They see it when they run 'frostfed member invite'.\n", fingerprintLine(invitation))
 }
 
 func fingerprintLine(invitation *membership.Invitation) string {
