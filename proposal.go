@@ -24,8 +24,10 @@ func (m *Member) Submit(ctx context.Context, moduleName string, statement []byte
 
 // View calls read while the member's event loop is paused, so that read can look at the state of [Config.Modules].
 // Another member may be a moment ahead or behind. read must be quick, and must not call the member.
+//
+// After [Join] or [Rejoin], View waits until the member has verified the history, which former members could forge.
 func (m *Member) View(ctx context.Context, read func()) error {
-	return m.node.View(ctx, func(protocols.Time, *core.Core) { read() })
+	return m.ViewUntil(ctx, func() bool { read(); return true })
 }
 
 // ViewUntil is like [Member.View], but calls read again whenever the state may have changed, until read returns true.
@@ -36,6 +38,7 @@ func (m *Member) ViewUntil(ctx context.Context, read func() (done bool)) error {
 
 // Update is like [Member.View], but change may also give new input to the reactors of [Config.Modules]. The member then
 // polls the reactors again for their proposals and votes. change must not modify the state of a module.
+// Update does not wait for a verified history, so use View to read the state.
 func (m *Member) Update(ctx context.Context, change func()) error {
 	return m.node.View(ctx, func(now protocols.Time, c *core.Core) {
 		change()

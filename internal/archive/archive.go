@@ -41,6 +41,7 @@ const (
 // Keys of records.
 const (
 	slotKey         = "archive/slot"
+	skippedKey      = "archive/skipped"
 	proposalPrefix  = "archive/proposal/"
 	receiptPrefix   = "archive/receipt/"
 	rowPrefix       = "archive/ledger/"
@@ -53,6 +54,7 @@ type Config struct {
 
 	// Log is the member's replica.
 	Log interface {
+		IsTrusted() bool
 		Requests() []replica.Request
 		Describe(replica.Request) string
 	}
@@ -74,6 +76,9 @@ type Archive struct {
 	// slot follows the last entry whose events have changed the archive. The replica repeats the events of recent
 	// entries after a restart, and those of earlier slots are ignored.
 	slot uint64
+
+	// hasSkipped is true from skip until Observe has caught up with a trusted state. It is stored.
+	hasSkipped bool
 
 	proposals  map[module.RequestID]*Proposal
 	order      []module.RequestID    // the keys of proposals, ascending
@@ -118,6 +123,8 @@ func Restore(cfg Config, records []protocols.Record) (*Archive, error) {
 		switch {
 		case record.Key == slotKey:
 			err = codec.Parse(record.Value, a.slotForm)
+		case record.Key == skippedKey:
+			a.hasSkipped = true
 		case strings.HasPrefix(record.Key, proposalPrefix):
 			p := new(Proposal)
 			err = codec.Parse(record.Value, p.form)
@@ -155,7 +162,16 @@ func (a *Archive) slotForm(c *codec.Codec) { codec.Int(c, 8, &a.slot) }
 // Observe takes all events of one batch, and returns records that must be written with that batch. The date is in Unix
 // milliseconds.
 func (a *Archive) Observe(date int64, events []module.Event) []protocols.Record {
-	hasGap := false
+	if !a.cfg.Log.IsTrusted() {
+		a.skip(events)
+		return a.takeWrites()
+	}
+	hasGap := a.hasSkipped
+	if a.hasSkipped {
+		a.hasSkipped = false
+		a.write(skippedKey, nil)
+		a.openBalances(a.withoutRepeats(events))
+	}
 	for i, event := range events {
 		switch e := event.(type) {
 		case replica.Applied:
@@ -176,6 +192,35 @@ func (a *Archive) Observe(date int64, events []module.Event) []protocols.Record 
 		a.sweep(now)
 	}
 	return a.takeWrites()
+}
+
+// skip passes over events that former members may have forged (R11). If they were kept, a false deposit would stay in
+// the ledger, and a genuine request would get the description of a false one with its number.
+func (a *Archive) skip(events []module.Event) {
+	before := a.slot
+	for _, event := range events {
+		switch e := event.(type) {
+		case replica.Applied:
+			a.slot = max(a.slot, e.Slot+1)
+		case replica.Gap:
+			a.slot = max(a.slot, e.To)
+		}
+	}
+	if a.slot > before {
+		a.hasSkipped = true
+		a.write(skippedKey, []byte{1})
+		a.write(slotKey, codec.Write(a.slotForm))
+	}
+}
+
+// withoutRepeats returns the events after the last entry that the archive has already seen.
+func (a *Archive) withoutRepeats(events []module.Event) []module.Event {
+	for i, event := range slices.Backward(events) {
+		if e, ok := event.(replica.Applied); ok && e.Slot < a.slot {
+			return events[i+1:]
+		}
+	}
+	return events
 }
 
 func (a *Archive) observeEntry(date int64, slot uint64, events []module.Event) {

@@ -26,6 +26,8 @@ type bench struct {
 	jump int64 // of the wall clock from date
 
 	balances map[string]bitcoin.Sat // in the replicated state
+
+	isUntrusted bool
 }
 
 func newBench(t testing.TB) *bench {
@@ -34,6 +36,7 @@ func newBench(t testing.TB) *bench {
 	return b
 }
 
+func (b *bench) IsTrusted() bool                   { return !b.isUntrusted }
 func (b *bench) Requests() []replica.Request       { return b.open }
 func (b *bench) Describe(r replica.Request) string { return "a request" }
 

@@ -102,7 +102,7 @@ func confirmationOf(t turn, ticket replica.Ticket) (replica.Confirmed, bool) {
 	return replica.Confirmed{}, false
 }
 
-// Proposal returns a proposal that is open or still kept, or ErrUnknownProposal.
+// Proposal returns a proposal that is open or still kept, or else ErrUnverified or ErrUnknownProposal.
 func (d *Daemon) Proposal(ctx context.Context, id module.RequestID) (Proposal, error) {
 	return query(ctx, d, func(t turn) (Proposal, error) {
 		p, err := d.proposal(id)
@@ -113,16 +113,22 @@ func (d *Daemon) Proposal(ctx context.Context, id module.RequestID) (Proposal, e
 	})
 }
 
-// Proposals returns a page of the proposals that are open or still kept.
+// Proposals returns a page of the proposals that are open or still kept. It is empty until the state is trusted (R11).
 func (d *Daemon) Proposals(ctx context.Context, q archive.ProposalQuery, limit int) (Page[Proposal], error) {
 	return query(ctx, d, func(t turn) (Page[Proposal], error) {
+		if !t.IsTrusted() {
+			return Page[Proposal]{}, nil
+		}
 		return pageOf(d.archive.Proposals(q), limit, t.review), nil
 	})
 }
 
 // OpenProposals returns all open proposals, oldest first. Unlike [Daemon.Proposals] it decodes none of them.
 func (d *Daemon) OpenProposals(ctx context.Context) ([]archive.Proposal, error) {
-	return query(ctx, d, func(turn) ([]archive.Proposal, error) {
+	return query(ctx, d, func(t turn) ([]archive.Proposal, error) {
+		if !t.IsTrusted() {
+			return nil, nil
+		}
 		return slices.Collect(d.archive.Proposals(archive.ProposalQuery{OpenOnly: true})), nil
 	})
 }
@@ -133,6 +139,9 @@ func (d *Daemon) AwaitProposal(ctx context.Context, id module.RequestID) error {
 }
 
 func (d *Daemon) proposal(id module.RequestID) (archive.Proposal, error) {
+	if !d.core.IsTrusted() {
+		return archive.Proposal{}, ErrUnverified
+	}
 	p, ok := d.archive.Get(id)
 	if !ok {
 		return p, fmt.Errorf("%w: %d", ErrUnknownProposal, id)

@@ -108,7 +108,8 @@ func (d *Daemon) View(ctx context.Context, read func(now protocols.Time, c *core
 	})
 }
 
-// ViewUntil runs read as View does, and again after each batch, until read returns true.
+// ViewUntil runs read as View does, and again after each batch, until read returns true. Unlike View, it first
+// waits until the state is trusted (R11).
 func (d *Daemon) ViewUntil(ctx context.Context, read func() (done bool)) error {
-	return d.await(ctx, func(turn) (bool, error) { return read(), nil })
+	return d.await(ctx, func(t turn) (bool, error) { return t.IsTrusted() && read(), nil })
 }

@@ -318,6 +318,18 @@ func TestNewcomerShowsNoKeyBeforeTheCommitteeOfItsInvitation(t *testing.T) {
 			t.Errorf("at committee %d: ready = %t with %d keys; want it to follow the log and to trust nothing",
 				status.Committee.Number, status.Ready, len(list))
 		}
+		page, err := f.nodes[4].Proposals(f.context(), archive.ProposalQuery{}, 0)
+		if err != nil || len(page.Items) > 0 {
+			t.Errorf("Proposals = %+v, %v; want none", page.Items, err)
+		}
+		if _, err := f.nodes[4].Proposal(f.context(), 1); !errors.Is(err, ErrUnverified) {
+			t.Errorf("Proposal = %v, want %v", err, ErrUnverified)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := f.nodes[4].ViewUntil(ctx, func() bool { return true }); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("ViewUntil = %v, want it to wait", err)
+		}
 	})
 }
 

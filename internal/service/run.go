@@ -102,7 +102,10 @@ func (d *daemon) supervise(ctx context.Context) error {
 		d.Log.Info("the member runs", "name", s.Name, "federation", s.Federation, "listen", d.member.Addrs())
 		d.Systemd.Notify("READY=1")
 	}
-	go d.Systemd.Watchdog(ctx, func(ctx context.Context) error { return d.member.View(ctx, func() {}) })
+	go d.Systemd.Watchdog(ctx, func(ctx context.Context) error {
+		_, err := d.member.Status(ctx)
+		return err
+	})
 	defer d.announceStop()
 	for {
 		select {
