@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/level"
 )
 
 func TestInvitationThatTheMembersFilesContradictIsRefused(t *testing.T) {
@@ -54,4 +55,26 @@ func TestInvitationThatTheMembersFilesContradictIsRefused(t *testing.T) {
 	wantError(t, "Rejoin after a false number", frostfed.Rejoin(cfg, fresh), frostfed.ErrStaleInvitation)
 	must(t, "follow the advice", os.WriteFile(filepath.Join(cfg.Dir, "invitation.txt"), []byte(fresh), 0o600))
 	must(t, "Rejoin after the advice", frostfed.Rejoin(cfg, fresh))
+}
+
+// TestLogContinuesAfterAllMembersHaveRejoined follows "All members were rolled back" in docs/run/recover.md.
+func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 4)
+	c.Key("earlier")
+	for _, name := range c.Names() {
+		c.Stop(name)
+	}
+	invitation, err := c.Start("member1").Invite(patient(t))
+	must(t, "Invite", err)
+	c.Stop("member1")
+	for _, name := range c.Names() {
+		must(t, "Rejoin", frostfed.Rejoin(c.Config(name), invitation))
+		c.Start(name)
+	}
+	for _, name := range c.Names()[:3] {
+		must(t, "Vouch", c.Member(name).Vouch(patient(t)))
+	}
+	c.Key("later")
 }

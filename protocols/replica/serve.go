@@ -70,7 +70,8 @@ func (s *server) entries(to module.MemberID, slot uint64) message {
 	return message{kind: msgEntries, number: slot, body: codec.Write(proofs.form)}
 }
 
-// blobs needs no check of access, because a peer learns a hash only from an entry or a snapshot that it may read.
+// blobs needs no check of access, because a peer learns a hash only from an entry or a snapshot that it may read. A
+// former node can still ask for a hash that it knows or guesses, until the next switch drops it from the roster.
 func (s *server) blobs(to module.MemberID, hashes hashList) message {
 	var found byteList
 	for _, hash := range hashes {
