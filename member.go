@@ -162,8 +162,8 @@ func (m *Member) admit(ctx context.Context, card Card, replaces string, opts []A
 // Remove votes to remove the named member or applicant, and waits for the decision. The member departs as soon as all
 // remaining members have been online at the same time. At least two members must remain.
 //
-// A removal can lower the threshold, and a member under attack looks dead, so prefer [Member.Replace]. The removal fails
-// if it would leave fewer members than at the time of the call.
+// A removal can lower the threshold, and a member under attack looks dead, so prefer [Member.Replace]. The removal
+// fails if it would leave fewer members than at the time of the call.
 func (m *Member) Remove(ctx context.Context, name string, opts ...RemoveOption) error {
 	return m.node.Remove(ctx, name, slices.Contains(opts, WithFine()))
 }

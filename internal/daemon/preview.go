@@ -38,7 +38,7 @@ func (d *Daemon) PreviewLeave(ctx context.Context) (*Preview, error) {
 		if _, ok := t.activeNode(t.self); !ok {
 			return nil, ErrNotMember
 		}
-		return &Preview{Preview: t.Membership.PreviewLeave(t.self), Absent: t.absent(t.Replica.Committee().Members...)}, nil
+		return &Preview{Preview: t.Membership.PreviewLeave(t.self), Absent: t.absent()}, nil
 	})
 }
 
@@ -48,7 +48,7 @@ func (v view) preview(id module.RequestID, request []byte) *Preview {
 	if err != nil {
 		return &Preview{Err: err}
 	}
-	p := &Preview{Preview: change, Absent: v.absent(v.Replica.Committee().Members...)}
+	p := &Preview{Preview: change, Absent: v.absent()}
 	p.HasBonds = v.Bitcoin != nil && v.Bitcoin.Bonds != nil
 	p.Silence = time.Duration(v.MembershipReactor.Silence(change.Remove)) * time.Millisecond
 	if change.Fine { // the module accepts a fine only with bonds

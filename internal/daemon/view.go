@@ -86,13 +86,14 @@ func (v view) reachable() map[module.MemberID]bool {
 	return set
 }
 
-// absent returns those of some nodes that are unreachable, or do not acknowledge this node's messages.
-func (v view) absent(ids ...module.MemberID) []module.MemberID {
+// absent returns the members that are unreachable, or do not acknowledge this node's messages.
+func (v view) absent() []module.MemberID {
 	answers := map[module.MemberID]bool{v.self: true}
 	for _, s := range v.Peers.Status() {
 		answers[s.Peer] = s.Path != peers.Unreachable && !s.Silent
 	}
-	return slices.DeleteFunc(slices.Clone(ids), func(id module.MemberID) bool { return answers[id] })
+	members := slices.Clone(v.Replica.Committee().Members)
+	return slices.DeleteFunc(members, func(id module.MemberID) bool { return answers[id] })
 }
 
 // activeNode returns a member or an applicant.
