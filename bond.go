@@ -62,7 +62,7 @@ type ExitTx struct {
 
 // Exit withdraws the member's money without the federation. It spends three kinds of output: a bond whose time lock has
 // expired, a deposit that never became a bond, and the member's refund after its departure. It needs only the data
-// folder, the passphrase and a [Config.Chain] with a UTXO set. The member need not be running.
+// folder, the passphrase and a [Config.Chain]. The member need not be running.
 //
 // Exit signs one transaction for each unspent output, and broadcasts the transactions whose time locks have expired. If
 // it returns an error, such as [ErrNothingToExit], it has broadcast nothing. To find a refund, it scans the blocks

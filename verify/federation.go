@@ -63,8 +63,8 @@ type Bond struct {
 // Federation checks that the files are the complete history of the federation with an ID, and looks up its bonds. It
 // rebuilds every transition, and finds it in the backend's best chain.
 //
-// The backend is trusted for its headers and for the outputs that it reports as unspent. Use your own node or a light
-// client. A history shows which keys are bonded, but not that different people hold them.
+// The backend is trusted for its headers and for the outputs that it reports as unspent. Use your own node.
+// A history shows which keys are bonded, but not that different people hold them.
 func Federation(ctx context.Context, id [32]byte, files *Files, backend chain.Backend) (*History, error) {
 	if actual := files.Charter.ID(); actual != id {
 		return nil, fmt.Errorf("%w, %v", ErrOtherFederation, actual)
@@ -143,20 +143,19 @@ func (h *History) locate(ctx context.Context, federation *bond.Federation, backe
 			return err
 		}
 		first := int32(origins[b.OutPoint].height)
-		wanted = append(wanted, chain.Wanted{OutPoint: b.OutPoint, Script: output.Script, First: first, Unspent: true})
+		wanted = append(wanted, chain.Wanted{OutPoint: b.OutPoint, Script: output.Script, First: first})
 	}
 	located, err := chain.Locate(ctx, backend, h.Tip, wanted)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrBackend, err)
 	}
-	isUnspent := func(l chain.Located) bool { return l.Height != 0 && l.SpentAt == 0 }
-	if !isUnspent(located[len(h.Bonds)]) {
+	if located[len(h.Bonds)].Height == 0 {
 		return fmt.Errorf("%w: they are valid up to transition %d, whose state output is spent",
 			ErrIncomplete, last.Descriptor.Number)
 	}
 	for i := range h.Bonds {
 		b := &h.Bonds[i]
-		b.IsUnspent, b.Since = isUnspent(located[i]), since[b.Deposit]
+		b.IsUnspent, b.Since = located[i].Height != 0, since[b.Deposit]
 		b.ExitHeight = origins[b.OutPoint].height + bitcoin.Height(h.Terms.Delay)
 	}
 	return nil

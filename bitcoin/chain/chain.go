@@ -4,7 +4,6 @@
 // The backends are in subpackages:
 //
 //   - rpc connects to Bitcoin Core or btcd.
-//   - neutrino is a light client that downloads headers, compact filters and blocks from peers.
 //   - regtest runs a complete chain inside the process, for tests and the demo.
 //
 // Package chaintest holds the conformance tests that every backend must pass.
@@ -43,7 +42,7 @@ type Output struct {
 	Coinbase      bool   // a coinbase output is immature for 100 blocks
 
 	// Spender is the ID of the transaction in the node's mempool that spends this output. It is nil if there is no such
-	// transaction, or if the backend has no mempool.
+	// transaction.
 	Spender *chainhash.Hash
 
 	// AsOf is the hash of the node's tip when it answered. Do not base one decision on answers with different values of
@@ -51,19 +50,9 @@ type Output struct {
 	AsOf chainhash.Hash
 }
 
-// Capabilities lists the optional features of a backend. Callers must work correctly when all of them are false.
-//
-// No backend looks up a transaction by its ID. Bitcoin Core needs an index for that, which many nodes lack, and a light
-// client cannot do it at all. Callers find transactions in blocks instead.
-type Capabilities struct {
-	Verdict    bool // a nil error from Submit means that the node accepted the transaction
-	Outputs    bool // Output is supported; otherwise use Locate
-	Mempool    bool // Output.Spender is meaningful
-	Fees       bool // FeeRate is supported
-	TestAccept bool // Test is supported
-}
-
 // A Backend provides one node's view of a Bitcoin network. It is safe for concurrent use.
+//
+// No method looks up a transaction by its ID, because Bitcoin Core needs an index for that, which many nodes lack.
 //
 // Every method honours its context, and returns within a bounded time even if the node is down. An error is a
 // *[RejectedError] or a *[NotReadyError], or matches [ErrNotFound], [ErrUnavailable] or [ErrUnsupported]. If the node
@@ -72,9 +61,6 @@ type Backend interface {
 	// Ready returns nil if the node is on the expected network and has synced. Otherwise it returns a *NotReadyError
 	// that explains the problem.
 	Ready(ctx context.Context) error
-
-	// Capabilities returns the backend's optional features. It may have to contact the node.
-	Capabilities(ctx context.Context) (Capabilities, error)
 
 	// Tip returns the last block of the best chain.
 	Tip(ctx context.Context) (BlockID, error)
@@ -91,23 +77,18 @@ type Backend interface {
 	Block(ctx context.Context, hash chainhash.Hash) (*wire.MsgBlock, error)
 
 	// Output returns a UTXO of the best chain. It returns ErrNotFound if the output does not exist, is unconfirmed, or
-	// is spent in a block. An output that only a mempool transaction spends is still returned, with Spender set. The
-	// error is ErrUnsupported if the backend lacks the capability Outputs.
+	// is spent in a block. An output that only a mempool transaction spends is still returned, with Spender set.
 	Output(ctx context.Context, op wire.OutPoint) (Output, error)
 
 	// Submit sends a transaction to the node for relay. It is idempotent: it also returns nil if the transaction is
 	// already in the node's mempool or chain. If the node rejects the transaction, the error is a *RejectedError.
-	//
-	// If the backend lacks the capability Verdict, nil means only that the transaction was sent to peers, which may
-	// have dropped it. The caller must then rebroadcast the transaction until it confirms.
 	Submit(ctx context.Context, tx *wire.MsgTx) error
 
-	// Test returns the result that Submit would return, but does not relay the transaction. The error is ErrUnsupported
-	// if the backend lacks the capability TestAccept.
+	// Test returns the result that Submit would return, but does not relay the transaction.
 	Test(ctx context.Context, tx *wire.MsgTx) error
 
 	// FeeRate estimates the fee rate for confirmation within target blocks (1 to 1008). It returns ErrNotFound if the
-	// node has no estimate yet, and ErrUnsupported if the backend lacks the capability Fees.
+	// node has no estimate yet, and ErrUnsupported if the node is btcd, which lacks estimatesmartfee.
 	FeeRate(ctx context.Context, target int) (bitcoin.SatPerKWU, error)
 }
 
@@ -121,7 +102,7 @@ type RelayPolicy struct {
 	FeeRate bitcoin.SatPerKWU
 }
 
-// Relayer is a Backend whose node has a mempool.
+// Relayer is a Backend that reports the policy of its node's mempool.
 type Relayer interface {
 	// RelayPolicy returns the node's policy, with an estimate for confirmation within target blocks (1 to 25).
 	RelayPolicy(ctx context.Context, target int) (RelayPolicy, error)

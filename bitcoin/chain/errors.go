@@ -14,10 +14,10 @@ var (
 	// response was malformed. A later attempt may succeed.
 	ErrUnavailable = errors.New("chain backend unavailable")
 
-	// ErrUnsupported means that the backend lacks the required capability; see [Capabilities].
+	// ErrUnsupported means that the node cannot answer this kind of request.
 	ErrUnsupported = errors.New("not supported by this chain backend")
 
-	// ErrFork means that the best chain was reorganised during a call of [Scan] or [Locate].
+	// ErrFork means that the best chain was reorganised during a call of [Locate].
 	ErrFork = errors.New("block is no longer in the best chain")
 )
 
@@ -33,7 +33,6 @@ const (
 	Unreachable  ReadyKind = iota + 1 // start the node, fix address or credentials
 	Syncing                           // wait until the node has synced
 	WrongNetwork                      // the configuration points at another chain
-	Stalled                           // the node is as far as its peers, but its tip is old: check the peers
 	OtherRules                        // the node follows a chain that split off Bitcoin: use another node
 	InvalidChain                      // the node's headers break consensus rules: it is broken or malicious
 	Restricted                        // the node denies RPC methods that are needed: allow them
@@ -41,7 +40,6 @@ const (
 
 var readyNames = [...]string{
 	Unreachable: "unreachable", Syncing: "syncing", WrongNetwork: "wrong network",
-	Stalled:    "stalled",
 	OtherRules: "on another chain", InvalidChain: "on an invalid chain", Restricted: "restricted",
 }
 

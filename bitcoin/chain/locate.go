@@ -13,14 +13,13 @@ import (
 // Wanted describes an output for [Locate] to look up.
 type Wanted struct {
 	OutPoint wire.OutPoint
-	Script   []byte // the output's script, or nil if it is unknown; compact filters need it
+	Script   []byte // the output's script, or nil if it is unknown
 	First    int32  // a height at or below that of the block that created the output
-	Unspent  bool   // if true, a spent output may be reported as not found
 }
 
 // excludes reports whether an output is older than w.First and also has a script other than w.Script. Locate treats
-// such an output as not found, as a scan would. This keeps an attacker who supplies an outpoint from making a member
-// download an arbitrary old block.
+// such an output as not found. This keeps an attacker who supplies an outpoint from making a member download an
+// arbitrary old block.
 func (w Wanted) excludes(height int32, script []byte) bool {
 	return height < w.First && w.Script != nil && !bytes.Equal(script, w.Script)
 }
@@ -30,72 +29,39 @@ type Located struct {
 	OutPoint wire.OutPoint
 	Value    int64
 	PkScript []byte
-	Height   int32 // height of the block that created the output, or 0 if it was not found
-	SpentAt  int32 // height of the block that spent the output, or 0 if it is unspent
-	SpentBy  chainhash.Hash
+	Height   int32 // height of the block that created the output, or 0 if the output is spent or was not found
 }
 
-// Locate looks up outputs in the best chain up to the block at, and returns the results in the
-// order of wanted. It returns ErrFork if at is not in the best chain.
+// Locate looks up unspent outputs in the best chain up to the block at, and returns the results in the order of wanted.
+// It returns ErrFork if at is not in the best chain.
 //
-// If the backend has the capability Outputs, an unspent output is found without a scan. The node
-// is then trusted that the output is unspent; value, script and height are read from its block.
+// The node is trusted that an output is unspent; value, script and height are read from its block.
 func Locate(ctx context.Context, b Backend, at BlockID, wanted []Wanted) ([]Located, error) {
 	if err := checkInBestChain(ctx, b, at); err != nil {
 		return nil, err
 	}
 	out := make([]Located, len(wanted))
-	index := make(map[wire.OutPoint]int, len(wanted))
-	caps, err := b.Capabilities(ctx)
-	if err != nil {
-		return nil, err
-	}
-	first, known := at.Height+1, true
-	var scripts [][]byte
 	claimed := make(map[int32]map[wire.OutPoint]int) // keyed by the height that the node reports
 	for i, w := range wanted {
 		out[i].OutPoint = w.OutPoint
-		if caps.Outputs {
-			o, tip, err := unspent(ctx, b, w.OutPoint, at)
-			if err == nil {
-				height := tip.Height - o.Confirmations + 1
-				if height <= at.Height && !w.excludes(height, o.PkScript) {
-					if claimed[height] == nil {
-						claimed[height] = make(map[wire.OutPoint]int)
-					}
-					claimed[height][w.OutPoint] = i
-				}
-				continue
-			}
-			if !errors.Is(err, ErrNotFound) {
-				return nil, err
-			}
-			if w.Unspent {
-				continue
-			}
+		o, tip, err := unspent(ctx, b, w.OutPoint, at)
+		if errors.Is(err, ErrNotFound) {
+			continue
+		} else if err != nil {
+			return nil, err
 		}
-		index[w.OutPoint] = i
-		first, known = min(first, w.First), known && w.Script != nil
-		scripts = append(scripts, w.Script)
+		height := tip.Height - o.Confirmations + 1
+		if height <= at.Height && !w.excludes(height, o.PkScript) {
+			if claimed[height] == nil {
+				claimed[height] = make(map[wire.OutPoint]int)
+			}
+			claimed[height][w.OutPoint] = i
+		}
 	}
 	for height, outputs := range claimed {
 		if err := readOutputs(ctx, b, height, outputs, out); err != nil {
 			return nil, err
 		}
-	}
-	if len(index) == 0 {
-		return out, checkInBestChain(ctx, b, at)
-	}
-	if !known {
-		b = unfiltered{b}
-	}
-	if _, err := Scan(ctx, b, first, scripts, func(id BlockID, block *wire.MsgBlock) error {
-		if id.Height <= at.Height {
-			locateIn(block, id.Height, index, out)
-		}
-		return nil
-	}); err != nil {
-		return nil, fmt.Errorf("locate %d outputs: %w", len(index), err)
 	}
 	return out, checkInBestChain(ctx, b, at)
 }
@@ -118,7 +84,7 @@ func readOutputs(ctx context.Context, b Backend, height int32, index map[wire.Ou
 	locateIn(block, height, index, out)
 	for op, i := range index {
 		if out[i].Height != height {
-			return fmt.Errorf("output %v is not in block %d: %w", op, height, errContradiction)
+			return fmt.Errorf("output %v is not unspent in block %d: %w", op, height, errContradiction)
 		}
 	}
 	return nil
@@ -128,7 +94,7 @@ func readOutputs(ctx context.Context, b Backend, height int32, index map[wire.Ou
 const maxOutputTries = 100
 
 // unspent returns a UTXO and the tip at which the node reported it, which is the block at or a later block. If the tip
-// moves between two queries, it tries again, because scanning blocks instead would take far longer.
+// moves between two queries, it tries again.
 func unspent(ctx context.Context, b Backend, op wire.OutPoint, at BlockID) (Output, BlockID, error) {
 	tip := at
 	for range maxOutputTries {
@@ -152,7 +118,7 @@ func locateIn(block *wire.MsgBlock, height int32, index map[wire.OutPoint]int, o
 		txid := tx.TxHash()
 		for _, in := range tx.TxIn {
 			if i, ok := index[in.PreviousOutPoint]; ok {
-				out[i].SpentAt, out[i].SpentBy = height, txid
+				out[i].Height = 0 // spent in the block that created it
 			}
 		}
 		if !byTx[txid] {
@@ -177,6 +143,3 @@ func checkInBestChain(ctx context.Context, b Backend, at BlockID) error {
 	}
 	return nil
 }
-
-// unfiltered wraps a Backend so that it does not implement Filterer.
-type unfiltered struct{ Backend }

@@ -15,19 +15,6 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 )
 
-// noOutputs is a backend without the capability Outputs, so Locate must scan its blocks.
-type noOutputs struct{ *regtest.Chain }
-
-func (n noOutputs) Capabilities(ctx context.Context) (chain.Capabilities, error) {
-	caps, err := n.Chain.Capabilities(ctx)
-	caps.Outputs = false
-	return caps, err
-}
-
-func (n noOutputs) Output(context.Context, wire.OutPoint) (chain.Output, error) {
-	return chain.Output{}, chain.ErrUnsupported
-}
-
 // noScan is a backend that has only the blocks of the outputs in TestLocate, at heights 1 and 103.
 type noScan struct{ *regtest.Chain }
 
@@ -91,7 +78,7 @@ func TestLocate(t *testing.T) {
 	}
 	made := wire.OutPoint{Hash: spend.TxHash()}
 	// Unspent outputs are found without a scan, even if new blocks have arrived meanwhile.
-	three := []chain.Wanted{{OutPoint: coinbase(1)}, {OutPoint: made}, {OutPoint: coinbase(2), Unspent: true}}
+	three := []chain.Wanted{{OutPoint: coinbase(1)}, {OutPoint: made}, {OutPoint: coinbase(2)}}
 	if got, err := chain.Locate(t.Context(), noScan{c}, id(102), three); err != nil ||
 		got[0].Height != 1 || got[1].Height != 0 || got[2].Height != 0 {
 		t.Errorf("Locate without a scan = %+v, %v; want the unspent outputs", got, err)
@@ -100,43 +87,15 @@ func TestLocate(t *testing.T) {
 	if got, err := chain.Locate(t.Context(), noScan{c}, id(102), unrelated); err != nil || got[0].Height != 0 {
 		t.Errorf("Locate of an old output with another script = %+v, %v, want none, without its block", got, err)
 	}
-	for name, b := range map[string]chain.Backend{"outputs": c, "blocks": noOutputs{c}} {
-		for _, known := range [][]byte{script, nil} {
-			var wanted []chain.Wanted
-			for _, op := range []wire.OutPoint{coinbase(1), coinbase(2), made, {Index: 9}} {
-				wanted = append(wanted, chain.Wanted{OutPoint: op, Script: known})
-			}
-			got, err := chain.Locate(t.Context(), b, id(105), wanted)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got[0].Height != 1 || got[0].SpentAt != 0 || got[1].Height != 2 || got[1].SpentAt != 103 ||
-				got[1].SpentBy != spend.TxHash() ||
-				got[2].Height != 103 || got[2].Value != 7_000 || !slices.Equal(got[2].PkScript, script) ||
-				got[3].Height != 0 {
-				t.Errorf("%s: located %+v, want heights 1 (unspent), 2 (spent at 103), 103 (7000 sat) and 0", name, got)
-			}
-			// If Wanted.Unspent is set, Locate does not scan for an output that the node reports as spent.
-			wanted[1].Unspent, wanted[3].Unspent = true, true
-			got, err = chain.Locate(t.Context(), b, id(105), wanted)
-			if err != nil || (got[1].Height == 0) != (name == "outputs") || got[3].Height != 0 {
-				t.Errorf("%s: locating only unspent outputs = %+v, %v; want no search of blocks for outputs 1 and 3",
-					name, got, err)
-			}
-			wanted[1].Unspent = false
-			// A lookup at an earlier block ignores all later blocks.
-			got, err = chain.Locate(t.Context(), b, id(102), wanted)
-			if err != nil || got[1].SpentAt != 0 || got[1].Height != 2 || got[2].Height != 0 {
-				t.Errorf("%s: located as of block 102 = %+v, %v; want output 1 unspent at height 2 and no output 2",
-					name, got, err)
-			}
-		}
-		_, err := chain.Locate(t.Context(), b, chain.BlockID{Height: 105}, []chain.Wanted{{}})
-		if !errors.Is(err, chain.ErrFork) {
-			t.Errorf("%s: Locate at an unknown block = %v, want ErrFork", name, err)
-		}
+	got, err := chain.Locate(t.Context(), c, id(105), append(three, chain.Wanted{OutPoint: wire.OutPoint{Index: 9}}))
+	if err != nil || got[0].Height != 1 || got[2].Height != 0 || got[3].Height != 0 ||
+		got[1].Height != 103 || got[1].Value != 7_000 || !slices.Equal(got[1].PkScript, script) {
+		t.Errorf("Locate at the tip = %+v, %v; want heights 1, 103 (7000 sat), 0 (spent) and 0", got, err)
 	}
-	got, err := chain.Locate(t.Context(), &busy{noScan{c}, 3}, id(104), []chain.Wanted{{OutPoint: made}})
+	if _, err := chain.Locate(t.Context(), c, chain.BlockID{Height: 105}, three); !errors.Is(err, chain.ErrFork) {
+		t.Errorf("Locate at an unknown block = %v, want ErrFork", err)
+	}
+	got, err = chain.Locate(t.Context(), &busy{noScan{c}, 3}, id(104), []chain.Wanted{{OutPoint: made}})
 	if err != nil || got[0].Height != 103 {
 		t.Errorf("Locate while blocks arrive = %+v, %v; want the output", got, err)
 	}

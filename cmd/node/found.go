@@ -158,14 +158,16 @@ func runFounding(cmd *cobra.Command, a *app, flags foundFlags) (err error) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), flags.timeout)
 	defer cancel()
 	if terms != nil {
-		backend, closeChain, err := service.OpenChain(dir, file, nil)
+		backend, closeChain, err := service.OpenChain(file)
 		if err != nil {
 			return err
 		}
 		defer func() { _ = closeChain() }() // the founding has its result by then
 		f.cfg.Chain = backend
-		if err := f.prepareNode(ctx, terms, flags.name != "" && !cmd.Flags().Changed("birthday")); err != nil {
-			return err
+		if flags.name != "" && !cmd.Flags().Changed("birthday") {
+			if terms.Birthday, err = service.Birthday(ctx, backend); err != nil {
+				return notReady(err, bitcoinNodeHint+". A federation with --no-bitcoin needs no node")
+			}
 		}
 	}
 
@@ -189,22 +191,6 @@ func runFounding(cmd *cobra.Command, a *app, flags foundFlags) (err error) {
 			"start again; --timeout waits longer")
 	}
 	return err
-}
-
-// prepareNode waits for a light client, and sets the birthday if this founder must choose it.
-func (f *foundRun) prepareNode(ctx context.Context, terms *frostfed.Terms, choosesBirthday bool) (err error) {
-	if f.file.Chain.Light() {
-		err = service.AwaitSync(ctx, f.cfg.Chain, func(reason string) {
-			fmt.Fprintf(f.err, "frostfed: waiting for the light client: %s\n", clean(reason))
-		})
-	}
-	if err != nil || !choosesBirthday {
-		return err
-	}
-	if terms.Birthday, err = service.Birthday(ctx, f.cfg.Chain); err != nil {
-		return notReady(err, bitcoinNodeHint+". A federation with --no-bitcoin needs no node")
-	}
-	return nil
 }
 
 // choosePublicNetwork decides whether this member uses the public network. isBehindNAT is true if the founders

@@ -69,15 +69,12 @@ JSON: dir, config, name, network, card.`,
 	flags.StringVar(&f.proxy, "proxy", "",
 		"IP address and port of a SOCKS5 proxy, such as Tor's 127.0.0.1:9050, that hides this member's address")
 	flags.StringVar(&f.metrics, "metrics", "", "IP address and port for metrics and health, such as 127.0.0.1:9471")
-	flags.StringVar(&f.chain.Backend, "chain-backend", config.BackendRPC, "rpc, or neutrino for a light client")
 	flags.StringVar(&f.chain.URL, "chain-url", "", "JSON-RPC of the Bitcoin node (default Core's port on this machine)")
 	flags.StringVar(&f.chain.CookieFile, "chain-cookie-file", "",
 		"Bitcoin Core's cookie file (default the file in ~/.bitcoin, unless --chain-url is given)")
 	flags.StringVar(&f.chain.User, "chain-user", "", "RPC user")
 	flags.StringVar(&f.chain.PasswordFile, "chain-password-file", "", "file whose first line is the RPC password")
 	flags.StringVar(&f.chain.CertFile, "chain-cert-file", "", "TLS certificate of the Bitcoin node")
-	flags.StringArrayVar(&f.chain.Peers, "chain-peer", nil,
-		"for neutrino: HOST:PORT of a node that serves compact filters (repeatable)")
 	addWorkFactorFlag(cmd, &f.workFactor)
 	f.phrase.add(cmd)
 	cmd.MarkFlagsMutuallyExclusive("port", "listen", "proxy")
@@ -148,7 +145,7 @@ func (f initFlags) file(home string) config.File {
 		file.Proxy.Address, file.Listen = f.proxy, []string{}
 	}
 	c := f.chain
-	if !c.Light() && c.URL+c.CookieFile+c.User+c.PasswordFile == "" { // never send the cookie to another node
+	if c.URL+c.CookieFile+c.User+c.PasswordFile == "" { // never send the cookie to another node
 		c.CookieFile = service.UsualCookie(home, f.network)
 	}
 	c.URL, c.PollSeconds = cmp.Or(c.URL, file.Chain.URL), file.Chain.PollSeconds
@@ -174,8 +171,6 @@ func describeAddresses(card *membership.Card) string {
 // describeLogin describes which Bitcoin node a member uses, and how the member authenticates to it.
 func describeLogin(c config.Chain) string {
 	switch {
-	case c.Light():
-		return "none; a light client"
 	case c.CookieFile != "":
 		return redact.URL(c.URL) + ", with " + c.CookieFile
 	case c.User != "":

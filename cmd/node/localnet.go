@@ -22,7 +22,7 @@ import (
 var hostName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$`)
 
 func localnetCmd(a *app) *cobra.Command {
-	f := initFlags{port: config.DefaultPort, chain: config.Chain{Backend: config.BackendRPC}}
+	f := initFlags{port: config.DefaultPort}
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "localnet FOLDER NAME...",
@@ -87,7 +87,7 @@ func checkLocalnet(net service.Localnet) error {
 }
 
 func foundLocalnet(ctx context.Context, a *app, net service.Localnet, timeout time.Duration) error {
-	backend, closeChain, err := service.OpenChain(net.Folder, net.File, nil)
+	backend, closeChain, err := service.OpenChain(net.File)
 	if err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ became a bond, and a bond whose time lock (the exit delay) has expired because t
 federation did not renew it. If the federation still works, run 'frostfed member leave'
 first.
 
-The command needs the data folder, the passphrase and a Bitcoin full node. Without --send
+The command needs the data folder, the passphrase and a Bitcoin node. Without --send
 it only prints the signed transactions. If the fee was too low, repeat the command with a
 higher --fee-rate. Exit code 3 means that the Bitcoin node is not ready, or, with --send,
 that an output is still time-locked.
@@ -62,8 +62,6 @@ is ready, sent, locked, rejected or dust.`,
 					"offline, give the file exit.claims from 'frostfed member bonds --export' as --claims")
 			case errors.Is(err, bitcoin.ErrFeeRate):
 				return usage(err, "give --fee-rate in sat/vB")
-			case errors.Is(err, chain.ErrUnsupported):
-				return hinted(err, "name a full node with --chain-backend rpc and --chain-url")
 			case err != nil:
 				return err
 			}

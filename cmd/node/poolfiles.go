@@ -111,10 +111,6 @@ func fullNode(a *app, network bitcoin.Network, flags chainFlags) (chain.Backend,
 	if err != nil {
 		return nil, nil, err
 	}
-	if file.Chain.Light() {
-		return nil, nil, usage(errors.New("a light client cannot check whether an output is unspent"),
-			"name a full node with --chain-backend rpc and --chain-url")
-	}
-	backend, closeChain, err := service.OpenChain("", file, nil)
+	backend, closeChain, err := service.OpenChain(file)
 	return backend, func() { _ = closeChain() }, err // The command has its result by then.
 }

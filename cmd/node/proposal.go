@@ -96,7 +96,7 @@ func proposalShowCmd(a *app) *cobra.Command {
 		Long: `Show a proposal in full. For a payout, the command shows every payee, and the differences
 from any other list with the same reference. For an admission, it shows the new member's
 card and fingerprint, and checks the new member's deposit with this member's own Bitcoin
-node. A light client cannot check the deposit.
+node.
 
 JSON: proposal (Proposal of the API); problem (a reason not to approve the proposal);
 warnings (about other payouts or new members that look similar).`,

@@ -54,8 +54,8 @@ transaction is rebuilt and found in the chain. Only the federation's ID must com
 from a source that you trust.
 
 The command reads the chain from the Bitcoin node that is configured in the data folder,
-or from the node given in the flags. A light client is enough. Exit code 3 means that the
-files are valid but out of date, or that the Bitcoin node is not ready.
+or from the node given in the flags. Exit code 3 means that the files are valid but out
+of date, or that the Bitcoin node is not ready.
 
 Each bond is shown as locked, expired (its time lock has ended, so its owner can spend it
 at any time), released (the federation has left it for its owner to spend) or spent. The
@@ -64,7 +64,7 @@ check does not prove that the members' keys are held by different people.
 JSON: federationId, name, network, transition, txid, height, committee, members,
 treasuryKey, lockedSat, reserveSat, tipHeight, tipHash, bonds.`,
 		Example: `  frostfed verify federation ./bonds --federation 8bac54ab...
-  frostfed verify federation ./bonds --charter charter.toml --chain-backend neutrino --json`,
+  frostfed verify federation ./bonds --charter charter.toml --json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, _, err := federationOf(a, federation)
 			if err != nil {

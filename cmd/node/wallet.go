@@ -301,7 +301,7 @@ func walletImportCmd(a *app) *cobra.Command {
 		Short: "Track a payment that the federation has missed",
 		Long: `Vote to track an unspent output that the federation ignored, either because it was too
 small or because its address was not watched. OUTPOINT is TXID:VOUT. After the approval,
-each member looks up the output in its own Bitcoin node. A light client cannot do that.`,
+each member looks up the output in its own Bitcoin node.`,
 		Example: "  frostfed wallet import 9f3c...e1:0 --index 4711",
 	}
 	cmd.Flags().Int32Var(&index, "index", 0, "the `INDEX` of the receiving address, as in the path /0/INDEX")

@@ -43,7 +43,7 @@ var _ chain.Node = (*Node)(nil)
 // New returns the node of a backend, which it does not contact yet and never closes. All calls end when ctx ends.
 //
 // Pass the backend itself rather than a wrapper, because New looks for its optional interfaces. It verifies the headers
-// of a HeaderSource. The other backends, neutrino and the embedded chain, apply the same rules themselves.
+// of a HeaderSource. The embedded chain applies the same rules itself.
 func New(ctx context.Context, b backend.Backend, network bitcoin.Network) *Node {
 	n := &Node{lifetime: ctx, verified: b, raw: b}
 	if source, ok := b.(backend.HeaderSource); ok {
@@ -120,7 +120,7 @@ func (n *Node) Block(hash chainhash.Hash) (*wire.MsgBlock, error) {
 	return block, nil
 }
 
-// Unspent implements [chain.Node]. It always fails on neutrino, which has no UTXO set.
+// Unspent implements [chain.Node].
 func (n *Node) Unspent(op wire.OutPoint) (chain.UTXO, bool, error) {
 	ctx, cancel := context.WithTimeout(n.lifetime, timeout)
 	defer cancel()
@@ -150,8 +150,7 @@ func (n *Node) Unspent(op wire.OutPoint) (chain.UTXO, bool, error) {
 	return chain.UTXO{}, false, errors.New("the node's tip keeps changing")
 }
 
-// Submit implements [chain.Node]. A refusal is a *RejectedError of package bitcoin/chain. On neutrino, nil means only
-// that the transaction was sent to a peer.
+// Submit implements [chain.Node]. A refusal is a *RejectedError of package bitcoin/chain.
 func (n *Node) Submit(tx *wire.MsgTx) error {
 	ctx, cancel := context.WithTimeout(n.lifetime, timeout)
 	defer cancel()

@@ -55,27 +55,15 @@ type API struct {
 	KeyFile    string   `toml:"key_file"`
 }
 
-// The values of chain.backend.
-const (
-	BackendRPC      = "rpc"
-	BackendNeutrino = "neutrino"
-)
-
 // Chain names this member's Bitcoin node.
 type Chain struct {
-	Backend      string   `toml:"backend"`
-	URL          string   `toml:"url"`
-	CookieFile   string   `toml:"cookie_file"`
-	User         string   `toml:"user"`
-	PasswordFile string   `toml:"password_file"`
-	CertFile     string   `toml:"cert_file"`
-	Peers        []string `toml:"peers"`
-	LightSigner  bool     `toml:"light_signer"`
-	PollSeconds  int      `toml:"poll_seconds"`
+	URL          string `toml:"url"`
+	CookieFile   string `toml:"cookie_file"`
+	User         string `toml:"user"`
+	PasswordFile string `toml:"password_file"`
+	CertFile     string `toml:"cert_file"`
+	PollSeconds  int    `toml:"poll_seconds"`
 }
-
-// Light reports whether the backend is a light client.
-func (c Chain) Light() bool { return c.Backend == BackendNeutrino }
 
 // Policy holds the rules by which this member approves spends and requests to sign.
 type Policy struct {

@@ -102,14 +102,11 @@ func TestEachWrongValueIsNamedByItsKey(t *testing.T) {
 		`api.read_socket = "./api.sock"`:              "api.read_socket: ",
 		`api.hosts = ["*"]`:                           "api.hosts: ",
 		`api.cert_file = "a.crt"`:                     "api.cert_file and api.key_file",
-		`chain.backend = "electrum"`:                  "chain.backend: ",
 		`chain.url = "http://u:secret@node"`:          "chain.url: ",
 		`chain.cookie_file = "~/.cookie"`:             "chain.cookie_file: only a shell",
 		`chain.user = "alice"`:                        "chain.user and chain.password_file",
 		`chain.cert_file = "rpc.cert"`:                "which is not encrypted",
-		`chain.peers = ["node"]`:                      "only neutrino has peers",
 		`chain.poll_seconds = 0`:                      "chain.poll_seconds: 0",
-		`chain.backend = "neutrino"`:                  "not safe for signing on mainnet",
 		`policy.fee_max = 0`:                          "policy.fee_max: 0",
 		`policy.daily_limit = "5"`:                    `policy.daily_limit: "5" is not an amount`,
 		`policy.spend_limit = "0btc"`:                 "policy.spend_limit: ",
@@ -123,12 +120,6 @@ func TestEachWrongValueIsNamedByItsKey(t *testing.T) {
 		} else if strings.Contains(err.Error(), "secret@") {
 			t.Errorf("Load of %s repeats the password: %v", text, err)
 		}
-	}
-}
-
-func TestLightSignerAllowsNeutrinoOnMainnet(t *testing.T) {
-	if _, err := load(t, "network = 'mainnet'\nchain.backend = 'neutrino'\nchain.light_signer = true"); err != nil {
-		t.Error(err)
 	}
 }
 

@@ -113,8 +113,6 @@ func (f *File) Settings() []Setting {
 			"the self-signed certificate api.crt in the data folder, which clients must then be given."),
 		setting("api.key_file", &f.API.KeyFile, "", "Private key of api.cert_file, in PEM."),
 
-		setting("chain.backend", &f.Chain.Backend, BackendRPC,
-			"rpc for your own Bitcoin Core, Knots or btcd. neutrino for a light client, which is meant for tests."),
 		setting("chain.url", &f.Chain.URL, rpcURLs[f.Network],
 			"URL of the node's JSON-RPC interface. The default has Bitcoin Core's port for the network.",
 		).env("FROSTFED_CHAIN_URL"),
@@ -124,10 +122,6 @@ func (f *File) Settings() []Setting {
 		setting("chain.password_file", &f.Chain.PasswordFile, "", "File whose first line is the RPC password."),
 		setting("chain.cert_file", &f.Chain.CertFile, "",
 			"The node's TLS certificate, for an https URL. No other certificate is then trusted."),
-		setting("chain.peers", &f.Chain.Peers, none,
-			"For neutrino: the only nodes to ask for compact filters, as HOST or HOST:PORT. Empty: use DNS seeds."),
-		setting("chain.light_signer", &f.Chain.LightSigner, false,
-			"Allow neutrino on mainnet, although its peers can deceive this member."),
 		setting("chain.poll_seconds", &f.Chain.PollSeconds, poll,
 			"Seconds between two polls of the node's chain tip, 1 to 600."),
 

@@ -3,9 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -32,7 +30,7 @@ func (f File) Validate() error {
 		f.checkPaths(),
 	}
 	if network, err := bitcoin.ParseNetwork(f.Network); isNetwork && err == nil {
-		problems = append(problems, f.Chain.Validate(network), f.Policy.check(network))
+		problems = append(problems, f.Chain.Validate(), f.Policy.check(network))
 	}
 	return hint.Join(problems...)
 }
@@ -110,25 +108,9 @@ func (a API) check() error {
 	return hint.Join(problems...)
 }
 
-// Validate is [File.Validate] for this section alone.
-func (c Chain) Validate(network bitcoin.Network) error {
-	poll := within("chain.poll_seconds", c.PollSeconds, 1, 600)
-	switch c.Backend {
-	case BackendRPC:
-		return hint.Join(poll, c.checkRPC())
-	case BackendNeutrino:
-		return hint.Join(poll, c.checkNeutrino(network))
-	}
-	return hint.Join(poll, oneOf("chain.backend", c.Backend, false, "rpc or neutrino"))
-}
-
-// checkRPC also refuses keys that would silently have no effect.
-func (c Chain) checkRPC() error {
-	problems := []error{about("chain.url", rpc.CheckURL(c.URL))}
-	if len(c.Peers) > 0 {
-		problems = append(problems, hint.New("chain.peers: only neutrino has peers",
-			`set chain.backend = "neutrino", or remove the peers`))
-	}
+// Validate is [File.Validate] for this section alone. It also refuses keys that would silently have no effect.
+func (c Chain) Validate() error {
+	problems := []error{within("chain.poll_seconds", c.PollSeconds, 1, 600), about("chain.url", rpc.CheckURL(c.URL))}
 	if c.CookieFile == "" && (c.User == "") != (c.PasswordFile == "") {
 		problems = append(problems, hint.New("chain.user and chain.password_file belong together",
 			"give both, or chain.cookie_file"))
@@ -136,30 +118,6 @@ func (c Chain) checkRPC() error {
 	if c.CertFile != "" && strings.HasPrefix(strings.ToLower(c.URL), "http:") {
 		problems = append(problems, hint.New("chain.cert_file is set, but chain.url uses http, which is not encrypted",
 			"use https in chain.url, or remove chain.cert_file"))
-	}
-	return hint.Join(problems...)
-}
-
-func (c Chain) checkNeutrino(network bitcoin.Network) error {
-	var problems []error
-	if len(c.Peers) == 0 && network == bitcoin.Regtest {
-		problems = append(problems, hint.New("chain.peers: regtest has no DNS seeds",
-			"name a node, such as 127.0.0.1:18444"))
-	}
-	if network == bitcoin.Mainnet && !c.LightSigner {
-		problems = append(problems, hint.New(
-			"chain.backend: neutrino accepts any chain with enough work, which is not safe for signing on mainnet",
-			"run a node and use rpc, or set chain.light_signer = true to accept the risk"))
-	}
-	for _, peer := range c.Peers {
-		host, port, err := net.SplitHostPort(peer)
-		if err != nil {
-			host, port = peer, "0"
-		}
-		_, badPort := strconv.ParseUint(port, 10, 16)
-		if host == "" || badPort != nil || strings.ContainsAny(host, " /:[]") && net.ParseIP(host) == nil {
-			problems = append(problems, fmt.Errorf("chain.peers: %q is not HOST or HOST:PORT", peer))
-		}
 	}
 	return hint.Join(problems...)
 }

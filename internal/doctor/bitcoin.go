@@ -23,13 +23,10 @@ func (e *exam) checkBitcoin(ctx context.Context) []Check {
 			return []Check{skipped(name, "the federation holds no bitcoin"), noClock}
 		}
 	}
-	switch {
-	case e.config == nil:
+	if e.config == nil {
 		return []Check{skipped(name, noConfig), noClock}
-	case e.config.Chain.Light(): // a second light client would have to fetch all headers first
-		return []Check{skipped(name, "only the running daemon can check its light client"), noClock}
 	}
-	backend, closeBackend, err := service.OpenChain(e.Dir, *e.config, nil)
+	backend, closeBackend, err := service.OpenChain(*e.config)
 	if err != nil {
 		return append(failed(name, err, checkNode), noClock)
 	}
@@ -57,8 +54,6 @@ func nodeAction(err error) string {
 		return "wait until the node has synced; a new regtest node must mine a block first"
 	case chain.WrongNetwork:
 		return "set chain.url to a node of the federation's network"
-	case chain.Stalled:
-		return "check the node's peers, and this machine's clock"
 	case chain.OtherRules, chain.InvalidChain:
 		return "use another node, because this node does not follow Bitcoin's chain"
 	case chain.Restricted:

@@ -3,14 +3,12 @@ package service
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/bitcoin/chain/neutrino"
 	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
 	"github.com/frostfed/frostfed/internal/config"
 	"github.com/frostfed/frostfed/internal/repeat"
@@ -21,52 +19,32 @@ const (
 	// maxTipAge is how old the best block of a public network may be. An older tip suggests a node without peers.
 	maxTipAge = 2 * time.Hour
 
-	// minLightPeers is how many peers a light client needs on a public network, unless fewer are configured. A single
-	// peer could hide blocks unnoticed.
-	minLightPeers = 2
-
 	// birthdayMargin is how many blocks the node of another founder may lag, and still see the birthday as final.
 	birthdayMargin = 6
-
-	neutrinoDir = "neutrino"
 )
 
-// OpenChain returns the backend that a valid file names, and a function that closes it. A full node is not contacted
-// yet. A light client starts to look for peers, and keeps its headers in the data folder. log may be nil.
-func OpenChain(dir string, f config.File, log *slog.Logger) (_ chain.Backend, closeChain func() error, _ error) {
+// OpenChain returns the backend that a valid file names, and a function that closes it. It does not contact the node.
+func OpenChain(f config.File) (_ chain.Backend, closeChain func() error, _ error) {
 	network, err := bitcoin.ParseNetwork(f.Network)
 	if err != nil {
 		return nil, nil, err
 	}
 	c := f.Chain
-	tipAge, peers := maxTipAge, minLightPeers
+	tipAge := maxTipAge
 	if network == bitcoin.Regtest {
-		tipAge, peers = 0, 1
+		tipAge = 0
 	}
-	if !c.Light() {
-		client, err := rpc.New(rpc.Config{
-			URL: c.URL, Params: network.Params(), MaxTipAge: tipAge,
-			CookieFile: c.CookieFile, User: c.User, PasswordFile: c.PasswordFile, CertFile: c.CertFile,
-		})
-		if err != nil {
-			return nil, nil, fmt.Errorf("%w: chain: %w", config.ErrInvalid, err)
-		}
-		return client, client.Close, nil
-	}
-	if len(c.Peers) > 0 {
-		peers = min(peers, len(c.Peers))
-	}
-	client, err := neutrino.Open(neutrino.Config{
-		Dir: filepath.Join(dir, neutrinoDir), Params: network.Params(), MaxTipAge: tipAge,
-		Peers: c.Peers, MinPeers: peers, Log: log,
+	client, err := rpc.New(rpc.Config{
+		URL: c.URL, Params: network.Params(), MaxTipAge: tipAge,
+		CookieFile: c.CookieFile, User: c.User, PasswordFile: c.PasswordFile, CertFile: c.CertFile,
 	})
 	if err != nil {
-		return nil, nil, fmt.Errorf("start the light client: %w", err)
+		return nil, nil, fmt.Errorf("%w: chain: %w", config.ErrInvalid, err)
 	}
 	return client, client.Close, nil
 }
 
-// AwaitSync waits until a light client has fetched the headers. It calls progress with each new reason to wait.
+// AwaitSync waits until the node is ready. It calls progress with each new reason to wait.
 func AwaitSync(ctx context.Context, backend chain.Backend, progress func(reason string)) error {
 	for last := ""; ; {
 		err := backend.Ready(ctx)

@@ -98,7 +98,7 @@ func checkPeeringFiles(f config.File) error {
 }
 
 func checkChainCert(c config.Chain) error {
-	if c.Light() || c.CertFile == "" {
+	if c.CertFile == "" {
 		return nil
 	}
 	if err := rpc.CheckCertFile(c.CertFile); err != nil {
@@ -169,7 +169,7 @@ func missingLogin(c config.Chain, charter *membership.Charter) []error {
 	if path == "" {
 		key, path = "chain.password_file", c.PasswordFile
 	}
-	if terms, _ := node.TermsOf(charter.Modules); terms == nil || path == "" || c.Light() {
+	if terms, _ := node.TermsOf(charter.Modules); terms == nil || path == "" {
 		return nil
 	}
 	file, err := os.Open(path)

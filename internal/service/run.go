@@ -64,15 +64,12 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 	if o.File.Network == bitcoin.Regtest.String() {
 		cfg.Pool.PublishDelay = RegtestPublishDelay
 	}
-	backend, closeChain, err := OpenChain(o.Dir, o.File, d.Log)
+	backend, closeChain, err := OpenChain(o.File)
 	if err != nil {
 		return err
 	}
 	defer func() { err = hint.Join(err, closeChain()) }()
 	cfg.Chain = backend
-	if o.File.Chain.Light() {
-		d.Log.Warn("this member has no Bitcoin node of its own, so the peers of its light client can deceive it")
-	}
 	if p := o.File.Policy; len(p.External) > 0 {
 		network, _ := bitcoin.ParseNetwork(o.File.Network) // OpenChain has checked it
 		program := external.New(external.Config{

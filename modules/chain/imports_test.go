@@ -98,8 +98,8 @@ func TestImportedOutputLeavesAndReturnsWithItsBlock(t *testing.T) {
 	}
 }
 
-// TestImportWaitsForNodesWithAUTXOSetWhileBlocksGoOn checks rule C4 with two members on light clients.
-func TestImportWaitsForNodesWithAUTXOSetWhileBlocksGoOn(t *testing.T) {
+// TestImportWaitsForFailingNodesWhileBlocksGoOn checks rule C4 with two members whose look-ups of outputs fail.
+func TestImportWaitsForFailingNodesWhileBlocksGoOn(t *testing.T) {
 	c := newCluster(t)
 	c.members[0].lacksOutputs, c.members[1].lacksOutputs = true, true
 	c.RequestImport(Watch{Script: foreignScript(1), Owner: owner}, wire.OutPoint{})

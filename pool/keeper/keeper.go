@@ -51,7 +51,7 @@ type Config struct {
 	// Folder holds the files and the keeper's state. It is created if needed. Only one keeper may use it at a time.
 	Folder Folder
 
-	// Backend is the keeper's own node. It needs the capability Outputs, and should relay TRUC transactions.
+	// Backend is the keeper's own node. It should relay TRUC transactions.
 	Backend chain.Backend
 
 	// KnownKey is the key of a recent address of the pool, or zero. The keeper refuses statements whose key does not

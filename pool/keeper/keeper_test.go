@@ -136,11 +136,9 @@ func (n *fakeNode) Output(_ context.Context, outpoint wire.OutPoint) (chain.Outp
 	return chain.Output{Value: int64(n.utxo.Value), PkScript: n.utxo.Script, Confirmations: 500}, nil
 }
 
-func (n *fakeNode) Capabilities(context.Context) (chain.Capabilities, error) {
-	return chain.Capabilities{Outputs: true}, nil
+func (n *fakeNode) Test(context.Context, *wire.MsgTx) error {
+	return &chain.RejectedError{Kind: chain.RejectMissingInputs}
 }
-
-func (n *fakeNode) Test(context.Context, *wire.MsgTx) error { return chain.ErrUnsupported }
 
 func (n *fakeNode) Submit(_ context.Context, tx *wire.MsgTx) error {
 	select {

@@ -62,7 +62,7 @@ func (m httpMirror) Fetch(name string, limit int) ([]byte, error) {
 	return data, nil
 }
 
-// Node returns a backend as a [pool.Node], for use with [pool.Check]. The backend needs the capability Outputs.
+// Node returns a backend as a [pool.Node], for use with [pool.Check].
 func Node(ctx context.Context, backend chain.Backend) pool.Node { return node{ctx, backend} }
 
 type node struct {

@@ -71,8 +71,8 @@ func (k *Keeper) dueAndPrune(ctx context.Context, tip bitcoin.Height, rate bitco
 // Bitcoin Core and Knots check a transaction's form before they look for its input. So a node that relays wills refuses
 // the probe only for its input, which does not exist. The probe is tested and never sent.
 func probeRelay(ctx context.Context, backend chain.Backend) error {
-	// btcd looks for the input first, so it would pass the probe. It is the only node without the capability Fees.
-	if can, err := backend.Capabilities(ctx); err == nil && can.TestAccept && !can.Fees {
+	// btcd looks for the input first, so it would pass the probe. It is the only node that does not support FeeRate.
+	if _, err := backend.FeeRate(ctx, feeTarget); errors.Is(err, chain.ErrUnsupported) {
 		return errors.New("the node does not relay wills: btcd refuses transactions of version 3")
 	}
 	probe := wire.NewMsgTx(3)

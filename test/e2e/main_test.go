@@ -54,7 +54,6 @@ func newFederation(t *testing.T) *federation {
 		t.Fatal(err)
 	}
 	f := &federation{&daemons.Federation{T: t, Node: kit.NewBitcoin(t, filepath.Join(dir, "bitcoin"))}, dir}
-	f.Node.Peer = kit.FreeAddress(t)
 	f.Node.Conf = []string{"keypool=1"} // a wallet would derive 1,000 addresses for each imported descriptor
 	f.StartNode()
 	return f

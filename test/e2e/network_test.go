@@ -132,14 +132,3 @@ func TestMembersOnALinePayThroughEachOther(t *testing.T) {
 		return err
 	})
 }
-
-// Two members are both needed for each block and each signature.
-func TestLightClientMemberPays(t *testing.T) {
-	level.Need(t, level.CI)
-	f := newFederation(t)
-	f.add("alice", "bob")
-	f.Members[1].Configure("backend", "'neutrino'")
-	f.Members[1].Configure("peers", "['"+f.Node.Peer+"']")
-	f.launch(1)
-	f.Pay("light")
-}

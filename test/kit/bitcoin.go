@@ -35,7 +35,7 @@ type Bitcoin struct {
 	Conf   []string // lines of bitcoind's configuration file, in which it ignores options that it does not know
 	Dir    string
 	Addr   string // host and port of the RPC server
-	Peer   string // address for peer connections; may be empty
+	Peer   string // address for bitcoind's peer connections; may be empty
 
 	// These fields start the node and reach Addr if the node runs in another network namespace.
 	StartBy func(*exec.Cmd) error
@@ -166,12 +166,8 @@ func (b *Bitcoin) Start(t testing.TB, address string) *Process {
 
 func (b *Bitcoin) btcd() []string {
 	path := func(name string) string { return filepath.Join(b.Dir, name) }
-	peers := "--nolisten"
-	if b.Peer != "" {
-		peers = "--listen=" + b.Peer
-	}
-	return []string{"--regtest", "--rejectnonstd", "--limitfreerelay=0", "--utxocachemaxsize=16",
-		peers, "--nodnsseed", "--notls", "--rpclisten=" + b.Addr, "--rpcuser=" + RPCUser, "--rpcpass=" + rpcPassword,
+	return []string{"--regtest", "--rejectnonstd", "--limitfreerelay=0", "--utxocachemaxsize=16", "--nolisten",
+		"--nodnsseed", "--notls", "--rpclisten=" + b.Addr, "--rpcuser=" + RPCUser, "--rpcpass=" + rpcPassword,
 		"--miningaddr=" + b.address, "--configfile=" + path("none.conf"),
 		"--datadir=" + path("data"), "--logdir=" + path("logs")}
 }
@@ -197,8 +193,7 @@ func (b *Bitcoin) bitcoind(t testing.TB) []string {
 	if b.Peer == "" {
 		return append(args, "-listen=0")
 	}
-	return append(args, "-bind="+b.Peer, "-dnsseed=0", "-fixedseeds=0", "-discover=0", "-natpmp=0", "-listenonion=0",
-		"-blockfilterindex", "-peerblockfilters")
+	return append(args, "-bind="+b.Peer, "-dnsseed=0", "-fixedseeds=0", "-discover=0", "-natpmp=0", "-listenonion=0")
 }
 
 // Mine adds n blocks and returns their hashes.

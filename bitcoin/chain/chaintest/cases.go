@@ -22,9 +22,6 @@ func (s *suite) testReady(t *testing.T) {
 	if err := s.Backend.Ready(testContext(t)); err != nil {
 		t.Error(err)
 	}
-	if _, err := s.Backend.Capabilities(testContext(t)); err != nil {
-		t.Error(err)
-	}
 }
 
 func (s *suite) testBlocks(t *testing.T) {
@@ -72,7 +69,7 @@ func (s *suite) testFunding(t *testing.T) {
 	const value = 123_456_789
 	fund := spend(t, s.mature(t), minFee, wire.NewTxOut(value, script))
 	s.submit(t, fund)
-	funded := utxo{outpoint(fund, 0), *fund.TxOut[0], s.tip(t).Height}
+	funded := utxo{outpoint(fund, 0), *fund.TxOut[0]}
 	_, err := s.output(t, funded)
 	wantErr(t, "unconfirmed output", err, chain.ErrNotFound)
 	for depth := int32(1); depth <= 3; depth++ {
@@ -86,37 +83,32 @@ func (s *suite) testFunding(t *testing.T) {
 		}
 	}
 	coinbase := must(s.output(t, s.coinbases[len(s.coinbases)-1]))(t)
-	if must(s.Backend.Capabilities(testContext(t)))(t).Outputs && !coinbase.Coinbase || coinbase.Confirmations != 1 {
+	if !coinbase.Coinbase || coinbase.Confirmations != 1 {
 		t.Errorf("newest coinbase = %+v, want a coinbase with 1 confirmation", coinbase)
 	}
 	for name, op := range map[string]wire.OutPoint{
 		"unknown transaction": {Hash: chainhash.Hash{9}},
 		"unknown index":       outpoint(fund, 7),
 	} {
-		_, err := s.output(t, utxo{op, *fund.TxOut[0], funded.minHeight})
+		_, err := s.output(t, utxo{op, *fund.TxOut[0]})
 		wantErr(t, name, err, chain.ErrNotFound)
 	}
 }
 
 func (s *suite) testSubmit(t *testing.T) {
 	ctx, b := testContext(t), s.Backend
-	caps := must(b.Capabilities(ctx))(t)
 	c := s.mature(t)
 	tx := spend(t, c, minFee)
-	if caps.TestAccept {
-		if err := b.Test(ctx, tx); err != nil {
-			t.Errorf("test: %v", err)
-		}
+	if err := b.Test(ctx, tx); err != nil {
+		t.Errorf("test: %v", err)
 	}
 	for range 2 { // the second time the node has it already
 		s.submit(t, tx)
 	}
-	if caps.TestAccept {
-		if err := b.Test(ctx, tx); err != nil {
-			t.Errorf("test of a pooled transaction: %v", err)
-		}
+	if err := b.Test(ctx, tx); err != nil {
+		t.Errorf("test of a pooled transaction: %v", err)
 	}
-	if got := must(s.output(t, c))(t); caps.Mempool && (got.Spender == nil || *got.Spender != tx.TxHash()) {
+	if got := must(s.output(t, c))(t); got.Spender == nil || *got.Spender != tx.TxHash() {
 		t.Errorf("spender is %v, want %v", got.Spender, tx.TxHash())
 	}
 
@@ -127,7 +119,7 @@ func (s *suite) testSubmit(t *testing.T) {
 	if !bytes.Equal(block.Transactions[1].TxIn[0].Witness[0], tx.TxIn[0].Witness[0]) {
 		t.Error("the block lost the witness")
 	}
-	change := utxo{outpoint(tx, 0), *tx.TxOut[0], s.tip(t).Height}
+	change := utxo{outpoint(tx, 0), *tx.TxOut[0]}
 	_, err := s.output(t, c)
 	wantErr(t, "spent output", err, chain.ErrNotFound)
 	if err := b.Submit(ctx, tx); err != nil {
@@ -139,7 +131,7 @@ func (s *suite) testSubmit(t *testing.T) {
 	}
 }
 
-// refused checks that Test and Submit reject tx with the given kind, if the backend's capabilities let it report that.
+// refused checks that Test and Submit reject tx with the given kind.
 func (s *suite) refused(t *testing.T, tx *wire.MsgTx, kind chain.RejectKind) {
 	t.Helper()
 	ctx := testContext(t)
@@ -152,16 +144,8 @@ func (s *suite) refused(t *testing.T, tx *wire.MsgTx, kind chain.RejectKind) {
 			t.Errorf("%s: no reason given", call)
 		}
 	}
-	caps := must(s.Backend.Capabilities(ctx))(t)
-	if caps.TestAccept {
-		check("test", s.Backend.Test(ctx, tx))
-	} else {
-		wantErr(t, "test without the capability", s.Backend.Test(ctx, tx), chain.ErrUnsupported)
-	}
-	err := s.Backend.Submit(ctx, tx)
-	if caps.Verdict || err != nil {
-		check("submit", err)
-	}
+	check("test", s.Backend.Test(ctx, tx))
+	check("submit", s.Backend.Submit(ctx, tx))
 }
 
 func (s *suite) testDoubleSpend(t *testing.T) {
@@ -234,14 +218,11 @@ func (s *suite) testRejections(t *testing.T) {
 
 func (s *suite) testFeeRate(t *testing.T) {
 	ctx := testContext(t)
-	fees := must(s.Backend.Capabilities(ctx))(t).Fees
 	rate, err := s.Backend.FeeRate(ctx, 6)
 	switch {
-	case !fees:
-		wantErr(t, "fee rate without the capability", err, chain.ErrUnsupported)
 	case err == nil && (rate < bitcoin.MinFeeRate/10 || rate > bitcoin.MaxFeeRate):
 		t.Errorf("fee rate %v is absurd", rate)
-	case err != nil:
+	case err != nil && !errors.Is(err, chain.ErrUnsupported):
 		wantErr(t, "fee rate of a new node", err, chain.ErrNotFound)
 	}
 }

@@ -26,11 +26,6 @@ type Node struct {
 	// Invalidate takes a block and its descendants out of the best chain.
 	Invalidate func(chainhash.Hash) error
 
-	// Relayed waits until the transaction is in the node's mempool. Set it only for a light client, which cannot see
-	// that mempool. A light client keeps its chain until the node has a chain with more work, so Generate must wait
-	// until the client has synced.
-	Relayed func(ctx context.Context, txid chainhash.Hash) error
-
 	// EnforcesTRUC is true if the node has the relay policy of Bitcoin Core 28. The suite then checks that policy.
 	EnforcesTRUC bool
 
@@ -118,40 +113,18 @@ func (s *suite) mine(t *testing.T, n int) []chainhash.Hash {
 	if len(hashes) != n {
 		t.Fatalf("mined %d blocks, want %d", len(hashes), n)
 	}
-	first := s.tip(t).Height - int32(n) + 1
-	for i, hash := range hashes {
+	for _, hash := range hashes {
 		coinbase := must(s.Backend.Block(testContext(t), hash))(t).Transactions[0]
 		s.coinbases = append(s.coinbases, utxo{
-			OutPoint:  wire.OutPoint{Hash: coinbase.TxHash()},
-			TxOut:     *coinbase.TxOut[0],
-			minHeight: first + int32(i),
+			OutPoint: wire.OutPoint{Hash: coinbase.TxHash()},
+			TxOut:    *coinbase.TxOut[0],
 		})
 	}
 	return hashes
 }
 
-// output looks up a UTXO. If the backend lacks the capability Outputs, it scans the blocks instead.
 func (s *suite) output(t *testing.T, c utxo) (chain.Output, error) {
-	t.Helper()
-	ctx := testContext(t)
-	if must(s.Backend.Capabilities(ctx))(t).Outputs {
-		return s.Backend.Output(ctx, c.OutPoint)
-	}
-	_, err := s.Backend.Output(ctx, c.OutPoint)
-	wantErr(t, "output without the capability", err, chain.ErrUnsupported)
-	tip := s.tip(t)
-	found, err := chain.Locate(ctx, s.Backend, tip,
-		[]chain.Wanted{{OutPoint: c.OutPoint, Script: c.PkScript, First: c.minHeight}})
-	if err != nil {
-		return chain.Output{}, err
-	}
-	o := found[0]
-	if o.Height == 0 || o.SpentAt != 0 {
-		return chain.Output{}, chain.ErrNotFound
-	}
-	return chain.Output{
-		Value: o.Value, PkScript: o.PkScript, Confirmations: tip.Height - o.Height + 1, AsOf: tip.Hash,
-	}, nil
+	return s.Backend.Output(testContext(t), c.OutPoint)
 }
 
 // submit submits a transaction that the node must accept.
@@ -159,11 +132,6 @@ func (s *suite) submit(t *testing.T, tx *wire.MsgTx) {
 	t.Helper()
 	if err := s.Backend.Submit(testContext(t), tx); err != nil {
 		t.Fatalf("submit: %v", err)
-	}
-	if s.Relayed != nil {
-		if err := s.Relayed(testContext(t), tx.TxHash()); err != nil {
-			t.Fatalf("a submitted transaction did not reach the node: %v", err)
-		}
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
-	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin/chain"
 )
@@ -15,14 +14,17 @@ func (s *suite) testReorg(t *testing.T, depth int32) {
 	s.mine(t, int(depth)) // these blocks will be replaced
 	ctx := testContext(t)
 	old, fresh := s.reorg(t, depth)
-	var scanned []chainhash.Hash
-	visit := func(id chain.BlockID, _ *wire.MsgBlock) error {
-		scanned = append(scanned, id.Hash)
-		return nil
+	var best []chainhash.Hash
+	tip := s.tip(t)
+	for height := old[depth-1].Height; height <= tip.Height; height++ {
+		hash := must(s.Backend.BlockHashAt(ctx, height))(t)
+		if err := chain.CheckBlock(hash, must(s.Backend.Block(ctx, hash))(t)); err != nil {
+			t.Error(err)
+		}
+		best = append(best, hash)
 	}
-	tip := must(chain.Scan(ctx, s.Backend, old[depth-1].Height, [][]byte{Script()}, visit))(t)
-	if !slices.Equal(scanned, fresh) || tip != s.tip(t) {
-		t.Errorf("Scan after the reorganisation visited %v and ended at %v, want %v", scanned, tip, fresh)
+	if !slices.Equal(best, fresh) || tip.Hash != fresh[depth] {
+		t.Errorf("after the reorganisation the chain has %v and the tip %v, want %v", best, tip, fresh)
 	}
 	_, err := chain.Locate(ctx, s.Backend, old[0], nil)
 	wantErr(t, "Locate at the replaced tip", err, chain.ErrFork)
@@ -33,15 +35,13 @@ func (s *suite) testReorgMempool(t *testing.T) {
 	c := s.mature(t)
 	tx := spend(t, c, minFee)
 	s.submit(t, tx)
-	change := utxo{outpoint(tx, 0), *tx.TxOut[0], s.tip(t).Height}
+	change := utxo{outpoint(tx, 0), *tx.TxOut[0]}
 	lost := s.mine(t, 1)[0]
 	if err := s.Invalidate(lost); err != nil {
 		t.Fatal(err)
 	}
-	if s.Relayed == nil {
-		_, err := s.output(t, change)
-		wantErr(t, "output of a lost block", err, chain.ErrNotFound)
-	}
+	_, err := s.output(t, change)
+	wantErr(t, "output of a lost block", err, chain.ErrNotFound)
 	s.submit(t, tx)
 	s.mine(t, 2)
 	if got := must(s.output(t, change))(t); got.Confirmations != 2 {

@@ -42,7 +42,6 @@ func Address(params *chaincfg.Params) string {
 type utxo struct {
 	wire.OutPoint
 	wire.TxOut
-	minHeight int32 // at most the height of the block that created the output
 }
 
 // replaceable is the sequence number that allows replacement by fee (BIP 125)

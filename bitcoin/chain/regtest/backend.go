@@ -22,13 +22,6 @@ func (c *Chain) Ready(ctx context.Context) error {
 	return nil
 }
 
-// Capabilities implements chain.Backend. The chain has all optional capabilities.
-func (c *Chain) Capabilities(ctx context.Context) (chain.Capabilities, error) {
-	return chain.Capabilities{
-		Verdict: true, Outputs: true, Mempool: true, Fees: true, TestAccept: true,
-	}, ctx.Err()
-}
-
 // Tip implements chain.Backend.
 func (c *Chain) Tip(ctx context.Context) (tip chain.BlockID, err error) {
 	err = c.view(ctx, func() error {

@@ -238,14 +238,3 @@ func (c *Client) Ready(ctx context.Context) error {
 func syncing(format string, args ...any) error {
 	return &chain.NotReadyError{Kind: chain.Syncing, Detail: fmt.Sprintf(format, args...)}
 }
-
-// Capabilities implements chain.Backend.
-func (c *Client) Capabilities(ctx context.Context) (chain.Capabilities, error) {
-	node, err := c.identify(ctx)
-	if err != nil {
-		return chain.Capabilities{}, err
-	}
-	return chain.Capabilities{
-		Verdict: true, Outputs: true, Mempool: true, Fees: node.smartFee, TestAccept: true,
-	}, nil
-}
