@@ -64,7 +64,7 @@ func (m *Member) serve(cfg Config, registry *prometheus.Registry) error {
 	m.api = api.New(m.node, node.Dir(cfg.Dir), m.access.Interceptor())
 	handlers := access.Handlers{API: m.api.Handler(), Member: m.Client(), Options: api.Encoding(), Page: web.Member()}
 	if registry != nil {
-		m.metrics = metrics.Start(m.Client(), node.Pool(cfg.Pool).PublicFolder(node.Dir(cfg.Dir)), registry)
+		m.metrics = metrics.Start(m.Client(), registry)
 		handlers.Metrics = m.metrics.Handler()
 	}
 	return m.access.Start(handlers)

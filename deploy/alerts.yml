@@ -100,8 +100,3 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The last wills of the pool of {{ $labels.instance }} wait: {{ $labels.reason }}"
-      - alert: FrostfedNoKeeper
-        expr: frostfed_pool_unfetched_will_age_seconds > 900
-        labels: {severity: warning}
-        annotations:
-          summary: "No keeper has sent {{ $labels.instance }} a receipt for the newest last wills"

@@ -178,13 +178,3 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, reason: wills, instance: a}
             exp_annotations: {summary: 'The last wills of the pool of a wait: wills'}
-  - interval: 1m
-    input_series:
-      - {series: 'frostfed_pool_unfetched_will_age_seconds{instance="a"}', values: '901x5'}
-      - {series: 'frostfed_pool_unfetched_will_age_seconds{instance="b"}', values: '40x5'}
-    alert_rule_test:
-      - eval_time: 2m
-        alertname: FrostfedNoKeeper
-        exp_alerts:
-          - exp_labels: {severity: warning, instance: a}
-            exp_annotations: {summary: 'No keeper has sent a a receipt for the newest last wills'}

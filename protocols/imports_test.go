@@ -81,7 +81,7 @@ var layers = map[string]layer{
 		"bitcoin/chain internal/backup internal/chainnode internal/core internal/daemon p2p/... pool/..."},
 	"internal/api":     {imports: pureCore + shell + "internal/archive internal/daemon internal/node api/... p2p"},
 	"internal/access":  {imports: shell + "api/..."},
-	"internal/metrics": {imports: shell + "api/... pool/keeper"},
+	"internal/metrics": {imports: shell + "api/..."},
 	".": {imports: pureCore + shell + "internal/access internal/metrics internal/web " +
 		"bitcoin/chain internal/api internal/archive internal/core internal/daemon internal/node api/... p2p pool"},
 	"internal/demo": {imports: everything},

@@ -48,8 +48,7 @@ func (e *exam) readBasics(ctx context.Context) (checks []Check, isMember bool) {
 	e.card = card
 	return slices.Concat(
 		e.readStatus(ctx), failed("card", err, restoreBackup),
-		e.readConfig(), e.checkSeed(), e.readCharter(), e.checkPoolSource(), e.checkKeepers(),
-		e.readDatabase(),
+		e.readConfig(), e.checkSeed(), e.readCharter(), e.checkPoolSource(), e.readDatabase(),
 	), true
 }
 

@@ -61,8 +61,6 @@ var (
 	undecided    = gauge("pool_undecided_rewards", "Rewards that are not divided among miners yet, up to 500.")
 	undecidedAge = gauge("pool_undecided_reward_age_blocks", "The age of the oldest undecided reward.")
 	paydayDue    = gauge("pool_payday_overdue_blocks", "Blocks since the next payday became due, or 0.")
-	unfetched    = gauge("pool_unfetched_wills", "Last wills for which no keeper has sent this member a receipt.")
-	unfetchedAge = gauge("pool_unfetched_will_age_seconds", "The age of the oldest unfetched last will, or 0.")
 )
 
 // label turns the name of an enum value into the value of a label.
@@ -105,10 +103,6 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		set(ch, undecided, len(s.rewards.GetRewards()))
 		set(ch, undecidedAge, age)
 		set(ch, paydayDue, s.blocksSince(s.pool.NextPaydayHeight))
-	}
-	if s.unfetched != nil {
-		set(ch, unfetched, s.unfetched.Wills)
-		set(ch, unfetchedAge, int64(s.unfetched.Age.Seconds()))
 	}
 }
 

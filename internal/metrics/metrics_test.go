@@ -75,7 +75,6 @@ func TestMetricsShowTheFederation(t *testing.T) {
 		`frostfed_balance_sat{account="treasury"} 123456`, `frostfed_treasury_sat{state="spendable"} 123456`,
 		"frostfed_chain_lag_blocks 0\n", `frostfed_member_up{member="member2"} 1`, `frostfed_unready{check="log"} 0`,
 		`frostfed_events_total{type="member_faulty"} 0`, "frostfed_pool_undecided_rewards 0", "frostfed_p2p_frames",
-		"frostfed_pool_unfetched_wills 0", "frostfed_pool_unfetched_will_age_seconds 0",
 	}
 	for _, u := range status.Usage {
 		bound := strings.ToLower(strings.TrimPrefix(u.Bound.String(), "BOUND_"))
@@ -149,7 +148,7 @@ func TestPageListsAllMetrics(t *testing.T) {
 	}
 	defer host.Close()
 	defer access.New(access.Config{Registerer: registry}).Close()
-	defer metrics.Start(client.New(t.TempDir()), "", registry).Close()
+	defer metrics.Start(client.New(t.TempDir()), registry).Close()
 
 	descriptions := make(chan *prometheus.Desc)
 	go func() {

@@ -21,7 +21,6 @@ import (
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/httpd"
 	"github.com/frostfed/frostfed/internal/repeat"
-	"github.com/frostfed/frostfed/pool/keeper"
 )
 
 const (
@@ -37,7 +36,6 @@ const (
 // A Monitor follows one member.
 type Monitor struct {
 	member   frostfedv1connect.MemberServiceClient
-	public   keeper.Folder
 	registry *prometheus.Registry
 	last     atomic.Pointer[sample] // never nil
 	events   *prometheus.CounterVec
@@ -46,10 +44,9 @@ type Monitor struct {
 	wg     sync.WaitGroup
 }
 
-// Start begins to follow a member, and registers its metrics and those of the process. public is the folder of the
-// pool's files, and is read only if the federation has a pool. The caller must call Close.
-func Start(member frostfedv1connect.MemberServiceClient, public keeper.Folder, registry *prometheus.Registry) *Monitor {
-	m := &Monitor{member: member, public: public, registry: registry}
+// Start begins to follow a member, and registers its metrics and those of the process. The caller must call Close.
+func Start(member frostfedv1connect.MemberServiceClient, registry *prometheus.Registry) *Monitor {
+	m := &Monitor{member: member, registry: registry}
 	m.events = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "frostfed_events_total",
 		Help: "Events since the start, by Event.Type of the API. Faults are member_faulty, evidence_saved and problem.",
@@ -79,7 +76,7 @@ func (m *Monitor) Close() {
 
 func (m *Monitor) poll(ctx context.Context) {
 	for {
-		s := takeSample(ctx, m.member, m.public)
+		s := takeSample(ctx, m.member)
 		m.last.Store(s)
 		interval := pollInterval
 		if len(s.failures()) > 0 {

@@ -8,7 +8,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
-	"github.com/frostfed/frostfed/pool/keeper"
 )
 
 // maxItems is the largest page of the API. Metrics that count the items of a list stop counting there.
@@ -29,12 +28,9 @@ type sample struct {
 	bonds     *pb.BondStatus
 	pool      *pb.Pool
 	rewards   *pb.ListRewardsResponse // only undecided rewards
-
-	// unfetched comes from the public folder. It is nil without a pool, and if the folder cannot be read.
-	unfetched *keeper.Unfetched
 }
 
-func takeSample(ctx context.Context, member frostfedv1connect.MemberServiceClient, public keeper.Folder) *sample {
+func takeSample(ctx context.Context, member frostfedv1connect.MemberServiceClient) *sample {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	s := new(sample)
@@ -50,11 +46,6 @@ func takeSample(ctx context.Context, member frostfedv1connect.MemberServiceClien
 	s.rewards = get(ctx, s, member.ListRewards, &pb.ListRewardsRequest{PageSize: maxItems, Filter: "decided = false"})
 	if s.err != nil {
 		return &sample{err: s.err}
-	}
-	if s.pool != nil {
-		if unfetched, err := public.Unfetched(); err == nil {
-			s.unfetched = &unfetched
-		}
 	}
 	return s
 }

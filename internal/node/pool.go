@@ -41,17 +41,12 @@ type Pool struct {
 	PublishDelay time.Duration
 }
 
-// PublicFolder returns the folder of the pool's public files, for the member with this data folder.
-func (p Pool) PublicFolder(dir Dir) keeper.Folder {
-	return keeper.Folder(cmp.Or(p.Folder, dir.path(publicDir)))
-}
-
 // config returns the settings in the core's terms. The requests to the pool node end with ctx.
 func (p Pool) config(ctx context.Context, dir Dir, log *slog.Logger) (core.PoolConfig, error) {
 	if p.MaxAccounts < 0 || p.PublishDelay < 0 {
 		return core.PoolConfig{}, errors.New("the pool's MaxAccounts and PublishDelay must not be negative")
 	}
-	folder := string(p.PublicFolder(dir))
+	folder := cmp.Or(p.Folder, dir.path(publicDir))
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return core.PoolConfig{}, fmt.Errorf("make the pool's public folder: %w", err)
 	}

@@ -97,15 +97,11 @@ func (f Folder) Remove(name string) error {
 }
 
 // ServeHTTP serves only the published files, each at its name, such as /latest. It allows cross-origin requests, and
-// lets caches keep every file except /latest for ever. It also accepts keepers' receipts; see [Folder.Unfetched].
+// lets caches keep every file except /latest for ever.
 func (f Folder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
 	header.Set("Access-Control-Allow-Origin", "*")
 	header.Set("Cache-Control", "no-cache") // A file that is missing now may come soon.
-	if id, isReceipt := strings.CutPrefix(r.URL.Path, "/"+receiptPath); isReceipt && r.Method == http.MethodPost {
-		f.takeReceipt(w, id)
-		return
-	}
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		header.Set("Allow", "GET, HEAD")
 		http.Error(w, "the files are read-only", http.StatusMethodNotAllowed)

@@ -100,9 +100,6 @@ type mirror struct {
 	// named is the last authentic statement that this mirror reported as its newest, or nil. It is cached to avoid
 	// fetching it again.
 	named *pool.Verified
-
-	// receipted is the last statement whose receipt this mirror has answered.
-	receipted pool.Hash
 }
 
 // A countingStore counts its writes, so that the keeper notices a will that has arrived between two blocks.
@@ -146,7 +143,7 @@ func New(config Config) (*Keeper, error) {
 		}
 		k.network = verified.Network
 	}
-	if _, _, err := k.countFiles(); err != nil {
+	if err := k.countFiles(); err != nil {
 		return nil, fmt.Errorf("folder %s: %w", config.Folder, err)
 	}
 	return k, nil
@@ -213,36 +210,28 @@ func (k *Keeper) poll(ctx context.Context, i int) {
 	from := HTTPMirror(bounded, k.config.Client, m.url)
 
 	// Even a mirror with an invalid "latest" file may have other files that the keeper lacks.
-	named, refusal := k.fetchStatement(from, m)
+	refusal := k.fetchStatement(from, m)
 	k.mu.Lock()
 	entries := k.logic.Entries()
 	k.mu.Unlock()
 	copyErr := pool.Copy(from, k.store, entries)
-	latest, missing, err := k.countFiles()
-	if err == nil && missing == 0 && named == latest && named != m.receipted {
-		if sendReceipt(bounded, k.config.Client, m.url, named) {
-			m.receipted = named
-		}
-	}
-	if err = errors.Join(refusal, copyErr, err); err != nil {
+	err := errors.Join(refusal, copyErr, k.countFiles())
+	if err != nil {
 		err = fmt.Errorf("mirror %s: %w", m.url.Host, err)
 	}
 	k.record(ctx, &k.status.Mirrors[i], err)
 }
 
-// fetchStatement adopts the mirror's newest statement, and returns its ID. The ID is zero if there is an error.
-func (k *Keeper) fetchStatement(from pool.Mirror, m *mirror) (pool.Hash, error) {
+// fetchStatement adopts the mirror's newest statement.
+func (k *Keeper) fetchStatement(from pool.Mirror, m *mirror) error {
 	id, err := pool.FetchLatest(from)
 	if err == nil && (m.named == nil || m.named.Statement.ID() != id) {
 		m.named, err = pool.FetchStatement(from, k.config.Federation, id)
 	}
-	if err == nil {
-		err = k.adopt(m.named)
-	}
 	if err != nil {
-		return pool.Hash{}, err
+		return err
 	}
-	return id, nil
+	return k.adopt(m.named)
 }
 
 func (k *Keeper) adopt(v *pool.Verified) error {

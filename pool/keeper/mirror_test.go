@@ -188,49 +188,6 @@ func TestLateKeeperGetsAWithheldWillFromAKeeperWithAnOlderStatement(t *testing.T
 	}
 }
 
-func TestMemberLearnsFromReceiptsWhichWillsAKeeperHas(t *testing.T) {
-	f := pooltest.New(t)
-	want := func(when string, unfetched, total int) {
-		t.Helper()
-		if u, err := f.Folder.Unfetched(); err != nil || u.Wills != unfetched || u.Total != total {
-			t.Fatalf("%s: Unfetched = %+v, %v; want %d of %d wills", when, u, err, unfetched, total)
-		}
-	}
-	want("before the first statement", 0, 0)
-	first := addCarry(f)
-	f.Publish(first)
-	firstID := must(pool.FetchLatest(f.Folder))
-	incomplete, _ := newKeeper(t, f, changing(f.Folder, "/root-0", func([]byte) []byte { return nil }))
-	_ = incomplete.Sync(t.Context()) // It fails.
-	want("after a keeper has failed to copy the will", 1, 1)
-
-	// This cache answers every GET, so the member sees nothing but the receipt.
-	cached := snapshot(t, f).Folder
-	k, _ := newKeeper(t, f, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodGet {
-			cached.ServeHTTP(w, r)
-		} else {
-			f.Folder.ServeHTTP(w, r)
-		}
-	}))
-	mustSync(t, k)
-	want("after a keeper has copied from a cache", 0, 1)
-
-	f.Publish(first, addCarry(f))
-	mustSync(t, k)
-	want("while the cache hides the newest statement", 1, 2)
-	for _, id := range []string{firstID.String(), "", "../latest"} {
-		response := httptest.NewRecorder()
-		f.Folder.ServeHTTP(response, httptest.NewRequest(http.MethodPost, "/receipts/"+id, nil))
-		if response.Code != http.StatusConflict {
-			t.Errorf("a receipt for %q gets status %d, want 409", id, response.Code)
-		}
-	}
-	cached = f.Folder
-	mustSync(t, k)
-	want("after the cache has expired", 0, 2)
-}
-
 func TestHealthNamesEachProblemButNoHost(t *testing.T) {
 	f := pooltest.New(t)
 	k, config := newKeeper(t, f, f.Folder)

@@ -90,19 +90,19 @@ func (k *Keeper) ServeHealth(w http.ResponseWriter, _ *http.Request) {
 	})
 }
 
-// countFiles updates the status from the folder. It returns the newest statement, and [Status.Missing].
-func (k *Keeper) countFiles() (pool.Hash, int, error) {
+// countFiles updates the status from the folder.
+func (k *Keeper) countFiles() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	missing, err := k.logic.Missing()
 	if err != nil {
-		return pool.Hash{}, 0, err
+		return err
 	}
 	k.statusMu.Lock()
 	defer k.statusMu.Unlock()
 	k.status.Statement, k.status.Height = k.logic.Latest()
 	k.status.Missing = missing
-	return k.status.Statement, missing, nil
+	return nil
 }
 
 // record stores a result in a field of the status, and logs an error that is new.

@@ -23,7 +23,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/doctor"
 	"github.com/frostfed/frostfed/internal/service"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/keeper"
@@ -77,17 +76,13 @@ func TestOneKeeperPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *test
 
 	d.findBlock()
 	d.awaitWills(1)
-	if seen := d.keeperCheck(); !strings.Contains(seen, "no keeper has sent a receipt") {
-		t.Errorf("before any keeper runs, doctor reports %q, want a missing receipt", seen)
+	// Once every member serves the first will, a healthy keeper has it, whichever member it has copied from.
+	for i, m := range d.members.Members {
+		d.awaitBalance(m, d.mirrors[i])
 	}
 	firstURL, secondURL := "http://"+kit.FreeAddress(t), "http://"+kit.FreeAddress(t)
 	first := d.startKeeper("first", firstURL, d.node.Addr, 200*time.Millisecond, append(d.mirrors, secondURL))
-	kit.Eventually(t, "doctor sees the keeper", func(context.Context) error {
-		if seen := d.keeperCheck(); !strings.Contains(seen, "a keeper has sent a receipt for all") {
-			return errors.New(seen)
-		}
-		return nil
-	})
+	d.awaitHealth(firstURL, `"problems":[]`)
 
 	diedAt := d.killAtMoment(seed)
 	d.raiseFees()
@@ -101,14 +96,14 @@ func TestOneKeeperPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *test
 	const blocksAtOnce = rungDelay / 2
 	for d.height() < risenAt+willDelay+6*rungDelay {
 		d.mine(blocksAtOnce, freeScript)
-		d.awaitKeeper(firstURL)
+		d.awaitHealth(firstURL, fmt.Sprintf(`"nodeHeight":%d,`, d.height())) // It has sent what is due at the tip.
 	}
 	if log := string(must(os.ReadFile(first.Process.Log))); !strings.Contains(log, "mempool min fee not met") {
 		t.Error("the node has refused no cheap rung, so the fees have not risen")
 	}
 
 	// A reward may be lost only if its will was younger than the time that members give keepers to copy a will.
-	owed := 1 // doctor has seen the receipt for the first reward
+	owed := 1 // the keeper was healthy with the first reward's will
 	if len(d.published) == 2 && diedAt.Sub(d.published[1]) >= service.RegtestPublishDelay {
 		owed = 2
 	}
@@ -274,20 +269,6 @@ func (d *keeperDrill) raiseFees() {
 	d.t.Logf("the mempool now requires %d sat/vB", d.spikeFees(tenfold))
 }
 
-// keeperCheck returns doctor's finding about keepers at the first member.
-func (d *keeperDrill) keeperCheck() string {
-	d.t.Helper()
-	output, _ := d.members.Members[0].Try("doctor", "--json") // Other findings may fail the command.
-	var report doctor.Report
-	if err := json.Unmarshal([]byte(output), &report); err != nil {
-		d.t.Fatalf("doctor prints %q: %v", output, err)
-	}
-	if i := slices.IndexFunc(report.Checks, func(c doctor.Check) bool { return c.Name == "keepers" }); i >= 0 {
-		return report.Checks[i].Seen
-	}
-	return "nothing about keepers"
-}
-
 func (d *keeperDrill) startKeeper(name, url, node string, interval time.Duration, mirrors []string) *daemons.Member {
 	k := e2e.NewProcess(d.t, name)
 	args := []string{
@@ -312,10 +293,9 @@ func httpGet(ctx context.Context, url string) (string, error) {
 	return string(body), err
 }
 
-// awaitKeeper waits until a keeper has sent what is due at the tip.
-func (d *keeperDrill) awaitKeeper(url string) {
+// awaitHealth waits until a keeper's /health contains a text.
+func (d *keeperDrill) awaitHealth(url, want string) {
 	d.t.Helper()
-	want := fmt.Sprintf(`"nodeHeight":%d,`, d.height())
 	kit.Eventually(d.t, "the keeper's health has "+want, func(ctx context.Context) error {
 		health, err := httpGet(ctx, url+"/health")
 		if err == nil && !strings.Contains(health, want) {
@@ -325,14 +305,14 @@ func (d *keeperDrill) awaitKeeper(url string) {
 	})
 }
 
-// awaitBalance waits until a small miner can verify at a keeper that wills cover its part of the first reward. It
+// awaitBalance waits until a small miner can verify at a mirror that wills cover its part of the first reward. It
 // returns the number of rewards that they cover.
 //
-// The keeper may lack the files that were published just before the members died. The command then says so, and fails.
+// A keeper may lack the files that were published just before the members died. The command then says so, and fails.
 func (d *keeperDrill) awaitBalance(k *daemons.Member, url string) (covered int) {
 	d.t.Helper()
 	miner := addressOf(minerScript(largeMiners))
-	kit.Eventually(d.t, "a miner verifies its balance at the keeper", func(ctx context.Context) error {
+	kit.Eventually(d.t, "a miner verifies its balance at "+url, func(ctx context.Context) error {
 		report, err := pool.Check(must(keeper.OpenMirror(ctx, url)), pool.Query{Federation: d.id, Miner: miner})
 		if err != nil {
 			return err
