@@ -52,7 +52,7 @@ demo: ## a federation and a regtest chain in one process
 bench: ## benchmarks of the cryptography and the protocols
 	go test -run='^$$' -bench=. -benchmem ./crypto/... ./protocols/...
 
-cover: ## coverage of the tests of level ci, by package, in docs/trust/coverage.md
+cover: ## coverage of the default tests, by package, in docs/trust/coverage.md
 	.ci/cover
 
 gen: ## regenerate the code of the API
