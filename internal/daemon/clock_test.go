@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 const (
@@ -105,28 +106,33 @@ func TestVoteOutlastsAJumpUnlessOthersConfirmIt(t *testing.T) {
 			Approve: true, Lifetime: 7 * days,
 		})
 		f.must(err)
-		wantYes := func(when string, want int) {
+		wantYes := func(when string) {
 			f.must(n.Probe(f.context()))
 			f.pass()
 			all, err := n.allProposals(f.context())
-			if f.must(err); len(all[0].Yes) != want {
-				t.Fatalf("proposal %s = %+v, want %d yes votes", when, all[0], want)
+			if f.must(err); len(all[0].Yes) != 1 {
+				t.Fatalf("proposal %s = %+v, want one yes vote", when, all[0])
 			}
 		}
 		f.setClock(n, 8*days)
-		wantYes("after a jump", 1)
+		wantYes("after a jump")
 		if err := n.Vote(f.context(), p.ID, true); !strings.Contains(fmt.Sprint(err), "8 days ahead") {
 			t.Errorf("Vote = %v, want an error that names the clock", err)
 		}
 		n.Close()
 		f.start(3, nil)
-		wantYes("after a start with a wrong clock", 1)
+		wantYes("after a start with a wrong clock")
 		f.setClock(n, 0)
-		wantYes("after the correction", 1)
+		wantYes("after the correction")
 		for _, n := range slices.Backward(f.nodes[:4]) { // as if all machines had been suspended
 			f.setClock(n, 8*days)
 		}
-		wantYes("after all clocks have jumped", 0)
+		// The others' votes can end the proposal before this member has changed its own.
+		f.must(n.AwaitProposal(f.context(), p.ID))
+		all, err := n.allProposals(f.context())
+		if f.must(err); all[0].Outcome != replica.Refused {
+			t.Errorf("proposal after all clocks have jumped = %+v, want it refused", all[0])
+		}
 	})
 }
 
