@@ -44,7 +44,7 @@ fuzz: ## run each fuzz target: make fuzz TIME=30s
 	.ci/fuzz $(TIME)
 
 wan: ## real daemons with round trips of 100 ms: the first table of docs/trust/performance.md; needs Linux
-	cd test/wan && go test -run TestMeasure -timeout=0 -measure $(WAN)
+	cd test/e2e/wan && go test -run TestMeasure -timeout=0 -measure $(WAN)
 
 demo: ## a federation and a regtest chain in one process
 	go run ./cmd/node demo

@@ -1,10 +1,10 @@
 package frostfed
 
 import (
-	"github.com/frostfed/frostfed/internal/daemon"
-	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/keystore"
+	"github.com/frostfed/frostfed/internal/member/store"
 	"github.com/frostfed/frostfed/internal/node"
-	"github.com/frostfed/frostfed/internal/store"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/modules/treasury"
@@ -29,12 +29,12 @@ var (
 
 // Errors of the methods of [Member] and [Key].
 var (
-	ErrRefused       = daemon.ErrRefused       // too many members or validators have refused
-	ErrAbandoned     = daemon.ErrAbandoned     // the request has expired, or was withdrawn
-	ErrNotMember     = daemon.ErrNotMember     // this node is not in the committee
-	ErrUnknownMember = daemon.ErrUnknownMember // no member has that name
+	ErrRefused       = member.ErrRefused       // too many members or validators have refused
+	ErrAbandoned     = member.ErrAbandoned     // the request has expired, or was withdrawn
+	ErrNotMember     = member.ErrNotMember     // this node is not in the committee
+	ErrUnknownMember = member.ErrUnknownMember // no member has that name
 	ErrUnknownKey    = signer.ErrUnknownKey    // the key has been retired
-	ErrSuite         = daemon.ErrSuite         // the key's suite does not allow this
+	ErrSuite         = member.ErrSuite         // the key's suite does not allow this
 	ErrInvalid       = signer.ErrInvalid       // the request to sign is malformed or too large
 	ErrLimit         = signer.ErrLimit         // this member has too many requests to sign; try again later
 	ErrIdempotency   = signer.ErrIdempotency   // the idempotency key belongs to a different request
@@ -43,16 +43,16 @@ var (
 // Errors of the methods of [Wallet]. An order can also fail with an error of package bitcoin, such as bitcoin.ErrDust,
 // or with an error of package approval for the limit that it exceeds.
 var (
-	ErrNoBitcoin     = daemon.ErrNoBitcoin       // the federation was founded without Terms
+	ErrNoBitcoin     = member.ErrNoBitcoin       // the federation was founded without Terms
 	ErrReferenceUsed = treasury.ErrReferenceUsed // the reference belongs to another or a cancelled payout
-	ErrUnknownPayout = daemon.ErrUnknownPayout   // the members have accepted no payout with that reference
+	ErrUnknownPayout = member.ErrUnknownPayout   // the members have accepted no payout with that reference
 	ErrAddressQuota  = treasury.ErrQuota         // this member has reached a limit on reserved addresses
 )
 
 // Errors about bonds and the pool.
 var (
-	ErrNoBonds       = daemon.ErrNoBonds     // the federation was founded without Terms.Bonds
-	ErrNoPool        = daemon.ErrNoPool      // the federation was founded without Terms.Pool
+	ErrNoBonds       = member.ErrNoBonds     // the federation was founded without Terms.Bonds
+	ErrNoPool        = member.ErrNoPool      // the federation was founded without Terms.Pool
 	ErrDeposit       = bonds.ErrDeposit      // the output is not the newcomer's deposit, or not deep enough
 	ErrNothingToExit = node.ErrNothingToExit // no deposit, bond or refund of the member is unspent
 	ErrTooEarly      = node.ErrTooEarly      // the output's time lock has not expired
@@ -60,10 +60,10 @@ var (
 
 // Reasons why a member has stopped; see [Member.Err].
 var (
-	ErrClosed = daemon.ErrClosed // Close was called
-	ErrDisk   = daemon.ErrDisk   // a write has failed; repair the disk and open the member again
-	ErrCloned = daemon.ErrCloned // more than f members see a second process with this member's identity
-	ErrHalted = daemon.ErrHalted // a module has panicked, is not deterministic, or is missing from this program
+	ErrClosed = member.ErrClosed // Close was called
+	ErrDisk   = member.ErrDisk   // a write has failed; repair the disk and open the member again
+	ErrCloned = member.ErrCloned // more than f members see a second process with this member's identity
+	ErrHalted = member.ErrHalted // a module has panicked, is not deterministic, or is missing from this program
 )
 
 // An UnknownOutcomeError reports that a call has stopped waiting for a request that may still take effect, or may have
@@ -71,4 +71,4 @@ var (
 // has no ID yet. It wraps the reason, such as context.DeadlineExceeded, [ErrClosed] or [ErrAbandoned].
 //
 // It is safe to repeat an approval, and a request to sign that has an idempotency key.
-type UnknownOutcomeError = daemon.UnknownOutcomeError
+type UnknownOutcomeError = member.UnknownOutcomeError

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/docblock"
+	"github.com/frostfed/frostfed/test/testutil/docblock"
 )
 
 var updateGuide = flag.Bool("update", false, "write the examples into the guides in docs/library")

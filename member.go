@@ -8,11 +8,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
-	"github.com/frostfed/frostfed/internal/access"
-	"github.com/frostfed/frostfed/internal/api"
-	"github.com/frostfed/frostfed/internal/hint"
-	"github.com/frostfed/frostfed/internal/metrics"
+	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/server"
+	"github.com/frostfed/frostfed/internal/server/access"
+	"github.com/frostfed/frostfed/internal/server/metrics"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -20,7 +20,7 @@ import (
 // A Member is a running member of a federation. It is safe for concurrent use.
 type Member struct {
 	node    *node.Node
-	api     *api.Server
+	api     *server.Server
 	access  *access.Server
 	metrics *metrics.Monitor // nil without APIConfig.Metrics
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"

@@ -3,7 +3,7 @@ package frostfed
 import (
 	"context"
 
-	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/protocols"
 )
 

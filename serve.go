@@ -5,11 +5,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/frostfed/frostfed/internal/access"
-	"github.com/frostfed/frostfed/internal/api"
-	"github.com/frostfed/frostfed/internal/metrics"
 	"github.com/frostfed/frostfed/internal/node"
-	"github.com/frostfed/frostfed/internal/web"
+	"github.com/frostfed/frostfed/internal/server"
+	"github.com/frostfed/frostfed/internal/server/access"
+	"github.com/frostfed/frostfed/internal/server/metrics"
+	"github.com/frostfed/frostfed/internal/server/web"
 )
 
 // APIConfig configures the listeners that a member opens in addition to the socket of [Config.ServeAPI]. The zero value
@@ -61,8 +61,10 @@ func (m *Member) serve(cfg Config, registry *prometheus.Registry) error {
 		listeners.Registerer = registry
 	}
 	m.access = access.New(listeners)
-	m.api = api.New(m.node, node.Dir(cfg.Dir), m.access.Interceptor())
-	handlers := access.Handlers{API: m.api.Handler(), Member: m.Client(), Options: api.Encoding(), Page: web.Member()}
+	m.api = server.New(m.node, node.Dir(cfg.Dir), m.access.Interceptor())
+	handlers := access.Handlers{
+		API: m.api.Handler(), Member: m.Client(), Options: server.Encoding(), Page: web.Member(),
+	}
 	if registry != nil {
 		m.metrics = metrics.Start(m.Client(), registry)
 		handlers.Metrics = m.metrics.Handler()

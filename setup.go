@@ -8,8 +8,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 
-	"github.com/frostfed/frostfed/internal/hint"
-	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/member/keystore"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/protocols/membership"
 )

@@ -15,7 +15,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 func byCards(cards ...frostfed.Card) frostfed.Founding {

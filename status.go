@@ -9,7 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -45,11 +45,11 @@ type Role string
 
 // The roles.
 const (
-	RoleOutsider  = Role(daemon.Outsider)  // not admitted, or not yet aware of its admission
-	RoleApplicant = Role(daemon.Applicant) // admitted, and waiting for its shares
-	RoleMember    = Role(daemon.Member)    // in the current committee
-	RoleLeaving   = Role(daemon.Leaving)   // departing or departed, but must keep running
-	RoleDeparted  = Role(daemon.Departed)  // a former member that may be switched off
+	RoleOutsider  = Role(member.Outsider)  // not admitted, or not yet aware of its admission
+	RoleApplicant = Role(member.Applicant) // admitted, and waiting for its shares
+	RoleMember    = Role(member.Member)    // in the current committee
+	RoleLeaving   = Role(member.Leaving)   // departing or departed, but must keep running
+	RoleDeparted  = Role(member.Departed)  // a former member that may be switched off
 )
 
 // A Peer is a member or an applicant.
@@ -76,7 +76,7 @@ func (m *Member) Status(ctx context.Context) (Status, error) {
 // Await waits until the status meets a condition, and returns that status. If ctx ends or the member stops first, it
 // returns the last status together with the error.
 func (m *Member) Await(ctx context.Context, condition func(Status) bool) (Status, error) {
-	var last daemon.Status
+	var last member.Status
 	for {
 		next, err := m.node.NextStatus(ctx, last)
 		if err != nil {
@@ -93,8 +93,8 @@ func (m *Member) Await(ctx context.Context, condition func(Status) bool) (Status
 // the error says what the member was waiting for. A member that has been removed gets [ErrNotMember].
 func (m *Member) Ready(ctx context.Context) error { return m.node.Ready(ctx) }
 
-func newStatus(s daemon.Status) Status {
-	newPeer := func(p daemon.Peer) Peer {
+func newStatus(s member.Status) Status {
+	newPeer := func(p member.Peer) Peer {
 		return Peer{p.Card.Name, peer.ID(p.ID), p.Connected, p.Departing, p.Paused}
 	}
 	return Status{
@@ -113,7 +113,7 @@ func newStatus(s daemon.Status) Status {
 	}
 }
 
-func newWait(w daemon.Wait) Wait { return Wait{Reason: w.Reason, Until: w.Until, Members: w.Names} }
+func newWait(w member.Wait) Wait { return Wait{Reason: w.Reason, Until: w.Until, Members: w.Names} }
 
 // An Event is something that has happened at a member.
 type Event struct {

@@ -10,7 +10,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/signer"
 )
@@ -99,7 +99,7 @@ type Spend struct {
 }
 
 // adapt returns the validator in the daemon's terms.
-func (validate Validator) adapt() daemon.Validator {
+func (validate Validator) adapt() member.Validator {
 	if validate == nil {
 		return nil
 	}
@@ -143,7 +143,7 @@ func newRequest(v signer.Validate, proposer string) (r Request, err error) {
 }
 
 // adaptToSpends returns the validator in the daemon's terms. A nil validator refuses every spend.
-func (validate Validator) adaptToSpends() daemon.SpendValidator {
+func (validate Validator) adaptToSpends() member.SpendValidator {
 	return func(ctx context.Context, v approval.Validate, proposer string, network bitcoin.Network) approval.Verdict {
 		err := errors.New("this member has no validator")
 		if validate != nil {

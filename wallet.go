@@ -11,8 +11,8 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/archive"
-	"github.com/frostfed/frostfed/internal/daemon"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols"
@@ -168,7 +168,7 @@ func (w Wallet) Payout(ctx context.Context, reference string) (Payout, error) {
 // Await waits until the payout with a reference exists and meets a condition, and returns its status. If ctx ends or
 // the member stops first, it returns the last status together with the error.
 func (w Wallet) Await(ctx context.Context, reference string, condition func(Payout) bool) (Payout, error) {
-	var last daemon.Payout
+	var last member.Payout
 	for {
 		var err error
 		last, err = w.node.Payouts().NextPayout(ctx, reference, last)
@@ -178,7 +178,7 @@ func (w Wallet) Await(ctx context.Context, reference string, condition func(Payo
 	}
 }
 
-func newPayout(p daemon.Payout) Payout {
+func newPayout(p member.Payout) Payout {
 	if p.Number == 0 {
 		return Payout{}
 	}
@@ -232,8 +232,8 @@ type Movement struct {
 // History returns up to 1,000 rows of this member's ledger that follow the row with the given number, oldest first.
 // Begin with 0, and continue with the last [Movement.Number] until the result is empty.
 func (w Wallet) History(ctx context.Context, after uint64) ([]Movement, error) {
-	page, err := w.node.Ledger().Rows(ctx, daemon.LedgerQuery{LedgerQuery: archive.LedgerQuery{After: after}})
-	return protocols.Map(page.Items, func(r daemon.LedgerRow) Movement {
+	page, err := w.node.Ledger().Rows(ctx, member.LedgerQuery{LedgerQuery: archive.LedgerQuery{After: after}})
+	return protocols.Map(page.Items, func(r member.LedgerRow) Movement {
 		m := Movement{
 			Number: r.Number, Account: r.Account, Kind: r.Kind, In: r.In, Out: r.Out, Fee: r.Fee,
 			Reversal: r.IsReversal, TxID: r.TxID, Height: r.Height, Address: r.Address,

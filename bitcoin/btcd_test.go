@@ -21,8 +21,8 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/test/level"
-	"github.com/frostfed/frostfed/test/vectortest"
+	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/vectortest"
 )
 
 // btcdCases is how many keys the cases computed by btcd have. Both parities occur among them.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/alloc"
+	"github.com/frostfed/frostfed/test/testutil/alloc"
 )
 
 func FuzzParseList(f *testing.F) {

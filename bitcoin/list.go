@@ -9,7 +9,7 @@ import (
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
 // The limits of a payout list. A standard transaction of 400,000 weight units has room for at most 3,225 P2WPKH

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
 // A unit is a denomination in which a payout file states its amounts.

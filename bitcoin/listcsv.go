@@ -8,7 +8,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
 // csvList reads the rows of a CSV file.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
 // ParseList reads a payout file: JSON if the first character is { or [, else CSV. Name is used in errors only. The

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
 // A jsonList parses a JSON payout file token by token. json.Unmarshal is unsuitable: it keeps only the last of several

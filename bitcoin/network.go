@@ -6,7 +6,7 @@ import (
 
 	"github.com/btcsuite/btcd/chaincfg/v2"
 
-	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
 // A Network identifies a Bitcoin network. The zero value is invalid. The numeric values are part of canonical encodings

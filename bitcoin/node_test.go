@@ -11,7 +11,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 // realNode is a bitcoind whose wallet watches a key by its descriptor.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/btcsuite/btcd/txscript/v2"
 
-	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
 // ScriptType is one of the five standard output types whose spending rules consensus defines.

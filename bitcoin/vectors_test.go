@@ -11,7 +11,7 @@ import (
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"github.com/frostfed/frostfed/test/vectortest"
+	"github.com/frostfed/frostfed/test/testutil/vectortest"
 )
 
 // The official files of BIP 328 and BIP 341 ship in no module that this project depends on. Unless FROSTFED_VECTORS

@@ -17,7 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// row matches a row of docs/run/metrics.md, which a test of internal/metrics generates.
+// row matches a row of docs/run/metrics.md, which a test of internal/server/metrics generates.
 var row = regexp.MustCompile("(?m)^\\| `(frostfed_\\w+)` \\| (.*?) \\|")
 
 func TestAlertsAndDashboardUseRealMetricsAndAlertsHaveRunbooks(t *testing.T) {

@@ -30,7 +30,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/member/keystore"
 )
 
 // timeout limits each step of a cluster. It is long enough for a loaded machine with the race detector.

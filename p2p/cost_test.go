@@ -18,9 +18,9 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/bounds"
-	"github.com/frostfed/frostfed/test/level"
-	"github.com/frostfed/frostfed/test/rawpeer"
+	"github.com/frostfed/frostfed/test/testutil/bounds"
+	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
 
 // TestWorkOfNonMembers measures the CPU time of each action that non-members can perform, including their own end.

@@ -13,7 +13,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/frostfed/frostfed/test/rawpeer"
+	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
 
 // addressFlooder connects a non-member from its own IP address. The peer claims the given protocols and as many

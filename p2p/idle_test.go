@@ -13,8 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/bounds"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/testutil/bounds"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // A wideArea is a federation with the default timing, public addresses and round trips of 100 ms, in virtual time.

@@ -18,8 +18,8 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 	"golang.org/x/net/proxy"
 
-	"github.com/frostfed/frostfed/internal/hint"
-	"github.com/frostfed/frostfed/internal/textfile"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/textfile"
 )
 
 // A host with a proxy hides its address by construction. The proxy is its only transport, so there is no socket with

@@ -18,7 +18,7 @@ import (
 	madns "github.com/multiformats/go-multiaddr-dns"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"github.com/frostfed/frostfed/test/socks"
+	"github.com/frostfed/frostfed/test/testutil/socks"
 )
 
 const (

@@ -23,7 +23,7 @@ import (
 
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // overlayNodes returns the number of servers in a hostile DHT. A fifth of them are malicious.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/level"
-	"github.com/frostfed/frostfed/test/rawpeer"
+	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
 
 // configOfSeed returns the configuration of a seed node, with the limits and the timing of production.

@@ -9,7 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/wireform"
+	"github.com/frostfed/frostfed/test/testutil/wireform"
 )
 
 func channel(id protocol.ID) protocols.Protocol {

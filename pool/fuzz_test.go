@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
 // FuzzFiles gives any bytes to every decoder. What a decoder accepts must be written again as the same bytes.

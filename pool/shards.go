@@ -5,7 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
 const (

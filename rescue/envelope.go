@@ -7,7 +7,7 @@ import (
 	"errors"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
 const tagFile = "frostfed/v1/rescue file"

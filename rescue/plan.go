@@ -7,7 +7,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/bip445"
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
 // MaxInputs is the largest number of inputs in one plan. That many key-path inputs weigh 58 % of what nodes relay.

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/frostfed/frostfed/bitcoin/bond"
-	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
-	"github.com/frostfed/frostfed/test/kit"
-	"github.com/frostfed/frostfed/test/market"
+	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 // TestOnlyTheOwnerExitsAndOnlyAfterTheDelay checks rule B10 for a bond, a deposit and a refund.

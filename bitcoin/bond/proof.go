@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
 const tagEndorsement = "frostfed/v1/bond/endorsement"

@@ -11,9 +11,9 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/node"
-	"github.com/frostfed/frostfed/internal/service"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -211,7 +211,7 @@ JSON: card, fingerprint, name, peerId, addresses.`,
 	return cmd
 }
 
-// renewCard is service.RenewCard with the passphrase that the flags name.
+// renewCard is daemon.RenewCard with the passphrase that the flags name.
 func renewCard(ctx context.Context, a *app, dir string, f config.File, p phraseFlags) (*membership.Card, error) {
-	return service.RenewCard(dir, f, func() ([]byte, error) { return a.passphrase(ctx, p, false) })
+	return daemon.RenewCard(dir, f, func() ([]byte, error) { return a.passphrase(ctx, p, false) })
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
 
-	"github.com/frostfed/frostfed/internal/config"
-	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/redact"
 	"github.com/frostfed/frostfed/internal/node"
-	"github.com/frostfed/frostfed/internal/redact"
 )
 
 func adminConfigCmd(a *app) *cobra.Command {

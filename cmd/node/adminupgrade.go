@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/internal/doctor"
-	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/cmd/node/internal/doctor"
+	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
 func upgradeCmd(a *app) *cobra.Command {

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/frostfed/frostfed/internal/config"
-	"github.com/frostfed/frostfed/internal/filemode"
-	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/base/filemode"
+	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/node"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/frostfed/frostfed/internal/backup"
-	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/member/backup"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/recovery"
 )

@@ -18,15 +18,15 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/internal/config"
-	"github.com/frostfed/frostfed/internal/recoveryfile"
+	"github.com/frostfed/frostfed/internal/member/recoveryfile"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/recovery"
-	"github.com/frostfed/frostfed/test/kit"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // A safe is where an operator keeps a backup and its passphrase.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/internal/config"
-	"github.com/frostfed/frostfed/internal/service"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 )
 
 // chainFlags name the Bitcoin node of a command that works without a daemon.
@@ -38,7 +38,7 @@ func chainConfig(a *app, network string, flags chainFlags) (config.File, error) 
 		}
 	}
 	if c.URL+c.CookieFile+c.User+c.PasswordFile == "" {
-		c.CookieFile = service.UsualCookie(a.env("HOME"), network)
+		c.CookieFile = daemon.UsualCookie(a.env("HOME"), network)
 	}
 	c.URL, c.PollSeconds = cmp.Or(c.URL, file.Chain.URL), file.Chain.PollSeconds
 	file.Chain = c
@@ -57,7 +57,7 @@ func syncedChain(ctx context.Context, a *app, network string, flags chainFlags) 
 	if err != nil {
 		return nil, nil, err
 	}
-	backend, closeChain, err := service.OpenChain(file)
+	backend, closeChain, err := daemon.OpenChain(file)
 	if err != nil {
 		return nil, nil, err
 	}

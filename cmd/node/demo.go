@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/frostfed/frostfed/internal/demo"
+	"github.com/frostfed/frostfed/cmd/node/internal/demo"
 )
 
 const keepUsage = "leave the members running, and mine a block every few seconds until interrupted"

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/demo"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/cmd/node/internal/demo"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 func TestDemoRefusesWrongFlagsAndAFolderInUse(t *testing.T) {

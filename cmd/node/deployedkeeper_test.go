@@ -15,8 +15,8 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/test/kit"
-	"github.com/frostfed/frostfed/test/pooltest"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
 func readDeployed(t *testing.T, name string) string {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/frostfed/frostfed/internal/doctor"
+	"github.com/frostfed/frostfed/cmd/node/internal/doctor"
 	"github.com/frostfed/frostfed/protocols"
 )
 

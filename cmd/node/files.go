@@ -7,9 +7,9 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/frostfed/frostfed/internal/durable"
-	"github.com/frostfed/frostfed/internal/hint"
-	"github.com/frostfed/frostfed/internal/textfile"
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/textfile"
 )
 
 // readFile reads a file of at most limit bytes; "-" is standard input.

@@ -15,10 +15,10 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/internal/config"
-	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/node"
-	"github.com/frostfed/frostfed/internal/service"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -153,19 +153,19 @@ func runFounding(cmd *cobra.Command, a *app, flags foundFlags) (err error) {
 	if err != nil {
 		return err
 	}
-	f := foundRun{app: a, flags: flags, file: file, cfg: service.Config(dir, file), input: bufio.NewScanner(a.in)}
+	f := foundRun{app: a, flags: flags, file: file, cfg: daemon.Config(dir, file), input: bufio.NewScanner(a.in)}
 	f.choice = publicNetworkChoice{a, dir, flaggedConsent(cmd)}
 	ctx, cancel := context.WithTimeout(cmd.Context(), flags.timeout)
 	defer cancel()
 	if terms != nil {
-		backend, closeChain, err := service.OpenChain(file)
+		backend, closeChain, err := daemon.OpenChain(file)
 		if err != nil {
 			return err
 		}
 		defer func() { _ = closeChain() }() // the founding has its result by then
 		f.cfg.Chain = backend
 		if flags.name != "" && !cmd.Flags().Changed("birthday") {
-			if terms.Birthday, err = service.Birthday(ctx, backend); err != nil {
+			if terms.Birthday, err = daemon.Birthday(ctx, backend); err != nil {
 				return notReady(err, bitcoinNodeHint+". A federation with --no-bitcoin needs no node")
 			}
 		}
@@ -244,7 +244,7 @@ func (f *foundRun) byCharter(ctx context.Context) error {
 		return err
 	}
 	view, err := viewCharter(charter)
-	if err := hint.Join(err, service.CheckNetwork(f.file, charter.Network)); err != nil {
+	if err := hint.Join(err, daemon.CheckNetwork(f.file, charter.Network)); err != nil {
 		return err
 	}
 	if same, err := f.compare(ctx, view, "", "the same federation ID"); err != nil {
@@ -272,7 +272,7 @@ func (f *foundRun) byCode(ctx context.Context, terms *frostfed.Terms) (err error
 	}
 	defer clear(f.cfg.Passphrase)
 	copyPhrase := func() ([]byte, error) { return slices.Clone(f.cfg.Passphrase), nil }
-	own, err := service.RenewCard(f.cfg.Dir, f.file, copyPhrase)
+	own, err := daemon.RenewCard(f.cfg.Dir, f.file, copyPhrase)
 	if err != nil {
 		return err
 	}
@@ -317,7 +317,7 @@ func (f *foundRun) showCode(code string) {
 }
 
 func (f *foundRun) confirm(ctx context.Context, s frostfed.Summary) (bool, error) {
-	if err := service.CheckNetwork(f.file, s.Network); err != nil {
+	if err := daemon.CheckNetwork(f.file, s.Network); err != nil {
 		return false, err
 	}
 	return f.compare(ctx, viewSummary(s), s.Check, "the check "+s.Check)

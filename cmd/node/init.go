@@ -12,12 +12,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed"
-	"github.com/frostfed/frostfed/internal/config"
-	"github.com/frostfed/frostfed/internal/hint"
-	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/redact"
+	"github.com/frostfed/frostfed/internal/member/keystore"
 	"github.com/frostfed/frostfed/internal/node"
-	"github.com/frostfed/frostfed/internal/redact"
-	"github.com/frostfed/frostfed/internal/service"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -101,7 +101,7 @@ func initMember(cmd *cobra.Command, a *app, f initFlags) error {
 		return hinted(fmt.Errorf("%s exists", config.Path(dir)), "move it away, or choose another --dir")
 	}
 
-	cfg := service.Config(dir, file)
+	cfg := daemon.Config(dir, file)
 	cfg.WorkFactor = f.workFactor
 	if cfg.Passphrase, err = a.passphrase(cmd.Context(), f.phrase, true); err != nil {
 		return err
@@ -146,7 +146,7 @@ func (f initFlags) file(home string) config.File {
 	}
 	c := f.chain
 	if c.URL+c.CookieFile+c.User+c.PasswordFile == "" { // never send the cookie to another node
-		c.CookieFile = service.UsualCookie(home, f.network)
+		c.CookieFile = daemon.UsualCookie(home, f.network)
 	}
 	c.URL, c.PollSeconds = cmp.Or(c.URL, file.Chain.URL), file.Chain.PollSeconds
 	for _, path := range []*string{&c.CookieFile, &c.PasswordFile, &c.CertFile} {

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed"
-	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/node"
-	"github.com/frostfed/frostfed/internal/service"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -56,10 +56,10 @@ JSON: members, committeeFingerprint; without --restored also charter, card, fing
 				return err
 			}
 			if isRestored {
-				return rejoin(a, service.Config(dir, file), invitation, yes)
+				return rejoin(a, daemon.Config(dir, file), invitation, yes)
 			}
 			view, err := viewCharter(invitation.Charter)
-			if err := hint.Join(err, service.CheckNetwork(file, invitation.Charter.Network)); err != nil {
+			if err := hint.Join(err, daemon.CheckNetwork(file, invitation.Charter.Network)); err != nil {
 				return err
 			}
 			card, err := renewCard(cmd.Context(), a, dir, file, phrase)
@@ -76,7 +76,7 @@ JSON: members, committeeFingerprint; without --restored also charter, card, fing
 						"make a member with another name: frostfed init --dir NEW --name OTHER")
 				}
 			}
-			if err := frostfed.Join(service.Config(dir, file), frostfed.Invitation(invitation.String())); err != nil {
+			if err := frostfed.Join(daemon.Config(dir, file), frostfed.Invitation(invitation.String())); err != nil {
 				return err
 			}
 

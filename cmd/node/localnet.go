@@ -14,9 +14,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/frostfed/frostfed/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/node"
-	"github.com/frostfed/frostfed/internal/service"
 )
 
 var hostName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$`)
@@ -41,7 +41,7 @@ JSON: as for 'frostfed admin charter'.`,
 		Example: `  frostfed dev localnet ./members alice bob carol dave erin --metrics 0.0.0.0:9471 \
       --chain-url http://bitcoin:18443 --chain-cookie-file /bitcoin/regtest/.cookie`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			net := service.Localnet{Folder: args[0], Names: args[1:], File: f.file(a.env("HOME"))}
+			net := daemon.Localnet{Folder: args[0], Names: args[1:], File: f.file(a.env("HOME"))}
 			if err := checkLocalnet(net); err != nil {
 				return err
 			}
@@ -64,7 +64,7 @@ JSON: as for 'frostfed admin charter'.`,
 	return cmd
 }
 
-func checkLocalnet(net service.Localnet) error {
+func checkLocalnet(net daemon.Localnet) error {
 	if len(net.Names) < 2 {
 		return usage(errors.New("a federation needs at least two members"), "add a name")
 	}
@@ -86,15 +86,15 @@ func checkLocalnet(net service.Localnet) error {
 	return nil
 }
 
-func foundLocalnet(ctx context.Context, a *app, net service.Localnet, timeout time.Duration) error {
-	backend, closeChain, err := service.OpenChain(net.File)
+func foundLocalnet(ctx context.Context, a *app, net daemon.Localnet, timeout time.Duration) error {
+	backend, closeChain, err := daemon.OpenChain(net.File)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = closeChain() }() // it only closes idle connections
 	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err = service.AwaitSync(waiting, backend, func(reason string) {
+	err = daemon.AwaitSync(waiting, backend, func(reason string) {
 		fmt.Fprintf(a.err, "Waiting for the Bitcoin node: %s\n", clean(reason))
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -107,7 +107,7 @@ func foundLocalnet(ctx context.Context, a *app, net service.Localnet, timeout ti
 }
 
 // showLocalnet prints the charter in an existing folder, if it is that of the wanted federation.
-func showLocalnet(a *app, net service.Localnet) error {
+func showLocalnet(a *app, net daemon.Localnet) error {
 	first := filepath.Join(net.Folder, net.Names[0])
 	charter, err := node.Dir(first).Charter()
 	var view charterView
@@ -122,6 +122,6 @@ func showLocalnet(a *app, net service.Localnet) error {
 	return a.show(view, func(w io.Writer) {
 		fields(w, view.rows(len(view.Founders)))
 		fmt.Fprintf(w, "\nNext, on the host of each member:\n  frostfed run --dir %s --passphrase-file %s\n",
-			clean(first), clean(filepath.Join(first, service.LocalnetPassphrase)))
+			clean(first), clean(filepath.Join(first, daemon.LocalnetPassphrase)))
 	})
 }

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/kit"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // A newOperator has a terminal of its own, with a data folder and a passphrase.

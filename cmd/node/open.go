@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/base/durable"
 )
 
 // openFile is the file in the data folder that leads a browser to the page.

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/frostfed/frostfed/internal/filemode"
-	"github.com/frostfed/frostfed/internal/hint"
-	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/base/filemode"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/member/keystore"
 )
 
 // phraseFlags name the source of the passphrase of the seed.

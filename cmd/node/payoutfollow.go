@@ -13,7 +13,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/operator"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 )
 
 // recentPayouts is the number of payouts that are listed without --all.

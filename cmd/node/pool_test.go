@@ -12,11 +12,11 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/internal/poolsite"
+	"github.com/frostfed/frostfed/internal/server/poolsite"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/test/kit"
-	"github.com/frostfed/frostfed/test/pooltest"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
 // awaitPool repeats a command until it succeeds with an output that matches a pattern.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/internal/service"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/keeper"
 )
@@ -111,6 +111,6 @@ func fullNode(a *app, network bitcoin.Network, flags chainFlags) (chain.Backend,
 	if err != nil {
 		return nil, nil, err
 	}
-	backend, closeChain, err := service.OpenChain(file)
+	backend, closeChain, err := daemon.OpenChain(file)
 	return backend, func() { _ = closeChain() }, err // The command has its result by then.
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/service"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/pool/keeper"
 )
 
@@ -78,7 +78,7 @@ func runKeeper(ctx context.Context, a *app, folder string, f keepFlags) error {
 	}
 	config := keeper.Config{
 		Federation: federation, Mirrors: f.mirrors, Folder: keeper.Folder(folder),
-		MinFeeRate: bitcoin.SatPerKWU(rate), Interval: cmp.Or(f.interval, service.KeeperInterval(network)),
+		MinFeeRate: bitcoin.SatPerKWU(rate), Interval: cmp.Or(f.interval, daemon.KeeperInterval(network)),
 	}
 	if f.knownAddress != "" {
 		if config.KnownKey, err = parseKnownAddress(network, f.knownAddress); err != nil {
@@ -103,13 +103,13 @@ func runKeeper(ctx context.Context, a *app, folder string, f keepFlags) error {
 	if a.json {
 		logFormat = "json"
 	}
-	return asDaemon(ctx, a, logFormat, func(ctx context.Context, env service.Env) error {
-		return service.RunKeeper(ctx, env, config, f.listen)
+	return asDaemon(ctx, a, logFormat, func(ctx context.Context, env daemon.Env) error {
+		return daemon.RunKeeper(ctx, env, config, f.listen)
 	})
 }
 
 func keepOnce(ctx context.Context, config keeper.Config) error {
-	k, err := service.OpenKeeper(config)
+	k, err := daemon.OpenKeeper(config)
 	if err != nil {
 		return err
 	}

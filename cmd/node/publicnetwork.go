@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/frostfed/frostfed/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
 )
 
 const publicNetworkFlag = "public-network"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
 )
 
 func TestPublicNetworkIsOfferedOnceAndOnlyAtATerminal(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	dht "github.com/libp2p/go-libp2p-kad-dht"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/p2p"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/frostfed/frostfed/internal/config"
-	"github.com/frostfed/frostfed/internal/hint"
-	"github.com/frostfed/frostfed/internal/process"
-	"github.com/frostfed/frostfed/internal/service"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/process"
 )
 
 type relayFlags struct {
@@ -44,7 +44,7 @@ JSON: seeds.`,
 		Example: `  frostfed relay --announce /dns4/seed.example.org/tcp/9470 --charter charter.toml
   frostfed relay --listen /ip4/0.0.0.0/tcp/443 --metrics 127.0.0.1:9471`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return asDaemon(cmd.Context(), a, f.logFormat, func(ctx context.Context, env service.Env) error {
+			return asDaemon(cmd.Context(), a, f.logFormat, func(ctx context.Context, env daemon.Env) error {
 				return runRelay(ctx, a, env, f)
 			})
 		},
@@ -62,7 +62,7 @@ JSON: seeds.`,
 	return cmd
 }
 
-func runRelay(ctx context.Context, a *app, env service.Env, f relayFlags) error {
+func runRelay(ctx context.Context, a *app, env daemon.Env, f relayFlags) error {
 	dir, err := a.dir()
 	// A relay has a part of a member's settings, so the same checks apply.
 	file := config.Default("regtest")
@@ -70,7 +70,7 @@ func runRelay(ctx context.Context, a *app, env service.Env, f relayFlags) error 
 	file.Announce, file.QUIC, file.Relay = f.announce, f.quic, !f.noRelay
 	file.WebSocket = f.certificate
 	file.API, file.Chain = config.API{}, config.Default("regtest").Chain
-	o := service.RelayOptions{Dir: filepath.Join(dir, "relay"), File: file}
+	o := daemon.RelayOptions{Dir: filepath.Join(dir, "relay"), File: file}
 	problems := []error{err, file.Validate(), file.CheckPorts(false)}
 	for _, path := range f.charters {
 		charter, err := readCharterFile(a, path)
@@ -97,5 +97,5 @@ func runRelay(ctx context.Context, a *app, env service.Env, f relayFlags) error 
 			env.Log.Warn("cannot print the addresses", "err", err)
 		}
 	}
-	return service.RunRelay(ctx, env, o)
+	return daemon.RunRelay(ctx, env, o)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/frostfed/frostfed/api/client"
-	"github.com/frostfed/frostfed/internal/filemode"
+	"github.com/frostfed/frostfed/internal/base/filemode"
 )
 
 // remoteFlags are the global flags for reaching the member other than through the socket in its data folder.

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/backup"
-	"github.com/frostfed/frostfed/internal/durable"
-	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/member/backup"
 	"github.com/frostfed/frostfed/recovery"
 	"github.com/frostfed/frostfed/rescue"
 )

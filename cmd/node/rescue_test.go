@@ -16,11 +16,11 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/internal/backup"
-	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/member/backup"
+	"github.com/frostfed/frostfed/internal/member/keystore"
 	"github.com/frostfed/frostfed/recovery"
 	"github.com/frostfed/frostfed/rescue"
-	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 const (

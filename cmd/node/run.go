@@ -12,15 +12,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed"
-	"github.com/frostfed/frostfed/internal/config"
-	"github.com/frostfed/frostfed/internal/filemode"
-	"github.com/frostfed/frostfed/internal/hint"
-	"github.com/frostfed/frostfed/internal/keystore"
-	"github.com/frostfed/frostfed/internal/logging"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/base/filemode"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/logging"
+	"github.com/frostfed/frostfed/internal/base/process"
+	"github.com/frostfed/frostfed/internal/member/keystore"
+	"github.com/frostfed/frostfed/internal/member/store"
 	"github.com/frostfed/frostfed/internal/node"
-	"github.com/frostfed/frostfed/internal/process"
-	"github.com/frostfed/frostfed/internal/service"
-	"github.com/frostfed/frostfed/internal/store"
 )
 
 // runFlags are the flags that 'run' and 'admin config check' share.
@@ -73,7 +73,7 @@ FROSTFED_RECOVERY_COPY.`,
   frostfed run --dir /var/lib/frostfed --passphrase-file "$CREDENTIALS_DIRECTORY/passphrase"
   frostfed run --log-level debug --metrics 127.0.0.1:9471`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return asDaemon(cmd.Context(), a, logFormat, func(ctx context.Context, env service.Env) error {
+			return asDaemon(cmd.Context(), a, logFormat, func(ctx context.Context, env daemon.Env) error {
 				return runMember(ctx, a, env, flags)
 			})
 		},
@@ -87,7 +87,7 @@ func addLogFormatFlag(cmd *cobra.Command, format *string) {
 	cmd.Flags().StringVar(format, "log-format", "", "text or json (default text on a terminal, otherwise json)")
 }
 
-func runMember(ctx context.Context, a *app, env service.Env, flags runFlags) error {
+func runMember(ctx context.Context, a *app, env daemon.Env, flags runFlags) error {
 	dir, err := a.dir()
 	if err != nil {
 		return cannotStart(err)
@@ -106,7 +106,7 @@ func runMember(ctx context.Context, a *app, env service.Env, flags runFlags) err
 	}
 	a.logProblems(env.Log, slog.LevelWarn, "starting in spite of a problem", hint.Join(report.Warnings...))
 	process.LimitMemory(ctx, env.Log)
-	err = service.Run(ctx, env, service.Options{
+	err = daemon.Run(ctx, env, daemon.Options{
 		Dir: dir, File: report.File, Override: a.override(flags), Passphrase: phrase,
 	})
 	permanent := []error{frostfed.ErrPassphrase, keystore.ErrDamaged, store.ErrOwner, frostfed.ErrModules}
@@ -118,9 +118,9 @@ func runMember(ctx context.Context, a *app, env service.Env, flags runFlags) err
 	return err
 }
 
-// preflight is service.Preflight with the flags, and with a warning about the passphrase's file.
-func preflight(a *app, dir string, flags runFlags) (service.Report, error) {
-	report, err := service.Preflight(dir, a.override(flags))
+// preflight is daemon.Preflight with the flags, and with a warning about the passphrase's file.
+func preflight(a *app, dir string, flags runFlags) (daemon.Report, error) {
+	report, err := daemon.Preflight(dir, a.override(flags))
 	if file := a.phraseFile(flags.phrase); flags.phrase.fd < 0 && filemode.Exposed(file) {
 		report.Warnings = append(report.Warnings, hint.Add(fmt.Errorf("other users can read %s", file),
 			"that is fine in a container with one user; elsewhere run: chmod go= %s", file))
@@ -164,7 +164,7 @@ func cannotStart(err error) error {
 
 // asDaemon runs work as service managers, containers and log collectors expect. SIGHUP and a closed output do not end
 // the process, stopping takes a bounded time, and standard error has one format up to the last error.
-func asDaemon(ctx context.Context, a *app, logFormat string, work func(context.Context, service.Env) error) error {
+func asDaemon(ctx context.Context, a *app, logFormat string, work func(context.Context, daemon.Env) error) error {
 	if logFormat != "" && logFormat != "json" && logFormat != "text" {
 		return usage(fmt.Errorf("--log-format %q is unknown", logFormat), "use text or json")
 	}
@@ -183,7 +183,7 @@ func asDaemon(ctx context.Context, a *app, logFormat string, work func(context.C
 	err := process.Run(ctx, func(ctx context.Context, stop context.CancelCauseFunc) error {
 		go process.ReapOrphans(ctx)
 		systemd := process.Systemd{Env: a.env, Log: log.Logger}
-		return work(ctx, service.Env{Log: log.Logger, Level: level, Systemd: systemd, Hangup: hangup, Stop: stop})
+		return work(ctx, daemon.Env{Log: log.Logger, Level: level, Systemd: systemd, Hangup: hangup, Stop: stop})
 	})
 	switch {
 	case err == nil, ctx.Err() != nil && errors.Is(err, context.Canceled): // a signal during the start is no failure

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/internal/operator"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 )
 
 // maxSignedMessage is the API's limit on a payload.

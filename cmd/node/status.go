@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/internal/operator"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 )
 
 // An overview is all that the command status shows. wallet and balance are nil in a federation without bitcoin.

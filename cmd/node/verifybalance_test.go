@@ -11,11 +11,11 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/poolsite"
+	"github.com/frostfed/frostfed/internal/server/poolsite"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/test/kit"
-	"github.com/frostfed/frostfed/test/level"
-	"github.com/frostfed/frostfed/test/pooltest"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
 var annTheMiner, benTheMiner = pooltest.Miner("ann"), pooltest.Miner("ben")

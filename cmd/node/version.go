@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/bip445"
 	"github.com/frostfed/frostfed/crypto/chilldkg"
-	"github.com/frostfed/frostfed/internal/release"
+	"github.com/frostfed/frostfed/internal/base/release"
 )
 
 // versionResult is the JSON of version.

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/corewallet"
+	"github.com/frostfed/frostfed/cmd/node/internal/corewallet"
 )
 
 // externalSigner is one call of "wallet signer" by bitcoind.

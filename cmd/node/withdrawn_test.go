@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed"
-	"github.com/frostfed/frostfed/internal/keystore"
+	"github.com/frostfed/frostfed/internal/member/keystore"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 

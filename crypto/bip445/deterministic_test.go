@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/internal/secp"
-	"github.com/frostfed/frostfed/test/vectortest"
+	"github.com/frostfed/frostfed/test/testutil/vectortest"
 )
 
 // DeterministicSign of the BIP lives in the tests: it is safe only for the last

@@ -13,7 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/frostfed/frostfed/crypto/internal/secp"
-	_ "github.com/frostfed/frostfed/test/fixed"
+	_ "github.com/frostfed/frostfed/test/testutil/fixed"
 )
 
 // drawIDs draws a set of at least t signers in any order.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/vectortest"
+	"github.com/frostfed/frostfed/test/testutil/vectortest"
 )
 
 func TestCoordinatorStep1Vectors(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/frostfed/frostfed/crypto/bip445"
-	_ "github.com/frostfed/frostfed/test/fixed"
+	_ "github.com/frostfed/frostfed/test/testutil/fixed"
 )
 
 // generate runs one attempt of one ceremony among the participants of f.

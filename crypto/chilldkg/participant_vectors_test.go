@@ -6,7 +6,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/vectortest"
+	"github.com/frostfed/frostfed/test/testutil/vectortest"
 )
 
 func TestParticipantStep1Vectors(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/crypto/internal/secp"
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
 var errOtherSession = fmt.Errorf("%w: the dealing belongs to another session", ErrDealer)

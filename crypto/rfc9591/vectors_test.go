@@ -13,7 +13,7 @@ import (
 
 	"github.com/bytemare/ecc"
 
-	"github.com/frostfed/frostfed/test/vectortest"
+	"github.com/frostfed/frostfed/test/testutil/vectortest"
 )
 
 type hexBytes []byte

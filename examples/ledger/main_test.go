@@ -8,7 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 func TestBooksCountEachEntryOnceAcrossRestarts(t *testing.T) {

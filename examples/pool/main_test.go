@@ -21,11 +21,11 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/internal/poolnode"
+	"github.com/frostfed/frostfed/internal/member/poolnode"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/test/kit"
-	"github.com/frostfed/frostfed/test/pooltest"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
 const btc = 100_000_000

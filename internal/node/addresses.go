@@ -12,7 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/record"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/internal/member/store"
 	"github.com/frostfed/frostfed/protocols"
 )
 

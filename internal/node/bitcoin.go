@@ -9,10 +9,10 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	backend "github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/internal/chainnode"
-	"github.com/frostfed/frostfed/internal/core"
-	"github.com/frostfed/frostfed/internal/daemon"
-	"github.com/frostfed/frostfed/internal/hint"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/chainnode"
+	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
@@ -43,7 +43,7 @@ type Bitcoin struct {
 	Limits        approval.Limits
 	AllowedPayees []string
 
-	Validator daemon.SpendValidator
+	Validator member.SpendValidator
 	Pool      Pool
 	Modules   []WalletModule
 }
@@ -165,7 +165,7 @@ func (b Bitcoin) checkBirthday(ctx context.Context, plan membership.Plan) error 
 
 // connect completes the daemon's configuration for a federation that holds bitcoin, and does nothing for any other
 // federation. The calls to the Bitcoin node end with ctx.
-func (c Config) connect(ctx context.Context, charter *membership.Charter, cfg *daemon.Config) error {
+func (c Config) connect(ctx context.Context, charter *membership.Charter, cfg *member.Config) error {
 	terms, err := TermsOf(charter.Modules)
 	if terms == nil {
 		return err

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 )

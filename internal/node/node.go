@@ -18,12 +18,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/internal/core"
-	"github.com/frostfed/frostfed/internal/daemon"
-	"github.com/frostfed/frostfed/internal/durable"
-	"github.com/frostfed/frostfed/internal/logging"
-	"github.com/frostfed/frostfed/internal/recoveryfile"
-	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/logging"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/recoveryfile"
+	"github.com/frostfed/frostfed/internal/member/store"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
@@ -37,7 +37,7 @@ type Config struct {
 	Passphrase   []byte
 	Network      Network
 	Log          *slog.Logger // nil: no log
-	Validator    daemon.Validator
+	Validator    member.Validator
 	Modules      []module.Instance
 	Bitcoin      Bitcoin
 	RecoveryCopy string
@@ -46,7 +46,7 @@ type Config struct {
 
 // A Node is a running member. Its operations are those of its daemon.
 type Node struct {
-	*daemon.Daemon
+	*member.Daemon
 	Host     *p2p.Host
 	Charter  *membership.Charter
 	Card     *membership.Card
@@ -128,12 +128,12 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	return n, nil
 }
 
-func (n *Node) newDaemon(cfg Config, keys *memberkey.Keys, invitation *membership.Invitation) (*daemon.Daemon, error) {
+func (n *Node) newDaemon(cfg Config, keys *memberkey.Keys, invitation *membership.Invitation) (*member.Daemon, error) {
 	records, err := n.db.Load()
 	if err != nil {
 		return nil, err
 	}
-	dc := daemon.Config{
+	dc := member.Config{
 		Core: core.Config{
 			Charter:      n.Charter,
 			Keys:         keys,
@@ -158,7 +158,7 @@ func (n *Node) newDaemon(cfg Config, keys *memberkey.Keys, invitation *membershi
 	if err := cfg.connect(lifetime, n.Charter, &dc); err != nil {
 		return nil, err
 	}
-	return daemon.New(dc)
+	return member.New(dc)
 }
 
 func (n *Node) newHost(cfg Config, keys *memberkey.Keys, invitation *membership.Invitation) (*p2p.Host, error) {
@@ -168,7 +168,7 @@ func (n *Node) newHost(cfg Config, keys *memberkey.Keys, invitation *membership.
 	}
 	pc.Federation = n.Charter.ID()
 	pc.Registerer = cfg.Metrics
-	pc.Capacity = daemon.MaxLinks
+	pc.Capacity = member.MaxLinks
 	pc.AddrRecords, pc.AddrBook = addrRecords{pc.Identity}, addrBook{n.db}
 	n.names.set(n.FirstPeers())
 	pc.Logger = slog.New(namingHandler{logging.Limit(cfg.Log).Handler(), &n.names})
@@ -230,8 +230,8 @@ func (n *Node) Invite(ctx context.Context) (*membership.Invitation, error) {
 	if err != nil {
 		return nil, err
 	}
-	if status.Role != daemon.Member && status.Role != daemon.Leaving {
-		return nil, daemon.ErrNotMember
+	if status.Role != member.Member && status.Role != member.Leaving {
+		return nil, member.ErrNotMember
 	}
 	addrs := n.Host.Addrs()
 	for _, p := range n.Host.Peers() {
@@ -240,7 +240,7 @@ func (n *Node) Invite(ctx context.Context) (*membership.Invitation, error) {
 		}
 	}
 	addrs = slices.DeleteFunc(addrs, func(addr string) bool { return len(addr) > membership.MaxInvitationAddrSize })
-	cards := protocols.Map(status.Members, func(p daemon.Peer) *membership.Card { return p.Card })
+	cards := protocols.Map(status.Members, func(p member.Peer) *membership.Card { return p.Card })
 	addrs = addrs[:min(len(addrs), membership.MaxInvitationAddrs)]
 	invitation, err := membership.NewInvitation(n.Charter, status.Committee.Number, cards, addrs)
 	if err != nil {
@@ -251,7 +251,7 @@ func (n *Node) Invite(ctx context.Context) (*membership.Invitation, error) {
 	}
 	// With bonds, the invitation names the key under which the newcomer pays its deposit.
 	deposit, err := n.Bonds().DepositAddress(ctx, n.Card)
-	if errors.Is(err, daemon.ErrNoBonds) {
+	if errors.Is(err, member.ErrNoBonds) {
 		return invitation, nil
 	} else if err != nil {
 		return nil, err

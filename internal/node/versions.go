@@ -4,8 +4,8 @@ import (
 	"errors"
 	"io/fs"
 
-	"github.com/frostfed/frostfed/internal/core"
-	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/store"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 

@@ -21,7 +21,7 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
 // Limits of an item, in bytes. They keep each blob below module.MaxBlobSize.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
 // A record is a transition that is in the chain. It is never modified.

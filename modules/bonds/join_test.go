@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/moduletest"
+	"github.com/frostfed/frostfed/test/sim/moduletest"
 )
 
 // TestFirstTransitionWaitsForAllFounders checks rules B1, B3, B7 and B11: deposits count from six confirmations, the

@@ -8,8 +8,8 @@ import (
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/market"
-	"github.com/frostfed/frostfed/test/moduletest"
+	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/sim/moduletest"
 )
 
 // newBusyWorld returns a world with an open draft, a provisional reward and an undecided reward, and operations that

@@ -16,9 +16,9 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/level"
-	"github.com/frostfed/frostfed/test/market"
-	"github.com/frostfed/frostfed/test/moduletest"
+	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestRewardIsPaidInTwoSteps checks rules P10 and P20: a balance is provisional, then in flight, and then paid by its

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/frostfed/frostfed/crypto/reshare"
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/module"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/crypto/reshare"
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/module"
 )

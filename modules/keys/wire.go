@@ -2,7 +2,7 @@ package keys
 
 import (
 	"github.com/frostfed/frostfed/crypto/reshare"
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 

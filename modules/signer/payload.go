@@ -9,7 +9,7 @@ import (
 	"github.com/btcsuite/btcd/psbt/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
 // A Kind determines the format of a [Payload] and of its result. A validator must check the kind, because the same

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
 // Validate asks the application's validator about a request. The driver must answer each such event with exactly one

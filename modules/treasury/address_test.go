@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/treasury"
-	"github.com/frostfed/frostfed/test/moduletest"
+	"github.com/frostfed/frostfed/test/sim/moduletest"
 )
 
 // TestConcurrentCallersEachLearnTheirAddress checks rule T9: members may even use the same token in one entry.

@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/market"
+	"github.com/frostfed/frostfed/test/sim/market"
 )
 
 // compose returns a PSBT that spends a UTXO of one bitcoin. It pays 50,000 sat to a payee, and has change.

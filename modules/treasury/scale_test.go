@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // payMany lets the members accept payouts of one row in one entry. Their references are "name 0", "name 1" and so on.

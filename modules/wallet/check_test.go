@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/market"
+	"github.com/frostfed/frostfed/test/sim/market"
 )
 
 // input returns the input for a UTXO that the state tracks.

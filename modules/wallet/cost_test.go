@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/modules/wallet"
-	"github.com/frostfed/frostfed/test/moduletest"
+	"github.com/frostfed/frostfed/test/sim/moduletest"
 )
 
 // processorTime returns the time that this process has computed. Unlike wall time, it holds on a busy machine.

@@ -2,7 +2,7 @@ package wallet
 
 import (
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
 // Bumping returns the quote for the fee bump of an attempt.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/wallet"
-	"github.com/frostfed/frostfed/test/market"
-	"github.com/frostfed/frostfed/test/moduletest"
+	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/sim/moduletest"
 )
 
 // TestFloodSparesPaymentsAndNothingElse checks rules C8 and W10. A reorganisation puts a flood before the small UTXO

@@ -13,8 +13,8 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/market"
-	"github.com/frostfed/frostfed/test/moduletest"
+	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/sim/moduletest"
 )
 
 // TestPaymentSettlesAtFinalDepth checks rule W7: the owner learns of the block, and of the end 99 blocks later.

@@ -10,7 +10,7 @@ import (
 	"github.com/libp2p/go-msgio/pbio"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/frostfed/frostfed/test/wireform"
+	"github.com/frostfed/frostfed/test/testutil/wireform"
 )
 
 func TestWireForm(t *testing.T) {

@@ -32,7 +32,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
 
-	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 

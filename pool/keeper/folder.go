@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/frostfed/frostfed/internal/durable"
+	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/pool"
 )
 

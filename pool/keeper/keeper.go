@@ -25,7 +25,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/pool"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/keeper"
-	"github.com/frostfed/frostfed/test/pooltest"
+	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
 var ann = pooltest.Miner("ann")

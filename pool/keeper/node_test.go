@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/keeper"
-	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 // TestWillOnBitcoind takes a will with two full pages through a real node's policy and consensus rules.

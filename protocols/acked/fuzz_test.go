@@ -9,9 +9,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/alloc"
-	_ "github.com/frostfed/frostfed/test/fixed"
-	"github.com/frostfed/frostfed/test/wireform"
+	"github.com/frostfed/frostfed/test/testutil/alloc"
+	_ "github.com/frostfed/frostfed/test/testutil/fixed"
+	"github.com/frostfed/frostfed/test/testutil/wireform"
 )
 
 // seeds are one valid frame of each shape, and near misses.

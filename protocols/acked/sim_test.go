@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/drivetest"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/sim/drivetest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // A world has three nodes and a network that loses, duplicates, delays and reorders frames, including the frames of

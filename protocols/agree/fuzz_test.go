@@ -7,10 +7,10 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/alloc"
-	"github.com/frostfed/frostfed/test/drivetest"
+	"github.com/frostfed/frostfed/test/sim/drivetest"
+	"github.com/frostfed/frostfed/test/testutil/alloc"
 )
 
 // FuzzDecode checks that a message has one encoding: whatever decodes is encoded to the same bytes.

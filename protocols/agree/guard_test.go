@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/drivetest"
+	"github.com/frostfed/frostfed/test/sim/drivetest"
 )
 
 func wantAbstains(t *testing.T, n *node, when string, want error) {

@@ -3,8 +3,8 @@ package agree
 import (
 	"testing"
 
-	"github.com/frostfed/frostfed/test/level"
-	"github.com/frostfed/frostfed/test/mutant"
+	"github.com/frostfed/frostfed/test/sim/mutant"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // Each mutant breaks a rule, and the named test must fail with the given words.

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/drivetest"
+	"github.com/frostfed/frostfed/test/sim/drivetest"
 )
 
 var fourMembers = []protocols.NodeID{name(0), name(1), name(2), name(3)}

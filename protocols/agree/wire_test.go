@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/wireform"
+	"github.com/frostfed/frostfed/test/testutil/wireform"
 )
 
 // A sample is a message with its encoding in hex. Spaces in the encoding separate the fields.

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/drivetest"
+	"github.com/frostfed/frostfed/test/sim/drivetest"
 )
 
 var logID = [32]byte{1, 2, 3}

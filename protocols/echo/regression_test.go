@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/drivetest"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/sim/drivetest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // Each test in this file covers a known mistake in implementations of reliable broadcast, or a threat of the threat

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/test/alloc"
+	"github.com/frostfed/frostfed/test/testutil/alloc"
 )
 
 // keysOf returns the keys of test node i.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/alloc"
+	"github.com/frostfed/frostfed/test/testutil/alloc"
 )
 
 var testModules = []ModuleSpec{{Name: "membership", Version: 1}, {Name: "keys", Version: 2, Params: []byte{0xab, 0xcd}}}

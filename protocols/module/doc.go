@@ -13,7 +13,7 @@
 //     the [Governor].
 //   - A reactor may be a [Timer], a [Service], a [Signer], a [Describer] or a [Waiter].
 //
-// The driver is the code that calls these methods, in practice package internal/core. It calls all of them from one
+// The driver is the code that calls these methods, in practice internal/member/core. It calls all of them from one
 // goroutine, and they must not block. Labels such as R4 refer to the numbered rules in docs/spec.
 //
 // This package is experimental, and its interfaces may change.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/bounds"
+	"github.com/frostfed/frostfed/test/testutil/bounds"
 )
 
 func TestLine(t *testing.T) {

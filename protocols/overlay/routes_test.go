@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "github.com/frostfed/frostfed/test/fixed"
+	_ "github.com/frostfed/frostfed/test/testutil/fixed"
 )
 
 func drawGraph(t *rapid.T, n int) graph {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/drivetest"
+	"github.com/frostfed/frostfed/test/sim/drivetest"
 )
 
 // A world simulates members on a graph. Frames are delayed, and Byzantine members can manipulate them.

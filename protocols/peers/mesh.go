@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/overlay"
 	"github.com/frostfed/frostfed/protocols/sealed"

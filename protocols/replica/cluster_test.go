@@ -7,12 +7,12 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/codec"
-	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/drivetest"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/sim/drivetest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // seeds returns the number of runs of a randomized test.

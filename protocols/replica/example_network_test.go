@@ -7,7 +7,7 @@ import (
 
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
-	"github.com/frostfed/frostfed/test/drivetest"
+	"github.com/frostfed/frostfed/test/sim/drivetest"
 )
 
 // runUntilIdle runs one replica for each instance, lets their operators act, and returns their events. It is the

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/codec"
-	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/drivetest"
+	"github.com/frostfed/frostfed/test/sim/drivetest"
 )
 
 // keptEntries is the KeepEntries of a pruning cluster, which therefore takes a snapshot every four entries.

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/drivetest"
+	"github.com/frostfed/frostfed/test/sim/drivetest"
 )
 
 // TestOperatorLearnsWhyActWasSkipped checks rule R6: each ticket ends with what the log did with the act.

@@ -3,10 +3,10 @@ package replica
 import (
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/wireform"
+	"github.com/frostfed/frostfed/test/testutil/wireform"
 )
 
 func TestWireFormChangesOnlyWithItsChannel(t *testing.T) {

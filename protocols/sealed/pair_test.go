@@ -9,7 +9,7 @@ import (
 	"golang.org/x/crypto/curve25519"
 
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/drivetest"
+	"github.com/frostfed/frostfed/test/sim/drivetest"
 )
 
 // A world holds named members. Their outgoing packets wait until the test delivers them, possibly modified.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // Each random seed gives one run of two members that restart. A forwarder between them loses, duplicates, delays,

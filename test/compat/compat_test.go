@@ -22,10 +22,9 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
-	"github.com/frostfed/frostfed/internal/backup"
-	"github.com/frostfed/frostfed/internal/config"
-	"github.com/frostfed/frostfed/internal/keystore"
-	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/internal/base/repeat"
+	"github.com/frostfed/frostfed/internal/member/backup"
+	"github.com/frostfed/frostfed/internal/member/keystore"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/recovery"
 )
@@ -96,15 +95,6 @@ func TestBackupsAndRecoveryFilesOfEveryReleaseOpenTheShares(t *testing.T) {
 			t.Errorf("the backup opens shares of %d keys, want all %d", len(keys), len(file.Keys))
 		}
 		must(t, "restore", b.Restore(filepath.Join(t.TempDir(), "member"), []byte(passphrase), keystore.WorkFast))
-	})
-}
-
-func TestSettingsOfEveryReleaseLoad(t *testing.T) {
-	eachRelease(t, func(t *testing.T, fixture string, _ facts) {
-		dir := t.TempDir()
-		must(t, "copy the settings", os.WriteFile(config.Path(dir), read(t, config.Path(fixture)), 0o600))
-		_, err := config.Load(dir)
-		must(t, "load the settings", err)
 	})
 }
 

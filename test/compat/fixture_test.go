@@ -13,7 +13,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/release"
+	"github.com/frostfed/frostfed/internal/base/release"
 )
 
 const (

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"flag"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -15,11 +16,10 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/internal/backup"
-	"github.com/frostfed/frostfed/internal/config"
-	"github.com/frostfed/frostfed/internal/keystore"
-	"github.com/frostfed/frostfed/internal/recoveryfile"
-	"github.com/frostfed/frostfed/internal/release"
+	"github.com/frostfed/frostfed/internal/base/release"
+	"github.com/frostfed/frostfed/internal/member/backup"
+	"github.com/frostfed/frostfed/internal/member/keystore"
+	"github.com/frostfed/frostfed/internal/member/recoveryfile"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/hub"
 )
@@ -62,7 +62,7 @@ func TestRecordThisRelease(t *testing.T) {
 	_, err = backup.Create(member, filepath.Join(out, "member2.backup"), []byte(passphrase), keystore.WorkFast)
 	must(t, "create the backup", err)
 	write("recovery.json", read(t, filepath.Join(member, recoveryfile.Name)))
-	write(config.Name, config.Default("regtest").Text())
+	write("config.toml", defaultSettings(t))
 	for name, forms := range wireForms(t) {
 		write(filepath.Join("wire", name), []byte(forms))
 	}
@@ -98,4 +98,15 @@ func runFederation(t *testing.T, dir string) facts {
 	must(t, "close the chain", node.Close())
 	must(t, "remove the former member", os.RemoveAll(filepath.Join(dir, "member1")))
 	return recorded
+}
+
+// defaultSettings returns the file that 'frostfed init' writes. The tests of the command's package config load it.
+func defaultSettings(t *testing.T) []byte {
+	dir, secret := filepath.Join(t.TempDir(), "member"), filepath.Join(t.TempDir(), "passphrase")
+	must(t, "write the passphrase", os.WriteFile(secret, []byte("only for the fixtures"), 0o600))
+	cmd := exec.Command("go", "run", "../../cmd/node", "init", "--name=member", "--network=regtest", "--work-factor=10")
+	cmd.Env = append(os.Environ(), "FROSTFED_DIR="+dir, "FROSTFED_PASSPHRASE_FILE="+secret)
+	out, err := cmd.CombinedOutput()
+	must(t, "frostfed init: "+string(out), err)
+	return read(t, filepath.Join(dir, "config.toml"))
 }

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/daemons"
-	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 // BenchmarkIdleMember reports the size of a release binary, and the resident memory of one of five members that have

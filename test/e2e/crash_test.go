@@ -15,9 +15,9 @@ import (
 	"time"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/test/daemons"
-	"github.com/frostfed/frostfed/test/kit"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 const exitHalted = 5

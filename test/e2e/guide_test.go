@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 var (

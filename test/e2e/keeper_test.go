@@ -23,14 +23,16 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/service"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/keeper"
-	"github.com/frostfed/frostfed/test/daemons"
 	"github.com/frostfed/frostfed/test/e2e"
-	"github.com/frostfed/frostfed/test/kit"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
+
+// publishDelay is the time that daemons on regtest give keepers to copy a last will.
+const publishDelay = 10 * time.Second
 
 var keeperSeed = flag.Uint64("seed", 0, "the seed of the moment at which the members die; 0 is a random seed")
 
@@ -104,7 +106,7 @@ func TestOneKeeperPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *test
 
 	// A reward may be lost only if its will was younger than the time that members give keepers to copy a will.
 	owed := 1 // the keeper was healthy with the first reward's will
-	if len(d.published) == 2 && diedAt.Sub(d.published[1]) >= service.RegtestPublishDelay {
+	if len(d.published) == 2 && diedAt.Sub(d.published[1]) >= publishDelay {
 		owed = 2
 	}
 	d.wantPaidOnce(max(owed, shown))
@@ -225,7 +227,7 @@ func (d *keeperDrill) killAtMoment(seed uint64) time.Time {
 			func() { d.mine(9, freeScript); d.findBlock() }, func() { d.awaitWills(2) }},
 		{"the first reward matures, and a payday is decided", 3 * time.Second,
 			func() { d.mine(coinbaseMaturity-10, freeScript) }, func() { d.awaitEntries("pages", 2, isPage) }},
-		{"the fan-out waits for keepers, and is signed", service.RegtestPublishDelay + 2*time.Second,
+		{"the fan-out waits for keepers, and is signed", publishDelay + 2*time.Second,
 			func() {}, func() { d.awaitMempool(1) }},
 		{"the fan-out confirms, and the pages are signed", 2 * time.Second, mineOne, func() { d.awaitMempool(2) }},
 		{"the pages confirm", 2 * time.Second, mineOne, nil},

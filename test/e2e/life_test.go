@@ -20,7 +20,7 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool/keeper"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // unpayable is a miner whose name is no address. It keeps its credit, and neither a payday nor a will pays it.

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/daemons"
-	"github.com/frostfed/frostfed/test/kit"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // scratch holds the data folders and logs of all tests. It is kept if a test fails.

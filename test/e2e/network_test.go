@@ -22,9 +22,9 @@ import (
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/daemons"
-	"github.com/frostfed/frostfed/test/level"
-	"github.com/frostfed/frostfed/test/rawpeer"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
 
 // The members listen at addresses that are not on their cards, so they can only meet through the seed node.

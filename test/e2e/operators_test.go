@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/daemons"
-	"github.com/frostfed/frostfed/test/kit"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestOperatorsReplaceADeadMemberByThePrintedAdvice acts only through the commands.

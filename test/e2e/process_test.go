@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/daemons"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
 )
 
 // These helpers also serve the tests of package e2e_test.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
-	"github.com/frostfed/frostfed/test/daemons"
-	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 // The terms of the drill's bonds. The delays are longer than the federation's history, so no renewal is due.

@@ -17,18 +17,17 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/doctor"
-	"github.com/frostfed/frostfed/internal/store"
+	"github.com/frostfed/frostfed/internal/member/store"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/daemons"
-	"github.com/frostfed/frostfed/test/kit"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 var previousRelease = flag.String("previous", "",
 	"absolute path of the frostfed binary from which the upgrade test starts (default: a build of this tree)")
 
-// These constants describe version 2 of the treasury in internal/core/treasuryv2.go.
+// These constants describe version 2 of the treasury in internal/member/core/treasuryv2.go.
 const (
 	belowMinimum  = 5_000 // satoshis; version 2 refuses to pay this amount
 	snapshotTagV2 = "\xff\xff\xff\xfftreasury 2"
@@ -55,14 +54,14 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 	}
 	f.FundAt(oldAddress.Address, 3)
 
-	f.replace(alice, newer, "new rules", doctor.OK, "version 2 of module treasury")
-	f.replace(bob, newer, "quorum", doctor.OK, "3 of the other members answer")
+	f.replace(alice, newer, "new rules", "ok", "version 2 of module treasury")
+	f.replace(bob, newer, "quorum", "ok", "3 of the other members answer")
 	f.awaitUpgradeWaitsFor("carol", "dave")
-	f.replace(bob, older, "modules", doctor.OK, "treasury 1")
+	f.replace(bob, older, "modules", "ok", "treasury 1")
 	// Only alice reports the upgrade now, because members on the older release ignore f announcements (rule U2).
 	f.Members[alice].Await(`upgrade: .*"treasury" \([^)]*bob`, "status")
-	f.replace(carol, newer, "database", doctor.OK, "reads its format")
-	f.replace(bob, newer, "recovery file", doctor.OK, "verifies")
+	f.replace(carol, newer, "database", "ok", "reads its format")
+	f.replace(bob, newer, "recovery file", "ok", "verifies")
 	f.awaitUpgradeWaitsFor("dave")
 	f.Members[dave].Await(`upgrade: .*"treasury" \(dave\)`, "status")
 
@@ -75,12 +74,12 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 		t.Error("alice has stored a snapshot of version 2 before the upgrade took effect")
 	}
 	kit.Eventually(t, "the check warns dave that alice is missing", func(context.Context) error {
-		return checkUpgrade(f.Members[dave].Using(newer), "quorum", doctor.Problem, "payments would pause")
+		return checkUpgrade(f.Members[dave].Using(newer), "quorum", "problem", "payments would pause")
 	})
 	f.Members[alice].Start()
 	f.AwaitHealth()
 
-	f.replace(dave, newer, "new rules", doctor.Warning, "the last member")
+	f.replace(dave, newer, "new rules", "warning", "the last member")
 	f.awaitUpgradeWaitsFor()
 	for _, m := range f.Members {
 		m.Await(`^version .*treasury 2`, "status")
@@ -89,11 +88,11 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 	// The older binary is refused, whether the daemon runs or not, and leaves the records as they are.
 	stale := f.Members[bob].Using(older)
 	const lacking = "runs version 2 of module"
-	if err := checkUpgrade(stale, "module", doctor.Problem, lacking); err != nil {
+	if err := checkUpgrade(stale, "module", "problem", lacking); err != nil {
 		t.Error(err)
 	}
 	f.stop(bob)
-	if err := checkUpgrade(stale, "module", doctor.Problem, lacking); err != nil {
+	if err := checkUpgrade(stale, "module", "problem", lacking); err != nil {
 		t.Error(err)
 	}
 	before := storedRecords(t, stale)
@@ -151,7 +150,7 @@ func upgradePrograms(t *testing.T, dir string) (older, newer string) {
 	if output, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build the newer binary: %v\n%s", err, output)
 	}
-	if err := kit.DependOn([]string{"../../internal/core/treasuryv2.go"}); err != nil {
+	if err := kit.DependOn([]string{"../../internal/member/core/treasuryv2.go"}); err != nil {
 		t.Fatal(err)
 	}
 	return older, newer
@@ -170,7 +169,7 @@ type approvedOrder struct {
 
 // replace changes a member's binary as the guide describes, after the check has reported the given finding. One payout
 // is under way when the member stops, and the other members sign a second payout without it.
-func (f *upgradingFederation) replace(i int, program, check string, verdict doctor.Verdict, seen string) {
+func (f *upgradingFederation) replace(i int, program, check, verdict, seen string) {
 	f.T.Helper()
 	kit.Eventually(f.T, f.Members[i].Name+" passes the upgrade check", func(context.Context) error {
 		return checkUpgrade(f.Members[i].Using(program), check, verdict, seen)
@@ -328,14 +327,15 @@ func (f *upgradingFederation) audit(oldAddress string) {
 
 // checkUpgrade runs 'frostfed admin upgrade check' with the member's binary. It returns an error unless the report has
 // the given finding, and the command fails exactly if that finding is a problem.
-func checkUpgrade(m *daemons.Member, name string, verdict doctor.Verdict, seen string) error {
+func checkUpgrade(m *daemons.Member, name, verdict, seen string) error {
 	output, runErr := m.Try("admin", "upgrade", "check", "--json")
-	var report doctor.Report
+	type check struct{ Name, Verdict, Seen string }
+	var report struct{ Checks []check }
 	if err := json.Unmarshal([]byte(output), &report); err != nil {
 		return errors.Join(runErr, err)
 	}
-	isWanted := func(c doctor.Check) bool { return c.Name == name && strings.Contains(c.Seen, seen) }
-	if !slices.ContainsFunc(report.With(verdict), isWanted) || (runErr != nil) != (verdict == doctor.Problem) {
+	isWanted := func(c check) bool { return c.Name == name && c.Verdict == verdict && strings.Contains(c.Seen, seen) }
+	if !slices.ContainsFunc(report.Checks, isWanted) || (runErr != nil) != (verdict == "problem") {
 		return errors.Join(runErr,
 			fmt.Errorf("%s: want the verdict %s for %q with %q, got:\n%s", m.Name, verdict, name, seen, output))
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/internal/repeat"
+	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/modules/wallet"
 )
 

@@ -3,8 +3,8 @@ package lab
 import (
 	"testing"
 
-	"github.com/frostfed/frostfed/test/docblock"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/testutil/docblock"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // Removing any element of the design lets an attack succeed, so every element is needed.

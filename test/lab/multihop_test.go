@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/docblock"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/testutil/docblock"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 var update = flag.Bool("update", false, "write the tables of docs/multi-hop.md instead of comparing them")

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/level"
-	"github.com/frostfed/frostfed/test/mutant"
+	"github.com/frostfed/frostfed/test/sim/mutant"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestMutants removes the defences from the code, one by one, and checks that a test fails each time.

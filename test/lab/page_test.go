@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/docblock"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/testutil/docblock"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // The options that make lab uses.

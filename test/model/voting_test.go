@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestVotingRulesAreProvedSafe checks rules A1 to A4 and A9 in the model, for any number of members and rounds.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/frostfed/frostfed/internal/codec"
-	"github.com/frostfed/frostfed/internal/core"
-	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/frostfed/frostfed/internal/codec"
-	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/market"
+	"github.com/frostfed/frostfed/test/sim/market"
 )
 
 // bondParams returns the terms of mainnet with shorter periods, and with an entry fee that outlasts every spike.

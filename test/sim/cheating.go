@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/replica"
-	"github.com/frostfed/frostfed/test/wiretap"
+	"github.com/frostfed/frostfed/test/sim/wiretap"
 )
 
 // This file holds the tactics that need cryptography. All but ForgeComplaints leave a proof.

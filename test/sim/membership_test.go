@@ -6,7 +6,7 @@ import (
 
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestNewcomerReleasesALeaverOrACheat checks rules M2 and M4: one of four members keeps its seat although it should

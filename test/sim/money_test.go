@@ -13,8 +13,8 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/replica"
-	"github.com/frostfed/frostfed/test/level"
-	"github.com/frostfed/frostfed/test/market"
+	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // funded returns a world whose treasury holds 12 BTC, and whose members have their bonds if it has any.

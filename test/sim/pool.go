@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/market"
+	"github.com/frostfed/frostfed/test/sim/market"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/core"
-	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"

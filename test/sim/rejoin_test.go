@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/replica"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestRestoredMemberCompletesAKeyGeneration checks that a ceremony ends without the echoes of a restored member, also

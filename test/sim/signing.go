@@ -8,13 +8,13 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
-	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/acked"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/wiretap"
+	"github.com/frostfed/frostfed/test/sim/wiretap"
 )
 
 // A Signing is an application's request for a signature on one message.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/crypto/reshare"
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"

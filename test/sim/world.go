@@ -11,12 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/frostfed/frostfed/internal/core"
-	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/wiretap"
+	"github.com/frostfed/frostfed/test/sim/wiretap"
 )
 
 // Time is virtual time in milliseconds.

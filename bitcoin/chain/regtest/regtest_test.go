@@ -15,7 +15,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/test/alloc"
+	"github.com/frostfed/frostfed/test/testutil/alloc"
 )
 
 // anyone is a script that needs no signature.

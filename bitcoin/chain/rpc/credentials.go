@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/frostfed/frostfed/internal/redact"
+	"github.com/frostfed/frostfed/internal/base/redact"
 )
 
 // maxSecretFile limits how many bytes of a cookie or password file are read, in case the path points to a large file by

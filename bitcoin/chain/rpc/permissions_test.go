@@ -18,7 +18,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
-	"github.com/frostfed/frostfed/test/kit"
+	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 // documented returns the whitelist that the documentation tells operators to use.

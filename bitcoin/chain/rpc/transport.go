@@ -13,7 +13,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/internal/redact"
+	"github.com/frostfed/frostfed/internal/base/redact"
 )
 
 const (

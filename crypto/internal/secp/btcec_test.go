@@ -11,7 +11,7 @@ import (
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 	"pgregory.net/rapid"
 
-	_ "github.com/frostfed/frostfed/test/fixed"
+	_ "github.com/frostfed/frostfed/test/testutil/fixed"
 )
 
 // The reference for everything both libraries can do.

@@ -2,7 +2,7 @@ package dkg
 
 import (
 	"github.com/frostfed/frostfed/crypto/chilldkg"
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
 // An accusation says that one dealer's share for the author does not match that dealer's commitments. It reveals the

@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // impatient makes a coordinator open a session whenever t members are ready, exactly as in the ROAST paper.

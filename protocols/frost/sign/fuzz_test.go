@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/alloc"
-	"github.com/frostfed/frostfed/test/wireform"
+	"github.com/frostfed/frostfed/test/testutil/alloc"
+	"github.com/frostfed/frostfed/test/testutil/wireform"
 )
 
 // samples returns at least one message of each kind.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/frostfed/frostfed/internal/codec"
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/frostfed/frostfed/internal/core"
-	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/drive"
 )
 
 // processorTime returns the time that this process has computed. Unlike wall time, it holds on a busy machine.

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/internal/core"
-	"github.com/frostfed/frostfed/internal/drive"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
@@ -19,7 +19,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
-	"github.com/frostfed/frostfed/test/drivetest"
+	"github.com/frostfed/frostfed/test/sim/drivetest"
 )
 
 // Durations in milliseconds.

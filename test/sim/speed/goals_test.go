@@ -5,12 +5,12 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // forPublishedSizes runs a test for 5 members, and at level long also for 16.

@@ -3,10 +3,10 @@ package speed
 import (
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/bounds"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/testutil/bounds"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // frameOverhead is the most that package p2p and the layers below it add to a small frame, in bytes: the headers of the

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/core"
+	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/level"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 var sizes = []int{4, 7, 16, 31}

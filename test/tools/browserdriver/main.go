@@ -1,4 +1,4 @@
-// Command browserdriver runs a headless Chromium for package test/browser:
+// Command browserdriver runs a headless Chromium for package test/e2e/browser:
 //
 //	browserdriver CHROMIUM PROFILE-FOLDER
 //

@@ -1,0 +1,240 @@
+package config
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/test/testutil/docblock"
+)
+
+var update = flag.Bool("update", false, "write the table in docs/run/reference.md")
+
+func load(t *testing.T, text string, overrides ...func(*File)) (File, error) {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.WriteFile(Path(dir), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return Load(dir, overrides...)
+}
+
+func TestEveryFieldHasOneSettingWithItsKey(t *testing.T) {
+	var f File
+	fields := make(map[string]any)
+	var collect func(prefix string, v reflect.Value)
+	collect = func(prefix string, v reflect.Value) {
+		for i := range v.NumField() {
+			if key := prefix + v.Type().Field(i).Tag.Get("toml"); v.Field(i).Kind() == reflect.Struct {
+				collect(key+".", v.Field(i))
+			} else {
+				fields[key] = v.Field(i).Addr().Interface()
+			}
+		}
+	}
+	collect("", reflect.ValueOf(&f).Elem())
+	for _, s := range f.Settings() {
+		if fields[s.Key] != s.field.Addr().Interface() {
+			t.Errorf("the setting %s is listed twice, or does not point to the field with that key", s.Key)
+		}
+		delete(fields, s.Key)
+	}
+	for key := range fields {
+		t.Errorf("the field for %s has no setting", key)
+	}
+}
+
+func TestWrittenFileLoadsUnchanged(t *testing.T) {
+	for network := range rpcURLs {
+		want := Default(network)
+		want.Policy.External = []string{"/bin/check", "a \"quoted\" \\ <argument>\n\x7f é"}
+		want.Policy.DailyLimit = "0.5btc"
+		dir := t.TempDir()
+		if err := want.Write(dir); err != nil {
+			t.Fatal(err)
+		}
+		got, err := Load(dir)
+		isSame := slices.Equal(got.Policy.External, want.Policy.External) && slices.Equal(got.Text(), want.Text())
+		if err != nil || !isSame {
+			t.Errorf("Load on %s = %+v, %v; want %+v", network, got, err, want)
+		}
+	}
+}
+
+func TestMissingKeysHaveTheDefaultsOfTheNetwork(t *testing.T) {
+	f, err := load(t, "\ufeffnetwork = 'signet'") // with the byte order mark of some editors
+	if err != nil || f.Chain.URL != "http://127.0.0.1:38332" || !f.Relay {
+		t.Errorf("Load = %+v, %v; want the defaults of signet", f, err)
+	}
+}
+
+func TestEachWrongValueIsNamedByItsKey(t *testing.T) {
+	const proxied = "listen = []\nproxy.address = '127.0.0.1:9050'\n"
+	for text, want := range map[string]string{
+		`lisen = []`:   `line 2: unknown key "lisen"`,
+		`quic = "yes"`: `line 2, column 8: key "quic"`,
+		`listen = []`:  "listen: a multiaddr is needed",
+		`listen = ["/ip4/0.0.0.0/udp/1/quic-v1"]`:     "listen: ",
+		`announce = ["example.org:9470"]`:             "announce: ",
+		`seeds = ["/ip4/192.0.2.1/tcp/1"]`:            "seeds: ",
+		`reachability = "nat"`:                        `reachability: "nat" is unknown`,
+		`log_level = "loud"`:                          `log_level: "loud" is unknown`,
+		`metrics = "localhost"`:                       `metrics: "localhost" is not an IP address`,
+		`metrics = "127.0.0.1:9470"`:                  "uses the same port as listen",
+		`proxy.address = "127.0.0.1:9050"`:            "listen: this would bypass proxy.address",
+		proxied + `announce = ["/dns/a.org/tcp/1"]`:   "announce: this would bypass",
+		proxied + `seeds = ["/dnsaddr/a.org"]`:        "seeds: this would bypass",
+		proxied + `reachability = "public"`:           "reachability: this would bypass",
+		proxied + `quic = true`:                       "quic: this would bypass",
+		proxied + `port_mapping = true`:               "port_mapping: this would bypass",
+		proxied + `proxy.user = "alice"`:              "proxy.user and proxy.password_file",
+		"listen = []\nproxy.address = 'u:secret@h:1'": "proxy.address: ",
+		`listen = ["/ip4/0.0.0.0/tcp/443/tls/ws"]`:    "needs websocket.cert_file",
+		`websocket.cert_file = "a.crt"`:               "only for a /tls/ws address",
+		`api.read_socket = "./api.sock"`:              "api.read_socket: ",
+		`api.hosts = ["*"]`:                           "api.hosts: ",
+		`api.cert_file = "a.crt"`:                     "api.cert_file and api.key_file",
+		`chain.url = "http://u:secret@node"`:          "chain.url: ",
+		`chain.cookie_file = "~/.cookie"`:             "chain.cookie_file: only a shell",
+		`chain.user = "alice"`:                        "chain.user and chain.password_file",
+		`chain.cert_file = "rpc.cert"`:                "which is not encrypted",
+		`chain.poll_seconds = 0`:                      "chain.poll_seconds: 0",
+		`policy.fee_max = 0`:                          "policy.fee_max: 0",
+		`policy.daily_limit = "5"`:                    `policy.daily_limit: "5" is not an amount`,
+		`policy.spend_limit = "0btc"`:                 "policy.spend_limit: ",
+		`policy.allow_list = ["bcrt1qw508d6qejxtd"]`:  "policy.allow_list: ",
+		`policy.external = [""]`:                      "policy.external: ",
+		`policy.external_spends = true`:               "need policy.external",
+	} {
+		_, err := load(t, "network = 'mainnet'\n"+text)
+		if !errors.Is(err, ErrInvalid) || len(hint.Split(err)) != 1 || !strings.Contains(err.Error(), want) {
+			t.Errorf("Load of %s: %v; want one problem with %q", text, err, want)
+		} else if strings.Contains(err.Error(), "secret@") {
+			t.Errorf("Load of %s repeats the password: %v", text, err)
+		}
+	}
+}
+
+func TestLoadListsAllProblemsWithTheirSource(t *testing.T) {
+	env := map[string]string{"FROSTFED_METRICS": "nowhere", "FROSTFED_LOG_LEVEL": "debug"}
+	f, err := load(t, "network = 'regtest'\nlog_level = 'loud'\ncolour = 1\npolicy.fee_max = 0",
+		func(f *File) { f.ApplyEnv(func(name string) string { return env[name] }) })
+	problems := hint.Split(err)
+	wants := []string{`toml: line 3: unknown key "colour"`, "environment applied: metrics", "toml: policy.fee_max"}
+	if len(problems) != len(wants) || f.LogLevel != "debug" {
+		t.Fatalf("Load = level %q, problems %q; want the environment's level and %q", f.LogLevel, problems, wants)
+	}
+	for i, want := range wants {
+		if !strings.Contains(problems[i].Error(), want) {
+			t.Errorf("problem %d = %q, want %q in it", i, problems[i], want)
+		}
+	}
+}
+
+func TestReloadAppliesOnlyReloadableSettings(t *testing.T) {
+	f, next := Default("regtest"), Default("regtest")
+	next.LogLevel, next.Policy.DailyLimit, next.Policy.External, next.Seeds = "debug", "1btc", []string{"x"}, []string{}
+	applied, restart := f.Reload(next)
+	if !slices.Equal(applied, []string{"log_level", "policy.daily_limit"}) ||
+		!slices.Equal(restart, []string{"policy.external"}) {
+		t.Errorf("Reload = %q, %q; want the level and the limit applied, and the validator left", applied, restart)
+	}
+	if f.LogLevel != "debug" || f.Policy.DailyLimit != "1btc" || f.Policy.External != nil {
+		t.Errorf("settings after Reload = %+v, want only the applied keys changed", f)
+	}
+}
+
+func TestBusyPortIsAProblemUnlessTheDaemonRuns(t *testing.T) {
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = taken.Close() }()
+	f := File{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Metrics: taken.Addr().String()}
+	if err := f.CheckPorts(false); !errors.Is(err, ErrUnavailable) {
+		t.Errorf("CheckPorts = %v, want ErrUnavailable", err)
+	}
+	if err := f.CheckPorts(true); err != nil {
+		t.Errorf("CheckPorts beside the daemon = %v, want nil", err)
+	}
+}
+
+func TestAmountsNeedAUnitAndWholeSatoshi(t *testing.T) {
+	valid := map[Amount]bitcoin.Sat{"": 0, "0.5btc": 5e7, "2000 sat": 2000, "0.00000001BTC": 1, "010sat": 10}
+	for a, want := range valid {
+		if got, err := a.Sat(); got != want || err != nil {
+			t.Errorf("%q = %d sat, %v; want %d", a, got, err, want)
+		}
+	}
+	for _, a := range []Amount{"5", "0sat", "-1btc", "1.5sat", "1e3sat", "0.000000001btc", "21000001btc", "btc"} {
+		if got, err := a.Sat(); err == nil {
+			t.Errorf("%q = %d sat, want an error", a, got)
+		}
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	f.Fuzz(func(t *testing.T, text []byte) {
+		file, isDecoded, _ := decode(text)
+		if !isDecoded || file.Validate() != nil {
+			return
+		}
+		if again, _, err := decode(file.Text()); err != nil || !slices.Equal(again.Text(), file.Text()) {
+			t.Errorf("decoding the text of %+v = %+v, %v; want the same settings", file, again, err)
+		}
+	})
+}
+
+func TestReferenceListsAllSettings(t *testing.T) {
+	mainnet, regtest := Default("mainnet"), Default("regtest")
+	var table strings.Builder
+	table.WriteString("| key | default | meaning |\n|---|---|---|\n")
+	current := ""
+	for i, s := range mainnet.Settings() {
+		if section, _, ok := strings.Cut(s.Key, "."); ok && section != current {
+			current = section
+			fmt.Fprintf(&table, "| **`[%s]`** | | %s |\n", section, Sections[section])
+		}
+		standard, doc := "`"+s.Text()+"`", s.Doc
+		switch other := regtest.Settings()[i].Text(); {
+		case s.Key == "network" || s.Text() == `""` || s.Text() == "[]":
+			standard = ""
+		case other != s.Text():
+			standard += "; regtest: `" + other + "`"
+		}
+		if s.Env != "" {
+			doc += " Variable: `" + s.Env + "`."
+		}
+		if s.Reloadable {
+			doc += " **Reloadable.**"
+		}
+		fmt.Fprintf(&table, "| `%s` | %s | %s |\n", s.Key, standard, doc)
+	}
+	docblock.Check(t, "../../../../docs/run/reference.md", "configuration", table.String(), *update)
+}
+
+func TestSettingsOfEveryReleaseLoad(t *testing.T) {
+	files, err := filepath.Glob(Path("../../../../test/compat/testdata/v*"))
+	if len(files) == 0 {
+		t.Fatalf("found no settings of a release: %v", err)
+	}
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		dir := t.TempDir()
+		if err := errors.Join(err, os.WriteFile(Path(dir), text, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Load(dir); err != nil {
+			t.Errorf("%s: %v", file, err)
+		}
+	}
+}

@@ -1,0 +1,62 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/p2p"
+)
+
+// Proxy names a SOCKS5 proxy for all connections with other nodes. It converts to [p2p.Proxy].
+type Proxy struct {
+	Address      string `toml:"address"`
+	User         string `toml:"user"`
+	PasswordFile string `toml:"password_file"`
+}
+
+// WebSocket names the certificate for /tls/ws addresses in listen. It converts to [p2p.Certificate].
+type WebSocket struct {
+	CertFile string `toml:"cert_file"`
+	KeyFile  string `toml:"key_file"`
+}
+
+// checkProxy refuses each setting that would show the address which the proxy is meant to hide.
+func (f File) checkProxy() error {
+	if f.Proxy == (Proxy{}) {
+		return nil
+	}
+	problems := []error{about("proxy.address", p2p.Proxy{Address: f.Proxy.Address}.Check())}
+	if f.Proxy.Address == "" || (f.Proxy.User == "") != (f.Proxy.PasswordFile == "") {
+		problems = append(problems, hint.New("proxy.user and proxy.password_file need each other and proxy.address",
+			"give all three, or only proxy.address"))
+	}
+	refuse := func(conflicts bool, key, remedy string) {
+		if conflicts {
+			problems = append(problems, hint.Add(fmt.Errorf("%s: this would bypass proxy.address", key), "%s", remedy))
+		}
+	}
+	refuse(len(f.Listen) > 0, "listen", "set listen = []")
+	refuse(len(f.Announce) > 0, "announce", "set announce = []")
+	refuse(f.QUIC, "quic", "set quic = false")
+	refuse(f.PortMapping, "port_mapping", "set port_mapping = false")
+	refuse(f.Reachability == string(p2p.ReachPublic), "reachability", `set reachability = "auto"`)
+	refuse(slices.ContainsFunc(f.Seeds, p2p.NeedsDNS), "seeds",
+		"replace /dnsaddr, which needs a DNS look-up, by the addresses that it stands for")
+	return hint.Join(problems...)
+}
+
+// checkWebSocket also refuses a certificate that would silently have no effect.
+func (f File) checkWebSocket() error {
+	needed := slices.ContainsFunc(f.Listen, p2p.NeedsCertificate)
+	switch {
+	case needed && (f.WebSocket.CertFile == "" || f.WebSocket.KeyFile == ""):
+		return hint.Add(errors.New("listen: a /tls/ws address needs websocket.cert_file and websocket.key_file"),
+			"give both, or listen on /ws behind a reverse proxy that has the certificate")
+	case !needed && f.WebSocket != (WebSocket{}):
+		return hint.New("websocket.cert_file and websocket.key_file are only for a /tls/ws address in listen",
+			"add /ip4/0.0.0.0/tcp/443/tls/ws to listen, or remove the two files")
+	}
+	return nil
+}

@@ -1,0 +1,116 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"syscall"
+
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/frostfed/frostfed/internal/base/hint"
+)
+
+// ErrUnavailable marks a problem that may end by itself: another process has a port, or the machine does not have an
+// address yet.
+var ErrUnavailable = errors.New("the address is not available")
+
+// A listener is an address on which the file asks the daemon to listen.
+type listener struct {
+	key, text string         // as in the file
+	network   string         // as for net.Listen: tcp4, tcp6, udp4, udp6, or tcp for both versions of IP
+	addr      netip.AddrPort // invalid if text does not parse
+}
+
+// listeners returns all addresses to listen on, except for malformed multiaddrs.
+func (f File) listeners() (all []listener) {
+	for _, text := range f.Listen {
+		if multiaddr, err := ma.NewMultiaddr(text); err == nil {
+			network, hostPort, _ := manet.DialArgs(multiaddr) // after an error, hostPort does not parse
+			if addr, err := netip.ParseAddrPort(hostPort); err == nil {
+				all = append(all, listener{"listen", text, network, addr})
+			}
+		}
+	}
+	for _, http := range [][2]string{
+		{"metrics", f.Metrics}, {"api.listen", f.API.Listen}, {"api.page", f.API.Page}, {"pool.public", f.Pool.Public},
+	} {
+		if key, text := http[0], http[1]; text != "" {
+			addr, _ := netip.ParseAddrPort(text) // checkListeners reports an invalid address
+			all = append(all, listener{key, text, "tcp", addr})
+		}
+	}
+	return all
+}
+
+func (f File) checkListeners() error {
+	var problems []error
+	all := f.listeners()
+	for i, l := range all {
+		if !l.addr.IsValid() {
+			err := fmt.Errorf("%s: %q is not an IP address and port, such as 127.0.0.1:9471", l.key, l.text)
+			problems = append(problems, err)
+		} else if j := slices.IndexFunc(all[:i], func(o listener) bool { return l.covers(o) || o.covers(l) }); j >= 0 {
+			err := fmt.Errorf("%s: %q uses the same port as %s %q", l.key, l.text, all[j].key, all[j].text)
+			problems = append(problems, hint.Add(err, "give each listener a port of its own"))
+		}
+	}
+	return hint.Join(problems...)
+}
+
+// covers reports whether listening on l takes the address of other.
+func (l listener) covers(other listener) bool {
+	if l.addr.Port() == 0 || l.addr.Port() != other.addr.Port() || l.network[:3] != other.network[:3] {
+		return false
+	}
+	sameVersion := l.network == "tcp" || l.addr.Addr().Is4() == other.addr.Addr().Is4()
+	return l.addr == other.addr || l.addr.Addr().IsUnspecified() && sameVersion
+}
+
+// bind listens on l for a moment.
+func (l listener) bind() (err error) {
+	var socket io.Closer
+	if strings.HasPrefix(l.network, "udp") {
+		socket, err = net.ListenPacket(l.network, l.addr.String())
+	} else {
+		socket, err = net.Listen(l.network, l.addr.String())
+	}
+	if err != nil {
+		return err
+	}
+	return socket.Close()
+}
+
+// CheckPorts binds each address of the file for a moment, and returns all failures, joined by hint.Join. If isRunning
+// is true, a port that is in use is no problem, because the daemon itself may have it.
+func (f File) CheckPorts(isRunning bool) error {
+	var problems, unsupported []error
+	for _, l := range f.listeners() {
+		if !l.addr.IsValid() {
+			continue
+		}
+		err := l.bind()
+		lacksVersion := errors.Is(err, syscall.EAFNOSUPPORT) || errors.Is(err, syscall.EADDRNOTAVAIL)
+		switch {
+		case err == nil, isRunning && errors.Is(err, syscall.EADDRINUSE):
+		case lacksVersion && l.key == "listen" && l.addr.Addr().IsUnspecified():
+			unsupported = append(unsupported, fmt.Errorf("%s: %q: %w", l.key, l.text, err))
+		case errors.Is(err, fs.ErrPermission):
+			problems = append(problems, hint.Add(fmt.Errorf("%s: %q: %w", l.key, l.text, err),
+				"use a port from 1024 on, or grant the capability CAP_NET_BIND_SERVICE"))
+		default:
+			problems = append(problems, hint.Add(fmt.Errorf("%s: %q: %w: %w", l.key, l.text, ErrUnavailable, err),
+				"choose another port in %s, or stop the process that has this port ('ss -ltnp' shows it)", Name))
+		}
+	}
+	if len(unsupported) == len(f.Listen) { // either IPv4 or IPv6 is enough
+		problems = append(problems, unsupported...)
+	}
+	return hint.Join(problems...)
+}

@@ -1,0 +1,51 @@
+package config
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/frostfed/frostfed/internal/base/hint"
+)
+
+// The values of pool.source.
+const (
+	SourceNone    = "none"
+	SourceCommand = "command"
+	SourceFile    = "file"
+	SourceHTTP    = "http"
+)
+
+// Pool names this member's pool node, and says where the pool's address and files are published.
+type Pool struct {
+	Source      string `toml:"source"`
+	Command     string `toml:"command"`
+	Folder      string `toml:"folder"`
+	URL         string `toml:"url"`
+	MaxAccounts int    `toml:"max_accounts"`
+
+	AddressFile  string `toml:"address_file"`
+	PublicFolder string `toml:"public_folder"`
+	Public       string `toml:"public"`
+}
+
+// check also refuses keys that would silently have no effect.
+func (p Pool) check() error {
+	problems := []error{within("pool.max_accounts", p.MaxAccounts, 1, math.MaxInt32)}
+	isKnown := p.Source == SourceNone
+	for _, s := range []struct{ source, key, value string }{
+		{SourceCommand, "pool.command", p.Command},
+		{SourceFile, "pool.folder", p.Folder},
+		{SourceHTTP, "pool.url", p.URL},
+	} {
+		isChosen := p.Source == s.source
+		if isChosen != (s.value != "") {
+			err := fmt.Errorf("%s and pool.source = %q belong together", s.key, s.source)
+			problems = append(problems, hint.Add(err, "give both or neither"))
+		}
+		isKnown = isKnown || isChosen
+	}
+	if p.PublicFolder == "" {
+		problems = append(problems, hint.New("pool.public_folder is empty", `name a folder, such as "public"`))
+	}
+	return hint.Join(append(problems, oneOf("pool.source", p.Source, isKnown, "command, file, http or none"))...)
+}

@@ -1,0 +1,154 @@
+package config
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"reflect"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/textfile"
+)
+
+const (
+	maxFileSize  = 1 << 20
+	commentWidth = 100
+)
+
+// Errors of [Load].
+var (
+	ErrInvalid = errors.New("invalid configuration")
+	ErrMissing = errors.New("no configuration")
+)
+
+// Load reads the file in a data folder, applies the overrides in order, and checks the result. It reports all problems,
+// joined by hint.Join. Unknown keys are problems.
+//
+// If the file could be decoded, Load returns it even with an error, so that the caller can look for more problems.
+// Otherwise it returns the zero File, whose Network is empty.
+func Load(dir string, overrides ...func(*File)) (File, error) {
+	path := Path(dir)
+	text, err := textfile.Read(path, maxFileSize)
+	if errors.Is(err, fs.ErrNotExist) {
+		return File{}, hint.Add(fmt.Errorf("%w: %s is missing", ErrMissing, path),
+			"make a member with 'frostfed init', or name its data folder with --dir")
+	} else if err != nil {
+		return File{}, fmt.Errorf("read the configuration: %w", err)
+	}
+	inFile := func(err error) error { return fmt.Errorf("%w: %s: %w", ErrInvalid, path, err) }
+	f, isDecoded, err := decode(text)
+	problems := []error{hint.Wrap(err, inFile)}
+	if !isDecoded {
+		return File{}, problems[0]
+	}
+
+	isInFile := make(map[string]bool)
+	for _, problem := range hint.Split(f.Validate()) {
+		isInFile[problem.Error()] = true
+	}
+	for _, override := range overrides {
+		override(&f)
+	}
+	for _, problem := range hint.Split(f.Validate()) {
+		if isInFile[problem.Error()] {
+			problems = append(problems, inFile(problem))
+		} else {
+			problems = append(problems, fmt.Errorf("%w: with flags and environment applied: %w", ErrInvalid, problem))
+		}
+	}
+	return f, hint.Join(problems...)
+}
+
+// decode returns the settings in a text, with defaults for the keys that it lacks. After unknown keys, which are one
+// problem each, the other settings are still decoded.
+func decode(text []byte) (f File, isDecoded bool, _ error) {
+	var first struct{ Network string }
+	_ = toml.Unmarshal(text, &first) // some defaults depend on the network; the second pass reports errors
+	f = Default(first.Network)
+	err := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(&f)
+
+	var unknown *toml.StrictMissingError
+	var malformed *toml.DecodeError
+	switch {
+	case errors.As(err, &unknown):
+		var problems []error
+		for _, e := range unknown.Errors {
+			line, _ := e.Position()
+			err := fmt.Errorf("line %d: unknown key %q", line, strings.Join(e.Key(), "."))
+			const advice = "check its spelling and its [section]; 'frostfed admin config default' prints all keys"
+			problems = append(problems, hint.Add(err, advice))
+		}
+		return f, true, hint.Join(problems...)
+	case errors.As(err, &malformed):
+		line, column := malformed.Position()
+		if key := malformed.Key(); len(key) > 0 {
+			err = fmt.Errorf("key %q: %w", strings.Join(key, "."), err)
+		}
+		return File{}, false, fmt.Errorf("line %d, column %d: %w", line, column, err)
+	}
+	return f, err == nil, err
+}
+
+// Write stores the file in a data folder, which must exist. It replaces an earlier file atomically.
+func (f File) Write(dir string) error {
+	if err := durable.Replace(Path(dir), f.Text(), 0o600); err != nil {
+		return fmt.Errorf("write the configuration: %w", err)
+	}
+	return nil
+}
+
+// Text returns the file as TOML, with a comment for each key.
+func (f File) Text() []byte {
+	var b bytes.Buffer
+	b.WriteString("# Settings of a frostfed member. Check a change with 'frostfed admin config check'.\n")
+	current := ""
+	for _, s := range f.Settings() {
+		key := s.Key
+		if section, name, ok := strings.Cut(s.Key, "."); ok {
+			if section != current {
+				fmt.Fprintf(&b, "\n%s[%s]\n", comment(Sections[section]), section)
+			}
+			current, key = section, name
+		}
+		fmt.Fprintf(&b, "\n%s%s = %s\n", comment(s.Doc), key, s.Text())
+	}
+	return b.Bytes()
+}
+
+// Text returns the setting's value as TOML.
+func (s Setting) Text() string {
+	if s.field.Kind() != reflect.Slice {
+		return scalar(s.Value())
+	}
+	items := make([]string, s.field.Len())
+	for i := range items {
+		items[i] = scalar(s.field.Index(i).Interface())
+	}
+	return "[" + strings.Join(items, ", ") + "]"
+}
+
+// scalar encodes a string, a number or a boolean. TOML reads them as JSON writes them, except for the character DEL.
+func scalar(value any) string {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return "nan" // JSON refuses only numbers that are not finite, and no setting allows them
+	}
+	return strings.ReplaceAll(string(text), "\x7f", `\u007f`)
+}
+
+func comment(text string) string {
+	lines, line := "", "#"
+	for word := range strings.FieldsSeq(text) {
+		if len(line)+1+len(word) > commentWidth {
+			lines, line = lines+line+"\n", "#"
+		}
+		line += " " + word
+	}
+	return lines + line + "\n"
+}

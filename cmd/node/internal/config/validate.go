@@ -1,0 +1,151 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/p2p"
+)
+
+const maxAllowList = 1000
+
+// Validate returns all values that are wrong on any machine, joined by hint.Join. Each problem names its key.
+func (f File) Validate() error {
+	_, isLevel := logLevels[f.LogLevel]
+	_, isNetwork := rpcURLs[f.Network]
+	problems := []error{
+		oneOf("network", f.Network, isNetwork, "mainnet, testnet4, signet or regtest"),
+		f.checkPeering(),
+		f.checkProxy(),
+		f.checkWebSocket(),
+		f.checkListeners(),
+		oneOf("log_level", f.LogLevel, isLevel, "debug, info, warn or error"),
+		f.API.check(),
+		f.Pool.check(),
+		f.checkPaths(),
+	}
+	if network, err := bitcoin.ParseNetwork(f.Network); isNetwork && err == nil {
+		problems = append(problems, f.Chain.Validate(), f.Policy.check(network))
+	}
+	return hint.Join(problems...)
+}
+
+func oneOf(key, value string, isKnown bool, choices string) error {
+	if isKnown {
+		return nil
+	}
+	return hint.Add(fmt.Errorf("%s: %q is unknown", key, value), "use %s", choices)
+}
+
+func within[N int | int64](key string, value, least, most N) error {
+	if value < least || value > most {
+		return fmt.Errorf("%s: %d is not between %d and %d", key, value, least, most)
+	}
+	return nil
+}
+
+// about puts a key before each problem in err.
+func about(key string, err error) error {
+	return hint.Wrap(err, func(err error) error { return fmt.Errorf("%s: %w", key, err) })
+}
+
+func (f File) checkPeering() error {
+	var problems []error
+	if len(f.Listen) == 0 && f.Proxy.Address == "" {
+		problems = append(problems, errors.New("listen: a multiaddr is needed, such as /ip4/0.0.0.0/tcp/9470"))
+	}
+	for _, addr := range f.Listen {
+		problems = append(problems, about("listen", p2p.CheckListen(addr, f.QUIC)))
+	}
+	for _, addr := range f.Announce {
+		problems = append(problems, about("announce", p2p.CheckAnnounce(addr, f.QUIC)))
+	}
+	for _, addr := range f.Seeds {
+		problems = append(problems, about("seeds", p2p.CheckSeed(addr, f.QUIC)))
+	}
+	isConsent := f.PublicNetwork == Ask || f.PublicNetwork == Yes || f.PublicNetwork == No
+	problems = append(problems, oneOf("public_network", string(f.PublicNetwork), isConsent, "yes, no or ask"))
+	reach := p2p.Reachability(f.Reachability)
+	isKnown := reach == p2p.ReachAuto || reach == p2p.ReachPublic || reach == p2p.ReachPrivate
+	return hint.Join(append(problems, oneOf("reachability", f.Reachability, isKnown, "auto, public or private"))...)
+}
+
+// checkPaths refuses paths that begin with a tilde. No other kind of value begins with that character.
+func (f File) checkPaths() error {
+	var problems []error
+	if path := f.RecoveryCopy; path != "" && !filepath.IsAbs(path) && !strings.HasPrefix(path, "~") {
+		problems = append(problems, hint.Add(fmt.Errorf("recovery_copy: %q is not an absolute path", path),
+			"name a file outside the data folder, such as /mnt/nas/recovery.json"))
+	}
+	for _, s := range f.Settings() {
+		if path, ok := s.Value().(string); ok && strings.HasPrefix(path, "~") {
+			err := fmt.Errorf("%s: only a shell expands the ~ in %q", s.Key, path)
+			problems = append(problems, hint.Add(err, "write the whole path"))
+		}
+	}
+	return hint.Join(problems...)
+}
+
+func (a API) check() error {
+	var problems []error
+	if filepath.Clean(a.ReadSocket) == "api.sock" {
+		problems = append(problems, hint.New("api.read_socket: api.sock is the socket with all rights",
+			"choose another name, such as read.sock"))
+	}
+	for _, host := range a.Hosts {
+		if host == "" || strings.ContainsAny(host, ":/ *") {
+			problems = append(problems, fmt.Errorf("api.hosts: %q is not a host name, such as pool.example.org", host))
+		}
+	}
+	if (a.CertFile == "") != (a.KeyFile == "") {
+		problems = append(problems, hint.New("api.cert_file and api.key_file belong together", "give both or neither"))
+	}
+	return hint.Join(problems...)
+}
+
+// Validate is [File.Validate] for this section alone. It also refuses keys that would silently have no effect.
+func (c Chain) Validate() error {
+	problems := []error{within("chain.poll_seconds", c.PollSeconds, 1, 600), about("chain.url", rpc.CheckURL(c.URL))}
+	if c.CookieFile == "" && (c.User == "") != (c.PasswordFile == "") {
+		problems = append(problems, hint.New("chain.user and chain.password_file belong together",
+			"give both, or chain.cookie_file"))
+	}
+	if c.CertFile != "" && strings.HasPrefix(strings.ToLower(c.URL), "http:") {
+		problems = append(problems, hint.New("chain.cert_file is set, but chain.url uses http, which is not encrypted",
+			"use https in chain.url, or remove chain.cert_file"))
+	}
+	return hint.Join(problems...)
+}
+
+func (p Policy) check(network bitcoin.Network) error {
+	amount := func(key string, a Amount) error {
+		_, err := a.Sat()
+		return about(key, err)
+	}
+	problems := []error{
+		within("policy.fee_max", p.FeeMax, 1, 10_000),
+		amount("policy.payee_limit", p.PayeeLimit),
+		amount("policy.spend_limit", p.SpendLimit),
+		amount("policy.daily_limit", p.DailyLimit),
+		amount("policy.fee_limit", p.FeeLimit),
+		within("policy.allow_list: the number of addresses", len(p.AllowList), 0, maxAllowList),
+		within("policy.external_timeout", p.ExternalTimeout, 1, 600),
+	}
+	for _, address := range p.AllowList {
+		_, err := bitcoin.ParseAddress(network, address)
+		problems = append(problems, about(fmt.Sprintf("policy.allow_list: %.100q", address), err))
+	}
+	switch {
+	case len(p.External) > 0 && p.External[0] == "":
+		problems = append(problems, errors.New("policy.external: the first item must name a program"))
+	case len(p.External) == 0 && (p.ExternalStays || p.ExternalSpends):
+		problems = append(problems, hint.New("policy.external_stays and policy.external_spends need policy.external",
+			"name the validator, or set both to false"))
+	}
+	return hint.Join(problems...)
+}

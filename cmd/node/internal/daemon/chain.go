@@ -1,0 +1,86 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/base/repeat"
+	chainmodule "github.com/frostfed/frostfed/modules/chain"
+)
+
+const (
+	// maxTipAge is how old the best block of a public network may be. An older tip suggests a node without peers.
+	maxTipAge = 2 * time.Hour
+
+	// birthdayMargin is how many blocks the node of another founder may lag, and still see the birthday as final.
+	birthdayMargin = 6
+)
+
+// OpenChain returns the backend that a valid file names, and a function that closes it. It does not contact the node.
+func OpenChain(f config.File) (_ chain.Backend, closeChain func() error, _ error) {
+	network, err := bitcoin.ParseNetwork(f.Network)
+	if err != nil {
+		return nil, nil, err
+	}
+	c := f.Chain
+	tipAge := maxTipAge
+	if network == bitcoin.Regtest {
+		tipAge = 0
+	}
+	client, err := rpc.New(rpc.Config{
+		URL: c.URL, Params: network.Params(), MaxTipAge: tipAge,
+		CookieFile: c.CookieFile, User: c.User, PasswordFile: c.PasswordFile, CertFile: c.CertFile,
+	})
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w: chain: %w", config.ErrInvalid, err)
+	}
+	return client, client.Close, nil
+}
+
+// AwaitSync waits until the node is ready. It calls progress with each new reason to wait.
+func AwaitSync(ctx context.Context, backend chain.Backend, progress func(reason string)) error {
+	for last := ""; ; {
+		err := backend.Ready(ctx)
+		if err == nil {
+			return nil
+		}
+		if err.Error() != last {
+			last = err.Error()
+			progress(last)
+		}
+		if !repeat.Pause(ctx, time.Second) {
+			return ctx.Err()
+		}
+	}
+}
+
+// Birthday returns a recent height at which a new federation can begin to read the chain.
+func Birthday(ctx context.Context, backend chain.Backend) (bitcoin.Height, error) {
+	if err := backend.Ready(ctx); err != nil {
+		return 0, err
+	}
+	tip, err := backend.Tip(ctx)
+	return bitcoin.Height(max(0, tip.Height-(chainmodule.FinalDepth-1)-birthdayMargin)), err
+}
+
+// UsualCookie returns the cookie file of a Bitcoin Core whose data folder is in its usual place below home, or "". The
+// file itself exists only while the node runs.
+func UsualCookie(home, network string) string {
+	if network == bitcoin.Mainnet.String() {
+		network = "" // mainnet has no folder of its own
+	}
+	for _, folder := range []string{".bitcoin", "Library/Application Support/Bitcoin"} {
+		folder = filepath.Join(home, folder, network)
+		if _, err := os.Stat(folder); err == nil && filepath.IsAbs(folder) {
+			return filepath.Join(folder, ".cookie")
+		}
+	}
+	return ""
+}

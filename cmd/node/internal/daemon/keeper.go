@@ -1,0 +1,75 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/server/httpd"
+	"github.com/frostfed/frostfed/internal/server/poolsite"
+	"github.com/frostfed/frostfed/pool/keeper"
+)
+
+// On regtest, blocks are mined on demand, and a delay of a minute for each payday would slow down tests. Members
+// therefore sign sooner after they have published a last will, and keepers poll more often to keep up with them.
+const (
+	regtestPublishDelay   = 10 * time.Second
+	regtestKeeperInterval = time.Second
+)
+
+// KeeperInterval returns the default time between two polls of a keeper.
+func KeeperInterval(network bitcoin.Network) time.Duration {
+	if network == bitcoin.Regtest {
+		return regtestKeeperInterval
+	}
+	return keeper.DefaultInterval
+}
+
+// OpenKeeper is [keeper.New] with a hint for the operator.
+func OpenKeeper(config keeper.Config) (*keeper.Keeper, error) {
+	k, err := keeper.New(config)
+	if err != nil {
+		return nil, hint.Add(err, "check --mirror, and use a folder of its own for each federation")
+	}
+	return k, nil
+}
+
+// RunKeeper runs a keeper until ctx ends. Unless listen is empty, it serves the pool's files, the page for miners and
+// /health at that IP address and port. It logs to env.Log.
+func RunKeeper(ctx context.Context, env Env, config keeper.Config, listen string) error {
+	config.Log = env.Log
+	k, err := OpenKeeper(config)
+	if err != nil {
+		return err
+	}
+	var listener net.Listener
+	attributes := []any{"folder", config.Folder}
+	if listen != "" {
+		if listener, err = new(net.ListenConfig).Listen(ctx, "tcp", listen); err != nil {
+			return hint.Add(fmt.Errorf("--listen: %w", err), "choose a free port, such as 127.0.0.1:9482")
+		}
+		attributes = append(attributes, "page", poolsite.Link(listener.Addr(), config.Federation))
+	}
+	env.Log.Info("the keeper runs", attributes...)
+	env.Systemd.Notify("READY=1")
+	defer env.announceStop()
+	if listener == nil {
+		k.Run(ctx)
+		return nil
+	}
+
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	running.Go(func() { k.Run(ctx) })
+	site := http.NewServeMux()
+	site.Handle("/", poolsite.Handler(config.Folder))
+	site.HandleFunc("GET /health", k.ServeHealth)
+	return httpd.Server{Name: "pool keep", Handler: site, Log: env.Log}.Serve(ctx, listener)
+}

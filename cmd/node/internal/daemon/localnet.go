@@ -1,0 +1,78 @@
+package daemon
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/member/keystore"
+	"github.com/frostfed/frostfed/p2p"
+)
+
+// LocalnetPassphrase is the file in the data folder of a [Localnet]'s member that holds its passphrase.
+const LocalnetPassphrase = "passphrase"
+
+// A Localnet is a test federation whose data folders are made together. Each member runs on a host with its own name,
+// in one private network.
+type Localnet struct {
+	Folder string      // holds a data folder for each name
+	Names  []string    // of the members and of their hosts
+	File   config.File // the settings that all members share
+}
+
+// Found makes the folder with all members, or nothing. The federation holds bitcoin on the chain of a synced node.
+func (l Localnet) Found(ctx context.Context, node chain.Backend) error {
+	birthday, err := Birthday(ctx, node)
+	if err != nil {
+		return err
+	}
+	parent := filepath.Dir(filepath.Clean(l.Folder))
+	draft, err := os.MkdirTemp(parent, durable.Unfinished)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(draft) }() // after a success it is gone already
+
+	terms := &frostfed.Terms{Birthday: birthday}
+	founding := frostfed.ByCards{Name: "localnet", Network: l.File.Network, Bitcoin: terms}
+	var members []frostfed.Config
+	for _, name := range l.Names {
+		cfg, card, err := l.initMember(filepath.Join(draft, name), name)
+		if err != nil {
+			return fmt.Errorf("make the member %s: %w", name, err)
+		}
+		cfg.Chain = node
+		members, founding.Cards = append(members, cfg), append(founding.Cards, card)
+	}
+	for _, cfg := range members {
+		if err := frostfed.Found(ctx, cfg, founding); err != nil {
+			return err
+		}
+	}
+	if err := os.Rename(draft, l.Folder); err != nil {
+		return err
+	}
+	return durable.SyncDir(parent)
+}
+
+func (l Localnet) initMember(dir, name string) (frostfed.Config, frostfed.Card, error) {
+	file := l.File
+	file.Announce = []string{fmt.Sprintf("/dns4/%s/tcp/%d", name, config.DefaultPort)}
+	file.LAN, file.Reachability = true, string(p2p.ReachPublic)
+	cfg := Config(dir, file)
+	cfg.Passphrase, cfg.WorkFactor = []byte(rand.Text()), keystore.WorkFast // a random key needs no stretching
+	card, err := frostfed.Init(cfg, name)
+	if err == nil {
+		err = durable.Create(filepath.Join(dir, LocalnetPassphrase), fmt.Appendln(nil, string(cfg.Passphrase)), 0o600)
+	}
+	if err == nil {
+		err = file.Write(dir)
+	}
+	return cfg, card, err
+}

@@ -1,0 +1,120 @@
+package daemon
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/repeat"
+	"github.com/frostfed/frostfed/internal/member/poolnode"
+	"github.com/frostfed/frostfed/internal/server/httpd"
+	"github.com/frostfed/frostfed/internal/server/poolsite"
+	"github.com/frostfed/frostfed/pool/keeper"
+)
+
+// addressPoll is the longest time for which pool.address_file lags behind a new address.
+const addressPoll = 5 * time.Second
+
+// inDir resolves a path that is relative to the data folder.
+func inDir(dir, path string) string {
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(dir, path)
+}
+
+// poolConfig returns the library's form of the section [pool]. It contacts nobody.
+func poolConfig(dir string, p config.Pool) (cfg frostfed.PoolConfig, err error) {
+	cfg = frostfed.PoolConfig{Folder: inDir(dir, p.PublicFolder), MaxAccounts: p.MaxAccounts}
+	switch p.Source {
+	case config.SourceCommand:
+		cfg.Shares = poolnode.Command(p.Command)
+	case config.SourceFile:
+		cfg.Shares, err = poolnode.Folder(inDir(dir, p.Folder))
+	case config.SourceHTTP:
+		cfg.Shares, err = poolnode.HTTP(p.URL)
+	}
+	if err != nil {
+		return cfg, fmt.Errorf("%w: %w", config.ErrInvalid, err)
+	}
+	return cfg, nil
+}
+
+// publishPool serves pool.public and keeps pool.address_file, until stop is called.
+func publishPool(ctx context.Context, m *frostfed.Member, o Options, log *slog.Logger) (stop func(), _ error) {
+	p := o.File.Pool
+	var listener net.Listener
+	if p.Public != "" {
+		var err error
+		if listener, err = new(net.ListenConfig).Listen(ctx, "tcp", p.Public); err != nil {
+			return nil, fmt.Errorf("pool.public: %w: %w", config.ErrUnavailable, err)
+		}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	if listener != nil {
+		log.Info("serving the pool's files and the page for miners", "url", "http://"+listener.Addr().String())
+		site := poolsite.Handler(keeper.Folder(inDir(o.Dir, p.PublicFolder)))
+		running.Go(func() {
+			if err := (httpd.Server{Name: "pool.public", Handler: site, Log: log}).Serve(ctx, listener); err != nil {
+				log.Error("the pool's files are no longer served", "err", err)
+			}
+		})
+	}
+	if p.AddressFile != "" {
+		running.Go(func() { keepAddressFile(ctx, m, inDir(o.Dir, p.AddressFile), o.File.Network, log) })
+	}
+	return func() { cancel(); running.Wait() }, nil
+}
+
+// keepAddressFile rewrites the file whenever it lacks the pool's address. It logs each new problem once.
+func keepAddressFile(ctx context.Context, m *frostfed.Member, path, network string, log *slog.Logger) {
+	var problem string
+	for again := true; again; again = repeat.Pause(ctx, addressPoll) {
+		address, err := m.PoolAddress(ctx)
+		if err == nil {
+			err = writeAddressFile(path, network, address)
+		}
+		switch {
+		case err == nil || ctx.Err() != nil:
+			problem = ""
+		case errors.Is(err, frostfed.ErrNoPool):
+			log.Warn("pool.address_file is set, but this federation has no pool")
+			return
+		case err.Error() != problem:
+			problem = err.Error()
+			log.Error("cannot write pool.address_file, so pool nodes may pay an old address", "err", err)
+		}
+	}
+}
+
+func writeAddressFile(path, networkName, address string) error {
+	network, err := bitcoin.ParseNetwork(networkName)
+	if err != nil {
+		return err
+	}
+	script, err := bitcoin.ParseAddress(network, address)
+	if err != nil {
+		return err
+	}
+	text, err := json.Marshal(map[string]string{"address": address, "script": hex.EncodeToString(script)})
+	if err != nil {
+		return err
+	}
+	text = append(text, '\n')
+	if old, err := durable.Read(path, int64(len(text))); err == nil && string(old) == string(text) {
+		return nil
+	}
+	return durable.Replace(path, text, 0o644)
+}

@@ -1,0 +1,96 @@
+package daemon
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+)
+
+func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
+	t.Parallel()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	f := config.Default("regtest")
+	f.Pool.Source, f.Pool.Folder, f.Pool.PublicFolder = config.SourceFile, t.TempDir(), "files"
+	f.Pool.AddressFile, f.Pool.Public = "address.json", kit.FreeAddress(t)
+	must(f.Validate())
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithPool(hub.DefaultParams()),
+		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
+			var err error
+			cfg.Pool, err = poolConfig(cfg.Dir, f.Pool)
+			must(err)
+		}))
+	m, dir := c.Member("member1"), c.Config("member1").Dir
+	stop, err := publishPool(t.Context(), m, Options{Dir: dir, File: f}, slog.New(slog.DiscardHandler))
+	must(err)
+	defer stop()
+
+	address, err := m.PoolAddress(t.Context())
+	must(err)
+	script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
+	must(err)
+	kit.Eventually(t, "the address file is written", func(context.Context) error {
+		got, err := os.ReadFile(filepath.Join(dir, "address.json"))
+		if want := fmt.Sprintf("{\"address\":%q,\"script\":\"%x\"}\n", address, script); string(got) != want {
+			return errors.Join(err, fmt.Errorf("it holds %q, want %q", got, want))
+		}
+		return nil
+	})
+
+	block := c.MineReward(nil)
+	must(os.WriteFile(filepath.Join(f.Pool.Folder, block.String()+".csv"), []byte("address,weight\na,1\nb,4\n"), 0o600))
+	c.Mine(1) // Members that have asked too early ask again with the next block.
+	status, err := m.Status(t.Context())
+	must(err)
+	id, err := hex.DecodeString(status.Federation)
+	must(err)
+	kit.Eventually(t, "pool.public shows the miner's balance", func(ctx context.Context) error {
+		mirror, err := keeper.OpenMirror(ctx, "http://"+f.Pool.Public)
+		must(err)
+		report, err := pool.Check(mirror, pool.Query{Federation: pool.Hash(id), Miner: "a"})
+		if err == nil && report.Provisional != 1_000_000_000 {
+			return fmt.Errorf("the balance is %v, want 10 BTC", report.Provisional)
+		}
+		return err
+	})
+}
+
+func TestUnusableSettingsOfThePoolAreNamed(t *testing.T) {
+	for want, change := range map[string]func(*config.Pool){
+		`pool.source: "p2poolv2" is unknown`:  func(p *config.Pool) { p.Source = "p2poolv2" },
+		`pool.source: "hydrapool" is unknown`: func(p *config.Pool) { p.Source = "hydrapool" },
+		`pool.url and pool.source = "http"`:   func(p *config.Pool) { p.URL = "http://127.0.0.1/{block}" },
+		"there is no folder":                  func(p *config.Pool) { p.Source, p.Folder = config.SourceFile, "none" },
+		"URL that contains {block}":           func(p *config.Pool) { p.Source, p.URL = config.SourceHTTP, "http://a" },
+	} {
+		f := config.Default("regtest")
+		change(&f.Pool)
+		err := f.Validate()
+		if err == nil {
+			_, err = poolConfig(t.TempDir(), f.Pool)
+		}
+		if err == nil || !strings.Contains(err.Error(), want) || hint.Of(hint.Split(err)[0]) == "" {
+			t.Errorf("error = %v, want %q and a hint", err, want)
+		}
+	}
+}

@@ -1,0 +1,192 @@
+package daemon
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+
+	"github.com/frostfed/frostfed/api/client"
+	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/base/filemode"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/process"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/server/access"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// A Report is what [Preflight] has found, apart from the problems.
+type Report struct {
+	File     config.File
+	Running  bool    // a daemon answers on the folder's socket
+	Warnings []error // they do not prevent a start, and each has a hint
+}
+
+// Preflight checks all that a start depends on, except for the passphrase and the content of the database. It returns
+// all problems at once, joined by hint.Join. It contacts nobody, changes nothing, and can run beside the daemon.
+//
+// 'frostfed run' and 'frostfed admin config check' both call it, so they cannot disagree.
+func Preflight(dir string, override func(*config.File)) (Report, error) {
+	f, err := config.Load(dir, override)
+	if _, noCard := node.Dir(dir).Card(); errors.Is(err, config.ErrMissing) {
+		if errors.Is(noCard, node.ErrNotInitialized) {
+			return Report{}, err // every other check would only repeat that there is no member
+		}
+		err = hint.Add(err, "put it back, or write a new file with 'frostfed admin config default'")
+	}
+	r := Report{File: f, Running: answers(filepath.Join(dir, client.SocketName))}
+	charter, folderErr := node.Dir(dir).Check()
+	problems := []error{err, folderErr, filemode.CheckWriters(config.Path(dir))}
+	if f.Network == "" { // the file could not be decoded
+		return r, hint.Join(problems...)
+	}
+
+	_, poolErr := poolConfig(dir, f.Pool)
+	problems = append(problems, poolErr)
+	problems = append(problems, f.CheckPorts(r.Running), checkListeners(dir, f), checkChainCert(f.Chain))
+	problems = append(problems, checkPeeringFiles(f))
+	for _, path := range Programs(f) {
+		problems = append(problems, filemode.CheckProgram(path))
+	}
+	r.Warnings = slices.Concat(missingPrograms(f), missingCopyFolder(f), process.LowLimits())
+	if charter != nil {
+		_, err := node.Neighbours(charter, f.Neighbours)
+		problems = append(problems, CheckNetwork(f, charter.Network), err)
+		r.Warnings = append(r.Warnings, missingLogin(f.Chain, charter)...)
+	}
+	return r, hint.Join(problems...)
+}
+
+// CheckNetwork returns an error if the Bitcoin network in f differs from network, which is the federation's network.
+func CheckNetwork(f config.File, network string) error {
+	if f.Network == network {
+		return nil
+	}
+	err := fmt.Errorf("%w: network is %q, but the federation is on %q", config.ErrInvalid, f.Network, network)
+	return hint.Add(err, "set network = %q in %s, and name a Bitcoin node of that network", network, config.Name)
+}
+
+// checkWriters returns an error if untrusted users can change the settings.
+func checkWriters(dir string) error {
+	return hint.Join(filemode.CheckWriters(dir), filemode.CheckWriters(config.Path(dir)))
+}
+
+func checkListeners(dir string, f config.File) error {
+	if (f.API.CertFile == "") != (f.API.KeyFile == "") {
+		return nil // config.Load has reported it
+	}
+	return access.Config{
+		Dir: dir, Socket: true, ReadSocket: f.API.ReadSocket, Listen: f.API.Listen, Page: f.API.Page,
+		Hosts: f.API.Hosts, CertFile: f.API.CertFile, KeyFile: f.API.KeyFile,
+	}.Check()
+}
+
+// checkPeeringFiles reads the proxy's password and the certificate for WebSocket.
+func checkPeeringFiles(f config.File) error {
+	if f.Validate() != nil {
+		return nil // config.Load has reported it
+	}
+	invalid := func(err error) error { return fmt.Errorf("%w: %w", config.ErrInvalid, err) }
+	return hint.Wrap(hint.Join(p2p.Proxy(f.Proxy).Check(), p2p.Certificate(f.WebSocket).Check()), invalid)
+}
+
+func checkChainCert(c config.Chain) error {
+	if c.CertFile == "" {
+		return nil
+	}
+	if err := rpc.CheckCertFile(c.CertFile); err != nil {
+		return hint.Add(fmt.Errorf("%w: chain.cert_file: %w", config.ErrInvalid, err),
+			"give the whole path of the node's certificate, such as btcd's rpc.cert")
+	}
+	return nil
+}
+
+// A command is a program that the file names, with its arguments.
+type command struct {
+	key  string
+	argv []string
+}
+
+func commands(f config.File) (all []command) {
+	if len(f.Policy.External) > 0 {
+		all = append(all, command{"policy.external", f.Policy.External})
+	}
+	if f.Pool.Command != "" {
+		all = append(all, command{"pool.command", []string{f.Pool.Command}})
+	}
+	return all
+}
+
+// Programs returns the existing files that decide what the member's commands do: the programs, and any files among
+// their arguments, because the program may be an interpreter.
+func Programs(f config.File) (paths []string) {
+	for _, c := range commands(f) {
+		if path, err := exec.LookPath(c.argv[0]); err == nil {
+			paths = append(paths, path)
+		}
+		for _, arg := range c.argv[1:] {
+			if info, err := os.Stat(arg); err == nil && info.Mode().IsRegular() {
+				paths = append(paths, arg)
+			}
+		}
+	}
+	return paths
+}
+
+// missingPrograms only warns, because a program is not needed before its first call.
+func missingPrograms(f config.File) (warnings []error) {
+	for _, c := range commands(f) {
+		if _, err := exec.LookPath(c.argv[0]); err != nil {
+			warnings = append(warnings, hint.Add(fmt.Errorf("%s: %w", c.key, err),
+				"install the program or correct its path; until then every call of it fails"))
+		}
+	}
+	return warnings
+}
+
+// missingCopyFolder only warns, because the folder may be on a disk that is mounted later.
+func missingCopyFolder(f config.File) []error {
+	if f.RecoveryCopy == "" {
+		return nil
+	}
+	if _, err := os.Stat(filepath.Dir(f.RecoveryCopy)); err != nil {
+		return []error{hint.Add(fmt.Errorf("recovery_copy: %w", err),
+			"create or mount the folder; until then the recovery file has no current copy")}
+	}
+	return nil
+}
+
+// missingLogin only warns, because the Bitcoin node may start later and write its cookie then.
+func missingLogin(c config.Chain, charter *membership.Charter) []error {
+	key, path := "chain.cookie_file", c.CookieFile
+	if path == "" {
+		key, path = "chain.password_file", c.PasswordFile
+	}
+	if terms, _ := node.TermsOf(charter.Modules); terms == nil || path == "" {
+		return nil
+	}
+	file, err := os.Open(path)
+	if err == nil {
+		err = file.Close()
+	}
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, fs.ErrPermission):
+		return []error{hint.Add(fmt.Errorf("%s: %w", key, err), "let this user read the file")}
+	}
+	return []error{hint.Add(fmt.Errorf("%s: %w", key, err), "check the path; a cookie exists only while the node runs")}
+}
+
+// answers reports whether a process accepts connections on a Unix socket.
+func answers(socket string) bool {
+	conn, err := net.Dial("unix", socket)
+	return err == nil && conn.Close() == nil
+}

@@ -1,0 +1,78 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/server/httpd"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// RelayOptions describe a seed node that also relays.
+type RelayOptions struct {
+	Dir  string      // its own folder
+	File config.File // only the settings for the network, the metrics and the log are used
+
+	// Members are relayed for without the limits for non-members.
+	Members []*membership.Card
+
+	// Started receives the multiaddrs under which members can use this node as a seed node. It may block.
+	Started func(addrs []string)
+}
+
+// RunRelay runs a seed node that also relays, until ctx ends.
+func RunRelay(ctx context.Context, env Env, o RelayOptions) (err error) {
+	f := o.File
+	env.Level.Set(f.Level())
+	registry := prometheus.NewRegistry()
+	relay, err := node.OpenRelay(node.RelayConfig{
+		Dir: o.Dir, Members: o.Members, Log: env.Log, Metrics: registry,
+		Network: node.Network{
+			Listen: f.Listen, Announce: f.Announce, Seeds: f.Seeds, QUIC: f.QUIC, NoRelay: !f.Relay,
+			Certificate: p2p.Certificate(f.WebSocket),
+			Proxy:       p2p.Proxy(f.Proxy), // package p2p refuses it; to ignore it would show the hidden address
+		},
+	})
+	if err != nil {
+		return err
+	}
+	defer func() { err = hint.Join(err, relay.Close()) }()
+
+	failed := make(chan error, 1)
+	if f.Metrics != "" {
+		listener, err := net.Listen("tcp", f.Metrics)
+		if err != nil {
+			return fmt.Errorf("metrics: %w", err)
+		}
+		mux := http.NewServeMux()
+		mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
+		for _, probe := range []string{"GET /livez", "GET /readyz"} { // a relay is ready while it runs
+			mux.HandleFunc(probe, func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "ok") })
+		}
+		go func() { failed <- httpd.Server{Name: "metrics", Handler: mux, Log: env.Log}.Serve(ctx, listener) }()
+	}
+	env.Log.Info("the relay runs", "listen", relay.Host.Addrs())
+	go o.Started(relay.Host.Addrs())
+	env.Systemd.Notify("READY=1")
+	go env.Systemd.Watchdog(ctx, func(context.Context) error { return nil })
+	defer env.announceStop()
+	for {
+		select {
+		case <-env.Hangup:
+			env.Log.Info("SIGHUP changes nothing, because a relay has no configuration file")
+		case err := <-failed:
+			return err
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/external"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/process"
+)
+
+// Env is what a daemon gets from its process.
+type Env struct {
+	Log     *slog.Logger
+	Level   *slog.LevelVar // of Log
+	Systemd process.Systemd
+	Hangup  <-chan os.Signal // receives SIGHUP; may be nil
+
+	// Stop ends the daemon's context, which starts the time limit of process.Run.
+	Stop context.CancelCauseFunc
+}
+
+// Options describe one run of a member.
+type Options struct {
+	Dir        string
+	File       config.File        // as [Preflight] has returned it
+	Override   func(*config.File) // applies flags and environment when the file is reloaded
+	Passphrase []byte             // Run clears it once the seed is open
+}
+
+// A daemon is a running member together with the settings that are in force.
+type daemon struct {
+	Env
+	dir      string
+	override func(*config.File)
+
+	opened chan struct{} // closed once member is set
+	member *frostfed.Member
+
+	mu   sync.Mutex // serialises reloads
+	file config.File
+}
+
+// Run runs a member until ctx ends, the call Stop arrives, or the member stops by itself, which is an error.
+func Run(ctx context.Context, env Env, o Options) (err error) {
+	defer clear(o.Passphrase)
+	d := &daemon{Env: env, dir: o.Dir, override: o.Override, file: o.File, opened: make(chan struct{})}
+	d.Level.Set(o.File.Level())
+
+	cfg := Config(o.Dir, o.File)
+	cfg.Passphrase, cfg.Logger = o.Passphrase, d.Log
+	cfg.API.Reload, cfg.API.Stop = d.reload, func() { d.Stop(nil) }
+	if cfg.Pool, err = poolConfig(o.Dir, o.File.Pool); err != nil {
+		return err
+	}
+	if o.File.Network == bitcoin.Regtest.String() {
+		cfg.Pool.PublishDelay = regtestPublishDelay
+	}
+	backend, closeChain, err := OpenChain(o.File)
+	if err != nil {
+		return err
+	}
+	defer func() { err = hint.Join(err, closeChain()) }()
+	cfg.Chain = backend
+	if p := o.File.Policy; len(p.External) > 0 {
+		network, _ := bitcoin.ParseNetwork(o.File.Network) // OpenChain has checked it
+		program := external.New(external.Config{
+			Command: p.External, Stays: p.ExternalStays, Timeout: time.Duration(p.ExternalTimeout) * time.Second,
+			Network: network, Log: d.Log,
+		})
+		defer program.Close()
+		cfg.Validator = program.Validate
+	}
+
+	if d.member, err = frostfed.Open(ctx, cfg); err != nil {
+		return err
+	}
+	clear(o.Passphrase)
+	close(d.opened)
+	stopPool, err := publishPool(ctx, d.member, o, d.Log)
+	if err == nil {
+		err = d.supervise(ctx)
+		stopPool()
+	}
+	return hint.Join(err, d.member.Close())
+}
+
+// supervise serves the service manager and signals until the member must be closed.
+func (d *daemon) supervise(ctx context.Context) error {
+	if s, err := d.member.Status(ctx); err == nil { // otherwise the loop below finds the reason
+		d.Log.Info("the member runs", "name", s.Name, "federation", s.Federation, "listen", d.member.Addrs())
+		d.Systemd.Notify("READY=1")
+	}
+	go d.Systemd.Watchdog(ctx, func(ctx context.Context) error {
+		_, err := d.member.Status(ctx)
+		return err
+	})
+	defer d.announceStop()
+	for {
+		select {
+		case <-d.Hangup:
+			_, _, err := d.reload(ctx)
+			for _, problem := range hint.Split(err) {
+				d.Log.Error("cannot reload; the configuration is unchanged", "err", problem, "hint", hint.Of(problem))
+			}
+		case <-d.member.Done():
+			d.Stop(d.member.Err())
+			return d.member.Err()
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (e Env) announceStop() {
+	e.Systemd.Notify("STOPPING=1")
+	e.Log.Info("stopping")
+}
+
+// reload reads the file again. It returns the changed keys that are now in force, and the keys that need a restart.
+// A file with any problem changes nothing.
+func (d *daemon) reload(ctx context.Context) (applied, restart []string, err error) {
+	select {
+	case <-d.opened:
+	case <-ctx.Done():
+		return nil, nil, ctx.Err()
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	next, err := config.Load(d.dir, d.override)
+	if err := hint.Join(checkWriters(d.dir), err); err != nil {
+		return nil, nil, err
+	}
+	if next.Network != d.file.Network {
+		err := fmt.Errorf("%w: network is %q, but this member runs on %q",
+			config.ErrInvalid, next.Network, d.file.Network)
+		return nil, nil, hint.Add(err, "a member cannot change its network")
+	}
+	file := d.file
+	applied, restart = file.Reload(next)
+	if err := d.member.SetLimits(ctx, limits(file.Policy)); err != nil && !errors.Is(err, frostfed.ErrNoBitcoin) {
+		return nil, nil, err
+	}
+	d.file = file
+	d.Level.Set(file.Level())
+
+	// This line ignores the log level, because the sender of a SIGHUP gets no other answer.
+	record := slog.NewRecord(time.Now(), slog.LevelInfo, "configuration reloaded", 0)
+	record.Add("applied", applied, "restart", restart)
+	_ = d.Log.Handler().Handle(ctx, record) // package logging never fails
+	return applied, restart, nil
+}

@@ -1,0 +1,204 @@
+package demo
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/cmd/node/internal/demo/cheat"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/echo"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// byzantine is a federation in which three members cheat, one after the other.
+type byzantine struct {
+	*stage
+	cheats map[string]*cheat.Member
+	key    *frostfed.Key // the Ed25519 key, as a key of alice
+}
+
+// Byzantine runs a demo in which three of seven members cheat, one after the other: with an invalid partial signature,
+// with an invalid share in a key generation, and by equivocating in a broadcast.
+func Byzantine(ctx context.Context, options Options) error {
+	b := &byzantine{
+		stage:  newStage(ctx, options),
+		cheats: map[string]*cheat.Member{"mallory": {}, "oscar": {}, "trudy": {}},
+	}
+	b.step("Seven members found a federation, and generate an Ed25519 key")
+	return b.play(7, nil, []func() error{b.makeKey, b.signBadly, b.dealBadShare, b.equivocate, b.signAgain},
+		frostfedtest.WithNames("alice", "bob", "carol", "dave", "mallory", "oscar", "trudy"),
+		frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+			if member := b.cheats[name]; member != nil {
+				b.hosts.attach(name, cfg, member.Tap)
+			}
+		}))
+}
+
+func (b *byzantine) makeKey() error {
+	b.key = b.Key("notary", frostfed.WithSuite(frostfed.Ed25519))
+	status, err := b.status()
+	if err != nil {
+		return err
+	}
+	b.fact("%s: %x", committee(status), b.key.PublicKey())
+	return nil
+}
+
+func (b *byzantine) signBadly() error {
+	b.step("mallory sends a wrong partial signature")
+	if err := b.catchBadSigner("mallory", b.cheats["mallory"], b.key); err != nil {
+		return err
+	}
+	if err := b.await(func() error { return b.checkWait(membership.WaitTooFew) }); err != nil {
+		return err
+	}
+	b.fact("mallory keeps her seat, because six members would tolerate only one cheat; that takes a vote")
+	b.Remove("mallory")
+	return b.reportDeparture("mallory", "is voted out")
+}
+
+// checkWait returns an error unless the status has a wait with this reason.
+func (b *byzantine) checkWait(reason string) error {
+	status, err := b.status()
+	if err == nil && !slices.ContainsFunc(status.Waits, func(w frostfed.Wait) bool { return w.Reason == reason }) {
+		return fmt.Errorf("the status does not report %s", reason)
+	}
+	return err
+}
+
+func (b *byzantine) dealBadShare() error {
+	b.step("In a key generation, oscar deals a bad share that only alice can decrypt")
+	return b.cheatInKeyGeneration("oscar", dkg.FaultShare, b.cheats["oscar"].DealBadShare)
+}
+
+func (b *byzantine) equivocate() error {
+	b.step("In a key generation, trudy equivocates: alice gets a different broadcast than the rest")
+	return b.catchEquivocation("trudy", b.cheats["trudy"])
+}
+
+// catchEquivocation makes a member send alice a different dealing than it sends to the other members, and waits until
+// that member is expelled.
+func (s *stage) catchEquivocation(name string, member *cheat.Member) error {
+	arm := func(secrets *memberkey.Keys, ceremony evidence.Ceremony, victim protocols.NodeID) error {
+		member.Equivocate(secrets, ceremony, victim)
+		return nil
+	}
+	return s.cheatInKeyGeneration(name, echo.FaultEquivocation, arm)
+}
+
+// cheatInKeyGeneration sets up a member to cheat against alice. It then has the honest members generate a Bitcoin key
+// and sign with it.
+func (s *stage) cheatInKeyGeneration(
+	name, offence string, arm func(*memberkey.Keys, evidence.Ceremony, protocols.NodeID) error,
+) error {
+	ceremony, err := s.nextCeremony()
+	if err != nil {
+		return err
+	}
+	secrets, err := s.secretsOf(name)
+	if err != nil {
+		return err
+	}
+	victim, err := s.cardOf("alice")
+	if err != nil {
+		return err
+	}
+	if err := arm(secrets, ceremony, victim.NodeID()); err != nil {
+		return err
+	}
+
+	// The calls return only when the key exists, which may be after the expulsion.
+	ctx, cancel := context.WithCancel(s.ctx)
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	defer cancel()
+	keyName := "despite-" + name
+	for _, m := range s.Members() {
+		calls.Go(func() { _, _ = m.Key(ctx, keyName) }) // the call below reports a failure
+	}
+	var c conviction
+	if err := s.await(func() (err error) {
+		c, err = s.convictionOf(name, offence)
+		return err
+	}); err != nil {
+		return err
+	}
+	s.fact("the signatures on the messages prove that %s has cheated", name)
+	s.reportEvidence(c)
+	s.AwaitDeparture(name)
+	if err := s.reportDeparture(name, "is expelled without any operator"); err != nil {
+		return err
+	}
+	key := s.Key(keyName)
+	if err := s.signBIP340(key); err != nil {
+		return err
+	}
+	s.fact("the key is still generated, and btcec accepts its signature: %x...", key.PublicKey()[:8])
+	return nil
+}
+
+// nextCeremony returns the scope of the next key generation, without its number.
+func (s *stage) nextCeremony() (ceremony evidence.Ceremony, _ error) {
+	status, err := s.status()
+	if err != nil {
+		return ceremony, err
+	}
+	for _, member := range status.Members {
+		card, err := s.cardOf(member.Name)
+		if err != nil {
+			return ceremony, err
+		}
+		participant := evidence.Participant{ID: card.NodeID(), HostKey: card.Host}
+		ceremony.Participants = append(ceremony.Participants, participant)
+	}
+	_, err = hex.Decode(ceremony.Federation[:], []byte(status.Federation))
+	return ceremony, err
+}
+
+func (s *stage) reportDeparture(name, how string) error {
+	status, err := s.status()
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(status.Members, func(p frostfed.Peer) bool { return p.Name == name }) {
+		return fmt.Errorf("%s is still a member", name)
+	}
+	s.fact("%s %s, and all keys are reshared to %s", name, how, committee(status))
+	return nil
+}
+
+func (b *byzantine) signAgain() error {
+	b.step("%s sign with the first key", list(b.Names()))
+	signature, err := b.signEd25519(b.key, "still here")
+	if err != nil {
+		return err
+	}
+	b.fact("crypto/ed25519 accepts %x... under the key from the founding", signature[:8])
+	return nil
+}
+
+// signBIP340 has the federation sign a hash, and verifies the signature with btcec.
+func (s *stage) signBIP340(key *frostfed.Key) error {
+	hash := memberkey.Hash("demo", []byte(key.Name()))
+	raw, err := key.Sign(s.ctx, hash[:])
+	if err != nil {
+		return err
+	}
+	public, keyErr := schnorr.ParsePubKey(key.PublicKey())
+	signature, err := schnorr.ParseSignature(raw)
+	if err = errors.Join(keyErr, err); err == nil && !signature.Verify(hash[:], public) {
+		err = fmt.Errorf("btcec refuses the signature %x", raw)
+	}
+	return err
+}

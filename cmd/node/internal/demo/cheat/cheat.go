@@ -1,0 +1,178 @@
+// Package cheat turns a member into a cheat, for demonstrations. It changes the frames that an ordinary member sends,
+// and signs the changed messages with that member's own keys. The other members cannot distinguish this from a
+// modified program.
+//
+// The package repeats the formats of the messages that it changes, so that the product needs no hooks for it. Each
+// change keeps the length of its message, so that the frames of package acked stay valid.
+package cheat
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	dkgcheat "github.com/frostfed/frostfed/crypto/chilldkg/cheat"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/acked"
+	"github.com/frostfed/frostfed/protocols/echo"
+	"github.com/frostfed/frostfed/protocols/evidence"
+)
+
+// A Member is the dishonest part of a member. The zero value changes nothing until one of the tactics is chosen. It is
+// safe for concurrent use.
+type Member struct {
+	mu   sync.Mutex
+	keys *memberkey.Keys
+
+	// tactic changes a message in place. It is nil while the member is honest.
+	tactic func(to protocols.NodeID, p protocols.Protocol, message []byte)
+
+	// hasDealt is true once the member has cheated in a key generation. The unmodified code of the member would see its
+	// own forgery in the echoes of the other members, and report itself. The member is therefore cut off from the log
+	// from then on, so that the honest members alone must prove the cheating.
+	hasDealt bool
+}
+
+// Tap changes a frame that the member sends, and reports whether to send it.
+func (m *Member) Tap(to protocols.NodeID, p protocols.Protocol, frame []byte) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.tactic != nil {
+		for _, message := range acked.Messages(frame) {
+			m.tactic(to, p, message)
+		}
+	}
+	return !m.hasDealt || p != protocols.Log
+}
+
+// SignBadly makes the member send wrong partial signatures.
+func (m *Member) SignBadly(own *memberkey.Keys) {
+	const (
+		tag            = "frostfed/v1/sign/psig"
+		kindReady      = 1
+		kindPartials   = 4
+		partialsOffset = 3 // after their number and their size
+	)
+	digests := make(map[string][]byte) // that the member has announced, by batch
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.keys = own
+	m.tactic = func(_ protocols.NodeID, p protocols.Protocol, message []byte) {
+		var committee, kind uint32
+		var batch, hash, rest []byte
+		isSigning := p == protocols.Sign && codec.Read(message, func(c *codec.Codec) {
+			codec.Int(c, 4, &committee)
+			codec.Int(c, 1, &kind)
+			c.Next(32+4, &batch)
+			c.Next(32, &hash)
+			c.Rest(&rest)
+		})
+		switch {
+		case isSigning && kind == kindReady:
+			digests[string(batch)] = bytes.Clone(hash)
+		case isSigning && kind == kindPartials && digests[string(batch)] != nil:
+			rest = message[len(message)-len(rest):]
+			signature, partials := rest[:ed25519.SignatureSize], rest[ed25519.SignatureSize+partialsOffset:]
+			partials[16] ^= 1
+			signed := memberkey.Hash(tag, sized(string(m.id())), digests[string(batch)], hash, partials)
+			copy(signature, ed25519.Sign(m.keys.Identity, append([]byte(tag), signed[:]...)))
+		}
+	}
+}
+
+// DealBadShare makes the member deal a wrong share to a victim in the next generation of a Bitcoin key. The dealing is
+// correct otherwise, and only the victim can decrypt the share. The number of the ceremony is ignored.
+func (m *Member) DealBadShare(own *memberkey.Keys, ceremony evidence.Ceremony, victim protocols.NodeID) error {
+	hostKeys := protocols.Map(ceremony.Participants, func(p evidence.Participant) []byte { return p.HostKey[:] })
+	params, err := chilldkg.NewSessionParams(hostKeys, protocols.Threshold(len(hostKeys)))
+	if err != nil {
+		return err
+	}
+	m.changeDealing(own, ceremony, func(_ protocols.NodeID, id [32]byte, dealing []byte) {
+		secret := own.Host.Secret()
+		isVictim := func(i int) bool { return ceremony.Participants[i].ID == victim }
+		if bad, err := dkgcheat.Deal(secret[:], params, params.SessionID(id, 0), id[:], isVictim); err == nil {
+			copy(dealing, bad)
+		}
+	})
+	return nil
+}
+
+// Equivocate makes the member send a victim a different dealing than the rest in the next key generation. The number
+// of the ceremony is ignored.
+func (m *Member) Equivocate(own *memberkey.Keys, ceremony evidence.Ceremony, victim protocols.NodeID) {
+	m.changeDealing(own, ceremony, func(to protocols.NodeID, _ [32]byte, dealing []byte) {
+		if to == victim {
+			dealing[len(dealing)-1] ^= 1
+		}
+	})
+}
+
+// changeDealing lets a function change the member's dealing in place, for each receiver. id is the ceremony's ID.
+func (m *Member) changeDealing(
+	own *memberkey.Keys, ceremony evidence.Ceremony, change func(to protocols.NodeID, id [32]byte, dealing []byte),
+) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.keys = own
+	m.tactic = func(to protocols.NodeID, p protocols.Protocol, message []byte) {
+		var b broadcast
+		raw, isOfKeys := bytes.CutPrefix(message, sized(keys.Name))
+		switch {
+		case p != protocols.Echo && p != protocols.Module || !isOfKeys || !codec.Read(raw, b.form):
+		case b.kind != kindSend && b.sender == m.id():
+			message[1] = '-' // It would show the true dealing. Receivers ignore the messages of an unknown module.
+		case b.kind == kindSend && strings.HasSuffix(b.topic, "/dealing"):
+			ceremony.Number, m.hasDealt = b.ceremony, true
+			id := ceremony.ID()
+			change(to, id, b.payload)
+			hash := echo.HashPayload(b.payload)
+			signed := slices.Concat(sized(tagSend), id[:], sized(string(m.id())), sized(b.topic), hash[:])
+			b.signature = [64]byte(ed25519.Sign(m.keys.Identity, signed))
+			copy(raw, codec.Write(b.form))
+		}
+	}
+}
+
+func (m *Member) id() protocols.NodeID {
+	return protocols.IDOf(m.keys.Identity.Public().(ed25519.PublicKey))
+}
+
+// The kind and the signature's tag of the message that begins a broadcast.
+const (
+	kindSend = 1
+	tagSend  = "frostfed/v1/echo send"
+)
+
+// A broadcast is a message of package echo within a key generation. Only a SEND is decoded in full.
+type broadcast struct {
+	ceremony  uint64
+	kind      uint8
+	sender    protocols.NodeID // not in a SEND
+	topic     string
+	signature [64]byte
+	payload   []byte
+}
+
+// form encodes or decodes the message, depending on the codec.
+func (b *broadcast) form(c *codec.Codec) {
+	codec.Int(c, 8, &b.ceremony)
+	codec.Int(c, 1, &b.kind)
+	if b.kind != kindSend {
+		codec.Bytes(c, 1, &b.sender)
+		c.Rest(&b.payload)
+		return
+	}
+	codec.Bytes(c, 1, &b.topic)
+	c.Fixed(b.signature[:])
+	codec.Bytes(c, 4, &b.payload)
+}
+
+// sized returns the text prefixed with its length.
+func sized(text string) []byte { return append([]byte{byte(len(text))}, text...) }

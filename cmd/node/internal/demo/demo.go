@@ -1,0 +1,192 @@
+// Package demo runs the scripted scenarios of the command 'frostfed demo'.
+//
+// A demo runs real members in this process, through package frostfed. They communicate over libp2p on the loopback
+// interface, and share a regtest chain that validates all scripts. A demo reports a result only after it has checked
+// that result, as far as possible against the blocks or with code that the members do not use. If a check fails, the
+// demo fails.
+//
+// The package contains code that cheats, so release builds leave it out.
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/base/repeat"
+)
+
+const (
+	// patience limits each step of a demo. It is long enough for a loaded machine.
+	patience = 3 * time.Minute
+
+	// pollInterval is the pause between two checks of a condition.
+	pollInterval = 25 * time.Millisecond
+
+	// BlockInterval is the time between two blocks after a demo with [Options.Keep].
+	BlockInterval = 5 * time.Second
+)
+
+// ErrDirInUse means that [Options.Dir] holds files already.
+var ErrDirInUse = errors.New("the folder is not empty")
+
+// Options configure a demo.
+type Options struct {
+	// Report receives the events, one at a time.
+	Report func(Event)
+
+	// Dir is a new or empty folder for the members' data folders, which stay there. If Dir is empty, the demo uses a
+	// temporary folder and deletes it.
+	Dir string
+
+	// Keep leaves the members running after the demo, with their API and their page, until the context ends. Only
+	// [Tour] and [Pool] support it.
+	Keep bool
+}
+
+// An Event is one line of a demo.
+type Event struct {
+	Kind Kind    `json:"event"`
+	Text string  `json:"text,omitempty"`
+	Time float64 `json:"seconds"` // since the demo began
+
+	// Dirs holds the data folders of the running members in a KindKept.
+	Dirs []string `json:"dirs,omitempty"`
+}
+
+// A Kind is the type of an [Event].
+type Kind string
+
+// The kinds of events.
+const (
+	KindStep Kind = "step" // a step begins
+	KindFact Kind = "fact" // a result of the step, which has been checked
+	KindDone Kind = "done" // all checks have passed
+	KindKept Kind = "kept" // the members keep running
+)
+
+// A stage holds what all demos need.
+type stage struct {
+	*frostfedtest.Cluster // nil until the founders run
+
+	options Options
+	start   time.Time
+
+	// lifetime is the context of the demo. ctx belongs to the current step, and endStep cancels it.
+	lifetime, ctx context.Context
+	endStep       context.CancelFunc
+
+	hosts hosts
+}
+
+func newStage(ctx context.Context, options Options) *stage {
+	return &stage{options: options, start: time.Now(), lifetime: ctx, ctx: ctx, endStep: func() {}}
+}
+
+// play founds a federation and runs the steps of a demo. founding runs as soon as the founders do, and may be nil.
+func (s *stage) play(founders int, founding func() error, steps []func() error, options ...frostfedtest.Option) error {
+	defer func() { s.endStep() }()
+	if dir := s.options.Dir; dir != "" {
+		if files, err := os.ReadDir(dir); len(files) > 0 {
+			return fmt.Errorf("%s: %w", dir, ErrDirInUse)
+		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		options = append(options, frostfedtest.WithDir(dir))
+	}
+	if s.options.Keep {
+		options = append(options, frostfedtest.WithConfig(serve))
+	}
+	options = append(options, frostfedtest.WithStart(func(c *frostfedtest.Cluster) error {
+		if s.Cluster = c; s.hosts.err != nil || founding == nil {
+			return s.hosts.err
+		}
+		return founding()
+	}))
+
+	var isDone bool
+	err := frostfedtest.Run(s.lifetime, founders, func(*frostfedtest.Cluster) error {
+		for _, step := range steps {
+			if err := step(); err != nil {
+				return err
+			}
+		}
+		isDone = true
+		s.report(Event{Kind: KindDone})
+		if s.options.Keep {
+			s.keep()
+		}
+		return nil
+	}, options...)
+	err = errors.Join(err, s.hosts.close())
+	switch interruption := s.lifetime.Err(); {
+	case interruption == nil:
+		return err
+	case isDone:
+		return nil // that is how Keep ends
+	default:
+		return interruption
+	}
+}
+
+// serve lets the commands and a browser reach a member.
+func serve(_ string, cfg *frostfed.Config) { cfg.ServeAPI = true }
+
+// keep mines blocks until the demo's context ends. It does not wait for the members, which the user may stop.
+func (s *stage) keep() {
+	kept := Event{Kind: KindKept}
+	for _, name := range s.Names() {
+		kept.Dirs = append(kept.Dirs, s.Config(name).Dir)
+	}
+	s.report(kept)
+	for repeat.Pause(s.lifetime, BlockInterval) && s.mineAlone(1) == nil {
+	}
+}
+
+func (s *stage) report(e Event) {
+	e.Time = time.Since(s.start).Round(time.Millisecond).Seconds()
+	s.options.Report(e)
+}
+
+// step begins a step.
+func (s *stage) step(format string, args ...any) {
+	s.endStep()
+	s.ctx, s.endStep = context.WithTimeout(s.lifetime, patience)
+	s.report(Event{Kind: KindStep, Text: fmt.Sprintf(format, args...)})
+}
+
+// fact reports a result that the caller has checked.
+func (s *stage) fact(format string, args ...any) {
+	s.report(Event{Kind: KindFact, Text: fmt.Sprintf(format, args...)})
+}
+
+// await repeats a check until it passes. If the step's time is over first, await returns the check's last error.
+func (s *stage) await(check func() error) error {
+	for {
+		if err := check(); err == nil || !repeat.Pause(s.ctx, pollInterval) {
+			return err
+		}
+	}
+}
+
+// status returns the status of the oldest member, which never cheats.
+func (s *stage) status() (frostfed.Status, error) { return s.Members()[0].Status(s.ctx) }
+
+// list joins names as in "alice, bob and carol".
+func list(names []string) string {
+	if len(names) < 2 {
+		return strings.Join(names, "")
+	}
+	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
+}
+
+// committee describes the members and the threshold.
+func committee(status frostfed.Status) string {
+	return fmt.Sprintf("%d of %d", status.Threshold, len(status.Members))
+}

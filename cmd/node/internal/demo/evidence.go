@@ -1,0 +1,108 @@
+package demo
+
+import (
+	"crypto/ed25519"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/cmd/node/internal/demo/cheat"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/frost/sign"
+)
+
+// maxRequests bounds the number of signing requests that are made until the cheating member is among the signers. The
+// signers are the first t members to respond.
+const maxRequests = 200
+
+// secretsOf returns the secret keys of a member, which its own operator could also read.
+func (s *stage) secretsOf(name string) (*memberkey.Keys, error) {
+	cfg := s.Config(name)
+	return node.Dir(cfg.Dir).Keys(cfg.Passphrase)
+}
+
+// A conviction is a file of evidence, and what it proves.
+type conviction struct {
+	evidence.Verdict
+	path string
+	size int
+}
+
+// convictionOf looks for evidence of an offence in the folders of all other members. It verifies the file as an
+// outsider does, who knows only the federation's ID and the culprit's peer ID.
+func (s *stage) convictionOf(name, offence string) (conviction, error) {
+	status, err := s.status()
+	if err != nil {
+		return conviction{}, err
+	}
+	culprit := protocols.NodeID(s.hosts.byName[name].ID())
+	for _, witness := range slices.DeleteFunc(s.Names(), func(other string) bool { return other == name }) {
+		folder := filepath.Join(s.Config(witness).Dir, "evidence")
+		files, _ := os.ReadDir(folder) // it appears with the first evidence
+		for _, file := range files {
+			c, err := readEvidence(filepath.Join(folder, file.Name()))
+			if err == nil && c.Federation.String() == status.Federation && c.Culprit == culprit && c.Kind == offence {
+				return c, nil
+			}
+		}
+	}
+	return conviction{}, fmt.Errorf("no member has evidence of %s against %s", offence, name)
+}
+
+func readEvidence(path string) (conviction, error) {
+	file, err := os.ReadFile(path)
+	if err != nil {
+		return conviction{}, err
+	}
+	e, err := evidence.Parse(file)
+	if err != nil {
+		return conviction{}, err
+	}
+	verdict, err := e.Verify(protocols.VerifyIdentity)
+	return conviction{verdict, path, len(file)}, err
+}
+
+// reportEvidence names the file if it will outlive the demo.
+func (s *stage) reportEvidence(c conviction) {
+	s.fact("the evidence is a file of %d bytes, which anybody can verify offline", c.size)
+	if s.options.Dir != "" || s.options.Keep {
+		s.fact("frostfed verify evidence %s --federation %v --peer %v", c.path, c.Federation, peer.ID(c.Culprit))
+	}
+}
+
+// catchBadSigner makes a member send wrong partial signatures, and asks for signatures of an Ed25519 key until that
+// member is caught. Every request must still be signed.
+func (s *stage) catchBadSigner(name string, member *cheat.Member, key *frostfed.Key) error {
+	secrets, err := s.secretsOf(name)
+	if err != nil {
+		return err
+	}
+	member.SignBadly(secrets)
+	for i := range maxRequests {
+		if _, err := s.signEd25519(key, fmt.Sprint("request ", i)); err != nil {
+			return err
+		}
+		if c, err := s.convictionOf(name, sign.FaultBadPartial); err == nil {
+			s.fact("the coordinator identifies %s, and the other members complete the signature", name)
+			s.reportEvidence(c)
+			return nil
+		}
+	}
+	return fmt.Errorf("%s was not caught in %d requests", name, maxRequests)
+}
+
+// signEd25519 has the federation sign a message, and verifies the signature with the standard library.
+func (s *stage) signEd25519(key *frostfed.Key, message string) ([]byte, error) {
+	signature, err := key.Sign(s.ctx, []byte(message))
+	if err == nil && !ed25519.Verify(key.PublicKey(), []byte(message), signature) {
+		err = fmt.Errorf("crypto/ed25519 refuses the signature %x of %q", signature, message)
+	}
+	return signature, err
+}

@@ -1,0 +1,212 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/demo/cheat"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+const (
+	// lossPercent is the share of frames that the members lose in the step about acknowledgements.
+	lossPercent = 20
+
+	// lossySignatures is the least number of signatures in that step.
+	lossySignatures = 3
+)
+
+// layers is a federation whose network changes from step to step, so that each step needs another layer of the stack.
+type layers struct {
+	*line
+	seed *meteredSeed
+	key  *frostfed.Key // the Ed25519 key, as a key of alice
+
+	// behindNAT holds the members that listen on no address. They run on the library's own host, and so have no tap.
+	behindNAT []string
+
+	loss atomic.Pointer[loss] // nil while no frames are lost
+	erin cheat.Member
+}
+
+// Network shows each layer of the network at work: a seed node and the DHT, a circuit relay, acknowledgements,
+// forwarding, and echo broadcast.
+func Network(ctx context.Context, options Options) (err error) {
+	l := &layers{line: newLine(ctx, options), behindNAT: []string{"dave", "erin"}}
+	if l.seed, err = startMeteredSeed(ctx); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, l.seed.close()) }()
+
+	l.step("The DHT: five members start, and each knows only the address of one seed node")
+	return l.play(len(l.names), l.meet, []func() error{l.useRelay, l.loseFrames, l.forward, l.equivocate},
+		frostfedtest.WithNames(l.names...), frostfedtest.WithConfig(l.configure))
+}
+
+func (l *layers) configure(name string, cfg *frostfed.Config) {
+	cfg.Seeds = l.seed.node.Addrs()
+	if slices.Contains(l.behindNAT, name) {
+		cfg.Listen, cfg.Reachability, cfg.LAN = []string{}, "private", true
+		return
+	}
+	observe := func(to protocols.NodeID, p protocols.Protocol, frame []byte) bool {
+		l.count(name, p, frame)
+		if loss := l.loss.Load(); loss != nil && !loss.passes(name, to, p, frame) {
+			return false
+		}
+		return name != "erin" || l.erin.Tap(to, p, frame)
+	}
+	place := slices.Index(l.names, name)
+	if l.hosts.attach(name, cfg, observe, libp2p.ConnectionGater(firewall{l.line, place})); cfg.Host != nil {
+		l.places.Store(cfg.Host.ID(), place)
+	}
+}
+
+func (l *layers) meet() error {
+	if err := l.meetWithoutAddresses(); err != nil {
+		return err
+	}
+	n, queries := len(l.names), l.seed.received(find.Protocol)
+	if queries == 0 {
+		return errors.New("the seed node has received no DHT query")
+	}
+	l.fact("the seed node has received %d bytes of DHT queries; it is not a member, and holds no share", queries)
+	l.fact("all %d pairs of members are connected, each by an authenticated Noise channel", n*(n-1)/2)
+	l.step("A relay: dave and erin listen on no address, as behind a NAT, and all five generate a key")
+	return nil
+}
+
+func (l *layers) useRelay() error {
+	before := l.seed.relayed()
+	l.key = l.Key("notary", frostfed.WithSuite(frostfed.Ed25519))
+	if err := l.await(func() error {
+		erin, err := l.view("dave", "erin")
+		connection := erin.GetConnection()
+		if err == nil && (connection.GetPath() != pb.Connection_PATH_RELAYED ||
+			!strings.Contains(connection.GetAddress(), l.seed.host.ID().String())) {
+			err = fmt.Errorf("dave's connection to erin is %v, want a circuit through the seed node", connection)
+		}
+		if err == nil && l.seed.relayed() == before {
+			err = errors.New("the seed node has relayed nothing")
+		}
+		return err
+	}); err != nil {
+		return err
+	}
+	status, err := l.status()
+	if err != nil {
+		return err
+	}
+	l.fact("dave reaches erin through the seed node, which has relayed %d encrypted bytes", l.seed.relayed())
+	l.fact("Ed25519, %s: %x", committee(status), l.key.PublicKey())
+	return nil
+}
+
+// view returns what one member knows about another member.
+func (l *layers) view(observer, name string) (*pb.Member, error) {
+	listed, err := l.Member(observer).Client().ListMembers(l.ctx, &pb.ListMembersRequest{})
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(listed.Members, func(m *pb.Member) bool { return m.DisplayName == name })
+	if i < 0 {
+		return nil, fmt.Errorf("%s does not list %s", observer, name)
+	}
+	return listed.Members[i], nil
+}
+
+func (l *layers) loseFrames() error {
+	l.step("Acknowledgements: dave and erin restart with addresses, and every link loses %d %% of its frames",
+		lossPercent)
+	restarted := l.behindNAT
+	l.behindNAT = nil
+	for _, name := range restarted {
+		l.Restart(name)
+	}
+	if err := l.connectAll(); err != nil {
+		return err
+	}
+
+	loss := newLoss(lossPercent)
+	l.loss.Store(loss)
+	defer l.loss.Store(nil)
+	signed := 0
+	for ; signed < lossySignatures || loss.counts().resent == 0; signed++ {
+		if _, err := l.signEd25519(l.key, fmt.Sprint("despite losses ", signed)); err != nil {
+			return err
+		}
+	}
+	counts := loss.counts()
+	l.fact("%d of %d frames were lost; %d frames carried only an acknowledgement or a ping",
+		counts.lost, counts.frames, counts.empty)
+	l.fact("%d lost messages were sent again, and crypto/ed25519 accepts all %d signatures", counts.resent, signed)
+	return nil
+}
+
+// connectAll has each member dial the other members now, instead of after its back-off, and waits until all members
+// exchange messages directly.
+func (l *layers) connectAll() error {
+	if l.hosts.err != nil {
+		return l.hosts.err
+	}
+	ctx := network.WithForceDirectDial(l.ctx, "skip the back-off")
+	return l.await(func() error {
+		for _, from := range l.names {
+			others := slices.DeleteFunc(slices.Clone(l.names), func(name string) bool { return name == from })
+			for _, to := range others {
+				target := l.hosts.byName[to]
+				err := l.hosts.byName[from].Connect(ctx, peer.AddrInfo{ID: target.ID(), Addrs: target.Addrs()})
+				if err != nil {
+					return err
+				}
+				if seen, err := l.view(from, to); seen.GetReachability() != pb.Member_REACHABILITY_DIRECT {
+					return errors.Join(err, fmt.Errorf("%s sees %s as %v", from, to, seen.GetReachability()))
+				}
+			}
+		}
+		return nil
+	})
+}
+
+func (l *layers) forward() error {
+	l.step("Forwarding: firewalls leave only a line, %s, and alice asks for a signature", strings.Join(l.names, " - "))
+	l.firewalled.Store(true)
+	defer l.firewalled.Store(false)
+	if err := l.await(func() error { return errors.Join(l.closeForbidden(), l.checkRoutes()) }); err != nil {
+		return err
+	}
+	l.reportRoutes()
+	l.takeTraffic()
+	return l.signUnread(l.key)
+}
+
+// closeForbidden closes the connections that were made before the firewalls were switched on.
+func (l *layers) closeForbidden() (err error) {
+	for place, name := range l.names {
+		swarm := l.hosts.byName[name].Network()
+		for _, id := range slices.DeleteFunc(swarm.Peers(), firewall{l.line, place}.allows) {
+			err = errors.Join(err, swarm.ClosePeer(id))
+		}
+	}
+	return err
+}
+
+func (l *layers) equivocate() error {
+	l.step("Echo broadcast: the firewalls open, and in a key generation erin sends alice a different message")
+	if err := l.connectAll(); err != nil {
+		return err
+	}
+	return l.catchEquivocation("erin", &l.erin)
+}

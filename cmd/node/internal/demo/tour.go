@@ -1,0 +1,316 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/demo/cheat"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+const bondAmount = 10 * milliBTC
+
+// A tour follows one federation from its founding through two changes of members.
+type tour struct {
+	*stage
+	seeds   []string
+	mallory cheat.Member
+
+	address string        // the federation's first address
+	key     *frostfed.Key // the Ed25519 key, as a key of alice
+}
+
+// Tour runs the main demo. Its members find each other, generate keys, refuse a tampered payout, make a payment, admit
+// a new member, expel a cheating member, are paid at their first address again, and make an Ed25519 signature.
+func Tour(ctx context.Context, options Options) (err error) {
+	t := &tour{stage: newStage(ctx, options)}
+	seed, err := startSeed(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, seed.Close()) }()
+	t.seeds = seed.Addrs()
+
+	t.step("Four members start, and each knows only the address of one seed node")
+	steps := []func() error{t.fund, t.refuse, t.pay, t.admit, t.expel, t.receiveAgain, t.sign}
+	return t.play(4, t.found, steps,
+		frostfedtest.WithNames("alice", "bob", "carol", "mallory", "dave"),
+		frostfedtest.WithBonds(bonds.DefaultParams(bondAmount)),
+		frostfedtest.WithConfig(t.configure))
+}
+
+func (t *tour) configure(name string, cfg *frostfed.Config) {
+	if cfg.Seeds = t.seeds; name == "mallory" {
+		t.hosts.attach(name, cfg, t.mallory.Tap)
+	}
+}
+
+func (t *tour) found() error {
+	if err := t.meetWithoutAddresses(); err != nil {
+		return err
+	}
+	t.fact("%s find each other through the libp2p DHT", list(t.Names()))
+
+	t.step("They generate keys, without a dealer or a coordinator")
+	t.Settle()
+	status, err := t.status()
+	if err != nil {
+		return err
+	}
+	if t.address, err = t.Member("alice").Wallet().Address(t.ctx, "first address"); err != nil {
+		return err
+	}
+	t.fact("Taproot, %s: %s", committee(status), t.address)
+	t.key = t.Key("notary", frostfed.WithSuite(frostfed.Ed25519))
+	t.fact("Ed25519, %s: %x", committee(status), t.key.PublicKey())
+
+	t.step("Each member locks a bond on a regtest chain, and a customer pays the address")
+	return nil
+}
+
+// meetWithoutAddresses waits until all members are connected. It checks that their cards contain no addresses. Their
+// only seed node is not a member, so they can have found each other only through the DHT.
+func (s *stage) meetWithoutAddresses() error {
+	for _, name := range s.Names() {
+		card, err := s.cardOf(name)
+		if err != nil {
+			return err
+		}
+		if len(card.Addrs) > 0 {
+			return fmt.Errorf("the card of %s contains the addresses %v", name, card.Addrs)
+		}
+	}
+	s.Each(func(ctx context.Context, m *frostfed.Member) error {
+		_, err := m.Await(ctx, func(status frostfed.Status) bool {
+			isMissing := func(p frostfed.Peer) bool { return !p.Connected && p.Name != status.Name }
+			return len(status.Members) > 0 && !slices.ContainsFunc(status.Members, isMissing)
+		})
+		return err
+	})
+	return nil
+}
+
+func (s *stage) cardOf(name string) (*membership.Card, error) {
+	text, err := frostfed.ReadCard(s.Config(name))
+	if err != nil {
+		return nil, err
+	}
+	return membership.ParseCard(string(text))
+}
+
+func (t *tour) fund() error {
+	for _, name := range t.Names() {
+		if _, _, err := t.lockOf(name); err != nil {
+			return err
+		}
+	}
+	t.Send(t.address, oneBTC)
+	t.Mine(safeDepth)
+	balance, err := t.Member("bob").Wallet().Balance(t.ctx)
+	if err != nil || balance.Spendable != oneBTC {
+		return errors.Join(err, fmt.Errorf("the wallet can spend %s, want %s", btc(balance.Spendable), btc(oneBTC)))
+	}
+	t.fact("%d bonds of %s are locked, and the wallet holds %s", len(t.Names()), btc(bondAmount), btc(oneBTC))
+	return nil
+}
+
+// lockOf returns the mined transaction that spends a member's deposit, and the bond that it creates for that member.
+func (t *tour) lockOf(name string) (*wire.MsgTx, *wire.OutPoint, error) {
+	chain, err := t.readBlocks()
+	if err != nil {
+		return nil, nil, err
+	}
+	tx := chain.spenders[t.Deposit(name)]
+	if tx == nil {
+		return nil, nil, fmt.Errorf("no block spends the deposit of %s", name)
+	}
+	all, err := t.Member("alice").Client().ListTransitions(t.ctx, &pb.ListTransitionsRequest{})
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, transition := range all.Transitions {
+		for _, held := range transition.Bonds {
+			bond, err := wire.NewOutPointFromString(held.Outpoint)
+			if err == nil && held.DisplayName == name && bond.Hash == tx.TxHash() && chain.value(*bond) == bondAmount {
+				return tx, bond, nil
+			}
+		}
+	}
+	return nil, nil, fmt.Errorf("transaction %v holds no bond of %s", tx.TxHash(), name)
+}
+
+// payroll returns the order that the honest operators expect.
+func payroll() frostfed.Order {
+	return frostfed.Order{Reference: "week 1", Payees: []frostfed.Payee{
+		{Address: addressOf("ann"), Amount: 300 * milliBTC},
+		{Address: addressOf("ben"), Amount: 200 * milliBTC},
+		{Address: addressOf("cleo"), Amount: 100 * milliBTC},
+	}}
+}
+
+func (t *tour) refuse() error {
+	t.step("mallory proposes the payroll, with one address replaced by her own")
+	tampered := payroll()
+	tampered.Payees[0].Address = addressOf("mallory")
+	ctx, wallet, outcome := t.ctx, t.Member("mallory").Wallet(), make(chan error, 1)
+	go func() {
+		_, err := wallet.Pay(ctx, tampered)
+		outcome <- err
+	}()
+	for _, name := range []string{"alice", "bob"} { // two refusals leave fewer than three approvals
+		if err := t.rejectConflict(name, payroll()); err != nil {
+			return err
+		}
+	}
+	if err := <-outcome; !errors.Is(err, frostfed.ErrRefused) {
+		return errors.Join(err, errors.New("the tampered payout was not refused"))
+	}
+	t.fact("alice and bob see where it differs from their own lists, and it is refused")
+	return nil
+}
+
+// rejectConflict does what an operator does with 'frostfed payout check' and 'frostfed proposal reject'. It waits for
+// a proposal that has the reference of an order but other payees, and votes against it.
+func (t *tour) rejectConflict(name string, order frostfed.Order) error {
+	client := t.Member(name).Client()
+	check := &pb.CheckPayoutRequest{PayoutId: order.Reference, Order: new(pb.Order)}
+	for _, payee := range order.Payees {
+		row := &pb.Payee{Address: payee.Address, AmountSat: int64(payee.Amount)}
+		check.Order.Payees = append(check.Order.Payees, row)
+	}
+	return t.await(func() error {
+		checked, err := client.CheckPayout(t.ctx, check)
+		if err != nil {
+			return err
+		}
+		if len(checked.Conflicts) == 0 || checked.Conflicts[0].RowCount == 0 {
+			return fmt.Errorf("%s sees no proposal that differs from %q", name, order.Reference)
+		}
+		vote := &pb.VoteProposalRequest{Name: checked.Conflicts[0].Other, Vote: pb.Vote_VOTE_NO}
+		_, err = client.VoteProposal(t.ctx, vote)
+		return err
+	})
+}
+
+func (t *tour) pay() error {
+	t.step("The members approve the correct payroll")
+	tx, err := t.payOrder(payroll())
+	if err != nil {
+		return err
+	}
+	t.fact("%d payees are paid, and the chain sees one ordinary 64-byte Schnorr signature", len(payroll().Payees))
+	t.fact("txid %v", tx.TxHash())
+	return nil
+}
+
+// payOrder has the members approve an order, and mines it. It checks that the payees have their amounts, that mallory
+// has nothing, and that the transaction looks like that of a single owner.
+func (t *tour) payOrder(order frostfed.Order) (*wire.MsgTx, error) {
+	payout := t.Pay(order)
+	chain, err := t.readBlocks()
+	if err != nil {
+		return nil, err
+	}
+	for _, payee := range append(slices.Clone(order.Payees), frostfed.Payee{Address: addressOf("mallory")}) {
+		if got := chain.received[payee.Address]; got != payee.Amount {
+			return nil, fmt.Errorf("the blocks pay %s to %s, want %s", btc(got), payee.Address, btc(payee.Amount))
+		}
+	}
+	tx := chain.txs[payout.TxIDs[0]]
+	isOtherSpend := func(in *wire.TxIn) bool { return len(in.Witness) != 1 || len(in.Witness[0]) != 64 }
+	if tx == nil || slices.ContainsFunc(tx.TxIn, isOtherSpend) {
+		return nil, fmt.Errorf("transaction %v is not a mined spend of Taproot key paths", payout.TxIDs[0])
+	}
+	return tx, nil
+}
+
+func (t *tour) admit() error {
+	t.step("dave joins by a Bitcoin transaction")
+	name := t.Add()
+	tx, bond, err := t.lockOf(name)
+	if err != nil {
+		return err
+	}
+	status, err := t.status()
+	if err != nil {
+		return err
+	}
+	input := slices.IndexFunc(tx.TxIn, func(in *wire.TxIn) bool { return in.PreviousOutPoint == t.Deposit(name) })
+	t.fact("input %d is his deposit, and output %d is his bond; all keys are reshared to %s",
+		input, bond.Index, committee(status))
+	t.fact("txid %v", tx.TxHash())
+	return nil
+}
+
+func (t *tour) expel() error {
+	t.step("mallory sends a wrong partial signature")
+	if err := t.catchBadSigner("mallory", &t.mallory, t.key); err != nil {
+		return err
+	}
+	t.AwaitDeparture("mallory")
+	status, err := t.status()
+	if err != nil {
+		return err
+	}
+	listed, err := t.Member("alice").Client().ListBonds(t.ctx, &pb.ListBondsRequest{})
+	if err != nil {
+		return err
+	}
+	chain, err := t.readBlocks()
+	if err != nil {
+		return err
+	}
+	for _, bond := range listed.Bonds {
+		output, err := wire.NewOutPointFromString(bond.Outpoint)
+		if err != nil || bond.Member.GetDisplayName() != "mallory" || bond.Stage != pb.Bond_STAGE_REFUNDED {
+			continue
+		}
+		if refund := chain.value(*output); refund > 0 && refund < bondAmount {
+			t.fact("she is expelled and loses %s of her bond; all keys are reshared to %s",
+				btc(bondAmount-refund), committee(status))
+			return nil
+		}
+	}
+	return fmt.Errorf("no block holds a fined refund for mallory; the bonds are %v", listed.Bonds)
+}
+
+func (t *tour) receiveAgain() error {
+	t.step("The customer pays the first address again")
+	const amount = 2 * oneBTC
+	output := t.Send(t.address, amount)
+	t.Mine(safeDepth)
+	order := frostfed.Order{Reference: "week 2", Payees: []frostfed.Payee{{Address: addressOf("dan"), Amount: amount}}}
+	if _, err := t.payOrder(order); err != nil {
+		return err
+	}
+	chain, err := t.readBlocks()
+	if err != nil {
+		return err
+	}
+	tx := chain.spenders[output]
+	if tx == nil {
+		return fmt.Errorf("no block spends the payment %v", output)
+	}
+	t.fact("the address still works after both changes: %s spend the %s", list(t.Names()), btc(amount))
+	t.fact("txid %v", tx.TxHash())
+	return nil
+}
+
+func (t *tour) sign() error {
+	const message = "hello, frostfed"
+	t.step("They sign %q with their Ed25519 key (RFC 9591, by bytemare/frost)", message)
+	signature, err := t.signEd25519(t.key, message)
+	if err != nil {
+		return err
+	}
+	t.fact("crypto/ed25519 accepts %x... under the key from the founding", signature[:8])
+	return nil
+}

@@ -1,0 +1,170 @@
+package doctor
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/member/keystore"
+	"github.com/frostfed/frostfed/internal/member/store"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// An exam holds what several checks need. Only readBasics writes it. A field is nil if it could not be read.
+type exam struct {
+	Options
+
+	status  *pb.Status
+	config  *config.File // valid
+	card    *membership.Card
+	charter *membership.Charter
+
+	// peers holds the addresses that the stopped daemon has stored. It is nil if the member has no database.
+	peers map[protocols.NodeID][]byte
+}
+
+func (e *exam) keysDir() string  { return filepath.Join(e.Dir, "keys") }
+func (e *exam) stateDir() string { return filepath.Join(e.Dir, "state") }
+
+// readBasics fills the exam, and returns the findings about what it has read.
+func (e *exam) readBasics(ctx context.Context) (checks []Check, isMember bool) {
+	card, err := node.Dir(e.Dir).Card()
+	if errors.Is(err, node.ErrNotInitialized) && !keystore.Exists(e.keysDir()) {
+		return []Check{problem("folder", "there is no member in "+e.Dir,
+			"name the data folder with --dir, or make a member with 'frostfed init'")}, false
+	}
+	e.card = card
+	return slices.Concat(
+		e.readStatus(ctx), failed("card", err, restoreBackup),
+		e.readConfig(), e.checkSeed(), e.readCharter(), e.checkPoolSource(), e.readDatabase(),
+	), true
+}
+
+// statusProbe is how long GetStatus may test a stalled log before it answers.
+const statusProbe = 5 * time.Second
+
+func (e *exam) readStatus(ctx context.Context) []Check {
+	const name = "daemon"
+	ctx, cancel := context.WithTimeout(ctx, e.Timeout+statusProbe)
+	defer cancel()
+	status, err := e.Member.GetStatus(ctx, &pb.GetStatusRequest{})
+	switch {
+	case errors.Is(err, syscall.ENOENT), errors.Is(err, syscall.ECONNREFUSED):
+		return []Check{warning(name, "it is not running, so consensus and pending work are not checked",
+			"start it with 'frostfed run'")}
+	case err != nil:
+		return failed(name, err, "read its log, and restart it if it hangs")
+	case e.card != nil && status.Self.GetName() != memberName(e.card.NodeID()):
+		return []Check{problem(name, fmt.Sprintf("the daemon that answers is %s, but the data folder belongs to %s",
+			status.Self.GetDisplayName(), e.card.Name), "run doctor on that member's machine, with its --dir")}
+	}
+	e.status = status
+	return []Check{ok(name, "%s runs version %s", status.Self.GetDisplayName(), status.LibraryVersion)}
+}
+
+func (e *exam) readConfig() []Check {
+	const name = "config"
+	file, err := config.Load(e.Dir, func(f *config.File) { f.ApplyEnv(e.Getenv) })
+	if errors.Is(err, config.ErrMissing) && e.status != nil {
+		return []Check{skipped(name, "there is no "+config.Name+", as with a member inside another program")}
+	} else if err != nil {
+		return failed(name, err, "correct "+config.Path(e.Dir))
+	}
+	e.config = &file
+	return []Check{ok(name, "%s is valid", config.Path(e.Dir))}
+}
+
+func (e *exam) checkSeed() []Check {
+	if err := keystore.Check(e.keysDir()); err != nil {
+		return failed("seed", err, restoreBackup+"; without the seed this member is lost")
+	}
+	return []Check{ok("seed", "keys/seed.age exists, has a safe mode and parses; it was not decrypted")}
+}
+
+func (e *exam) readCharter() []Check {
+	const name, action = "charter", "get charter.toml from another member, and compare the federation ID"
+	charter, err := node.Dir(e.Dir).Charter()
+	if errors.Is(err, node.ErrNoFederation) {
+		return []Check{problem(name, "this member has no federation yet", "run 'frostfed found' or 'frostfed join'")}
+	} else if err != nil {
+		return failed(name, err, action)
+	}
+	e.charter = charter
+	switch {
+	case e.config != nil && e.config.Network != charter.Network:
+		seen := fmt.Sprintf("it is for %s, but the configuration is for %s", charter.Network, e.config.Network)
+		return []Check{problem(name, seen, fmt.Sprintf("set network = %q in %s", charter.Network, config.Name))}
+	case e.status != nil && e.status.FederationId != charter.ID().String():
+		seen := fmt.Sprintf("it has the ID %v, but the daemon runs %s", charter.ID(), e.status.FederationId)
+		return []Check{problem(name, seen, action)}
+	}
+	return []Check{ok(name, "%s on %s, with the ID %v", charter.Name, charter.Network, charter.ID())}
+}
+
+// checkPoolSource checks that a member of a pool has a source for the miners' weights.
+func (e *exam) checkPoolSource() []Check {
+	if e.charter == nil || e.config == nil || e.config.Pool.Source != config.SourceNone {
+		return nil
+	}
+	if terms, _ := node.TermsOf(e.charter.Modules); terms == nil || terms.Pool == nil {
+		return nil
+	}
+	return []Check{warning("pool node", "none is configured, and a reward is credited only when t pool nodes agree",
+		"set pool.source in "+config.Name+"; see docs/run/pools.md")}
+}
+
+func (e *exam) readDatabase() []Check {
+	const name = "database"
+	const restore = "read docs/run/recover.md, and then run 'frostfed join --restored'"
+	path := filepath.Join(e.stateDir(), store.File)
+	if e.status != nil {
+		if _, err := os.Stat(path); err != nil {
+			return failed(name, err, restore)
+		}
+		return []Check{ok(name, "the daemon has it open, and checked it at its start")}
+	}
+	contents, err := store.Read(e.stateDir())
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && node.Dir(e.Dir).CheckDatabase() == nil:
+		return []Check{skipped(name, "there is no database yet, because this member has never run in this folder")}
+	case errors.Is(err, fs.ErrNotExist):
+		return []Check{problem(name, node.ErrDatabaseLost.Error(), restore)}
+	case errors.Is(err, store.ErrLocked):
+		return []Check{problem(name, "a process has it open, but serves no API",
+			fmt.Sprintf("find the process with 'lsof %s'; a daemon that is starting needs a moment", path))}
+	case errors.Is(err, store.ErrSchema):
+		return failed(name, err, "run the release that wrote the database")
+	case err != nil:
+		return failed(name, err, restore)
+	case e.charter != nil && e.card != nil && !bytes.Equal(contents.Owner, e.owner()):
+		return []Check{problem(name, "it belongs to another member or federation",
+			"put back the database, the charter and the card that belong together")}
+	}
+	if e.peers = contents.Peers; e.peers == nil {
+		e.peers = make(map[protocols.NodeID][]byte)
+	}
+	return []Check{ok(name, "all %d records are intact", len(contents.Records))}
+}
+
+// owner returns the federation ID and peer ID that this member's database must contain.
+func (e *exam) owner() []byte {
+	id := e.charter.ID()
+	return append(id[:], e.card.NodeID()...)
+}
+
+// enumText turns an enum value, such as BOUND_OPEN_PROPOSALS with the prefix BOUND_, into "open proposals".
+func enumText(value fmt.Stringer, prefix string) string {
+	return strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(value.String(), prefix)), "_", " ")
+}

@@ -1,0 +1,105 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/node"
+)
+
+const checkNode = "check that the node runs, and that the section [chain] of config.toml names it and its credentials"
+
+// checkBitcoin asks the configured Bitcoin node, and compares the clock with its blocks.
+func (e *exam) checkBitcoin(ctx context.Context) []Check {
+	const name = "bitcoin node"
+	noClock := skipped("clock", "there is no Bitcoin node to compare it with")
+	if e.charter != nil {
+		if terms, err := node.TermsOf(e.charter.Modules); err == nil && terms == nil {
+			return []Check{skipped(name, "the federation holds no bitcoin"), noClock}
+		}
+	}
+	if e.config == nil {
+		return []Check{skipped(name, noConfig), noClock}
+	}
+	backend, closeBackend, err := daemon.OpenChain(*e.config)
+	if err != nil {
+		return append(failed(name, err, checkNode), noClock)
+	}
+	defer func() { _ = closeBackend() }() // it only drops idle connections
+	if err := backend.Ready(ctx); err != nil {
+		return []Check{problem(name, oneLine(err), nodeAction(err)), noClock}
+	}
+	tip, times, err := newestBlocks(ctx, backend)
+	if err != nil {
+		return []Check{problem(name, oneLine(err), nodeAction(err)), noClock}
+	}
+	return []Check{
+		ok(name, "it is synced, at block %d", tip.Height),
+		rateClock(time.Now(), times, e.config.Network == "regtest"),
+	}
+}
+
+func nodeAction(err error) string {
+	var notReady *chain.NotReadyError
+	if !errors.As(err, &notReady) {
+		return checkNode
+	}
+	switch notReady.Kind {
+	case chain.Syncing:
+		return "wait until the node has synced; a new regtest node must mine a block first"
+	case chain.WrongNetwork:
+		return "set chain.url to a node of the federation's network"
+	case chain.OtherRules, chain.InvalidChain:
+		return "use another node, because this node does not follow Bitcoin's chain"
+	case chain.Restricted:
+		return "allow the methods that docs/run/bitcoin-node.md lists in the node's rpcwhitelist"
+	case chain.Unreachable:
+	}
+	return checkNode
+}
+
+const (
+	medianSpan    = 11            // the number of blocks in the median time past (BIP 113)
+	maxBlockAhead = 2 * time.Hour // nodes refuse a block that is further ahead of their clocks
+	maxTipAge     = 2 * time.Hour
+)
+
+// newestBlocks returns the tip, and the times of the last medianSpan blocks, newest first.
+func newestBlocks(ctx context.Context, backend chain.Backend) (tip chain.BlockID, times []time.Time, err error) {
+	if tip, err = backend.Tip(ctx); err != nil {
+		return tip, nil, err
+	}
+	hash := tip.Hash
+	for range min(medianSpan, tip.Height+1) {
+		header, err := backend.Header(ctx, hash)
+		if err != nil {
+			return tip, nil, err
+		}
+		times, hash = append(times, header.Timestamp), header.PrevBlock
+	}
+	return tip, times, nil
+}
+
+// rateClock compares the clock with the times of the newest blocks. That finds only errors of about an hour or more.
+func rateClock(now time.Time, times []time.Time, isRegtest bool) Check {
+	const name, action = "clock", correctClock
+	newest := times[0]
+	median := slices.SortedFunc(slices.Values(times), time.Time.Compare)[len(times)/2]
+	if isRegtest { // blocks that are mined in a burst run ahead of the clock
+		median = median.Add(-maxBlockAhead)
+	}
+	seen := fmt.Sprintf("it shows %s, and the newest block is from %s",
+		now.UTC().Format(time.RFC3339), newest.UTC().Format(time.RFC3339))
+	switch {
+	case now.Before(median), newest.Sub(now) > maxBlockAhead:
+		return problem(name, "it is behind the chain: "+seen, action)
+	case !isRegtest && now.Sub(newest) > maxTipAge:
+		return warning(name, "either the clock is ahead or the node is behind: "+seen, action)
+	}
+	return ok(name, "%s", seen)
+}

@@ -1,0 +1,163 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+const (
+	dialTimeout = 6 * time.Second // for all addresses of one peer
+	maxDials    = 64              // at once
+)
+
+// A target is a seed node or a member that this member should be able to reach.
+type target struct {
+	id    protocols.NodeID
+	name  string // empty for a seed node that is not known to be a member
+	addrs []string
+
+	reached p2p.Reached
+	err     error
+	noDHT   error // why a seed node that responds gives no access to the DHT
+}
+
+var errNoAddress = errors.New("no address is known; the running daemon finds it through other members")
+
+// dialMembers dials the seed nodes and the members in place of a stopped daemon. It knows only the members in the
+// charter or in the invitation, and some of them may have left since.
+func (e *exam) dialMembers(ctx context.Context) []Check {
+	if e.config == nil || e.card == nil {
+		return []Check{skipped("members", noConfig)}
+	}
+	targets, checks := e.targets(ctx)
+	if len(targets) == 0 {
+		return append(checks, skipped("members", "no seed node and no other member is known"))
+	}
+	if err := dialAll(ctx, e.config, targets); err != nil {
+		return failed("members", err, "check the limits on open files and sockets")
+	}
+	return append(checks, rateDials(targets, e.peers != nil)...)
+}
+
+// targets returns the seed nodes and the members with all their known addresses, and findings about seed nodes that are
+// configured by DNS name.
+func (e *exam) targets(ctx context.Context) (targets []*target, checks []Check) {
+	add := func(id protocols.NodeID, name string, addrs ...string) {
+		i := slices.IndexFunc(targets, func(t *target) bool { return t.id == id })
+		if id == e.card.NodeID() {
+			return
+		} else if i < 0 {
+			i, targets = len(targets), append(targets, &target{id: id, name: name})
+		}
+		targets[i].addrs = slices.Compact(slices.Sorted(slices.Values(append(targets[i].addrs, addrs...))))
+	}
+	if e.charter != nil {
+		cards := e.charter.Founders
+		if invitation, err := node.Dir(e.Dir).Invitation(); err != nil {
+			checks = failed("invitation", err, "run 'frostfed join' again with a new invitation")
+		} else if invitation != nil {
+			cards = invitation.Members
+		}
+		for _, card := range cards {
+			add(card.NodeID(), card.Name, slices.Concat(card.Addrs, storedAddrs(e.peers[card.NodeID()]))...)
+		}
+	}
+	seeds, err := p2p.SeedsOf(e.config.Seeds, e.config.PublicNetwork == config.Yes)
+	if err != nil {
+		checks = append(checks, failed(seedNode, err, "set seeds in config.toml")...)
+	}
+	for _, seed := range seeds {
+		found, err := p2p.ResolveSeed(ctx, seed)
+		if err != nil {
+			checks = append(checks, warning(seedNode, oneLine(err), "check DNS, or change seeds").about(seed))
+		}
+		for _, info := range found {
+			for _, addr := range info.Addrs {
+				add(protocols.NodeID(info.ID), "", addr.String())
+			}
+		}
+	}
+	return targets, checks
+}
+
+// storedAddrs returns the multiaddrs in the daemon's record about a peer.
+func storedAddrs(record []byte) []string {
+	return slices.DeleteFunc(strings.Fields(string(record)), func(s string) bool { return !strings.HasPrefix(s, "/") })
+}
+
+func dialAll(ctx context.Context, file *config.File, targets []*target) error {
+	prober, err := p2p.NewProber("frostfed-doctor", file.QUIC, p2p.Proxy(file.Proxy))
+	if err != nil {
+		return err
+	}
+	slots := make(chan struct{}, maxDials)
+	var wg sync.WaitGroup
+	for _, t := range targets {
+		if len(t.addrs) == 0 {
+			t.err = errNoAddress
+			continue
+		}
+		wg.Go(func() {
+			slots <- struct{}{}
+			defer func() { <-slots }()
+			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+			defer cancel()
+			t.reached, t.err = prober.Dial(ctx, t.id, t.addrs)
+			if t.err == nil && t.name == "" {
+				t.noDHT = t.reached.CheckDHT(file.PublicNetwork == config.Yes)
+			}
+		})
+	}
+	wg.Wait()
+	return prober.Close()
+}
+
+// rateDials reports on each target. If nobody answers, that is a problem only if this member has run before: during a
+// founding, the other members may not have started either.
+func rateDials(targets []*target, hasRun bool) (checks []Check) {
+	checks = protocols.Map(targets, (*target).check)
+	answered := protocols.Count(targets, func(t *target) bool { return t.err == nil })
+	tried := slices.ContainsFunc(targets, func(t *target) bool { return !errors.Is(t.err, errNoAddress) })
+	const name, action = "members", "check that outgoing connections are allowed, then ask the other operators"
+	switch {
+	case answered > 0:
+		return append(checks, ok(name, "%d of %d seed nodes and known members answer", answered, len(targets)))
+	case !tried:
+		return append(checks, warning(name, "no peer's address is known", "set seeds in config.toml"))
+	case !hasRun:
+		return append(checks, warning(name, "nobody answers yet", action))
+	}
+	return append(checks, problem(name, "nobody answers", action))
+}
+
+func (t *target) check() Check {
+	name, subject, action := "member", t.name, "ask its operator whether it runs; a member behind NAT cannot be dialed"
+	if t.name == "" {
+		name, subject, action = seedNode, peer.ID(t.id).String(), otherSeeds
+	}
+	var wrong *p2p.WrongPeerError
+	switch {
+	case t.noDHT != nil:
+		return warning(name, "it answers, but "+t.noDHT.Error(), otherSeeds).about(subject)
+	case t.err == nil:
+		return ok(name, "it answers at %s within %v", t.reached.Addr, round(t.reached.Took)).about(subject)
+	case errors.As(t.err, &wrong):
+		seen := fmt.Sprintf("another peer answers at %s: %s", wrong.Addr, peer.ID(wrong.Got))
+		return warning(name, seen, "ask its operator whether it has moved or left").about(subject)
+	case errors.Is(t.err, errNoAddress):
+		return skipped(name, t.err.Error()).about(subject)
+	}
+	return warning(name, "it does not answer: "+oneLine(t.err), action).about(subject)
+}

@@ -1,0 +1,194 @@
+// Package doctor examines a member, and gives a next step for each thing that is wrong. It checks the data folder, the
+// disk, the clock and the Bitcoin node by itself. If the daemon runs, it asks the daemon about the other members, the
+// log, the limits and the waits. If the daemon does not run, it dials the other members under a temporary identity.
+//
+// An examination needs no passphrase. It changes nothing but a temporary file, with which it measures the disk.
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/base/hint"
+)
+
+// A Verdict is the result of a check.
+type Verdict string
+
+// The verdicts.
+const (
+	OK      Verdict = "ok"
+	Warning Verdict = "warning" // the member works, but somebody should look
+	Problem Verdict = "problem" // the member cannot do its work, or soon will not
+	Skipped Verdict = "skipped" // the check could not be made
+)
+
+// A Check is one finding. Its texts may contain text that a peer has chosen.
+type Check struct {
+	Name    string  `json:"name"`              // stable, for programs
+	Subject string  `json:"subject,omitempty"` // the file, member or limit, if there are several
+	Verdict Verdict `json:"verdict"`
+	Seen    string  `json:"seen"`
+	Action  string  `json:"action,omitempty"` // the next step; every warning and problem has one
+}
+
+// Title returns the name with the subject.
+func (c Check) Title() string { return strings.TrimSpace(c.Name + " " + c.Subject) }
+
+// A Report holds all findings. Causes tend to come before their effects.
+type Report struct {
+	Running bool    `json:"running"` // whether the daemon has answered
+	Checks  []Check `json:"checks"`
+}
+
+// With returns the checks that have a verdict.
+func (r Report) With(v Verdict) (checks []Check) {
+	for _, c := range r.Checks {
+		if c.Verdict == v {
+			checks = append(checks, c)
+		}
+	}
+	return checks
+}
+
+// Options say which member is examined. All fields are required.
+type Options struct {
+	Dir     string
+	Member  frostfedv1connect.MemberServiceClient // the daemon need not run
+	Getenv  func(string) string                   // the environment, which overrides the configuration
+	Timeout time.Duration                         // for each group of checks
+}
+
+// Examine makes all checks. Apart from reading the database, it takes at most about twice the timeout.
+func Examine(ctx context.Context, o Options) Report {
+	e := &exam{Options: o}
+	basics, isMember := e.readBasics(ctx)
+	report := Report{Running: e.status != nil, Checks: basics}
+	if !isMember {
+		return report
+	}
+	probes := []probe{
+		{"files", e.checkFiles}, {"disk", e.checkSpace}, {"disk speed", e.checkSpeed}, {"bitcoin", e.checkBitcoin},
+		{"recovery file", e.checkRecovery},
+	}
+	if e.status == nil {
+		probes = append(probes, probe{"listen", e.checkPorts}, probe{"members", e.dialMembers})
+	} else {
+		probes = append(probes, probe{"members", e.askMembers}, probe{"log", e.checkLog},
+			probe{"spending", e.checkSpending}, probe{"evidence", e.checkEvidence}, probe{"status", e.checkStatus})
+	}
+	report.Checks = append(report.Checks, settleClock(runAll(ctx, o.Timeout, probes))...)
+	return report
+}
+
+// settleClock drops the other findings about the clock if one is a problem. Blocks reveal only errors of an hour, so
+// their verdict would contradict that of the members.
+func settleClock(checks []Check) []Check {
+	if !slices.ContainsFunc(checks, func(c Check) bool { return c.Name == "clock" && c.Verdict == Problem }) {
+		return checks
+	}
+	return slices.DeleteFunc(checks, func(c Check) bool { return c.Name == "clock" && c.Verdict != Problem })
+}
+
+// A probe is a group of checks that does not depend on the other groups.
+type probe struct {
+	name string
+	run  func(context.Context) []Check
+}
+
+// grace is how long a probe has after its timeout to report that by itself.
+const grace = time.Second
+
+// runAll runs the probes concurrently. A probe that ignores its timeout, such as a write to a dead disk, is left behind
+// and reported as a problem.
+func runAll(ctx context.Context, timeout time.Duration, probes []probe) (checks []Check) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	over, cancelOver := context.WithTimeout(context.WithoutCancel(ctx), timeout+grace)
+	defer cancelOver()
+	results := make([]chan []Check, len(probes))
+	for i, p := range probes {
+		results[i] = make(chan []Check, 1)
+		go func() { results[i] <- p.run(ctx) }()
+	}
+	for i, p := range probes {
+		select {
+		case result := <-results[i]:
+			checks = append(checks, result...)
+		case <-over.Done():
+			if len(results[i]) > 0 { // it had finished in time
+				checks = append(checks, <-results[i]...)
+				continue
+			}
+			checks = append(checks, problem(p.name, fmt.Sprintf("the check has not finished within %v", timeout),
+				"look for a hanging disk or network in the system's log"))
+		}
+	}
+	return checks
+}
+
+func ok(name, format string, args ...any) Check {
+	return Check{Name: name, Verdict: OK, Seen: fmt.Sprintf(format, args...)}
+}
+
+func skipped(name, why string) Check { return Check{Name: name, Verdict: Skipped, Seen: why} }
+
+func warning(name, seen, action string) Check {
+	return Check{Name: name, Verdict: Warning, Seen: seen, Action: action}
+}
+
+func problem(name, seen, action string) Check {
+	return Check{Name: name, Verdict: Problem, Seen: seen, Action: action}
+}
+
+func (c Check) about(subject string) Check {
+	c.Subject = subject
+	return c
+}
+
+// failed returns a problem for each of the errors that hint.Join has joined. An error's own hint replaces the action.
+func failed(name string, err error, action string) (checks []Check) {
+	for _, err := range hint.Split(err) {
+		next := hint.Of(err)
+		if next == "" && errors.Is(err, fs.ErrPermission) {
+			next = asOwner
+		}
+		checks = append(checks, problem(name, oneLine(err), cmp.Or(next, action)))
+	}
+	return checks
+}
+
+// Actions that several checks share.
+const (
+	asOwner       = "run this as the user who runs the daemon"
+	restoreBackup = "make a new data folder with 'frostfed backup restore'"
+	correctClock  = "correct the clock, and enable NTP; the clock decides when requests expire"
+	readLog       = "read the daemon's log"
+)
+
+func oneLine(err error) string {
+	text := err.Error()
+	if answer := new(connect.Error); errors.As(err, &answer) {
+		text = answer.Message()
+	}
+	return strings.Join(strings.Fields(text), " ")
+}
+
+func round(d time.Duration) time.Duration {
+	switch {
+	case d > time.Minute:
+		return d.Round(time.Second)
+	case d > time.Second:
+		return d.Round(10 * time.Millisecond)
+	}
+	return d.Round(10 * time.Microsecond)
+}

@@ -1,0 +1,182 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/base/filemode"
+	"github.com/frostfed/frostfed/internal/member/store"
+	"github.com/frostfed/frostfed/internal/server/access"
+)
+
+// checkFiles checks who can read and change the files that this member relies on.
+func (e *exam) checkFiles(context.Context) (checks []Check) {
+	const name = "files"
+	info, err := os.Stat(e.Dir)
+	if err != nil {
+		return failed(name, err, "name the data folder with --dir")
+	}
+	if uid, _, ok := filemode.Owner(info); ok && uid != 0 && uid != os.Geteuid() {
+		seen := fmt.Sprintf("it belongs to user %d, but this is user %d", uid, os.Geteuid())
+		return []Check{warning(name, seen, asOwner).about(e.Dir)}
+	}
+	if mode := info.Mode().Perm(); mode&0o077 != 0 {
+		seen := fmt.Sprintf("other users can enter the data folder (mode %04o)", mode)
+		checks = append(checks, warning(name, seen, "unless they must reach a socket: chmod 700 "+e.Dir).about(e.Dir))
+	}
+	for _, file := range []string{".", config.Name, "charter.toml", "invitation.txt", "state", access.TokenFile} {
+		path := filepath.Join(e.Dir, file)
+		checks = append(checks, failed(name, filemode.CheckWriters(path), "chmod go-w "+path)...)
+		// The daemon trusts its own groups, but it cannot know who else is in them.
+		if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o022 == 0o020 {
+			seen := fmt.Sprintf("its group can change it (mode %04o)", info.Mode().Perm())
+			action := "unless this member is alone in that group, as in a container: chmod g-w " + path
+			checks = append(checks, warning(name, seen, action).about(path))
+		}
+	}
+	for _, secret := range []string{filepath.Join(e.stateDir(), store.File), filepath.Join(e.Dir, access.KeyFile)} {
+		if _, err := os.Stat(secret); err == nil {
+			checks = append(checks, failed(name, filemode.CheckPrivate(secret), "chmod 600 "+secret)...)
+		}
+	}
+	if e.config != nil {
+		checks = append(checks, checkNamedFiles(*e.config)...)
+	}
+	if len(checks) == 0 {
+		return []Check{ok(name, "the owners and modes in %s are safe", e.Dir)}
+	}
+	return checks
+}
+
+// checkNamedFiles checks the secrets and the program that the configuration names.
+func checkNamedFiles(f config.File) (checks []Check) {
+	const name = "files"
+	for _, path := range []string{
+		f.Chain.CookieFile, f.Chain.PasswordFile, f.API.KeyFile, f.Proxy.PasswordFile, f.WebSocket.KeyFile,
+	} {
+		if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o004 != 0 {
+			seen := fmt.Sprintf("all users can read this secret (mode %04o)", info.Mode().Perm())
+			checks = append(checks, warning(name, seen, "chmod o= "+path).about(path))
+		}
+	}
+	if len(f.Policy.External) > 0 {
+		_, err := exec.LookPath(f.Policy.External[0])
+		checks = append(checks, failed("validator", err, "correct policy.external; until then nothing is approved")...)
+	}
+	for _, path := range daemon.Programs(f) {
+		checks = append(checks, failed(name, filemode.CheckProgram(path), "chmod go-w "+path)...)
+	}
+	return checks
+}
+
+const (
+	// A failed write stops the daemon, so the checks complain well before the disk is full.
+	minFreeBytes = 64 << 20
+	lowFreeBytes = 1 << 30
+	minFreeFiles = 100
+
+	// A member writes each vote before it sends the vote, so a slow disk delays every entry of the log.
+	slowSync = 100 * time.Millisecond
+	badSync  = time.Second
+
+	syncRounds = 5
+	syncBytes  = 32 << 10 // about as much as one commit
+)
+
+// databaseDir returns the folder that holds the database, or will hold its folder.
+func (e *exam) databaseDir() string {
+	if _, err := os.Stat(e.stateDir()); err == nil {
+		return e.stateDir()
+	}
+	return e.Dir
+}
+
+func (e *exam) checkSpace(context.Context) []Check {
+	bytes, files, err := freeSpace(e.databaseDir())
+	if errors.Is(err, errors.ErrUnsupported) {
+		return []Check{skipped("disk", "this system does not report free space")}
+	} else if err != nil {
+		return failed("disk", err, "check that the file system of the data folder is mounted")
+	}
+	return []Check{rateSpace(bytes, files)}
+}
+
+func rateSpace(bytes uint64, files int64) Check {
+	const name, action = "disk", "free some disk space, because a failed write stops the daemon"
+	seen := fmt.Sprintf("%d MiB are free", bytes>>20)
+	switch {
+	case bytes < minFreeBytes:
+		return problem(name, seen, action)
+	case files >= 0 && files < minFreeFiles:
+		return problem(name, fmt.Sprintf("only %d inodes are free", files), action)
+	case bytes < lowFreeBytes:
+		return warning(name, seen, action)
+	}
+	return ok(name, "%d GiB are free", bytes>>30)
+}
+
+func (e *exam) checkSpeed(context.Context) []Check {
+	const name, action = "disk speed", "use a faster disk, or stop the programs that keep this disk busy"
+	took, err := timeWrites(e.databaseDir())
+	if err != nil {
+		return failed(name, fmt.Errorf("write to the data folder: %w", err),
+			"free some disk space, mount the file system writable, or replace the disk")
+	}
+	slices.Sort(took)
+	median, worst := took[len(took)/2], took[len(took)-1]
+	seen := fmt.Sprintf("writing %d KiB with fsync takes %v, at worst %v", syncBytes>>10, round(median), round(worst))
+	switch {
+	case median > badSync:
+		return []Check{problem(name, seen, action)}
+	case median > slowSync:
+		return []Check{warning(name, seen, action)}
+	}
+	return []Check{ok(name, "%s", seen)}
+}
+
+func timeWrites(dir string) (took []time.Duration, err error) {
+	f, err := os.CreateTemp(dir, ".doctor-*")
+	if err != nil {
+		return nil, err
+	}
+	defer os.Remove(f.Name())
+	defer f.Close()
+	block := make([]byte, syncBytes)
+	for range syncRounds {
+		start := time.Now()
+		if _, err := f.WriteAt(block, 0); err != nil {
+			return nil, err
+		}
+		if err := f.Sync(); err != nil {
+			return nil, err
+		}
+		took = append(took, time.Since(start))
+	}
+	return took, nil
+}
+
+const noConfig = "there is no valid configuration"
+
+// checkPorts checks that a stopped daemon could listen.
+func (e *exam) checkPorts(context.Context) []Check {
+	const name = "listen"
+	if e.config == nil {
+		return []Check{skipped(name, noConfig)}
+	}
+	if e.config.Proxy.Address != "" {
+		return []Check{skipped(name, "a member with a proxy accepts no incoming connections")}
+	}
+	if err := e.config.CheckPorts(false); err != nil {
+		return failed(name, err, "set an address of this machine in "+config.Name)
+	}
+	return []Check{ok(name, "the addresses are free: %s", strings.Join(e.config.Listen, " "))}
+}

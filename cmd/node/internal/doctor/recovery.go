@@ -1,0 +1,94 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/member/recoveryfile"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/recovery"
+)
+
+// checkRecovery verifies the recovery file, and compares it with its copy at the path recovery_copy.
+func (e *exam) checkRecovery(ctx context.Context) []Check {
+	const name, rewrite = "recovery file", "start or restart the daemon, which writes it again"
+	text, err := recoveryfile.Read(e.Dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && e.status.GetRecovery().GetChecksum() == "":
+		return []Check{skipped(name, "the daemon writes this file when the federation has its first key")}
+	case err != nil:
+		return failed(name, err, rewrite)
+	}
+	file, err := recovery.Parse(text)
+	if err != nil {
+		return failed(name, err, rewrite)
+	}
+	if serial := e.status.GetRecovery().GetSerial(); file.Serial < uint64(serial) {
+		seen := fmt.Sprintf("it has serial number %d, but the daemon has written %d", file.Serial, serial)
+		return []Check{problem(name, seen, rewrite)}
+	}
+	if recoveryfile.IsBehind(e.Dir) {
+		const advice = "let the daemon catch up; if it has, move the file and its copy away, and restart the daemon"
+		return []Check{problem(name, "it is newer than this member's log, or forged", advice)}
+	}
+	return []Check{
+		ok(name, "it verifies, with serial number %d and checksum %.32s", file.Serial, file.Checksum()),
+		e.checkRecoveryCopy(ctx),
+	}
+}
+
+func (e *exam) checkRecoveryCopy(ctx context.Context) Check {
+	const name = "recovery copy"
+	const setPath = "set recovery_copy in " + config.Name + " to a file on another disk or machine, and restart " +
+		"the daemon; see docs/run/recover.md"
+	var path string
+	if e.status != nil {
+		path = e.status.Recovery.GetCopyPath()
+	} else if e.config != nil {
+		path = e.config.RecoveryCopy
+	}
+	err := recoveryfile.CheckCopy(e.Dir, path)
+	switch {
+	case err == nil:
+		return ok(name, "%s is current", path)
+	case errors.Is(err, recoveryfile.ErrUnset) && !e.holdsMoney(ctx):
+		return warning(name, "recovery_copy is not set, so the keys are lost if all members lose their disks", setPath)
+	case errors.Is(err, recoveryfile.ErrUnset):
+		return problem(name, "recovery_copy is not set, so the funds are lost if all members lose their disks", setPath)
+	}
+
+	seen := fmt.Sprintf("%s is stale: %s", path, oneLine(err))
+	switch failure := e.status.GetRecovery().GetCopyFailure(); {
+	case errors.Is(err, recoveryfile.ErrInside):
+		return problem(name, seen, setPath)
+	case errors.Is(err, recoveryfile.ErrForeign):
+		return problem(name, seen, "move that file away and keep it; the daemon then writes a new copy")
+	case errors.Is(err, recoveryfile.ErrNewer):
+		return problem(name, seen, "let the daemon catch up; if it has, move that file away and keep it")
+	case failure != "" && failure != err.Error():
+		seen += "; the daemon reports: " + failure
+	}
+	return problem(name, seen, "make sure that the daemon runs and can write there; it tries again every 15 seconds")
+}
+
+// holdsMoney reports whether the federation is made to hold bitcoin. On regtest, where most federations are thrown
+// away, it must also have a balance.
+func (e *exam) holdsMoney(ctx context.Context) bool {
+	if e.charter == nil {
+		return false
+	}
+	if terms, _ := node.TermsOf(e.charter.Modules); terms == nil {
+		return false
+	}
+	if e.charter.Network != "regtest" {
+		return true
+	}
+	balance, err := e.Member.GetBalance(ctx, &pb.GetBalanceRequest{})
+	hasFunds := func(a *pb.Balance_Account) bool { return a.ValueSat > 0 }
+	return err == nil && slices.ContainsFunc(balance.Accounts, hasFunds)
+}

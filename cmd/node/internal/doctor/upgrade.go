@@ -1,0 +1,210 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/base/release"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/recoveryfile"
+	"github.com/frostfed/frostfed/internal/member/store"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/recovery"
+)
+
+// An Upgrade describes a member whose daemon is to be replaced by this program, which may be newer or older.
+type Upgrade struct {
+	Dir string
+
+	// Member is a client of the daemon, or nil if no daemon runs. The daemon may be of another release.
+	Member frostfedv1connect.MemberServiceClient
+
+	// StartErr holds the problems that this program's start-up checks have found in the folder, joined by hint.Join.
+	StartErr error
+
+	// HasPassphrase is true if those checks have decrypted the seed.
+	HasPassphrase bool
+}
+
+const keepRelease = "keep the release that last ran on this folder, and delete nothing; see docs/run/upgrade.md"
+
+// Examine reports whether this program can take over the data folder, which new module versions it brings, and whether
+// the federation keeps its quorum during the restart. It changes nothing.
+func (u Upgrade) Examine(ctx context.Context) Report {
+	status, releaseCheck := u.askDaemon(ctx)
+	inForce, databaseChecks := u.checkDatabase(status)
+	return Report{Running: status != nil, Checks: slices.Concat(
+		releaseCheck, u.checkFolder(), databaseChecks, u.checkRecoveryFile(), rateVersions(inForce, status),
+		u.checkRestart(ctx, status),
+	)}
+}
+
+// askDaemon returns the daemon's status, or nil if no daemon answers.
+func (u Upgrade) askDaemon(ctx context.Context) (*pb.Status, []Check) {
+	const name = "release"
+	if u.Member == nil {
+		return nil, []Check{ok(name, "this program is %s, and no daemon runs", release.Version)}
+	}
+	status, err := u.Member.GetStatus(ctx, &pb.GetStatusRequest{})
+	if err != nil {
+		return nil, failed(name, fmt.Errorf("ask the daemon: %w", err), readLog)
+	}
+	return status, []Check{ok(name, "this program is %s, and the daemon is %s", release.Version, status.LibraryVersion)}
+}
+
+func (u Upgrade) checkFolder() []Check {
+	const name = "folder"
+	switch {
+	case u.StartErr != nil:
+		return failed(name, u.StartErr, "correct it, and run this check again")
+	case u.HasPassphrase:
+		return []Check{ok(name, "this program reads the configuration and the charter, and decrypts the seed")}
+	}
+	return []Check{ok(name, "this program reads the configuration, the charter and the seed file; "+
+		"the passphrase was not checked")}
+}
+
+// checkDatabase also returns the versions in force, or nil if they are unknown. It prefers the daemon's answer.
+func (u Upgrade) checkDatabase(status *pb.Status) ([]replica.ModuleVersion, []Check) {
+	const name = "database"
+	inForce, err := node.Dir(u.Dir).StoredVersions()
+	if status != nil {
+		inForce = nil
+		for _, m := range status.Modules {
+			if m.Current > 0 {
+				inForce = append(inForce, replica.ModuleVersion{Name: m.Module, Version: uint32(m.Current)})
+			}
+		}
+	}
+	switch {
+	case errors.Is(err, store.ErrLocked) && status != nil:
+		return inForce, []Check{warning(name, oneLine(err), "run this check again after you have stopped the daemon")}
+	case err != nil:
+		return inForce, failed(name, err, keepRelease)
+	}
+	return inForce, []Check{ok(name, "this program reads its format, and all checksums are correct")}
+}
+
+func (u Upgrade) checkRecoveryFile() []Check {
+	const name = "recovery file"
+	text, err := recoveryfile.Read(u.Dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return []Check{skipped(name, "the member has not written a recovery file yet")}
+	}
+	if err == nil {
+		_, err = recovery.Parse(text)
+	}
+	if err != nil {
+		return failed(name, err, keepRelease)
+	}
+	return []Check{ok(name, "this program reads and verifies it")}
+}
+
+// rateVersions compares the versions in force with those that this program runs. status may be nil.
+func rateVersions(inForce []replica.ModuleVersion, status *pb.Status) (checks []Check) {
+	const name = "modules"
+	if inForce == nil {
+		return []Check{skipped(name, "the versions in force are unknown, because the database could not be read")}
+	}
+	versions, err := core.CompareVersions(inForce)
+	if err != nil {
+		return failed(name, err, keepRelease)
+	}
+	var runs, brings, drops []string
+	for _, v := range versions {
+		lacking := &replica.VersionError{ModuleVersion: v.ModuleVersion, Oldest: v.Oldest, Newest: v.Newest}
+		switch {
+		case v.Version > v.Newest:
+			checks = append(checks, problem("module", lacking.Error(),
+				"run the same release as the other members; an upgrade in force cannot be undone").about(v.Name))
+		case v.Version < v.Oldest:
+			checks = append(checks, problem("module", lacking.Error(),
+				"install the releases in order, and wait each time until the new rules are in force").about(v.Name))
+		case v.Version < v.Newest:
+			brings = append(brings, fmt.Sprintf("version %d of module %s", v.Newest, v.Name))
+		}
+		for _, daemon := range status.GetModules() {
+			if daemon.Module == v.Name && daemon.Newest > int64(v.Newest) {
+				drops = append(drops, fmt.Sprintf("version %d of module %s", daemon.Newest, v.Name))
+			}
+		}
+		runs = append(runs, fmt.Sprintf("%s %d", v.Name, v.Version))
+	}
+	if len(checks) > 0 {
+		return checks
+	}
+	return []Check{
+		ok(name, "this program runs all versions in force: %s", strings.Join(runs, ", ")),
+		rateNewRules(brings, drops, status),
+	}
+}
+
+// rateNewRules reports when the new versions of this program will take effect. brings lists the versions that this
+// program adds to the versions in force, and drops lists the versions that only the running daemon supports.
+func rateNewRules(brings, drops []string, status *pb.Status) Check {
+	const name = "new rules"
+	switch {
+	case status == nil:
+		return warning(name, "no daemon answers, so the versions in force may have changed since its last run, and "+
+			"this member may be the last to upgrade", "compare with 'frostfed status' of another operator")
+	case len(drops) > 0:
+		return warning(name, "this program lacks "+strings.Join(drops, ", ")+", which the daemon has announced; "+
+			"the new rules can still take effect while this member restarts",
+			"keep both binaries, and start the newer binary again if this program exits with code 6")
+	case len(brings) == 0:
+		return ok(name, "this program has no module version that is newer than those in force")
+	}
+	seen := "this program adds " + strings.Join(brings, ", ")
+	for _, wait := range status.GetWaits() {
+		if wait.Reason == pb.Wait_REASON_UPGRADE && len(wait.Members) == 1 &&
+			wait.Members[0].Name == status.Self.GetName() {
+			return warning(name, seen+"; this is the last member to upgrade, so the new rules take effect when it "+
+				"starts, and then no member can go back", "first ask the other operators whether the release works")
+		}
+	}
+	return ok(name, "%s; the new rules take effect when all members run them, and then no member can go back", seen)
+}
+
+// checkRestart reports whether t members remain while this member restarts.
+func (u Upgrade) checkRestart(ctx context.Context, status *pb.Status) []Check {
+	const name = "quorum"
+	if status == nil {
+		return []Check{skipped(name, "only a running daemon knows which members answer")}
+	}
+	list, err := u.Member.ListMembers(ctx, &pb.ListMembersRequest{PageSize: maxPage})
+	if err != nil {
+		return failed(name, err, readLog)
+	}
+	return []Check{rateRestart(status, list.Members)}
+}
+
+func rateRestart(status *pb.Status, nodes []*pb.Member) Check {
+	const name = "quorum"
+	committee := protocols.Map(status.Committee.GetMembers(), (*pb.MemberRef).GetName)
+	if !slices.Contains(committee, status.Self.GetName()) {
+		return ok(name, "this node is not in the committee, so the federation does not need its votes")
+	}
+	others := protocols.Count(nodes, func(m *pb.Member) bool {
+		return slices.Contains(committee, m.Name) &&
+			(m.Reachability == pb.Member_REACHABILITY_DIRECT || m.Reachability == pb.Member_REACHABILITY_FORWARDED)
+	})
+	t := int(status.Committee.GetThreshold())
+	seen := fmt.Sprintf("%d of the other members answer, and %d must vote", others, t)
+	switch {
+	case t == len(committee):
+		return warning(name, "this federation needs every member, so payments pause while this member is stopped",
+			"choose a time at which no payout is urgent")
+	case others < t:
+		return problem(name, seen+", so payments would pause while this member is stopped",
+			"wait until the missing members are back; 'frostfed member list' shows them")
+	}
+	return ok(name, "%s, so payments can continue while this member is stopped", seen)
+}

@@ -1,0 +1,154 @@
+package codec_test
+
+import (
+	"bytes"
+	"errors"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/base/codec"
+)
+
+type letter struct {
+	kind   uint8
+	amount int64
+	urgent bool
+	key    [4]byte
+	to     string
+	words  [][]byte
+	stamps []*uint16
+	pair   []uint8
+	tail   []byte
+}
+
+func (l *letter) form(c *codec.Codec) {
+	c.Const(7)
+	codec.Int(c, 1, &l.kind)
+	c.Check(l.kind < 3)
+	codec.Int(c, 8, &l.amount)
+	c.Bool(&l.urgent)
+	c.Fixed(l.key[:2], l.key[2:])
+	codec.Bytes(c, 1, &l.to)
+	codec.List(c, 2, &l.words, func(w *[]byte) { codec.Bytes(c, 3, w) })
+	codec.List(c, 2, &l.stamps, func(s **uint16) { codec.Int(c, 2, codec.New(c, s)) })
+	codec.Repeat(c, 2, &l.pair, func(n *uint8) { codec.Int(c, 1, n) })
+	if c.More(l.tail != nil) {
+		c.Rest(&l.tail)
+	}
+}
+
+var (
+	full = letter{
+		2, -2, true, [4]byte{1, 2, 3, 4}, "bob", [][]byte{[]byte("a"), []byte("bc")},
+		[]*uint16{new(uint16), new(uint16)}, []uint8{5, 6}, []byte("xyz"),
+	}
+	written = "\x07\x02\xff\xff\xff\xff\xff\xff\xff\xfe\x01\x01\x02\x03\x04\x03bob\x00\x02\x00\x00\x01a\x00\x00\x02bc" +
+		"\x00\x02\x00\x00\x00\x00\x05\x06xyz"
+)
+
+func TestFormWritesAndReadsTheSameValue(t *testing.T) {
+	if got := codec.Write(full.form); string(got) != written {
+		t.Errorf("written:\n%q, want\n%q", got, written)
+	}
+	for _, want := range []letter{full, {pair: []uint8{0, 0}}} {
+		var got letter
+		if !codec.Read(codec.Write(want.form), got.form) || !reflect.DeepEqual(got, want) {
+			t.Errorf("read %+v, want %+v", got, want)
+		}
+	}
+}
+
+// Changed or truncated input is either refused, or written back as the same bytes.
+func TestEncodingIsCanonical(t *testing.T) {
+	head := len(written) - len(full.tail)
+	for i := range written {
+		if codec.Read([]byte(written[:i]), new(letter).form) != (i >= head) {
+			t.Errorf("Read of the first %d bytes succeeded: %t, want %t", i, i < head, i >= head)
+		}
+		for _, flip := range []byte{1, 0x80, 0xff} {
+			raw := []byte(written)
+			raw[i] ^= flip
+			var got letter
+			if codec.Read(raw, got.form) && !bytes.Equal(codec.Write(got.form), raw) {
+				t.Errorf("%q is read and then written as %q, want the same bytes", raw, codec.Write(got.form))
+			}
+		}
+	}
+}
+
+func TestItemsExtendToTheEndOfTheInput(t *testing.T) {
+	var got []uint16
+	form := func(c *codec.Codec) { codec.Items(c, &got, func(n *uint16) { codec.Int(c, 2, n) }) }
+	const raw = "\x00\x01\x00\x02"
+	if !codec.Read([]byte(raw), form) || !reflect.DeepEqual(got, []uint16{1, 2}) || string(codec.Write(form)) != raw {
+		t.Errorf("read %v and wrote %q, want [1 2] and %q", got, codec.Write(form), raw)
+	}
+	if codec.Read([]byte(raw[:3]), form) {
+		t.Error("Read accepted half an item")
+	}
+}
+
+func TestParseReturnsTheKindOfError(t *testing.T) {
+	form := func(c *codec.Codec) {
+		c.Const(7)
+		codec.Bytes(c, 1, new([]byte))
+	}
+	for raw, want := range map[string]error{"\x07\x01x": nil, "": codec.ErrShort, "\x07\x01": codec.ErrShort,
+		"\x08\x01x": codec.ErrValue, "\x07\x01xy": codec.ErrLong} {
+		if err := codec.Parse([]byte(raw), form); !errors.Is(err, want) {
+			t.Errorf("Parse(%q) = %v, want %v", raw, err, want)
+		}
+	}
+}
+
+// After an error every part reads as zero, regardless of the remaining input and of its previous value.
+func TestPartsAfterAnErrorAreZero(t *testing.T) {
+	for name, raw := range map[string]string{
+		"early":              "\x01\x05\x05\x05\x05",
+		"in a number":        "\x00\x85\x00\x05\x05",
+		"too large a number": "\x00\x85\x05\x05\x05",
+	} {
+		number, size, flag := uint8(1), uint16(1), true
+		fixed, text, rest := [2]byte{1, 1}, "x", []byte{1}
+		if codec.Read([]byte(raw), func(c *codec.Codec) {
+			c.Const(0)
+			codec.Number(c, &number)
+			codec.Int(c, 1, &size)
+			c.Bool(&flag)
+			c.Fixed(fixed[:])
+			codec.Bytes(c, 1, &text)
+			c.Rest(&rest)
+		}) || number != 0 || size != 0 || flag || fixed != [2]byte{} || text != "" || len(rest) > 0 {
+			t.Errorf("%s: read %d %d %v %v %q %v after the error, want a refusal and zero values",
+				name, number, size, flag, fixed, text, rest)
+		}
+	}
+}
+
+// Reading a huge count without its items allocates nothing, and writing a length that does not fit panics.
+func TestOversizedLengthsAreRefused(t *testing.T) {
+	raw := []byte("\xff\xff\xff\xffx")
+	for name, form := range map[string]func(*codec.Codec){
+		"list":  func(c *codec.Codec) { codec.List(c, 4, new([][1000]byte), func(v *[1000]byte) { c.Fixed(v[:]) }) },
+		"bytes": func(c *codec.Codec) { codec.Bytes(c, 4, new([]byte)) },
+	} {
+		if codec.Read(raw, form) || testing.AllocsPerRun(10, func() { codec.Read(raw, form) }) > 4 {
+			t.Errorf("%s: Read of a count without items succeeded or allocated, want a cheap refusal", name)
+		}
+	}
+	long := []byte(strings.Repeat("x", 300))
+	for name, form := range map[string]func(*codec.Codec){
+		"bytes": func(c *codec.Codec) { codec.Bytes(c, 1, &long) },
+		"list":  func(c *codec.Codec) { codec.List(c, 1, &long, func(b *byte) { codec.Int(c, 1, b) }) },
+	} {
+		func() {
+			defer func() {
+				if recover() == nil {
+					t.Errorf("%s: wrote 300 bytes with a length prefix of one byte, want a panic", name)
+				}
+			}()
+			codec.Write(form)
+		}()
+	}
+}

@@ -1,0 +1,131 @@
+// Package filemode decides whether the owner and the mode of a file are safe for a member.
+//
+// A member trusts root, the user that it runs as, and the groups that this process belongs to. Groups count because
+// container platforms grant access through them: Kubernetes makes every file of a volume readable and writable by
+// the pod's fsGroup at each mount. Symbolic links are followed, because secrets are mounted behind links.
+//
+// A path that does not exist is no error here. The code that needs the file reports it.
+package filemode
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/base/hint"
+)
+
+// Errors of this package.
+var (
+	ErrReaders = errors.New("other users have access to a private file")
+	ErrWriters = errors.New("other users can change what this member does")
+)
+
+// CheckPrivate returns ErrReaders if untrusted users have any access to the file or folder at path.
+//
+// It accepts a path that is read-only, by its mode or by its mount. Docker mounts secrets with mode 0444 and
+// Kubernetes with mode 0644, and the container keeps other users out. Exposed finds such files, for a warning.
+func CheckPrivate(path string) error {
+	info, err := stat(path)
+	if info == nil {
+		return err
+	}
+	isStream := !info.IsDir() && !info.Mode().IsRegular() // a pipe or a terminal keeps nothing
+	if isStream || untrusted(info) == 0 || info.Mode()&0o222 == 0 || onReadOnlyMount(path) {
+		return nil
+	}
+	want := 0o600
+	if info.IsDir() {
+		want = 0o700
+	}
+	return hint.Add(fmt.Errorf("%w: %s", ErrReaders, describe(path, info)), "run: chmod %o %s", want, path)
+}
+
+// Exposed reports whether the mode of the regular file at path lets untrusted users read it.
+func Exposed(path string) bool {
+	info, _ := stat(path)
+	return info != nil && info.Mode().IsRegular() && untrusted(info)&0o044 != 0
+}
+
+// CheckWriters returns ErrWriters if untrusted users own the file or folder at path, or can write to it.
+func CheckWriters(path string) error {
+	info, err := stat(path)
+	if info == nil {
+		return err
+	}
+	var problems []error
+	if untrusted(info)&0o022 != 0 {
+		err := fmt.Errorf("%w: %s", ErrWriters, describe(path, info))
+		problems = append(problems, hint.Add(err, "run: chmod go-w %s", path))
+	}
+	return hint.Join(append(problems, checkOwner(path, info))...)
+}
+
+// checkOwner returns ErrWriters if an untrusted user owns the file or folder.
+func checkOwner(path string, info fs.FileInfo) error {
+	uid, _, ok := Owner(info)
+	if !ok || uid == 0 || uid == os.Geteuid() {
+		return nil
+	}
+	err := fmt.Errorf("%w: %s belongs to user %d, and this is user %d", ErrWriters, path, uid, os.Geteuid())
+	return hint.Add(err, "run: chown %d %s", os.Geteuid(), path)
+}
+
+// CheckProgram is CheckWriters for a program. It also refuses a program that untrusted users can replace, because
+// they own its folder or everybody can write to it. If path is a link, both its folder and that of its target count.
+// Any group is trusted with a folder, since Debian has one for /usr/local. Folders further up are not checked.
+func CheckProgram(path string) error {
+	problems := []error{CheckWriters(path), checkFolderOf(path)}
+	if info, err := os.Lstat(path); err == nil && info.Mode()&fs.ModeSymlink != 0 {
+		if target, err := filepath.EvalSymlinks(path); err == nil && filepath.Dir(target) != filepath.Dir(path) {
+			problems = append(problems, checkFolderOf(target))
+		}
+	}
+	return hint.Join(problems...)
+}
+
+func checkFolderOf(program string) error {
+	folder := filepath.Dir(program)
+	info, err := stat(folder)
+	if info == nil {
+		return err
+	}
+	if info.Mode()&fs.ModeSticky == 0 && info.Mode()&0o002 != 0 {
+		err := fmt.Errorf("%w: they can replace %s, since %s", ErrWriters, program, describe(folder, info))
+		return hint.Add(err, "run: chmod o-w %s", folder)
+	}
+	return checkOwner(folder, info)
+}
+
+// stat returns neither information nor an error if path does not exist.
+func stat(path string) (fs.FileInfo, error) {
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return info, err
+}
+
+// untrusted returns the permission bits that apply to users whom the member does not trust.
+func untrusted(info fs.FileInfo) fs.FileMode {
+	if _, gid, ok := Owner(info); ok && inGroup(gid) {
+		return info.Mode() & 0o007
+	}
+	return info.Mode() & 0o077
+}
+
+func inGroup(gid int) bool {
+	groups, _ := os.Getgroups() // without the list only the primary group is trusted
+	return gid == os.Getegid() || slices.Contains(groups, gid)
+}
+
+func describe(path string, info fs.FileInfo) string {
+	text := fmt.Sprintf("%s has mode %04o", path, info.Mode().Perm())
+	if _, gid, ok := Owner(info); ok && untrusted(info)&0o070 != 0 {
+		text += fmt.Sprintf(" and group %d, which this process is not in", gid)
+	}
+	return text
+}

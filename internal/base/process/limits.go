@@ -1,0 +1,62 @@
+package process
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math"
+	"time"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/frostfed/frostfed/internal/base/hint"
+)
+
+const (
+	// baseMemory is what the program takes, in bytes, before it does any work.
+	baseMemory = 32 << 20
+	// advisedMemory leaves room for the buffers that peers can fill, about 300 MiB in a small federation. See the
+	// limits of package p2p, which are fixed and do not depend on the memory of the machine.
+	advisedMemory = 512 << 20
+	// advisedFiles covers the connections that the listeners accept from non-member peers, with room for members.
+	advisedFiles = 4096
+
+	raiseMemory = "raise the limit to at least %d MiB: MemoryMax in systemd, --memory in Docker, " +
+		"resources.limits.memory in Kubernetes"
+)
+
+// LimitMemory keeps the soft memory limit of the Go runtime at 90% of the cgroup's limit until ctx ends, so that
+// garbage is collected before the kernel kills the process. The variable GOMEMLIMIT takes precedence.
+func LimitMemory(ctx context.Context, log *slog.Logger) {
+	limit, err := memlimit.Set(memlimit.WithRefreshInterval(ctx, time.Minute)) // containers can be resized
+	if err != nil {
+		log.Debug("no memory limit is known", "err", err)
+	} else if limit < math.MaxInt64 {
+		log.Info("memory is limited", "soft_limit_mib", limit>>20)
+	}
+}
+
+// CheckMemory returns an error if the cgroup's limit has no room for an allocation of size bytes. The kernel would
+// kill the process without a message. The error begins with purpose.
+func CheckMemory(purpose string, size uint64) error {
+	need := size + baseMemory
+	if limit, err := memlimit.FromCgroup(); err == nil && limit < need {
+		err := fmt.Errorf("%s takes %d MiB of memory, and the limit is %d MiB", purpose, need>>20, limit>>20)
+		return hint.Add(err, raiseMemory, max(need, advisedMemory)>>20)
+	}
+	return nil
+}
+
+// LowLimits lists the limits of this process that are enough for normal operation, but not for a flood.
+func LowLimits() (warnings []error) {
+	if limit, err := memlimit.FromCgroup(); err == nil && limit < advisedMemory {
+		err := fmt.Errorf("the memory limit is %d MiB, which a flood from peers can use up", limit>>20)
+		warnings = append(warnings, hint.Add(err, raiseMemory, advisedMemory>>20))
+	}
+	if limit, ok := openFileLimit(); ok && limit < advisedFiles {
+		err := fmt.Errorf("the limit of open files is %d, which a flood of connections can use up", limit)
+		warnings = append(warnings, hint.Add(err,
+			"raise it to at least %d: LimitNOFILE in systemd, --ulimit nofile in Docker", advisedFiles))
+	}
+	return warnings
+}

@@ -1,0 +1,30 @@
+// Package textfile reads hand-written text files, in the encodings that common editors produce.
+package textfile
+
+import (
+	"fmt"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"github.com/frostfed/frostfed/internal/base/durable"
+)
+
+// Decode returns the text of a file as UTF-8 without a byte order mark. Some editors and spreadsheets put that mark
+// before the text, and some write UTF-16.
+func Decode(file []byte) ([]byte, error) {
+	out, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), file)
+	if err != nil {
+		return nil, fmt.Errorf("text cannot be read: %w", err)
+	}
+	return out, nil
+}
+
+// Read reads the file at path and converts it with [Decode]. It fails if the file has more than limit bytes.
+func Read(path string, limit int64) ([]byte, error) {
+	file, err := durable.Read(path, limit)
+	if err != nil {
+		return nil, err
+	}
+	return Decode(file)
+}

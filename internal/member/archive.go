@@ -1,0 +1,150 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// ErrUnknownProposal means that a proposal does not exist, or is no longer kept.
+var ErrUnknownProposal = errors.New("unknown proposal")
+
+// An Opening is a call that opens a proposal at most once, however often it is repeated.
+type Opening struct {
+	RequestID string // of 1 to archive.MaxRequestID bytes
+	Module    string
+	Body      []byte
+
+	// Deadline and Approve are those of replica.OpenOptions. A repeated call cannot change them.
+	//
+	// For a spend, Approve casts no vote, so that this member's limits and validator apply. Each call then gives the
+	// approval of [Policy.ApproveSpend], and does not wait for the vote.
+	Deadline int64
+	Approve  bool
+
+	// Lifetime, in milliseconds, sets the deadline by the member's date if Deadline is 0. Zero sets none.
+	Lifetime int64
+}
+
+// OpenOnce opens a proposal, and returns it once it is committed. If the request ID has opened a proposal before, even
+// in an earlier process, OpenOnce returns that proposal.
+func (d *Daemon) OpenOnce(ctx context.Context, o Opening) (archive.Proposal, error) {
+	var proposal archive.Proposal
+	var receipt archive.Receipt
+	var stepErr error
+	backsSpend := o.Approve && d.core.Bitcoin != nil && isSpend(o.Module, o.Body)
+	err := d.await(ctx, func(t turn) (bool, error) {
+		receipt, stepErr = d.advanceOpening(t, o, backsSpend, receipt.Ticket)
+		if stepErr == nil && receipt.Proposal != 0 {
+			proposal, stepErr = d.proposal(receipt.Proposal)
+		}
+		if backsSpend && d.archive.IsOpen(proposal.ID) {
+			_ = t.approveSpend(proposal.ID) // it fails only if the replica has stopped, which stops the daemon too
+		}
+		return receipt.Proposal != 0, stepErr
+	})
+	if err != nil && stepErr == nil && receipt.WasSent() {
+		err = unknownOutcome(receipt.Proposal, err)
+	}
+	return proposal, err
+}
+
+// advanceOpening is one turn of OpenOnce. awaited is the ticket that the receipt had after the previous turn.
+func (d *Daemon) advanceOpening(t turn, o Opening, backsSpend bool, awaited replica.Ticket) (archive.Receipt, error) {
+	if c, ok := confirmationOf(t, awaited); ok && c.Err != nil && !errors.Is(c.Err, replica.ErrResultUnknown) {
+		return archive.Receipt{}, c.Err
+	}
+	receipt, err := d.archive.Receipt(o.RequestID, o.Module, o.Body)
+	switch {
+	case err != nil || receipt.Proposal != 0 || receipt.Ticket != 0:
+		return receipt, err
+	case receipt.IsLost:
+		return receipt, unknownOutcome(0, replica.ErrResultUnknown)
+	case receipt.WasSent() && t.local(replica.Name).LastCommand() == protocols.Never:
+		// An earlier process has signed a command with this proposal. That command may be in a log entry that this
+		// member has not seen, or may still be committed. Both cases are ruled out once a command of this process is
+		// committed (R6).
+		if !t.newestCommittee().Has(d.self) {
+			return receipt, unknownOutcome(0, ErrNotMember)
+		}
+		return receipt, nil
+	}
+	if backsSpend {
+		if err := t.checkLimits(o.Body); err != nil {
+			return receipt, err
+		}
+	}
+	if o.Deadline == 0 && o.Lifetime != 0 {
+		o.Deadline = t.clock.date() + o.Lifetime
+	}
+	options := replica.OpenOptions{Deadline: o.Deadline, Approve: o.Approve && !backsSpend, Key: receipt.Key()}
+	ticket, err := t.Replica.Open(t.now, o.Module, o.Body, options)
+	if err != nil {
+		return receipt, t.withClocks(err)
+	}
+	t.effects.Persist = append(t.effects.Persist, d.archive.Send(receipt, ticket))
+	return d.archive.Receipt(o.RequestID, o.Module, o.Body)
+}
+
+// confirmationOf returns the event for the end of an act, if it is among the events of a turn.
+func confirmationOf(t turn, ticket replica.Ticket) (replica.Confirmed, bool) {
+	for _, event := range t.events {
+		if c, ok := event.(replica.Confirmed); ok && c.Ticket == ticket {
+			return c, true
+		}
+	}
+	return replica.Confirmed{}, false
+}
+
+// Proposal returns a proposal that is open or still kept, or else ErrUnverified or ErrUnknownProposal.
+func (d *Daemon) Proposal(ctx context.Context, id module.RequestID) (Proposal, error) {
+	return query(ctx, d, func(t turn) (Proposal, error) {
+		p, err := d.proposal(id)
+		if err != nil {
+			return Proposal{}, err
+		}
+		return t.review(p), nil
+	})
+}
+
+// Proposals returns a page of the proposals that are open or still kept. It is empty until the state is trusted (R11).
+func (d *Daemon) Proposals(ctx context.Context, q archive.ProposalQuery, limit int) (Page[Proposal], error) {
+	return query(ctx, d, func(t turn) (Page[Proposal], error) {
+		if !t.IsTrusted() {
+			return Page[Proposal]{}, nil
+		}
+		return pageOf(d.archive.Proposals(q), limit, t.review), nil
+	})
+}
+
+// OpenProposals returns all open proposals, oldest first. Unlike [Daemon.Proposals] it decodes none of them.
+func (d *Daemon) OpenProposals(ctx context.Context) ([]archive.Proposal, error) {
+	return query(ctx, d, func(t turn) ([]archive.Proposal, error) {
+		if !t.IsTrusted() {
+			return nil, nil
+		}
+		return slices.Collect(d.archive.Proposals(archive.ProposalQuery{OpenOnly: true})), nil
+	})
+}
+
+// AwaitProposal returns when a proposal is no longer open.
+func (d *Daemon) AwaitProposal(ctx context.Context, id module.RequestID) error {
+	return d.await(ctx, func(turn) (bool, error) { return !d.archive.IsOpen(id), nil })
+}
+
+func (d *Daemon) proposal(id module.RequestID) (archive.Proposal, error) {
+	if !d.core.IsTrusted() {
+		return archive.Proposal{}, ErrUnverified
+	}
+	p, ok := d.archive.Get(id)
+	if !ok {
+		return p, fmt.Errorf("%w: %d", ErrUnknownProposal, id)
+	}
+	return p, nil
+}

@@ -1,0 +1,387 @@
+// Package archive is one member's memory of proposals and of money.
+//
+// The replicated state forgets a request as soon as it ends. An application that was away at that moment still needs
+// the outcome, and must not open the request a second time when it repeats a call. So each member keeps the ended
+// proposals for [Retention], and a [Receipt] for each call that has tried to open a proposal.
+//
+// The state also forgets where money came from and where it went. So each member keeps the wallet's entries for ever,
+// as the [Row] values of its ledger.
+//
+// An Archive is a pure state machine. It learns from the replica's events, and its records go into the same write as
+// the entries that caused them.
+package archive
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+const (
+	hour = 60 * 60 * 1000
+
+	// Retention is how long a proposal is kept after it has ended, in milliseconds.
+	Retention = 7 * 24 * hour
+
+	// MaxBody is the size in bytes of the largest body that is kept after its proposal has ended.
+	MaxBody = 4 << 10
+
+	// MaxAuthorBytes bounds the ended proposals of each author. Beyond it, that author's oldest proposals go early,
+	// so a faulty member can push out only its own. Proposals with a receipt do not count, and never go early.
+	MaxAuthorBytes = 2 << 20
+)
+
+// Keys of records.
+const (
+	slotKey         = "archive/slot"
+	skippedKey      = "archive/skipped"
+	proposalPrefix  = "archive/proposal/"
+	receiptPrefix   = "archive/receipt/"
+	rowPrefix       = "archive/ledger/"
+	committeePrefix = "archive/committee/"
+)
+
+// Config describes the member that an archive belongs to.
+type Config struct {
+	Self module.MemberID
+
+	// Log is the member's replica.
+	Log interface {
+		IsTrusted() bool
+		Requests() []replica.Request
+		Describe(replica.Request) string
+	}
+
+	// Name returns the name of a node.
+	Name func(module.MemberID) string
+
+	// OpeningEntries is wallet.Module.OpeningEntries, or nil if the federation holds no bitcoin.
+	OpeningEntries func() []wallet.Entry
+
+	// ConfirmedDate is the method of [module.Local]. Retention is measured with it.
+	ConfirmedDate func() int64
+}
+
+// An Archive holds the open and the recently ended proposals, and the ledger. It is not safe for concurrent use.
+type Archive struct {
+	cfg Config
+
+	// slot follows the last entry whose events have changed the archive. The replica repeats the events of recent
+	// entries after a restart, and those of earlier slots are ignored.
+	slot uint64
+
+	// hasSkipped is true from skip until Observe has caught up with a trusted state. It is stored.
+	hasSkipped bool
+
+	proposals  map[module.RequestID]*Proposal
+	order      []module.RequestID    // the keys of proposals, ascending
+	receipts   map[string]*Receipt   // by Receipt.Key
+	committees map[uint32]*Committee // by number
+
+	// sending holds the receipts that have a ticket.
+	sending map[replica.Ticket]*Receipt
+
+	// shares holds the ended proposals without a receipt, by author.
+	shares map[module.MemberID]*share
+
+	ledger ledger
+
+	// swept is the confirmed date of the last sweep, or 0.
+	swept int64
+
+	// writes collects the records of the running call.
+	writes []protocols.Record
+}
+
+// A share holds one author's proposals in the order of their end.
+type share struct {
+	proposals []*Proposal
+	bytes     int // the sum of their sizes; at most MaxAuthorBytes
+}
+
+// Restore returns the archive that the records describe. It ignores the records of other packages.
+func Restore(cfg Config, records []protocols.Record) (*Archive, error) {
+	a := &Archive{
+		cfg:        cfg,
+		proposals:  make(map[module.RequestID]*Proposal),
+		receipts:   make(map[string]*Receipt),
+		sending:    make(map[replica.Ticket]*Receipt),
+		shares:     make(map[module.MemberID]*share),
+		ledger:     newLedger(),
+		committees: make(map[uint32]*Committee),
+	}
+	rows := make(map[string]*Row)
+	for _, record := range records {
+		var err error
+		switch {
+		case record.Key == slotKey:
+			err = codec.Parse(record.Value, a.slotForm)
+		case record.Key == skippedKey:
+			a.hasSkipped = true
+		case strings.HasPrefix(record.Key, proposalPrefix):
+			p := new(Proposal)
+			err = codec.Parse(record.Value, p.form)
+			a.proposals[p.ID] = p
+		case strings.HasPrefix(record.Key, receiptPrefix):
+			r := &Receipt{wasSent: true}
+			err = codec.Parse(record.Value, r.form)
+			a.receipts[r.Key()] = r
+		case strings.HasPrefix(record.Key, committeePrefix):
+			c := new(Committee)
+			err = codec.Parse(record.Value, c.form)
+			a.committees[c.Number] = c
+		case strings.HasPrefix(record.Key, rowPrefix):
+			rows[record.Key] = new(Row)
+			err = codec.Parse(record.Value, rows[record.Key].form)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("the record %q is corrupt: %w", record.Key, err)
+		}
+	}
+	if err := a.ledger.restore(rows); err != nil {
+		return nil, err
+	}
+	a.order = slices.Sorted(maps.Keys(a.proposals))
+	for _, p := range slices.SortedFunc(maps.Values(a.proposals), byEnd) {
+		if p.Outcome != Open {
+			a.charge(p)
+		}
+	}
+	return a, nil
+}
+
+func (a *Archive) slotForm(c *codec.Codec) { codec.Int(c, 8, &a.slot) }
+
+// Observe takes all events of one batch, and returns records that must be written with that batch. The date is in Unix
+// milliseconds.
+func (a *Archive) Observe(date int64, events []module.Event) []protocols.Record {
+	if !a.cfg.Log.IsTrusted() {
+		a.skip(events)
+		return a.takeWrites()
+	}
+	hasGap := a.hasSkipped
+	if a.hasSkipped {
+		a.hasSkipped = false
+		a.write(skippedKey, nil)
+		a.openBalances(a.withoutRepeats(events))
+	}
+	for i, event := range events {
+		switch e := event.(type) {
+		case replica.Applied:
+			a.observeEntry(date, e.Slot, events[i-e.Events:i])
+		case replica.Confirmed:
+			a.confirm(e)
+		case replica.Objected:
+			a.noteObjection(e)
+		case replica.Gap:
+			hasGap = true
+			a.openBalances(events[i+1:])
+		}
+	}
+	if hasGap {
+		a.bridgeGap(date)
+	}
+	if now := a.cfg.ConfirmedDate(); now != 0 && (a.swept == 0 || now < a.swept || now >= a.swept+hour) {
+		a.sweep(now)
+	}
+	return a.takeWrites()
+}
+
+// skip passes over events that former members may have forged (R11). If they were kept, a false deposit would stay in
+// the ledger, and a genuine request would get the description of a false one with its number.
+func (a *Archive) skip(events []module.Event) {
+	before := a.slot
+	for _, event := range events {
+		switch e := event.(type) {
+		case replica.Applied:
+			a.slot = max(a.slot, e.Slot+1)
+		case replica.Gap:
+			a.slot = max(a.slot, e.To)
+		}
+	}
+	if a.slot > before {
+		a.hasSkipped = true
+		a.write(skippedKey, []byte{1})
+		a.write(slotKey, codec.Write(a.slotForm))
+	}
+}
+
+// withoutRepeats returns the events after the last entry that the archive has already seen.
+func (a *Archive) withoutRepeats(events []module.Event) []module.Event {
+	for i, event := range slices.Backward(events) {
+		if e, ok := event.(replica.Applied); ok && e.Slot < a.slot {
+			return events[i+1:]
+		}
+	}
+	return events
+}
+
+func (a *Archive) observeEntry(date int64, slot uint64, events []module.Event) {
+	if slot < a.slot {
+		return
+	}
+	before := len(a.writes)
+	for _, event := range events {
+		switch e := event.(type) {
+		case replica.Opened:
+			a.open(date, e.Request)
+		case replica.Ended:
+			p := a.open(date, e.Request)
+			a.fill(p, e.Request)
+			if e.Err != nil {
+				p.Failure = shorten(e.Err.Error())
+			}
+			a.end(date, p, e.Outcome)
+		case replica.Switched:
+			a.noteCommittee(date, e.Committee)
+		default:
+			if row := a.rowOf(event); row != nil {
+				a.book(row)
+			}
+		}
+	}
+	if len(a.writes) > before {
+		a.slot = slot + 1
+		a.write(slotKey, codec.Write(a.slotForm))
+	}
+}
+
+// open returns the proposal for a request, and adds it if it is new.
+func (a *Archive) open(date int64, r replica.Request) *Proposal {
+	if p := a.proposals[r.ID]; p != nil {
+		return p
+	}
+	p := &Proposal{
+		ID: r.ID, Module: r.Module, Author: a.node(r.Author), Description: shorten(a.cfg.Log.Describe(r)),
+		Created: date, Deadline: r.Deadline,
+	}
+	if receipt := a.receipts[r.Key]; receipt != nil && r.Author == a.cfg.Self && receipt.Proposal == 0 {
+		p.RequestID, receipt.Proposal = receipt.RequestID, r.ID
+		a.saveReceipt(receipt)
+	}
+	a.proposals[p.ID] = p
+	i, _ := slices.BinarySearch(a.order, p.ID)
+	a.order = slices.Insert(a.order, i, p.ID)
+	a.write(p.key(), codec.Write(p.form))
+	return p
+}
+
+// noteObjection keeps the first reason for this member's vote against an open proposal. An ended proposal must not
+// grow, because its size has been charged to its author.
+func (a *Archive) noteObjection(e replica.Objected) {
+	if p := a.proposals[e.Request]; p != nil && p.Outcome == Open && p.Objection == "" {
+		p.Objection = shorten(e.Err.Error())
+		a.write(p.key(), codec.Write(p.form))
+	}
+}
+
+func (a *Archive) end(date int64, p *Proposal, outcome replica.Outcome) {
+	p.Outcome, p.Ended, p.keptFrom = outcome, date, a.cfg.ConfirmedDate()
+	if len(p.Body) > MaxBody {
+		p.Body, p.HasBody = nil, false
+	}
+	p.Body = slices.Clone(p.Body) // it may be a part of a large entry
+	a.write(p.key(), codec.Write(p.form))
+	a.charge(p)
+}
+
+// charge counts an ended proposal towards its author's share, and makes room for it.
+func (a *Archive) charge(p *Proposal) {
+	if p.RequestID != "" {
+		return
+	}
+	s := a.shares[p.Author.ID]
+	if s == nil {
+		s = new(share)
+		a.shares[p.Author.ID] = s
+	}
+	s.proposals, s.bytes = append(s.proposals, p), s.bytes+p.size()
+	for s.bytes > MaxAuthorBytes {
+		a.dropOldest(s)
+	}
+}
+
+func (a *Archive) dropOldest(s *share) {
+	oldest := s.proposals[0]
+	s.proposals, s.bytes = s.proposals[1:], s.bytes-oldest.size()
+	a.drop(oldest)
+}
+
+func (a *Archive) drop(p *Proposal) {
+	delete(a.proposals, p.ID)
+	if i, found := slices.BinarySearch(a.order, p.ID); found {
+		a.order = slices.Delete(a.order, i, i+1)
+	}
+	a.write(p.key(), nil)
+}
+
+// bridgeGap compares the archive with the state, after a snapshot has skipped entries and their events.
+func (a *Archive) bridgeGap(date int64) {
+	isOpen := make(map[module.RequestID]bool)
+	for _, r := range a.cfg.Log.Requests() {
+		isOpen[a.open(date, r).ID] = true
+	}
+	for _, id := range slices.Clone(a.order) {
+		if p := a.proposals[id]; p != nil && p.Outcome == Open && !isOpen[id] {
+			a.end(date, p, Unknown)
+		}
+	}
+	for _, r := range a.sortedReceipts() {
+		if r.Proposal == 0 {
+			r.IsLost = true
+			a.saveReceipt(r)
+		}
+	}
+}
+
+// sweep drops the proposals and receipts whose retention is over at a confirmed date, and starts the retention of those
+// that have waited for such a date.
+func (a *Archive) sweep(date int64) {
+	a.swept = date
+	for _, id := range a.order {
+		if p := a.proposals[id]; p.Outcome != Open && p.keptFrom == 0 {
+			p.keptFrom = date
+			a.write(p.key(), codec.Write(p.form))
+		}
+	}
+	for _, author := range slices.Sorted(maps.Keys(a.shares)) {
+		s := a.shares[author]
+		for len(s.proposals) > 0 && date-s.proposals[0].keptFrom >= Retention {
+			a.dropOldest(s)
+		}
+		if len(s.proposals) == 0 {
+			delete(a.shares, author)
+		}
+	}
+	for _, r := range a.sortedReceipts() {
+		switch p := a.proposals[r.Proposal]; {
+		case p == nil && r.keptFrom == 0:
+			r.keptFrom = date
+			a.saveReceipt(r)
+		case p == nil && r.Ticket == 0 && date-r.keptFrom >= Retention:
+			a.dropReceipt(r)
+		case p != nil && p.Outcome != Open && date-p.keptFrom >= Retention:
+			a.dropReceipt(r)
+			a.drop(p)
+		}
+	}
+}
+
+// write queues a record that need not be durable immediately. If a crash loses the record, either the crash also loses
+// the entry that caused it, or the replica repeats that entry's events.
+func (a *Archive) write(key string, value []byte) {
+	a.writes = append(a.writes, protocols.Record{Key: key, Value: value, Deferred: true})
+}
+
+func (a *Archive) takeWrites() []protocols.Record {
+	writes := a.writes
+	a.writes = nil
+	return writes
+}

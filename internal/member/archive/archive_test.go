@@ -1,0 +1,241 @@
+package archive
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// A bench is the archive of the member "self", with its disk and its replica.
+type bench struct {
+	*Archive
+	t    testing.TB
+	disk map[string][]byte
+	open []replica.Request // in the replicated state
+	slot uint64
+	date int64 // confirmed
+	jump int64 // of the wall clock from date
+
+	balances map[string]bitcoin.Sat // in the replicated state
+
+	isUntrusted bool
+}
+
+func newBench(t testing.TB) *bench {
+	b := &bench{t: t, disk: make(map[string][]byte), date: 1, balances: make(map[string]bitcoin.Sat)}
+	b.restart()
+	return b
+}
+
+func (b *bench) IsTrusted() bool                   { return !b.isUntrusted }
+func (b *bench) Requests() []replica.Request       { return b.open }
+func (b *bench) Describe(r replica.Request) string { return "a request" }
+
+func (b *bench) config() Config {
+	name := func(id module.MemberID) string { return "name of " + string(id) }
+	date := func() int64 { return b.date }
+	return Config{Self: "self", Log: b, Name: name, OpeningEntries: b.openingEntries, ConfirmedDate: date}
+}
+
+func (b *bench) restart() {
+	var records []protocols.Record
+	for _, key := range slices.Sorted(maps.Keys(b.disk)) {
+		records = append(records, protocols.Record{Key: key, Value: b.disk[key]})
+	}
+	var err error
+	if b.Archive, err = Restore(b.config(), records); err != nil {
+		b.t.Fatalf("Restore: %v", err)
+	}
+}
+
+func (b *bench) store(records ...protocols.Record) {
+	for _, r := range records {
+		if b.disk[r.Key] = r.Value; r.Value == nil {
+			delete(b.disk, r.Key)
+		}
+	}
+}
+
+func (b *bench) observe(events ...module.Event) { b.store(b.Observe(b.date+b.jump, events)...) }
+
+// decide applies an entry that opens and approves a request, and returns the entry's events.
+func (b *bench) decide(r replica.Request) []module.Event {
+	ended := replica.Ended{Request: r, Outcome: replica.Approved}
+	ended.Yes = []module.MemberID{"self"}
+	events := []module.Event{replica.Opened{Request: r}, ended, replica.Applied{Slot: b.slot, Events: 2}}
+	b.slot++
+	b.observe(events...)
+	return events
+}
+
+func (b *bench) receipt(requestID string) Receipt {
+	b.t.Helper()
+	r, err := b.Receipt(requestID, "m", nil)
+	if err != nil {
+		b.t.Fatalf("Receipt(%q): %v", requestID, err)
+	}
+	return r
+}
+
+// send stores a receipt, and returns the request as the log would show it under a number.
+func (b *bench) send(requestID string, id module.RequestID) replica.Request {
+	r := b.receipt(requestID)
+	record := b.Send(r, replica.Ticket(id))
+	if record.Deferred {
+		b.t.Error("the record of a receipt is deferred, want it on disk before the command leaves")
+	}
+	b.store(record)
+	return replica.Request{ID: id, Module: "m", Author: "self", Key: r.Key()}
+}
+
+func (b *bench) ids() []module.RequestID {
+	all := slices.Collect(b.Proposals(ProposalQuery{}))
+	return protocols.Map(all, func(p Proposal) module.RequestID { return p.ID })
+}
+
+func TestProposalAndReceiptLastForTheRetention(t *testing.T) {
+	b := newBench(t)
+	own := b.send("id", 1)
+	own.Body = []byte("body")
+	events := slices.Concat(b.decide(own), b.decide(replica.Request{ID: 2, Author: "other", Body: []byte("x")}))
+	want := fmt.Sprint(slices.Collect(b.Proposals(ProposalQuery{})))
+
+	b.restart()
+	b.date += Retention - 1
+	b.observe(events...) // the replica repeats them
+	if got := fmt.Sprint(slices.Collect(b.Proposals(ProposalQuery{}))); got != want {
+		t.Errorf("proposals after a restart = %v, want %v", got, want)
+	}
+	if r := b.receipt("id"); r.Proposal != 1 {
+		t.Errorf("receipt after a restart = %+v, want proposal 1", r)
+	}
+	if _, err := b.Receipt("id", "m", []byte("other")); !errors.Is(err, ErrReused) {
+		t.Errorf("Receipt with other content = %v, want ErrReused", err)
+	}
+
+	b.date += hour
+	b.observe()
+	b.restart()
+	b.observe(events...)
+	if len(b.ids()) > 0 || b.Receipts() > 0 || len(b.disk) != 1 {
+		t.Errorf("after the retention, the archive has %v and the disk %q; want only the slot", b.ids(), b.disk)
+	}
+}
+
+func TestFaultyAuthorPushesOutOnlyItsOwnProposals(t *testing.T) {
+	b := newBench(t)
+	b.decide(b.send("id", 1))
+	b.decide(replica.Request{ID: 2, Author: "honest"})
+	const last = 1500
+	for id := module.RequestID(3); id <= last; id++ {
+		// Every other proposal is by this member, without a receipt.
+		author := []module.MemberID{"faulty", "self"}[id%2]
+		b.decide(replica.Request{ID: id, Author: author, Body: make([]byte, MaxBody)})
+	}
+	b.decide(replica.Request{ID: last + 1, Author: "faulty", Body: make([]byte, MaxBody+1)})
+	b.restart()
+
+	size := 0
+	for _, value := range b.disk {
+		size += len(value)
+	}
+	if ids := b.ids(); ids[0] != 1 || ids[1] != 2 || ids[2] < 100 || size > 2*MaxAuthorBytes {
+		t.Errorf("the archive begins with %v and has %d bytes, want 1, 2, a late ID and two shares", ids[:3], size)
+	}
+	if p, _ := b.Get(last + 1); p.HasBody || p.Outcome != replica.Approved {
+		t.Errorf("a large proposal = %+v, want its outcome without its body", p)
+	}
+}
+
+func TestAnotherAuthorCannotClaimAReceipt(t *testing.T) {
+	b := newBench(t)
+	copied := b.send("id", 1)
+	copied.Author = "faulty"
+	b.decide(copied)
+	if r := b.receipt("id"); r.Proposal != 0 {
+		t.Errorf("receipt = %+v, want no proposal", r)
+	}
+}
+
+func TestSkippedActFreesItsRequestID(t *testing.T) {
+	b := newBench(t)
+	b.send("skipped", 1)
+	b.send("unknown", 2)
+	b.observe(replica.Confirmed{Ticket: 1, Err: replica.ErrOverQuota},
+		replica.Confirmed{Ticket: 2, Err: replica.ErrResultUnknown})
+	b.restart()
+	if skipped, unknown := b.receipt("skipped"), b.receipt("unknown"); skipped.WasSent() || !unknown.WasSent() {
+		t.Errorf("receipts = %+v and %+v, want only the second to be kept", skipped, unknown)
+	}
+}
+
+func TestSnapshotMakesSkippedOutcomesUnknown(t *testing.T) {
+	b := newBench(t)
+	b.observe(replica.Opened{Request: replica.Request{ID: 1, Author: "other"}}, replica.Applied{Events: 1})
+	b.send("ended in the gap", 2)
+	b.open = []replica.Request{b.send("still open", 3)}
+	b.observe(replica.Gap{From: 1, To: 5000})
+	b.restart()
+
+	if p, _ := b.Get(1); p.Outcome != Unknown {
+		t.Errorf("a proposal that has ended in the gap = %+v, want an unknown outcome", p)
+	}
+	if r := b.receipt("ended in the gap"); !r.IsLost {
+		t.Errorf("a receipt without a proposal = %+v, want it lost", r)
+	}
+	if r := b.receipt("still open"); r.IsLost || r.Proposal != 3 || !b.IsOpen(3) {
+		t.Errorf("the receipt of an open request = %+v, want the open proposal 3", r)
+	}
+}
+
+func TestWrongClockDoesNotShortenTheRetention(t *testing.T) {
+	b := newBench(t)
+	b.date, b.jump = 0, 1 // the wall clock shows 1970, and no date is confirmed
+	b.decide(b.send("decided", 1))
+	b.send("unanswered", 2)
+	b.jump = 100 * Retention
+	for _, b.date = range []int64{0, 10 * Retention, 11*Retention - 1, 11 * Retention} {
+		b.restart()
+		b.observe()
+		for _, id := range []string{"decided", "unanswered"} {
+			if got, want := b.receipt(id).WasSent(), b.date < 11*Retention; got != want {
+				t.Errorf("at %d the receipt %q is kept: %t, want %t", b.date, id, got, want)
+			}
+		}
+	}
+}
+
+func TestFullArchiveRefusesOnlyNewRequestIDs(t *testing.T) {
+	b := newBench(t)
+	for i := range MaxReceipts {
+		b.send(fmt.Sprint(i), module.RequestID(i+1))
+	}
+	if _, err := b.Receipt("new", "m", nil); !errors.Is(err, ErrFull) || !b.receipt("0").WasSent() {
+		t.Errorf("Receipt in a full archive = %v, want ErrFull and the oldest receipt kept", err)
+	}
+}
+
+// FuzzRestore checks that an archive either refuses a record or works with it.
+func FuzzRestore(f *testing.F) {
+	f.Add(codec.Write((&Proposal{ID: 1, Outcome: Unknown}).form))
+	f.Add(codec.Write((&Receipt{RequestID: "id", Proposal: 1}).form))
+	f.Add(codec.Write((&Row{Entry: wallet.Entry{ID: "id", In: 1}, IsReversal: true}).form))
+	f.Fuzz(func(t *testing.T, value []byte) {
+		for _, key := range []string{slotKey, proposalPrefix, receiptPrefix, rowKey(1)} {
+			if a, err := Restore(newBench(t).config(), []protocols.Record{{Key: key, Value: value}}); err == nil {
+				a.Observe(2*Retention, []module.Event{replica.Gap{}})
+				_ = slices.Collect(a.Proposals(ProposalQuery{}))
+				a.Ledger(LedgerQuery{})
+			}
+		}
+	})
+}

@@ -1,0 +1,38 @@
+package archive
+
+import (
+	"fmt"
+
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A Committee holds what the replicated state forgets about a past committee. Its slice must not be modified.
+type Committee struct {
+	Number  uint32
+	Members []Node
+
+	// Start is when this member saw the committee take over, in Unix milliseconds, or 0.
+	Start int64
+}
+
+// Committee returns a committee that this member has seen take over.
+func (a *Archive) Committee(number uint32) (Committee, bool) {
+	if c := a.committees[number]; c != nil {
+		return *c, true
+	}
+	return Committee{}, false
+}
+
+func (a *Archive) noteCommittee(date int64, committee module.Committee) {
+	c := &Committee{Number: committee.Number, Members: protocols.Map(committee.Members, a.node), Start: date}
+	a.committees[c.Number] = c
+	a.write(fmt.Sprintf("%s%08x", committeePrefix, c.Number), codec.Write(c.form))
+}
+
+func (m *Committee) form(c *codec.Codec) {
+	codec.Int(c, 4, &m.Number)
+	codec.List(c, 1, &m.Members, func(n *Node) { n.form(c) })
+	codec.Int(c, 8, &m.Start)
+}

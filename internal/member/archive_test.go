@@ -1,0 +1,45 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+func TestRepeatedOpeningFindsAProposalThatEndedWhileItsAuthorWasAway(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		f.pass()
+		author := f.nodes[3]
+		opening := Opening{RequestID: "id", Module: membership.Name, Body: membership.RotateRequest()}
+		author.set(func() { author.isCut = true })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := author.OpenOnce(ctx, opening); !errors.As(err, new(*UnknownOutcomeError)) {
+			t.Fatalf("OpenOnce without an answer = %v, want an unknown outcome", err)
+		}
+		author.Close()
+		f.pass()
+		f.each(f.nodes[:2], func(ctx context.Context, n *testNode) error { return n.Vote(ctx, 1, false) })
+
+		f.start(3, nil)
+		time.AfterFunc(time.Second, func() { author.set(func() { author.isCut = false }) })
+		p, err := author.OpenOnce(f.context(), opening)
+		f.must(err)
+		f.pass()
+		all, err := f.nodes[0].allProposals(f.context())
+		if err != nil || p.ID != 1 || p.Outcome != replica.Refused || len(all) != 1 {
+			t.Errorf("the repeated call = %+v, with %d proposals, %v; want only the refused proposal", p, len(all), err)
+		}
+	})
+}
+
+func (n *testNode) allProposals(ctx context.Context) ([]archive.Proposal, error) {
+	page, err := n.Proposals(ctx, archive.ProposalQuery{}, 0)
+	return protocols.Map(page.Items, func(p Proposal) archive.Proposal { return p.Proposal }), err
+}

@@ -1,0 +1,115 @@
+package member
+
+import (
+	"context"
+	"sync"
+
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A turn is one run of a call on the event loop. It holds all that the call may use during that run.
+type turn struct {
+	view
+	now protocols.Time
+
+	// events holds the events since the call's last turn. It is empty in the first turn.
+	events []module.Event
+
+	// effects belongs to the next batch. A call appends what the core returns to it.
+	effects *core.Effects
+}
+
+// local returns what the reactor of a module knows.
+func (t turn) local(moduleName string) module.Local { return t.Replica.Local(t.now, moduleName) }
+
+// A call is a function that the loop runs for another goroutine: once at first, and then after each batch, until the
+// function reports that it is done. Its caller gets the result when the effects of all its turns have been written.
+type call struct {
+	step   func(t turn) (done bool, err error)
+	result chan error // has room for the one result
+
+	mu        sync.Mutex // held while step runs
+	abandoned bool       // set by the caller, after which step never runs
+	done      bool       // only the loop writes done and err
+	err       error
+}
+
+// runTurn runs one turn of the call, and reports whether the call has ended.
+func (c *call) runTurn(t turn) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.abandoned {
+		return true
+	}
+	c.done, c.err = c.step(t)
+	c.done = c.done || c.err != nil
+	return c.done
+}
+
+// await has the loop run step until it is done or fails. If ctx ends or the daemon stops first, await returns that
+// reason. Once await has returned, step does not run, so the caller can read what step has written.
+func (d *Daemon) await(ctx context.Context, step func(t turn) (done bool, err error)) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	c := &call{step: step, result: make(chan error, 1)}
+	defer func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.abandoned = true
+	}()
+	for calls := d.calls; ; {
+		select {
+		case calls <- c:
+			calls = nil
+		case err := <-c.result:
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-d.ctx.Done():
+			return context.Cause(d.ctx)
+		}
+	}
+}
+
+// detach has the loop run step after each later batch, until step is done. Nobody waits for it. Only the loop calls
+// detach.
+func (d *Daemon) detach(step func(t turn) (done bool)) {
+	c := &call{step: func(t turn) (bool, error) { return step(t), nil }, result: make(chan error, 1)}
+	d.waiting = append(d.waiting, c)
+}
+
+// do has the loop run f once.
+func (d *Daemon) do(ctx context.Context, f func(t turn) error) error {
+	return d.await(ctx, func(t turn) (bool, error) { return true, f(t) })
+}
+
+// query has the loop run f once, and returns its result.
+func query[T any](ctx context.Context, d *Daemon, f func(t turn) (T, error)) (T, error) {
+	var result T
+	err := d.do(ctx, func(t turn) (err error) {
+		result, err = f(t)
+		return err
+	})
+	if err != nil {
+		return *new(T), err
+	}
+	return result, nil
+}
+
+// View runs read while no entry is being applied, so that read can look at the state of any module. The event loop is
+// paused meanwhile, so read must be quick. It must change nothing, and must not call the daemon.
+func (d *Daemon) View(ctx context.Context, read func(now protocols.Time, c *core.Core)) error {
+	return d.do(ctx, func(t turn) error {
+		read(t.now, t.Core)
+		return nil
+	})
+}
+
+// ViewUntil runs read as View does, and again after each batch, until read returns true. Unlike View, it first
+// waits until the state is trusted (R11).
+func (d *Daemon) ViewUntil(ctx context.Context, read func() (done bool)) error {
+	return d.await(ctx, func(t turn) (bool, error) { return t.IsTrusted() && read(), nil })
+}

@@ -1,0 +1,182 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+const (
+	minutes = 60_000
+	days    = 24 * 60 * minutes
+)
+
+func (n *testNode) date() int64 { return time.Now().UnixMilli() + n.skew.Load() }
+
+func (n *testNode) reading() p2p.PeerClock {
+	return p2p.PeerClock{ID: n.card.NodeID(), Date: n.date(), At: time.Now()}
+}
+
+// setClock sets a node's wall clock, lets the founders read it, and lets a minute go by.
+func (f *federation) setClock(n *testNode, skew int64) {
+	n.skew.Store(skew)
+	for _, peer := range f.nodes[:4] {
+		peer.events <- n.reading()
+	}
+	f.pass()
+}
+
+// TestWhichClocksAreConfirmedAndNamed checks rules E5 and E6 at member 0.
+func TestWhichClocksAreConfirmedAndNamed(t *testing.T) {
+	for name, test := range map[string]struct {
+		n           int
+		skews       []int64 // in minutes, of member 0 and of the connected nodes; those from n on are not members
+		isConfirmed bool
+		waits       string
+	}{
+		"alone":                       {4, []int64{0}, false, ""},
+		"one connection":              {7, []int64{0, 1}, true, ""},
+		"one connection that differs": {4, []int64{0, 9}, false, "peer_clock[]"},
+		"own clock slow":              {4, []int64{-11, 0, 0, 0}, false, "own_clock[]"},
+		"liar backs a wrong clock":    {7, []int64{9, 9, 0, 0, 0}, false, "own_clock[]peer_clock[1]"},
+		"f liars":                     {7, []int64{0, 9, 9, 0, 0}, true, "peer_clock[1]peer_clock[2]"},
+		"f liars are half":            {7, []int64{0, 9, 9, 0}, true, ""},
+		"opposite errors":             {4, []int64{0, -9, 9, 0}, true, "peer_clock[1]peer_clock[2]"},
+		"one of three":                {3, []int64{0, 0, 9}, true, "peer_clock[2]"},
+		"one of two":                  {2, []int64{0, 9}, false, "own_clock[]peer_clock[1]"},
+		"applicants do not count":     {2, []int64{0, 0, 9, 9, 9}, true, ""},
+	} {
+		date := func(i int) int64 { return 1000*days + test.skews[i]*minutes }
+		c := clock{
+			wall: func() int64 { return date(0) }, now: func() protocols.Time { return connectTime },
+			peers: make(map[module.MemberID]int64),
+		}
+		var committee module.Committee
+		for i := range test.n {
+			committee.Members = append(committee.Members, module.MemberID(fmt.Sprint(i)))
+		}
+		for i := 1; i < len(test.skews); i++ {
+			c.peers[module.MemberID(fmt.Sprint(i))] = date(i) - int64(connectTime)
+		}
+		c.confirm(committee)
+		var waits strings.Builder
+		for _, w := range c.waits(committee) {
+			names := protocols.Map(w.Members, func(id module.MemberID) string { return string(id) })
+			fmt.Fprint(&waits, w.Reason, names)
+		}
+		if got := c.confirmedDate() != 0; got != test.isConfirmed || waits.String() != test.waits {
+			t.Errorf("%s: confirmed %t, waits %q; want %t, %q", name, got, &waits, test.isConfirmed, test.waits)
+		}
+	}
+}
+
+// TestFirstConnectionConfirmsNoClock checks rule E5: a liar can connect first, and repeat a member's wrong clock.
+func TestFirstConnectionConfirmsNoClock(t *testing.T) {
+	committee := module.Committee{Members: []module.MemberID{"0", "1", "2", "3"}}
+	c := clock{wall: func() int64 { return 1000 * days }, now: func() protocols.Time { return connectTime - 1 }}
+	c.peers = map[module.MemberID]int64{"1": c.origin()}
+	if ok, waits := c.confirm(committee), c.waits(committee); ok || waits != nil {
+		t.Errorf("with f members: confirmed %t, waits %v; want neither", ok, waits)
+	}
+	c.peers["2"] = c.origin()
+	if !c.confirm(committee) {
+		t.Error("f+1 members do not confirm the clock")
+	}
+}
+
+// TestVoteOutlastsAJumpUnlessOthersConfirmIt checks rule E5.
+func TestVoteOutlastsAJumpUnlessOthersConfirmIt(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		n := f.nodes[3]
+		f.setClock(n, -8*days)
+		p, err := n.OpenOnce(f.context(), Opening{
+			RequestID: "id", Module: membership.Name, Body: membership.RotateRequest(),
+			Approve: true, Lifetime: 7 * days,
+		})
+		f.must(err)
+		wantYes := func(when string) {
+			f.must(n.Probe(f.context()))
+			f.pass()
+			all, err := n.allProposals(f.context())
+			if f.must(err); len(all[0].Yes) != 1 {
+				t.Fatalf("proposal %s = %+v, want one yes vote", when, all[0])
+			}
+		}
+		f.setClock(n, 8*days)
+		wantYes("after a jump")
+		if err := n.Vote(f.context(), p.ID, true); !strings.Contains(fmt.Sprint(err), "8 days ahead") {
+			t.Errorf("Vote = %v, want an error that names the clock", err)
+		}
+		n.Close()
+		f.start(3, nil)
+		wantYes("after a start with a wrong clock")
+		f.setClock(n, 0)
+		wantYes("after the correction")
+		for _, n := range slices.Backward(f.nodes[:4]) { // as if all machines had been suspended
+			f.setClock(n, 8*days)
+		}
+		// The others' votes can end the proposal before this member has changed its own.
+		f.must(n.AwaitProposal(f.context(), p.ID))
+		all, err := n.allProposals(f.context())
+		if f.must(err); all[0].Outcome != replica.Refused {
+			t.Errorf("proposal after all clocks have jumped = %+v, want it refused", all[0])
+		}
+	})
+}
+
+// TestSigningWithAWrongClock checks rules G5 and E6 with signing sessions that need the member whose clock is wrong.
+func TestSigningWithAWrongClock(t *testing.T) {
+	approve := func(cfg *Config) {
+		cfg.Core.HasValidator = cfg.Name != "node1"
+		cfg.Validator = func(context.Context, signer.Validate, string) signer.Verdict {
+			if cfg.Name == "node2" {
+				<-time.After(90 * time.Second)
+			}
+			return signer.Verdict{Vote: signer.Approve}
+		}
+	}
+	inFederationWith(t, nil, approve, func(t *testing.T, f *federation) {
+		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
+			_, err := n.Key(ctx, "key", new(keys.Bitcoin))
+			return err
+		})
+		n := f.nodes[3]
+		p := signer.Proposal{Key: "key", Payload: signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)}}
+		for _, proposer := range []*testNode{f.nodes[0], n} {
+			status, err := proposer.ProposeSigning(f.context(), nil, p)
+			f.must(err)
+			f.pass()
+			f.setClock(n, 8*days)
+			f.setClock(n, 0)
+			if status, err = proposer.AwaitSigning(f.context(), status.ID); status.State != signer.Signed {
+				t.Fatalf("request of %s after a jump = %v, %v; want signed", proposer.card.Name, status.State, err)
+			}
+		}
+
+		wantFailure := func(proposer *testNode, want error, text string) {
+			_, err := proposer.Sign(t.Context(), nil, p)
+			if !errors.Is(err, want) || !strings.Contains(err.Error(), text) {
+				t.Errorf("Sign = %v, want %v with %q", err, want, text)
+			}
+		}
+		f.setClock(n, 11*minutes)
+		wantFailure(f.nodes[0], ErrAbandoned, "11 min ahead of the others (node3)")
+		n.Close()
+		n.skew.Store(-11 * minutes)
+		f.start(3, nil)
+		f.pass()
+		wantFailure(n, ErrRefused, "this member's clock is corrected: it is 11 min behind")
+	})
+}

@@ -1,0 +1,230 @@
+package core_test
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/sim/drivetest"
+)
+
+// The tests of whole federations are in test/sim. This file tests only that the parts are connected.
+
+// A member adapts a Core to package drivetest, whose messages have no protocol: their first byte selects it.
+type member struct{ *core.Core }
+
+var channels = append(protocols.Acknowledged(), protocols.Overlay)
+
+func (m *member) Step(now protocols.Time, from protocols.NodeID, body []byte) core.Effects {
+	return m.Core.Step(now, from, channels[body[0]], body[1:])
+}
+
+type federation struct {
+	*drivetest.World[*member, module.Event]
+	results [][]byte // of the finished signing requests
+
+	charter    *membership.Charter
+	newcomer   *membership.Card       // the node after the founders
+	invitation *membership.Invitation // of the newcomer and of restored members
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// newFederation starts founders whose validators approve everything. One more node is prepared and not started.
+func newFederation(t testing.TB, n int) *federation {
+	random := rand.NewChaCha8([32]byte{})
+	var secrets []*memberkey.Keys
+	var cards []*membership.Card
+	for i := range n + 1 {
+		secrets = append(secrets, must(memberkey.Derive(bytes.Repeat([]byte{byte(i + 1), 0}, 16), 0)))
+		aux := func() [32]byte { return [32]byte{} }
+		cards = append(cards, must(membership.NewCard(secrets[i], fmt.Sprint("m", i), 0, nil, aux)))
+	}
+	charter := must(membership.NewCharter("test", "regtest", cards[:n], core.BuiltinModules()))
+
+	ids := protocols.Map(cards, (*membership.Card).NodeID)
+	f := &federation{World: drivetest.New[*member, module.Event](t, 1, ids[:n]...), charter: charter}
+	f.Restore = func(i int, records []protocols.Record) (*member, core.Effects) {
+		date := func() int64 { return int64(f.Now) }
+		cfg := core.Config{Charter: charter, Keys: secrets[i], HasValidator: true, Rand: random, Date: date}
+		if f.invitation != nil && len(records) == 0 {
+			cfg.Invitation, cfg.Restored = f.invitation, i < n
+		}
+		c, fx, err := core.New(f.Now, cfg, records)
+		if err != nil {
+			t.Fatalf("start member %d: %v", i, err)
+		}
+		for _, id := range ids[:n] {
+			if id != ids[i] {
+				fx.Append(c.LinkUp(f.Now, id))
+			}
+		}
+		return &member{c}, fx
+	}
+	f.Send = func(from, to int, e protocols.Envelope) {
+		for channel, p := range channels {
+			if p == e.Protocol {
+				f.Carry(from, to, append([]byte{byte(channel)}, e.Body...))
+			}
+		}
+	}
+	f.Out, f.newcomer = f.handle, cards[n]
+	for i := range n {
+		f.Start(i)
+	}
+	return f
+}
+
+func (f *federation) handle(i int, event module.Event) {
+	switch event := event.(type) {
+	case signer.Validate:
+		f.After(0, i, func() {
+			f.callSigner(i, func(r *signer.Reactor, local module.Local) (module.Effects, error) {
+				return r.Verdict(local, event.Ticket, signer.Verdict{Vote: signer.Approve}), nil
+			})
+		})
+	case signer.Finished:
+		f.results = append(f.results, event.Status.Result)
+	case replica.Failed, replica.Halted, replica.Diverged:
+		f.Errorf("member %d reports %#v", i, event)
+	}
+}
+
+func (f *federation) callSigner(i int, call func(*signer.Reactor, module.Local) (module.Effects, error)) {
+	m := f.Nodes[i].M
+	f.Do(i, must(m.Call(f.Now, signer.Name, func(local module.Local) (module.Effects, error) {
+		return call(m.Signer, local)
+	})))
+}
+
+// approve opens a request at member 0 and lets all members vote for it.
+func (f *federation) approve(name string, request []byte) {
+	must(f.Nodes[0].M.Replica.Open(f.Now, name, request, replica.OpenOptions{}))
+	f.Run(5000)
+	for _, node := range f.Nodes {
+		must(node.M.Replica.Vote(f.Now, node.M.Replica.Requests()[0].ID, true))
+	}
+	f.Run(30_000)
+}
+
+// wantSignature lets member 0 ask for a signature, and verifies it.
+func (f *federation) wantSignature(key keys.Key, text string) {
+	f.Helper()
+	message := module.Sum("test", []byte(text))
+	f.results = nil
+	f.callSigner(0, func(r *signer.Reactor, local module.Local) (module.Effects, error) {
+		payload := signer.Payload{Kind: signer.BIP340, Data: message[:]}
+		_, fx, err := r.Propose(local, signer.Proposal{Key: key.Name, Payload: payload})
+		return fx, err
+	})
+	f.Run(10_000)
+	if len(f.results) != 1 || !memberkey.Verify(key.Public, message[:], f.results[0]) {
+		f.Fatalf("signing %s gave %x, want one valid signature; waits: %v", text, f.results, f.Nodes[0].M.Waits(f.Now))
+	}
+}
+
+func TestOneKeySignsAfterFoundingSwitchAndRestart(t *testing.T) {
+	f := newFederation(t, 4)
+	f.Run(30_000)
+	f.approve(keys.Name, keys.NewKeyRequest("k", keys.Bitcoin))
+	key, ok := f.Nodes[0].M.Keys.Key("k")
+	if !ok {
+		t.Fatalf("the approved key does not exist; waits: %v", f.Nodes[0].M.Waits(f.Now))
+	}
+	f.wantSignature(key, "after the founding")
+
+	f.approve(membership.Name, membership.RotateRequest())
+	if got := f.Nodes[0].M.Replica.Committee().Number; got != 2 {
+		t.Fatalf("committee after the rotation = %d, want 2", got)
+	}
+	f.wantSignature(key, "after a switch")
+
+	for i := range f.Nodes {
+		f.Stop(i)
+	}
+	for i := range f.Nodes {
+		f.Start(i)
+	}
+	f.Run(10_000)
+	f.wantSignature(key, "after a restart")
+	for i, node := range f.Nodes {
+		if waits := node.M.Waits(f.Now); len(waits) > 0 {
+			t.Errorf("member %d of an idle federation waits for %v, want nothing", i, waits)
+		}
+	}
+}
+
+// A newcomer's peers stop after the closing entry that names the committee of its invitation. Former members could have
+// signed all entries so far, so the newcomer must not trust the keys that they lead to.
+func TestNewcomerTrustsNoStateThatOnlyFormerCommitteesHaveCertified(t *testing.T) {
+	f := newFederation(t, 4)
+	source := f.Nodes[0].M
+	f.Until(30_000, func() bool { return source.Replica.Committee().Number == 1 })
+	for i := 1; i < 4; i++ {
+		f.Stop(i)
+	}
+	f.Lose(func(int, int) bool { return true })
+	f.invitation = must(membership.NewInvitation(f.charter, 1, f.charter.Founders, nil))
+	f.Join(f.newcomer.NodeID())
+	f.Start(4)
+	f.Do(0, source.LinkUp(f.Now, f.newcomer.NodeID()))
+	f.Run(30_000)
+	newcomer := f.Nodes[4].M
+	if committee := newcomer.Replica.Committee(); committee.ID != f.invitation.Committee().ID || newcomer.IsTrusted() {
+		t.Fatalf("after the closing entry: committee %d, trusted = %t; want committee 1 and no trust",
+			committee.Number, newcomer.IsTrusted())
+	}
+
+	for i := 1; i < 4; i++ {
+		f.Start(i)
+	}
+	f.Run(60_000)
+	if !newcomer.IsTrusted() {
+		t.Errorf("no trust after committee 1 has decided entries; waits: %v", newcomer.Waits(f.Now))
+	}
+}
+
+// A request to sign reaches a restored member before the log does, when none of its services runs yet.
+func TestServiceGetsTheMessagesThatArrivedBeforeItRan(t *testing.T) {
+	f := newFederation(t, 2)
+	f.Run(30_000)
+	f.approve(keys.Name, keys.NewKeyRequest("k", keys.Bitcoin))
+	key, _ := f.Nodes[0].M.Keys.Key("k")
+	f.Stop(1)
+	clear(f.Nodes[1].Disk)
+	f.invitation = must(membership.NewInvitation(f.charter, 1, f.charter.Founders, nil))
+	f.Start(1)
+	f.wantSignature(key, "during a restore")
+}
+
+func TestRemovedApplicantReadsItsRemovalAndNothingLater(t *testing.T) {
+	f := newFederation(t, 2)
+	f.Run(30_000)
+	f.approve(membership.Name, membership.AdmitRequest(f.newcomer, ""))
+	f.approve(membership.Name, membership.RemoveRequest(f.newcomer.NodeID(), 2))
+	f.approve(keys.Name, keys.NewKeyRequest("later", keys.Bitcoin))
+	f.Join(f.newcomer.NodeID())
+	f.Start(2)
+	f.Do(0, f.Nodes[0].M.LinkUp(f.Now, f.newcomer.NodeID()))
+	f.Run(30_000)
+
+	applicant := f.Nodes[2].M
+	slot, isRemoved := applicant.Membership.Dismissed(f.newcomer.NodeID())
+	if got := applicant.Replica.Status(f.Now).Committed; !isRemoved || got != slot+1 {
+		t.Errorf("the applicant has %d entries and knows of its removal: %t; want %d and true", got, isRemoved, slot+1)
+	}
+}

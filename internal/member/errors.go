@@ -1,0 +1,46 @@
+package member
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// Errors of operations.
+var (
+	// ErrRefused means that so many members have refused a request that it can never be approved.
+	ErrRefused = errors.New("the members have refused the request")
+
+	// ErrAbandoned means that a request has ended without a decision, for example at its deadline.
+	ErrAbandoned = errors.New("the request has ended without a result")
+
+	// ErrNotMember means that this node is not in the committee.
+	ErrNotMember = replica.ErrNotMember
+
+	// ErrSuite means that a key has another suite than the operation needs.
+	ErrSuite = errors.New("wrong suite")
+
+	// ErrUnknownMember means that no member or applicant has a name.
+	ErrUnknownMember = errors.New("no member has this name")
+)
+
+// An UnknownOutcomeError reports that an operation has begun, and that this member cannot tell whether it has taken
+// effect or still will.
+type UnknownOutcomeError struct {
+	// Request is the ID of the request: a decimal number for a request in the log, and a hash in hexadecimal for a
+	// request to sign. It is empty if the log has not given the request a number, and for a statement.
+	Request string
+
+	// Err reports why the operation stopped waiting.
+	Err error
+}
+
+func (e *UnknownOutcomeError) Error() string {
+	if e.Request == "" {
+		return fmt.Sprintf("the outcome is unknown: %v", e.Err)
+	}
+	return fmt.Sprintf("the outcome of request %s is unknown: %v", e.Request, e.Err)
+}
+
+func (e *UnknownOutcomeError) Unwrap() error { return e.Err }

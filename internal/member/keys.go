@@ -1,0 +1,128 @@
+package member
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Keys returns the live keys, oldest first. On a new member the list is empty until the member has verified the
+// federation's history.
+func (d *Daemon) Keys(ctx context.Context) ([]keys.Key, error) {
+	return query(ctx, d, func(t turn) ([]keys.Key, error) {
+		if !t.IsTrusted() {
+			return nil, nil
+		}
+		return t.Keys.Keys(), nil
+	})
+}
+
+// DecidedKeys is [Daemon.Keys], followed by a key without a public key for each key that will be made.
+func (d *Daemon) DecidedKeys(ctx context.Context) ([]keys.Key, error) {
+	return query(ctx, d, func(t turn) ([]keys.Key, error) {
+		if t.role() == Outsider {
+			return nil, nil
+		}
+		all := t.Keys.Keys()
+		for _, order := range t.Keys.Queued() {
+			all = append(all, keys.Key{Name: order.Name, Kind: keys.Signer, Suite: order.Suite})
+		}
+		return all, nil
+	})
+}
+
+// Key returns the signer key with a name once it is usable. If there is no such key, Key approves making it. A nil
+// suite accepts any key that exists, and asks for a Bitcoin key otherwise. Key first waits until this member is ready.
+func (d *Daemon) Key(ctx context.Context, name string, suite *keys.Suite) (keys.Key, error) {
+	if err := keys.CheckName(name); err != nil {
+		return keys.Key{}, err
+	}
+	if err := d.Ready(ctx); err != nil {
+		return keys.Key{}, err
+	}
+	var order keys.Order
+	err := d.approve(ctx, keys.Name, func(t turn) (_ []byte, err error) {
+		var isDecided bool
+		switch order, isDecided = t.orderNamed(name); {
+		case !isDecided && suite == nil:
+			return keys.NewKeyRequest(name, keys.Bitcoin), nil
+		case !isDecided:
+			return keys.NewKeyRequest(name, *suite), nil
+		case suite != nil && order.Suite != *suite:
+			return nil, fmt.Errorf("%w: the key %q exists with another suite", ErrSuite, name)
+		}
+		return nil, nil
+	})
+	if err != nil {
+		return keys.Key{}, err
+	}
+	return d.awaitKey(ctx, name, order.Request)
+}
+
+// awaitKey waits until a key that the members have decided to make is usable.
+func (d *Daemon) awaitKey(ctx context.Context, name string, request module.RequestID) (keys.Key, error) {
+	var key keys.Key
+	var isRetired bool
+	err := d.await(ctx, func(t turn) (bool, error) {
+		_, isDecided := t.orderNamed(name)
+		key, _ = t.Keys.Key(name)
+		isRetired = !isDecided
+		return key.Usable || isRetired, nil
+	})
+	switch {
+	case isRetired:
+		return keys.Key{}, fmt.Errorf("%w: %q has been retired", signer.ErrUnknownKey, name)
+	case err != nil:
+		return keys.Key{}, unknownOutcome(request, d.explain(err))
+	}
+	return key, nil
+}
+
+// orderNamed describes a key that exists or will be made. For a key that exists, the request is 0.
+func (t turn) orderNamed(name string) (keys.Order, bool) {
+	if key, ok := t.Keys.Key(name); ok {
+		return keys.Order{Name: name, Suite: key.Suite}, true
+	}
+	queued := t.Keys.Queued()
+	if i := slices.IndexFunc(queued, func(o keys.Order) bool { return o.Name == name }); i >= 0 {
+		return queued[i], true
+	}
+	return keys.Order{}, false
+}
+
+// Retire approves retiring a key, and waits for the decision. It does not touch a later key with the same name.
+func (d *Daemon) Retire(ctx context.Context, key keys.Key) error {
+	return d.approve(ctx, keys.Name, func(t turn) ([]byte, error) {
+		if live, ok := t.Keys.Key(key.Name); !ok || !bytes.Equal(live.Public, key.Public) {
+			return nil, nil
+		}
+		return keys.RetireRequest(key.Name), nil
+	})
+}
+
+// RetireTreasury is Retire for the treasury key of a past committee. It first waits until this member is ready and a
+// later treasury key is usable.
+func (d *Daemon) RetireTreasury(ctx context.Context, committee uint32) error {
+	if err := d.Ready(ctx); err != nil {
+		return err
+	}
+	var key keys.Key // stays zero if the key has been retired already
+	name := fmt.Sprint(keys.TreasuryPrefix, committee)
+	err := d.await(ctx, func(t turn) (bool, error) {
+		if committee == 0 || committee >= t.Replica.Committee().Number {
+			return true, fmt.Errorf("%w: %q is not the key of a past committee", signer.ErrUnknownKey, name)
+		}
+		key, _ = t.Keys.Key(name)
+		current, _ := t.Keys.Treasury()
+		return current.Committee > committee, nil
+	})
+	if err != nil {
+		return err
+	}
+	return d.Retire(ctx, key)
+}

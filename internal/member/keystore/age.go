@@ -1,0 +1,95 @@
+package keystore
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"runtime/debug"
+
+	"filippo.io/age"
+	"filippo.io/age/armor"
+
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/process"
+)
+
+// Encrypt returns an armored age file that the passphrase opens, at the scrypt cost 2^workFactor.
+func Encrypt(plain, passphrase []byte, workFactor int) ([]byte, error) {
+	if len(passphrase) < minPhrase {
+		return nil, hint.Add(fmt.Errorf("the passphrase has only %d characters", len(passphrase)),
+			"use at least %d", minPhrase)
+	}
+	recipient, err := age.NewScryptRecipient(string(passphrase))
+	if err != nil {
+		return nil, fmt.Errorf("encrypt seed: %w", err)
+	}
+	recipient.SetWorkFactor(workFactor)
+	if err := process.CheckMemory("encrypting the seed", scryptMemory(uint8(workFactor))); err != nil {
+		return nil, err
+	}
+	defer debug.FreeOSMemory() // a decryption may follow, with a buffer of its own
+
+	var out bytes.Buffer
+	text := armor.NewWriter(&out)
+	w, err := age.Encrypt(text, recipient)
+	if err != nil {
+		return nil, fmt.Errorf("encrypt seed: %w", err)
+	}
+	if _, err := w.Write(plain); err != nil {
+		return nil, fmt.Errorf("encrypt seed: %w", err)
+	}
+	if err := errors.Join(w.Close(), text.Close()); err != nil {
+		return nil, fmt.Errorf("encrypt seed: %w", err)
+	}
+	return out.Bytes(), nil
+}
+
+// Decrypt is the inverse of [Encrypt]. It returns ErrPassphrase, ErrDamaged, or an error if this process lacks the
+// memory for scrypt. The caller wipes the result.
+func Decrypt(text, passphrase []byte) ([]byte, error) {
+	body, err := dearmor(text)
+	if err != nil {
+		return nil, err
+	}
+	defer debug.FreeOSMemory() // otherwise the buffer of scrypt sets the size of the heap for minutes
+	identity, err := age.NewScryptIdentity(string(passphrase))
+	if err != nil {
+		return nil, ErrPassphrase
+	}
+	r, err := age.Decrypt(bytes.NewReader(body), identity)
+	if noMatch := new(age.NoIdentityMatchError); errors.As(err, &noMatch) {
+		return nil, ErrPassphrase
+	}
+	if err != nil {
+		return nil, ErrDamaged
+	}
+	// The buffer never grows, so it leaves no copy of the plain text behind.
+	plain := bytes.NewBuffer(make([]byte, 0, len(body)+bytes.MinRead))
+	if _, err := plain.ReadFrom(r); err != nil {
+		clear(plain.Bytes())
+		return nil, ErrDamaged
+	}
+	return plain.Bytes(), nil
+}
+
+// dearmor returns the age file in an armored text, if this process has the memory to decrypt it.
+func dearmor(text []byte) ([]byte, error) {
+	body, err := io.ReadAll(armor.NewReader(bytes.NewReader(text)))
+	if err != nil {
+		return nil, ErrDamaged
+	}
+	head, err := age.ExtractHeader(bytes.NewReader(body))
+	var salt string
+	var workFactor uint8
+	if err == nil {
+		_, err = fmt.Sscanf(string(head), "age-encryption.org/v1\n-> scrypt %s %d\n", &salt, &workFactor)
+	}
+	if err != nil {
+		return nil, ErrDamaged
+	}
+	return body, process.CheckMemory("decrypting the seed", scryptMemory(workFactor))
+}
+
+// scryptMemory returns the bytes that scrypt allocates with the parameters of age: 256 MiB for WorkDefault.
+func scryptMemory(workFactor uint8) uint64 { return 1024 << workFactor }

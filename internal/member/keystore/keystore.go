@@ -1,0 +1,240 @@
+// Package keystore stores a member's seed, encrypted with a passphrase (age, scrypt), in a folder that other users
+// cannot read. Every secret of the member is derived from the seed. Key shares are recomputed from the host secret and
+// the members' broadcast messages, so they are never stored.
+package keystore
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/filemode"
+	"github.com/frostfed/frostfed/internal/base/hint"
+)
+
+const (
+	// FileName is the name of the seed file within its folder.
+	FileName = "seed.age"
+
+	header      = "frostfed seed 1\n"
+	seedSize    = 32
+	maxFile     = 16 << 10
+	maxPhrase   = 1 << 10
+	minPhrase   = 8
+	WorkDefault = 18 // scrypt 2^18: about a second
+	WorkFast    = 10 // for throw-away keys of demos and tests
+)
+
+// Errors that callers act on.
+var (
+	ErrExists     = errors.New("the folder already holds a seed")
+	ErrMissing    = errors.New("no seed in this folder")
+	ErrPassphrase = errors.New("the passphrase does not open the seed")
+	ErrDamaged    = errors.New("the seed file is damaged")
+)
+
+// Create encrypts seed (32 bytes) into dir/seed.age. It never overwrites.
+func Create(dir string, seed, passphrase []byte, workFactor int) error {
+	if len(seed) != seedSize {
+		return fmt.Errorf("create seed file: %d bytes, want %d", len(seed), seedSize)
+	}
+	sealed, err := seal(seed, passphrase, workFactor)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return fmt.Errorf("create key folder: %w", err)
+	}
+	if err := checkMode(dir, true); err != nil {
+		return err
+	}
+	path := filepath.Join(dir, FileName)
+	err = durable.Create(path, sealed, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return hint.Add(fmt.Errorf("%w: %s", ErrExists, path),
+			"move it away first if you are sure that nobody needs it")
+	}
+	if err != nil {
+		return fmt.Errorf("write seed file: %w", err)
+	}
+	return nil
+}
+
+// ChangePassphrase re-encrypts the seed in dir. After a crash, the file can be decrypted with either the old or the new
+// passphrase. It returns ErrPassphrase if the old passphrase is wrong.
+func ChangePassphrase(dir string, old, passphrase []byte, workFactor int) error {
+	seed, err := Open(dir, old)
+	if err != nil {
+		return err
+	}
+	defer clear(seed)
+	sealed, err := seal(seed, passphrase, workFactor)
+	if err != nil {
+		return err
+	}
+	// Replacing a link would leave its target readable with the old passphrase.
+	path, err := filepath.EvalSymlinks(filepath.Join(dir, FileName))
+	if err != nil {
+		return fmt.Errorf("find seed file: %w", err)
+	}
+	// The only copy of the seed is about to go, so the new file has to open first.
+	again, err := unseal(bytes.NewReader(sealed), path, passphrase)
+	defer clear(again)
+	if err != nil || !bytes.Equal(again, seed) {
+		return hint.New("the seed could not be read back after encryption, so the old file stays",
+			"check the memory of this machine")
+	}
+	if err := durable.Replace(path, sealed, 0o600); err != nil {
+		return fmt.Errorf("write seed file: %w", err)
+	}
+	return removeUnfinished(dir)
+}
+
+// removeUnfinished removes the temporary seed files that a crash has left behind.
+func removeUnfinished(dir string) error {
+	left, err := filepath.Glob(filepath.Join(dir, durable.Unfinished))
+	if err != nil {
+		return err
+	}
+	for _, path := range left {
+		if err := os.Remove(path); err != nil {
+			return fmt.Errorf("remove unfinished seed file: %w", err)
+		}
+	}
+	return nil
+}
+
+// seal encrypts the seed into the text of its file.
+func seal(seed, passphrase []byte, workFactor int) ([]byte, error) {
+	plain := SeedText(seed)
+	defer clear(plain)
+	return Encrypt(plain, passphrase, workFactor)
+}
+
+// SeedText returns the plain text of a seed file: a header line, and the seed in hexadecimal. The caller wipes it.
+func SeedText(seed []byte) []byte {
+	text := append(make([]byte, 0, len(header)+2*len(seed)+1), header...)
+	return append(hex.AppendEncode(text, seed), '\n')
+}
+
+// ParseSeed is the inverse of [SeedText].
+func ParseSeed(text []byte) ([]byte, bool) {
+	rest, ok := bytes.CutPrefix(text, []byte(header))
+	if !ok || len(rest) != 2*seedSize+1 || rest[2*seedSize] != '\n' {
+		return nil, false
+	}
+	seed := make([]byte, seedSize)
+	_, err := hex.Decode(seed, rest[:2*seedSize])
+	return seed, err == nil
+}
+
+// Check returns the errors of Open that do not depend on the passphrase: the seed file must exist, be private and
+// parse, and this process must have the memory to decrypt it.
+func Check(dir string) error {
+	f, err := openFile(dir)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, maxFile))
+	if err == nil {
+		_, err = dearmor(text)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %s", err, f.Name())
+	}
+	return nil
+}
+
+// openFile opens the seed file if nobody else can read it.
+func openFile(dir string) (*os.File, error) {
+	path := filepath.Join(dir, FileName)
+	err := checkMode(dir, true)
+	if err == nil || errors.Is(err, filemode.ErrReaders) {
+		err = hint.Join(err, checkMode(path, false))
+	}
+	if err != nil {
+		return nil, err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("open seed file: %w", err)
+	}
+	return f, nil
+}
+
+// Open decrypts the seed. The caller wipes it after deriving the keys.
+func Open(dir string, passphrase []byte) ([]byte, error) {
+	f, err := openFile(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return unseal(f, f.Name(), passphrase)
+}
+
+// unseal decrypts the text of the file at path.
+func unseal(f io.Reader, path string, passphrase []byte) ([]byte, error) {
+	text, err := io.ReadAll(io.LimitReader(f, maxFile))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s", ErrDamaged, path)
+	}
+	plain, err := Decrypt(text, passphrase)
+	defer clear(plain)
+	if err != nil && !errors.Is(err, ErrDamaged) {
+		return nil, err
+	}
+	seed, ok := ParseSeed(plain)
+	if !ok {
+		return nil, fmt.Errorf("%w: %s", ErrDamaged, path)
+	}
+	return seed, nil
+}
+
+// Exists reports whether dir holds a seed file.
+func Exists(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, FileName))
+	return err == nil
+}
+
+// ReadPassphrase reads one line from r: a passphrase file or an inherited descriptor.
+func ReadPassphrase(r io.Reader) ([]byte, error) {
+	b, err := io.ReadAll(io.LimitReader(r, maxPhrase+1))
+	if err != nil {
+		return nil, fmt.Errorf("read passphrase: %w", err)
+	}
+	if len(b) > maxPhrase {
+		return nil, fmt.Errorf("read passphrase: longer than %d bytes", maxPhrase)
+	}
+	b = bytes.TrimPrefix(b, []byte("\ufeff")) // an editor's byte order mark, which nobody could type later
+	line, _, _ := bytes.Cut(b, []byte("\n"))  // not converted to a string, which could not be wiped
+	line = bytes.TrimSuffix(line, []byte("\r"))
+	if len(line) == 0 {
+		return nil, errors.New("read passphrase: the first line is empty")
+	}
+	return line, nil
+}
+
+// checkMode refuses a file or folder that is missing, of the wrong kind, or open to other users.
+func checkMode(path string, dir bool) error {
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w: %s", ErrMissing, path)
+	}
+	if err != nil {
+		return fmt.Errorf("open key folder: %w", err)
+	}
+	if dir && !info.IsDir() {
+		return fmt.Errorf("%w: %s is not a folder", ErrDamaged, path)
+	}
+	if !dir && !info.Mode().IsRegular() {
+		return fmt.Errorf("%w: %s is not a plain file", ErrDamaged, path)
+	}
+	return filemode.CheckPrivate(path)
+}

@@ -1,0 +1,556 @@
+package member
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/sim/market"
+)
+
+// A bank is a federation that holds bitcoin. It is also the Bitcoin node of all members, and their public folder.
+type bank struct {
+	*federation
+	founders []*testNode
+
+	mu      sync.Mutex // guards the fields below
+	market  *market.Market
+	node    *market.Node
+	newTips []chan struct{}
+}
+
+// inBank is inFederation with bitcoin. The members' nodes are never polled, so they depend on Config.NewTips.
+func inBank(t *testing.T, modules []membership.ModuleSpec, configure func(*Config), test func(*testing.T, *bank)) {
+	b := &bank{market: market.New(market.Config{})}
+	b.node = b.market.NewNode()
+	_, genesis := b.market.Tip()
+	modules = append(core.BitcoinModules(chain.Params{BirthdayHash: genesis, Margin: 20}), modules...)
+	inFederationWith(t, modules, func(cfg *Config) {
+		newTips := make(chan struct{}, 1)
+		b.newTips, cfg.NewTips = append(b.newTips, newTips), newTips
+		cfg.Core.Bitcoin = &core.BitcoinConfig{Node: b, Poll: protocols.Never}
+		cfg.Core.Bitcoin.Pool = core.PoolConfig{Publisher: b, PublishDelay: 1}
+		if configure != nil {
+			configure(cfg)
+		}
+	}, func(t *testing.T, f *federation) {
+		b.federation, b.founders = f, f.nodes[:4]
+		b.settle()
+		test(t, b)
+	})
+}
+
+func (b *bank) lock() (unlock func()) {
+	b.mu.Lock()
+	return b.mu.Unlock
+}
+
+func (b *bank) Status() (chain.NodeStatus, error) {
+	defer b.lock()()
+	return b.node.Status()
+}
+
+func (b *bank) BlockHash(height bitcoin.Height) (chainhash.Hash, error) {
+	defer b.lock()()
+	return b.node.BlockHash(height)
+}
+
+func (b *bank) Block(hash chainhash.Hash) (*wire.MsgBlock, error) {
+	defer b.lock()()
+	return b.node.Block(hash)
+}
+
+func (b *bank) Unspent(op wire.OutPoint) (chain.UTXO, bool, error) {
+	defer b.lock()()
+	return b.node.Unspent(op)
+}
+
+func (b *bank) Submit(tx *wire.MsgTx) error {
+	defer b.lock()()
+	return b.node.Submit(tx)
+}
+
+func (b *bank) Publish([]pool.File) error { return nil }
+func (b *bank) Retain([]string)           {}
+
+// settle gives the members the time to do all that is due.
+func (b *bank) settle() {
+	<-time.After(15 * time.Second)
+	synctest.Wait()
+}
+
+// change changes the chain, and lets the members act on it.
+func (b *bank) change(f func(m *market.Market)) {
+	b.settle()
+	unlock := b.lock()
+	f(b.market)
+	unlock()
+	for _, newTips := range b.newTips {
+		select {
+		case newTips <- struct{}{}:
+		default:
+		}
+	}
+	b.settle()
+}
+
+func (b *bank) mine(blocks int) { b.change(func(m *market.Market) { m.Mine(blocks) }) }
+
+func (b *bank) script(address string) []byte {
+	script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
+	b.must(err)
+	return script
+}
+
+// fund pays an amount to a new address, and mines until it can be spent.
+func (b *bank) fund(amount bitcoin.Sat) (utxo wire.OutPoint) {
+	address, err := b.nodes[0].Wallet().NewAddress(b.context(), "", "")
+	b.must(err)
+	b.change(func(m *market.Market) {
+		utxo = m.Pay(b.script(address.Text), amount)
+		m.Mine(chain.SafeDepth)
+	})
+	return utxo
+}
+
+func (b *bank) list(reference string, amount bitcoin.Sat) bitcoin.PayoutList {
+	payees := []bitcoin.Payee{{Script: market.Script("payee"), Amount: amount}}
+	list, err := bitcoin.NewPayoutList(bitcoin.Regtest, reference, payees)
+	b.must(err)
+	return list
+}
+
+func (b *bank) payByAll(list bitcoin.PayoutList) {
+	b.t.Helper()
+	b.each(b.founders, func(ctx context.Context, n *testNode) error {
+		_, err := n.Payouts().Pay(ctx, list, 0, nil)
+		return err
+	})
+}
+
+// startPay calls Pay beside the test, and lets the members act on it.
+func (b *bank) startPay(n *testNode, list bitcoin.PayoutList) <-chan error {
+	ctx, result := b.context(), make(chan error, 1)
+	go func() {
+		_, err := n.Payouts().Pay(ctx, list, 0, nil)
+		result <- err
+	}()
+	b.settle()
+	return result
+}
+
+// decide has three members approve a request, as operators do through the API.
+func (b *bank) decide(moduleName string, request []byte) {
+	b.t.Helper()
+	id := b.open(b.nodes[0], moduleName, request)
+	b.settle()
+	b.each(b.founders[:3], func(ctx context.Context, n *testNode) error { return n.Vote(ctx, id, true) })
+	b.settle()
+}
+
+// refusal returns the error with which a member refuses to open a request.
+func (b *bank) refusal(moduleName string, request []byte) error {
+	_, err := b.nodes[0].OpenOnce(b.context(), Opening{RequestID: "refused", Module: moduleName, Body: request})
+	return err
+}
+
+func (b *bank) wantPayout(reference string, state treasury.State, payeeHas bitcoin.Sat) Payout {
+	b.t.Helper()
+	p, err := b.nodes[1].Payouts().Payout(b.context(), reference)
+	defer b.lock()()
+	if got := b.market.Balance(market.Script("payee")); err != nil || p.State != state || got != payeeHas {
+		b.t.Fatalf("payout %q = %+v, %v, and the payee has %v; want it %v, and %v",
+			reference, p, err, got, state, payeeHas)
+	}
+	return p
+}
+
+func (b *bank) wantWait(n *testNode, reason string) {
+	b.t.Helper()
+	status, err := n.Status(b.context())
+	if err != nil || !slices.ContainsFunc(status.Waits, func(w Wait) bool { return w.Reason == reason }) {
+		b.t.Fatalf("waits of %s = %+v, %v; want the reason %s", n.card.Name, status.Waits, err, reason)
+	}
+}
+
+func (b *bank) openProposals() []archive.Proposal {
+	all, err := b.nodes[0].allProposals(b.context())
+	b.must(err)
+	return slices.DeleteFunc(all, func(p archive.Proposal) bool { return p.Outcome != archive.Open })
+}
+
+// wantBalancedLedger checks that a node's ledger adds up to its balances, and returns the ledger.
+func (b *bank) wantBalancedLedger(n *testNode) []LedgerRow {
+	b.t.Helper()
+	ledger, err := n.Ledger().Rows(b.context(), LedgerQuery{})
+	b.must(err)
+	balance, err := n.Wallet().Balance(b.context())
+	b.must(err)
+	for _, row := range ledger.Items {
+		balance.Accounts[row.Account] -= row.Net()
+	}
+	for account, difference := range balance.Accounts {
+		if difference != 0 {
+			b.t.Errorf("the ledger of %s lacks %v in %s: %+v", n.card.Name, difference, account, ledger.Items)
+		}
+	}
+	return ledger.Items
+}
+
+func withDailyLimit(cfg *Config) { cfg.Core.Bitcoin.Limits.Daily = 150_000 }
+
+func TestMoneyNeedsItsModules(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		n, ctx := f.nodes[0], f.context()
+		_, addressErr := n.Wallet().NewAddress(ctx, "", "")
+		_, balanceErr := n.Wallet().Balance(ctx)
+		_, bondsErr := n.Bonds().Status(ctx)
+		_, poolErr := n.Pool().Address(ctx)
+		pauseErr, dropErr := n.Policy().Pause(ctx, ""), n.Payouts().Drop(ctx, "a")
+		got := []error{addressErr, balanceErr, pauseErr, dropErr, bondsErr, poolErr}
+		want := []error{ErrNoBitcoin, ErrNoBitcoin, ErrNoBitcoin, ErrNoBitcoin, ErrNoBonds, ErrNoPool}
+		if !slices.EqualFunc(got, want, errors.Is) {
+			t.Errorf("errors = %v, want %v", got, want)
+		}
+	})
+}
+
+func TestSimultaneousCallsOfPaySplitNoDailyLimit(t *testing.T) {
+	inBank(t, nil, func(cfg *Config) {
+		withDailyLimit(cfg)
+		cfg.Core.Bitcoin.HasValidator = true
+		// Each validator is fastest for its own member's request, which then uses up that member's limit.
+		cfg.SpendValidator = func(
+			_ context.Context, _ approval.Validate, by string, _ bitcoin.Network,
+		) approval.Verdict {
+			if by != cfg.Name {
+				<-time.After(time.Second)
+			}
+			return approval.Verdict{Vote: approval.Approve}
+		}
+	}, func(t *testing.T, b *bank) {
+		b.fund(1_000_000)
+		b.payByAll(b.list("rent", 100_000))
+		b.mine(1)
+		b.wantPayout("rent", treasury.Confirmed, 100_000)
+		if open := b.openProposals(); len(open) > 0 {
+			t.Errorf("open proposals = %+v, want no duplicate left", open)
+		}
+	})
+}
+
+func TestPayOverridesNoLimit(t *testing.T) {
+	inBank(t, nil, withDailyLimit, func(t *testing.T, b *bank) {
+		b.payByAll(b.list("first", 100_000))
+		var results []<-chan error
+		for _, n := range b.founders {
+			results = append(results, b.startPay(n, b.list("second", 100_000)))
+		}
+		b.wantWait(b.nodes[0], approval.WaitDailyLimit)
+		if limits, err := b.nodes[0].Policy().Limits(b.context()); err != nil || limits.Used != 100_000 {
+			t.Errorf("Limits = %+v, %v; want the first payout used", limits, err)
+		}
+
+		b.each(b.founders[:3], func(ctx context.Context, n *testNode) error {
+			return n.Policy().SetLimits(ctx, approval.Limits{Daily: 200_000})
+		})
+		for _, result := range results {
+			b.must(<-result)
+		}
+		b.wantPayout("second", treasury.Queued, 0)
+	})
+}
+
+func TestPayOutlastsAFaultyMembersEqualRequest(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		faulty, list := b.nodes[3], b.list("rent", 100_000)
+		request, err := treasury.PayoutRequest(list, 0, nil)
+		b.must(err)
+		id := b.open(faulty, treasury.Name, request)
+		result := b.startPay(b.nodes[0], list)
+		b.must(faulty.Withdraw(b.context(), id))
+		b.settle()
+
+		open := b.openProposals()
+		if len(open) != 1 || open[0].Author.Name != "node0" {
+			t.Fatalf("open proposals after the withdrawal = %+v, want a request of node0", open)
+		}
+		b.each(b.founders[1:3], func(ctx context.Context, n *testNode) error {
+			return n.Policy().ApproveSpend(ctx, open[0].ID)
+		})
+		b.must(<-result)
+	})
+}
+
+func TestPauseSurvivesARestartAndHoldsBackAPayout(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		b.fund(1_000_000)
+		b.each(b.founders[2:], func(ctx context.Context, n *testNode) error { return n.Policy().Pause(ctx, "audit") })
+		b.nodes[3].Close()
+		b.start(3, nil)
+		var results []<-chan error
+		for _, n := range b.founders {
+			results = append(results, b.startPay(n, b.list("rent", 100_000)))
+		}
+		b.wantWait(b.nodes[3], approval.WaitHeld)
+		status, err := b.nodes[0].Status(b.context())
+		if paused := protocols.Count(status.Members, func(p Peer) bool { return p.Paused }); err != nil || paused != 2 {
+			t.Errorf("Status shows %d paused members and the error %v, want 2", paused, err)
+		}
+
+		b.must(b.nodes[3].Policy().Unpause(b.context()))
+		for _, result := range results {
+			b.must(<-result)
+		}
+		b.mine(1)
+		b.wantPayout("rent", treasury.Confirmed, 100_000)
+	})
+}
+
+func TestDroppedPayoutIsNeverPaid(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		b.payByAll(b.list("rent", 100_000))
+		b.wantWait(b.nodes[0], treasury.WaitFunds)
+		b.each(b.founders[:3], func(ctx context.Context, n *testNode) error { return n.Payouts().Drop(ctx, "rent") })
+		b.must(b.nodes[3].Payouts().Drop(b.context(), "rent")) // after the decision
+		b.fund(1_000_000)
+		b.mine(1)
+		b.wantPayout("rent", treasury.Cancelled, 0)
+		_, err := b.nodes[0].Payouts().Pay(b.context(), b.list("rent", 100_000), 0, nil)
+		if !errors.Is(err, treasury.ErrReferenceUsed) {
+			t.Errorf("Pay after Drop = %v, want ErrReferenceUsed", err)
+		}
+	})
+}
+
+func TestPSBTReservesItsUTXOUntilItConfirms(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		utxo := b.fund(101_000)
+		b.fund(500_000)
+		tx := wire.NewMsgTx(2)
+		tx.AddTxIn(&wire.TxIn{PreviousOutPoint: utxo, Sequence: wallet.Sequence})
+		tx.AddTxOut(market.Output(market.Script("payee"), 100_000))
+		var raw bytes.Buffer
+		unsigned, err := psbt.NewFromUnsignedTx(tx)
+		b.must(errors.Join(err, unsigned.Serialize(&raw)))
+		packet, err := bitcoin.DecodePSBT(raw.Bytes())
+		b.must(err)
+		request, err := treasury.PSBTRequest("", packet, nil)
+		b.must(err)
+		b.each(b.founders, func(ctx context.Context, n *testNode) error {
+			_, err := n.Payouts().PayRequest(ctx, request, 0)
+			return err
+		})
+
+		payment := b.wantPayout(tx.TxID(), treasury.Paying, 0).Parts[0].Payment
+		var after wire.OutPoint
+		for _, wantMore := range []bool{true, false} {
+			page, err := b.nodes[0].Wallet().UTXOs(b.context(), treasury.Name, after, 1)
+			if err != nil || len(page.Items) != 1 || page.More != wantMore || page.Items[0].OutPoint == after ||
+				(page.Items[0].Payment == payment) != (page.Items[0].OutPoint == utxo) {
+				t.Fatalf("UTXOs after %v = %+v, %v; want the next of two, and only %v held", after, page, err, utxo)
+			}
+			after = page.Items[0].OutPoint
+		}
+		b.mine(1)
+		b.wantPayout(tx.TxID(), treasury.Confirmed, 100_000)
+	})
+}
+
+func TestAddressBeyondTheMarginIsImportedOrWatched(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		var key bitcoin.Key
+		b.must(b.nodes[0].View(b.context(), func(_ protocols.Time, c *core.Core) {
+			key, _ = c.Bitcoin.Chain.CurrentKey()
+		}))
+		pay := func(index uint32) chain.Import {
+			i := chain.Import{Key: key.PublicKey(), Path: bitcoin.Path{Branch: bitcoin.Receive, Index: index}}
+			derived, err := key.Derive(i.Path)
+			b.must(err)
+			b.change(func(m *market.Market) {
+				i.OutPoint = m.Pay(derived.Script, 100_000)
+				m.Mine(1)
+			})
+			return i
+		}
+		missed := pay(30)
+		absent := missed
+		absent.OutPoint.Index = 99
+		b.decide(chain.Name, chain.ImportRequest([]chain.Import{missed, absent}))
+		if rows := b.wantBalancedLedger(b.nodes[2]); len(rows) != 1 {
+			t.Errorf("ledger after the import = %+v, want only the output that exists", rows)
+		}
+
+		watch, err := treasury.WatchRequest(treasury.Quota{Lookahead: 40, Unpaid: 1000})
+		b.must(err)
+		b.decide(treasury.Name, watch)
+		pay(35)
+		if rows := b.wantBalancedLedger(b.nodes[2]); len(rows) != 2 {
+			t.Errorf("ledger = %+v, want both payments", rows)
+		}
+	})
+}
+
+func TestOperatorsResumeAfterAnUnknownSpend(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		utxo := b.fund(500_000)
+		var theft *wire.MsgTx
+		b.change(func(m *market.Market) {
+			theft = m.Spend([]wire.OutPoint{utxo}, market.Output(market.Script("thief"), 499_000))
+			_, err := m.MineBlock(market.Template{Txs: []*wire.MsgTx{theft}})
+			b.must(err)
+		})
+		b.wantWait(b.nodes[0], wallet.WaitUnknownSpend)
+		if err := b.refusal(wallet.Name, wallet.ResumeRequest(chainhash.Hash{1})); !errors.Is(err, wallet.ErrStale) {
+			t.Errorf("Resume after another transaction = %v, want ErrStale", err)
+		}
+		b.decide(wallet.Name, wallet.ResumeRequest(theft.TxHash()))
+		if status, err := b.nodes[0].Wallet().ChainStatus(b.context()); err != nil || status.Held != nil {
+			t.Errorf("ChainStatus after Resume = %+v, %v; want nothing held", status, err)
+		}
+		b.wantBalancedLedger(b.nodes[0])
+	})
+}
+
+func TestAbandonedPaymentIsPaidFromOtherUTXOs(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		utxo := b.fund(500_000)
+		b.payByAll(b.list("rent", 100_000))
+		payment := b.wantPayout("rent", treasury.Paying, 0).Parts[0].Payment
+		b.change(func(m *market.Market) { b.must(m.Reorg(chain.SafeDepth, m.DoubleSpend(utxo.Hash))) })
+		b.fund(400_000)
+		b.wantWait(b.nodes[0], wallet.WaitReorganised)
+
+		if err := b.refusal(wallet.Name, wallet.AbandonRequest(payment+1)); err == nil {
+			t.Error("Abandon of a payment that has not begun succeeded, want an error")
+		}
+		b.decide(wallet.Name, wallet.AbandonRequest(payment))
+		b.mine(1)
+		b.wantPayout("rent", treasury.Confirmed, 100_000)
+		b.wantBalancedLedger(b.nodes[0])
+	})
+}
+
+func TestLedgerHasAnOpeningBalanceAfterASnapshot(t *testing.T) {
+	inBank(t, nil, func(cfg *Config) { cfg.Core.Tuning = core.Tuning{KeepEntries: 4, KeepTime: 1} },
+		func(t *testing.T, b *bank) {
+			b.fund(100_000)
+			b.nodes[3].Close()
+			for _, n := range b.founders[:3] {
+				n.events <- p2p.PeerDown{ID: b.nodes[3].card.NodeID()}
+			}
+			for range 6 {
+				b.fund(200_000)
+			}
+			for len(b.nodes[3].events) > 0 {
+				<-b.nodes[3].events
+			}
+			b.start(3, nil)
+			b.pass()
+			b.fund(300_000)
+			rows := b.wantBalancedLedger(b.nodes[3])
+			if len(rows) < 3 || rows[0].In != 100_000 || rows[1].Kind != wallet.KindOpening ||
+				rows[len(rows)-1].In != 300_000 {
+				t.Errorf("ledger = %+v, want the first deposit, an opening balance and the last deposit", rows)
+			}
+		})
+}
+
+func TestOutsiderVerifiesTheProofOfTheFirstTransition(t *testing.T) {
+	terms := bonds.DefaultParams(1_000_000)
+	inBank(t, []membership.ModuleSpec{{Name: bonds.Name, Version: 1, Params: terms.Encode()}}, nil,
+		func(t *testing.T, b *bank) {
+			b.wantWait(b.nodes[0], bonds.WaitDeposit)
+			var deposits []*wire.TxOut
+			for _, n := range b.founders {
+				deposit, err := n.Bonds().DepositAddress(b.context(), n.card)
+				b.must(err)
+				deposits = append(deposits, market.Output(deposit.Script, deposit.Amount))
+			}
+			b.change(func(m *market.Market) { m.PayMany(deposits...) })
+			b.mine(bond.Confirmations)
+			_, _, err := b.nodes[0].Bonds().ProvenTransition(b.context(), 0)
+			if !errors.Is(err, ErrUnknownTransition) {
+				t.Errorf("ProvenTransition before the transition is deep = %v, want ErrUnknownTransition", err)
+			}
+			b.mine(bond.Confirmations)
+
+			_, proof, err := b.nodes[0].Bonds().ProvenTransition(b.context(), 0)
+			b.must(err)
+			federation, err := bonds.FederationOf(b.charter)
+			b.must(err)
+			history, err := federation.Verify([]*bond.Proof{proof}, func(h bitcoin.Height) (wire.BlockHeader, bool) {
+				defer b.lock()()
+				if h > b.market.Height() {
+					return wire.BlockHeader{}, false
+				}
+				return b.market.BlockAt(h).Header, true
+			})
+			if err != nil || len(history[0].Joined) != 4 {
+				t.Errorf("Verify = %+v, %v; want four bonds", history, err)
+			}
+			b.wantBalancedLedger(b.nodes[1])
+		})
+}
+
+func TestOperatorsGiveARewardItsTableAndANameItsAddress(t *testing.T) {
+	inBank(t, []membership.ModuleSpec{{Name: hub.Name, Version: 1, Params: hub.DefaultParams().Encode()}}, nil,
+		func(t *testing.T, b *bank) {
+			address, err := b.nodes[0].Pool().Address(b.context())
+			b.must(err)
+			b.change(func(m *market.Market) { m.MineReward(market.Output(b.script(address), 1_000_000)) })
+			rewards, err := b.nodes[0].Pool().Rewards(b.context())
+			if err != nil || len(rewards) != 1 || rewards[0].Revision != 0 {
+				t.Fatalf("Rewards = %+v, %v; want one reward without a table", rewards, err)
+			}
+			allTo := func(miner string) pool.Table {
+				return pool.NewTable([]pool.Account{{ID: pool.ParseAccount(bitcoin.Regtest, miner), Amount: 1_000_000}})
+			}
+			reward, ctx, outvoted := rewards[0].OutPoint, b.context(), make(chan error)
+			go func() { outvoted <- b.nodes[3].Pool().Correct(ctx, reward, allTo("mallory")) }()
+			b.settle()
+			b.each(b.founders[:3], func(ctx context.Context, n *testNode) error {
+				return n.Pool().Correct(ctx, reward, allTo("ann"))
+			})
+			if err := <-outvoted; !errors.Is(err, ErrOtherTable) {
+				t.Errorf("Correct with another table = %v, want ErrOtherTable", err)
+			}
+			b.must(b.nodes[3].Pool().Correct(ctx, reward, allTo("ann"))) // after the decision
+			balance, err := b.nodes[3].Pool().Account(ctx, "ann.rig1")
+			if err != nil || balance.Provisional != 1_000_000 {
+				t.Errorf("Account = %+v, %v; want the whole reward", balance, err)
+			}
+
+			assign, err := hub.AssignRequest(bitcoin.Regtest, "ann.rig1", market.Script("ann"))
+			b.must(err)
+			b.decide(hub.Name, assign)
+			status, err := b.nodes[0].Pool().Status(ctx)
+			if err != nil || len(status.Assignments) != 1 ||
+				!bytes.Equal(status.Assignments[0].Script, market.Script("ann")) {
+				t.Errorf("Pool = %+v, %v; want the address of ann", status, err)
+			}
+		})
+}

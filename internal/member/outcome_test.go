@@ -1,0 +1,118 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/sim/market"
+)
+
+// wantNothingPaid mines a block, and checks that no payout exists or can still be approved.
+func (b *bank) wantNothingPaid() {
+	b.t.Helper()
+	b.mine(1)
+	payouts, err := b.nodes[0].Payouts().List(b.context(), treasury.Query{}, 0)
+	b.must(err)
+	open := b.openProposals()
+	defer b.lock()()
+	if paid := b.market.Balance(market.Script("payee")); len(payouts.Items) > 0 || len(open) > 0 || paid != 0 {
+		b.t.Errorf("payouts = %+v, open proposals = %+v, and the payee has %v; want none", payouts.Items, open, paid)
+	}
+}
+
+func TestRefusedPayIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
+	limit := func(cfg *Config) {
+		if cfg.Name != "node0" {
+			cfg.Core.Bitcoin.Limits.Payee = 50_000
+		}
+	}
+	inBank(t, nil, limit, func(t *testing.T, b *bank) {
+		b.fund(1_000_000)
+		for n, want := range map[*testNode]error{b.nodes[0]: ErrRefused, b.nodes[1]: approval.ErrPayeeLimit} {
+			err := <-b.startPay(n, b.list("rent", 100_000))
+			if !errors.Is(err, want) || errors.As(err, new(*UnknownOutcomeError)) {
+				t.Fatalf("Pay at %s = %v, want %v", n.card.Name, err, want)
+			}
+		}
+		b.each(b.founders, func(ctx context.Context, n *testNode) error {
+			return n.Policy().SetLimits(ctx, approval.Limits{})
+		})
+		b.wantNothingPaid()
+	})
+}
+
+func TestMembersEnforceADeadlineWhileTheAuthorIsOff(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		b.fund(1_000_000)
+		request, err := treasury.PayoutRequest(b.list("rent", 100_000), 0, nil)
+		b.must(err)
+		author, result := b.nodes[3], make(chan error, 1)
+		ctx, deadline := b.context(), time.Now().Add(time.Minute).UnixMilli()
+		go func() {
+			_, err := author.Payouts().PayRequest(ctx, request, deadline)
+			result <- err
+		}()
+		b.settle()
+		id := b.openProposals()[0].ID
+		b.must(b.nodes[0].Policy().ApproveSpend(b.context(), id)) // one more vote would pay
+
+		author.Close()
+		if err := <-result; !errors.As(err, new(*UnknownOutcomeError)) {
+			t.Fatalf("Pay at a member that stops = %v, want an unknown outcome, because the proposal lives on", err)
+		}
+		b.pass()
+		if err := b.nodes[1].Policy().ApproveSpend(b.context(), id); err == nil {
+			t.Error("an approval after the deadline has succeeded, want an error")
+		}
+		b.start(3, nil)
+		b.pass()
+		if _, err := author.Payouts().PayRequest(b.context(), request, deadline); !errors.Is(err, replica.ErrExpired) {
+			t.Errorf("the repeated call = %v, want %v", err, replica.ErrExpired)
+		}
+		b.wantNothingPaid()
+	})
+}
+
+func TestTimedOutPayNamesTheMissingVotesInOneShortLine(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		b.payByAll(b.list("unfunded", 100_000)) // its wait does not concern the call
+		b.must(b.nodes[2].Policy().Pause(b.context(), "audit"))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		_, err := b.nodes[0].Payouts().Pay(ctx, b.list("rent", 100_000), 0, nil)
+		if !errors.As(err, new(*UnknownOutcomeError)) {
+			t.Fatalf("Pay without the other operators = %v, want an unknown outcome", err)
+		}
+		text := err.Error()
+		_, missing, _ := strings.Cut(text, "votes are missing from ")
+		if len(text) > 220 || len(strings.Split(missing, ", ")) != 3 || strings.Contains(missing, "node0") ||
+			!strings.Contains(text, `node2 has paused with the reason "audit"`) {
+			t.Errorf("the error is %q, want a short line with the three other members and the pause", text)
+		}
+	})
+}
+
+func TestObjectionSurvivesARestart(t *testing.T) {
+	limit := func(cfg *Config) {
+		if cfg.Name == "node3" {
+			cfg.Core.Bitcoin.Limits.Payee = 50_000
+		}
+	}
+	inBank(t, nil, limit, func(t *testing.T, b *bank) {
+		b.startPay(b.nodes[0], b.list("rent", 100_000))
+		b.nodes[3].Close()
+		b.start(3, nil)
+		page, err := b.nodes[3].Proposals(b.context(), archive.ProposalQuery{OpenOnly: true}, 0)
+		if err != nil || len(page.Items) != 1 || page.Items[0].AwaitsOperator ||
+			!strings.Contains(page.Items[0].Objection, approval.ErrPayeeLimit.Error()) {
+			t.Errorf("open proposals = %+v, %v; want one with the limit as the objection", page.Items, err)
+		}
+	})
+}

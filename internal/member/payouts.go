@@ -1,0 +1,199 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Payouts has the operations on the treasury's payout lists and PSBTs.
+type Payouts struct{ d *Daemon }
+
+// Payouts returns the payouts. In a federation without bitcoin, their methods return ErrNoBitcoin.
+func (d *Daemon) Payouts() Payouts { return Payouts{d} }
+
+// ErrUnknownPayout means that the members have accepted no payout with a reference.
+var ErrUnknownPayout = treasury.ErrUnknown
+
+// A Payout is the status of a list or a PSBT that the members have accepted, with what it waits for.
+type Payout struct {
+	treasury.Payout
+	Waits []Wait
+
+	// List is the payout's list until its state is final. It is nil for a PSBT. The caller must not modify it.
+	List *bitcoin.PayoutList
+
+	// Broadcasts holds the answer of this member's node for each of the Parts.
+	Broadcasts []wallet.Broadcast
+}
+
+// Pay approves a payout list, and returns its status once the members have accepted it. It first waits until this
+// member is ready. Members that give the same arguments approve the same request. A list that was accepted before is
+// not paid again, and Pay returns its status. See [treasury.Request] for the arguments.
+//
+// The approval overrides nothing; see [Policy.ApproveSpend]. A list that exceeds this member's limits fails at once,
+// with an error of package approval.
+func (ps Payouts) Pay(
+	ctx context.Context, list bitcoin.PayoutList, lastHeight bitcoin.Height, forValidators []byte,
+) (Payout, error) {
+	request, err := treasury.PayoutRequest(list, lastHeight, forValidators)
+	if err != nil {
+		return Payout{}, err
+	}
+	return ps.PayRequest(ctx, request, 0)
+}
+
+// PayRequest is [Payouts.Pay] for the result of [treasury.PayoutRequest] or [treasury.PSBTRequest]. A request
+// that the call opens has the deadline, which is in Unix milliseconds, or 0.
+func (ps Payouts) PayRequest(ctx context.Context, request []byte, deadline int64) (Payout, error) {
+	decoded, err := treasury.ParseRequest(request)
+	if err != nil {
+		return Payout{}, err
+	}
+	if err := ps.d.readyForMoney(ctx); err != nil {
+		return Payout{}, err
+	}
+	if err := ps.d.spend(ctx, request, deadline); err != nil {
+		return Payout{}, err
+	}
+	payout, err := ps.Payout(ps.d.ctx, decoded.Reference) // the payout is accepted, even if ctx has ended since
+	if err != nil {
+		return Payout{}, unknownOutcome(0, err)
+	}
+	return payout, nil
+}
+
+// Payout returns the status of the payout with a reference, or ErrUnknownPayout.
+func (ps Payouts) Payout(ctx context.Context, reference string) (Payout, error) {
+	return queryMoney(ctx, ps.d, func(t turn) (Payout, error) {
+		p, ok := t.Bitcoin.Treasury.Payout(reference)
+		if !ok {
+			return Payout{}, fmt.Errorf("%w: %q", ErrUnknownPayout, reference)
+		}
+		return t.payout(p), nil
+	})
+}
+
+// NextPayout returns the status of a payout as soon as it differs from last. If last is the zero value, that is as soon
+// as the members have accepted the payout.
+func (ps Payouts) NextPayout(ctx context.Context, reference string, last Payout) (Payout, error) {
+	var next Payout
+	err := ps.d.await(ctx, func(t turn) (bool, error) {
+		if err := t.checkMoney(); err != nil {
+			return false, err
+		}
+		p, ok := t.Bitcoin.Treasury.Payout(reference)
+		if !ok {
+			return false, nil
+		}
+		next = t.payout(p)
+		return !reflect.DeepEqual(next, last), nil
+	})
+	if errors.Is(err, context.DeadlineExceeded) && len(last.Waits) > 0 {
+		return last, withWaits(err, last.Waits)
+	} else if err != nil {
+		return last, ps.d.explain(err)
+	}
+	return next, nil
+}
+
+// List returns a page of payouts.
+func (ps Payouts) List(ctx context.Context, q treasury.Query, limit int) (Page[Payout], error) {
+	return queryMoney(ctx, ps.d, func(t turn) (Page[Payout], error) {
+		return pageOf(t.Bitcoin.Treasury.Select(q), limit, t.payout), nil
+	})
+}
+
+// A Forecast describes what paying a request would do in the current state.
+type Forecast struct {
+	// Spend describes the request. The fee of a list is an estimate. Spend is zero for an unusable PSBT.
+	Spend approval.Spend
+
+	// Missing is the amount that the treasury lacks for a list.
+	Missing bitcoin.Sat
+
+	// Refusal is the error with which [Payouts.PayRequest] would fail at once, or nil.
+	Refusal error
+
+	// Hold reports why this member would not vote at once, or is zero.
+	Hold module.Wait
+
+	// Earlier is the payout that holds the request's reference, or nil. IsDuplicate is true if it has the same content.
+	Earlier     *Payout
+	IsDuplicate bool
+}
+
+// Forecast is a dry run of [Payouts.PayRequest]: it makes the same checks on an encoded payout request, and changes
+// nothing. It does not ask the validator.
+func (ps Payouts) Forecast(ctx context.Context, request []byte) (Forecast, error) {
+	decoded, err := treasury.ParseRequest(request)
+	if err != nil {
+		return Forecast{}, err
+	}
+	return queryMoney(ctx, ps.d, func(t turn) (f Forecast, _ error) {
+		b, local := t.Bitcoin, t.local(treasury.Name)
+		f.Spend, _ = b.Treasury.Spend(request) // it fails only if the module refuses the request
+		if p, ok := b.Treasury.Payout(decoded.Reference); ok && p.State != treasury.Expired {
+			f.Earlier = new(t.payout(p))
+		}
+		err := b.Treasury.Check(local, module.Proposal{Kind: module.Request, Body: request, Author: t.self})
+		if f.IsDuplicate = errors.Is(err, treasury.ErrDuplicate); f.IsDuplicate {
+			return f, nil
+		}
+		if f.Refusal = cmp.Or(err, b.Approval.Check(f.Spend)); !t.Replica.Committee().Has(t.self) {
+			f.Refusal = ErrNotMember
+		}
+		f.Hold = b.Approval.Hold(local, f.Spend)
+		if decoded.Action == treasury.PayList {
+			f.Spend.Fee, f.Missing = b.Treasury.Estimate(decoded.List)
+		}
+		return f, nil
+	})
+}
+
+// payout adds this member's view to a payout.
+func (t turn) payout(p treasury.Payout) Payout {
+	payout := Payout{Payout: p, Broadcasts: make([]wallet.Broadcast, len(p.Parts))}
+	if p.State.IsFinal() { // the reference of an expired payout may name a later payout
+		return payout
+	}
+	b := t.Bitcoin
+	payout.Waits = protocols.Map(b.TreasuryReactor.PayoutWaits(t.local(treasury.Name), p.Reference), t.nameWait)
+	if list, ok := b.Treasury.List(p.Reference); ok && !p.IsPSBT {
+		payout.List = &list
+	}
+	for i, part := range p.Parts {
+		if part.State == treasury.Paying {
+			status, _ := b.WalletReactor.Status(t.local(wallet.Name), part.Payment)
+			payout.Broadcasts[i] = status.Broadcast
+		}
+	}
+	return payout
+}
+
+// Drop votes to cancel a payout, and waits for the decision. Rows that are already in a transaction may still be paid,
+// so only the payout's final state shows whether the cancellation worked.
+func (ps Payouts) Drop(ctx context.Context, reference string) error {
+	request, err := treasury.DropRequest(reference)
+	if err != nil {
+		return err
+	}
+	return ps.d.approve(ctx, treasury.Name, func(t turn) ([]byte, error) {
+		if err := t.checkMoney(); err != nil {
+			return nil, err
+		}
+		if p, _ := t.Bitcoin.Treasury.Payout(reference); p.Dropped {
+			return nil, nil
+		}
+		return request, nil
+	})
+}

@@ -1,0 +1,138 @@
+package member
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// A Policy has the operations that decide which spends this member votes for and signs.
+type Policy struct{ d *Daemon }
+
+// Policy returns the policy. In a federation without bitcoin, its methods return ErrNoBitcoin.
+func (d *Daemon) Policy() Policy { return Policy{d} }
+
+// Limits holds this member's limits, and what counts against its daily limit at present.
+type Limits struct {
+	approval.Limits
+	Used bitcoin.Sat
+}
+
+// Limits returns the limits in force.
+func (pol Policy) Limits(ctx context.Context) (Limits, error) {
+	return queryMoney(ctx, pol.d, func(t turn) (Limits, error) {
+		return Limits{Limits: t.Bitcoin.Approval.Limits(), Used: t.Bitcoin.Approval.Used()}, nil
+	})
+}
+
+// SetLimits replaces this member's limits until it stops. They apply to the spends on which it has not voted yet.
+func (pol Policy) SetLimits(ctx context.Context, limits approval.Limits) error {
+	var isSet bool
+	_, err := queryMoney(ctx, pol.d, func(t turn) (bool, error) {
+		err := t.callReactor(approval.Name, func() error { return t.Bitcoin.Approval.SetLimits(limits) })
+		isSet = err == nil
+		return isSet, err
+	})
+	if isSet {
+		return nil // the limits need no write, so it does not matter that ctx has ended since
+	}
+	return err
+}
+
+// ApproveSpend is the operator's approval of an open request that spends UTXOs, and returns once the log holds this
+// member's vote. Unlike [Daemon.Vote] it overrides nothing: the member votes yes when its limits, its pause, its node
+// and its validator allow that. The error wraps ErrRefused if the member has voted no.
+func (pol Policy) ApproveSpend(ctx context.Context, id module.RequestID) error {
+	var hasActed bool
+	var stepErr error
+	step := func(t turn) (bool, error) {
+		if err := t.checkMoney(); err != nil {
+			return false, err
+		}
+		p, err := pol.d.proposal(id)
+		isSelf := func(n archive.Node) bool { return n.ID == t.self }
+		switch {
+		case err != nil || slices.ContainsFunc(p.Yes, isSelf) || p.Outcome == replica.Approved:
+			return true, err
+		case slices.ContainsFunc(p.No, isSelf):
+			return true, fmt.Errorf("%w: this member has voted against request %d", ErrRefused, id)
+		case p.Outcome != archive.Open:
+			return true, replica.ErrNotOpen
+		case !t.Replica.Committee().Has(t.self):
+			return true, ErrNotMember
+		case hasActed:
+			return false, nil
+		}
+		hasActed = true
+		return false, t.approveSpend(id)
+	}
+	err := pol.d.await(ctx, func(t turn) (done bool, _ error) {
+		done, stepErr = step(t)
+		return done, stepErr
+	})
+	if err != nil && stepErr == nil && hasActed {
+		return unknownOutcome(id, pol.d.explainVotes(id, err))
+	}
+	return err
+}
+
+// Pause stops this member at once from voting for spends and from signing them. It returns when the log holds the
+// pause, which then survives a restart. After an unknown outcome the pause holds at least until this process ends.
+func (pol Policy) Pause(ctx context.Context, reason string) error {
+	order := func(r *wallet.Reactor) error { return r.Pause(reason) }
+	return pol.setPause(ctx, order, func(p wallet.Pause, isPaused bool) bool { return isPaused && p.Reason == reason })
+}
+
+// Unpause ends this member's pause, and returns when the log shows that.
+func (pol Policy) Unpause(ctx context.Context) error {
+	order := func(r *wallet.Reactor) error {
+		r.Unpause()
+		return nil
+	}
+	return pol.setPause(ctx, order, func(_ wallet.Pause, isPaused bool) bool { return !isPaused })
+}
+
+// setPause gives the wallet's reactor an order, and waits until the state shows it.
+func (pol Policy) setPause(
+	ctx context.Context, order func(*wallet.Reactor) error, isShown func(p wallet.Pause, isPaused bool) bool,
+) error {
+	var isOrdered bool
+	err := pol.d.await(ctx, func(t turn) (bool, error) {
+		if err := t.checkMoney(); err != nil {
+			return false, err
+		}
+		if !t.Replica.Committee().Has(t.self) {
+			return false, ErrNotMember
+		}
+		if !isOrdered {
+			if err := t.callReactor(wallet.Name, func() error { return order(t.Bitcoin.WalletReactor) }); err != nil {
+				return false, err
+			}
+			isOrdered = true
+		}
+		return isShown(t.pauseOf(t.self)), nil
+	})
+	if err != nil && isOrdered {
+		return unknownOutcome(0, pol.d.explain(err))
+	}
+	return err
+}
+
+// pauseOf returns the pause of a member, and false if the state shows none.
+func (t turn) pauseOf(id module.MemberID) (wallet.Pause, bool) {
+	if t.Bitcoin != nil {
+		for _, pause := range t.Bitcoin.Wallet.Pauses() {
+			if pause.Member == id {
+				return pause, true
+			}
+		}
+	}
+	return wallet.Pause{}, false
+}

@@ -1,0 +1,202 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Errors of the operations on the pool.
+var (
+	// ErrNoPool means that the charter does not list the module hub.
+	ErrNoPool = errors.New("the federation runs no pool")
+
+	// ErrUnknownUTXO means that the pool has no such UTXO.
+	ErrUnknownUTXO = errors.New("unknown UTXO of the pool")
+
+	// ErrOtherTable means that the members have decided another table for a reward.
+	ErrOtherTable = errors.New("the members have decided another table")
+)
+
+// A Pool has the operations on the mining pool.
+type Pool struct{ d *Daemon }
+
+// Pool returns the pool. In a federation without a pool, its methods return ErrNoPool.
+func (d *Daemon) Pool() Pool { return Pool{d} }
+
+func (d *Daemon) hasPool() bool { return d.core.Bitcoin != nil && d.core.Bitcoin.Hub != nil }
+
+// queryPool is query for a function that needs the module hub.
+func queryPool[T any](ctx context.Context, d *Daemon, f func(t turn, m *hub.Module) (T, error)) (T, error) {
+	if !d.hasPool() {
+		return *new(T), ErrNoPool
+	}
+	return queryMoney(ctx, d, func(t turn) (T, error) { return f(t, t.Bitcoin.Hub) })
+}
+
+// Address returns the address that the pool's blocks should pay. It waits until the founders have endorsed the
+// first address, and until a newcomer has verified the federation's history.
+func (pl Pool) Address(ctx context.Context) (string, error) {
+	if !pl.d.hasPool() {
+		return "", ErrNoPool
+	}
+	var address string
+	err := pl.d.await(ctx, func(t turn) (ok bool, _ error) {
+		address, ok = t.Bitcoin.Hub.Address()
+		return ok && t.IsTrusted(), nil
+	})
+	if err != nil {
+		return "", pl.d.explain(err)
+	}
+	return address, nil
+}
+
+// A PoolStatus describes the pool as a whole.
+type PoolStatus struct {
+	Params hub.Params
+
+	// Address is empty until the founders have endorsed the first address.
+	Address string
+
+	// NextPayday is the height from which the next payday is drafted. Draft is the payday that waits for votes, or nil.
+	NextPayday bitcoin.Height
+	Draft      *hub.Payday
+
+	// Statement is the newest statement that this process has published, or nil. The caller must not modify it.
+	Statement *pool.Statement
+
+	Assignments []hub.Assignment
+}
+
+// Status returns the present state of the pool.
+func (pl Pool) Status(ctx context.Context) (PoolStatus, error) {
+	return queryPool(ctx, pl.d, func(t turn, m *hub.Module) (PoolStatus, error) {
+		p := PoolStatus{Params: m.Params(), NextPayday: m.NextPayday(), Assignments: m.Assignments()}
+		p.Address, _ = m.Address()
+		p.Statement, _ = t.Bitcoin.HubReactor.Statement()
+		if draft, ok := m.Draft(); ok {
+			p.Draft = &draft
+		}
+		return p, nil
+	})
+}
+
+// A Reward is a payment to the pool whose table can still change.
+type Reward struct {
+	hub.Reward
+
+	// Problem reports why this member has no table for the reward, or is nil; see [hub.Reactor.Problem].
+	Problem error
+}
+
+// Rewards returns the rewards whose tables can still change, ordered by outpoint.
+func (pl Pool) Rewards(ctx context.Context) ([]Reward, error) {
+	return queryPool(ctx, pl.d, func(t turn, m *hub.Module) ([]Reward, error) {
+		return protocols.Map(m.Rewards(), func(r hub.Reward) Reward {
+			return Reward{Reward: r, Problem: t.Bitcoin.HubReactor.Problem(r.OutPoint)}
+		}), nil
+	})
+}
+
+// UTXOs returns all UTXOs of the pool, ordered by outpoint.
+func (pl Pool) UTXOs(ctx context.Context) ([]hub.UTXO, error) {
+	return queryPool(ctx, pl.d, func(_ turn, m *hub.Module) ([]hub.UTXO, error) { return m.UTXOs(), nil })
+}
+
+// TableOf returns who owns the first UTXO of the pool that matches, or ErrUnknownUTXO. The table is empty if the UTXO
+// is undecided.
+func (pl Pool) TableOf(ctx context.Context, matches func(hub.UTXO) bool) (pool.Table, error) {
+	return queryPool(ctx, pl.d, func(_ turn, m *hub.Module) (pool.Table, error) {
+		utxos := m.UTXOs()
+		if i := slices.IndexFunc(utxos, matches); i >= 0 {
+			return m.Table(utxos[i].OutPoint), nil
+		}
+		return nil, ErrUnknownUTXO
+	})
+}
+
+// PaydayPayees returns the payees of the draft or of a recent payday, with their balances before fees.
+func (pl Pool) PaydayPayees(ctx context.Context, request module.RequestID) (pool.Table, error) {
+	return queryPool(ctx, pl.d, func(_ turn, m *hub.Module) (pool.Table, error) { return m.Payees(request), nil })
+}
+
+// Account returns the balance of a miner, which is named by its address or by whatever name it gives the pool.
+func (pl Pool) Account(ctx context.Context, miner string) (hub.Balance, error) {
+	return queryPool(ctx, pl.d, func(t turn, m *hub.Module) (hub.Balance, error) {
+		return m.Balance(pool.ParseAccount(t.Bitcoin.Chain.Network(), miner)), nil
+	})
+}
+
+// Correct votes for a table as the next revision of a reward, and waits until t members have given the same table; see
+// [hub.Reactor.Correct]. It does nothing if the reward has that table already.
+//
+// After an unknown outcome the vote stands until [Pool.WithdrawCorrection] is called or this process ends.
+func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Table) error {
+	if !pl.d.hasPool() {
+		return ErrNoPool
+	}
+	if err := pl.d.Ready(ctx); err != nil {
+		return err
+	}
+	var hasVoted bool
+	var revision int // of the reward when this member voted
+	var stepErr error
+	step := func(t turn) (bool, error) {
+		if hasVoted && len(t.events) == 0 {
+			return false, nil
+		}
+		rewards, reactor := t.Bitcoin.Hub.Rewards(), t.Bitcoin.HubReactor
+		i := slices.IndexFunc(rewards, func(r hub.Reward) bool { return r.OutPoint == reward })
+		switch {
+		case i < 0 && hasVoted: // the table may have been decided just before the payday
+			return true, unknownOutcome(0, hub.ErrFinal)
+		case i < 0:
+			return true, hub.ErrFinal
+		case hasVoted && rewards[i].Revision == revision:
+			return false, nil
+		}
+		err := t.callReactor(hub.Name, func() error { return reactor.Correct(reward, table) })
+		switch {
+		case errors.Is(err, hub.ErrStale): // the reward has this table
+			return true, nil
+		case hasVoted:
+			reactor.WithdrawCorrection(reward) // the operator has not seen the table that this vote would replace
+			return true, ErrOtherTable
+		}
+		hasVoted, revision = err == nil, rewards[i].Revision
+		return false, err
+	}
+	err := pl.d.await(ctx, func(t turn) (done bool, _ error) {
+		done, stepErr = step(t)
+		return done, stepErr
+	})
+	if err != nil && stepErr == nil && hasVoted {
+		return unknownOutcome(0, pl.d.explain(err))
+	}
+	return err
+}
+
+// WithdrawCorrection takes back this member's vote for a table that was given to [Pool.Correct]. The table can still
+// be decided until this member's next command is committed.
+func (pl Pool) WithdrawCorrection(ctx context.Context, reward wire.OutPoint) error {
+	var isWithdrawn bool
+	_, err := queryPool(ctx, pl.d, func(t turn, _ *hub.Module) (struct{}, error) {
+		return struct{}{}, t.callReactor(hub.Name, func() error {
+			t.Bitcoin.HubReactor.WithdrawCorrection(reward)
+			isWithdrawn = true
+			return nil
+		})
+	})
+	if isWithdrawn {
+		return nil // that needs no write, so it does not matter that ctx has ended since
+	}
+	return err
+}

@@ -1,0 +1,80 @@
+package poolnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"strings"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/process"
+	"github.com/frostfed/frostfed/pool"
+)
+
+const (
+	exitNotYet = 75 // EX_TEMPFAIL of sysexits.h
+	maxStderr  = 4096
+)
+
+// Command returns the source that runs a program. The program's only argument is the block's hash, and its environment
+// is empty. The exit code 75 means [ErrNotYet].
+func Command(path string) Source {
+	return func(ctx context.Context, block chainhash.Hash) (pool.Shares, error) {
+		cmd := process.Command(ctx, path, block.String())
+		stdout, stderr := &head{max: maxAnswer}, &tail{}
+		cmd.Stdout, cmd.Stderr = stdout, stderr
+		err := cmd.Run()
+		exit, _ := errors.AsType[*exec.ExitError](err)
+		switch {
+		case ctx.Err() != nil:
+			return pool.Shares{}, timedOut(ctx)
+		case stdout.full:
+			return pool.Shares{}, tooLarge()
+		case exit != nil && exit.ExitCode() == exitNotYet:
+			return pool.Shares{}, fmt.Errorf("%w%s", ErrNotYet, stderr.line())
+		case err != nil:
+			return pool.Shares{}, hint.Add(fmt.Errorf("%s failed: %w%s", path, err, stderr.line()),
+				"run it by hand with the argument %v", block)
+		}
+		return sharesOf(block, stdout.kept)
+	}
+}
+
+// head keeps the beginning of an output, and fails when the program writes more.
+type head struct {
+	kept []byte
+	max  int
+	full bool
+}
+
+func (h *head) Write(p []byte) (int, error) {
+	if len(h.kept)+len(p) > h.max {
+		h.full = true
+		return 0, io.ErrShortWrite
+	}
+	h.kept = append(h.kept, p...)
+	return len(p), nil
+}
+
+// tail keeps the end of an output.
+type tail struct{ kept []byte }
+
+func (t *tail) Write(p []byte) (int, error) {
+	kept := append(t.kept, p[max(0, len(p)-maxStderr):]...)
+	t.kept = append(t.kept[:0], kept[max(0, len(kept)-maxStderr):]...)
+	return len(p), nil
+}
+
+// line returns the last line, in a form that can be appended to an error.
+func (t *tail) line() string {
+	lines := strings.Split(strings.TrimSpace(string(t.kept)), "\n")
+	last := lines[len(lines)-1]
+	if last == "" {
+		return ""
+	}
+	return fmt.Sprintf(": %q", last[:min(len(last), 200)])
+}

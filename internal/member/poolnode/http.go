@@ -1,0 +1,85 @@
+package poolnode
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/redact"
+	"github.com/frostfed/frostfed/pool"
+)
+
+// placeholder stands for the block's hash in a URL.
+const placeholder = "{block}"
+
+// HTTP returns the source that fetches a URL, in which "{block}" stands for the block's hash. The statuses 404 and 503
+// mean [ErrNotYet]. The path and the query may hold a key, and appear in no error.
+func HTTP(pattern string) (Source, error) {
+	u, err := url.Parse(strings.ReplaceAll(pattern, placeholder, "0"))
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" ||
+		!strings.Contains(pattern, placeholder) {
+		// The text of err would repeat a password in the URL.
+		return nil, hint.New("the pool node's URL must be an http or https URL that contains "+placeholder,
+			"write it like http://127.0.0.1:46884/weights/"+placeholder)
+	}
+	if strings.Contains(pattern, "@") { // u.User misses a password that contains a slash.
+		return nil, hint.New("the pool node's URL contains a password",
+			"serve the weights on a private address without a password, or fetch them with a command")
+	}
+	client := &http.Client{
+		// The node is local or on a private link, so no proxy is used.
+		Transport: &http.Transport{
+			DialContext:       (&net.Dialer{Timeout: 3 * time.Second}).DialContext,
+			DisableKeepAlives: true,
+		},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	return func(ctx context.Context, block chainhash.Hash) (pool.Shares, error) {
+		body, err := get(ctx, client, strings.ReplaceAll(pattern, placeholder, block.String()))
+		if ctx.Err() != nil {
+			err = timedOut(ctx)
+		}
+		if err != nil {
+			return pool.Shares{}, err
+		}
+		return sharesOf(block, body)
+	}, nil
+}
+
+// get returns the body of a response. It stops reading after one byte more than [Parse] accepts.
+func get(ctx context.Context, client *http.Client, address string) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return nil, hint.New("the pool node's URL is invalid", "check pool.url")
+	}
+	failed := func(err error) error {
+		err = fmt.Errorf("ask the pool node at %s: %w", redact.URL(address), redact.InURL(request.URL).Error(err))
+		return hint.Add(err, "check that it runs, and check pool.url")
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return nil, failed(err)
+	}
+	defer response.Body.Close()
+	switch status := response.StatusCode; status {
+	case http.StatusOK:
+	case http.StatusNotFound, http.StatusServiceUnavailable:
+		return nil, fmt.Errorf("%w: HTTP status %d", ErrNotYet, status)
+	default:
+		return nil, hint.Add(fmt.Errorf("the pool node answers with HTTP status %d", status),
+			"check pool.url and the pool node's log")
+	}
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer+1))
+	if err != nil {
+		return nil, failed(err)
+	}
+	return body, nil
+}

@@ -1,0 +1,309 @@
+package poolnode
+
+import (
+	"bytes"
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/pool"
+)
+
+// maxAnswer bounds an answer in bytes. It leaves room for 2,000,000 miners, which is a member's default limit.
+const maxAnswer = 200 << 20
+
+// maxRows bounds the memory that an answer of many short rows can take.
+const maxRows = 4_000_000
+
+// Parse reads how a pool divides a block: JSON if the first character is {, and otherwise CSV.
+//
+//	{"version": 1, "block": "00000000000000000001a3…",
+//	 "fees": [{"address": "bc1q…", "sat": 3146000}],
+//	 "weights": {"bc1q…": 177603, "bc1p….rig1": "99371"}}
+//
+// The fields block and fees are optional. Weights are whole numbers or strings of digits, and only their ratios count.
+// A pool with rules of its own gives credits instead of weights and fees; see [pool.Shares]. Miners are named as
+// [pool.ParseAccount] reads them, so every name is accepted.
+//
+// CSV has the header address,weight. The last row needs a line end too, or else a file that is still being written
+// could pass for a complete file.
+//
+// An unknown field, a name that appears twice and a sum of 2^63 or more are errors. Each error has a hint.
+func Parse(data []byte) (Answer, error) {
+	if len(data) > maxAnswer {
+		return Answer{}, tooLarge()
+	}
+	data = bytes.TrimPrefix(data, []byte("\ufeff")) // spreadsheets begin files with a byte order mark
+	if bytes.HasPrefix(bytes.TrimLeft(data, " \t\r\n"), []byte("{")) {
+		return parseJSON(data)
+	}
+	return parseCSV(data)
+}
+
+func tooLarge() error {
+	return hint.Add(fmt.Errorf("the pool's answer has more than %d bytes", maxAnswer),
+		"add up the workers of each miner")
+}
+
+// A table collects the number of each miner.
+type table struct {
+	rows map[string]uint64
+	sum  uint64
+}
+
+func (t *table) add(name, number string) error {
+	n, err := parseNumber(number)
+	_, twice := t.rows[name]
+	switch {
+	case err != nil:
+		return err
+	case twice:
+		return hint.Add(fmt.Errorf("%q appears twice", clip(name)), "add its numbers up in one row")
+	case len(t.rows) == maxRows:
+		return hint.Add(fmt.Errorf("there are more than %d rows", maxRows), "add up the workers of each miner")
+	case n > math.MaxInt64-t.sum:
+		return hint.New("the sum is 2^63 or more", "divide all weights by the same number")
+	}
+	t.rows[name] = n
+	t.sum += n
+	return nil
+}
+
+// done returns the rows, or an error if all numbers are 0.
+func (t *table) done() (map[string]uint64, error) {
+	if t.sum == 0 {
+		return nil, hint.New("no miner has a weight above 0", "check that the pool has shares before this block")
+	}
+	return t.rows, nil
+}
+
+func parseNumber(s string) (uint64, error) {
+	if s == "" || strings.Trim(s, "0123456789") != "" {
+		return 0, hint.Add(fmt.Errorf("%q is not a whole number", clip(s)),
+			"write digits only, without sign, point or exponent")
+	}
+	n, err := strconv.ParseUint(s, 10, 63)
+	if err != nil {
+		return 0, hint.Add(fmt.Errorf("%s is 2^63 or more", clip(s)), "divide all weights by the same number")
+	}
+	return n, nil
+}
+
+func parseCSV(data []byte) (Answer, error) {
+	const usage = `write the header "address,weight", then a row for each miner`
+	r := csv.NewReader(bytes.NewReader(data))
+	r.FieldsPerRecord = -1
+	t := &table{rows: map[string]uint64{}}
+	for header := true; ; header = false {
+		row, err := r.Read()
+		if errors.Is(err, io.EOF) && !header {
+			break
+		}
+		var bad *csv.ParseError
+		if errors.As(err, &bad) {
+			return Answer{}, hint.Add(fmt.Errorf("line %d: %w", bad.Line, bad.Err), usage)
+		}
+		if err != nil {
+			return Answer{}, hint.New("the pool's answer is empty", usage)
+		}
+		line, _ := r.FieldPos(0)
+		for len(row) > 2 && strings.TrimSpace(row[len(row)-1]) == "" { // spreadsheets write empty cells
+			row = row[:len(row)-1]
+		}
+		if len(row) != 2 {
+			return Answer{}, hint.Add(fmt.Errorf("line %d: %w", line, csv.ErrFieldCount), usage)
+		}
+		if !header && strings.TrimSpace(row[0]+row[1]) == "" { // and empty rows
+			continue
+		}
+		address, weight := strings.TrimSpace(row[0]), strings.TrimSpace(row[1])
+		if !header {
+			err = t.add(address, weight)
+		} else if address != "address" || weight != "weight" {
+			err = hint.Add(fmt.Errorf("the header is %q", clip(address+","+weight)), usage)
+		}
+		if err != nil {
+			return Answer{}, fmt.Errorf("line %d: %w", line, err)
+		}
+	}
+	if !bytes.HasSuffix(data, []byte("\n")) {
+		return Answer{}, hint.New("the last row has no line end",
+			"check that the file is complete, then add a line end")
+	}
+	weights, err := t.done()
+	return Answer{Shares: pool.Shares{Weights: weights}}, err
+}
+
+// A jsonReader reads tokens one by one, because decoding into a map silently takes the last of two equal keys and
+// gives no line numbers. After the first error it reads nothing more.
+type jsonReader struct {
+	data []byte
+	dec  *json.Decoder
+	err  error
+}
+
+func parseJSON(data []byte) (Answer, error) {
+	r := &jsonReader{data: data, dec: json.NewDecoder(bytes.NewReader(data))}
+	r.dec.UseNumber() // a float64 cannot hold every weight
+	var answer Answer
+	version := uint64(0)
+	r.object(map[string]func(){
+		"version": func() { version = r.number() },
+		"block":   func() { answer.Block = r.hash() },
+		"fees":    func() { answer.Fees = r.fees() },
+		"weights": func() { answer.Weights = r.table() },
+		"credits": func() { answer.Credits = r.table() },
+	})
+	if _, err := r.dec.Token(); r.err == nil && !errors.Is(err, io.EOF) {
+		r.fail(hint.New("text after the closing brace", "print one JSON object and nothing else"))
+	}
+	switch {
+	case r.err != nil:
+		return Answer{}, r.err
+	case version != 1:
+		return Answer{}, hint.New("the version of the pool's answer is missing or unknown",
+			`add "version": 1, or update frostfed`)
+	case (answer.Weights == nil) == (answer.Credits == nil):
+		return Answer{}, hint.New("the pool's answer must have weights or credits, and not both",
+			"give weights, or credits if the pool has its own rules")
+	case answer.Credits != nil && answer.Fees != nil:
+		return Answer{}, hint.New("the pool's answer has both credits and fees", "remove the fees")
+	}
+	return answer, nil
+}
+
+// fail keeps the first error, with the line where reading stopped.
+func (r *jsonReader) fail(err error) {
+	if r.err == nil {
+		r.err = fmt.Errorf("line %d: %w", 1+bytes.Count(r.data[:r.dec.InputOffset()], []byte("\n")), err)
+	}
+}
+
+func (r *jsonReader) token() json.Token {
+	if r.err != nil {
+		return nil
+	}
+	token, err := r.dec.Token()
+	if err != nil {
+		r.fail(hint.Add(fmt.Errorf("not JSON: %w", err), "check that the answer is complete"))
+	}
+	return token
+}
+
+func (r *jsonReader) more() bool { return r.err == nil && r.dec.More() }
+
+func (r *jsonReader) delim(want json.Delim) {
+	if token := r.token(); r.err == nil && token != want {
+		r.fail(hint.Add(fmt.Errorf("%q is missing", want.String()),
+			`write {"version": 1, "weights": {"bc1q…": 177603}}`))
+	}
+}
+
+// object reads an object whose fields are among those given, each at most once.
+func (r *jsonReader) object(fields map[string]func()) {
+	r.delim('{')
+	for r.more() {
+		name := r.text()
+		read, known := fields[name]
+		if !known {
+			r.fail(hint.Add(fmt.Errorf("unknown or repeated field %q", clip(name)),
+				"remove it; the remaining fields are %s", strings.Join(slices.Sorted(maps.Keys(fields)), ", ")))
+			return
+		}
+		delete(fields, name)
+		read()
+	}
+	r.delim('}')
+}
+
+func (r *jsonReader) text() string {
+	token := r.token()
+	s, ok := token.(string)
+	if !ok && r.err == nil {
+		r.fail(hint.Add(fmt.Errorf("%q is not a string", clip(fmt.Sprint(token))), "put it in quotation marks"))
+	}
+	return s
+}
+
+// digits reads a number or a string, and returns its text.
+func (r *jsonReader) digits() string {
+	token := r.token()
+	if n, ok := token.(json.Number); ok {
+		return n.String()
+	}
+	s, _ := token.(string)
+	return s
+}
+
+func (r *jsonReader) number() uint64 {
+	n, err := parseNumber(r.digits())
+	if err != nil {
+		r.fail(err)
+	}
+	return n
+}
+
+func (r *jsonReader) hash() (h chainhash.Hash) {
+	s := r.text()
+	if err := chainhash.Decode(&h, s); err != nil || len(s) != 2*len(h) {
+		r.fail(hint.Add(fmt.Errorf("%q is not the hash of a block", clip(s)),
+			"give its 64 hex digits, as Bitcoin nodes show them"))
+	}
+	return h
+}
+
+func (r *jsonReader) table() map[string]uint64 {
+	t := &table{rows: map[string]uint64{}}
+	r.delim('{')
+	for r.more() {
+		name, number := r.text(), r.digits()
+		if err := t.add(name, number); err != nil {
+			r.fail(err)
+		}
+	}
+	r.delim('}')
+	rows, err := t.done()
+	if err != nil {
+		r.fail(err)
+	}
+	return rows
+}
+
+// fees reads a list of fees, and adds up the fees to the same address.
+func (r *jsonReader) fees() map[string]bitcoin.Sat {
+	fees := make(map[string]bitcoin.Sat)
+	r.delim('[')
+	for r.more() {
+		var address string
+		var sat bitcoin.Sat
+		r.object(map[string]func(){
+			"address": func() { address = r.text() },
+			"sat":     func() { sat = bitcoin.Sat(r.number()) },
+		})
+		if r.err == nil && (address == "" || sat > bitcoin.MaxMoney-fees[address]) {
+			r.fail(hint.New("a fee needs an address and a valid amount", `write {"address": "…", "sat": 1000}`))
+		}
+		fees[address] += sat
+	}
+	r.delim(']')
+	return fees
+}
+
+// clip keeps long input short in errors.
+func clip(s string) string {
+	if len(s) > 40 {
+		return strings.ToValidUTF8(s[:40], "") + "…"
+	}
+	return s
+}

@@ -1,0 +1,218 @@
+package poolnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/test/testutil/alloc"
+)
+
+const answer = `{"version": 1, "fees": [{"address": "bc1qfee", "sat": 3146000}],
+	"weights": {"bc1qa": 177603, "bc1pb.rig1": "99371"}}`
+
+var (
+	block      = chainhash.Hash{1}
+	otherBlock = chainhash.Hash{2}
+	weights    = map[string]uint64{"bc1qa": 177603, "bc1pb.rig1": 99371}
+)
+
+func wantAnswer(t *testing.T, source Source) {
+	t.Helper()
+	shares, err := source(t.Context(), block)
+	if err != nil || !maps.Equal(shares.Weights, weights) || shares.Fees["bc1qfee"] != 3146000 {
+		t.Errorf("shares = %+v, %v; want the shares in %s", shares, err, answer)
+	}
+}
+
+func wantError(ctx context.Context, t *testing.T, source Source, isNotYet bool, text string) {
+	t.Helper()
+	_, err := source(ctx, block)
+	if err == nil || errors.Is(err, ErrNotYet) != isNotYet || !strings.Contains(err.Error(), text) {
+		t.Errorf("error = %v, want an error with %q for which ErrNotYet is %t", err, text, isNotYet)
+	}
+}
+
+func impatient(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func write(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestACommandGetsOnlyTheBlockAndItsFailuresAreExplained(t *testing.T) {
+	t.Setenv("SECRET", "of the daemon")
+	script := func(text string) Source {
+		path := filepath.Join(t.TempDir(), "weights")
+		write(t, path, "#!/bin/sh\n"+text)
+		return Command(path)
+	}
+	wantAnswer(t, script(fmt.Sprintf(`test "$*$SECRET" = %v && echo '%s'`, block, answer)))
+	wantError(t.Context(), t, script("echo a >&2; echo is behind >&2; exit 75"), true, `"is behind"`)
+	wantError(t.Context(), t, script("echo no database >&2; exit 1"), false, `"no database"`)
+	other := fmt.Sprintf(`echo '{"version": 1, "block": "%v", "weights": {"a": 1}}'`, otherBlock)
+	wantError(t.Context(), t, script(other), false, "another block")
+	wantError(impatient(t), t, script("exec /bin/sleep 600"), false, "did not answer in time")
+}
+
+func TestTheOutputOfACommandIsBounded(t *testing.T) {
+	h := &head{max: 5}
+	if _, err := h.Write([]byte("12345")); err != nil || h.full {
+		t.Errorf("writing up to the limit: %v", err)
+	}
+	if _, err := h.Write([]byte("6")); err == nil || !h.full || len(h.kept) != 5 {
+		t.Errorf("after one byte more: %d bytes kept and error %v, want 5 and an error", len(h.kept), err)
+	}
+}
+
+func TestAFolderDistinguishesAMissingFileFromABrokenFile(t *testing.T) {
+	dir := t.TempDir()
+	source, err := Folder(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	name := filepath.Join(dir, block.String())
+	wantError(t.Context(), t, source, true, "has no file")
+	write(t, name+".csv", "address,weight\nbc1qa,7")
+	wantError(t.Context(), t, source, false, ".csv: the last row has no line end")
+	write(t, name+".json", answer)
+	wantAnswer(t, source)
+}
+
+func TestHTTPAsksForTheBlockAndKeepsTheKeyOutOfErrors(t *testing.T) {
+	const key = "secret-key"
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/" + key + "/ok/" + block.String():
+			fmt.Fprint(w, answer)
+		case "/" + key + "/hangs/" + block.String():
+			<-r.Context().Done()
+		case "/" + key + "/moved/" + block.String():
+			http.Redirect(w, r, "/"+key+"/ok/"+block.String(), http.StatusFound)
+		default:
+			http.Error(w, r.RequestURI, http.StatusNotFound)
+		}
+	}))
+	defer server.Close()
+	at := func(path string) Source {
+		source, err := HTTP(server.URL + "/" + key + "/" + path + "/{block}")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return func(ctx context.Context, block chainhash.Hash) (pool.Shares, error) {
+			shares, err := source(ctx, block)
+			if err != nil && strings.Contains(err.Error(), key) {
+				t.Errorf("the error holds the key: %v", err)
+			}
+			return shares, err
+		}
+	}
+	wantAnswer(t, at("ok"))
+	wantError(t.Context(), t, at("missing"), true, "404")
+	wantError(t.Context(), t, at("moved"), false, "302")
+	wantError(impatient(t), t, at("hangs"), false, "did not answer in time")
+	server.Close()
+	wantError(t.Context(), t, at("ok"), false, "ask the pool node")
+}
+
+func TestUnusableSettingsAreRefusedWithAHint(t *testing.T) {
+	for _, c := range []struct {
+		open    func(string) (Source, error)
+		setting string
+	}{
+		{Folder, "/nowhere"}, {HTTP, "127.0.0.1:46884/{block}"},
+		{HTTP, "http://127.0.0.1/weights"}, {HTTP, "http://me:secret@127.0.0.1/{block}"},
+	} {
+		if _, err := c.open(c.setting); hint.Of(err) == "" || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%q: error = %v, want an error with a hint and without the password", c.setting, err)
+		}
+	}
+}
+
+func TestEveryNameOfAMinerIsAccepted(t *testing.T) {
+	long := strings.Repeat("x", 500)
+	got, err := Parse([]byte("\ufeffaddress,weight,\r\nbc1qa, 3,,\r\n,,\r\n,4\r\n" + long + ",5\r\n"))
+	if want := map[string]uint64{"bc1qa": 3, "": 4, long: 5}; err != nil || !maps.Equal(got.Weights, want) {
+		t.Errorf("weights = %v, %v; want %v", got.Weights, err, want)
+	}
+}
+
+func TestErrorsInAnAnswerNameTheLineAndTheRemedy(t *testing.T) {
+	for _, c := range []struct{ text, want string }{
+		{"", "empty"},
+		{"bc1qa,3\n", `line 1: the header is "bc1qa,3"`},
+		{"address,weight\n", "no miner has a weight"},
+		{"address,weight\nbc1qa,3", "no line end"},
+		{"address,weight\nbc1qa,3\nbc1qa,4\n", `line 3: "bc1qa" appears twice`},
+		{"address,weight\nbc1qa,3,4\n", "line 2: wrong number of fields"},
+		{"address,weight\nbc1qa,-3\n", `line 2: "-3" is not a whole number`},
+		{"address,weight\na,9223372036854775807\nb,1\n", "line 3: the sum is 2^63 or more"},
+		{"address,weight\na,9223372036854775808\n", "line 2: 9223372036854775808 is 2^63 or more"},
+		{"{\"version\": 1,\n \"weight\": {}}", `line 2: unknown or repeated field "weight"`},
+		{`{"version": 1, "weights": {"a": 1}, "weights": {"b": 1}}`, `unknown or repeated field "weights"`},
+		{"{\"version\": 1, \"weights\": {\"a\": 1,\n\"a\": 1}}", `line 2: "a" appears twice`},
+		{`{"version": 1, "weights": {"a": 1.5}}`, `"1.5" is not a whole number`},
+		{`{"version": 1, "weights": {"a": null}}`, `"" is not a whole number`},
+		{`{"version": 1, "weights": {}}`, "no miner has a weight"},
+		{`{"version": 2, "weights": {"a": 1}}`, "missing or unknown"},
+		{`{"version": 1}`, "weights or credits"},
+		{`{"version": 1, "weights": {"a": 1}, "credits": {"a": 1}}`, "and not both"},
+		{`{"version": 1, "weights": {"a": 1}} {}`, "after the closing brace"},
+		{`{"version": 1, "weights": {"a": 1}`, "line 1: not JSON"},
+		{`{"version": 1, "block": "12", "weights": {"a": 1}}`, `"12" is not the hash of a block`},
+		{`{"version": 1, "fees": [{"sat": 1}], "weights": {"a": 1}}`, "a fee needs an address"},
+		{`{"version": 1, "fees": [], "credits": {"a": 1}}`, "both credits and fees"},
+	} {
+		_, err := Parse([]byte(c.text))
+		if err == nil || !strings.Contains(err.Error(), c.want) || hint.Of(err) == "" {
+			t.Errorf("Parse(%q) = %v with the hint %q, want %q and a hint", c.text, err, hint.Of(err), c.want)
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add([]byte(answer))
+	f.Add([]byte(`{"version":1,"block":"` + block.String() + `","credits":{"a":"1"}}`))
+	f.Add([]byte("address,weight\nbc1qa,3\n"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		var w Answer
+		var err error
+		alloc.Limit(t, len(data), 256, 1<<20, func() { w, err = Parse(data) })
+		if err != nil {
+			if hint.Of(err) == "" || len(err.Error()) > 1000 {
+				t.Fatalf("error = %v, want a short error with a hint", err)
+			}
+			return
+		}
+		if (w.Weights == nil) == (w.Credits == nil) {
+			t.Fatal("the answer has both or neither of weights and credits")
+		}
+		sum := uint64(0)
+		for _, table := range []map[string]uint64{w.Weights, w.Credits} {
+			for _, n := range table {
+				sum += n
+			}
+		}
+		if sum == 0 || sum >= 1<<63 {
+			t.Fatalf("the weights add up to %d, want 1 to 2^63-1", sum)
+		}
+	})
+}

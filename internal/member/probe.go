@@ -1,0 +1,114 @@
+package member
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// Times in milliseconds.
+const (
+	// healthyFor is how long a command of this member in the log shows that the log makes progress.
+	healthyFor protocols.Time = 30_000
+
+	// probeTimeout is how long the log may take for a probe before this member counts as unhealthy.
+	probeTimeout protocols.Time = 5_000
+)
+
+// stallReasons are the waits during which this member cannot help the log to make progress.
+var stallReasons = []string{
+	WaitAdmission, replica.WaitStopped, replica.WaitQuorum, replica.WaitVoting, replica.WaitSnapshot,
+}
+
+// findWait returns the wait for the first of some reasons that has a wait.
+func findWait(waits []Wait, reasons ...string) (Wait, bool) {
+	for _, reason := range reasons {
+		if i := slices.IndexFunc(waits, func(w Wait) bool { return w.Reason == reason }); i >= 0 {
+			return waits[i], true
+		}
+	}
+	return Wait{}, false
+}
+
+// healthWait returns why this member is not healthy, or the zero value. A member is healthy if it is ready and votes, t
+// members are reachable, and one of its commands was recently committed to the log.
+func (d *Daemon) healthWait(t turn, waits []Wait) module.Wait {
+	if wait, isStalled := findWait(waits, stallReasons...); isStalled {
+		return wait.Wait
+	}
+	switch {
+	case !t.isReady() && len(waits) > 0:
+		return waits[0].Wait
+	case !t.isReady():
+		return module.Wait{Reason: WaitAdmission, Until: "this node is in a committee that has its key"}
+	case !t.hasRecentCommand() || d.probe != 0 && t.now-d.probedAt >= probeTimeout:
+		const format = "%d members vote, so that this member's command is committed"
+		return module.Wait{Reason: replica.WaitCommand, Until: fmt.Sprintf(format, t.Replica.Committee().Threshold())}
+	}
+	return module.Wait{}
+}
+
+func (t turn) hasRecentCommand() bool {
+	last := t.local(replica.Name).LastCommand()
+	return last != protocols.Never && t.now-last < healthyFor
+}
+
+// refreshHealth probes the log if the lack of a recently committed command is the only reason why this member is not
+// healthy. An idle log cannot be distinguished from a stalled log without a probe. Probing only on demand means that an
+// idle, unmonitored federation writes nothing.
+func (d *Daemon) refreshHealth(ctx context.Context) {
+	timeout, _ := query(ctx, d, func(t turn) (protocols.Time, error) { // the caller's next query reports an error
+		if t.hasRecentCommand() || !t.isReady() {
+			return 0, nil
+		}
+		if _, isStalled := findWait(t.waits(), stallReasons...); isStalled {
+			return 0, nil
+		}
+		if d.probe != 0 {
+			return probeTimeout - (t.now - d.probedAt), nil
+		}
+		return probeTimeout, nil
+	})
+	limit := time.Duration(timeout) * time.Millisecond
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	_ = d.Probe(ctx) // healthWait reports the result
+}
+
+// Probe returns when a no-op that this member submitted after the call began is committed to the log. A commit proves
+// that t members vote. Connections alone do not prove that, because a peer can be connected and abstain.
+//
+// Concurrent calls share no-ops, and only one no-op is pending at a time, so a stalled log does not make the queue of
+// unsent commands grow.
+func (d *Daemon) Probe(ctx context.Context) error {
+	var earlier, awaited replica.Ticket
+	isFirstTurn := true
+	return d.await(ctx, func(t turn) (done bool, err error) {
+		if isFirstTurn {
+			earlier, isFirstTurn = d.probe, false
+		}
+		if c, ok := confirmationOf(t, awaited); ok && c.Err == nil {
+			return true, nil
+		}
+		if !t.Replica.Committee().Has(d.self) {
+			return true, ErrNotMember
+		}
+		if d.probe == 0 {
+			d.probe, err = t.Replica.Submit(t.now, membership.Name, membership.ProbeStatement())
+			d.probedAt = t.now
+		}
+		if d.probe != earlier {
+			awaited = d.probe
+		}
+		return false, err
+	})
+}

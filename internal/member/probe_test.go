@@ -1,0 +1,90 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+func TestProbeNeedsVotesAndNotOnlyConnections(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		f.must(f.nodes[0].Probe(f.context()))
+		mute := func(isMute bool) {
+			for _, n := range f.nodes[2:4] {
+				n.set(func() { n.isMute = isMute })
+			}
+		}
+		mute(true)
+		for range 3 {
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			err := f.nodes[0].Probe(ctx)
+			if cancel(); !errors.Is(err, context.DeadlineExceeded) {
+				t.Fatalf("Probe while two of four members do not vote = %v, want a time-out", err)
+			}
+		}
+		mute(false)
+		f.must(f.nodes[0].Probe(f.context()))
+	})
+}
+
+func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		report := func(when, wantReason string) Report {
+			t.Helper()
+			r, err := f.nodes[0].Report(f.context())
+			if err != nil || r.HealthWait.Reason != wantReason {
+				t.Fatalf("%s: health wait = %+v, %v; want the reason %q", when, r.HealthWait, err, wantReason)
+			}
+			return r
+		}
+		mute := func(isMute bool) {
+			for _, n := range f.nodes[2:4] {
+				n.set(func() { n.isMute = isMute })
+			}
+			f.pass()
+		}
+		f.pass()
+		first := report("after an idle minute", "")
+		if again := report("at once again", ""); again.Log.Slot != first.Log.Slot {
+			t.Errorf("the second report has moved the log from slot %d to %d", first.Log.Slot, again.Log.Slot)
+		}
+
+		mute(true)
+		r := report("while two connected members do not vote", replica.WaitCommand)
+		if connected := protocols.Count(r.Members, func(p Peer) bool { return p.Connected }); connected != 4 {
+			t.Fatalf("%d members are connected, want 4", connected)
+		}
+		start := time.Now()
+		if report("later in the same stall", replica.WaitCommand); time.Since(start) > 0 {
+			t.Errorf("the second report of a stall took %v, want no wait", time.Since(start))
+		}
+
+		mute(false)
+		report("after the stall", "")
+		for _, n := range f.nodes[2:4] {
+			f.nodes[0].events <- p2p.PeerDown{ID: n.card.NodeID()}
+		}
+		mute(true)
+		report("without a quorum", replica.WaitQuorum)
+	})
+}
+
+func TestUsageOfKeysLeavesOutTreasuryKeys(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
+			_, err := n.Key(ctx, "key", nil)
+			return err
+		})
+		r, err := f.nodes[0].Report(f.context())
+		if want := (Usage{Bound: "keys", Used: 1, Limit: keys.MaxKeys}); err != nil || !slices.Contains(r.Usage, want) {
+			t.Errorf("usage with one signer key = %+v, %v; want %+v in it", r.Usage, err, want)
+		}
+	})
+}

@@ -1,0 +1,52 @@
+package recoveryfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/recovery"
+)
+
+// ErrOlder means that the copy is an older version of the recovery file.
+var ErrOlder = errors.New("the copy is an older recovery file, not the current file")
+
+// Read returns the text of the recovery file in a data folder.
+func Read(dir string) ([]byte, error) {
+	return durable.Read(filepath.Join(dir, Name), recovery.MaxSize)
+}
+
+// CheckCopy returns nil if the copy at a path equals the recovery file of a data folder. Otherwise it returns one of
+// this package's errors, or an error of the file system. It changes nothing.
+func CheckCopy(dir, path string) error {
+	if path == "" {
+		return ErrUnset
+	}
+	if err := checkOutside(dir, path); err != nil {
+		return err
+	}
+	text, err := Read(dir)
+	if err != nil {
+		return err
+	}
+	stored, err := durable.Read(path, recovery.MaxSize)
+	if err != nil {
+		return fmt.Errorf("read the copy: %w", err)
+	}
+	if bytes.Equal(stored, text) {
+		return nil
+	}
+	if err := checkSupersedes(text, stored); err != nil {
+		return err
+	}
+	return ErrOlder
+}
+
+// IsBehind reports whether the recovery file of a data folder claims to be newer than the member's log.
+func IsBehind(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, BehindName))
+	return err == nil
+}

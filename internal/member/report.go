@@ -1,0 +1,187 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/peers"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// A Directory holds what is needed to show IDs and scripts to people.
+type Directory struct {
+	Committee module.Committee
+	Names     map[module.MemberID]string
+	Staying   []module.MemberID // the members that are not departing
+	Network   bitcoin.Network   // zero in a federation without bitcoin
+	HasBonds  bool
+}
+
+// Directory returns the present directory.
+func (d *Daemon) Directory(ctx context.Context) (Directory, error) {
+	return query(ctx, d, func(t turn) (Directory, error) { return t.directory(), nil })
+}
+
+func (t turn) directory() Directory {
+	dir := Directory{Committee: t.Replica.Committee(), Names: make(map[module.MemberID]string)}
+	for _, card := range t.Membership.Peers() {
+		dir.Names[card.NodeID()] = card.Name
+	}
+	for _, n := range t.Membership.Members() {
+		if !n.Departing {
+			dir.Staying = append(dir.Staying, n.ID)
+		}
+	}
+	if t.Bitcoin != nil {
+		dir.Network, dir.HasBonds = t.Bitcoin.Chain.Network(), t.Bitcoin.Bonds != nil
+	}
+	return dir
+}
+
+// A Report is a [Status] together with the details that change with every entry, all of the same moment.
+type Report struct {
+	Status
+	Directory Directory
+	Log       replica.Status
+
+	// LastCommand is when a command of this process was last committed, in Unix milliseconds, or 0.
+	LastCommand int64
+
+	// HealthWait reports why this member is not healthy. It is zero if the log makes progress.
+	HealthWait module.Wait
+
+	Usage   []Usage
+	Notices []membership.Notice
+}
+
+// A Usage compares the use of a limited resource with its limit.
+type Usage struct {
+	Bound       string // the name of the resource, in snake_case
+	Used, Limit int64
+}
+
+// Report returns the present report. If the log has been idle, it first tests the log for a few seconds at most.
+func (d *Daemon) Report(ctx context.Context) (Report, error) {
+	d.refreshHealth(ctx)
+	return query(ctx, d, func(t turn) (Report, error) {
+		r := Report{Status: t.status(), Directory: t.directory(), Log: t.Replica.Status(t.now), Notices: t.notices()}
+		r.HealthWait, r.Usage = d.healthWait(t, r.Waits), t.usage(d.archive.Receipts())
+		if local := t.local(replica.Name); local.LastCommand() != protocols.Never {
+			r.LastCommand = local.Date() - int64(t.now-local.LastCommand())
+		}
+		return r, nil
+	})
+}
+
+// notices returns the notices about members (M9). A node that has no vote has none.
+func (v view) notices() []membership.Notice {
+	if role := v.role(); role != Member && role != Leaving {
+		return nil
+	}
+	committee := v.Replica.Committee()
+	absent := v.absent()
+	if len(committee.Members)-len(absent) < committee.Threshold() {
+		absent = nil // this node may be the one that is cut off, and no vote could pass
+	}
+	return v.MembershipReactor.Notices(absent)
+}
+
+// usage lists the limited resources. receipts is the number of request IDs in the archive.
+func (t turn) usage(receipts int) (usage []Usage) {
+	add := func(bound string, used, limit int) { usage = append(usage, Usage{bound, int64(used), int64(limit)}) }
+	var proposals, proposalBytes int
+	for _, r := range t.Replica.Requests() {
+		if r.Author == t.self {
+			proposals, proposalBytes = proposals+1, proposalBytes+len(r.Body)
+		}
+	}
+	signerKeys := protocols.Count(t.Keys.Keys(), func(key keys.Key) bool { return key.Kind == keys.Signer })
+	signing := t.Signer.Usage(t.local(signer.Name))
+	add("members", len(t.Membership.Members())+len(t.Membership.Applicants()), protocols.MaxMembers)
+	add("keys", signerKeys+len(t.Keys.Queued()), keys.MaxKeys)
+	add("open_proposals", proposals, replica.MaxOpenRequests)
+	add("open_proposal_bytes", proposalBytes, replica.MaxOpenBytes)
+	add("proposal_request_ids", receipts, archive.MaxReceipts)
+	add("open_signing_requests", signing.Open, signer.MaxOpen)
+	add("open_signing_bytes", signing.OpenBytes, signer.MaxOpenBytes)
+	add("stored_signing_bytes", signing.StoredBytes, signing.MaxStoredBytes)
+	if t.checkMoney() != nil {
+		return usage
+	}
+
+	b, unconfirmed, most := t.Bitcoin, make(map[string]int), 0
+	for _, p := range b.Wallet.Unconfirmed("") {
+		unconfirmed[p.Owner]++
+		most = max(most, unconfirmed[p.Owner])
+	}
+	inBlock, unpaid := b.Treasury.QuotaUsed(t.self)
+	add("unconfirmed_payments", most, wallet.MaxUnconfirmed)
+	add("unpaid_addresses", int(unpaid), int(b.Treasury.Quota().Unpaid))
+	add("addresses_per_block", int(inBlock), int(b.Treasury.Quota().PerBlock(t.Replica.Committee())))
+	if daily := b.Approval.Limits().Daily; daily > 0 {
+		usage = append(usage, Usage{"daily_sat", int64(b.Approval.Used()), int64(daily)})
+	}
+	if b.Hub != nil {
+		add("miner_assignments", len(b.Hub.Assignments()), hub.MaxAssignments)
+	}
+	return usage
+}
+
+// Nodes lists the nodes that the state knows, and how this member reaches them.
+type Nodes struct {
+	Directory                   Directory
+	Members, Applicants, Former []membership.Node
+	Links                       []peers.Status
+}
+
+// Nodes returns the members, the applicants and the nodes that have left recently.
+func (d *Daemon) Nodes(ctx context.Context) (Nodes, error) {
+	return query(ctx, d, func(t turn) (Nodes, error) {
+		m := t.Membership
+		return Nodes{t.directory(), m.Members(), m.Applicants(), m.Former(), t.Peers.Status()}, nil
+	})
+}
+
+// A PastCommittee is a committee with the names of its members.
+type PastCommittee struct {
+	archive.Committee
+	Threshold int
+}
+
+// Committees returns all committees up to that of the state, oldest first.
+func (d *Daemon) Committees(ctx context.Context) ([]PastCommittee, error) {
+	return query(ctx, d, func(t turn) ([]PastCommittee, error) {
+		if !t.IsTrusted() {
+			return nil, ErrUnverified
+		}
+		// The state has forgotten the cards of former members, so their names come from the charter and the archive.
+		names := make(map[module.MemberID]string)
+		for _, card := range d.cfg.Core.Charter.Founders {
+			names[card.NodeID()] = card.Name
+		}
+		current := t.Replica.Committee().Number
+		committees := slices.Clone(t.Replica.Committees())
+		committees = slices.DeleteFunc(committees, func(c module.Committee) bool { return c.Number > current })
+		return protocols.Map(committees, func(c module.Committee) PastCommittee {
+			seen, _ := d.archive.Committee(c.Number)
+			for _, n := range seen.Members {
+				names[n.ID] = n.Name
+			}
+			seen.Number = c.Number
+			seen.Members = protocols.Map(c.Members, func(id module.MemberID) archive.Node {
+				return archive.Node{ID: id, Name: cmp.Or(names[id], t.name(id))}
+			})
+			return PastCommittee{Committee: seen, Threshold: c.Threshold()}
+		}), nil
+	})
+}

@@ -1,0 +1,122 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// A Proposal is a request in the log with this member's view of it. Only an open proposal has the view.
+type Proposal struct {
+	archive.Proposal
+
+	// IsSpend is true for a request that is subject to this member's limits and validator. A spend of one of the
+	// application's modules is only recognised while it waits for them.
+	IsSpend bool
+
+	// Effect is what a PSBT or a sweep would take out of the treasury's present UTXOs, or nil.
+	Effect *approval.Spend
+
+	// Preview is nil unless the proposal is for the membership module.
+	Preview *Preview
+
+	// Wait names the members that have not voted. OwnWait reports why this member has not voted, or is zero.
+	Wait, OwnWait module.Wait
+
+	// AwaitsOperator is true if this member does not vote yes without its operator.
+	AwaitsOperator bool
+}
+
+// review adds this member's view to a proposal.
+func (t turn) review(stored archive.Proposal) Proposal {
+	p := Proposal{Proposal: stored}
+	if p.Outcome != archive.Open {
+		return p
+	}
+	if b := t.Bitcoin; b != nil {
+		p.OwnWait, p.IsSpend = b.Approval.Wait(p.ID)
+		if p.Module == treasury.Name {
+			spend, ok := b.Treasury.Spend(p.Body)
+			if ok && spend.Kind != approval.KindPayout {
+				p.Effect = &spend
+			}
+			p.IsSpend = p.IsSpend || ok
+		}
+		p.IsSpend = p.IsSpend || isSpend(p.Module, p.Body)
+	}
+	if p.Module == membership.Name {
+		p.Preview = t.preview(p.ID, p.Body)
+	}
+	p.Wait = t.votesWait(p)
+	if !slices.Contains(p.Wait.Members, t.self) || p.Objection != "" {
+		return p
+	}
+	p.AwaitsOperator = !p.IsSpend || t.Bitcoin.Approval.NeedsOperator(p.ID, p.Author.ID)
+	if p.AwaitsOperator && p.OwnWait.Reason == "" {
+		p.OwnWait = module.Wait{
+			Reason: approval.WaitOperator, Until: "the operator approves", Members: []module.MemberID{t.self},
+		}
+	}
+	return p
+}
+
+// votesWait lists the members that have not voted on an open proposal. For a spend, it also reports which of them have
+// paused.
+func (t turn) votesWait(p Proposal) module.Wait {
+	committee, voters := t.Replica.Committee(), slices.Concat(p.Yes, p.No)
+	threshold := committee.Threshold()
+	wait := module.Wait{
+		Reason: replica.WaitVotes,
+		Until:  fmt.Sprintf("%d members vote yes, or %d vote no", threshold, len(committee.Members)-threshold+1),
+	}
+	for _, id := range committee.Members {
+		if slices.ContainsFunc(voters, func(n archive.Node) bool { return n.ID == id }) {
+			continue
+		}
+		wait.Members = append(wait.Members, id)
+		if pause, isPaused := t.pauseOf(id); isPaused && p.IsSpend {
+			wait.Until += "; " + t.Bitcoin.WalletReactor.DescribePause(pause)
+		}
+	}
+	return wait
+}
+
+// explainVotes is explain for a call that has waited for the votes on one request. It leaves out the waits that do not
+// concern this request.
+func (d *Daemon) explainVotes(id module.RequestID, err error) error {
+	if !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	waits, _ := query(d.ctx, d, func(t turn) ([]Wait, error) { // none if the daemon stops
+		all := t.waits()
+		if wait, isStalled := findWait(all, stallReasons...); isStalled {
+			return []Wait{wait}, nil
+		}
+		stored, _ := d.archive.Get(id)
+		if !d.archive.IsOpen(id) {
+			if wait, ok := findWait(all, replica.WaitCommand, replica.WaitBudget, replica.WaitEntries); ok {
+				return []Wait{wait}, nil
+			}
+			return all, nil
+		}
+		p := t.review(stored)
+		text := p.Wait.Until
+		if len(p.Wait.Members) > 0 {
+			text += "; votes are missing from " + strings.Join(t.names(p.Wait.Members), ", ")
+		}
+		if p.OwnWait.Reason != "" {
+			text += "; this member votes when " + p.OwnWait.Until
+		}
+		return []Wait{{Wait: module.Wait{Until: text}}}, nil
+	})
+	return withWaits(err, waits)
+}

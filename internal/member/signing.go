@@ -1,0 +1,153 @@
+package member
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// callSigner gives an input to the signer's reactor.
+func (t turn) callSigner(f func(module.Local) (module.Effects, error)) error {
+	effects, err := t.Call(t.now, signer.Name, f)
+	t.effects.Append(effects)
+	return err
+}
+
+// ProposeSigning opens a request to sign, and returns without waiting for the members. Unless public is nil, the
+// key must have that public key: the name of a retired key can be used again. The errors are those of
+// [signer.Reactor.Propose].
+func (d *Daemon) ProposeSigning(ctx context.Context, public []byte, p signer.Proposal) (signer.Status, error) {
+	var status signer.Status
+	p.PublicKey = public
+	err := d.do(ctx, func(t turn) error {
+		return t.callSigner(func(local module.Local) (effects module.Effects, err error) {
+			status, effects, err = t.Signer.Propose(local, p)
+			return effects, t.withClocks(err)
+		})
+	})
+	switch {
+	case errors.Is(err, signer.ErrNotMember):
+		return status, ErrNotMember
+	case err != nil && status.State != 0:
+		return status, &UnknownOutcomeError{Request: status.ID.String(), Err: err}
+	}
+	return status, err
+}
+
+// AwaitSigning returns the status of a request of this member once the request has ended.
+func (d *Daemon) AwaitSigning(ctx context.Context, id module.Hash) (signer.Status, error) {
+	var status signer.Status
+	err := d.await(ctx, func(t turn) (done bool, err error) {
+		if status.State == 0 {
+			if status, err = t.Signer.Get(t.local(signer.Name), id); err == nil && status.Proposer != d.self {
+				err = signer.ErrNotProposer
+			}
+		}
+		for _, event := range t.events {
+			if finished, ok := event.(signer.Finished); ok && finished.Status.ID == id {
+				status = finished.Status
+				status.Result = bytes.Clone(status.Result) // subscribers have the same event
+			}
+		}
+		status = t.nameClocks(status)
+		return status.State != signer.Open, err
+	})
+	return status, err
+}
+
+// CancelSigning ends an open request of this member. A signature may exist all the same.
+func (d *Daemon) CancelSigning(ctx context.Context, id module.Hash) (signer.Status, error) {
+	var status signer.Status
+	err := d.do(ctx, func(t turn) error {
+		return t.callSigner(func(local module.Local) (effects module.Effects, err error) {
+			status, effects, err = t.Signer.Cancel(local, id)
+			return effects, err
+		})
+	})
+	if err != nil && status.State != 0 {
+		err = &UnknownOutcomeError{Request: id.String(), Err: err}
+	}
+	return status, err
+}
+
+// Signing returns the status of a request to sign.
+func (d *Daemon) Signing(ctx context.Context, id module.Hash) (signer.Status, error) {
+	return query(ctx, d, func(t turn) (signer.Status, error) {
+		status, err := t.Signer.Get(t.local(signer.Name), id)
+		return t.nameClocks(status), err
+	})
+}
+
+// nameClocks adds the clocks that are wrong now to the reason for a refusal or an expiry.
+func (v view) nameClocks(status signer.Status) signer.Status {
+	if status.State == signer.Refused || status.State == signer.Expired {
+		for _, wait := range v.clockWaits() {
+			status.Reason += "; requests may fail until " + wait.text()
+		}
+	}
+	return status
+}
+
+// Signings returns a page of requests to sign, and the cursor of the next page; see [signer.Reactor.List].
+func (d *Daemon) Signings(ctx context.Context, q signer.Query) (page []signer.Status, next uint64, err error) {
+	err = d.do(ctx, func(t turn) error {
+		page, next = t.Signer.List(t.local(signer.Name), q)
+		return nil
+	})
+	return page, next, err
+}
+
+// Sign is [Daemon.ProposeSigning] followed by [Daemon.AwaitSigning], and returns the result of the request.
+//
+// If ctx ends first, a request with an idempotency key stays open, so that a later call can get its result. Any other
+// request is cancelled. Members may have signed in both cases, so the error is an [*UnknownOutcomeError].
+func (d *Daemon) Sign(ctx context.Context, public []byte, p signer.Proposal) ([]byte, error) {
+	status, err := d.ProposeSigning(ctx, public, p)
+	if status.State == 0 {
+		return nil, err
+	}
+	id := status.ID
+	if err == nil {
+		status, err = d.AwaitSigning(ctx, id)
+	}
+	if err != nil {
+		if unknown := new(UnknownOutcomeError); errors.As(err, &unknown) {
+			err = unknown.Err
+		}
+		err = d.explain(err) // before the cancellation ends the request's waits
+		if p.IdempotencyKey == "" {
+			_, _ = d.CancelSigning(d.ctx, id) // if the daemon has stopped, the request ends at its deadline
+		}
+		return nil, &UnknownOutcomeError{Request: id.String(), Err: err}
+	}
+
+	switch status.State {
+	case signer.Signed:
+		return status.Result, nil
+	case signer.Refused:
+		return nil, fmt.Errorf("%w: %s%s", ErrRefused, status.Reason, d.objections(status))
+	case signer.Open, signer.Expired, signer.Cancelled, signer.Failed:
+	}
+	// Members that had approved may have signed without this member learning of it.
+	err = fmt.Errorf("%w: %s%s", ErrAbandoned, status.Reason, d.objections(status))
+	return nil, &UnknownOutcomeError{Request: id.String(), Err: err}
+}
+
+// objections lists the reasons of the members that have not approved a request, each after a semicolon.
+func (d *Daemon) objections(status signer.Status) string {
+	text, _ := query(d.ctx, d, func(t turn) (string, error) { // the error of Sign is complete without them
+		var text strings.Builder
+		for _, v := range status.Verdicts {
+			if v.Vote != signer.Approve {
+				fmt.Fprintf(&text, "; %s: %s", t.name(v.Member), v.Reason)
+			}
+		}
+		return text.String(), nil
+	})
+	return text
+}

@@ -1,0 +1,197 @@
+package member
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// isSpend reports whether a request is a payout list, a PSBT, a sweep or a payday.
+func isSpend(moduleName string, body []byte) bool {
+	switch moduleName {
+	case treasury.Name:
+		r, err := treasury.ParseRequest(body)
+		spends := []treasury.Action{treasury.PayList, treasury.PayPSBT, treasury.Sweep}
+		return err == nil && slices.Contains(spends, r.Action)
+	case hub.Name:
+		r, err := hub.ParseRequest(body)
+		return err == nil && r.Payday != nil
+	}
+	return false
+}
+
+// checkLimits returns the limit of this member that a request to the treasury exceeds on its own, or nil.
+func (t turn) checkLimits(request []byte) error {
+	spend, _ := t.Bitcoin.Treasury.Spend(request) // it fails only if the module refuses the request
+	return t.Bitcoin.Approval.Check(spend)
+}
+
+func (t turn) approveSpend(id module.RequestID) error {
+	return t.callReactor(approval.Name, func() error {
+		t.Bitcoin.Approval.Approve(id)
+		return nil
+	})
+}
+
+// spend puts a payout list or a PSBT to the vote. It supports the oldest open request with that content, and opens a
+// request if no such request exists. It casts no vote itself, so that this member's limits and validator always apply.
+//
+// A request that the treasury or this member's limits refuse fails at once. Once the call has opened or approved a
+// request, it reports a failure only while no request with that content is open, because such a request could be paid.
+func (d *Daemon) spend(ctx context.Context, request []byte, deadline int64) error {
+	s := &spending{self: d.self, request: request, deadline: deadline}
+	var isOver bool
+	var result error
+	err := d.await(ctx, func(t turn) (bool, error) {
+		isOver, result = s.step(t)
+		if isOver = isOver || result != nil; isOver {
+			d.detach(func(t turn) bool {
+				_ = s.followOpening(t) // if the log has skipped the opening, there is nothing to withdraw
+				s.withdrawOwn(t)
+				return s.opening == nil
+			})
+		}
+		return isOver, nil
+	})
+	switch {
+	case isOver:
+		return result
+	case s.hasActed:
+		id := cmp.Or(s.backed, s.own)
+		return unknownOutcome(id, d.explainVotes(id, err))
+	}
+	return err
+}
+
+// A spending is the progress of one call of spend.
+type spending struct {
+	self     module.MemberID
+	request  []byte
+	deadline int64 // of the requests that this call opens; see replica.OpenOptions
+
+	hasActed  bool             // whether the call has opened or backed a request
+	opening   *act             // the opening that the log does not show yet, or nil
+	own       module.RequestID // the request that this call has opened and not withdrawn, or 0
+	withdrawn module.RequestID // the last request that this call has withdrawn, or 0
+	backed    module.RequestID // the open request that has the operator's approval, or 0
+
+	objection error // why this member has voted against a backed request, or nil
+	failure   error // the result of the call, once no request with this content is open
+
+	// unreliable lists the authors of backed requests that were withdrawn or had a deadline. A faulty member could
+	// keep opening such requests, so the call never gives up its own request for theirs.
+	unreliable []module.MemberID
+}
+
+func (s *spending) step(t turn) (done bool, err error) {
+	if s.hasActed && len(t.events) == 0 {
+		return false, nil
+	}
+	openingErr := s.followOpening(t)
+	s.noteEnd(t, s.backed)
+	checkErr := t.Bitcoin.Treasury.Check(t.local(treasury.Name), module.Proposal{
+		Kind: module.Request, Body: s.request, Author: s.self,
+	})
+	switch {
+	case errors.Is(checkErr, treasury.ErrDuplicate):
+		return true, nil
+	case !s.hasActed:
+		if err := cmp.Or(checkErr, t.checkLimits(s.request)); err != nil {
+			return true, err
+		}
+	case s.opening != nil:
+		return false, nil
+	}
+
+	open := slices.DeleteFunc(t.Replica.Requests(), func(r replica.Request) bool {
+		return r.Module != treasury.Name || !bytes.Equal(r.Body, s.request)
+	})
+	if len(open) > 0 {
+		return false, s.back(t, open)
+	}
+	if err := cmp.Or(checkErr, openingErr, s.failure); err != nil {
+		return true, err
+	}
+	opening := &act{start: func(t turn) (replica.Ticket, error) {
+		return t.Replica.Open(t.now, treasury.Name, s.request, replica.OpenOptions{Deadline: s.deadline})
+	}}
+	if _, err := opening.step(t); err != nil {
+		return true, err
+	}
+	s.opening, s.hasActed = opening, true
+	return false, nil
+}
+
+// back approves the oldest of the open requests with this content. Members that call at the same moment each open a
+// request, and validators could split their votes and daily limits among these requests. This member therefore
+// withdraws its own request if an older request is open whose author is not in s.unreliable.
+func (s *spending) back(t turn, open []replica.Request) error {
+	if slices.ContainsFunc(open, func(r replica.Request) bool {
+		return r.ID < s.own && !slices.Contains(s.unreliable, r.Author)
+	}) {
+		s.withdrawOwn(t)
+	}
+	if open[0].ID == s.backed {
+		return nil
+	}
+	s.backed, s.hasActed = open[0].ID, true
+	return t.approveSpend(s.backed)
+}
+
+// followOpening notes the end of the opening. It returns an error only if another attempt would not help.
+func (s *spending) followOpening(t turn) error {
+	if s.opening == nil {
+		return nil
+	}
+	done, err := s.opening.step(t)
+	if !done {
+		return nil
+	}
+	if err == nil {
+		s.own = s.opening.request
+		s.noteEnd(t, s.own) // the request can end in the batch that has opened it
+	}
+	s.opening = nil
+	if errors.Is(err, replica.ErrResultUnknown) || errors.Is(err, replica.ErrAlreadyOpen) {
+		return nil // the state shows whether the opening must be repeated
+	}
+	return err
+}
+
+// noteEnd looks for this member's objection to a request, and for the request's end.
+func (s *spending) noteEnd(t turn, id module.RequestID) {
+	for _, event := range t.events {
+		if objected, ok := event.(replica.Objected); ok && objected.Request == id {
+			s.objection = objected.Err
+		}
+	}
+	ended, ok := endOf(t, id)
+	if !ok || id == s.withdrawn {
+		return
+	}
+	err := outcomeOf(ended)
+	switch {
+	case ended.Author != s.self && (ended.Deadline != 0 || errors.Is(err, ErrAbandoned)):
+		s.unreliable = append(s.unreliable, ended.Author)
+	case err != nil && s.objection != nil:
+		s.failure = fmt.Errorf("%w; this member's reason: %w", err, s.objection)
+	default:
+		s.failure = err
+	}
+}
+
+func (s *spending) withdrawOwn(t turn) {
+	if s.own != 0 {
+		_, _ = t.Replica.Withdraw(t.now, s.own) // fails if the request has ended
+		s.own, s.withdrawn = 0, s.own
+	}
+}

@@ -1,0 +1,165 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// A Role is the place of this node in its federation.
+type Role string
+
+// The roles.
+const (
+	Outsider  Role = "outsider"  // not admitted, as far as this node knows
+	Applicant Role = "applicant" // admitted, and not yet in the committee
+	Member    Role = "member"    // in the committee
+	Leaving   Role = "leaving"   // departing, or departed and not yet released (M7)
+	Departed  Role = "departed"  // released
+)
+
+// WaitAdmission is the reason of the wait of a node that is an Outsider.
+const WaitAdmission = "admission"
+
+// Status describes a member and its federation. It has no field that changes with every entry, such as the slot, so
+// [Daemon.NextStatus] returns only for changes that matter.
+type Status struct {
+	Name string
+	Role Role
+
+	// Ready is true while this node is in the committee, and the founding is complete.
+	Ready bool
+
+	Committee           module.Committee
+	Members, Applicants []Peer
+
+	// Target is the next committee during a reconfiguration, and nil otherwise.
+	Target []module.MemberID
+
+	// Height and Block name the newest Bitcoin block that the state has read. They are zero without bitcoin.
+	Height bitcoin.Height
+	Block  chainhash.Hash
+
+	Waits []Wait
+}
+
+// A Peer is a member or an applicant.
+type Peer struct {
+	membership.Node
+	Connected bool // directly or through other members; true for this node itself
+	Paused    bool // whether the state shows that it votes for no spend and signs none
+}
+
+// A Wait is a wait with the names of its members.
+type Wait struct {
+	module.Wait
+	Names []string
+}
+
+// Status returns the present status.
+func (d *Daemon) Status(ctx context.Context) (Status, error) { return d.NextStatus(ctx, Status{}) }
+
+// NextStatus returns the status as soon as it differs from last.
+func (d *Daemon) NextStatus(ctx context.Context, last Status) (Status, error) {
+	var status Status
+	err := d.await(ctx, func(t turn) (bool, error) {
+		status = t.status()
+		return !reflect.DeepEqual(status, last), nil
+	})
+	return status, err
+}
+
+// Ready waits until this member is ready. If the wait is cut short, the error reports what the member was waiting for.
+func (d *Daemon) Ready(ctx context.Context) error {
+	var waits []Wait
+	err := d.await(ctx, func(t turn) (bool, error) {
+		if t.isReady() {
+			return true, nil
+		}
+		if t.role() == Departed {
+			return true, ErrNotMember
+		}
+		waits = t.waits()
+		return false, nil
+	})
+	if err != nil && ctx.Err() != nil {
+		return withWaits(err, waits)
+	}
+	return err
+}
+
+// explain adds the member's present waits to the error of a call whose time has run out.
+func (d *Daemon) explain(err error) error {
+	if !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	waits, _ := query(d.ctx, d, func(t turn) ([]Wait, error) { return t.waits(), nil }) // none if the daemon stops
+	return withWaits(err, waits)
+}
+
+func withWaits(err error, waits []Wait) error {
+	if len(waits) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w, while waiting until %s", err, strings.Join(protocols.Map(waits, Wait.text), "; "))
+}
+
+func (w Wait) text() string {
+	names := strings.Join(w.Names, ", ")
+	if names == "" || strings.HasSuffix(w.Until, ": "+names) {
+		return w.Until
+	}
+	return fmt.Sprintf("%s (%s)", w.Until, names)
+}
+
+func (t turn) status() Status {
+	reachable := t.reachable()
+	newPeer := func(n membership.Node) Peer {
+		_, isPaused := t.pauseOf(n.ID)
+		return Peer{Node: n, Connected: reachable[n.ID], Paused: isPaused}
+	}
+	reconfiguration, _ := t.Membership.Reconfiguration()
+	s := Status{
+		Name:       t.ownName,
+		Role:       t.role(),
+		Ready:      t.isReady(),
+		Committee:  t.Replica.Committee(),
+		Members:    protocols.Map(t.Membership.Members(), newPeer),
+		Applicants: protocols.Map(t.Membership.Applicants(), newPeer),
+		Target:     slices.Clone(reconfiguration.Target),
+		Waits:      t.waits(),
+	}
+	if t.Bitcoin != nil {
+		s.Height, s.Block = t.Bitcoin.Chain.Tip()
+	}
+	return s
+}
+
+func (t turn) waits() []Wait {
+	switch t.role() {
+	case Departed:
+		return nil
+	case Outsider:
+		if t.invited.Has(t.self) {
+			// A restored member needs no admission. Its other waits come from a state that is old or forged.
+			reasons := []string{replica.WaitStopped, replica.WaitSnapshot, replica.WaitVoting}
+			isOther := func(w module.Wait) bool { return !slices.Contains(reasons, w.Reason) }
+			return protocols.Map(slices.DeleteFunc(t.Waits(t.now), isOther), t.nameWait)
+		}
+		until := "the members admit this node's card, and a member sends the log"
+		return []Wait{{Wait: module.Wait{Reason: WaitAdmission, Until: until}}}
+	case Applicant, Member, Leaving:
+	}
+	return append(protocols.Map(t.Waits(t.now), t.nameWait), t.clockWaits()...)
+}

@@ -1,0 +1,168 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"runtime/debug"
+	"syscall"
+	"time"
+
+	bolt "go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/frostfed/frostfed/internal/base/hint"
+)
+
+const (
+	pageSize    = 4096
+	lockTimeout = time.Second
+)
+
+// file is an open bbolt database. It is not safe for concurrent use.
+type file struct {
+	db   *bolt.DB
+	os   *os.File    // the handle that bbolt uses
+	info fs.FileInfo // identity and size of the file when it was opened or last committed
+	txID int         // ID of the newest bbolt transaction
+	// panicked is set once bbolt has panicked. It may still hold its mutexes, so it must not be called again.
+	panicked bool
+}
+
+// openFile opens and locks an existing file. Opening for writing walks all pages, so the file must have passed
+// checkPages.
+func openFile(path string, readOnly bool) (*file, error) {
+	f := new(file)
+	options := &bolt.Options{
+		ReadOnly: readOnly,
+		Timeout:  lockTimeout,
+		PageSize: pageSize,
+		// A stored list of free pages has no checksum, and damage to it would make later commits overwrite live
+		// pages. Without one, bbolt derives the list from the tree when it opens the file.
+		NoFreelistSync: true,
+		OpenFile: func(name string, flag int, mode fs.FileMode) (_ *os.File, err error) {
+			f.os, err = os.OpenFile(name, flag&^os.O_CREATE, mode)
+			return f.os, err
+		},
+	}
+	err := f.guard(func() (err error) {
+		f.db, err = bolt.Open(path, 0o600, options)
+		var errno syscall.Errno
+		switch {
+		case errors.Is(err, bolterrors.ErrTimeout):
+			return ErrLocked
+		case err != nil && !errors.As(err, &errno): // the system calls succeeded, so bbolt rejects the content
+			return fmt.Errorf("%w: %w", ErrCorrupt, err)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if f.info, err = f.os.Stat(); err == nil {
+		f.txID, err = f.newestTx()
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.close())
+	}
+	return f, nil
+}
+
+// commit runs change in a transaction and returns when the result is durable. It waits for the disk three times.
+//
+// bbolt writes its two meta pages in turn, and silently uses the older page if the newer one is invalid. That is
+// right after a write torn by a power failure, but after later damage it would undo an acknowledged commit, and the
+// two cases look the same. So an empty transaction follows, which points the other meta page at the same tree.
+func (f *file) commit(change func(*bolt.Tx) error) error {
+	if err := f.update(change); err != nil {
+		return err
+	}
+	// The empty transaction writes nothing but its meta page, so one fsync does the work of bbolt's two.
+	f.db.NoSync = true
+	err := f.update(func(*bolt.Tx) error { return nil })
+	f.db.NoSync = false
+	if err != nil {
+		return err
+	}
+	if err := f.db.Sync(); err != nil {
+		return err
+	}
+	if f.info, err = f.os.Stat(); err != nil {
+		return err
+	}
+	return f.checkUnchanged()
+}
+
+// update is like bolt.DB.Update. That method walks all pages after a panic, in a goroutine that guard cannot cover.
+func (f *file) update(change func(*bolt.Tx) error) error {
+	return f.guard(func() error {
+		tx, err := f.db.Begin(true)
+		if err != nil {
+			return err
+		}
+		if err := change(tx); err != nil {
+			return errors.Join(err, tx.Rollback())
+		}
+		f.txID = tx.ID()
+		return tx.Commit()
+	})
+}
+
+func (f *file) view(read func(*bolt.Tx) error) error {
+	return f.guard(func() error { return f.db.View(read) })
+}
+
+func (f *file) newestTx() (id int, err error) {
+	err = f.view(func(tx *bolt.Tx) error {
+		id = tx.ID()
+		return nil
+	})
+	return id, err
+}
+
+// checkUnchanged returns an error if another program deleted, replaced, truncated or overwrote the file. Commits to
+// such a file would succeed, and be gone at the next start.
+func (f *file) checkUnchanged() error {
+	changed := func(how string) error {
+		return hint.Add(fmt.Errorf("%w: %s was %s while it was in use", ErrCorrupt, f.os.Name(), how),
+			"find out what changed the file. If you cannot put the same file back, see Restore in docs/run/recover.md")
+	}
+	info, err := os.Lstat(f.os.Name())
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return changed("deleted or moved")
+	case err != nil:
+		return err
+	case !os.SameFile(info, f.info):
+		return changed("replaced")
+	case info.Size() < f.info.Size():
+		return changed("truncated")
+	}
+	id, err := f.newestTx()
+	if err == nil && id != f.txID {
+		return changed("overwritten")
+	}
+	return err
+}
+
+// guard turns bbolt's panics, and faults in its memory map (SIGBUS), into ErrCorrupt. They occur when a file is
+// damaged after it was checked.
+func (f *file) guard(call func() error) (err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if r := recover(); r != nil {
+			f.panicked = true
+			err = fmt.Errorf("%w: %v", ErrCorrupt, r)
+		}
+	}()
+	return call()
+}
+
+// close releases the file. After a panic, the memory map and with it the file lock remain until the process ends.
+func (f *file) close() error {
+	if f.panicked {
+		return f.os.Close()
+	}
+	return f.db.Close()
+}

@@ -1,0 +1,82 @@
+package member
+
+import (
+	"context"
+	"runtime/debug"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A Validator is the application's check of a request to sign. proposer is the name of the member that sent the
+// request. Each call has a goroutine of its own, and ctx ends when the verdict is no longer needed.
+type Validator func(ctx context.Context, v signer.Validate, proposer string) signer.Verdict
+
+// A SpendValidator is like a [Validator], for a spend of the federation's UTXOs. proposer is empty for a draft.
+type SpendValidator func(ctx context.Context, v approval.Validate, proposer string, n bitcoin.Network) approval.Verdict
+
+// validations holds a function that interrupts the validator for each request that has no verdict yet. Each key is a
+// signer.Ticket or an approval.Ticket.
+type validations map[any]context.CancelFunc
+
+func (v validations) interrupt(ticket any) {
+	if cancel := v[ticket]; cancel != nil {
+		cancel()
+	}
+}
+
+// A panic is not a verdict on the request, so the validator is asked again. The panic's value stays in the local log,
+// because a reason may be sent to the proposer.
+const panicReason = "this member's validator has panicked"
+
+// validate asks the validator about a request to sign, and gives its verdict to the core.
+func (d *Daemon) validate(v signer.Validate) {
+	proposer, verdict := d.view.name(v.Request.Proposer), signer.Verdict{Vote: signer.Later, Reason: panicReason}
+	ask := func(ctx context.Context) { verdict = d.cfg.Validator(ctx, v, proposer) }
+	d.runValidator(v.Ticket, v.Request.ID, ask, signer.Name, func(local module.Local) (module.Effects, error) {
+		return d.core.Signer.Verdict(local, v.Ticket, verdict), nil
+	})
+}
+
+// validateSpend asks the validator about a spend, and gives its verdict to the core.
+func (d *Daemon) validateSpend(v approval.Validate) {
+	network, verdict := d.core.Bitcoin.Chain.Network(), approval.Verdict{Vote: approval.Later, Reason: panicReason}
+	var proposer string
+	if v.Author != "" {
+		proposer = d.view.name(v.Author)
+	}
+	ask := func(ctx context.Context) { verdict = d.cfg.SpendValidator(ctx, v, proposer, network) }
+	d.runValidator(v.Ticket, v.Request, ask, approval.Name, func(local module.Local) (module.Effects, error) {
+		return d.core.Bitcoin.Approval.Verdict(local, v.Ticket, verdict), nil
+	})
+}
+
+// runValidator calls ask beside the loop, and then has the loop call deliver for the reactor of a module.
+//
+// Nothing waits for the goroutine, so a validator that hangs blocks neither the loop nor Close. The reactors bound the
+// number of unanswered tickets, and therefore the number of goroutines.
+func (d *Daemon) runValidator(
+	ticket, request any, ask func(context.Context),
+	moduleName string, deliver func(module.Local) (module.Effects, error),
+) {
+	ctx, cancel := context.WithCancel(d.ctx)
+	d.tickets[ticket] = cancel
+	go func() {
+		defer cancel()
+		defer func() {
+			if value := recover(); value != nil {
+				d.cfg.Log.Error("the validator has panicked",
+					"request", request, "panic", value, "stack", string(debug.Stack()))
+			}
+			_ = d.do(d.ctx, func(t turn) error { // fails only if the daemon has stopped
+				delete(d.tickets, ticket)
+				effects, err := t.Call(t.now, moduleName, deliver)
+				t.effects.Append(effects)
+				return err
+			})
+		}()
+		ask(ctx)
+	}()
+}

@@ -1,0 +1,123 @@
+package member
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/peers"
+)
+
+// A view answers questions about the nodes of the federation: their names, their roles, and which are reachable. Its
+// own methods only read. Only the loop may use it, so a call gets it as a part of its [turn].
+type view struct {
+	*core.Core
+	self    module.MemberID
+	ownName string
+	roster  *roster
+	clock   *clock
+	invited module.Committee // core.Config.Recent
+}
+
+// name returns the name on a node's card, or its peer ID if this member does not have the card.
+func (v view) name(id module.MemberID) string {
+	if id == v.self {
+		return v.ownName
+	}
+	if card := v.Membership.Card(id); card != nil {
+		return card.Name
+	}
+	if card := v.roster.card(id); card != nil {
+		return card.Name
+	}
+	return peer.ID(id).String()
+}
+
+func (v view) names(ids []module.MemberID) []string { return protocols.Map(ids, v.name) }
+
+func (v view) nameWait(w module.Wait) Wait { return Wait{Wait: w, Names: v.names(w.Members)} }
+
+// newestCommittee returns the newest committee in any verified closing entry. This node's state may not have reached
+// that committee yet.
+func (v view) newestCommittee() module.Committee {
+	committees := v.Replica.Committees()
+	return committees[len(committees)-1]
+}
+
+// role returns this node's role. The newest known closing entry takes precedence over the state, which may be far
+// behind.
+func (v view) role() Role {
+	committees := v.Replica.Committees()
+	isCurrent := v.Replica.Committee().Number == v.newestCommittee().Number
+	n, isActive := v.activeNode(v.self)
+	switch {
+	case !v.IsTrusted():
+		return Outsider
+	case v.Membership.IsGuest(v.self) && (isCurrent || v.newestCommittee().Has(v.self)):
+		return Applicant
+	case v.Replica.IsReleased():
+		return Departed
+	case isActive && !n.Departing && v.newestCommittee().Has(v.self):
+		return Member
+	case v.newestCommittee().Has(v.self) && !isActive:
+		return Applicant // it has yet to apply the entries that made it a member
+	case slices.ContainsFunc(committees, func(c module.Committee) bool { return c.Has(v.self) }):
+		return Leaving
+	}
+	return Outsider
+}
+
+func (v view) isReady() bool {
+	_, isFounded := v.Keys.Treasury()
+	return isFounded && v.IsTrusted() && v.Replica.Committee().Has(v.self) && v.newestCommittee().Has(v.self)
+}
+
+// reachable returns the set of nodes that messages reach, including this node.
+func (v view) reachable() map[module.MemberID]bool {
+	set := map[module.MemberID]bool{v.self: true}
+	for _, s := range v.Peers.Status() {
+		set[s.Peer] = s.Path != peers.Unreachable
+	}
+	return set
+}
+
+// absent returns the members that are unreachable, or do not acknowledge this node's messages.
+func (v view) absent() []module.MemberID {
+	answers := map[module.MemberID]bool{v.self: true}
+	for _, s := range v.Peers.Status() {
+		answers[s.Peer] = s.Path != peers.Unreachable && !s.Silent
+	}
+	members := slices.Clone(v.Replica.Committee().Members)
+	return slices.DeleteFunc(members, func(id module.MemberID) bool { return answers[id] })
+}
+
+// activeNode returns a member or an applicant.
+func (v view) activeNode(id module.MemberID) (membership.Node, bool) {
+	nodes := slices.Concat(v.Membership.Members(), v.Membership.Applicants())
+	if i := slices.IndexFunc(nodes, func(n membership.Node) bool { return n.ID == id }); i >= 0 {
+		return nodes[i], true
+	}
+	return membership.Node{}, false
+}
+
+// isStaying reports whether a node is an applicant, or a member that is not departing.
+func (v view) isStaying(id module.MemberID) bool {
+	n, ok := v.activeNode(id)
+	return ok && !n.Departing
+}
+
+// nodeNamed returns the member or applicant with a name. Nodes that have just left count too, so that an approval which
+// comes after the decision still succeeds.
+func (v view) nodeNamed(name string) (membership.Node, error) {
+	for _, n := range slices.Concat(v.Membership.Members(), v.Membership.Applicants(), v.Membership.Former()) {
+		if n.Card.Name == name {
+			return n, nil
+		}
+	}
+	return membership.Node{}, fmt.Errorf("%w: %q", ErrUnknownMember, name)
+}

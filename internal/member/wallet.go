@@ -1,0 +1,205 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// A Wallet has the operations on the federation's addresses, UTXOs and payments.
+type Wallet struct{ d *Daemon }
+
+// Wallet returns the wallet. In a federation without bitcoin, its methods return ErrNoBitcoin.
+func (d *Daemon) Wallet() Wallet { return Wallet{d} }
+
+// NewAddress reserves a receiving address, and returns it once the reservation is committed. It first waits until
+// this member is ready. Each token reserves one address for this member, for ever; an empty token stands for a random
+// token. The errors are those of [treasury.ReserveStatement], treasury.ErrQuota and treasury.ErrTokenUsed.
+func (w Wallet) NewAddress(ctx context.Context, token, label string) (treasury.Address, error) {
+	token = cmp.Or(token, rand.Text())
+	statement, err := treasury.ReserveStatement(token, label)
+	if err != nil {
+		return treasury.Address{}, err
+	}
+	if err := w.d.readyForMoney(ctx); err != nil {
+		return treasury.Address{}, err
+	}
+	var address treasury.Address
+	a := &act{start: func(t turn) (replica.Ticket, error) { return t.Replica.Submit(t.now, treasury.Name, statement) }}
+	err = w.d.perform(ctx, a, func(t turn) (isReserved bool, err error) {
+		if address, isReserved = t.Bitcoin.Treasury.Reservation(w.d.self, token); !isReserved {
+			return a.step(t)
+		}
+		if address.Label != label {
+			return true, treasury.ErrTokenUsed
+		}
+		return true, nil
+	})
+	if err != nil {
+		return treasury.Address{}, err
+	}
+	return address, nil
+}
+
+// Addresses returns the reserved addresses of all members from an index on, in ascending order.
+func (w Wallet) Addresses(ctx context.Context, from uint32, limit int) (Page[treasury.Address], error) {
+	return queryMoney(ctx, w.d, func(t turn) (Page[treasury.Address], error) {
+		same := func(a treasury.Address) treasury.Address { return a }
+		return pageOf(t.Bitcoin.Treasury.Addresses(from), limit, same), nil
+	})
+}
+
+// A Balance is what the federation holds at one block.
+type Balance struct {
+	Height bitcoin.Height
+
+	// Balance divides up the account of the treasury.
+	treasury.Balance
+
+	// Accounts holds the value of each module's unspent outputs, by the module's name.
+	Accounts map[string]bitcoin.Sat
+}
+
+// Balance returns the balances at the state's tip.
+func (w Wallet) Balance(ctx context.Context) (Balance, error) {
+	return queryMoney(ctx, w.d, func(t turn) (Balance, error) {
+		b := Balance{Balance: t.Bitcoin.Treasury.Balance(), Accounts: make(map[string]bitcoin.Sat)}
+		b.Height, _ = t.Bitcoin.Chain.Tip()
+		for _, entry := range t.Bitcoin.Wallet.OpeningEntries() {
+			b.Accounts[entry.Account] = entry.Net()
+		}
+		return b, nil
+	})
+}
+
+// A UTXO is an unspent output of the federation. The caller must not modify its script.
+type UTXO struct {
+	chain.Output
+	Depth int
+
+	// Payment is the open payment that holds the output, or 0.
+	Payment wallet.PaymentID
+}
+
+// UTXOs returns the unspent outputs of an account that follow an outpoint, ordered by outpoint. The zero outpoint
+// selects the first page.
+func (w Wallet) UTXOs(ctx context.Context, account string, after wire.OutPoint, limit int) (Page[UTXO], error) {
+	return queryMoney(ctx, w.d, func(t turn) (Page[UTXO], error) {
+		later := func(yield func(chain.Output) bool) {
+			for output := range t.Bitcoin.Chain.Unspent(account) {
+				if bitcoin.CompareOutPoints(output.OutPoint, after) > 0 && !yield(output) {
+					return
+				}
+			}
+		}
+		return pageOf(later, limit, func(output chain.Output) UTXO {
+			payment, _ := t.Bitcoin.Wallet.ReservedBy(output.OutPoint)
+			return UTXO{Output: output, Depth: t.Bitcoin.Chain.Depth(output.Height), Payment: payment.ID}
+		}), nil
+	})
+}
+
+// A Payment is a payment of any module, as this member sees it. The caller must not modify its attempts.
+type Payment struct {
+	wallet.Status
+
+	// Tx is the newest attempt that this member has the signatures of, ready to be broadcast, or nil.
+	Tx *wire.MsgTx
+}
+
+// Payment returns a payment that has not ended, or wallet.ErrUnknownPayment.
+func (w Wallet) Payment(ctx context.Context, id wallet.PaymentID) (Payment, error) {
+	return queryMoney(ctx, w.d, func(t turn) (Payment, error) {
+		if p := t.payment(id); p.ID != 0 {
+			return p, nil
+		}
+		return Payment{}, fmt.Errorf("%w: %d", wallet.ErrUnknownPayment, id)
+	})
+}
+
+// UnconfirmedPayments returns the payments of all modules that no block has decided, oldest first.
+func (w Wallet) UnconfirmedPayments(ctx context.Context) ([]Payment, error) {
+	return queryMoney(ctx, w.d, func(t turn) ([]Payment, error) {
+		withStatus := func(p wallet.Payment) Payment { return t.payment(p.ID) }
+		return protocols.Map(t.Bitcoin.Wallet.Unconfirmed(""), withStatus), nil
+	})
+}
+
+// payment returns the zero value for a payment that is unknown or has ended.
+func (t turn) payment(id wallet.PaymentID) Payment {
+	status, _ := t.Bitcoin.WalletReactor.Status(t.local(wallet.Name), id)
+	tx, _ := t.Bitcoin.WalletReactor.Transaction(id)
+	return Payment{Status: status, Tx: tx}
+}
+
+// A ChainStatus compares the replicated view of Bitcoin with this member's node.
+type ChainStatus struct {
+	// Height and Hash name the state's tip.
+	Height bitcoin.Height
+	Hash   chainhash.Hash
+
+	// FeeRate and FeeMax are those in force. They are 0 until a threshold of members have reported.
+	FeeRate, FeeMax bitcoin.SatPerKWU
+	RelaysTRUC      bool
+
+	// Node and NodeErr are the answer of this member's node to the last poll.
+	Node    chain.NodeStatus
+	NodeErr error
+
+	// Held reports why this member spends nothing at present, and is nil if it may spend.
+	Held error
+
+	// IsBehind is true if the state or this member's node has not reached the tip. Held reports that only if spending
+	// is not paused as well.
+	IsBehind bool
+
+	Pauses        []wallet.Pause
+	UnknownSpends []wallet.UnknownSpend
+
+	// Watched is the number of receiving addresses that the members watch under each key.
+	Quota   treasury.Quota
+	Watched uint32
+
+	// Extents is the result of chain.Module.Extents.
+	Extents [bitcoin.Branches]uint32
+
+	// Keys holds the live treasury keys, oldest first. CurrentKey is zero until the founding is complete.
+	Keys       []bitcoin.Key
+	CurrentKey [33]byte
+}
+
+// ChainStatus returns the present status of the chain and the wallet.
+func (w Wallet) ChainStatus(ctx context.Context) (ChainStatus, error) {
+	return queryMoney(ctx, w.d, func(t turn) (ChainStatus, error) {
+		b := t.Bitcoin
+		s := ChainStatus{
+			FeeMax: b.Chain.FeeMax(), RelaysTRUC: b.Chain.RelaysTRUC(),
+			Held:   b.WalletReactor.MaySpend(t.local(wallet.Name)),
+			Pauses: b.Wallet.Pauses(), UnknownSpends: b.Wallet.UnknownSpends(), Quota: b.Treasury.Quota(),
+			Watched: b.Chain.Watched(bitcoin.Receive), Extents: b.Chain.Extents(),
+		}
+		for _, public := range b.Chain.TreasuryKeys() {
+			key, _ := b.Chain.Key(public)
+			s.Keys = append(s.Keys, key)
+		}
+		if key, ok := b.Chain.CurrentKey(); ok {
+			s.CurrentKey = key.PublicKey()
+		}
+		s.IsBehind = b.ChainReactor.Ready() != nil
+		s.Height, s.Hash = b.Chain.Tip()
+		s.FeeRate, _ = b.Chain.FeeRate()
+		s.Node, s.NodeErr = b.ChainReactor.NodeStatus()
+		return s, nil
+	})
+}

@@ -1,0 +1,142 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	rpc "github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/base/hint"
+)
+
+const (
+	maxSigningKeys  = 16
+	defaultPageSize = 50
+	maxPageSize     = 500
+)
+
+var (
+	tokenName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,32}$`)
+	keyName   = regexp.MustCompile(`^keys/[a-z0-9._/-]{1,64}$`)
+)
+
+// adminService implements AdminService. Its methods may return any error; see toStatus.
+type adminService struct{ *Server }
+
+func checkRight(right pb.Right) error {
+	if right < read || right > admin {
+		return invalid("right must be RIGHT_READ, RIGHT_PROPOSE, RIGHT_APPROVE or RIGHT_ADMIN")
+	}
+	return nil
+}
+
+func (s adminService) CreateToken(_ context.Context, r *pb.CreateTokenRequest) (*pb.CreateTokenResponse, error) {
+	lifetime := r.GetTtl().AsDuration()
+	switch {
+	case !tokenName.MatchString(r.Name):
+		return nil, invalid("the name %q is not 1 to 32 letters, digits and the characters \"._-\"", r.Name)
+	case lifetime < time.Second || lifetime > maxTokenLifetime:
+		return nil, invalid("a token is valid for between a second and ten years")
+	case len(r.SigningKeys) > maxSigningKeys:
+		return nil, invalid("a token names at most %d keys", maxSigningKeys)
+	}
+	if err := checkRight(r.Right); err != nil {
+		return nil, err
+	}
+	for _, key := range r.SigningKeys {
+		if !keyName.MatchString(key) {
+			return nil, invalid("%q is not the name of a key", key)
+		}
+	}
+	token, secret, err := s.tokens.create(r.Name, r.Right, r.SigningKeys, lifetime)
+	return &pb.CreateTokenResponse{Token: token, Secret: secret}, err
+}
+
+func (s adminService) ListTokens(context.Context, *pb.ListTokensRequest) (*pb.ListTokensResponse, error) {
+	return &pb.ListTokensResponse{Tokens: s.tokens.list()}, nil
+}
+
+func (s adminService) RevokeToken(_ context.Context, r *pb.RevokeTokenRequest) (*pb.Token, error) {
+	return s.tokens.revoke(r.Name)
+}
+
+func (s adminService) CreateSession(_ context.Context, r *pb.CreateSessionRequest) (*pb.CreateSessionResponse, error) {
+	if err := checkRight(r.Right); err != nil {
+		return nil, err
+	}
+	url, err := s.pageURL()
+	if err != nil {
+		return nil, rejected(err, "check the page's address in the member's configuration")
+	}
+	name, secret := s.tokens.openSession(r.Right)
+	return &pb.CreateSessionResponse{Name: name, PageUrl: url, Secret: secret}, nil
+}
+
+func (s adminService) TradeSession(ctx context.Context, r *pb.TradeSessionRequest) (*pb.TradeSessionResponse, error) {
+	session, token, err := s.tokens.trade(r.Secret)
+	if err != nil {
+		return nil, err
+	}
+	// This call needs no token. The audit log records it only if the one-time secret was valid, so that
+	// unauthenticated callers cannot fill the log.
+	c := caller{&grant{Name: session.Name}, ctx.Value(callerKey{}).(caller).request}
+	s.audit.finish(newEntry(c, rpc.AdminServiceTradeSessionProcedure), nil, nil)
+	return &pb.TradeSessionResponse{Token: token, Session: session}, nil
+}
+
+func (s adminService) ListAuditEntries(
+	_ context.Context, r *pb.ListAuditEntriesRequest,
+) (*pb.ListAuditEntriesResponse, error) {
+	if r.PageSize < 0 {
+		return nil, invalid("page_size is negative")
+	}
+	size, below := min(int(cmp.Or(r.PageSize, defaultPageSize)), maxPageSize), int64(fromNewest)
+	if r.PageToken != "" {
+		number, err := strconv.ParseUint(r.PageToken, 10, 63)
+		if err != nil {
+			return nil, invalid("page_token does not come from this call")
+		}
+		below = int64(number)
+	}
+	entries, err := s.audit.store.list(r.Caller, below, size+1)
+	response := &pb.ListAuditEntriesResponse{Entries: entries[:min(size, len(entries))]}
+	if len(entries) > size {
+		response.NextPageToken = strconv.FormatInt(entries[size-1].Number, 10)
+	}
+	return response, err
+}
+
+func (s adminService) Reload(ctx context.Context, _ *pb.ReloadRequest) (*pb.ReloadResponse, error) {
+	if s.cfg.Reload == nil {
+		return nil, errUnsupported("reload its configuration")
+	}
+	// The hook's own calls to the member are the program's, not the caller's.
+	applied, needsRestart, err := s.cfg.Reload(context.WithValue(ctx, callerKey{}, nil))
+	if err != nil {
+		return nil, rejected(err, "correct the configuration, and reload again")
+	}
+	return &pb.ReloadResponse{Applied: applied, NeedsRestart: needsRestart}, nil
+}
+
+func (s adminService) Stop(context.Context, *pb.StopRequest) (*pb.StopResponse, error) {
+	if s.cfg.Stop == nil {
+		return nil, errUnsupported("stop on request")
+	}
+	go s.cfg.Stop() // it may call Close, which waits for this call
+	return new(pb.StopResponse), nil
+}
+
+func errUnsupported(what string) error {
+	return refuse(pb.ErrorInfo_REASON_UNSUPPORTED, "use that program's own controls",
+		"the program that runs this member does not %s", what)
+}
+
+// rejected reports a problem with the configuration, with the problem's own hint if it has one.
+func rejected(err error, otherwise string) error {
+	text := strings.ReplaceAll(err.Error(), "\n", "; ")
+	return refuse(pb.ErrorInfo_REASON_REJECTED, cmp.Or(hint.Of(err), otherwise), "%s", text)
+}

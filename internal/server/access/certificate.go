@@ -1,0 +1,212 @@
+package access
+
+import (
+	"bytes"
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/repeat"
+)
+
+const (
+	certCheckInterval = 10 * time.Second    // between two readings of the files
+	certWarning       = 14 * 24 * time.Hour // how long before the expiry the log begins to warn
+	certReminder      = 24 * time.Hour      // how often the log repeats a problem
+)
+
+// noExpiry marks a certificate that does not expire (RFC 5280, section 4.1.2.5). Clients pin a self-signed certificate,
+// so dates from a wrong clock, or a renewal that such a clock causes, would lock them out.
+var noExpiry = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
+
+// selfSigning keeps two listeners from creating their shared certificate at the same time.
+var selfSigning sync.Mutex
+
+// A certificate is the TLS certificate of a listener. It follows its files, so a renewal needs no restart.
+type certificate struct {
+	certFile, keyFile string   // in PEM
+	hosts             []string // names for which the certificate must be valid
+
+	// If isSelfSigned is true, the member writes the files, for hosts and ips, when they are missing.
+	isSelfSigned bool
+	ips          []net.IP
+
+	log    *slog.Logger
+	expiry prometheus.Gauge
+
+	current  atomic.Pointer[tls.Certificate]
+	reported map[string]time.Time // when the log last had each message; only load and watch use it
+}
+
+func (s *Server) newCertificate(listener string, ip netip.Addr) *certificate {
+	c := &certificate{hosts: s.cfg.Hosts, log: s.cfg.Log, expiry: s.expiry.WithLabelValues(listener)}
+	if s.cfg.CertFile != "" {
+		c.certFile, c.keyFile = s.cfg.path(s.cfg.CertFile), s.cfg.path(s.cfg.KeyFile)
+	} else {
+		c.certFile, c.keyFile, c.isSelfSigned, c.ips = s.cfg.path(CertFile), s.cfg.path(KeyFile), true, reachedAt(ip)
+	}
+	return c
+}
+
+// reachedAt returns the addresses at which callers reach a listener.
+func reachedAt(ip netip.Addr) (all []net.IP) {
+	if !ip.IsUnspecified() {
+		return []net.IP{ip.AsSlice()}
+	}
+	addrs, _ := net.InterfaceAddrs() // without them the certificate is still valid for names
+	for _, a := range addrs {
+		if network, ok := a.(*net.IPNet); ok {
+			all = append(all, network.IP)
+		}
+	}
+	return all
+}
+
+// load reads the files, and returns a configuration that always presents the current certificate. An expired
+// certificate is no error, because the member must be able to start and sign without its TCP listener.
+func (c *certificate) load() (*tls.Config, error) {
+	cert, err := c.read()
+	if err != nil {
+		return nil, err
+	}
+	c.use(cert)
+	return &tls.Config{
+		MinVersion:     tls.VersionTLS12,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return c.current.Load(), nil },
+	}, nil
+}
+
+// fingerprint returns the SHA-256 hash of the certificate in use, in hexadecimal.
+func (c *certificate) fingerprint() string {
+	return fmt.Sprintf("%x", sha256.Sum256(c.current.Load().Leaf.Raw))
+}
+
+// watch takes over renewed files and logs problems, until ctx ends. Call it after load.
+func (c *certificate) watch(ctx context.Context) {
+	c.checkExpiry(ctx)
+	for repeat.Pause(ctx, certCheckInterval) {
+		c.reload(ctx)
+		c.checkExpiry(ctx)
+	}
+}
+
+func (c *certificate) reload(ctx context.Context) {
+	cert, err := c.read()
+	if err != nil { // for example between the writes of the certificate and of its key
+		c.report(ctx, slog.LevelWarn, "cannot use the files of the TLS certificate; keeping the previous certificate",
+			"err", err)
+		return
+	}
+	if !slices.EqualFunc(cert.Certificate, c.current.Load().Certificate, bytes.Equal) {
+		c.use(cert)
+		c.log.Info("using a new TLS certificate", "certificate", c.certFile, "sha256", c.fingerprint(),
+			"expires", cert.Leaf.NotAfter)
+	}
+}
+
+func (c *certificate) checkExpiry(ctx context.Context) {
+	expires := c.current.Load().Leaf.NotAfter
+	switch left := time.Until(expires); {
+	case left < 0:
+		c.report(ctx, slog.LevelError, "the TLS certificate has expired", "expires", expires)
+	case left < certWarning:
+		c.report(ctx, slog.LevelWarn, "the TLS certificate expires soon", "expires", expires)
+	}
+}
+
+func (c *certificate) report(ctx context.Context, level slog.Level, message string, attrs ...any) {
+	if time.Since(c.reported[message]) >= certReminder {
+		c.reported[message] = time.Now()
+		c.log.Log(ctx, level, message, append(attrs, "certificate", c.certFile)...)
+	}
+}
+
+func (c *certificate) use(cert *tls.Certificate) {
+	c.current.Store(cert)
+	c.reported = make(map[string]time.Time)
+	c.expiry.Set(float64(cert.Leaf.NotAfter.Unix()))
+}
+
+// read returns the certificate that the files hold now.
+func (c *certificate) read() (*tls.Certificate, error) {
+	if !c.isSelfSigned {
+		return LoadCertificate(c.certFile, c.keyFile, c.hosts)
+	}
+	selfSigning.Lock()
+	defer selfSigning.Unlock()
+	if _, err := os.Stat(c.certFile); !errors.Is(err, fs.ErrNotExist) {
+		return LoadCertificate(c.certFile, c.keyFile, c.hosts)
+	}
+	if err := c.selfSign(noExpiry); err != nil {
+		return nil, fmt.Errorf("create a TLS certificate: %w", err)
+	}
+	return LoadCertificate(c.certFile, c.keyFile, c.hosts)
+}
+
+// LoadCertificate reads a certificate and its key in PEM, and checks that the certificate is valid for all hosts.
+func LoadCertificate(certFile, keyFile string, hosts []string) (*tls.Certificate, error) {
+	cert, err := tls.LoadX509KeyPair(certFile, keyFile)
+	if err != nil {
+		return nil, hint.Add(fmt.Errorf("load the TLS certificate: %w", err), "check %s and %s", certFile, keyFile)
+	}
+	for _, host := range hosts {
+		if err := cert.Leaf.VerifyHostname(host); err != nil {
+			return nil, hint.Add(fmt.Errorf("%s: %w", certFile, err),
+				"get a certificate for all hosts; if the member has created this file, delete it and start again")
+		}
+	}
+	return &cert, nil
+}
+
+// selfSign writes a new certificate and its key. Clients trust exactly this certificate.
+func (c *certificate) selfSign(expires time.Time) error {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return err
+	}
+	template := &x509.Certificate{
+		Subject:               pkix.Name{CommonName: "frostfed"},
+		DNSNames:              append([]string{"localhost"}, c.hosts...),
+		IPAddresses:           c.ips,
+		NotBefore:             time.Unix(0, 0),
+		NotAfter:              expires,
+		KeyUsage:              x509.KeyUsageDigitalSignature,
+		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+		BasicConstraintsValid: true,
+	}
+	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		return err
+	}
+	secret, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return err
+	}
+	// The key comes first, so that a certificate never exists without its key.
+	err = durable.Replace(c.keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret}), 0o600)
+	if err != nil {
+		return err
+	}
+	return durable.Replace(c.certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), 0o644)
+}

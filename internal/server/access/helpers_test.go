@@ -1,0 +1,235 @@
+package access
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	rpc "github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/server/web"
+)
+
+// A fakeMember answers a few calls. All other calls fail with UNIMPLEMENTED, which shows that they were let through.
+type fakeMember struct {
+	rpc.UnimplementedMemberServiceHandler
+	logTests  atomic.Int32
+	isStalled atomic.Bool
+	onVote    func()
+}
+
+func (m *fakeMember) GetStatus(context.Context, *pb.GetStatusRequest) (*pb.Status, error) {
+	return &pb.Status{Ready: true, Healthy: !m.isStalled.Load()}, nil
+}
+
+func (m *fakeMember) CheckHealth(context.Context, *pb.CheckHealthRequest) (*pb.CheckHealthResponse, error) {
+	m.logTests.Add(1)
+	return &pb.CheckHealthResponse{Healthy: true}, nil
+}
+
+func (m *fakeMember) VoteProposal(_ context.Context, r *pb.VoteProposalRequest) (*pb.Proposal, error) {
+	if m.onVote != nil {
+		m.onVote()
+	}
+	return &pb.Proposal{Name: r.Name}, nil
+}
+
+func (*fakeMember) StreamEvents(
+	ctx context.Context, _ *pb.StreamEventsRequest, s *connect.ServerStream[pb.Event],
+) error {
+	if err := s.Send(&pb.Event{Type: pb.Event_TYPE_STARTED}); err != nil {
+		return err
+	}
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// direct is an HTTP client that calls a handler. It cannot stream.
+type direct struct{ http.Handler }
+
+func (d direct) Do(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	d.ServeHTTP(w, r)
+	return w.Result(), nil
+}
+
+// A lockedBuffer collects a log.
+type lockedBuffer struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (b *lockedBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(p)
+}
+
+func (b *lockedBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
+}
+
+// A fixture is a server in front of a fakeMember.
+type fixture struct {
+	*Server
+	t        *testing.T
+	fake     *fakeMember
+	log      *lockedBuffer
+	operator *client.Client
+}
+
+// shortDir returns a temporary folder whose path leaves room for a socket.
+func shortDir(t *testing.T) string {
+	dir, err := os.MkdirTemp("", "access") // t.TempDir includes the test's long name
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
+}
+
+// newFixture returns a server without listeners, and its handlers.
+func newFixture(t *testing.T, cfg Config) (*fixture, Handlers) {
+	f := &fixture{t: t, fake: new(fakeMember), log: new(lockedBuffer)}
+	cfg.Log = slog.New(slog.NewTextHandler(f.log, nil))
+	f.Server = New(cfg)
+	t.Cleanup(func() { _ = f.Close() })
+	_, api := rpc.NewMemberServiceHandler(f.fake, connect.WithInterceptors(f.Interceptor()))
+	member := rpc.NewMemberServiceClient(direct{api}, "http://frostfed")
+	return f, Handlers{API: api, Member: member, Page: web.Member(), Metrics: http.NotFoundHandler()}
+}
+
+// start returns a server with all listeners. The changes apply to its configuration.
+func start(t *testing.T, changes ...func(*Config)) *fixture {
+	t.Helper()
+	cfg := Config{Dir: shortDir(t), Socket: true, ReadSocket: "read.sock", Listen: "127.0.0.1:0"}
+	for _, change := range changes {
+		change(&cfg)
+	}
+	f, handlers := newFixture(t, cfg)
+	if err := f.Start(handlers); err != nil {
+		t.Fatal(err)
+	}
+	f.operator = f.dial(client.Target{Address: cfg.path(client.SocketName)})
+	return f
+}
+
+// restart closes the server, and starts another on the same folder.
+func (f *fixture) restart() *fixture {
+	if err := f.Close(); err != nil {
+		f.t.Fatal(err)
+	}
+	return start(f.t, func(c *Config) { *c = f.cfg })
+}
+
+func (f *fixture) dial(target client.Target, options ...connect.ClientOption) *client.Client {
+	c, err := client.Dial(target, options...)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return c
+}
+
+// remote returns a client of the TCP listener.
+func (f *fixture) remote(token string, options ...connect.ClientOption) *client.Client {
+	return f.dial(client.Target{Address: f.apiURL, Token: token}, options...)
+}
+
+func (f *fixture) token(name string, right pb.Right, keys ...string) string {
+	f.t.Helper()
+	request := &pb.CreateTokenRequest{Name: name, Right: right, SigningKeys: keys, Ttl: durationpb.New(time.Hour)}
+	response, err := f.operator.CreateToken(f.t.Context(), request)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return response.Secret
+}
+
+func (f *fixture) session(right pb.Right) *pb.CreateSessionResponse {
+	f.t.Helper()
+	response, err := f.operator.CreateSession(f.t.Context(), &pb.CreateSessionRequest{Right: right})
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return response
+}
+
+// post sends JSON. headers holds pairs of names and values.
+func (f *fixture) post(url, body string, headers ...string) (status int, response string) {
+	f.t.Helper()
+	r, err := http.NewRequestWithContext(f.t.Context(), http.MethodPost, url, strings.NewReader(body))
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	r.Header.Set("Content-Type", "application/json")
+	for i := 0; i < len(headers); i += 2 {
+		r.Header.Set(headers[i], headers[i+1])
+	}
+	r.Host, r.Close = r.Header.Get("Host"), true
+	res, err := http.DefaultClient.Do(r)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	text, err := io.ReadAll(res.Body)
+	if err := errors.Join(err, res.Body.Close()); err != nil {
+		f.t.Fatal(err)
+	}
+	return res.StatusCode, string(text)
+}
+
+// openStream returns a function that waits for the end of a running stream, and returns its error.
+func openStream(t *testing.T, c rpc.MemberServiceClient) (end func() error) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	t.Cleanup(cancel)
+	stream, err := c.StreamEvents(ctx, new(pb.StreamEventsRequest))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !stream.Receive() {
+		t.Fatalf("the stream ended with %v, want its first event", stream.Err())
+	}
+	return func() error {
+		for stream.Receive() {
+		}
+		return errors.Join(stream.Err(), stream.Close())
+	}
+}
+
+func status(t *testing.T, c rpc.MemberServiceClient) error {
+	_, err := c.GetStatus(t.Context(), new(pb.GetStatusRequest))
+	return err
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+func wantRefusal(t *testing.T, what string, err error, reason pb.ErrorInfo_Reason, text string) {
+	t.Helper()
+	if info := client.ErrorInfo(err); info.GetReason() != reason || info.Hint == "" ||
+		!strings.Contains(err.Error(), text) {
+		t.Errorf("%s: error %v with %v, want %v with a hint and the text %q", what, err, info, reason, text)
+	}
+}
+
+func wantOK(t *testing.T, what string, err error) {
+	t.Helper()
+	if err != nil {
+		t.Errorf("%s: %v, want no error", what, err)
+	}
+}

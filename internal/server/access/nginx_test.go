@@ -1,0 +1,110 @@
+package access
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"connectrpc.com/connect"
+
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	rpc "github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/test/testutil/docblock"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// startNginx puts nginx with the configuration of the guide in front of a server. It returns the address on which nginx
+// serves member.localhost and api.localhost.
+func (f *fixture) startNginx(pageURL string) (address string) {
+	t := f.t
+	program, err := exec.LookPath("nginx")
+	if err != nil {
+		program = "/usr/sbin/nginx"
+	}
+	cert := f.newCertificate("nginx", netip.IPv6Loopback())
+	wantOK(t, "creating a certificate", errorOf(cert.load()))
+	dir, address := t.TempDir(), kit.FreeAddress(t)
+	servers := strings.NewReplacer(
+		"```nginx", "", "```", "", "/etc/ssl/example.org.crt", cert.certFile, "/etc/ssl/example.org.key", cert.keyFile,
+		"example.org", "localhost", "443", address,
+		"http://127.0.0.1:9472", f.apiURL, "http://127.0.0.1:9473", strings.TrimSuffix(pageURL, "/"),
+	).Replace(docblock.Read(t, "../../../docs/run/proxy.md", "nginx"))
+	// The rest of the configuration only keeps nginx in one process, and its files in one folder.
+	config := "daemon off; master_process off; pid pid; error_log stderr; events {} http { access_log off;\n"
+	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
+		config += fmt.Sprintf("%s_temp_path %s;\n", kind, kind)
+	}
+	wantOK(t, "writing the configuration", os.WriteFile(filepath.Join(dir, "conf"), []byte(config+servers+"}"), 0o600))
+	nginx := exec.CommandContext(t.Context(), program, "-p", dir, "-c", "conf", "-e", "stderr")
+	nginx.Stderr = t.Output()
+	if err := nginx.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = nginx.Wait() }) // the end of the test kills it
+	kit.Eventually(t, "nginx listens", func(context.Context) error {
+		c, err := net.Dial("tcp", address)
+		if err != nil {
+			return err
+		}
+		return c.Close()
+	})
+	return address
+}
+
+// A browser sends the headers that a page of an origin causes, to one address.
+type browser struct{ address, origin, token string }
+
+func (b browser) Do(r *http.Request) (*http.Response, error) {
+	r.Header.Set("Authorization", "Bearer "+b.token)
+	r.Header.Set("Origin", b.origin)
+	r.Header.Set("Sec-Fetch-Site", "cross-site")
+	if b.origin == "https://"+r.URL.Host {
+		r.Header.Set("Sec-Fetch-Site", "same-origin")
+	}
+	return (&http.Transport{
+		DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
+		DialContext: func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", b.address) },
+	}).RoundTrip(r)
+}
+
+func (b browser) client(url string) *client.Client {
+	return &client.Client{
+		MemberServiceClient: rpc.NewMemberServiceClient(b, url, connect.WithProtoJSON()),
+		AdminServiceClient:  rpc.NewAdminServiceClient(b, url, connect.WithProtoJSON()),
+	}
+}
+
+func TestPageAndAPIWorkBehindNginx(t *testing.T) {
+	level.Need(t, level.CI)
+	const page, api = "https://member.localhost", "https://api.localhost"
+	f := start(t)
+	opened := f.session(admin)
+	address := f.startNginx(opened.PageUrl)
+	trade := &pb.TradeSessionRequest{Secret: opened.Secret}
+	session, err := browser{address, page, ""}.client(page).TradeSession(t.Context(), trade)
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantRefusal(t, "another site", status(t, browser{address, api, session.Token}.client(page)), wrongSite, "")
+	end := openStream(t, browser{address, page, session.Token}.client(page)) // an event passes while the stream is open
+	wantOK(t, "RevokeToken", errorOf(f.operator.RevokeToken(t.Context(), &pb.RevokeTokenRequest{Name: opened.Name})))
+	wantRefusal(t, "the stream", end(), badToken, "revoked")
+
+	psbt := &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: make([]byte, signer.MaxOpenBytes)}}
+	request := &pb.CreateSigningRequestRequest{SigningRequest: &pb.SigningRequest{Payload: psbt}}
+	_, err = browser{address, api, f.token("shop", propose)}.client(api).CreateSigningRequest(t.Context(), request)
+	if connect.CodeOf(err) != connect.CodeUnimplemented {
+		t.Errorf("the largest signing request: %.200v, want that it reaches the member", err)
+	}
+}

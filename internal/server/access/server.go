@@ -1,0 +1,305 @@
+// Package access serves a member's API to other processes, and decides who may call what.
+//
+// A call passes three checks. The listener's entrance finds out who calls, from the headers alone (enter.go). One table
+// gives the right that the method needs (rights.go). The guard checks the content, and records the call in the audit
+// log before it runs (guard.go). Package httpd keeps each listener within its budget.
+//
+// The package knows the member only through its API.
+package access
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	"connectrpc.com/connect"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/frostfed/frostfed/api/client"
+	rpc "github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/base/filemode"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/server/httpd"
+)
+
+// The files in the data folder.
+const (
+	TokenFile = "tokens.json"
+	AuditFile = "audit.db"
+	CertFile  = "api.crt" // the self-signed certificate
+	KeyFile   = "api.key"
+)
+
+// Config describes the listeners. frostfed.APIConfig documents most fields.
+type Config struct {
+	Dir    string
+	Socket bool // whether to serve the operator's socket
+
+	ReadSocket, Listen, Page, Metrics string
+	Hosts                             []string
+	CertFile, KeyFile                 string
+
+	Reload func(context.Context) (applied, needsRestart []string, err error)
+	Stop   func()
+
+	Stopped    error                 // the error of calls that Close ends
+	Log        *slog.Logger          // nil: no log
+	Registerer prometheus.Registerer // nil: no metrics
+}
+
+// Check returns the problems of a configuration and of the file modes, joined by hint.Join.
+func (c Config) Check() error {
+	// The file of tokens holds only hashes, but a user who can change it can add a token with the right admin.
+	problems := []error{filemode.CheckWriters(c.path(TokenFile)), filemode.CheckPrivate(c.path(KeyFile))}
+	if c.ReadSocket != "" && c.path(c.ReadSocket) == c.path(client.SocketName) {
+		err := fmt.Errorf("the read socket cannot be %s, which has all rights", client.SocketName)
+		problems = append(problems, hint.Add(err, "choose another name, such as read.sock"))
+	}
+	for _, host := range c.Hosts {
+		if host == "" || strings.ContainsAny(host, ":/ *") {
+			problems = append(problems, fmt.Errorf("%q is not a host name, such as member.example.org", host))
+		}
+	}
+	if (c.CertFile == "") != (c.KeyFile == "") {
+		problems = append(problems, hint.New("a TLS certificate and its key belong together", "give both or neither"))
+	}
+	for _, address := range []string{c.Listen, c.Page, c.Metrics} {
+		if _, _, err := net.SplitHostPort(address); address != "" && err != nil {
+			problems = append(problems, fmt.Errorf("%q is not an address with a port, such as 127.0.0.1:9472", address))
+		}
+	}
+	return hint.Join(problems...)
+}
+
+// path resolves a path against the data folder.
+func (c Config) path(name string) string {
+	if filepath.IsAbs(name) {
+		return filepath.Clean(name)
+	}
+	return filepath.Join(c.Dir, name)
+}
+
+// Handlers are the parts of the member that a Server serves.
+type Handlers struct {
+	API     http.Handler            // MemberService, with the interceptor of the Server
+	Member  rpc.MemberServiceClient // calls API inside the process
+	Options []connect.HandlerOption // the codecs of API, for AdminService
+	Page    http.Handler            // the static files of the member's page
+	Metrics http.Handler            // for Config.Metrics
+}
+
+// A Server runs the listeners of one member.
+type Server struct {
+	cfg    Config
+	limits *httpd.Metrics
+	expiry *prometheus.GaugeVec
+
+	ctx    context.Context // ends at Close
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	// Start sets these fields before it opens a listener. The first two stay zero if only metrics are served.
+	tokens             *tokens
+	audit              auditor
+	member             rpc.MemberServiceClient
+	services, files    http.Handler
+	apiURL, metricsURL string
+
+	tests logTests
+
+	pageMu sync.Mutex
+	page   string // the URL of the page, once it is served
+}
+
+// New returns a server without listeners. The caller must call Close.
+func New(cfg Config) *Server {
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
+	s := &Server{cfg: cfg, limits: httpd.NewMetrics(), expiry: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "frostfed_tls_expiry_timestamp_seconds",
+		Help: "Unix time at which the TLS certificate of a listener expires.",
+	}, []string{"listener"})}
+	if cfg.Registerer != nil {
+		cfg.Registerer.MustRegister(s.limits, s.expiry)
+	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	return s
+}
+
+// Start opens the listeners. The operator's socket opens last, so that the other listeners are open once it
+// answers. The caller must hold the lock of the data folder.
+func (s *Server) Start(h Handlers) error {
+	if s.cfg.Metrics != "" {
+		if err := s.serveMetrics(h.Metrics); err != nil {
+			return err
+		}
+	}
+	if !s.cfg.Socket && s.cfg.ReadSocket == "" && s.cfg.Listen == "" {
+		return nil
+	}
+	err := s.open(h)
+	if err != nil {
+		return err
+	}
+	if s.cfg.ReadSocket != "" {
+		server := s.budgeted("read_socket", readerEntrance)
+		if err := s.serveSocket(server, s.cfg.path(s.cfg.ReadSocket), 0o660); err != nil {
+			return err
+		}
+	}
+	if s.cfg.Listen != "" {
+		server := s.budgeted("api", s.tokenEntrance())
+		if s.apiURL, err = s.serveTCP(server, s.cfg.Listen, s.cfg.CertFile != ""); err != nil {
+			return err
+		}
+	}
+	if !s.cfg.Socket {
+		return nil
+	}
+	return s.serveSocket(httpd.Server{
+		Name: "socket", Handler: s.enter(s.operatorEntrance()), HTTP2: true, Trusted: true, Stopped: s.cfg.Stopped,
+		Log: s.cfg.Log,
+	}, s.cfg.path(client.SocketName), 0o600)
+}
+
+// open reads the tokens, opens the audit log and assembles the services.
+func (s *Server) open(h Handlers) (err error) {
+	if s.tokens, err = openTokens(s.cfg.path(TokenFile)); err != nil {
+		return err
+	}
+	s.audit.log = s.cfg.Log
+	if s.audit.store, err = openAuditStore(s.cfg.path(AuditFile)); err != nil {
+		return err
+	}
+	mux := http.NewServeMux()
+	mux.Handle("/", h.API)
+	mux.Handle(rpc.NewAdminServiceHandler(adminService{s},
+		connect.WithInterceptors(s.Interceptor()), connect.WithHandlerOptions(h.Options...)))
+	s.member, s.services, s.files = h.Member, mux, h.Page
+	return nil
+}
+
+// URLs returns where this machine reaches Config.Listen and Config.Metrics. A URL is empty if its listener is off.
+func (s *Server) URLs() (api, metrics string) { return s.apiURL, s.metricsURL }
+
+// Close ends all calls, and removes the sockets. It may be called more than once.
+func (s *Server) Close() error {
+	s.cancel()
+	s.wg.Wait()
+	if s.audit.store == nil {
+		return nil
+	}
+	return s.audit.store.db.Close()
+}
+
+// budgeted returns a server of the API whose callers are not trusted.
+func (s *Server) budgeted(name string, e entrance) httpd.Server {
+	return httpd.Server{
+		Name: name, Handler: s.enter(e), HTTP2: true, Identify: e.budget, Refuse: writeLimit,
+		Stopped: s.cfg.Stopped, Log: s.cfg.Log, Metrics: s.limits,
+	}
+}
+
+func (s *Server) serve(ctx context.Context, server httpd.Server, listener net.Listener) {
+	if err := server.Serve(ctx, listener); err != nil {
+		s.cfg.Log.Error("a listener has failed", "listener", server.Name, "err", err)
+	}
+}
+
+// pageURL returns the URL of the member's page. Nothing listens for the page until somebody asks for it.
+func (s *Server) pageURL() (url string, err error) {
+	s.pageMu.Lock()
+	defer s.pageMu.Unlock()
+	if s.page != "" {
+		return s.page, nil
+	}
+	forceTLS := s.cfg.Page != "" && s.cfg.CertFile != ""
+	if url, err = s.serveTCP(s.pageServer(), cmp.Or(s.cfg.Page, "127.0.0.1:0"), forceTLS); err != nil {
+		return "", err
+	}
+	s.page = url + "/"
+	return s.page, nil
+}
+
+// pageServer serves the page's files to everybody, and the API to callers with a token.
+func (s *Server) pageServer() httpd.Server {
+	server := s.budgeted("page", s.tokenEntrance())
+	mux := http.NewServeMux()
+	mux.Handle("/"+rpc.MemberServiceName+"/", server.Handler)
+	mux.Handle("/"+rpc.AdminServiceName+"/", server.Handler)
+	mux.Handle("/", s.files)
+	// A browser asks for all files at once and without a token, which an anonymous HTTP/2 connection may not do.
+	server.Handler, server.HTTP2 = mux, false
+	return server
+}
+
+// serveTCP serves callers with a token, and returns its URL. It uses TLS if other machines can reach the address, or
+// if forceTLS is true.
+func (s *Server) serveTCP(server httpd.Server, address string, forceTLS bool) (url string, err error) {
+	listener, at, err := listenTCP(server.Name, address)
+	if err != nil {
+		return "", err
+	}
+	url, attrs := localURL("http", at), []any{"listener", server.Name, "address", at.String()}
+	if forceTLS || !at.Addr().IsLoopback() {
+		cert := s.newCertificate(server.Name, at.Addr())
+		if server.TLS, err = cert.load(); err != nil {
+			return "", errors.Join(err, listener.Close())
+		}
+		s.wg.Go(func() { cert.watch(s.ctx) })
+		url, attrs = localURL("https", at), append(attrs, "certificate", cert.certFile, "sha256", cert.fingerprint())
+	}
+	s.cfg.Log.Info("serving the API to callers with a token", attrs...)
+	s.wg.Go(func() { s.serve(s.ctx, server, listener) })
+	return url, nil
+}
+
+// serveMetrics serves a handler to all who can connect.
+func (s *Server) serveMetrics(handler http.Handler) error {
+	listener, at, err := listenTCP("metrics", s.cfg.Metrics)
+	if err != nil {
+		return err
+	}
+	server := httpd.Server{Name: "metrics", Handler: againstRebinding(handler), Log: s.cfg.Log, Metrics: s.limits}
+	s.metricsURL = localURL("http", at)
+	s.cfg.Log.Info("serving metrics", "address", at.String())
+	s.wg.Go(func() { s.serve(s.ctx, server, listener) })
+	return nil
+}
+
+// againstRebinding refuses requests that arrive on a loopback address for the name of another host. On other addresses
+// the operator has chosen to serve the network, under any name.
+func againstRebinding(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		at, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+		if host := hostOf(r); (!ok || at.IP.IsLoopback()) && host != "localhost" && !net.ParseIP(host).IsLoopback() {
+			http.Error(w, "this Host is not served here", http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+func listenTCP(name, address string) (net.Listener, netip.AddrPort, error) {
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, netip.AddrPort{}, hint.Add(fmt.Errorf("the listener %q: %w", name, err), "give it another address")
+	}
+	at := listener.Addr().(*net.TCPAddr).AddrPort()
+	return listener, netip.AddrPortFrom(at.Addr().Unmap(), at.Port()), nil
+}
+
+// localURL returns where this machine reaches a listener, also if a container publishes the port.
+func localURL(scheme string, at netip.AddrPort) string {
+	if at.Addr().IsUnspecified() {
+		at = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), at.Port())
+	}
+	return scheme + "://" + at.String()
+}

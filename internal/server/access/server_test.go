@@ -1,0 +1,162 @@
+package access
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/base/filemode"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+)
+
+func TestDeletedSocketsComeBackWithTheirModes(t *testing.T) {
+	f := start(t)
+	modes := map[string]fs.FileMode{f.cfg.path(client.SocketName): 0o600, f.cfg.path("read.sock"): 0o660}
+	for path := range modes {
+		wantOK(t, "deleting the socket", os.Remove(path))
+	}
+	for path, want := range modes {
+		c := f.dial(client.Target{Address: path})
+		kit.Eventually(t, path+" answers again", func(context.Context) error { return status(t, c) })
+		if info, err := os.Stat(path); err != nil || info.Mode().Perm() != want {
+			t.Errorf("%s: %v, %v; want the mode %v", path, info, err, want)
+		}
+	}
+	wantOK(t, "Close", f.Close())
+	for path := range modes {
+		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("%s after Close: %v, want it gone", path, err)
+		}
+	}
+}
+
+func TestListenReplacesOnlyAStaleSocket(t *testing.T) {
+	dir := shortDir(t)
+	path, file := filepath.Join(dir, "a.sock"), filepath.Join(dir, "file")
+	first, err := listenUnix(path, 0o600)
+	if err := errors.Join(err, os.WriteFile(file, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for path, want := range map[string]string{
+		path: "another process answers", file: "not a socket", filepath.Join(dir, strings.Repeat("a", 100)): "bytes",
+	} {
+		if _, err := listenUnix(path, 0o600); hint.Of(err) == "" || !strings.Contains(err.Error(), want) {
+			t.Errorf("listening on %s: %v, want %q and a hint", path, err, want)
+		}
+	}
+	first.(*net.UnixListener).SetUnlinkOnClose(false) // as if its process was killed
+	wantOK(t, "Close", first.Close())
+	second, err := listenUnix(path, 0o600)
+	if err != nil {
+		t.Fatalf("listening on a stale socket: %v", err)
+	}
+	wantOK(t, "Close", second.Close())
+}
+
+func TestCheckFindsEachMistake(t *testing.T) {
+	c := Config{Dir: "/d", ReadSocket: "/d/./api.sock", Hosts: []string{"a:1"}, CertFile: "c", Listen: "9472"}
+	if got := hint.Split(c.Check()); len(got) != 4 {
+		t.Errorf("Check finds %v, want 4 problems", got)
+	}
+}
+
+func TestCheckRefusesTokensThatOthersCanChangeAndAKeyThatOthersCanRead(t *testing.T) {
+	for _, c := range []struct {
+		file string
+		mode fs.FileMode
+		want error
+	}{
+		{TokenFile, 0o644, nil}, {TokenFile, 0o666, filemode.ErrWriters},
+		{KeyFile, 0o600, nil}, {KeyFile, 0o644, filemode.ErrReaders},
+	} {
+		cfg := Config{Dir: t.TempDir()}
+		path := cfg.path(c.file)
+		wantOK(t, "writing the file", errors.Join(os.WriteFile(path, nil, 0o600), os.Chmod(path, c.mode)))
+		if err := cfg.Check(); !errors.Is(err, c.want) {
+			t.Errorf("Check with %s of mode %04o = %v, want %v", c.file, c.mode, err, c.want)
+		}
+	}
+}
+
+func TestListenerForOtherMachinesUsesTLS(t *testing.T) {
+	f := start(t, func(c *Config) { c.Listen = "0.0.0.0:0" })
+	target := client.Target{Address: f.apiURL, Token: f.token("reader", read)}
+	if err := status(t, f.dial(target)); !errors.As(err, new(x509.UnknownAuthorityError)) {
+		t.Errorf("a call to %s without the certificate: %v, want an unknown authority", f.apiURL, err)
+	}
+	target.CertFile = f.cfg.path(CertFile)
+	wantOK(t, "a call with the certificate", status(t, f.dial(target)))
+	if info, err := os.Stat(f.cfg.path(KeyFile)); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("the TLS key: %v, %v; want the mode 0600", info, err)
+	}
+
+	wantOK(t, "Close", f.Close())
+	cfg := f.cfg
+	cfg.Hosts = []string{"member.example.org"}
+	again, handlers := newFixture(t, cfg)
+	if err := again.Start(handlers); !strings.Contains(hint.Of(err), "delete it") {
+		t.Fatalf("a start with a host that the certificate lacks: %v, want the hint to delete the file", err)
+	}
+	wantOK(t, "following the hint", errors.Join(again.Close(), os.Remove(f.cfg.path(CertFile))))
+	start(t, func(c *Config) { *c = cfg })
+}
+
+func TestCertificateFollowsItsFiles(t *testing.T) {
+	f, _ := newFixture(t, Config{Dir: t.TempDir(), CertFile: "own.crt", KeyFile: "own.key"})
+	c := f.newCertificate("api", netip.IPv6Loopback())
+	wantOK(t, "writing", c.selfSign(time.Now().Add(-time.Minute)))
+	wantOK(t, "loading an expired certificate", errorOf(c.load()))
+	c.checkExpiry(t.Context())
+	c.checkExpiry(t.Context())
+	if got := strings.Count(f.log.String(), "has expired"); got != 1 {
+		t.Errorf("the log reports the expiry %d times, want once", got)
+	}
+
+	expired := c.fingerprint()
+	wantOK(t, "damaging the key", os.WriteFile(c.keyFile, nil, 0o600))
+	if c.reload(t.Context()); c.fingerprint() != expired {
+		t.Error("a damaged file has changed the certificate, want the previous certificate")
+	}
+	wantOK(t, "renewing", c.selfSign(time.Now().Add(time.Hour)))
+	if c.reload(t.Context()); c.fingerprint() == expired {
+		t.Error("the renewed certificate is not in use")
+	}
+}
+
+func TestSelfSignedCertificateIsValidByAnyClock(t *testing.T) {
+	f, _ := newFixture(t, Config{Dir: t.TempDir()})
+	cert, err := f.newCertificate("api", netip.IPv6Loopback()).read()
+	wantOK(t, "creating", err)
+	if from, to := cert.Leaf.NotBefore.Year(), cert.Leaf.NotAfter.Year(); from != 1970 || to != 9999 {
+		t.Errorf("the certificate is valid from %d to %d, want from 1970 to 9999", from, to)
+	}
+}
+
+func TestReloadAndStopCallTheProgram(t *testing.T) {
+	const unsupported = pb.ErrorInfo_REASON_UNSUPPORTED
+	plain := start(t).operator
+	wantRefusal(t, "Reload", errorOf(plain.Reload(t.Context(), new(pb.ReloadRequest))), unsupported, "reload")
+	wantRefusal(t, "Stop", errorOf(plain.Stop(t.Context(), new(pb.StopRequest))), unsupported, "stop")
+
+	server, closed := make(chan *Server, 1), make(chan error)
+	f := start(t, func(c *Config) {
+		c.Reload = func(context.Context) ([]string, []string, error) { return nil, nil, hint.New("bad key", "fix it") }
+		c.Stop = func() { closed <- (<-server).Close() }
+	})
+	server <- f.Server
+	err := errorOf(f.operator.Reload(t.Context(), new(pb.ReloadRequest)))
+	wantRefusal(t, "Reload", err, pb.ErrorInfo_REASON_REJECTED, "bad key; fix it")
+	wantOK(t, "Stop", errorOf(f.operator.Stop(t.Context(), new(pb.StopRequest))))
+	wantOK(t, "Close inside the hook", <-closed)
+}

@@ -1,0 +1,105 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/repeat"
+	"github.com/frostfed/frostfed/internal/server/httpd"
+)
+
+const (
+	// maxSocketPath is the length of the longest path of a socket on all systems. macOS has the lowest limit.
+	maxSocketPath = 103
+
+	// socketCheckInterval is how often a server checks whether its socket still exists.
+	socketCheckInterval = time.Second
+)
+
+// listenUnix opens a Unix socket with a mode. It replaces a socket that a killed process has left behind.
+//
+// Nobody else can connect before the mode is set: the data folder has mode 0700, and elsewhere the usual umask denies
+// others the right to write.
+func listenUnix(path string, mode fs.FileMode) (net.Listener, error) {
+	if len(path) > maxSocketPath {
+		err := fmt.Errorf("the path %s has %d bytes, and a socket allows %d", path, len(path), maxSocketPath)
+		return nil, hint.Add(err, "choose a shorter data folder")
+	}
+	if err := removeStale(path); err != nil {
+		return nil, err
+	}
+	listener, err := net.Listen("unix", path)
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Chmod(path, mode); err != nil {
+		return nil, errors.Join(fmt.Errorf("protect the socket: %w", err), listener.Close())
+	}
+	return listener, nil
+}
+
+// removeStale removes a socket on which nobody listens.
+func removeStale(path string) error {
+	info, err := os.Lstat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case info.Mode().Type() != fs.ModeSocket:
+		return hint.Add(fmt.Errorf("%s exists and is not a socket", path), "move it away")
+	}
+	conn, err := net.Dial("unix", path)
+	if err == nil {
+		_ = conn.Close() // nothing was sent
+		return hint.Add(fmt.Errorf("another process answers on %s", path), "give each member a socket of its own")
+	}
+	if !errors.Is(err, syscall.ECONNREFUSED) {
+		return err
+	}
+	return os.Remove(path)
+}
+
+// serveSocket serves a Unix socket until Close. If the socket is deleted, for example by a cleaner of temporary files,
+// it creates the socket again.
+func (s *Server) serveSocket(server httpd.Server, path string, mode fs.FileMode) error {
+	listener, err := listenUnix(path, mode)
+	if err != nil {
+		return err
+	}
+	s.wg.Go(func() {
+		for s.serveUntilDeleted(server, listener, path) {
+			s.cfg.Log.Warn("the socket was deleted; creating it again", "socket", path)
+			var err error
+			for listener, err = listenUnix(path, mode); err != nil; listener, err = listenUnix(path, mode) {
+				if !repeat.Pause(s.ctx, socketCheckInterval) { // the folder may be missing too
+					return
+				}
+			}
+		}
+	})
+	return nil
+}
+
+// serveUntilDeleted serves a listener, and reports whether it has stopped because the socket was deleted.
+func (s *Server) serveUntilDeleted(server httpd.Server, listener net.Listener, path string) bool {
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
+	s.wg.Go(func() {
+		defer cancel()
+		for repeat.Pause(ctx, socketCheckInterval) {
+			if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
+				return
+			}
+		}
+	})
+	s.serve(ctx, server, listener)
+	return ctx.Err() != nil && s.ctx.Err() == nil
+}

@@ -1,0 +1,282 @@
+package access
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/hint"
+)
+
+const (
+	secretLifetime   = time.Minute
+	sessionLifetime  = 12 * time.Hour
+	maxTokenLifetime = 10 * 365 * 24 * time.Hour
+
+	// maxSessions bounds the pending sessions, and separately the traded sessions. Beyond it the oldest ends.
+	maxSessions  = 64
+	maxTokens    = 256
+	maxTokenFile = 1 << 20
+
+	// sessionPrefix begins the name of a session. No token has a colon in its name.
+	sessionPrefix = "session:"
+)
+
+// A grant gives a right to any caller that presents the secret with the stored hash. Secrets have 128 random bits, so a
+// plain hash cannot be reversed. Only Revoked changes, under the lock of tokens.
+type grant struct {
+	Name        string    `json:"name"`
+	Hash        []byte    `json:"sha256"`
+	Right       pb.Right  `json:"right"`
+	SigningKeys []string  `json:"signing_keys,omitempty"`
+	Created     time.Time `json:"created"`
+	Expires     time.Time `json:"expires"`
+	Revoked     bool      `json:"revoked,omitempty"`
+
+	revoked chan struct{} // closed when Revoked is set; nil for callers without a token
+}
+
+// The grants of callers without a token. No token has a space in its name.
+var (
+	operatorGrant  = &grant{Name: "operator socket", Right: issue}
+	readerGrant    = &grant{Name: "read socket", Right: read}
+	anonymousGrant = &grant{Right: anybody}
+)
+
+func newGrant(name string, right pb.Right, now time.Time, lifetime time.Duration) (g *grant, secret string) {
+	secret = rand.Text()
+	hash := sha256.Sum256([]byte(secret))
+	return &grant{
+		Name: name, Hash: hash[:], Right: right, Created: now, Expires: now.Add(lifetime), revoked: make(chan struct{}),
+	}, secret
+}
+
+// check returns why the grant has ended, or nil.
+func (g *grant) check(now time.Time) error {
+	switch {
+	case g.Revoked:
+		return errRevoked
+	case !now.Before(g.Expires):
+		return errExpired
+	}
+	return nil
+}
+
+// end revokes the grant in memory, which ends its calls.
+func (g *grant) end() {
+	if !g.Revoked {
+		g.Revoked = true
+		close(g.revoked)
+	}
+}
+
+// during returns a context that ends with the grant, because a stream can last for months.
+func (g *grant) during(ctx context.Context) (context.Context, context.CancelFunc) {
+	if g.revoked == nil {
+		return ctx, func() {}
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		select {
+		case <-g.revoked:
+			cancel(errRevoked)
+		case <-time.After(time.Until(g.Expires)):
+			cancel(errExpired)
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, func() { cancel(nil) }
+}
+
+// find returns the grant of a secret, or nil. It compares the secret with all grants, in constant time.
+func find(grants []*grant, secret string) (found *grant) {
+	hash := sha256.Sum256([]byte(secret))
+	for _, g := range grants {
+		if subtle.ConstantTimeCompare(hash[:], g.Hash) == 1 {
+			found = g
+		}
+	}
+	return found
+}
+
+// tokens holds all credentials. Each list is ordered by age.
+type tokens struct {
+	path string
+	now  func() time.Time
+
+	mu       sync.Mutex
+	saved    []*grant // the tokens, as in the file
+	pending  []*grant // sessions whose secret has not been traded
+	sessions []*grant
+}
+
+// openTokens reads the file of tokens, if it exists.
+func openTokens(path string) (*tokens, error) {
+	t := &tokens{path: path, now: time.Now}
+	file, err := durable.Read(path, maxTokenFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return t, nil
+	}
+	if err == nil {
+		t.saved, err = parseTokens(file)
+	}
+	if err != nil {
+		return nil, hint.Add(fmt.Errorf("read %s: %w", path, err), "delete the file, and create the tokens again")
+	}
+	return t, nil
+}
+
+func parseTokens(file []byte) (saved []*grant, err error) {
+	if err := json.Unmarshal(file, &saved); err != nil {
+		return nil, err
+	}
+	for i, g := range saved {
+		if g == nil || !tokenName.MatchString(g.Name) || g.Right < read || g.Right > admin {
+			return nil, fmt.Errorf("token %d is damaged", i+1)
+		}
+		g.revoked = make(chan struct{})
+	}
+	return saved, nil
+}
+
+func (t *tokens) write(saved []*grant) error {
+	file, err := json.MarshalIndent(saved, "", "  ")
+	if err == nil {
+		err = durable.Replace(t.path, append(file, '\n'), 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("write the tokens: %w", err)
+	}
+	return nil
+}
+
+// create saves a new token, and returns its secret.
+func (t *tokens) create(
+	name string, right pb.Right, signingKeys []string, lifetime time.Duration,
+) (*pb.Token, string, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := t.now()
+	saved := slices.DeleteFunc(slices.Clone(t.saved), func(g *grant) bool {
+		// A token that has ended is kept only so that its holder learns why.
+		return g.check(now) != nil && (g.Name == name || len(t.saved) >= maxTokens)
+	})
+	switch {
+	case slices.ContainsFunc(saved, func(g *grant) bool { return g.Name == name }):
+		return nil, "", refuse(pb.ErrorInfo_REASON_NAME_TAKEN, "choose another name, or revoke that token",
+			"a valid token has the name %q", name)
+	case len(saved) >= maxTokens:
+		return nil, "", refuse(pb.ErrorInfo_REASON_LIMIT_REACHED, "revoke a token", "there are %d tokens", maxTokens)
+	}
+	g, secret := newGrant(name, right, now, lifetime)
+	g.SigningKeys = signingKeys
+	saved = append(saved, g)
+	if err := t.write(saved); err != nil {
+		return nil, "", err
+	}
+	t.saved = saved
+	return t.describe(g), secret, nil
+}
+
+// revoke ends a token or a session.
+func (t *tokens) revoke(name string) (*pb.Token, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := slices.Concat(t.saved, t.sessions, t.pending)
+	i := slices.IndexFunc(all, func(g *grant) bool { return g.Name == name })
+	if i < 0 {
+		return nil, refuse(pb.ErrorInfo_REASON_NOT_FOUND, "list the tokens", "no token or session is named %q", name)
+	}
+	if i < len(t.saved) {
+		saved, revoked := slices.Clone(t.saved), *all[i]
+		saved[i], revoked.Revoked = &revoked, true
+		if err := t.write(saved); err != nil {
+			return nil, err
+		}
+	}
+	all[i].end()
+	return t.describe(all[i]), nil
+}
+
+// openSession returns the name of a new session, and the one-time secret that [tokens.trade] accepts.
+func (t *tokens) openSession(right pb.Right) (name, secret string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	g, secret := newGrant(sessionPrefix+strings.ToLower(rand.Text()[:8]), right, t.now(), secretLifetime)
+	t.pending = push(t.pending, g)
+	return g.Name, secret
+}
+
+// trade exchanges the one-time secret of a pending session, which 'frostfed open' puts into the page's URL, for the
+// session's bearer token.
+func (t *tokens) trade(secret string) (session *pb.Token, token string, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	pending := find(t.pending, secret)
+	if pending == nil || pending.check(t.now()) != nil {
+		return nil, "", errSecret
+	}
+	t.pending = slices.DeleteFunc(t.pending, func(g *grant) bool { return g == pending })
+	g, token := newGrant(pending.Name, pending.Right, t.now(), sessionLifetime)
+	t.sessions = push(t.sessions, g)
+	return t.describe(g), token, nil
+}
+
+// push appends a session. If the list is full it ends the oldest session, which could no longer be revoked.
+func push(sessions []*grant, g *grant) []*grant {
+	if len(sessions) == maxSessions {
+		sessions[0].end()
+		sessions = slices.Delete(sessions, 0, 1)
+	}
+	return append(sessions, g)
+}
+
+// lookUp returns the grant of a token if it is valid.
+func (t *tokens) lookUp(token string) (*grant, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	g := find(slices.Concat(t.saved, t.sessions), token)
+	if g == nil {
+		return nil, errUnknown
+	}
+	return g, g.check(t.now())
+}
+
+func (t *tokens) list() (list []*pb.Token) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, g := range slices.Concat(t.saved, t.sessions, t.pending) {
+		list = append(list, t.describe(g))
+	}
+	return list
+}
+
+// describe converts a grant. The caller holds the lock.
+func (t *tokens) describe(g *grant) *pb.Token {
+	state := pb.Token_STATE_VALID
+	switch {
+	case g.Revoked:
+		state = pb.Token_STATE_REVOKED
+	case g.check(t.now()) != nil:
+		state = pb.Token_STATE_EXPIRED
+	case slices.Contains(t.pending, g):
+		state = pb.Token_STATE_PENDING
+	}
+	return &pb.Token{
+		Name: g.Name, Right: g.Right, SigningKeys: g.SigningKeys, State: state,
+		CreateTime: timestamppb.New(g.Created), ExpireTime: timestamppb.New(g.Expires),
+	}
+}

@@ -1,0 +1,176 @@
+package access
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/base/hint"
+)
+
+func TestRevocationEndsStreamsAndSurvivesARestart(t *testing.T) {
+	f := start(t)
+	kept, revoked := f.token("kept", read), f.token("revoked", read)
+	end := openStream(t, f.remote(revoked))
+	wantOK(t, "RevokeToken", errorOf(f.operator.RevokeToken(t.Context(), &pb.RevokeTokenRequest{Name: "revoked"})))
+	wantRefusal(t, "the stream", end(), badToken, "revoked")
+
+	f = f.restart()
+	wantOK(t, "a token after a restart", status(t, f.remote(kept)))
+	wantRefusal(t, "a revoked token after a restart", status(t, f.remote(revoked)), badToken, "revoked")
+	wantOK(t, "a new token with the old name", status(t, f.remote(f.token("revoked", read))))
+	wantRefusal(t, "the old token with that name", status(t, f.remote(revoked)), badToken, "unknown")
+
+	file, err := os.ReadFile(f.cfg.path(TokenFile))
+	if err != nil || strings.Contains(string(file), kept) {
+		t.Errorf("the file of tokens is %s, %v; want it without secrets", file, err)
+	}
+}
+
+func TestCallEndsWhenItsTokenExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, _ := newGrant("brief", read, time.Now(), time.Hour)
+		ctx, cancel := g.during(t.Context())
+		defer cancel()
+		<-ctx.Done()
+		wantRefusal(t, "the call", explainEnd(ctx, ctx.Err()), badToken, "expired")
+		if now := time.Now(); !now.Equal(g.Expires) {
+			t.Errorf("the call ended at %v, want %v", now, g.Expires)
+		}
+	})
+}
+
+func TestCreateTokenRefusesBadRequests(t *testing.T) {
+	f := start(t)
+	f.token("taken", read)
+	const bad = pb.ErrorInfo_REASON_INVALID_ARGUMENT
+	hour := durationpb.New(time.Hour)
+	for _, c := range []struct {
+		request *pb.CreateTokenRequest
+		reason  pb.ErrorInfo_Reason
+		text    string
+	}{
+		{&pb.CreateTokenRequest{Name: "operator socket", Right: read, Ttl: hour}, bad, "the name"},
+		{&pb.CreateTokenRequest{Name: "session:a", Right: read, Ttl: hour}, bad, "the name"},
+		{&pb.CreateTokenRequest{Name: strings.Repeat("a", 9000), Right: read, Ttl: hour}, bad, "a..."},
+		{&pb.CreateTokenRequest{Name: "a", Ttl: hour}, bad, "right must be"},
+		{&pb.CreateTokenRequest{Name: "a", Right: issue, Ttl: hour}, bad, "right must be"},
+		{&pb.CreateTokenRequest{Name: "a", Right: read}, bad, "ten years"},
+		{&pb.CreateTokenRequest{Name: "a", Right: read, Ttl: hour, SigningKeys: []string{"b"}}, bad, "a key"},
+		{&pb.CreateTokenRequest{Name: "taken", Right: read, Ttl: hour}, pb.ErrorInfo_REASON_NAME_TAKEN, "taken"},
+	} {
+		wantRefusal(t, c.text, errorOf(f.operator.CreateToken(t.Context(), c.request)), c.reason, c.text)
+	}
+	if list := f.tokens.list(); len(list) != 1 {
+		t.Errorf("after the refusals there are the tokens %v, want only the first", list)
+	}
+}
+
+func TestFullListOfTokensDropsOnlyEndedTokens(t *testing.T) {
+	now := time.Now()
+	s := &tokens{path: filepath.Join(t.TempDir(), TokenFile), now: func() time.Time { return now }}
+	for i := range maxTokens {
+		g, _ := newGrant(fmt.Sprint(i), read, now, time.Duration(1+i)*time.Hour)
+		s.saved = append(s.saved, g)
+	}
+	_, _, err := s.create("more", read, nil, time.Hour)
+	wantRefusal(t, "one token too many", toStatus(err), pb.ErrorInfo_REASON_LIMIT_REACHED, "256")
+	now = now.Add(time.Hour)
+	if _, _, err := s.create("more", read, nil, time.Hour); err != nil || len(s.saved) != maxTokens {
+		t.Errorf("after one token has expired: %v and %d tokens, want room for exactly one", err, len(s.saved))
+	}
+}
+
+func TestSecretOfASessionWorksOnceAndCreatesNoCredentials(t *testing.T) {
+	f := start(t)
+	opened := f.session(admin)
+	page := func(token string) *client.Client { return f.dial(client.Target{Address: opened.PageUrl, Token: token}) }
+	res, err := http.Get(opened.PageUrl)
+	if err != nil || res.Body.Close() != nil || res.StatusCode != http.StatusOK {
+		t.Fatalf("GET %s: %v, %v; want the page without a token", opened.PageUrl, res, err)
+	}
+	wantRefusal(t, "the secret as a token", status(t, page(opened.Secret)), badToken, "unknown")
+
+	trade := &pb.TradeSessionRequest{Secret: opened.Secret}
+	traded, err := page("the token of an old session").TradeSession(t.Context(), trade)
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantRefusal(t, "a second trade", errorOf(page("").TradeSession(t.Context(), trade)), badToken, "already used")
+
+	session := page(traded.Token)
+	err = errorOf(session.CreateSession(t.Context(), &pb.CreateSessionRequest{Right: read}))
+	wantRefusal(t, "a session creates a session", err, rightMissing, "operator's socket")
+	onSocket := f.dial(client.Target{Address: f.cfg.path(client.SocketName), Token: traded.Token})
+	err = errorOf(onSocket.CreateToken(t.Context(), new(pb.CreateTokenRequest)))
+	wantRefusal(t, "a session creates a token", err, rightMissing, "operator's socket")
+
+	end := openStream(t, session)
+	wantOK(t, "RevokeToken", errorOf(f.operator.RevokeToken(t.Context(), &pb.RevokeTokenRequest{Name: opened.Name})))
+	wantRefusal(t, "the session's stream", end(), badToken, "revoked")
+
+	entries, err := f.audit.store.list("", fromNewest, maxPageSize)
+	for _, secret := range []string{opened.Secret, traded.Token} {
+		if all := fmt.Sprint(entries, err) + f.log.String(); strings.Contains(all, secret) {
+			t.Errorf("the logs hold the secret %s:\n%s", secret, all)
+		}
+	}
+}
+
+func TestSessionsEndByAgeAndByNumber(t *testing.T) {
+	now := time.Now()
+	s := &tokens{now: func() time.Time { return now }}
+	login := func() string {
+		_, secret := s.openSession(read)
+		_, token, err := s.trade(secret)
+		wantOK(t, "trade", err)
+		return token
+	}
+	_, late := s.openSession(read)
+	now = now.Add(secretLifetime)
+	_, _, err := s.trade(late)
+	wantRefusal(t, "a secret after a minute", toStatus(err), badToken, "older than a minute")
+
+	first, _ := s.lookUp(login())
+	var last string
+	for range maxSessions {
+		last = login()
+	}
+	if !first.Revoked {
+		t.Error("a displaced session is still valid, want that its calls end")
+	}
+	now = now.Add(sessionLifetime)
+	wantRefusal(t, "a session after 12 hours", toStatus(errorOf(s.lookUp(last))), badToken, "expired")
+}
+
+func TestDamagedFileOfTokensStopsTheStart(t *testing.T) {
+	path := filepath.Join(t.TempDir(), TokenFile)
+	for _, file := range []string{`[{`, `[null]`, `[{"name": "a", "right": 5}]`} {
+		if err := os.WriteFile(path, []byte(file), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := openTokens(path); hint.Of(err) == "" {
+			t.Errorf("the file %s: %v, want an error with a hint", file, err)
+		}
+	}
+}
+
+func FuzzParseTokens(f *testing.F) {
+	f.Fuzz(func(t *testing.T, file []byte) {
+		saved, _ := parseTokens(file)
+		for _, g := range saved {
+			if g.Right >= issue || strings.ContainsAny(g.Name, " :/") {
+				t.Errorf("the file gives the token %q the right %v", g.Name, g.Right)
+			}
+		}
+	})
+}

@@ -1,0 +1,174 @@
+package server
+
+import (
+	"context"
+	"fmt"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+func (s *service) GetBondStatus(ctx context.Context, _ *pb.GetBondStatusRequest) (*pb.BondStatus, error) {
+	b, err := s.bonds.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	terms, reserve := b.Params, b.Reserve
+	return &pb.BondStatus{
+		BondSat:             int64(terms.Amount),
+		EntryFeeSat:         int64(terms.EntryFee),
+		ExitDelayBlocks:     int32(terms.Delay),
+		DepositDelayBlocks:  int32(terms.DepositDelay),
+		RenewalBlocks:       int32(terms.Renewal),
+		LeaveTimeoutBlocks:  int32(terms.LeaveTimeout),
+		SilenceFineSat:      int64(terms.Fine(bond.Silence, terms.Amount)),
+		FaultFineSat:        int64(terms.Fine(bond.Fault, terms.Amount)),
+		EquivocationFineSat: int64(terms.Fine(bond.Equivocation, terms.Amount)),
+		ReserveAddress:      reserve.Address,
+		ReserveSat:          int64(reserve.Value),
+		DonationsSat:        int64(reserve.Donations),
+		ReserveLow:          reserve.IsLow(),
+		RenewalFeeSat:       int64(reserve.RenewalFee),
+		RenewalHeight:       int32(reserve.RenewalHeight),
+		TransitionCount:     int32(b.Transitions),
+	}, nil
+}
+
+func (s *service) ListBonds(ctx context.Context, request *pb.ListBondsRequest) (*pb.ListBondsResponse, error) {
+	p, err := newPage[*pb.Bond](request, "", "member.name", "stage", "former")
+	if err != nil {
+		return nil, err
+	}
+	b, err := s.bonds.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// A node can be admitted again while its old bond awaits its refund, so the name alone is no cursor.
+	cursor := func(b *pb.Bond) string { return b.Member.Name + b.Outpoint }
+	p.addByName(protocols.Map(b.Nodes, newBond), cursor)
+	return &pb.ListBondsResponse{Bonds: p.items, NextPageToken: p.next}, nil
+}
+
+func newBond(b bonds.Status) *pb.Bond {
+	return &pb.Bond{
+		Member:     &pb.MemberRef{Name: memberName(b.ID), DisplayName: b.Name},
+		BondKey:    b.BondKey[:],
+		Stage:      enumOf[pb.Bond_Stage]("STAGE_", b.Stage.String()),
+		Former:     b.IsFormer,
+		Outpoint:   optional(b.OutPoint),
+		ValueSat:   int64(b.Value),
+		Height:     int32(b.Height),
+		ExitHeight: int32(b.ExitHeight),
+		Offence:    enumOf[pb.Bond_Offence]("OFFENCE_", b.Offence.String()),
+		FineSat:    int64(b.Fine),
+	}
+}
+
+func (s *service) GetDepositAddress(
+	ctx context.Context, request *pb.GetDepositAddressRequest,
+) (_ *pb.DepositAddress, err error) {
+	card := s.card
+	if request.GetCard() != "" {
+		if card, err = parseCard(request.Card); err != nil {
+			return nil, err
+		}
+	}
+	d, err := s.bonds.DepositAddress(ctx, card)
+	if err != nil {
+		return nil, err
+	}
+	return &pb.DepositAddress{
+		Address: d.Address, AmountSat: int64(d.Amount), OutputDescriptor: d.Descriptor(), TreasuryKey: d.Lock.Key[:],
+	}, nil
+}
+
+func (s *service) VerifyDeposit(ctx context.Context, request *pb.VerifyDepositRequest) (*pb.Deposit, error) {
+	card, err := parseCard(request.GetCard())
+	if err != nil {
+		return nil, err
+	}
+	at, err := parseOutPoint(request.GetOutpoint())
+	if err != nil {
+		return nil, err
+	}
+	deposit, err := s.bonds.VerifyDeposit(ctx, card, at)
+	if err != nil {
+		return nil, err
+	}
+	return newDeposit(deposit), nil
+}
+
+func newDeposit(d bond.Deposit) *pb.Deposit {
+	return &pb.Deposit{Outpoint: d.OutPoint.String(), TreasuryKey: d.Key[:]}
+}
+
+func (s *service) GetTransition(ctx context.Context, request *pb.GetTransitionRequest) (*pb.Transition, error) {
+	number, err := numberID(transitionCollection, request.GetName(), 32)
+	if err != nil {
+		return nil, err
+	}
+	t, proof, err := s.bonds.ProvenTransition(ctx, uint32(number))
+	if err != nil {
+		return nil, err
+	}
+	out := newTransition(t)
+	out.Proof = proof.Bytes()
+	return out, nil
+}
+
+func (s *service) ListTransitions(
+	ctx context.Context, request *pb.ListTransitionsRequest,
+) (*pb.ListTransitionsResponse, error) {
+	p, err := newPage[*pb.Transition](request, "", "txid")
+	if err != nil {
+		return nil, err
+	}
+	fetch := func(from uint64, limit int) (member.Page[bonds.Transition], error) {
+		return s.bonds.Transitions(ctx, uint32(from), limit)
+	}
+	err = fill(p, fetch, func(t bonds.Transition) (*pb.Transition, uint64) {
+		return newTransition(t), uint64(t.Descriptor.Number) + 1
+	})
+	return &pb.ListTransitionsResponse{Transitions: p.items, NextPageToken: p.next}, err
+}
+
+func newTransition(t bonds.Transition) *pb.Transition {
+	d := t.Descriptor
+	out := &pb.Transition{
+		Name:        fmt.Sprintf("%s%d", transitionCollection, d.Number),
+		Txid:        t.TxID.String(),
+		Height:      int32(t.Height),
+		Committee:   int64(d.Committee),
+		TreasuryKey: d.Key[:],
+		ReserveSat:  int64(t.Reserve),
+	}
+	for i, b := range d.Bonds {
+		out.Bonds = append(out.Bonds, &pb.Transition_Holding{
+			DisplayName: b.Name, BondKey: b.BondKey[:], Outpoint: t.BondOutPoint(i).String(), ValueSat: int64(b.Value),
+		})
+	}
+	return out
+}
+
+func (s *service) GetExitData(ctx context.Context, request *pb.GetExitDataRequest) (*pb.ExitData, error) {
+	key := s.card.Bond
+	if given := request.GetBondKey(); len(given) == len(key) {
+		key = [32]byte(given)
+	} else if len(given) > 0 {
+		return nil, invalid("bond_key has %d bytes instead of %d", len(given), len(key))
+	}
+	claims, err := s.bonds.Claims(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	out := &pb.ExitData{Data: bond.EncodeUTXOs(claims)}
+	for _, u := range claims {
+		out.Claims = append(out.Claims, &pb.ExitData_Claim{
+			Outpoint: u.OutPoint.String(), ValueSat: int64(u.Value), DelayBlocks: int32(u.Lock.Delay),
+		})
+	}
+	return out, nil
+}

@@ -1,0 +1,78 @@
+package server_test
+
+import (
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+func (b *bank) testBonds(t *testing.T) {
+	s := call(t, b.one.GetBondStatus, new(pb.GetBondStatusRequest))
+	locked := call(t, b.one.ListBonds, &pb.ListBondsRequest{Filter: "stage = STAGE_LOCKED"}).Bonds
+	transitions := call(t, b.one.ListTransitions, new(pb.ListTransitionsRequest)).Transitions
+	if s.BondSat != bondAmount || s.TransitionCount != 1 || len(locked) != 2 || len(transitions) != 1 ||
+		transitions[0].ReserveSat != s.ReserveSat || locked[0].Offence != pb.Bond_OFFENCE_NONE {
+		t.Fatalf("{%v}: bonds = %v, transitions = %v; want two bonds in a transition", s, locked, transitions)
+	}
+	b.wantProof(t, call(t, b.one.GetTransition, &pb.GetTransitionRequest{Name: transitions[0].Name}))
+	refuseNotFound(t, b.one.GetTransition, &pb.GetTransitionRequest{Name: "transitions/1"})
+	for _, l := range locked {
+		exit := call(t, b.client(l.Member.DisplayName).GetExitData, new(pb.GetExitDataRequest))
+		byKey := call(t, b.one.GetExitData, &pb.GetExitDataRequest{BondKey: l.BondKey})
+		wantEqual(t, "the exit data at member1", byKey, exit)
+		outputs, err := bond.DecodeUTXOs(exit.Data)
+		must(t, "decode the exit data", err)
+		if !slices.ContainsFunc(outputs, func(u bond.UTXO) bool { return u.OutPoint.String() == l.Outpoint }) {
+			t.Errorf("the exit data = %v, want the bond {%v}", exit.Claims, l)
+		}
+	}
+	refuseInvalid(t, b.one.GetExitData, &pb.GetExitDataRequest{BondKey: []byte{1}})
+
+	cfg := b.Config("member1")
+	cfg.Dir = filepath.Join(t.TempDir(), "erin")
+	card, err := frostfed.Init(cfg, "erin")
+	must(t, "Init", err)
+	where := call(t, b.one.GetDepositAddress, &pb.GetDepositAddressRequest{Card: string(card)})
+	own := call(t, b.one.GetDepositAddress, new(pb.GetDepositAddressRequest))
+	verify := func(to *pb.DepositAddress) *pb.VerifyDepositRequest {
+		paid := b.Send(to.Address, bitcoin.Sat(to.AmountSat))
+		return &pb.VerifyDepositRequest{Card: string(card), Outpoint: paid.String()}
+	}
+	right, wrong := verify(where), verify(own)
+	b.Mine(5)
+	refusePrecondition(t, b.one.VerifyDeposit, right, pb.ErrorInfo_REASON_BAD_DEPOSIT)
+	b.Mine(1)
+	refusePrecondition(t, b.one.VerifyDeposit, wrong, pb.ErrorInfo_REASON_BAD_DEPOSIT)
+	admit := &pb.Proposal_AdmitMember{Card: string(card), Deposit: call(t, b.one.VerifyDeposit, right)}
+	b.approve(t, &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}})
+	deposited := &pb.ListBondsRequest{Filter: "stage = STAGE_DEPOSITED"}
+	until(t, b.one.ListBonds, deposited, func(r *pb.ListBondsResponse) bool {
+		return len(r.Bonds) == 1 && r.Bonds[0].Outpoint == right.Outpoint
+	})
+}
+
+// wantProof verifies the proof of the first transition as an outsider does.
+func (b *bank) wantProof(t *testing.T, transition *pb.Transition) {
+	t.Helper()
+	proof, err := bond.DecodeProof(transition.Proof)
+	must(t, "decode the proof", err)
+	invitation, err := membership.ParseInvitation(call(t, b.one.GetInvitation, new(pb.GetInvitationRequest)).Text)
+	must(t, "parse the invitation", err)
+	f, err := bonds.FederationOf(invitation.Charter)
+	must(t, "read the charter", err)
+	_, err = f.Verify([]*bond.Proof{proof}, func(height bitcoin.Height) (wire.BlockHeader, bool) {
+		hash, hashErr := b.Regtest().BlockHashAt(t.Context(), int32(height))
+		header, err := b.Regtest().Header(t.Context(), hash)
+		return header, hashErr == nil && err == nil
+	})
+	must(t, "verify the proof", err)
+}

@@ -1,0 +1,303 @@
+package server_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// A shop is a bank without bonds and a pool, whose Bitcoin nodes can be made to refuse all transactions.
+type shop struct {
+	bank
+	isRefusing atomic.Bool
+}
+
+// A refusingNode refuses transactions while a flag is set.
+type refusingNode struct {
+	chain.Backend
+	isRefusing *atomic.Bool
+}
+
+func (n refusingNode) Submit(ctx context.Context, tx *wire.MsgTx) error {
+	if n.isRefusing.Load() {
+		return errors.New("mempool min fee not met")
+	}
+	return n.Backend.Submit(ctx, tx)
+}
+
+// TestBooks shows what a program that keeps books relies on. Its steps share one federation, and build on each other.
+// After each step, the stream of the ledger alone must explain the balance.
+func TestBooks(t *testing.T) {
+	t.Parallel()
+	s := new(shop)
+	s.Cluster = frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin(),
+		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
+			cfg.Chain, cfg.ChainPoll = refusingNode{cfg.Chain, &s.isRefusing}, 20*time.Millisecond
+			cfg.Limits = frostfed.Limits{Payee: 3_000_000, Daily: 100_000_000}
+		}))
+	s.one, s.two, s.sums = s.client("member1"), s.client("member2"), make(map[string]int64)
+	s.Fund(2_000_000)
+
+	for _, step := range []struct {
+		name string
+		run  func(*testing.T)
+	}{
+		{"checking an order changes nothing", s.testCheck},
+		{"two orders with one ID show their differing rows", s.testConflict},
+		{"the node's refusal is shown, and a fee bump gives the payout a new txid", s.testRefusal},
+		{"equal deposits in one transaction differ, and change is not income", s.testOwnAddresses},
+		{"reorganisations are reversed in the stream", s.testReorganisations},
+		{"addresses and payouts are created once across a restart", s.testRestart},
+		{"lists are filtered and reversed", s.testLists},
+	} {
+		if !t.Run(step.name, func(t *testing.T) { step.run(t); s.wantStreamBalanced(t) }) {
+			return
+		}
+	}
+}
+
+// wantStreamBalanced reconnects to the stream after the last entry that it has seen, as a client would.
+func (s *shop) wantStreamBalanced(t *testing.T) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(patient(t))
+	defer cancel()
+	entries, err := s.one.StreamLedger(ctx, &pb.StreamLedgerRequest{AfterNumber: s.last})
+	must(t, "StreamLedger", err)
+	for isCaughtUp := false; !isCaughtUp && entries.Receive(); isCaughtUp = entries.Msg().CaughtUp {
+		for _, e := range entries.Msg().LedgerEntries {
+			if s.last++; e.Number != s.last {
+				t.Fatalf("the stream has {%v}, want entry %d", e, s.last)
+			}
+			s.sums[e.Account] += e.InSat - e.OutSat - e.FeeSat
+		}
+	}
+	must(t, "read the ledger's stream", entries.Err())
+	for _, a := range s.balance(t).Accounts {
+		if s.sums[a.Account] != a.ValueSat {
+			t.Errorf("%s has %d sat by the stream, want its balance of %d", a.Account, s.sums[a.Account], a.ValueSat)
+		}
+	}
+}
+
+func wantInbox(t *testing.T, c frostfedv1connect.MemberServiceClient, want ...*pb.Proposal) {
+	t.Helper()
+	inbox := call(t, c.ListProposals, &pb.ListProposalsRequest{Filter: "awaits_operator = true"}).Proposals
+	names := func(list []*pb.Proposal) []string { return protocols.Map(list, (*pb.Proposal).GetName) }
+	lacksReason := func(p *pb.Proposal) bool { return p.OwnWait == nil || p.OwnVote != pb.Vote_VOTE_UNSPECIFIED }
+	if !slices.Equal(names(inbox), names(want)) || slices.ContainsFunc(inbox, lacksReason) {
+		t.Errorf("the inbox = %v, want %v, each with an own_wait and no own_vote", inbox, names(want))
+	}
+}
+
+func (s *shop) check(t *testing.T, id string, order *pb.Order) *pb.CheckPayoutResponse {
+	t.Helper()
+	return call(t, s.one.CheckPayout, &pb.CheckPayoutRequest{PayoutId: id, Order: order})
+}
+
+func (s *shop) testCheck(t *testing.T) {
+	fine := s.check(t, "a", pay("ann", 100_000))
+	if fine.AmountSat != 100_000 || fine.FeeSat < 100 || fine.MissingSat != 0 || fine.Refusal != "" {
+		t.Errorf("CheckPayout of a covered order = {%v}, want its amount and a fee", fine)
+	}
+	if got := s.check(t, "a", pay("ann", 2_500_000)); got.MissingSat <= 500_000 || got.Refusal != "" {
+		t.Errorf("CheckPayout beyond the balance = {%v}, want 500000 sat and the fee missing", got)
+	}
+	if got := s.check(t, "a", pay("ann", 3_000_001)); got.RefusalInfo.GetReason() != pb.ErrorInfo_REASON_POLICY {
+		t.Errorf("CheckPayout beyond the limit = {%v}, want REASON_POLICY", got)
+	}
+	refuseInvalid(t, s.one.CheckPayout, &pb.CheckPayoutRequest{PayoutId: "a", Order: pay("ann", 1)})
+	wantEqual(t, "the proposals", call(t, s.one.ListProposals, new(pb.ListProposalsRequest)),
+		new(pb.ListProposalsResponse))
+}
+
+func (s *shop) testConflict(t *testing.T) {
+	same := pay("ann", 10_000).Payees[0]
+	mine := &pb.Order{Payees: append(pay("ben", 20_000).Payees, same)}
+	theirs := &pb.Order{Payees: append(pay("ben", 21_000).Payees, same), Context: []byte("v2")}
+	first := call(t, s.one.CreateProposal, payoutProposal("week 1", mine))
+	second := call(t, s.two.CreateProposal, payoutProposal("week 1", theirs))
+	s.catchUp(t, "member1")
+	wantInbox(t, s.one, second)
+
+	want := &pb.OrderConflict{
+		Other: second.Name, OtherAuthor: second.Author, RowCount: 1, Description: "1 row differs; the contexts differ",
+		Rows: []*pb.OrderConflict_Row{{Address: address("ben"), AmountSat: 20_000, OtherAmountSat: 21_000}},
+	}
+	checked := s.check(t, "week 1", mine)
+	for what, got := range map[string][]*pb.OrderConflict{
+		"GetProposal":   call(t, s.one.GetProposal, &pb.GetProposalRequest{Name: first.Name}).Conflicts,
+		"ListProposals": call(t, s.one.ListProposals, &pb.ListProposalsRequest{PageSize: 1}).Proposals[0].Conflicts,
+		"CheckPayout":   checked.Conflicts,
+	} {
+		wantEqual(t, "the conflicts of "+what,
+			&pb.Proposal{Conflicts: got}, &pb.Proposal{Conflicts: []*pb.OrderConflict{want}})
+	}
+	if checked.Proposal != first.Name {
+		t.Errorf("CheckPayout names the equal proposal %q, want %q", checked.Proposal, first.Name)
+	}
+
+	call(t, s.two.WithdrawProposal, &pb.WithdrawProposalRequest{Name: second.Name})
+	s.vote(t, first, pb.Vote_VOTE_YES, "member2")
+	s.awaitPayout(t, "week 1", pb.Payout_STATE_PAYING)
+	if got := s.check(t, "week 1", mine); got.Accepted.GetName() != "payouts/week 1" || got.Refusal != "" {
+		t.Errorf("CheckPayout of the accepted order = {%v}, want the payout", got)
+	}
+	got := s.check(t, "week 1", theirs)
+	if got.RefusalInfo.GetReason() != pb.ErrorInfo_REASON_PAYOUT_ID_USED || len(got.Conflicts) != 1 ||
+		got.Conflicts[0].RowCount != 1 {
+		t.Errorf("CheckPayout of the other order = {%v}, want a refusal with the differing row", got)
+	}
+	s.AwaitBroadcast()
+	s.Mine(1)
+}
+
+func (s *shop) testRefusal(t *testing.T) {
+	s.isRefusing.Store(true)
+	atBoth(t, &s.bank, frostfedv1connect.MemberServiceClient.CreatePayout, payout("cheap", pay("ann", 50_000)))
+	refused := until(t, s.one.GetPayout, &pb.GetPayoutRequest{Name: "payouts/cheap"}, func(p *pb.Payout) bool {
+		return len(p.Parts) == 1 && p.Parts[0].NodeAnswer != nil
+	})
+	part := refused.Parts[0]
+	if !strings.Contains(part.NodeAnswer.Refusal, "min fee") || part.NodeAnswer.AcceptedTxid != "" ||
+		!strings.Contains(refused.Waits[0].EndingEvent, "min fee") {
+		t.Errorf("the payout = {%v}, want the node's refusal in its part and in its wait", refused)
+	}
+
+	s.isRefusing.Store(false)
+	bump := &pb.Proposal_BumpFee{Payment: part.Payment}
+	change := &pb.Proposal{Change: &pb.Proposal_BumpFee_{BumpFee: bump}}
+	refuseInvalid(t, s.one.CreateProposal, &pb.CreateProposalRequest{Proposal: change}) // 0 is no default
+	bump.FeeRateSatPerKvb = 30_000
+	s.approve(t, change)
+	txid := s.AwaitBroadcast()[0].TxID()
+	s.Mine(1)
+	if got := s.awaitPayout(t, "cheap", pb.Payout_STATE_CONFIRMED).Parts[0].Txid; got != txid || got == part.Txid {
+		t.Errorf("the confirmed txid = %s, want %s in place of %s", got, txid, part.Txid)
+	}
+}
+
+func invoice(id string) *pb.CreateReceivingAddressRequest {
+	return &pb.CreateReceivingAddressRequest{RequestId: id, ReceivingAddress: &pb.ReceivingAddress{Label: "twins"}}
+}
+
+func (s *shop) testOwnAddresses(t *testing.T) {
+	order := new(pb.Order)
+	for _, id := range []string{"first", "second"} {
+		a := call(t, s.one.CreateReceivingAddress, invoice(id))
+		order.Payees = append(order.Payees, &pb.Payee{Address: a.Address, AmountSat: 25_000})
+	}
+	atBoth(t, &s.bank, frostfedv1connect.MemberServiceClient.CreatePayout, payout("twins", order))
+	txid := s.AwaitBroadcast()[0].TxID()
+	s.Mine(1)
+	var in, out int64
+	for _, e := range s.entries(t, "txid = "+txid) {
+		in, out = in+e.InSat, out+e.OutSat
+	}
+	deposits := s.entries(t, "label = twins AND kind = KIND_DEPOSIT")
+	if in != 50_000 || out != 50_000 || len(deposits) != 2 || deposits[0].Address == deposits[1].Address {
+		t.Fatalf("the transaction has %d sat in and %d out, with the deposits %v; want 50000, and two addresses",
+			in, out, deposits)
+	}
+	if got := s.entries(t, "address = "+deposits[1].Address); len(got) != 1 || got[0].Number != deposits[1].Number {
+		t.Errorf("the entries of one address = %v, want {%v}", got, deposits[1])
+	}
+}
+
+// testReorganisations removes blocks that hold a deposit and a payout, at several depths.
+func (s *shop) testReorganisations(t *testing.T) {
+	s.Send(call(t, s.one.CreateReceivingAddress, new(pb.CreateReceivingAddressRequest)).Address, 70_000)
+	atBoth(t, &s.bank, frostfedv1connect.MemberServiceClient.CreatePayout, payout("shaky", pay("ann", 40_000)))
+	s.AwaitBroadcast()
+	first := s.Mine(1)[0]
+	block, err := s.Regtest().Block(t.Context(), first)
+	must(t, "read the block", err)
+	for depth := 1; depth <= 3; depth++ {
+		s.wantStreamBalanced(t)
+		confirmed := s.sums["treasury"]
+		must(t, "remove the block", s.Regtest().Invalidate(first))
+		for range depth + 1 {
+			_, err := s.Regtest().MineTxs(script(fmt.Sprint("rival ", depth)))
+			must(t, "mine an empty block", err)
+		}
+		s.Sync()
+		if s.wantStreamBalanced(t); s.sums["treasury"] == confirmed {
+			t.Fatalf("the stream still shows %d sat after the reorganisation", confirmed)
+		}
+
+		_, err := s.Regtest().MineTxs(script("miner"), block.Transactions[1:]...)
+		must(t, "mine the transactions again", err)
+		tip, err := s.Regtest().Tip(t.Context())
+		must(t, "read the tip", err)
+		first = tip.Hash
+		for range depth {
+			_, err := s.Regtest().MineTxs(script("miner"))
+			must(t, "mine an empty block", err)
+		}
+		s.Sync()
+		if s.wantStreamBalanced(t); s.sums["treasury"] != confirmed {
+			t.Fatalf("the stream shows %d sat after the second confirmation, want %d", s.sums["treasury"], confirmed)
+		}
+	}
+	if got := s.entries(t, "reversal = true"); len(got) != 6 {
+		t.Errorf("reversals = %v, want three of the deposit and three of the payout", got)
+	}
+}
+
+func (s *shop) testRestart(t *testing.T) {
+	reserved := call(t, s.one.CreateReceivingAddress, invoice("first"))
+	paid := call(t, s.one.GetPayout, &pb.GetPayoutRequest{Name: "payouts/cheap"})
+	s.one = s.Restart("member1").Client()
+	s.catchUp(t, "member1")
+	wantEqual(t, "the repeated reservation", call(t, s.one.CreateReceivingAddress, invoice("first")), reserved)
+	wantEqual(t, "the repeated payout", call(t, s.one.CreatePayout, payout("cheap", pay("ann", 50_000))), paid)
+}
+
+func (s *shop) testLists(t *testing.T) {
+	atBoth(t, &s.bank, frostfedv1connect.MemberServiceClient.CreatePayout, payout("unfunded", pay("ann", 3_000_000)))
+	cancel := &pb.CancelPayoutRequest{Name: "payouts/unfunded"}
+	atBoth(t, &s.bank, frostfedv1connect.MemberServiceClient.CancelPayout, cancel)
+	for filter, want := range map[string]string{
+		"":                        "unfunded, shaky, twins, cheap, week 1",
+		"ended = false":           "shaky, twins, cheap, week 1",
+		"state = STATE_CONFIRMED": "shaky, twins, cheap, week 1",
+		"state = STATE_CANCELLED": "unfunded",
+		"from_psbt = true":        "",
+	} {
+		var got []string
+		for request := (&pb.ListPayoutsRequest{Filter: filter, NewestFirst: true, PageSize: 2}); ; {
+			page := call(t, s.one.ListPayouts, request)
+			for _, p := range page.Payouts {
+				got = append(got, strings.TrimPrefix(p.Name, "payouts/"))
+			}
+			if request.PageToken = page.NextPageToken; request.PageToken == "" {
+				break
+			}
+		}
+		if strings.Join(got, ", ") != want {
+			t.Errorf("the payouts with the filter %q = %q, want %s", filter, got, want)
+		}
+	}
+
+	used := make(map[pb.Usage_Bound]int64)
+	for _, u := range call(t, s.one.GetStatus, new(pb.GetStatusRequest)).Usage {
+		used[u.Bound] = u.Used
+	}
+	_, hasUnknown := used[pb.Usage_BOUND_UNSPECIFIED]
+	if hasUnknown || len(used) != len(pb.Usage_Bound_name)-2 || used[pb.Usage_BOUND_DAILY_SAT] < 170_000 {
+		t.Errorf("usage = %v, want all bounds but that of a pool, and the payouts in the daily limit", used)
+	}
+}

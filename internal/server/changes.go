@@ -1,0 +1,164 @@
+package server
+
+import (
+	"math"
+	"slices"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// builtinModules are the modules whose requests have messages of their own, or that take no requests.
+var builtinModules = []string{
+	replica.Name, membership.Name, keys.Name, signer.Name,
+	chain.Name, wallet.Name, approval.Name, treasury.Name, bonds.Name, hub.Name,
+}
+
+// encodeChange returns the request for the change in a proposal. It does not look at the state, so a repeated call has
+// the same content even after the change has taken effect.
+func (r roster) encodeChange(p *pb.Proposal) (moduleName string, body []byte, err error) {
+	switch change := p.GetChange().(type) {
+	case *pb.Proposal_AdmitMember_:
+		body, err = encodeAdmission(change.AdmitMember)
+		return membership.Name, body, err
+	case *pb.Proposal_RemoveMember_:
+		body, err = encodeRemoval(change.RemoveMember)
+		return membership.Name, body, err
+	case *pb.Proposal_RotateShares_:
+		return membership.Name, membership.RotateRequest(), nil
+	case *pb.Proposal_CreateKey_:
+		suite, err := suiteOf(change.CreateKey.GetSuite())
+		return keys.Name, keys.NewKeyRequest(change.CreateKey.GetKeyId(), suite), err
+	case *pb.Proposal_RetireKey_:
+		id, err := keyID(change.RetireKey.GetKey())
+		return keys.Name, keys.RetireRequest(id), err
+	case *pb.Proposal_UpgradeModule_:
+		name, version := change.UpgradeModule.GetModule(), change.UpgradeModule.GetVersion()
+		if version < 1 || version > math.MaxUint32 {
+			return "", nil, invalid("%d is not a version", version)
+		}
+		return replica.Name, replica.UpgradeRequest(replica.ModuleVersion{Name: name, Version: uint32(version)}), nil
+	case *pb.Proposal_ModuleRequest_:
+		if name := change.ModuleRequest.GetModule(); name == "" || slices.Contains(builtinModules, name) {
+			return "", nil, invalid("module_request must name a module of the application")
+		}
+		return change.ModuleRequest.GetModule(), change.ModuleRequest.GetBody(), nil
+	}
+	if p.GetChange() == nil {
+		return "", nil, invalid("the proposal has no change")
+	}
+	if !r.network.Valid() {
+		return "", nil, member.ErrNoBitcoin
+	}
+	return r.encodeMoneyChange(p)
+}
+
+func encodeAdmission(admit *pb.Proposal_AdmitMember) ([]byte, error) {
+	card, err := parseCard(admit.GetCard())
+	if err != nil {
+		return nil, err
+	}
+	var replaces module.MemberID
+	if admit.GetReplaces() != "" {
+		if replaces, err = memberID(admit.GetReplaces()); err != nil {
+			return nil, err
+		}
+	}
+	if admit.GetDeposit() == nil {
+		return membership.AdmitRequest(card, replaces), nil
+	}
+	var deposit bond.Deposit
+	if deposit.OutPoint, err = parseOutPoint(admit.Deposit.GetOutpoint()); err != nil {
+		return nil, err
+	}
+	deposit.Key, err = parseTreasuryKey(admit.Deposit.GetTreasuryKey())
+	return bonds.AdmitRequest(card, replaces, deposit), err
+}
+
+func encodeRemoval(remove *pb.Proposal_RemoveMember) ([]byte, error) {
+	id, err := memberID(remove.GetMember())
+	switch remaining := int(remove.GetRemainingCount()); {
+	case err != nil:
+		return nil, err
+	case remaining < 1 || remaining > protocols.MaxMembers:
+		return nil, invalid("remaining_count must be the number of members that stay; preview_only returns it")
+	case remove.GetFine():
+		return membership.RemoveRequestWithFine(id, remaining), nil
+	default:
+		return membership.RemoveRequest(id, remaining), nil
+	}
+}
+
+func parseCard(text string) (*membership.Card, error) {
+	card, err := membership.ParseCard(text)
+	if err != nil {
+		return nil, invalid("card: %v", err)
+	}
+	return card, nil
+}
+
+// setChange is the inverse of encodeChange. It leaves the change unset if a faulty member has sent a malformed request.
+func (r roster) setChange(p *pb.Proposal, moduleName string, body []byte) {
+	switch moduleName {
+	case membership.Name:
+		if request, err := membership.ParseRequest(body); err == nil {
+			setMembershipChange(p, request)
+		}
+	case keys.Name:
+		if request, err := keys.ParseRequest(body); err == nil {
+			setKeyChange(p, request)
+		}
+	case replica.Name:
+		if v, err := replica.ParseUpgradeRequest(body); err == nil {
+			upgrade := &pb.Proposal_UpgradeModule{Module: v.Name, Version: int64(v.Version)}
+			p.Change = &pb.Proposal_UpgradeModule_{UpgradeModule: upgrade}
+		}
+	case chain.Name, wallet.Name, treasury.Name, hub.Name:
+		r.setMoneyChange(p, moduleName, body)
+	default:
+		request := &pb.Proposal_ModuleRequest{Module: moduleName, Body: body}
+		p.Change = &pb.Proposal_ModuleRequest_{ModuleRequest: request}
+	}
+}
+
+func setMembershipChange(p *pb.Proposal, r membership.Request) {
+	switch {
+	case r.Admit != nil:
+		admit := &pb.Proposal_AdmitMember{Card: r.Admit.String()}
+		if r.Remove != "" {
+			admit.Replaces = memberName(r.Remove)
+		}
+		if deposit, err := bonds.DecodeDeposit(r.Deposit); err == nil {
+			admit.Deposit = newDeposit(deposit)
+		}
+		p.Change = &pb.Proposal_AdmitMember_{AdmitMember: admit}
+	case r.Remove != "":
+		p.Change = &pb.Proposal_RemoveMember_{RemoveMember: &pb.Proposal_RemoveMember{
+			Member: memberName(r.Remove), RemainingCount: int32(r.Remaining), Fine: r.Fine,
+		}}
+	default:
+		p.Change = &pb.Proposal_RotateShares_{RotateShares: new(pb.Proposal_RotateShares)}
+	}
+}
+
+func setKeyChange(p *pb.Proposal, r keys.Request) {
+	switch r.Action {
+	case keys.NewKey:
+		p.Change = &pb.Proposal_CreateKey_{CreateKey: &pb.Proposal_CreateKey{KeyId: r.Name, Suite: suites[r.Suite]}}
+	case keys.Retire:
+		p.Change = &pb.Proposal_RetireKey_{RetireKey: &pb.Proposal_RetireKey{Key: keyCollection + r.Name}}
+	}
+}

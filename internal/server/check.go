@@ -1,0 +1,168 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// A faulty member can open many orders under one payout ID, and each can differ in thousands of rows.
+const (
+	maxConflicts    = 8
+	maxConflictRows = 100
+)
+
+func (s *service) CheckPayout(ctx context.Context, request *pb.CheckPayoutRequest) (*pb.CheckPayoutResponse, error) {
+	r, err := s.moneyRoster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	body, err := r.encodeOrder(request.GetPayoutId(), request.GetOrder())
+	if err != nil {
+		return nil, err
+	}
+	own, err := treasury.ParseRequest(body)
+	if err != nil {
+		return nil, err
+	}
+	f, err := s.payouts.Forecast(ctx, body)
+	if err != nil {
+		return nil, err
+	}
+	open, err := s.openOrders(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	out := &pb.CheckPayoutResponse{
+		Payees: protocols.Map(f.Spend.Payees, r.payee), AmountSat: int64(f.Spend.Leaving() - f.Spend.Fee),
+		FeeSat: int64(f.Spend.Fee), MissingSat: int64(f.Missing), OwnWait: r.wait(f.Hold),
+	}
+	if f.Refusal != nil {
+		class := classOf(f.Refusal)
+		out.Refusal, out.RefusalInfo = f.Refusal.Error(), &pb.ErrorInfo{Reason: class.reason, Hint: class.hint}
+	}
+	if f.Earlier != nil && f.IsDuplicate {
+		out.Accepted = r.payout(*f.Earlier)
+	} else if f.Earlier != nil {
+		out.Conflicts = append(out.Conflicts, r.conflictWithPayout(own, *f.Earlier))
+	}
+	rivals := open[own.Reference]
+	if i := slices.IndexFunc(rivals, func(o openOrder) bool { return bytes.Equal(o.proposal.Body, body) }); i >= 0 {
+		out.Proposal = proposalName(rivals[i].proposal.ID)
+	}
+	out.Conflicts = r.appendConflicts(out.Conflicts, own, body, rivals)
+	return out, nil
+}
+
+// An openOrder is an open proposal of a payout list or a PSBT.
+type openOrder struct {
+	proposal archive.Proposal
+	request  treasury.Request
+}
+
+// openOrders returns the open orders by their payout IDs, oldest first.
+func (s *service) openOrders(ctx context.Context) (map[string][]openOrder, error) {
+	orders := make(map[string][]openOrder)
+	open, err := s.proposals.OpenProposals(ctx)
+	for _, p := range open {
+		if p.Module != treasury.Name {
+			continue
+		}
+		r, err := treasury.ParseRequest(p.Body)
+		if err == nil && (r.Action == treasury.PayList || r.Action == treasury.PayPSBT) {
+			orders[r.Reference] = append(orders[r.Reference], openOrder{p, r})
+		}
+	}
+	return orders, err
+}
+
+// appendConflicts adds a conflict for each rival whose body is not the order's own body.
+func (r roster) appendConflicts(
+	conflicts []*pb.OrderConflict, own treasury.Request, body []byte, rivals []openOrder,
+) []*pb.OrderConflict {
+	for _, rival := range rivals {
+		if len(conflicts) < maxConflicts && !bytes.Equal(rival.proposal.Body, body) {
+			c := r.compareOrders(own, rival.request)
+			c.Other, c.OtherAuthor = proposalName(rival.proposal.ID), archivedRef(rival.proposal.Author)
+			conflicts = append(conflicts, c)
+		}
+	}
+	return conflicts
+}
+
+func (r roster) conflictWithPayout(own treasury.Request, p member.Payout) *pb.OrderConflict {
+	c := &pb.OrderConflict{Description: fmt.Sprintf("the payout with this ID is %v", p.State)}
+	if p.List != nil && !p.Dropped {
+		c = r.compareOrders(own, treasury.Request{
+			Action: treasury.PayList, List: *p.List, LastHeight: p.LastHeight,
+			Context: own.Context, // the state does not keep the context
+		})
+	}
+	c.Other, c.OtherAuthor = payoutCollection+p.Reference, r.ref(p.Author)
+	return c
+}
+
+// compareOrders returns the differences between two orders.
+func (r roster) compareOrders(own, other treasury.Request) *pb.OrderConflict {
+	c := new(pb.OrderConflict)
+	var differences []string
+	note := func(differs bool, format string, args ...any) {
+		if differs {
+			differences = append(differences, fmt.Sprintf(format, args...))
+		}
+	}
+	if own.Action == treasury.PayList && other.Action == treasury.PayList {
+		c.Rows, c.RowCount = r.compareLists(own.List, other.List)
+		note(c.RowCount == 1, "1 row differs")
+		note(c.RowCount > 1, "%d rows differ", c.RowCount)
+		note(own.LastHeight != other.LastHeight, "the last heights are %d and %d", own.LastHeight, other.LastHeight)
+	}
+	note(own.Action != other.Action, "one order is a PSBT, and the other is a list of payees")
+	note(own.Action == other.Action && !bytes.Equal(own.PSBT, other.PSBT), "the PSBTs differ")
+	note(!bytes.Equal(own.Context, other.Context), "the contexts differ")
+	c.Description = strings.Join(differences, "; ")
+	return c
+}
+
+// compareLists returns the first rows that differ, and the number of all such rows.
+func (r roster) compareLists(own, other bitcoin.PayoutList) (rows []*pb.OrderConflict_Row, count int32) {
+	byScript := make(map[string]*pb.OrderConflict_Row)
+	row := func(script []byte) *pb.OrderConflict_Row {
+		if byScript[string(script)] == nil {
+			byScript[string(script)] = new(pb.OrderConflict_Row)
+		}
+		return byScript[string(script)]
+	}
+	for _, payee := range own.Payees {
+		row(payee.Script).AmountSat = int64(payee.Amount)
+	}
+	for _, payee := range other.Payees {
+		row(payee.Script).OtherAmountSat = int64(payee.Amount)
+	}
+	if own.Rest != nil {
+		row(own.Rest).Rest = true
+	}
+	if other.Rest != nil {
+		row(other.Rest).OtherRest = true
+	}
+	for _, script := range slices.Sorted(maps.Keys(byScript)) {
+		if d := byScript[script]; d.AmountSat != d.OtherAmountSat || d.Rest != d.OtherRest {
+			if count++; len(rows) < maxConflictRows {
+				d.Address = r.address([]byte(script))
+				rows = append(rows, d)
+			}
+		}
+	}
+	return rows, count
+}

@@ -1,0 +1,247 @@
+package server
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/peers"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// constants returns the string constants in the packages below some folders, for which wanted returns true.
+func constants(t *testing.T, wanted func(*ast.ValueSpec) bool, dirs ...string) (values []string) {
+	t.Helper()
+	visit := func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			return err
+		}
+		for node := range ast.Preorder(file) {
+			if spec, ok := node.(*ast.ValueSpec); ok && len(spec.Values) == 1 && wanted(spec) {
+				if literal, ok := spec.Values[0].(*ast.BasicLit); ok && literal.Kind == token.STRING {
+					value, _ := strconv.Unquote(literal.Value) // the parser has checked it
+					values = append(values, value)
+				}
+			}
+		}
+		return nil
+	}
+	for _, dir := range dirs {
+		if err := filepath.WalkDir(filepath.Join("../..", dir), visit); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(values) == 0 {
+		t.Fatalf("found no constants in %v", dirs)
+	}
+	return values
+}
+
+func ofType(name string) func(*ast.ValueSpec) bool {
+	return func(spec *ast.ValueSpec) bool {
+		typ, ok := spec.Type.(*ast.Ident)
+		return ok && typ.Name == name
+	}
+}
+
+func TestEveryWaitReasonHasAnEnumValue(t *testing.T) {
+	isReason := func(spec *ast.ValueSpec) bool { return strings.HasPrefix(spec.Names[0].Name, "Wait") }
+	used := map[pb.Wait_Reason]bool{pb.Wait_REASON_UNSPECIFIED: true, pb.Wait_REASON_MODULE: true}
+	for _, reason := range constants(t, isReason, "protocols", "modules", "internal/member/core", "internal/member") {
+		value := waitReason(reason)
+		if value == pb.Wait_REASON_MODULE {
+			t.Errorf("the wait reason %q has no value REASON_%s in wait.proto", reason, strings.ToUpper(reason))
+		}
+		used[value] = true
+	}
+	for number, name := range pb.Wait_Reason_name {
+		if !used[pb.Wait_Reason(number)] {
+			t.Errorf("no package has a wait reason for %s", name)
+		}
+	}
+
+	w := roster{}.wait(module.Wait{Reason: "oracle_late"})
+	if w.Reason != pb.Wait_REASON_MODULE || w.ModuleReason != "oracle_late" {
+		t.Errorf("the wait of an application's module = {%v}, want REASON_MODULE with its own name", w)
+	}
+}
+
+func TestNoticesAndEventTypesMatch(t *testing.T) {
+	source, err := os.ReadFile("../member/notice.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	used := map[pb.Event_Type]bool{pb.Event_TYPE_UNSPECIFIED: true, pb.Event_TYPE_STARTED: true}
+	for _, match := range regexp.MustCompile(`return \w+\("(\w+)", `).FindAllSubmatch(source, -1) {
+		typ := eventOf(member.Notice{Type: string(match[1])}).Type
+		if used[typ] = true; typ == pb.Event_TYPE_UNSPECIFIED {
+			t.Errorf("the notice %q has no value in event.proto", match[1])
+		}
+	}
+	for number, name := range pb.Event_Type_name {
+		if !used[pb.Event_Type(number)] {
+			t.Errorf("no notice has the type %s", name)
+		}
+	}
+}
+
+func TestEveryStateHasAnEnumValue(t *testing.T) {
+	for _, role := range constants(t, ofType("Role"), "internal/member") {
+		if enumOf[pb.Role]("ROLE_", role) == 0 {
+			t.Errorf("the role %q has no enum value", role)
+		}
+	}
+	for _, outcome := range append(constants(t, ofType("Outcome"), "protocols/replica"), string(archive.Unknown)) {
+		if proposalState(replica.Outcome(outcome), false) == 0 {
+			t.Errorf("the outcome %q has no enum value", outcome)
+		}
+	}
+	for reason := membership.Left; !strings.HasPrefix(reason.String(), "reason_"); reason++ {
+		if enumOf[pb.Member_Cause]("CAUSE_", reason.String()) == 0 {
+			t.Errorf("the cause %q has no enum value", reason)
+		}
+	}
+	for _, path := range []peers.Path{peers.Unreachable, peers.Direct, peers.Forwarded} {
+		if enumOf[pb.Member_Reachability]("REACHABILITY_", path.String()) == 0 {
+			t.Errorf("the path %q has no enum value", path)
+		}
+	}
+	for state := signer.Open; state.String() != strconv.Itoa(int(state)); state++ {
+		if signingState(state) == 0 {
+			t.Errorf("the state %q of a signing request has no enum value", state)
+		}
+	}
+}
+
+func TestEveryStateOfMoneyHasAnEnumValue(t *testing.T) {
+	wantValues[pb.Payout_State](t, "STATE_", treasury.Queued, treasury.Expired)
+	wantValues[pb.Payment_State](t, "STATE_", wallet.Pending, wallet.Conflicted) // the wallet forgets ended payments
+	wantValues[pb.Bond_Stage](t, "STAGE_", bonds.Missing, bonds.Refunded)
+	wantValues[pb.Bond_Offence](t, "OFFENCE_", bond.NoOffence, bond.Equivocation)
+	wantValues[pb.PoolUtxo_State](t, "STATE_", pool.Undecided, pool.Page)
+	for problem := hub.NoProblem; problem <= hub.ProblemTooLarge; problem++ {
+		if problems[problem] == 0 {
+			t.Errorf("the problem %q has no enum value", problem)
+		}
+	}
+	isKind := func(spec *ast.ValueSpec) bool { return strings.HasPrefix(spec.Names[0].Name, "Kind") }
+	for _, kind := range constants(t, isKind, "modules") {
+		if enumOf[pb.LedgerEntry_Kind]("KIND_", kind) == 0 {
+			t.Errorf("the kind %q has no enum value", kind)
+		}
+	}
+}
+
+// wantValues checks that each state from first to last has a value of its name in an enum.
+func wantValues[E interface {
+	~int32
+	protoreflect.Enum
+}, S interface {
+	~uint8
+	String() string
+}](t *testing.T, prefix string, first, last S) {
+	t.Helper()
+	for state := first; state <= last; state++ {
+		if enumOf[E](prefix, state.String()) == 0 {
+			t.Errorf("the %T %q has no enum value", state, state)
+		}
+	}
+}
+
+func TestErrorsDoNotEchoLongInput(t *testing.T) {
+	err := toStatus(t.Context(), invalid("%s", strings.Repeat("\x1b", 1<<20)))
+	if text := err.Error(); len(text) > 4*maxErrorText || strings.Contains(text, "\x1b") {
+		t.Errorf("the error has %d bytes and begins with %.40q, want a short and printable text", len(text), text)
+	}
+}
+
+func TestChangesSurviveTheirEncoding(t *testing.T) {
+	const member = `"members/12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA"`
+	r := roster{network: bitcoin.Regtest}
+	for _, text := range []string{
+		`{"removeMember": {"member": ` + member + `, "remainingCount": 4, "fine": true}}`,
+		`{"rotateShares": {}}`,
+		`{"createKey": {"keyId": "a", "suite": "SUITE_P256"}}`,
+		`{"retireKey": {"key": "keys/a/b"}}`,
+		`{"upgradeModule": {"module": "keys", "version": 2}}`,
+		`{"moduleRequest": {"module": "notes", "body": "aGk="}}`,
+		`{"admitMember": {"card": "` + newCard(t).String() + `", "replaces": ` + member + `}}`,
+	} {
+		want, got := new(pb.Proposal), new(pb.Proposal)
+		if err := protojson.Unmarshal([]byte(text), want); err != nil {
+			t.Fatal(err)
+		}
+		name, body, err := r.encodeChange(want)
+		if r.setChange(got, name, body); err != nil || !proto.Equal(got, want) {
+			t.Errorf("the change %s comes back as {%v}, %v", text, got, err)
+		}
+	}
+}
+
+func newCard(t *testing.T) *membership.Card {
+	t.Helper()
+	secrets, err := memberkey.Derive([]byte("thirty-two bytes, only for tests"), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	card, err := membership.NewCard(secrets, "carol", 1, nil, func() [32]byte { return [32]byte{} })
+	if err != nil {
+		t.Fatal(err)
+	}
+	return card
+}
+
+// FuzzProposal checks that no proposal of a faulty member keeps a response from being encoded.
+func FuzzProposal(f *testing.F) {
+	f.Add(keys.RetireRequest("\xff"), int64(math.MaxInt64))
+	f.Add(replica.UpgradeRequest(replica.ModuleVersion{Name: "\xff"}), int64(math.MinInt64))
+	f.Add(membership.RemoveRequest("\xff", 2), int64(1))
+	f.Add(wallet.AbandonRequest(0), int64(1))
+	assignment, _ := hub.AssignRequest(bitcoin.Regtest, "\xff", nil) // the name is no address
+	f.Add(assignment, int64(1))
+	r := roster{network: bitcoin.Regtest}
+	f.Fuzz(func(t *testing.T, body []byte, deadline int64) {
+		for _, name := range append(builtinModules, "notes") {
+			p := archive.Proposal{
+				Module: name, Body: body, HasBody: true, Description: string(body), Deadline: deadline,
+			}
+			item := r.proposal(member.Proposal{Proposal: p}, "")
+			response := &pb.ListProposalsResponse{Proposals: []*pb.Proposal{item}}
+			makePrintable(response.ProtoReflect())
+			if _, err := protojson.Marshal(response); err != nil {
+				t.Errorf("a proposal to %s cannot be encoded: %v", name, err)
+			}
+		}
+	})
+}

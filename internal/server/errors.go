@@ -1,0 +1,181 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"connectrpc.com/connect"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// Errors that the handlers find themselves.
+var (
+	errInvalid  = errors.New("invalid argument")
+	errNotFound = errors.New("not found")
+	errWrongKey = errors.New("wrong key")
+	errVotedNo  = errors.New("only override_policy changes this member's vote against a spend")
+	errInternal = errors.New("internal error")
+)
+
+func invalid(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", errInvalid, fmt.Sprintf(format, args...))
+}
+
+// A class is a set of errors that callers treat alike.
+type class struct {
+	code   connect.Code
+	reason pb.ErrorInfo_Reason
+	hint   string
+	errors []error
+}
+
+// classes holds the errors that leave no change behind. The first class that matches counts.
+var classes = []class{
+	{connect.CodeUnavailable, pb.ErrorInfo_REASON_STOPPED, "start the member, and call again", []error{
+		member.ErrClosed, member.ErrDisk, member.ErrCloned, member.ErrHalted,
+	}},
+	{connect.CodeUnavailable, pb.ErrorInfo_REASON_BITCOIN_NODE, "check the node, or call another member", []error{
+		member.ErrBitcoinNode,
+	}},
+	{connect.CodeDeadlineExceeded, pb.ErrorInfo_REASON_TIMEOUT, "call again with a later deadline", []error{
+		context.DeadlineExceeded,
+	}},
+	{connect.CodeCanceled, pb.ErrorInfo_REASON_CANCELED, "call again", []error{context.Canceled}},
+	{connect.CodeInternal, pb.ErrorInfo_REASON_INTERNAL, "check the member's log and its data folder", []error{
+		errInternal, replica.ErrPanic,
+	}},
+	{connect.CodeInvalidArgument, pb.ErrorInfo_REASON_INVALID_ARGUMENT, "correct the request", []error{
+		errInvalid, signer.ErrInvalid, keys.ErrName, keys.ErrSuite, replica.ErrTooLarge, replica.ErrMalformed,
+		treasury.ErrMalformed, treasury.ErrWatch, treasury.ErrPayee, wallet.ErrReason, pool.ErrTable, bitcoin.ErrPSBT,
+	}},
+	{connect.CodeNotFound, pb.ErrorInfo_REASON_NOT_FOUND, "list the resources to see what this member has", []error{
+		errNotFound, member.ErrUnknownProposal, signer.ErrUnknownRequest, signer.ErrUnknownKey, keys.ErrUnknown,
+		membership.ErrUnknownNode, replica.ErrUnknownModule, member.ErrUnknownPayout, wallet.ErrUnknownPayment,
+		member.ErrUnknownTransition, member.ErrUnknownUTXO, hub.ErrFinal, chain.ErrUnknown,
+	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_NOT_IN_CHARTER, "found a federation that has it", []error{
+		member.ErrNoBitcoin, member.ErrNoBonds, member.ErrNoPool,
+	}},
+	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_PAYOUT_ID_USED, "get the payout before you use a new ID", []error{
+		treasury.ErrReferenceUsed, treasury.ErrDuplicate,
+	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_POLICY, "see GetLimits and this member's validator", []error{
+		approval.ErrPayeeLimit, approval.ErrSpendLimit, approval.ErrDailyLimit, approval.ErrFeeLimit,
+		approval.ErrNotAllowed, approval.ErrValidator, errVotedNo,
+	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_NOT_APPROVED, "agree with the other operators first", []error{
+		member.ErrRefused, member.ErrAbandoned, member.ErrOtherTable,
+	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_BAD_DEPOSIT, "compare it with GetDepositAddress", []error{
+		bonds.ErrDeposit, bonds.ErrDepositKey,
+	}},
+	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_REQUEST_ID_REUSED, "use a new request_id for new content", []error{
+		archive.ErrReused, signer.ErrIdempotency, replica.ErrKeyInUse, replica.ErrAlreadyOpen, treasury.ErrTokenUsed,
+	}},
+	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_NAME_TAKEN, "use what exists, or choose another name", []error{
+		keys.ErrExists, membership.ErrNameTaken, membership.ErrKeyTaken,
+	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_NOT_MEMBER, "call a member of the committee", []error{
+		member.ErrNotMember,
+	}},
+	{connect.CodePermissionDenied, pb.ErrorInfo_REASON_NOT_AUTHOR, "call the member that created it", []error{
+		replica.ErrNotAuthor, signer.ErrNotProposer,
+	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_ENDED, "get the proposal to see its outcome", []error{
+		replica.ErrNotOpen, replica.ErrExpired,
+	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_WRONG_KEY, "choose a usable signer key that fits", []error{
+		errWrongKey, signer.ErrTreasuryKey,
+	}},
+	{connect.CodeResourceExhausted, pb.ErrorInfo_REASON_LIMIT_REACHED, "see GetStatus, and call again later", []error{
+		archive.ErrFull, signer.ErrLimit, keys.ErrLimit, membership.ErrTooMany, replica.ErrBusy, replica.ErrOverQuota,
+		treasury.ErrQuota, chain.ErrLimit, hub.ErrLimit,
+	}},
+}
+
+// rejected is the class of all other errors. They come from modules, which may be the application's own.
+var rejected = class{
+	code: connect.CodeFailedPrecondition, reason: pb.ErrorInfo_REASON_REJECTED,
+	hint: "the same call fails until the federation's state changes",
+}
+
+// toStatus gives an error its code and its ErrorInfo.
+func toStatus(ctx context.Context, err error) error {
+	if status := new(connect.Error); errors.As(err, &status) {
+		return err
+	}
+	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
+		err = context.Cause(ctx) // distinguishes a departed caller from a socket that is being closed
+	}
+	c := classOf(err)
+	return newStatus(c.code, err, &pb.ErrorInfo{Reason: c.reason, Hint: c.hint})
+}
+
+func classOf(err error) class {
+	for _, c := range classes {
+		if slices.ContainsFunc(c.errors, func(target error) bool { return errors.Is(err, target) }) {
+			return c
+		}
+	}
+	return rejected
+}
+
+// explainOutcome must see the error of each call that changes something. If the outcome is unknown, it returns the
+// status that says so. collection is that of the resource, and requestID is empty unless the call creates it.
+func explainOutcome(err error, collection, requestID string) error {
+	unknown := new(member.UnknownOutcomeError)
+	if !errors.As(err, &unknown) {
+		return err
+	}
+	info := &pb.ErrorInfo{Reason: pb.ErrorInfo_REASON_OUTCOME_UNKNOWN, RequestId: requestID, Hint: "repeat the call"}
+	switch {
+	case requestID != "" && collection != addressCollection && // the state itself remembers a reservation
+		(errors.Is(err, replica.ErrResultUnknown) || errors.Is(err, member.ErrNotMember)):
+		info.Hint = "this member cannot find out, so list the proposals at another member"
+	case requestID != "":
+		info.Hint = fmt.Sprintf("repeat the call with the request_id %q", requestID)
+	}
+	if unknown.Request != "" {
+		info.Resource = collection + unknown.Request
+	}
+	return newStatus(connect.CodeUnknown, err, info)
+}
+
+// afterChange wraps the error of a query that follows a change, because a plain error would deny the change. proposal
+// is the proposal that the call is about, or 0.
+func afterChange(err error, proposal module.RequestID) error {
+	if err == nil {
+		return nil
+	}
+	return &member.UnknownOutcomeError{Request: numberedName("", uint64(proposal)), Err: err}
+}
+
+// maxErrorText bounds the text of an error in bytes, as it may quote the request.
+const maxErrorText = 1024
+
+func newStatus(code connect.Code, err error, info *pb.ErrorInfo) error {
+	text := err.Error()
+	status := connect.NewError(code, fmt.Errorf("%s; %s", printable(text[:min(len(text), maxErrorText)]), info.Hint))
+	if detail, err := connect.NewErrorDetail(info); err == nil { // fails only for invalid UTF-8, which info cannot have
+		status.AddDetail(detail)
+	}
+	return status
+}

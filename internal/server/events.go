@@ -1,0 +1,98 @@
+package server
+
+import (
+	"cmp"
+	"context"
+
+	"connectrpc.com/connect"
+	"github.com/btcsuite/btcd/wire/v2"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+func (s *service) StreamEvents(
+	ctx context.Context, request *pb.StreamEventsRequest, stream *connect.ServerStream[pb.Event],
+) error {
+	return toStatus(ctx, s.streamEvents(ctx, request, stream.Send))
+}
+
+// streamEvents returns why the stream has ended, which is never nil.
+func (s *service) streamEvents(ctx context.Context, request *pb.StreamEventsRequest, send func(*pb.Event) error) error {
+	f, err := parseFilter(request.GetFilter(), new(pb.Event).ProtoReflect().Descriptor(), "type", "resource")
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	events := s.events.Subscribe(ctx)
+
+	started := newEvent(pb.Event_TYPE_STARTED, "", "the stream has begun")
+	started.EventTime = timestamppb.Now()
+	if err := cmp.Or(s.events.Err(), send(started)); err != nil {
+		return err
+	}
+	for event := range events {
+		var batch []*pb.Event
+		if event.Lost > 0 {
+			batch = append(batch, newEvent(pb.Event_TYPE_MISSED, "", "the reader was too slow"))
+		}
+		if e := eventOf(event.Notice); e != nil && (e.Type == pb.Event_TYPE_MISSED || f.matches(e)) {
+			batch = append(batch, e)
+		}
+		for _, e := range batch {
+			e.EventTime = timestamppb.New(event.Time)
+			if err := send(e); err != nil {
+				return err
+			}
+		}
+	}
+	return cmp.Or(s.events.Err(), ctx.Err())
+}
+
+// eventOf converts a notice. It returns nil for the events that the API does not show.
+func eventOf(n member.Notice) *pb.Event {
+	if n.Type == "" {
+		return nil
+	}
+	return newEvent(enumOf[pb.Event_Type]("TYPE_", n.Type), resourceName(n.Subject), n.Text)
+}
+
+// resourceName returns the name of a notice's subject.
+func resourceName(subject any) string {
+	switch s := subject.(type) {
+	case module.RequestID:
+		return proposalName(s)
+	case module.MemberID:
+		return memberName(s)
+	case wallet.PaymentID:
+		return paymentName(s)
+	case keys.Key:
+		return keyCollection + s.Name
+	case signer.Status:
+		return signingCollection + s.ID.String()
+	case evidence.Verdict:
+		return evidenceCollection + s.ID.String()
+	case treasury.Address:
+		return addressName(s.Index)
+	case treasury.Payout:
+		return payoutCollection + s.Reference
+	case hub.Assigned:
+		return minerCollection + s.Name
+	case wire.OutPoint:
+		return rewardName(s)
+	}
+	return ""
+}
+
+func newEvent(typ pb.Event_Type, resource, description string) *pb.Event {
+	return &pb.Event{Type: typ, Resource: printable(resource), Description: printable(description)}
+}

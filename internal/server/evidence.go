@@ -1,0 +1,86 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/evidence"
+)
+
+func (s *service) GetEvidence(ctx context.Context, request *pb.GetEvidenceRequest) (*pb.Evidence, error) {
+	id, err := hashID(evidenceCollection, request.GetName())
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.roster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s.evidence(r, id.String())
+}
+
+func (s *service) ListEvidence(ctx context.Context, request *pb.ListEvidenceRequest) (*pb.ListEvidenceResponse, error) {
+	p, err := newPage[*pb.Evidence](request, "", "culprit.name", "offence")
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.roster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ids, err := s.proofs.EvidenceIDs()
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errInternal, err)
+	}
+	for _, id := range ids {
+		if _, err := hashID("", id); err != nil || id < p.from {
+			continue
+		}
+		if err := ctx.Err(); err != nil { // verifying a file can be slow
+			return nil, err
+		}
+		e, err := s.evidence(r, id)
+		if err != nil {
+			return nil, err
+		}
+		if e.Pem = nil; !p.add(id, e) {
+			break
+		}
+	}
+	return &pb.ListEvidenceResponse{Evidence: p.items, NextPageToken: p.next}, nil
+}
+
+// evidence reads and verifies a file. A damaged file is no error, so that it cannot hide the other files.
+func (s *service) evidence(r roster, id string) (*pb.Evidence, error) {
+	file, written, err := s.proofs.Evidence(id)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s%s: %w", evidenceCollection, id, errNotFound)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errInternal, err)
+	}
+	out := &pb.Evidence{Name: evidenceCollection + id, CreateTime: timestamppb.New(written), Pem: file}
+	switch verdict, err := verify(file); {
+	case err != nil:
+		out.VerificationError = err.Error()
+	case verdict.Federation != r.committee.Federation:
+		out.VerificationError = fmt.Sprintf("it is about the federation %v", verdict.Federation)
+	default:
+		out.Culprit, out.Offence, out.Summary = r.ref(verdict.Culprit), verdict.Kind, verdict.Summary
+	}
+	return out, nil
+}
+
+func verify(file []byte) (evidence.Verdict, error) {
+	e, err := evidence.Parse(file)
+	if err != nil {
+		return evidence.Verdict{}, err
+	}
+	return e.Verify(protocols.VerifyIdentity)
+}

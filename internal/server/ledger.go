@@ -1,0 +1,119 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/archive"
+)
+
+func (s *service) ListLedgerEntries(
+	ctx context.Context, request *pb.ListLedgerEntriesRequest,
+) (*pb.ListLedgerEntriesResponse, error) {
+	var q member.LedgerQuery
+	q.NewestFirst, q.HideReversed = request.GetNewestFirst(), request.GetHideReversed()
+	p, err := newPage[*pb.LedgerEntry](request, fmt.Sprint(q.NewestFirst, q.HideReversed),
+		"account", "kind", "txid", "address", "label", "reference", "reversal")
+	if err != nil {
+		return nil, err
+	}
+	if err := narrowLedgerQuery(&q, p.filter); err != nil {
+		return nil, err
+	}
+	fetch := func(after uint64, limit int) (member.Page[member.LedgerRow], error) {
+		q.After, q.Limit = after, limit
+		return s.ledger.Rows(ctx, q)
+	}
+	err = fill(p, fetch, func(row member.LedgerRow) (*pb.LedgerEntry, uint64) { return ledgerEntry(row), row.Number })
+	return &pb.ListLedgerEntriesResponse{LedgerEntries: p.items, NextPageToken: p.next}, err
+}
+
+// narrowLedgerQuery passes the conditions of a filter to the ledger's indexes. The page still applies the whole filter.
+func narrowLedgerQuery(q *member.LedgerQuery, f filter) (err error) {
+	q.Account, q.Reference = f.text("account"), f.text("reference")
+	q.Address, q.Label = f.text("address"), f.text("label")
+	q.IsReversal = f.is("reversal", protoreflect.ValueOfBool(true))
+	if c, ok := f["kind"]; ok {
+		if kind := pb.LedgerEntry_Kind(c.value.Enum()); kind != pb.LedgerEntry_KIND_MODULE {
+			q.Kind = strings.ToLower(strings.TrimPrefix(kind.String(), "KIND_"))
+		}
+	}
+	if txid := f.text("txid"); txid != "" {
+		q.TxID, err = parseTxID(txid)
+	}
+	return err
+}
+
+func (s *service) StreamLedger(
+	ctx context.Context, request *pb.StreamLedgerRequest, stream *connect.ServerStream[pb.StreamLedgerResponse],
+) error {
+	return toStatus(ctx, s.streamLedger(ctx, request, stream.Send))
+}
+
+// streamLedger returns why the stream has ended, which is never nil. It reads the stored rows at the reader's pace, so
+// unlike streamEvents it needs no buffer and loses nothing.
+func (s *service) streamLedger(
+	ctx context.Context, request *pb.StreamLedgerRequest, send func(*pb.StreamLedgerResponse) error,
+) error {
+	if request.GetAfterNumber() < 0 {
+		return invalid("after_number is negative")
+	}
+	var q member.LedgerQuery
+	q.After, q.Limit = uint64(request.GetAfterNumber()), maxPageSize
+	for {
+		rows, err := s.ledger.Rows(ctx, q)
+		if err != nil {
+			return err
+		}
+		response := &pb.StreamLedgerResponse{CaughtUp: !rows.More}
+		for _, row := range rows.Items {
+			response.LedgerEntries, q.After = append(response.LedgerEntries, ledgerEntry(row)), row.Number
+		}
+		makePrintable(response.ProtoReflect())
+		if err := send(response); err != nil {
+			return err
+		}
+		if err := s.ledger.Await(ctx, q.After); err != nil {
+			return err
+		}
+	}
+}
+
+func ledgerEntry(row member.LedgerRow) *pb.LedgerEntry {
+	sign := int64(1)
+	if row.IsReversal {
+		sign = -1
+	}
+	e := &pb.LedgerEntry{
+		Number:     int64(row.Number),
+		Account:    row.Account,
+		Kind:       enumOf[pb.LedgerEntry_Kind]("KIND_", row.Kind),
+		InSat:      sign * int64(row.In),
+		OutSat:     sign * int64(row.Out),
+		FeeSat:     sign * int64(row.Fee),
+		Txid:       optional(row.TxID),
+		Height:     int32(row.Height),
+		BlockTime:  timestamp(1000 * row.Time),
+		Address:    row.Address,
+		Label:      row.Label,
+		Reference:  row.Reference,
+		Payment:    paymentName(row.Payment),
+		Proposal:   proposalName(row.Request),
+		Reversal:   row.IsReversal,
+		Reverses:   int64(row.Reverses),
+		ReversedBy: int64(row.ReversedBy),
+	}
+	if e.Kind <= pb.LedgerEntry_KIND_MODULE {
+		e.Kind, e.ModuleKind = pb.LedgerEntry_KIND_MODULE, row.Kind
+	}
+	for i, id := range row.Approvers {
+		e.Approvers = append(e.Approvers, archivedRef(archive.Node{ID: id, Name: row.Names[i]}))
+	}
+	return e
+}

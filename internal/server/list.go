@@ -1,0 +1,139 @@
+package server
+
+import (
+	"cmp"
+	"encoding/base64"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const tagQuery = "frostfed/v1/api/page token"
+
+const (
+	defaultPageSize = 50
+	maxPageSize     = 500
+
+	// maxPageBytes ends a page early once it is this large. Most gRPC clients refuse a message of more than 4 MiB.
+	maxPageBytes = 2 << 20
+)
+
+// A listRequest is the request of any List call.
+type listRequest interface {
+	GetPageSize() int32
+	GetPageToken() string
+	GetFilter() string
+}
+
+// A page collects the response of a List call (AIP-158).
+//
+// A token holds the cursor of the first item that did not fit. It is no offset, so items that come or go between two
+// calls never make the caller miss or repeat another item, and it survives a restart.
+type page[T proto.Message] struct {
+	size   int
+	filter filter
+	from   string // the cursor in the request's token; empty for the first page
+	query  string // what all tokens of this listing begin with
+
+	items []T
+	bytes int
+	next  string // the token of the next page; empty until the page is full
+}
+
+// newPage checks a request, whose filter may use the given fields of T. parent is empty for a top-level collection.
+func newPage[T proto.Message](request listRequest, parent string, fields ...string) (*page[T], error) {
+	if request.GetPageSize() < 0 {
+		return nil, invalid("page_size is negative")
+	}
+	var item T
+	descriptor := item.ProtoReflect().Descriptor()
+	f, err := parseFilter(request.GetFilter(), descriptor, fields...)
+	if err != nil {
+		return nil, err
+	}
+	sum := module.Sum(tagQuery, []byte(string(descriptor.FullName())+"\n"+parent+"\n"+request.GetFilter()))
+	size := min(int(cmp.Or(request.GetPageSize(), defaultPageSize)), maxPageSize)
+	p := &page[T]{size: size, filter: f, query: string(sum[:8])}
+
+	if token := request.GetPageToken(); token != "" {
+		raw, err := base64.RawURLEncoding.DecodeString(token)
+		var isOurs bool
+		if p.from, isOurs = strings.CutPrefix(string(raw), p.query); err != nil || !isOurs {
+			return nil, errPageToken
+		}
+	}
+	return p, nil
+}
+
+var errPageToken = invalid("page_token does not come from a call with the same collection and filter")
+
+// position returns the cursor of a listing whose cursors are decimal numbers. It is 0 for the first page.
+func (p *page[T]) position() (uint64, error) {
+	position, err := strconv.ParseUint(cmp.Or(p.from, "0"), 10, 63)
+	if err != nil {
+		return 0, errPageToken
+	}
+	return position, nil
+}
+
+// add offers the next item, and reports whether the page has room for more.
+func (p *page[T]) add(cursor any, item T) bool {
+	if !p.filter.matches(item) {
+		return true
+	}
+	if len(p.items) == p.size || p.bytes >= maxPageBytes {
+		p.continueAt(cursor)
+		return false
+	}
+	p.items, p.bytes = append(p.items, item), p.bytes+proto.Size(item)
+	return true
+}
+
+// fill offers the items of a list that the daemon returns in pages of its own, and whose cursors are numbers. fetch
+// returns a page from a cursor on. convert returns an element as an item, with the cursor from which fetch continues
+// after that element.
+func fill[S any, T proto.Message](
+	p *page[T], fetch func(from uint64, limit int) (member.Page[S], error), convert func(S) (item T, next uint64),
+) error {
+	from, err := p.position()
+	if err != nil {
+		return err
+	}
+	for limit := p.size + 1; ; limit = member.MaxPage {
+		fetched, err := fetch(from, limit)
+		if err != nil {
+			return err
+		}
+		for _, element := range fetched.Items {
+			item, next := convert(element)
+			if !p.add(from, item) {
+				return nil
+			}
+			from = next
+		}
+		if !fetched.More {
+			return nil
+		}
+	}
+}
+
+// continueAt sets the token of the next page.
+func (p *page[T]) continueAt(cursor any) {
+	p.next = base64.RawURLEncoding.EncodeToString(fmt.Append([]byte(p.query), cursor))
+}
+
+// addByName offers a whole collection, whose cursors are the names.
+func (p *page[T]) addByName(items []T, name func(T) string) {
+	slices.SortFunc(items, func(a, b T) int { return strings.Compare(name(a), name(b)) })
+	for _, item := range items {
+		if name(item) >= p.from && !p.add(name(item), item) {
+			return
+		}
+	}
+}

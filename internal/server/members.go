@@ -1,0 +1,223 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/peers"
+)
+
+// A roster is a copy of who belongs to the federation.
+type roster struct {
+	committee module.Committee
+	names     map[module.MemberID]string
+	staying   []module.MemberID
+
+	network  bitcoin.Network // zero in a federation without bitcoin
+	hasBonds bool
+}
+
+func newRoster(d member.Directory) roster {
+	return roster{d.Committee, d.Names, d.Staying, d.Network, d.HasBonds}
+}
+
+func (s *service) roster(ctx context.Context) (roster, error) {
+	directory, err := s.federation.Directory(ctx)
+	return newRoster(directory), err
+}
+
+// ref returns the reference to a node, and nil for the empty ID.
+func (r roster) ref(id module.MemberID) *pb.MemberRef {
+	if id == "" {
+		return nil
+	}
+	return &pb.MemberRef{Name: memberName(id), DisplayName: cmp.Or(r.names[id], peer.ID(id).String())}
+}
+
+func (s *service) GetMember(ctx context.Context, request *pb.GetMemberRequest) (*pb.Member, error) {
+	id, err := memberID(request.GetName())
+	if err != nil {
+		return nil, err
+	}
+	members, err := s.members(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if m := protocols.Find(members, func(m *pb.Member) bool { return m.Name == memberName(id) }); m != nil {
+		return m, nil
+	}
+	return nil, fmt.Errorf("%s: %w", request.GetName(), errNotFound)
+}
+
+func (s *service) ListMembers(ctx context.Context, request *pb.ListMembersRequest) (*pb.ListMembersResponse, error) {
+	p, err := newPage[*pb.Member](request, "", "display_name", "role", "reachability")
+	if err != nil {
+		return nil, err
+	}
+	members, err := s.members(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p.addByName(members, (*pb.Member).GetName)
+	return &pb.ListMembersResponse{Members: p.items, NextPageToken: p.next}, nil
+}
+
+func (s *service) members(ctx context.Context) (members []*pb.Member, err error) {
+	all, err := s.federation.Nodes(ctx)
+	connections := s.connections()
+	add := func(role pb.Role, nodes []membership.Node) {
+		for _, n := range nodes {
+			m := s.member(newRoster(all.Directory), all.Links, role, n)
+			m.Connection = connections[n.ID]
+			members = append(members, m)
+		}
+	}
+	add(pb.Role_ROLE_MEMBER, all.Members)
+	add(pb.Role_ROLE_APPLICANT, all.Applicants)
+	add(pb.Role_ROLE_DEPARTED, all.Former)
+	return members, err
+}
+
+var connectionPaths = map[p2p.Path]pb.Connection_Path{
+	p2p.PathDirect:  pb.Connection_PATH_DIRECT,
+	p2p.PathPunched: pb.Connection_PATH_HOLE_PUNCHED,
+	p2p.PathRelayed: pb.Connection_PATH_RELAYED,
+}
+
+func (s *service) connections() map[module.MemberID]*pb.Connection {
+	all := make(map[module.MemberID]*pb.Connection)
+	for _, info := range s.network.Peers() {
+		c := &pb.Connection{Path: connectionPaths[info.Path], Address: info.Addr, LastError: info.LastError}
+		c.NeedsRelay, c.Relays = info.NeedsRelay, protocols.Map(info.Relays, peerText)
+		if !info.LastSeen.IsZero() {
+			c.LastSeenTime = timestamppb.New(info.LastSeen)
+		}
+		all[info.ID] = c
+	}
+	return all
+}
+
+func (s *service) member(r roster, links []peers.Status, role pb.Role, n membership.Node) *pb.Member {
+	m := &pb.Member{
+		Name: memberName(n.ID), DisplayName: n.Card.Name, Role: role, Card: n.Card.String(),
+		Replaces: r.ref(n.Replaces),
+	}
+	if role == pb.Role_ROLE_MEMBER && n.Departing {
+		m.Role = pb.Role_ROLE_LEAVING
+	}
+	for _, cause := range n.Causes {
+		m.Causes = append(m.Causes, enumOf[pb.Member_Cause]("CAUSE_", cause.Reason.String()))
+	}
+	m.Causes = slices.Compact(m.Causes) // one for each offence
+
+	var link peers.Status
+	if i := slices.IndexFunc(links, func(link peers.Status) bool { return link.Peer == n.ID }); i >= 0 {
+		link = links[i]
+	}
+	m.Forwarders = protocols.Map(link.Via, r.ref)
+	if link.RTT > 0 {
+		m.RoundTrip = durationpb.New(time.Duration(link.RTT) * time.Millisecond)
+	}
+	switch {
+	case n.ID == s.self():
+		m.Reachability = pb.Member_REACHABILITY_SELF
+	case link.Silent:
+		m.Reachability = pb.Member_REACHABILITY_SILENT
+	default:
+		m.Reachability = enumOf[pb.Member_Reachability]("REACHABILITY_", link.Path.String())
+	}
+	return m
+}
+
+func (s *service) GetInvitation(ctx context.Context, _ *pb.GetInvitationRequest) (*pb.Invitation, error) {
+	invitation, err := s.federation.Invite(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &pb.Invitation{Text: invitation.String(), Committee: int64(invitation.Number)}, nil
+}
+
+func (s *service) Leave(ctx context.Context, request *pb.LeaveRequest) (*pb.LeaveResponse, error) {
+	if err := s.checkSelf(request.GetName()); err != nil {
+		return nil, err
+	}
+	if request.GetPreviewOnly() {
+		p, err := s.federation.PreviewLeave(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return &pb.LeaveResponse{Preview: membersPreview(p)}, nil
+	}
+	if err := s.federation.Leave(ctx); err != nil {
+		return nil, explainOutcome(err, "", "")
+	}
+	return new(pb.LeaveResponse), nil
+}
+
+func (s *service) Vouch(ctx context.Context, request *pb.VouchRequest) (*pb.VouchResponse, error) {
+	if err := s.checkSelf(request.GetName()); err != nil {
+		return nil, err
+	}
+	return new(pb.VouchResponse), explainOutcome(s.federation.Vouch(ctx), "", "")
+}
+
+func (s *service) checkSelf(name string) error {
+	if self := memberName(s.self()); name != self {
+		return invalid("name must be that of this member, %s", self)
+	}
+	return nil
+}
+
+func (s *service) ListCommittees(
+	ctx context.Context, request *pb.ListCommitteesRequest,
+) (*pb.ListCommitteesResponse, error) {
+	p, err := newPage[*pb.Committee](request, "", "threshold")
+	if err != nil {
+		return nil, err
+	}
+	from, err := p.position()
+	if err != nil {
+		return nil, err
+	}
+	committees, err := s.federation.Committees(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var previous []archive.Node
+	for _, c := range committees {
+		item := &pb.Committee{
+			Number: int64(c.Number), Threshold: int32(c.Threshold), Members: protocols.Map(c.Members, archivedRef),
+			JoinedMembers: refsWithout(c.Members, previous), DepartedMembers: refsWithout(previous, c.Members),
+			StartTime: timestamp(c.Start),
+		}
+		if previous = c.Members; uint64(c.Number) >= from && !p.add(c.Number, item) {
+			break
+		}
+	}
+	return &pb.ListCommitteesResponse{Committees: p.items, NextPageToken: p.next}, nil
+}
+
+// refsWithout returns the references to the nodes that are not excluded.
+func refsWithout(nodes, excluded []archive.Node) (refs []*pb.MemberRef) {
+	for _, n := range nodes {
+		if !slices.ContainsFunc(excluded, func(e archive.Node) bool { return e.ID == n.ID }) {
+			refs = append(refs, archivedRef(n))
+		}
+	}
+	return refs
+}

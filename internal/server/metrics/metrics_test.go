@@ -1,0 +1,171 @@
+package metrics_test
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/server/access"
+	"github.com/frostfed/frostfed/internal/server/metrics"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/test/testutil/docblock"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+var update = flag.Bool("update", false, "write the table in docs/run/metrics.md")
+
+var withMetrics = frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+	if name == "member1" {
+		cfg.API.Metrics = "127.0.0.1:0"
+	}
+})
+
+func get(m *frostfed.Member, path string) (status int, body string, err error) {
+	_, url := m.URLs()
+	response, err := http.Get(url + path)
+	if err != nil {
+		return 0, "", err
+	}
+	text, err := io.ReadAll(response.Body)
+	return response.StatusCode, string(text), errors.Join(err, response.Body.Close())
+}
+
+// await waits until a path answers with a status and with all texts.
+func await(t *testing.T, m *frostfed.Member, path string, want int, texts ...string) {
+	t.Helper()
+	kit.Eventually(t, path+" has the answer", func(context.Context) error {
+		status, body, err := get(m, path)
+		for _, text := range texts {
+			if err == nil && (status != want || !strings.Contains(body, text)) {
+				return fmt.Errorf("got %d %.300s, want %d with %q", status, body, want, text)
+			}
+		}
+		return err
+	})
+}
+
+func TestMetricsShowTheFederation(t *testing.T) {
+	c := frostfedtest.NewCluster(t, 2, withMetrics, frostfedtest.WithPool(hub.DefaultParams()))
+	c.Fund(123_456)
+	m := c.Restart("member1") // so that the first sample is fresh
+	status, err := m.Client().GetStatus(t.Context(), new(pb.GetStatusRequest))
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := []string{
+		`frostfed_balance_sat{account="treasury"} 123456`, `frostfed_treasury_sat{state="spendable"} 123456`,
+		"frostfed_chain_lag_blocks 0\n", `frostfed_member_up{member="member2"} 1`, `frostfed_unready{check="log"} 0`,
+		`frostfed_events_total{type="member_faulty"} 0`, "frostfed_pool_undecided_rewards 0", "frostfed_p2p_frames",
+	}
+	for _, u := range status.Usage {
+		bound := strings.ToLower(strings.TrimPrefix(u.Bound.String(), "BOUND_"))
+		want = append(want, `frostfed_bound_used{bound="`+bound+`"}`, `frostfed_bound_limit{bound="`+bound+`"}`)
+	}
+	for reason, number := range pb.Wait_Reason_value {
+		if number != 0 {
+			want = append(want, `frostfed_waits{reason="`+strings.ToLower(strings.TrimPrefix(reason, "REASON_"))+`"}`)
+		}
+	}
+	await(t, m, "/metrics", http.StatusOK, want...)
+	await(t, m, "/readyz", http.StatusOK, "[]")
+
+	applied := func() int64 {
+		status, err := m.Client().GetStatus(t.Context(), new(pb.GetStatusRequest))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return status.Log.AppliedCount
+	}
+	const scrapes = 100
+	before := applied()
+	for range scrapes {
+		if _, _, err := get(m, "/readyz"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if added := applied() - before; added > scrapes/10 { // the members add a few entries by themselves
+		t.Errorf("the log grew by %d entries during %d scrapes, want no entry for a scrape", added, scrapes)
+	}
+
+	// Without a quorum the federation falls behind the chain. A pause must not hide that.
+	if _, err := m.Client().PauseSpending(t.Context(), new(pb.PauseSpendingRequest)); err != nil {
+		t.Fatal(err)
+	}
+	c.Stop("member2")
+	if _, err := c.Regtest().Mine(3, []byte{txscript.OP_TRUE}); err != nil {
+		t.Fatal(err)
+	}
+	m = c.Restart("member1")
+	await(t, m, "/readyz", http.StatusServiceUnavailable, `"check":"log"`, "has not reached the tip")
+	await(t, m, "/metrics", http.StatusOK, `frostfed_unready{check="log"} 1`, `frostfed_member_up{member="member2"} 0`)
+	await(t, m, "/livez", http.StatusOK, "ok")
+}
+
+func TestMetricsShowTheBonds(t *testing.T) {
+	level.Need(t, level.CI)
+	c := frostfedtest.NewCluster(t, 4, withMetrics, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))
+	await(t, c.Member("member1"), "/metrics", http.StatusOK,
+		"frostfed_bonds_reserve_sat ", "frostfed_bonds_renewal_overdue_blocks 0\n")
+}
+
+func TestMemberWithoutBitcoinIsReady(t *testing.T) {
+	await(t, frostfedtest.NewCluster(t, 2, withMetrics).Member("member1"), "/readyz", http.StatusOK, "[]")
+}
+
+// description matches a prometheus.Desc, which has no accessors.
+var description = regexp.MustCompile(`^Desc\{fqName: "(frostfed_\w+)", help: (".*?"), .*variableLabels: \{(.*)\}\}$`)
+
+func TestPageListsAllMetrics(t *testing.T) {
+	registry := prometheus.NewRegistry()
+	identity, _, err := crypto.GenerateEd25519Key(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	host, err := p2p.New(t.Context(), p2p.Config{
+		Identity: identity, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Federation: [32]byte{1}, Registerer: registry,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer host.Close()
+	defer access.New(access.Config{Registerer: registry}).Close()
+	defer metrics.Start(client.New(t.TempDir()), registry).Close()
+
+	descriptions := make(chan *prometheus.Desc)
+	go func() {
+		registry.Describe(descriptions)
+		close(descriptions)
+	}()
+	var rows []string
+	for d := range descriptions {
+		if m := description.FindStringSubmatch(d.String()); m != nil {
+			help, _ := strconv.Unquote(m[2]) // it was quoted with %q
+			labels := regexp.MustCompile(`\w+`).ReplaceAllString(strings.ReplaceAll(m[3], ",", ", "), "`$0`")
+			rows = append(rows, fmt.Sprintf("| `%s` | %s | %s |\n", m[1], labels, help))
+		} else if strings.Contains(d.String(), `"frostfed_`) {
+			t.Errorf("cannot parse %v", d)
+		}
+	}
+	slices.Sort(rows)
+	table := "| metric | labels | meaning |\n|---|---|---|\n" + strings.Join(rows, "")
+	docblock.Check(t, "../../../docs/run/metrics.md", "metrics", table, *update)
+}

@@ -1,0 +1,122 @@
+// Package metrics serves a member's /metrics, /livez and /readyz.
+//
+// A Monitor polls the member's API at its own pace, and requests get the last sample. So no scrape reaches the event
+// loop or adds an entry to the log, however often it comes.
+package metrics
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/base/repeat"
+	"github.com/frostfed/frostfed/internal/server/httpd"
+)
+
+const (
+	pollInterval  = 10 * time.Second
+	retryInterval = 2 * time.Second  // replaces pollInterval while the member is not ready
+	pollTimeout   = 20 * time.Second // for all calls of one poll, of which GetStatus may wait for the log
+
+	// The most time that a request is charged; see httpd.Paced.
+	maxMetricsCost = 100 * time.Millisecond
+	maxReadyCost   = 10 * time.Millisecond
+)
+
+// A Monitor follows one member.
+type Monitor struct {
+	member   frostfedv1connect.MemberServiceClient
+	registry *prometheus.Registry
+	last     atomic.Pointer[sample] // never nil
+	events   *prometheus.CounterVec
+
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+}
+
+// Start begins to follow a member, and registers its metrics and those of the process. The caller must call Close.
+func Start(member frostfedv1connect.MemberServiceClient, registry *prometheus.Registry) *Monitor {
+	m := &Monitor{member: member, registry: registry}
+	m.events = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "frostfed_events_total",
+		Help: "Events since the start, by Event.Type of the API. Faults are member_faulty, evidence_saved and problem.",
+	}, []string{"type"})
+	for number := range pb.Event_Type_name {
+		// A series that appeared only with its first event would hide that event from increase().
+		if t := pb.Event_Type(number); t > pb.Event_TYPE_STARTED {
+			m.events.WithLabelValues(label(t, "TYPE_"))
+		}
+	}
+	m.last.Store(&sample{err: errStarting})
+	registry.MustRegister(collector{&m.last}, m.events, collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+
+	ctx, cancel := context.WithCancel(context.Background())
+	m.cancel = cancel
+	m.wg.Go(func() { m.poll(ctx) })
+	m.wg.Go(func() { m.countEvents(ctx) })
+	return m
+}
+
+// Close stops following the member.
+func (m *Monitor) Close() {
+	m.cancel()
+	m.wg.Wait()
+}
+
+func (m *Monitor) poll(ctx context.Context) {
+	for {
+		s := takeSample(ctx, m.member)
+		m.last.Store(s)
+		interval := pollInterval
+		if len(s.failures()) > 0 {
+			interval = retryInterval
+		}
+		if !repeat.Pause(ctx, interval) {
+			return
+		}
+	}
+}
+
+// countEvents returns when ctx ends or the member stops. The next sample shows that the member has stopped.
+func (m *Monitor) countEvents(ctx context.Context) {
+	stream, err := m.member.StreamEvents(ctx, new(pb.StreamEventsRequest))
+	if err != nil {
+		return
+	}
+	defer stream.Close()
+	for stream.Receive() {
+		if t := stream.Msg().GetType(); t > pb.Event_TYPE_STARTED {
+			m.events.WithLabelValues(label(t, "TYPE_")).Inc()
+		}
+	}
+}
+
+// Handler serves /metrics for Prometheus, /livez and /readyz. /livez shows that the process answers. /readyz has the
+// failed checks as a JSON list, and the status 503 unless the list is empty.
+func (m *Monitor) Handler() http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", httpd.Paced(maxMetricsCost, promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{})))
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.Handle("GET /readyz", httpd.Paced(maxReadyCost, http.HandlerFunc(m.serveReady)))
+	return mux
+}
+
+func (m *Monitor) serveReady(w http.ResponseWriter, _ *http.Request) {
+	failures := m.last.Load().failures()
+	w.Header().Set("Content-Type", "application/json")
+	if len(failures) > 0 {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}
+	_ = json.NewEncoder(w).Encode(failures) // the client may be gone
+}

@@ -1,0 +1,153 @@
+package server
+
+import (
+	"github.com/btcsuite/btcd/wire/v2"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// encodeMoneyChange is encodeChange for the modules for money.
+func (r roster) encodeMoneyChange(p *pb.Proposal) (moduleName string, body []byte, err error) {
+	switch change := p.GetChange().(type) {
+	case *pb.Proposal_CreatePayout_:
+		body, err = r.encodeOrder(change.CreatePayout.GetPayoutId(), change.CreatePayout.GetOrder())
+		return treasury.Name, body, err
+	case *pb.Proposal_CancelPayout_:
+		id, err := payoutID(change.CancelPayout.GetPayout())
+		if err == nil {
+			body, err = treasury.DropRequest(id)
+		}
+		return treasury.Name, body, err
+	case *pb.Proposal_RaiseAddressQuota:
+		q := change.RaiseAddressQuota // a negative number becomes too large, which WatchRequest refuses
+		quota := treasury.Quota{Lookahead: uint32(q.GetLookahead()), Unpaid: uint32(q.GetUnpaid())}
+		body, err = treasury.WatchRequest(quota)
+		return treasury.Name, body, err
+	case *pb.Proposal_ResumeSpending_:
+		txid, err := parseTxID(change.ResumeSpending.GetTxid())
+		return wallet.Name, wallet.ResumeRequest(txid), err
+	case *pb.Proposal_AbandonPayment_:
+		id, err := numberID(paymentCollection, change.AbandonPayment.GetPayment(), 64)
+		return wallet.Name, wallet.AbandonRequest(wallet.PaymentID(id)), err
+	case *pb.Proposal_BumpFee_:
+		id, err := numberID(paymentCollection, change.BumpFee.GetPayment(), 64)
+		rate := change.BumpFee.GetFeeRateSatPerKvb()
+		if rate <= 0 || rate > perKVB(bitcoin.MaxFeeRate) {
+			return "", nil, invalid("fee_rate_sat_per_kvb must be from 1 to %d", perKVB(bitcoin.MaxFeeRate))
+		}
+		return wallet.Name, wallet.BumpRequest(wallet.PaymentID(id), bitcoin.SatPerKWU((rate+3)/4)), err
+	case *pb.Proposal_ImportOutputs_:
+		body, err = encodeImports(change.ImportOutputs.GetOutputs())
+		return chain.Name, body, err
+	case *pb.Proposal_AssignMiner:
+		body, err = r.encodeAssignment(change.AssignMiner)
+		return hub.Name, body, err
+	}
+	return "", nil, invalid("only the federation itself proposes sweeps and paydays")
+}
+
+func encodeImports(outputs []*pb.Proposal_ImportOutputs_Output) (_ []byte, err error) {
+	if len(outputs) == 0 || len(outputs) > chain.MaxImports {
+		return nil, invalid("an import has 1 to %d outputs", chain.MaxImports)
+	}
+	imports := make([]chain.Import, len(outputs))
+	for i, o := range outputs {
+		if imports[i].OutPoint, err = parseOutPoint(o.GetOutpoint()); err != nil {
+			return nil, err
+		}
+		if imports[i].Key, err = parseTreasuryKey(o.GetTreasuryKey()); err != nil {
+			return nil, err
+		}
+		if o.Branch < 0 || o.Branch > int32(bitcoin.Pool) || o.Index < 0 {
+			return nil, invalid("outputs[%d]: no address has the path /%d/%d", i, o.Branch, o.Index)
+		}
+		imports[i].Path = bitcoin.Path{Branch: bitcoin.Branch(o.Branch), Index: uint32(o.Index)}
+	}
+	return chain.ImportRequest(imports), nil
+}
+
+func (r roster) encodeAssignment(a *pb.Assignment) (body []byte, err error) {
+	var script []byte
+	if a.GetAddress() != "" {
+		if script, err = r.parseAddress("address", a.Address); err != nil {
+			return nil, err
+		}
+	}
+	if body, err = hub.AssignRequest(r.network, a.GetMiner(), script); err != nil {
+		return nil, invalid("assign_miner: %v", err)
+	}
+	return body, nil
+}
+
+// setMoneyChange is setChange for the modules for money.
+func (r roster) setMoneyChange(p *pb.Proposal, moduleName string, body []byte) {
+	switch moduleName {
+	case treasury.Name:
+		if request, err := treasury.ParseRequest(body); err == nil {
+			r.setTreasuryChange(p, request)
+		}
+	case wallet.Name:
+		if request, err := wallet.ParseRequest(body); err == nil {
+			setWalletChange(p, request)
+		}
+	case chain.Name:
+		if imports, err := chain.ParseRequest(body); err == nil {
+			change := &pb.Proposal_ImportOutputs{Outputs: protocols.Map(imports, newImport)}
+			p.Change = &pb.Proposal_ImportOutputs_{ImportOutputs: change}
+		}
+	case hub.Name:
+		request, _ := hub.ParseRequest(body) // a malformed request has neither field
+		if request.Assign != nil {
+			p.Change = &pb.Proposal_AssignMiner{AssignMiner: r.assignment(*request.Assign)}
+		}
+		if d := request.Payday; d != nil {
+			p.Change = &pb.Proposal_Payday_{Payday: &pb.Proposal_Payday{
+				Height: clamp(d.Height), PayeeCount: int32(d.Payees), AmountSat: int64(d.Amount),
+			}}
+		}
+	}
+}
+
+func (r roster) setTreasuryChange(p *pb.Proposal, request treasury.Request) {
+	switch request.Action {
+	case treasury.PayList, treasury.PayPSBT:
+		order := r.order(request.List, request.LastHeight)
+		order.Psbt, order.Context = request.PSBT, request.Context
+		change := &pb.Proposal_CreatePayout{PayoutId: request.Reference, Order: order}
+		p.Change = &pb.Proposal_CreatePayout_{CreatePayout: change}
+	case treasury.Drop:
+		change := &pb.Proposal_CancelPayout{Payout: payoutCollection + request.Reference}
+		p.Change = &pb.Proposal_CancelPayout_{CancelPayout: change}
+	case treasury.Watch:
+		p.Change = &pb.Proposal_RaiseAddressQuota{RaiseAddressQuota: newQuota(request.Quota)}
+	case treasury.Sweep:
+		change := &pb.Proposal_Sweep{Outpoints: protocols.Map(request.UTXOs, wire.OutPoint.String)}
+		p.Change = &pb.Proposal_Sweep_{Sweep: change}
+	}
+}
+
+func setWalletChange(p *pb.Proposal, request wallet.Request) {
+	switch request.Action {
+	case wallet.Resume:
+		change := &pb.Proposal_ResumeSpending{Txid: request.TxID.String()}
+		p.Change = &pb.Proposal_ResumeSpending_{ResumeSpending: change}
+	case wallet.Abandon:
+		change := &pb.Proposal_AbandonPayment{Payment: paymentName(request.Payment)}
+		p.Change = &pb.Proposal_AbandonPayment_{AbandonPayment: change}
+	case wallet.Bump:
+		change := &pb.Proposal_BumpFee{Payment: paymentName(request.Payment), FeeRateSatPerKvb: perKVB(request.Rate)}
+		p.Change = &pb.Proposal_BumpFee_{BumpFee: change}
+	}
+}
+
+func newImport(i chain.Import) *pb.Proposal_ImportOutputs_Output {
+	return &pb.Proposal_ImportOutputs_Output{
+		Outpoint: i.OutPoint.String(), TreasuryKey: i.Key[:], Branch: clamp(i.Path.Branch), Index: clamp(i.Path.Index),
+	}
+}

@@ -1,0 +1,60 @@
+package server
+
+import (
+	"fmt"
+	"regexp"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// notice words a notice, and adds the commands that resolve it (M9).
+func (r roster) notice(n membership.Notice) *pb.Notice {
+	out := &pb.Notice{Member: r.ref(n.Member.NodeID()), Text: n.Member.Name + " " + n.Problem + ".", Due: n.Due}
+	if !n.Proved {
+		out.Text += " " + looksDead
+	}
+	member, t := r.argument(n.Member), r.committee.Threshold()
+	admit := &pb.Notice_Step{
+		Text:    fmt.Sprintf("Then %d operators admit the newcomer's card", t),
+		Command: "frostfed member admit CARD --replace " + member,
+	}
+	remove := &pb.Notice_Step{
+		Text:    fmt.Sprintf("Or %d operators remove it, which weakens the federation", t),
+		Command: "frostfed member remove " + member + " --weaken",
+	}
+	if r.hasBonds {
+		remove.Text += " (if they all add --fine, it pays the fine for silence)"
+		admit.Text += fmt.Sprintf(", once its deposit has %d confirmations", bond.Confirmations)
+		admit.Command += " --deposit TXID:INDEX"
+	}
+	out.Steps = []*pb.Notice_Step{
+		{Text: "To replace it, which keeps the threshold, invite a newcomer", Command: "frostfed member invite"}, admit,
+	}
+	if n.Irreplaceable {
+		out.Text += " It cannot be replaced, because a newcomer cannot pay its deposit before the first key exists."
+		out.Steps, remove.Text = nil, fmt.Sprintf("%d operators can remove it, which weakens the federation", t)
+	}
+	if len(r.staying) > membership.MinMembers {
+		out.Steps = append(out.Steps, remove)
+	}
+	return out
+}
+
+var plainName = regexp.MustCompile(`^\w[\w.-]*$`)
+
+// argument identifies a node in a command that operators paste into a shell. A malicious member chooses its own name,
+// so the peer ID stands in for a name that could be read as code or as a flag, or that another node has too.
+func (r roster) argument(card *membership.Card) string {
+	isSafe := plainName.MatchString(card.Name)
+	for id, name := range r.names {
+		isSafe = isSafe && (name != card.Name || id == card.NodeID())
+	}
+	if isSafe {
+		return card.Name
+	}
+	return peer.ID(card.NodeID()).String()
+}

@@ -1,0 +1,32 @@
+package server
+
+import (
+	"testing"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+func TestCommandsOfANoticeHoldNoHostileName(t *testing.T) {
+	id := new(membership.Card).NodeID()
+	peerID := peer.ID(id).String()
+	for name, want := range map[string]string{
+		"dave-2": "dave-2", "$(reboot)": peerID, "alice;": peerID, "--yes": peerID, "reused": peerID,
+	} {
+		r := roster{names: map[module.MemberID]string{id: name, "former": "reused"}}
+		got := r.notice(membership.Notice{Member: &membership.Card{Name: name}}).Steps[1].Command
+		if want = "frostfed member admit CARD --replace " + want; got != want {
+			t.Errorf("command for %q = %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestNoticeOffersNoReplacementThatCannotEnter(t *testing.T) {
+	r := roster{staying: make([]module.MemberID, 4)}
+	steps := r.notice(membership.Notice{Member: &membership.Card{Name: "dave"}, Irreplaceable: true}).Steps
+	if len(steps) != 1 || steps[0].Command != "frostfed member remove dave --weaken" {
+		t.Errorf("steps = %v, want only the removal", steps)
+	}
+}

@@ -1,0 +1,303 @@
+package server
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+func (s *service) CreatePayout(ctx context.Context, request *pb.CreatePayoutRequest) (*pb.Payout, error) {
+	r, err := s.moneyRoster(ctx) // first, because no error may follow the change
+	if err != nil {
+		return nil, err
+	}
+	body, err := r.encodeOrder(request.GetPayoutId(), request.GetPayout().GetOrder())
+	if err != nil {
+		return nil, err
+	}
+	// Without an expire_time the request has no deadline, so that other members' calls can rely on it. The members
+	// still vote no after a week.
+	deadline, err := proposalDeadline(request.GetExpireTime())
+	if err != nil {
+		return nil, err
+	}
+	p, err := s.payouts.PayRequest(ctx, body, deadline)
+	if err != nil {
+		return nil, explainOutcome(err, proposalCollection, "")
+	}
+	return r.payout(p), nil
+}
+
+// encodeOrder returns the request to the treasury that pays an order.
+func (r roster) encodeOrder(id string, o *pb.Order) ([]byte, error) {
+	if err := checkPayoutID(id); err != nil {
+		return nil, err
+	}
+	switch {
+	case len(o.GetContext()) > treasury.MaxContext:
+		return nil, invalid("context has more than %d bytes", treasury.MaxContext)
+	case o.GetLastHeight() < 0:
+		return nil, invalid("last_height is negative")
+	case len(o.GetPsbt()) == 0:
+		list, err := r.parseList(id, o)
+		if err != nil {
+			return nil, err
+		}
+		return treasury.PayoutRequest(list, bitcoin.Height(o.GetLastHeight()), o.GetContext())
+	case len(o.Payees) > 0 || o.RestAddress != "" || o.LastHeight != 0:
+		return nil, invalid("an order with a psbt has no payees, rest_address or last_height")
+	case len(o.Psbt) > treasury.MaxPSBT:
+		return nil, invalid("psbt has more than %d bytes", treasury.MaxPSBT)
+	}
+	packet, err := bitcoin.DecodePSBT(o.Psbt)
+	if err != nil {
+		return nil, invalid("psbt: %v", err)
+	}
+	return treasury.PSBTRequest(id, packet, o.Context)
+}
+
+func (r roster) parseList(id string, o *pb.Order) (list bitcoin.PayoutList, err error) {
+	if len(o.GetPayees()) > bitcoin.MaxPayees {
+		return list, invalid("an order has at most %d payees", bitcoin.MaxPayees)
+	}
+	payees := make([]bitcoin.Payee, len(o.GetPayees()))
+	for i, payee := range o.GetPayees() {
+		payees[i].Amount = bitcoin.Sat(payee.GetAmountSat())
+		if payees[i].Script, err = r.parseAddress(fmt.Sprintf("payees[%d]", i), payee.GetAddress()); err != nil {
+			return list, err
+		}
+	}
+	var rest []byte
+	if o.GetRestAddress() != "" {
+		if rest, err = r.parseAddress("rest_address", o.RestAddress); err != nil {
+			return list, err
+		}
+	}
+	if list, err = bitcoin.NewPayoutListWithRest(r.network, id, payees, rest); err != nil {
+		return list, invalid("order: %v", err)
+	}
+	return list, nil
+}
+
+func (r roster) order(list bitcoin.PayoutList, lastHeight bitcoin.Height) *pb.Order {
+	return &pb.Order{
+		Payees: protocols.Map(list.Payees, r.payee), RestAddress: r.address(list.Rest), LastHeight: clamp(lastHeight),
+	}
+}
+
+func (s *service) GetPayout(ctx context.Context, request *pb.GetPayoutRequest) (*pb.Payout, error) {
+	id, err := payoutID(request.GetName())
+	if err != nil {
+		return nil, err
+	}
+	return s.payout(ctx, id)
+}
+
+func (s *service) ListPayouts(ctx context.Context, request *pb.ListPayoutsRequest) (*pb.ListPayoutsResponse, error) {
+	p, err := newPage[*pb.Payout](request, fmt.Sprint(request.GetNewestFirst()),
+		"state", "ended", "from_psbt", "author.name")
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.moneyRoster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	fetch := func(after uint64, limit int) (member.Page[member.Payout], error) {
+		q := treasury.Query{After: after, NewestFirst: request.GetNewestFirst(), Selects: p.filter.allowsClass}
+		return s.payouts.List(ctx, q, limit)
+	}
+	err = fill(p, fetch, func(payout member.Payout) (*pb.Payout, uint64) {
+		payout.List = nil
+		return r.payout(payout), payout.Number
+	})
+	return &pb.ListPayoutsResponse{Payouts: p.items, NextPageToken: p.next}, err
+}
+
+// allowsClass reports whether a payout of a class can meet the filter.
+func (f filter) allowsClass(c treasury.Class) bool {
+	hasEnded := c.Final != 0
+	if condition, ok := f["state"]; ok {
+		wanted := pb.Payout_State(condition.value.Enum())
+		if (hasEnded || wanted >= pb.Payout_STATE_PAID) && wanted != payoutState(c.Final) {
+			return false
+		}
+	}
+	return f.allows("ended", protoreflect.ValueOfBool(hasEnded)) &&
+		f.allows("from_psbt", protoreflect.ValueOfBool(c.IsPSBT)) &&
+		f.allows("author.name", protoreflect.ValueOfString(memberName(c.Author)))
+}
+
+func (s *service) WaitPayout(ctx context.Context, request *pb.WaitPayoutRequest) (*pb.Payout, error) {
+	id, err := payoutID(request.GetName())
+	if err != nil {
+		return nil, err
+	}
+	wanted := cmp.Or(request.GetState(), pb.Payout_STATE_CONFIRMED)
+	if _, ok := pb.Payout_State_name[int32(wanted)]; !ok {
+		return nil, invalid("%d is not a state", wanted)
+	}
+	err = waitUpTo(ctx, request.GetTimeout(), defaultWait, func(ctx context.Context) (err error) {
+		var p member.Payout
+		for err == nil && payoutState(p.State) < wanted && !p.State.IsFinal() {
+			p, err = s.payouts.NextPayout(ctx, id, p)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s.payout(ctx, id)
+}
+
+func (s *service) CancelPayout(ctx context.Context, request *pb.CancelPayoutRequest) (*pb.Payout, error) {
+	id, err := payoutID(request.GetName())
+	if err != nil {
+		return nil, err
+	}
+	if err := s.payouts.Drop(ctx, id); err != nil {
+		return nil, explainOutcome(err, proposalCollection, "")
+	}
+	out, err := s.payout(ctx, id)
+	return out, explainOutcome(afterChange(err, 0), "", "")
+}
+
+func (s *service) payout(ctx context.Context, id string) (*pb.Payout, error) {
+	r, err := s.moneyRoster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p, err := s.payouts.Payout(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return r.payout(p), nil
+}
+
+func (r roster) payout(p member.Payout) *pb.Payout {
+	out := &pb.Payout{
+		Name:           payoutCollection + p.Reference,
+		State:          payoutState(p.State),
+		Ended:          p.State.IsFinal(),
+		Number:         int64(p.Number),
+		FromPsbt:       p.IsPSBT,
+		RowCount:       int32(p.Rows),
+		AmountSat:      int64(p.Amount),
+		QueuedSat:      int64(p.Queued),
+		CancelApproved: p.Dropped,
+		Proposal:       proposalName(p.Request),
+		Author:         r.ref(p.Author),
+		Waits:          protocols.Map(p.Waits, func(w member.Wait) *pb.Wait { return r.wait(w.Wait) }),
+	}
+	if p.List != nil {
+		out.Order = r.order(*p.List, p.LastHeight)
+	}
+	for i, part := range p.Parts {
+		out.Parts = append(out.Parts, &pb.Payout_Part{
+			FirstRow:   int32(part.From),
+			RowCount:   int32(part.To - part.From),
+			State:      payoutState(part.State),
+			AmountSat:  int64(part.Amount),
+			Payment:    paymentName(part.Payment),
+			Txid:       optional(part.TxID),
+			Height:     int32(part.Height),
+			NodeAnswer: nodeAnswer(p.Broadcasts[i]),
+		})
+	}
+	return out
+}
+
+func payoutState(s treasury.State) pb.Payout_State {
+	return enumOf[pb.Payout_State]("STATE_", s.String())
+}
+
+// nodeAnswer returns nil if the node has not answered.
+func nodeAnswer(b wallet.Broadcast) *pb.NodeAnswer {
+	if optional(b.Sent) == "" {
+		return nil
+	}
+	return &pb.NodeAnswer{Txid: b.Sent.String(), Refusal: errorText(b.Refusal), AcceptedTxid: optional(b.Accepted)}
+}
+
+func (s *service) GetPayment(ctx context.Context, request *pb.GetPaymentRequest) (*pb.Payment, error) {
+	id, err := numberID(paymentCollection, request.GetName(), 64)
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.moneyRoster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p, err := s.wallet.Payment(ctx, wallet.PaymentID(id))
+	if err != nil {
+		return nil, err
+	}
+	out := r.payment(p)
+	if p.Tx != nil {
+		var raw bytes.Buffer
+		if err := p.Tx.Serialize(&raw); err != nil {
+			return nil, fmt.Errorf("%w: %w", errInternal, err)
+		}
+		out.Transaction = raw.Bytes()
+	}
+	return out, nil
+}
+
+func (s *service) ListPayments(ctx context.Context, request *pb.ListPaymentsRequest) (*pb.ListPaymentsResponse, error) {
+	p, err := newPage[*pb.Payment](request, "", "account", "state")
+	if err != nil {
+		return nil, err
+	}
+	from, err := p.position()
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.moneyRoster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	payments, err := s.wallet.UnconfirmedPayments(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, payment := range payments {
+		if id := uint64(payment.ID); id >= from && !p.add(id, r.payment(payment)) {
+			break
+		}
+	}
+	return &pb.ListPaymentsResponse{Payments: p.items, NextPageToken: p.next}, nil
+}
+
+func (r roster) payment(p member.Payment) *pb.Payment {
+	out := &pb.Payment{
+		Name:    paymentName(p.ID),
+		Account: p.Owner,
+		State:   enumOf[pb.Payment_State]("STATE_", p.State.String()),
+		Attempts: protocols.Map(p.Attempts, func(a wallet.Attempt) *pb.Payment_Attempt {
+			return &pb.Payment_Attempt{
+				Txid: a.TxID.String(), FeeSat: int64(a.Fee()), Weight: int32(a.Weight()), StartHeight: int32(a.Since),
+			}
+		}),
+		Height:     int32(p.Height),
+		Signed:     p.Signed,
+		NodeAnswer: nodeAnswer(p.Broadcast),
+		Wait:       r.wait(p.Wait),
+	}
+	if p.State == wallet.Confirmed {
+		out.ConfirmedTxid = p.Mined().TxID.String()
+	}
+	if p.State == wallet.Pending {
+		out.NextBumpHeight = int32(p.NextBump)
+	}
+	return out
+}

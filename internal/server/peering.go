@@ -1,0 +1,24 @@
+package server
+
+import (
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+func peerText(id protocols.NodeID) string { return peer.ID(id).String() }
+
+func (s *service) peering() *pb.Peering {
+	reach := s.network.Reach()
+	return &pb.Peering{
+		PublicNetwork: reach.PublicNetwork, Dialable: reach.Public, DhtServerCount: int32(reach.DHTServers),
+		Relays: protocols.Map(reach.Relays, peerText),
+		Seeds: protocols.Map(s.network.Seeds(), func(seed p2p.SeedInfo) *pb.Seed {
+			return &pb.Seed{
+				Address: seed.Addrs[0], PeerId: peerText(seed.ID), Connected: seed.Connected, Problem: seed.LastError,
+			}
+		}),
+	}
+}

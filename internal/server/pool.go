@@ -1,0 +1,300 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+func (s *service) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.Pool, error) {
+	r, err := s.moneyRoster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p, err := s.pool.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := &pb.Pool{
+		Address:          p.Address,
+		NextPaydayHeight: int32(p.NextPayday),
+		PaydayBlocks:     int32(p.Params.PaydayEvery),
+		RenewalBlocks:    int32(p.Params.RenewAfter),
+		WillDelayBlocks:  int32(p.Params.Terms.WillDelay),
+		CutBasisPoints:   int32(p.Params.Cut.BasisPoints),
+		CutAddress:       r.address(p.Params.Cut.Script),
+		Assignments:      protocols.Map(p.Assignments, r.assignment),
+	}
+	if p.Draft != nil {
+		out.PaydayProposal = proposalName(p.Draft.Request)
+	}
+	if p.Statement != nil {
+		out.StatementId = p.Statement.ID().String()
+	}
+	return out, nil
+}
+
+func (r roster) assignment(a hub.Assignment) *pb.Assignment {
+	return &pb.Assignment{Miner: a.Name, Address: r.address(a.Script)}
+}
+
+func (s *service) GetMiner(ctx context.Context, request *pb.GetMinerRequest) (*pb.Miner, error) {
+	miner, ok := strings.CutPrefix(request.GetName(), minerCollection)
+	if !ok {
+		return nil, badName(request.GetName(), minerCollection+"{address or name}")
+	}
+	b, err := s.pool.Account(ctx, miner)
+	if err != nil {
+		return nil, err
+	}
+	return &pb.Miner{
+		Name:           request.Name,
+		ProvisionalSat: int64(b.Provisional),
+		CreditedSat:    int64(b.Credited),
+		InFlightSat:    int64(b.InFlight),
+		UndecidedSat:   int64(b.Undecided),
+	}, nil
+}
+
+func (s *service) ListPoolUtxos(
+	ctx context.Context, request *pb.ListPoolUtxosRequest,
+) (*pb.ListPoolUtxosResponse, error) {
+	p, err := newPage[*pb.PoolUtxo](request, "", "state", "reward")
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.moneyRoster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	utxos, err := s.pool.UTXOs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p.addByName(protocols.Map(utxos, r.poolUTXO), (*pb.PoolUtxo).GetName)
+	return &pb.ListPoolUtxosResponse{PoolUtxos: p.items, NextPageToken: p.next}, nil
+}
+
+func (r roster) poolUTXO(u hub.UTXO) *pb.PoolUtxo {
+	out := &pb.PoolUtxo{
+		Name:     poolUTXOCollection + u.OutPoint.String(),
+		ValueSat: int64(u.Value),
+		Address:  r.address(u.Script),
+		Height:   int32(u.Height),
+		State:    enumOf[pb.PoolUtxo_State]("STATE_", u.State.String()),
+		Payment:  paymentName(u.Payment),
+	}
+	if u.Reward != (wire.OutPoint{}) {
+		out.Reward = rewardName(u.Reward)
+	}
+	return out
+}
+
+func rewardName(op wire.OutPoint) string { return rewardCollection + op.String() }
+
+func (s *service) GetReward(ctx context.Context, request *pb.GetRewardRequest) (*pb.Reward, error) {
+	r, err := s.moneyRoster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	reward, err := s.reward(ctx, request.GetName())
+	if err != nil {
+		return nil, err
+	}
+	return r.reward(reward), nil
+}
+
+func (s *service) reward(ctx context.Context, name string) (member.Reward, error) {
+	op, err := outPointID(rewardCollection, name)
+	if err != nil {
+		return member.Reward{}, err
+	}
+	rewards, err := s.pool.Rewards(ctx)
+	if err != nil {
+		return member.Reward{}, err
+	}
+	if i := slices.IndexFunc(rewards, func(r member.Reward) bool { return r.OutPoint == op }); i >= 0 {
+		return rewards[i], nil
+	}
+	return member.Reward{}, hub.ErrFinal
+}
+
+func (s *service) ListRewards(ctx context.Context, request *pb.ListRewardsRequest) (*pb.ListRewardsResponse, error) {
+	p, err := newPage[*pb.Reward](request, "", "decided", "block_hash")
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.moneyRoster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	rewards, err := s.pool.Rewards(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p.addByName(protocols.Map(rewards, r.reward), (*pb.Reward).GetName)
+	return &pb.ListRewardsResponse{Rewards: p.items, NextPageToken: p.next}, nil
+}
+
+var problems = map[hub.Problem]pb.Reward_Problem{
+	hub.NoProblem:       pb.Reward_PROBLEM_NONE,
+	hub.ProblemNoSource: pb.Reward_PROBLEM_NO_POOL_NODE,
+	hub.ProblemSource:   pb.Reward_PROBLEM_NO_WEIGHTS,
+	hub.ProblemBlock:    pb.Reward_PROBLEM_NO_BLOCK,
+	hub.ProblemShares:   pb.Reward_PROBLEM_BAD_WEIGHTS,
+	hub.ProblemMismatch: pb.Reward_PROBLEM_MISMATCH,
+	hub.ProblemTooLarge: pb.Reward_PROBLEM_TOO_LARGE,
+}
+
+func (r roster) reward(w member.Reward) *pb.Reward {
+	return &pb.Reward{
+		Name:      rewardName(w.OutPoint),
+		ValueSat:  int64(w.Value),
+		Height:    int32(w.Height),
+		BlockHash: optional(w.Block),
+		Decided:   optional(w.Table) != "",
+		TableId:   optional(w.Table),
+		Revision:  int32(w.Revision),
+		Reports: protocols.Map(w.Reports, func(report hub.Report) *pb.Reward_Report {
+			return &pb.Reward_Report{
+				Member: r.ref(report.Member), Problem: problems[report.Problem], TableId: optional(report.Table),
+			}
+		}),
+		OwnProblem: errorText(w.Problem),
+	}
+}
+
+func (s *service) ListTableRows(
+	ctx context.Context, request *pb.ListTableRowsRequest,
+) (*pb.ListTableRowsResponse, error) {
+	r, err := s.moneyRoster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	table, err := s.table(ctx, request.GetParent(), request.GetMismatched())
+	if err != nil {
+		return nil, err
+	}
+	// The tokens are bound to the table, so that no listing mixes two revisions.
+	p, err := newPage[*pb.TableRow](request, table.ID().String(), "miner", "has_address")
+	if err != nil {
+		return nil, err
+	}
+	from, err := p.position()
+	if err != nil {
+		return nil, err
+	}
+	for i := from; i < uint64(len(table)); i++ {
+		if !p.add(i, r.tableRow(table[i])) {
+			break
+		}
+	}
+	return &pb.ListTableRowsResponse{TableRows: p.items, NextPageToken: p.next}, nil
+}
+
+// table returns the table of a payday, a reward or a UTXO. It is empty for a reward or a UTXO that is undecided.
+func (s *service) table(ctx context.Context, parent string, isMismatched bool) (pool.Table, error) {
+	if isMismatched {
+		return s.mismatchedTable(ctx, parent)
+	}
+	if id, err := proposalID(parent); err == nil {
+		table, err := s.pool.PaydayPayees(ctx, id)
+		if err == nil && len(table) == 0 {
+			err = fmt.Errorf("%w: %s is not an open or recent payday", errNotFound, parent)
+		}
+		return table, err
+	}
+	asUTXO, utxoErr := outPointID(poolUTXOCollection, parent)
+	asReward, rewardErr := outPointID(rewardCollection, parent)
+	if utxoErr != nil && rewardErr != nil {
+		return nil, invalid("parent must name a UTXO of the pool, a reward or a proposal")
+	}
+	return s.pool.TableOf(ctx, func(u hub.UTXO) bool {
+		return utxoErr == nil && u.OutPoint == asUTXO || rewardErr == nil && optional(u.Reward) == asReward.String()
+	})
+}
+
+func (s *service) mismatchedTable(ctx context.Context, name string) (pool.Table, error) {
+	reward, err := s.reward(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if mismatch := new(pool.MismatchError); errors.As(reward.Problem, &mismatch) {
+		return mismatch.Table, nil
+	}
+	return nil, fmt.Errorf("%w: this member has no weights that contradict %s", errNotFound, name)
+}
+
+func (r roster) tableRow(a pool.Account) *pb.TableRow {
+	miner, isName := a.ID.Name()
+	if !isName {
+		miner = r.address(a.ID.Script())
+	}
+	return &pb.TableRow{
+		Miner:          miner,
+		AccountId:      []byte(a.ID),
+		AmountSat:      int64(a.Amount),
+		HasAddress:     !isName,
+		CreditedHeight: int32(a.Credited),
+	}
+}
+
+func (s *service) CorrectReward(ctx context.Context, request *pb.CorrectRewardRequest) (*pb.Reward, error) {
+	op, err := outPointID(rewardCollection, request.GetName())
+	if err != nil {
+		return nil, err
+	}
+	if request.GetRemoveTable() == (len(request.GetTableRows()) > 0) {
+		return nil, invalid("give either table_rows or remove_table")
+	}
+	r, err := s.moneyRoster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	table, err := r.parseTable(request.GetTableRows())
+	if err != nil {
+		return nil, err
+	}
+	if err := s.pool.Correct(ctx, op, table); err != nil {
+		return nil, explainOutcome(err, "", "")
+	}
+	reward, err := s.reward(ctx, request.Name)
+	return r.reward(reward), explainOutcome(afterChange(err, 0), "", "")
+}
+
+func (r roster) parseTable(rows []*pb.TableRow) (pool.Table, error) {
+	accounts := make([]pool.Account, len(rows))
+	room := bitcoin.MaxMoney // so that adding up the rows of one miner cannot overflow
+	for i, row := range rows {
+		a := pool.Account{ID: pool.AccountID(row.GetAccountId()), Amount: bitcoin.Sat(row.GetAmountSat())}
+		if a.ID == "" && row.GetMiner() != "" {
+			a.ID = pool.ParseAccount(r.network, row.Miner)
+		}
+		if !a.ID.Valid() || a.Amount < 1 || a.Amount > room {
+			return nil, invalid("table_rows[%d] needs a miner and a valid amount", i)
+		}
+		accounts[i], room = a, room-a.Amount
+	}
+	return pool.NewTable(accounts), nil
+}
+
+func (s *service) WithdrawCorrection(
+	ctx context.Context, request *pb.WithdrawCorrectionRequest,
+) (*pb.WithdrawCorrectionResponse, error) {
+	op, err := outPointID(rewardCollection, request.GetName())
+	if err != nil {
+		return nil, err
+	}
+	return new(pb.WithdrawCorrectionResponse), explainOutcome(s.pool.WithdrawCorrection(ctx, op), "", "")
+}

@@ -1,0 +1,95 @@
+package server_test
+
+import (
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+func (b *bank) testPool(t *testing.T) {
+	// The first coinbase pays half to a third party, which contradicts the weights.
+	pooled := until(t, b.one.GetPool, new(pb.GetPoolRequest), func(p *pb.Pool) bool { return p.StatementId != "" })
+	own, err := bitcoin.ParseAddress(bitcoin.Regtest, pooled.Address)
+	must(t, "parse the pool's address", err)
+	block, err := b.Regtest().MinePaying(func(value int64) []*wire.TxOut {
+		return []*wire.TxOut{wire.NewTxOut(40_000_000, own), wire.NewTxOut(value-40_000_000, script("thief"))}
+	})
+	must(t, "mine a reward", err)
+	b.Sync()
+	reward := until(t, b.one.ListRewards, &pb.ListRewardsRequest{Filter: "block_hash = " + block.String()},
+		func(r *pb.ListRewardsResponse) bool {
+			return len(r.Rewards) == 1 && len(r.Rewards[0].Reports) == 2
+		}).Rewards[0]
+	if reward.Decided || reward.OwnProblem == "" || reward.Reports[1].Problem != pb.Reward_PROBLEM_MISMATCH {
+		t.Fatalf("the reward = {%v}, want a mismatch", reward)
+	}
+	ben := &pb.GetMinerRequest{Name: "miners/ben.rig2"}
+	wantEqual(t, "ben", call(t, b.one.GetMiner, ben), &pb.Miner{Name: ben.Name, UndecidedSat: 40_000_000})
+
+	correct := func(rows ...*pb.TableRow) *pb.CorrectRewardRequest {
+		return &pb.CorrectRewardRequest{Name: reward.Name, TableRows: rows}
+	}
+	refuseInvalid(t, b.one.CorrectReward, correct())
+	refuseInvalid(t, b.one.CorrectReward, correct(&pb.TableRow{Miner: "ben", AmountSat: 1}))
+	refuseInvalid(t, b.one.CorrectReward, correct(&pb.TableRow{AmountSat: 40_000_000}))
+	refuseNotFound(t, b.one.GetReward, &pb.GetRewardRequest{Name: "rewards/" + wire.OutPoint{}.String()})
+	refuseNotFound(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: "rewards/" + wire.OutPoint{}.String()})
+	weighed := call(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: reward.Name, Mismatched: true}).TableRows
+	atBoth(t, b, frostfedv1connect.MemberServiceClient.CorrectReward, correct(weighed...))
+	first := call(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: reward.Name, PageSize: 1})
+	wantEqual(t, "the first row", first.TableRows[0], weighed[0])
+
+	// A vote that was withdrawn does not count.
+	removal := &pb.CorrectRewardRequest{Name: reward.Name, RemoveTable: true}
+	for _, name := range b.Names() {
+		unanswered(t, b.client(name).CorrectReward, removal)
+		call(t, b.client(name).WithdrawCorrection, &pb.WithdrawCorrectionRequest{Name: reward.Name})
+		b.catchUp(t, name)
+		b.catchUp(t, name) // the first probe can be in a command that was signed before the withdrawal
+	}
+	if got := call(t, b.one.GetReward, &pb.GetRewardRequest{Name: reward.Name}); !got.Decided || got.Revision != 1 {
+		t.Fatalf("the reward = {%v}, want its first table", got)
+	}
+	atBoth(t, b, frostfedv1connect.MemberServiceClient.CorrectReward, correct(
+		&pb.TableRow{Miner: "ben.rig1", AmountSat: 5_000_000},
+		&pb.TableRow{Miner: address("ann"), AmountSat: 25_000_000},
+		&pb.TableRow{Miner: "ben.rig2", AmountSat: 10_000_000},
+	))
+	wantEqual(t, "ben", call(t, b.one.GetMiner, ben), &pb.Miner{Name: ben.Name, ProvisionalSat: 15_000_000})
+	refuseInvalid(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: reward.Name, PageToken: first.NextPageToken})
+	utxos := call(t, b.one.ListPoolUtxos, &pb.ListPoolUtxosRequest{Filter: "state = STATE_PROVISIONAL"}).PoolUtxos
+	if len(utxos) != 1 || utxos[0].Reward != reward.Name {
+		t.Fatalf("ListPoolUtxos = %v, want the UTXO of %s", utxos, reward.Name)
+	}
+	named := call(t, b.one.ListTableRows,
+		&pb.ListTableRowsRequest{Parent: utxos[0].Name, Filter: "has_address = false"})
+	if rows := named.TableRows; len(rows) != 1 || rows[0].Miner != "ben" {
+		t.Errorf("the rows without an address = %v, want ben", rows)
+	}
+
+	assignment := &pb.Assignment{Miner: "ben", Address: address("ben")}
+	b.approve(t, &pb.Proposal{Change: &pb.Proposal_AssignMiner{AssignMiner: assignment}})
+	call(t, b.one.PauseSpending, new(pb.PauseSpendingRequest)) // so that the payday stays open
+	b.Mine(100)
+	b.AwaitBroadcast() // A corrected reward is renewed first, which voids any draft until then.
+	b.Mine(1)
+	amount := 40_000_000 - b.entries(t, "kind = KIND_RENEWAL")[0].FeeSat
+	pooled = until(t, b.one.GetPool, new(pb.GetPoolRequest), func(p *pb.Pool) bool { return p.PaydayProposal != "" })
+	wantEqual(t, "the assignment", pooled.Assignments[0], assignment)
+	draft := call(t, b.one.GetProposal, &pb.GetProposalRequest{Name: pooled.PaydayProposal})
+	payees := call(t, b.one.ListTableRows,
+		&pb.ListTableRowsRequest{Parent: draft.Name, Filter: "miner = " + address("ben")})
+	if d := draft.GetPayday(); d.GetPayeeCount() != 2 || d.GetAmountSat() != amount || len(payees.TableRows) != 1 {
+		t.Errorf("the payday = {%v} with the rows {%v}, want it to pay ann and ben", draft, payees)
+	}
+	call(t, b.one.UnpauseSpending, new(pb.UnpauseSpendingRequest))
+	for len(b.entries(t, "kind = KIND_PAYDAY")) == 0 {
+		b.AwaitBroadcast()
+		b.Mine(1)
+	}
+	refuseNotFound(t, b.one.CorrectReward, removal)
+}

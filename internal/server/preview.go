@@ -1,0 +1,128 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// looksDead is the caution before any step against a member that does not answer.
+const looksDead = "A member under attack looks dead, so ask its operator first."
+
+// previewProposal is CreateProposal with preview_only.
+func (s *service) previewProposal(ctx context.Context, r roster, given *pb.Proposal) (*pb.Proposal, error) {
+	out := &pb.Proposal{Change: given.GetChange()}
+	if remove := out.GetRemoveMember(); remove != nil && remove.RemainingCount == 0 {
+		stays := func(id module.MemberID) bool { return memberName(id) != remove.Member }
+		remove.RemainingCount = int32(protocols.Count(r.staying, stays))
+	}
+	moduleName, body, err := r.encodeChange(out)
+	if err != nil {
+		return nil, err
+	}
+	var members *member.Preview
+	if moduleName == membership.Name {
+		if members, err = s.federation.Preview(ctx, body); err != nil {
+			return nil, err
+		}
+	}
+	out.Preview = previewOf(out, members)
+	return out, nil
+}
+
+// previewOf returns the consequences that the change in p does not show by itself, or nil. members is the daemon's
+// preview of a change of members, or nil.
+func previewOf(p *pb.Proposal, members *member.Preview) *pb.Preview {
+	switch p.Change.(type) {
+	case *pb.Proposal_AdmitMember_, *pb.Proposal_RemoveMember_:
+		if members != nil {
+			return membersPreview(members)
+		}
+	case *pb.Proposal_RetireKey_:
+		return warningOnly("Later committees cannot sign with this key. Move its funds first, and treat any later " +
+			"payment to its addresses as lost.")
+	case *pb.Proposal_AbandonPayment_:
+		return warningOnly("The payees will be paid again. If the lost input ever returns, they can be paid twice.")
+	}
+	return nil
+}
+
+func warningOnly(text string) *pb.Preview { return &pb.Preview{Warnings: []string{text}} }
+
+// membersPreview words the preview of a change of members (M8).
+func membersPreview(p *member.Preview) *pb.Preview {
+	if p.Err != nil {
+		out := warningOnly(fmt.Sprintf("This proposal does not apply at present: %v. Reject it.", p.Err))
+		out.Weakens = errors.Is(p.Err, membership.ErrTooFew) // it applies again if a newcomer is seated
+		return out
+	}
+	out := &pb.Preview{Weakens: p.Weakens()}
+	fact := func(label, format string, args ...any) {
+		out.Facts = append(out.Facts, &pb.Preview_Fact{Label: label, Text: fmt.Sprintf(format, args...)})
+	}
+	list := func(label string, cards []*membership.Card, remark string) {
+		if names := protocols.Map(cards, func(c *membership.Card) string { return c.Name }); len(names) > 0 {
+			fact(label, "%s%s", strings.Join(slices.Sorted(slices.Values(names)), ", "), remark)
+		}
+	}
+	warn := func(format string, args ...any) { out.Warnings = append(out.Warnings, fmt.Sprintf(format, args...)) }
+
+	going := cardsWithout(p.Before, p.After)
+	list("staying", cardsWithout(p.Before, going), "")
+	list("joining", cardsWithout(p.After, p.Before), "")
+	list("departing", going, "")
+	list("waiting to depart", p.Waiting, ", until a newcomer joins or the members vote")
+	list("departing already", p.Departing, ", not counted here")
+	list("other applicants", p.Applicants, ", not counted here")
+	n, before := len(p.After), len(p.Before)
+	fact("threshold", "%d of %d can sign (now %d of %d)",
+		protocols.Threshold(n), n, protocols.Threshold(before), before)
+	fact("tolerates", "%d malicious (now %d), or %d absent (now %d)", protocols.MaxFaulty(n),
+		protocols.MaxFaulty(before), n-protocols.Threshold(n), before-protocols.Threshold(before))
+	if p.Fine {
+		fact("fine", "%g%% of the bond, for silence", float64(p.FinePoints)/100)
+	}
+
+	removed := protocols.Find(going, func(c *membership.Card) bool { return c.NodeID() == p.Remove })
+	if removed != nil && !slices.Contains(p.Absent, p.Remove) {
+		fact("last heard", "%s answers now", removed.Name)
+	} else if removed != nil {
+		fact("last heard", "%s does not answer, and has sent nothing for at least %v",
+			removed.Name, p.Silence.Truncate(time.Second))
+		warn(looksDead)
+	}
+	if removed != nil && n < before {
+		warn("This weakens the federation, and cannot be undone. A replacement would keep the threshold and the " +
+			"tolerated faults.")
+	}
+	for _, card := range p.After {
+		if slices.Contains(p.Absent, card.NodeID()) {
+			warn("%s stays, but does not answer. No change completes until it returns, or is replaced or removed. "+
+				"Signing may halt if another member stops before that.", card.Name)
+		}
+	}
+	if p.HasBonds && p.Admit != nil && len(p.Deposit) == 0 {
+		warn("This admission names no deposit. The members will not see a deposit that has been paid already.")
+	}
+	if n == protocols.Threshold(n) {
+		warn("If either member then loses its seed, all funds are lost.")
+	}
+	if p.Understates {
+		warn("This proposal would stay valid even if only %d members remained. Reject it, and propose the removal "+
+			"again.", max(membership.MinMembers, p.Remaining))
+	}
+	return out
+}
+
+func cardsWithout(cards, excluded []*membership.Card) []*membership.Card {
+	return slices.DeleteFunc(slices.Clone(cards), func(c *membership.Card) bool { return slices.Contains(excluded, c) })
+}

@@ -1,0 +1,271 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+const (
+	// proposalLifetime is the default and the longest time until a proposal's deadline. A later deadline would be a
+	// false promise, because members vote no on any request after a week (R4).
+	proposalLifetime = 7 * 24 * time.Hour
+
+	// clockTolerance is how far the caller's clock may be ahead when it asks for the longest lifetime.
+	clockTolerance = time.Minute
+)
+
+func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposalRequest) (*pb.Proposal, error) {
+	o := member.Opening{Approve: !request.GetSkipVote(), Lifetime: proposalLifetime.Milliseconds()}
+	var err error
+	if o.RequestID, err = requestID(request.GetRequestId()); err != nil {
+		return nil, err
+	}
+	r, err := s.roster(ctx) // first, because no error may follow the change
+	if err != nil {
+		return nil, err
+	}
+	if request.GetPreviewOnly() {
+		return s.previewProposal(ctx, r, request.GetProposal())
+	}
+	if o.Module, o.Body, err = r.encodeChange(request.GetProposal()); err != nil {
+		return nil, err
+	}
+	if o.Deadline, err = proposalDeadline(request.GetProposal().GetExpireTime()); err != nil {
+		return nil, err
+	}
+
+	p, err := s.proposals.OpenOnce(ctx, o)
+	if errors.Is(err, replica.ErrExpired) {
+		return nil, invalid("expire_time: %v", err)
+	}
+	if err != nil {
+		return nil, explainOutcome(err, proposalCollection, o.RequestID)
+	}
+	out, err := s.proposal(ctx, p.ID)
+	return out, explainOutcome(afterChange(err, p.ID), proposalCollection, o.RequestID)
+}
+
+// proposalDeadline converts an expire_time, or returns 0 if it is unset. It may have passed if a call is repeated.
+func proposalDeadline(given *timestamppb.Timestamp) (int64, error) {
+	latest := time.Now().Add(proposalLifetime)
+	switch {
+	case given == nil:
+		return 0, nil
+	case given.CheckValid() != nil || given.AsTime().After(latest.Add(clockTolerance)):
+		return 0, invalid("expire_time must be within the next seven days")
+	}
+	return max(1, given.AsTime().UnixMilli()), nil
+}
+
+func (s *service) GetProposal(ctx context.Context, request *pb.GetProposalRequest) (*pb.Proposal, error) {
+	id, err := proposalID(request.GetName())
+	if err != nil {
+		return nil, err
+	}
+	return s.proposal(ctx, id)
+}
+
+func (s *service) ListProposals(
+	ctx context.Context, request *pb.ListProposalsRequest,
+) (*pb.ListProposalsResponse, error) {
+	p, err := newPage[*pb.Proposal](request, fmt.Sprint(request.GetNewestFirst()),
+		"state", "awaits_operator", "module", "author.name", "request_id")
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.roster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	q := archive.ProposalQuery{NewestFirst: request.GetNewestFirst(), RequestID: p.filter.text("request_id")}
+	q.OpenOnly = p.filter.is("state", protoreflect.ValueOfEnum(pb.Proposal_STATE_OPEN.Number())) ||
+		p.filter.is("awaits_operator", protoreflect.ValueOfBool(true))
+	fetch := func(after uint64, limit int) (member.Page[member.Proposal], error) {
+		q.After = module.RequestID(after)
+		return s.proposals.Proposals(ctx, q, limit)
+	}
+	err = fill(p, fetch, func(proposal member.Proposal) (*pb.Proposal, uint64) {
+		return r.proposal(proposal, s.self()), uint64(proposal.ID)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &pb.ListProposalsResponse{Proposals: p.items, NextPageToken: p.next}, s.addConflicts(ctx, r, p.items...)
+}
+
+func (s *service) VoteProposal(ctx context.Context, request *pb.VoteProposalRequest) (*pb.Proposal, error) {
+	yes := request.GetVote() == pb.Vote_VOTE_YES
+	if !yes && request.GetVote() != pb.Vote_VOTE_NO {
+		return nil, invalid("vote must be VOTE_YES or VOTE_NO")
+	}
+	vote := func(id module.RequestID) error {
+		if yes && !request.GetOverridePolicy() {
+			return s.voteYes(ctx, id)
+		}
+		return s.proposals.Vote(ctx, id, yes)
+	}
+	return s.answer(ctx, request.GetName(), vote, func(p *pb.Proposal) bool { return p.OwnVote == request.GetVote() })
+}
+
+// voteYes votes for a proposal. It leaves the vote on a spend to this member's limits, pause and validator.
+func (s *service) voteYes(ctx context.Context, id module.RequestID) error {
+	p, err := s.proposals.Proposal(ctx, id)
+	switch {
+	case err != nil:
+		return err
+	case p.Outcome != archive.Open:
+		return replica.ErrNotOpen
+	case !p.IsSpend:
+		return s.proposals.Vote(ctx, id, true)
+	}
+	if err = s.policy.ApproveSpend(ctx, id); errors.Is(err, member.ErrRefused) {
+		return errVotedNo
+	}
+	return err
+}
+
+func (s *service) WithdrawProposal(ctx context.Context, request *pb.WithdrawProposalRequest) (*pb.Proposal, error) {
+	withdraw := func(id module.RequestID) error { return s.proposals.Withdraw(ctx, id) }
+	return s.answer(ctx, request.GetName(), withdraw, func(p *pb.Proposal) bool {
+		return p.State == pb.Proposal_STATE_WITHDRAWN && s.isSelf(p.Author)
+	})
+}
+
+// answer carries out a vote or a withdrawal. If the proposal has ended, the call still succeeds if the proposal already
+// records that vote or withdrawal, so that a caller can repeat a call whose outcome was unknown.
+func (s *service) answer(
+	ctx context.Context, name string, act func(module.RequestID) error, shows func(*pb.Proposal) bool,
+) (*pb.Proposal, error) {
+	id, err := proposalID(name)
+	if err != nil {
+		return nil, err
+	}
+	actErr := act(id)
+	if actErr != nil && !errors.Is(actErr, replica.ErrNotOpen) {
+		return nil, explainOutcome(actErr, proposalCollection, "")
+	}
+	switch p, err := s.proposal(ctx, id); {
+	case err != nil && actErr == nil:
+		return nil, explainOutcome(afterChange(err, id), proposalCollection, "")
+	case err != nil:
+		return nil, err
+	case actErr != nil && !shows(p):
+		return nil, fmt.Errorf("%s is in %v: %w", name, p.State, actErr)
+	default:
+		return p, nil
+	}
+}
+
+func (s *service) WaitProposal(ctx context.Context, request *pb.WaitProposalRequest) (*pb.Proposal, error) {
+	id, err := proposalID(request.GetName())
+	if err != nil {
+		return nil, err
+	}
+	await := func(ctx context.Context) error { return s.proposals.AwaitProposal(ctx, id) }
+	if err := waitUpTo(ctx, request.GetTimeout(), defaultWait, await); err != nil {
+		return nil, err
+	}
+	return s.proposal(ctx, id)
+}
+
+func (s *service) isSelf(ref *pb.MemberRef) bool { return ref.GetName() == memberName(s.self()) }
+
+func (s *service) proposal(ctx context.Context, id module.RequestID) (*pb.Proposal, error) {
+	r, err := s.roster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p, err := s.proposals.Proposal(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	out := r.proposal(p, s.self())
+	return out, s.addConflicts(ctx, r, out)
+}
+
+// addConflicts gives each open proposal of a payout its conflicts with the other open proposals.
+func (s *service) addConflicts(ctx context.Context, r roster, proposals ...*pb.Proposal) error {
+	isOpenOrder := func(p *pb.Proposal) bool { return p.State == pb.Proposal_STATE_OPEN && p.GetCreatePayout() != nil }
+	if !slices.ContainsFunc(proposals, isOpenOrder) {
+		return nil
+	}
+	open, err := s.openOrders(ctx)
+	for _, p := range proposals {
+		rivals := open[p.GetCreatePayout().GetPayoutId()]
+		i := slices.IndexFunc(rivals, func(o openOrder) bool { return proposalName(o.proposal.ID) == p.Name })
+		if i >= 0 {
+			p.Conflicts = r.appendConflicts(nil, rivals[i].request, rivals[i].proposal.Body, rivals)
+		}
+	}
+	return err
+}
+
+func (r roster) proposal(p member.Proposal, self module.MemberID) *pb.Proposal {
+	out := &pb.Proposal{
+		Name:           proposalName(p.ID),
+		State:          proposalState(p.Outcome, p.Failure != ""),
+		Module:         p.Module,
+		Description:    p.Description,
+		Author:         archivedRef(p.Author),
+		YesVoters:      protocols.Map(p.Yes, archivedRef),
+		NoVoters:       protocols.Map(p.No, archivedRef),
+		Failure:        p.Failure,
+		RequestId:      p.RequestID,
+		CreateTime:     timestamp(p.Created),
+		ExpireTime:     timestamp(p.Deadline),
+		EndTime:        timestamp(p.Ended),
+		Wait:           r.wait(p.Wait),
+		OwnWait:        r.wait(p.OwnWait),
+		AwaitsOperator: p.AwaitsOperator,
+		OwnObjection:   p.Objection,
+	}
+	if p.HasBody {
+		r.setChange(out, p.Module, p.Body)
+	}
+	if p.Outcome == archive.Open {
+		out.Preview = previewOf(out, p.Preview)
+	}
+	isSelf := func(n archive.Node) bool { return n.ID == self }
+	if slices.ContainsFunc(p.Yes, isSelf) {
+		out.OwnVote = pb.Vote_VOTE_YES
+	} else if slices.ContainsFunc(p.No, isSelf) {
+		out.OwnVote = pb.Vote_VOTE_NO
+	}
+	if spend := p.Effect; spend != nil {
+		out.Spend = &pb.Proposal_Spend{Payees: protocols.Map(spend.Payees, r.payee), FeeSat: int64(spend.Fee)}
+		if spend.Tx != nil {
+			out.Spend.Txid = spend.Tx.TxID()
+		}
+	}
+	return out
+}
+
+func proposalState(outcome replica.Outcome, hasFailed bool) pb.Proposal_State {
+	switch {
+	case outcome == archive.Open:
+		return pb.Proposal_STATE_OPEN
+	case hasFailed:
+		return pb.Proposal_STATE_FAILED
+	}
+	return enumOf[pb.Proposal_State]("STATE_", string(outcome))
+}
+
+func archivedRef(n archive.Node) *pb.MemberRef {
+	if n.ID == "" {
+		return nil
+	}
+	return &pb.MemberRef{Name: memberName(n.ID), DisplayName: n.Name}
+}

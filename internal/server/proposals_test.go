@@ -1,0 +1,170 @@
+package server_test
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+func testVotes(t *testing.T, f federation) {
+	c, other := f.client("member1"), f.client("member4")
+	next := stream(t, c, "type = TYPE_PROPOSAL_ENDED")
+
+	p := call(t, c.CreateProposal, note("manual \xff\x1b", ""))
+	if p.State != pb.Proposal_STATE_OPEN || displayNames(p.YesVoters) != "member1" || p.RequestId == "" ||
+		p.Wait.Reason != pb.Wait_REASON_VOTES || displayNames(p.Wait.Members) != "member2 member3 member4" {
+		t.Errorf("CreateProposal = {%v}, want a request ID, the author's yes and a wait for the other members", p)
+	}
+	if want := "manual \ufffd\ufffd"; p.Description != want {
+		t.Errorf("description = %q, want %q", p.Description, want)
+	}
+	brief := &pb.WaitProposalRequest{Name: p.Name, Timeout: durationpb.New(time.Millisecond)}
+	wantEqual(t, "WaitProposal whose time is up", call(t, c.WaitProposal, brief), p)
+
+	f.catchUp(t, "member4")
+	wantInbox(t, c)
+	wantInbox(t, other, p)
+	f.vote(t, p, pb.Vote_VOTE_NO, "member4")
+	wantInbox(t, other)
+	withdraw := &pb.WithdrawProposalRequest{Name: p.Name}
+	refuse(t, other.WithdrawProposal, withdraw, connect.CodePermissionDenied, pb.ErrorInfo_REASON_NOT_AUTHOR)
+	f.vote(t, p, pb.Vote_VOTE_YES, "member2", "member3")
+	p = f.awaitState(t, p, pb.Proposal_STATE_APPROVED)
+	if displayNames(p.YesVoters) != "member1 member2 member3" || displayNames(p.NoVoters) != "member4" {
+		t.Errorf("the approved proposal = {%v}, want it to keep all four votes", p)
+	}
+	if e := next(pb.Event_TYPE_PROPOSAL_ENDED); e.Resource != p.Name {
+		t.Errorf("event = {%v}, want the end of %s", e, p.Name)
+	}
+
+	// After the end, only a repetition succeeds.
+	f.vote(t, p, pb.Vote_VOTE_NO, "member4")
+	late := &pb.VoteProposalRequest{Name: p.Name, Vote: pb.Vote_VOTE_YES}
+	refuse(t, other.VoteProposal, late, connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_ENDED)
+	refuse(t, c.WithdrawProposal, withdraw, connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_ENDED)
+	refuseInvalid(t, c.VoteProposal, &pb.VoteProposalRequest{Name: p.Name})
+	refuseNotFound(t, c.VoteProposal, &pb.VoteProposalRequest{Name: "proposals/9999", Vote: pb.Vote_VOTE_NO})
+
+	request := note("manual", "")
+	request.SkipVote = true
+	withdraw.Name = call(t, c.CreateProposal, request).Name
+	for range 2 {
+		if p := call(t, c.WithdrawProposal, withdraw); p.State != pb.Proposal_STATE_WITHDRAWN || len(p.YesVoters) > 0 {
+			t.Errorf("WithdrawProposal = {%v}, want STATE_WITHDRAWN without votes", p)
+		}
+	}
+
+	p = f.awaitState(t, call(t, c.CreateProposal, note("failing", "")), pb.Proposal_STATE_FAILED)
+	if p.Failure != "the note is failing" {
+		t.Errorf("failure = %q, want the module's error", p.Failure)
+	}
+}
+
+func testDeadline(t *testing.T, f federation) {
+	request := note("manual", "")
+	for lifetime := 200 * time.Millisecond; ; lifetime *= 2 {
+		request.Proposal.ExpireTime = timestamppb.New(time.Now().Add(lifetime))
+		p, err := f.client("member1").CreateProposal(patient(t), request)
+		if client.ErrorInfo(err).GetReason() == pb.ErrorInfo_REASON_INVALID_ARGUMENT && lifetime < time.Minute {
+			continue // on a slow machine the deadline can pass before the call begins
+		}
+		must(t, "CreateProposal", err)
+		p = f.awaitState(t, p, pb.Proposal_STATE_REFUSED)
+		if p.EndTime.AsTime().Before(p.ExpireTime.AsTime()) {
+			t.Errorf("the proposal = {%v}, want it to end after its deadline", p)
+		}
+		return
+	}
+}
+
+func testRefusedProposals(t *testing.T, f federation) {
+	c := f.client("member1")
+	before := call(t, c.ListProposals, &pb.ListProposalsRequest{})
+	propose := func(p *pb.Proposal) *pb.CreateProposalRequest {
+		return &pb.CreateProposalRequest{Proposal: p, RequestId: "refused"}
+	}
+	change := note("fine", "").Proposal.Change
+	for _, p := range []*pb.Proposal{
+		nil,
+		{Change: change, ExpireTime: timestamppb.New(time.Now().Add(-time.Hour))},
+		{Change: change, ExpireTime: timestamppb.New(time.Now().Add(8 * 24 * time.Hour))},
+		{Change: &pb.Proposal_AdmitMember_{AdmitMember: &pb.Proposal_AdmitMember{Card: "no card"}}},
+		{Change: &pb.Proposal_ModuleRequest_{ModuleRequest: &pb.Proposal_ModuleRequest{Module: "keys"}}},
+		newKey("Capital", pb.Suite_SUITE_BITCOIN),
+		newKey("nosuite", pb.Suite_SUITE_UNSPECIFIED),
+	} {
+		refuseInvalid(t, c.CreateProposal, propose(p))
+	}
+	refuseInvalid(t, c.CreateProposal, note("fine", strings.Repeat("x", 129)))
+	refuseNotFound(t, c.CreateProposal, propose(retireKey("keys/none")))
+	upgrade := &pb.Proposal_UpgradeModule_{UpgradeModule: &pb.Proposal_UpgradeModule{Module: "notes", Version: 2}}
+	for _, request := range []*pb.CreateProposalRequest{
+		note("invalid", "refused"), propose(&pb.Proposal{Change: upgrade}),
+	} {
+		refuse(t, c.CreateProposal, request, connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED)
+	}
+
+	f.catchUp(t, "member1")
+	wantEqual(t, "the proposals after the errors", call(t, c.ListProposals, &pb.ListProposalsRequest{}), before)
+	f.awaitState(t, call(t, c.CreateProposal, note("the ID is still free", "refused")), pb.Proposal_STATE_APPROVED)
+}
+
+func testConcurrentCreation(t *testing.T, f federation) {
+	c, ctx := f.client("member1"), patient(t)
+	names := make([]string, 8)
+	var wg sync.WaitGroup
+	for i := range names {
+		wg.Go(func() {
+			p, err := c.CreateProposal(ctx, note("concurrent", "concurrent"))
+			if names[i] = p.GetName(); err != nil {
+				t.Errorf("CreateProposal: %v", err)
+			}
+		})
+	}
+	wg.Wait()
+	if distinct := slices.Compact(slices.Clone(names)); len(distinct) != 1 {
+		t.Errorf("the calls have returned %v, want one proposal", names)
+	}
+	f.awaitState(t, &pb.Proposal{Name: names[0]}, pb.Proposal_STATE_APPROVED)
+}
+
+func testProposalPages(t *testing.T, f federation) {
+	c := f.client("member1")
+	const filter = `state = STATE_APPROVED AND module = "notes"`
+	var want, got []string
+	for _, p := range call(t, c.ListProposals, &pb.ListProposalsRequest{}).Proposals {
+		if p.State == pb.Proposal_STATE_APPROVED {
+			want = append(want, p.Name)
+		}
+	}
+
+	request := &pb.ListProposalsRequest{PageSize: 2, Filter: filter}
+	page := call(t, c.ListProposals, request)
+	refuseInvalid(t, c.ListProposals, &pb.ListProposalsRequest{PageToken: page.NextPageToken})
+	refuseInvalid(t, c.ListProposals, &pb.ListProposalsRequest{PageSize: -1})
+	refuseInvalid(t, c.ListProposals, &pb.ListProposalsRequest{Filter: "state = APPROVED"})
+	added := f.awaitState(t, call(t, c.CreateProposal, note("between two pages", "")), pb.Proposal_STATE_APPROVED)
+	for {
+		if len(page.Proposals) == 0 || len(page.Proposals) > 2 {
+			t.Errorf("a page has %d proposals, want 1 or 2", len(page.Proposals))
+		}
+		got = append(got, protocols.Map(page.Proposals, (*pb.Proposal).GetName)...)
+		if request.PageToken = page.NextPageToken; request.PageToken == "" {
+			break
+		}
+		page = call(t, c.ListProposals, request)
+	}
+	if want = append(want, added.Name); !slices.Equal(got, want) {
+		t.Errorf("the pages hold %v, want %v", got, want)
+	}
+}

@@ -1,0 +1,86 @@
+// Package server implements a member's API. Package access serves it to other processes.
+//
+// The handlers only translate. They hold no state, and all that must survive a restart belongs to the daemon. The files
+// in api/proto define the API, and docs/library/api.md states its rules.
+package server
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"connectrpc.com/connect"
+	"connectrpc.com/grpcreflect"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+const (
+	// maxRequestSize holds the largest proposal, and a table of 100,000 miners, also in JSON.
+	maxRequestSize = 8 * replica.MaxOpenBytes
+
+	// maxMargin is the longest time by which a handler gives up before its caller does; see withMargin.
+	maxMargin = time.Second
+)
+
+// A Server is the API of one member.
+type Server struct{ handler http.Handler }
+
+// New returns the API of a running member. outer runs around every call.
+func New(n *node.Node, dir node.Dir, outer connect.Interceptor) *Server {
+	mux := http.NewServeMux()
+	mux.Handle(frostfedv1connect.NewMemberServiceHandler(newService(n, dir),
+		connect.WithInterceptors(outer, connect.UnaryInterceptorFunc(intercept)),
+		connect.WithHandlerOptions(Encoding()...),
+	))
+	reflector := grpcreflect.NewStaticReflector(frostfedv1connect.MemberServiceName, frostfedv1connect.AdminServiceName)
+	mux.Handle(grpcreflect.NewHandlerV1(reflector))
+	mux.Handle(grpcreflect.NewHandlerV1Alpha(reflector))
+	return &Server{handler: mux}
+}
+
+// Encoding returns the options with which all services of a member decode requests.
+func Encoding() []connect.HandlerOption {
+	return []connect.HandlerOption{
+		connect.WithReadMaxBytes(maxRequestSize),
+		connect.WithCodec(strictJSON{"json"}),
+		connect.WithCodec(strictJSON{"json; charset=utf-8"}),
+	}
+}
+
+// Handler returns the handler of MemberService and of reflection. It checks no rights.
+func (s *Server) Handler() http.Handler { return s.handler }
+
+// Client returns a client that calls the handlers without a connection. Its messages are still encoded, so it behaves
+// like any other client and shares no memory with the member.
+func (s *Server) Client() frostfedv1connect.MemberServiceClient {
+	return frostfedv1connect.NewMemberServiceClient(inProcess{s.handler}, "http://frostfed",
+		connect.WithAcceptCompression("gzip", nil, nil))
+}
+
+// intercept does what all unary calls have in common.
+func intercept(next connect.UnaryFunc) connect.UnaryFunc {
+	return func(ctx context.Context, request connect.AnyRequest) (connect.AnyResponse, error) {
+		ctx, cancel := withMargin(ctx)
+		defer cancel()
+		response, err := next(ctx, request)
+		if err != nil {
+			return nil, toStatus(ctx, err)
+		}
+		makePrintable(response.Any().(proto.Message).ProtoReflect())
+		return response, nil
+	}
+}
+
+// withMargin returns a context that ends shortly before ctx. A caller whose deadline expires then still gets the
+// member's response, which reports whether the call has changed anything.
+func withMargin(ctx context.Context) (context.Context, context.CancelFunc) {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return context.WithCancel(ctx)
+	}
+	return context.WithDeadline(ctx, deadline.Add(-min(time.Until(deadline)/4, maxMargin)))
+}

@@ -1,0 +1,253 @@
+package server_test
+
+import (
+	"context"
+	"encoding/json"
+	"io/fs"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"connectrpc.com/grpcreflect"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// TestService runs all tests that need a federation on one cluster. Each leaves four members running, except the last.
+func TestService(t *testing.T) {
+	f := newFederation(t)
+	for _, test := range []struct {
+		name string
+		run  func(*testing.T, federation)
+	}{
+		{"status shows the federation", testStatus},
+		{"the socket is private and serves JSON, gRPC and reflection", testSocket},
+		{"votes decide a proposal", testVotes},
+		{"the log enforces a deadline", testDeadline},
+		{"a refused proposal changes nothing", testRefusedProposals},
+		{"concurrent calls with one request ID open one proposal", testConcurrentCreation},
+		{"pages hold each proposal once", testProposalPages},
+		{"keys are made, show addresses and are retired", testKeys},
+		{"each kind of payload is signed", testPayloads},
+		{"a signing request shows its verdicts and waits", testSigningStates},
+		{"evidence is verified", testEvidence},
+		{"request IDs and results survive a restart", testRestart},
+		{"an outage is unhealthy, and an unknown outcome is resolved", testOutage},
+		{"a member joins and leaves", testMembership},
+	} {
+		if !t.Run(test.name, func(t *testing.T) { test.run(t, f) }) {
+			return
+		}
+	}
+}
+
+func testStatus(t *testing.T, f federation) {
+	c := f.client("member1")
+	f.catchUp(t, "member1")
+	s := call(t, c.GetStatus, &pb.GetStatusRequest{})
+	if s.Self.DisplayName != "member1" || s.Role != pb.Role_ROLE_MEMBER || !s.Ready || s.Network != "regtest" ||
+		s.Committee.Threshold != 3 || displayNames(s.Committee.Members) != "member1 member2 member3 member4" ||
+		s.Log.AppliedCount == 0 || s.Log.LastCommandTime == nil {
+		t.Errorf("GetStatus = {%v}, want member1, ready in a committee of four", s)
+	}
+	isNotes := func(v *pb.ModuleVersion) bool { return v.Module == "notes" && v.Current == 1 }
+	if !slices.ContainsFunc(s.Modules, isNotes) {
+		t.Errorf("modules = %v, want version 1 of notes", s.Modules)
+	}
+	if want := int(pb.Usage_BOUND_STORED_SIGNING_BYTES); len(s.Usage) != want || s.Usage[0].Used != 4 {
+		t.Errorf("usage = %v, want %d bounds and 4 members", s.Usage, want)
+	}
+
+	first := call(t, c.ListMembers, &pb.ListMembersRequest{PageSize: 3})
+	second := call(t, c.ListMembers, &pb.ListMembersRequest{PageSize: 3, PageToken: first.NextPageToken})
+	if len(first.Members) != 3 || len(second.Members) != 1 || second.NextPageToken != "" {
+		t.Errorf("pages of members = {%v} and {%v}, want 3 members and the last member", first, second)
+	}
+	m := call(t, c.GetMember, &pb.GetMemberRequest{Name: s.Self.Name})
+	if m.Reachability != pb.Member_REACHABILITY_SELF {
+		t.Errorf("GetMember of this member = {%v}, want REACHABILITY_SELF", m)
+	}
+	refuseInvalid(t, c.GetMember, &pb.GetMemberRequest{Name: "member1"})
+	refuseInvalid(t, c.Vouch, &pb.VouchRequest{Name: "members/other"})
+	until(t, c.Vouch, &pb.VouchRequest{Name: s.Self.Name}, func(*pb.VouchResponse) bool { return true })
+	until(t, c.GetStatus, new(pb.GetStatusRequest), (*pb.Status).GetHealthy)
+}
+
+func testSocket(t *testing.T, f federation) {
+	dir := f.Config("member2").Dir
+	path := filepath.Join(dir, client.SocketName)
+	if info, err := os.Stat(path); err != nil || info.Mode() != fs.ModeSocket|0o600 {
+		t.Fatalf("Stat of the socket = %v, %v; want mode 0600", info, err)
+	}
+	if s := call(t, client.New(dir).GetStatus, &pb.GetStatusRequest{}); s.Self.DisplayName != "member2" {
+		t.Errorf("the socket of member2 answers as {%v}", s.Self)
+	}
+
+	transport := &http.Transport{Protocols: new(http.Protocols)}
+	transport.Protocols.SetUnencryptedHTTP2(true)
+	transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", path)
+	}
+	defer transport.CloseIdleConnections()
+	h2 := &http.Client{Transport: transport}
+
+	grpc := frostfedv1connect.NewMemberServiceClient(h2, "http://frostfed", connect.WithGRPC())
+	refuseNotFound(t, grpc.GetProposal, &pb.GetProposalRequest{Name: "proposals/9999"})
+
+	reflection := grpcreflect.NewClient(h2, "http://frostfed", connect.WithGRPC()).NewStream(patient(t))
+	services, err := reflection.ListServices()
+	must(t, "list the services", err)
+	files, err := reflection.FileContainingSymbol(frostfedv1connect.MemberServiceName)
+	if err != nil || len(files) == 0 || !slices.Contains(services, frostfedv1connect.MemberServiceName) {
+		t.Errorf("reflection shows %v in %d files, %v; want MemberService", services, len(files), err)
+	}
+	_, err = reflection.Close()
+	must(t, "end the reflection", err)
+
+	for body, want := range map[string]int{`{"pageSize": 1}`: http.StatusOK, `{"pagesize": 1}`: http.StatusBadRequest} {
+		url := "http://frostfed" + frostfedv1connect.MemberServiceListMembersProcedure
+		response, err := h2.Post(url, "application/json", strings.NewReader(body))
+		must(t, "post JSON", err)
+		var answer any
+		must(t, "decode JSON", json.NewDecoder(response.Body).Decode(&answer))
+		must(t, "close the response", response.Body.Close())
+		if response.StatusCode != want {
+			t.Errorf("POST %s = %d %v, want %d", body, response.StatusCode, answer, want)
+		}
+	}
+}
+
+func testRestart(t *testing.T, f federation) {
+	c := f.client("member1")
+	proposal := f.awaitState(t, call(t, c.CreateProposal, note("kept", "restart")), pb.Proposal_STATE_APPROVED)
+	signing := hashRequest("")
+	signing.RequestId = "restart"
+	signed := f.sign(t, signing, pb.SigningRequest_STATE_SIGNED)
+	before := call(t, c.ListProposals, &pb.ListProposalsRequest{PageSize: 500})
+	events := call(t, client.New(f.Config("member1").Dir).StreamEvents, &pb.StreamEventsRequest{})
+
+	f.Stop("member1")
+	refuse(t, c.GetStatus, &pb.GetStatusRequest{}, connect.CodeUnavailable, pb.ErrorInfo_REASON_STOPPED)
+	for events.Receive() {
+	}
+	if reason := client.ErrorInfo(events.Err()).GetReason(); reason != pb.ErrorInfo_REASON_STOPPED {
+		t.Errorf("the stream of a stopped member ends with %v, want REASON_STOPPED", events.Err())
+	}
+	c = f.Start("member1").Client()
+
+	wantEqual(t, "the repeated CreateProposal", call(t, c.CreateProposal, note("kept", "restart")), proposal)
+	wantEqual(t, "the repeated CreateSigningRequest", call(t, c.CreateSigningRequest, signing), signed)
+	signing.SigningRequest.Context = []byte("other")
+	const reused = pb.ErrorInfo_REASON_REQUEST_ID_REUSED
+	refuse(t, c.CreateProposal, note("other", "restart"), connect.CodeAlreadyExists, reused)
+	refuse(t, c.CreateSigningRequest, signing, connect.CodeAlreadyExists, reused)
+	f.catchUp(t, "member1")
+	wantEqual(t, "the proposals", call(t, c.ListProposals, &pb.ListProposalsRequest{PageSize: 500}), before)
+}
+
+func testOutage(t *testing.T, f federation) {
+	f.Stop("member3")
+	f.Stop("member4")
+	c := f.client("member1")
+	running := []string{"member1", "member2"}
+	_, err := f.Member("member1").Await(patient(t), func(s frostfed.Status) bool {
+		isUnexpected := func(p frostfed.Peer) bool { return p.Connected != slices.Contains(running, p.Name) }
+		return !slices.ContainsFunc(s.Members, isUnexpected)
+	})
+	must(t, "see the outage", err)
+
+	// On a slow machine the time can be up before the member has begun, or before its answer has arrived.
+	var info *pb.ErrorInfo
+	for limit := 100 * time.Millisecond; info.GetReason() != pb.ErrorInfo_REASON_OUTCOME_UNKNOWN; limit *= 2 {
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		_, err = c.CreateProposal(ctx, note("once", "outage"))
+		cancel()
+		if info = client.ErrorInfo(err); err == nil || limit > time.Minute {
+			t.Fatalf("CreateProposal without a quorum = %v, want an unknown outcome", err)
+		}
+	}
+	if connect.CodeOf(err) != connect.CodeUnknown || info.RequestId != "outage" || !client.OutcomeUnknown(err) {
+		t.Errorf("CreateProposal without a quorum = %v with {%v}, want UNKNOWN with the request ID", err, info)
+	}
+
+	health := call(t, c.CheckHealth, &pb.CheckHealthRequest{Timeout: durationpb.New(50 * time.Millisecond)})
+	quorum := protocols.Find(health.Status.Waits, func(w *pb.Wait) bool { return w.Reason == pb.Wait_REASON_QUORUM })
+	if health.Healthy || health.Status.Healthy || !proto.Equal(health.Status.HealthWait, quorum) ||
+		displayNames(quorum.GetMembers()) != "member3 member4" || quorum.GetEndingEvent() == "" {
+		t.Errorf("CheckHealth without a quorum = {%v}, want unhealthy and a wait for member3 and member4", health)
+	}
+	stopped := call(t, c.ListMembers, &pb.ListMembersRequest{Filter: "display_name = member3"}).Members[0]
+	if stopped.Reachability < pb.Member_REACHABILITY_SILENT {
+		t.Errorf("a stopped member = {%v}, want it silent or unreachable", stopped)
+	}
+
+	// member2 still holds the command, so the others may decide the proposal while its author is away.
+	f.Stop("member1")
+	f.Start("member3")
+	f.Start("member4")
+	f.catchUp(t, "member2")
+	c = f.Start("member1").Client()
+	f.awaitState(t, call(t, c.CreateProposal, note("once", "outage")), pb.Proposal_STATE_APPROVED)
+	f.catchUp(t, "member1")
+	all := call(t, c.ListProposals, &pb.ListProposalsRequest{PageSize: 500}).Proposals
+	isOnce := func(p *pb.Proposal) bool { return string(p.GetModuleRequest().GetBody()) == "once" }
+	if n := protocols.Count(all, isOnce); n != 1 {
+		t.Errorf("the repeated call has left %d proposals, want 1", n)
+	}
+}
+
+func testMembership(t *testing.T, f federation) {
+	c := f.client("member1")
+	next := stream(t, c, "")
+	cfg := f.Config("newcomer")
+	card, err := frostfed.Init(cfg, "newcomer")
+	must(t, "Init", err)
+	must(t, "Join", frostfed.Join(cfg, frostfed.Invitation(call(t, c.GetInvitation, &pb.GetInvitationRequest{}).Text)))
+	newcomer := f.Start("newcomer").Client()
+
+	health := call(t, newcomer.CheckHealth, &pb.CheckHealthRequest{})
+	s := health.Status
+	if health.Healthy || s.Role != pb.Role_ROLE_OUTSIDER || s.Waits[0].Reason != pb.Wait_REASON_ADMISSION {
+		t.Errorf("CheckHealth before the admission = {%v}, want an outsider that waits for it", health)
+	}
+	refuse(t, newcomer.CreateProposal, note("x", ""), connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_NOT_MEMBER)
+
+	admit := &pb.Proposal_AdmitMember{Card: string(card)}
+	f.decide(t, &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}})
+	name := next(pb.Event_TYPE_MEMBER_JOINED).Resource
+	m := call(t, c.GetMember, &pb.GetMemberRequest{Name: name})
+	if m.Role != pb.Role_ROLE_MEMBER || m.Card != string(card) {
+		t.Errorf("GetMember after the admission = {%v}, want the newcomer as a member", m)
+	}
+
+	must(t, "Ready", f.Member("newcomer").Ready(patient(t)))
+	refuseInvalid(t, c.Leave, &pb.LeaveRequest{Name: name})
+	call(t, newcomer.Leave, &pb.LeaveRequest{Name: name})
+	next(pb.Event_TYPE_MEMBER_DEPARTED)
+	m = call(t, c.GetMember, &pb.GetMemberRequest{Name: name})
+	if m.Role != pb.Role_ROLE_DEPARTED || !slices.Equal(m.Causes, []pb.Member_Cause{pb.Member_CAUSE_LEFT}) {
+		t.Errorf("GetMember after Leave = {%v}, want ROLE_DEPARTED with CAUSE_LEFT", m)
+	}
+
+	c = f.Restart("member1").Client()
+	history := until(t, c.ListCommittees, new(pb.ListCommitteesRequest), func(r *pb.ListCommitteesResponse) bool {
+		return len(r.Committees) == 4
+	}).Committees
+	if displayNames(history[0].JoinedMembers) != "member1 member2 member3 member4" ||
+		displayNames(history[2].JoinedMembers) != "newcomer" || history[2].Threshold != 4 ||
+		displayNames(history[3].DepartedMembers) != "newcomer" || history[3].StartTime == nil {
+		t.Errorf("ListCommittees = %v, want the founders, the newcomer's entry and its departure", history)
+	}
+}

@@ -1,0 +1,205 @@
+package server
+
+import (
+	"context"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+func (s *service) CreateSigningRequest(
+	ctx context.Context, request *pb.CreateSigningRequestRequest,
+) (*pb.SigningRequest, error) {
+	given := request.GetSigningRequest()
+	p := signer.Proposal{Context: given.GetContext()}
+	var err error
+	if p.IdempotencyKey, err = requestID(request.GetRequestId()); err != nil {
+		return nil, err
+	}
+	if p.Key, err = keyID(given.GetKey()); err != nil {
+		return nil, err
+	}
+	if p.Payload, err = payloadOf(given); err != nil {
+		return nil, err
+	}
+	if deadline := given.GetExpireTime(); deadline != nil {
+		if err := deadline.CheckValid(); err != nil {
+			return nil, invalid("expire_time: %v", err)
+		}
+		p.Deadline = max(1, deadline.AsTime().UnixMilli())
+	}
+
+	r, err := s.roster(ctx) // first, because no error may follow the change
+	if err != nil {
+		return nil, err
+	}
+	status, err := s.signer.ProposeSigning(ctx, nil, p)
+	if err != nil {
+		return nil, explainOutcome(err, signingCollection, p.IdempotencyKey)
+	}
+	return r.signingRequest(status), nil
+}
+
+func (s *service) GetSigningRequest(
+	ctx context.Context, request *pb.GetSigningRequestRequest,
+) (*pb.SigningRequest, error) {
+	return s.withSigning(ctx, request.GetName(), s.signer.Signing)
+}
+
+func (s *service) CancelSigningRequest(
+	ctx context.Context, request *pb.CancelSigningRequestRequest,
+) (*pb.SigningRequest, error) {
+	return s.withSigning(ctx, request.GetName(), s.signer.CancelSigning)
+}
+
+func (s *service) WaitSigningRequest(
+	ctx context.Context, request *pb.WaitSigningRequestRequest,
+) (*pb.SigningRequest, error) {
+	return s.withSigning(ctx, request.GetName(), func(ctx context.Context, id module.Hash) (signer.Status, error) {
+		err := waitUpTo(ctx, request.GetTimeout(), defaultWait, func(ctx context.Context) error {
+			_, err := s.signer.AwaitSigning(ctx, id)
+			return err
+		})
+		if err != nil {
+			return signer.Status{}, err
+		}
+		return s.signer.Signing(ctx, id)
+	})
+}
+
+// withSigning applies an operation to the signing request with a name.
+func (s *service) withSigning(
+	ctx context.Context, name string, operation func(context.Context, module.Hash) (signer.Status, error),
+) (*pb.SigningRequest, error) {
+	id, err := hashID(signingCollection, name)
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.roster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	status, err := operation(ctx, id)
+	if err != nil {
+		return nil, explainOutcome(err, signingCollection, "")
+	}
+	return r.signingRequest(status), nil
+}
+
+func (s *service) ListSigningRequests(
+	ctx context.Context, request *pb.ListSigningRequestsRequest,
+) (*pb.ListSigningRequestsResponse, error) {
+	p, err := newPage[*pb.SigningRequest](request, "", "state", "key", "proposer.name")
+	if err != nil {
+		return nil, err
+	}
+	query, err := signingQuery(p)
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.roster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	statuses, next, err := s.signer.Signings(ctx, query)
+	if err != nil {
+		return nil, err
+	}
+	if next != 0 {
+		p.continueAt(next)
+	}
+	return &pb.ListSigningRequestsResponse{
+		SigningRequests: protocols.Map(statuses, r.signingRequest), NextPageToken: p.next,
+	}, nil
+}
+
+// signingQuery leaves filtering and paging to the signer, which may hold hundreds of thousands of requests.
+func signingQuery(p *page[*pb.SigningRequest]) (q signer.Query, err error) {
+	q.PageSize = p.size
+	if q.Cursor, err = p.position(); err != nil {
+		return q, err
+	}
+	if c, ok := p.filter["key"]; ok {
+		if q.Key, err = keyID(c.value.String()); err != nil {
+			return q, err
+		}
+	}
+	if c, ok := p.filter["proposer.name"]; ok {
+		if q.Proposer, err = memberID(c.value.String()); err != nil {
+			return q, err
+		}
+	}
+	if c, ok := p.filter["state"]; ok {
+		for state := signer.Open; state <= signer.Failed; state++ {
+			if signingState(state).Number() == c.value.Enum() {
+				q.State = state
+			}
+		}
+	}
+	return q, nil
+}
+
+func signingState(state signer.State) pb.SigningRequest_State {
+	return enumOf[pb.SigningRequest_State]("STATE_", state.String())
+}
+
+func (r roster) signingRequest(status signer.Status) *pb.SigningRequest {
+	out := &pb.SigningRequest{
+		Name:       signingCollection + status.ID.String(),
+		State:      signingState(status.State),
+		Key:        keyCollection + status.Key,
+		Context:    status.Context,
+		Proposer:   r.ref(status.Proposer),
+		Wait:       r.wait(status.Wait),
+		Result:     status.Result,
+		Failure:    status.Reason,
+		RequestId:  status.IdempotencyKey,
+		CreateTime: timestamp(status.Created),
+		ExpireTime: timestamp(status.Deadline),
+		EndTime:    timestamp(status.Finished),
+	}
+	for _, v := range status.Verdicts {
+		answer := enumOf[pb.Verdict_Answer]("ANSWER_", v.Vote.String())
+		out.Verdicts = append(out.Verdicts, &pb.Verdict{Member: r.ref(v.Member), Answer: answer, Explanation: v.Reason})
+	}
+	setPayload(out, status.Payload)
+	return out
+}
+
+func payloadOf(request *pb.SigningRequest) (signer.Payload, error) {
+	switch payload := request.GetPayload().(type) {
+	case *pb.SigningRequest_Bip340_:
+		p := payload.Bip340
+		return signer.Payload{
+			Kind: signer.BIP340, Data: p.Message, Path: p.Path, Taproot: p.Taproot, MerkleRoot: p.MerkleRoot,
+		}, nil
+	case *pb.SigningRequest_Bip322_:
+		p := payload.Bip322
+		return signer.Payload{Kind: signer.BIP322, Data: p.Message, Path: p.Path, MerkleRoot: p.MerkleRoot}, nil
+	case *pb.SigningRequest_Psbt_:
+		return signer.Payload{Kind: signer.PSBT, Data: payload.Psbt.Psbt}, nil
+	case *pb.SigningRequest_Rfc9591_:
+		return signer.Payload{Kind: signer.RFC9591, Data: payload.Rfc9591.Message}, nil
+	}
+	return signer.Payload{}, invalid("the signing request has no payload")
+}
+
+// setPayload is the inverse of payloadOf.
+func setPayload(request *pb.SigningRequest, p signer.Payload) {
+	switch p.Kind {
+	case signer.BIP340:
+		request.Payload = &pb.SigningRequest_Bip340_{Bip340: &pb.SigningRequest_Bip340{
+			Message: p.Data, Path: p.Path, Taproot: p.Taproot, MerkleRoot: p.MerkleRoot,
+		}}
+	case signer.BIP322:
+		request.Payload = &pb.SigningRequest_Bip322_{Bip322: &pb.SigningRequest_Bip322{
+			Message: p.Data, Path: p.Path, MerkleRoot: p.MerkleRoot,
+		}}
+	case signer.PSBT:
+		request.Payload = &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: p.Data}}
+	case signer.RFC9591:
+		request.Payload = &pb.SigningRequest_Rfc9591_{Rfc9591: &pb.SigningRequest_Rfc9591{Message: p.Data}}
+	}
+}

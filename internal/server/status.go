@@ -1,0 +1,100 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/base/release"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/recoveryfile"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+func (s *service) GetStatus(ctx context.Context, _ *pb.GetStatusRequest) (*pb.Status, error) {
+	report, err := s.federation.Report(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := newRoster(report.Directory)
+	return &pb.Status{
+		FederationId:          report.Committee.Federation.String(),
+		FederationDisplayName: s.charter.Name,
+		Network:               s.charter.Network,
+		Self:                  &pb.MemberRef{Name: memberName(s.self()), DisplayName: report.Name},
+		Role:                  enumOf[pb.Role]("ROLE_", string(report.Role)),
+		Ready:                 report.Ready,
+		Committee:             newCommittee(r, report.Status),
+		Log:                   newLog(report),
+		Waits:                 protocols.Map(report.Waits, func(w member.Wait) *pb.Wait { return r.wait(w.Wait) }),
+		LibraryVersion:        release.Version,
+		Modules:               protocols.Map(report.Log.Versions, newModuleVersion),
+		Usage:                 protocols.Map(report.Usage, newUsage),
+		Healthy:               report.HealthWait.Reason == "",
+		HealthWait:            r.wait(report.HealthWait),
+		Notices:               protocols.Map(report.Notices, r.notice),
+		Peering:               s.peering(),
+		Recovery:              newRecovery(s.recovery()),
+	}, nil
+}
+
+func (s *service) CheckHealth(ctx context.Context, request *pb.CheckHealthRequest) (*pb.CheckHealthResponse, error) {
+	response := new(pb.CheckHealthResponse)
+	err := waitUpTo(ctx, request.GetTimeout(), defaultHealthWait, func(ctx context.Context) error {
+		start := time.Now()
+		err := s.federation.Probe(ctx)
+		if err == nil {
+			response.Latency = durationpb.New(time.Since(start))
+		}
+		return err
+	})
+	if errors.Is(err, errInvalid) {
+		return nil, err
+	}
+	// Any other error means that the member is not healthy, and the status reports why.
+	if response.Status, err = s.GetStatus(ctx, nil); err != nil {
+		return nil, err
+	}
+	response.Healthy = response.Latency != nil && response.Status.Healthy
+	return response, nil
+}
+
+func newCommittee(r roster, own member.Status) *pb.Committee {
+	return &pb.Committee{
+		Number:         int64(own.Committee.Number),
+		Threshold:      int32(own.Committee.Threshold()),
+		Members:        protocols.Map(own.Committee.Members, r.ref),
+		ReachableCount: int32(protocols.Count(own.Members, func(p member.Peer) bool { return p.Connected })),
+		NextMembers:    protocols.Map(own.Target, r.ref),
+	}
+}
+
+func newLog(report member.Report) *pb.Log {
+	return &pb.Log{
+		AppliedCount:    int64(report.Log.Slot),
+		CommittedCount:  int64(report.Log.Committed),
+		StateHash:       report.Log.State.String(),
+		Voting:          report.Log.NotVoting == nil,
+		LastCommandTime: timestamp(report.LastCommand),
+	}
+}
+
+func newRecovery(s recoveryfile.Status) *pb.Recovery {
+	return &pb.Recovery{
+		Checksum: s.Checksum, Serial: int64(s.Serial), CopyPath: s.Copy, CopyFailure: errorText(s.CopyErr),
+	}
+}
+
+func newModuleVersion(v replica.VersionStatus) *pb.ModuleVersion {
+	return &pb.ModuleVersion{
+		Module: v.Name, Current: int64(v.Version), Oldest: int64(v.Oldest), Newest: int64(v.Newest),
+	}
+}
+
+func newUsage(u member.Usage) *pb.Usage {
+	return &pb.Usage{Bound: enumOf[pb.Usage_Bound]("BOUND_", u.Bound), Used: u.Used, Limit: u.Limit}
+}

@@ -1,0 +1,58 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// How long calls wait unless their request says otherwise.
+const (
+	defaultWait       = time.Minute
+	defaultHealthWait = 10 * time.Second
+)
+
+// wait converts a wait of the core, and the zero value to nil.
+func (r roster) wait(w module.Wait) *pb.Wait {
+	if w.Reason == "" {
+		return nil
+	}
+	wait := &pb.Wait{Reason: waitReason(w.Reason), EndingEvent: w.Until, Members: protocols.Map(w.Members, r.ref)}
+	if wait.Reason == pb.Wait_REASON_MODULE {
+		wait.ModuleReason = w.Reason
+	}
+	return wait
+}
+
+// waitReason returns the enum value that is named after a reason. A test checks that each built-in reason has one.
+func waitReason(reason string) pb.Wait_Reason {
+	if value := enumOf[pb.Wait_Reason]("REASON_", reason); value != 0 {
+		return value
+	}
+	return pb.Wait_REASON_MODULE
+}
+
+// waitUpTo calls wait with a time limit. It is no error if the time runs out, and ctx then has time left for a query.
+func waitUpTo(
+	ctx context.Context, timeout *durationpb.Duration, fallback time.Duration, wait func(context.Context) error,
+) error {
+	limit := fallback
+	if timeout != nil {
+		if limit = timeout.AsDuration(); timeout.CheckValid() != nil || limit < 0 {
+			return invalid("timeout is negative or out of range")
+		}
+	}
+	limited, cancel := withMargin(ctx)
+	defer cancel()
+	limited, cancel = context.WithTimeout(limited, limit)
+	defer cancel()
+	if err := wait(limited); limited.Err() == nil {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,272 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// moneyRoster is roster for a call that needs the federation's network.
+func (s *service) moneyRoster(ctx context.Context) (roster, error) {
+	r, err := s.roster(ctx)
+	if err == nil && !r.network.Valid() {
+		err = member.ErrNoBitcoin
+	}
+	return r, err
+}
+
+func (s *service) GetBalance(ctx context.Context, _ *pb.GetBalanceRequest) (*pb.Balance, error) {
+	b, err := s.wallet.Balance(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := &pb.Balance{
+		Height:       int32(b.Height),
+		SpendableSat: int64(b.Confirmed),
+		ImmatureSat:  int64(b.Immature),
+		ReservedSat:  int64(b.Reserved),
+		ChangeSat:    int64(b.Change),
+		QueuedSat:    int64(b.Queued),
+	}
+	for _, account := range slices.Sorted(maps.Keys(b.Accounts)) {
+		out.Accounts = append(out.Accounts, &pb.Balance_Account{Account: account, ValueSat: int64(b.Accounts[account])})
+	}
+	return out, nil
+}
+
+func (s *service) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatusRequest) (*pb.WalletStatus, error) {
+	r, err := s.moneyRoster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c, err := s.wallet.ChainStatus(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &pb.WalletStatus{
+		Height:              int32(c.Height),
+		BlockHash:           c.Hash.String(),
+		FeeRateSatPerKvb:    perKVB(c.FeeRate),
+		MaxFeeRateSatPerKvb: perKVB(c.FeeMax),
+		UsesTruc:            c.RelaysTRUC,
+		Node: &pb.WalletStatus_Node{
+			Failure:          errorText(c.NodeErr),
+			Height:           clamp(c.Node.Height),
+			BlockHash:        optional(c.Node.Hash),
+			Synced:           c.Node.Synced,
+			Progress:         c.Node.Progress,
+			RelaysTruc:       c.Node.RelaysTRUC,
+			FeeRateSatPerKvb: perKVB(c.Node.FeeRate),
+		},
+		Hold:            holdOf(c.Held),
+		HoldDescription: errorText(c.Held),
+		ChainBehind:     c.IsBehind,
+		Pauses: protocols.Map(c.Pauses, func(p wallet.Pause) *pb.WalletStatus_Pause {
+			return &pb.WalletStatus_Pause{Member: r.ref(p.Member), Reason: p.Reason}
+		}),
+		UnknownSpends: protocols.Map(c.UnknownSpends, func(u wallet.UnknownSpend) *pb.WalletStatus_UnknownSpend {
+			return &pb.WalletStatus_UnknownSpend{Txid: u.TxID.String(), Height: int32(u.Height)}
+		}),
+		AddressQuota:        newQuota(c.Quota),
+		WatchedAddressCount: clamp(c.Watched),
+		TreasuryKeys: protocols.Map(c.Keys, func(key bitcoin.Key) *pb.WalletStatus_TreasuryKey {
+			public := key.PublicKey()
+			return &pb.WalletStatus_TreasuryKey{
+				PublicKey: public[:], OutputDescriptor: key.Descriptor(), Current: public == c.CurrentKey,
+				OtherOutputDescriptors: otherDescriptors(key, c.Extents),
+			}
+		}),
+	}, nil
+}
+
+// otherDescriptors returns the descriptors of the branches in use that key.Descriptor leaves out.
+func otherDescriptors(key bitcoin.Key, extents [bitcoin.Branches]uint32) (descriptors []string) {
+	for branch := bitcoin.Change + 1; branch < bitcoin.Branches; branch++ {
+		if extents[branch] > 0 {
+			descriptors = append(descriptors, key.BranchDescriptor(branch))
+		}
+	}
+	return descriptors
+}
+
+// holdOf converts an error of wallet.Reactor.MaySpend.
+func holdOf(err error) pb.WalletStatus_Hold {
+	switch {
+	case err == nil:
+		return pb.WalletStatus_HOLD_NONE
+	case errors.Is(err, wallet.ErrUnknownSpend):
+		return pb.WalletStatus_HOLD_UNKNOWN_SPEND
+	case errors.Is(err, wallet.ErrPaused):
+		return pb.WalletStatus_HOLD_PAUSED
+	}
+	return pb.WalletStatus_HOLD_CHAIN_BEHIND
+}
+
+func newQuota(q treasury.Quota) *pb.AddressQuota {
+	return &pb.AddressQuota{Lookahead: clamp(q.Lookahead), Unpaid: clamp(q.Unpaid)}
+}
+
+func (s *service) CreateReceivingAddress(
+	ctx context.Context, request *pb.CreateReceivingAddressRequest,
+) (*pb.ReceivingAddress, error) {
+	if len(request.GetRequestId()) > treasury.MaxToken {
+		return nil, invalid("request_id must have at most %d bytes", treasury.MaxToken)
+	}
+	id, err := requestID(request.GetRequestId())
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.moneyRoster(ctx) // first, because no error may follow the change
+	if err != nil {
+		return nil, err
+	}
+	address, err := s.wallet.NewAddress(ctx, id, request.GetReceivingAddress().GetLabel())
+	if err != nil {
+		return nil, explainOutcome(err, addressCollection, id)
+	}
+	return r.receivingAddress(address), nil
+}
+
+func (s *service) GetReceivingAddress(
+	ctx context.Context, request *pb.GetReceivingAddressRequest,
+) (*pb.ReceivingAddress, error) {
+	index, err := numberID(addressCollection, request.GetName(), 31)
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.moneyRoster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	found, err := s.wallet.Addresses(ctx, uint32(index), 1)
+	if err != nil {
+		return nil, err
+	}
+	if len(found.Items) == 0 { // the indexes have no gaps
+		return nil, fmt.Errorf("%s: %w", request.GetName(), errNotFound)
+	}
+	return r.receivingAddress(found.Items[0]), nil
+}
+
+func (s *service) ListReceivingAddresses(
+	ctx context.Context, request *pb.ListReceivingAddressesRequest,
+) (*pb.ListReceivingAddressesResponse, error) {
+	p, err := newPage[*pb.ReceivingAddress](request, "", "address", "label", "member.name", "request_id", "paid")
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.moneyRoster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	fetch := func(from uint64, limit int) (member.Page[treasury.Address], error) {
+		return s.wallet.Addresses(ctx, uint32(from), limit)
+	}
+	err = fill(p, fetch, func(a treasury.Address) (*pb.ReceivingAddress, uint64) {
+		return r.receivingAddress(a), uint64(a.Index) + 1
+	})
+	return &pb.ListReceivingAddressesResponse{ReceivingAddresses: p.items, NextPageToken: p.next}, err
+}
+
+func addressName(index uint32) string { return fmt.Sprintf("%s%d", addressCollection, index) }
+
+func (r roster) receivingAddress(a treasury.Address) *pb.ReceivingAddress {
+	return &pb.ReceivingAddress{
+		Name:        addressName(a.Index),
+		Address:     a.Text,
+		Label:       a.Label,
+		Member:      r.ref(a.Member),
+		RequestId:   a.Token,
+		TreasuryKey: a.Key[:],
+		Paid:        a.PaidAt != 0,
+		PaidHeight:  int32(a.PaidAt),
+	}
+}
+
+func (s *service) ListUtxos(ctx context.Context, request *pb.ListUtxosRequest) (*pb.ListUtxosResponse, error) {
+	account := cmp.Or(request.GetAccount(), treasury.Name)
+	p, err := newPage[*pb.Utxo](request, account, "address", "coinbase", "payment")
+	if err != nil {
+		return nil, err
+	}
+	after, err := parseOutPoint(cmp.Or(p.from, wire.OutPoint{}.String()))
+	if err != nil {
+		return nil, errPageToken
+	}
+	r, err := s.moneyRoster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for limit, hasMore := p.size+1, true; hasMore && p.next == ""; limit = member.MaxPage {
+		fetched, err := s.wallet.UTXOs(ctx, account, after, limit)
+		if err != nil {
+			return nil, err
+		}
+		for _, u := range fetched.Items {
+			if !p.add(after, r.utxo(u)) {
+				break
+			}
+			after = u.OutPoint
+		}
+		hasMore = fetched.More
+	}
+	return &pb.ListUtxosResponse{Utxos: p.items, NextPageToken: p.next}, nil
+}
+
+func (r roster) utxo(u member.UTXO) *pb.Utxo {
+	return &pb.Utxo{
+		Outpoint:      u.OutPoint.String(),
+		ValueSat:      int64(u.Value),
+		Address:       r.address(u.Script),
+		Script:        u.Script,
+		Height:        int32(u.Height),
+		Confirmations: int32(u.Depth),
+		Coinbase:      u.Coinbase,
+		TreasuryKey:   u.Key[:],
+		Path:          u.Path.String(),
+		Payment:       paymentName(u.Payment),
+	}
+}
+
+func (s *service) GetLimits(ctx context.Context, _ *pb.GetLimitsRequest) (*pb.Limits, error) {
+	r, err := s.moneyRoster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	l, err := s.policy.Limits(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &pb.Limits{
+		PayeeSat:         int64(l.Payee),
+		SpendSat:         int64(l.Spend),
+		DailySat:         int64(l.Daily),
+		FeeSat:           int64(l.Fee),
+		AllowedAddresses: protocols.Map(l.Allowed, r.address),
+		DailyUsedSat:     int64(l.Used),
+	}, nil
+}
+
+func (s *service) PauseSpending(
+	ctx context.Context, request *pb.PauseSpendingRequest,
+) (*pb.PauseSpendingResponse, error) {
+	return new(pb.PauseSpendingResponse), explainOutcome(s.policy.Pause(ctx, request.GetReason()), "", "")
+}
+
+func (s *service) UnpauseSpending(
+	ctx context.Context, _ *pb.UnpauseSpendingRequest,
+) (*pb.UnpauseSpendingResponse, error) {
+	return new(pb.UnpauseSpendingResponse), explainOutcome(s.policy.Unpause(ctx), "", "")
+}

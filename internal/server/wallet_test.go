@@ -1,0 +1,318 @@
+package server_test
+
+import (
+	"bytes"
+	"encoding/hex"
+	"slices"
+	"strings"
+	"testing"
+
+	"connectrpc.com/connect"
+	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+func (b *bank) testAddresses(t *testing.T) {
+	next := stream(t, b.one, "")
+	reserve := func(id, label string) *pb.CreateReceivingAddressRequest {
+		return &pb.CreateReceivingAddressRequest{RequestId: id, ReceivingAddress: &pb.ReceivingAddress{Label: label}}
+	}
+	a := call(t, b.one.CreateReceivingAddress, reserve("invoice 1", "carol"))
+	wantEqual(t, "the repeated reservation", call(t, b.one.CreateReceivingAddress, reserve("invoice 1", "carol")), a)
+	if e := next(pb.Event_TYPE_ADDRESS_RESERVED); e.Resource != a.Name {
+		t.Errorf("event = {%v}, want the resource %s", e, a.Name)
+	}
+	refuse(t, b.one.CreateReceivingAddress, reserve("invoice 1", "dave"),
+		connect.CodeAlreadyExists, pb.ErrorInfo_REASON_REQUEST_ID_REUSED)
+	refuseInvalid(t, b.one.CreateReceivingAddress, reserve(strings.Repeat("x", 65), ""))
+	refuseInvalid(t, b.one.CreateReceivingAddress, reserve("", strings.Repeat("x", 129)))
+	other := call(t, b.two.CreateReceivingAddress, reserve("invoice 1", ""))
+	wantEqual(t, "the address at member2", call(t, b.two.GetReceivingAddress,
+		&pb.GetReceivingAddressRequest{Name: a.Name}), a)
+	refuseNotFound(t, b.two.GetReceivingAddress, &pb.GetReceivingAddressRequest{Name: "receivingAddresses/2"})
+
+	deposit := b.Send(a.Address, 5_000_000)
+	b.Mine(1)
+	next(pb.Event_TYPE_LEDGER_CHANGED)
+	if got := b.balance(t); got.ImmatureSat != 5_000_000 || got.SpendableSat != 0 {
+		t.Errorf("balance after one block = {%v}, want 5000000 immature", got)
+	}
+	b.Mine(5)
+	next(pb.Event_TYPE_BLOCKS_READ)
+	unpaid := call(t, b.one.ListReceivingAddresses,
+		&pb.ListReceivingAddressesRequest{Filter: "paid = false", PageSize: 1})
+	wantEqual(t, "the unpaid addresses", unpaid,
+		&pb.ListReceivingAddressesResponse{ReceivingAddresses: []*pb.ReceivingAddress{other}})
+	utxos := call(t, b.one.ListUtxos, &pb.ListUtxosRequest{Filter: "address = " + a.Address}).Utxos
+	if len(utxos) != 1 || utxos[0].Outpoint != deposit.String() || utxos[0].Confirmations != 6 {
+		t.Errorf("UTXOs = %v, want %v with 6 confirmations", utxos, deposit)
+	}
+	if got := b.entries(t, "label = carol"); len(got) != 1 || got[0].InSat != 5_000_000 ||
+		got[0].Kind != pb.LedgerEntry_KIND_DEPOSIT || got[0].Address != a.Address || got[0].BlockTime == nil {
+		t.Errorf("the entries of the label = %v, want the deposit", got)
+	}
+	s := until(t, b.one.GetWalletStatus, new(pb.GetWalletStatusRequest), func(s *pb.WalletStatus) bool {
+		return s.Node.BlockHash == s.BlockHash
+	})
+	if s.Height != b.balance(t).Height || s.FeeRateSatPerKvb < 1000 || s.Hold != pb.WalletStatus_HOLD_NONE ||
+		len(s.TreasuryKeys) != 1 || !s.TreasuryKeys[0].Current ||
+		!bytes.Equal(s.TreasuryKeys[0].PublicKey, a.TreasuryKey) {
+		t.Errorf("GetWalletStatus = {%v}, want the tip, a fee rate, no hold and the address's key", s)
+	}
+}
+
+func (b *bank) testBadOrders(t *testing.T) {
+	before := call(t, b.one.ListProposals, new(pb.ListProposalsRequest))
+	good := pay("ann", 10_000).Payees[0]
+	for _, order := range []*pb.Order{
+		nil, pay("ann", 1), pay("ann", -10_000), pay("ann", 1<<62),
+		{Payees: []*pb.Payee{good, good}},
+		{Payees: []*pb.Payee{{Address: "bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4", AmountSat: 10_000}}},
+		{Payees: []*pb.Payee{good}, RestAddress: good.Address},
+		{Payees: []*pb.Payee{good}, LastHeight: -1},
+		{Payees: []*pb.Payee{good}, Context: make([]byte, 16<<10+1)},
+		{Payees: []*pb.Payee{good}, Psbt: []byte("psbt")},
+		{Psbt: []byte("psbt")},
+	} {
+		refuseInvalid(t, b.one.CreatePayout, payout("bad", order))
+		refuseInvalid(t, b.one.CreateProposal, payoutProposal("bad", order))
+	}
+	refuseInvalid(t, b.one.CreatePayout, payout("", pay("ann", 10_000)))
+	refusePrecondition(t, b.one.CreatePayout, payout("late", &pb.Order{Payees: []*pb.Payee{good}, LastHeight: 1}),
+		pb.ErrorInfo_REASON_REJECTED)
+	raw := note("", "")
+	raw.Proposal.GetModuleRequest().Module = "treasury"
+	refuseInvalid(t, b.one.CreateProposal, raw)
+	refuseInvalid(t, b.one.CreateProposal,
+		&pb.CreateProposalRequest{Proposal: &pb.Proposal{Change: &pb.Proposal_Sweep_{Sweep: new(pb.Proposal_Sweep)}}})
+	refuseNotFound(t, b.one.GetPayout, &pb.GetPayoutRequest{Name: "payouts/bad"})
+	refuseNotFound(t, b.one.WaitPayout, &pb.WaitPayoutRequest{Name: "payouts/bad", Timeout: durationpb.New(0)})
+	refuseNotFound(t, b.one.CancelPayout, &pb.CancelPayoutRequest{Name: "payouts/bad"})
+	refuseNotFound(t, b.one.GetPayment, &pb.GetPaymentRequest{Name: "payments/999"})
+	wantEqual(t, "the proposals", call(t, b.one.ListProposals, new(pb.ListProposalsRequest)), before)
+}
+
+func (b *bank) testPayout(t *testing.T) {
+	next := stream(t, b.one, `resource = "payouts/week 47"`)
+	request := payout("week 47", pay("ann", 100_000))
+	unanswered(t, b.one.CreatePayout, request)
+	open := until(t, b.two.ListProposals, &pb.ListProposalsRequest{Filter: "state = STATE_OPEN AND module = treasury"},
+		func(r *pb.ListProposalsResponse) bool {
+			return len(r.Proposals) == 1 && r.Proposals[0].OwnWait.GetReason() == pb.Wait_REASON_OPERATOR
+		}).Proposals[0]
+	wantEqual(t, "the order at member2", open.GetCreatePayout().GetOrder(), request.Payout.Order)
+	atBoth(t, b, frostfedv1connect.MemberServiceClient.CreatePayout, request)
+	next(pb.Event_TYPE_PAYOUT_CHANGED)
+	refuse(t, b.one.CreatePayout, payout("week 47", pay("ann", 100_001)),
+		connect.CodeAlreadyExists, pb.ErrorInfo_REASON_PAYOUT_ID_USED)
+
+	txid := b.AwaitBroadcast()[0].TxID()
+	p := until(t, b.one.GetPayout, &pb.GetPayoutRequest{Name: "payouts/week 47"}, func(p *pb.Payout) bool {
+		return p.Parts[0].NodeAnswer != nil
+	})
+	wantEqual(t, "the node's answer", p.Parts[0].NodeAnswer, &pb.NodeAnswer{Txid: txid, AcceptedTxid: txid})
+	wantEqual(t, "the payout's order", p.Order, request.Payout.Order)
+	if p.Parts[0].Txid != txid || len(p.Waits) != 1 || p.Waits[0].Reason != pb.Wait_REASON_UNCONFIRMED {
+		t.Errorf("GetPayout = {%v}, want it to wait for the confirmation of %s", p, txid)
+	}
+	payments := call(t, b.one.ListPayments, &pb.ListPaymentsRequest{Filter: "state = STATE_PENDING"}).Payments
+	if len(payments) != 1 || payments[0].Name != p.Parts[0].Payment || !payments[0].Signed {
+		t.Fatalf("ListPayments = %v, want the signed %s", payments, p.Parts[0].Payment)
+	}
+	fee := payments[0].Attempts[0].FeeSat
+	if got := b.balance(t); got.ReservedSat-got.ChangeSat != 100_000+fee {
+		t.Errorf("balance = {%v}, want the amount and the fee of %d to be leaving", got, fee)
+	}
+
+	b.Mine(1)
+	p = b.awaitPayout(t, "week 47", pb.Payout_STATE_CONFIRMED)
+	wantEqual(t, "the repeated payout", call(t, b.one.CreatePayout, request), p)
+	got := b.entries(t, `reference = "week 47" AND account = treasury`)
+	if len(got) != 1 || got[0].OutSat != 100_000 || got[0].FeeSat != fee || got[0].Txid != txid ||
+		got[0].Proposal != p.Proposal || displayNames(got[0].Approvers) != "member1 member2" {
+		t.Errorf("the payout's entries = %v, want its amount, fee, txid, proposal and approvers", got)
+	}
+}
+
+func (b *bank) testLimits(t *testing.T) {
+	setLimits := func(limits frostfed.Limits) error { return b.Member("member2").SetLimits(patient(t), limits) }
+	must(t, "SetLimits", setLimits(frostfed.Limits{Payee: 50_000, Allowed: []string{address("ann")}}))
+	for _, bad := range []frostfed.Limits{{Daily: -1}, {Allowed: []string{"ann"}}} {
+		if setLimits(bad) == nil {
+			t.Errorf("SetLimits(%+v) = nil, want an error", bad)
+		}
+	}
+	got := call(t, b.two.GetLimits, new(pb.GetLimitsRequest))
+	if got.DailyUsedSat <= 100_000 {
+		t.Errorf("daily_used_sat = %d, want the last payout and its fee", got.DailyUsedSat)
+	}
+	wantEqual(t, "the limits", got,
+		&pb.Limits{PayeeSat: 50_000, AllowedAddresses: []string{address("ann")}, DailyUsedSat: got.DailyUsedSat})
+
+	large := pay("ann", 50_001)
+	refusePrecondition(t, b.two.CreatePayout, payout("large", large), pb.ErrorInfo_REASON_POLICY)
+	refusePrecondition(t, b.two.CreateProposal, payoutProposal("large", pay("ben", 1000)), pb.ErrorInfo_REASON_POLICY)
+	refusePrecondition(t, b.one.CreatePayout, payout("large", large), pb.ErrorInfo_REASON_NOT_APPROVED)
+
+	// The daily limit lets a spend wait. The treasury cannot pay this one, so it stays in the queue.
+	must(t, "SetLimits", setLimits(frostfed.Limits{Daily: 1e8}))
+	p := call(t, b.two.CreateProposal, payoutProposal("huge", pay("ann", 1e8)))
+	unanswered(t, b.two.VoteProposal, &pb.VoteProposalRequest{Name: p.Name, Vote: pb.Vote_VOTE_YES})
+	p = call(t, b.two.GetProposal, &pb.GetProposalRequest{Name: p.Name})
+	if len(p.YesVoters) > 0 || p.OwnWait.GetReason() != pb.Wait_REASON_DAILY_LIMIT {
+		t.Fatalf("the proposal = {%v}, want its author to wait for its daily limit", p)
+	}
+	call(t, b.two.VoteProposal, &pb.VoteProposalRequest{Name: p.Name, Vote: pb.Vote_VOTE_YES, OverridePolicy: true})
+	b.vote(t, p, pb.Vote_VOTE_YES, "member1")
+	if got := b.awaitPayout(t, "huge", pb.Payout_STATE_QUEUED); got.Waits[0].Reason != pb.Wait_REASON_FUNDS {
+		t.Errorf("the payout = {%v}, want it to wait for funds", got)
+	}
+	atBoth(t, b, frostfedv1connect.MemberServiceClient.CancelPayout, &pb.CancelPayoutRequest{Name: "payouts/huge"})
+	b.awaitPayout(t, "huge", pb.Payout_STATE_CANCELLED)
+	must(t, "SetLimits", setLimits(frostfed.Limits{}))
+
+	first := call(t, b.one.ListPayouts, &pb.ListPayoutsRequest{PageSize: 1})
+	second := call(t, b.one.ListPayouts, &pb.ListPayoutsRequest{PageToken: first.NextPageToken})
+	if all := slices.Concat(first.Payouts, second.Payouts); len(all) != 2 || all[0].Name != "payouts/week 47" ||
+		all[0].Order != nil || !all[1].CancelApproved {
+		t.Errorf("ListPayouts = %v, want the paid and the cancelled payout, without orders", all)
+	}
+}
+
+func (b *bank) testPause(t *testing.T) {
+	next := stream(t, b.one, "type = TYPE_PAUSE_CHANGED")
+	refuseInvalid(t, b.one.PauseSpending, &pb.PauseSpendingRequest{Reason: strings.Repeat("x", 201)})
+	call(t, b.one.PauseSpending, &pb.PauseSpendingRequest{Reason: "audit"})
+	next(pb.Event_TYPE_PAUSE_CHANGED)
+	if s := b.status(t); s.Hold != pb.WalletStatus_HOLD_PAUSED || len(s.Pauses) != 1 || s.Pauses[0].Reason != "audit" {
+		t.Errorf("GetWalletStatus = {%v}, want the pause", s)
+	}
+	p := call(t, b.one.CreateProposal, payoutProposal("held", pay("ann", 1e8)))
+	b.vote(t, p, pb.Vote_VOTE_YES, "member2")
+	b.catchUp(t, "member1")
+	p = call(t, b.one.CreateProposal, payoutProposal("held", pay("ann", 1e8)))
+	if displayNames(p.YesVoters) != "member2" || p.OwnWait.GetReason() != pb.Wait_REASON_SPENDING_HELD {
+		t.Errorf("the proposal = {%v}, want only the vote of member2", p)
+	}
+	call(t, b.one.UnpauseSpending, new(pb.UnpauseSpendingRequest))
+	b.awaitState(t, p, pb.Proposal_STATE_APPROVED)
+	cancel := &pb.Proposal_CancelPayout{Payout: "payouts/held"}
+	b.approve(t, &pb.Proposal{Change: &pb.Proposal_CancelPayout_{CancelPayout: cancel}})
+	b.awaitPayout(t, "held", pb.Payout_STATE_CANCELLED)
+}
+
+func (b *bank) testReorganisation(t *testing.T) {
+	next, chain := stream(t, b.one, ""), b.Regtest()
+	utxo := b.Send(call(t, b.one.CreateReceivingAddress, new(pb.CreateReceivingAddressRequest)).Address, 60_000)
+	blocks := b.Mine(6)
+	funding, err := chain.Block(t.Context(), blocks[0])
+	must(t, "read the deposit's block", err)
+
+	tx := wire.NewMsgTx(2)
+	tx.AddTxIn(wire.NewTxIn(&utxo, nil, nil))
+	tx.AddTxOut(wire.NewTxOut(59_000, script("ben")))
+	packet, err := psbt.NewFromUnsignedTx(tx)
+	must(t, "make the PSBT", err)
+	var raw bytes.Buffer
+	must(t, "encode the PSBT", packet.Serialize(&raw))
+	p := call(t, b.one.CreateProposal, payoutProposal("swap", &pb.Order{Psbt: raw.Bytes()}))
+	wantEqual(t, "the PSBT's effect", p.Spend,
+		&pb.Proposal_Spend{Payees: pay("ben", 59_000).Payees, FeeSat: 1000, Txid: tx.TxID()})
+	call(t, b.two.CreatePayout, payout("swap", &pb.Order{Psbt: raw.Bytes()}))
+	payment := &pb.GetPaymentRequest{Name: b.awaitPayout(t, "swap", pb.Payout_STATE_PAYING).Parts[0].Payment}
+	signed := new(wire.MsgTx)
+	got := until(t, b.one.GetPayment, payment, (*pb.Payment).GetSigned)
+	must(t, "decode the signed transaction", signed.Deserialize(bytes.NewReader(got.Transaction)))
+
+	must(t, "remove the deposit's block", chain.Invalidate(blocks[0]))
+	for range 7 {
+		_, err := chain.MineTxs(script("miner"))
+		must(t, "mine an empty block", err)
+	}
+	b.Sync()
+	next(pb.Event_TYPE_CHAIN_REORGANISED)
+	b.wantBalanced(t)
+	rows := b.entries(t, "txid = "+utxo.Hash.String())
+	if len(rows) != 2 || rows[1].InSat != -60_000 || rows[1].Reverses != rows[0].Number ||
+		rows[0].ReversedBy != rows[1].Number {
+		t.Errorf("the deposit's entries = %v, want the deposit and its reversal", rows)
+	}
+	got = call(t, b.one.GetPayment, payment)
+	if got.State != pb.Payment_STATE_ORPHANED || got.Wait.GetReason() != pb.Wait_REASON_REORGANISED {
+		t.Fatalf("the payment = {%v}, want it orphaned", got)
+	}
+	abandon := &pb.Proposal_AbandonPayment{Payment: payment.Name}
+	b.approve(t, &pb.Proposal{Change: &pb.Proposal_AbandonPayment_{AbandonPayment: abandon}})
+	refuseNotFound(t, b.one.GetPayment, payment)
+
+	_, err = chain.MineTxs(script("miner"), funding.Transactions[1], signed)
+	must(t, "mine the abandoned transaction", err)
+	b.Sync()
+	next(pb.Event_TYPE_UNKNOWN_SPEND)
+	s := b.status(t)
+	if s.Hold != pb.WalletStatus_HOLD_UNKNOWN_SPEND || len(s.UnknownSpends) != 1 ||
+		s.UnknownSpends[0].Txid != tx.TxID() {
+		t.Fatalf("GetWalletStatus = {%v}, want the unknown spend %s", s, tx.TxID())
+	}
+	resume := &pb.Proposal_ResumeSpending{Txid: tx.TxID()}
+	b.approve(t, &pb.Proposal{Change: &pb.Proposal_ResumeSpending_{ResumeSpending: resume}})
+	next(pb.Event_TYPE_SPENDING_RESUMED)
+}
+
+func (b *bank) testImport(t *testing.T) {
+	next, s := stream(t, b.one, "type = TYPE_IMPORT_ENDED"), b.status(t)
+	id, err := hex.DecodeString(call(t, b.one.GetStatus, new(pb.GetStatusRequest)).FederationId)
+	must(t, "decode the federation's ID", err)
+	public := [33]byte(s.TreasuryKeys[0].PublicKey)
+	key, err := bitcoin.NewKey(bitcoin.Regtest, public, bitcoin.ChainCode([32]byte(id), public))
+	must(t, "make the treasury key", err)
+	far, err := key.Derive(bitcoin.Path{Index: 50_000})
+	must(t, "derive an address that nobody watches", err)
+	if key.Descriptor() != s.TreasuryKeys[0].OutputDescriptor {
+		t.Errorf("descriptor = %s, want %s", s.TreasuryKeys[0].OutputDescriptor, key.Descriptor())
+	}
+	missed, before := b.Send(far.Address, 70_000), b.balance(t)
+	b.Mine(6)
+
+	output := &pb.Proposal_ImportOutputs_Output{Outpoint: missed.String(), TreasuryKey: public[:], Index: 50_000}
+	change := &pb.Proposal_ImportOutputs{Outputs: []*pb.Proposal_ImportOutputs_Output{output}}
+	p := b.approve(t, &pb.Proposal{Change: &pb.Proposal_ImportOutputs_{ImportOutputs: change}})
+	if e := next(pb.Event_TYPE_IMPORT_ENDED); e.Resource != p.Name {
+		t.Errorf("event = {%v}, want the resource %s", e, p.Name)
+	}
+	if got := b.balance(t).SpendableSat; got != before.SpendableSat+before.ImmatureSat+70_000 {
+		t.Errorf("spendable after the import = %d, want 70000 more than {%v}", got, before)
+	}
+
+	quota := &pb.AddressQuota{Lookahead: s.AddressQuota.Lookahead + 2, Unpaid: 5000}
+	b.approve(t, &pb.Proposal{Change: &pb.Proposal_RaiseAddressQuota{RaiseAddressQuota: quota}})
+	wantEqual(t, "the quota", b.status(t).AddressQuota, quota)
+}
+
+func (b *bank) testRest(t *testing.T) {
+	all := b.balance(t).SpendableSat
+	order := &pb.Order{Payees: pay("ann", 10_000).Payees, RestAddress: address("cold")}
+	atBoth(t, b, frostfedv1connect.MemberServiceClient.CreatePayout, payout("all", order))
+	b.awaitPayout(t, "all", pb.Payout_STATE_PAYING)
+	p := call(t, b.one.GetPayout, &pb.GetPayoutRequest{Name: "payouts/all"})
+	for ; p.State == pb.Payout_STATE_PAYING; p = call(t, b.one.GetPayout, &pb.GetPayoutRequest{Name: p.Name}) {
+		b.AwaitBroadcast()
+		b.Mine(1)
+	}
+	wantEqual(t, "the order", p.Order, order)
+	for _, part := range p.Parts {
+		all -= part.AmountSat
+	}
+	for _, e := range b.entries(t, "reference = all") {
+		all -= e.FeeSat
+	}
+	if p.State != pb.Payout_STATE_CONFIRMED || p.RowCount != 2 || all != 0 {
+		t.Errorf("the payout = {%v} leaves %d sat, want two confirmed rows that leave nothing", p, all)
+	}
+}

@@ -1,0 +1,239 @@
+package daemons
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+)
+
+// PayeeAmount is what each payout of a Federation pays to its only payee, in satoshi.
+const PayeeAmount = 1_000_000
+
+// A Federation is members that share one Bitcoin node.
+type Federation struct {
+	T       testing.TB
+	Members []*Member
+	Node    *kit.Bitcoin
+
+	blocks []string // the hashes of the blocks that Mine has added since the funding
+}
+
+// Payee returns the address that the payout with the given reference pays. Nobody has its key.
+func Payee(reference string) string {
+	address, err := bitcoin.EncodeAddress(bitcoin.Regtest, payeeScript(reference))
+	if err != nil {
+		panic(err) // every witness program has an address
+	}
+	return address
+}
+
+func payeeScript(reference string) []byte {
+	hash := sha256.Sum256([]byte(reference))
+	return append([]byte{0x00, 0x14}, hash[:20]...)
+}
+
+// StartNode starts the Bitcoin node and mines one block, which a founding needs. The coinbases pay an address outside
+// the federation.
+func (f *Federation) StartNode() {
+	f.T.Helper()
+	f.Node.Start(f.T, Payee("miner"))
+	f.Node.Mine(f.T, 1)
+}
+
+// Running returns the members that are meant to be up.
+func (f *Federation) Running() []*Member {
+	return slices.DeleteFunc(slices.Clone(f.Members), func(m *Member) bool { return m.Process == nil })
+}
+
+// FoundByCode founds the federation over the network, and returns the code. flags are for the first founder.
+func (f *Federation) FoundByCode(flags ...string) (code string) {
+	f.T.Helper()
+	for i, m := range f.Members {
+		cmd := m.Command("found", "--json")
+		cmd.Stdin = strings.NewReader(code + "\nyes\n")
+		if i == 0 {
+			cmd.Args = append(cmd.Args, "--name", "treasury", "--members", strconv.Itoa(len(f.Members)))
+			cmd.Args, cmd.Stdin = append(cmd.Args, flags...), strings.NewReader("yes\n")
+		}
+		if m.Launch(cmd); i == 0 {
+			code = m.AwaitEvent("code").Code
+		}
+	}
+	want := f.Members[0].AwaitEvent("compare").Check
+	for _, m := range f.Members {
+		if got := m.AwaitEvent("compare").Check; got != want || got == "" {
+			f.T.Errorf("%s sees the check %q, want the first founder's %q", m.Name, got, want)
+		}
+		if exit, log := m.Ended(); exit != 0 {
+			f.T.Fatalf("%s: found has exit code %d, want 0:\n%s", m.Name, exit, log)
+		}
+	}
+	return code
+}
+
+// FoundByFiles founds the federation without a network, and returns the path of the charter.
+func (f *Federation) FoundByFiles(flags ...string) (charter string) {
+	f.T.Helper()
+	first := f.Members[0]
+	args := append([]string{"found", "--name", "treasury"}, flags...)
+	for _, m := range f.Members[1:] {
+		if err := os.WriteFile(m.Dir+".card", []byte(m.Run("admin", "card")), 0o600); err != nil {
+			f.T.Fatal(err)
+		}
+		args = append(args, "--cards", m.Dir+".card")
+	}
+	first.launchAndWait(args...)
+	charter = filepath.Join(first.Dir, "charter.toml")
+	for _, m := range f.Members[1:] {
+		m.launchAndWait("found", "--charter", charter, "--yes")
+	}
+	return charter
+}
+
+// launchAndWait is Run for a command that needs the member's network.
+func (m *Member) launchAndWait(args ...string) {
+	m.t.Helper()
+	m.Launch(m.Command(args...))
+	if exit, log := m.Ended(); exit != 0 {
+		m.t.Fatalf("%s: frostfed %s has exit code %d, want 0:\n%s", m.Name, strings.Join(args, " "), exit, log)
+	}
+}
+
+// Start starts all members.
+func (f *Federation) Start() {
+	for _, m := range f.Members {
+		m.Start()
+	}
+}
+
+// Await waits until a condition holds at every running member.
+func (f *Federation) Await(what string, holds func(context.Context, *Member) error) {
+	f.T.Helper()
+	for _, m := range f.Running() {
+		kit.Eventually(f.T, m.Name+": "+what, func(ctx context.Context) error {
+			if !m.Process.Running() {
+				f.T.Fatalf("%s has ended:\n%s", m.Name, kit.Tail(m.Process.Log, 15))
+			}
+			return holds(ctx, m)
+		})
+	}
+}
+
+// AwaitHealth waits until the log advances at every running member.
+func (f *Federation) AwaitHealth() {
+	f.T.Helper()
+	f.Await("the member is healthy", func(ctx context.Context, m *Member) error {
+		health, err := m.API.CheckHealth(ctx, new(pb.CheckHealthRequest))
+		if err == nil && !health.Healthy {
+			err = fmt.Errorf("it waits for %v, and for %v", health.Status.GetHealthWait(), health.Status.GetWaits())
+		}
+		return err
+	})
+}
+
+// Fund mines a mature block reward of 1 BTC to the treasury for each of count payouts.
+func (f *Federation) Fund(count int) {
+	f.T.Helper()
+	address, err := f.Members[0].API.CreateReceivingAddress(f.T.Context(),
+		&pb.CreateReceivingAddressRequest{ReceivingAddress: new(pb.ReceivingAddress)})
+	if err != nil {
+		f.T.Fatalf("create a receiving address: %v", err)
+	}
+	f.FundAt(address.Address, count)
+}
+
+// FundAt is Fund for a given address.
+func (f *Federation) FundAt(address string, count int) {
+	f.T.Helper()
+	mineTo(f.T, f.Node, address, count)
+	f.Mine(100)
+	f.blocks = nil
+}
+
+// Mine adds blocks, and waits until every running member has them.
+func (f *Federation) Mine(blocks int) {
+	f.T.Helper()
+	f.blocks = append(f.blocks, f.Node.Mine(f.T, blocks)...)
+	tip := f.blocks[len(f.blocks)-1]
+	f.Await("the state has the newest block", func(ctx context.Context, m *Member) error {
+		status, err := m.API.GetWalletStatus(ctx, new(pb.GetWalletStatusRequest))
+		if err == nil && status.BlockHash != tip {
+			err = fmt.Errorf("its tip is %s at height %d, want %s", status.BlockHash, status.Height, tip)
+		}
+		return err
+	})
+}
+
+// Approve makes one member approve the payout with the given reference. It returns when t members have approved.
+func (m *Member) Approve(ctx context.Context, reference string) error {
+	order := &pb.Order{Payees: []*pb.Payee{{Address: Payee(reference), AmountSat: PayeeAmount}}}
+	_, err := m.API.CreatePayout(ctx, &pb.CreatePayoutRequest{PayoutId: reference, Payout: &pb.Payout{Order: order}})
+	return err
+}
+
+// Pay makes all running members approve a payout, and confirms it.
+func (f *Federation) Pay(reference string) {
+	f.T.Helper()
+	ctx, cancel := context.WithTimeout(f.T.Context(), kit.Patience)
+	defer cancel()
+	running := f.Running()
+	errs := make([]error, len(running))
+	var wg sync.WaitGroup
+	for i, m := range running {
+		wg.Go(func() { errs[i] = m.Approve(ctx, reference) })
+	}
+	wg.Wait()
+	if err := errors.Join(errs...); err != nil {
+		f.T.Fatalf("approve %s: %v", reference, err)
+	}
+	f.Confirm(reference)
+}
+
+// Confirm waits until the node has a payout's transaction, and mines it. It then checks that the chain pays the payee
+// exactly once.
+func (f *Federation) Confirm(reference string) {
+	f.T.Helper()
+	kit.Eventually(f.T, "the Bitcoin node has the transaction of "+reference, func(ctx context.Context) error {
+		payout, err := f.Running()[0].API.GetPayout(ctx, &pb.GetPayoutRequest{Name: "payouts/" + reference})
+		if err != nil || len(payout.Parts) == 0 {
+			return errors.Join(err, fmt.Errorf("the payout has no transaction: %v", payout))
+		}
+		return f.Node.InMempool(ctx, payout.Parts[0].Txid)
+	})
+	f.Mine(1)
+	f.WantPaidOnce(reference)
+}
+
+// WantPaidOnce checks that the blocks pay the payee of each reference exactly once.
+func (f *Federation) WantPaidOnce(references ...string) {
+	f.T.Helper()
+	paid := make([]int64, len(references))
+	for _, hash := range f.blocks {
+		for _, tx := range f.Node.Block(f.T, hash).Transactions {
+			for _, out := range tx.TxOut {
+				isPayee := func(reference string) bool { return bytes.Equal(out.PkScript, payeeScript(reference)) }
+				if i := slices.IndexFunc(references, isPayee); i >= 0 {
+					paid[i] += out.Value
+				}
+			}
+		}
+	}
+	for i, got := range paid {
+		if got != PayeeAmount {
+			f.T.Errorf("the chain pays %d sat for %s, want %d", got, references[i], PayeeAmount)
+		}
+	}
+}

@@ -1,0 +1,254 @@
+package memberpage
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/server/ledgercsv"
+	"github.com/frostfed/frostfed/test/e2e/browser"
+)
+
+// TestOperatorReceivesAndPays follows one treasury through its steps. Each step builds on the step before it.
+func TestOperatorReceivesAndPays(t *testing.T) {
+	limit := frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+		if name == "alice" {
+			cfg.Limits.Spend = 500_000_000
+		}
+	})
+	p := newPage(t, frostfedtest.WithBitcoin(), limit)
+	p.logIn("alice", pb.Right_RIGHT_ADMIN)
+	p.AwaitText("Healthy.", "No proposal waits for you.", "0.00000000 BTC")
+	p.CheckLayout("empty")
+
+	for _, step := range []func(page){
+		lostAnswerReservesOneAddress,
+		badListIsNotProposed,
+		lostAnswerProposesOnce,
+		changeIsNotIncome,
+		paidListIsNotPaidAgain,
+		listsWithOneReferenceShowTheirDifference,
+		onlyAnOverrideApprovesBeyondTheLimit,
+		pauseAndResume,
+		downloadIsTheFileOfTheCommand,
+		readOnlySessionOffersNoChange,
+	} {
+		step(p)
+	}
+}
+
+func lostAnswerReservesOneAddress(p page) {
+	p.Click("New address")
+	p.fill("input", "first funding")
+	p.loseAnswer("CreateReceivingAddress")
+	p.Click("Reserve")
+	p.AwaitText("The outcome is unknown")
+	p.Click("Try again")
+	p.AwaitText("have another member confirm")
+	p.CheckLayout("address")
+	p.confirm("Close")
+
+	api := p.cluster.Member("alice").Client()
+	reserved, err := api.ListReceivingAddresses(p.t.Context(), &pb.ListReceivingAddressesRequest{})
+	p.check("list the addresses", err)
+	if n := len(reserved.ReceivingAddresses); n != 1 {
+		p.t.Fatalf("two attempts have reserved %d addresses, want 1", n)
+	}
+	address := reserved.ReceivingAddresses[0].Address
+	p.AwaitText(address, "Not paid yet")
+	p.cluster.Send(address, 300_000_000)
+	p.cluster.Mine(1)
+	p.AwaitText("Immature", "Deposit “first funding”", "Reserve a new address for each payment")
+	p.cluster.Mine(5)
+	p.AwaitText("Spendable 3.00000000")
+}
+
+func badListIsNotProposed(p page) {
+	p.Click("New payout")
+	p.CheckLayout("form")
+	p.fill("textarea", list(p.t, "week 46", 1, 5000)+"\nbc1qnonsense,7000")
+	p.Click("Check the list")
+	p.AwaitText("Nothing was proposed", "Line 3:", "Line 5:")
+	p.CheckLayout("form-problems")
+	p.fill("textarea", list(p.t, "week 46", 5000))
+	p.fill("#list-reference", "week 45")
+	p.Click("Check the list")
+	p.AwaitText("The list has the reference “week 46”, and the form has “week 45”")
+	p.confirm("Close")
+	if open := p.openProposals(); len(open) != 0 {
+		p.t.Fatalf("bad lists have opened proposals: %v", open)
+	}
+}
+
+// checkFile chooses a file in the form for a payout, and has it checked.
+func (p page) checkFile(content string) {
+	p.t.Helper()
+	p.Click("New payout")
+	p.run(`const chosen = new DataTransfer(), field = document.querySelector('input[type=file]');
+		chosen.items.add(new File([%q], 'list.csv'));
+		field.files = chosen.files;
+		field.dispatchEvent(new Event('change'))`, content)
+	p.await(`document.querySelector('textarea').value`)
+	p.Click("Check the list")
+}
+
+func lostAnswerProposesOnce(p page) {
+	p.checkFile(list(p.t, "week 46", 15_000_000, 10_000_000))
+	p.AwaitText("Pay “week 46”?", "0.25000000 BTC to 2 addresses", address(p.t, 1))
+	p.CheckLayout("form-review")
+	p.loseAnswer("CreateProposal")
+	p.Click("Propose and approve")
+	p.AwaitText("The outcome is unknown", "Never send this list under another reference")
+	p.WantNoText("Nothing has changed")
+	p.CheckLayout("form-unknown")
+	p.Click("Try again")
+	p.AwaitText("is paid once 3 members have approved")
+	p.confirm("Close")
+	p.AwaitText("You approved", "1 of 3 approvals")
+
+	open := p.openProposals()
+	if len(open) != 1 {
+		p.t.Fatalf("two attempts have opened %d proposals, want 1", len(open))
+	}
+	p.approve(open[0].Name, "bob", "carol")
+	p.cluster.AwaitBroadcast()
+	p.AwaitText("Paying", "Leaving")
+	p.CheckLayout("paying")
+}
+
+// A payout of 0.25 BTC from a UTXO of 3 BTC returns 2.74 BTC to the treasury, and none of that is income.
+func changeIsNotIncome(p page) {
+	p.cluster.Mine(1)
+	p.AwaitText("Payout “week 46”", "1 confirmation")
+	column := func(name string) []string {
+		return browser.Eval[[]string](p.Browser,
+			`[...document.querySelectorAll('#ledger td[data-column=`+name+`]')].map(cell => cell.textContent)`)
+	}
+	if got, want := column("In"), []string{"", "3.00000000"}; !slices.Equal(got, want) {
+		p.t.Errorf("the column In is %q, want %q", got, want)
+	}
+	if got, want := column("Out"), []string{"0.25000000", ""}; !slices.Equal(got, want) {
+		p.t.Errorf("the column Out is %q, want %q", got, want)
+	}
+	if got := column("Fee"); !strings.HasPrefix(got[0], "0.000") || got[1] != "" {
+		p.t.Errorf("the column Fee is %q, want a small fee for the payout alone", got)
+	}
+	p.AwaitText("Balance 2.749")
+}
+
+func paidListIsNotPaidAgain(p page) {
+	p.checkFile(list(p.t, "week 46", 15_000_000, 10_000_000))
+	p.AwaitText("The members have approved this list before")
+	p.WantNoText("Propose and approve")
+	p.checkFile(list(p.t, "week 46", 15_000_000, 10_000_001))
+	p.AwaitText("This member refuses the list", "Differs from the accepted payout")
+	p.WantNoText("Propose and approve")
+	p.CheckLayout("form-reference-used")
+	p.confirm("Close")
+}
+
+func listsWithOneReferenceShowTheirDifference(p page) {
+	honest := p.propose("bob", payout(p.t, "week 47", 2_150_000, 1_412_000, 9_038_000))
+	p.approve(honest, "carol")
+	p.AwaitText("1 proposal waits for you.", "Your approval decides it.")
+	p.CheckLayout("inbox")
+	p.propose("dave", payout(p.t, "week 47", 2_150_000, 1_912_000, 9_038_000))
+	p.AwaitText("2 proposals wait for you.", "Differs from proposal", address(p.t, 1), "0.01412000", "0.01912000")
+	p.WantNoText(address(p.t, 0), address(p.t, 2))
+	p.CheckLayout("conflict")
+
+	// By keyboard alone. The dialog starts on Close, and Escape changes nothing.
+	focusOn := func(text string) { p.await(`document.activeElement.innerText.trim().startsWith('` + text + `')`) }
+	p.logIn("alice", pb.Right_RIGHT_ADMIN)
+	p.AwaitText("2 proposals wait for you.")
+	p.Press(browser.Tab)
+	focusOn("Skip to the proposals")
+	p.Press(browser.Enter)
+	for range 5 {
+		if !strings.HasPrefix(p.Focus(), "Review and approve") {
+			p.Press(browser.Tab)
+		}
+	}
+	p.Press(browser.Enter)
+	focusOn("Close")
+	p.AwaitText(address(p.t, 0), address(p.t, 2))
+	p.CheckLayout("approve")
+	p.Press(browser.Escape)
+	focusOn("Review and approve")
+	p.AwaitText("2 proposals wait for you.")
+	p.Press(browser.Enter, browser.Tab)
+	focusOn("Approve")
+	p.Press(browser.Enter)
+	p.cluster.AwaitBroadcast()
+	p.cluster.Mine(1)
+	p.AwaitText("Payout “week 47”", "0.12600000", "No proposal waits for you.")
+}
+
+func onlyAnOverrideApprovesBeyondTheLimit(p page) {
+	large := p.propose("bob", payout(p.t, "bonus", 900_000_000))
+	p.approve(large, "carol")
+	p.AwaitText("This member voted no automatically")
+	p.WantNoText("Review and approve")
+	p.CheckLayout("refused")
+	p.Click("Approve anyway")
+	p.AwaitText("bypasses your limits")
+	p.confirm("Override and approve")
+	p.AwaitText("bonus Queued")
+	p.CheckLayout("queued")
+
+	p.Click("Cancel")
+	p.confirm("Propose to cancel")
+	p.AwaitText("Cancel the payout “bonus”")
+	p.approve(p.openProposals()[0].Name, "bob", "carol")
+	p.AwaitText("bonus Cancelled")
+}
+
+func pauseAndResume(p page) {
+	p.Click("Pause spending")
+	p.fill("input", "checking the books")
+	p.CheckLayout("pause")
+	p.confirm("Pause")
+	p.AwaitText("Spending is paused.", "You have paused spending “checking the books”")
+	p.WantNoText("Healthy.")
+	p.CheckLayout("paused")
+	p.Click("Resume spending")
+	p.confirm("Resume")
+	p.AwaitText("Healthy.")
+}
+
+func downloadIsTheFileOfTheCommand(p page) {
+	request := &pb.ListLedgerEntriesRequest{HideReversed: true}
+	ledger, err := p.cluster.Member("alice").Client().ListLedgerEntries(p.t.Context(), request)
+	p.check("list the ledger", err)
+	p.run(`const real = URL.createObjectURL;
+		URL.createObjectURL = blob => real(window.saved = blob);
+		HTMLAnchorElement.prototype.click = () => {}`)
+	compare := func() {
+		var want strings.Builder
+		p.check("write the CSV", ledgercsv.Write(&want, ledger.LedgerEntries))
+		p.run(`window.saved = null`)
+		p.Click("Download CSV")
+		p.await(`window.saved`)
+		if got := browser.Eval[string](p.Browser, `window.saved.text()`); got != want.String() {
+			p.t.Errorf("the page saves\n%s\nwant\n%s", got, &want)
+		}
+	}
+	compare()
+	for _, label := range []string{"=1+1", ` "@x"; -2,+3`, `\.`, "＝a\u00a0\u202e\n🙂"} {
+		entry := &pb.LedgerEntry{Kind: pb.LedgerEntry_KIND_MODULE, ModuleKind: label, Label: label, InSat: -5}
+		ledger.LedgerEntries = append(ledger.LedgerEntries, entry)
+	}
+	p.overlay("ListLedgerEntries", ledger)
+	compare()
+}
+
+func readOnlySessionOffersNoChange(p page) {
+	p.propose("bob", payout(p.t, "week 48", 2_000_000))
+	p.logIn("alice", pb.Right_RIGHT_READ)
+	p.AwaitText("Read-only", "Pay “week 48”", "Download CSV")
+	p.WantNoText("Review and approve", "Reject", "New payout", "New address", "Pause spending")
+	p.CheckLayout("read-only")
+}

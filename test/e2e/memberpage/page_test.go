@@ -1,0 +1,196 @@
+// Package memberpage tests the member's page in a real browser, against a federation in this process:
+//
+//	FROSTFED_TEST=ci go test ./test/e2e/memberpage [-shots FOLDER]
+package memberpage
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/txscript/v2"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/e2e/browser"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// A page is a browser beside a federation of four members.
+type page struct {
+	*browser.Browser
+	t       *testing.T
+	cluster *frostfedtest.Cluster
+}
+
+// newPage starts a federation and a browser. A member keeps the address of its page through a restart.
+func newPage(t *testing.T, options ...frostfedtest.Option) page {
+	t.Helper()
+	level.Need(t, level.CI)
+	address := kit.FreeAddress(t)
+	serve := frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+		cfg.ServeAPI = true
+		if name == "alice" {
+			cfg.API.Page = address
+		}
+	})
+	names := frostfedtest.WithNames("alice", "bob", "carol", "dave")
+	cluster := frostfedtest.NewCluster(t, 4, append(options, serve, names)...)
+	return page{browser.New(t), t, cluster}
+}
+
+// newLink starts a session at a member, and returns its link.
+func (p page) newLink(member string, right pb.Right) string {
+	p.t.Helper()
+	c, err := client.Dial(client.Target{Address: filepath.Join(p.cluster.Config(member).Dir, "api.sock")})
+	p.check("dial", err)
+	session, err := c.CreateSession(p.t.Context(), &pb.CreateSessionRequest{Right: right})
+	p.check("create a session", err)
+	return session.PageUrl + "#t=" + session.Secret
+}
+
+// logIn opens the page of a member with a new session, and returns the link.
+func (p page) logIn(member string, right pb.Right) string {
+	p.t.Helper()
+	link := p.newLink(member, right)
+	p.Open(link)
+	return link
+}
+
+func (p page) check(action string, err error) {
+	p.t.Helper()
+	if err != nil {
+		p.t.Fatalf("%s failed: %v", action, err)
+	}
+}
+
+// propose opens a proposal at a member, which votes for it.
+func (p page) propose(member string, proposal *pb.Proposal) string {
+	p.t.Helper()
+	request := &pb.CreateProposalRequest{Proposal: proposal}
+	created, err := p.cluster.Member(member).Client().CreateProposal(p.t.Context(), request)
+	p.check("propose at "+member, err)
+	return created.Name
+}
+
+// approve has members vote for a proposal, as soon as they know it.
+func (p page) approve(proposal string, members ...string) {
+	p.t.Helper()
+	for _, member := range members {
+		kit.Eventually(p.t, member+" approves "+proposal, func(ctx context.Context) error {
+			request := &pb.VoteProposalRequest{Name: proposal, Vote: pb.Vote_VOTE_YES}
+			_, err := p.cluster.Member(member).Client().VoteProposal(ctx, request)
+			return err
+		})
+	}
+}
+
+func (p page) openProposals() []*pb.Proposal {
+	p.t.Helper()
+	request := &pb.ListProposalsRequest{Filter: "state = STATE_OPEN"}
+	list, err := p.cluster.Member("alice").Client().ListProposals(p.t.Context(), request)
+	p.check("list the proposals", err)
+	return list.Proposals
+}
+
+// run runs a script in the page for its effect.
+func (p page) run(format string, args ...any) {
+	p.t.Helper()
+	browser.Eval[bool](p.Browser, "{"+fmt.Sprintf(format, args...)+"}; true")
+}
+
+// fill types a text into a field of the dialog.
+func (p page) fill(selector, text string) {
+	p.t.Helper()
+	p.run(`const field = document.querySelector('dialog ' + %q); field.value = %q;
+		field.dispatchEvent(new Event('input'))`, selector, text)
+}
+
+// await waits until a script is true.
+func (p page) await(script string) {
+	p.t.Helper()
+	kit.Eventually(p.t, script, func(context.Context) error {
+		if !browser.Eval[bool](p.Browser, "Boolean("+script+")") {
+			return fmt.Errorf("the focus is on %.80q, and the page shows: %s", p.Focus(), p.Text())
+		}
+		return nil
+	})
+}
+
+// confirm presses a button of the dialog, and waits until the dialog has closed.
+func (p page) confirm(button string) {
+	p.t.Helper()
+	p.Click(button)
+	p.await(`!document.querySelector('dialog').open`)
+}
+
+// loseAnswer lets the next call of a method reach the member, and then fails it as a broken connection would.
+func (p page) loseAnswer(method string) {
+	p.t.Helper()
+	p.run(`const real = fetch; let lost = false;
+		window.fetch = async (url, options) => {
+			const response = await real(url, options);
+			if (lost || !url.endsWith('/' + %q)) return response;
+			lost = true;
+			throw new TypeError('the connection was reset');
+		}`, method)
+}
+
+// overlay replaces the fields that a message sets in each answer to a method, until the page is loaded again. It is for
+// the states that a healthy cluster does not reach, and for text that an honest member does not send.
+func (p page) overlay(method string, fields proto.Message) {
+	p.t.Helper()
+	set, err := protojson.Marshal(fields)
+	p.check("encode", err)
+	whole, err := protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(fields) // as the member encodes
+	p.check("encode", err)
+	p.run(`const real = fetch, set = %s, whole = %s;
+		window.fetch = async (url, options) => {
+			const response = await real(url, options);
+			if (!url.endsWith('/' + %q)) return response;
+			const answer = await response.json();
+			for (const field in set) answer[field] = whole[field];
+			return Response.json(answer);
+		}`, set, whole, method)
+}
+
+// address returns the i-th address outside the federation.
+func address(t *testing.T, i byte) string {
+	t.Helper()
+	program := sha256.Sum256([]byte{i})
+	text, err := bitcoin.EncodeAddress(bitcoin.Regtest, append([]byte{txscript.OP_0, 20}, program[:20]...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+// payout proposes to pay the amounts, each to the address of its index.
+func payout(t *testing.T, reference string, amounts ...int64) *pb.Proposal {
+	t.Helper()
+	order := new(pb.Order)
+	for i, amount := range amounts {
+		order.Payees = append(order.Payees, &pb.Payee{Address: address(t, byte(i)), AmountSat: amount})
+	}
+	create := &pb.Proposal_CreatePayout{PayoutId: reference, Order: order}
+	return &pb.Proposal{Change: &pb.Proposal_CreatePayout_{CreatePayout: create}}
+}
+
+// list returns the same order as a file.
+func list(t *testing.T, reference string, amounts ...int64) string {
+	t.Helper()
+	lines := []string{"reference," + reference, "address,sats"}
+	for i, amount := range amounts {
+		lines = append(lines, fmt.Sprintf("%s,%d", address(t, byte(i)), amount))
+	}
+	return strings.Join(lines, "\n")
+}

@@ -1,0 +1,215 @@
+package memberpage
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/e2e/browser"
+)
+
+func TestLinkWorksOnceAndLeavesNoSecretBehind(t *testing.T) {
+	p := newPage(t)
+	link := p.logIn("alice", pb.Right_RIGHT_ADMIN)
+	p.AwaitText("Healthy.")
+	if left := browser.Eval[string](p.Browser, `location.hash + document.cookie`); left != "" {
+		t.Errorf("the URL's fragment and the cookies are %q, want nothing", left)
+	}
+	p.Open(link)
+	p.AwaitText("This page has no session.", "frostfed open")
+	p.CheckLayout("no-session")
+}
+
+func TestPageIsHealthyOnlyWhileTheLogAdvances(t *testing.T) {
+	p := newPage(t)
+	p.cluster.Key("orders")
+	p.logIn("alice", pb.Right_RIGHT_ADMIN)
+	p.AwaitText("Healthy.", "4 of 4 online", "orders")
+	p.WantNoText("Balance", "Ledger", "Payouts", "regtest") // this federation holds no bitcoin
+	p.CheckLayout("without-bitcoin")
+	p.Click("orders")
+	p.AwaitText("Public key", "tr(")
+	p.CheckLayout("key")
+	p.confirm("Close")
+
+	p.cluster.Stop("dave")
+	p.AwaitText("3 of 4 online", "If one more member goes offline")
+	p.cluster.Stop("carol")
+	p.AwaitText("Too few members are online.")
+	p.WantNoText("Healthy.")
+	p.CheckLayout("no-quorum")
+
+	p.cluster.Stop("alice")
+	p.AwaitText("The member does not answer.", "frostfed doctor")
+	p.await(`[...document.querySelectorAll('#page button')].every(button => button.closest('[inert]'))`)
+	p.CheckLayout("down")
+
+	p.cluster.Start("carol")
+	p.cluster.Start("alice")
+	p.logIn("alice", pb.Right_RIGHT_ADMIN)
+	p.AwaitText("Healthy.")
+}
+
+func TestRestartEndsTheSession(t *testing.T) {
+	p := newPage(t)
+	p.logIn("alice", pb.Right_RIGHT_ADMIN)
+	p.AwaitText("Healthy.")
+	p.cluster.Restart("alice")
+	link := p.newLink("alice", pb.Right_RIGHT_ADMIN) // the page's listener starts with the first session
+	p.AwaitText("This page has no session.")
+
+	// The new link differs only in its fragment, so the page must load itself again. The driver cannot follow that, and
+	// so loads the page in its place.
+	p.run(`navigation.onnavigate = e => { if (window.reloads = e.navigationType === 'reload') e.preventDefault() };
+		location.href = %q`, link)
+	p.await(`window.reloads`)
+	p.Open(link)
+	p.AwaitText("Healthy.")
+}
+
+func TestOperatorAdmitsANewcomer(t *testing.T) {
+	p := newPage(t, frostfedtest.WithBitcoin())
+	cfg := p.cluster.Config("frank")
+	card, err := frostfed.Init(cfg, "frank")
+	p.check("init", err)
+	invitation, err := p.cluster.Member("alice").Invite(t.Context())
+	p.check("invite", err)
+	p.check("join", frostfed.Join(cfg, invitation))
+	frank, err := frostfed.Open(t.Context(), cfg)
+	p.check("open", err)
+	t.Cleanup(func() { p.check("close", frank.Close()) })
+	p.logIn("frank", pb.Right_RIGHT_ADMIN)
+	p.AwaitText("Not admitted yet.")
+	p.WantNoText("New payout")
+	p.CheckLayout("outsider")
+
+	p.cluster.Stop("dave") // the newcomer then stays an applicant
+	admit := &pb.Proposal_AdmitMember_{AdmitMember: &pb.Proposal_AdmitMember{Card: string(card)}}
+	p.approve(p.propose("bob", &pb.Proposal{Change: admit}), "carol")
+	p.logIn("alice", pb.Right_RIGHT_APPROVE)
+	p.AwaitText("Admit a new member", "frank", string(card))
+	p.CheckLayout("admit")
+	p.Click("Reject")
+	p.confirm("Reject")
+	p.AwaitText("You rejected", "Rejected by alice")
+	p.Click("Review and approve")
+	p.confirm("Approve")
+	p.AwaitText("frank Applicant")
+	p.CheckLayout("reconfiguration")
+
+	p.logIn("frank", pb.Right_RIGHT_ADMIN)
+	p.AwaitText("Admitted, but not a member yet.")
+	p.WantNoText("New payout", "Pause spending")
+	p.CheckLayout("applicant")
+}
+
+func TestOperatorRemovesALeaverAfterANoticeAndAPreview(t *testing.T) {
+	p := newPage(t)
+	p.check("leave", p.cluster.Member("dave").Leave(t.Context()))
+	p.logIn("alice", pb.Right_RIGHT_APPROVE)
+	p.AwaitText("A notice waits for you.", "dave has asked to leave", "--replace dave", "member remove dave")
+
+	status, err := p.cluster.Member("alice").Client().GetStatus(t.Context(), new(pb.GetStatusRequest))
+	p.check("status", err)
+	p.cluster.Stop("dave")
+	remove := &pb.Proposal_RemoveMember{Member: status.Notices[0].Member.Name, RemainingCount: 3}
+	p.approve(p.propose("bob", &pb.Proposal{Change: &pb.Proposal_RemoveMember_{RemoveMember: remove}}), "carol")
+	p.AwaitText("alice, bob, carol", "2 of 3 can sign (now 3 of 4)", "0 malicious (now 1)", "dave does not answer")
+	p.CheckLayout("notice")
+	p.Click("Review and approve")
+	p.CheckLayout("preview")
+	p.confirm("Weaken and approve")
+	p.AwaitText("3 of 3 online", "No proposal waits for you.")
+}
+
+func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
+	const markup = `<img src=x onerror="window.hacked=1">`
+	hostile := &pb.MemberRef{Name: "members/x", DisplayName: markup + "\u202e" + strings.Repeat("W", 64)}
+	txid := strings.Repeat("5e", 32)
+	p := newPage(t, frostfedtest.WithBitcoin())
+	p.logIn("alice", pb.Right_RIGHT_ADMIN)
+	p.AwaitText("Healthy.")
+
+	rest := payout(t, markup, 70_000)
+	rest.GetCreatePayout().Order.RestAddress = address(t, 9)
+	rest.GetCreatePayout().Order.Context = []byte(markup)
+	all := []*pb.Proposal{rest}
+	for _, text := range []string{
+		`createPayout: {payoutId: "swap", order: {psbt: "AA=="}}, spend: {feeSat: 900, txid: "` + txid + `"}`,
+		`admitMember: {card: "frostcard1:xyz", replaces: "members/x", deposit: {outpoint: "` + txid + `:0"}}`,
+		`removeMember: {member: "members/x"}`,
+		`rotateShares: {}`,
+		`createKey: {keyId: "ssh", suite: "SUITE_ED25519"}`,
+		`retireKey: {key: "keys/ssh"}`,
+		`upgradeModule: {module: "wallet", version: 99}`,
+		`moduleRequest: {module: "bridge", body: "AAEC"}, description: "mint 5"`,
+		`cancelPayout: {payout: "payouts/week 3"}`,
+		`resumeSpending: {txid: "` + txid + `"}`,
+		`abandonPayment: {payment: "payments/4"}`,
+		`bumpFee: {payment: "payments/5", feeRateSatPerKvb: 12000}`,
+		`importOutputs: {outputs: [{outpoint: "` + txid + `:1", index: 7}]}`,
+		`raiseAddressQuota: {lookahead: 5000, unpaid: 2000}`,
+		`assignMiner: {miner: "rig7", address: "` + address(t, 3) + `"}`,
+		`sweep: {outpoints: ["` + txid + `:0"]}, spend: {feeSat: 400}`,
+		`payday: {height: 100, payeeCount: 907, amountSat: 312500000}`,
+	} {
+		all = append(all, parseProposal(t, text))
+	}
+	missing := new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change").Fields().Len() + 1 - len(all)
+	if missing != 0 {
+		t.Errorf("the test lacks %d kinds of proposals", missing)
+	}
+	for i, proposal := range all {
+		proposal.Name, proposal.AwaitsOperator = "proposals/"+strconv.Itoa(i+1), true
+		proposal.Author = &pb.MemberRef{Name: "members/y", DisplayName: "bob"}
+	}
+	rest.Author, rest.YesVoters = hostile, []*pb.MemberRef{hostile}
+	p.overlay("ListProposals", &pb.ListProposalsResponse{Proposals: all})
+	p.overlay("ListMembers", &pb.ListMembersResponse{Members: []*pb.Member{{
+		Name: hostile.Name, DisplayName: hostile.DisplayName, Role: pb.Role_ROLE_LEAVING,
+		Causes: []pb.Member_Cause{pb.Member_CAUSE_CHEATED}, Reachability: pb.Member_REACHABILITY_SILENT,
+	}}})
+	p.AwaitText("18 proposals wait for you.", "Pay “"+markup+"”", "all the rest of the treasury", "lacks this version",
+		"Not verified")
+	p.WantNoText("The page cannot show this request", "undefined", "NaN")
+	p.CheckLayout("kinds")
+
+	p.overlay("GetWalletStatus", &pb.WalletStatus{
+		Hold:          pb.WalletStatus_HOLD_UNKNOWN_SPEND,
+		UnknownSpends: []*pb.WalletStatus_UnknownSpend{{Txid: txid, Height: 101}},
+		Pauses:        []*pb.WalletStatus_Pause{{Member: hostile, Reason: markup}},
+	})
+	p.overlay("ListProposals", &pb.ListProposalsResponse{Proposals: all[10:11]})
+	p.overlay("GetStatus", &pb.Status{Waits: []*pb.Wait{
+		{Reason: pb.Wait_REASON_BITCOIN_NODE, EndingEvent: "the node answers: " + markup},
+		{Reason: pb.Wait_REASON_DEALINGS, EndingEvent: "3 members deal", Members: []*pb.MemberRef{hostile}},
+	}})
+	p.overlay("ListLedgerEntries", &pb.ListLedgerEntriesResponse{LedgerEntries: []*pb.LedgerEntry{
+		{Account: "treasury", Kind: pb.LedgerEntry_KIND_UNKNOWN_SPEND, OutSat: 2_100_000_000_000_000, Txid: txid},
+		{Account: "hub", Kind: pb.LedgerEntry_KIND_MINING_REWARD, InSat: -312_500_000, Reversal: true, Txid: txid},
+		{Account: "hub", Kind: pb.LedgerEntry_KIND_MINING_REWARD, InSat: 312_500_000, ReversedBy: 2, Label: markup},
+	}})
+	p.AwaitText("An unknown transaction has spent", "The Bitcoin node is not ready", "Waiting until 3 members deal",
+		"21,000,000.00000000", "−3.12500000")
+	p.WantNoText("Healthy.")
+	p.CheckLayout("problems")
+	if browser.Eval[bool](p.Browser, `'hacked' in window || document.querySelector('main img') !== null`) {
+		t.Error("text from another member has become markup")
+	}
+}
+
+// parseProposal reads the fields of a proposal in JSON whose keys have no quotes.
+func parseProposal(t *testing.T, fields string) *pb.Proposal {
+	t.Helper()
+	proposal, quoted := new(pb.Proposal), regexp.MustCompile(`(\w+): `).ReplaceAllString(fields, `"$1": `)
+	if err := protojson.Unmarshal([]byte("{"+quoted+"}"), proposal); err != nil {
+		t.Fatalf("parse %s: %v", fields, err)
+	}
+	return proposal
+}

@@ -1,0 +1,183 @@
+package natlab
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+const (
+	oneWay    = 20 * time.Millisecond
+	rpcPort   = 18443
+	relaySite = "relay" // the site of a relay that is no member
+)
+
+// A federation is daemons at the sites of one laboratory. Their Bitcoin node is on the backbone.
+type federation struct {
+	*daemons.Federation
+	lab     *Lab
+	v6      bool
+	rpc     string          // where members reach the Bitcoin node
+	scratch string          // the folder for all data and logs
+	relay   *daemons.Member // nil if there is no relaySite
+}
+
+// newFederation makes a member at each site of access. The servers are further sites, with public IPv4 addresses.
+func newFederation(t *testing.T, name string, v6 bool, access map[string]Access, servers ...string) *federation {
+	t.Helper()
+	level.Need(t, level.CI)
+	var sites []Site
+	names := slices.Sorted(maps.Keys(access))
+	for _, name := range names {
+		if v6 {
+			sites = append(sites, Site{Name: name, V6: access[name]})
+		} else {
+			sites = append(sites, Site{Name: name, V4: access[name]})
+		}
+	}
+	for _, name := range servers {
+		sites = append(sites, Site{Name: name, V4: Public})
+	}
+	f := &federation{Federation: &daemons.Federation{T: t}, lab: newLab(t, name, oneWay, sites...), v6: v6}
+	scratch, err := os.MkdirTemp(os.Getenv(scratchEnv), name) // it is kept after a failure
+	f.must(err)
+	f.scratch = scratch
+	backbone := f.lab.Backbone
+	f.Node = &kit.Bitcoin{
+		Binary: os.Getenv(bitcoinEnv), Dir: filepath.Join(scratch, "bitcoin"), Addr: "127.0.0.1:18443",
+		StartBy: backbone.Start, Dial: backbone.DialContext,
+	}
+	f.Node.Prepare(t)
+	f.StartNode()
+	f.rpc = netip.AddrPortFrom(backbone.addr(v6), 18443).String()
+	backbone.Forward(t, f.rpc, f.Node.Addr)
+	for _, name := range names {
+		m := daemons.NewMember(t, frostfed(t), name, filepath.Join(scratch, name))
+		if m.StartBy = f.lab.Host(name).Start; name == relaySite {
+			f.relay = m
+		} else {
+			f.Members = append(f.Members, m)
+		}
+	}
+	return f
+}
+
+func (f *federation) must(err error) {
+	f.T.Helper()
+	if err != nil {
+		f.T.Fatal(err)
+	}
+}
+
+func (f *federation) member(name string) *daemons.Member {
+	return f.Members[slices.IndexFunc(f.Members, func(m *daemons.Member) bool { return m.Name == name })]
+}
+
+// addresses returns the multiaddrs of a site's host for TCP and for QUIC.
+func (f *federation) addresses(site string) (tcp, quic string) {
+	at := fmt.Sprintf("/ip4/%s", f.lab.Host(site).addr(false))
+	if f.v6 {
+		at = fmt.Sprintf("/ip6/%s", f.lab.Host(site).addr(true))
+	}
+	return fmt.Sprintf("%s/tcp/%d", at, Port), fmt.Sprintf("%s/udp/%d/quic-v1", at, Port)
+}
+
+// startRelay starts the relay, and returns its address.
+func (f *federation) startRelay(args ...string) string {
+	listen, _ := f.addresses(relaySite)
+	return f.relay.StartRelay(append(args, "--listen", listen)...)
+}
+
+// init creates the data folders. Each public member is a seed node for the members after it.
+func (f *federation) init(seeds ...string) {
+	f.T.Helper()
+	for _, m := range f.Members {
+		listen := fmt.Sprintf("/ip4/0.0.0.0/tcp/%d", Port)
+		if f.v6 {
+			listen = fmt.Sprintf("/ip6/::/tcp/%d", Port)
+		}
+		isPublic := f.lab.site(m.Name).access(f.v6) == Public
+		if isPublic {
+			listen, _ = f.addresses(m.Name)
+		}
+		args := []string{"--listen", listen}
+		for _, seed := range seeds {
+			args = append(args, "--seed", seed)
+		}
+		if m.Init(f.Node, f.rpc, args...); isPublic {
+			m.Configure("reachability", "'public'")
+			seeds = append(seeds, listen+"/p2p/"+m.PeerID().String())
+		}
+	}
+}
+
+// initInside makes a data folder on the member's own machine, so that the card gets the addresses of that machine.
+func (f *federation) initInside(m *daemons.Member, args ...string) {
+	f.T.Helper()
+	m.Launch(m.Command(m.InitArgs(f.Node, f.rpc, args...)...))
+	if exit, log := m.Ended(); exit != 0 {
+		f.T.Fatalf("%s: init has exit code %d, want 0:\n%s", m.Name, exit, log)
+	}
+}
+
+// step runs a part of a test, and logs how long it took.
+func (f *federation) step(what string, run func()) {
+	f.T.Helper()
+	begin := time.Now()
+	run()
+	f.T.Logf("%5.1f s  %s", time.Since(begin).Seconds(), what)
+}
+
+// A link is the connection from one member to another, as the first member sees it.
+type link struct {
+	from, to string
+	*pb.Connection
+	answers bool
+}
+
+func (l link) isUp() bool      { return l.answers && l.GetPath() != pb.Connection_PATH_UNSPECIFIED }
+func (l link) isRelayed() bool { return l.GetPath() == pb.Connection_PATH_RELAYED }
+func (l link) isQUIC() bool    { return !l.isRelayed() && strings.Contains(l.GetAddress(), "/quic-v1") }
+
+func (l link) has(member string) bool { return l.from == member || l.to == member }
+
+func (l link) seenAfter(t time.Time) bool { return l.GetLastSeenTime().AsTime().After(t) }
+
+// await waits until every link of every running member meets a condition, and logs how long that took.
+func (f *federation) await(what string, wanted func(link) bool) {
+	f.T.Helper()
+	begin := time.Now()
+	f.Await(what, func(ctx context.Context, m *daemons.Member) error {
+		list, err := m.API.ListMembers(ctx, new(pb.ListMembersRequest))
+		for _, other := range list.GetMembers() {
+			l := link{m.Name, other.DisplayName, other.Connection, other.Reachability == pb.Member_REACHABILITY_DIRECT}
+			if l.from != l.to && !wanted(l) {
+				err = errors.Join(err, fmt.Errorf("%s is %v: %v", l.to, other.Reachability, l.Connection))
+			}
+		}
+		return err
+	})
+	f.T.Logf("%5.1f s  %s", time.Since(begin).Seconds(), what)
+}
+
+// isBest reports whether a link is up, and is direct unless the two NATs make that impossible.
+func (f *federation) isBest(l link) bool {
+	behaviour := func(member string) Behaviour {
+		access := f.lab.site(member).access(f.v6)
+		return claims[slices.IndexFunc(claims, func(c claim) bool { return c.access == access })].is
+	}
+	return l.isUp() && (!l.isRelayed() || !punchable(behaviour(l.from), behaviour(l.to)))
+}

@@ -1,0 +1,238 @@
+package natlab
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+)
+
+// circuitLifetime is the time after which a stock relay ends a circuit. It also ends a circuit after 128 KiB.
+const circuitLifetime = 2 * time.Minute
+
+// A kubo is a stock IPFS node at a public site.
+type kubo struct {
+	id      string // its peer ID
+	tcp, ws string // multiaddrs with the peer ID; the WebSocket is on port 443
+	process *kit.Process
+}
+
+// needKubo skips the test on a machine without kubo.
+func needKubo(t *testing.T) {
+	t.Helper()
+	if _, err := exec.LookPath("ipfs"); err != nil {
+		t.Skip("needs kubo's program ipfs on PATH")
+	}
+}
+
+// startKubo starts a node with a key of the type rsa or ed25519. The node enters the DHT at the bootstrap nodes.
+func (f *federation) startKubo(site, keyType string, bootstrap ...*kubo) *kubo {
+	f.T.Helper()
+	dir, host := filepath.Join(f.scratch, site), f.lab.Host(site)
+	command := func(args ...string) *exec.Cmd {
+		cmd := exec.Command("ipfs", args...)
+		cmd.Env = []string{"IPFS_PATH=" + dir, "IPFS_TELEMETRY=off"}
+		return cmd
+	}
+	f.must(host.run(command("init", "--empty-repo", "--algorithm", keyType)))
+	id, err := configureKubo(filepath.Join(dir, "config"), bootstrap)
+	f.must(err)
+	k := &kubo{
+		id:      id,
+		tcp:     fmt.Sprintf("/ip4/%s/tcp/4001/p2p/%s", host.V4, id),
+		ws:      fmt.Sprintf("/ip4/%s/tcp/443/ws/p2p/%s", host.V4, id),
+		process: kit.Start(f.T, dir+".log", command("daemon"), host.Start),
+	}
+	kit.Eventually(f.T, site+" is ready", func(context.Context) error {
+		if log, _ := os.ReadFile(k.process.Log); !bytes.Contains(log, []byte("Daemon is ready")) {
+			return fmt.Errorf("it prints:\n%s", log)
+		}
+		return nil
+	})
+	return k
+}
+
+// configureKubo replaces the real network by the bootstrap nodes, and returns the node's peer ID. All limits stay as
+// they are. The node is told that it is public, because AutoNAT needs minutes to find that out among so few nodes.
+func configureKubo(path string, bootstrap []*kubo) (id string, _ error) {
+	type object = map[string]any
+	var config object
+	text, err := os.ReadFile(path)
+	if err := errors.Join(err, json.Unmarshal(text, &config)); err != nil {
+		return "", err
+	}
+	peers := []string{}
+	for _, k := range bootstrap {
+		peers = append(peers, k.tcp)
+	}
+	maps.Copy(config, object{
+		"Bootstrap": peers,
+		"AutoConf":  object{"Enabled": false},
+		"AutoTLS":   object{"Enabled": false},
+		"DNS":       object{},
+		"Ipns":      object{},
+		"Routing":   object{"Type": "dht"},
+		"Internal":  object{"Libp2pForceReachability": "public"},
+	})
+	addresses := config["Addresses"].(object)
+	addresses["Swarm"] = append(addresses["Swarm"].([]any), "/ip4/0.0.0.0/tcp/443/ws")
+	if text, err = json.Marshal(config); err != nil {
+		return "", err
+	}
+	return config["Identity"].(object)["PeerID"].(string), os.WriteFile(path, text, 0o600)
+}
+
+// initAtHome creates a member that uses the public network and the given seed nodes, with otherwise default settings.
+func (f *federation) initAtHome(m *daemons.Member, seeds ...string) {
+	f.T.Helper()
+	args := []string{"--public-network"}
+	for _, seed := range seeds {
+		args = append(args, "--seed", seed)
+	}
+	f.initInside(m, args...)
+}
+
+// relayOf returns the node among relays that carries the connection from one member to another.
+func (f *federation) relayOf(from, to string, relays []*kubo) (relay *kubo) {
+	f.T.Helper()
+	f.await("a kubo node relays from "+from+" to "+to, func(l link) bool {
+		if l.from != from || l.to != to {
+			return true
+		}
+		i := slices.IndexFunc(relays, func(k *kubo) bool { return strings.Contains(l.GetAddress(), k.id) })
+		if i >= 0 {
+			relay = relays[i]
+		}
+		return i >= 0
+	})
+	return relay
+}
+
+// payMany is Pay for a list of 500 payees. Every member proposes the list at once.
+func (f *federation) payMany(reference string) {
+	f.T.Helper()
+	order := &pb.Order{Payees: []*pb.Payee{{Address: daemons.Payee(reference), AmountSat: daemons.PayeeAmount}}}
+	for i := range 500 {
+		order.Payees = append(order.Payees, &pb.Payee{Address: daemons.Payee(fmt.Sprint(i)), AmountSat: 10_000})
+	}
+	ctx, cancel := context.WithTimeout(f.T.Context(), kit.Patience)
+	defer cancel()
+	request := &pb.CreatePayoutRequest{PayoutId: reference, Payout: &pb.Payout{Order: order}}
+	errs := make([]error, len(f.Members))
+	var approvals sync.WaitGroup
+	for i, m := range f.Members {
+		approvals.Go(func() { _, errs[i] = m.API.CreatePayout(ctx, request) })
+	}
+	approvals.Wait()
+	f.must(errors.Join(errs...))
+	f.Confirm(reference)
+}
+
+// No member can be dialed. No hole can be punched to carol, dave or erin, so every quorum needs the relays. Erin's
+// firewall passes only port 443. The first seed has an RSA key, as most bootstrap peers of IPFS have.
+func TestFiveMembersAtHomeNeedOnlyStockKubo(t *testing.T) {
+	t.Parallel()
+	needKubo(t)
+	f := newFederation(t, "home", false, map[string]Access{
+		"alice": Preserving, "bob": Remapping, "carol": Symmetric, "dave": Symmetric, "erin": Preserving,
+	}, "kubo1", "kubo2", "kubo3", "kubo4")
+	f.must(f.lab.AllowOnly("erin", 443, rpcPort))
+	first := f.startKubo("kubo1", "rsa")
+	kubos := []*kubo{first}
+	for _, site := range []string{"kubo2", "kubo3", "kubo4"} {
+		kubos = append(kubos, f.startKubo(site, "ed25519", kubos...))
+	}
+	for _, m := range f.Members {
+		if m.Name == "erin" {
+			f.initAtHome(m, first.ws)
+		} else {
+			f.initAtHome(m, first.tcp)
+		}
+	}
+
+	f.step("the members found the federation", func() {
+		if code := f.FoundByCode(); strings.Contains(code, "@") {
+			t.Errorf("the code is %s, want no address in it, because nobody can dial the first founder", code)
+		}
+	})
+	f.Start()
+	f.await("all are connected", link.isUp)
+	f.step("they make a key and are funded", func() {
+		f.AwaitHealth()
+		f.Fund(3)
+	})
+	f.step("they pay", func() { f.Pay("first") })
+
+	relay := f.relayOf("carol", "dave", kubos)
+	first.process.Kill(t)
+	relay.process.Kill(t)
+	lost := time.Now()
+	f.await("all are connected without their only seed node and the relay of carol and dave", func(l link) bool {
+		return l.isUp() && l.seenAfter(lost.Add(time.Second))
+	})
+
+	// All addresses that the members have stored for alice are now stale.
+	for _, m := range f.Members {
+		m.Kill()
+	}
+	f.must(f.lab.Renumber("alice"))
+	f.Start()
+	f.await("all are connected after all have restarted", link.isUp)
+	f.step("they pay again", func() { f.Pay("second") })
+	f.step("they pay a list of 500 payees", func() { f.payMany("many") })
+}
+
+func TestMembersPunchAHoleThroughAStockRelay(t *testing.T) {
+	t.Parallel()
+	f := startPair(t, "punch", Preserving, Remapping)
+	f.await("both are connected directly", f.isBest)
+}
+
+// startPair starts a federation of two members behind NATs, whose only seed node is a kubo node.
+func startPair(t *testing.T, name string, alice, bob Access) *federation {
+	t.Helper()
+	needKubo(t)
+	f := newFederation(t, name, false, map[string]Access{"alice": alice, "bob": bob}, "kubo1")
+	relay := f.startKubo("kubo1", "ed25519")
+	for _, m := range f.Members {
+		f.initAtHome(m, relay.tcp)
+	}
+	f.FoundByFiles()
+	f.Start()
+	return f
+}
+
+// The two members have only circuits between them, and no third member that could forward their messages.
+func TestMembersStayConnectedBeyondTheLifetimeOfAStockCircuit(t *testing.T) {
+	t.Parallel()
+	f := startPair(t, "circuit", Symmetric, Symmetric)
+	f.await("both are connected through the relay", func(l link) bool { return l.isUp() && l.isRelayed() })
+	expired := time.Now().Add(circuitLifetime)
+	f.AwaitHealth()
+	f.Fund(1)
+	<-time.After(time.Until(expired)) // the relay's clock is the subject of this test
+	f.await("both are connected after the first circuit has ended", func(l link) bool {
+		return l.isUp() && l.seenAfter(expired)
+	})
+	f.Pay("after-two-minutes")
+	for _, m := range f.Members {
+		log, err := os.ReadFile(m.Process.Log)
+		if f.must(err); bytes.Contains(log, []byte("member down")) || bytes.Contains(log, []byte("relay failed")) {
+			t.Errorf("%s has lost the other member or blamed the relay, want a renewed circuit:\n%s", m.Name, log)
+		}
+	}
+}

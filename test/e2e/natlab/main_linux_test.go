@@ -1,0 +1,114 @@
+package natlab
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// missing says why the laboratory cannot be built here.
+var missing error
+
+// These variables pass prebuilt programs into the sandbox, which has no network from which to fetch modules.
+const (
+	scratchEnv = "FROSTFED_NATLAB_SCRATCH" // folder with the program frostfed, a list of its sources, and data
+	bitcoinEnv = "FROSTFED_NATLAB_BITCOIN" // the program bitcoind, or else btcd
+)
+
+func TestMain(m *testing.M) {
+	if Inside() {
+		if err := Prepare(); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		os.Exit(m.Run())
+	}
+	if !level.AtLeast(level.CI) {
+		os.Exit(m.Run()) // each test skips itself
+	}
+	flag.Parse()
+	code, err := outside()
+	if errors.Is(err, ErrUnsupported) {
+		missing = err
+		code, err = m.Run(), nil // each test says why it is skipped
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		code = 1
+	}
+	os.Exit(code)
+}
+
+// outside builds the programs that the federations need, and then runs the tests in the sandbox.
+func outside() (code int, err error) {
+	if err := Supported(); err != nil {
+		return 0, err
+	}
+	scratch, err := os.MkdirTemp("", "natlab-")
+	if err != nil {
+		return 0, err
+	}
+	defer func() {
+		if code == 0 {
+			os.RemoveAll(scratch)
+		} else {
+			fmt.Fprintln(os.Stderr, "data folders and logs are kept in", scratch)
+		}
+	}()
+	_, sources, err := kit.Build(scratch)
+	if err != nil {
+		return 1, err
+	}
+	if err := os.WriteFile(filepath.Join(scratch, "sources"), []byte(strings.Join(sources, "\n")), 0o600); err != nil {
+		return 1, err
+	}
+	bitcoin, err := kit.FindBitcoind()
+	if err != nil {
+		bitcoin, err = kit.FindBtcd()
+	}
+	if err != nil {
+		return 0, fmt.Errorf("%w: %w", ErrUnsupported, err)
+	}
+	return Sandbox(scratchEnv+"="+scratch, bitcoinEnv+"="+bitcoin)
+}
+
+// frostfed is the program.
+func frostfed(t *testing.T) string {
+	t.Helper()
+	dir := os.Getenv(scratchEnv)
+	list, err := os.ReadFile(filepath.Join(dir, "sources"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := kit.DependOn(strings.Fields(string(list))); err != nil {
+		t.Fatal(err)
+	}
+	return filepath.Join(dir, "frostfed")
+}
+
+// newLab builds a laboratory that ends with the test.
+func newLab(t *testing.T, name string, oneWay time.Duration, sites ...Site) *Lab {
+	t.Helper()
+	level.Need(t, level.CI)
+	if missing != nil {
+		t.Skip(missing)
+	}
+	l, err := New(name, oneWay, sites...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := l.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return l
+}

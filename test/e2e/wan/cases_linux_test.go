@@ -1,0 +1,164 @@
+package wan
+
+import (
+	"fmt"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+)
+
+// unnoticed is the most payouts that are made before all members have noticed the dead members.
+const unnoticed = 12
+
+// measure runs the wanted cases. If whileIdle is nil, no idle traffic is counted. Otherwise whileIdle is called during
+// the first idle window.
+func (f *federation) measure(whileIdle func()) {
+	f.measureKeys()
+	if wanted("healthy") || wanted("slow") || wanted("dead") {
+		f.Fund(3*payouts + unnoticed) // one UTXO for each payout
+	}
+	if wanted("healthy") {
+		f.measureMessages(rowMessage, rowMessageBytes, (messages+3)/4)
+		f.measurePayouts(rowPayout, rowPayoutBytes, (payouts+3)/4)
+	}
+	if whileIdle != nil {
+		f.measureIdle(rowIdle, whileIdle)
+	}
+	if wanted("slow") {
+		f.measureSlow()
+	}
+	if wanted("dead") {
+		f.measureDead()
+		if whileIdle != nil {
+			f.measureIdle(rowIdleDead, func() {})
+		}
+	}
+}
+
+// faulty returns f consecutive leaders. The federation's operations never ask anything of these members.
+func (f *federation) faulty() []*daemons.Member {
+	return f.Members[len(f.Members)-protocols.MaxFaulty(len(f.Members)):]
+}
+
+func (f *federation) report(r row, cell string) { f.results.set(r, len(f.Members), cell) }
+
+func (f *federation) measureKeys() {
+	f.newKey() // for the other cases; it is not timed, because the members are still busy with their start
+	if !wanted("key") {
+		return
+	}
+	recorded, usable := make(samples, keys), make(samples, keys)
+	for i := range keys {
+		recorded[i], usable[i] = f.newKey()
+	}
+	f.report(rowKeyRecorded, recorded.String())
+	f.report(rowKeyUsable, usable.String())
+}
+
+func (f *federation) measureMessages(times, bytes row, count int) {
+	f.repeat(times, bytes, count, func(int) time.Duration { return f.sign() })
+}
+
+func (f *federation) measurePayouts(times, bytes row, count int) {
+	ballots := f.openPayouts(count)
+	f.repeat(times, bytes, count, func(i int) time.Duration { return f.pay(ballots[i]) })
+}
+
+// repeat reports the times of operations that run one after the other, and the bytes of all members for each.
+func (f *federation) repeat(times, bytes row, count int, operation func(i int) time.Duration) {
+	before, took := f.sent(), make(samples, count)
+	for i := range took {
+		took[i] = operation(i)
+	}
+	f.rest()
+	f.report(times, took.String())
+	if bytes != noRow && count > 0 {
+		f.report(bytes, fmt.Sprintf("%.0f kB", float64(f.sent()-before)/1e3/float64(count)))
+	}
+}
+
+func (f *federation) measureSlow() {
+	for _, m := range f.faulty() {
+		f.lab.Slow(m.Name, (slowRTT-rtt)/2)
+		defer f.lab.Slow(m.Name, 0)
+	}
+	f.measureMessages(rowMessageSlow, noRow, messages)
+	f.measurePayouts(rowPayoutSlow, noRow, payouts)
+}
+
+// measureDead switches machines off, so that no connection is closed and no dial is refused.
+func (f *federation) measureDead() {
+	ballots := f.openPayouts(min(unnoticed, payouts))
+	for _, m := range f.faulty() {
+		f.must(f.lab.Isolate(m.Name))
+		m.Kill()
+	}
+	var signed, paid samples
+	for _, b := range ballots {
+		signed, paid = append(signed, f.sign()), append(paid, f.pay(b))
+		if f.checkConnections(f.context(), b.last) == nil {
+			break
+		}
+	}
+	f.report(rowMessageUnnoticed, signed.String())
+	f.report(rowPayoutUnnoticed, paid.String())
+
+	f.awaitConnections()
+	f.measureMessages(rowMessageDead, noRow, messages)
+	f.measurePayouts(rowPayoutDead, noRow, payouts)
+}
+
+// slice is the period of heartbeats on idle links, so every slice of an idle window has the same number of them.
+const slice = 15 * time.Second
+
+// measureIdle counts what the running members send while nobody asks anything of them. It reports the rate of the whole
+// window and of its quietest slice. After a start or a death, retries that back off still dominate a short window.
+func (f *federation) measureIdle(r row, meanwhile func()) {
+	length := min(slice, *idle)
+	done, result := make(chan struct{}), make(chan []int64, 1)
+	go func() {
+		var sent []int64 // in each slice
+		<-time.After(settle)
+		tick, last := time.Tick(length), f.sent()
+		for isDone := false; !isDone || time.Duration(len(sent))*length < *idle; {
+			<-tick
+			now := f.sent()
+			sent, last = append(sent, now-last), now
+			select {
+			case <-done:
+				isDone = true
+			default:
+			}
+		}
+		result <- sent
+	}()
+	meanwhile()
+	close(done)
+	sent, sum := <-result, int64(0)
+	for _, bytes := range sent {
+		sum += bytes
+	}
+	toMB := float64(24*time.Hour) / float64(length) / float64(len(f.Running())) / 1e6 // for one member and a day
+	f.report(r, fmt.Sprintf("%.0f MB in the quietest %.0f s; %.0f MB in all %.0f s", float64(slices.Min(sent))*toMB,
+		length.Seconds(), float64(sum)/float64(len(sent))*toMB, length.Seconds()*float64(len(sent))))
+}
+
+// measureStart reports how long a new federation takes until it has signed.
+func (f *federation) measureStart() {
+	healthy, bytes := time.Since(f.started), f.sent()
+	f.newKey()
+	took := samples{f.sign()}
+	first := time.Since(f.started)
+	for range min(messages, 10) - 1 {
+		took = append(took, f.sign())
+	}
+	f.results.note(fmt.Sprintf(
+		"%d daemons were started one after the other on %d cores. After %.0f s and %.1f MB each, they were fully\n"+
+			"connected and had their treasury key. After %.0f s they had a signer key and a signature.\n"+
+			"Message to signature: %v.",
+		len(f.Members), runtime.NumCPU(), healthy.Seconds(), float64(bytes)/1e6/float64(len(f.Members)),
+		first.Seconds(), took))
+}

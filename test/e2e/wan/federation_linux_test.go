@@ -1,0 +1,289 @@
+package wan
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/e2e/natlab"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+)
+
+// approveAll is the script of a validator that approves every request. The validator is sed, which costs next to no
+// time.
+const approveAll = `s/.*"request":"([^"]+)".*/{"request":"\1","allow":true}/`
+
+// pollEvery is the resolution of the times that end with a state for which the API has no event.
+const pollEvery = 10 * time.Millisecond
+
+// A federation is daemons with public addresses and default network settings.
+type federation struct {
+	*daemons.Federation // its members are in the order in which they lead
+	lab                 *natlab.Lab
+	results             *table
+
+	started   time.Time // when the first daemon was started
+	threshold int
+	key       *pb.Key // the newest signer key
+	serial    int     // makes names and messages unique
+}
+
+// newFederation founds a federation. It returns when all members are connected directly and the log moves.
+func newFederation(t *testing.T, n int, results *table) *federation {
+	f := &federation{Federation: &daemons.Federation{T: t}, results: results}
+	var sites []natlab.Site
+	for i := range n {
+		sites = append(sites, natlab.Site{Name: fmt.Sprint("m", i), V4: natlab.Public})
+	}
+	scratch, err := os.MkdirTemp(os.Getenv(scratchEnv), "")
+	f.must(err)
+	f.lab, err = natlab.New(filepath.Base(scratch)[:4], rtt/2, sites...)
+	f.must(err)
+	t.Cleanup(func() { f.must(f.lab.Close()) })
+	rpc := f.startNode(filepath.Join(scratch, "bitcoin"))
+
+	sed, err := exec.LookPath("sed")
+	f.must(err)
+	program := filepath.Join(os.Getenv(scratchEnv), "frostfed")
+	for _, site := range sites {
+		m, host := daemons.NewMember(t, program, site.Name, filepath.Join(scratch, site.Name)), f.lab.Host(site.Name)
+		m.StartBy = func(cmd *exec.Cmd) error { return startOrdinary(host, cmd) }
+		m.Init(f.Node, rpc, "--listen", fmt.Sprintf("/ip4/%s/tcp/9470", host.V4))
+		m.Configure("external", fmt.Sprintf("['%s', '-u', '-E', '%s']", sed, approveAll))
+		m.Configure("external_stays", "true")
+		f.Members = append(f.Members, m)
+	}
+	f.FoundByFiles()
+	f.started = time.Now()
+	for _, m := range f.Members { // one after the other, as their operators would start them
+		m.Start()
+		kit.Eventually(t, m.Name+" answers", func(ctx context.Context) error {
+			_, err := m.API.ListMembers(ctx, new(pb.ListMembersRequest))
+			return err
+		})
+	}
+	f.awaitConnections()
+	f.poll("the first member is healthy", func(ctx context.Context) (bool, error) {
+		f.rest() // asking often would add to the load
+		health, err := f.Members[0].API.CheckHealth(ctx, new(pb.CheckHealthRequest))
+		return health.GetHealthy(), err
+	})
+	f.AwaitHealth()
+
+	status, err := f.Members[0].API.GetStatus(t.Context(), new(pb.GetStatusRequest))
+	f.must(err)
+	f.threshold = int(status.Committee.Threshold)
+	f.Members = protocols.Map(status.Committee.Members, func(ref *pb.MemberRef) *daemons.Member {
+		return f.Members[slices.IndexFunc(f.Members, func(m *daemons.Member) bool { return m.Name == ref.DisplayName })]
+	})
+	return f
+}
+
+// startNode starts the Bitcoin node on the backbone, where its traffic is neither delayed nor counted. It returns the
+// address at which members reach it. That is a proxy, because the node itself serves only its own machine.
+func (f *federation) startNode(dir string) string {
+	backbone := f.lab.Backbone
+	f.Node = &kit.Bitcoin{
+		Binary: os.Getenv(bitcoinEnv), Dir: dir, Addr: "127.0.0.1:18443",
+		StartBy: backbone.Start, Dial: backbone.DialContext, Conf: []string{"rpcworkqueue=256"},
+	}
+	f.Node.Prepare(f.T)
+	f.StartNode()
+	address := net.JoinHostPort(backbone.V4.String(), "18443")
+	backbone.Forward(f.T, address, f.Node.Addr)
+	return address
+}
+
+func (f *federation) must(err error) {
+	f.T.Helper()
+	if err != nil {
+		f.T.Fatal(err)
+	}
+}
+
+// patience limits one operation. It grows with the federation, because all daemons share this machine's processors.
+func (f *federation) patience() time.Duration {
+	return kit.Patience * time.Duration(1+len(f.Members)/6)
+}
+
+// context limits one operation.
+func (f *federation) context() context.Context {
+	ctx, cancel := context.WithTimeout(f.T.Context(), f.patience())
+	f.T.Cleanup(cancel)
+	return ctx
+}
+
+// checkConnections returns an error unless a member is connected directly to the other running members, and only to
+// them.
+func (f *federation) checkConnections(ctx context.Context, m *daemons.Member) error {
+	list, err := m.API.ListMembers(ctx, &pb.ListMembersRequest{PageSize: protocols.MaxMembers})
+	direct := 0
+	for _, other := range list.GetMembers() {
+		if other.Reachability == pb.Member_REACHABILITY_DIRECT {
+			direct++
+		}
+	}
+	if want := len(f.Running()) - 1; err == nil && direct != want {
+		err = fmt.Errorf("it has %d direct connections, want %d", direct, want)
+	}
+	return err
+}
+
+func (f *federation) awaitConnections() {
+	f.T.Helper()
+	f.Await("the member is connected", f.checkConnections)
+}
+
+// sent returns the bytes that the running members have sent so far.
+func (f *federation) sent() (bytes int64) {
+	for _, m := range f.Running() {
+		bytes += f.lab.Sent(m.Name)
+	}
+	return bytes
+}
+
+// poll returns the time at which a condition first holds.
+func (f *federation) poll(what string, holds func(context.Context) (bool, error)) time.Time {
+	f.T.Helper()
+	ctx, tick := f.context(), time.Tick(pollEvery)
+	for {
+		if ok, err := holds(ctx); ok {
+			return time.Now()
+		} else if ctx.Err() != nil {
+			f.T.Fatalf("timed out after %v waiting until %s: %v", f.patience(), what, err)
+		}
+		<-tick
+	}
+}
+
+// A ballot is an open proposal that lacks one vote.
+type ballot struct {
+	proposal *pb.Proposal
+	last     *daemons.Member // whose vote is missing
+}
+
+// open has the first t members open proposals, and cast all votes but one. They take turns to vote last.
+func (f *federation) open(proposals ...*pb.Proposal) []ballot {
+	f.T.Helper()
+	ctx, t := f.context(), f.threshold
+	ballots, errs := make([]ballot, len(proposals)), make([]error, len(proposals)*t)
+	var wg sync.WaitGroup
+	for i, p := range proposals {
+		voter := func(j int) *daemons.Member { return f.Members[(i+j)%t] }
+		wg.Go(func() {
+			p, err := voter(1).API.CreateProposal(ctx, &pb.CreateProposalRequest{Proposal: p})
+			ballots[i], errs[i*t] = ballot{p, voter(0)}, err
+			for j := 2; j < t && err == nil; j++ {
+				wg.Go(func() { errs[i*t+j] = vote(ctx, voter(j), p) })
+			}
+		})
+	}
+	wg.Wait()
+	f.must(errors.Join(errs...))
+	f.rest()
+	return ballots
+}
+
+// vote waits until a member knows a proposal, and returns when the log holds the member's vote for it.
+func vote(ctx context.Context, m *daemons.Member, p *pb.Proposal) error {
+	for tick := time.Tick(rtt); ; <-tick {
+		if _, err := m.API.GetProposal(ctx, &pb.GetProposalRequest{Name: p.Name}); err == nil || ctx.Err() != nil {
+			break
+		}
+	}
+	_, err := m.API.VoteProposal(ctx, &pb.VoteProposalRequest{Name: p.Name, Vote: pb.Vote_VOTE_YES})
+	return err
+}
+
+// rest lets the last messages of an operation arrive, so that the next operation finds the log idle.
+func (f *federation) rest() { <-time.After(2 * rtt) }
+
+// newKey generates a signer key. Both times start when the member that voted last applies the approval, which is when
+// it deals. They end when that member has the certified key in its log, and when the key is usable there.
+func (f *federation) newKey() (recorded, usable time.Duration) {
+	f.T.Helper()
+	f.serial++
+	id := fmt.Sprint("key", f.serial)
+	create := &pb.Proposal_CreateKey{KeyId: id, Suite: pb.Suite_SUITE_BITCOIN}
+	b := f.open(&pb.Proposal{Change: &pb.Proposal_CreateKey_{CreateKey: create}})[0]
+	f.must(vote(f.context(), b.last, b.proposal))
+	begin := time.Now()
+	await := func(m *daemons.Member, state pb.Key_State) time.Duration {
+		return f.poll(fmt.Sprint(m.Name, " has the key in ", state), func(ctx context.Context) (_ bool, err error) {
+			f.key, err = m.API.GetKey(ctx, &pb.GetKeyRequest{Name: "keys/" + id})
+			return f.key.GetState() >= state, err
+		}).Sub(begin)
+	}
+	recorded, usable = await(b.last, pb.Key_STATE_PROVING), await(b.last, pb.Key_STATE_USABLE)
+	for _, m := range f.Members {
+		await(m, pb.Key_STATE_USABLE)
+	}
+	f.rest()
+	return recorded, usable
+}
+
+// sign returns the time from an application's request until the application has the signature. The first t members take
+// turns to propose.
+func (f *federation) sign() time.Duration {
+	f.T.Helper()
+	f.serial++
+	ctx, m, message := f.context(), f.Members[f.serial%f.threshold], fmt.Appendf(nil, "message %24d", f.serial)
+	payload := &pb.SigningRequest_Bip340_{Bip340: &pb.SigningRequest_Bip340{Message: message}}
+	begin := time.Now()
+	request, err := m.API.CreateSigningRequest(ctx,
+		&pb.CreateSigningRequestRequest{SigningRequest: &pb.SigningRequest{Key: f.key.Name, Payload: payload}})
+	for err == nil && request.State == pb.SigningRequest_STATE_OPEN {
+		request, err = m.API.WaitSigningRequest(ctx, &pb.WaitSigningRequestRequest{Name: request.Name})
+	}
+	took := time.Since(begin)
+	compressed := append([]byte{2}, f.key.PublicKey...)
+	if err != nil || !memberkey.Verify(compressed, message, request.Result) {
+		f.T.Fatalf("%s asks for a signature and gets %v, %v; want a valid signature", m.Name, request, err)
+	}
+	return took
+}
+
+// openPayouts opens payouts that lack one approval each.
+func (f *federation) openPayouts(count int) []ballot {
+	f.T.Helper()
+	proposals := make([]*pb.Proposal, count)
+	for i := range proposals {
+		f.serial++
+		id := fmt.Sprint("payout", f.serial)
+		order := &pb.Order{Payees: []*pb.Payee{{Address: daemons.Payee(id), AmountSat: daemons.PayeeAmount}}}
+		create := &pb.Proposal_CreatePayout{PayoutId: id, Order: order}
+		proposals[i] = &pb.Proposal{Change: &pb.Proposal_CreatePayout_{CreatePayout: create}}
+	}
+	return f.open(proposals...)
+}
+
+// pay returns the time from the last missing approval of a payout until the approving member has the signed
+// transaction.
+func (f *federation) pay(b ballot) time.Duration {
+	f.T.Helper()
+	api, name := b.last.API, "payouts/"+b.proposal.GetCreatePayout().PayoutId
+	begin := time.Now()
+	f.must(vote(f.context(), b.last, b.proposal))
+	end := f.poll(name+" is signed", func(ctx context.Context) (bool, error) {
+		payout, err := api.GetPayout(ctx, &pb.GetPayoutRequest{Name: name})
+		if err != nil || len(payout.Parts) == 0 {
+			return false, err
+		}
+		payment, err := api.GetPayment(ctx, &pb.GetPaymentRequest{Name: payout.Parts[0].Payment})
+		return payment.GetSigned(), err
+	})
+	f.rest()
+	return end.Sub(begin)
+}

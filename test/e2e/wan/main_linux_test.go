@@ -1,0 +1,145 @@
+package wan
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/test/e2e/natlab"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+var (
+	measure = flag.Bool("measure", false, "measure, with the settings of the flags below")
+
+	sizes = flag.String("sizes", "5,16", "numbers of members")
+	cases = flag.String("cases", "key,healthy,idle,slow,dead,large", "the cases to run")
+	idle  = flag.Duration("idle", 45*time.Second, "least time for which idle traffic is counted")
+)
+
+const (
+	rtt     = 100 * time.Millisecond // round trip between two members
+	slowRTT = time.Second            // round trip to a slow member
+)
+
+// The sizes of a measurement. TestMeasure lowers them unless it runs with -measure.
+var (
+	large    = 31               // members in the case large
+	messages = 100              // in the cases slow and dead; the case healthy takes a quarter
+	payouts  = 16               // likewise
+	keys     = 3                // in the case key
+	settle   = 15 * time.Second // pause before idle traffic is counted
+)
+
+// The sandbox cannot fetch modules, so it gets its programs through these variables.
+const (
+	scratchEnv = "FROSTFED_WAN_SCRATCH" // folder with the program frostfed, and for the data
+	bitcoinEnv = "FROSTFED_WAN_BITCOIN" // bitcoind or btcd
+)
+
+// skipped says why nothing is measured. It is nil in the sandbox.
+var skipped error
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	code, err := run(m)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		code = 1
+	}
+	os.Exit(code)
+}
+
+func run(m *testing.M) (code int, err error) {
+	if natlab.Inside() {
+		if err := natlab.Prepare(); err != nil {
+			return 0, err
+		}
+		if *measure {
+			raisePriority()
+		}
+		return m.Run(), nil
+	}
+	if !*measure && !level.AtLeast(level.Long) {
+		return m.Run(), nil // the test skips itself
+	}
+	skipped = natlab.Supported()
+	if skipped != nil && *measure {
+		return 0, skipped
+	} else if skipped != nil {
+		return m.Run(), nil
+	}
+	bitcoin, err := kit.FindBitcoind()
+	if err != nil {
+		if bitcoin, err = kit.FindBtcd(); err != nil {
+			return 0, err
+		}
+	}
+	scratch, err := os.MkdirTemp("", "wan-")
+	if err != nil {
+		return 0, err
+	}
+	if _, _, err = kit.Build(scratch); err == nil {
+		code, err = natlab.Sandbox(scratchEnv+"="+scratch, bitcoinEnv+"="+bitcoin)
+	}
+	if code != 0 {
+		fmt.Fprintln(os.Stderr, "data folders and logs are kept in", scratch)
+		return code, err
+	}
+	return 0, errors.Join(err, os.RemoveAll(scratch))
+}
+
+func wanted(name string) bool { return slices.Contains(strings.Split(*cases, ","), name) }
+
+// TestMeasure fails if a federation does not complete its work. It checks no timing, because timings depend on the
+// machine.
+func TestMeasure(t *testing.T) {
+	if skipped != nil {
+		t.Skip(skipped)
+	}
+	if !*measure { // every case runs once, to show that the measurement works
+		level.Need(t, level.Long)
+		*sizes, large, messages, payouts, keys, settle, *idle = "4", 4, 2, 1, 1, 0, time.Second
+	}
+	for name := range strings.SplitSeq(*cases, ",") {
+		if !slices.Contains(strings.Split(flag.Lookup("cases").DefValue, ","), name) {
+			t.Fatalf("unknown case %q, want some of %s", name, flag.Lookup("cases").DefValue)
+		}
+	}
+	results := &table{began: time.Now()}
+	for text := range strings.SplitSeq(*sizes, ",") {
+		n, err := strconv.Atoi(text)
+		if err != nil || n < 4 {
+			t.Fatalf("size %q, want a number of at least 4", text)
+		}
+		results.sizes = append(results.sizes, n)
+	}
+	slices.Sort(results.sizes)
+	defer func() { fmt.Print(results) }() // also the part before a failure
+
+	if *cases != "large" {
+		// The smaller federations are measured while the largest is idle, which saves time and lengthens that window.
+		last := len(results.sizes) - 1
+		smaller := func() {
+			for _, n := range results.sizes[:last] {
+				t.Run(strconv.Itoa(n), func(t *testing.T) { newFederation(t, n, results).measure(nil) })
+			}
+		}
+		if !wanted("idle") {
+			smaller()
+			smaller = nil
+		}
+		n := results.sizes[last]
+		t.Run(strconv.Itoa(n), func(t *testing.T) { newFederation(t, n, results).measure(smaller) })
+	}
+	if wanted("large") {
+		t.Run("LargeFederationSigns", func(t *testing.T) { newFederation(t, large, results).measureStart() })
+	}
+}

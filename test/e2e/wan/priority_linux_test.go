@@ -1,0 +1,34 @@
+package wan
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"syscall"
+
+	"github.com/frostfed/frostfed/test/e2e/natlab"
+)
+
+// raisePriority lets this process run before the daemons. It carries all packets, and busy daemons must not slow down
+// the network between them. Only root may do that.
+func raisePriority() {
+	threads, err := os.ReadDir("/proc/self/task") // later threads inherit the priority
+	for _, thread := range threads {
+		id, _ := strconv.Atoi(thread.Name())
+		err = syscall.Setpriority(syscall.PRIO_PROCESS, id, -20)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "busy daemons may delay packets, because the priority cannot be raised:", err)
+	}
+}
+
+// startOrdinary starts a command at a host, without the priority of this process.
+func startOrdinary(host *natlab.Node, cmd *exec.Cmd) error {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // the priority of a group applies to all its threads
+	err := host.Start(cmd)
+	if err == nil {
+		_ = syscall.Setpriority(syscall.PRIO_PGRP, cmd.Process.Pid, 0) // fails only if there is nothing to undo
+	}
+	return err
+}

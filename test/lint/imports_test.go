@@ -1,0 +1,155 @@
+package lint
+
+import (
+	"go/ast"
+	"go/token"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A layer specifies what the packages in a folder and below it may do, apart from their tests.
+type layer struct {
+	pure    bool   // no clock, disk, network, goroutine or hidden randomness; see TestCoreIsPure
+	imports string // packages of this module; "x/..." stands for x and all packages below it
+}
+
+// anywhere lists the packages that even pure layers may import. The other layers may import all of internal/base.
+const anywhere = "internal/base/codec internal/base/hint internal/base/redact internal/base/release"
+
+const (
+	machine     = "protocols crypto/... "
+	application = machine + "protocols/module "
+	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/bond pool recovery "
+	member      = pureCore + "bitcoin/chain pool/... p2p/... internal/member/... internal/node "
+	server      = member + "api/... internal/server/... "
+	everything  = server + ". bitcoin/... frostfedtest rescue verify "
+)
+
+// layers is the one table of allowed imports. The longest folder that matches a package applies.
+var layers = map[string]layer{
+	"crypto":                   {pure: true, imports: "crypto/..."},
+	"crypto/internal/memcheck": {imports: "crypto/..."},
+	"bitcoin":                  {pure: true, imports: "crypto/... bitcoin"},
+	"bitcoin/chain":            {imports: "bitcoin/..."},
+	"pool":                     {pure: true, imports: "crypto/... bitcoin"},
+	"pool/keeper":              {imports: "bitcoin bitcoin/chain pool"},
+
+	// A rescue must survive the bugs of the log and the modules, so these packages import neither.
+	"recovery":               {pure: true, imports: "crypto/... bitcoin bitcoin/bond"},
+	"rescue":                 {imports: "crypto/... bitcoin bitcoin/bond recovery"},
+	"internal/member/backup": {imports: "crypto/... protocols/membership recovery internal/member/..."},
+
+	// The basic protocols do not import each other. A protocol that composes other protocols lists them.
+	"protocols":            {pure: true, imports: machine},
+	"protocols/peers":      {pure: true, imports: machine + "protocols/acked protocols/overlay protocols/sealed"},
+	"protocols/evidence":   {pure: true, imports: application + "protocols/agree protocols/echo protocols/frost/..."},
+	"protocols/replica":    {pure: true, imports: application + "protocols/agree"},
+	"protocols/membership": {pure: true, imports: application + "protocols/evidence protocols/membership"},
+
+	"modules/blobmap": {pure: true, imports: application},
+	"modules/keys": {pure: true, imports: application +
+		"bitcoin protocols/echo protocols/evidence protocols/frost/... protocols/membership"},
+	"modules/chain":    {pure: true, imports: application + "modules/blobmap modules/keys bitcoin"},
+	"modules/wallet":   {pure: true, imports: application + "modules/blobmap modules/chain modules/keys bitcoin"},
+	"modules/approval": {pure: true, imports: application + "bitcoin"},
+	"modules/treasury": {pure: true, imports: application +
+		"modules/approval modules/blobmap modules/chain modules/wallet bitcoin"},
+	"modules/bonds": {pure: true, imports: application + "modules/blobmap modules/chain modules/keys modules/wallet " +
+		"bitcoin bitcoin/bond protocols/agree protocols/echo protocols/membership"},
+	"modules/hub": {pure: true, imports: application +
+		"modules/approval modules/blobmap modules/chain modules/keys modules/wallet bitcoin pool"},
+	"modules/signer": {pure: true, imports: application + "modules/keys bitcoin"},
+
+	"p2p": {imports: "p2p/... protocols"},
+	"api": {imports: "api/..."},
+	"verify": {imports: "bitcoin bitcoin/bond bitcoin/chain crypto/rfc9591 modules/bonds " +
+		"protocols protocols/evidence protocols/membership"},
+
+	// In the shell, imports go one way: command, library, server, member.
+	"cmd":                     {imports: everything + "cmd/... test/lab"},
+	".":                       {imports: server},
+	"internal/server":         {imports: server},
+	"internal/node":           {imports: member},
+	"internal/member":         {imports: member},
+	"internal/member/core":    {pure: true, imports: pureCore},
+	"internal/member/archive": {pure: true, imports: pureCore},
+	"internal/base/codec":     {pure: true},
+
+	"frostfedtest": {imports: ". bitcoin/... modules/... pool protocols/module internal/member/keystore"},
+	"examples":     {imports: ". api/... bitcoin pool frostfedtest protocols/module"},
+	"test":         {imports: everything + "test/..."},
+}
+
+// layerOf returns the layer of a folder. A folder outside the table may import only internal/base.
+func layerOf(dir string) layer {
+	for {
+		if l, ok := layers[dir]; ok {
+			return l
+		}
+		slash := strings.LastIndex(dir, "/")
+		if slash < 0 {
+			return layer{}
+		}
+		dir = dir[:slash]
+	}
+}
+
+func (l layer) mayImport(target string) bool {
+	if !l.pure && strings.HasPrefix(target, "internal/base/") {
+		return true
+	}
+	return slices.ContainsFunc(strings.Fields(l.imports+" "+anywhere), func(pattern string) bool {
+		folder, recursive := strings.CutSuffix(pattern, "/...")
+		return target == folder || recursive && strings.HasPrefix(target, folder+"/")
+	})
+}
+
+// A rescue must survive the bugs of the core, so it uses none of the core's code, not even through another package.
+// The command also needs the reader of backups.
+func TestRescueSharesNoCodeWithTheCore(t *testing.T) {
+	graph := make(map[string][]string)
+	sources(t, func(dir string, _ *token.FileSet, file *ast.File) {
+		for _, path := range imports(file) {
+			if target, ours := strings.CutPrefix(path, module); ours {
+				graph[dir] = append(graph[dir], target)
+			}
+		}
+	})
+	core := []string{"modules", "protocols/replica", "internal/member/core"}
+	reached := make(map[string]bool)
+	var visit func(chain ...string)
+	visit = func(chain ...string) {
+		last := chain[len(chain)-1]
+		if reached[last] {
+			return
+		}
+		reached[last] = true
+		if isBelow(last, core) {
+			t.Errorf("a rescue depends on the core: %s", strings.Join(chain, " imports "))
+			return
+		}
+		for _, target := range graph[last] {
+			visit(append(slices.Clip(chain), target)...)
+		}
+	}
+	visit("rescue")
+	if !reached["crypto/internal/secp"] {
+		t.Error("the walk from rescue has not reached the curve arithmetic, so it is broken")
+	}
+	visit("internal/member/backup")
+}
+
+func TestImportsFollowTheTableOfLayers(t *testing.T) {
+	sources(t, func(dir string, set *token.FileSet, file *ast.File) {
+		for _, path := range imports(file) {
+			if path+"/" == module {
+				path = module + "."
+			}
+			if target, ours := strings.CutPrefix(path, module); ours && !layerOf(dir).mayImport(target) {
+				t.Errorf("%s imports %s, which the table of layers does not allow",
+					set.Position(file.Pos()).Filename, target)
+			}
+		}
+	})
+}

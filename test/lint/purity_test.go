@@ -1,0 +1,151 @@
+package lint
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+const module = "github.com/frostfed/frostfed/"
+
+// The core must be pure, because the simulator tests the daemon's behaviour only if no machine has its own clock,
+// goroutine or disk. The table of layers lists the pure folders.
+var (
+	impureImports = []string{
+		"time", "os", "net", "sync", "context", "log", "math/rand", "crypto/rand", "unsafe", "runtime",
+		"github.com/libp2p", "go.etcd.io",
+	}
+)
+
+// A lock around a library that shares state between calls does not affect any result.
+var impureButNeeded = map[string]string{"crypto/rfc9591": "sync"}
+
+func isBelow(path string, prefixes []string) bool {
+	return slices.ContainsFunc(prefixes, func(p string) bool { return path == p || strings.HasPrefix(path, p+"/") })
+}
+
+// sources calls f for each Go file of the module except tests, with its folder relative to the root.
+func sources(t *testing.T, f func(dir string, set *token.FileSet, file *ast.File)) {
+	t.Helper()
+	set := token.NewFileSet()
+	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		rel, err := filepath.Rel(root, filepath.Dir(path))
+		if err != nil {
+			return err
+		}
+		file, err := parser.ParseFile(set, path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			return err
+		}
+		f(filepath.ToSlash(rel), set, file)
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func imports(file *ast.File) []string {
+	var out []string
+	for _, spec := range file.Imports {
+		path, _ := strconv.Unquote(spec.Path.Value)
+		out = append(out, path)
+	}
+	return out
+}
+
+func TestCoreIsPure(t *testing.T) {
+	checked := 0
+	sources(t, func(dir string, set *token.FileSet, file *ast.File) {
+		if !layerOf(dir).pure {
+			return
+		}
+		checked++
+		for _, path := range imports(file) {
+			if isBelow(path, impureImports) && path != impureButNeeded[dir] {
+				t.Errorf("%s imports %s, want no I/O, clock or randomness", set.Position(file.Pos()).Filename, path)
+			}
+		}
+		ast.Inspect(file, func(n ast.Node) bool {
+			what := ""
+			switch n.(type) {
+			case *ast.GoStmt:
+				what = "a go statement"
+			case *ast.SelectStmt:
+				what = "a select statement"
+			case *ast.ChanType:
+				what = "a channel"
+			case *ast.SendStmt:
+				what = "a channel send"
+			}
+			if what != "" {
+				t.Errorf("%s holds %s, want no concurrency", set.Position(n.Pos()), what)
+			}
+			return true
+		})
+	})
+	if checked < 10 {
+		t.Errorf("only %d files checked: the walk is broken", checked)
+	}
+}
+
+// Only demonstrations, the simulator and tests may contain Byzantine behaviour. The code that a real signer runs must
+// not.
+func TestOnlyDemonstrationsImportCheats(t *testing.T) {
+	cheats := []string{"cmd/node/internal/demo/cheat", "crypto/chilldkg/cheat", "crypto/reshare/cheat"}
+	found := 0
+	sources(t, func(dir string, set *token.FileSet, file *ast.File) {
+		for _, path := range imports(file) {
+			target := strings.TrimPrefix(path, module)
+			allowed := true
+			switch {
+			case slices.Contains(cheats, target):
+				found++
+				allowed = isBelow(dir, []string{"cmd/node/internal/demo", "test"}) ||
+					isBelow(dir, cheats) || dir == "crypto/internal/memcheck/cases"
+			case target == "cmd/node/internal/demo":
+				allowed = dir == "cmd/node"
+			}
+			if !allowed {
+				t.Errorf("%s must not import %s", set.Position(file.Pos()).Filename, path)
+			}
+		}
+	})
+	if found == 0 {
+		t.Error("no package imports the cheats: the test looks for the wrong packages")
+	}
+}
+
+// The demonstrations are commands of frostfed, but must not be part of a release binary.
+func TestReleasesHaveNoAttacks(t *testing.T) {
+	level.Need(t, level.CI)
+	packages := func(tags string) []string {
+		out, err := exec.Command("go", "list", "-deps", "-tags="+tags, root+"/cmd/node").Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Fields(string(out))
+	}
+	all, release := packages(""), packages("release")
+	for _, name := range []string{"test/lab", "cmd/node/internal/demo", "cmd/node/internal/demo/cheat", "frostfedtest",
+		"crypto/chilldkg/cheat", "bitcoin/chain/regtest"} {
+		if !slices.Contains(all, module+name) {
+			t.Errorf("the demonstrations do not use %s: the test looks for the wrong packages", name)
+		}
+		if slices.Contains(release, module+name) {
+			t.Errorf("a release contains %s", name)
+		}
+	}
+}

@@ -1,0 +1,118 @@
+package drivetest
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/member/drive"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// Event is a message in flight, or a scheduled action of a member.
+type Event struct {
+	From, To int // member indexes; From is -1 for an action
+	Body     []byte
+	do       func()
+}
+
+// Carry schedules the delivery of a message. The message is lost unless the receiver is running when it arrives.
+func (w *World[M, O]) Carry(from, to int, body []byte) {
+	if w.Rand.Float64() < w.Loss {
+		return
+	}
+	copies := 1
+	if w.Rand.Float64() < w.Repeat {
+		copies++
+	}
+	for range copies {
+		at, link := w.Now+w.Delay(from, to), [2]int{from, to}
+		if !w.Swap {
+			at = max(at, w.last[link])
+			w.last[link] = at
+		}
+		w.Queue.Plan(at, Event{From: from, To: to, Body: bytes.Clone(body)})
+	}
+}
+
+// Lose removes messages in flight, and returns them.
+func (w *World[M, O]) Lose(which func(from, to int) bool) []Event {
+	return w.lose(func(e Event) bool { return e.From >= 0 && which(e.From, e.To) })
+}
+
+func (w *World[M, O]) lose(which func(Event) bool) (lost []Event) {
+	w.Queue = slices.DeleteFunc(w.Queue, func(p drive.Planned[Event]) bool {
+		gone := which(p.Event)
+		if gone {
+			lost = append(lost, p.Event)
+		}
+		return gone
+	})
+	return lost
+}
+
+// After schedules an action of a member in d milliseconds. The action is dropped if the member's process ends first. An
+// action of member -1 is never dropped.
+func (w *World[M, O]) After(d protocols.Time, member int, do func()) {
+	w.Queue.Plan(w.Now+d, Event{From: -1, To: member, do: do})
+}
+
+// Run lets d milliseconds pass.
+func (w *World[M, O]) Run(d protocols.Time) {
+	w.Helper()
+	w.Until(d, func() bool { return false })
+}
+
+// Until lets time pass until done, for at most d milliseconds.
+func (w *World[M, O]) Until(d protocols.Time, done func() bool) {
+	w.Helper()
+	ticks, since := 0, w.Now // ticks at that time since anything else happened
+	w.Clock.Until(w.Now+d, done, func() (protocols.Time, func()) {
+		at, who := w.deadline()
+		return at, func() {
+			if w.Now > since {
+				ticks, since = 0, w.Now
+			}
+			if ticks++; ticks > 100*len(w.Nodes) {
+				w.Fatalf("the deadline of %s stays in the past", w.Nodes[who].ID)
+			}
+			w.Do(who, w.Nodes[who].M.Tick(w.Now))
+		}
+	}, func(e Event) {
+		if ticks = 0; e.do != nil {
+			e.do()
+		} else if w.Up(e.To) {
+			w.Do(e.To, w.Nodes[e.To].M.Step(w.Now, w.Nodes[e.From].ID, e.Body))
+		}
+	})
+}
+
+// Calm advances the clock until no member has sent a message for d milliseconds.
+func (w *World[M, O]) Calm(d protocols.Time) {
+	w.Helper()
+	end := w.Now + 3_600_000
+	for w.busy = true; w.busy; {
+		w.busy = false
+		if w.Until(d, func() bool { return w.busy }); w.Now > end {
+			w.Fatal("a member still sends messages after an hour")
+		}
+	}
+}
+
+// Quiet reports whether no event is pending and no machine has a deadline.
+func (w *World[M, O]) Quiet() bool {
+	next, _ := w.deadline()
+	return len(w.Queue) == 0 && next == protocols.Never
+}
+
+// deadline returns the earliest deadline of any machine, and the member that has it.
+func (w *World[M, O]) deadline() (at protocols.Time, who int) {
+	at, who = protocols.Never, -1
+	for i, n := range w.Nodes {
+		if w.Up(i) {
+			if d := n.M.Deadline(); d < at {
+				at, who = d, i
+			}
+		}
+	}
+	return at, who
+}

@@ -1,0 +1,152 @@
+// Package drivetest runs protocol state machines in a simulation. The network delays, reorders, duplicates and loses
+// messages. Processes can crash at any point of a batch, and restart from their disks.
+//
+// A test defines how a process starts from its stored records (World.Restore), observes the members' messages, outputs
+// and fault reports, and plays the Byzantine members. Each random seed yields one reproducible run.
+package drivetest
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/member/drive"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// Machine is the interface through which a World drives a state machine. A machine that starts jobs must also have a
+// method Done.
+type Machine[O any] interface {
+	comparable
+	Step(now protocols.Time, from protocols.NodeID, body []byte) protocols.Effects[O]
+	Tick(now protocols.Time) protocols.Effects[O]
+	Deadline() protocols.Time
+}
+
+// World is a set of members, their network and their clock.
+type World[M Machine[O], O any] struct {
+	testing.TB
+	drive.Clock[Event]
+	Rand  *rand.Rand
+	Nodes []*Node[M]
+
+	// Restore begins a process with the records on its disk.
+	Restore func(i int, records []protocols.Record) (M, protocols.Effects[O])
+
+	// The network. Messages of one link keep their order unless Swap is set.
+	Delay        func(from, to int) protocols.Time // by default 1 to 50 ms
+	Swap         bool
+	Loss, Repeat float64 // how often a message is lost, or arrives twice
+
+	// Crash returns the point of a batch at which the process crashes. 0 is before the commit, and k is after the
+	// commit and k-1 messages. A negative value means no crash. If Crash is nil, no process crashes.
+	Crash func(i int, e protocols.Effects[O]) int
+
+	Alter func(i int, e *protocols.Effects[O])     // modifies the effects of member i before they are executed
+	Send  func(from, to int, e protocols.Envelope) // in place of Carry, which it may call
+	Out   func(i int, out O)
+	Fault func(i int, f protocols.Fault) // if nil, no fault may be reported
+
+	last map[[2]int]protocols.Time // by link: when its newest message arrives
+	busy bool                      // a member has sent a message
+}
+
+// Node is a member: its disk, and its current process.
+type Node[M any] struct {
+	ID   protocols.NodeID
+	M    M // nil while it does not run
+	Disk drive.Disk
+}
+
+// New returns a world whose members do not run yet.
+func New[M Machine[O], O any](tb testing.TB, seed uint64, members ...protocols.NodeID) *World[M, O] {
+	w := &World[M, O]{TB: tb, Rand: rand.New(rand.NewPCG(seed, 1)), last: make(map[[2]int]protocols.Time)}
+	w.Delay = func(int, int) protocols.Time { return protocols.Time(1 + w.Rand.IntN(50)) }
+	for _, id := range members {
+		w.Join(id)
+	}
+	return w
+}
+
+// Join adds a member, which does not run yet.
+func (w *World[M, O]) Join(id protocols.NodeID) *Node[M] {
+	n := &Node[M]{ID: id, Disk: make(drive.Disk)}
+	w.Nodes = append(w.Nodes, n)
+	return n
+}
+
+// Index returns the place of a member.
+func (w *World[M, O]) Index(id protocols.NodeID) int {
+	return slices.IndexFunc(w.Nodes, func(n *Node[M]) bool { return n.ID == id })
+}
+
+// Up reports whether a member runs.
+func (w *World[M, O]) Up(i int) bool { return w.Nodes[i].M != *new(M) }
+
+// Start starts a member's process from its disk. If the previous process was not ended with Stop, the new process
+// receives the messages that are still in flight.
+func (w *World[M, O]) Start(i int) {
+	w.lose(func(e Event) bool { return e.To == i && e.From < 0 })
+	m, e := w.Restore(i, w.Nodes[i].Disk.Shuffled(w.Rand))
+	w.Nodes[i].M = m
+	w.Do(i, e)
+}
+
+// Stop ends a member's process immediately. Messages in flight to it are lost.
+func (w *World[M, O]) Stop(i int) {
+	w.Nodes[i].M = *new(M)
+	w.lose(func(e Event) bool { return e.To == i })
+}
+
+// Do executes the effects of a member's machine, up to the point that Crash returns.
+func (w *World[M, O]) Do(i int, e protocols.Effects[O]) {
+	n, life := w.Nodes[i], -1
+	if w.Alter != nil {
+		w.Alter(i, &e)
+	}
+	if w.Crash != nil {
+		life = w.Crash(i, e)
+	}
+	if life >= 0 {
+		e = drive.Torn(e, life)
+	}
+	driver := drive.Driver[O]{
+		Commit: n.Disk.Commit,
+		Send: func(env protocols.Envelope) {
+			to := w.Index(env.To)
+			if to < 0 || to == i {
+				w.Fatalf("%s sends to %q", n.ID, env.To)
+			}
+			if w.busy = true; w.Send != nil {
+				w.Send(i, to, env)
+			} else {
+				w.Carry(i, to, env.Body)
+			}
+		},
+		Fault: func(f protocols.Fault) {
+			if w.Fault == nil {
+				w.Fatalf("%s blames %q: %s (%s)", n.ID, f.Culprit, f.Kind, f.Detail)
+			}
+			w.Fault(i, f)
+		},
+		Work: func(job protocols.Job) {
+			w.After(w.Delay(i, i), i, func() {
+				done := any(n.M).(interface {
+					Done(now protocols.Time, id string, result any) protocols.Effects[O]
+				})
+				w.Do(i, done.Done(w.Now, job.ID, job.Run()))
+			})
+		},
+		Out: func(out O) {
+			if w.Out != nil {
+				w.Out(i, out)
+			}
+		},
+	}
+	if err := driver.Do(e); err != nil {
+		w.Fatal(err)
+	}
+	if life >= 0 {
+		w.Stop(i)
+	}
+}
