@@ -125,18 +125,38 @@ func newReading(t *testing.T) *reading {
 	}
 	r.node.Mine(t, 100)
 
-	// Every transaction gets six confirmations. A call that fails is repeated in the next round.
+	// Every transaction gets six confirmations, also one that arrives while the blocks for another are mined.
 	var miner sync.WaitGroup
 	t.Cleanup(miner.Wait)
 	miner.Go(func() {
 		for repeat.Pause(ctx, time.Second) {
 			var ids []string
 			if r.node.Call(ctx, &ids, "getrawmempool") == nil && len(ids) > 0 {
-				_ = r.node.Call(ctx, &ids, "generatetoaddress", 6, daemons.Payee("miner"))
+				if err := r.bury(ctx); err != nil && ctx.Err() == nil {
+					t.Errorf("mine: %v", err)
+				}
 			}
 		}
 	})
 	return r
+}
+
+// bury mines until the last five blocks hold only their coinbase.
+func (r *reading) bury(ctx context.Context) error {
+	for empty := 0; empty < 5; {
+		var hashes []string
+		if err := r.node.Call(ctx, &hashes, "generatetoaddress", 1, daemons.Payee("miner")); err != nil {
+			return err
+		}
+		var header struct{ NTx int }
+		if err := r.node.Call(ctx, &header, "getblockheader", hashes[0]); err != nil {
+			return err
+		}
+		if empty++; header.NTx > 1 {
+			empty = 0
+		}
+	}
+	return nil
 }
 
 // named returns the operators of a prompt, and creates the operators that appear for the first time.
