@@ -60,7 +60,7 @@ func (m *Member) Close() error {
 
 // Client returns the member's RPC client, which works inside this process and needs no socket. It offers the operations
 // that Member has no methods for: the proposals of other members, votes, lists, health and limits. docs/library/api.md
-// is its reference, and package api/client explains its errors.
+// states its rules, and package api/client explains its errors.
 func (m *Member) Client() frostfedv1connect.MemberServiceClient { return m.api.Client() }
 
 // Done is closed when the member has stopped, by Close or by itself. The caller must still call Close.

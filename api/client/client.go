@@ -1,5 +1,5 @@
 // Package client calls a member's API from another process. Inside the member's own process, use
-// frostfed.Member.Client. docs/library/api.md is the reference.
+// frostfed.Member.Client. docs/library/api.md states the rules.
 package client
 
 import (
