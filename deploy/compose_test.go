@@ -72,7 +72,7 @@ func TestCompose(t *testing.T) {
 	}
 }
 
-// TestComposeRuns does what docs/run/install.md says about compose.yaml, for which it needs a Docker engine. Five
+// TestComposeRuns does what docs/run/service.md says about compose.yaml, for which it needs a Docker engine. Five
 // members make a key and pay, and one that restarts still has both.
 func TestComposeRuns(t *testing.T) {
 	if out, err := exec.Command("docker", "compose", "ls").CombinedOutput(); err != nil {

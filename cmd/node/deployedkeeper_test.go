@@ -45,7 +45,7 @@ func TestKeepersUnitKeepsItsWillsAcrossACrashWhenNoMirrorIsLeft(t *testing.T) {
 	d.env = []string{"NOTIFY_SOCKET=" + notify, "GOCOVERDIR=" + d.root}
 	d.check(os.WriteFile(filepath.Join(d.root, "password"), []byte("secret\n"), 0o600))
 
-	unit, guide := readDeployed(t, "deploy/frostfed-keeper.service"), readDeployed(t, "docs/run/keeper.md")
+	unit, guide := readDeployed(t, "deploy/frostfed-keeper.service"), readDeployed(t, "docs/run/pools.md")
 	command := regexp.MustCompile(`(?m)^ExecStart=/usr/bin/frostfed (.*)$`).FindStringSubmatch(unit)
 	flags := regexp.MustCompile(`KEEPER_FLAGS="([^"]*)"`).FindStringSubmatch(guide)
 	if command == nil || flags == nil {

@@ -43,7 +43,7 @@ for miners, and reports its health at /health.
 
 The Bitcoin node may be pruned, and needs neither a wallet nor an index. It must relay
 version 3 (TRUC) transactions; otherwise the keeper can store and serve the last wills but
-cannot broadcast them. See docs/run/keeper.md.`,
+cannot broadcast them. See docs/run/pools.md.`,
 		Example: `  frostfed pool keep ./keeper --federation 9d26fa79... \
       --mirror https://alice.example --mirror https://bob.example --listen 127.0.0.1:9482`,
 		RunE: func(cmd *cobra.Command, args []string) error { return runKeeper(cmd.Context(), a, args[0], f) },

@@ -14,7 +14,7 @@
 //
 //	go run ./examples/pool serve -listen 127.0.0.1:46884
 //
-// shares.csv has the miner and the difficulty of each share that counts. The guide is docs/run/pool-software.md.
+// shares.csv has the miner and the difficulty of each share that counts. The guide is docs/run/pools.md.
 package main
 
 import (

@@ -27,9 +27,9 @@ const guides = "../../docs/run"
 // readings lists the orders in which TestGuides follows the pages. Each reading begins without a federation.
 var readings = [][]string{
 	{"bonds.md"},
-	{"pools.md", "keeper.md"},
-	{"install.md", "paying.md", "bitcoin-core-wallet.md", "members.md", "closing.md"},
-	{"install.md", "page.md", "monitoring.md", "validator.md", "recover.md"},
+	{"pools.md"},
+	{"install.md", "paying.md", "bitcoin-core-wallet.md", "members.md"},
+	{"install.md", "monitoring.md", "integrating.md", "recover.md"},
 }
 
 // founders are the operators that the prompt "all$" stands for.

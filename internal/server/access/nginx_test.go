@@ -39,7 +39,7 @@ func (f *fixture) startNginx(pageURL string) (address string) {
 		"```nginx", "", "```", "", "/etc/ssl/example.org.crt", cert.certFile, "/etc/ssl/example.org.key", cert.keyFile,
 		"example.org", "localhost", "443", address,
 		"http://127.0.0.1:9472", f.apiURL, "http://127.0.0.1:9473", strings.TrimSuffix(pageURL, "/"),
-	).Replace(docblock.Read(t, "../../../docs/run/proxy.md", "nginx"))
+	).Replace(docblock.Read(t, "../../../docs/run/service.md", "nginx"))
 	// The rest of the configuration only keeps nginx in one process, and its files in one folder.
 	config := "daemon off; master_process off; pid pid; error_log stderr; events {} http { access_log off;\n"
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {

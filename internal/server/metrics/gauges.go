@@ -20,7 +20,7 @@ func gauge(name, help string, labels ...string) *prometheus.Desc {
 	return desc
 }
 
-// The gauges. docs/run/metrics.md is generated from their help texts.
+// The gauges. The table in docs/run/reference.md is generated from their help texts.
 var (
 	unready = gauge("unready", "1 while a check of /readyz fails: daemon, log or chain.", "check")
 	info    = gauge("info", "Always 1.", "version", "network", "role")

@@ -31,7 +31,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-var update = flag.Bool("update", false, "write the table in docs/run/metrics.md")
+var update = flag.Bool("update", false, "write the table in docs/run/reference.md")
 
 var withMetrics = frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 	if name == "member1" {
@@ -167,5 +167,5 @@ func TestPageListsAllMetrics(t *testing.T) {
 	}
 	slices.Sort(rows)
 	table := "| metric | labels | meaning |\n|---|---|---|\n" + strings.Join(rows, "")
-	docblock.Check(t, "../../../docs/run/metrics.md", "metrics", table, *update)
+	docblock.Check(t, "../../../docs/run/reference.md", "metrics", table, *update)
 }

@@ -149,7 +149,7 @@ http {
 func (f *federation) startNginx(site string) (certificate string) {
 	f.T.Helper()
 	host, dir := f.lab.Host(site), filepath.Join(f.scratch, "nginx")
-	guide, err := os.ReadFile("../../../docs/run/firewalls.md")
+	guide, err := os.ReadFile("../../../docs/run/network.md")
 	f.must(err)
 	_, location, _ := strings.Cut(string(guide), "```nginx")
 	location, _, _ = strings.Cut(location, "```")

@@ -34,7 +34,7 @@ func (s Setting) reloadable() Setting     { s.Reloadable = true; return s }
 
 // Sections describes the sections of the file.
 var Sections = map[string]string{
-	"proxy":     "A SOCKS5 proxy, such as Tor, that hides this member's address. See docs/run/firewalls.md.",
+	"proxy":     "A SOCKS5 proxy, such as Tor, that hides this member's address. See docs/run/network.md.",
 	"websocket": "For listening on a /tls/ws address, such as /ip4/0.0.0.0/tcp/443/tls/ws.",
 	"api":       "Further listeners for the API. The socket api.sock in the data folder always has all rights.",
 	"chain":     "This member's own Bitcoin node. A federation that holds no bitcoin needs none.",

@@ -57,7 +57,7 @@ func nodeAction(err error) string {
 	case chain.OtherRules, chain.InvalidChain:
 		return "use another node, because this node does not follow Bitcoin's chain"
 	case chain.Restricted:
-		return "allow the methods that docs/run/bitcoin-node.md lists in the node's rpcwhitelist"
+		return "allow the methods that docs/run/install.md lists in the node's rpcwhitelist"
 	case chain.Unreachable:
 	}
 	return checkNode

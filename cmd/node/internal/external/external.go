@@ -1,4 +1,4 @@
-// Package external makes a [frostfed.Validator] of an operator's program. docs/run/validator.md is its protocol.
+// Package external makes a [frostfed.Validator] of an operator's program. docs/run/integrating.md is its protocol.
 //
 // The program either runs once for each request, or stays and answers one line for each request. A program that fails,
 // hangs or prints nonsense neither approves nor refuses: the member asks again later.

@@ -154,7 +154,7 @@ func TestGuideShowsTheRequestForAPSBT(t *testing.T) {
 	if err != nil || !json.Valid(line) {
 		t.Fatalf("encode = %s, %v; want JSON", line, err)
 	}
-	block := docblock.Read(t, "../../../../docs/run/validator.md", "request")
+	block := docblock.Read(t, "../../../../docs/run/integrating.md", "request")
 	if !strings.Contains(strings.Join(strings.Fields(block), ""), strings.TrimSpace(string(line))) {
 		t.Errorf("the guide shows\n%s\nwant\n%s", block, line)
 	}
