@@ -16,7 +16,8 @@
 // message (see below) is delivered at the latest with the next ordinary message.
 //
 // If messages were lost because the peer restarted or the outbox overflowed, the machine emits [Resumed] once it can
-// send to the peer again. The protocols above then resend the messages that they still need.
+// send to the peer again. The protocols above then resend the messages that they still need. The outbox is not
+// stored, because it would grow with each absent member, and would deliver stale messages after weeks.
 //
 // # Frames
 //
