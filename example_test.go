@@ -12,7 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/libp2p/go-libp2p"
+	p2pcrypto "github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/host"
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
@@ -189,12 +190,13 @@ func ExampleMember_Replace() {
 func ExampleIdentity() {
 	var ctx context.Context
 	var cfg frostfed.Config
+	var newHost func(p2pcrypto.PrivKey) (host.Host, error)
 
 	identity, err := frostfed.Identity(cfg)
 	if err != nil {
 		log.Fatal(err)
 	}
-	cfg.Host, err = libp2p.New(libp2p.Identity(identity), libp2p.ListenAddrStrings("/ip4/0.0.0.0/tcp/9470"))
+	cfg.Host, err = newHost(identity) // your call of libp2p.New, with the option libp2p.Identity(identity)
 	if err != nil {
 		log.Fatal(err)
 	}

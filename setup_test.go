@@ -9,11 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -170,20 +171,20 @@ func TestMemberRunsOnTheApplicationsOwnHost(t *testing.T) {
 	for _, cfg := range configs {
 		must(t, "Found", frostfed.Found(t.Context(), cfg, byCards(cards...)))
 	}
-	newHost := func(opts ...libp2p.Option) host.Host {
-		h, err := libp2p.New(append(opts, libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"), libp2p.DisableMetrics())...)
-		must(t, "libp2p.New", err)
+	newHost := func(identity crypto.PrivKey) host.Host {
+		h, err := barehost.New(barehost.Config{Identity: identity, Listen: true})
+		must(t, "start a host", err)
 		t.Cleanup(func() { must(t, "close the host", h.Close()) })
 		return h
 	}
 	cfg := configs[0]
-	cfg.Listen, cfg.Host = nil, newHost()
+	cfg.Listen, cfg.Host = nil, newHost(nil)
 	_, err := frostfed.Open(t.Context(), cfg)
 	wantError(t, "Open on a host with another identity", err, frostfed.ErrHost)
 
 	identity, err := frostfed.Identity(cfg)
 	must(t, "Identity", err)
-	cfg.Host = newHost(libp2p.Identity(identity))
+	cfg.Host = newHost(identity)
 	alice := open(t, cfg)
 	bob := open(t, configs[1], alice)
 	key := makeKey(t, "first", alice, bob)
@@ -218,8 +219,8 @@ func TestLostDatabaseNeedsARejoinThatOutlastsAFailedOpen(t *testing.T) {
 
 	// The host is checked after the new database has been created.
 	failing := cfg
-	failing.Host, err = libp2p.New(libp2p.NoListenAddrs)
-	must(t, "libp2p.New", err)
+	failing.Host, err = barehost.New(barehost.Config{})
+	must(t, "start a host", err)
 	defer failing.Host.Close()
 	_, err = frostfed.Open(t.Context(), failing)
 	wantError(t, "Open on a host with another identity", err, frostfed.ErrHost)

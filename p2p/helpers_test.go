@@ -11,15 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
-	"github.com/libp2p/go-libp2p/p2p/security/noise"
-	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	"go.uber.org/goleak"
 
+	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/p2p/reach"
 	"github.com/frostfed/frostfed/protocols"
@@ -236,29 +233,19 @@ func within(tb testing.TB, d time.Duration, what string, ok func() bool) {
 }
 
 // nonMember starts a bare libp2p host with the identity that belongs to name.
-func nonMember(tb testing.TB, name string, opts ...libp2p.Option) host.Host {
+func nonMember(tb testing.TB, name string) host.Host {
 	tb.Helper()
 	k, _ := key(tb, name)
-	return nonMemberAs(tb, k, opts...)
+	return bareHost(tb, barehost.Config{Identity: k})
 }
 
-func nonMemberAs(tb testing.TB, k crypto.PrivKey, opts ...libp2p.Option) host.Host {
+// bareHost starts a bare libp2p host, on the test's virtual internet if it has one.
+func bareHost(tb testing.TB, cfg barehost.Config) host.Host {
 	tb.Helper()
-	if len(opts) == 0 {
-		opts = []libp2p.Option{libp2p.Security(noise.ID, noise.New)}
-	}
-	var transport any = tcp.NewTCPTransport
 	if n := internetOf(tb); n != nil {
-		transport = n.transport()
+		cfg.Transport = n.transport()
 	}
-	opts = append(opts,
-		libp2p.Identity(k),
-		libp2p.NoTransports,
-		libp2p.Transport(transport),
-		libp2p.Muxer(yamux.ID, yamux.DefaultTransport),
-		libp2p.NoListenAddrs,
-		libp2p.DisableMetrics())
-	h, err := libp2p.New(opts...)
+	h, err := barehost.New(cfg)
 	if err != nil {
 		tb.Fatal(err)
 	}

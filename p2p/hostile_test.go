@@ -11,7 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
@@ -24,6 +23,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -260,7 +260,12 @@ func TestTLSOnlyPeerIsRefused(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
-		bob := nonMember(t, "bob", libp2p.Security(libp2ptls.ID, libp2ptls.New))
+		k, _ := key(t, "bob")
+		tls, err := libp2ptls.New(libp2ptls.ID, k, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		bob := bareHost(t, barehost.Config{Identity: k, Security: tls})
 		if err := bob.Connect(deadline(t), info(t, alice)); err == nil {
 			t.Fatal("connected without noise")
 		}
@@ -274,7 +279,7 @@ func TestRSAPeerIsRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		mallory := nonMemberAs(t, k)
+		mallory := bareHost(t, barehost.Config{Identity: k})
 		// The handshake ends for the dialer before the listener refuses, so Connect
 		// may succeed; identify, which needs an answer, may not.
 		mallory.Connect(deadline(t), info(t, alice))

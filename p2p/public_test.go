@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
-	"github.com/libp2p/go-libp2p"
 	dht "github.com/libp2p/go-libp2p-kad-dht"
 	kadpb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -23,10 +22,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
-	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/multiformats/go-multihash"
 
+	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -81,14 +80,14 @@ var rsaKey = sync.OnceValue(func() crypto.PrivKey {
 
 func startIPFS(t *testing.T, identity crypto.PrivKey, ip string) *ipfsNode {
 	t.Helper()
-	withUDP := libp2p.AddrsFactory(func(addrs []ma.Multiaddr) []ma.Multiaddr {
+	withUDP := func(addrs []ma.Multiaddr) []ma.Multiaddr {
 		for i := range 60 { // two such relays exceed the 100 circuit addresses that libp2p keeps
 			addrs = append(addrs, ma.StringCast(fmt.Sprintf("/ip4/50.0.0.%d/udp/4001/quic-v1", i+1)))
 		}
 		return addrs
-	})
+	}
 	n := &ipfsNode{records: make(map[string][]peer.ID)}
-	n.Host = nonMemberAs(t, identity, libp2p.Security(noise.ID, noise.New), withUDP)
+	n.Host = bareHost(t, barehost.Config{Identity: identity, Announce: withUDP})
 	err := n.Network().Listen(ma.StringCast("/ip4/" + ip + "/tcp/4001"))
 	if err != nil {
 		t.Fatal(err)

@@ -9,14 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	pbv2 "github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/pb"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/util"
-	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/frostfed/frostfed/protocols"
@@ -45,7 +43,7 @@ type hostileRelay struct {
 
 func newHostileRelay(t *testing.T, i int) *hostileRelay {
 	t.Helper()
-	m := &hostileRelay{Host: nonMember(t, fmt.Sprint("mallory-", i), libp2p.Security(noise.ID, noise.New))}
+	m := &hostileRelay{Host: nonMember(t, fmt.Sprint("mallory-", i))}
 	t.Cleanup(func() {
 		m.Close()
 		m.busy.Wait()

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
@@ -15,9 +14,9 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
-	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -160,7 +159,8 @@ func TestRelayedBecomesDirect(t *testing.T) {
 
 // relayClient starts a bare host that is a client of the relay protocol.
 func relayClient(t *testing.T, name string) host.Host {
-	return nonMember(t, name, libp2p.Security(noise.ID, noise.New), libp2p.EnableRelay())
+	k, _ := key(t, name)
+	return bareHost(t, barehost.Config{Identity: k, Circuits: true})
 }
 
 func TestRelayLimits(t *testing.T) {

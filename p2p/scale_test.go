@@ -21,6 +21,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/multiformats/go-multihash"
 
+	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -85,7 +86,7 @@ func newOverlay(tb testing.TB, honest, hostile int, attacks []attack) *overlay {
 		if l == eclipse {
 			k = near[i/len(attacks)]
 		}
-		h := nonMemberAs(tb, k)
+		h := bareHost(tb, barehost.Config{Identity: k})
 		if err := h.Network().Listen(ma.StringCast(fmt.Sprintf("/ip4/127.2.0.%d/tcp/0", 1+i))); err != nil {
 			tb.Fatal(err)
 		}

@@ -9,18 +9,18 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/libp2p/go-libp2p"
 	dht "github.com/libp2p/go-libp2p-kad-dht"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/p2p"
 )
 
 // ipfsSeed starts a server of the public DHT on this machine, and returns its address.
 func ipfsSeed(t *testing.T) string {
 	t.Helper()
-	node, err := libp2p.New(libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"), libp2p.DisableMetrics())
+	node, err := barehost.New(barehost.Config{Listen: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,14 +7,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/frostfed/frostfed/internal/base/barehost"
 )
 
 // One node can have records under 16 keys, one network can have 32 records under a key, and the total is bounded. Early
 // records cannot lock out later providers.
 func TestProvidersAreBounded(t *testing.T) {
-	h, err := libp2p.New(libp2p.NoTransports, libp2p.NoListenAddrs)
+	h, err := barehost.New(barehost.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}

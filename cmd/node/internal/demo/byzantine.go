@@ -40,7 +40,7 @@ func Byzantine(ctx context.Context, options Options) error {
 		frostfedtest.WithNames("alice", "bob", "carol", "dave", "mallory", "oscar", "trudy"),
 		frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 			if member := b.cheats[name]; member != nil {
-				b.hosts.attach(name, cfg, member.Tap)
+				b.hosts.attach(name, cfg, member.Tap, nil)
 			}
 		}))
 }

@@ -8,16 +8,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
-	"github.com/libp2p/go-libp2p/p2p/security/noise"
-	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -33,14 +32,6 @@ func startSeed(ctx context.Context) (*p2p.Host, error) {
 	return p2p.New(ctx, p2p.Config{Identity: identity, Listen: []string{loopback}, AllowLoopback: true, Seed: true})
 }
 
-// newHost returns a libp2p host on the loopback interface that uses TCP and Noise, as the members' own hosts do.
-func newHost(identity crypto.PrivKey, options ...libp2p.Option) (host.Host, error) {
-	return libp2p.New(append(options,
-		libp2p.Identity(identity), libp2p.ListenAddrStrings(loopback), libp2p.Transport(tcp.NewTCPTransport),
-		libp2p.Security(noise.ID, noise.New), libp2p.DisableRelay(), libp2p.DisableMetrics(),
-	)...)
-}
-
 // A tap sees each frame that a member sends. It may change the frame in place, and returns false to drop the
 // frame. The tap is called from many goroutines.
 type tap func(to protocols.NodeID, p protocols.Protocol, frame []byte) bool
@@ -52,8 +43,9 @@ type hosts struct {
 	err    error // of making a host
 }
 
-// attach makes a member run on a host with a tap. It does nothing until the member has been initialized.
-func (h *hosts) attach(name string, cfg *frostfed.Config, t tap, options ...libp2p.Option) {
+// attach makes a member run on a host with a tap, and with gater unless that is nil. It does nothing until the member
+// has been initialized.
+func (h *hosts) attach(name string, cfg *frostfed.Config, t tap, gater connmgr.ConnectionGater) {
 	if h.byName[name] == nil {
 		identity, err := frostfed.Identity(*cfg)
 		if errors.Is(err, frostfed.ErrNotInitialized) {
@@ -61,7 +53,7 @@ func (h *hosts) attach(name string, cfg *frostfed.Config, t tap, options ...libp
 		}
 		var plain host.Host
 		if err == nil {
-			plain, err = newHost(identity, options...)
+			plain, err = barehost.New(barehost.Config{Identity: identity, Listen: true, Gater: gater})
 		}
 		if err != nil {
 			h.err = errors.Join(h.err, err)

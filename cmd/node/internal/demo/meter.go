@@ -6,7 +6,6 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/metrics"
@@ -16,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
 	"github.com/multiformats/go-multiaddr"
 
+	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/p2p"
 )
 
@@ -38,7 +38,7 @@ func startMeteredSeed(ctx context.Context) (*meteredSeed, error) {
 		return nil, err
 	}
 	s := &meteredSeed{Reporter: metrics.NewBandwidthCounter(), bytes: make(map[protocol.ID]int64)}
-	if s.host, err = newHost(identity, libp2p.BandwidthReporter(s)); err != nil {
+	if s.host, err = barehost.New(barehost.Config{Identity: identity, Listen: true, Bandwidth: s}); err != nil {
 		return nil, err
 	}
 	allowLoopback := relay.WithReservationAddressFilter(func(multiaddr.Multiaddr) bool { return true })

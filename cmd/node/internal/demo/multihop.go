@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/control"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -67,7 +66,7 @@ func (l *line) configure(name string, cfg *frostfed.Config) {
 		l.count(name, p, frame)
 		return true
 	}
-	if l.hosts.attach(name, cfg, count, libp2p.ConnectionGater(firewall{l, place})); cfg.Host != nil {
+	if l.hosts.attach(name, cfg, count, firewall{l, place}); cfg.Host != nil {
 		l.places.Store(cfg.Host.ID(), place)
 	}
 }

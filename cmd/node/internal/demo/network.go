@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -69,7 +68,7 @@ func (l *layers) configure(name string, cfg *frostfed.Config) {
 		return name != "erin" || l.erin.Tap(to, p, frame)
 	}
 	place := slices.Index(l.names, name)
-	if l.hosts.attach(name, cfg, observe, libp2p.ConnectionGater(firewall{l.line, place})); cfg.Host != nil {
+	if l.hosts.attach(name, cfg, observe, firewall{l.line, place}); cfg.Host != nil {
 		l.places.Store(cfg.Host.ID(), place)
 	}
 }

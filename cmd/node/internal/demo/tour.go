@@ -49,7 +49,7 @@ func Tour(ctx context.Context, options Options) (err error) {
 
 func (t *tour) configure(name string, cfg *frostfed.Config) {
 	if cfg.Seeds = t.seeds; name == "mallory" {
-		t.hosts.attach(name, cfg, t.mallory.Tap)
+		t.hosts.attach(name, cfg, t.mallory.Tap, nil)
 	}
 }
 

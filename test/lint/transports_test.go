@@ -1,0 +1,33 @@
+package lint
+
+import (
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// An unused transport adds to the attack surface of a program, and to the time that its first build takes. A single
+// import of libp2p's root package links all of them.
+func TestNoUnusedTransportIsLinked(t *testing.T) {
+	const transports = "github.com/libp2p/go-libp2p/p2p/transport/"
+	want := []string{"quic", "quicreuse", "tcp", "tcpreuse", "websocket"}
+	for _, build := range []string{"-test ./...", "-tags=release ./cmd/node"} {
+		list := exec.Command("go", strings.Fields("list -deps "+build)...)
+		list.Dir = root
+		out, err := list.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", list, err, out)
+		}
+		var got []string
+		for path := range strings.FieldsSeq(string(out)) {
+			if name, ok := strings.CutPrefix(path, transports); ok && !strings.Contains(name, "/") {
+				got = append(got, name)
+			}
+		}
+		if slices.Sort(got); !slices.Equal(got, want) {
+			t.Errorf("%s links the transports %v, want %v; use internal/base/barehost in place of libp2p.New",
+				build, got, want)
+		}
+	}
+}
