@@ -13,7 +13,8 @@
 // The code keeps outsiders out. The check is a short authentication string, as in ZRTP (RFC 6189). It protects the
 // founders from each other and from anybody who has learnt the code: an attacker between two founders must fix what it
 // shows to each founder before it knows that founder's nonce. The two checks then match with a probability of 10^-8 in
-// each round, however much the attacker computes.
+// each round, however much the attacker computes. Digits of the federation's ID would not do, because a founder that
+// cheats could try cards until two charters share them.
 //
 // Meeting and Founder are pure state machines. The caller carries their messages over connections that authenticate
 // the peer IDs of both ends.

@@ -73,7 +73,7 @@ func locate(root, name string) (string, error) {
 		return "", err
 	}
 	if !slices.ContainsFunc(sets, func(s set) bool { return s.folder(root) != "" }) {
-		return "", errors.New("the folder holds no set of vectors; docs/trust/vectors.md lists the layouts")
+		return "", errors.New("the folder holds no set of vectors; see docs/trust/vectors.md")
 	}
 	dir := sets[i].folder(root)
 	if dir == "" {
