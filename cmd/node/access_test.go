@@ -13,6 +13,8 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operate"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 )
@@ -30,7 +32,7 @@ func TestTokensAndSessions(t *testing.T) {
 	url, _ := m.URLs()
 	cert := filepath.Join(dir, "api.crt")
 	newToken := func(name, right string) (file string, _ *client.Client) {
-		secret := execute(t, dir, "", "admin", "token", "new", name, "--right", right).want(t, exitOK).stdout
+		secret := execute(t, dir, "", "admin", "token", "new", name, "--right", right).want(t, cli.ExitOK).stdout
 		file = filepath.Join(t.TempDir(), name)
 		remote, err := client.Dial(client.Target{Address: url, Token: strings.TrimSpace(secret), CertFile: cert})
 		if err := errors.Join(err, os.WriteFile(file, []byte(secret), 0o600)); err != nil {
@@ -43,26 +45,26 @@ func TestTokensAndSessions(t *testing.T) {
 		_, shop := newToken("shop", "propose")
 		_, other := newToken("shop2", "propose")
 		checkProposeRight(t, c, shop, other)
-		execute(t, dir, "", "admin", "audit", "--caller", "shop").want(t, exitOK,
+		execute(t, dir, "", "admin", "audit", "--caller", "shop").want(t, cli.ExitOK,
 			`shop +127.0.0.1 +CreateProposal +ok +change=create_payout name=proposals/\d+ payout_id=week-1`,
 			`shop .* VoteProposal +permission_denied`)
 	})
 
 	t.Run("the hints lead to a remote call", func(t *testing.T) {
 		list := []string{"admin", "token", "list", "--api", url}
-		execute(t, "", "", list...).want(t, exitError, "give it as --api-cert")
+		execute(t, "", "", list...).want(t, cli.ExitError, "give it as --api-cert")
 		list = append(list, "--api-cert", cert)
-		execute(t, "", "", list...).want(t, exitError, "'frostfed admin token new' .* --token-file")
+		execute(t, "", "", list...).want(t, cli.ExitError, "'frostfed admin token new' .* --token-file")
 		file, _ := newToken("root", "admin")
 		list = append(list, "--token-file", file)
-		execute(t, "", "", list...).want(t, exitOK, `^root +valid +admin `)
+		execute(t, "", "", list...).want(t, cli.ExitOK, `^root +valid +admin `)
 
-		execute(t, dir, "", "admin", "token", "revoke", "root").want(t, exitOK, "^root is revoked")
-		execute(t, "", "", list...).want(t, exitError, "the token was revoked")
+		execute(t, dir, "", "admin", "token", "revoke", "root").want(t, cli.ExitOK, "^root is revoked")
+		execute(t, "", "", list...).want(t, cli.ExitError, "the token was revoked")
 		if err := os.Chmod(file, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		execute(t, "", "", list...).want(t, exitError, "read the token: .*other users")
+		execute(t, "", "", list...).want(t, cli.ExitError, "read the token: .*other users")
 	})
 
 	t.Run("mistakes are usage errors", func(t *testing.T) {
@@ -73,24 +75,25 @@ func TestTokensAndSessions(t *testing.T) {
 			"admin audit --api http://192.0.2.1:9472":     "use https://",
 			"open --print --url http://example.org":       "not an https address",
 		} {
-			execute(t, dir, "", strings.Fields(line)...).want(t, exitUsage, pattern)
+			execute(t, dir, "", strings.Fields(line)...).want(t, cli.ExitUsage, pattern)
 		}
 	})
 
 	t.Run("open keeps the secret out of arguments", func(t *testing.T) {
-		execute(t, dir, "", "open", "--print").want(t, exitOK, `^http://127.0.0.1:\d+/#t=\w{26}$`)
-		execute(t, dir, "", "open", "--print", "--url", "https://a.example").want(t, exitOK, `^https://a.example/#t=`)
+		execute(t, dir, "", "open", "--print").want(t, cli.ExitOK, `^http://127.0.0.1:\d+/#t=\w{26}$`)
+		execute(t, dir, "", "open", "--print", "--url", "https://a.example").
+			want(t, cli.ExitOK, `^https://a.example/#t=`)
 		checkBrowse(t, dir)
 	})
 
-	execute(t, dir, "", "admin", "audit", "--limit", "1").want(t, exitOK, "CreateSession", "raise --limit")
-	execute(t, dir, "", "admin", "reload").want(t, exitOK, `^applied +a$`, `^needs a restart +b$`)
+	execute(t, dir, "", "admin", "audit", "--limit", "1").want(t, cli.ExitOK, "CreateSession", "raise --limit")
+	execute(t, dir, "", "admin", "reload").want(t, cli.ExitOK, `^applied +a$`, `^needs a restart +b$`)
 	stopped := make(chan outcome)
 	go func() { stopped <- execute(t, dir, "", "admin", "stop") }()
 	select {
 	case <-stop:
 		c.Stop("member1")
-		(<-stopped).want(t, exitOK, "^stopped$")
+		(<-stopped).want(t, cli.ExitOK, "^stopped$")
 	case early := <-stopped:
 		t.Errorf("admin stop returned before the member stopped: %+v", early)
 	}
@@ -168,11 +171,11 @@ func checkBrowse(t *testing.T, dir string) {
 	if err := os.WriteFile(browser, []byte("#!/bin/sh\necho \"$@\" > \"$0.args\"\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	a := &app{folder: dir, err: t.Output()}
-	if err := browse(a, browser, "http://127.0.0.1:1/#t=SECRET"); err != nil {
+	a := &cli.App{Folder: dir, Err: t.Output()}
+	if err := operate.Browse(a, browser, "http://127.0.0.1:1/#t=SECRET"); err != nil {
 		t.Fatal(err)
 	}
-	file := filepath.Join(dir, openFile)
+	file := filepath.Join(dir, operate.OpenFile)
 	kit.Eventually(t, "the browser starts", func(context.Context) error {
 		if args, _ := os.ReadFile(browser + ".args"); string(args) != file+"\n" {
 			return fmt.Errorf("its arguments are %q, want only %s", args, file)

@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/member/recoveryfile"
@@ -38,7 +39,7 @@ type safe struct {
 func newSafe(t *testing.T, cfg frostfed.Config) safe {
 	s := safe{t, filepath.Join(t.TempDir(), "member.backup"), filepath.Join(t.TempDir(), "passphrase")}
 	s.must(os.WriteFile(s.phrase, cfg.Passphrase, 0o600))
-	s.run(cfg.Dir, "create", "--work-factor", "10").want(t, exitOK, "treasury/1: the share opens")
+	s.run(cfg.Dir, "create", "--work-factor", "10").want(t, cli.ExitOK, "treasury/1: the share opens")
 	return s
 }
 
@@ -82,19 +83,19 @@ func TestBackupOpensItsSharesAfterEveryDataFolderIsGone(t *testing.T) {
 	c.Key("notary", frostfed.WithSuite(frostfed.Ed25519))
 	cfg, other := c.Config("member1"), c.Config("member2")
 	s := newSafe(t, cfg)
-	s.run(cfg.Dir, "create", "--work-factor", "10").want(t, exitError, "never replaces a file")
+	s.run(cfg.Dir, "create", "--work-factor", "10").want(t, cli.ExitError, "never replaces a file")
 	c.Stop("member1")
 	c.Stop("member2")
 	s.must(errors.Join(os.RemoveAll(cfg.Dir), os.RemoveAll(other.Dir)))
 
-	s.run(cfg.Dir, "check").want(t, exitOK, "treasury/1: the share opens; 2 of 2", "notary: the share opens")
+	s.run(cfg.Dir, "check").want(t, cli.ExitOK, "treasury/1: the share opens; 2 of 2", "notary: the share opens")
 
 	text, err := os.ReadFile(s.backup)
 	s.must(err)
 	s.must(os.WriteFile(s.phrase, []byte("another passphrase"), 0o600))
-	s.run(cfg.Dir, "check").want(t, exitError, "passphrase does not open the backup")
+	s.run(cfg.Dir, "check").want(t, cli.ExitError, "passphrase does not open the backup")
 	s.must(os.WriteFile(s.backup, text[:len(text)/2], 0o600))
-	s.run(cfg.Dir, "check").want(t, exitError, "truncated", "hint: use another copy")
+	s.run(cfg.Dir, "check").want(t, cli.ExitError, "truncated", "hint: use another copy")
 }
 
 // The backup never goes stale. For the same reason, a rotation does not help after the theft of a backup.
@@ -118,7 +119,7 @@ func TestFirstBackupOpensTheSharesOfLaterCommitteesAndOfRetiredKeys(t *testing.T
 		}
 		return nil
 	})
-	s.run(t.TempDir(), "check", "--recovery", foreignCopy).want(t, exitOK, "committee 3",
+	s.run(t.TempDir(), "check", "--recovery", foreignCopy).want(t, cli.ExitOK, "committee 3",
 		"^key +treasury/3: the share opens", "^key +late: the share opens", "^retired key +treasury/1: the share opens")
 }
 
@@ -130,19 +131,20 @@ func TestRestoredMemberRejoinsAbstainsAndThenSignsAgain(t *testing.T) {
 	c.Key("late")
 	c.Stop("member1")
 	c.Stop("member2")
-	s.run(cfg.Dir, "restore").want(t, exitError, "only into an empty folder")
+	s.run(cfg.Dir, "restore").want(t, cli.ExitError, "only into an empty folder")
 	s.must(os.RemoveAll(cfg.Dir))
-	s.run(cfg.Dir, "restore", "--work-factor", "10").want(t, exitOK, "old member is switched off", "join --restored")
+	s.run(cfg.Dir, "restore", "--work-factor", "10").
+		want(t, cli.ExitOK, "old member is switched off", "join --restored")
 	s.must(config.Default("regtest").Write(cfg.Dir))
 
-	invitation := execute(t, c.Config("member3").Dir, "", "member", "invite").want(t, exitOK).stdout
-	witness := execute(t, c.Config("member4").Dir, "", "member", "invite").want(t, exitOK, "has the fingerprint")
+	invitation := execute(t, c.Config("member3").Dir, "", "member", "invite").want(t, cli.ExitOK).stdout
+	witness := execute(t, c.Config("member4").Dir, "", "member", "invite").want(t, cli.ExitOK, "has the fingerprint")
 	fingerprint, _, _ := strings.Cut(witness.stderr, "\n")
-	execute(t, cfg.Dir, "n\n", "join", "--restored", invitation).want(t, exitError, fingerprint, "at least a third")
+	execute(t, cfg.Dir, "n\n", "join", "--restored", invitation).want(t, cli.ExitError, fingerprint, "at least a third")
 	if _, err := frostfed.Open(t.Context(), cfg); !errors.Is(err, frostfed.ErrDatabaseLost) {
 		t.Fatalf("Open without a confirmed invitation = %v, want %v", err, frostfed.ErrDatabaseLost)
 	}
-	execute(t, cfg.Dir, "y\n", "join", "--restored", invitation).want(t, exitOK)
+	execute(t, cfg.Dir, "y\n", "join", "--restored", invitation).want(t, cli.ExitOK)
 
 	// The log lacks member2, so the restored member cannot learn that its forgotten votes are harmless. Its database
 	// must remember the restore, because the first start removes the mark.
@@ -160,7 +162,7 @@ func TestMembersThatHaveAllLostTheirDatabasesAreSentToTheRescue(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	names, dir := c.Names(), c.Config("member1").Dir
-	saved := execute(t, dir, "", "member", "invite").want(t, exitOK).stdout
+	saved := execute(t, dir, "", "member", "invite").want(t, cli.ExitOK).stdout
 	s := newSafe(t, c.Config("member1"))
 	for _, name := range names {
 		c.Stop(name)
@@ -175,10 +177,10 @@ func TestMembersThatHaveAllLostTheirDatabasesAreSentToTheRescue(t *testing.T) {
 	for _, name := range names {
 		c.Start(name)
 	}
-	awaitOutput(t, dir, "2 reachable", "status", "--timeout", "200ms").want(t, exitNotReady, "see .frostfed rescue")
-	execute(t, dir, "", "member", "invite").want(t, exitError)
+	awaitOutput(t, dir, "2 reachable", "status", "--timeout", "200ms").want(t, cli.ExitNotReady, "see .frostfed rescue")
+	execute(t, dir, "", "member", "invite").want(t, cli.ExitError)
 	s.run(dir, "check", "--recovery", filepath.Join(dir, recoveryfile.Name)).
-		want(t, exitOK, before[:32], "treasury/1: the share opens")
+		want(t, cli.ExitOK, before[:32], "treasury/1: the share opens")
 }
 
 func TestKeyIsNotUsedBeforeTheRecoveryFileHoldsIt(t *testing.T) {
@@ -221,12 +223,12 @@ func TestDoctorFailsWhileTheRecoveryCopyIsStaleOrUnset(t *testing.T) {
 	}
 
 	t.Log("a member that cannot write its recovery copy keeps working")
-	awaitOutput(t, one, "^problem +recovery copy: .* is stale", "doctor").want(t, exitError)
+	awaitOutput(t, one, "^problem +recovery copy: .* is stale", "doctor").want(t, cli.ExitError)
 	awaitOutput(t, one, "^recovery file .*STALE: .*no such file", "status")
 	awaitOutput(t, two, "^warning +recovery copy: recovery_copy is not set", "doctor")
 	c.Fund(1_000_000)
 	awaitOutput(t, two, "^problem +recovery copy: recovery_copy is not set", "doctor").
-		want(t, exitError, "set recovery_copy")
+		want(t, cli.ExitError, "set recovery_copy")
 
 	t.Log("the copy is updated once its folder exists")
 	if err := os.Mkdir(drive, 0o700); err != nil {
@@ -246,7 +248,8 @@ func TestDoctorFailsWhileTheRecoveryCopyIsStaleOrUnset(t *testing.T) {
 	if err := errors.Join(os.WriteFile(place, old, 0o600), os.Remove(config.Path(one)), file.Write(one)); err != nil {
 		t.Fatal(err)
 	}
-	execute(t, one, "", "doctor", "--timeout", "5s").want(t, exitError, "^problem +recovery copy: .*an older recovery")
+	execute(t, one, "", "doctor", "--timeout", "5s").
+		want(t, cli.ExitError, "^problem +recovery copy: .*an older recovery")
 }
 
 func TestExportedDescriptorsCoverThePoolsBranch(t *testing.T) {
@@ -265,7 +268,7 @@ func TestExportedDescriptorsCoverThePoolsBranch(t *testing.T) {
 	if want := (recovery.Branch{Number: bitcoin.Pool, Count: 1}); !slices.Contains(file.Keys[0].Branches, want) {
 		t.Errorf("the recovery file lists the branches %v, want also %v", file.Keys[0].Branches, want)
 	}
-	execute(t, dir, "", "wallet", "descriptor").want(t, exitOK,
+	execute(t, dir, "", "wallet", "descriptor").want(t, cli.ExitOK,
 		"^"+regexp.QuoteMeta(root.BranchDescriptor(bitcoin.Pool))+"$", "^"+regexp.QuoteMeta(root.Descriptor())+"$")
 }
 

@@ -11,12 +11,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/demo"
 )
 
 const keepUsage = "leave the members running, and mine a block every few seconds until interrupted"
 
-func demoCmd(a *app) *cobra.Command {
+func demoCmd(a *cli.App) *cobra.Command {
 	var keep bool
 	cmd := &cobra.Command{
 		Use:   "demo",
@@ -49,7 +50,7 @@ seconds, and for kept the members' dirs.`,
 	return cmd
 }
 
-func demoPoolCmd(a *app) *cobra.Command {
+func demoPoolCmd(a *cli.App) *cobra.Command {
 	var keep bool
 	var miners int
 	cmd := &cobra.Command{
@@ -65,7 +66,7 @@ With --keep, the members do not vanish. They keep running until you interrupt th
   frostfed demo pool --miners 50 --keep --dir ./demo`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if miners < 1 || miners > demo.MaxMiners {
-				return usage(fmt.Errorf("--miners is %d", miners), "give 1 to %d", demo.MaxMiners)
+				return cli.Usage(fmt.Errorf("--miners is %d", miners), "give 1 to %d", demo.MaxMiners)
 			}
 			scenario := func(ctx context.Context, o demo.Options) error { return demo.Pool(ctx, o, miners) }
 			return runDemo(cmd.Context(), a, scenario, keep)
@@ -76,7 +77,7 @@ With --keep, the members do not vanish. They keep running until you interrupt th
 	return cmd
 }
 
-func demoByzantineCmd(a *app) *cobra.Command {
+func demoByzantineCmd(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "byzantine",
 		Short: "See three cheating members identified and expelled",
@@ -92,7 +93,7 @@ With --dir, the demo keeps the evidence files and prints how to verify them.`,
 	}
 }
 
-func demoMultihopCmd(a *app) *cobra.Command {
+func demoMultihopCmd(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "multihop",
 		Short: "See members sign that reach each other only through other members",
@@ -105,7 +106,7 @@ docs/multi-hop.md explains the design.`,
 	}
 }
 
-func demoNetworkCmd(a *app) *cobra.Command {
+func demoNetworkCmd(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "network",
 		Short: "See each layer of the network at work: DHT, relay, acknowledgements, forwarding, broadcast",
@@ -123,17 +124,19 @@ All numbers are counted during the run. The demo needs no root and no internet.`
 }
 
 // runDemo runs a demo and prints its events. It ignores FROSTFED_DIR, because that folder holds a real member.
-func runDemo(ctx context.Context, a *app, scenario func(context.Context, demo.Options) error, keep bool) (err error) {
+func runDemo(
+	ctx context.Context, a *cli.App, scenario func(context.Context, demo.Options) error, keep bool,
+) (err error) {
 	options := demo.Options{Keep: keep, Report: func(e demo.Event) {
-		_ = a.show(e, func(w io.Writer) { printDemoEvent(w, e) }) // a reader that has gone does not stop the members
+		_ = a.Show(e, func(w io.Writer) { printDemoEvent(w, e) }) // a reader that has gone does not stop the members
 	}}
-	if a.folder != "" {
-		if options.Dir, err = filepath.Abs(a.folder); err != nil {
+	if a.Folder != "" {
+		if options.Dir, err = filepath.Abs(a.Folder); err != nil {
 			return err
 		}
 	}
 	if err = scenario(ctx, options); errors.Is(err, demo.ErrDirInUse) {
-		return usage(err, "give a new folder with --dir, or leave --dir out")
+		return cli.Usage(err, "give a new folder with --dir, or leave --dir out")
 	}
 	return err
 }
@@ -143,15 +146,15 @@ func printDemoEvent(w io.Writer, e demo.Event) {
 	case demo.KindStep:
 		fmt.Fprintf(w, "%4.1fs  %s\n", e.Time, e.Text)
 	case demo.KindFact:
-		fmt.Fprintf(w, "       ✓ %s\n", clean(e.Text))
+		fmt.Fprintf(w, "       ✓ %s\n", cli.Clean(e.Text))
 	case demo.KindDone:
 		fmt.Fprintf(w, "%4.1fs  Done. All checks have passed.\n", e.Time)
 	case demo.KindKept:
 		fmt.Fprintf(w, "\nThe members run until you press Ctrl-C, with a block every %v:\n\n", demo.BlockInterval)
 		for _, dir := range e.Dirs {
-			fmt.Fprintf(w, "  %s\n", clean(dir))
+			fmt.Fprintf(w, "  %s\n", cli.Clean(dir))
 		}
-		fmt.Fprintf(w, "\nTry this in another terminal:\n\n  export FROSTFED_DIR=%s\n", clean(e.Dirs[0]))
+		fmt.Fprintf(w, "\nTry this in another terminal:\n\n  export FROSTFED_DIR=%s\n", cli.Clean(e.Dirs[0]))
 		fmt.Fprint(w, "  frostfed status\n  frostfed wallet history\n  frostfed open\n")
 	}
 }

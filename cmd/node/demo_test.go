@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/demo"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -21,10 +22,10 @@ func TestDemoRefusesWrongFlagsAndAFolderInUse(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "seed"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	execute(t, "", "", "demo", "--dir", dir).want(t, exitUsage, "is not empty", "hint: give a new folder")
-	execute(t, "", "", "demo", "pool", "--miners", "0").want(t, exitUsage, "--miners is 0")
-	execute(t, "", "", "demo", "multihop", "--keep").want(t, exitUsage, "unknown flag")
-	execute(t, "", "", "demo", "pol").want(t, exitUsage, "did you mean 'frostfed demo pool'")
+	execute(t, "", "", "demo", "--dir", dir).want(t, cli.ExitUsage, "is not empty", "hint: give a new folder")
+	execute(t, "", "", "demo", "pool", "--miners", "0").want(t, cli.ExitUsage, "--miners is 0")
+	execute(t, "", "", "demo", "multihop", "--keep").want(t, cli.ExitUsage, "unknown flag")
+	execute(t, "", "", "demo", "pol").want(t, cli.ExitUsage, "did you mean 'frostfed demo pool'")
 	if files, err := os.ReadDir(dir); err != nil || len(files) != 1 {
 		t.Errorf("the folder holds %v (error %v), want only its old file", files, err)
 	}
@@ -52,7 +53,7 @@ func TestDemoPassesItsChecksAndKeepsItsMembers(t *testing.T) {
 	defer func() {
 		interrupt()
 		_ = output.Close()
-		if code := <-exit; code != exitOK {
+		if code := <-exit; code != cli.ExitOK {
 			t.Errorf("exit code = %d, want 0\n%s", code, &stderr)
 		}
 	}()
@@ -68,8 +69,8 @@ func TestDemoPassesItsChecksAndKeepsItsMembers(t *testing.T) {
 		}
 	}
 	alice := event.Dirs[0]
-	execute(t, "", "", verification...).want(t, exitOK, "invalid partial signature")
-	execute(t, alice, "", "status").want(t, exitOK, "alice")
-	execute(t, alice, "", "wallet", "history").want(t, exitOK, "week 1", "week 2")
-	execute(t, alice, "", "open", "--print").want(t, exitOK, `^http://127.0.0.1:\d+/#t=`)
+	execute(t, "", "", verification...).want(t, cli.ExitOK, "invalid partial signature")
+	execute(t, alice, "", "status").want(t, cli.ExitOK, "alice")
+	execute(t, alice, "", "wallet", "history").want(t, cli.ExitOK, "week 1", "week 2")
+	execute(t, alice, "", "open", "--print").want(t, cli.ExitOK, `^http://127.0.0.1:\d+/#t=`)
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/internal/member/keystore"
 	"github.com/frostfed/frostfed/test/testutil/kit"
@@ -142,7 +143,7 @@ func (d *deployment) awaitLog(text string) {
 
 func (d *deployment) stop(p *kit.Process) {
 	d.t.Helper()
-	if code := p.Terminate(d.t); code != exitOK {
+	if code := p.Terminate(d.t); code != cli.ExitOK {
 		d.t.Errorf("after SIGTERM the process ended with %v, want exit code 0", p.Cmd.ProcessState)
 	}
 }
@@ -225,7 +226,7 @@ func TestBrokenLogCollectorNeitherKillsNorStallsADaemon(t *testing.T) {
 				d.awaitState("READY=1")
 				d.check(p.Cmd.Process.Signal(syscall.SIGHUP))
 				if args[0] == "run" {
-					d.finish(d.unitCommand("ExecReload")).want(t, exitOK) // the daemon logs this
+					d.finish(d.unitCommand("ExecReload")).want(t, cli.ExitOK) // the daemon logs this
 				}
 				d.check(p.Cmd.Process.Signal(syscall.SIGTERM))
 				d.awaitState("STOPPING=1")
@@ -250,7 +251,7 @@ func TestUnitRestartsAfterACrashButNotWhenAPersonMustAct(t *testing.T) {
 
 	d.check(os.Remove(d.path("api.sock")))
 	kit.Eventually(t, "the daemon restores its socket", func(context.Context) error {
-		if reload := d.finish(d.unitCommand("ExecReload")); reload.code != exitOK {
+		if reload := d.finish(d.unitCommand("ExecReload")); reload.code != cli.ExitOK {
 			return errors.New(reload.stdout)
 		}
 		return nil
@@ -259,9 +260,9 @@ func TestUnitRestartsAfterACrashButNotWhenAPersonMustAct(t *testing.T) {
 
 	// The unit lists these exit codes under RestartPreventExitStatus.
 	d.check(os.RemoveAll(d.path("state")))
-	d.finish(d.unitCommand("ExecStart")).want(t, exitConfig, "database is missing", "--restored")
+	d.finish(d.unitCommand("ExecStart")).want(t, cli.ExitConfig, "database is missing", "--restored")
 	d.check(errors.Join(os.Remove(d.path("started.txt")), os.Remove(d.path("charter.toml"))))
-	d.finish(d.unitCommand("ExecStart")).want(t, exitNotReady, "frostfed found")
+	d.finish(d.unitCommand("ExecStart")).want(t, cli.ExitNotReady, "frostfed found")
 }
 
 // inContainer returns a command that runs a shell script in d.root, as process 1 of new namespaces.
@@ -337,7 +338,7 @@ func TestMemoryLimitOfTheContainerIsRespected(t *testing.T) {
 			exec frostfed %s`, mib<<20, args))
 	}
 	d.finish(within(256, "init --dir carol --name carol --network regtest")).
-		want(t, exitError, "takes 288 MiB of memory, and the limit is 256 MiB")
+		want(t, cli.ExitError, "takes 288 MiB of memory, and the limit is 256 MiB")
 	p := d.start(within(200, "run"))
 	d.awaitState("READY=1")
 	d.awaitLog(`"soft_limit_mib":180`)

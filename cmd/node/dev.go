@@ -12,15 +12,17 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/spf13/cobra"
 
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/setup"
 	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 )
 
-func devCmd(a *app) *cobra.Command {
-	return group("dev", "Try and measure federations",
-		localnetCmd(a),
+func devCmd(a *cli.App) *cobra.Command {
+	return cli.Group("dev", "Try and measure federations",
+		setup.LocalnetCmd(a),
 		labCmd(a),
 		devFindCmd(a),
 	)
@@ -36,8 +38,8 @@ type foundPeerView struct {
 	Error     string   `json:"error,omitempty"`
 }
 
-func devFindCmd(a *app) *cobra.Command {
-	var flags runFlags
+func devFindCmd(a *cli.App) *cobra.Command {
+	var flags cli.RunFlags
 	var timeout time.Duration
 	var quic bool
 	cmd := &cobra.Command{
@@ -56,26 +58,26 @@ advertised addresses, answers is true if the peer responded, and address is wher
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := hex.DecodeString(args[0])
 			if err != nil || len(id) != 32 {
-				return usage(fmt.Errorf("%q is not a federation ID of 64 hexadecimal digits", args[0]),
+				return cli.Usage(fmt.Errorf("%q is not a federation ID of 64 hexadecimal digits", args[0]),
 					"'frostfed admin charter' prints the ID")
 			}
 			file := config.Default("regtest")
-			a.override(flags)(&file)
-			if dir, own, err := a.loadConfig(flags); err == nil {
+			a.Override(flags)(&file)
+			if dir, own, err := a.LoadConfig(flags); err == nil {
 				file = own
 			} else if _, missing := os.Stat(config.Path(dir)); missing == nil {
 				return err // the file may name a proxy, which the search must not bypass
 			}
 			file.QUIC = file.QUIC || quic
 			if err := file.Validate(); err != nil {
-				return withCode{err, exitUsage}
+				return cli.WithCode(err, cli.ExitUsage)
 			}
 			if len(file.Seeds) == 0 {
-				return usage(errors.New("no seed node is known"),
+				return cli.Usage(errors.New("no seed node is known"),
 					"give --seed with an address that 'frostfed relay' prints")
 			}
 			if timeout <= 0 {
-				return usage(fmt.Errorf("--timeout %v is not positive", timeout), "give a time such as 30s")
+				return cli.Usage(fmt.Errorf("--timeout %v is not positive", timeout), "give a time such as 30s")
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
@@ -83,23 +85,23 @@ advertised addresses, answers is true if the peer responded, and address is wher
 			found, err := node.Find(ctx, [32]byte(id), network)
 			switch {
 			case errors.Is(err, node.ErrNoSeed):
-				return notReady(err, "try other seed nodes; every running member can serve as a seed node")
+				return cli.NotReady(err, "try other seed nodes; every running member can serve as a seed node")
 			case err != nil:
 				return err
 			case len(found) == 0:
-				return notReady(errors.New("no peer announces this federation"),
+				return cli.NotReady(errors.New("no peer announces this federation"),
 					"compare the ID; members announce themselves only while they run")
 			}
 			return showFoundPeers(a, args[0], found)
 		},
 	}
-	cmd.Flags().StringArrayVar(&flags.seeds, "seed", nil, "multiaddr ending in /p2p/ID, or /dnsaddr/NAME (repeatable)")
+	cmd.Flags().StringArrayVar(&flags.Seeds, "seed", nil, "multiaddr ending in /p2p/ID, or /dnsaddr/NAME (repeatable)")
 	cmd.Flags().BoolVar(&quic, "quic", false, "also dial over QUIC")
 	cmd.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "how long to look")
 	return cmd
 }
 
-func showFoundPeers(a *app, federation string, found []node.FoundPeer) error {
+func showFoundPeers(a *cli.App, federation string, found []node.FoundPeer) error {
 	peers := protocols.Map(found, func(p node.FoundPeer) foundPeerView {
 		view := foundPeerView{
 			Peer: peer.ID(p.ID).String(), Addresses: append([]string{}, p.Addrs...), Answers: p.Err == nil,
@@ -110,9 +112,9 @@ func showFoundPeers(a *app, federation string, found []node.FoundPeer) error {
 		}
 		return view
 	})
-	return a.show(map[string]any{"federation": federation, "peers": peers}, func(w io.Writer) {
-		table(w, "PEER ANSWERS ADDRESS SOFTWARE ERROR", protocols.Map(peers, func(p foundPeerView) []string {
-			return []string{p.Peer, yesNo(p.Answers), p.Address, p.Agent, p.Error}
+	return a.Show(map[string]any{"federation": federation, "peers": peers}, func(w io.Writer) {
+		cli.Table(w, "PEER ANSWERS ADDRESS SOFTWARE ERROR", protocols.Map(peers, func(p foundPeerView) []string {
+			return []string{p.Peer, cli.YesNo(p.Answers), p.Address, p.Agent, p.Error}
 		}))
 	})
 }

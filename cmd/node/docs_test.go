@@ -14,13 +14,15 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 )
 
-var update = flag.Bool("update", false, "write docs/run/cli.md instead of comparing it")
+var update = flag.Bool("update", false, "write docs/run/commands.md instead of comparing it")
 
-const reference = "../../docs/run/cli.md"
+const reference = "../../docs/run/commands.md"
 
-// TestReference compares docs/run/cli.md with the commands.
+// TestReference compares docs/run/commands.md with the commands.
 func TestReference(t *testing.T) {
 	want := renderReference()
 	if *update {
@@ -33,15 +35,30 @@ func TestReference(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, want) {
-		t.Errorf("docs/run/cli.md differs from the help; run: go test ./cmd/node -run TestReference -update")
+		t.Errorf("docs/run/commands.md differs from the help; run: go test ./cmd/node -run TestReference -update")
 	}
 }
 
 func renderReference() []byte {
 	var b bytes.Buffer
-	b.WriteString(`# Commands
+	b.WriteString(strings.ReplaceAll(referenceHead, "~", "`"))
+	walk(rootCmd(new(cli.App)), func(c *cobra.Command) {
+		if !c.HasSubCommands() || c.Name() == "demo" { // demo also runs without a verb
+			fmt.Fprintf(&b, "| `%s` | %s |\n", strings.TrimPrefix(c.CommandPath(), "frostfed "), c.Short)
+		}
+	})
+	return b.Bytes()
+}
 
-Generated from the program by ` + "`go test ./cmd/node -run TestReference -update`" + `; do not edit.
+// referenceHead has a tilde for each backquote.
+const referenceHead = `# Commands
+
+~frostfed COMMAND --help~ explains a command and its flags, and gives examples. ~source <(frostfed completion bash)~
+turns on completion. ~go test ./cmd/node -run TestReference -update~ generates this page.
+
+Results go to standard output, and errors and hints to standard error. With ~--json~ a command prints its result as one
+line of JSON, or one line for each event. An object "of the API" is the message of that name in ~api/proto~. Its field
+names are in lowerCamelCase, amounts are in satoshi, 64-bit numbers are strings, and zeros and empty lists are included.
 
 | exit code | meaning |
 |---|---|
@@ -54,65 +71,9 @@ Generated from the program by ` + "`go test ./cmd/node -run TestReference -updat
 | 6 | the daemon cannot start until a person corrects its configuration or its files |
 | 7 | outcome unknown: the command may have taken effect, or still may; the hint says how to continue |
 
-Results go to standard output, errors and hints to standard error. With ` + "`--json`" + ` a
-command prints its result as one line of JSON, or one line for each event. An object "of
-the API" is the message of that name in ` + "`api/proto`" + `. Its field names are in lowerCamelCase,
-amounts are in satoshi, 64-bit numbers are strings, and zeros and empty lists are included.
-`)
-	root := (&app{env: func(string) string { return "" }}).root()
-	walk(root, func(c *cobra.Command) { describe(&b, c) })
-	b.WriteString(`
-## frostfed completion
-
-Completion for bash, zsh, fish and PowerShell: ` + "`source <(frostfed completion bash)`" + `.
-`)
-	return b.Bytes()
-}
-
-func describe(b *bytes.Buffer, c *cobra.Command) {
-	fmt.Fprintf(b, "\n## %s\n\n", c.CommandPath())
-	text := c.Long
-	if text == "" {
-		text = c.Short + "."
-	}
-	fmt.Fprintln(b, text)
-	if !c.HasSubCommands() {
-		fmt.Fprintf(b, "\n```\n%s\n```\n", c.UseLine())
-	}
-	if c.Example != "" {
-		fmt.Fprintf(b, "\n```sh\n%s\n```\n", unindent(c.Example))
-	}
-	flags := c.LocalFlags()
-	if !c.HasParent() {
-		flags = c.PersistentFlags()
-	}
-	head := "\n| flag | meaning |\n|---|---|\n"
-	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Name == "help" || c.HasParent() && c.InheritedFlags().Lookup(f.Name) != nil {
-			return
-		}
-		name := "--" + f.Name
-		if f.Shorthand != "" {
-			name = "-" + f.Shorthand + ", " + name
-		}
-		meaning, usage := pflag.UnquoteUsage(f)
-		fallback := ""
-		if f.DefValue != "" && f.DefValue != "[]" && f.DefValue != "false" && f.DefValue != "0" &&
-			f.DefValue != "0s" && f.DefValue != "-1" {
-			fallback = " (default " + f.DefValue + ")"
-		}
-		if meaning != "" && f.NoOptDefVal == "" {
-			name += " " + meaning
-		}
-		fmt.Fprintf(b, "%s| `%s` | %s%s |\n", head, name, usage, fallback)
-		head = ""
-	})
-}
-
-// unindent removes the two spaces with which each line of an example begins.
-func unindent(s string) string {
-	return string(bytes.TrimPrefix(bytes.ReplaceAll([]byte(s), []byte("\n  "), []byte("\n")), []byte("  ")))
-}
+| command | purpose |
+|---|---|
+`
 
 // named matches the commands in docs, in hints of the program and its page, and in the unit files. founded matches the
 // command with which the compose file founds its federation.
@@ -125,7 +86,7 @@ var (
 
 // TestNamedCommands checks that the program has the commands and flags that docs, hints and packages name.
 func TestNamedCommands(t *testing.T) {
-	root := (&app{env: func(string) string { return "" }}).root()
+	root := rootCmd(&cli.App{Env: func(string) string { return "" }})
 	root.InitDefaultCompletionCmd()
 	root.InitDefaultHelpCmd()
 	fits := func(line string) error {

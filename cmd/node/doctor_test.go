@@ -14,6 +14,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/test/testutil/kit"
@@ -27,7 +28,7 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	execute(t, t.TempDir(), "", "doctor").want(t, exitError, "there is no member in", "hint: .*frostfed init")
+	execute(t, t.TempDir(), "", "doctor").want(t, cli.ExitError, "there is no member in", "hint: .*frostfed init")
 
 	c := newCluster(t, 2, frostfedtest.WithBitcoin())
 	dir := c.Config("member1").Dir
@@ -59,7 +60,8 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 			return nil
 		})
 	}
-	await(exitOK, "15s", "^ok +log: ", "^ok +member member2: ", "^ok +bitcoin node: ", "^ok +clock: ", "^ok +limits: ",
+	await(cli.ExitOK, "15s", "^ok +log: ", "^ok +member member2: ", "^ok +bitcoin node: ", "^ok +clock: ",
+		"^ok +limits: ",
 		"^ok +members: 2 of 2", "^ok +spending: ")
 	if o := execute(t, dir, "", "doctor", "--json"); !strings.HasPrefix(o.stdout, `{"running":true,"checks":[{`) {
 		t.Errorf("doctor --json prints %q, want the report of a running daemon", o.stdout)
@@ -71,18 +73,18 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 		_, err := m.Wallet().Pay(ctx, frostfed.Order{Reference: "unfunded", Payees: payees})
 		return err
 	})
-	await(exitOK, "15s", `^warning +wait funds: for payout "unfunded", until`,
+	await(cli.ExitOK, "15s", `^warning +wait funds: for payout "unfunded", until`,
 		"-> pay into an address from 'frostfed wallet address'")
 
 	t.Log("without a quorum the log does not move")
 	c.Stop("member2")
-	await(exitError, "2s", "^problem +members: 1 of 2", "^problem +log: ", "^warning +member m")
+	await(cli.ExitError, "2s", "^problem +members: 1 of 2", "^problem +log: ", "^warning +member m")
 
 	t.Log("without the daemon, doctor dials the members and reads the database")
 	c.Stop("member1")
 	file.Seeds = c.Start("member2").Addrs()
 	check(file.Write(dir))
-	await(exitOK, "15s", "^warning +daemon: it is not running",
+	await(cli.ExitOK, "15s", "^warning +daemon: it is not running",
 		"^ok +database: all", "^ok +member member2: it answers")
 
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
@@ -96,10 +98,10 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 	check(os.WriteFile(filepath.Join(dir, "api.key"), nil, 0o600))
 	check(os.Chmod(filepath.Join(dir, "api.key"), 0o644))
 	check(os.RemoveAll(filepath.Join(dir, "state")))
-	await(exitError, "15s", "^problem +listen: metrics", "^problem +bitcoin node: ", "^problem +validator: ",
+	await(cli.ExitError, "15s", "^problem +listen: metrics", "^problem +bitcoin node: ", "^problem +validator: ",
 		"^problem +files: .*charter.toml", "^problem +files: .*api.key", "^problem +seed: ",
 		"^problem +database: .*missing", "there are 7 problems")
 
 	check(os.WriteFile(config.Path(dir), fmt.Appendf(nil, "lam = true\n%s", file.Text()), 0o600))
-	doctor().want(t, exitError, `^problem +config: .*unknown key "lam"`, "^skipped +bitcoin node: ")
+	doctor().want(t, cli.ExitError, `^problem +config: .*unknown key "lam"`, "^skipped +bitcoin node: ")
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/test/lab"
 )
 
@@ -17,14 +18,14 @@ const labProgressInterval = 2 * time.Second
 
 // A labApp is the app with the flags of all experiments.
 type labApp struct {
-	*app
+	*cli.App
 	seed uint64
 	csv  bool
 }
 
-func labCmd(a *app) *cobra.Command {
-	l := &labApp{app: a}
-	cmd := group("lab", "Try attacks on channels over many hops, and measure what forwarding costs",
+func labCmd(a *cli.App) *cobra.Command {
+	l := &labApp{App: a}
+	cmd := cli.Group("lab", "Try attacks on channels over many hops, and measure what forwarding costs",
 		l.multihopCmd(), l.reachCmd(), l.linksCmd(), l.costCmd(), l.ablateCmd())
 	cmd.Long = `Experiments about members that reach each other only through other members. They
 run in this process, in virtual time, and use neither a network nor a data folder.
@@ -42,7 +43,7 @@ func (l *labApp) progress() lab.Progress {
 	last := time.Now()
 	return func(done, total int) {
 		if done < total && time.Since(last) >= labProgressInterval {
-			fmt.Fprintf(l.err, "%d of %d done\n", done, total)
+			fmt.Fprintf(l.Err, "%d of %d done\n", done, total)
 			last = time.Now()
 		}
 	}
@@ -50,10 +51,10 @@ func (l *labApp) progress() lab.Progress {
 
 // print prints a result. note continues the last line, which names the seed.
 func (l *labApp) print(result interface{ Table() lab.Table }, note string) error {
-	if l.csv && !l.json {
-		return result.Table().CSV(l.out)
+	if l.csv && !l.JSON {
+		return result.Table().CSV(l.Out)
 	}
-	return l.show(result, func(w io.Writer) {
+	return l.Show(result, func(w io.Writer) {
 		result.Table().Text(w)
 		fmt.Fprintf(w, "\nseed %d%s\n", l.seed, note)
 	})
@@ -161,7 +162,7 @@ JSON: seed and rows.`,
 		RunE: func(*cobra.Command, []string) error {
 			for _, n := range sizes {
 				if n < 4 || n > 20 {
-					return usage(fmt.Errorf("--members has the value %d", n), "give 4 to 20")
+					return cli.Usage(fmt.Errorf("--members has the value %d", n), "give 4 to 20")
 				}
 			}
 			return l.print(lab.Cost(l.seed, sizes, l.progress()), "")
@@ -197,18 +198,18 @@ JSON: seed and rows.`,
 
 func checkGraphs(o lab.GraphOptions) error {
 	if o.Members < 4 || o.Members > 40 {
-		return usage(fmt.Errorf("--members is %d", o.Members), "give 4 to 40")
+		return cli.Usage(fmt.Errorf("--members is %d", o.Members), "give 4 to 40")
 	}
 	for _, degree := range o.Degrees {
 		if isPossible := degree >= 1 && degree <= float64(o.Members-1); !isPossible { // it may be NaN
 			err := fmt.Errorf("--degrees has the value %v", degree)
-			return usage(err, "give 1 to %d for %d members", o.Members-1, o.Members)
+			return cli.Usage(err, "give 1 to %d for %d members", o.Members-1, o.Members)
 		}
 	}
 	for _, faulty := range o.Faulty {
 		if most := (o.Members - 1) / 3; faulty < 1 || faulty > most {
 			err := fmt.Errorf("--faulty has the value %d", faulty)
-			return usage(err, "give 1 to %d, which is the most that %d members tolerate", most, o.Members)
+			return cli.Usage(err, "give 1 to %d, which is the most that %d members tolerate", most, o.Members)
 		}
 	}
 	return checkRuns(o.Runs)
@@ -216,7 +217,7 @@ func checkGraphs(o lab.GraphOptions) error {
 
 func checkRuns(runs int) error {
 	if runs < 1 || runs > 100_000 {
-		return usage(fmt.Errorf("--runs is %d", runs), "give 1 to 100000")
+		return cli.Usage(fmt.Errorf("--runs is %d", runs), "give 1 to 100000")
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/node"
 )
 
@@ -29,16 +30,17 @@ func TestLocalnetFoundsOnceAndLeavesNothingAfterAnError(t *testing.T) {
 		return execute(t, "", "", append(args, strings.Fields(rest)...)...)
 	}
 
-	first := localnet("net", "alice bob carol").want(t, exitOK, "^threshold +2 of 3", "read the chain after block 0")
+	first := localnet("net", "alice bob carol").
+		want(t, cli.ExitOK, "^threshold +2 of 3", "read the chain after block 0")
 	const noNode = " --chain-url http://127.0.0.1:1 --timeout 10ms"
-	if again := localnet("net", "alice bob carol"+noNode).want(t, exitOK); again.stdout != first.stdout {
+	if again := localnet("net", "alice bob carol"+noNode).want(t, cli.ExitOK); again.stdout != first.stdout {
 		t.Errorf("the second run prints %q, want %q", again.stdout, first.stdout)
 	}
 	bob := filepath.Join(root, "net", "bob")
 	if card, err := node.Dir(bob).Card(); err != nil || !slices.Equal(card.Addrs, []string{"/dns4/bob/tcp/9470"}) {
 		t.Errorf("bob's card = %+v (error %v), want his host name on it", card, err)
 	}
-	passphrase, err := readPhraseFile(filepath.Join(bob, "passphrase"))
+	passphrase, err := cli.ReadPhraseFile(filepath.Join(bob, "passphrase"))
 	if err == nil {
 		_, err = node.Dir(bob).Keys(passphrase)
 	}
@@ -46,12 +48,12 @@ func TestLocalnetFoundsOnceAndLeavesNothingAfterAnError(t *testing.T) {
 		t.Errorf("open bob's seed with his passphrase file: %v", err)
 	}
 
-	localnet("net", "alice bob").want(t, exitError, "holds no federation of these members", "does not exist yet")
-	localnet("other", "alice").want(t, exitUsage, "at least two members")
-	localnet("other", "alice alice").want(t, exitUsage, "occurs twice")
-	localnet("other", "../alice bob").want(t, exitUsage, "is not a host name")
-	localnet("other", "alice bob --network mainnet").want(t, exitUsage, "not for mainnet")
-	localnet("other", "alice bob"+noNode).want(t, exitNotReady, "not ready after 10ms")
+	localnet("net", "alice bob").want(t, cli.ExitError, "holds no federation of these members", "does not exist yet")
+	localnet("other", "alice").want(t, cli.ExitUsage, "at least two members")
+	localnet("other", "alice alice").want(t, cli.ExitUsage, "occurs twice")
+	localnet("other", "../alice bob").want(t, cli.ExitUsage, "is not a host name")
+	localnet("other", "alice bob --network mainnet").want(t, cli.ExitUsage, "not for mainnet")
+	localnet("other", "alice bob"+noNode).want(t, cli.ExitNotReady, "not ready after 10ms")
 	if files, err := os.ReadDir(root); err != nil || len(files) != 1 {
 		t.Errorf("the parent folder holds %v (error %v), want only the first federation", files, err)
 	}

@@ -6,6 +6,10 @@ import (
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/members"
+	"github.com/frostfed/frostfed/cmd/node/internal/pay"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 )
 
 func TestACopyOfAPayoutUnderAnotherReferenceGetsAWarning(t *testing.T) {
@@ -16,7 +20,7 @@ func TestACopyOfAPayoutUnderAnotherReferenceGetsAWarning(t *testing.T) {
 	}
 	p := propose("proposals/9", "week 10", 5000)
 	open := []*pb.Proposal{p, propose("proposals/7", "Week  1O ", 5001), propose("proposals/8", "week 11", 6000), {}}
-	got := similarPayouts(p, open, []*pb.Payout{
+	got := vote.SimilarPayouts(p, open, []*pb.Payout{
 		{Name: "payouts/wages", AmountSat: 5000, State: pb.Payout_STATE_PAID},
 		{Name: "payouts/week-10", AmountSat: 5000, State: pb.Payout_STATE_CANCELLED},
 	})
@@ -29,27 +33,27 @@ func TestARefusalIsUncertainWhileAnyProposalHasTheReference(t *testing.T) {
 	check := &pb.CheckPayoutResponse{
 		Refusal: "above the limit", Conflicts: []*pb.OrderConflict{{Other: "proposals/7"}},
 	}
-	f := new(failure)
-	if err := payoutRefusal(new(app), check); !errors.As(err, &f) || f.code != exitUnknown {
-		t.Errorf("the refusal is %v with the exit code %d, want %d", err, f.code, exitUnknown)
+	f := new(cli.Failure)
+	if err := pay.PayoutRefusal(new(cli.App), check); !errors.As(err, &f) || f.Code != cli.ExitUnknown {
+		t.Errorf("the refusal is %v with the exit code %d, want %d", err, f.Code, cli.ExitUnknown)
 	}
 }
 
 func TestANameThatTwoNodesHaveHadNeedsThePeerID(t *testing.T) {
-	members := []*pb.Member{
+	nodes := []*pb.Member{
 		{Name: "members/old", DisplayName: "dave", Role: pb.Role_ROLE_DEPARTED},
 		{Name: "members/new", DisplayName: "dave", Role: pb.Role_ROLE_APPLICANT},
 	}
-	if m, err := pickMember(members, "dave"); err == nil {
+	if m, err := members.PickMember(nodes, "dave"); err == nil {
 		t.Errorf("the name gives %v, want an error", m)
 	}
-	if m, err := pickMember(members, "new"); m != members[1] {
+	if m, err := members.PickMember(nodes, "new"); m != nodes[1] {
 		t.Errorf("the peer ID gives %v, %v; want the applicant", m, err)
 	}
 }
 
 func TestTheReviewOfASmallBumpShowsThatTheFeeRisesByHalf(t *testing.T) {
-	if got := bumpedFee(&pb.Payment_Attempt{FeeSat: 10_000, Weight: 4000}, 10_004); got != 15_000 {
+	if got := vote.BumpedFee(&pb.Payment_Attempt{FeeSat: 10_000, Weight: 4000}, 10_004); got != 15_000 {
 		t.Errorf("the new fee is %d, want 15000", got)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/spf13/cobra"
 
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -121,8 +122,8 @@ func walk(c *cobra.Command, visit func(*cobra.Command)) {
 
 // TestEveryCommandHasHelpAndAnExample wants every command explained, with an example of itself.
 func TestEveryCommandHasHelpAndAnExample(t *testing.T) {
-	a := &app{env: os.Getenv}
-	walk(a.root(), func(c *cobra.Command) {
+	a := &cli.App{Env: os.Getenv}
+	walk(rootCmd(a), func(c *cobra.Command) {
 		if c.Short == "" || strings.HasSuffix(c.Short, ".") {
 			t.Errorf("%s: the short description is %q, want a text without a full stop", c.CommandPath(), c.Short)
 		}
@@ -142,8 +143,8 @@ func TestEveryCommandHasHelpAndAnExample(t *testing.T) {
 
 // TestExamplesParse parses every example, so that none shows a flag that is gone.
 func TestExamplesParse(t *testing.T) {
-	a := &app{env: os.Getenv}
-	walk(a.root(), func(c *cobra.Command) {
+	a := &cli.App{Env: os.Getenv}
+	walk(rootCmd(a), func(c *cobra.Command) {
 		text := strings.ReplaceAll(c.Example, "\\\n", " ")
 		for _, line := range strings.Split(text, "\n") {
 			line, _, _ = strings.Cut(line, "  #")
@@ -160,7 +161,7 @@ func TestExamplesParse(t *testing.T) {
 				}
 				words = append(words, w)
 			}
-			fresh := (&app{env: os.Getenv}).root()
+			fresh := rootCmd(&cli.App{Env: os.Getenv})
 			target, rest, err := fresh.Find(words)
 			if err == nil {
 				err = target.ParseFlags(rest)
@@ -179,10 +180,10 @@ func TestExamplesParse(t *testing.T) {
 func TestHostileTextDoesNotReachTheTerminal(t *testing.T) {
 	hostile := "\x1b[2Jpwned\x07\r\n\u009b31m\u202egnp.exe\x00"
 	var out bytes.Buffer
-	table(&out, "NAME", [][]string{{hostile}})
-	fields(&out, [][2]string{{"name", hostile}})
-	a := &app{out: &out, json: true}
-	if err := a.show(map[string]string{"name": hostile + "\U000e0001"}, nil); err != nil {
+	cli.Table(&out, "NAME", [][]string{{hostile}})
+	cli.Fields(&out, [][2]string{{"name", hostile}})
+	a := &cli.App{Out: &out, JSON: true}
+	if err := a.Show(map[string]string{"name": hostile + "\U000e0001"}, nil); err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range out.String() {
@@ -193,7 +194,7 @@ func TestHostileTextDoesNotReachTheTerminal(t *testing.T) {
 	if !strings.Contains(out.String(), `\u009b31m\u202egnp.exe\u0000\udb40\udc01`) {
 		t.Errorf("JSON lost characters: %s", out.String())
 	}
-	if got := clean("proto:\u00a0syntax error"); got != "proto: syntax error" {
+	if got := cli.Clean("proto:\u00a0syntax error"); got != "proto: syntax error" {
 		t.Errorf("a non-breaking space became %q, want a plain space", got)
 	}
 }
@@ -203,7 +204,7 @@ func TestAmountsAreInBTC(t *testing.T) {
 		0: "0.00000000 BTC", 546: "0.00000546 BTC", 2_100_000_000_000_000: "21000000.00000000 BTC",
 		-1: "-0.00000001 BTC", -150_000_000: "-1.50000000 BTC",
 	} {
-		if got := amount(sat); got != want {
+		if got := cli.Amount(sat); got != want {
 			t.Errorf("amount(%d) = %q, want %q", sat, got, want)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/members"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/modules/bonds"
 )
@@ -31,16 +33,17 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 
 	deposit, err := c.Member("member1").DepositAddress(t.Context())
 	check(err)
-	execute(t, cfg.Dir, "", "member", "deposit").want(t, exitOK, deposit.Address, `0\.01050000 BTC or more`)
+	execute(t, cfg.Dir, "", "member", "deposit").want(t, cli.ExitOK, deposit.Address, `0\.01050000 BTC or more`)
 	execute(t, cfg.Dir, "", "member", "bonds").
-		want(t, exitOK, `^member1 +locked +0\.01000000`, `^member2 +locked`, `^exit delay +40 blocks`, `^0 +\d+ +1 +2 `)
-	execute(t, cfg.Dir, "", "member", "bonds", "--json").want(t, exitOK, `"bondSat":"1000000"`, `"transitions/0"`)
-	next := execute(t, cfg.Dir, "", "member", "bonds", "--export", folder).want(t, exitOK).stdout
+		want(t, cli.ExitOK, `^member1 +locked +0\.01000000`, `^member2 +locked`, `^exit delay +40 blocks`,
+			`^0 +\d+ +1 +2 `)
+	execute(t, cfg.Dir, "", "member", "bonds", "--json").want(t, cli.ExitOK, `"bondSat":"1000000"`, `"transitions/0"`)
+	next := execute(t, cfg.Dir, "", "member", "bonds", "--export", folder).want(t, cli.ExitOK).stdout
 	verification := append(strings.Fields(strings.Split(next, "'")[1])[1:], "--chain-url", url) // follows the hint
 	verify := func() outcome { return execute(t, t.TempDir(), "", verification...) }
-	verify().want(t, exitOK, `^member1 +12D3\w+ +0\.01000000 +locked`, `^locked +0\.02000000 BTC`)
+	verify().want(t, cli.ExitOK, `^member1 +12D3\w+ +0\.01000000 +locked`, `^locked +0\.02000000 BTC`)
 	execute(t, t.TempDir(), "", "verify", "federation", folder, "--federation", strings.Repeat("0", 64)).
-		want(t, exitError, "another federation")
+		want(t, cli.ExitError, "another federation")
 
 	c.Stop("member1")
 	c.Stop("member2")
@@ -51,25 +54,25 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 		common := []string{"member", "exit", "--to", owner, "--chain-url", url, "--passphrase-file", phrase}
 		return execute(t, cfg.Dir, "", append(common, args...)...)
 	}
-	exit("--fee-rate", "0").want(t, exitUsage, "out of range")
-	exit("--to", "bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4").want(t, exitUsage, "on regtest")
-	exit("--fee-rate", "2", "--send").want(t, exitNotReady, "^state +locked")
+	exit("--fee-rate", "0").want(t, cli.ExitUsage, "out of range")
+	exit("--to", "bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4").want(t, cli.ExitUsage, "on regtest")
+	exit("--fee-rate", "2", "--send").want(t, cli.ExitNotReady, "^state +locked")
 	mine(40)
-	verify().want(t, exitOK, `^member1 .* expired`, `^locked +0\.00000000 BTC`)
+	verify().want(t, cli.ExitOK, `^member1 .* expired`, `^locked +0\.00000000 BTC`)
 
 	check(os.Remove(filepath.Join(cfg.Dir, "claims.bin")))
-	exit("--fee-rate", "2").want(t, exitError, "--claims")
-	claims := filepath.Join(folder, claimsFile)
-	exit("--fee-rate", "2", "--claims", claims).want(t, exitOK, "^state +ready", "nothing was sent")
+	exit("--fee-rate", "2").want(t, cli.ExitError, "--claims")
+	claims := filepath.Join(folder, members.ClaimsFile)
+	exit("--fee-rate", "2", "--claims", claims).want(t, cli.ExitOK, "^state +ready", "nothing was sent")
 	mine(1)
-	verify().want(t, exitOK, `^member1 .* expired`)
+	verify().want(t, cli.ExitOK, `^member1 .* expired`)
 
-	var sent struct{ Exits []exitResult }
-	out := exit("--fee-rate", "2", "--claims", claims, "--send", "--json").want(t, exitOK).stdout
+	var sent struct{ Exits []members.ExitResult }
+	out := exit("--fee-rate", "2", "--claims", claims, "--send", "--json").want(t, cli.ExitOK).stdout
 	check(json.Unmarshal([]byte(out), &sent))
 	if x := sent.Exits; len(x) != 1 || x[0].State != "sent" || x[0].AmountSat < 999_000 {
 		t.Errorf("the exits are %+v, want only this member's bond, less a small fee", x)
 	}
 	mine(1)
-	verify().want(t, exitOK, `^member1 .* spent`, `^member2 .* expired`)
+	verify().want(t, cli.ExitOK, `^member1 .* spent`, `^member2 .* expired`)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -18,7 +19,7 @@ func (term terminal) invite(c *frostfedtest.Cluster, name string) (*frostfed.Mem
 	if err != nil {
 		t.Fatal(err)
 	}
-	code := strings.TrimSpace(term.run("member invite", exitOK).stdout)
+	code := strings.TrimSpace(term.run("member invite", cli.ExitOK).stdout)
 	if err := frostfed.Join(cfg, frostfed.Invitation(code)); err != nil {
 		t.Fatal(err)
 	}
@@ -38,54 +39,54 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 
 	_, card := alice.invite(c, "erin")
 	erin := terminal{t, c.Config("erin").Dir}
-	erin.run("status --timeout 200ms", exitNotReady, `erin \(outsider\)`, "hint: send .*'frostfed admin card'")
-	erin.run(erin.hintOf(erin.run("key rotate", exitError))+" --timeout 200ms", exitNotReady, "outsider")
-	alice.run("member admit frostcard1:AAAA", exitError, "hint: ask the newcomer")
-	alice.run(alice.hintOf(alice.run("member admit --replace nobody "+card, exitError)), exitOK, "member4")
+	erin.run("status --timeout 200ms", cli.ExitNotReady, `erin \(outsider\)`, "hint: send .*'frostfed admin card'")
+	erin.run(erin.hintOf(erin.run("key rotate", cli.ExitError))+" --timeout 200ms", cli.ExitNotReady, "outsider")
+	alice.run("member admit frostcard1:AAAA", cli.ExitError, "hint: ask the newcomer")
+	alice.run(alice.hintOf(alice.run("member admit --replace nobody "+card, cli.ExitError)), cli.ExitOK, "member4")
 
-	alice.run("member admit "+card, exitError, "joining +erin", `4 of 5 can sign \(now 3 of 4\)`, "not confirmed")
-	admitted := alice.run("member admit --yes "+alice.file(card+"\n"), exitOK)
+	alice.run("member admit "+card, cli.ExitError, "joining +erin", `4 of 5 can sign \(now 3 of 4\)`, "not confirmed")
+	admitted := alice.run("member admit --yes "+alice.file(card+"\n"), cli.ExitOK)
 	fingerprint := alice.capture(admitted.stderr, `fingerprint ([0-9a-f ]+)\.`)
 	bob.approve(alice.proposalOf(admitted), "^fingerprint +"+fingerprint, "^newcomer +erin", card)
-	carol.run("member admit --yes --wait "+card, exitOK, "erin is a member")
+	carol.run("member admit --yes --wait "+card, cli.ExitOK, "erin is a member")
 	dave.until("member list", "^erin +member .*"+fingerprint)
-	dave.run("member admit "+card, exitOK, "erin is a member")
-	erin.until("status --timeout 1s", "^health +ok").want(t, exitOK, "4 of 5 must approve")
+	dave.run("member admit "+card, cli.ExitOK, "erin is a member")
+	erin.until("status --timeout 1s", "^health +ok").want(t, cli.ExitOK, "4 of 5 must approve")
 
 	// Each way to vote for a removal shows the same preview, and needs the flag.
 	preview := []string{
 		"staying +erin, member2, member3, member4$", `3 of 4 can sign \(now 4 of 5\)`, `1 malicious \(now 1\)`,
 		"member1 answers now", "hint: .*--weaken",
 	}
-	erin.run("member remove member1 --yes", exitUsage, preview...)
-	erin.run("member remove member1 --yes --weaken --fine", exitError, "with bonds")
-	erin.run("proposal list", exitOK, "No proposal is open")
-	number := erin.proposalOf(erin.run("member remove member1 --yes --weaken", exitOK))
-	erin.run("proposal approve --yes "+number, exitUsage, preview...)
+	erin.run("member remove member1 --yes", cli.ExitUsage, preview...)
+	erin.run("member remove member1 --yes --weaken --fine", cli.ExitError, "with bonds")
+	erin.run("proposal list", cli.ExitOK, "No proposal is open")
+	number := erin.proposalOf(erin.run("member remove member1 --yes --weaken", cli.ExitOK))
+	erin.run("proposal approve --yes "+number, cli.ExitUsage, preview...)
 
 	// Enough votes against a proposal end it, and the command that waits for it fails.
 	for _, term := range all[:2] {
 		term.until("proposal show "+number, "^removes +member1, 12D3")
-		term.run("proposal reject "+number, exitOK)
+		term.run("proposal reject "+number, cli.ExitOK)
 	}
 	carol.until("proposal show "+number, "^state +refused")
-	carol.run(carol.hintOf(carol.run("proposal approve --yes "+number, exitRefused)), exitOK, "^no +member")
+	carol.run(carol.hintOf(carol.run("proposal approve --yes "+number, cli.ExitRefused)), cli.ExitOK, "^no +member")
 
-	dave.run("member leave", exitError, "departing +member4", "not confirmed")
-	dave.run("member leave --yes --wait", exitOK, "may be switched off")
-	dave.run("status --timeout 200ms", exitNotReady, "^health +NOT OK: it has left", "'frostfed admin stop'")
-	alice.until("member history", `^3 .* 3 of 4 +- +member4`).want(t, exitOK, `^2 .* 4 of 5 +erin +-`)
+	dave.run("member leave", cli.ExitError, "departing +member4", "not confirmed")
+	dave.run("member leave --yes --wait", cli.ExitOK, "may be switched off")
+	dave.run("status --timeout 200ms", cli.ExitNotReady, "^health +NOT OK: it has left", "'frostfed admin stop'")
+	alice.until("member history", `^3 .* 3 of 4 +- +member4`).want(t, cli.ExitOK, `^2 .* 4 of 5 +erin +-`)
 
 	// At four members a leaver keeps its seat, and every inbox says what to do.
-	erin.run("member leave --yes", exitOK, "waiting to depart +erin")
+	erin.run("member leave --yes", cli.ExitOK, "waiting to depart +erin")
 	for _, term := range all[:3] {
 		term.until("proposal list", "^NOTICE: erin has asked to leave").
-			want(t, exitOK, "No proposal is open", "(?s)admit CARD --replace erin.*member remove erin")
+			want(t, cli.ExitOK, "No proposal is open", "(?s)admit CARD --replace erin.*member remove erin")
 	}
 	_, card = alice.invite(c, "frank")
 	together(all[:3], "member admit --yes --wait --replace erin "+card, "frank is a member")
 	together(all[:3], "member remove --yes --weaken --wait frank", "frank has departed")
-	alice.run("status --timeout 1m", exitOK, "^members +member1, member2, member3$")
+	alice.run("status --timeout 1m", cli.ExitOK, "^members +member1, member2, member3$")
 	alice.wantJSON("member list", "member history", "member invite", "member remove frank")
 }
 
@@ -96,14 +97,14 @@ func TestAdmissionThatForgetsToReplaceADeadMemberIsRepaired(t *testing.T) {
 	c.Stop("member3")
 	alice.until("status", "^NOTICE: member3 does not answer")
 	_, card := alice.invite(c, "erin")
-	alice.run("member admit "+card, exitError, "^WARNING: member3 stays, but does not answer")
+	alice.run("member admit "+card, cli.ExitError, "^WARNING: member3 stays, but does not answer")
 	together(voters, "member admit --yes "+card, "erin")
 	for _, term := range voters {
 		term.until("member list", "^erin +applicant")
 	}
 
 	replace := "member admit --yes --wait --replace member3 " + card
-	cancel := alice.hintOf(alice.run(replace, exitError, "not in place of member3"))
+	cancel := alice.hintOf(alice.run(replace, cli.ExitError, "not in place of member3"))
 	together(voters, cancel+" --yes --wait", "erin has departed")
 	together(voters, replace, "erin is a member")
 }
@@ -113,14 +114,14 @@ func TestAccompliceCollectsTheVotesForARemovalOnlyOnce(t *testing.T) {
 	alice, mallory := all[0], all[1]
 	const remove = "member remove member3 --weaken --yes"
 	bait := func() string {
-		number := mallory.proposalOf(mallory.run(remove+" --no-vote", exitOK))
+		number := mallory.proposalOf(mallory.run(remove+" --no-vote", cli.ExitOK))
 		alice.until("proposal show "+number, "^state +open")
 		return number
 	}
 	first := bait()
-	alice.run(remove, exitOK, "^proposal +"+first+":")
-	mallory.run("proposal withdraw "+first, exitOK)
-	if second := bait(); alice.proposalOf(alice.run(remove, exitOK)) == second {
+	alice.run(remove, cli.ExitOK, "^proposal +"+first+":")
+	mallory.run("proposal withdraw "+first, cli.ExitOK)
+	if second := bait(); alice.proposalOf(alice.run(remove, cli.ExitOK)) == second {
 		t.Error("the command votes for another proposal of the member that has withdrawn the first")
 	}
 }
@@ -131,7 +132,7 @@ func TestCommandAndLibraryVoteForTheSameFine(t *testing.T) {
 	alice := terminalsOf(t, c)[0]
 	c.Stop("member3")
 	alice.until("status", "--replace member3 --deposit TXID:INDEX")
-	alice.run("member remove member3 --fine --weaken --yes", exitOK, "fine +5% of the bond", "all funds are lost")
+	alice.run("member remove member3 --fine --weaken --yes", cli.ExitOK, "fine +5% of the bond", "all funds are lost")
 	if err := c.Member("member2").Remove(t.Context(), "member3", frostfed.WithFine()); err != nil {
 		t.Fatal(err)
 	}
@@ -151,14 +152,14 @@ func TestADepositIsCheckedBeforeEachApproval(t *testing.T) {
 	}
 	admit := "member admit --yes " + card + " --deposit " + c.Send(deposit.Address, deposit.Amount).String()
 	c.Mine(5)
-	alice.run(admit, exitError, "hint: .*6 blocks deep")
+	alice.run(admit, cli.ExitError, "hint: .*6 blocks deep")
 	blocks := c.Mine(1)
-	number := alice.proposalOf(alice.run(admit, exitOK))
+	number := alice.proposalOf(alice.run(admit, cli.ExitOK))
 	bob.until("proposal show "+number, "^deposit check +ok")
 
 	if err := c.Regtest().Invalidate(blocks[0]); err != nil {
 		t.Fatal(err)
 	}
 	bob.until("proposal show "+number, "^PROBLEM +this member's node does not confirm the deposit")
-	bob.run(bob.hintOf(bob.run("proposal approve --yes "+number, exitRefused)), exitOK, "^no +member2")
+	bob.run(bob.hintOf(bob.run("proposal approve --yes "+number, cli.ExitRefused)), cli.ExitOK, "^no +member2")
 }

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -142,8 +143,9 @@ func TestFiveOperatorsFoundByCodeAndPayBesideBitcoind(t *testing.T) {
 	}
 	erin.awaitOutput("run", `"applied":\["policy.payee_limit"\]`)
 	refused := erin.command(list, "payout", "add", "-", "--reference", "first")
-	if out, _ := refused.CombinedOutput(); refused.ProcessState.ExitCode() != exitRefused {
-		t.Errorf("payout above the limit: exit code %d, want %d\n%s", refused.ProcessState.ExitCode(), exitRefused, out)
+	if out, _ := refused.CombinedOutput(); refused.ProcessState.ExitCode() != cli.ExitRefused {
+		t.Errorf("payout above the limit: exit code %d, want %d\n%s", refused.ProcessState.ExitCode(),
+			cli.ExitRefused, out)
 	}
 	for _, o := range all[:4] {
 		o.do(list, "payout", "add", "-", "--reference", "first")

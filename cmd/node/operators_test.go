@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
 )
 
@@ -65,11 +66,11 @@ func (term terminal) timesOut(line, pattern string) (o outcome) {
 	term.t.Helper()
 	for limit := 250 * time.Millisecond; limit < time.Minute; limit *= 2 {
 		o = term.exec("", line+" --timeout "+limit.String())
-		if o.code == exitOK || o.code == exitUnknown && strings.Contains(o.stderr, pattern) {
+		if o.code == cli.ExitOK || o.code == cli.ExitUnknown && strings.Contains(o.stderr, pattern) {
 			break
 		}
 	}
-	return o.want(term.t, exitUnknown, pattern)
+	return o.want(term.t, cli.ExitUnknown, pattern)
 }
 
 // hintOf returns the command line that the hint of a failed command names first.
@@ -97,7 +98,7 @@ func (term terminal) proposalOf(o outcome) string {
 func (term terminal) approve(number string, patterns ...string) outcome {
 	term.t.Helper()
 	term.until("proposal show "+number, "^proposal ")
-	return term.run("proposal approve --yes "+number, exitOK, patterns...)
+	return term.run("proposal approve --yes "+number, cli.ExitOK, patterns...)
 }
 
 // file writes a file, and returns its path.
@@ -113,7 +114,7 @@ func (term terminal) file(content string) string {
 func (term terminal) wantJSON(lines ...string) {
 	term.t.Helper()
 	for _, line := range lines {
-		o := term.exec("", line+" --json").want(term.t, exitOK)
+		o := term.exec("", line+" --json").want(term.t, cli.ExitOK)
 		if err := json.Unmarshal([]byte(o.stdout), new(map[string]any)); err != nil {
 			term.t.Errorf("frostfed %s --json printed %q, want one object: %v", line, o.stdout, err)
 		}
@@ -130,6 +131,6 @@ func together(terminals []terminal, line string, patterns ...string) {
 	wg.Wait()
 	for i, term := range terminals {
 		term.t.Helper()
-		outcomes[i].want(term.t, exitOK, patterns...)
+		outcomes[i].want(term.t, cli.ExitOK, patterns...)
 	}
 }

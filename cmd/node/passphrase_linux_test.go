@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 )
 
 func TestInterruptEndsThePassphrasePromptAndRestoresTheEcho(t *testing.T) {
@@ -30,7 +32,7 @@ func TestInterruptEndsThePassphrasePromptAndRestoresTheEcho(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() {
-		_, err := readPassword(ctx, fd)
+		_, err := cli.ReadPassword(ctx, fd)
 		done <- err
 	}()
 	for echoes() {
@@ -55,8 +57,8 @@ func TestPromptAcceptsAnInvitationLongerThanTheTerminalsLineBuffer(t *testing.T)
 		_, _ = io.WriteString(typist, want+"\r")
 	}()
 	defer shown.Close()
-	a := &app{in: terminal, err: shown}
-	if got, err := a.promptLongLine(t.Context(), "Invitation: "); got != want || err != nil {
+	a := &cli.App{In: terminal, Err: shown}
+	if got, err := a.PromptLongLine(t.Context(), "Invitation: "); got != want || err != nil {
 		t.Errorf("promptLongLine = %d characters, %v; want all %d", len(got), err, len(want))
 	}
 }

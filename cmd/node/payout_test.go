@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -36,61 +37,62 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	all := terminalsOf(t, c)
 	alice, bob, carol, dave := all[0], all[1], all[2], all[3]
 
-	address := alice.run("wallet address --label =shop --request-id invoice", exitOK, `^bcrt1p\w+\n\z`).stdout
-	alice.run("wallet address --label =shop --request-id invoice", exitOK, address)
-	alice.run("wallet address --label other --request-id invoice", exitError, "hint: give a new --request-id")
+	address := alice.run("wallet address --label =shop --request-id invoice", cli.ExitOK, `^bcrt1p\w+\n\z`).stdout
+	alice.run("wallet address --label =shop --request-id invoice", cli.ExitOK, address)
+	alice.run("wallet address --label other --request-id invoice", cli.ExitError, "hint: give a new --request-id")
 	c.Send(strings.TrimSpace(address), 100_000_000)
 	c.Mine(6)
-	bob.until("status --timeout 1m", `^spendable +1.00000000 BTC`).want(t, exitOK, "Nothing waits for your vote")
-	bob.run("wallet addresses", exitOK, `member1 +\d+ +=shop`)
+	bob.until("status --timeout 1m", `^spendable +1.00000000 BTC`).want(t, cli.ExitOK, "Nothing waits for your vote")
+	bob.run("wallet addresses", cli.ExitOK, `member1 +\d+ +=shop`)
 
 	// The command returns at once, and says what is missing.
 	good := alice.list(25_000_000, 10_000)
-	alice.run("payout add "+good, exitUsage, "has no reference")
-	alice.run(`payout check -r "week 47" `+good, exitOK, "0.25010000 BTC to 2 addresses", "^estimated fee")
+	alice.run("payout add "+good, cli.ExitUsage, "has no reference")
+	alice.run(`payout check -r "week 47" `+good, cli.ExitOK, "0.25010000 BTC to 2 addresses", "^estimated fee")
 	add := `payout add -r "week 47" ` + good
-	number := alice.proposalOf(alice.run(add, exitOK, "^state +open", "^yes +member1$", "proposal approve"))
-	alice.run(add, exitOK, "^proposal +"+number+":")
-	bob.until("status --timeout 1m", "Waiting for your vote").want(t, exitOK, `pay "week 47": 0.25010000 BTC`)
-	bob.run("payout list", exitOK, `week 47 +proposal \d+, 1 yes +2 +0.25010000`)
+	number := alice.proposalOf(alice.run(add, cli.ExitOK, "^state +open", "^yes +member1$", "proposal approve"))
+	alice.run(add, cli.ExitOK, "^proposal +"+number+":")
+	bob.until("status --timeout 1m", "Waiting for your vote").want(t, cli.ExitOK, `pay "week 47": 0.25010000 BTC`)
+	bob.run("payout list", cli.ExitOK, `week 47 +proposal \d+, 1 yes +2 +0.25010000`)
 
 	// A list with a typing error shows the row that differs, and cannot be approved by its reference.
 	dave.until("proposal list", "to vote")
-	typo := dave.run(`payout add -r "week 47" `+dave.list(52_000_000, 10_000), exitOK,
+	typo := dave.run(`payout add -r "week 47" `+dave.list(52_000_000, 10_000), cli.ExitOK,
 		firstPayee+" +0.52000000 +0.25000000")
 	bob.until("proposal list", "DIFFERS from proposal "+number)
-	shown := bob.run("proposal show "+number, exitOK, firstPayee+" +0.25000000 +0.52000000", secondPayee)
+	shown := bob.run("proposal show "+number, cli.ExitOK, firstPayee+" +0.25000000 +0.52000000", secondPayee)
 	if regexp.MustCompile(secondPayee + ` +\S+ +\S+`).MatchString(shown.stdout) {
 		t.Errorf("a row that both lists share is shown as a difference:\n%s", shown.stdout)
 	}
-	bob.run(bob.hintOf(bob.run(`proposal approve "week 47" --yes`, exitUsage)), exitOK, "week 47")
-	bob.run(bob.hintOf(bob.run("proposal show 999", exitError)), exitOK, "week 47")
-	bob.run(bob.hintOf(bob.run("payout show nothing", exitError)), exitOK, "week 47")
-	notAuthor := bob.run("proposal withdraw "+dave.proposalOf(typo), exitError)
-	bob.run(bob.hintOf(notAuthor), exitOK, "^no +member2")
-	dave.run("proposal withdraw "+dave.proposalOf(typo), exitOK, "withdrawn")
-	ended := dave.run("proposal reject "+dave.proposalOf(typo), exitError)
-	dave.run(dave.hintOf(ended), exitOK, "withdrawn")
+	bob.run(bob.hintOf(bob.run(`proposal approve "week 47" --yes`, cli.ExitUsage)), cli.ExitOK, "week 47")
+	bob.run(bob.hintOf(bob.run("proposal show 999", cli.ExitError)), cli.ExitOK, "week 47")
+	bob.run(bob.hintOf(bob.run("payout show nothing", cli.ExitError)), cli.ExitOK, "week 47")
+	notAuthor := bob.run("proposal withdraw "+dave.proposalOf(typo), cli.ExitError)
+	bob.run(bob.hintOf(notAuthor), cli.ExitOK, "^no +member2")
+	dave.run("proposal withdraw "+dave.proposalOf(typo), cli.ExitOK, "withdrawn")
+	ended := dave.run("proposal reject "+dave.proposalOf(typo), cli.ExitError)
+	dave.run(dave.hintOf(ended), cli.ExitOK, "withdrawn")
 
 	// An approval shows the rows, and needs a yes.
-	bob.run("proposal approve "+number, exitError, firstPayee, "not confirmed")
-	bob.run("proposal list", exitOK, "to vote")
-	bob.exec("y\n", "proposal approve "+number).want(t, exitOK, firstPayee, "^yes +.*member2")
-	txid := carol.capture(carol.run(add+" --wait", exitOK, "has accepted it").stdout, `^txid +(\w+)`)
+	bob.run("proposal approve "+number, cli.ExitError, firstPayee, "not confirmed")
+	bob.run("proposal list", cli.ExitOK, "to vote")
+	bob.exec("y\n", "proposal approve "+number).want(t, cli.ExitOK, firstPayee, "^yes +.*member2")
+	txid := carol.capture(carol.run(add+" --wait", cli.ExitOK, "has accepted it").stdout, `^txid +(\w+)`)
 	c.Mine(1)
-	dave.run(`payout show "week 47" --wait=confirmed`, exitOK, "^state +confirmed", txid)
+	dave.run(`payout show "week 47" --wait=confirmed`, cli.ExitOK, "^state +confirmed", txid)
 
 	// The same list pays nothing more, and another list cannot have the reference.
-	dave.run(add+" --wait=confirmed", exitOK, txid)
-	taken := dave.run(`payout add -r "week 47" `+dave.list(52_000_000, 10_000), exitError, "reference is taken")
-	dave.run(dave.hintOf(taken), exitOK, "week 47 +confirmed")
+	dave.run(add+" --wait=confirmed", cli.ExitOK, txid)
+	taken := dave.run(`payout add -r "week 47" `+dave.list(52_000_000, 10_000), cli.ExitError, "reference is taken")
+	dave.run(dave.hintOf(taken), cli.ExitOK, "week 47 +confirmed")
 
 	// The ledger shows neither the change as income, nor a label as a formula.
-	balance := dave.capture(dave.run("wallet balance", exitOK).stdout, `^spendable +(\S+ BTC)`)
-	dave.run("wallet history", exitOK, `deposit +1.00000000 +- +- .*=shop`, `payout +- +0.25010000 +0.0\d+ .*week 47`,
+	balance := dave.capture(dave.run("wallet balance", cli.ExitOK).stdout, `^spendable +(\S+ BTC)`)
+	dave.run("wallet history", cli.ExitOK, `deposit +1.00000000 +- +- .*=shop`,
+		`payout +- +0.25010000 +0.0\d+ .*week 47`,
 		`^in 1.00000000 - out 0.25010000 - fees \S+ = `+balance)
-	dave.run("wallet history --csv", exitOK, `,deposit,1.00000000,.*,'=shop,`, ",week 47,,,"+txid)
-	dave.run("wallet descriptor", exitOK, `^tr\(`)
+	dave.run("wallet history --csv", cli.ExitOK, `,deposit,1.00000000,.*,'=shop,`, ",week 47,,,"+txid)
+	dave.run("wallet descriptor", cli.ExitOK, `^tr\(`)
 	dave.wantJSON("status", "wallet balance", "wallet addresses", "wallet utxos", "wallet history", "wallet limits",
 		"wallet descriptor", "wallet address", "payout list --all", `payout show "week 47"`, add,
 		"payout check "+good, "proposal list --all", "proposal show "+number)
@@ -100,30 +102,30 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	together(all[:3], large, "the treasury lacks")
 	alice.until("payout show large", "^waits +funds")
 	alice.timesOut("payout show large --wait", "stopped waiting")
-	alice.run(alice.hintOf(alice.run("payout bump large --fee-rate 5", exitError)), exitOK, "queued")
-	number = alice.proposalOf(alice.run("payout cancel large", exitOK))
+	alice.run(alice.hintOf(alice.run("payout bump large --fee-rate 5", cli.ExitError)), cli.ExitOK, "queued")
+	number = alice.proposalOf(alice.run("payout cancel large", cli.ExitOK))
 	bob.approve(number, `cancel the payout "large"`, "5.00010000 BTC")
 	carol.approve(number)
-	carol.run("payout show large --wait", exitRefused, "is cancelled")
-	carol.run(large, exitError)
+	carol.run("payout show large --wait", cli.ExitRefused, "is cancelled")
+	carol.run(large, cli.ExitError)
 
 	// The review of a PSBT shows its outputs and its fee.
 	invoice := "payout psbt -r invoice " + alice.spendOfFirstUTXO()
-	number = alice.proposalOf(alice.run(invoice, exitOK))
+	number = alice.proposalOf(alice.run(invoice, cli.ExitOK))
 	bob.approve(number, "a PSBT that sends", "^fee +0.00002000 BTC", firstPayee)
-	carol.run(invoice+" --wait", exitOK, "has accepted it")
+	carol.run(invoice+" --wait", cli.ExitOK, "has accepted it")
 
 	together(all[:3], "wallet watch --lookahead 4000 --wait", "approved")
-	alice.run("wallet watch --lookahead 4000", exitOK, "4000 for --lookahead")
-	alice.run("wallet watch --lookahead 0", exitUsage)
-	alice.run("wallet import --index 3 "+txid+":0", exitOK, "^state +open")
-	alice.run(alice.hintOf(alice.run("wallet abandon -y 1", exitError, "not orphaned"))+" --timeout 1m", exitOK)
-	alice.run("admin resume --after "+txid, exitError, "not the newest unknown spend")
+	alice.run("wallet watch --lookahead 4000", cli.ExitOK, "4000 for --lookahead")
+	alice.run("wallet watch --lookahead 0", cli.ExitUsage)
+	alice.run("wallet import --index 3 "+txid+":0", cli.ExitOK, "^state +open")
+	alice.run(alice.hintOf(alice.run("wallet abandon -y 1", cli.ExitError, "not orphaned"))+" --timeout 1m", cli.ExitOK)
+	alice.run("admin resume --after "+txid, cli.ExitError, "not the newest unknown spend")
 }
 
 // spendOfFirstUTXO writes a PSBT that pays the treasury's first UTXO to the first payee, less 2,000 sat.
 func (term terminal) spendOfFirstUTXO() string {
-	utxos := term.run("wallet utxos --json", exitOK).stdout
+	utxos := term.run("wallet utxos --json", cli.ExitOK).stdout
 	outpoint, err := wire.NewOutPointFromString(term.capture(utxos, `"outpoint":"(.*?)"`))
 	var value int64
 	_, scanErr := fmt.Sscan(term.capture(utxos, `"valueSat":"(\d+)"`), &value)
@@ -163,28 +165,28 @@ func TestARefusedTransactionFailsTheWaitAndABumpEndsWithTheNewTxid(t *testing.T)
 	alice, bob := all[0], all[1]
 
 	add := `payout add -r "week 47" ` + alice.list(100_000, 10_000)
-	bob.run(add, exitOK)
-	failed := alice.run(add+" --wait", exitUnknown, `refuses the transaction \w+: .*mempool min fee not met`)
+	bob.run(add, cli.ExitOK)
+	failed := alice.run(add+" --wait", cli.ExitUnknown, `refuses the transaction \w+: .*mempool min fee not met`)
 	old := alice.capture(failed.stderr, `refuses the transaction (\w+)`)
-	alice.run("payout list", exitOK, "paying, REFUSED by this member's node")
-	alice.run(`payout show "week 47" --wait=confirmed`, exitUnknown, "mempool min fee not met")
+	alice.run("payout list", cli.ExitOK, "paying, REFUSED by this member's node")
+	alice.run(`payout show "week 47" --wait=confirmed`, cli.ExitUnknown, "mempool min fee not met")
 
 	bump := func(rate string) string { return strings.Replace(alice.hintOf(failed), "RATE", rate, 1) }
 	for _, rate := range []string{"0", "-1", "NaN", "1e99"} {
-		alice.run(bump(rate), exitUsage, "--fee-rate .* is out of range")
+		alice.run(bump(rate), cli.ExitUsage, "--fee-rate .* is out of range")
 	}
-	alice.run(`payout bump "week 47"`, exitUsage)
-	alice.run(bump("501"), exitError, "above fee_max")
+	alice.run(`payout bump "week 47"`, cli.ExitUsage)
+	alice.run(bump("501"), cli.ExitError, "above fee_max")
 	bob.until(`payout show "week 47"`, old)
-	number := bob.proposalOf(bob.run(bump("30"), exitOK, "30 sat/vB"))
-	alice.until("proposal show "+number, `^pays +"week 47"`).want(t, exitOK, "^present fee")
-	txid := alice.capture(alice.run(bump("30")+" --wait", exitOK, "has accepted it").stdout, `^txid +(\w+)`)
+	number := bob.proposalOf(bob.run(bump("30"), cli.ExitOK, "30 sat/vB"))
+	alice.until("proposal show "+number, `^pays +"week 47"`).want(t, cli.ExitOK, "^present fee")
+	txid := alice.capture(alice.run(bump("30")+" --wait", cli.ExitOK, "has accepted it").stdout, `^txid +(\w+)`)
 	if txid == old {
 		t.Fatalf("the bump has ended with the refused txid %s, want a new txid", old)
 	}
-	alice.run(bump("30"), exitOK, "30 sat/vB or more already", txid)
+	alice.run(bump("30"), cli.ExitOK, "30 sat/vB or more already", txid)
 	c.Mine(1)
-	bob.run(`payout show "week 47" --wait=confirmed`, exitOK, txid)
+	bob.run(`payout show "week 47" --wait=confirmed`, cli.ExitOK, txid)
 }
 
 func TestAFailedPayoutIsNeverPaidUnlessTheExitCodeSaysUnknown(t *testing.T) {
@@ -204,36 +206,36 @@ func TestAFailedPayoutIsNeverPaidUnlessTheExitCodeSaysUnknown(t *testing.T) {
 	list := carol.list(100_000, 10_000)
 
 	// A refusal leaves nothing behind that the other members could approve.
-	limited.run("payout check -r a "+list, exitRefused)
-	limited.run(limited.hintOf(limited.run("payout add -r a "+list, exitRefused)), exitOK, "0.00050000 BTC")
-	limited.run("proposal list --all", exitOK, "No proposal")
-	validating.run("payout add -r a "+list, exitRefused, "no such order")
-	validating.run("proposal list", exitOK, "No proposal")
+	limited.run("payout check -r a "+list, cli.ExitRefused)
+	limited.run(limited.hintOf(limited.run("payout add -r a "+list, cli.ExitRefused)), cli.ExitOK, "0.00050000 BTC")
+	limited.run("proposal list --all", cli.ExitOK, "No proposal")
+	validating.run("payout add -r a "+list, cli.ExitRefused, "no such order")
+	validating.run("proposal list", cli.ExitOK, "No proposal")
 
 	// The same refusal is no promise while another member proposes the list.
 	carol.until("proposal list --all", "withdrawn|refused")
-	validating.run("admin pause --reason audit", exitOK) // so that it does not vote, and the proposal stays open
-	number := carol.proposalOf(carol.run("payout add -r a "+list, exitOK))
+	validating.run("admin pause --reason audit", cli.ExitOK) // so that it does not vote, and the proposal stays open
+	number := carol.proposalOf(carol.run("payout add -r a "+list, cli.ExitOK))
 	limited.until("proposal show "+number, "^no +member1")
-	limited.run(limited.hintOf(limited.run("payout add -r a "+list, exitUnknown)), exitOK, "^state +open")
-	objection := limited.run("proposal approve --yes "+number, exitRefused)
-	limited.run(limited.hintOf(objection)+" --yes", exitOK, "^yes +.*member1")
+	limited.run(limited.hintOf(limited.run("payout add -r a "+list, cli.ExitUnknown)), cli.ExitOK, "^state +open")
+	objection := limited.run("proposal approve --yes "+number, cli.ExitRefused)
+	limited.run(limited.hintOf(objection)+" --yes", cli.ExitOK, "^yes +.*member1")
 
 	// A pause delays the vote, and the command says so instead of hanging.
-	dave.run("admin pause --reason holiday", exitOK)
-	dave.run("status --timeout 1m", exitOK, `^paused +member4: "holiday"`, "^health +ok.*spending is held")
-	dave.run("payout add -r a "+list, exitOK, "^own vote waits +spending held")
-	dave.run("admin resume", exitOK)
-	dave.run("payout show a --wait", exitOK, "has accepted it")
+	dave.run("admin pause --reason holiday", cli.ExitOK)
+	dave.run("status --timeout 1m", cli.ExitOK, `^paused +member4: "holiday"`, "^health +ok.*spending is held")
+	dave.run("payout add -r a "+list, cli.ExitOK, "^own vote waits +spending held")
+	dave.run("admin resume", cli.ExitOK)
+	dave.run("payout show a --wait", cli.ExitOK, "has accepted it")
 
 	// Without a quorum the outcome is unknown, and repeating the command is safe.
 	c.Stop("member1")
 	c.Stop("member2")
 	add := "payout add -r b " + list
 	carol.timesOut(add, "safe to repeat the same command")
-	limited.run(add, exitNotReady, "no daemon runs")
-	limited.run("admin pause", exitNotReady, "no daemon runs")
+	limited.run(add, cli.ExitNotReady, "no daemon runs")
+	limited.run("admin pause", cli.ExitNotReady, "no daemon runs")
 	c.Start("member2")
-	carol.run(add+" --timeout 1m", exitOK, "^yes +member3$")
+	carol.run(add+" --timeout 1m", cli.ExitOK, "^yes +member3$")
 	carol.until("payout list", `\AREFERENCE.*\nb +proposal .*\na +paying.*\n\z`)
 }

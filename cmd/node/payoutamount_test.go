@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/pay"
 )
 
 func TestTheAmountOfAPayoutIncludesItsRest(t *testing.T) {
@@ -17,7 +18,7 @@ func TestTheAmountOfAPayoutIncludesItsRest(t *testing.T) {
 		"8":              {AmountSat: 8, QueuedSat: 3, Parts: []*pb.Payout_Part{{AmountSat: 5}}},
 		"0":              {FromPsbt: true},
 	} {
-		if got := payoutAmount(p, func(sat int64) string { return fmt.Sprint(sat) }); got != want {
+		if got := pay.PayoutAmount(p, func(sat int64) string { return fmt.Sprint(sat) }); got != want {
 			t.Errorf("the amount of %v is %q, want %q", p, got, want)
 		}
 	}

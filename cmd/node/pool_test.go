@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/server/poolsite"
 	"github.com/frostfed/frostfed/modules/hub"
@@ -24,7 +25,7 @@ func awaitPool(t *testing.T, dir, pattern string, args ...string) (o outcome) {
 	t.Helper()
 	kit.Eventually(t, fmt.Sprintf("%v prints %q", args, pattern), func(context.Context) error {
 		o = execute(t, dir, "", args...)
-		if o.code != exitOK || !regexp.MustCompile("(?m)"+pattern).MatchString(o.stdout) {
+		if o.code != cli.ExitOK || !regexp.MustCompile("(?m)"+pattern).MatchString(o.stdout) {
 			return errors.New(o.stdout + o.stderr)
 		}
 		return nil
@@ -47,40 +48,42 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 	block := c.MineReward(map[string]uint64{annTheMiner + ".rig1": 3, "ben": 1, hostile: 1}).String()
 	awaitPool(t, one, `^provisional +30.00000000 BTC`, "pool", "miner", annTheMiner)
 	awaitPool(t, "", "^"+address+"$", append([]string{"pool", "address"}, files...)...)
-	execute(t, one, "", "pool", "rewards").want(t, exitOK, ` 50.00000000 +provisional `)
-	owners := execute(t, one, "", "pool", "table", block).want(t, exitOK,
+	execute(t, one, "", "pool", "rewards").want(t, cli.ExitOK, ` 50.00000000 +provisional `)
+	owners := execute(t, one, "", "pool", "table", block).want(t, cli.ExitOK,
 		`^miner,sat$`, `^ben,1000000000$`, `^"""=cmd\\x1b\\xff""",1000000000$`).stdout
 
 	// A correction needs both operators, and the first operator need not wait for the second.
 	owners = strings.Replace(owners, "ben,", benTheMiner+",", 1)
-	execute(t, one, "miner,sat\nben,1\n", "pool", "correct", block, "-").want(t, exitError, "1")
-	execute(t, one, "ben,1\n", "pool", "correct", block, "-").want(t, exitError, `write the header "miner,sat"`)
-	execute(t, one, "", "pool", "correct", block).want(t, exitUsage, "exactly one of")
-	execute(t, one, "", "pool", "reward", "999").want(t, exitError, "see 'frostfed pool rewards'")
-	execute(t, one, "", "pool", "correct", block, "--withdraw").want(t, exitOK)
+	execute(t, one, "miner,sat\nben,1\n", "pool", "correct", block, "-").want(t, cli.ExitError, "1")
+	execute(t, one, "ben,1\n", "pool", "correct", block, "-").want(t, cli.ExitError, `write the header "miner,sat"`)
+	execute(t, one, "", "pool", "correct", block).want(t, cli.ExitUsage, "exactly one of")
+	execute(t, one, "", "pool", "reward", "999").want(t, cli.ExitError, "see 'frostfed pool rewards'")
+	execute(t, one, "", "pool", "correct", block, "--withdraw").want(t, cli.ExitOK)
 	kit.Eventually(t, "the first operator's vote is in the log", func(context.Context) error {
-		execute(t, one, owners, "pool", "correct", block, "-", "--timeout", "300ms").want(t, exitUnknown, "pool reward")
+		execute(t, one, owners, "pool", "correct", block, "-", "--timeout", "300ms").
+			want(t, cli.ExitUnknown, "pool reward")
 		if o := execute(t, two, "", "pool", "reward", block); !strings.Contains(o.stdout, "member1") {
 			return errors.New(o.stdout + o.stderr)
 		}
 		return nil
 	})
-	execute(t, two, owners, "pool", "correct", block, "-").want(t, exitOK, `^revision +2$`)
-	execute(t, two, "", "pool", "table", block).want(t, exitOK, `^"""=cmd\\x1b\\xff""",1000000000$`)
+	execute(t, two, owners, "pool", "correct", block, "-").want(t, cli.ExitOK, `^revision +2$`)
+	execute(t, two, "", "pool", "table", block).want(t, cli.ExitOK, `^"""=cmd\\x1b\\xff""",1000000000$`)
 
 	donation := c.Send(address, 100_000).String()
 	c.Mine(1)
 	awaitPool(t, one, `^undecided +0.00100000 BTC; see 'frostfed pool rewards'`, "pool", "status")
-	execute(t, one, "", "pool", "utxos").want(t, exitOK, donation+` .* undecided`)
-	execute(t, one, "", "pool", "table", donation).want(t, exitNotReady, "no table yet")
-	execute(t, one, "", "pool", "reward", donation).want(t, exitOK, "not a coinbase", "frostfed pool correct "+donation)
+	execute(t, one, "", "pool", "utxos").want(t, cli.ExitOK, donation+` .* undecided`)
+	execute(t, one, "", "pool", "table", donation).want(t, cli.ExitNotReady, "no table yet")
+	execute(t, one, "", "pool", "reward", donation).
+		want(t, cli.ExitOK, "not a coinbase", "frostfed pool correct "+donation)
 	awaitPool(t, "", `^provisional +10.00000000 BTC(.*\n)+undecided +0.00100000 BTC.*\nwithout a will +0.00000000`,
 		append([]string{"verify", "balance", benTheMiner}, files...)...)
 
-	execute(t, one, "", "pool", "assign", "ben").want(t, exitUsage, "either an address or --remove")
-	execute(t, one, "", "pool", "assign", "ben", benTheMiner).want(t, exitOK)
+	execute(t, one, "", "pool", "assign", "ben").want(t, cli.ExitUsage, "either an address or --remove")
+	execute(t, one, "", "pool", "assign", "ben", benTheMiner).want(t, cli.ExitOK)
 	awaitPool(t, two, "ben", "proposal", "list")
-	execute(t, two, "", "pool", "assign", "ben", benTheMiner, "--wait").want(t, exitOK, "Paydays now pay ben")
+	execute(t, two, "", "pool", "assign", "ben", benTheMiner, "--wait").want(t, cli.ExitOK, "Paydays now pay ben")
 	awaitPool(t, one, "^ben +"+benTheMiner, "pool", "status")
 }
 
@@ -101,7 +104,7 @@ func TestAKeeperServesItsCopyWhileItsNodeIsDown(t *testing.T) {
 	go func() { done <- run(ctx, args, func(string) string { return "" }, nil, &log, &log) }()
 	defer func() {
 		stop()
-		if code := <-done; code != exitOK || !strings.Contains(log.String(), "/#federation="+f.ID.String()) {
+		if code := <-done; code != cli.ExitOK || !strings.Contains(log.String(), "/#federation="+f.ID.String()) {
 			t.Errorf("the keeper ended with code %d, want 0 and a link to the page:\n%s", code, &log)
 		}
 	}()

@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/setup"
 )
 
 func TestPublicNetworkIsOfferedOnceAndOnlyAtATerminal(t *testing.T) {
@@ -20,7 +22,8 @@ func TestPublicNetworkIsOfferedOnceAndOnlyAtATerminal(t *testing.T) {
 		var stderr strings.Builder
 		file, err := config.Load(dir)
 		if err == nil {
-			err = publicNetworkChoice{&app{in: in, err: &stderr}, dir, flagged}.choose(t.Context(), &file, true)
+			err = setup.PublicNetworkChoice{App: &cli.App{In: in, Err: &stderr}, Dir: dir, Flagged: flagged}.
+				Choose(t.Context(), &file, true)
 		}
 		if err == nil {
 			file, err = config.Load(dir)

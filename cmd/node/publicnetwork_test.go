@@ -12,7 +12,9 @@ import (
 	dht "github.com/libp2p/go-libp2p-kad-dht"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/operate"
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/p2p"
 )
@@ -51,8 +53,9 @@ func TestFoundersMeetThroughAnIPFSNodeOnlyWithConsent(t *testing.T) {
 	alice, alicePhrase := initWithSeed(t, "alice", seed)
 	bob, bobPhrase := initWithSeed(t, "bob", seed)
 	start := []string{"found", "--name", "home", "--members", "2", "--no-bitcoin", "--yes", alicePhrase}
-	execute(t, alice, "yes\n", start...).want(t, exitNotReady, "serves only the public IPFS DHT", "--public-network")
-	if _, _, hint := new(app).explain(p2p.ErrNoDHT); strings.Contains(hint, "--public-network") {
+	execute(t, alice, "yes\n", start...).
+		want(t, cli.ExitNotReady, "serves only the public IPFS DHT", "--public-network")
+	if _, _, hint := new(cli.App).Explain(p2p.ErrNoDHT); strings.Contains(hint, "--public-network") {
 		t.Errorf("the hint for an operator who has consented = %q, want no request for consent", hint)
 	}
 
@@ -79,17 +82,17 @@ func TestFoundersMeetThroughAnIPFSNodeOnlyWithConsent(t *testing.T) {
 }
 
 func TestStatusShortensLongLines(t *testing.T) {
-	o := overview{status: &pb.Status{Waits: []*pb.Wait{{Reason: pb.Wait_REASON_QUORUM}}}}
+	o := operate.Overview{Status: &pb.Status{Waits: []*pb.Wait{{Reason: pb.Wait_REASON_QUORUM}}}}
 	for i := range 128 {
 		name := fmt.Sprint("a-member-with-a-long-name-", i)
-		o.members = append(o.members, &pb.Member{DisplayName: name, Role: pb.Role_ROLE_MEMBER})
-		o.status.Waits[0].Members = append(o.status.Waits[0].Members, &pb.MemberRef{DisplayName: name})
+		o.Members = append(o.Members, &pb.Member{DisplayName: name, Role: pb.Role_ROLE_MEMBER})
+		o.Status.Waits[0].Members = append(o.Status.Waits[0].Members, &pb.MemberRef{DisplayName: name})
 	}
-	o.members[127].Reachability = pb.Member_REACHABILITY_UNREACHABLE
+	o.Members[127].Reachability = pb.Member_REACHABILITY_UNREACHABLE
 	var text strings.Builder
-	o.print(&text, strings.Repeat("x", 1800))
+	o.Print(&text, strings.Repeat("x", 1800))
 	for line := range strings.Lines(text.String()) {
-		if len(line) > maxStatusText+20 {
+		if len(line) > operate.MaxStatusText+20 {
 			t.Errorf("status printed a line of %d characters: %s", len(line), line)
 		}
 	}

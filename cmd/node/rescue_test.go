@@ -15,6 +15,8 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	rescuecmd "github.com/frostfed/frostfed/cmd/node/internal/rescue"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/member/backup"
 	"github.com/frostfed/frostfed/internal/member/keystore"
@@ -137,38 +139,38 @@ func newLostFederation(t *testing.T) (lostFederation, *wire.TxOut) {
 
 func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 	w, prevout := newLostFederation(t)
-	w.run("", "descriptors").want(t, exitOK, `tpub\w+/5/\*`, `^treasury/1 +2 of `, "misses the funds")
+	w.run("", "descriptors").want(t, cli.ExitOK, `tpub\w+/5/\*`, `^treasury/1 +2 of `, "misses the funds")
 
 	plan := func(folder, flags string) outcome {
 		const order = " --scan @scan.json --signers alice,bob --fee-rate 10 --to " + rescueAddress
 		return w.run("", "plan "+folder+order+flags)
 	}
-	plan("@first", " --fee-rate 501").want(t, exitError, "above 500 sat/vB", "--allow-high-fee")
-	plan("@high", " --fee-rate 501 --allow-high-fee").want(t, exitOK)
-	plan("@first", " --to bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4").want(t, exitError, "is for mainnet")
-	plan("@first", " --leave-pool").want(t, exitError, `^1 +1\.00000000 +left to the miners`, "for each reason")
+	plan("@first", " --fee-rate 501").want(t, cli.ExitError, "above 500 sat/vB", "--allow-high-fee")
+	plan("@high", " --fee-rate 501 --allow-high-fee").want(t, cli.ExitOK)
+	plan("@first", " --to bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4").want(t, cli.ExitError, "is for mainnet")
+	plan("@first", " --leave-pool").want(t, cli.ExitError, `^1 +1\.00000000 +left to the miners`, "for each reason")
 	w.run("", "plan @first --scan @scan.json --signers alice --fee-rate 10 --to "+rescueAddress).
-		want(t, exitError, "wrong signers", "give --signers as many")
-	plan("@first", "").want(t, exitOK, "voids the miners'")
-	plan("@first", "").want(t, exitError, "use a new folder")
+		want(t, cli.ExitError, "wrong signers", "give --signers as many")
+	plan("@first", "").want(t, cli.ExitOK, "voids the miners'")
+	plan("@first", "").want(t, cli.ExitError, "use a new folder")
 
-	w.run("y\n", "sign @high --backup @alice").want(t, exitError, "--allow-high-fee")
-	w.run("y\n", "sign @first --backup @carol").want(t, exitError, "none of the signers")
-	w.run("y\n", "sign @first --backup @alice --to "+thiefAddress).want(t, exitError, "do not sign")
-	w.run("n\n", "sign @first --backup @alice").want(t, exitError, "not confirmed", "voids the miners'",
+	w.run("y\n", "sign @high --backup @alice").want(t, cli.ExitError, "--allow-high-fee")
+	w.run("y\n", "sign @first --backup @carol").want(t, cli.ExitError, "none of the signers")
+	w.run("y\n", "sign @first --backup @alice --to "+thiefAddress).want(t, cli.ExitError, "do not sign")
+	w.run("n\n", "sign @first --backup @alice").want(t, cli.ExitError, "not confirmed", "voids the miners'",
 		`^spends +1\.00000000 BTC`, `^pays +0\.99999010 BTC to `+rescueAddress, `^fee +0\.00000990 BTC \(10 sat/vB\)`)
-	w.run("", "finish @first").want(t, exitNotReady, "alice .* has not arrived", "bob .* has not arrived")
+	w.run("", "finish @first").want(t, cli.ExitNotReady, "alice .* has not arrived", "bob .* has not arrived")
 
 	_, end := w.start("sign @first --backup @alice", "waiting for bob")
-	end(true).want(t, exitError, "interrupted", "with a new folder")
-	w.run("y\n", "sign @first --backup @alice").want(t, exitError, "was interrupted", "with a new folder")
+	end(true).want(t, cli.ExitError, "interrupted", "with a new folder")
+	w.run("y\n", "sign @first --backup @alice").want(t, cli.ExitError, "was interrupted", "with a new folder")
 
-	plan("@second", "").want(t, exitOK)
+	plan("@second", "").want(t, cli.ExitOK)
 	_, end = w.start("sign @second --backup @alice --to "+rescueAddress, "waiting for bob")
-	w.run("y\n", "sign @second --backup @bob").want(t, exitOK, "^Signed")
-	end(false).want(t, exitOK, "^Signed")
-	w.run("", "sign @second --backup @bob").want(t, exitOK, "already")
-	w.run("", "finish @second").want(t, exitOK, "sendrawtransaction < .*plan-1.tx")
+	w.run("y\n", "sign @second --backup @bob").want(t, cli.ExitOK, "^Signed")
+	end(false).want(t, cli.ExitOK, "^Signed")
+	w.run("", "sign @second --backup @bob").want(t, cli.ExitOK, "already")
+	w.run("", "finish @second").want(t, cli.ExitOK, "sendrawtransaction < .*plan-1.tx")
 
 	text, err := os.ReadFile(w.path("second/plan-1.tx"))
 	w.must(err)
@@ -182,19 +184,19 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 func TestOperatorsExportPrivateDescriptorsAsTheLastResort(t *testing.T) {
 	w, _ := newLostFederation(t)
 	const key = "key @shares --signers alice,carol --since 2026-01-31 --out "
-	w.run("", key+"@shares/private.json").want(t, exitUsage, "inside the folder")
-	w.run("", key+"@alice").want(t, exitError, "exists")
+	w.run("", key+"@shares/private.json").want(t, cli.ExitUsage, "inside the folder")
+	w.run("", key+"@alice").want(t, cli.ExitError, "exists")
 	stale, end := w.start(key+"@private.json", `age1\w{58}`)
-	end(true).want(t, exitError, "interrupted")
+	end(true).want(t, cli.ExitError, "interrupted")
 
 	recipient, end := w.start(key+"@private.json", `age1\w{58}`)
-	w.run("y\n", "share @shares --backup @alice --recipient "+recipient[:61]).want(t, exitUsage, "mistyped")
-	w.run("", "share @shares --backup @alice --recipient "+recipient).want(t, exitError, "not confirmed")
-	w.run("y\n", "share @shares --backup @alice --recipient "+stale).want(t, exitOK)
+	w.run("y\n", "share @shares --backup @alice --recipient "+recipient[:61]).want(t, cli.ExitUsage, "mistyped")
+	w.run("", "share @shares --backup @alice --recipient "+recipient).want(t, cli.ExitError, "not confirmed")
+	w.run("y\n", "share @shares --backup @alice --recipient "+stale).want(t, cli.ExitOK)
 	for _, name := range []string{"carol", "alice"} {
-		w.run("y\n", "share @shares --backup @"+name+" --recipient "+recipient).want(t, exitOK, "ALL funds")
+		w.run("y\n", "share @shares --backup @"+name+" --recipient "+recipient).want(t, cli.ExitOK, "ALL funds")
 	}
-	if o := end(false).want(t, exitOK, "now holds the private keys"); strings.Contains(o.stdout, "tprv") {
+	if o := end(false).want(t, cli.ExitOK, "now holds the private keys"); strings.Contains(o.stdout, "tprv") {
 		t.Errorf("rescue key has printed a private key:\n%s", o.stdout)
 	}
 
@@ -219,10 +221,10 @@ func TestOperatorsExportPrivateDescriptorsAsTheLastResort(t *testing.T) {
 
 func TestForgedRecoveryFileIsNoticedAndCannotLockABackup(t *testing.T) {
 	w, _ := newLostFederation(t)
-	w.run("", "descriptors --own @recovery.json").want(t, exitOK, `^checksum +\w{32}`)
-	w.run("", "plan @plans --scan @scan.json --signers alice,bob --fee-rate 10 --to "+rescueAddress).want(t, exitOK)
+	w.run("", "descriptors --own @recovery.json").want(t, cli.ExitOK, `^checksum +\w{32}`)
+	w.run("", "plan @plans --scan @scan.json --signers alice,bob --fee-rate 10 --to "+rescueAddress).want(t, cli.ExitOK)
 
-	file, err := parseRecoveryFile(w.path("recovery.json"))
+	file, err := rescuecmd.ParseRecoveryFile(w.path("recovery.json"))
 	w.must(err)
 	w.must(os.Rename(w.path("recovery.json"), w.path("own.json")))
 	file.Serial, file.Keys[0].Branches = file.Serial+1, nil
@@ -230,11 +232,12 @@ func TestForgedRecoveryFileIsNoticedAndCannotLockABackup(t *testing.T) {
 	w.must(err)
 	w.must(os.WriteFile(w.path("recovery.json"), text, 0o600))
 
-	w.run("", "descriptors --own @own.json").want(t, exitError, "lacks addresses")
-	w.run("n\n", "sign @plans --backup @alice").want(t, exitError, "lacks addresses")
-	w.run("n\n", "sign @plans --backup @alice --seed-only").want(t, exitError, "not confirmed")
-	w.run("", "bond descriptors --backup @alice").want(t, exitError, "lacks addresses")
-	w.run("", "bond descriptors --backup @alice --seed-only").want(t, exitError, "covered by 'frostfed rescue plan'")
+	w.run("", "descriptors --own @own.json").want(t, cli.ExitError, "lacks addresses")
+	w.run("n\n", "sign @plans --backup @alice").want(t, cli.ExitError, "lacks addresses")
+	w.run("n\n", "sign @plans --backup @alice --seed-only").want(t, cli.ExitError, "not confirmed")
+	w.run("", "bond descriptors --backup @alice").want(t, cli.ExitError, "lacks addresses")
+	w.run("", "bond descriptors --backup @alice --seed-only").
+		want(t, cli.ExitError, "covered by 'frostfed rescue plan'")
 }
 
 func TestImmatureCoinbasesShareOneRow(t *testing.T) {
@@ -245,7 +248,7 @@ func TestImmatureCoinbasesShareOneRow(t *testing.T) {
 		return leftOut(height, fmt.Errorf("%w until %d", rescue.ErrImmature, height+99))
 	}
 	var out strings.Builder
-	printLeftOut(&out, []rescue.LeftOut{immature(2), leftOut(9, rescue.ErrSigners), immature(3), immature(1)})
+	rescuecmd.PrintLeftOut(&out, []rescue.LeftOut{immature(2), leftOut(9, rescue.ErrSigners), immature(3), immature(1)})
 	want := regexp.MustCompile(`\n *3 +3\.0+ +immature coinbase until 102\n *1 +1\.0+ +wrong signers\n$`)
 	if !want.MatchString(out.String()) {
 		t.Errorf("got %q, want a match of %q", out.String(), want)

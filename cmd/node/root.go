@@ -1,6 +1,28 @@
 package main
 
-import "github.com/spf13/cobra"
+import (
+	"context"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/keys"
+	"github.com/frostfed/frostfed/cmd/node/internal/members"
+	"github.com/frostfed/frostfed/cmd/node/internal/operate"
+	"github.com/frostfed/frostfed/cmd/node/internal/pay"
+	"github.com/frostfed/frostfed/cmd/node/internal/pool"
+	"github.com/frostfed/frostfed/cmd/node/internal/rescue"
+	"github.com/frostfed/frostfed/cmd/node/internal/setup"
+	"github.com/frostfed/frostfed/cmd/node/internal/verify"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+)
+
+// run is the whole program; it returns the exit code.
+func run(ctx context.Context, args []string, env func(string) string, stdin io.Reader, stdout, stderr io.Writer) int {
+	a := &cli.App{Env: env, In: stdin, Out: stdout, Err: stderr}
+	return a.Execute(ctx, rootCmd(a), args)
+}
 
 // A section is a heading in the help, with the top-level commands below it.
 type section struct {
@@ -8,42 +30,42 @@ type section struct {
 	commands []*cobra.Command
 }
 
-func helpSections(a *app) []section {
+func helpSections(a *cli.App) []section {
 	return []section{
 		{"Set up a member:", []*cobra.Command{
-			initCmd(a),
-			foundCmd(a),
-			joinCmd(a),
+			setup.InitCmd(a),
+			setup.FoundCmd(a),
+			setup.JoinCmd(a),
 		}},
 		{"Run it:", []*cobra.Command{
-			runCmd(a),
-			statusCmd(a),
-			openCmd(a),
-			doctorCmd(a),
-			backupCmd(a),
-			adminCmd(a),
+			operate.RunCmd(a),
+			operate.StatusCmd(a),
+			operate.OpenCmd(a),
+			operate.DoctorCmd(a),
+			operate.BackupCmd(a),
+			operate.AdminCmd(a),
 		}},
 		{"Use it:", []*cobra.Command{
-			proposalCmd(a),
-			payoutCmd(a),
-			walletCmd(a),
-			keyCmd(a),
-			signCmd(a),
-			memberCmd(a),
-			poolCmd(a),
+			vote.ProposalCmd(a),
+			pay.PayoutCmd(a),
+			pay.WalletCmd(a),
+			keys.KeyCmd(a),
+			keys.SignCmd(a),
+			members.Cmd(a),
+			pool.Cmd(a),
 		}},
 		{"Without a running member:", []*cobra.Command{
 			demoCmd(a),
-			verifyCmd(a),
-			rescueCmd(a),
-			relayCmd(a),
+			verify.Cmd(a),
+			rescue.Cmd(a),
+			operate.RelayCmd(a),
 			devCmd(a),
-			versionCmd(a),
+			operate.VersionCmd(a),
 		}},
 	}
 }
 
-func (a *app) root() *cobra.Command {
+func rootCmd(a *cli.App) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "frostfed",
 		Short: "Hold a Bitcoin key together with other members, and sign with t of n",
@@ -59,17 +81,7 @@ Exit codes: 0 ok, 1 error, 2 wrong usage, 3 not ready, 4 refused, 5 halted,
 		Example: `  frostfed init --name alice --network regtest
   frostfed found --name pool --members 5    # prints a code; the other founders enter it in 'frostfed found'
   frostfed run`,
-		SilenceErrors: true,
-		SilenceUsage:  true,
 	}
-	root.SetIn(a.in)
-	root.SetOut(a.out)
-	root.SetErr(a.err)
-	flags := root.PersistentFlags()
-	flags.StringVar(&a.folder, "dir", "", "data folder of the member (default $FROSTFED_DIR or ~/.frostfed)")
-	flags.BoolVar(&a.json, "json", false, "print the result as one line of JSON, or one line for each event")
-	a.remote.register(flags)
-
 	for _, s := range helpSections(a) {
 		root.AddGroup(&cobra.Group{ID: s.title, Title: s.title})
 		for _, c := range s.commands {
@@ -77,8 +89,7 @@ Exit codes: 0 ok, 1 error, 2 wrong usage, 3 not ready, 4 refused, 5 halted,
 			root.AddCommand(c)
 		}
 	}
-	onlyCommands(root)
-	a.prepare(root)
+	a.Attach(root)
 	return root
 }
 

@@ -20,6 +20,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
 )
 
@@ -48,36 +49,38 @@ func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 	}
 	together(all, "key new releases --suite ed25519 --wait", "The key can sign")
 	together(all, "key new bridge --wait", "The key can sign")
-	alice.run("key new x --suite rsa", exitUsage)
-	alice.run(alice.hintOf(alice.run("key new bridge --suite p256", exitError)), exitOK, "bridge +signer +bitcoin")
-	alice.run(alice.hintOf(alice.run("sign message hello --key nothing", exitError)), exitOK, "releases")
+	alice.run("key new x --suite rsa", cli.ExitUsage)
+	alice.run(alice.hintOf(alice.run("key new bridge --suite p256", cli.ExitError)), cli.ExitOK,
+		"bridge +signer +bitcoin")
+	alice.run(alice.hintOf(alice.run("sign message hello --key nothing", cli.ExitError)), cli.ExitOK, "releases")
 
 	// The public key survives a rotation of the shares.
-	block, _ := pem.Decode([]byte(alice.run("key show releases", exitOK).stdout))
+	block, _ := pem.Decode([]byte(alice.run("key show releases", cli.ExitOK).stdout))
 	public, err := x509.ParsePKIXPublicKey(block.Bytes)
 	check(err)
 	together(all, "key rotate --wait", "have new shares")
 	out := filepath.Join(t.TempDir(), "release.sig")
 	release := "sign message --key releases --file " + alice.file("v1.0\n") + " --out " + out
-	alice.run(release, exitOK)
+	alice.run(release, cli.ExitOK)
 	signature, err := os.ReadFile(out)
 	check(err)
 	if !ed25519.Verify(public.(ed25519.PublicKey), []byte("v1.0\n"), fromHex(string(signature))) {
 		t.Errorf("the signature %s is not valid for the key in the PEM", signature)
 	}
-	alice.run(release, exitError, "exists")
+	alice.run(release, cli.ExitError, "exists")
 
-	shown := alice.run("key show bridge --addresses 4", exitOK).stdout
+	shown := alice.run("key show bridge --addresses 4", cli.ExitOK).stdout
 	script, err := bitcoin.ParseAddress(bitcoin.Regtest, alice.capture(shown, `^address 3 +(\w+)`))
 	check(err)
-	proof := alice.run("sign message reserves --key bridge --index 3", exitOK).stdout
+	proof := alice.run("sign message reserves --key bridge --index 3", cli.ExitOK).stdout
 	check(bitcoin.VerifyBIP322(script, []byte("reserves"), strings.TrimSpace(proof)))
 
 	hash := strings.Repeat("ab", 32)
 	xOnly := fromHex(alice.capture(shown, `^public key +(\w+)`))
 	key, err := schnorr.ParsePubKey(xOnly)
 	check(err)
-	parsed, err := schnorr.ParseSignature(fromHex(alice.run("sign message --hash --key bridge "+hash, exitOK).stdout))
+	parsed,
+		err := schnorr.ParseSignature(fromHex(alice.run("sign message --hash --key bridge "+hash, cli.ExitOK).stdout))
 	check(err)
 	if !parsed.Verify(fromHex(hash), key) {
 		t.Errorf("the signature of --hash is not valid under BIP 340")
@@ -91,7 +94,8 @@ func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 	packet.Inputs[0].WitnessUtxo, packet.Inputs[0].TaprootInternalKey = wire.NewTxOut(1000, spent), xOnly
 	text, err := packet.B64Encode()
 	check(err)
-	raw, err := base64.StdEncoding.DecodeString(alice.run("sign psbt --key bridge "+alice.file(text), exitOK).stdout)
+	raw,
+		err := base64.StdEncoding.DecodeString(alice.run("sign psbt --key bridge "+alice.file(text), cli.ExitOK).stdout)
 	check(err)
 	signed, err := bitcoin.DecodePSBT(raw)
 	check(err)
@@ -99,16 +103,16 @@ func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 		t.Errorf("the PSBT has no signature for its key path")
 	}
 
-	refusal := alice.run("sign message hello --key releases --context bad", exitRefused)
-	alice.run(alice.hintOf(refusal), exitOK, "refuse +.*no such order")
+	refusal := alice.run("sign message hello --key releases --context bad", cli.ExitRefused)
+	alice.run(alice.hintOf(refusal), cli.ExitOK, "refuse +.*no such order")
 	slow := "sign message hello --key releases --context slow"
 	id := alice.capture(alice.timesOut(slow, "stopped waiting").stderr, `'--request-id (\w+)'`)
-	request := alice.capture(alice.run(slow+" --no-wait --request-id "+id, exitOK).stdout, `^request +(\w{8})`)
-	alice.run("sign cancel "+request, exitOK, "^state +cancelled")
-	alice.run(alice.hintOf(alice.run("sign show xyz", exitError)), exitOK, request)
+	request := alice.capture(alice.run(slow+" --no-wait --request-id "+id, cli.ExitOK).stdout, `^request +(\w{8})`)
+	alice.run("sign cancel "+request, cli.ExitOK, "^state +cancelled")
+	alice.run(alice.hintOf(alice.run("sign show xyz", cli.ExitError)), cli.ExitOK, request)
 	alice.wantJSON("key list", "key show bridge", "key new bridge", "sign list", "sign show "+request)
 
-	all[0].run("key retire releases", exitError, "WARNING: Later committees cannot sign", "not confirmed")
+	all[0].run("key retire releases", cli.ExitError, "WARNING: Later committees cannot sign", "not confirmed")
 	together(all, "key retire releases --yes --wait", "approved")
-	alice.run("key show releases", exitError)
+	alice.run("key show releases", cli.ExitError)
 }

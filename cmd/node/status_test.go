@@ -10,37 +10,39 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operate"
 )
 
 func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
 	c := newCluster(t, 4)
 	all := terminalsOf(t, c)
 	alice, carol := all[0], all[2]
-	alice.run("status --timeout 1m", exitOK, "^health +ok", "3 of 4 must approve")
-	alice.run("status --timeout 0s", exitUsage)
+	alice.run("status --timeout 1m", cli.ExitOK, "^health +ok", "3 of 4 must approve")
+	alice.run("status --timeout 0s", cli.ExitUsage)
 
 	c.Stop("member4")
-	alice.run("status --timeout 1m", exitOK)
+	alice.run("status --timeout 1m", cli.ExitOK)
 	c.Stop("member3")
-	red := alice.run("status --timeout 300ms", exitNotReady, "^health +NOT OK")
+	red := alice.run("status --timeout 300ms", cli.ExitNotReady, "^health +NOT OK")
 	alice.until(alice.hintOf(red), "^member3 +member +(unreachable|silent)")
-	alice.run("status --timeout 300ms --json", exitNotReady, `"healthy":false`)
+	alice.run("status --timeout 300ms --json", cli.ExitNotReady, `"healthy":false`)
 
 	// Three members are connected again, but one of them has lost its database and does not vote.
 	if err := os.RemoveAll(filepath.Join(carol.dir, "state")); err != nil {
 		t.Fatal(err)
 	}
-	invitation := frostfed.Invitation(alice.run("member invite", exitOK).stdout)
+	invitation := frostfed.Invitation(alice.run("member invite", cli.ExitOK).stdout)
 	if err := frostfed.Rejoin(c.Config("member3"), invitation); err != nil {
 		t.Fatal(err)
 	}
 	c.Start("member3")
-	alice.until("status --timeout 300ms", "3 reachable").want(t, exitNotReady, "^health +NOT OK")
-	carol.until("status --timeout 300ms", "frostfed admin vouch").want(t, exitNotReady, "not voting")
+	alice.until("status --timeout 300ms", "3 reachable").want(t, cli.ExitNotReady, "^health +NOT OK")
+	carol.until("status --timeout 300ms", "frostfed admin vouch").want(t, cli.ExitNotReady, "not voting")
 
-	carol.run("admin vouch", exitError, "not confirmed")
-	carol.run("admin vouch --yes", exitOK)
-	alice.run("status --timeout 1m", exitOK)
+	carol.run("admin vouch", cli.ExitError, "not confirmed")
+	carol.run("admin vouch --yes", cli.ExitOK)
+	alice.run("status --timeout 1m", cli.ExitOK)
 }
 
 func TestEventsAreFollowedUntilAnInterrupt(t *testing.T) {
@@ -55,13 +57,13 @@ func TestEventsAreFollowedUntilAnInterrupt(t *testing.T) {
 	}()
 	for lines := bufio.NewScanner(reader); lines.Scan(); {
 		if strings.Contains(lines.Text(), "started") {
-			alice.run("key new bridge --no-vote", exitOK, "^no vote yet +member., member.$")
+			alice.run("key new bridge --no-vote", cli.ExitOK, "^no vote yet +member., member.$")
 		} else if strings.Contains(lines.Text(), "proposal opened") {
 			interrupt()
 		}
 	}
-	if got := <-code; got != exitOK || ctx.Err() == nil {
-		t.Errorf("the command has ended with the exit code %d, want %d after the new proposal", got, exitOK)
+	if got := <-code; got != cli.ExitOK || ctx.Err() == nil {
+		t.Errorf("the command has ended with the exit code %d, want %d after the new proposal", got, cli.ExitOK)
 	}
 }
 
@@ -70,16 +72,16 @@ func TestEventsAreFollowedUntilAnInterrupt(t *testing.T) {
 func TestHintsNameCommandsThatExist(t *testing.T) {
 	term := terminal{t, t.TempDir()}
 	var lines []string
-	for _, hint := range reasonHints {
+	for _, hint := range cli.ReasonHints {
 		if strings.Contains(hint, "'frostfed ") {
 			lines = append(lines, term.capture(hint, `'frostfed ([^']+)'`))
 		}
 	}
-	for _, hint := range waitHints {
+	for _, hint := range operate.WaitHints {
 		lines = append(lines, strings.TrimPrefix(hint, "frostfed "))
 	}
 	for _, line := range lines {
 		path, _, _ := strings.Cut(line, " --")
-		term.exec("", line+" --help").want(t, exitOK, "^  frostfed "+path)
+		term.exec("", line+" --help").want(t, cli.ExitOK, "^  frostfed "+path)
 	}
 }

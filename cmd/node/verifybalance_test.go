@@ -11,6 +11,8 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	poolcmd "github.com/frostfed/frostfed/cmd/node/internal/pool"
 	"github.com/frostfed/frostfed/internal/server/poolsite"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/test/testutil/kit"
@@ -38,17 +40,17 @@ func TestVerifyBalanceReportsWhatItVerifiedAndWhatItDidNot(t *testing.T) {
 	mirror := httptest.NewServer(poolsite.Handler(f.Folder))
 	defer mirror.Close()
 
-	verifyBalance(t, f, annTheMiner+".rig1", "--mirror", mirror.URL).want(t, exitOK,
+	verifyBalance(t, f, annTheMiner+".rig1", "--mirror", mirror.URL).want(t, cli.ExitOK,
 		`^statement +signed by the federation at block 1234; 3 h \d+ min old`, `^block +`+f.Block.String(),
 		`^provisional +0.01000000 BTC`, `^credited +0.00070000 BTC`, `^in flight +0.00000000 BTC`,
 		`^undecided +0.50000000 BTC`, `^without a will +0.00000000 BTC`, `^payout +reaches the threshold`,
 		reward.OutPoint.String()+` +provisional +0.01000000 +passed +not checked +passed .* from block 1200$`,
 		`^Not checked:\n +- that the UTXOs and the block exist`)
-	verifyBalance(t, f, benTheMiner).want(t, exitOK,
+	verifyBalance(t, f, benTheMiner).want(t, cli.ExitOK,
 		`^threshold +0.00003100 BTC at 1 sat/vB`, `^payout +below the threshold`, `^without a will +0.00000400 BTC`)
-	verifyBalance(t, f, "typo").want(t, exitOK, `^payout +none, unless`, `^without a will +0.00005000 BTC`)
+	verifyBalance(t, f, "typo").want(t, cli.ExitOK, `^payout +none, unless`, `^without a will +0.00005000 BTC`)
 
-	var view balanceView
+	var view poolcmd.BalanceView
 	if err := json.Unmarshal([]byte(verifyBalance(t, f, benTheMiner, "--json").stdout), &view); err != nil {
 		t.Fatal(err)
 	}
@@ -74,19 +76,21 @@ func TestVerifyBalanceRefusesForgedWills(t *testing.T) {
 	} {
 		f := pooltest.New(t)
 		f.Publish(forge(f, f.UTXO(owners)))
-		verifyBalance(t, f, annTheMiner).want(t, exitError, problem, `^without a will +0.01000000 BTC`, ` failed +-$`)
+		verifyBalance(t, f, annTheMiner).
+			want(t, cli.ExitError, problem, `^without a will +0.01000000 BTC`, ` failed +-$`)
 	}
 }
 
 func TestVerifyBalanceDistinguishesMissingFilesFromInvalidFiles(t *testing.T) {
 	t.Parallel()
 	f := pooltest.New(t)
-	verifyBalance(t, f, annTheMiner).want(t, exitNotReady, "latest")
+	verifyBalance(t, f, annTheMiner).want(t, cli.ExitNotReady, "latest")
 	e := f.Add(f.UTXO(map[string]bitcoin.Sat{annTheMiner: 1_000_000}), pool.Carry)
 	f.Time = time.Now().Add(-100 * time.Hour)
 	f.Publish(e)
-	verifyBalance(t, f, annTheMiner, "--federation", strings.Repeat("1", 64)).want(t, exitError, "check --federation")
-	verifyBalance(t, f, annTheMiner, "--federation", "9d26").want(t, exitUsage, "64 hexadecimal digits")
+	verifyBalance(t, f, annTheMiner, "--federation", strings.Repeat("1", 64)).
+		want(t, cli.ExitError, "check --federation")
+	verifyBalance(t, f, annTheMiner, "--federation", "9d26").want(t, cli.ExitUsage, "64 hexadecimal digits")
 	for _, missing := range [][2]string{
 		{pool.WillFolder(e.Will), `^without a will +0.01000000 BTC`},
 		{pool.TableFolder(e.Index), `^credited +0.00000000 BTC.*\n.*\nunverified +0.01000000 BTC`},
@@ -94,7 +98,7 @@ func TestVerifyBalanceDistinguishesMissingFilesFromInvalidFiles(t *testing.T) {
 		if err := f.Folder.Remove(missing[0]); err != nil {
 			t.Fatal(err)
 		}
-		verifyBalance(t, f, annTheMiner).want(t, exitNotReady, missing[1], "4 days old")
+		verifyBalance(t, f, annTheMiner).want(t, cli.ExitNotReady, missing[1], "4 days old")
 	}
 }
 
@@ -108,13 +112,13 @@ func TestAKnownAddressRefusesOlderKeysAndForgedSuccessors(t *testing.T) {
 	}
 	f.Rotate("second")
 	f.Publish()
-	address(first).want(t, exitOK, "^"+f.Key.Address()+"$")
-	address(annTheMiner).want(t, exitUsage, "not your own")
+	address(first).want(t, cli.ExitOK, "^"+f.Key.Address()+"$")
+	address(annTheMiner).want(t, cli.ExitUsage, "not your own")
 	formerMembers.Publish()
-	address(f.Key.Address()).want(t, exitError, "does not descend")
+	address(f.Key.Address()).want(t, cli.ExitError, "does not descend")
 	formerMembers.Rotate("forged")
 	formerMembers.Publish()
-	verifyBalance(t, f, annTheMiner, "--known-address", f.Key.Address()).want(t, exitError, "does not descend")
+	verifyBalance(t, f, annTheMiner, "--known-address", f.Key.Address()).want(t, cli.ExitError, "does not descend")
 }
 
 func TestAMinerIsPaidByAKeeperBesideBitcoind(t *testing.T) {
@@ -137,24 +141,24 @@ func TestAMinerIsPaidByAKeeperBesideBitcoind(t *testing.T) {
 	}
 	f.Height = e.Height
 	f.Publish(e)
-	verifyBalance(t, f, annTheMiner, chain...).want(t, exitError, "not in your node's best chain")
+	verifyBalance(t, f, annTheMiner, chain...).want(t, cli.ExitError, "not in your node's best chain")
 	f.Block = block.BlockHash()
 	f.Publish(invented)
-	verifyBalance(t, f, annTheMiner, chain...).want(t, exitError, "never existed", `^provisional +0.00000000 BTC`)
+	verifyBalance(t, f, annTheMiner, chain...).want(t, cli.ExitError, "never existed", `^provisional +0.00000000 BTC`)
 	f.Publish(e)
-	verifyBalance(t, f, annTheMiner, chain...).want(t, exitOK, `passed +passed +passed`)
+	verifyBalance(t, f, annTheMiner, chain...).want(t, cli.ExitOK, `passed +passed +passed`)
 
 	mirror := httptest.NewServer(poolsite.Handler(f.Folder))
 	folder := filepath.Join(t.TempDir(), "keeper")
 	keep := append([]string{
 		"pool", "keep", folder, "--once", "--mirror", mirror.URL, "--federation", f.ID.String(), "--network", "regtest",
 	}, chain...)
-	execute(t, "", "", keep...).want(t, exitOK, "new statement")
+	execute(t, "", "", keep...).want(t, cli.ExitOK, "new statement")
 	mirror.Close()
-	verifyBalance(t, f, annTheMiner, "--mirror", folder).want(t, exitOK, `^without a will +0.00000000 BTC`)
+	verifyBalance(t, f, annTheMiner, "--mirror", folder).want(t, cli.ExitOK, `^without a will +0.00000000 BTC`)
 	for _, blocks := range []int{int(pooltest.Terms.WillDelay), 1} { // until the trunk, and then a rung, can be sent
 		node.Mine(t, blocks)
-		execute(t, "", "", keep...).want(t, exitNotReady, "sent a transaction of a will")
+		execute(t, "", "", keep...).want(t, cli.ExitNotReady, "sent a transaction of a will")
 	}
 	node.Mine(t, 1)
 	var found struct{ Unspents []any }

@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/evidence"
@@ -61,44 +62,48 @@ func TestOutsiderVerifiesEvidenceAndSignaturesWithoutADaemon(t *testing.T) {
 	secret, err := identity.Raw()
 	check(err)
 
-	execute(t, dir, "", "member", "evidence").want(t, exitOK, "holds no proof")
+	execute(t, dir, "", "member", "evidence").want(t, cli.ExitOK, "holds no proof")
 	check(os.Mkdir(filepath.Join(dir, "evidence"), 0o700))
 	name := "ab" + status.Federation[2:] + ".pem"
 	check(os.WriteFile(filepath.Join(dir, "evidence", name), doubleVotes(module.Hash(id), secret), 0o600))
-	execute(t, dir, "", "member", "evidence").want(t, exitOK, `^ab\w+ +member2 +double_votes`)
+	execute(t, dir, "", "member", "evidence").want(t, cli.ExitOK, `^ab\w+ +member2 +double_votes`)
 	if report := execute(t, dir, "", "doctor").stdout; !strings.Contains(report, "warning  evidence: ") {
 		t.Errorf("doctor prints\n%s\nwant a warning about the evidence", report)
 	}
-	execute(t, dir, "", "member", "evidence", "cd").want(t, exitError, "0 proofs")
+	execute(t, dir, "", "member", "evidence", "cd").want(t, cli.ExitError, "0 proofs")
 	file, charter := filepath.Join(files, "proof.pem"), filepath.Join(dir, "charter.toml")
-	execute(t, dir, "", "member", "evidence", "ab", "--out", file).want(t, exitOK, "the proof against member2")
-	outside("", "evidence", file, "--charter", charter).want(t, exitOK, "^guilty: member2 ")
-	outside("", "evidence", file).want(t, exitUsage, "no federation given")
+	execute(t, dir, "", "member", "evidence", "ab", "--out", file).want(t, cli.ExitOK, "the proof against member2")
+	outside("", "evidence", file, "--charter", charter).want(t, cli.ExitOK, "^guilty: member2 ")
+	outside("", "evidence", file).want(t, cli.ExitUsage, "no federation given")
 	outside("", "evidence", file, "--federation", "ff"+hex.EncodeToString(make([]byte, 31))).
-		want(t, exitError, "another federation")
-	outside("nonsense", "evidence", "-", "--charter", charter).want(t, exitError, "malformed evidence")
+		want(t, cli.ExitError, "another federation")
+	outside("nonsense", "evidence", "-", "--charter", charter).want(t, cli.ExitError, "malformed evidence")
 
 	// A non-member can convict itself. That must not pass for a verdict against a member.
 	outsider := ed25519.NewKeyFromSeed(make([]byte, 32))
 	outsiderID := peer.ID(protocols.IDOf(outsider.Public().(ed25519.PublicKey))).String()
 	forged := string(doubleVotes(module.Hash(id), outsider))
-	outside(forged, "evidence", "-", "--charter", charter).want(t, exitNotReady, "not known to be a member")
-	outside(forged, "evidence", "-", "--charter", charter, "--peer", outsiderID).want(t, exitOK, "^guilty: "+outsiderID)
-	outside("", "evidence", file, "--charter", charter, "--peer", outsiderID).want(t, exitError, "and not "+outsiderID)
+	outside(forged, "evidence", "-", "--charter", charter).want(t, cli.ExitNotReady, "not known to be a member")
+	outside(forged, "evidence", "-", "--charter", charter, "--peer", outsiderID).
+		want(t, cli.ExitOK, "^guilty: "+outsiderID)
+	outside("", "evidence", file, "--charter", charter, "--peer", outsiderID).
+		want(t, cli.ExitError, "and not "+outsiderID)
 
 	key := c.Key("reserves")
 	address, err := key.Address(0)
 	check(err)
 	signature, err := key.SignMessage(t.Context(), 0, []byte("week 47"))
 	check(err)
-	outside("", "signature", signature, "--address", address, "--text", "week 47").want(t, exitOK, "is valid")
-	outside("week 47\n", "signature", signature, "--address", address, "--file", "-").want(t, exitError, "not valid")
-	outside("", "signature", signature, "--address", "nowhere", "--text", "week 47").want(t, exitUsage, "bad address")
+	outside("", "signature", signature, "--address", address, "--text", "week 47").want(t, cli.ExitOK, "is valid")
+	outside("week 47\n", "signature", signature, "--address", address, "--file", "-").
+		want(t, cli.ExitError, "not valid")
+	outside("", "signature", signature, "--address", "nowhere", "--text", "week 47").
+		want(t, cli.ExitUsage, "bad address")
 	raw, err := key.Sign(t.Context(), id)
 	check(err)
 	public := hex.EncodeToString(key.PublicKey())
 	outside("", "signature", hex.EncodeToString(raw), "--public-key", public, "--hex", status.Federation).
-		want(t, exitOK)
+		want(t, cli.ExitOK)
 	outside("", "signature", base64.StdEncoding.EncodeToString(raw), "--public-key", public, "--text", "").
-		want(t, exitUsage, "not hexadecimal")
+		want(t, cli.ExitUsage, "not hexadecimal")
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -106,7 +107,7 @@ func (r *signerRig) compose(payee byte) (packet, txid string) {
 func (r *signerRig) wantSigned(o outcome, txid string) {
 	r.t.Helper()
 	var answer struct{ PSBT string }
-	r.check(json.Unmarshal([]byte(o.want(r.t, exitOK).stdout), &answer))
+	r.check(json.Unmarshal([]byte(o.want(r.t, cli.ExitOK).stdout), &answer))
 	raw, err := base64.StdEncoding.DecodeString(answer.PSBT)
 	r.check(err)
 	packet, err := bitcoin.DecodePSBT(raw)
@@ -157,16 +158,17 @@ func TestSignerWithTheRightToProposeNeverPaysTwice(t *testing.T) {
 	}
 
 	t.Log("it describes the treasury key, and refuses another chain or key")
-	r.run("", "enumerate").want(t, exitOK, `"fingerprint":"[0-9a-f]{8}"`)
-	r.run("", "getdescriptors").want(t, exitOK, `"internal":\["tr\(tpub\w+/1/\*\)#`, `"receive":\["tr\(tpub\w+/0/\*\)#`)
-	r.run("", "--chain", "main", "getdescriptors").want(t, exitError, `^\{"error":".*mainnet instead of regtest`)
-	r.run("", "--fingerprint", "00000000", "getdescriptors").want(t, exitError, "make a new wallet")
-	r.sign("cHNidP8=", "1m").want(t, exitError, "error: NOT PAID")
+	r.run("", "enumerate").want(t, cli.ExitOK, `"fingerprint":"[0-9a-f]{8}"`)
+	r.run("", "getdescriptors").
+		want(t, cli.ExitOK, `"internal":\["tr\(tpub\w+/1/\*\)#`, `"receive":\["tr\(tpub\w+/0/\*\)#`)
+	r.run("", "--chain", "main", "getdescriptors").want(t, cli.ExitError, `^\{"error":".*mainnet instead of regtest`)
+	r.run("", "--fingerprint", "00000000", "getdescriptors").want(t, cli.ExitError, "make a new wallet")
+	r.sign("cHNidP8=", "1m").want(t, cli.ExitError, "error: NOT PAID")
 
 	t.Log("a refused transaction is not paid, and can be proposed again")
 	packet, txid := r.compose(1)
 	lift := rule(1, fmt.Errorf("unknown payee"))
-	r.sign(packet, "1m").want(t, exitRefused, `error: NOT PAID: .* member\d.* voted against`)
+	r.sign(packet, "1m").want(t, cli.ExitRefused, `error: NOT PAID: .* member\d.* voted against`)
 	r.wantUnpaid(txid)
 	lift()
 	r.wantSigned(r.sign(packet, "1m"), txid)
@@ -188,7 +190,7 @@ func TestSignerWithTheRightToProposeNeverPaysTwice(t *testing.T) {
 	packet, txid = r.compose(2)
 	retry, retryID := r.compose(2)
 	r.Stop("member1")
-	r.sign(packet, "1s").want(t, exitNotReady, "error: NOT PAID")
+	r.sign(packet, "1s").want(t, cli.ExitNotReady, "error: NOT PAID")
 	r.Start("member1")
 
 	t.Log("a signer that is interrupted warns, and a retry with other inputs is refused once the first is paid")
@@ -207,13 +209,13 @@ func TestSignerWithTheRightToProposeNeverPaysTwice(t *testing.T) {
 		return nil
 	})
 	interrupt()
-	if got := <-code; got != exitUnknown || !strings.Contains(stderr.String(), "DO NOT PAY AGAIN") {
-		t.Fatalf("the interrupted signer exits with %d and %q, want %d and a warning", got, &stderr, exitUnknown)
+	if got := <-code; got != cli.ExitUnknown || !strings.Contains(stderr.String(), "DO NOT PAY AGAIN") {
+		t.Fatalf("the interrupted signer exits with %d and %q, want %d and a warning", got, &stderr, cli.ExitUnknown)
 	}
-	r.sign(retry, "1s").want(t, exitUnknown, "DO NOT PAY AGAIN: the earlier transaction "+txid)
+	r.sign(retry, "1s").want(t, cli.ExitUnknown, "DO NOT PAY AGAIN: the earlier transaction "+txid)
 	lift()
-	r.sign(retry, "50s").want(t, exitUnknown, "approved the earlier transaction "+txid)
-	refusal := r.sign(retry, "50s").want(t, exitUnknown, "approved the earlier transaction "+txid)
+	r.sign(retry, "50s").want(t, cli.ExitUnknown, "approved the earlier transaction "+txid)
+	refusal := r.sign(retry, "50s").want(t, cli.ExitUnknown, "approved the earlier transaction "+txid)
 	r.wantUnpaid(retryID)
 	r.check(os.Remove(regexp.MustCompile(`first delete (\S+\.json)`).FindStringSubmatch(refusal.stderr)[1]))
 	r.wantSigned(r.sign(retry, "50s"), retryID)
@@ -227,8 +229,8 @@ func TestSignerWithTheRightToProposeNeverPaysTwice(t *testing.T) {
 		r.Stop("member1")
 		o := <-done
 		r.Start("member1")
-		if o.code != exitNotReady { // on a slow machine, the proposal can expire before the daemon has stopped
-			o.want(t, exitUnknown, "DO NOT PAY AGAIN: transaction "+txid)
+		if o.code != cli.ExitNotReady { // on a slow machine, the proposal can expire before the daemon has stopped
+			o.want(t, cli.ExitUnknown, "DO NOT PAY AGAIN: transaction "+txid)
 			break
 		}
 	}

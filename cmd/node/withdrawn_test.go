@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/member/keystore"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -70,7 +71,7 @@ func TestNewMemberCannotEnterAWithdrawnFederation(t *testing.T) {
 		t.Fatal(err)
 	}
 	execute(t, member, "", "init", "--name", "alice", "--network", "regtest", "--listen", "/ip4/127.0.0.1/tcp/9470",
-		"--passphrase-file", phrase, "--work-factor", fmt.Sprint(keystore.WorkFast)).want(t, exitOK)
+		"--passphrase-file", phrase, "--work-factor", fmt.Sprint(keystore.WorkFast)).want(t, cli.ExitOK)
 	keepUntouched(t, member)
 	keepUntouched(t, empty)
 	wantWithdrawn(t, member, old, "found --charter OLD/charter.toml")
@@ -88,7 +89,8 @@ func wantWithdrawn(t *testing.T, dir, old, command string, flags ...string) {
 		args[i] = paths.Replace(args[i])
 	}
 	t.Run(command, func(t *testing.T) {
-		execute(t, dir, "", append(args, flags...)...).want(t, exitConfig, `0\.1\.0, which is withdrawn`, `upgrade\.md`)
+		execute(t, dir, "", append(args, flags...)...).
+			want(t, cli.ExitConfig, `0\.1\.0, which is withdrawn`, `upgrade\.md`)
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
-	"github.com/frostfed/frostfed/cmd/node/internal/external"
+	"github.com/frostfed/frostfed/cmd/node/internal/hooks"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/process"
 )
@@ -72,7 +72,7 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 	cfg.Chain = backend
 	if p := o.File.Policy; len(p.External) > 0 {
 		network, _ := bitcoin.ParseNetwork(o.File.Network) // OpenChain has checked it
-		program := external.New(external.Config{
+		program := hooks.New(hooks.Config{
 			Command: p.External, Stays: p.ExternalStays, Timeout: time.Duration(p.ExternalTimeout) * time.Second,
 			Network: network, Log: d.Log,
 		})

@@ -1,0 +1,87 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"path/filepath"
+	"strings"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/base/filemode"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/node"
+)
+
+// App is the environment that all commands share: the standard streams, the global flags, and the connection to the
+// member. A command is a plain function that takes the app, or a method of a small type of its own.
+type App struct {
+	Env      func(string) string
+	In       io.Reader
+	Out, Err io.Writer
+
+	// Global flags.
+	Folder string
+	JSON   bool
+	remote remoteFlags
+
+	command string // the path of the running command, such as "frostfed payout add"
+	begun   bool   // whether the command line has been accepted
+}
+
+// Dir returns the data folder. It is absolute, so that hints work from anywhere. Commands get the folder only here,
+// so none of them touches a folder of the withdrawn version, or calls the daemon that runs on it.
+func (a *App) Dir() (string, error) {
+	folder := a.Folder
+	if folder == "" {
+		folder = a.Env("FROSTFED_DIR")
+	}
+	if folder == "" {
+		home := a.Env("HOME")
+		if home == "" {
+			return "", Usage(errors.New("no data folder: HOME is not set"), "give --dir or set FROSTFED_DIR")
+		}
+		folder = filepath.Join(home, ".frostfed")
+	}
+	folder, err := filepath.Abs(folder)
+	if err != nil {
+		return "", err
+	}
+	return folder, node.Dir(folder).CheckVersion()
+}
+
+// Next returns a command line for the same data folder as this command.
+func (a *App) Next(command string) string {
+	switch {
+	case a.Folder == "":
+		return "frostfed " + command
+	case strings.ContainsAny(a.Folder, " \t\"$&'()*;<>?[\\`|"):
+		return "frostfed " + command + " --dir '" + strings.ReplaceAll(a.Folder, "'", `'\''`) + "'"
+	}
+	return "frostfed " + command + " --dir " + a.Folder
+}
+
+// LoadConfig returns the data folder, and its configuration with the environment and the flags applied.
+func (a *App) LoadConfig(flags RunFlags) (string, config.File, error) {
+	dir, err := a.Dir()
+	if err != nil {
+		return "", config.File{}, err
+	}
+	file, err := config.Load(dir, a.Override(flags))
+	return dir, file, hint.Join(err, filemode.CheckWriters(config.Path(dir)))
+}
+
+// Override returns the function that applies the environment, and then the flags, to the configuration.
+func (a *App) Override(flags RunFlags) func(*config.File) {
+	return func(f *config.File) {
+		f.ApplyEnv(a.Env)
+		if len(flags.listen) > 0 {
+			f.Listen = flags.listen
+		}
+		if len(flags.Seeds) > 0 {
+			f.Seeds = flags.Seeds
+		}
+		f.Chain.URL, f.API.Listen = cmp.Or(flags.chainURL, f.Chain.URL), cmp.Or(flags.apiListen, f.API.Listen)
+		f.Metrics, f.LogLevel = cmp.Or(flags.metrics, f.Metrics), cmp.Or(flags.logLevel, f.LogLevel)
+	}
+}

@@ -1,0 +1,89 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+)
+
+type MemberClient = frostfedv1connect.MemberServiceClient
+
+// Client returns a client of the member that the global flags name.
+func (a *App) Client() (MemberClient, error) {
+	c, err := a.dial()
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// A Method is a call of the API, such as MemberClient.GetStatus.
+type Method[Req, Res any] func(MemberClient, context.Context, *Req) (*Res, error)
+
+// Ask calls a method of the member and prints the response. human writes the response for people.
+func Ask[Req, Res any](cmd *cobra.Command, a *App, m Method[Req, Res], req *Req, human func(io.Writer, *Res)) error {
+	c, err := a.Client()
+	if err != nil {
+		return err
+	}
+	res, err := m(c, cmd.Context(), req)
+	if err != nil {
+		return err
+	}
+	return a.Show(res, func(w io.Writer) { human(w, res) })
+}
+
+type RunFunc = func(*cobra.Command, []string) error
+
+// WithClient returns the action of a command that needs a client of the member. A command that waits for the replicated
+// log uses WithSession instead.
+func (a *App) WithClient(work func(ctx context.Context, c MemberClient, args []string) error) RunFunc {
+	return func(cmd *cobra.Command, args []string) error {
+		c, err := a.Client()
+		if err != nil {
+			return err
+		}
+		return work(cmd.Context(), c, args)
+	}
+}
+
+type AdminClient = frostfedv1connect.AdminServiceClient
+
+// CallAdmin calls a method of the member's AdminService.
+func CallAdmin[Req, Res any](
+	ctx context.Context, a *App, m func(AdminClient, context.Context, *Req) (*Res, error), req *Req,
+) (*Res, error) {
+	c, err := a.dial()
+	if err != nil {
+		return nil, err
+	}
+	return m(c, ctx, req)
+}
+
+func HasReason(err error, reason pb.ErrorInfo_Reason) bool {
+	return client.ErrorInfo(err).GetReason() == reason
+}
+
+// IDOf returns the ID in the name of a resource, such as "7" in "proposals/7".
+func IDOf(name string) string {
+	_, id, _ := strings.Cut(name, "/")
+	return id
+}
+
+func ListMembers(ctx context.Context, c MemberClient) ([]*pb.Member, error) {
+	res, err := operator.All(ctx, c.ListMembers, &pb.ListMembersRequest{})
+	members := res.GetMembers()
+	slices.SortStableFunc(members, func(m, n *pb.Member) int { return strings.Compare(m.DisplayName, n.DisplayName) })
+	return members, err
+}
+
+// RecentPayouts is the number of payouts that are listed without --all.
+const RecentPayouts = 30

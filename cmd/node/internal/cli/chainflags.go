@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// ChainFlags name the Bitcoin node of a command that works without a daemon.
+type ChainFlags struct{ config.Chain }
+
+func (c *ChainFlags) Add(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&c.URL, "chain-url", "", "JSON-RPC of the Bitcoin node (default that of config.toml, or Core's port)")
+	f.StringVar(&c.CookieFile, "chain-cookie-file", "", "Bitcoin Core's cookie file")
+	f.StringVar(&c.User, "chain-user", "", "RPC user")
+	f.StringVar(&c.PasswordFile, "chain-password-file", "", "file whose first line is the RPC password")
+	f.StringVar(&c.CertFile, "chain-cert-file", "", "TLS certificate of the Bitcoin node")
+}
+
+// ChainConfig returns the node that the flags name. Without flags it returns the data folder's node, or else this
+// user's Bitcoin Core. Flags and file are never mixed, so that a node's credentials are not sent to another node.
+func ChainConfig(a *App, network string, flags ChainFlags) (config.File, error) {
+	file, c := config.Default(network), flags.Chain
+	if c.URL+c.CookieFile+c.User+c.PasswordFile+c.CertFile == "" {
+		_, own, err := a.LoadConfig(RunFlags{})
+		if err == nil && own.Network == network {
+			return own, nil
+		} else if err != nil && !errors.Is(err, config.ErrMissing) {
+			return file, err
+		}
+	}
+	if c.URL+c.CookieFile+c.User+c.PasswordFile == "" {
+		c.CookieFile = daemon.UsualCookie(a.Env("HOME"), network)
+	}
+	c.URL, c.PollSeconds = cmp.Or(c.URL, file.Chain.URL), file.Chain.PollSeconds
+	file.Chain = c
+	if _, err := bitcoin.ParseNetwork(network); err != nil {
+		return file, err
+	}
+	if err := c.Validate(); err != nil {
+		return file, WithCode(err, ExitUsage)
+	}
+	return file, nil
+}
+
+// SyncedChain opens a Bitcoin backend that is ready, and returns the function that closes it.
+func SyncedChain(ctx context.Context, a *App, network string, flags ChainFlags) (chain.Backend, func(), error) {
+	file, err := ChainConfig(a, network, flags)
+	if err != nil {
+		return nil, nil, err
+	}
+	backend, closeChain, err := daemon.OpenChain(file)
+	if err != nil {
+		return nil, nil, err
+	}
+	done := func() { _ = closeChain() } // the command has its result by then
+	if err := backend.Ready(ctx); err != nil {
+		done()
+		return nil, nil, NotReady(err, "check the Bitcoin node, or name another with --chain-url")
+	}
+	return backend, done, nil
+}
+
+func AddNetworkFlag(cmd *cobra.Command, network *string, fallback string) {
+	cmd.Flags().StringVar(network, "network", fallback, "Bitcoin network: mainnet, testnet4, signet or regtest")
+	complete := cobra.FixedCompletions(membership.Networks, cobra.ShellCompDirectiveNoFileComp)
+	_ = cmd.RegisterFlagCompletionFunc("network", complete) // the flag exists, and has no completion yet
+}

@@ -1,0 +1,108 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// Attach completes the tree of commands below root with the streams, the global flags and the checks of arguments.
+func (a *App) Attach(root *cobra.Command) {
+	root.SilenceErrors, root.SilenceUsage = true, true
+	root.SetIn(a.In)
+	root.SetOut(a.Out)
+	root.SetErr(a.Err)
+	flags := root.PersistentFlags()
+	flags.StringVar(&a.Folder, "dir", "", "data folder of the member (default $FROSTFED_DIR or ~/.frostfed)")
+	flags.BoolVar(&a.JSON, "json", false, "print the result as one line of JSON, or one line for each event")
+	a.remote.register(flags)
+	onlyCommands(root)
+	a.prepare(root)
+}
+
+// Execute runs the command that args name below root, prints its error, and returns the exit code.
+func (a *App) Execute(ctx context.Context, root *cobra.Command, args []string) int {
+	root.SetArgs(args)
+	cmd, err := root.ExecuteContextC(ctx)
+	a.command = cmd.CommandPath()
+	if f := (*Failure)(nil); err != nil && !a.begun && !errors.As(err, &f) {
+		// An error before the command has begun is a mistake in the command line.
+		err = Usage(err, "")
+	}
+	return a.report(err)
+}
+
+// prepare makes a command and its subcommands check their arguments against their usage lines, and set a.begun.
+func (a *App) prepare(c *cobra.Command) {
+	if c.HasSubCommands() {
+		c.Args = knownCommand
+	} else if c.Args == nil {
+		c.Args = arguments(c.Use)
+	}
+	work := c.RunE
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		a.begun = true
+		return work(cmd, args)
+	}
+	for _, sub := range c.Commands() {
+		a.prepare(sub)
+	}
+}
+
+// Group returns a noun: a command that only has subcommands.
+func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
+	c := &cobra.Command{Use: use, Short: short}
+	c.AddCommand(commands...)
+	onlyCommands(c)
+	return c
+}
+
+// onlyCommands makes a missing subcommand an error. Cobra would print the help and succeed, which misleads scripts.
+func onlyCommands(c *cobra.Command) {
+	c.RunE = func(cmd *cobra.Command, _ []string) error {
+		return Usage(fmt.Errorf("%s needs a command", cmd.CommandPath()), "")
+	}
+}
+
+// knownCommand refuses an argument that is not a subcommand.
+func knownCommand(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	if cmd.SuggestionsMinimumDistance <= 0 {
+		cmd.SuggestionsMinimumDistance = 2
+	}
+	hint := ""
+	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
+		hint = fmt.Sprintf("did you mean '%s %s'?", cmd.CommandPath(), near[0])
+	}
+	return Usage(fmt.Errorf("unknown command %q", args[0]), "%s", hint)
+}
+
+// arguments requires the arguments that a usage line names before its flags. [NAME] is optional, and NAME... can be
+// repeated.
+func arguments(use string) cobra.PositionalArgs {
+	names := strings.Fields(use)[1:]
+	if i := slices.IndexFunc(names, func(name string) bool { return strings.Contains(name, "--") }); i >= 0 {
+		names = names[:i]
+	}
+	more := len(names) > 0 && strings.HasSuffix(names[len(names)-1], "...")
+	return func(_ *cobra.Command, args []string) error {
+		if n := len(args); n < len(names) && !strings.HasPrefix(names[n], "[") {
+			return fmt.Errorf("missing argument: %s", strings.Join(names[n:], " "))
+		} else if n > len(names) && !more {
+			return fmt.Errorf("unexpected argument %q", args[len(names)])
+		}
+		return nil
+	}
+}
+
+func Require(cmd *cobra.Command, flags ...string) {
+	for _, flag := range flags {
+		_ = cmd.MarkFlagRequired(flag) // fails only for a flag that does not exist
+	}
+}

@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/base/logging"
+	"github.com/frostfed/frostfed/internal/base/process"
+)
+
+// RunFlags are the flags that 'run' and 'admin config check' share.
+type RunFlags struct {
+	listen, Seeds                          []string
+	chainURL, apiListen, metrics, logLevel string
+	Phrase                                 PhraseFlags
+}
+
+func (f *RunFlags) Add(cmd *cobra.Command) {
+	f.AddForAnyDaemon(cmd)
+	flags := cmd.Flags()
+	flags.StringVar(&f.chainURL, "chain-url", "", "JSON-RPC of the Bitcoin node")
+	flags.StringVar(&f.apiListen, "api-listen", "", "IP address and port of the API for callers with a token")
+	f.Phrase.Add(cmd)
+}
+
+func (f *RunFlags) AddForAnyDaemon(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringArrayVar(&f.listen, "listen", nil, "multiaddr to listen on (repeatable)")
+	flags.StringArrayVar(&f.Seeds, "seed", nil, "multiaddr of a relay or a member, ending in /p2p/ID (repeatable)")
+	flags.StringVar(&f.metrics, "metrics", "", "IP address and port for /metrics, /livez and /readyz")
+	flags.StringVar(&f.logLevel, "log-level", "", "debug, info, warn or error")
+}
+
+func AddLogFormatFlag(cmd *cobra.Command, format *string) {
+	cmd.Flags().StringVar(format, "log-format", "", "text or json (default text on a terminal, otherwise json)")
+}
+
+// AsDaemon runs work as service managers, containers and log collectors expect. SIGHUP and a closed output do not end
+// the process, stopping takes a bounded time, and standard error has one format up to the last error.
+func AsDaemon(ctx context.Context, a *App, logFormat string, work func(context.Context, daemon.Env) error) error {
+	if logFormat != "" && logFormat != "json" && logFormat != "text" {
+		return Usage(fmt.Errorf("--log-format %q is unknown", logFormat), "use text or json")
+	}
+	// Both signals stay caught until the process exits. Children would inherit an ignored SIGPIPE.
+	hangup := make(chan os.Signal, 1)
+	signal.Notify(hangup, syscall.SIGHUP)
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+
+	_, isTerminal := TerminalOf(a.Err)
+	forPeople := isTerminal && logFormat != "json"
+	level := new(slog.LevelVar)
+	log := logging.New(a.Err, !forPeople && logFormat != "text", level)
+	defer log.Close()
+	logging.CaptureLibraries(log.Logger)
+
+	err := process.Run(ctx, func(ctx context.Context, stop context.CancelCauseFunc) error {
+		go process.ReapOrphans(ctx)
+		systemd := process.Systemd{Env: a.Env, Log: log.Logger}
+		return work(ctx, daemon.Env{Log: log.Logger, Level: level, Systemd: systemd, Hangup: hangup, Stop: stop})
+	})
+	switch {
+	case err == nil, ctx.Err() != nil && errors.Is(err, context.Canceled): // a signal during the start is no failure
+		return nil
+	case forPeople:
+		return err
+	}
+	a.LogProblems(log.Logger, slog.LevelError, "exiting", err)
+	return logged{err}
+}
+
+// LogProblems writes one line for each problem in err.
+func (a *App) LogProblems(log *slog.Logger, level slog.Level, message string, err error) {
+	for _, problem := range problemsOf(err) {
+		_, text, next := a.Explain(problem)
+		log.Log(context.Background(), level, message, "err", text, "hint", next)
+	}
+}

@@ -1,0 +1,31 @@
+package cli
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// AttemptSize returns the size of a transaction in vB.
+func AttemptSize(a *pb.Payment_Attempt) int64 { return bitcoin.Weight(a.Weight).VBytes() }
+
+func AttemptFee(a *pb.Payment_Attempt) string {
+	return Amount(a.FeeSat) + ", " + FeeRateText(a.FeeSat*1000/max(1, AttemptSize(a)))
+}
+
+func FeeRateText(perKVB int64) string {
+	return strconv.FormatFloat(float64(perKVB)/1000, 'f', -1, 64) + " sat/vB"
+}
+
+// ParseFeeRate converts the flag --fee-rate from sat/vB, and rounds it up.
+func ParseFeeRate(satPerVByte float64) (bitcoin.SatPerKWU, error) {
+	rate := math.Ceil(math.Round(satPerVByte*1000) / 4)
+	if rate >= float64(bitcoin.LowestFeeRate) && rate <= float64(bitcoin.MaxFeeRate) {
+		return bitcoin.SatPerKWU(rate), nil
+	}
+	return 0, Usage(fmt.Errorf("--fee-rate %g is out of range", satPerVByte),
+		"give a rate from %v to %v", bitcoin.LowestFeeRate, bitcoin.MaxFeeRate)
+}

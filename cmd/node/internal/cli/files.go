@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/textfile"
+)
+
+// ReadFile reads a file of at most limit bytes; "-" is standard input.
+func (a *App) ReadFile(name string, limit int64) ([]byte, error) {
+	in := a.In
+	if name != "-" {
+		f, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		in = f
+	}
+	body, err := io.ReadAll(io.LimitReader(in, limit+1))
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
+	if int64(len(body)) > limit {
+		return nil, hint.Add(fmt.Errorf("read %s: larger than %d bytes", name, limit), "check the file name")
+	}
+	return body, nil
+}
+
+// ReadText reads a text file that was written by hand, and accepts the encodings that common editors produce.
+func (a *App) ReadText(name string, limit int64) ([]byte, error) {
+	file, err := a.ReadFile(name, limit)
+	if err != nil {
+		return nil, err
+	}
+	text, err := textfile.Decode(file)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return text, nil
+}
+
+// WriteNew writes a file atomically. It never replaces an existing file.
+func WriteNew(path string, body []byte) error {
+	err := durable.Create(path, body, 0o644)
+	if errors.Is(err, fs.ErrExist) {
+		return hint.Add(fmt.Errorf("%s exists", path), "choose another name, or move it away")
+	}
+	if err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	return nil
+}
+
+// maxPSBTText is the size of the largest PSBT in base64.
+const maxPSBTText = bitcoin.MaxPSBT*4/3 + 1024
+
+// ReadPSBTFile returns a PSBT and its binary form.
+func ReadPSBTFile(a *App, file string) (*bitcoin.PSBT, []byte, error) {
+	body, err := a.ReadText(file, maxPSBTText) // binary content stays as it is
+	if err != nil {
+		return nil, nil, err
+	}
+	packet, err := bitcoin.DecodePSBT(body)
+	if err != nil {
+		return nil, nil, Hinted(fmt.Errorf("%s: %w", file, err), "give a PSBT in binary or in base64")
+	}
+	raw, err := packet.Bytes()
+	return packet, raw, err
+}

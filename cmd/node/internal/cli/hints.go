@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+)
+
+const PolicyHint = "check the spend against 'frostfed wallet limits', and against this member's validator"
+
+// ReasonHints maps the API's error reasons to hints. They replace the API's own hints, which refer to API calls instead
+// of commands.
+var ReasonHints = map[pb.ErrorInfo_Reason]string{
+	pb.ErrorInfo_REASON_OUTCOME_UNKNOWN: "this may still take effect; see 'frostfed status', and repeat the command",
+	pb.ErrorInfo_REASON_NOT_MEMBER:      "'frostfed status' shows this node's role, and what it waits for",
+	pb.ErrorInfo_REASON_ENDED:           "'frostfed proposal list --all' shows how it has ended",
+	pb.ErrorInfo_REASON_WRONG_KEY:       "choose a usable signer key of the right suite from 'frostfed key list'",
+	pb.ErrorInfo_REASON_REJECTED:        "this cannot be done in the present state, which 'frostfed status' shows",
+	pb.ErrorInfo_REASON_LIMIT_REACHED:   "'frostfed status' shows the limits that are nearly used up; try again later",
+	pb.ErrorInfo_REASON_STOPPED:         "start the member with 'frostfed run'",
+	pb.ErrorInfo_REASON_TIMEOUT:         "'frostfed status' shows what this member waits for",
+	pb.ErrorInfo_REASON_PAYOUT_ID_USED:  "'frostfed payout list' shows that payout; a further payment needs a new name",
+	pb.ErrorInfo_REASON_POLICY:          PolicyHint,
+	pb.ErrorInfo_REASON_NOT_APPROVED:    "'frostfed proposal list --all' shows the votes",
+	pb.ErrorInfo_REASON_BAD_DEPOSIT:     "compare it with 'frostfed member deposit', or wait until it is 6 blocks deep",
+	pb.ErrorInfo_REASON_BITCOIN_NODE:    "'frostfed doctor' checks this member's Bitcoin node",
+
+	pb.ErrorInfo_REASON_REQUEST_ID_REUSED: "give a new --request-id for new content",
+
+	pb.ErrorInfo_REASON_BAD_TOKEN: "create a token with 'frostfed admin token new' on the member's machine, " +
+		"and give its file as --token-file",
+}
+
+// listedNouns are the top-level commands whose verb "list" shows the names that their other verbs take.
+var listedNouns = []string{"proposal", "payout", "key", "sign", "member"}
+
+// HintFor returns the next step after an error of the API.
+func (a *App) HintFor(info *pb.ErrorInfo) string {
+	noun, _, _ := strings.Cut(strings.TrimPrefix(a.command, "frostfed "), " ")
+	switch reason := info.GetReason(); {
+	case reason == pb.ErrorInfo_REASON_INVALID_ARGUMENT:
+		return fmt.Sprintf("run '%s --help'", a.command)
+	case (reason == pb.ErrorInfo_REASON_NOT_FOUND || reason == pb.ErrorInfo_REASON_NAME_TAKEN) &&
+		slices.Contains(listedNouns, noun):
+		return "see " + QuoteCommand("frostfed", noun, "list")
+	}
+	return cmp.Or(ReasonHints[info.GetReason()], info.GetHint())
+}
+
+// QuoteCommand returns a command for a hint. Words with spaces or other special characters are quoted for a shell.
+func QuoteCommand(words ...string) string {
+	escaper := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "$", `\$`, "`", "\\`", "!", `"\!"`)
+	for i, w := range words {
+		if w == "" || strings.ContainsAny(w, " \"'\\$`!#&()*;<>?[]{}|~") {
+			words[i] = `"` + escaper.Replace(w) + `"`
+		}
+	}
+	return "'" + strings.Join(words, " ") + "'"
+}

@@ -1,0 +1,192 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+	"unicode"
+	"unicode/utf16"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+)
+
+// Show prints a result: v as JSON if --json is given, and otherwise what human writes. A message of the API has the
+// same JSON as in the API itself, so api/proto is the schema of both.
+func (a *App) Show(v any, human func(w io.Writer)) error {
+	var out bytes.Buffer
+	if a.JSON {
+		body, err := jsonOf(v)
+		if err != nil {
+			return fmt.Errorf("encode result: %w", err)
+		}
+		out.WriteString(escape(body))
+		out.WriteByte('\n')
+	} else {
+		human(&out)
+	}
+	_, err := a.Out.Write(out.Bytes())
+	return err
+}
+
+func jsonOf(v any) (string, error) {
+	m, ok := v.(proto.Message)
+	if !ok {
+		body, err := json.Marshal(v)
+		return string(body), err
+	}
+	body, err := protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(m)
+	if err != nil {
+		return "", err
+	}
+	var compact bytes.Buffer // protojson varies its white space on purpose
+	err = json.Compact(&compact, body)
+	return compact.String(), err
+}
+
+// escape replaces characters that a terminal could interpret as control sequences by \u escapes. In JSON, such
+// characters occur only inside strings, so the result is still valid JSON.
+func escape(text string) string {
+	var b strings.Builder
+	for _, r := range text {
+		if unicode.IsPrint(r) {
+			b.WriteRune(r)
+			continue
+		}
+		for _, unit := range utf16.Encode([]rune{r}) {
+			fmt.Fprintf(&b, `\u%04x`, unit)
+		}
+	}
+	return b.String()
+}
+
+// Clean replaces the characters that could manipulate a terminal: control characters, and marks that change the
+// direction of text. Every kind of space becomes a plain space.
+func Clean(text string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case unicode.IsPrint(r):
+			return r
+		case unicode.Is(unicode.Zs, r): // errors of protojson have one
+			return ' '
+		}
+		return unicode.ReplacementChar
+	}, text)
+}
+
+// Table aligns rows below a header.
+func Table(w io.Writer, header string, rows [][]string) {
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(t, strings.ReplaceAll(header, " ", "\t"))
+	for _, row := range rows {
+		for i, cell := range row {
+			if row[i] = Clean(cell); row[i] == "" {
+				row[i] = "-"
+			}
+		}
+		fmt.Fprintln(t, strings.Join(row, "\t"))
+	}
+	t.Flush() // w is memory
+}
+
+// TableBelow is table after a blank line; nothing without rows.
+func TableBelow(w io.Writer, header string, rows [][]string) {
+	if len(rows) > 0 {
+		fmt.Fprintln(w)
+		Table(w, header, rows)
+	}
+}
+
+// Fields aligns names and values; rows without a value are left out.
+func Fields(w io.Writer, rows [][2]string) {
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	for _, row := range rows {
+		if row[1] != "" {
+			fmt.Fprintf(t, "%s\t%s\n", row[0], Clean(row[1]))
+		}
+	}
+	t.Flush() // w is memory
+}
+
+// BTC formats an amount in satoshi as bitcoin, without the unit. Tables use it under a header that names the unit.
+func BTC(sat int64) string {
+	sign := ""
+	if sat < 0 {
+		sign, sat = "-", -sat
+	}
+	return fmt.Sprintf("%s%d.%08d", sign, sat/1e8, sat%1e8)
+}
+
+// Amount formats an amount in satoshi for people. The unit is always BTC, so that all amounts can be compared.
+func Amount(sat int64) string { return BTC(sat) + " BTC" }
+
+// EnumText turns the name of an enum value, such as STATE_NOT_SIGNED with the prefix STATE_, into "not signed".
+func EnumText(value fmt.Stringer, prefix string) string {
+	return strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(value.String(), prefix)), "_", " ")
+}
+
+func When(t *timestamppb.Timestamp) string {
+	if t == nil {
+		return ""
+	}
+	return t.AsTime().Local().Format(time.RFC3339)
+}
+
+// Short returns a prefix of an ID that is long enough for commands to accept.
+func Short(id string) string { return id[:min(12, len(id))] }
+
+func YesNo(b bool) string {
+	if b {
+		return "yes"
+	}
+	return "no"
+}
+
+// UnlessZero formats n with text, or returns "" if n is 0, which stands for unknown or not applicable.
+func UnlessZero[N int32 | int64 | uint32](n N, text func(N) string) string {
+	if n == 0 {
+		return ""
+	}
+	return text(n)
+}
+
+func Count[N int | int32 | int64 | uint32](n N) string { return strconv.FormatInt(int64(n), 10) }
+
+// JSONParts is a JSON object whose values may be messages of the API, or lists of proposals. A nil message is null.
+type JSONParts map[string]any
+
+func (parts JSONParts) MarshalJSON() ([]byte, error) {
+	object := make(map[string]any, len(parts))
+	for key, part := range parts {
+		var err error
+		if proposals, ok := part.([]*pb.Proposal); ok {
+			list := make([]json.RawMessage, len(proposals))
+			for i := 0; i < len(list) && err == nil; i++ {
+				list[i], err = rawJSON(proposals[i])
+			}
+			object[key] = list
+		} else {
+			object[key], err = rawJSON(part)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return json.Marshal(object)
+}
+
+func rawJSON(v any) (json.RawMessage, error) {
+	if m, ok := v.(proto.Message); ok && !m.ProtoReflect().IsValid() {
+		return json.RawMessage("null"), nil
+	}
+	body, err := jsonOf(v)
+	return json.RawMessage(body), err
+}

@@ -1,0 +1,135 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/frostfed/frostfed/internal/base/filemode"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/member/keystore"
+)
+
+// PhraseFlags name the source of the passphrase of the seed.
+type PhraseFlags struct {
+	File string
+	FD   int
+}
+
+func (p *PhraseFlags) Add(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&p.File, "passphrase-file", "",
+		"file whose first line is the passphrase (also $FROSTFED_PASSPHRASE_FILE)")
+	cmd.Flags().IntVar(&p.FD, "passphrase-fd", -1, "inherited file descriptor to read the passphrase from")
+	cmd.MarkFlagsMutuallyExclusive("passphrase-file", "passphrase-fd")
+}
+
+// Passphrase reads the passphrase from a descriptor, a file or the terminal. At the terminal, a fresh passphrase must
+// be typed twice. The caller clears the result.
+func (a *App) Passphrase(ctx context.Context, p PhraseFlags, fresh bool) ([]byte, error) {
+	if p.FD >= 0 {
+		f := os.NewFile(uintptr(p.FD), "passphrase")
+		defer f.Close()
+		phrase, err := Interruptible(ctx, func() ([]byte, error) { return keystore.ReadPassphrase(f) })
+		if errors.Is(err, syscall.EBADF) {
+			return nil, Usage(fmt.Errorf("descriptor %d is not open", p.FD),
+				"open it in the shell, as in --passphrase-fd 3 3<FILE")
+		}
+		return phrase, err
+	}
+	if file := a.PhraseFile(p); file != "" {
+		return Interruptible(ctx, func() ([]byte, error) { return ReadPhraseFile(file) }) // it may be a pipe
+	}
+	return a.AskPassphrase(ctx, fresh)
+}
+
+// PhraseFile returns the file that the flags or the environment name, or "".
+func (a *App) PhraseFile(p PhraseFlags) string {
+	return cmp.Or(p.File, a.Env("FROSTFED_PASSPHRASE_FILE"))
+}
+
+func ReadPhraseFile(path string) ([]byte, error) {
+	if err := filemode.CheckPrivate(path); err != nil {
+		return nil, fmt.Errorf("read passphrase: %w", err)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("read passphrase: %w", err)
+	}
+	defer f.Close()
+	return keystore.ReadPassphrase(f)
+}
+
+func (a *App) AskPassphrase(ctx context.Context, fresh bool) ([]byte, error) {
+	fd, isTerminal := TerminalOf(a.In)
+	if !isTerminal {
+		return nil, Usage(errors.New("no passphrase, and no terminal to ask for it"),
+			"give --passphrase-file FILE or --passphrase-fd N")
+	}
+	ask := func(prompt string) ([]byte, error) {
+		fmt.Fprint(a.Err, prompt)
+		defer fmt.Fprintln(a.Err)
+		return ReadPassword(ctx, fd)
+	}
+	if !fresh {
+		phrase, err := ask("Passphrase of the seed: ")
+		if err == nil {
+			fmt.Fprintln(a.Err, "decrypting the seed, which takes a moment")
+		}
+		return phrase, err
+	}
+	first, err := ask("New passphrase for the seed: ")
+	if err != nil {
+		return nil, err
+	}
+	again, err := ask("Repeat the new passphrase: ")
+	defer clear(again)
+	if err != nil {
+		return nil, err
+	}
+	if !bytes.Equal(first, again) {
+		clear(first)
+		return nil, hint.New("the two passphrases differ", "run the command again")
+	}
+	fmt.Fprintln(a.Err, "encrypting the seed, which takes a moment")
+	return first, nil
+}
+
+// ReadPassword reads a line from a terminal without echo. If ctx ends first it leaves the terminal as it was.
+func ReadPassword(ctx context.Context, fd int) ([]byte, error) {
+	before, err := term.GetState(fd)
+	if err != nil {
+		return nil, fmt.Errorf("read passphrase: %w", err)
+	}
+	phrase, err := Interruptible(ctx, func() ([]byte, error) { return term.ReadPassword(fd) })
+	if ctx.Err() != nil {
+		return nil, errors.Join(ctx.Err(), term.Restore(fd, before))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read passphrase: %w", err)
+	}
+	return phrase, nil
+}
+
+// The bounds of --work-factor. Below the minimum, the passphrase of a stolen seed file is easy to brute-force. Above
+// the maximum, starting the daemon takes minutes.
+const minWorkFactor, maxWorkFactor = keystore.WorkFast, 22
+
+func AddWorkFactorFlag(cmd *cobra.Command, workFactor *int) {
+	cmd.Flags().IntVar(workFactor, "work-factor", keystore.WorkDefault,
+		"scrypt cost of the seed file, as a power of two; use less only in tests")
+}
+
+func CheckWorkFactor(n int) error {
+	if n < minWorkFactor || n > maxWorkFactor {
+		return Usage(fmt.Errorf("--work-factor %d is not between %d and %d", n, minWorkFactor, maxWorkFactor),
+			"leave the flag out")
+	}
+	return nil
+}

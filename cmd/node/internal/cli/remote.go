@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/pflag"
+
+	"github.com/frostfed/frostfed/api/client"
+	"github.com/frostfed/frostfed/internal/base/filemode"
+)
+
+// remoteFlags are the global flags for reaching the member other than through the socket in its data folder.
+type remoteFlags struct{ address, tokenFile, certFile string }
+
+func (r *remoteFlags) register(flags *pflag.FlagSet) {
+	flags.StringVar(&r.address, "api", "", "call the member at this `ADDRESS`: a URL, or the path of a socket")
+	flags.StringVar(&r.tokenFile, "token-file", "", "`FILE` with the token for calls to the member")
+	flags.StringVar(&r.certFile, "api-cert", "", "trust only the TLS certificate in this `FILE`, such as its api.crt")
+}
+
+// dial returns a client of both services of the member that the global flags name.
+func (a *App) dial() (_ *client.Client, err error) {
+	target := client.Target{Address: a.remote.address, CertFile: a.remote.certFile}
+	switch {
+	case target.Address == "":
+		target.Address, err = a.Dir()
+		target.Address = filepath.Join(target.Address, client.SocketName)
+	case !strings.Contains(target.Address, "://"):
+		target.Address, err = filepath.Abs(target.Address)
+	}
+	if err == nil && a.remote.tokenFile != "" {
+		target.Token, err = a.readToken(a.remote.tokenFile)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return client.Dial(target)
+}
+
+// maxTokenFile is in bytes. A token has 26 characters.
+const maxTokenFile = 1024
+
+var tokenText = regexp.MustCompile(`^[!-~]+$`)
+
+func (a *App) readToken(path string) (string, error) {
+	if err := filemode.CheckPrivate(path); err != nil {
+		return "", fmt.Errorf("read the token: %w", err)
+	}
+	text, err := a.ReadText(path, maxTokenFile)
+	if err != nil {
+		return "", fmt.Errorf("read the token: %w", err)
+	}
+	token := strings.TrimSpace(string(text))
+	if !tokenText.MatchString(token) {
+		return "", Hinted(fmt.Errorf("%s holds no token", path), "save the line that 'frostfed admin token new' prints")
+	}
+	return token, nil
+}
+
+// explainConnection returns the exit code and the hint for a call that has not reached the member. The hint is empty
+// for all other errors, and for a data folder on which no daemon runs.
+func (a *App) explainConnection(err error) (code int, hint string) {
+	switch {
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return ExitError, "copy api.crt from the member's data folder, and give it as --api-cert"
+	case errors.As(err, new(x509.HostnameError)):
+		return ExitError, "call the member by a name in its certificate, or add this name to its api.hosts"
+	case errors.Is(err, syscall.EACCES):
+		return ExitError, "run this as the user who runs the daemon"
+	case a.remote.address != "" && (errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)):
+		return ExitNotReady, "check that the member runs, and that --api is its api.listen or one of its sockets"
+	}
+	return ExitError, ""
+}

@@ -1,0 +1,43 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+func PrintNotices(w io.Writer, notices []*pb.Notice) {
+	for _, n := range notices {
+		fmt.Fprintf(w, "\nNOTICE: %s\n", Clean(n.Text))
+		for _, step := range n.Steps {
+			fmt.Fprintf(w, "  %s:\n    %s\n", Clean(step.Text), Clean(step.Command))
+		}
+	}
+}
+
+// RefNames lists members in the order of their names.
+func RefNames(members []*pb.MemberRef) string {
+	return strings.Join(slices.Sorted(slices.Values(DisplayNames(members))), ", ")
+}
+
+func DisplayNames(members []*pb.MemberRef) []string {
+	return protocols.Map(members, (*pb.MemberRef).GetDisplayName)
+}
+
+// WaitText returns a wait as one line, and "" for nil.
+func WaitText(w *pb.Wait) string {
+	if w == nil {
+		return ""
+	}
+	event := operator.Until(w)
+	if len(w.Members) > 0 && !strings.HasSuffix(event, ": "+strings.Join(DisplayNames(w.Members), ", ")) {
+		event += " (" + RefNames(w.Members) + ")"
+	}
+	return cmp.Or(w.ModuleReason, EnumText(w.Reason, "REASON_")) + ": " + event
+}

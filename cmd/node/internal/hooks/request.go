@@ -1,0 +1,102 @@
+package hooks
+
+import (
+	"bytes"
+	"encoding/hex"
+	"encoding/json"
+	"time"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// version is the version of the request's format. Later versions add fields, and never change one.
+const version = 1
+
+// A request is the JSON that the program reads. It mirrors [frostfed.Request]. Bytes are hexadecimal.
+type request struct {
+	Version  int    `json:"version"`
+	Request  string `json:"request"` // a program that stays repeats it in its answer
+	Kind     string `json:"kind"`    // raw, message, psbt or spend
+	Network  string `json:"network"`
+	Proposer string `json:"proposer"`
+	Context  string `json:"context,omitempty"`
+
+	Key      string    `json:"key,omitempty"`
+	Deadline time.Time `json:"deadline,omitzero"`
+
+	// For the kinds raw and message.
+	Message   string   `json:"message,omitempty"`
+	PublicKey string   `json:"publicKey,omitempty"`
+	Path      []uint32 `json:"path,omitempty"`
+
+	// For the kind psbt.
+	PSBT   string  `json:"psbt,omitempty"` // base64
+	Inputs []input `json:"inputs,omitempty"`
+
+	// For the kind spend.
+	Spend     string      `json:"spend,omitempty"` // payout, psbt, sweep or payday
+	Reference string      `json:"reference,omitempty"`
+	Rest      string      `json:"rest,omitempty"`
+	FeeSat    bitcoin.Sat `json:"feeSat,omitempty"`
+	Tx        string      `json:"tx,omitempty"`
+
+	// All outputs of a PSBT, or the outputs of a spend that leave the wallet.
+	Outputs []output `json:"outputs,omitempty"`
+}
+
+// An input is an input of a PSBT that would get a signature.
+type input struct {
+	Index       int      `json:"index"`
+	OutPoint    string   `json:"outpoint"`
+	AmountSat   int64    `json:"amountSat"`
+	Path        []uint32 `json:"path,omitempty"`
+	Leaf        string   `json:"leaf,omitempty"`
+	SighashType uint32   `json:"sighashType"`
+}
+
+type output struct {
+	Address   string      `json:"address"` // empty for a script without an address
+	AmountSat bitcoin.Sat `json:"amountSat"`
+}
+
+// encode returns a request as one line of JSON.
+func encode(r frostfed.Request, network bitcoin.Network) ([]byte, error) {
+	out := request{
+		Version: version, Request: r.ID, Kind: string(r.Kind), Network: network.String(), Proposer: r.Proposer,
+		Context: hex.EncodeToString(r.Context), Key: r.Key, Deadline: r.Deadline.UTC(),
+		Message: hex.EncodeToString(r.Message), PublicKey: hex.EncodeToString(r.PublicKey), Path: r.Path,
+	}
+	if r.PSBT != nil {
+		var err error
+		if out.PSBT, err = r.PSBT.B64Encode(); err != nil {
+			return nil, err
+		}
+		tx := r.PSBT.UnsignedTx
+		for _, slot := range r.Slots {
+			out.Inputs = append(out.Inputs, input{
+				Index: slot.Input, OutPoint: tx.TxIn[slot.Input].PreviousOutPoint.String(), AmountSat: slot.Spent.Value,
+				Path: slot.Path, Leaf: hex.EncodeToString(slot.Leaf), SighashType: uint32(slot.SighashType),
+			})
+		}
+		for _, o := range tx.TxOut {
+			address, _ := bitcoin.EncodeAddress(network, o.PkScript) // empty for a script without an address
+			out.Outputs = append(out.Outputs, output{address, bitcoin.Sat(o.Value)})
+		}
+	}
+	if s := r.Spend; s != nil {
+		out.Spend, out.Reference, out.Rest, out.FeeSat = s.Kind, s.Reference, s.Rest, s.Fee
+		for _, payee := range s.Payees {
+			out.Outputs = append(out.Outputs, output{payee.Address, payee.Amount})
+		}
+		if s.Tx != nil {
+			var raw bytes.Buffer
+			if err := s.Tx.Serialize(&raw); err != nil {
+				return nil, err
+			}
+			out.Tx = hex.EncodeToString(raw.Bytes())
+		}
+	}
+	line, err := json.Marshal(out)
+	return append(line, '\n'), err
+}

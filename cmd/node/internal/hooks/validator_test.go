@@ -1,0 +1,171 @@
+package hooks
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/testutil/docblock"
+)
+
+const payee = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
+
+// eachLine is the beginning of a shell program that stays. It sets $id for each request.
+const eachLine = `while read -r line; do id=${line#*'"request":"'}; id=${id%%'"'*}; `
+
+func shell(t *testing.T, script string, stays bool, timeout time.Duration) *Program {
+	p := New(Config{
+		Command: []string{"/bin/sh", "-c", script}, Stays: stays, Timeout: timeout,
+		Network: bitcoin.Regtest, Log: slog.New(slog.DiscardHandler),
+	})
+	t.Cleanup(p.Close)
+	return p
+}
+
+// ask returns the verdict about a request as "approve", "refuse: REASON" or "later: REASON".
+func ask(t *testing.T, p *Program, id string) string {
+	switch err := p.Validate(t.Context(), frostfed.Request{ID: id, Kind: frostfed.KindRaw}); {
+	case err == nil:
+		return "approve"
+	case errors.Is(err, frostfed.Later(err.Error())):
+		return "later: " + err.Error()
+	default:
+		return "refuse: " + err.Error()
+	}
+}
+
+const failed = "later: the validator has failed"
+
+func TestOnlyAClearAnswerApprovesOrRefuses(t *testing.T) {
+	for script, want := range map[string]string{
+		`exit 0`:                "approve",
+		`echo '{"allow":true}'`: "approve",
+		`test -z "$HOME"`:       "approve", // the daemon's environment does not leak
+		`exit 1`:                "refuse: the validator gave no reason",
+		`exit 75`:               "later: the validator gave no reason",
+
+		`printf %s '{"allow":false,"reason":"no\u001border"}'; exit 1`: "refuse: no order",
+		`echo '{"allow":false,"later":true,"reason":"lag"}'; exit 75`:  "later: lag",
+
+		`exit 2`:                                 failed,
+		`kill -9 $$`:                             failed,
+		`echo ok`:                                failed,
+		`echo '{}'`:                              failed,
+		`echo '{"allow":false}'`:                 failed,
+		`echo '{"allow":true}'; exit 1`:          failed,
+		`echo '{"allow":true} {}'`:               failed,
+		`echo '{"allow":true,"unless":1}'`:       failed,
+		`printf '%100000s' ''`:                   failed,
+		`printf '{"allow":true}%100000s' 'junk'`: failed,
+	} {
+		if got := ask(t, shell(t, script, false, time.Minute), "1"); got != want {
+			t.Errorf("verdict of %s = %q, want %q", script, got, want)
+		}
+	}
+}
+
+func TestProgramThatHangsOrIsMissingIsAskedAgain(t *testing.T) {
+	for _, stays := range []bool{false, true} {
+		p := shell(t, "/bin/sleep 600; exit 0", stays, 50*time.Millisecond)
+		if got := ask(t, p, "1"); got != failed {
+			t.Errorf("verdict of a program that hangs (stays: %v) = %q, want %q", stays, got, failed)
+		}
+		p.cfg.Command = []string{"/no/such/program"}
+		if got := ask(t, p, "1"); got != failed {
+			t.Errorf("verdict of a missing program (stays: %v) = %q, want %q", stays, got, failed)
+		}
+	}
+}
+
+func TestOneProcessThatStaysAnswersManyRequests(t *testing.T) {
+	counter := eachLine + `n=$((n+1)); echo '{"request":"'$id'","allow":false,"reason":"'$n'"}'; done`
+	p := shell(t, counter, true, time.Minute)
+	for _, n := range []string{"1", "2", "3"} {
+		if got, want := ask(t, p, "id"+n), "refuse: "+n; got != want {
+			t.Errorf("verdict about request %s = %q, want %q", n, got, want)
+		}
+	}
+}
+
+func TestAnswerOfAProcessThatStaysCountsOnlyForItsRequest(t *testing.T) {
+	// It approves request 1 twice, so its second line is waiting when request 2 arrives.
+	p := shell(t, eachLine+`for i in 1 2; do echo '{"request":"1","allow":true}'; done; done`, true, time.Minute)
+	if first, second := ask(t, p, "1"), ask(t, p, "2"); first != "approve" || second != failed {
+		t.Errorf("verdicts = %q and %q, want an approval of request 1 only", first, second)
+	}
+}
+
+func TestProcessThatHasExitedIsReplaced(t *testing.T) {
+	p := shell(t, eachLine+`echo '{"request":"'$id'","allow":true}'; exit; done`, true, time.Minute)
+	if first, second := ask(t, p, "1"), ask(t, p, "2"); first != "approve" || second != "approve" {
+		t.Errorf("verdicts = %q and %q, want two approvals", first, second)
+	}
+}
+
+func TestPayoutIsPaidWhenProgramsThatStayApproveIt(t *testing.T) {
+	seen := filepath.Join(t.TempDir(), "seen")
+	approver := eachLine + `echo "$line" >>'` + seen + `'; echo '{"request":"'$id'","allow":true}'; done`
+	p := shell(t, approver, true, time.Minute)
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin(), frostfedtest.WithValidator(p.Validate),
+		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.ValidateSpends = true }))
+	c.Fund(1_000_000)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+
+	// Only one member orders the payout, so the other member's vote can only come from the program.
+	order := frostfed.Order{Reference: "week-1", Payees: []frostfed.Payee{{Address: payee, Amount: 50_000}}}
+	if _, err := c.Members()[0].Wallet().Pay(ctx, order); err != nil {
+		t.Fatal(err)
+	}
+	c.AwaitBroadcast()
+	want := `"spend":"payout","reference":"week-1","outputs":[{"address":"` + payee + `","amountSat":50000}]`
+	if got, err := os.ReadFile(seen); err != nil || !strings.Contains(string(got), want) {
+		t.Errorf("the program has read %s, %v; want %s in it", got, err, want)
+	}
+}
+
+func TestGuideShowsTheRequestForAPSBT(t *testing.T) {
+	script, err := bitcoin.ParseAddress(bitcoin.Regtest, payee)
+	if err != nil {
+		t.Fatal(err)
+	}
+	outputs := []*wire.TxOut{{Value: 900, PkScript: script}}
+	packet, err := psbt.New([]*wire.OutPoint{{Index: 1}}, outputs, 2, 0, []uint32{0})
+	if err != nil {
+		t.Fatal(err)
+	}
+	line, err := encode(frostfed.Request{
+		ID: "9c1f", Proposer: "bob", Key: "bridge", Kind: frostfed.KindPSBT, PSBT: packet, Context: []byte("hi"),
+		Slots:    []bitcoin.Slot{{Spent: wire.TxOut{Value: 1000}, Path: []uint32{0, 7}}},
+		Deadline: time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC),
+	}, bitcoin.Regtest)
+	if err != nil || !json.Valid(line) {
+		t.Fatalf("encode = %s, %v; want JSON", line, err)
+	}
+	block := docblock.Read(t, "../../../../docs/run/integrating.md", "request")
+	if !strings.Contains(strings.Join(strings.Fields(block), ""), strings.TrimSpace(string(line))) {
+		t.Errorf("the guide shows\n%s\nwant\n%s", block, line)
+	}
+}
+
+func FuzzParseAnswer(f *testing.F) {
+	f.Fuzz(func(t *testing.T, text []byte) {
+		a, err := parseAnswer(text)
+		isInvented := a.allow && !strings.Contains(string(text), "true")
+		if err == nil && (isInvented || strings.ContainsAny(a.reason, "\n\x1b")) {
+			t.Errorf("parseAnswer(%q) = %+v, want no approval out of nothing, and no control character", text, a)
+		}
+	})
+}

@@ -1,0 +1,2 @@
+// Package keys holds the commands that create signer keys and sign with them.
+package keys

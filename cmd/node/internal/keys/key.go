@@ -1,0 +1,194 @@
+package keys
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/hex"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+)
+
+func KeyCmd(a *cli.App) *cobra.Command {
+	return cli.Group("key", "Make and manage threshold keys",
+		keyNewCmd(a), keyListCmd(a), keyShowCmd(a), keyRotateCmd(a), keyRetireCmd(a))
+}
+
+func keyNewCmd(a *cli.App) *cobra.Command {
+	const suites = "bitcoin, ed25519, ristretto255, p256 or secp256k1"
+	var suiteName string
+	cmd := &cobra.Command{
+		Use:   "new NAME",
+		Short: "Vote to make a signer key",
+		Long: `Vote to create a signer key: a threshold key that signs any request that t members approve
+through their validators (the application's own checks); see 'frostfed sign'. A signer key
+is independent of the treasury key, which holds the federation's funds. Generating a key
+needs every member, so it waits for an absent member until t members replace or remove it.`,
+		Example: "  frostfed key new bridge --wait\n  frostfed key new releases --suite ed25519",
+	}
+	cmd.Flags().StringVar(&suiteName, "suite", "bitcoin", "the signature scheme: "+suites)
+	return vote.WithVote(a, cmd, "the key can sign", func(s *vote.Session, args []string) error {
+		suite := pb.Suite(pb.Suite_value["SUITE_"+strings.ToUpper(suiteName)])
+		if suite == pb.Suite_SUITE_UNSPECIFIED {
+			return cli.Usage(fmt.Errorf("%q is not a suite", suiteName), "choose "+suites)
+		}
+		req := &pb.GetKeyRequest{Name: "keys/" + args[0]}
+		var p *pb.Proposal
+		if key, err := s.Member.GetKey(s.Submit, req); err != nil || key.Suite != suite ||
+			key.Kind != pb.Key_KIND_SIGNER {
+			create := &pb.Proposal_CreateKey{KeyId: args[0], Suite: suite}
+			if p, err = s.Decide(&pb.Proposal{Change: &pb.Proposal_CreateKey_{CreateKey: create}}); err != nil {
+				return err
+			}
+		}
+		done := "The key can sign; see " + cli.QuoteCommand("frostfed", "key", "show", args[0]) + "."
+		return s.ShowEffect(p, done, func() (string, error) {
+			key, err := s.Member.GetKey(s.Ctx, req)
+			if err != nil || key.State == pb.Key_STATE_USABLE {
+				return "", err
+			}
+			return "the members are " + cli.EnumText(key.State, "STATE_") + " the key, which needs all of them", nil
+		})
+	})
+}
+
+func keyListCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List the keys",
+		Long: `List the federation's keys. Treasury keys hold the wallet's funds. After an initial test
+signature, they sign only what the members have agreed on in the replicated log. Signer
+keys sign any request that the validators of t members approve.
+
+JSON: ListKeysResponse of the API.`,
+		Example: "  frostfed key list",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
+			res, err := operator.All(ctx, c.ListKeys, &pb.ListKeysRequest{})
+			if err != nil {
+				return err
+			}
+			var rows [][]string
+			for _, k := range res.Keys {
+				rows = append(rows, []string{
+					cli.IDOf(k.Name), cli.EnumText(k.Kind, "KIND_"), cli.EnumText(k.Suite, "SUITE_"),
+					cli.EnumText(k.State, "STATE_"),
+					hex.EncodeToString(k.PublicKey),
+				})
+			}
+			return a.Show(res, func(w io.Writer) { cli.Table(w, "NAME KIND SUITE STATE KEY", rows) })
+		}),
+	}
+}
+
+func keyShowCmd(a *cli.App) *cobra.Command {
+	var addresses int32
+	cmd := &cobra.Command{
+		Use:   "show NAME",
+		Short: "Show a public key",
+		Long: `Show a public key. For a Bitcoin signer key, the command also prints the descriptor and
+addresses; the federation does not track funds at these addresses. An Ed25519 key is also
+printed as PEM.
+
+JSON: key and addresses (Key and ListAddressesResponse of the API).`,
+		Example: "  frostfed key show releases\n  frostfed key show bridge --addresses 10",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
+			if addresses < 1 || addresses > 500 {
+				return cli.Usage(fmt.Errorf("--addresses is %d", addresses), "give a number from 1 to 500")
+			}
+			key, err := c.GetKey(ctx, &pb.GetKeyRequest{Name: "keys/" + args[0]})
+			if err != nil {
+				return err
+			}
+			var derived *pb.ListAddressesResponse
+			if key.OutputDescriptor != "" {
+				req := &pb.ListAddressesRequest{Parent: key.Name, PageSize: addresses}
+				if derived, err = c.ListAddresses(ctx, req); err != nil {
+					return err
+				}
+			}
+			return a.Show(cli.JSONParts{"key": key, "addresses": derived}, func(w io.Writer) {
+				printKey(w, key, derived.GetAddresses())
+			})
+		}),
+	}
+	cmd.Flags().Int32Var(&addresses, "addresses", 1, "the `NUMBER` of addresses to show")
+	return cmd
+}
+
+func printKey(w io.Writer, key *pb.Key, addresses []*pb.Address) {
+	rows := [][2]string{
+		{"name", cli.IDOf(key.Name)}, {"kind", cli.EnumText(key.Kind, "KIND_")},
+		{"suite", cli.EnumText(key.Suite, "SUITE_")},
+		{"state", cli.EnumText(key.State, "STATE_")}, {"public key", hex.EncodeToString(key.PublicKey)},
+		{"first committee", cli.UnlessZero(key.FirstCommittee, cli.Count)}, {"descriptor", key.OutputDescriptor},
+	}
+	for _, address := range addresses {
+		rows = append(rows, [2]string{"address " + cli.Count(address.Index), address.Address})
+	}
+	cli.Fields(w, rows)
+	if key.Suite == pb.Suite_SUITE_ED25519 && key.State == pb.Key_STATE_USABLE {
+		if der, err := x509.MarshalPKIXPublicKey(ed25519.PublicKey(key.PublicKey)); err == nil {
+			fmt.Fprintf(w, "\n%s", pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
+		}
+	}
+}
+
+func keyRotateCmd(a *cli.App) *cobra.Command {
+	return vote.WithVote(a, &cobra.Command{
+		Use:   "rotate",
+		Short: "Vote to give all members new shares",
+		Long: `Vote to refresh the members' shares of all keys. New shares cannot be combined with old
+shares. All public keys and addresses stay valid. A refresh does not help if a member's
+secret seed was stolen, because the seed also decrypts the new shares; replace that member
+instead. If you run the command after the rotation was approved, it proposes another
+rotation.`,
+		Example: "  frostfed key rotate --wait",
+	}, "the members have their new shares", func(s *vote.Session, _ []string) error {
+		before, err := s.Member.GetStatus(s.Submit, &pb.GetStatusRequest{})
+		if err != nil {
+			return err
+		}
+		p, err := s.Decide(&pb.Proposal{Change: &pb.Proposal_RotateShares_{RotateShares: &pb.Proposal_RotateShares{}}})
+		if err != nil {
+			return err
+		}
+		return s.ShowEffect(p, "The members have new shares.", func() (string, error) {
+			now, err := s.Member.GetStatus(s.Ctx, &pb.GetStatusRequest{})
+			if err != nil || now.Committee.GetNumber() > before.Committee.GetNumber() {
+				return "", err
+			}
+			return "the members are dealing their new shares", nil
+		})
+	})
+}
+
+func keyRetireCmd(a *cli.App) *cobra.Command {
+	var c vote.Consent
+	cmd := &cobra.Command{
+		Use:   "retire NAME",
+		Short: "Vote to stop using a key",
+		Long: `Vote to stop using a key. The key is no longer reshared when the members change, so treat
+any later payment to its addresses as lost. Move the funds of a signer key before you
+retire it. The members refuse to retire a treasury key that is in use.`,
+		Example: "  frostfed key retire releases",
+	}
+	cli.AddYesFlag(cmd, &c.Yes)
+	return vote.WithVote(a, cmd, "the members have decided", func(s *vote.Session, args []string) error {
+		retire := &pb.Proposal_RetireKey{Key: "keys/" + args[0]}
+		change := &pb.Proposal{Change: &pb.Proposal_RetireKey_{RetireKey: retire}}
+		p, err := s.PreviewAndDecide(change, c, "Vote to retire the key "+args[0]+"?")
+		if err != nil {
+			return err
+		}
+		return s.ShowDecision(p, "")
+	})
+}

@@ -1,0 +1,309 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+)
+
+// maxSignedMessage is the API's limit on a payload.
+const maxSignedMessage = 512 << 10
+
+const howToSign = `Each member passes the request to its validator, which is the application's own check. A member
+that has no validator refuses the request.
+The command waits for the result and prints it; the exit code is 4 if the validators refuse.
+
+JSON: SigningRequest of the API.`
+
+func SignCmd(a *cli.App) *cobra.Command {
+	return cli.Group("sign", "Sign a PSBT or a message with a signer key",
+		signPSBTCmd(a), signMessageCmd(a), signListCmd(a), signShowCmd(a), signCancelCmd(a))
+}
+
+// withSigning completes a command that asks for a signature. payload fills in what is to be signed.
+func withSigning(a *cli.App, cmd *cobra.Command, payload func(*pb.SigningRequest, *pb.Key, []string) error) {
+	var keyName, validatorContext, requestID, out string
+	var noWait bool
+	f := cmd.Flags()
+	f.StringVar(&keyName, "key", "", "the `NAME` of the signer key")
+	f.StringVar(&validatorContext, "context", "", "text for the validators, such as an order number; it is not signed")
+	f.StringVarP(&out, "out", "o", "", "write the result to this new `FILE`")
+	f.BoolVar(&noWait, "no-wait", false, "print the request, and do not wait for the result")
+	vote.RequestIDFlag(cmd, &requestID, "request")
+	cli.Require(cmd, "key")
+	cmd.MarkFlagsMutuallyExclusive("out", "no-wait")
+	cmd.Long += "\n\n" + howToSign
+	s := new(vote.Session)
+	vote.WithSession(a, cmd, s, func(args []string) error {
+		if _, err := os.Lstat(out); err == nil { // before anything is signed
+			return cli.Hinted(fmt.Errorf("%s exists", out), "choose another name, or move it away")
+		}
+		key, err := s.Member.GetKey(s.Submit, &pb.GetKeyRequest{Name: "keys/" + keyName})
+		if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_FOUND) {
+			return cli.Hinted(fmt.Errorf("no key is called %q", keyName), "see 'frostfed key list'")
+		} else if err != nil {
+			return err
+		}
+		r := &pb.SigningRequest{Key: key.Name, Context: []byte(validatorContext)}
+		if err := payload(r, key, args); err != nil {
+			return err
+		}
+		requestID, s.Wait = cmp.Or(requestID, rand.Text()), !noWait
+		r, err = s.Member.CreateSigningRequest(s.Submit,
+			&pb.CreateSigningRequestRequest{SigningRequest: r, RequestId: requestID})
+		if err != nil {
+			return s.RepeatWith(requestID, operator.IfSent(err))
+		}
+		if noWait {
+			return a.Show(r, func(w io.Writer) { printSigning(w, r) })
+		}
+		if r, err = awaitSignature(s, r.Name); err != nil {
+			return s.RepeatWith(requestID, err)
+		}
+		if out != "" {
+			if err := cli.WriteNew(out, []byte(signingResult(r)+"\n")); err != nil {
+				return cli.Hinted(err, "'frostfed sign show %s' prints the result", cli.Short(cli.IDOf(r.Name)))
+			}
+		}
+		return a.Show(r, func(w io.Writer) {
+			if out == "" {
+				fmt.Fprintln(w, signingResult(r))
+			}
+		})
+	})
+}
+
+// awaitSignature returns a request once it is signed. It fails if the request ends in another way.
+func awaitSignature(s *vote.Session, name string) (r *pb.SigningRequest, err error) {
+	req := &pb.WaitSigningRequestRequest{Name: name, Timeout: &durationpb.Duration{Seconds: 1}}
+	err = s.Await(func() (string, error) {
+		if r, err = s.Member.WaitSigningRequest(s.Ctx, req); err != nil || r.State != pb.SigningRequest_STATE_OPEN {
+			return "", err
+		}
+		return "the request " + cli.Short(cli.IDOf(name)) + " is open; " + cli.WaitText(r.Wait), nil
+	})
+	if err != nil || r.State == pb.SigningRequest_STATE_SIGNED {
+		return r, err
+	}
+	code := cli.ExitError
+	if r.State == pb.SigningRequest_STATE_REFUSED {
+		code = cli.ExitRefused
+	}
+	return nil, cli.Fail(code, fmt.Errorf("the request is %s: %s", cli.EnumText(r.State, "STATE_"), r.Failure),
+		fmt.Sprintf("'frostfed sign show %s' shows the answer of each validator", cli.Short(cli.IDOf(name))))
+}
+
+// signingResult returns the result of a request as text, or "" if there is none.
+func signingResult(r *pb.SigningRequest) string {
+	switch {
+	case r.GetPsbt() != nil:
+		return base64.StdEncoding.EncodeToString(r.Result)
+	case r.GetBip322() != nil:
+		return string(r.Result)
+	}
+	return hex.EncodeToString(r.Result)
+}
+
+func signPSBTCmd(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "psbt FILE --key NAME",
+		Short: "Sign the inputs of a PSBT that use a signer key",
+		Long: `Sign each Taproot key path and script leaf in a PSBT that uses the given Bitcoin signer
+key. The command prints the PSBT with the signatures in base64, and does not finalize or
+broadcast it. To spend the federation's own funds (the treasury), use
+'frostfed payout psbt'.`,
+		Example: "  frostfed sign psbt withdrawal.psbt --key bridge --context order-12 --out signed.psbt",
+	}
+	withSigning(a, cmd, func(r *pb.SigningRequest, _ *pb.Key, args []string) error {
+		_, raw, err := cli.ReadPSBTFile(a, args[0])
+		r.Payload = &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: raw}}
+		return err
+	})
+	return cmd
+}
+
+func signMessageCmd(a *cli.App) *cobra.Command {
+	var file string
+	var isHash bool
+	var index uint32
+	cmd := &cobra.Command{
+		Use:   "message [TEXT] --key NAME",
+		Short: "Sign a message",
+		Long: `Sign a text, or the content of a file. A key of an RFC 9591 ciphersuite signs the message
+unchanged, and the signature is printed in hex. A Bitcoin key makes a BIP 322 signature
+for one of its addresses, which is printed in base64. With --hash, a Bitcoin key signs 32
+raw bytes (BIP 340), for example for Nostr.`,
+		Example: `  frostfed sign message --file release.txt --key releases --out release.sig
+  frostfed sign message reserves-2027 --key bridge --index 3`,
+	}
+	cmd.Flags().StringVar(&file, "file", "", "sign the content of this `FILE` (- is standard input)")
+	cmd.Flags().BoolVar(&isHash, "hash", false, "the message is 32 bytes in hex, which a Bitcoin key signs as they are")
+	cmd.Flags().Uint32Var(&index, "index", 0, "the `INDEX` of the address for which a Bitcoin key signs")
+	cmd.MarkFlagsMutuallyExclusive("hash", "index")
+	withSigning(a, cmd, func(r *pb.SigningRequest, key *pb.Key, args []string) (err error) {
+		if (file == "") == (len(args) == 0) {
+			return cli.Usage(errors.New("give either a text or --file"), "")
+		}
+		message := []byte(strings.Join(args, ""))
+		if file != "" {
+			if message, err = a.ReadFile(file, maxSignedMessage); err != nil {
+				return err
+			}
+		}
+		switch isBitcoin := key.Suite == pb.Suite_SUITE_BITCOIN; {
+		case !isBitcoin && (isHash || cmd.Flags().Changed("index")):
+			return cli.Usage(errors.New("--hash and --index are only for Bitcoin keys"), "")
+		case !isBitcoin:
+			r.Payload = &pb.SigningRequest_Rfc9591_{Rfc9591: &pb.SigningRequest_Rfc9591{Message: message}}
+		case isHash:
+			hash, err := hex.DecodeString(strings.TrimSpace(string(message)))
+			if err != nil || len(hash) != 32 {
+				return cli.Usage(errors.New("with --hash the message must be 64 hexadecimal digits"), "")
+			}
+			r.Payload = &pb.SigningRequest_Bip340_{Bip340: &pb.SigningRequest_Bip340{Message: hash}}
+		default:
+			bip322 := &pb.SigningRequest_Bip322{Message: message, Path: []uint32{0, index}}
+			r.Payload = &pb.SigningRequest_Bip322_{Bip322: bip322}
+		}
+		return nil
+	})
+	return cmd
+}
+
+func signListCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List signing requests",
+		Long: `List this member's signing requests, and the open requests of other members. This member
+keeps its own requests for 24 hours after they end.
+
+JSON: ListSigningRequestsResponse of the API.`,
+		Example: "  frostfed sign list",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
+			res, err := operator.All(ctx, c.ListSigningRequests, &pb.ListSigningRequestsRequest{})
+			if err != nil {
+				return err
+			}
+			var rows [][]string
+			for _, r := range res.SigningRequests {
+				rows = append(rows, []string{
+					cli.Short(cli.IDOf(r.Name)), cli.EnumText(r.State, "STATE_"), cli.IDOf(r.Key),
+					r.Proposer.GetDisplayName(),
+					cli.When(r.CreateTime), fmt.Sprintf("%.60s", signingSubject(r)),
+				})
+			}
+			return a.Show(res, func(w io.Writer) { cli.Table(w, "ID STATE KEY FROM CREATED SIGNS", rows) })
+		}),
+	}
+}
+
+func signingSubject(r *pb.SigningRequest) string {
+	switch payload := r.Payload.(type) {
+	case *pb.SigningRequest_Bip340_:
+		return fmt.Sprintf("hash %x", payload.Bip340.Message)
+	case *pb.SigningRequest_Bip322_:
+		return fmt.Sprintf("message %q", payload.Bip322.Message)
+	case *pb.SigningRequest_Rfc9591_:
+		return fmt.Sprintf("message %q", payload.Rfc9591.Message)
+	case *pb.SigningRequest_Psbt_:
+		return "PSBT " + base64.StdEncoding.EncodeToString(payload.Psbt.Psbt)
+	}
+	return ""
+}
+
+// findSigning returns the signing request whose ID begins with some digits.
+func findSigning(ctx context.Context, c cli.MemberClient, id string) (*pb.SigningRequest, error) {
+	name := "signingRequests/" + id
+	if len(id) == 64 {
+		return c.GetSigningRequest(ctx, &pb.GetSigningRequestRequest{Name: name})
+	}
+	res, err := operator.All(ctx, c.ListSigningRequests, &pb.ListSigningRequestsRequest{})
+	if err != nil {
+		return nil, err
+	}
+	var found []*pb.SigningRequest
+	for _, r := range res.SigningRequests {
+		if id != "" && strings.HasPrefix(r.Name, name) {
+			found = append(found, r)
+		}
+	}
+	if len(found) != 1 {
+		return nil, cli.Hinted(fmt.Errorf("%d signing requests have an ID that begins with %q", len(found), id),
+			"see 'frostfed sign list'")
+	}
+	return found[0], nil
+}
+
+func signShowCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "show ID",
+		Short: "Show a signing request, the validators' answers and the result",
+		Long: `Show a signing request. The first digits of its ID are enough.
+
+JSON: SigningRequest of the API.`,
+		Example: "  frostfed sign show 3fa4c1d2",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
+			r, err := findSigning(ctx, c, args[0])
+			if err != nil {
+				return err
+			}
+			return a.Show(r, func(w io.Writer) { printSigning(w, r) })
+		}),
+	}
+}
+
+func printSigning(w io.Writer, r *pb.SigningRequest) {
+	var validatorContext string
+	if len(r.Context) > 0 {
+		validatorContext = strconv.Quote(string(r.Context))
+	}
+	cli.Fields(w, [][2]string{
+		{"request", cli.IDOf(r.Name)}, {"state", cli.EnumText(r.State, "STATE_")}, {"failure", r.Failure},
+		{"key", cli.IDOf(r.Key)},
+		{"from", r.Proposer.GetDisplayName()}, {"signs", signingSubject(r)}, {"context", validatorContext},
+		{"expires", cli.When(r.ExpireTime)}, {"waits", cli.WaitText(r.Wait)}, {"result", signingResult(r)},
+	})
+	var rows [][]string
+	for _, v := range r.Verdicts {
+		rows = append(rows, []string{v.Member.GetDisplayName(), cli.EnumText(v.Answer, "ANSWER_"), v.Explanation})
+	}
+	cli.TableBelow(w, "VALIDATOR ANSWER REASON", rows)
+}
+
+func signCancelCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "cancel ID",
+		Short: "Cancel an open signing request of this member",
+		Long: `Cancel an open signing request of this member. Other members may already have signed, so
+cancelling does not guarantee that no signature exists.
+
+JSON: SigningRequest of the API.`,
+		Example: "  frostfed sign cancel 3fa4c1d2",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
+			r, err := findSigning(ctx, c, args[0])
+			if err != nil {
+				return err
+			}
+			if r, err = c.CancelSigningRequest(ctx, &pb.CancelSigningRequestRequest{Name: r.Name}); err != nil {
+				return err
+			}
+			return a.Show(r, func(w io.Writer) { printSigning(w, r) })
+		}),
+	}
+}

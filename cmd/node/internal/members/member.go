@@ -1,0 +1,22 @@
+package members
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+)
+
+func Cmd(a *cli.App) *cobra.Command {
+	return cli.Group("member", "See the members, admit newcomers, and remove members",
+		memberListCmd(a),
+		memberInviteCmd(a),
+		memberAdmitCmd(a),
+		memberRemoveCmd(a),
+		memberLeaveCmd(a),
+		memberHistoryCmd(a),
+		memberEvidenceCmd(a),
+		memberDepositCmd(a),
+		memberBondsCmd(a),
+		memberExitCmd(a),
+	)
+}

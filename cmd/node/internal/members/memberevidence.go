@@ -1,0 +1,94 @@
+package members
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+)
+
+func memberEvidenceCmd(a *cli.App) *cobra.Command {
+	var out string
+	cmd := &cobra.Command{
+		Use:   "evidence [ID]",
+		Short: "List the proofs that members have cheated, or export a proof",
+		Long: `List the proofs of cheating that this member holds. With an ID, or the beginning of
+an ID, write that proof as a file. It holds no secret, and anybody can check it with
+'frostfed verify evidence'.
+
+JSON: ListEvidenceResponse of the API, or Evidence.`,
+		Example: `  frostfed member evidence
+  frostfed member evidence 4f1c2ab8 --out bob.pem`,
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
+			if len(args) == 0 && out != "" {
+				return cli.Usage(errors.New("--out needs the ID of a proof"),
+					"'frostfed member evidence' lists the IDs")
+			}
+			all, err := operator.All(ctx, c.ListEvidence, &pb.ListEvidenceRequest{})
+			if err != nil {
+				return err
+			}
+			if len(args) == 0 {
+				return a.Show(all, func(w io.Writer) { printEvidence(w, all.Evidence) })
+			}
+			return exportEvidence(ctx, a, c, all.Evidence, args[0], out)
+		}),
+	}
+	cmd.Flags().StringVarP(&out, "out", "o", "", "file to write, which must not exist (default standard output)")
+	return cmd
+}
+
+func printEvidence(w io.Writer, all []*pb.Evidence) {
+	if len(all) == 0 {
+		fmt.Fprintln(w, "this member holds no proof of cheating")
+		return
+	}
+	var rows [][]string
+	for _, e := range all {
+		summary := e.Summary
+		if e.VerificationError != "" {
+			summary = "proves nothing: " + e.VerificationError
+		}
+		id := cli.Short(cli.IDOf(e.Name))
+		rows = append(rows, []string{id, e.Culprit.GetDisplayName(), e.Offence, cli.When(e.CreateTime), summary})
+	}
+	cli.Table(w, "ID MEMBER OFFENCE SAVED SUMMARY", rows)
+}
+
+func exportEvidence(ctx context.Context, a *cli.App, c cli.MemberClient, all []*pb.Evidence, id, out string) error {
+	var names []string
+	for _, e := range all {
+		if strings.HasPrefix(cli.IDOf(e.Name), id) {
+			names = append(names, e.Name)
+		}
+	}
+	if len(names) != 1 {
+		return cli.Hinted(fmt.Errorf("%d proofs have an ID that begins with %q", len(names), id),
+			"'frostfed member evidence' lists the IDs")
+	}
+	e, err := c.GetEvidence(ctx, &pb.GetEvidenceRequest{Name: names[0]})
+	if err != nil {
+		return err
+	}
+	if e.VerificationError != "" {
+		return cli.Hinted(fmt.Errorf("the file proves nothing: %s", e.VerificationError), "ask another member for it")
+	}
+	if out == "" {
+		return a.Show(e, func(w io.Writer) { fmt.Fprintf(w, "%s", e.Pem) })
+	}
+	if err := cli.WriteNew(out, e.Pem); err != nil {
+		return err
+	}
+	return a.Show(e, func(w io.Writer) {
+		fmt.Fprintf(w, "the proof against %s is in %s\n", cli.Clean(e.Culprit.GetDisplayName()), cli.Clean(out))
+		fmt.Fprintf(w, "next: anybody can run 'frostfed verify evidence %s --charter charter.toml --peer %s'\n",
+			cli.Clean(out), cli.Clean(cli.IDOf(e.Culprit.GetName())))
+	})
+}

@@ -1,0 +1,217 @@
+package members
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/btcsuite/btcd/wire/v2"
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/node"
+)
+
+type exitFlags struct {
+	phrase     cli.PhraseFlags
+	node       cli.ChainFlags
+	to, claims string
+	outputs    []string
+	feeRate    float64
+	send       bool
+}
+
+// maxExitFeeRate is in sat/vB. A higher rate is a typing error.
+const maxExitFeeRate = 10_000
+
+func memberExitCmd(a *cli.App) *cobra.Command {
+	var f exitFlags
+	cmd := &cobra.Command{
+		Use:   "exit --to ADDRESS",
+		Short: "Withdraw your bond, deposit or refund without the other members",
+		Long: `Withdraw this member's money without the federation and without a daemon. The command can
+spend three kinds of output: the refund of a member that has left, a deposit that never
+became a bond, and a bond whose time lock (the exit delay) has expired because the
+federation did not renew it. If the federation still works, run 'frostfed member leave'
+first.
+
+The command needs the data folder, the passphrase and a Bitcoin node. Without --send
+it only prints the signed transactions. If the fee was too low, repeat the command with a
+higher --fee-rate. Exit code 3 means that the Bitcoin node is not ready, or, with --send,
+that an output is still time-locked.
+
+JSON: exits (outpoint, amountSat, validFromHeight, state, error, txid, tx). A state
+is ready, sent, locked, rejected or dust.`,
+		Example: `  frostfed member exit --to bc1q...
+  frostfed member exit --to bc1q... --fee-rate 8.5 --send
+  frostfed member exit --to bc1q... --output 4f1c...:0 --send    # a deposit that was never admitted`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("fee-rate") && !(f.feeRate >= 0.1 && f.feeRate <= maxExitFeeRate) {
+				return cli.Usage(fmt.Errorf("--fee-rate %g is out of range", f.feeRate), "give 0.1 to 10000 sat/vB")
+			}
+			exits, err := signExits(cmd.Context(), a, f)
+			switch {
+			case errors.Is(err, frostfed.ErrNothingToExit):
+				return cli.Hinted(err, "name a deposit with --output; if the bond has moved while this member was "+
+					"offline, give the file exit.claims from 'frostfed member bonds --export' as --claims")
+			case errors.Is(err, bitcoin.ErrFeeRate):
+				return cli.Usage(err, "give --fee-rate in sat/vB")
+			case err != nil:
+				return err
+			}
+			return showExits(a, exits, f.send)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.to, "to", "", "address of your own wallet")
+	flags.Float64Var(&f.feeRate, "fee-rate", 0, "fee rate in sat/vB (default the Bitcoin node's estimate)")
+	flags.BoolVar(&f.send, "send", false, "broadcast the transactions that are valid already")
+	flags.StringArrayVar(&f.outputs, "output", nil, "`TXID:INDEX` of a further deposit or refund to spend (repeatable)")
+	flags.StringVar(&f.claims, "claims", "", "`FILE` exit.claims from another member; it need not be trusted")
+	cli.Require(cmd, "to")
+	f.phrase.Add(cmd)
+	f.node.Add(cmd)
+	return cmd
+}
+
+// withoutBroadcast is a Bitcoin node that drops transactions instead of sending them.
+type withoutBroadcast struct{ chain.Backend }
+
+func (withoutBroadcast) Submit(context.Context, *wire.MsgTx) error { return nil }
+
+func signExits(ctx context.Context, a *cli.App, f exitFlags) ([]frostfed.ExitTx, error) {
+	dir, err := a.Dir()
+	if err != nil {
+		return nil, err
+	}
+	charter, err := node.Dir(dir).Charter()
+	if err != nil {
+		return nil, cli.Hinted(err, "name the member's data folder with --dir")
+	}
+	order, err := exitOrder(a, f, charter.Network)
+	if err != nil {
+		return nil, err
+	}
+	backend, done, err := cli.SyncedChain(ctx, a, charter.Network, f.node)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	if !f.send {
+		backend = withoutBroadcast{backend}
+	}
+	phrase, err := a.Passphrase(ctx, f.phrase, false)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(phrase)
+	return frostfed.Exit(ctx, frostfed.Config{Dir: dir, Passphrase: phrase, Chain: backend}, order)
+}
+
+func exitOrder(a *cli.App, f exitFlags, networkName string) (frostfed.ExitOrder, error) {
+	order := frostfed.ExitOrder{To: f.to, FeeRate: bitcoin.SatPerKWU(f.feeRate * float64(bitcoin.PerVByte(1)))}
+	network, err := bitcoin.ParseNetwork(networkName)
+	if err != nil {
+		return order, err
+	}
+	if _, err := bitcoin.ParseDefinedAddress(network, f.to); err != nil {
+		return order, cli.Usage(fmt.Errorf("--to: %w", err), "give an address of your own wallet on %s", networkName)
+	}
+	for _, text := range f.outputs {
+		output, err := wire.NewOutPointFromString(text)
+		if err != nil {
+			return order, cli.Usage(fmt.Errorf("--output %q: %w", text, err), "give TXID:INDEX")
+		}
+		order.Outputs = append(order.Outputs, *output)
+	}
+	if f.claims != "" {
+		raw, err := a.ReadFile(f.claims, 64<<20)
+		if err != nil {
+			return order, err
+		}
+		if order.Claims, err = bond.DecodeUTXOs(raw); err != nil {
+			return order, cli.Hinted(fmt.Errorf("%s: %w", f.claims, err),
+				"give the file exit.claims from 'frostfed member bonds --export'")
+		}
+	}
+	return order, nil
+}
+
+type ExitResult struct {
+	OutPoint  string `json:"outpoint"`
+	AmountSat int64  `json:"amountSat"` // after the fee
+	ValidFrom uint32 `json:"validFromHeight"`
+	State     string `json:"state"`
+	Error     string `json:"error"`
+	TxID      string `json:"txid"`
+	Tx        string `json:"tx"` // signed, in hexadecimal
+}
+
+func newExitResult(exit frostfed.ExitTx, isSent bool) ExitResult {
+	r := ExitResult{ValidFrom: uint32(exit.ValidFrom), State: "ready"}
+	switch {
+	case exit.Tx == nil:
+		r.State = "dust"
+	case errors.Is(exit.Err, frostfed.ErrTooEarly):
+		r.State = "locked"
+	case exit.Err != nil:
+		r.State = "rejected"
+	case isSent:
+		r.State = "sent"
+	}
+	if exit.Err != nil {
+		r.Error = exit.Err.Error()
+	}
+	if exit.Tx != nil {
+		var raw bytes.Buffer
+		_ = exit.Tx.Serialize(&raw) // a buffer does not fail
+		r.OutPoint, r.AmountSat = exit.Tx.TxIn[0].PreviousOutPoint.String(), exit.Tx.TxOut[0].Value
+		r.TxID, r.Tx = exit.Tx.TxID(), hex.EncodeToString(raw.Bytes())
+	}
+	return r
+}
+
+// showExits prints the result of an exit. With send, it returns an error unless all outputs that can pay their fees
+// were sent.
+func showExits(a *cli.App, exits []frostfed.ExitTx, send bool) error {
+	var results []ExitResult
+	states := make(map[string]int)
+	for _, exit := range exits {
+		r := newExitResult(exit, send)
+		results = append(results, r)
+		states[r.State]++
+	}
+	err := a.Show(map[string]any{"exits": results}, func(w io.Writer) {
+		for _, r := range results {
+			cli.Fields(w, [][2]string{
+				{"output", r.OutPoint}, {"state", r.State}, {"reason", r.Error},
+				{"you get", cli.UnlessZero(r.AmountSat, cli.Amount)}, {"valid from", "block " + cli.Count(r.ValidFrom)},
+				{"txid", r.TxID}, {"transaction", r.Tx},
+			})
+			fmt.Fprintln(w)
+		}
+		if states["ready"] > 0 {
+			fmt.Fprintln(w, "nothing was sent\nnext: run the same command with --send")
+		}
+	})
+	switch {
+	case err != nil || !send:
+		return err
+	case states["rejected"] > 0:
+		return cli.Hinted(fmt.Errorf("the Bitcoin node has rejected %d of %d exits", states["rejected"], len(exits)),
+			"if the reason is the fee, give a higher --fee-rate")
+	case states["locked"] > 0:
+		return cli.NotReady(fmt.Errorf("%d of %d outputs are still locked", states["locked"], len(exits)),
+			"run this again from the block shown")
+	case states["sent"] == 0:
+		return cli.Hinted(errors.New("no output can pay its fee"), "give a lower --fee-rate")
+	}
+	return nil
+}

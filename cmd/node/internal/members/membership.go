@@ -1,0 +1,354 @@
+package members
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// findMember returns the node with a peer ID or a name.
+func findMember(ctx context.Context, c cli.MemberClient, name string) (*pb.Member, error) {
+	members, err := cli.ListMembers(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	return PickMember(members, name)
+}
+
+// PickMember returns the member with the given name or peer ID. It refuses a name that a new member has reused after
+// the earlier member with that name departed. Without this refusal, an operator who repeats a command about the old
+// member would vote against the new member.
+func PickMember(members []*pb.Member, name string) (*pb.Member, error) {
+	var found *pb.Member
+	for _, m := range members {
+		if cli.IDOf(m.Name) == name {
+			return m, nil
+		}
+		if m.DisplayName != name {
+			continue
+		}
+		if found != nil {
+			return nil, cli.Hinted(fmt.Errorf("several nodes are called %q", name),
+				"give the peer ID that 'frostfed member list' shows")
+		}
+		found = m
+	}
+	if found == nil {
+		return nil, cli.Hinted(fmt.Errorf("no member is called %q", name), "see 'frostfed member list'")
+	}
+	return found, nil
+}
+
+func memberListCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List the members, and how this member reaches them",
+		Long: `List the members, the applicants (admitted nodes that have no key shares yet), and the
+nodes that have left recently. This member reaches a node directly, through a relay, or
+through other members. A node is shown as silent if there is a connection or a route to
+it, but it does not respond.
+
+JSON: ListMembersResponse of the API.`,
+		Example: "  frostfed member list",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
+			members, err := cli.ListMembers(ctx, c)
+			if err != nil {
+				return err
+			}
+			var rows [][]string
+			for _, m := range members {
+				rows = append(rows, memberRow(m))
+			}
+			return a.Show(&pb.ListMembersResponse{Members: members}, func(w io.Writer) {
+				cli.Table(w, "NAME ROLE REACHED PING FINGERPRINT PEER", rows)
+			})
+		}),
+	}
+}
+
+func memberRow(m *pb.Member) []string {
+	role, reached := cli.EnumText(m.Role, "ROLE_"), cli.EnumText(m.Reachability, "REACHABILITY_")
+	for _, cause := range m.Causes {
+		role += ", " + cli.EnumText(cause, "CAUSE_")
+	}
+	if m.Replaces != nil {
+		role += ", replaces " + m.Replaces.DisplayName
+	}
+	if m.Reachability == pb.Member_REACHABILITY_DIRECT && m.Connection.GetPath() == pb.Connection_PATH_RELAYED {
+		reached = "relayed"
+	}
+	if len(m.Forwarders) > 0 {
+		reached += " by " + strings.Join(cli.DisplayNames(m.Forwarders), ", ")
+	}
+	var ping, fingerprint string
+	if m.RoundTrip != nil {
+		ping = m.RoundTrip.AsDuration().Round(time.Millisecond).String()
+	}
+	if card, err := membership.ParseCard(m.Card); err == nil {
+		fingerprint = cli.CardFingerprint(card)
+	}
+	return []string{m.DisplayName, role, reached, ping, fingerprint, cli.IDOf(m.Name)}
+}
+
+func memberInviteCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "invite",
+		Short: "Print an invitation for a newcomer or a restored member",
+		Long: `Print the invitation that a new member passes to 'frostfed join'. The invitation contains
+no secret and grants no rights. The new member relies on it to identify the federation, so
+send it over an authenticated channel. The new member replies with its card, and the
+members vote on that card with 'frostfed member admit'.
+
+The command also prints the committee's fingerprint, which is the same at all members. The
+operator of a new or restored member will ask you for it.
+
+JSON: Invitation of the API.`,
+		Example: "  frostfed member invite",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			req := &pb.GetInvitationRequest{}
+			return cli.Ask(cmd, a, cli.MemberClient.GetInvitation, req, func(w io.Writer, invitation *pb.Invitation) {
+				fmt.Fprintln(w, invitation.Text)
+				if parsed, err := membership.ParseInvitation(invitation.Text); err == nil {
+					fmt.Fprintln(a.Err, cli.FingerprintLine(parsed))
+				}
+				fmt.Fprintln(a.Err, "The newcomer gives this invitation to 'frostfed join', and sends you its card. "+
+					"Then run 'frostfed member admit CARD', with '--replace MEMBER' if it takes a member's place. "+
+					"A restored member runs 'frostfed join --restored' instead.")
+			})
+		},
+	}
+}
+
+func memberAdmitCmd(a *cli.App) *cobra.Command {
+	var deposit, replace string
+	var c vote.Consent
+	cmd := &cobra.Command{
+		Use:   "admit CARD",
+		Short: "Vote to admit a newcomer",
+		Long: `Vote to admit the node that CARD describes. CARD is the card's text or a file that
+contains it. The new member receives a share of every key, so first confirm the card's
+fingerprint with its operator. The node becomes a member once its daemon is running and
+has received its shares. In a federation with bonds, its bond must be locked first.
+All of the federation's addresses and public keys stay valid.`,
+		Example: `  frostfed member admit frank.card
+  frostfed member admit frank.card --replace dave --wait
+  frostfed member admit frank.card --deposit 9f3c...e1:0`,
+	}
+	cmd.Flags().StringVar(&deposit, "deposit", "", "with bonds: the `TXID:INDEX` of the deposit that the newcomer paid")
+	cmd.Flags().StringVar(&replace, "replace", "", "the `MEMBER` that leaves when the newcomer enters")
+	cli.AddYesFlag(cmd, &c.Yes)
+	return vote.WithVote(a, cmd, "the newcomer is a member", func(s *vote.Session, args []string) error {
+		card, err := cli.CardArgument(a, args[0])
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(a.Err, "The card of %s has the fingerprint %s.\n", card.Name, cli.CardFingerprint(card))
+		req := &pb.GetMemberRequest{Name: "members/" + peer.ID(card.NodeID()).String()}
+		var p *pb.Proposal
+		if m, err := s.Member.GetMember(s.Submit, req); err != nil || m.Role == pb.Role_ROLE_DEPARTED {
+			admit, err := admission(s, card, deposit, replace)
+			if err != nil {
+				return err
+			}
+			change := &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}}
+			if p, err = s.PreviewAndDecide(change, c, "Vote to admit "+card.Name+"?"); err != nil {
+				return err
+			}
+		} else if err := checkAdmitted(s, m, deposit, replace); err != nil {
+			return err
+		}
+		return s.ShowEffect(p, card.Name+" is a member.", func() (string, error) {
+			switch m, err := s.Member.GetMember(s.Ctx, req); {
+			case err != nil:
+				return "", err
+			case m.Role == pb.Role_ROLE_APPLICANT:
+				return card.Name + " is admitted, and becomes a member once it runs and has its shares", nil
+			case m.Role == pb.Role_ROLE_DEPARTED:
+				return "", cli.Hinted(fmt.Errorf("%s was dropped", card.Name), "'frostfed member list' shows the cause")
+			}
+			return "", nil
+		})
+	})
+}
+
+// checkAdmitted returns an error if the flags ask for more than the admission of m, which is decided, has achieved.
+func checkAdmitted(s *vote.Session, m *pb.Member, deposit, replace string) error {
+	advice := fmt.Sprintf("cancel that admission with 'frostfed member remove %s', then repeat this command",
+		cli.IDOf(m.Name))
+	if m.Role != pb.Role_ROLE_APPLICANT {
+		advice = "give the card of a newcomer"
+	}
+	if replace != "" {
+		old, err := findMember(s.Submit, s.Member, replace)
+		if err != nil {
+			return err
+		}
+		if old.Role == pb.Role_ROLE_MEMBER && old.Name != m.Replaces.GetName() {
+			return cli.Hinted(fmt.Errorf("%s is admitted already, and not in place of %s", m.DisplayName,
+				old.DisplayName),
+				"%s", advice)
+		}
+	}
+	if deposit == "" {
+		return nil
+	}
+	status, err := s.Member.GetStatus(s.Submit, &pb.GetStatusRequest{})
+	isImport := func(w *pb.Wait) bool { return w.Reason == pb.Wait_REASON_IMPORT }
+	isMissing := func(w *pb.Wait) bool {
+		return w.Reason == pb.Wait_REASON_DEPOSIT_MISSING && slices.Contains(cli.DisplayNames(w.Members), m.DisplayName)
+	}
+	if slices.ContainsFunc(status.GetWaits(), isMissing) && !slices.ContainsFunc(status.GetWaits(), isImport) {
+		return cli.Hinted(fmt.Errorf("%s is admitted already, and without this deposit", m.DisplayName), "%s", advice)
+	}
+	return err
+}
+
+// admission builds the proposal to admit a card. The outpoint deposit and the member name replace may be empty.
+func admission(
+	s *vote.Session, card *membership.Card, deposit, replace string,
+) (_ *pb.Proposal_AdmitMember, err error) {
+	admit := &pb.Proposal_AdmitMember{Card: card.String()}
+	if replace != "" {
+		old, err := findMember(s.Submit, s.Member, replace)
+		if err != nil {
+			return nil, err
+		}
+		admit.Replaces = old.Name
+	}
+	if deposit != "" {
+		req := &pb.VerifyDepositRequest{Card: admit.Card, Outpoint: deposit}
+		admit.Deposit, err = s.Member.VerifyDeposit(s.Submit, req)
+	}
+	return admit, err
+}
+
+func memberRemoveCmd(a *cli.App) *cobra.Command {
+	var c vote.Consent
+	var fine bool
+	cmd := &cobra.Command{
+		Use:   "remove MEMBER",
+		Short: "Vote to remove a member",
+		Long: `Vote to remove a member or an applicant, given by its name or its peer ID. When a member
+is removed, the remaining members get new shares of all keys, and the threshold is
+recomputed from their number. An approved removal cannot be undone, so the command first
+shows its consequences. To keep the threshold, use 'frostfed member admit --replace'.`,
+		Example: "  frostfed member remove dave\n  frostfed member remove dave --weaken --wait",
+	}
+	cli.AddYesFlag(cmd, &c.Yes)
+	vote.AddWeakenFlag(cmd, &c.Weaken)
+	cmd.Flags().BoolVar(&fine, "fine", false, "with bonds: deduct the charter's fine for silence from its bond")
+	return vote.WithVote(a, cmd, "the member has departed", func(s *vote.Session, args []string) error {
+		m, err := findMember(s.Submit, s.Member, args[0])
+		if err != nil {
+			return err
+		}
+		var p *pb.Proposal
+		if m.Role != pb.Role_ROLE_DEPARTED && m.Role != pb.Role_ROLE_LEAVING {
+			remove := &pb.Proposal_RemoveMember{Member: m.Name, Fine: fine}
+			change := &pb.Proposal{Change: &pb.Proposal_RemoveMember_{RemoveMember: remove}}
+			if p, err = s.PreviewAndDecide(change, c, "Vote to remove "+m.DisplayName+"?"); err != nil {
+				return err
+			}
+		}
+		return s.ShowEffect(p, m.DisplayName+" has departed.", func() (string, error) {
+			now, err := s.Member.GetMember(s.Ctx, &pb.GetMemberRequest{Name: m.Name})
+			if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_FOUND) || now.GetRole() == pb.Role_ROLE_DEPARTED {
+				return "", nil
+			}
+			return m.DisplayName + " departs once the other members have their new shares", err
+		})
+	})
+}
+
+func memberLeaveCmd(a *cli.App) *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "leave",
+		Short: "Leave the federation",
+		Long: `Announce that this member is leaving the federation. The announcement needs no approval
+and cannot be undone. If the rest would tolerate fewer faults, or none, the member keeps its
+seat until the others vote it out or admit a newcomer. You may stop the daemon at any time,
+but the member counts as absent until it has departed.
+
+JSON: effect; proposal (always null).`,
+		Example: "  frostfed member leave --wait",
+	}
+	s := new(vote.Session)
+	cli.AddYesFlag(cmd, &yes)
+	cmd.Flags().BoolVar(&s.Wait, "wait", false, "wait until this member may be switched off")
+	return vote.WithSession(a, cmd, s, func([]string) error {
+		status, err := s.Member.GetStatus(s.Submit, &pb.GetStatusRequest{})
+		if err != nil {
+			return err
+		}
+		self := status.Self.GetDisplayName()
+		if status.Role != pb.Role_ROLE_DEPARTED {
+			res, err := s.Member.Leave(s.Submit, &pb.LeaveRequest{Name: status.Self.GetName(), PreviewOnly: true})
+			if err != nil {
+				return err
+			}
+			vote.PrintPreview(a.Err, res.Preview)
+			question := fmt.Sprintf("Shall %s leave %s permanently?", self, status.FederationDisplayName)
+			if err := a.AskToConfirm(yes, question); err != nil {
+				return err
+			}
+			ctx, cancel := s.AfterPrompt()
+			defer cancel()
+			if _, err := s.Member.Leave(ctx, &pb.LeaveRequest{Name: status.Self.GetName()}); err != nil {
+				return s.VoteError(operator.IfSent(err))
+			}
+		}
+		return s.ShowEffect(nil, self+" has departed, and may be switched off.", func() (string, error) {
+			status, err := s.Member.GetStatus(s.Ctx, &pb.GetStatusRequest{})
+			pending := self + " is leaving, and counts as absent if it is stopped now"
+			for _, wait := range status.GetWaits() {
+				if wait.Reason == pb.Wait_REASON_RELEASE || wait.Reason == pb.Wait_REASON_TOO_FEW_MEMBERS {
+					return pending + "; " + cli.WaitText(wait), nil
+				}
+			}
+			if status.GetRole() == pb.Role_ROLE_DEPARTED {
+				return "", nil
+			}
+			return pending, err
+		})
+	})
+}
+
+func memberHistoryCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "history",
+		Short: "List all committees since the founding",
+		Long: `List the committees (the successive sets of members), oldest first, with the members that
+joined and departed each time. Each change of members and each rotation of key shares
+starts a new committee.
+
+JSON: ListCommitteesResponse of the API.`,
+		Example: "  frostfed member history",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
+			res, err := operator.All(ctx, c.ListCommittees, &pb.ListCommitteesRequest{})
+			if err != nil {
+				return err
+			}
+			var rows [][]string
+			for _, c := range res.Committees {
+				rows = append(rows, []string{
+					cli.Count(c.Number), cli.When(c.StartTime), fmt.Sprintf("%d of %d", c.Threshold, len(c.Members)),
+					cli.RefNames(c.JoinedMembers), cli.RefNames(c.DepartedMembers),
+				})
+			}
+			return a.Show(res, func(w io.Writer) { cli.Table(w, "COMMITTEE SINCE THRESHOLD JOINED DEPARTED", rows) })
+		}),
+	}
+}

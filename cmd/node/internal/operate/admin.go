@@ -1,0 +1,26 @@
+package operate
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/setup"
+)
+
+func AdminCmd(a *cli.App) *cobra.Command {
+	return cli.Group("admin", "Manage this member: its daemon, its settings and who may call it",
+		pauseCmd(a),
+		resumeCmd(a),
+		eventsCmd(a),
+		vouchCmd(a),
+		stopCmd(a),
+		reloadCmd(a),
+		adminConfigCmd(a),
+		upgradeCmd(a),
+		adminPassphraseCmd(a),
+		setup.CharterCmd(a),
+		setup.CardCmd(a),
+		tokenCmd(a),
+		auditCmd(a),
+	)
+}

@@ -1,0 +1,278 @@
+package operate
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/member/backup"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/recovery"
+)
+
+// backupCommands holds the flags of the commands for backups.
+type backupCommands struct {
+	*cli.App
+	phrase       cli.PhraseFlags
+	workFactor   int
+	recoveryFile string
+}
+
+func BackupCmd(a *cli.App) *cobra.Command {
+	b := &backupCommands{App: a}
+	return cli.Group("backup", "Make, check and restore this member's backup", b.createCmd(), b.checkCmd(),
+		b.restoreCmd())
+}
+
+// A backupView is the result of all three commands.
+type backupView struct {
+	Member         string `json:"member"`
+	Federation     string `json:"federation"`
+	FederationName string `json:"federationName"`
+
+	// These fields describe the recovery file, and are zero if there is none.
+	Committee uint32      `json:"committee"`
+	Serial    uint64      `json:"serial"`
+	Checksum  string      `json:"checksum"`
+	Keys      []backupKey `json:"keys"`
+}
+
+type backupKey struct {
+	Name      string `json:"name"`
+	Retired   bool   `json:"retired"`
+	Threshold int    `json:"threshold"`
+	Holders   int    `json:"holders"`
+	HasShare  bool   `json:"hasShare"`
+}
+
+// viewBackup describes a backup. opened holds the keys whose shares have been opened and verified.
+func viewBackup(b *backup.Backup, opened []recovery.Key) backupView {
+	v := backupView{
+		Member: b.Card.Name, Federation: b.Charter.ID().String(), FederationName: b.Charter.Name, Keys: []backupKey{},
+	}
+	if f := b.Recovery; f != nil {
+		v.Committee, v.Serial, v.Checksum = f.Committee, f.Serial, f.Checksum()
+		for _, key := range f.Keys {
+			isSame := func(other recovery.Key) bool { return slices.Equal(other.Public, key.Public) }
+			hasShare := slices.ContainsFunc(opened, isSame)
+			v.Keys = append(v.Keys,
+				backupKey{key.Name, key.Retired, key.Sharing.Threshold, len(key.Sharing.HostKeys), hasShare})
+		}
+	}
+	return v
+}
+
+func (v backupView) print(w io.Writer) {
+	file := "none, because the member had no keys yet"
+	if v.Checksum != "" {
+		file = fmt.Sprintf("committee %d, serial %d, checksum %.32s", v.Committee, v.Serial, v.Checksum)
+	}
+	rows := [][2]string{
+		{"member", v.Member},
+		{"federation", fmt.Sprintf("%s, ID %s", v.FederationName, cli.Short(v.Federation))},
+		{"recovery file", file},
+	}
+	for _, key := range v.Keys {
+		label, verdict := "key", "this member holds no share"
+		if key.Retired {
+			label = "retired key"
+		}
+		if key.HasShare {
+			verdict = "the share opens"
+		}
+		rows = append(rows, [2]string{label,
+			fmt.Sprintf("%s: %s; %d of %d shares sign", key.Name, verdict, key.Threshold, key.Holders)})
+	}
+	cli.Fields(w, rows)
+}
+
+const backupJSON = `JSON: member, federation, federationName, committee, serial, checksum, and keys (name,
+retired, threshold, holders, hasShare).`
+
+func (b *backupCommands) createCmd() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "create FILE",
+		Short: "Write the backup, which you need to make only once",
+		Long: `Write this member's secret seed, card, charter, settings and current recovery file to a
+new FILE, encrypted with the member's passphrase. The command then reads FILE back and
+checks it. The daemon may keep running.
+
+The seed never changes, so one backup is enough. The recovery file does change: set
+recovery_copy in config.toml, so that the daemon keeps a current copy on another disk.
+A restore brings back today's settings, so make a new backup after you change [policy].
+
+Keep FILE and the passphrase in different places. Anybody who has both can decrypt all key
+shares of this member, including shares that it receives later. See docs/run/recover.md.
+
+` + backupJSON,
+		Example: "  frostfed backup create /media/usb/alice.backup",
+		RunE:    func(cmd *cobra.Command, args []string) error { return b.create(cmd, args[0]) },
+	}
+	b.phrase.Add(cmd)
+	cli.AddWorkFactorFlag(cmd, &b.workFactor)
+	return cmd
+}
+
+func (b *backupCommands) create(cmd *cobra.Command, path string) error {
+	dir, err := b.Dir()
+	if err := hint.Join(err, cli.CheckWorkFactor(b.workFactor)); err != nil {
+		return err
+	}
+	if _, err := node.Dir(dir).Card(); err != nil {
+		return err
+	}
+	if _, err := node.Dir(dir).Charter(); err != nil {
+		return err
+	}
+	phrase, err := b.Passphrase(cmd.Context(), b.phrase, false)
+	if err != nil {
+		return err
+	}
+	defer clear(phrase)
+	made, err := backup.Create(dir, path, phrase, b.workFactor)
+	if err != nil {
+		return err
+	}
+	defer made.Wipe()
+	opened, checkErr := made.Check()
+	if checkErr != nil && !isBeforeJoining(checkErr) {
+		return cli.Hinted(fmt.Errorf("the backup in %s does not pass its check: %w", cli.Clean(path), checkErr),
+			"do not rely on this file; run 'frostfed doctor'")
+	}
+	view := viewBackup(made, opened)
+	return b.Show(view, func(w io.Writer) {
+		view.print(w)
+		fmt.Fprintf(w, "\nThe backup is in %s. Keep it away from this machine and from the passphrase.\n",
+			cli.Clean(path))
+		if checkErr != nil {
+			fmt.Fprintf(w, "It opens no current share yet. Once this member is in the committee, run:\n"+
+				"  frostfed backup check %s --recovery RECOVERY_FILE\n", cli.Clean(path))
+		}
+		fmt.Fprintf(w, "A rescue also needs the newest recovery file; '%s' checks its copy.\n", b.Next("doctor"))
+	})
+}
+
+// isBeforeJoining reports whether an error of Backup.Check is normal for a backup made before the member joined.
+func isBeforeJoining(err error) bool {
+	return errors.Is(err, backup.ErrNoRecovery) || errors.Is(err, backup.ErrNotMember)
+}
+
+func (b *backupCommands) checkCmd() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "check FILE",
+		Short: "Check that this member's key shares can be recovered from a backup",
+		Long: `Decrypt a backup, verify its recovery file, and decrypt and verify each key share that
+the file holds for this member. The command needs no data folder, no daemon and no
+network, so run it on another machine.
+
+The recovery file inside a backup dates from the day of the backup. To check the file that
+a rescue would use today, pass the daemon's current copy (recovery_copy in config.toml)
+with --recovery.
+
+` + backupJSON,
+		Example: `  frostfed backup check alice.backup
+  frostfed backup check alice.backup --recovery /mnt/nas/recovery.json`,
+		RunE: func(cmd *cobra.Command, args []string) error { return b.check(cmd, args[0]) },
+	}
+	b.addOpenFlags(cmd)
+	return cmd
+}
+
+func (b *backupCommands) check(cmd *cobra.Command, path string) error {
+	return b.open(cmd, path, func(checked *backup.Backup, _ []byte) error {
+		opened, err := checked.Check()
+		if err != nil {
+			return err
+		}
+		view := viewBackup(checked, opened)
+		return b.Show(view, func(w io.Writer) {
+			view.print(w)
+			fmt.Fprintln(w, "\nThe backup is good. This recovery file is the newest only if 'frostfed status'")
+			fmt.Fprintln(w, "shows the same checksum. An older file may lack the key that now holds the funds.")
+		})
+	})
+}
+
+func (b *backupCommands) restoreCmd() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "restore FILE",
+		Short: "Recreate a data folder from a backup",
+		Long: `Recreate this member's data folder from a backup. The folder must be empty or absent.
+First make sure that the member's old daemon is stopped and cannot start again.
+
+A backup does not hold the log, so the member starts only after 'frostfed join --restored'
+with a fresh invitation of a running member. If the other members have lost their databases
+too, see 'frostfed rescue'.
+
+` + backupJSON,
+		Example: "  frostfed backup restore alice.backup --dir /var/lib/frostfed/member",
+		RunE:    func(cmd *cobra.Command, args []string) error { return b.restore(cmd, args[0]) },
+	}
+	b.addOpenFlags(cmd)
+	cli.AddWorkFactorFlag(cmd, &b.workFactor)
+	return cmd
+}
+
+func (b *backupCommands) restore(cmd *cobra.Command, path string) error {
+	dir, err := b.Dir()
+	if err := hint.Join(err, cli.CheckWorkFactor(b.workFactor)); err != nil {
+		return err
+	}
+	if err := backup.CheckEmpty(dir); err != nil {
+		return err
+	}
+	return b.open(cmd, path, func(restored *backup.Backup, phrase []byte) error {
+		opened, err := restored.Check()
+		if err != nil && !isBeforeJoining(err) {
+			return err
+		}
+		if err := restored.Restore(dir, phrase, b.workFactor); err != nil {
+			return err
+		}
+		view := viewBackup(restored, opened)
+		return b.Show(view, func(w io.Writer) {
+			view.print(w)
+			fmt.Fprintf(w, "\nThe member is restored in %s. Next:\n", cli.Clean(dir))
+			fmt.Fprintln(w, "  - Make sure that the old member is switched off, and stays off.")
+			fmt.Fprintln(w, "  - config.toml dates from the day of the backup. Repeat any later changes, above all")
+			fmt.Fprintln(w, "    to the spending limits and the validator in [policy].")
+			fmt.Fprintln(w, "  - Ask another operator for the output of 'frostfed member invite'. If no member has")
+			fmt.Fprintln(w, "    a database left, see 'frostfed rescue'.")
+			fmt.Fprintf(w, "  - Rejoin: %s\n", b.Next("join --restored INVITATION"))
+		})
+	})
+}
+
+func (b *backupCommands) addOpenFlags(cmd *cobra.Command) {
+	b.phrase.Add(cmd)
+	cmd.Flags().StringVar(&b.recoveryFile, "recovery", "", "a newer recovery `FILE`, from any member")
+}
+
+// open decrypts a backup, applies --recovery, and passes the result to use.
+func (b *backupCommands) open(cmd *cobra.Command, path string, use func(*backup.Backup, []byte) error) error {
+	if _, err := os.Stat(path); err != nil { // so that nobody types a passphrase in vain
+		return err
+	}
+	phrase, err := b.Passphrase(cmd.Context(), b.phrase, false)
+	if err != nil {
+		return err
+	}
+	defer clear(phrase)
+	opened, err := backup.Open(path, phrase)
+	if err != nil {
+		return err
+	}
+	defer opened.Wipe()
+	if b.recoveryFile != "" {
+		if err := opened.Update(b.recoveryFile); err != nil {
+			return err
+		}
+	}
+	return use(opened, phrase)
+}

@@ -1,0 +1,90 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/repeat"
+)
+
+const (
+	stopTimeout      = time.Minute
+	stopPollInterval = 50 * time.Millisecond
+)
+
+func stopCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "stop",
+		Short: "Stop the daemon",
+		Long: `Stop the daemon, and wait until it no longer responds. The member stays in the federation,
+and catches up at its next start. The federation keeps working as long as at least t
+members (the signing threshold) are running.
+
+JSON: an empty object.`,
+		Example: "  frostfed admin stop",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.Stop, new(pb.StopRequest))
+			if errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED) {
+				return cli.NotReady(errors.New("no daemon runs on this data folder"),
+					"it has stopped already or is still starting; if you meant another member, check --dir")
+			} else if err != nil {
+				return err
+			}
+			if err := awaitStop(cmd.Context(), a); err != nil {
+				return err
+			}
+			return a.Show(res, func(w io.Writer) { fmt.Fprintln(w, "stopped") })
+		},
+	}
+}
+
+// awaitStop returns when nothing listens at the member's address.
+func awaitStop(ctx context.Context, a *cli.App) error {
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
+	defer cancel()
+	for repeat.Pause(ctx, stopPollInterval) {
+		_, err := cli.CallAdmin(ctx, a, cli.AdminClient.ListTokens, new(pb.ListTokensRequest))
+		if errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED) {
+			return nil
+		}
+	}
+	return cli.Fail(cli.ExitUnknown, errors.New("the daemon was asked to stop, and still answers"),
+		"read the daemon's log")
+}
+
+func reloadCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "reload",
+		Short: "Make the daemon reload config.toml",
+		Long: `Make the daemon reload config.toml. The command lists the changed settings that are now in
+effect, and the changed settings that need a restart. If the file contains an error, the
+daemon keeps all its old settings.
+
+JSON: ReloadResponse of the API.`,
+		Example: "  frostfed admin reload",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.Reload, new(pb.ReloadRequest))
+			if err != nil {
+				return err
+			}
+			return a.Show(res, func(w io.Writer) {
+				if len(res.Applied)+len(res.NeedsRestart) == 0 {
+					fmt.Fprintln(w, "no setting has changed")
+				}
+				cli.Fields(w, [][2]string{
+					{"applied", strings.Join(res.Applied, ", ")},
+					{"needs a restart", strings.Join(res.NeedsRestart, ", ")},
+				})
+			})
+		},
+	}
+}

@@ -1,0 +1,50 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+)
+
+func eventsCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "events",
+		Short: "Follow what happens, one line for each event",
+		Long: `Print this member's events as they happen, until you interrupt the command. The first
+event confirms that the stream is open. Events are not stored; for a permanent record of
+payments, use 'frostfed wallet history'.
+
+JSON: one Event of the API on each line.`,
+		Example: "  frostfed admin events\n  frostfed admin events --json | jq -r .description",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
+			events, err := c.StreamEvents(ctx, &pb.StreamEventsRequest{})
+			if err != nil {
+				return err
+			}
+			defer events.Close()
+			for events.Receive() {
+				e := events.Msg()
+				err := a.Show(e, func(w io.Writer) {
+					fmt.Fprintf(w, "%s  %-22s %s\n", cli.When(e.EventTime), cli.EnumText(e.Type, "TYPE_"),
+						cli.Clean(e.Description))
+				})
+				if err != nil {
+					return err
+				}
+			}
+			switch {
+			case ctx.Err() != nil: // an interrupt is the usual end
+				return nil
+			case events.Err() != nil:
+				return events.Err()
+			}
+			return cli.NotReady(errors.New("the member has stopped"), "start it with 'frostfed run'")
+		}),
+	}
+}

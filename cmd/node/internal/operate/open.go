@@ -1,0 +1,117 @@
+package operate
+
+import (
+	"errors"
+	"fmt"
+	"html"
+	"io"
+	"net/url"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/durable"
+)
+
+// OpenFile is the file in the data folder that leads a browser to the page.
+const OpenFile = "open.html"
+
+func OpenCmd(a *cli.App) *cobra.Command {
+	var printsOnly bool
+	var publicURL, right string
+	cmd := &cobra.Command{
+		Use:   "open",
+		Short: "Open the member's page in a browser",
+		Long: `Open the member's web page in a browser on this machine. The page shows the member's
+health, the ledger, and the proposals that need your vote.
+
+The login link can be used once, and expires after a minute. The session lasts for 12
+hours, or until the daemon stops or you revoke the session with
+'frostfed admin token revoke'.
+
+By default, only this machine can reach the page; the setting api.page changes that.
+Behind a reverse proxy, pass the proxy's address as --url. From another machine, use
+--print and forward the port, with the same port number on both sides:
+
+  ssh -L PORT:127.0.0.1:PORT MACHINE
+
+JSON: CreateSessionResponse of the API.`,
+		Example: `  frostfed open
+  frostfed open --print --right read    # an address for somebody who may only look
+  frostfed open --print --url https://member.example.org`,
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			req := new(pb.CreateSessionRequest)
+			if req.Right, err = parseRight(right); err != nil {
+				return err
+			}
+			if publicURL != "" && !isPageURL(publicURL) {
+				return cli.Usage(fmt.Errorf("--url %q is not an https address without a query or fragment", publicURL),
+					"give, for example, https://member.example.org")
+			}
+			var browser string
+			if !printsOnly && !a.JSON {
+				if browser, err = findBrowser(a); err != nil {
+					return cli.Hinted(err, "run 'frostfed open --print', and open the address that it shows")
+				}
+			}
+			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.CreateSession, req)
+			if err != nil {
+				return err
+			}
+			if publicURL != "" {
+				res.PageUrl = strings.TrimSuffix(publicURL, "/") + "/" // the page's files are relative to this folder
+			}
+			address := res.PageUrl + "#t=" + res.Secret // a browser sends no fragment to any server
+			if browser != "" {
+				return Browse(a, browser, address)
+			}
+			return a.Show(res, func(w io.Writer) { fmt.Fprintln(w, address) })
+		},
+	}
+	cmd.Flags().BoolVar(&printsOnly, "print", false, "print the address instead of starting a browser")
+	cmd.Flags().StringVar(&publicURL, "url", "", "`URL` at which a reverse proxy serves the page")
+	cmd.Flags().StringVar(&right, "right", "admin", "the session's `RIGHT`: read, propose, approve or admin")
+	return cmd
+}
+
+// isPageURL reports whether the secret of a session may be sent to an address.
+func isPageURL(text string) bool {
+	u, err := url.Parse(text)
+	return err == nil && u.Scheme == "https" && u.Host != "" && !strings.ContainsAny(text, "?#")
+}
+
+// findBrowser returns the program that opens a file in the user's browser.
+func findBrowser(a *cli.App) (string, error) {
+	if runtime.GOOS == "darwin" {
+		return exec.LookPath("open")
+	}
+	if a.Env("DISPLAY") == "" && a.Env("WAYLAND_DISPLAY") == "" {
+		return "", errors.New("there is no screen on which to open a browser")
+	}
+	return exec.LookPath("xdg-open")
+}
+
+// Browse opens an address that holds a secret. It passes the address in a private file, because all users of a machine
+// can read the arguments of a process.
+func Browse(a *cli.App, browser, address string) error {
+	dir, err := a.Dir()
+	if err != nil {
+		return err
+	}
+	const redirect = `<!doctype html><meta http-equiv="refresh" content="0; url=%s">` + "\n"
+	file := filepath.Join(dir, OpenFile)
+	if err := durable.Replace(file, fmt.Appendf(nil, redirect, html.EscapeString(address)), 0o600); err != nil {
+		return err
+	}
+	program := exec.Command(browser, file)
+	if err := program.Start(); err != nil {
+		return err
+	}
+	fmt.Fprintln(a.Err, "The page opens in your browser. If it does not, run 'frostfed open --print'.")
+	return program.Process.Release() // the program may run as long as the browser
+}

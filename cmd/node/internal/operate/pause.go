@@ -1,0 +1,111 @@
+package operate
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+)
+
+func pauseCmd(a *cli.App) *cobra.Command {
+	var reason string
+	cmd := &cobra.Command{
+		Use:   "pause",
+		Short: "Stop this member from approving and signing spends",
+		Long: `Immediately stop this member from voting for spends and from signing them. The member
+keeps running and still takes part in consensus. The pause survives a restart, and lasts
+until you run 'frostfed admin resume'. The federation can still spend as long as at least
+t members have not paused. A pause does not stop bond transitions or a pool's renewals,
+and transactions that are already signed can still confirm.
+
+JSON: effect; proposal (always null).`,
+		Example: "  frostfed admin pause --reason audit",
+	}
+	cmd.Flags().StringVar(&reason, "reason", "", "a note, which all members can read")
+	s := new(vote.Session)
+	return vote.WithSession(a, cmd, s, func([]string) error {
+		if _, err := s.Member.PauseSpending(s.Submit, &pb.PauseSpendingRequest{Reason: reason}); err != nil {
+			return s.VoteError(operator.IfSent(err))
+		}
+		return s.ShowDecision(nil, "This member approves and signs no spends until 'frostfed admin resume'.")
+	})
+}
+
+func resumeCmd(a *cli.App) *cobra.Command {
+	var txid string
+	cmd := &cobra.Command{
+		Use:   "resume",
+		Short: "End this member's pause, or the pause after an unknown spend",
+		Long: `End this member's own pause.
+
+All members also pause automatically if the federation's UTXOs are spent by a transaction
+that is not recorded in the replicated log. In that case, find out who made the
+transaction, and cancel any payouts that it has already paid. Then t operators each run
+this command with --after and the txid of the newest such transaction, which
+'frostfed status' shows.
+
+JSON: proposal (Proposal of the API, or null); effect.`,
+		Example: "  frostfed admin resume\n  frostfed admin resume --after 9f3c...e1",
+	}
+	cmd.Flags().StringVar(&txid, "after", "", "vote to resume after the unknown spend with this `TXID`")
+	s := new(vote.Session)
+	return vote.WithSession(a, cmd, s, func([]string) error {
+		if cmd.Flags().Changed("after") {
+			resume := &pb.Proposal_ResumeSpending{Txid: strings.ToLower(txid)}
+			return s.DecideAndShow(&pb.Proposal{Change: &pb.Proposal_ResumeSpending_{ResumeSpending: resume}})
+		}
+		if _, err := s.Member.UnpauseSpending(s.Submit, &pb.UnpauseSpendingRequest{}); err != nil {
+			return s.VoteError(operator.IfSent(err))
+		}
+		effect := "This member's pause has ended."
+		status, _ := s.Member.GetWalletStatus(s.Submit, &pb.GetWalletStatusRequest{}) // only for the note
+		if spends := status.GetUnknownSpends(); len(spends) > 0 {
+			effect += fmt.Sprintf(" All members still pause after the unknown transaction %s; see "+
+				"'frostfed admin resume --help'.", spends[len(spends)-1].Txid)
+		}
+		return s.ShowDecision(nil, effect)
+	})
+}
+
+func vouchCmd(a *cli.App) *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "vouch",
+		Short: "Let a restored member vote again",
+		Long: `Make this member take part in consensus again. A member stops casting consensus votes
+after it was restored from a backup, or when it sees votes from another running copy of
+itself. After a restore, it resumes voting automatically once the replicated log has
+advanced. After it has seen another copy, it resumes only through this command.
+
+After a restore, use this command only if the log cannot advance without this member. In
+both cases, make sure that no other copy of the member is running. The member may cast a
+vote that conflicts with an earlier vote of which it has no record, and be expelled for
+that.
+
+JSON: effect; proposal (always null).`,
+		Example: "  frostfed admin vouch",
+	}
+	cli.AddYesFlag(cmd, &yes)
+	s := new(vote.Session)
+	return vote.WithSession(a, cmd, s, func([]string) error {
+		status, err := s.Member.GetStatus(s.Submit, &pb.GetStatusRequest{})
+		if err != nil {
+			return err
+		}
+		self := status.Self.GetDisplayName()
+		if err := a.AskToConfirm(yes, "Are you sure that no copy of "+self+" runs anywhere?"); err != nil {
+			return err
+		}
+		ctx, cancel := s.AfterPrompt()
+		defer cancel()
+		if _, err := s.Member.Vouch(ctx, &pb.VouchRequest{Name: status.Self.GetName()}); err != nil {
+			return s.VoteError(operator.IfSent(err))
+		}
+		return s.ShowDecision(nil, "You have vouched for "+self+". 'frostfed status' shows whether it votes.")
+	})
+}

@@ -1,0 +1,102 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/process"
+)
+
+type relayFlags struct {
+	cli.RunFlags
+	announce, charters, cards []string
+	quic, noRelay             bool
+	logFormat                 string
+	certificate               config.WebSocket
+}
+
+func RelayCmd(a *cli.App) *cobra.Command {
+	var f relayFlags
+	cmd := &cobra.Command{
+		Use:   "relay",
+		Short: "Run a seed node that also relays",
+		Long: `Run a public node that members can use as a seed node (bootstrap node). It serves the DHT,
+lets other nodes test whether they are reachable, and relays traffic for members behind
+NAT. It holds no money and no key share, and cannot read the traffic that it relays.
+
+Relaying is tightly limited for unknown peers. The founders listed in each --charter, and
+the nodes given with --card, get much higher limits.
+
+The node prints its addresses at startup, and keeps its identity key in the subfolder
+'relay' of the data folder. It listens on port 9470 unless --listen is given. You can set
+the environment variables FROSTFED_LISTEN, FROSTFED_SEEDS, FROSTFED_METRICS and
+FROSTFED_LOG_LEVEL instead of the corresponding flags.
+
+JSON: seeds.`,
+		Example: `  frostfed relay --announce /dns4/seed.example.org/tcp/9470 --charter charter.toml
+  frostfed relay --listen /ip4/0.0.0.0/tcp/443 --metrics 127.0.0.1:9471`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return cli.AsDaemon(cmd.Context(), a, f.logFormat, func(ctx context.Context, env daemon.Env) error {
+				return runRelay(ctx, a, env, f)
+			})
+		},
+	}
+	f.AddForAnyDaemon(cmd)
+	flags := cmd.Flags()
+	flags.StringArrayVar(&f.announce, "announce", nil, "multiaddr at which peers reach this node (repeatable)")
+	flags.StringArrayVar(&f.charters, "charter", nil, "charter `file` of a federation to relay for (repeatable)")
+	flags.StringArrayVar(&f.cards, "card", nil, "card `file` of a later member to relay for (repeatable)")
+	flags.BoolVar(&f.quic, "quic", false, "allow /udp/PORT/quic-v1 in --listen")
+	flags.StringVar(&f.certificate.CertFile, "cert-file", "", "TLS certificate for a /tls/ws address in --listen")
+	flags.StringVar(&f.certificate.KeyFile, "key-file", "", "private key of --cert-file")
+	flags.BoolVar(&f.noRelay, "no-relay", false, "act only as a seed node, and do not relay")
+	cli.AddLogFormatFlag(cmd, &f.logFormat)
+	return cmd
+}
+
+func runRelay(ctx context.Context, a *cli.App, env daemon.Env, f relayFlags) error {
+	dir, err := a.Dir()
+	// A relay has a part of a member's settings, so the same checks apply.
+	file := config.Default("regtest")
+	a.Override(f.RunFlags)(&file)
+	file.Announce, file.QUIC, file.Relay = f.announce, f.quic, !f.noRelay
+	file.WebSocket = f.certificate
+	file.API, file.Chain = config.API{}, config.Default("regtest").Chain
+	o := daemon.RelayOptions{Dir: filepath.Join(dir, "relay"), File: file}
+	problems := []error{err, file.Validate(), file.CheckPorts(false)}
+	for _, path := range f.charters {
+		charter, err := cli.ReadCharterFile(a, path)
+		if problems = append(problems, err); err == nil {
+			o.Members = append(o.Members, charter.Founders...)
+		}
+	}
+	for _, path := range f.cards {
+		card, err := cli.ReadCardFile(a, path)
+		o.Members, problems = append(o.Members, card), append(problems, err)
+	}
+	if err := hint.Join(problems...); err != nil {
+		return cannotStart(err)
+	}
+
+	a.LogProblems(env.Log, slog.LevelWarn, "starting in spite of a problem", hint.Join(process.LowLimits()...))
+	process.LimitMemory(ctx, env.Log)
+	o.Started = func(addrs []string) {
+		if err := a.Show(map[string]any{"seeds": addrs}, func(w io.Writer) {
+			for _, addr := range addrs {
+				fmt.Fprintln(w, addr)
+			}
+		}); err != nil {
+			env.Log.Warn("cannot print the addresses", "err", err)
+		}
+	}
+	return daemon.RunRelay(ctx, env, o)
+}

@@ -1,0 +1,133 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/base/filemode"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/process"
+	"github.com/frostfed/frostfed/internal/member/keystore"
+	"github.com/frostfed/frostfed/internal/member/store"
+	"github.com/frostfed/frostfed/internal/node"
+)
+
+func RunCmd(a *cli.App) *cobra.Command {
+	var flags cli.RunFlags
+	var logFormat string
+	cmd := &cobra.Command{
+		Use:   "run",
+		Short: "Run this member's daemon",
+		Long: `Run this member's daemon in the foreground. The daemon logs to standard error, serves the
+API on api.sock in the data folder, and notifies systemd when it has started
+(Type=notify).
+
+SIGHUP reloads the log level and the limits, like 'frostfed admin reload'. SIGTERM stops
+the daemon within 20 seconds. If the daemon cannot start, it lists the problems. The exit
+code is 6 if you must correct its configuration or its files, and 3 if the member has
+neither founded nor joined a federation.
+
+If you restored the data folder from a backup, a file copy or a disk snapshot, first run
+'frostfed join --restored'. Otherwise the member may cast consensus votes that conflict with
+votes it cast after the copy was made, and be expelled for cheating.
+
+A flag overrides its environment variable, which overrides config.toml. The variables
+are FROSTFED_LISTEN and FROSTFED_SEEDS (separated by commas), FROSTFED_CHAIN_URL,
+FROSTFED_API_LISTEN, FROSTFED_API_PAGE, FROSTFED_METRICS, FROSTFED_LOG_LEVEL and
+FROSTFED_RECOVERY_COPY.`,
+		Example: `  frostfed run
+  frostfed run --dir /var/lib/frostfed --passphrase-file "$CREDENTIALS_DIRECTORY/passphrase"
+  frostfed run --log-level debug --metrics 127.0.0.1:9471`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return cli.AsDaemon(cmd.Context(), a, logFormat, func(ctx context.Context, env daemon.Env) error {
+				return runMember(ctx, a, env, flags)
+			})
+		},
+	}
+	flags.Add(cmd)
+	cli.AddLogFormatFlag(cmd, &logFormat)
+	return cmd
+}
+
+func runMember(ctx context.Context, a *cli.App, env daemon.Env, flags cli.RunFlags) error {
+	dir, err := a.Dir()
+	if err != nil {
+		return cannotStart(err)
+	}
+	report, err := preflight(a, dir, flags)
+	if err != nil {
+		_, phraseErr := checkPassphrase(ctx, a, dir, flags.Phrase) // so that one attempt lists all problems
+		return cannotStart(hint.Join(err, phraseErr))
+	}
+	if report.Running {
+		return cannotStart(fmt.Errorf("%w: %s", frostfed.ErrLocked, dir))
+	}
+	phrase, err := a.Passphrase(ctx, flags.Phrase, false)
+	if err != nil {
+		return cannotStart(err)
+	}
+	a.LogProblems(env.Log, slog.LevelWarn, "starting in spite of a problem", hint.Join(report.Warnings...))
+	process.LimitMemory(ctx, env.Log)
+	err = daemon.Run(ctx, env, daemon.Options{
+		Dir: dir, File: report.File, Override: a.Override(flags), Passphrase: phrase,
+	})
+	permanent := []error{frostfed.ErrPassphrase, keystore.ErrDamaged, store.ErrOwner, frostfed.ErrModules}
+	for _, cause := range permanent {
+		if errors.Is(err, cause) {
+			return cannotStart(err)
+		}
+	}
+	return err
+}
+
+// preflight is daemon.Preflight with the flags, and with a warning about the passphrase's file.
+func preflight(a *cli.App, dir string, flags cli.RunFlags) (daemon.Report, error) {
+	report, err := daemon.Preflight(dir, a.Override(flags))
+	if file := a.PhraseFile(flags.Phrase); flags.Phrase.FD < 0 && filemode.Exposed(file) {
+		report.Warnings = append(report.Warnings, hint.Add(fmt.Errorf("other users can read %s", file),
+			"that is fine in a container with one user; elsewhere run: chmod go= %s", file))
+	}
+	return report, err
+}
+
+// checkPassphrase opens the seed if a file or a descriptor has the passphrase. It never asks at the terminal, and it
+// leaves the problems of the seed's file to the preflight.
+func checkPassphrase(ctx context.Context, a *cli.App, dir string, p cli.PhraseFlags) (isChecked bool, _ error) {
+	if p.FD < 0 && a.PhraseFile(p) == "" {
+		return false, nil
+	}
+	phrase, err := a.Passphrase(ctx, p, false)
+	if err != nil {
+		return false, err
+	}
+	defer clear(phrase)
+	if _, err = node.Dir(dir).Keys(phrase); errors.Is(err, frostfed.ErrPassphrase) {
+		return true, err
+	}
+	return err == nil, nil
+}
+
+// cannotStart gives problems the exit code from which a service manager learns whether another attempt can succeed.
+func cannotStart(err error) error {
+	code := cli.ExitError
+	for _, problem := range hint.Split(err) {
+		switch {
+		case errors.Is(problem, context.Canceled):
+			return problem
+		case errors.Is(problem, config.ErrUnavailable), errors.Is(problem, frostfed.ErrLocked):
+		case errors.Is(problem, frostfed.ErrNoFederation):
+			code = max(code, cli.ExitNotReady)
+		default:
+			code = cli.ExitConfig
+		}
+	}
+	return cli.WithCode(err, code)
+}

@@ -1,0 +1,272 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+	"github.com/frostfed/frostfed/cmd/node/internal/pay"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+)
+
+// An Overview is all that the command status shows. wallet and balance are nil in a federation without bitcoin.
+type Overview struct {
+	Status  *pb.Status
+	Members []*pb.Member
+	inbox   []*pb.Proposal
+	wallet  *pb.WalletStatus
+	balance *pb.Balance
+}
+
+func StatusCmd(a *cli.App) *cobra.Command {
+	var timeout time.Duration
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show the health, the balance, and what waits for you",
+		Long: `Show this member's health, the balance, the members, the proposals that need your vote,
+and everything that the member is waiting for.
+
+The command tests consensus by submitting a no-op to the replicated log. The exit code is
+0 only if the no-op is committed, which needs the votes of t members, and if this member
+is voting too. The exit code is 3 if this test fails, or if the daemon is not running.
+
+JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of the API); inbox.`,
+		Example: "  frostfed status\n  frostfed status --json | jq .balance.spendableSat",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
+			if timeout <= 0 {
+				return cli.Usage(fmt.Errorf("--timeout is %v", timeout), "give a positive time, such as 10s")
+			}
+			health, err := c.CheckHealth(ctx, &pb.CheckHealthRequest{Timeout: durationpb.New(timeout)})
+			if err != nil {
+				return err
+			}
+			o := Overview{Status: health.Status}
+			if err := o.read(ctx, c); err != nil {
+				return err
+			}
+			verdict := "ok: the log moves, and this member votes"
+			if !health.Healthy {
+				verdict = "NOT OK: " + unhealthyReason(health, timeout)
+			} else if o.wallet.GetHoldDescription() != "" {
+				verdict += ", but its spending is held"
+			}
+			result := cli.JSONParts{
+				"healthy": health.Healthy, "status": o.Status, "wallet": o.wallet, "balance": o.balance,
+				"inbox": o.inbox,
+			}
+			if err := a.Show(result, func(w io.Writer) { o.Print(w, verdict) }); err != nil || health.Healthy {
+				return err
+			}
+			return cli.NotReady(errors.New("this member is not healthy: "+unhealthyReason(health, timeout)),
+				"%s", unhealthyHint(health.Status))
+		}),
+	}
+	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Second, "how long to wait for the no-op to be committed")
+	return cmd
+}
+
+func unhealthyReason(health *pb.CheckHealthResponse, timeout time.Duration) string {
+	if health.Status.Role == pb.Role_ROLE_DEPARTED {
+		return "it has left the federation, or was removed"
+	}
+	if wait := health.Status.HealthWait; wait != nil {
+		return cli.WaitText(wait)
+	}
+	return fmt.Sprintf("the log has not moved within %v, so fewer than %d members vote",
+		timeout, health.Status.Committee.GetThreshold())
+}
+
+// unhealthyHint returns the next step. A node outside the federation has no fault to look for.
+func unhealthyHint(status *pb.Status) string {
+	if role := status.Role; role == pb.Role_ROLE_OUTSIDER {
+		if status.HealthWait.GetReason() != pb.Wait_REASON_ADMISSION {
+			return "ask the other operators to run their members; if none has a database, see 'frostfed rescue'"
+		}
+		return "send the output of 'frostfed admin card' to the members, who admit it with 'frostfed member admit'"
+	} else if role == pb.Role_ROLE_DEPARTED {
+		return "'frostfed member list' shows why it has departed, and 'frostfed admin stop' ends its daemon"
+	}
+	return "'frostfed member list' shows who answers, and 'frostfed doctor' looks for local causes"
+}
+
+func (o *Overview) read(ctx context.Context, c cli.MemberClient) (err error) {
+	if o.Members, err = cli.ListMembers(ctx, c); err != nil {
+		return err
+	}
+	inbox, err := operator.All(ctx, c.ListProposals, &pb.ListProposalsRequest{Filter: "awaits_operator = true"})
+	if err != nil {
+		return err
+	}
+	o.inbox = inbox.Proposals
+	if o.wallet, err = c.GetWalletStatus(ctx, &pb.GetWalletStatusRequest{}); err == nil {
+		o.balance, err = c.GetBalance(ctx, &pb.GetBalanceRequest{})
+	}
+	if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_IN_CHARTER) || err != nil && !o.Status.Ready {
+		return nil // a newcomer has no balance yet
+	}
+	return err
+}
+
+// MaxStatusText bounds each text of the overview, in characters. Lists of members and the errors of other programs can
+// be far longer, and other commands show them in full.
+const MaxStatusText = 200
+
+// shorten cuts a text that exceeds MaxStatusText at a space, if it has any, and says how much is left out.
+func shorten(text string) string {
+	runes := []rune(text)
+	if len(runes) <= MaxStatusText {
+		return text
+	}
+	kept := string(runes[:MaxStatusText-40])
+	if i := strings.LastIndexByte(kept, ' '); i > 0 {
+		kept = kept[:i]
+	}
+	return fmt.Sprintf("%s ... (%d more characters)", kept, len(runes)-len([]rune(kept)))
+}
+
+// networkLine describes the public network, and is empty for a member that does not use it.
+func networkLine(p *pb.Peering) string {
+	if !p.GetPublicNetwork() {
+		return ""
+	}
+	return fmt.Sprintf("known DHT servers: %d; relays with a reservation: %d", p.DhtServerCount, len(p.Relays))
+}
+
+func (o *Overview) Print(w io.Writer, verdict string) {
+	s, committee := o.Status, o.Status.Committee
+	rows := [][2]string{
+		{"health", verdict},
+		{"federation", fmt.Sprintf("%s on %s, ID %s", s.FederationDisplayName, s.Network, cli.Short(s.FederationId))},
+		{"this node", fmt.Sprintf("%s (%s)", s.Self.GetDisplayName(), cli.EnumText(s.Role, "ROLE_"))},
+		{"committee", fmt.Sprintf("number %d: %d of %d must approve, %d reachable", committee.GetNumber(),
+			committee.GetThreshold(), len(committee.GetMembers()), committee.GetReachableCount())},
+		{"members", o.memberLine()},
+		{"next members", cli.RefNames(committee.GetNextMembers())},
+		{"public network", networkLine(s.Peering)},
+		{"log", fmt.Sprintf("%d entries, state %s", s.Log.GetAppliedCount(), cli.Short(s.Log.GetStateHash()))},
+		{"version", versionsLine(s)},
+		{"recovery file", recoveryLine(s.Recovery)},
+	}
+	if o.balance != nil {
+		rows = append(append(rows, o.walletFields()...), pay.BalanceFields(o.balance)...)
+	}
+	for _, u := range s.Usage {
+		if u.Limit > 0 && u.Used >= u.Limit-u.Limit/5 {
+			rows = append(rows, [2]string{"near a limit",
+				fmt.Sprintf("%s: %d of %d", cli.EnumText(u.Bound, "BOUND_"), u.Used, u.Limit)})
+		}
+	}
+	for i := range rows {
+		rows[i][1] = shorten(rows[i][1])
+	}
+	cli.Fields(w, rows)
+
+	if len(o.inbox) == 0 {
+		fmt.Fprintln(w, "\nNothing waits for your vote.")
+	} else {
+		fmt.Fprintf(w, "\nWaiting for your vote (see 'frostfed proposal show %s'):\n", cli.IDOf(o.inbox[0].Name))
+	}
+	for _, p := range o.inbox {
+		fmt.Fprintf(w, "  %s  %s, from %s\n", cli.IDOf(p.Name), shorten(cli.Clean(vote.ProposalTitle(p))),
+			cli.Clean(vote.ProposalAuthor(p)))
+	}
+	cli.PrintNotices(w, s.Notices)
+	if len(s.Waits) > 0 {
+		fmt.Fprintln(w, "\nThis member waits for:")
+	}
+	for _, wait := range s.Waits {
+		fmt.Fprintf(w, "  %s\n", shorten(cli.Clean(cli.WaitText(wait))))
+		if next := WaitHints[wait.Reason]; next != "" {
+			fmt.Fprintf(w, "    see '%s'\n", next)
+		}
+	}
+}
+
+// WaitHints names the command that helps with a wait, if the operator can do something about it.
+var WaitHints = map[pb.Wait_Reason]string{
+	pb.Wait_REASON_QUORUM:          "frostfed member list",
+	pb.Wait_REASON_NOT_VOTING:      "frostfed admin vouch --help",
+	pb.Wait_REASON_BITCOIN_NODE:    "frostfed doctor",
+	pb.Wait_REASON_OWN_CLOCK:       "frostfed doctor",
+	pb.Wait_REASON_NODE_BEHIND:     "frostfed doctor",
+	pb.Wait_REASON_UNKNOWN_SPEND:   "frostfed admin resume --help",
+	pb.Wait_REASON_DAILY_LIMIT:     "frostfed wallet limits",
+	pb.Wait_REASON_UPGRADE:         "frostfed admin upgrade check --help",
+	pb.Wait_REASON_FUNDS:           "frostfed wallet address --help",
+	pb.Wait_REASON_AT_LIMIT:        "frostfed payout bump --help",
+	pb.Wait_REASON_REORGANISED:     "frostfed wallet abandon --help",
+	pb.Wait_REASON_DEPOSIT_MISSING: "frostfed member deposit",
+	pb.Wait_REASON_FEE_RESERVE_LOW: "frostfed member bonds",
+}
+
+// memberLine names the members and applicants, and says what is unusual about each. If the line would be shortened, the
+// unusual nodes come first.
+func (o *Overview) memberLine() string {
+	var names, usual, unusual []string
+	for _, m := range o.Members {
+		if m.Role == pb.Role_ROLE_DEPARTED {
+			continue
+		}
+		name := m.DisplayName
+		if m.Role != pb.Role_ROLE_MEMBER {
+			name += " (" + cli.EnumText(m.Role, "ROLE_") + ")"
+		}
+		if r := m.Reachability; r == pb.Member_REACHABILITY_SILENT || r == pb.Member_REACHABILITY_UNREACHABLE {
+			name += " (" + cli.EnumText(r, "REACHABILITY_") + ")"
+		}
+		names = append(names, name)
+		if name == m.DisplayName {
+			usual = append(usual, name)
+		} else {
+			unusual = append(unusual, name)
+		}
+	}
+	if line := strings.Join(names, ", "); len(line) <= MaxStatusText {
+		return line
+	}
+	return strings.Join(append(unusual, usual...), ", ")
+}
+
+func (o *Overview) walletFields() [][2]string {
+	node := fmt.Sprintf("own node at %d", o.wallet.Node.GetHeight())
+	if failure := o.wallet.Node.GetFailure(); failure != "" {
+		node = "own node: " + failure
+	} else if !o.wallet.Node.GetSynced() {
+		node += ", not synced " + o.wallet.Node.GetProgress()
+	}
+	rows := [][2]string{
+		{"chain", fmt.Sprintf("block %d; %s", o.wallet.Height, node)},
+		{"fee rate", cli.UnlessZero(o.wallet.FeeRateSatPerKvb, cli.FeeRateText)},
+		{"spending held", o.wallet.HoldDescription},
+	}
+	for _, pause := range o.wallet.Pauses {
+		rows = append(rows, [2]string{"paused", fmt.Sprintf("%s: %q", pause.Member.GetDisplayName(), pause.Reason)})
+	}
+	for _, spend := range o.wallet.UnknownSpends {
+		rows = append(rows, [2]string{"unknown spend", fmt.Sprintf("%s in block %d", spend.Txid, spend.Height)})
+	}
+	return rows
+}
+
+// recoveryLine describes the recovery file and its copy. It is empty until the member has a recovery file.
+func recoveryLine(r *pb.Recovery) string {
+	line := fmt.Sprintf("serial %d, checksum %.32s, ", r.GetSerial(), r.GetChecksum())
+	switch {
+	case r.GetChecksum() == "":
+		return ""
+	case r.CopyPath == "":
+		return line + "no copy (see 'frostfed doctor')"
+	case r.CopyFailure != "":
+		return line + "the copy is STALE: " + r.CopyFailure
+	}
+	return line + "the copy is current"
+}

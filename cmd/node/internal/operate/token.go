@@ -1,0 +1,142 @@
+package operate
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+func tokenCmd(a *cli.App) *cobra.Command {
+	return cli.Group("token", "Give programs a part of this member's rights",
+		tokenNewCmd(a), tokenListCmd(a), tokenRevokeCmd(a))
+}
+
+func tokenNewCmd(a *cli.App) *cobra.Command {
+	var right, expires string
+	var keys []string
+	cmd := &cobra.Command{
+		Use:   "new NAME --right RIGHT",
+		Short: "Create a token for a program",
+		Long: `Create a token for a program that calls this member's API at the address api.listen. The
+token is shown only once, and the member stores only its hash. Programs send it in the
+HTTP header "Authorization: Bearer TOKEN". To use a token with frostfed commands, pass
+--api and --token-file.
+
+Each right includes the rights before it:
+
+  read     read balances, payouts, members and events
+  propose  create proposals, addresses and signing requests, and take back its own;
+           it never casts this member's vote
+  approve  vote for this member within its limits and its validator, and pause it
+  admin    everything else, except creating tokens and sessions
+
+JSON: CreateTokenResponse of the API.`,
+		Example: `  (umask 077; frostfed admin token new dashboard --right read > dashboard.token)
+  frostfed admin token new shop --right propose --expires 90d
+  frostfed admin token new releases --right propose --key releases`,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			req := &pb.CreateTokenRequest{Name: args[0]}
+			if req.Right, err = parseRight(right); err != nil {
+				return err
+			}
+			if req.Ttl, err = parseTokenLifetime(expires); err != nil {
+				return err
+			}
+			req.SigningKeys = protocols.Map(keys, func(key string) string { return "keys/" + key })
+			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.CreateToken, req)
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(a.Err, "The token is valid until %s, and is not shown again.\n", cli.When(res.Token.ExpireTime))
+			return a.Show(res, func(w io.Writer) { fmt.Fprintln(w, res.Secret) })
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&right, "right", "", "the token's `RIGHT`: read, propose, approve or admin")
+	flags.StringArrayVar(&keys, "key", nil, "allow signing requests only for this `KEY`; repeatable (default all keys)")
+	flags.StringVar(&expires, "expires", "365d", "how long the token is valid, such as 30d or 12h")
+	return cmd
+}
+
+func parseRight(text string) (pb.Right, error) {
+	right := pb.Right(pb.Right_value["RIGHT_"+strings.ToUpper(text)])
+	if right == pb.Right_RIGHT_UNSPECIFIED {
+		return 0,
+			cli.Usage(fmt.Errorf("--right %q is not a right", text), "give --right read, propose, approve or admin")
+	}
+	return right, nil
+}
+
+// parseTokenLifetime reads a number of days, or a duration as Go writes it.
+func parseTokenLifetime(text string) (*durationpb.Duration, error) {
+	lifetime, err := time.ParseDuration(text)
+	if days, isDays := strings.CutSuffix(text, "d"); isDays {
+		var n uint64
+		n, err = strconv.ParseUint(days, 10, 16) // so few days cannot overflow
+		lifetime = time.Duration(n) * 24 * time.Hour
+	}
+	if err != nil || lifetime < time.Second {
+		return nil,
+			cli.Usage(fmt.Errorf("--expires %q is not a time from now", text), "give, for example, --expires 30d")
+	}
+	return durationpb.New(lifetime), nil
+}
+
+func tokenListCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List tokens, and sessions of the page",
+		Long: `List the API tokens with their rights, and the browser sessions that 'frostfed open' has
+created, whose names begin with "session:". Expired and revoked entries stay in the list
+until their space is needed. A restart of the daemon removes all sessions.
+
+JSON: ListTokensResponse of the API.`,
+		Example: "  frostfed admin token list",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.ListTokens, new(pb.ListTokensRequest))
+			if err != nil {
+				return err
+			}
+			row := func(t *pb.Token) []string {
+				keys := protocols.Map(t.SigningKeys, cli.IDOf)
+				return []string{
+					t.Name, cli.EnumText(t.State, "STATE_"), cli.EnumText(t.Right, "RIGHT_"), strings.Join(keys, ","),
+					cli.When(t.CreateTime), cli.When(t.ExpireTime),
+				}
+			}
+			return a.Show(res, func(w io.Writer) {
+				cli.Table(w, "NAME STATE RIGHT ONLY-KEYS CREATED EXPIRES", protocols.Map(res.Tokens, row))
+			})
+		},
+	}
+}
+
+func tokenRevokeCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "revoke NAME",
+		Short: "Revoke a token or a session immediately",
+		Long: `Revoke a token or a session immediately, and abort its running calls and streams.
+Proposals and votes that were made with it remain valid;
+'frostfed admin audit --caller NAME' lists them.
+
+JSON: Token of the API.`,
+		Example: "  frostfed admin token revoke dashboard\n  frostfed admin token revoke session:k3v7qd2m",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.RevokeToken,
+				&pb.RevokeTokenRequest{Name: args[0]})
+			if err != nil {
+				return err
+			}
+			return a.Show(res, func(w io.Writer) { fmt.Fprintf(w, "%s is revoked\n", cli.Clean(res.Name)) })
+		},
+	}
+}

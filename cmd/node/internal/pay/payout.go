@@ -1,0 +1,443 @@
+package pay
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+)
+
+const payoutListFormat = `A list is CSV with the header address,btc or address,sats. The amount "rest"
+pays the remaining balance. JSON and the list formats of Electrum and Bitcoin Core are accepted
+too; see docs/run/paying.md. If FILE is -, the list is read from standard input.`
+
+const howToPay = `The command returns once this member has voted, and prints what is still needed. The other
+operators run the same command, or use 'frostfed proposal approve'. With --wait the command
+returns when this member's Bitcoin node has accepted the transaction, and with --wait=confirmed
+when the transaction is in a block.
+
+Exit code 7 means that the payout may still be paid. It is safe to repeat the same command,
+because each reference (the payout's unique name) is paid at most once. After any other error,
+this command has paid nothing.
+
+JSON: reference; proposal and payout (Proposal and Payout of the API), each of which may be null.`
+
+func PayoutCmd(a *cli.App) *cobra.Command {
+	return cli.Group("payout", "Pay a list of addresses from the treasury",
+		payoutAddCmd(a), payoutCheckCmd(a), payoutListCmd(a), payoutShowCmd(a), payoutBumpCmd(a),
+		payoutCancelCmd(a), payoutPSBTCmd(a))
+}
+
+// A payoutWait is the value of the flag --wait of a payout.
+type payoutWait string
+
+const (
+	untilSent      payoutWait = "sent"
+	untilConfirmed payoutWait = "confirmed"
+)
+
+func (w *payoutWait) String() string { return string(*w) }
+
+func (w *payoutWait) Type() string { return "STATE" }
+
+func (w *payoutWait) Set(text string) error {
+	if *w = payoutWait(text); *w != untilSent && *w != untilConfirmed {
+		return errors.New(`the value must be "sent" or "confirmed"`)
+	}
+	return nil
+}
+
+// withPayoutWait is WithSession for a command that can wait for a payout.
+func withPayoutWait(
+	a *cli.App, cmd *cobra.Command, s *vote.Session, work func(args []string, until payoutWait) error,
+) *cobra.Command {
+	var until payoutWait
+	cmd.Flags().Var(&until, "wait", "wait until the transaction is sent, or with --wait=confirmed until it is mined")
+	cmd.Flag("wait").NoOptDefVal = string(untilSent)
+	return vote.WithSession(a, cmd, s, func(args []string) error {
+		s.Wait = until != ""
+		return work(args, until)
+	})
+}
+
+func referenceFlag(cmd *cobra.Command, reference *string, fallback string) {
+	cmd.Flags().StringVarP(reference, "reference", "r", "",
+		"the unique name of the payout, such as 'week 47' (default "+fallback+")")
+}
+
+func payoutAddCmd(a *cli.App) *cobra.Command {
+	var reference string
+	var lastBlock int32
+	cmd := &cobra.Command{
+		Use:   "add FILE",
+		Short: "Propose or approve a payout list",
+		Long: "Vote to pay a list. It is paid once t members have approved it and the treasury has enough\n" +
+			"funds. The federation pays the fee.\n\n" + payoutListFormat + "\n\n" + howToPay,
+		Example: `  frostfed payout add week-47.csv --reference week-47
+  frostfed payout add week-47.csv --reference week-47 --wait=confirmed`,
+	}
+	referenceFlag(cmd, &reference, "the reference in the file")
+	cmd.Flags().Int32Var(&lastBlock, "last-block", 0, "let the payout expire if it has not begun by this `HEIGHT`")
+	s := new(vote.Session)
+	vote.NoVoteFlag(cmd, s)
+	return withPayoutWait(a, cmd, s, func(args []string, until payoutWait) error {
+		if cmd.Flags().Changed("last-block") && lastBlock <= 0 {
+			return cli.Usage(fmt.Errorf("--last-block is %d", lastBlock), "give the height of a block, or leave it out")
+		}
+		status, err := s.Member.GetStatus(s.Submit, &pb.GetStatusRequest{})
+		if err != nil {
+			return err
+		}
+		payout, err := readPayoutList(a, args[0], status.Network, reference)
+		if err != nil {
+			return err
+		}
+		if payout.PayoutId == "" {
+			return cli.Usage(errors.New("the payout has no reference"),
+				"name it with --reference; all operators must give the same name, and each name is paid once")
+		}
+		payout.Order.LastHeight = lastBlock
+		return pay(s, payout, until)
+	})
+}
+
+// readPayoutList returns a list in the form in which the API returns it. Its reference may be empty.
+func readPayoutList(a *cli.App, file, networkName, reference string) (*pb.Proposal_CreatePayout, error) {
+	network, err := bitcoin.ParseNetwork(networkName)
+	if err != nil {
+		return nil, cli.Usage(err, "give mainnet, testnet4, signet or regtest")
+	}
+	if err := bitcoin.CheckReference(reference); err != nil {
+		return nil, cli.Usage(err, "")
+	}
+	text, err := a.ReadText(file, bitcoin.MaxListFile)
+	if err != nil {
+		return nil, err
+	}
+	list, err := bitcoin.ParseList(network, file, text)
+	if err != nil {
+		return nil, err
+	}
+	if reference != "" && list.Reference != "" && reference != list.Reference {
+		return nil,
+			cli.Usage(fmt.Errorf("--reference is %q, and %s has the reference %q", reference, file, list.Reference),
+				"leave out --reference, or correct the file")
+	}
+	order := new(pb.Order)
+	for _, payee := range list.Payees {
+		address, err := bitcoin.EncodeAddress(network, payee.Script)
+		if err != nil {
+			return nil, err
+		}
+		order.Payees = append(order.Payees, &pb.Payee{Address: address, AmountSat: int64(payee.Amount)})
+	}
+	if list.Rest != nil {
+		order.RestAddress, err = bitcoin.EncodeAddress(network, list.Rest)
+	}
+	return &pb.Proposal_CreatePayout{PayoutId: cmp.Or(reference, list.Reference), Order: order}, err
+}
+
+func payoutPSBTCmd(a *cli.App) *cobra.Command {
+	var reference string
+	cmd := &cobra.Command{
+		Use:   "psbt FILE",
+		Short: "Propose or approve a transaction that another wallet has composed",
+		Long: `Vote to sign and broadcast a PSBT that spends UTXOs of the treasury. The file is binary or
+base64. The federation signs the transaction unchanged, and cannot bump its fee.
+
+` + howToPay,
+		Example: "  frostfed payout psbt invoice.psbt --reference invoice-12 --wait",
+	}
+	referenceFlag(cmd, &reference, "its txid")
+	s := new(vote.Session)
+	vote.NoVoteFlag(cmd, s)
+	return withPayoutWait(a, cmd, s, func(args []string, until payoutWait) error {
+		packet, raw, err := cli.ReadPSBTFile(a, args[0])
+		if err != nil {
+			return err
+		}
+		id := cmp.Or(reference, packet.Tx().TxID())
+		return pay(s, &pb.Proposal_CreatePayout{PayoutId: id, Order: &pb.Order{Psbt: raw}}, until)
+	})
+}
+
+func checkPayout(
+	ctx context.Context, c cli.MemberClient, p *pb.Proposal_CreatePayout,
+) (*pb.CheckPayoutResponse, error) {
+	return c.CheckPayout(ctx, &pb.CheckPayoutRequest{PayoutId: p.PayoutId, Order: p.Order})
+}
+
+// PayoutRefusal returns the error that adding the payout would have, or nil.
+func PayoutRefusal(a *cli.App, check *pb.CheckPayoutResponse) error {
+	if check.Refusal == "" || check.Accepted != nil {
+		return nil
+	}
+	if id := openProposalOf(check); id != "" {
+		return cli.Fail(cli.ExitUnknown,
+			fmt.Errorf("%s. But the other members can still pay this reference in proposal %s", check.Refusal, id),
+			fmt.Sprintf("do not pay it in another way until 'frostfed proposal show %s' shows that it has ended", id))
+	}
+	code := cmp.Or(cli.ExitCodes[check.RefusalInfo.GetReason()], cli.ExitError)
+	return cli.Fail(code, errors.New(check.Refusal), a.HintFor(check.RefusalInfo))
+}
+
+// openProposalOf returns the number of an open proposal with the reference of a checked payout, or "". A proposal that
+// differs counts too, because it can pay the same people: the difference may be only its context, or one satoshi.
+func openProposalOf(check *pb.CheckPayoutResponse) string {
+	for _, conflict := range check.GetConflicts() {
+		if check.Proposal == "" && strings.HasPrefix(conflict.Other, "proposals/") {
+			return cli.IDOf(conflict.Other)
+		}
+	}
+	return cli.IDOf(check.GetProposal())
+}
+
+// pay votes for a payout, unless the members have accepted it before, and prints how far it has come.
+func pay(s *vote.Session, payout *pb.Proposal_CreatePayout, until payoutWait) error {
+	check, err := checkPayout(s.Submit, s.Member, payout)
+	if err != nil {
+		return err
+	}
+	vote.PrintConflicts(s.Err, check.Conflicts)
+	if err := PayoutRefusal(s.App, check); err != nil {
+		return err
+	}
+	if check.Accepted != nil {
+		return showPayout(s, payout.PayoutId, nil, until)
+	}
+	if check.MissingSat > 0 {
+		fmt.Fprintf(s.Err, "frostfed: note: the treasury lacks %s for this payout and all queued payouts together.\n"+
+			"Each payout waits until the funds cover it, so this payout may wait. Do not pay it in another way.\n",
+			cli.Amount(check.MissingSat))
+	}
+	p, err := s.Decide(&pb.Proposal{Change: &pb.Proposal_CreatePayout_{CreatePayout: payout}})
+	if err != nil {
+		// The same payout can have been accepted through another proposal, or still can be.
+		again, checkErr := checkPayout(s.Ctx, s.Member, payout)
+		code, _, _ := s.Explain(err)
+		switch {
+		case again.GetAccepted() != nil:
+			return showPayout(s, payout.PayoutId, nil, until)
+		case code != cli.ExitUnknown && checkErr != nil:
+			return s.VoteError(&operator.UncertainError{Err: err})
+		case code != cli.ExitUnknown && openProposalOf(again) != "":
+			err = fmt.Errorf("%w, but proposal %s can still pay this reference", err, openProposalOf(again))
+			return s.VoteError(&operator.UncertainError{Err: err})
+		}
+		return err
+	}
+	return showPayout(s, payout.PayoutId, p, until)
+}
+
+// showPayout prints a payout after its wait. p is the proposal that this command has voted for, or nil.
+func showPayout(s *vote.Session, reference string, p *pb.Proposal, until payoutWait) error {
+	var payout *pb.Payout
+	if p.GetState() != pb.Proposal_STATE_OPEN {
+		read := func() (err error) {
+			payout, err = s.Member.GetPayout(s.Ctx, &pb.GetPayoutRequest{Name: "payouts/" + reference})
+			return err
+		}
+		if err := read(); err != nil {
+			return s.VoteError(&operator.UncertainError{Err: err})
+		}
+		err := s.Await(func() (string, error) {
+			if err := read(); err != nil {
+				return "", err
+			}
+			return payoutWaitsFor(payout, until)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return s.Show(cli.JSONParts{"reference": reference, "proposal": p, "payout": payout}, func(w io.Writer) {
+		if payout == nil {
+			vote.PrintTally(w, p)
+		} else {
+			printPayout(w, payout)
+		}
+	})
+}
+
+// payoutWaitsFor describes what a payout is still waiting for, or returns "". It fails if waiting would not help.
+func payoutWaitsFor(p *pb.Payout, until payoutWait) (string, error) {
+	reference := cli.IDOf(p.Name)
+	show := "see " + cli.QuoteCommand("frostfed", "payout", "show", reference)
+	switch p.State {
+	case pb.Payout_STATE_CONFIRMED, pb.Payout_STATE_PAID:
+		return "", nil
+	case pb.Payout_STATE_CANCELLED, pb.Payout_STATE_EXPIRED:
+		err := fmt.Errorf("the payout %q is %s", reference, cli.EnumText(p.State, "STATE_"))
+		return "", cli.Fail(cli.ExitRefused, err, show)
+	case pb.Payout_STATE_PARTLY_PAID:
+		return "", cli.Fail(cli.ExitUnknown, fmt.Errorf("only some rows of %q were paid", reference), show)
+	case pb.Payout_STATE_UNSPECIFIED, pb.Payout_STATE_QUEUED, pb.Payout_STATE_PAYING:
+	}
+	var sentRows int32
+	for _, part := range p.Parts {
+		answer := part.NodeAnswer
+		switch {
+		case part.State == pb.Payout_STATE_CANCELLED:
+		case part.State != pb.Payout_STATE_PAYING:
+			sentRows += part.RowCount
+		case answer.GetTxid() != part.Txid: // the node has not seen the newest transaction
+		case answer.GetRefusal() != "":
+			return "", refusedTransaction(p, answer)
+		default:
+			sentRows += part.RowCount
+		}
+	}
+	if until == untilSent && sentRows == p.RowCount && !p.CancelApproved {
+		return "", nil
+	}
+	waits := []string{fmt.Sprintf("the payout %q is %s", reference, cli.EnumText(p.State, "STATE_"))}
+	for _, wait := range p.Waits {
+		waits = append(waits, cli.WaitText(wait))
+	}
+	return strings.Join(waits, "; "), nil
+}
+
+// refusedTransaction has the exit code of an unknown outcome, because other nodes may accept the transaction.
+func refusedTransaction(p *pb.Payout, answer *pb.NodeAnswer) error {
+	next := "the payout is approved and may still confirm, so do not pay it again. "
+	if p.FromPsbt {
+		next += "Follow it with " + cli.QuoteCommand("frostfed", "payout", "show", cli.IDOf(p.Name))
+	} else {
+		next += "If the fee is too low, run " +
+			cli.QuoteCommand("frostfed", "payout", "bump", cli.IDOf(p.Name), "--fee-rate", "RATE")
+	}
+	return cli.Fail(cli.ExitUnknown,
+		fmt.Errorf("this member's Bitcoin node refuses the transaction %s: %s", answer.Txid, answer.Refusal), next)
+}
+
+// payoutStateText describes the state of a payout, and mentions it if the Bitcoin node has rejected the transaction.
+func payoutStateText(p *pb.Payout) string {
+	state := cli.EnumText(p.State, "STATE_")
+	if p.CancelApproved && !p.Ended {
+		state += ", being cancelled"
+	}
+	for _, part := range p.Parts {
+		if part.NodeAnswer.GetRefusal() != "" && part.NodeAnswer.Txid == part.Txid {
+			return state + ", REFUSED by this member's node"
+		}
+	}
+	return state
+}
+
+// PayoutAmount formats the amount of a payout. The amount of a row "rest" is known only once a transaction pays it.
+func PayoutAmount(p *pb.Payout, format func(sat int64) string) string {
+	total := p.QueuedSat
+	for _, part := range p.Parts {
+		total += part.AmountSat
+	}
+	switch {
+	case total > p.AmountSat:
+		return format(total)
+	case p.AmountSat == 0 && !p.FromPsbt: // only a row "rest" has no amount; the order is not always present
+		return "the rest"
+	case p.Order.GetRestAddress() != "":
+		return format(p.AmountSat) + " and the rest"
+	}
+	return format(p.AmountSat)
+}
+
+func printPayout(w io.Writer, p *pb.Payout) {
+	rows := [][2]string{
+		{"reference", cli.IDOf(p.Name)}, {"state", payoutStateText(p)}, {"amount", PayoutAmount(p, cli.Amount)},
+		{"rows", cli.Count(p.RowCount)}, {"queued", cli.UnlessZero(p.QueuedSat, cli.Amount)},
+		{"proposal", cli.IDOf(p.Proposal) + " from " + p.Author.GetDisplayName()},
+	}
+	for _, part := range p.Parts {
+		if len(p.Parts) > 1 || part.RowCount < p.RowCount {
+			rows = append(rows, [2]string{"part", fmt.Sprintf("rows %d to %d, %s, %s", part.FirstRow+1,
+				part.FirstRow+part.RowCount, cli.Amount(part.AmountSat), cli.EnumText(part.State, "STATE_"))})
+		}
+		rows = append(rows, [2]string{"txid", part.Txid}, [2]string{"block", cli.UnlessZero(part.Height, cli.Count)})
+		if answer := part.NodeAnswer; answer != nil && answer.Txid == part.Txid {
+			rows = append(rows, [2]string{"own node", cmp.Or(answer.Refusal, "has accepted it")})
+		}
+	}
+	for _, wait := range p.Waits {
+		rows = append(rows, [2]string{"waits", cli.WaitText(wait)})
+	}
+	cli.Fields(w, rows)
+}
+
+func payoutCheckCmd(a *cli.App) *cobra.Command {
+	var reference, network string
+	cmd := &cobra.Command{
+		Use:   "check FILE",
+		Short: "Check a payout list, and change nothing",
+		Long: `Check a payout list, and show its total. The member also reports the estimated fee,
+whether the funds and its own spending limits allow the payout, and how the list differs
+from other lists with the same reference. If 'frostfed payout add' would refuse the list,
+this command exits with the same code. With --network, only the file is checked, and no
+running member is needed.
+
+` + payoutListFormat + `
+
+JSON: reference, rows, amountSat; check (CheckPayoutResponse of the API, or null).`,
+		Example: `  frostfed payout check week-47.csv --reference week-47
+  frostfed payout check week-47.csv --network signet`,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			var c cli.MemberClient
+			if !cmd.Flags().Changed("network") {
+				if c, err = a.Client(); err != nil {
+					return err
+				}
+				status, err := c.GetStatus(cmd.Context(), &pb.GetStatusRequest{})
+				if err != nil {
+					return err
+				}
+				network = status.Network
+			}
+			payout, err := readPayoutList(a, args[0], network, reference)
+			if err != nil {
+				return err
+			}
+			var check *pb.CheckPayoutResponse
+			if c != nil {
+				named := &pb.Proposal_CreatePayout{PayoutId: cmp.Or(payout.PayoutId, rand.Text()), Order: payout.Order}
+				if check, err = checkPayout(cmd.Context(), c, named); err != nil {
+					return err
+				}
+			}
+			result := cli.JSONParts{
+				"reference": payout.PayoutId, "rows": len(payout.Order.Payees),
+				"amountSat": cli.Count(vote.PayeeTotal(payout.Order.Payees)), "check": check,
+			}
+			if err := a.Show(result, func(w io.Writer) { printCheck(w, payout, check) }); err != nil || check == nil {
+				return err
+			}
+			return PayoutRefusal(a, check)
+		},
+	}
+	referenceFlag(cmd, &reference, "the reference in the file")
+	cmd.Flags().StringVar(&network, "network", "", "check only the file, for mainnet, testnet4, signet or regtest")
+	return cmd
+}
+
+func printCheck(w io.Writer, payout *pb.Proposal_CreatePayout, check *pb.CheckPayoutResponse) {
+	rows := [][2]string{
+		{"reference", payout.PayoutId}, {"pays", vote.OrderSummary(payout.Order)},
+		{"estimated fee", cli.UnlessZero(check.GetFeeSat(), cli.Amount)},
+		{"missing funds", cli.UnlessZero(check.GetMissingSat(), cli.Amount)},
+		{"own vote waits", cli.WaitText(check.GetOwnWait())}, {"open proposal", cli.IDOf(check.GetProposal())},
+	}
+	if accepted := check.GetAccepted(); accepted != nil {
+		rows = append(rows, [2]string{"approved before", payoutStateText(accepted)})
+	}
+	cli.Fields(w, rows)
+	vote.PrintConflicts(w, check.GetConflicts())
+}

@@ -1,0 +1,275 @@
+package pay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+)
+
+func payoutListCmd(a *cli.App) *cobra.Command {
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List proposed and approved payouts",
+		Long: `List the payouts that wait for votes, and the 30 newest approved payouts, newest first.
+
+A payout passes through the states proposed, queued, paying and confirmed. After 100
+confirmations its state is paid.
+
+JSON: payouts (ListPayoutsResponse of the API); proposals.`,
+		Example: "  frostfed payout list\n  frostfed payout list --all",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
+			proposals, err := payoutProposals(ctx, c, "")
+			if err != nil {
+				return err
+			}
+			var res *pb.ListPayoutsResponse
+			if req := (&pb.ListPayoutsRequest{NewestFirst: true, PageSize: cli.RecentPayouts}); all {
+				res, err = operator.All(ctx, c.ListPayouts, req)
+			} else {
+				res, err = c.ListPayouts(ctx, req)
+			}
+			if err != nil {
+				return err
+			}
+			return a.Show(cli.JSONParts{"payouts": res, "proposals": proposals}, func(w io.Writer) {
+				printPayouts(w, proposals, res.Payouts)
+				if res.NextPageToken != "" {
+					fmt.Fprintln(w, "\nThere are older payouts: 'frostfed payout list --all'.")
+				}
+			})
+		}),
+	}
+	cmd.Flags().BoolVar(&all, "all", false, "list all payouts")
+	return cmd
+}
+
+// payoutProposals returns the open proposals of payouts: all of them, or only the proposals with the given reference.
+func payoutProposals(ctx context.Context, c cli.MemberClient, reference string) ([]*pb.Proposal, error) {
+	open, err := operator.Open(ctx, c)
+	return slices.DeleteFunc(open, func(p *pb.Proposal) bool {
+		return p.GetCreatePayout() == nil || reference != "" && p.GetCreatePayout().PayoutId != reference
+	}), err
+}
+
+func printPayouts(w io.Writer, proposals []*pb.Proposal, payouts []*pb.Payout) {
+	var rows [][]string
+	for _, p := range slices.Backward(proposals) {
+		payees := p.GetCreatePayout().Order.GetPayees()
+		if p.Spend != nil {
+			payees = p.Spend.Payees
+		}
+		total := cli.BTC(vote.PayeeTotal(payees))
+		if p.GetCreatePayout().Order.GetRestAddress() != "" {
+			total += " and the rest"
+		}
+		state := fmt.Sprintf("proposal %s, %d yes", cli.IDOf(p.Name), len(p.YesVoters))
+		rows = append(rows, []string{p.GetCreatePayout().PayoutId, state, cli.Count(len(payees)), total, "", ""})
+	}
+	for _, p := range payouts {
+		var block, txid string
+		if len(p.Parts) > 0 {
+			block, txid = cli.UnlessZero(p.Parts[0].Height, cli.Count), p.Parts[0].Txid
+		}
+		if len(p.Parts) > 1 {
+			txid += fmt.Sprintf(" and %d more", len(p.Parts)-1)
+		}
+		rows = append(rows,
+			[]string{
+				cli.IDOf(p.Name), payoutStateText(p), cli.Count(p.RowCount), PayoutAmount(p, cli.BTC), block, txid,
+			})
+	}
+	cli.Table(w, "REFERENCE STATE ROWS BTC BLOCK TXID", rows)
+}
+
+func payoutShowCmd(a *cli.App) *cobra.Command {
+	s := new(vote.Session)
+	return withPayoutWait(a, &cobra.Command{
+		Use:   "show REFERENCE",
+		Short: "Show a payout, its transactions, and why it waits",
+		Long: `Show a payout: its state, its transactions, whether this member's Bitcoin node accepted
+them, and what the payout is waiting for. If the members have not approved the payout yet,
+the command shows the proposals that have this reference.
+
+With --wait, the exit code is 7 if this member's Bitcoin node rejects the transaction.
+
+JSON: reference; payout (Payout of the API, or null); proposals.`,
+		Example: "  frostfed payout show week-47\n  frostfed payout show week-47 --wait=confirmed",
+	}, s, func(args []string, until payoutWait) error {
+		var payout *pb.Payout
+		var proposals []*pb.Proposal
+		read := func() (err error) {
+			payout, proposals, err = findPayout(s.Ctx, s.Member, args[0])
+			return err
+		}
+		if err := read(); err != nil {
+			return err
+		}
+		err := s.Await(func() (string, error) {
+			if err := read(); err != nil {
+				return "", err
+			}
+			if payout == nil {
+				return vote.VotesNeeded(proposals[0]), nil
+			}
+			return payoutWaitsFor(payout, until)
+		})
+		if err != nil {
+			return err
+		}
+		reviews := make([]*vote.ProposalReview, len(proposals))
+		for i, p := range proposals {
+			if reviews[i], err = vote.ReviewProposal(s.Ctx, s.Member, cli.IDOf(p.Name)); err != nil {
+				return err
+			}
+		}
+		return a.Show(cli.JSONParts{"reference": args[0], "payout": payout, "proposals": proposals}, func(w io.Writer) {
+			if payout != nil {
+				printPayout(w, payout)
+				vote.PrintOrder(w, payout.Order)
+			}
+			for i, r := range reviews {
+				if i > 0 {
+					fmt.Fprintln(w)
+				}
+				r.Print(w)
+			}
+		})
+	})
+}
+
+// findPayout returns the approved payout with the given reference, or else the open proposals with that reference.
+func findPayout(ctx context.Context, c cli.MemberClient, reference string) (*pb.Payout, []*pb.Proposal, error) {
+	proposals, err := payoutProposals(ctx, c, reference) // first, so that an approval in between is not missed
+	if err != nil {
+		return nil, nil, err
+	}
+	payout, err := c.GetPayout(ctx, &pb.GetPayoutRequest{Name: "payouts/" + reference})
+	isUnknown := cli.HasReason(err, pb.ErrorInfo_REASON_NOT_FOUND)
+	switch {
+	case len(proposals) > 0 && (isUnknown || payout.GetState() == pb.Payout_STATE_EXPIRED):
+		return nil, proposals, nil
+	case isUnknown:
+		err = cli.Hinted(fmt.Errorf("no payout and no open proposal has the reference %q", reference),
+			"see 'frostfed payout list'")
+	}
+	return payout, nil, err
+}
+
+// approvedPayout is findPayout for a command that needs an approved payout.
+func approvedPayout(s *vote.Session, reference string) (*pb.Payout, error) {
+	payout, proposals, err := findPayout(s.Submit, s.Member, reference)
+	if err == nil && payout == nil {
+		err = cli.Hinted(fmt.Errorf("the payout %q is only proposed", reference), "to stop it, run "+
+			"'frostfed proposal reject %s', or as its author 'frostfed proposal withdraw %[1]s'",
+			cli.IDOf(proposals[0].Name))
+	}
+	return payout, err
+}
+
+func payoutBumpCmd(a *cli.App) *cobra.Command {
+	var rate float64
+	cmd := &cobra.Command{
+		Use:   "bump REFERENCE --fee-rate RATE",
+		Short: "Bump the fee of a payout now (RBF)",
+		Long: `Vote to replace the unconfirmed transaction of a payout with a transaction that pays a
+higher fee rate (RBF). The fee rises by at least 50%, unless a limit on fees forbids that,
+and never above the highest fee rate that t members allow. The federation also bumps fees
+automatically every two blocks, up to a ceiling that follows its fee estimate, so you need
+this command only if that estimate is too low. A payout from a PSBT cannot be bumped.
+
+If a payout has several transactions, run the command once for each; it bumps the oldest
+first. With --wait, the command waits for the replacement and prints its txid.
+
+` + vote.HowToVote + `
+
+JSON: as for 'frostfed payout add'.`,
+		Example: "  frostfed payout bump week-47 --fee-rate 30 --wait",
+	}
+	cmd.Flags().Float64Var(&rate, "fee-rate", 0, "the new fee `RATE` in sat/vB")
+	cli.Require(cmd, "fee-rate")
+	s := new(vote.Session)
+	vote.NoVoteFlag(cmd, s)
+	return withPayoutWait(a, cmd, s, func(args []string, until payoutWait) error {
+		perKWU, err := cli.ParseFeeRate(rate)
+		if err != nil {
+			return err
+		}
+		bump := &pb.Proposal_BumpFee{FeeRateSatPerKvb: 4 * int64(perKWU)}
+		payout, err := approvedPayout(s, args[0])
+		if err != nil {
+			return err
+		}
+		if bump.Payment, err = paymentBelow(s, payout, bump.FeeRateSatPerKvb); err != nil {
+			return err
+		}
+		if bump.Payment == "" {
+			fmt.Fprintf(a.Err, "frostfed: note: the payout pays %s or more already\n",
+				cli.FeeRateText(bump.FeeRateSatPerKvb))
+			return showPayout(s, args[0], nil, until)
+		}
+		p, err := s.Decide(&pb.Proposal{Change: &pb.Proposal_BumpFee_{BumpFee: bump}})
+		if err != nil {
+			return err
+		}
+		return showPayout(s, args[0], p, until)
+	})
+}
+
+// paymentBelow returns the oldest unconfirmed payment of a payout that pays less than a fee rate, or "".
+func paymentBelow(s *vote.Session, payout *pb.Payout, perKVB int64) (string, error) {
+	isPaying := false
+	for _, part := range payout.Parts {
+		if part.State != pb.Payout_STATE_PAYING {
+			continue
+		}
+		isPaying = true
+		payment, err := s.Member.GetPayment(s.Submit, &pb.GetPaymentRequest{Name: part.Payment})
+		if err != nil {
+			return "", err
+		}
+		if newest := payment.Attempts[len(payment.Attempts)-1]; newest.FeeSat*1000 < perKVB*cli.AttemptSize(newest) {
+			return part.Payment, nil
+		}
+	}
+	if !isPaying {
+		return "", cli.Hinted(errors.New("the payout has no unconfirmed transaction; it is "+payoutStateText(payout)),
+			"see %s", cli.QuoteCommand("frostfed", "payout", "show", cli.IDOf(payout.Name)))
+	}
+	return "", nil
+}
+
+func payoutCancelCmd(a *cli.App) *cobra.Command {
+	return vote.WithVote(a, &cobra.Command{
+		Use:   "cancel REFERENCE",
+		Short: "Cancel an approved payout, as far as that is still possible",
+		Long: `Vote to cancel an approved payout. Payees that are not yet in any transaction will not be
+paid. If a transaction is already signed, the federation tries to replace it, but the
+original may still confirm. To avoid paying twice, do not pay the same people again until
+the payout's state is "cancelled".`,
+		Example: "  frostfed payout cancel week-47",
+	}, "the members have decided", func(s *vote.Session, args []string) error {
+		payout, err := approvedPayout(s, args[0])
+		if err != nil {
+			return err
+		}
+		var p *pb.Proposal
+		if !payout.CancelApproved {
+			cancel := &pb.Proposal_CancelPayout{Payout: payout.Name}
+			if p, err = s.Decide(&pb.Proposal{Change: &pb.Proposal_CancelPayout_{CancelPayout: cancel}}); err != nil {
+				return err
+			}
+		}
+		s.Wait = false // the final state can take 100 blocks
+		return showPayout(s, args[0], p, "")
+	})
+}

@@ -1,0 +1,352 @@
+package pay
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/keys"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+	"github.com/frostfed/frostfed/internal/server/ledgercsv"
+)
+
+func WalletCmd(a *cli.App) *cobra.Command {
+	return cli.Group("wallet", "Receive bitcoin, and see the balance and the ledger",
+		walletBalanceCmd(a), walletAddressCmd(a), walletAddressesCmd(a), walletUTXOsCmd(a), walletHistoryCmd(a),
+		walletLimitsCmd(a), walletDescriptorCmd(a), walletWatchCmd(a), walletImportCmd(a), walletAbandonCmd(a),
+		keys.WalletSignerCmd(a))
+}
+
+func walletBalanceCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "balance",
+		Short: "Show the balance",
+		Long: `Show the balance of the treasury, which is the account that funds payouts, and the
+balances of the other accounts. A deposit is counted after one confirmation, and is
+spendable after 6 confirmations. A coinbase output is spendable after 100 confirmations.
+
+JSON: Balance of the API.`,
+		Example: "  frostfed wallet balance",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return cli.Ask(cmd, a, cli.MemberClient.GetBalance, &pb.GetBalanceRequest{},
+				func(w io.Writer, b *pb.Balance) {
+					cli.Fields(w, append(BalanceFields(b), [2]string{"at block", cli.Count(b.Height)}))
+				})
+		},
+	}
+}
+
+func BalanceFields(b *pb.Balance) [][2]string {
+	noted := func(sat int64, note string) string {
+		return cli.UnlessZero(sat, func(sat int64) string { return cli.Amount(sat) + note })
+	}
+	rows := [][2]string{
+		{"spendable", cli.Amount(b.SpendableSat)},
+		{"immature", noted(b.ImmatureSat, " in deposits with too few confirmations")},
+		{"reserved", noted(b.ReservedSat, " in unconfirmed payments, of which "+cli.Amount(b.ChangeSat)+" is change")},
+		{"queued", noted(b.QueuedSat, " in approved payouts that have not begun")},
+	}
+	for _, account := range b.Accounts {
+		if account.Account != "treasury" {
+			rows = append(rows, [2]string{"account " + account.Account, cli.UnlessZero(account.ValueSat, cli.Amount)})
+		}
+	}
+	return rows
+}
+
+func walletAddressCmd(a *cli.App) *cobra.Command {
+	var label, requestID string
+	cmd := &cobra.Command{
+		Use:   "address",
+		Short: "Get a new receiving address",
+		Long: `Reserve a new receiving address of the treasury, and print it. No member will issue the
+same address again. After a change of members, the address keeps working until the
+operators retire its key. The ledger shows the address's label next to each payment
+to it.
+
+JSON: ReceivingAddress of the API.`,
+		Example: "  frostfed wallet address\n  frostfed wallet address --label shop --request-id invoice-12",
+	}
+	cmd.Flags().StringVar(&label, "label", "", "a note, which all members can read")
+	vote.RequestIDFlag(cmd, &requestID, "address")
+	s := new(vote.Session)
+	return vote.WithSession(a, cmd, s, func([]string) error {
+		requestID = cmp.Or(requestID, rand.Text())
+		address, err := s.Member.CreateReceivingAddress(s.Submit, &pb.CreateReceivingAddressRequest{
+			ReceivingAddress: &pb.ReceivingAddress{Label: label}, RequestId: requestID,
+		})
+		if err != nil {
+			return s.RepeatWith(requestID, operator.IfSent(err))
+		}
+		return a.Show(address, func(w io.Writer) { fmt.Fprintln(w, address.Address) })
+	})
+}
+
+func walletAddressesCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "addresses",
+		Short: "List the addresses that members have reserved",
+		Long: `List the receiving addresses that any member has reserved, each with the block in which it
+was first paid.
+
+JSON: ListReceivingAddressesResponse of the API.`,
+		Example: "  frostfed wallet addresses",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
+			res, err := operator.All(ctx, c.ListReceivingAddresses, &pb.ListReceivingAddressesRequest{})
+			if err != nil {
+				return err
+			}
+			var rows [][]string
+			for _, r := range res.ReceivingAddresses {
+				rows = append(rows, []string{
+					cli.IDOf(r.Name), r.Address, r.Member.GetDisplayName(), cli.UnlessZero(r.PaidHeight, cli.Count),
+					r.Label,
+				})
+			}
+			return a.Show(res, func(w io.Writer) { cli.Table(w, "INDEX ADDRESS MEMBER PAID LABEL", rows) })
+		}),
+	}
+}
+
+func walletUTXOsCmd(a *cli.App) *cobra.Command {
+	var account string
+	cmd := &cobra.Command{
+		Use:   "utxos",
+		Short: "List the unspent outputs",
+		Long: `List the confirmed UTXOs of an account. If an unconfirmed payment is spending a UTXO, the
+column PAYMENT shows that payment.
+
+JSON: ListUtxosResponse of the API.`,
+		Example: "  frostfed wallet utxos\n  frostfed wallet utxos --account bonds",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
+			res, err := operator.All(ctx, c.ListUtxos, &pb.ListUtxosRequest{Account: account})
+			if err != nil {
+				return err
+			}
+			var rows [][]string
+			for _, u := range res.Utxos {
+				rows = append(rows,
+					[]string{u.Outpoint, cli.BTC(u.ValueSat), cli.Count(u.Confirmations), u.Path, cli.IDOf(u.Payment)})
+			}
+			return a.Show(res, func(w io.Writer) { cli.Table(w, "OUTPOINT BTC CONFIRMATIONS PATH PAYMENT", rows) })
+		}),
+	}
+	cmd.Flags().StringVar(&account, "account", "treasury", "treasury, bonds or hub")
+	return cmd
+}
+
+func walletHistoryCmd(a *cli.App) *cobra.Command {
+	var account string
+	var asCSV, reversals bool
+	cmd := &cobra.Command{
+		Use:   "history",
+		Short: "Show the ledger: money in, money out, and fees",
+		Long: `Show every confirmed movement of money, oldest first. Change outputs count as neither
+incoming nor outgoing. For each account, the sum of in - out - fee equals its balance.
+Movements that a chain reorganisation has undone are left out, unless --reversals is
+given. If this member joined later or caught up from a snapshot, the movements that it
+missed are summed up in an opening balance.
+
+In CSV, text that a spreadsheet would run as a formula gets an apostrophe in front.
+
+JSON: ListLedgerEntriesResponse of the API.`,
+		Example: "  frostfed wallet history\n  frostfed wallet history --account treasury --csv > ledger.csv",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
+			if asCSV && a.JSON {
+				return cli.Usage(errors.New("--csv and --json exclude each other"), "")
+			}
+			req := &pb.ListLedgerEntriesRequest{HideReversed: !reversals}
+			if account != "" {
+				req.Filter = "account = " + strconv.Quote(account)
+			}
+			res, err := operator.All(ctx, c.ListLedgerEntries, req)
+			if err != nil {
+				return err
+			}
+			if asCSV {
+				return ledgercsv.Write(a.Out, res.LedgerEntries)
+			}
+			return a.Show(res, func(w io.Writer) { printLedger(w, res.LedgerEntries) })
+		}),
+	}
+	cmd.Flags().StringVar(&account, "account", "", "show only this account: treasury, bonds or hub")
+	cmd.Flags().BoolVar(&asCSV, "csv", false, "print CSV, with whole txids and addresses")
+	cmd.Flags().BoolVar(&reversals, "reversals", false, "also show movements that a reorganisation has undone")
+	return cmd
+}
+
+func printLedger(w io.Writer, entries []*pb.LedgerEntry) {
+	var rows [][]string
+	var in, out, fee int64
+	for _, e := range entries {
+		kind, date := strings.ReplaceAll(ledgercsv.Kind(e), "_", " "), ""
+		if e.Reversal {
+			kind += " (reversed)"
+		}
+		if e.BlockTime != nil {
+			date = e.BlockTime.AsTime().Local().Format("2006-01-02 15:04")
+		}
+		rows = append(rows, []string{
+			date, cli.Count(e.Height), e.Account, kind, cli.UnlessZero(e.InSat, cli.BTC),
+			cli.UnlessZero(e.OutSat, cli.BTC),
+			cli.UnlessZero(e.FeeSat, cli.BTC), cli.Short(e.Txid), strings.TrimSpace(e.Reference + " " + e.Label),
+			cli.RefNames(e.Approvers),
+		})
+		in, out, fee = in+e.InSat, out+e.OutSat, fee+e.FeeSat
+	}
+	cli.Table(w, "TIME BLOCK ACCOUNT KIND IN(BTC) OUT(BTC) FEE(BTC) TXID FOR APPROVERS", rows)
+	fmt.Fprintf(w, "\nin %s - out %s - fees %s = %s\n", cli.BTC(in), cli.BTC(out), cli.BTC(fee), cli.Amount(in-out-fee))
+}
+
+func walletLimitsCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "limits",
+		Short: "Show this member's limits on spends",
+		Long: `Show this member's spending limits. The member votes only for spends within these limits,
+unless you pass --override to 'frostfed proposal approve'. Each member sets its own limits.
+To change them, edit config.toml in the data folder and run 'frostfed admin reload'.
+
+JSON: Limits of the API.`,
+		Example: "  frostfed wallet limits",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			limit := func(sat int64) string {
+				if sat == 0 {
+					return "no limit"
+				}
+				return cli.Amount(sat)
+			}
+			return cli.Ask(cmd, a, cli.MemberClient.GetLimits, &pb.GetLimitsRequest{}, func(w io.Writer, l *pb.Limits) {
+				rows := [][2]string{
+					{"one address", limit(l.PayeeSat)}, {"one spend", limit(l.SpendSat)}, {"one fee", limit(l.FeeSat)},
+					{"144 blocks", limit(l.DailySat) + "; used: " + cli.Amount(l.DailyUsedSat)},
+				}
+				for _, address := range l.AllowedAddresses {
+					rows = append(rows, [2]string{"allowed address", address})
+				}
+				cli.Fields(w, rows)
+			})
+		},
+	}
+}
+
+func walletDescriptorCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "descriptor",
+		Short: "Print the descriptors for a watch-only wallet",
+		Long: `Print the output descriptors of each treasury key, one on each line and the current key last.
+They cover receiving and change addresses, a pool's rewards, and donations. Bonds are described
+only in the recovery file. Each change of members adds a key.
+
+Import the complete descriptors, never the xpub alone. From a bare xpub, a wallet would
+derive different addresses, and the federation cannot spend funds sent to them.
+
+JSON: WalletStatus of the API.`,
+		Example: "  frostfed wallet descriptor",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			req := &pb.GetWalletStatusRequest{}
+			return cli.Ask(cmd, a, cli.MemberClient.GetWalletStatus, req, func(w io.Writer, s *pb.WalletStatus) {
+				for _, key := range s.TreasuryKeys {
+					for _, descriptor := range key.OtherOutputDescriptors {
+						fmt.Fprintln(w, descriptor)
+					}
+					fmt.Fprintln(w, key.OutputDescriptor)
+				}
+				fmt.Fprintf(a.Err, "frostfed: note: the members watch the indexes 0 to %d\n", s.WatchedAddressCount-1)
+			})
+		},
+	}
+}
+
+func walletWatchCmd(a *cli.App) *cobra.Command {
+	var lookahead, unpaid int32
+	cmd := &cobra.Command{
+		Use:   "watch",
+		Short: "Watch more addresses, or let members reserve more",
+		Long: `Vote to raise the limits on receiving addresses. Raise --lookahead (the gap limit) if
+another wallet derives addresses from the descriptor on its own. The federation does not
+rescan past blocks; to add an earlier payment, see 'frostfed wallet import'.`,
+		Example: "  frostfed wallet watch --lookahead 5000",
+	}
+	cmd.Flags().Int32Var(&lookahead, "lookahead", 0, "watch this `NUMBER` of addresses beyond the reserved addresses")
+	cmd.Flags().Int32Var(&unpaid, "unpaid", 0, "let each member hold this `NUMBER` of addresses without a payment")
+	cmd.MarkFlagsOneRequired("lookahead", "unpaid")
+	return vote.WithVote(a, cmd, "the members have decided", func(s *vote.Session, _ []string) error {
+		if cmd.Flags().Changed("lookahead") && lookahead <= 0 || cmd.Flags().Changed("unpaid") && unpaid <= 0 {
+			return cli.Usage(errors.New("a limit must be positive"), "")
+		}
+		status, err := s.Member.GetWalletStatus(s.Submit, &pb.GetWalletStatusRequest{})
+		if err != nil {
+			return err
+		}
+		old := status.AddressQuota
+		quota := &pb.AddressQuota{Lookahead: max(lookahead, old.Lookahead), Unpaid: max(unpaid, old.Unpaid)}
+		if quota.Lookahead == old.Lookahead && quota.Unpaid == old.Unpaid {
+			return s.ShowDecision(nil,
+				fmt.Sprintf("The limits are %d for --lookahead and %d for --unpaid.", old.Lookahead, old.Unpaid))
+		}
+		return s.DecideAndShow(&pb.Proposal{Change: &pb.Proposal_RaiseAddressQuota{RaiseAddressQuota: quota}})
+	})
+}
+
+func walletImportCmd(a *cli.App) *cobra.Command {
+	var index int32
+	var key []byte
+	cmd := &cobra.Command{
+		Use:   "import OUTPOINT --index INDEX",
+		Short: "Track a payment that the federation has missed",
+		Long: `Vote to track an unspent output that the federation ignored, either because it was too
+small or because its address was not watched. OUTPOINT is TXID:VOUT. After the approval,
+each member looks up the output in its own Bitcoin node.`,
+		Example: "  frostfed wallet import 9f3c...e1:0 --index 4711",
+	}
+	cmd.Flags().Int32Var(&index, "index", 0, "the `INDEX` of the receiving address, as in the path /0/INDEX")
+	cmd.Flags().BytesHexVar(&key, "key", nil, "the treasury key of the address in `HEX` (default the current key)")
+	cli.Require(cmd, "index")
+	return vote.WithVote(a, cmd, "the members have decided", func(s *vote.Session, args []string) error {
+		status, err := s.Member.GetWalletStatus(s.Submit, &pb.GetWalletStatusRequest{})
+		if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(status.TreasuryKeys, (*pb.WalletStatus_TreasuryKey).GetCurrent); i >= 0 && key == nil {
+			key = status.TreasuryKeys[i].PublicKey
+		}
+		outputs := &pb.Proposal_ImportOutputs{Outputs: []*pb.Proposal_ImportOutputs_Output{
+			{Outpoint: strings.ToLower(args[0]), TreasuryKey: key, Index: index},
+		}}
+		return s.DecideAndShow(&pb.Proposal{Change: &pb.Proposal_ImportOutputs_{ImportOutputs: outputs}})
+	})
+}
+
+func walletAbandonCmd(a *cli.App) *cobra.Command {
+	var c vote.Consent
+	cmd := &cobra.Command{
+		Use:   "abandon PAYMENT",
+		Short: "Abandon a payment that lost an input in a chain reorganisation",
+		Long: `Vote to abandon a payment that lost an input in a chain reorganisation. Its payouts are
+then paid again from other UTXOs, except that a payout from a PSBT is cancelled.
+'frostfed status' shows the number of such a payment. If the lost input is ever confirmed
+again, both payments can confirm, and the payees are paid twice.`,
+		Example: "  frostfed wallet abandon 12",
+	}
+	cli.AddYesFlag(cmd, &c.Yes)
+	return vote.WithVote(a, cmd, "the members have decided", func(s *vote.Session, args []string) error {
+		abandon := &pb.Proposal_AbandonPayment{Payment: "payments/" + args[0]}
+		change := &pb.Proposal{Change: &pb.Proposal_AbandonPayment_{AbandonPayment: abandon}}
+		p, err := s.PreviewAndDecide(change, c, "Vote to abandon payment "+args[0]+"?")
+		if err != nil {
+			return err
+		}
+		return s.ShowDecision(p, "")
+	})
+}

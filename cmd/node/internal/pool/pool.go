@@ -1,0 +1,228 @@
+package pool
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+	"github.com/frostfed/frostfed/pool"
+)
+
+func Cmd(a *cli.App) *cobra.Command {
+	return cli.Group("pool", "Credit and pay the miners of a mining pool",
+		poolStatusCmd(a), poolAddressCmd(a), poolMinerCmd(a), poolUTXOsCmd(a), poolRewardsCmd(a),
+		poolRewardCmd(a), poolTableCmd(a), poolCorrectCmd(a), poolAssignCmd(a), poolKeepCmd(a))
+}
+
+func poolStatusCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Show the pool's address, balances and terms",
+		Long: `Show the address that the pool's coinbase transactions should pay, the sum of the miners'
+balances in each state, the next payday (the daily payment to miners) and the pool's
+terms.
+
+JSON: Pool of the API. For the amounts, use 'frostfed pool utxos'.`,
+		Example: "  frostfed pool status",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
+			utxos, err := operator.All(ctx, c.ListPoolUtxos, &pb.ListPoolUtxosRequest{})
+			if err != nil {
+				return err
+			}
+			p, err := c.GetPool(ctx, &pb.GetPoolRequest{})
+			if err != nil {
+				return err
+			}
+			return a.Show(p, func(w io.Writer) { printPool(w, p, utxos.PoolUtxos) })
+		}),
+	}
+}
+
+func printPool(w io.Writer, p *pb.Pool, utxos []*pb.PoolUtxo) {
+	sums := make(map[pb.PoolUtxo_State]int64)
+	for _, u := range utxos {
+		sums[u.State] += u.ValueSat
+	}
+	undecided := cli.Amount(sums[pb.PoolUtxo_STATE_UNDECIDED])
+	if sums[pb.PoolUtxo_STATE_UNDECIDED] > 0 {
+		undecided += "; see 'frostfed pool rewards'"
+	}
+	payday := "as soon as a reward is mature"
+	if p.PaydayProposal != "" {
+		payday = "waits for votes as proposal " + cli.IDOf(p.PaydayProposal)
+	} else if p.NextPaydayHeight > 0 {
+		payday = fmt.Sprintf("at block %d or later", p.NextPaydayHeight)
+	}
+	cli.Fields(w, [][2]string{
+		{"address", p.Address},
+		{"undecided", undecided},
+		{"provisional", cli.Amount(sums[pb.PoolUtxo_STATE_PROVISIONAL])},
+		{"credited", cli.Amount(sums[pb.PoolUtxo_STATE_CARRY])},
+		{"in flight", cli.Amount(sums[pb.PoolUtxo_STATE_PAGE])},
+		{"next payday", payday},
+		{"terms", fmt.Sprintf("a payday every %d blocks, renewal after %d, wills open after %d",
+			p.PaydayBlocks, p.RenewalBlocks, p.WillDelayBlocks)},
+		{"cut", cli.UnlessZero(p.CutBasisPoints, func(n int32) string {
+			return fmt.Sprintf("%d.%02d %% to %s", n/100, n%100, p.CutAddress)
+		})},
+		{"statement", p.StatementId},
+	})
+	var rows [][]string
+	for _, assignment := range p.Assignments {
+		rows = append(rows, []string{assignment.Miner, assignment.Address})
+	}
+	cli.TableBelow(w, "NAME ADDRESS", rows)
+}
+
+func poolAddressCmd(a *cli.App) *cobra.Command {
+	var files poolFiles
+	cmd := &cobra.Command{
+		Use:   "address",
+		Short: "Print the address that the pool's blocks should pay",
+		Long: `Print the address that the pool's coinbase transactions should pay. The address changes
+whenever the members change. An old address keeps working until the operators retire its
+key.
+
+With --mirror, the command needs no running member: it reads the address from the pool's
+public files and verifies it against the federation's ID. A mirror can be out of date, so
+pass the address that you got last time as --known-address. The command then rejects any
+older address, and any address forged by members who had left before the known address
+was created.`,
+		Example: `  frostfed pool address
+  frostfed pool address --mirror https://pool.example --federation 9d26fa79... --known-address bc1p...`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			address, err := poolAddress(cmd.Context(), a, files)
+			if err != nil {
+				return err
+			}
+			return a.Show(map[string]string{"address": address}, func(w io.Writer) {
+				fmt.Fprintln(w, cli.Clean(address))
+			})
+		},
+	}
+	files.register(cmd)
+	cmd.MarkFlagsRequiredTogether("mirror", "federation")
+	return cmd
+}
+
+func poolAddress(ctx context.Context, a *cli.App, files poolFiles) (string, error) {
+	if files != (poolFiles{}) {
+		ctx, cancel := context.WithTimeout(ctx, mirrorTimeout)
+		defer cancel()
+		_, verified, _, err := files.open(ctx)
+		if err != nil {
+			return "", err
+		}
+		return signerAddress(verified), nil
+	}
+	c, err := a.Client()
+	if err != nil {
+		return "", err
+	}
+	p, err := c.GetPool(ctx, &pb.GetPoolRequest{})
+	if err == nil && p.Address == "" {
+		err = cli.NotReady(errors.New("the founders have not endorsed the pool's first address yet"),
+			"start the other members; 'frostfed status' shows who is missing")
+	}
+	return p.GetAddress(), err
+}
+
+// signerAddress returns the pool's address as of a statement.
+func signerAddress(v *pool.Verified) string {
+	return pool.ScriptAccount(append([]byte(taprootPrefix), v.Statement.Signer[:]...)).Text(v.Network)
+}
+
+func poolMinerCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "miner MINER",
+		Short: "Show the balances of a miner",
+		Long: `Show a miner's balances as this member has recorded them. MINER is the miner's address or
+the user name under which it mines. Future transaction fees are not subtracted. Miners can
+check their balances without access to a member, with 'frostfed verify balance'.`,
+		Example: "  frostfed pool miner bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			request := &pb.GetMinerRequest{Name: "miners/" + args[0]}
+			return cli.Ask(cmd, a, cli.MemberClient.GetMiner, request, func(w io.Writer, m *pb.Miner) {
+				cli.Fields(w, balanceRows(bitcoin.Sat(m.ProvisionalSat), bitcoin.Sat(m.CreditedSat),
+					bitcoin.Sat(m.InFlightSat), bitcoin.Sat(m.UndecidedSat)))
+			})
+		},
+	}
+}
+
+// balanceRows explains a miner's balances.
+func balanceRows(provisional, credited, inFlight, undecided bitcoin.Sat) [][2]string {
+	return [][2]string{
+		{"provisional", cli.Amount(int64(provisional)) + ", which operators can correct until its payday"},
+		{"credited", cli.Amount(int64(credited)) + ", which waits for a payday"},
+		{"in flight", cli.Amount(int64(inFlight)) + ", which a payday is paying"},
+		{"undecided", cli.UnlessZero(int64(undecided), func(sat int64) string {
+			return cli.Amount(sat) + " of the pool has no owners yet; the miner may own a part"
+		})},
+	}
+}
+
+func poolUTXOsCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "utxos",
+		Short: "List the pool's UTXOs",
+		Long: `List the UTXOs that hold the miners' money, with their states. An "undecided" UTXO has not
+been divided among miners yet. A "provisional" UTXO has been divided, but the operators
+can still correct the division. A "carry" UTXO holds balances that wait for a later payday
+(the daily payment to miners). A "page" UTXO holds balances that are being paid now.`,
+		Example: "  frostfed pool utxos",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
+			all, err := operator.All(ctx, c.ListPoolUtxos, &pb.ListPoolUtxosRequest{})
+			if err != nil {
+				return err
+			}
+			return a.Show(all, func(w io.Writer) {
+				var rows [][]string
+				for _, u := range all.PoolUtxos {
+					rows = append(rows, []string{
+						cli.IDOf(u.Name), cli.Count(u.Height), cli.BTC(u.ValueSat), cli.EnumText(u.State, "STATE_"),
+						cli.IDOf(u.Payment),
+					})
+				}
+				cli.Table(w, "UTXO BLOCK BTC STATE PAYMENT", rows)
+			})
+		}),
+	}
+}
+
+func poolAssignCmd(a *cli.App) *cobra.Command {
+	var remove bool
+	cmd := vote.WithVote(a, &cobra.Command{
+		Use:   "assign NAME [ADDRESS]",
+		Short: "Vote to assign a payout address to a miner's user name",
+		Long: `Vote to assign a payout address to a miner's user name. If a miner's user name is not a
+Bitcoin address, the miner keeps its balance but is not paid until an address is assigned.
+The assignment applies from the next payday (the daily payment to miners). Anybody can
+claim to own a user name, so verify the miner's identity before you vote.`,
+		Example: `  frostfed pool assign ben bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4
+  frostfed pool assign ben --remove`,
+	}, "the members have decided", func(s *vote.Session, args []string) error {
+		if remove == (len(args) == 2) || !remove && args[1] == "" {
+			return cli.Usage(errors.New("give either an address or --remove"), "")
+		}
+		assignment, effect := &pb.Assignment{Miner: args[0]}, args[0]+" no longer has an address."
+		if !remove {
+			assignment.Address, effect = args[1], fmt.Sprintf("Paydays now pay %s at %s.", args[0], args[1])
+		}
+		p, err := s.Decide(&pb.Proposal{Change: &pb.Proposal_AssignMiner{AssignMiner: assignment}})
+		if err != nil {
+			return err
+		}
+		return s.ShowEffect(p, effect, func() (string, error) { return "", nil })
+	})
+	cmd.Flags().BoolVar(&remove, "remove", false, "remove the address assigned to NAME")
+	return cmd
+}

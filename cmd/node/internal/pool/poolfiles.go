@@ -1,0 +1,117 @@
+package pool
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/pool/keeper"
+)
+
+const (
+	// taprootPrefix precedes the key in a Taproot output script.
+	taprootPrefix = "\x51\x20"
+
+	// mirrorTimeout bounds all requests of one command to a mirror.
+	mirrorTimeout = 5 * time.Minute
+)
+
+// poolFiles holds the flags that name a pool's public files.
+type poolFiles struct{ mirror, federation, knownAddress string }
+
+func (f *poolFiles) register(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.mirror, "mirror", "", "URL or folder of the pool's public files; it is not trusted")
+	registerPoolID(cmd, &f.federation)
+	registerKnownAddress(cmd, &f.knownAddress)
+}
+
+func registerKnownAddress(cmd *cobra.Command, address *string) {
+	cmd.Flags().StringVar(address, "known-address", "",
+		"the pool's address from an earlier check; the files must be signed by its key or by a successor")
+}
+
+// parseKnownAddress returns the key of the pool's address.
+func parseKnownAddress(network bitcoin.Network, address string) ([32]byte, error) {
+	script, _ := bitcoin.DefinedScript(network, address)
+	key, ok := strings.CutPrefix(string(script), taprootPrefix)
+	if !ok {
+		err := fmt.Errorf("--known-address %q is not a Taproot address of %v", address, network)
+		return [32]byte{}, cli.Usage(err, "give the pool's address, not your own")
+	}
+	return [32]byte([]byte(key)), nil
+}
+
+func registerPoolID(cmd *cobra.Command, id *string) {
+	cmd.Flags().StringVar(id, "federation", "", "the federation's `ID`, from another source than the mirror")
+}
+
+func parsePoolID(text string) (pool.Hash, error) {
+	id, err := hex.DecodeString(text)
+	if err != nil || len(id) != len(pool.Hash{}) {
+		return pool.Hash{}, cli.Usage(fmt.Errorf("--federation %q does not have 64 hexadecimal digits", text),
+			"ask the pool's operators for the ID; 'frostfed status --json' shows it to them")
+	}
+	return pool.Hash(id), nil
+}
+
+// open verifies the mirror's newest statement. The query names the federation and the known key.
+func (f poolFiles) open(ctx context.Context) (pool.Mirror, *pool.Verified, pool.Query, error) {
+	var query pool.Query
+	var err error
+	if query.Federation, err = parsePoolID(f.federation); err != nil {
+		return nil, nil, query, err
+	}
+	mirror, err := keeper.OpenMirror(ctx, f.mirror)
+	if err != nil {
+		return nil, nil, query, cli.Usage(err, "give --mirror a URL that begins with http:// or https://, or a folder")
+	}
+	id, err := pool.FetchLatest(mirror)
+	if err != nil {
+		return nil, nil, query, mirrorFailure(err)
+	}
+	verified, err := pool.FetchStatement(mirror, query.Federation, id)
+	if err != nil {
+		return nil, nil, query, mirrorFailure(err)
+	}
+	if f.knownAddress == "" {
+		return mirror, verified, query, nil
+	}
+	if query.KnownKey, err = parseKnownAddress(verified.Network, f.knownAddress); err != nil {
+		return nil, nil, query, err
+	}
+	if !verified.Keys.Contains(query.KnownKey) {
+		return nil, nil, query, cli.Hinted(errors.New("the statement's key does not descend from the known address"),
+			"this mirror is out of date or its files are forged: use another mirror")
+	}
+	return mirror, verified, query, nil
+}
+
+// mirrorFailure distinguishes an invalid file from a file that could not be read.
+func mirrorFailure(err error) error {
+	if errors.Is(err, pool.ErrInvalid) {
+		return cli.Hinted(err, "check --federation; if it is right, do not rely on this mirror")
+	}
+	return cli.NotReady(err, "check --mirror, or try again later or at another mirror")
+}
+
+const fullNodeHint = "check that your Bitcoin node runs on the pool's network, and check the --chain flags"
+
+// fullNode returns the node of a miner or a keeper, and the function that closes it. It contacts nobody.
+func fullNode(a *cli.App, network bitcoin.Network, flags cli.ChainFlags) (chain.Backend, func(), error) {
+	file, err := cli.ChainConfig(a, network.String(), flags)
+	if err != nil {
+		return nil, nil, err
+	}
+	backend, closeChain, err := daemon.OpenChain(file)
+	return backend, func() { _ = closeChain() }, err // The command has its result by then.
+}

@@ -1,0 +1,122 @@
+package pool
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/pool/keeper"
+)
+
+// keepFlags holds the flags of 'pool keep'.
+type keepFlags struct {
+	federation, network, listen string
+	knownAddress                string
+	mirrors                     []string
+	node                        cli.ChainFlags
+	minFeeRate                  float64 // sat/vB
+	interval                    time.Duration
+	once                        bool
+}
+
+func poolKeepCmd(a *cli.App) *cobra.Command {
+	var f keepFlags
+	cmd := &cobra.Command{
+		Use:   "keep FOLDER --mirror URL --federation ID",
+		Short: "Store a pool's last wills, and broadcast them if the federation disappears",
+		Long: `Run a keeper next to your own Bitcoin node. A keeper stores a pool's last wills, which are
+presigned, time-locked transactions that pay the miners if the federation disappears. It
+needs no member, no key and no bitcoin. It downloads the pool's public files, stores the
+files that it has verified in FOLDER, and broadcasts each last will when its time lock
+expires. One honest keeper is enough for all miners. A last will does not pay very small
+balances, miners without an address, or undecided rewards.
+
+Give several mirrors, such as members and other keepers, so that no single mirror can
+withhold a last will. With --listen, the keeper also acts as a mirror, serves the web page
+for miners, and reports its health at /health.
+
+The Bitcoin node may be pruned, and needs neither a wallet nor an index. It must relay
+version 3 (TRUC) transactions; otherwise the keeper can store and serve the last wills but
+cannot broadcast them. See docs/run/pools.md.`,
+		Example: `  frostfed pool keep ./keeper --federation 9d26fa79... \
+      --mirror https://alice.example --mirror https://bob.example --listen 127.0.0.1:9482`,
+		RunE: func(cmd *cobra.Command, args []string) error { return runKeeper(cmd.Context(), a, args[0], f) },
+	}
+	flags := cmd.Flags()
+	flags.StringArrayVar(&f.mirrors, "mirror", nil, "`URL` of a member or of another keeper (repeatable)")
+	registerPoolID(cmd, &f.federation)
+	registerKnownAddress(cmd, &f.knownAddress)
+	flags.StringVar(&f.network, "network", "mainnet", "mainnet, testnet4, signet or regtest")
+	flags.StringVar(&f.listen, "listen", "", "serve the files and the page for miners at this `IP:PORT`")
+	flags.Float64Var(&f.minFeeRate, "min-fee-rate", 1, "`sat/vB` to use if the node's estimate is lower or missing")
+	flags.DurationVar(&f.interval, "interval", 0, "time between two polls (default 20s, and 1s on regtest)")
+	flags.BoolVar(&f.once, "once", false, "copy the files, broadcast the unlocked last wills, and exit")
+	f.node.Add(cmd)
+	cli.Require(cmd, "mirror", "federation")
+	cmd.MarkFlagsMutuallyExclusive("once", "listen")
+	return cmd
+}
+
+func runKeeper(ctx context.Context, a *cli.App, folder string, f keepFlags) error {
+	federation, err := parsePoolID(f.federation)
+	if err != nil {
+		return err
+	}
+	network, err := bitcoin.ParseNetwork(f.network)
+	if err != nil {
+		return cli.Usage(err, "")
+	}
+	rate := f.minFeeRate * float64(bitcoin.PerVByte(1))
+	if isPossible := rate >= 0 && rate <= float64(bitcoin.MaxFeeRate); !isPossible || f.interval < 0 {
+		return cli.Usage(errors.New("--min-fee-rate must be from 0 to 10000, and --interval cannot be negative"), "")
+	}
+	config := keeper.Config{
+		Federation: federation, Mirrors: f.mirrors, Folder: keeper.Folder(folder),
+		MinFeeRate: bitcoin.SatPerKWU(rate), Interval: cmp.Or(f.interval, daemon.KeeperInterval(network)),
+	}
+	if f.knownAddress != "" {
+		if config.KnownKey, err = parseKnownAddress(network, f.knownAddress); err != nil {
+			return err
+		}
+	}
+	backend, closeNode, err := fullNode(a, network, f.node)
+	if err != nil {
+		return err
+	}
+	defer closeNode()
+	config.Backend = backend
+
+	if f.once {
+		config.Log = slog.New(slog.NewTextHandler(a.Err, nil))
+		if a.JSON {
+			config.Log = slog.New(slog.NewJSONHandler(a.Err, nil))
+		}
+		return keepOnce(ctx, config)
+	}
+	logFormat := ""
+	if a.JSON {
+		logFormat = "json"
+	}
+	return cli.AsDaemon(ctx, a, logFormat, func(ctx context.Context, env daemon.Env) error {
+		return daemon.RunKeeper(ctx, env, config, f.listen)
+	})
+}
+
+func keepOnce(ctx context.Context, config keeper.Config) error {
+	k, err := daemon.OpenKeeper(config)
+	if err != nil {
+		return err
+	}
+	// The wills must be sent even if no mirror answers: that is the case for which they exist.
+	if err := errors.Join(k.Sync(ctx), k.Send(ctx), k.Status().Relay); err != nil {
+		return cli.NotReady(err, "check the mirrors, the Bitcoin node and --network")
+	}
+	return nil
+}

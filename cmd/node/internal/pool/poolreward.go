@@ -1,0 +1,201 @@
+package pool
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+)
+
+// poolRewards returns all rewards whose tables can still change, oldest first.
+func poolRewards(ctx context.Context, c cli.MemberClient) (*pb.ListRewardsResponse, error) {
+	all, err := operator.All(ctx, c.ListRewards, &pb.ListRewardsRequest{})
+	slices.SortStableFunc(all.GetRewards(), func(x, y *pb.Reward) int { return cmp.Compare(x.Height, y.Height) })
+	return all, err
+}
+
+var errNoReward = errors.New("no reward whose table can still change")
+
+// findReward returns the reward with an outpoint, a block hash or a block height.
+func findReward(ctx context.Context, c cli.MemberClient, id string) (*pb.Reward, error) {
+	all, err := poolRewards(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	found := slices.DeleteFunc(all.Rewards, func(r *pb.Reward) bool {
+		return id == "" || id != cli.IDOf(r.Name) && id != r.BlockHash && id != cli.Count(r.Height)
+	})
+	switch len(found) {
+	case 0:
+		return nil, cli.Hinted(fmt.Errorf("%w matches %q", errNoReward, id), "see 'frostfed pool rewards'")
+	case 1:
+		return found[0], nil
+	}
+	return nil, cli.Hinted(fmt.Errorf("block %s holds %d rewards", id, len(found)),
+		"name the reward as TXID:INDEX; see 'frostfed pool rewards'")
+}
+
+func poolRewardsCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "rewards",
+		Short: "List the rewards whose division among miners can still change",
+		Long: `List the pool's rewards that no payday (the daily payment to miners) has spent yet. A
+reward is undecided until t members agree on its table, which lists the amount that each
+miner owns. An undecided reward is not paid out, and is not covered by a last will (the
+presigned fallback payment to miners).`,
+		Example: "  frostfed pool rewards",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
+			all, err := poolRewards(ctx, c)
+			if err != nil {
+				return err
+			}
+			return a.Show(all, func(w io.Writer) {
+				var rows [][]string
+				for _, r := range all.Rewards {
+					rows = append(rows, []string{
+						cli.Count(r.Height), cli.BTC(r.ValueSat), rewardState(r), cli.Short(r.TableId),
+						cli.IDOf(r.Name),
+					})
+				}
+				cli.Table(w, "BLOCK BTC STATE TABLE REWARD", rows)
+			})
+		}),
+	}
+}
+
+func rewardState(r *pb.Reward) string {
+	if r.Decided {
+		return "provisional"
+	}
+	return "undecided"
+}
+
+func poolRewardCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "reward REWARD",
+		Short: "Show a reward, and how each member would divide it",
+		Long: `Show a reward. REWARD is the height or hash of its block, or TXID:INDEX. For each member,
+the command shows which table of miners and amounts the member supports, or why the member
+could not compute a table.`,
+		Example: "  frostfed pool reward 930966",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
+			r, err := findReward(ctx, c, args[0])
+			if err != nil {
+				return err
+			}
+			return a.Show(r, func(w io.Writer) { printReward(w, r) })
+		}),
+	}
+}
+
+func printReward(w io.Writer, r *pb.Reward) {
+	id := cli.IDOf(r.Name)
+	cli.Fields(w, [][2]string{
+		{"reward", id},
+		{"amount", cli.Amount(r.ValueSat)},
+		{"block", strings.TrimSpace(cli.Count(r.Height) + " " + r.BlockHash)},
+		{"state", rewardState(r)},
+		{"table", r.TableId},
+		{"revision", cli.UnlessZero(r.Revision, cli.Count)},
+		{"problem", r.OwnProblem},
+	})
+	var rows [][]string
+	for _, report := range r.Reports {
+		rows = append(rows, []string{
+			report.Member.GetDisplayName(), cli.Short(report.TableId), cli.EnumText(report.Problem, "PROBLEM_"),
+		})
+	}
+	cli.TableBelow(w, "MEMBER TABLE PROBLEM", rows)
+	if r.Decided {
+		return
+	}
+	if r.BlockHash == "" {
+		fmt.Fprintln(w, "\nThis payment is not a coinbase, so no pool node knows its owners.")
+	} else {
+		fmt.Fprintln(w, "\nThe members ask their pool nodes again with each block.")
+	}
+	fmt.Fprintf(w, "t operators can give it a table with 'frostfed pool correct %s FILE'.\n", id)
+}
+
+func poolCorrectCmd(a *cli.App) *cobra.Command {
+	var remove, withdraw bool
+	var timeout time.Duration
+	cmd := &cobra.Command{
+		Use:   "correct REWARD [FILE]",
+		Short: "Vote on how a reward is divided among miners",
+		Long: `Vote for a table that divides a reward among miners. The table is either the reward's
+first table or a replacement for the current table. A table can be replaced until a payday
+(the daily payment to miners) spends the reward. It takes effect when t operators have
+each submitted the same table to their own member.
+
+FILE is CSV as 'frostfed pool table' prints it, or - for standard input. Its
+amounts must add up to the reward.
+
+The command waits for the other operators, and exits with code 7 if it times out. Your
+vote then remains valid until you withdraw it, the members agree on a table, or the
+daemon stops.`,
+		Example: `  frostfed pool table 930966 > owners.csv    # edit it, and send it to the other operators
+  frostfed pool correct 930966 owners.csv
+  frostfed pool correct 930966 --withdraw`,
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
+			if hasFile := len(args) == 2; hasFile == (remove || withdraw) || remove && withdraw {
+				return cli.Usage(errors.New("give exactly one of FILE, --remove and --withdraw"), "")
+			}
+			if timeout <= 0 {
+				return cli.Usage(errors.New("--timeout must be positive"), "")
+			}
+			r, err := findReward(ctx, c, args[0])
+			if err != nil {
+				return err
+			}
+			if withdraw {
+				res, err := c.WithdrawCorrection(ctx, &pb.WithdrawCorrectionRequest{Name: r.Name})
+				if err != nil {
+					return err
+				}
+				return a.Show(res, func(w io.Writer) {
+					fmt.Fprintln(w, "This member no longer votes for a table that you gave it.")
+				})
+			}
+			request := &pb.CorrectRewardRequest{Name: r.Name, RemoveTable: remove}
+			if !remove {
+				if request.TableRows, err = readOwners(a, args[1]); err != nil {
+					return err
+				}
+			}
+			fmt.Fprintf(a.Err, "Waiting up to %v until t operators have voted for the same table.\n", timeout)
+			if r, err = correctReward(ctx, c, request, timeout); err != nil {
+				return err
+			}
+			return a.Show(r, func(w io.Writer) { printReward(w, r) })
+		}),
+	}
+	cmd.Flags().BoolVar(&remove, "remove", false, "vote to make the reward undecided again")
+	cmd.Flags().BoolVar(&withdraw, "withdraw", false, "take back this member's vote")
+	cmd.Flags().DurationVar(&timeout, "timeout", time.Minute, "how long to wait for the other operators")
+	return cmd
+}
+
+// correctReward votes for a table, and returns the reward once the members have decided.
+func correctReward(
+	ctx context.Context, c cli.MemberClient, request *pb.CorrectRewardRequest, timeout time.Duration,
+) (*pb.Reward, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	r, err := c.CorrectReward(ctx, request)
+	if cli.HasReason(err, pb.ErrorInfo_REASON_OUTCOME_UNKNOWN) || err != nil && ctx.Err() != nil {
+		return nil, cli.Fail(cli.ExitUnknown, errors.New("the vote is not decided yet"),
+			fmt.Sprintf("see who has voted with 'frostfed pool reward %s'", cli.IDOf(request.Name)))
+	}
+	return r, err
+}

@@ -1,0 +1,118 @@
+package pool
+
+import (
+	"bytes"
+	"context"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+	"github.com/frostfed/frostfed/pool"
+)
+
+// maxOwnersFile bounds the CSV file of a table in bytes.
+const maxOwnersFile = 200 << 20
+
+var ownersHeader = []string{"miner", "sat"}
+
+func poolTableCmd(a *cli.App) *cobra.Command {
+	var mismatched, payday bool
+	cmd := &cobra.Command{
+		Use:   "table ID",
+		Short: "Print who owns a reward or a UTXO, or whom a payday pays",
+		Long: `Print a table of miners and amounts as CSV. ID identifies a reward or a UTXO of the pool.
+With --payday, ID is the number of the proposal for a payday (the daily payment to
+miners). A miner's name that contains unusual characters is written as a quoted string
+with backslash escapes.`,
+		Example: `  frostfed pool table 930966 > owners.csv
+  frostfed pool table 930966 --mismatched
+  frostfed pool table 41 --payday`,
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
+			request := &pb.ListTableRowsRequest{Parent: "proposals/" + args[0], Mismatched: mismatched}
+			if !payday {
+				r, err := findReward(ctx, c, args[0])
+				switch {
+				case errors.Is(err, errNoReward) && strings.Contains(args[0], ":") && !mismatched:
+					request.Parent = "poolUtxos/" + args[0]
+				case err != nil:
+					return err
+				case !r.Decided && !mismatched:
+					return cli.NotReady(errors.New("the reward has no table yet"),
+						"see why with 'frostfed pool reward %s'", args[0])
+				default:
+					request.Parent = r.Name
+				}
+			}
+			all, err := operator.All(ctx, c.ListTableRows, request)
+			if err != nil {
+				return err
+			}
+			return a.Show(all, func(w io.Writer) { writeOwners(w, all.TableRows) })
+		}),
+	}
+	cmd.Flags().BoolVar(&mismatched, "mismatched", false,
+		"print the table of this member's pool node, whose weights contradict the coinbase")
+	cmd.Flags().BoolVar(&payday, "payday", false, "ID is the number of a payday's proposal")
+	cmd.MarkFlagsMutuallyExclusive("mismatched", "payday")
+	return cmd
+}
+
+// plainMiner matches the names that need no quotes. Miners choose their names, so any other name could be a command to
+// a terminal or a formula in a spreadsheet.
+var plainMiner = regexp.MustCompile(`^\w[\w-]*$`)
+
+func writeOwners(w io.Writer, rows []*pb.TableRow) {
+	records := [][]string{ownersHeader}
+	for _, row := range rows {
+		miner := row.Miner
+		if name, ok := pool.AccountID(row.AccountId).Name(); ok && !plainMiner.MatchString(name) {
+			miner = strconv.QuoteToASCII(name)
+		}
+		records = append(records, []string{miner, cli.Count(row.AmountSat)})
+	}
+	_ = csv.NewWriter(w).WriteAll(records) // w is memory
+}
+
+// readOwners reads what writeOwners has written.
+func readOwners(a *cli.App, file string) ([]*pb.TableRow, error) {
+	text, err := a.ReadText(file, maxOwnersFile)
+	if err != nil {
+		return nil, err
+	}
+	bad := func(err error) error {
+		return cli.Hinted(fmt.Errorf("%s: %w", file, err), `write the header "miner,sat", then a row for each miner`)
+	}
+	records, err := csv.NewReader(bytes.NewReader(text)).ReadAll()
+	if err != nil {
+		return nil, bad(err)
+	}
+	if len(records) < 2 || !slices.Equal(records[0], ownersHeader) {
+		return nil, bad(errors.New("the header or the rows are missing"))
+	}
+	var rows []*pb.TableRow
+	for i, record := range records[1:] {
+		row := &pb.TableRow{Miner: strings.TrimSpace(record[0])}
+		if row.AmountSat, err = strconv.ParseInt(strings.TrimSpace(record[1]), 10, 64); err != nil {
+			return nil, bad(fmt.Errorf("row %d: %q is not a whole number of satoshis", i+1, record[1]))
+		}
+		if strings.HasPrefix(row.Miner, `"`) {
+			name, err := strconv.Unquote(row.Miner)
+			if err != nil {
+				return nil, bad(fmt.Errorf("row %d: the quoted name: %w", i+1, err))
+			}
+			row.Miner, row.AccountId = "", []byte(pool.NameAccount(name))
+		}
+		rows = append(rows, row)
+	}
+	return rows, nil
+}

@@ -1,0 +1,236 @@
+package pool
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/pool/keeper"
+)
+
+func VerifyBalanceCmd(a *cli.App) *cobra.Command {
+	var files poolFiles
+	var node cli.ChainFlags
+	var useNode bool
+	cmd := &cobra.Command{
+		Use:   "balance MINER --mirror URL --federation ID",
+		Short: "Check what a mining pool owes a miner, from the pool's public files",
+		Long: `Verify a miner's balances, and the last wills (presigned fallback payments) that cover
+them, against the federation's ID. MINER is the address or user name under which the miner
+mines. The command needs no running member. If the mirror is a local folder, it needs no
+network either.
+
+Only your own Bitcoin node can show that the pool's UTXOs exist. Give --node for
+a node on this machine, or describe the node with the --chain flags.
+
+The exit code is 1 if a check has failed, and 3 if a file or the node could not
+be read. The output ends with the things that were not checked.`,
+		Example: `  frostfed verify balance bc1q... --mirror https://pool.example --federation 9d26fa79...
+  frostfed verify balance bc1q... --mirror ./keeper --federation 9d26fa79... --node`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx, cancel := context.WithTimeout(cmd.Context(), mirrorTimeout)
+			defer cancel()
+			mirror, verified, query, err := files.open(ctx)
+			if err != nil {
+				return err
+			}
+			query.Miner = args[0]
+			if !useNode && reflect.ValueOf(node).IsZero() {
+				report, err := pool.Check(mirror, query)
+				if err != nil {
+					return mirrorFailure(err)
+				}
+				return showBalance(a, report, nil)
+			}
+			backend, closeNode, err := fullNode(a, verified.Network, node)
+			if err != nil {
+				return err
+			}
+			defer closeNode()
+			query.Node = keeper.Node(ctx, backend)
+			if err := backend.Ready(ctx); err != nil {
+				return cli.NotReady(err, fullNodeHint)
+			}
+			report, err := pool.Check(mirror, query)
+			if err != nil {
+				return mirrorFailure(err)
+			}
+			position, err := keeper.Locate(ctx, backend, report.Statement)
+			if err != nil {
+				return cli.NotReady(err, fullNodeHint)
+			}
+			return showBalance(a, report, &position)
+		},
+	}
+	files.register(cmd)
+	cmd.Flags().BoolVar(&useNode, "node", false, "look up the UTXOs in your own Bitcoin node")
+	node.Add(cmd)
+	cli.Require(cmd, "mirror", "federation")
+	return cmd
+}
+
+// A BalanceView is the output of 'verify balance'. Amounts are in satoshi.
+type BalanceView struct {
+	Miner       string    `json:"miner"`
+	PoolAddress string    `json:"poolAddress"`
+	Height      int64     `json:"height"`
+	Block       string    `json:"block"`
+	BlockTime   time.Time `json:"blockTime"`
+	BlockCheck  string    `json:"blockCheck"`
+	NodeHeight  int64     `json:"nodeHeight,omitempty"`
+
+	Provisional bitcoin.Sat `json:"provisionalSat"`
+	Credited    bitcoin.Sat `json:"creditedSat"`
+	InFlight    bitcoin.Sat `json:"inFlightSat"`
+	Uncovered   bitcoin.Sat `json:"uncoveredSat"`
+	Undecided   bitcoin.Sat `json:"undecidedSat"`
+	Unverified  bitcoin.Sat `json:"unverifiedSat"`
+
+	// Threshold holds at FeeRate. It is 0 for a miner without an address.
+	Threshold bitcoin.Sat       `json:"thresholdSat,omitempty"`
+	FeeRate   bitcoin.SatPerKWU `json:"feeRateSatPerKwu"`
+
+	// UTXOs leaves out the UTXOs that are verified not to concern the miner.
+	UTXOs      []balanceUTXO `json:"utxos"`
+	NotChecked []string      `json:"notChecked"`
+}
+
+type balanceUTXO struct {
+	OutPoint string        `json:"outpoint"`
+	State    string        `json:"state"`
+	Value    bitcoin.Sat   `json:"valueSat"`
+	Amount   bitcoin.Sat   `json:"amountSat"`
+	Table    string        `json:"tableCheck"`
+	Will     string        `json:"willCheck"`
+	Unspent  string        `json:"unspentCheck"`
+	Opens    int64         `json:"willOpensHeight,omitempty"`
+	Rungs    []bitcoin.Sat `json:"willPaysSat,omitempty"`
+}
+
+// newBalanceView describes a report. The position is nil without a node.
+func newBalanceView(r *pool.Report, position *keeper.Position) BalanceView {
+	s := r.Statement
+	v := BalanceView{
+		Miner: r.Account.Text(r.Network), PoolAddress: signerAddress(&r.Verified),
+		Height: int64(s.Height), Block: s.Block.String(), BlockTime: time.Unix(s.Time, 0).UTC(),
+		BlockCheck:  pool.NotChecked.String(),
+		Provisional: r.Provisional, Credited: r.Credited, InFlight: r.InFlight,
+		Uncovered: r.Uncovered, Undecided: r.Undecided, Unverified: r.Unknown - r.Undecided,
+		FeeRate: bitcoin.MinFeeRate, UTXOs: []balanceUTXO{},
+	}
+	if position == nil {
+		v.NotChecked = []string{"that the UTXOs and the block exist: add --node to ask your own Bitcoin node"}
+	} else {
+		v.BlockCheck, v.NodeHeight = position.Block.String(), int64(position.Tip)
+		v.FeeRate = max(v.FeeRate, position.FeeRate)
+	}
+	v.NotChecked = append(v.NotChecked,
+		"that this statement is the newest",
+		"that the pool counted your shares correctly, and what it has paid you before",
+		"that the members will not steal, or that anybody will send a last will")
+	v.Threshold, _ = pool.Threshold(r.Account, v.FeeRate)
+	for _, u := range r.UTXOs {
+		isExpected := u.Entry.Height == 0
+		if u.Err == nil && (isExpected || u.Table == pool.Passed && u.Amount == 0) {
+			continue
+		}
+		state := u.Entry.State.String()
+		if isExpected {
+			state = "expected"
+		}
+		v.UTXOs = append(v.UTXOs, balanceUTXO{
+			u.Entry.OutPoint.String(), state, u.Entry.Value, u.Amount,
+			u.Table.String(), u.Will.String(), u.Unspent.String(), int64(u.Opens), u.Rungs,
+		})
+	}
+	return v
+}
+
+func showBalance(a *cli.App, r *pool.Report, position *keeper.Position) error {
+	v := newBalanceView(r, position)
+	if err := a.Show(v, v.print); err != nil {
+		return err
+	}
+	hasFailed := slices.ContainsFunc(r.UTXOs, func(u pool.UTXOReport) bool {
+		return u.Table == pool.Failed || u.Will == pool.Failed || u.Unspent == pool.Failed
+	})
+	const advice = "try another mirror; if the result is the same, inform the pool's operators"
+	switch err := r.Err(); {
+	case position != nil && position.Block == pool.NotChecked:
+		return cli.NotReady(errors.New("your node has not reached the statement's block"), "try again when it has")
+	case position != nil && position.Block == pool.Failed:
+		return cli.Hinted(errors.Join(errors.New("the statement's block is not in your node's best chain"), err),
+			advice)
+	case hasFailed:
+		return cli.Hinted(err, advice)
+	case err != nil:
+		return cli.NotReady(err, "this mirror may not have copied all files yet: try again later, or at another mirror")
+	}
+	return nil
+}
+
+func (v BalanceView) print(w io.Writer) {
+	age := "by your clock its time is in the future"
+	if since := time.Since(v.BlockTime); since >= 48*time.Hour {
+		age = fmt.Sprintf("%d days old, although the members sign a statement each day", since/(24*time.Hour))
+	} else if since >= 0 {
+		age = fmt.Sprintf("%d h %d min old", since/time.Hour, since/time.Minute%60)
+	}
+	cli.Fields(w, slices.Concat([][2]string{
+		{"miner", v.Miner},
+		{"statement", fmt.Sprintf("signed by the federation at block %d; %s", v.Height, age)},
+		{"block", v.Block},
+		{"your node", cli.UnlessZero(v.NodeHeight, func(tip int64) string {
+			return fmt.Sprintf("is at block %d; search for the statement's block: %s", tip, v.BlockCheck)
+		})},
+		{"pool address", v.PoolAddress},
+	}, balanceRows(v.Provisional, v.Credited, v.InFlight, v.Undecided), [][2]string{
+		{"unverified", cli.UnlessZero(int64(v.Unverified), func(sat int64) string {
+			return cli.Amount(sat) + " of the pool has a table that was not verified; the miner may own a part"
+		})},
+		{"without a will", cli.Amount(int64(v.Uncovered)) + " of the miner's balances"},
+		{"threshold", cli.UnlessZero(int64(v.Threshold), func(sat int64) string {
+			return fmt.Sprintf("%s at %v; it rises with the fee rate", cli.Amount(sat), v.FeeRate)
+		})},
+		{"payout", v.outlook()},
+	}))
+	var rows [][]string
+	for _, u := range v.UTXOs {
+		owned, pays := "unknown", ""
+		if u.Table == pool.Passed.String() {
+			owned = cli.BTC(int64(u.Amount))
+		}
+		if u.Opens > 0 && u.Unspent != pool.Failed.String() {
+			pays = fmt.Sprintf("%s to %s, from block %d",
+				cli.BTC(int64(slices.Min(u.Rungs))), cli.BTC(int64(slices.Max(u.Rungs))), u.Opens)
+		}
+		rows = append(rows, []string{u.OutPoint, u.State, owned, u.Table, u.Unspent, u.Will, pays})
+	}
+	cli.TableBelow(w, "UTXO STATE OWNED(BTC) TABLE UNSPENT WILL PAYS(BTC)", rows)
+	fmt.Fprintln(w, "\nNot checked:")
+	for _, line := range v.NotChecked {
+		fmt.Fprintln(w, "  -", line)
+	}
+}
+
+// outlook says whether the waiting balance qualifies for a payday. It names no time, because the files promise none.
+func (v BalanceView) outlook() string {
+	switch waiting := v.Provisional + v.Credited; {
+	case v.Threshold == 0:
+		return "none, unless the operators assign an address: this name is not an address on the pool's network"
+	case waiting == 0:
+		return ""
+	case waiting < v.Threshold:
+		return "below the threshold: it waits until it grows, fees fall, or the account has long been idle"
+	}
+	return "reaches the threshold at that fee rate; a reward counts when it is 100 blocks deep"
+}

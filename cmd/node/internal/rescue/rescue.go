@@ -1,0 +1,286 @@
+package rescue
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/member/backup"
+	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/rescue"
+)
+
+// A rescuer runs one subcommand of 'frostfed rescue'. It reads no data folder and opens no connection.
+type rescuer struct {
+	*cli.App
+	recoveryFile, backupFile string
+	phrase                   cli.PhraseFlags
+	seedOnly                 bool
+}
+
+func Cmd(a *cli.App) *cobra.Command {
+	cmd := cli.Group("rescue", "Move all funds without any daemon, from backups",
+		rescueDescriptorsCmd(a),
+		rescuePlanCmd(a),
+		rescueSignCmd(a),
+		rescueFinishCmd(a),
+		rescueBondCmd(a),
+		rescueKeyCmd(a),
+		rescueShareCmd(a),
+	)
+	cmd.Long = `Move a federation's funds when its daemons no longer work. A rescue needs the backups of t
+operators, the newest recovery file, and a Bitcoin node. The operators sign by exchanging files,
+and nobody learns a private key.
+
+Run the subcommands 'descriptors', 'plan', 'sign' and 'finish' in that order; see docs/run/rescue.md.
+The subcommands 'key' and 'share' are a last resort: they reveal the private keys to one machine.`
+	return cmd
+}
+
+// command completes a subcommand with the flag --recovery, and with the hints for its errors.
+func (r *rescuer) command(cmd *cobra.Command, run func(ctx context.Context, args []string) error) *cobra.Command {
+	cmd.Flags().StringVar(&r.recoveryFile, "recovery", "", "the newest recovery `FILE`, from any member")
+	cli.Require(cmd, "recovery")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return explainRescue(run(cmd.Context(), args)) }
+	return cmd
+}
+
+// withBackup adds the flags of a subcommand that needs the operator's secrets.
+func (r *rescuer) withBackup(cmd *cobra.Command) {
+	r.addBackupFlags(cmd, "your own backup `FILE`")
+	cli.Require(cmd, "backup")
+}
+
+// addBackupFlags adds all flags that openBackup reads.
+func (r *rescuer) addBackupFlags(cmd *cobra.Command, usage string) {
+	cmd.Flags().StringVar(&r.backupFile, "backup", "", usage)
+	cmd.Flags().BoolVar(&r.seedOnly, "seed-only", false,
+		"ignore the recovery file inside the backup, if that file is wrong")
+	r.phrase.Add(cmd)
+}
+
+// federation reads the recovery file.
+func (r *rescuer) federation() (*rescue.Federation, error) {
+	file, err := ParseRecoveryFile(r.recoveryFile)
+	if err != nil {
+		return nil, err
+	}
+	return rescue.Open(file)
+}
+
+func ParseRecoveryFile(path string) (*recovery.File, error) {
+	text, err := durable.Read(path, recovery.MaxSize)
+	if err != nil {
+		return nil, fmt.Errorf("read the recovery file: %w", err)
+	}
+	file, err := recovery.Parse(text)
+	if err != nil {
+		return nil, cli.Hinted(fmt.Errorf("%s: %w", path, err), "use another operator's copy")
+	}
+	return file, nil
+}
+
+// openBackup opens the backup, and gives it the recovery file if that belongs to it. The caller wipes the backup.
+func (r *rescuer) openBackup(ctx context.Context) (*backup.Backup, error) {
+	phrase, err := r.Passphrase(ctx, r.phrase, false)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(phrase)
+	b, err := backup.Open(r.backupFile, phrase)
+	if err != nil {
+		return nil, err
+	}
+	if r.seedOnly {
+		b.Recovery = nil
+	}
+	if err := b.Update(r.recoveryFile); err != nil {
+		b.Wipe()
+		return nil, cli.Hinted(fmt.Errorf("%s: %w", r.recoveryFile, err),
+			"use the newest recovery file of this federation; every member has a copy, and so has your backup")
+	}
+	return b, nil
+}
+
+// operator opens the shares in the backup. The caller wipes the operator.
+func (r *rescuer) operator(ctx context.Context) (*rescue.Federation, *rescue.Operator, error) {
+	b, err := r.openBackup(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer b.Wipe()
+	federation, err := rescue.Open(b.Recovery)
+	if err != nil {
+		return nil, nil, err
+	}
+	operator, err := federation.Operator(b.Seed)
+	return federation, operator, err
+}
+
+// progress prints the files that a command waits for.
+func (r *rescuer) progress(waiting []*rescue.FileError) {
+	fmt.Fprintln(r.Err)
+	for _, file := range waiting {
+		fmt.Fprintln(r.Err, "waiting for", cli.Clean(file.Error()))
+	}
+}
+
+const (
+	planAgain = "all signers stop, and the planner runs 'frostfed rescue plan' again with a new folder"
+	copyAgain = "copy the file again from its author's folder"
+)
+
+var rescueHints = []struct {
+	err  error
+	code int
+	hint string
+}{
+	{rescue.ErrMissing, cli.ExitNotReady, "copy the file into the folder when its author has written it"},
+	{rescue.ErrIncomplete, cli.ExitNotReady, copyAgain},
+	{rescue.ErrDamaged, cli.ExitError, copyAgain},
+	{rescue.ErrForged, cli.ExitError, copyAgain},
+	{rescue.ErrStale, cli.ExitError, "check that its author has the same plans, and " + copyAgain},
+	{rescue.ErrCheated, cli.ExitError, planAgain + " and without this member in --signers"},
+	{rescue.ErrTwoNonces, cli.ExitError, planAgain + "; each signer runs 'frostfed rescue sign' only once"},
+	{rescue.ErrInterrupted, cli.ExitError, "nothing is lost: unless that command still runs, " + planAgain},
+	{rescue.ErrScan, cli.ExitError, "let scantxoutset finish, and save its output as docs/run/rescue.md shows"},
+	{rescue.ErrRecovery, cli.ExitError, "find the newest recovery file, give it to everybody, and plan with it"},
+	{rescue.ErrSigners, cli.ExitError, "correct --signers"},
+	{rescue.ErrNotSigner, cli.ExitError, "check the backup, or have the planner put this name into --signers"},
+	{rescue.ErrInUse, cli.ExitError, "use a new folder for each attempt"},
+	{rescue.ErrNoBonds, cli.ExitError, "all funds are covered by 'frostfed rescue plan'"},
+	{recovery.ErrNoShares, cli.ExitError, "check that the backup is of a member that holds a key in the recovery file"},
+}
+
+// explainRescue gives each problem in err its hint. The command is "not ready" only if that holds for all problems.
+func explainRescue(err error) error {
+	problems := hint.Split(err)
+	code := cli.ExitNotReady
+	for i, problem := range problems {
+		problems[i] = explainRescueProblem(problem)
+		if f := new(cli.Failure); !errors.As(problems[i], &f) || f.Code != cli.ExitNotReady {
+			code = cli.ExitError
+		}
+	}
+	if len(problems) > 1 {
+		return cli.WithCode(hint.Join(problems...), code)
+	}
+	return hint.Join(problems...)
+}
+
+func explainRescueProblem(err error) error {
+	for _, known := range rescueHints {
+		if errors.Is(err, known.err) {
+			return cli.Fail(known.code, err, known.hint)
+		}
+	}
+	return err
+}
+
+// checkRescueFees refuses unusually high fees unless they are allowed.
+func checkRescueFees(jobs []*rescue.Job, allowed bool) error {
+	if err := rescue.CheckFees(jobs); err != nil && !allowed {
+		return cli.Hinted(err, "plan with a lower --fee-rate, or give --allow-high-fee if that fee is intended")
+	}
+	return nil
+}
+
+// A rescuePlan is what people review of a plan.
+type rescuePlan struct {
+	Name     string         `json:"name"`
+	ID       string         `json:"id"`
+	Keys     []string       `json:"keys"`
+	Signers  []string       `json:"signers"`
+	Inputs   int            `json:"inputs"`
+	TotalSat bitcoin.Sat    `json:"totalSat"`
+	FeeSat   bitcoin.Sat    `json:"feeSat"`
+	Outputs  []rescueOutput `json:"outputs"`
+	Owner    string         `json:"owner,omitempty"` // of the bond or the deposit that the plan refunds
+
+	feeRate bitcoin.SatPerKWU
+}
+
+type rescueOutput struct {
+	Address   string      `json:"address"`
+	AmountSat bitcoin.Sat `json:"amountSat"`
+}
+
+func describePlans(jobs []*rescue.Job) []rescuePlan {
+	plans := make([]rescuePlan, len(jobs))
+	for i, j := range jobs {
+		p := rescuePlan{
+			Name: j.Name, ID: fmt.Sprintf("%x", j.ID()), Signers: rescue.Names(j.Signers), Inputs: len(j.Plan.Inputs),
+			TotalSat: j.Total, FeeSat: j.Fee, Owner: j.Owner, feeRate: j.FeeRate(),
+		}
+		for _, key := range j.Keys {
+			p.Keys = append(p.Keys, key.Name)
+		}
+		for o, out := range j.Plan.Outputs {
+			p.Outputs = append(p.Outputs, rescueOutput{j.Addresses[o], out.Amount})
+		}
+		plans[i] = p
+	}
+	return plans
+}
+
+func printRecoveryFile(w io.Writer, file *recovery.File) {
+	cli.Fields(w, [][2]string{
+		{"federation", fmt.Sprintf("%s (%x) on %v", file.Name, file.Federation[:8], file.Network)},
+		{"recovery file", fmt.Sprintf("committee %d, serial number %d", file.Committee, file.Serial)},
+		{"checksum", fmt.Sprintf("%.32s", file.Checksum())},
+	})
+}
+
+func printPlans(w io.Writer, plans []rescuePlan) {
+	var total, fee bitcoin.Sat
+	for _, p := range plans {
+		rows := [][2]string{
+			{p.Name, p.ID[:32]},
+			{"signers", strings.Join(p.Signers, ", ")},
+			{"keys", strings.Join(p.Keys, ", ")},
+			{"spends", fmt.Sprintf("%s in %d UTXOs", cli.Amount(int64(p.TotalSat)), p.Inputs)},
+		}
+		if p.Owner != "" {
+			rows = append(rows,
+				[2]string{"refunds", p.Owner + "; only the key that owns this UTXO can spend the refund"})
+		}
+		for _, out := range p.Outputs {
+			rows = append(rows, [2]string{"pays", cli.Amount(int64(out.AmountSat)) + " to " + out.Address})
+		}
+		fmt.Fprintln(w)
+		cli.Fields(w, append(rows, [2]string{"fee", fmt.Sprintf("%s (%v)", cli.Amount(int64(p.FeeSat)), p.feeRate)}))
+		total, fee = total+p.TotalSat, fee+p.FeeSat
+	}
+	if len(plans) > 1 {
+		fmt.Fprintf(w, "\nThe %d plans spend %s, of which %s are fees.\n",
+			len(plans), cli.Amount(int64(total)), cli.Amount(int64(fee)))
+	}
+}
+
+// warnAboutMiners prints what a rescue means for the miners of a pool, if jobs spend any of their funds.
+func warnAboutMiners(w io.Writer, jobs []*rescue.Job) {
+	var owed bitcoin.Sat
+	for _, j := range jobs {
+		for _, in := range j.Plan.Inputs {
+			if in.Path.Branch == bitcoin.Pool {
+				owed += in.Amount
+			}
+		}
+	}
+	if owed > 0 {
+		fmt.Fprintf(w, `
+WARNING: %s of these funds belong to the pool's miners. Spending them voids the miners'
+last wills, and you then owe the miners their balances. The balances are recorded only in the pool's
+public files, so first copy those files from a member or a keeper. To let the keepers pay the miners
+instead, plan with --leave-pool.
+`, cli.Amount(int64(owed)))
+	}
+}

@@ -1,0 +1,240 @@
+package rescue
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/rescue"
+)
+
+func rescueBondCmd(a *cli.App) *cobra.Command {
+	cmd := cli.Group("bond", "Return bonds, deposits and the fee reserve without any daemon",
+		rescueBondDescriptorsCmd(a), rescueBondPlanCmd(a), rescueBondExitCmd(a))
+	cmd.Long = `Return each bond and each deposit to its owner when the daemons no longer work.
+
+If t operators have their backups, the bonds can be returned immediately: the operators run the
+subcommand 'plan' and sign the refunds with 'frostfed rescue sign', and each owner then withdraws
+its refund with the subcommand 'exit'. With fewer than t backups, each owner must wait until the
+time lock of its bond expires, and then withdraw the bond with 'exit'. Follow docs/run/rescue.md.`
+	return cmd
+}
+
+func cardsFlag(cmd *cobra.Command, cards *[]string) {
+	cmd.Flags().StringArrayVar(cards, "card", nil,
+		"`FILE` with the card of a further owner, such as a newcomer that was never admitted")
+}
+
+// cardOwners reads the cards of the flag --card.
+func (r *rescuer) cardOwners(cards []string) (owners []bond.Holder, _ error) {
+	for _, name := range cards {
+		card, err := cli.CardArgument(r.App, name)
+		if err != nil {
+			return nil, err
+		}
+		owners = append(owners, bond.Holder{BondKey: card.Bond})
+	}
+	return owners, nil
+}
+
+func rescueBondDescriptorsCmd(a *cli.App) *cobra.Command {
+	r := &rescuer{App: a}
+	var cards []string
+	cmd := &cobra.Command{
+		Use:   "descriptors",
+		Short: "Print the descriptors with which a Bitcoin node finds the bonds",
+		Long: `Print the argument for 'bitcoin-cli scantxoutset start' as one line of JSON. The
+descriptors cover the bonds, deposits and refunds of the members and applicants, and the
+state output, which holds the fee reserve. They contain no secret.
+
+The recovery file does not list nodes that were never admitted, or members that left long
+ago. To include the outputs of such a node, its operator passes the node's backup with
+--backup, and anybody else passes the node's card with --card.`,
+		Example: `  frostfed rescue bond descriptors --recovery recovery.json > bond-descriptors.json
+  bitcoin-cli -rpcclienttimeout=0 -stdin scantxoutset start < bond-descriptors.json > bond-scan.json`,
+	}
+	cardsFlag(cmd, &cards)
+	r.addBackupFlags(cmd, "your own backup `FILE`, to cover your own deposits and refunds")
+	return r.command(cmd, func(ctx context.Context, _ []string) error {
+		federation, err := r.federation()
+		if err != nil {
+			return err
+		}
+		owners, err := r.cardOwners(cards)
+		if err != nil {
+			return err
+		}
+		if r.backupFile != "" {
+			b, err := r.openBackup(ctx)
+			if err != nil {
+				return err
+			}
+			b.Wipe()
+			owners = append(owners, bond.Holder{BondKey: b.Card.Bond})
+		}
+		descriptors, err := federation.BondDescriptors(owners...)
+		if err != nil {
+			return err
+		}
+		printRecoveryFile(r.Err, federation.File)
+		return json.NewEncoder(r.Out).Encode(descriptors)
+	})
+}
+
+func rescueBondPlanCmd(a *cli.App) *cobra.Command {
+	r := &rescuer{App: a}
+	var order rescue.Order
+	var cards []string
+	var scanFile string
+	var feeRate float64
+	var highFee bool
+	cmd := &cobra.Command{
+		Use:   "plan FOLDER",
+		Short: "Plan a refund for each bond and deposit, and the sweep of the fee reserve",
+		Long: `Write one plan (an unsigned transaction) for each bond and each deposit into a new FOLDER,
+and one plan for the state output, which holds the fee reserve. The command needs no
+secret, and broadcasts nothing. Continue with 'frostfed rescue sign'.
+
+A bond or a deposit can be sent only to its owner's refund address, which each signer
+derives from the script of the output being spent. The transaction fee comes out of the
+refund and is at most a tenth of the amount, even with --allow-high-fee. No fine is
+deducted. Only the fee reserve is sent to the address given with --to.
+
+JSON: as for 'frostfed rescue plan'. A refund also has an owner.`,
+		Example: `  frostfed rescue bond plan bonds-1 --recovery recovery.json --scan bond-scan.json \
+      --to bc1q... --fee-rate 12 --signers alice,bob,carol`,
+	}
+	f := cmd.Flags()
+	f.StringVar(&scanFile, "scan", "", "`FILE` with the output of 'bitcoin-cli scantxoutset'")
+	f.StringVar(&order.Address, "to", "", "`ADDRESS` that receives the fee reserve")
+	f.Float64Var(&feeRate, "fee-rate", 0, "fee rate in sat/vB")
+	f.StringSliceVar(&order.Operators, "signers", nil, "`NAMES` of the members whose operators can sign")
+	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or more than a tenth of the funds")
+	cardsFlag(cmd, &cards)
+	cli.Require(cmd, "scan", "to", "fee-rate", "signers")
+	return r.command(cmd, func(_ context.Context, args []string) (err error) {
+		if order.FeeRate, err = cli.ParseFeeRate(feeRate); err != nil {
+			return err
+		}
+		federation, err := r.federation()
+		if err != nil {
+			return err
+		}
+		owners, err := r.cardOwners(cards)
+		if err != nil {
+			return err
+		}
+		scan, err := r.scan(scanFile)
+		if err != nil {
+			return err
+		}
+		refunds, err := federation.Refunds(scan, order, owners...)
+		if err != nil {
+			return err
+		}
+		if !refunds.HasState {
+			fmt.Fprintln(r.Err, "WARNING: the scan has no state output. Unless you have rescued it already, the bonds "+
+				"may have moved\nsince this recovery file was written. Look for a newer recovery file.")
+		}
+		return r.createPlans(federation, &refunds.Sweep, highFee, args[0])
+	})
+}
+
+func rescueBondExitCmd(a *cli.App) *cobra.Command {
+	r := &rescuer{App: a}
+	var scanFile, to string
+	var feeRate float64
+	cmd := &cobra.Command{
+		Use:   "exit FOLDER",
+		Short: "Withdraw your own refund, bond or deposit, using only your backup",
+		Long: `Sign a transaction for each of your refunds, bonds and deposits in the result of the UTXO
+scan, and write the transactions into FOLDER. The command needs no other member, and
+broadcasts nothing. A refund can be spent after one block. A bond or a deposit can be
+spent after its time lock has expired; the command shows the first block height at which
+that is possible.
+
+If the fee was too low, repeat the command with a higher --fee-rate.
+
+JSON: exits (outpoint, amountSat, feeSat, validFromHeight, locked, txid, file).`,
+		Example: `  frostfed rescue bond exit exits --recovery recovery.json --backup alice.backup \
+      --scan bond-scan.json --to bc1q... --fee-rate 12`,
+	}
+	r.withBackup(cmd)
+	f := cmd.Flags()
+	f.StringVar(&scanFile, "scan", "", "`FILE` with the output of 'bitcoin-cli scantxoutset'")
+	f.StringVar(&to, "to", "", "`ADDRESS` of your own wallet")
+	f.Float64Var(&feeRate, "fee-rate", 0, "fee rate in sat/vB")
+	cli.Require(cmd, "scan", "to", "fee-rate")
+	return r.command(cmd, func(ctx context.Context, args []string) error {
+		rate, err := cli.ParseFeeRate(feeRate)
+		if err != nil {
+			return err
+		}
+		scan, err := r.scan(scanFile)
+		if err != nil {
+			return err
+		}
+		b, err := r.openBackup(ctx)
+		if err != nil {
+			return err
+		}
+		defer b.Wipe()
+		federation, err := rescue.Open(b.Recovery)
+		if err != nil {
+			return err
+		}
+		exits, dust, err := federation.Exits(scan, &b.Keys.Bond, to, rate)
+		if err != nil {
+			return err
+		}
+		PrintLeftOut(r.Err, dust)
+		if len(exits) == 0 {
+			return cli.Hinted(errors.New("the scan has no refund, bond or deposit of yours that can pay its fee"),
+				"get the newest recovery file, run 'frostfed rescue bond descriptors' with --backup, and scan again")
+		}
+		if err := rescue.Folder(args[0]).WriteExits(exits); err != nil {
+			return err
+		}
+		return r.showBondExits(exits, scan.Height)
+	})
+}
+
+func (r *rescuer) showBondExits(exits []*rescue.Exit, tip bitcoin.Height) error {
+	type result struct {
+		OutPoint  string         `json:"outpoint"`
+		AmountSat int64          `json:"amountSat"` // after the fee
+		FeeSat    int64          `json:"feeSat"`
+		ValidFrom bitcoin.Height `json:"validFromHeight"`
+		Locked    bool           `json:"locked"`
+		TxID      string         `json:"txid"`
+		File      string         `json:"file"`
+	}
+	var results []result
+	for _, exit := range exits {
+		paid := exit.Tx.TxOut[0].Value
+		results = append(results, result{
+			exit.UTXO.OutPoint.String(), paid, int64(exit.UTXO.Amount) - paid,
+			exit.ValidFrom, exit.ValidFrom > tip+1, exit.Tx.TxID(), exit.File,
+		})
+	}
+	return r.Show(map[string][]result{"exits": results}, func(w io.Writer) {
+		for _, exit := range results {
+			when := "now"
+			if exit.Locked {
+				when = fmt.Sprintf("when the chain has block %d", exit.ValidFrom-1)
+			}
+			cli.Fields(w, [][2]string{
+				{"output", exit.OutPoint}, {"you get", cli.Amount(exit.AmountSat)}, {"fee", cli.Amount(exit.FeeSat)},
+				{"send", when}, {"with", "bitcoin-cli -stdin sendrawtransaction < " + exit.File},
+			})
+			fmt.Fprintln(w)
+		}
+	})
+}

@@ -1,0 +1,229 @@
+package rescue
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/rescue"
+)
+
+// maxScanSize is in bytes, and holds about half a million UTXOs.
+const maxScanSize = 256 << 20
+
+func marginFlag(cmd *cobra.Command, margin *uint32) {
+	cmd.Flags().Uint32Var(margin, "margin", rescue.DefaultMargin,
+		"number of addresses to search beyond the addresses in the recovery file")
+}
+
+func rescueDescriptorsCmd(a *cli.App) *cobra.Command {
+	r := &rescuer{App: a}
+	var margin uint32
+	var own string
+	cmd := &cobra.Command{
+		Use:   "descriptors",
+		Short: "Print the descriptors with which a Bitcoin node finds all funds",
+		Long: `Print the argument of 'bitcoin-cli scantxoutset start' as one line of JSON. It covers every branch of
+every Bitcoin key, including retired keys, and holds no secret. It does not find bonds,
+because their outputs also have a script path.
+
+A recovery file from somebody else may have been altered to look newer than it is. When
+you use another operator's file, pass your own file with --own so that the command can
+check it.`,
+		Example: `  frostfed rescue descriptors --recovery recovery.json > descriptors.json
+  bitcoin-cli -rpcclienttimeout=0 -stdin scantxoutset start < descriptors.json > scan.json`,
+	}
+	marginFlag(cmd, &margin)
+	cmd.Flags().StringVar(&own, "own", "", "your own recovery `FILE`, of which --recovery must be a later version")
+	return r.command(cmd, func(context.Context, []string) error {
+		federation, err := r.federation()
+		if err != nil {
+			return err
+		}
+		if own != "" {
+			older, err := ParseRecoveryFile(own)
+			if err != nil {
+				return err
+			}
+			if err := federation.File.Covers(older); err != nil {
+				return cli.Hinted(fmt.Errorf("%s: %w", r.recoveryFile, err), "do not use it; it is older, or forged")
+			}
+		}
+		printRecoveryFile(r.Err, federation.File)
+		printKeyHolders(r.Err, federation.Keys)
+		fmt.Fprintln(r.Err, "\nCompare the checksum with the other operators. With an old recovery file the scan")
+		fmt.Fprintln(r.Err, "misses the funds of newer keys, and reports no error.")
+		return json.NewEncoder(r.Out).Encode(federation.Descriptors(margin))
+	})
+}
+
+func printKeyHolders(w io.Writer, keys []*rescue.Key) {
+	var rows [][]string
+	for _, key := range keys {
+		holders := strings.Join(rescue.Names(key.Holders), ", ")
+		rows = append(rows, []string{key.Name, fmt.Sprintf("%d of %s", key.Threshold, holders)})
+	}
+	cli.TableBelow(w, "KEY NEEDS", rows)
+}
+
+func rescuePlanCmd(a *cli.App) *cobra.Command {
+	r := &rescuer{App: a}
+	var order rescue.Order
+	var scanFile string
+	var feeRate float64
+	var highFee bool
+	cmd := &cobra.Command{
+		Use:   "plan FOLDER",
+		Short: "Plan the transactions that send all funds to one address",
+		Long: `Write the plans of a rescue into a new FOLDER, for the operators who will sign them. The
+command needs no secret, and broadcasts nothing.
+
+A plan is one unsigned transaction with at most 1,000 inputs. Keys that are held by
+different committees (sets of members) need separate plans, because a retired key can be
+used only by the committee that retired it. The signers of each plan are chosen from
+--signers, in the order given. The command counts the UTXOs that it leaves out, grouped
+by reason. With --json, it lists each of them.
+
+JSON: plans (name, id, keys, signers, inputs, totalSat, feeSat, outputs), leftOut (outpoint,
+amountSat, reason).`,
+		Example: `  frostfed rescue plan rescue-1 --recovery recovery.json --scan scan.json \
+      --to bc1q... --fee-rate 12 --signers alice,bob,carol`,
+	}
+	f := cmd.Flags()
+	f.StringVar(&scanFile, "scan", "", "`FILE` with the output of 'bitcoin-cli scantxoutset'")
+	f.StringVar(&order.Address, "to", "", "`ADDRESS` that receives all funds")
+	f.Float64Var(&feeRate, "fee-rate", 0, "fee rate in sat/vB")
+	f.StringSliceVar(&order.Operators, "signers", nil, "`NAMES` of the members whose operators can sign")
+	f.BoolVar(&order.LeavePool, "leave-pool", false, "leave a pool's funds to the miners' last wills")
+	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or more than a tenth of the funds")
+	cli.Require(cmd, "scan", "to", "fee-rate", "signers")
+	return r.command(cmd, func(_ context.Context, args []string) (err error) {
+		if order.FeeRate, err = cli.ParseFeeRate(feeRate); err != nil {
+			return err
+		}
+		federation, err := r.federation()
+		if err != nil {
+			return err
+		}
+		scan, err := r.scan(scanFile)
+		if err != nil {
+			return err
+		}
+		sweep, err := federation.Sweep(scan, order)
+		if err != nil {
+			return err
+		}
+		if err := r.createPlans(federation, sweep, highFee, args[0]); err != nil {
+			return err
+		}
+		if federation.File.Bonds != nil {
+			fmt.Fprintln(r.Err, "\nThe bonds and the state output are not in these plans: see 'frostfed rescue bond'.")
+		}
+		return nil
+	})
+}
+
+// scan reads the output of scantxoutset.
+func (r *rescuer) scan(name string) (*rescue.Scan, error) {
+	text, err := r.ReadText(name, maxScanSize)
+	if err != nil {
+		return nil, err
+	}
+	scan, err := rescue.ParseScan(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return scan, nil
+}
+
+// createPlans writes the plans of a sweep into a new folder, and shows them.
+func (r *rescuer) createPlans(federation *rescue.Federation, sweep *rescue.Sweep, highFee bool, folder string) error {
+	if len(sweep.Jobs) == 0 {
+		PrintLeftOut(r.Err, sweep.LeftOut)
+		empty := errors.New("the scan has no UTXO that these signers can spend now")
+		for _, u := range sweep.LeftOut {
+			if errors.Is(u.Reason, rescue.ErrSigners) {
+				return cli.Hinted(empty, "give --signers as many of the listed members as a key needs")
+			}
+		}
+		if len(sweep.LeftOut) > 0 {
+			return cli.Hinted(empty, "docs/run/rescue.md explains what to do for each reason in the list LEFT OUT")
+		}
+		return cli.Hinted(empty, "if you expect funds, check the node's network and the recovery file, and scan again")
+	}
+	if err := checkRescueFees(sweep.Jobs, highFee); err != nil {
+		return err
+	}
+	if err := rescue.Folder(folder).Create(sweep.Jobs); err != nil {
+		return err
+	}
+	return r.showSweep(federation, sweep, folder)
+}
+
+func (r *rescuer) showSweep(federation *rescue.Federation, sweep *rescue.Sweep, folder string) error {
+	type leftOut struct {
+		OutPoint  string      `json:"outpoint"`
+		AmountSat bitcoin.Sat `json:"amountSat"`
+		Reason    string      `json:"reason"`
+	}
+	result := struct {
+		Plans   []rescuePlan `json:"plans"`
+		LeftOut []leftOut    `json:"leftOut"`
+	}{describePlans(sweep.Jobs), []leftOut{}}
+	for _, u := range sweep.LeftOut {
+		result.LeftOut = append(result.LeftOut, leftOut{u.OutPoint.String(), u.Amount, u.Reason.Error()})
+	}
+	err := r.Show(result, func(w io.Writer) {
+		printRecoveryFile(w, federation.File)
+		printPlans(w, result.Plans)
+		PrintLeftOut(w, sweep.LeftOut)
+		fmt.Fprintf(w, "\nGive each signer a copy of the folder %s. Each runs 'frostfed rescue sign'.\n",
+			cli.Clean(folder))
+	})
+	warnAboutMiners(r.Err, sweep.Jobs)
+	if sweep.Unlisted > 0 {
+		fmt.Fprintf(r.Err, "\nWARNING: %d UTXOs are at addresses that the recovery file does not list, so more "+
+			"may be at later addresses.\nLook for a newer recovery file, or scan again with a larger --margin.\n",
+			sweep.Unlisted)
+	}
+	return err
+}
+
+// PrintLeftOut prints one row for each reason, because there may be thousands of UTXOs. All immature coinbases share
+// one row, which shows the block height at which the youngest coinbase matures.
+func PrintLeftOut(w io.Writer, utxos []rescue.LeftOut) {
+	var youngest rescue.LeftOut
+	for _, u := range utxos {
+		if errors.Is(u.Reason, rescue.ErrImmature) && u.Height >= youngest.Height {
+			youngest = u
+		}
+	}
+	var reasons []string
+	counts, sums := make(map[string]int), make(map[string]bitcoin.Sat)
+	for _, u := range utxos {
+		reason := u.Reason.Error()
+		if errors.Is(u.Reason, rescue.ErrImmature) {
+			reason = youngest.Reason.Error()
+		}
+		if counts[reason] == 0 {
+			reasons = append(reasons, reason)
+		}
+		counts[reason]++
+		sums[reason] += u.Amount
+	}
+	var rows [][]string
+	for _, reason := range reasons {
+		rows = append(rows, []string{cli.Count(counts[reason]), cli.BTC(int64(sums[reason])), reason})
+	}
+	if len(rows) > 0 {
+		fmt.Fprintln(w, "\nLEFT OUT, and not rescued by these plans:")
+		cli.Table(w, "UTXOS BTC REASON", rows)
+	}
+}

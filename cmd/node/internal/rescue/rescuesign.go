@@ -1,0 +1,165 @@
+package rescue
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/rescue"
+)
+
+func rescueSignCmd(a *cli.App) *cobra.Command {
+	r := &rescuer{App: a}
+	var to string
+	var yes, highFee bool
+	cmd := &cobra.Command{
+		Use:   "sign FOLDER",
+		Short: "Review the plans of a rescue, and sign them with your backup",
+		Long: `Show what the plans (unsigned transactions) in FOLDER would pay, and ask for your
+confirmation. The amounts and addresses are derived from the transaction that you sign, so
+you need not trust the person who made the plans.
+
+The command then writes your public nonce files into FOLDER, and KEEPS RUNNING until the
+nonce files of all other signers are there too. While it waits, copy the nonce files
+between the signers' folders. The command then writes your partial signature files and
+exits.
+
+Secret nonces are never written to disk. If the command is interrupted, no funds are lost,
+but all signers must start again with a new plan. Never snapshot a virtual machine while
+this command is running in it, because reusing a nonce reveals your key share.
+
+JSON: signed (the names of the plans).`,
+		Example: `  frostfed rescue sign rescue-1 --recovery recovery.json --backup alice.backup --to bc1q...`,
+	}
+	r.withBackup(cmd)
+	f := cmd.Flags()
+	f.StringVar(&to, "to", "", "refuse plans that pay anything but this `ADDRESS`, or a bond to its owner")
+	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or more than a tenth of the funds")
+	cli.AddYesFlag(cmd, &yes)
+	return r.command(cmd, func(ctx context.Context, args []string) error {
+		federation, operator, err := r.operator(ctx)
+		if err != nil {
+			return err
+		}
+		defer operator.Wipe()
+		folder := rescue.Folder(args[0])
+		all, err := folder.Jobs(federation)
+		if err != nil {
+			return err
+		}
+		jobs, err := folder.Unsigned(all, operator)
+		if err != nil {
+			return err
+		}
+		if len(jobs) == 0 {
+			return r.showSigned(nil, "You have signed these plans already.")
+		}
+		printRecoveryFile(r.Err, federation.File)
+		printPlans(r.Err, describePlans(jobs))
+		warnAboutMiners(r.Err, jobs)
+		if err := checkDestination(federation, jobs, to); err != nil {
+			return err
+		}
+		if err := checkRescueFees(jobs, highFee); err != nil {
+			return err
+		}
+		question := fmt.Sprintf("Sign as %s? Payments cannot be taken back.", operator.Name)
+		_, err = cli.Interruptible(ctx, func() (any, error) { return nil, r.AskToConfirm(yes, question) })
+		if err != nil {
+			return err
+		}
+		fmt.Fprintln(r.Err, "\nKeep this command running, and exchange the folder's files with the other signers.")
+		if err := folder.Sign(ctx, jobs, operator, r.progress); errors.Is(err, context.Canceled) {
+			return cli.Hinted(errors.New("interrupted, and the secret nonces are gone"), "nothing is lost: %s",
+				planAgain)
+		} else if err != nil {
+			return err
+		}
+		return r.showSigned(jobs, "Signed. Pass the folder to the operator who runs 'frostfed rescue finish'.")
+	})
+}
+
+// checkDestination refuses jobs that pay anything but an address or a refund, unless the address is empty.
+func checkDestination(federation *rescue.Federation, jobs []*rescue.Job, address string) error {
+	if address == "" {
+		return nil
+	}
+	script, err := bitcoin.ParseAddress(federation.File.Network, address)
+	if err != nil {
+		return err
+	}
+	for _, j := range jobs {
+		for i, out := range j.Plan.Outputs {
+			if j.Owner == "" && !bytes.Equal(out.Script, script) {
+				return cli.Hinted(fmt.Errorf("%s pays %s, which is not the address of --to", j.Name, j.Addresses[i]),
+					"do not sign; call the planner, because somebody may have replaced the plan")
+			}
+		}
+	}
+	return nil
+}
+
+func (r *rescuer) showSigned(jobs []*rescue.Job, text string) error {
+	names := []string{}
+	for _, j := range jobs {
+		names = append(names, j.Name)
+	}
+	return r.Show(map[string][]string{"signed": names}, func(w io.Writer) { fmt.Fprintln(w, text) })
+}
+
+func rescueFinishCmd(a *cli.App) *cobra.Command {
+	r := &rescuer{App: a}
+	cmd := &cobra.Command{
+		Use:   "finish FOLDER",
+		Short: "Combine the signers' files into transactions",
+		Long: `Verify the signers' files in FOLDER, and write the signed transaction of each plan to a
+file such as plan-1.tx. The command needs no secret, and broadcasts nothing. If a signer's
+file is missing or invalid, the command reports that signer and still completes the other
+plans. Exit code 3 means that some files are missing or incomplete, and that nothing else
+is wrong.
+
+JSON: transactions (plan, txid, file).`,
+		Example: `  frostfed rescue finish rescue-1 --recovery recovery.json
+  bitcoin-cli -stdin sendrawtransaction < rescue-1/plan-1.tx`,
+	}
+	return r.command(cmd, func(_ context.Context, args []string) error {
+		federation, err := r.federation()
+		if err != nil {
+			return err
+		}
+		folder := rescue.Folder(args[0])
+		jobs, err := folder.Jobs(federation)
+		if err != nil {
+			return err
+		}
+		type transaction struct {
+			Plan string `json:"plan"`
+			TxID string `json:"txid"`
+			File string `json:"file"`
+		}
+		done := []transaction{}
+		var problems []error
+		for _, j := range jobs {
+			tx, path, err := folder.Finish(j)
+			if err != nil {
+				problems = append(problems, hint.Split(err)...)
+				continue
+			}
+			done = append(done, transaction{j.Name, tx.TxID(), path})
+		}
+		err = r.Show(map[string][]transaction{"transactions": done}, func(w io.Writer) {
+			for _, tx := range done {
+				fmt.Fprintf(w, "%s is signed, and has the txid %s. Send it with:\n", tx.Plan, tx.TxID)
+				fmt.Fprintf(w, "  bitcoin-cli -stdin sendrawtransaction < %s\n", cli.Clean(tx.File))
+			}
+		})
+		return hint.Join(append(problems, err)...)
+	})
+}

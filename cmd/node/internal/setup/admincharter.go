@@ -1,0 +1,208 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// A charterView is the JSON of a charter. Delays are in blocks.
+type charterView struct {
+	Federation string          `json:"federation,omitempty"` // the ID; omitted while founders compare the check number
+	Name       string          `json:"name"`
+	Network    string          `json:"network"`
+	Founders   []string        `json:"founders"`
+	Threshold  int             `json:"threshold"`
+	Birthday   *bitcoin.Height `json:"birthday,omitempty"` // nil if the federation holds no bitcoin
+	Bonds      *bondTermsView  `json:"bonds,omitempty"`
+	Pool       *poolTermsView  `json:"pool,omitempty"`
+}
+
+type bondTermsView struct {
+	AmountSat    int64     `json:"amountSat"`
+	EntryFeeSat  int64     `json:"entryFeeSat"`
+	ExitDelay    uint16    `json:"exitDelay"`
+	DepositDelay uint16    `json:"depositDelay"`
+	Renewal      uint16    `json:"renewal"`
+	LeaveTimeout uint16    `json:"leaveTimeout"`
+	Fines        [3]uint16 `json:"finesBasisPoints"` // for silence, a fault and equivocation
+}
+
+type poolTermsView struct {
+	PaydayEvery uint16 `json:"paydayEvery"`
+	Renewal     uint16 `json:"renewal"`
+	WillDelay   uint16 `json:"willDelay"`
+	RungDelay   uint16 `json:"rungDelay"`
+	IdleAfter   uint32 `json:"idleAfter"`
+	Cut         uint16 `json:"cutBasisPoints"`
+	CutAddress  string `json:"cutAddress,omitempty"`
+}
+
+func viewCharter(c *membership.Charter) (charterView, error) {
+	terms, err := node.TermsOf(c.Modules)
+	view := viewSummary(frostfed.Summary{
+		Name: c.Name, Network: c.Network, Bitcoin: (*frostfed.Terms)(terms),
+		Founders: protocols.Map(c.Founders, func(card *membership.Card) string { return card.Name }),
+	})
+	view.Federation = c.ID().String()
+	return view, err
+}
+
+func viewSummary(s frostfed.Summary) charterView {
+	threshold := protocols.Threshold(len(s.Founders))
+	view := charterView{Name: s.Name, Network: s.Network, Founders: s.Founders, Threshold: threshold}
+	if s.Bitcoin == nil {
+		return view
+	}
+	view.Birthday = &s.Bitcoin.Birthday
+	if b := s.Bitcoin.Bonds; b != nil {
+		view.Bonds = &bondTermsView{
+			int64(b.Amount), int64(b.EntryFee), b.Delay, b.DepositDelay, b.Renewal, b.LeaveTimeout,
+			[3]uint16{b.Fines.Silence, b.Fines.Fault, b.Fines.Equivocation},
+		}
+	}
+	if p := s.Bitcoin.Pool; p != nil {
+		view.Pool = &poolTermsView{
+			p.PaydayEvery, p.RenewAfter, p.Terms.WillDelay, p.Terms.RungDelay, p.Terms.IdleAfter, p.Cut.BasisPoints, "",
+		}
+		if network, err := bitcoin.ParseNetwork(s.Network); err == nil && len(p.Cut.Script) > 0 {
+			if view.Pool.CutAddress, err = bitcoin.EncodeAddress(network, p.Cut.Script); err != nil {
+				view.Pool.CutAddress = fmt.Sprintf("script %x", p.Cut.Script)
+			}
+		}
+	}
+	return view
+}
+
+// rows describes the charter, with the threshold of a committee of n members.
+func (v charterView) rows(n int) [][2]string {
+	percent := func(points uint16) string { return fmt.Sprintf("%g%%", float64(points)/100) }
+	holds := "none; only signer keys"
+	if v.Birthday != nil {
+		holds = fmt.Sprintf("the members read the chain after block %d", *v.Birthday)
+	}
+	rows := [][2]string{
+		{"federation", v.Name + " on " + v.Network},
+		{"ID", v.Federation},
+		{"founders", strings.Join(v.Founders, ", ")},
+		{"threshold", fmt.Sprintf("%d of %d", protocols.Threshold(n), n)},
+		{"tolerates", tolerance(n)},
+		{"bitcoin", holds},
+	}
+	add := func(name, format string, args ...any) {
+		rows = append(rows, [2]string{name, fmt.Sprintf(format, args...)})
+	}
+	if b := v.Bonds; b != nil {
+		add("bond", "at least %s, and an entry fee of %s", cli.Amount(b.AmountSat), cli.Amount(b.EntryFeeSat))
+		add("exit", "a bond after %d blocks, a deposit after %d; bonds are renewed after %d",
+			b.ExitDelay, b.DepositDelay, b.Renewal)
+		add("leaving", "a member that leaves is refunded after at most %d blocks", b.LeaveTimeout)
+		add("fines", "%s for silence, %s for a fault, %s for equivocation",
+			percent(b.Fines[0]), percent(b.Fines[1]), percent(b.Fines[2]))
+	}
+	if p := v.Pool; p != nil {
+		add("pool", "a payday every %d blocks; UTXOs are renewed after %d", p.PaydayEvery, p.Renewal)
+		add("last wills", "open after %d blocks, and at a higher fee rate every %d more", p.WillDelay, p.RungDelay)
+		if p.Cut > 0 {
+			add("cut", "%s of each reward, to %s", percent(p.Cut), p.CutAddress)
+		}
+	}
+	return rows
+}
+
+// tolerance describes the faults that a committee of n members survives.
+func tolerance(n int) string {
+	malicious, absent := protocols.MaxFaulty(n), n-protocols.Threshold(n)
+	text := fmt.Sprintf("%d malicious, or %d absent", malicious, absent)
+	if malicious == 0 {
+		text += "; WARNING: fewer than four members tolerate no cheat"
+	}
+	return text
+}
+
+func CharterCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "charter [FILE]",
+		Short: "Show the federation's founding document",
+		Long: `Show the charter in the data folder, or in a file: the federation's ID, its founders
+and its terms. A charter never changes; 'frostfed member list' shows today's members.
+
+JSON: federation, name, network, founders, threshold, birthday, bonds, pool.`,
+		Example: "  frostfed admin charter\n  frostfed admin charter charter.toml",
+		RunE: func(_ *cobra.Command, args []string) error {
+			var charter *membership.Charter
+			dir, err := a.Dir()
+			if len(args) > 0 {
+				charter, err = cli.ReadCharterFile(a, args[0])
+			} else if err == nil {
+				charter, err = node.Dir(dir).Charter()
+			}
+			if err != nil {
+				return err
+			}
+			view, err := viewCharter(charter)
+			if err != nil {
+				return err
+			}
+			return a.Show(view, func(w io.Writer) { cli.Fields(w, view.rows(len(view.Founders))) })
+		},
+	}
+}
+
+func CardCmd(a *cli.App) *cobra.Command {
+	var phrase cli.PhraseFlags
+	cmd := &cobra.Command{
+		Use:   "card",
+		Short: "Print this member's card",
+		Long: `Print this member's card: one signed line with its name, public keys and network
+addresses. The card holds no secret. Send it over an authenticated channel, so that the
+other operators know that it comes from you.
+
+If the member's addresses have changed, for example through the setting listen or
+announce, and the member has not founded or joined a federation yet, the command signs a
+new card. It needs the passphrase only in that case.
+
+JSON: card, fingerprint, name, peerId, addresses.`,
+		Example: "  frostfed admin card > alice.card",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			dir, file, err := a.LoadConfig(cli.RunFlags{})
+			if err != nil {
+				return err
+			}
+			card, err := renewCard(cmd.Context(), a, dir, file, phrase)
+			if err != nil {
+				return err
+			}
+			result := map[string]any{
+				"card": card.String(), "name": card.Name, "peerId": peer.ID(card.NodeID()).String(),
+				"addresses": append([]string{}, card.Addrs...), "fingerprint": cli.CardFingerprint(card),
+			}
+			return a.Show(result, func(w io.Writer) {
+				fmt.Fprintln(w, card)
+				fmt.Fprintf(a.Err, "The card of %s has the fingerprint %s.\n", card.Name, cli.CardFingerprint(card))
+			})
+		},
+	}
+	phrase.Add(cmd)
+	return cmd
+}
+
+// renewCard is daemon.RenewCard with the passphrase that the flags name.
+func renewCard(
+	ctx context.Context, a *cli.App, dir string, f config.File, p cli.PhraseFlags,
+) (*membership.Card, error) {
+	return daemon.RenewCard(dir, f, func() ([]byte, error) { return a.Passphrase(ctx, p, false) })
+}

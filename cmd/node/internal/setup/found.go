@@ -1,0 +1,355 @@
+package setup
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/p2p"
+)
+
+const bitcoinNodeHint = "check that the node runs and has synced, and check [chain] in config.toml; " +
+	"a new regtest node must mine a block first"
+
+type foundFlags struct {
+	name    string
+	members int
+	cards   []string
+	charter string
+	terms   termFlags
+	seeds   []string
+	yes     bool
+	timeout time.Duration
+	phrase  cli.PhraseFlags
+}
+
+func FoundCmd(a *cli.App) *cobra.Command {
+	var f foundFlags
+	cmd := &cobra.Command{
+		Use:   "found [CARD]...",
+		Short: "Found a federation together with other members",
+		Long: `Found a federation. Afterwards every founder starts 'frostfed run'.
+
+With a founding code, up to 32 founders can do this together during a phone or video call.
+One founder passes --name and --members, and reads out the code that the command prints.
+The other founders run 'frostfed found' and enter that code. Every founder then sees the
+federation's terms and an eight-digit check number. Compare the number by voice or in a
+chat that you trust, and answer yes if it matches. If any founder answers no, no charter
+is written.
+
+Keep the code secret. It may end with a network address, as in RM3G-...-MHKE@192.0.2.1,
+which you can replace by any host name or address of the same machine. Scripts pass the
+code on standard input, and can skip the comparison with --yes. With --yes, anybody who
+knows the code can take part as a founder.
+
+Founders who have no publicly reachable server can find each other through the public IPFS
+network. That reveals their IP addresses to third parties, so the command asks for
+permission once and saves the answer in config.toml. Without a terminal the command cannot
+ask, so pass --public-network.
+
+With files, up to 128 founders can take part. Each founder sends the output of
+'frostfed admin card' to one founder, who passes --name and --cards. That founder sends
+the resulting charter.toml to the other founders, who pass it with --charter and compare
+the federation's ID.
+
+The federation holds bitcoin unless --no-bitcoin is given, so each founder's Bitcoin node
+must be running. The founder who passes --name chooses the federation's terms, which
+cannot be changed later.
+
+JSON, one object for each event: event (code, compare, founded), code, check, charter.`,
+		Example: `  frostfed found --name treasury --members 5    # prints a code
+  frostfed found                                # each other founder; asks for the code
+  frostfed found --name pool --members 5 --pool --bonds 0.1btc
+  frostfed found --name treasury --cards *.card
+  frostfed found --charter charter.toml`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 && len(f.cards) == 0 {
+				return cli.Usage(errors.New("found takes no argument without --cards"),
+					"a code is secret, so run 'frostfed found' alone and enter the code when it asks")
+			}
+			f.cards = append(f.cards, args...)
+			if err := f.check(cmd); err != nil {
+				return err
+			}
+			return runFounding(cmd, a, f)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.name, "name", "", "name of the federation")
+	flags.IntVar(&f.members, "members", 0, "found by code: the number of founders, including this member")
+	flags.StringArrayVar(&f.cards, "cards", nil, "found by files: the `files` with the other founders' cards")
+	flags.StringVar(&f.charter, "charter", "", "found by files: the charter `file` that another founder has made")
+	f.terms.add(cmd)
+	flags.StringArrayVar(&f.seeds, "seed", nil, "multiaddr of a node that all founders can reach (repeatable)")
+	addPublicNetworkFlag(cmd)
+	flags.BoolVar(&f.yes, "yes", false, "do not ask whether all founders see the same check number or ID")
+	flags.DurationVar(&f.timeout, "timeout", time.Hour, "how long to wait for the other founders")
+	f.phrase.Add(cmd)
+	cmd.MarkFlagsMutuallyExclusive("members", "cards", "charter")
+	return cmd
+}
+
+func (f foundFlags) check(cmd *cobra.Command) error {
+	starts := cmd.Flags().Changed("members") || len(f.cards) > 0
+	switch given := f.terms.given(cmd); {
+	case starts != (f.name != ""):
+		return cli.Usage(errors.New("--name goes together with --members or --cards"),
+			"frostfed found --name treasury --members 5")
+	case !starts && len(given) > 0:
+		return cli.Usage(fmt.Errorf("--%s is for the founder who gives --name", given[0]), "leave the flag out")
+	case f.timeout <= 0:
+		return cli.Usage(fmt.Errorf("--timeout %v is not positive", f.timeout), "give a time such as 30m")
+	}
+	return nil
+}
+
+// A foundRun is one execution of 'found'.
+type foundRun struct {
+	*cli.App
+	flags foundFlags
+	file  config.File
+	cfg   frostfed.Config
+	input *bufio.Scanner
+
+	choice PublicNetworkChoice
+}
+
+// foundEvent is the JSON of one line of 'found'.
+type foundEvent struct {
+	Event   string       `json:"event"`
+	Code    string       `json:"code,omitempty"`
+	Check   string       `json:"check,omitempty"`
+	Charter *charterView `json:"charter,omitempty"`
+}
+
+func runFounding(cmd *cobra.Command, a *cli.App, flags foundFlags) (err error) {
+	dir, file, err := a.LoadConfig(cli.RunFlags{Seeds: flags.seeds})
+	if err != nil {
+		return err
+	}
+	if old, err := node.Dir(dir).Charter(); err == nil && flags.charter == "" {
+		return cli.Hinted(fmt.Errorf("this member already belongs to the federation %s", old.Name),
+			"start it with '%s', or make another member with 'frostfed init --dir NEW'", a.Next("run"))
+	}
+	terms, err := flags.terms.terms(cmd, file.Network)
+	if err != nil {
+		return err
+	}
+	f := foundRun{App: a, flags: flags, file: file, cfg: daemon.Config(dir, file), input: bufio.NewScanner(a.In)}
+	f.choice = PublicNetworkChoice{a, dir, flaggedConsent(cmd)}
+	ctx, cancel := context.WithTimeout(cmd.Context(), flags.timeout)
+	defer cancel()
+	if terms != nil {
+		backend, closeChain, err := daemon.OpenChain(file)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = closeChain() }() // the founding has its result by then
+		f.cfg.Chain = backend
+		if flags.name != "" && !cmd.Flags().Changed("birthday") {
+			if terms.Birthday, err = daemon.Birthday(ctx, backend); err != nil {
+				return cli.NotReady(err, bitcoinNodeHint+". A federation with --no-bitcoin needs no node")
+			}
+		}
+	}
+
+	switch {
+	case flags.charter != "":
+		err = f.byCharter(ctx)
+	case len(flags.cards) > 0:
+		err = f.byCards(ctx, terms)
+	default:
+		err = f.byCode(ctx, terms)
+	}
+	switch {
+	case err == nil:
+		return f.showFounded()
+	case errors.As(err, new(*chain.NotReadyError)), errors.Is(err, chain.ErrUnavailable):
+		return cli.NotReady(err, bitcoinNodeHint)
+	case errors.Is(err, p2p.ErrNoDHT) && !f.cfg.PublicNetwork:
+		return cli.NotReady(err, "check this machine's network and the seed nodes; an IPFS node needs --public-network")
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return cli.NotReady(fmt.Errorf("the founding was not complete after %v", flags.timeout),
+			"start again; --timeout waits longer")
+	}
+	return err
+}
+
+// choosePublicNetwork decides whether this member uses the public network. isBehindNAT is true if the founders
+// may be unable to reach each other without it.
+func (f *foundRun) choosePublicNetwork(ctx context.Context, isBehindNAT bool) error {
+	err := f.choice.Choose(ctx, &f.file, isBehindNAT)
+	f.cfg.PublicNetwork = f.file.PublicNetwork == config.Yes
+	return err
+}
+
+func (f *foundRun) byCards(ctx context.Context, terms *frostfed.Terms) error {
+	own, err := renewCard(ctx, f.App, f.cfg.Dir, f.file, f.flags.phrase)
+	if err != nil {
+		return err
+	}
+	cards := []frostfed.Card{frostfed.Card(own.String())}
+	isBehindNAT := node.AllBehindRouters(own)
+	var problems []error
+	for _, path := range f.flags.cards {
+		card, err := cli.ReadCardFile(f.App, path)
+		if problems = append(problems, err); err == nil && card.NodeID() != own.NodeID() {
+			cards = append(cards, frostfed.Card(card.String()))
+			isBehindNAT = isBehindNAT && node.AllBehindRouters(card)
+		}
+	}
+	if err := hint.Join(problems...); err != nil {
+		return err
+	}
+	if err := f.choosePublicNetwork(ctx, isBehindNAT); err != nil {
+		return err
+	}
+	how := frostfed.ByCards{Name: f.flags.name, Network: f.file.Network, Cards: cards, Bitcoin: terms}
+	return frostfed.Found(ctx, f.cfg, how)
+}
+
+func (f *foundRun) byCharter(ctx context.Context) error {
+	charter, err := cli.ReadCharterFile(f.App, f.flags.charter)
+	if err != nil {
+		return err
+	}
+	view, err := viewCharter(charter)
+	if err := hint.Join(err, daemon.CheckNetwork(f.file, charter.Network)); err != nil {
+		return err
+	}
+	if same, err := f.compare(ctx, view, "", "the same federation ID"); err != nil {
+		return err
+	} else if !same {
+		return cli.Hinted(errors.New("the charter was not confirmed"), "nothing was written; ask for the right file")
+	}
+	if err := f.choosePublicNetwork(ctx, node.AllBehindRouters(charter.Founders...)); err != nil {
+		return err
+	}
+	text, err := charter.Text()
+	if err != nil {
+		return err
+	}
+	return frostfed.Found(ctx, f.cfg, frostfed.ByCharter{Text: text})
+}
+
+func (f *foundRun) byCode(ctx context.Context, terms *frostfed.Terms) (err error) {
+	peering := config.File{Listen: f.file.Listen}
+	if err := peering.CheckPorts(false); err != nil {
+		return err
+	}
+	if f.cfg.Passphrase, err = f.Passphrase(ctx, f.flags.phrase, false); err != nil {
+		return err
+	}
+	defer clear(f.cfg.Passphrase)
+	copyPhrase := func() ([]byte, error) { return slices.Clone(f.cfg.Passphrase), nil }
+	own, err := daemon.RenewCard(f.cfg.Dir, f.file, copyPhrase)
+	if err != nil {
+		return err
+	}
+	arrived := func(present, founders int) {
+		fmt.Fprintf(f.Err, "frostfed: %d of %d founders are here\n", present, founders)
+	}
+	if f.flags.name != "" {
+		if err := f.choosePublicNetwork(ctx, node.AllBehindRouters(own)); err != nil {
+			return err
+		}
+		return frostfed.Found(ctx, f.cfg, frostfed.NewCode{
+			Name: f.flags.name, Network: f.file.Network, Founders: f.flags.members, Bitcoin: terms,
+			Show: f.showCode, Confirm: f.confirm, Arrived: arrived,
+		})
+	}
+	code, err := f.PromptLine(ctx, f.input, "Code: ")
+	if errors.Is(err, io.EOF) {
+		return cli.Usage(errors.New("no code was entered"),
+			"enter the code that the first founder reads out, or start with --name and --members")
+	} else if err != nil {
+		return err
+	}
+	if err := f.choosePublicNetwork(ctx, node.CodeNeedsDHT(code)); err != nil {
+		return err
+	}
+	return frostfed.Found(ctx, f.cfg, frostfed.ByCode{Code: code, Confirm: f.confirm, Arrived: arrived})
+}
+
+func (f *foundRun) showCode(code string) {
+	_ = f.Show(foundEvent{Event: "code", Code: code}, func(w io.Writer) { // without the code, the founding times out
+		fmt.Fprintf(w, "Code: %s\nThe other founders run 'frostfed found' and enter this code.\n", code)
+	})
+	_, host, _ := strings.Cut(code, "@")
+	ip, _ := netip.ParseAddr(host)
+	if withPort, err := netip.ParseAddrPort(host); err == nil {
+		ip = withPort.Addr()
+	}
+	if ip.IsPrivate() || ip.IsLoopback() {
+		fmt.Fprintln(f.Err, "frostfed: note: this address works only in your own network; "+
+			"for founders elsewhere, start again with --public-network or --seed")
+	}
+}
+
+func (f *foundRun) confirm(ctx context.Context, s frostfed.Summary) (bool, error) {
+	if err := daemon.CheckNetwork(f.file, s.Network); err != nil {
+		return false, err
+	}
+	return f.compare(ctx, viewSummary(s), s.Check, "the check "+s.Check)
+}
+
+// compare shows what is about to be founded, and asks whether all founders see the same.
+func (f *foundRun) compare(ctx context.Context, view charterView, check, subject string) (bool, error) {
+	err := f.Show(foundEvent{Event: "compare", Check: check, Charter: &view}, func(w io.Writer) {
+		fmt.Fprintln(w)
+		cli.Fields(w, append(view.rows(len(view.Founders)), [2]string{"check", check}))
+		fmt.Fprintln(w)
+	})
+	if err != nil || f.flags.yes {
+		return f.flags.yes, err
+	}
+	fmt.Fprintln(f.Err, "Compare with all other founders, by voice or in a chat that you trust.")
+	same, err := f.PromptYesNo(ctx, f.input, "Does everybody see "+subject+"?")
+	if errors.Is(err, io.EOF) {
+		return false, cli.Usage(errors.New("nobody has confirmed, because there is no input"),
+			"answer yes or no on standard input, or give --yes to skip the comparison")
+	}
+	if same && check != "" {
+		fmt.Fprintln(f.Err, "frostfed: waiting until all founders have confirmed")
+	}
+	return same, err
+}
+
+func (f *foundRun) showFounded() error {
+	charter, err := node.Dir(f.cfg.Dir).Charter()
+	if err != nil {
+		return err
+	}
+	view, err := viewCharter(charter)
+	if err != nil {
+		return err
+	}
+	return f.Show(foundEvent{Event: "founded", Charter: &view}, func(w io.Writer) {
+		if len(f.flags.cards) > 0 {
+			cli.Fields(w, view.rows(len(view.Founders)))
+			fmt.Fprintf(w, "\nSend %s to the other founders. They run 'frostfed found --charter FILE'.\n",
+				node.Dir(f.cfg.Dir).CharterPath())
+		}
+		fmt.Fprintf(w, "The federation %s is founded. Next: %s\n", cli.Clean(view.Name), f.Next("run"))
+		if view.Bonds != nil {
+			fmt.Fprintf(w, "Then pay your deposit: %s\n", f.Next("member deposit"))
+		}
+		fmt.Fprintf(w, "Before it holds funds, set recovery_copy in config.toml and make a backup: %s\n",
+			f.Next("backup create FILE"))
+	})
+}

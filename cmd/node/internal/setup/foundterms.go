@@ -1,0 +1,133 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/hub"
+)
+
+// termFlags are the flags of 'found' that go into the charter.
+type termFlags struct {
+	noBitcoin, hasPool bool
+	birthday           uint32
+
+	bond, entryFee string
+	fines          []uint
+	bonds          bonds.Params
+
+	cutAddress string
+	pool       hub.Params
+}
+
+// The names of these flags, by the part of the terms that they belong to.
+var (
+	bitcoinFlagNames = []string{"birthday", "bonds", "pool"}
+	bondFlagNames    = []string{"entry-fee", "exit-delay", "deposit-delay", "bond-renewal", "leave-timeout", "fines"}
+	poolFlagNames    = []string{"payday-every", "pool-renewal", "will-delay", "rung-delay", "cut", "cut-address"}
+)
+
+func (t *termFlags) add(cmd *cobra.Command) {
+	t.bonds, t.pool = bonds.DefaultParams(0), hub.DefaultParams()
+	flags := cmd.Flags()
+	blocks := func(field *uint16, name, usage string) { flags.Uint16Var(field, name, *field, usage) }
+	flags.BoolVar(&t.noBitcoin, "no-bitcoin", false, "hold only signer keys; no member needs a Bitcoin node")
+	flags.Uint32Var(&t.birthday, "birthday", 0,
+		"`height` after which the members read the chain (default a recent final block of your node)")
+
+	b, fines := &t.bonds, t.bonds.Fines
+	flags.StringVar(&t.bond, "bonds", "", "each member locks a bond of at least this `amount`, such as 0.1btc")
+	flags.StringVar(&t.entryFee, "entry-fee", fmt.Sprintf("%dsat", b.EntryFee),
+		"bonds: `amount` that each deposit adds to the fee reserve")
+	blocks(&b.Delay, "exit-delay", "bonds: `blocks` after which a member can take its bond alone")
+	blocks(&b.DepositDelay, "deposit-delay", "bonds: `blocks` after which an applicant can take its deposit back")
+	blocks(&b.Renewal, "bond-renewal", "bonds: `blocks` after which the bonds move, which restarts their delay")
+	blocks(&b.LeaveTimeout, "leave-timeout", "bonds: `blocks` after which a member that asked to leave is refunded")
+	flags.UintSliceVar(&t.fines, "fines", []uint{uint(fines.Silence), uint(fines.Fault), uint(fines.Equivocation)},
+		"bonds: fines for silence, a fault and equivocation, in basis `points` of the bond")
+
+	p := &t.pool
+	flags.BoolVar(&t.hasPool, "pool", false, "hold a mining pool's rewards, and pay its miners")
+	blocks(&p.PaydayEvery, "payday-every", "pool: least number of `blocks` between two paydays")
+	blocks(&p.RenewAfter, "pool-renewal", "pool: `blocks` after which a UTXO moves, which restarts its will's delay")
+	blocks(&p.Terms.WillDelay, "will-delay", "pool: `blocks` after which a last will can be sent")
+	blocks(&p.Terms.RungDelay, "rung-delay", "pool: `blocks` between two fee rates of a last will")
+	flags.Uint16Var(&p.Cut.BasisPoints, "cut", 0, "pool: the federation's fee on each reward, in basis `points`")
+	flags.StringVar(&t.cutAddress, "cut-address", "", "pool: `address` that receives the fee set by --cut")
+	cmd.MarkFlagsRequiredTogether("cut", "cut-address")
+}
+
+// given returns the names of the flags about terms that the command line has.
+func (t *termFlags) given(cmd *cobra.Command) []string {
+	return changedFlags(cmd, []string{"no-bitcoin"}, bitcoinFlagNames, bondFlagNames, poolFlagNames)
+}
+
+func changedFlags(cmd *cobra.Command, names ...[]string) []string {
+	return slices.DeleteFunc(slices.Concat(names...), func(name string) bool { return !cmd.Flags().Changed(name) })
+}
+
+// terms returns the terms that the flags describe, or nil for --no-bitcoin.
+func (t *termFlags) terms(cmd *cobra.Command, network string) (terms *frostfed.Terms, err error) {
+	hasBonds := cmd.Flags().Changed("bonds")
+	if given := changedFlags(cmd, bitcoinFlagNames); t.noBitcoin && len(given) > 0 {
+		return nil,
+			cli.Usage(fmt.Errorf("--%s needs a federation that holds bitcoin", given[0]), "leave --no-bitcoin out")
+	}
+	if given := changedFlags(cmd, bondFlagNames); !hasBonds && len(given) > 0 {
+		return nil, cli.Usage(fmt.Errorf("--%s is about bonds", given[0]), "give --bonds too")
+	}
+	if given := changedFlags(cmd, poolFlagNames); !t.hasPool && len(given) > 0 {
+		return nil, cli.Usage(fmt.Errorf("--%s is about a pool", given[0]), "give --pool too")
+	}
+	if t.noBitcoin {
+		return nil, nil
+	}
+	terms = &frostfed.Terms{Birthday: bitcoin.Height(t.birthday)}
+	if hasBonds {
+		terms.Bonds, err = t.bondParams()
+	}
+	if t.hasPool && err == nil {
+		terms.Pool, err = t.poolParams(network)
+	}
+	if err != nil {
+		return nil, cli.Usage(err, "")
+	}
+	return terms, nil
+}
+
+func (t *termFlags) bondParams() (_ *bonds.Params, err error) {
+	p := t.bonds
+	if p.Amount, err = config.Amount(t.bond).Sat(); err != nil {
+		return nil, fmt.Errorf("--bonds: %w", err)
+	}
+	if p.EntryFee, err = config.Amount(t.entryFee).Sat(); err != nil {
+		return nil, fmt.Errorf("--entry-fee: %w", err)
+	}
+	if len(t.fines) != 3 || slices.Max(t.fines) > math.MaxUint16 {
+		return nil, errors.New("--fines needs three numbers up to 10000, such as 500,2000,10000")
+	}
+	p.Fines.Silence, p.Fines.Fault = uint16(t.fines[0]), uint16(t.fines[1])
+	p.Fines.Equivocation = uint16(t.fines[2])
+	return &p, p.Check()
+}
+
+func (t *termFlags) poolParams(networkName string) (*hub.Params, error) {
+	p := t.pool
+	network, err := bitcoin.ParseNetwork(networkName)
+	if err == nil && t.cutAddress != "" {
+		p.Cut.Script, err = bitcoin.ParseAddress(network, t.cutAddress)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("--cut-address: %w", err)
+	}
+	return &p, p.Validate()
+}

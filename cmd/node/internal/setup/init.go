@@ -1,0 +1,176 @@
+package setup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/redact"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+type initFlags struct {
+	name, network, metrics  string
+	port                    uint16
+	listen, announce, seeds []string
+	lan                     bool
+	proxy                   string
+	chain                   config.Chain
+	workFactor              int
+	phrase                  cli.PhraseFlags
+}
+
+func InitCmd(a *cli.App) *cobra.Command {
+	var f initFlags
+	cmd := &cobra.Command{
+		Use:   "init --name NAME --network NETWORK",
+		Short: "Make the data folder of a new member",
+		Long: `Create the data folder of a new member. It contains a fresh secret seed, encrypted with a
+passphrase, the member's card (its name, public keys and addresses), and config.toml. The
+command never overwrites existing files.
+
+Without --chain flags, the member uses the Bitcoin Core node that the same user runs on
+this machine. Members on the same machine each need their own --dir and --port.
+
+After 'frostfed found' or 'frostfed join', make a backup with 'frostfed backup create'.
+
+JSON: dir, config, name, network, card.`,
+		Example: `  frostfed init --name alice --network signet --announce /dns4/alice.example.org/tcp/9470
+  frostfed init --name bob --network regtest --dir bob --port 9501 \
+      --chain-url http://127.0.0.1:18443 --chain-cookie-file ~/.bitcoin/regtest/.cookie`,
+		RunE: func(cmd *cobra.Command, _ []string) error { return initMember(cmd, a, f) },
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.name, "name", "", "name of the member, which the other members see")
+	cli.AddNetworkFlag(cmd, &f.network, "")
+	flags.Uint16Var(&f.port, "port", config.DefaultPort, "TCP port on which other members reach this member")
+	flags.StringArrayVar(&f.listen, "listen", nil, "multiaddr to listen on, in place of --port (repeatable)")
+	flags.StringArrayVar(&f.announce, "announce", nil,
+		"multiaddr at which peers reach this member, if this machine does not have that address (repeatable)")
+	flags.StringArrayVar(&f.seeds, "seed", nil, "multiaddr of a relay or a member, ending in /p2p/ID (repeatable)")
+	addPublicNetworkFlag(cmd)
+	flags.BoolVar(&f.lan, "lan", false, "all members are in one private network")
+	flags.StringVar(&f.proxy, "proxy", "",
+		"IP address and port of a SOCKS5 proxy, such as Tor's 127.0.0.1:9050, that hides this member's address")
+	flags.StringVar(&f.metrics, "metrics", "", "IP address and port for metrics and health, such as 127.0.0.1:9471")
+	flags.StringVar(&f.chain.URL, "chain-url", "", "JSON-RPC of the Bitcoin node (default Core's port on this machine)")
+	flags.StringVar(&f.chain.CookieFile, "chain-cookie-file", "",
+		"Bitcoin Core's cookie file (default the file in ~/.bitcoin, unless --chain-url is given)")
+	flags.StringVar(&f.chain.User, "chain-user", "", "RPC user")
+	flags.StringVar(&f.chain.PasswordFile, "chain-password-file", "", "file whose first line is the RPC password")
+	flags.StringVar(&f.chain.CertFile, "chain-cert-file", "", "TLS certificate of the Bitcoin node")
+	cli.AddWorkFactorFlag(cmd, &f.workFactor)
+	f.phrase.Add(cmd)
+	cmd.MarkFlagsMutuallyExclusive("port", "listen", "proxy")
+	return cmd
+}
+
+func initMember(cmd *cobra.Command, a *cli.App, f initFlags) error {
+	dir, err := a.Dir()
+	if err != nil {
+		return err
+	}
+	if f.name == "" || f.network == "" {
+		return cli.Usage(errors.New("--name and --network are needed"), "frostfed init --name alice --network regtest")
+	}
+	file := f.file(a.Env("HOME"))
+	file.PublicNetwork = flaggedConsent(cmd)
+	if err := hint.Join(cli.CheckWorkFactor(f.workFactor), file.Validate()); err != nil {
+		return cli.WithCode(err, cli.ExitUsage)
+	}
+	if err := node.Dir(dir).CheckInit(f.name, node.Network{Listen: file.Listen, Announce: file.Announce}); err != nil {
+		return err
+	}
+	if _, err := os.Lstat(config.Path(dir)); err == nil {
+		return cli.Hinted(fmt.Errorf("%s exists", config.Path(dir)), "move it away, or choose another --dir")
+	}
+
+	cfg := daemon.Config(dir, file)
+	cfg.WorkFactor = f.workFactor
+	if cfg.Passphrase, err = a.Passphrase(cmd.Context(), f.phrase, true); err != nil {
+		return err
+	}
+	defer clear(cfg.Passphrase)
+	card, err := frostfed.Init(cfg, f.name)
+	if err != nil {
+		return err
+	}
+	if err := file.Write(dir); err != nil {
+		return err
+	}
+	parsed, err := membership.ParseCard(string(card))
+	if err != nil {
+		return err
+	}
+	result := map[string]any{"dir": dir, "config": config.Path(dir), "name": f.name, "network": f.network, "card": card}
+	return a.Show(result, func(w io.Writer) {
+		cli.Fields(w, [][2]string{
+			{"member", f.name + " on " + f.network},
+			{"folder", dir},
+			{"addresses", describeAddresses(parsed)},
+			{"Bitcoin node", describeLogin(file.Chain)},
+		})
+		fmt.Fprintf(w, "\nNext, run one of these commands:\n")
+		fmt.Fprintf(w, "  %s --name NAME --members N   (start a founding)\n", a.Next("found"))
+		fmt.Fprintf(w, "  %s   (enter the code of a founding)\n", a.Next("found"))
+		fmt.Fprintf(w, "  %s   (join a federation that exists)\n", a.Next("join"))
+	})
+}
+
+// file returns the configuration that the flags describe.
+func (f initFlags) file(home string) config.File {
+	file := config.Default(f.network)
+	file.Listen, file.Announce, file.Seeds = config.ListenOn(f.port), f.announce, f.seeds
+	file.LAN, file.Metrics = f.lan, f.metrics
+	if len(f.listen) > 0 {
+		file.Listen = f.listen
+	}
+	if f.proxy != "" {
+		file.Proxy.Address, file.Listen = f.proxy, []string{}
+	}
+	c := f.chain
+	if c.URL+c.CookieFile+c.User+c.PasswordFile == "" { // never send the cookie to another node
+		c.CookieFile = daemon.UsualCookie(home, f.network)
+	}
+	c.URL, c.PollSeconds = cmp.Or(c.URL, file.Chain.URL), file.Chain.PollSeconds
+	for _, path := range []*string{&c.CookieFile, &c.PasswordFile, &c.CertFile} {
+		// The daemon may start in another folder. A tilde stays, so that the file's check can explain it.
+		if whole, err := filepath.Abs(*path); err == nil && *path != "" && !strings.HasPrefix(*path, "~") {
+			*path = whole
+		}
+	}
+	file.Chain = c
+	return file
+}
+
+// describeAddresses lists the addresses on a card, and warns if the internet probably cannot reach any of them.
+func describeAddresses(card *membership.Card) string {
+	addresses := strings.Join(card.Addrs, " ")
+	if addresses != "" && node.AllBehindRouters(card) {
+		return addresses + " (probably not reachable from the internet; see docs/run/network.md)"
+	}
+	return cmp.Or(addresses, "no fixed address")
+}
+
+// describeLogin describes which Bitcoin node a member uses, and how the member authenticates to it.
+func describeLogin(c config.Chain) string {
+	switch {
+	case c.CookieFile != "":
+		return redact.URL(c.URL) + ", with " + c.CookieFile
+	case c.User != "":
+		return redact.URL(c.URL) + ", as " + c.User
+	}
+	return redact.URL(c.URL) + ", without a login; to hold bitcoin, set chain.cookie_file in " + config.Name
+}

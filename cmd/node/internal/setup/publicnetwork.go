@@ -1,0 +1,77 @@
+package setup
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+)
+
+const publicNetworkFlag = "public-network"
+
+const publicNetworkText = `Members behind home routers need help to reach each other: either a server of their own
+('frostfed relay', given with --seed), or the public IPFS network, which needs no server.
+
+In the public network, third parties learn this member's IP address and peer ID, and that
+it runs frostfed. They can see which members it looks for and contacts, when, and how much.
+They can delay a connection. They cannot read or change messages, or pose as a member.
+If you answer no and other members answer yes, their public relays still see your address.
+See docs/run/network.md.
+`
+
+func addPublicNetworkFlag(cmd *cobra.Command) {
+	cmd.Flags().Bool(publicNetworkFlag, false, "meet the other members through the public IPFS network, "+
+		"which shows this member's address to third parties; the choice is saved")
+}
+
+// flaggedConsent returns the answer that --public-network gives, or config.Ask without the flag.
+func flaggedConsent(cmd *cobra.Command) config.Consent {
+	if !cmd.Flags().Changed(publicNetworkFlag) {
+		return config.Ask
+	}
+	agrees, _ := cmd.Flags().GetBool(publicNetworkFlag) // the flag exists
+	return config.ConsentOf(agrees)
+}
+
+// A PublicNetworkChoice decides whether the member in a data folder uses the public network.
+type PublicNetworkChoice struct {
+	App     *cli.App
+	Dir     string
+	Flagged config.Consent
+}
+
+// Choose updates file and saves the answer, if the flag or the operator gives an answer. The operator is asked only if
+// the members may have no other way to meet, and only at a terminal: a "yes" that a script pipes in for another
+// question must not publish the member's address.
+func (c PublicNetworkChoice) Choose(ctx context.Context, file *config.File, isBehindNAT bool) (err error) {
+	answer := c.Flagged
+	canMeet := len(file.Seeds) > 0 || file.LAN || len(file.Neighbours) > 0
+	if answer == config.Ask && file.PublicNetwork == config.Ask && isBehindNAT && !canMeet {
+		if _, isTerminal := cli.TerminalOf(c.App.In); isTerminal {
+			answer, err = c.ask(ctx)
+		}
+	}
+	if err != nil || answer == config.Ask || answer == file.PublicNetwork {
+		return err
+	}
+	file.PublicNetwork = answer
+	if err := config.SavePublicNetwork(c.Dir, answer); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.App.Err, "frostfed: saved public_network = %q in %s\n", answer, config.Path(c.Dir))
+	return nil
+}
+
+func (c PublicNetworkChoice) ask(ctx context.Context) (config.Consent, error) {
+	fmt.Fprintf(c.App.Err, "%s\n", publicNetworkText)
+	input := bufio.NewScanner(c.App.In) // a terminal yields one line at a time, so no later input is consumed
+	agrees, err := c.App.PromptYesNo(ctx, input, "Use the public network?")
+	if err != nil {
+		return config.Ask, fmt.Errorf("the question about the public network has no answer: %w", err)
+	}
+	return config.ConsentOf(agrees), nil
+}

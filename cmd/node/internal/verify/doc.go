@@ -1,0 +1,2 @@
+// Package verify holds the command verify, with which an outsider checks a federation's claims.
+package verify

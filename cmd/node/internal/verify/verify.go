@@ -1,0 +1,17 @@
+package verify
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/pool"
+)
+
+func Cmd(a *cli.App) *cobra.Command {
+	return cli.Group("verify", "Verify a federation's claims without being a member",
+		verifyFederationCmd(a),
+		verifyEvidenceCmd(a),
+		verifySignatureCmd(a),
+		pool.VerifyBalanceCmd(a),
+	)
+}

@@ -1,0 +1,131 @@
+package verify
+
+import (
+	"cmp"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/verify"
+)
+
+// federationFlags name the federation that an outsider means.
+type federationFlags struct{ id, charter string }
+
+func (f *federationFlags) add(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.id, "federation", "", "ID of the federation, from a source that you trust")
+	cmd.Flags().StringVar(&f.charter, "charter", "", "file with its charter, from a source that you trust")
+	cmd.MarkFlagsMutuallyExclusive("federation", "charter")
+}
+
+// federationOf returns the ID that the flags name, and otherwise the ID of the data folder's federation. The charter is
+// nil if only the ID is known.
+func federationOf(a *cli.App, f federationFlags) (id [32]byte, charter *membership.Charter, err error) {
+	switch {
+	case f.id != "":
+		raw, err := hex.DecodeString(f.id)
+		if err != nil || len(raw) != len(id) {
+			return id, nil,
+				cli.Usage(fmt.Errorf("--federation %q is not an ID", f.id), "give all 64 hexadecimal digits")
+		}
+		return [32]byte(raw), nil, nil
+	case f.charter != "":
+		if charter, err = cli.ReadCharterFile(a, f.charter); err != nil {
+			return id, nil, err
+		}
+		return charter.ID(), charter, nil
+	}
+	dir, err := a.Dir()
+	if err == nil {
+		charter, err = node.Dir(dir).Charter()
+	}
+	if errors.Is(err, membership.ErrWithdrawnVersion) {
+		return id, nil, err
+	}
+	if err != nil {
+		return id, nil, cli.Usage(errors.New("no federation given"),
+			"give --federation ID or --charter FILE, because anybody can invent a federation of the same name")
+	}
+	return charter.ID(), charter, nil
+}
+
+type verdictResult struct {
+	ID           string `json:"id"`
+	Offence      string `json:"offence"`
+	PeerID       string `json:"peerId"`
+	Name         string `json:"name"` // empty unless the charter has the culprit's card
+	Summary      string `json:"summary"`
+	FederationID string `json:"federationId"`
+}
+
+func verifyEvidenceCmd(a *cli.App) *cobra.Command {
+	var federation federationFlags
+	var accused string
+	cmd := &cobra.Command{
+		Use:   "evidence FILE",
+		Short: "Check a proof that a member has cheated",
+		Long: `Verify a proof of cheating independently, without a daemon. The exit code is 0 only if the
+file proves cheating by a founder that is listed in the charter, or by the peer given with
+--peer.
+
+Anybody can create a new peer ID and sign invalid messages with it, so a proof is
+meaningful only if the culprit is a member. If the culprit is not known to be a member,
+the exit code is 3. Without --federation and --charter, the command checks the proof for
+the federation in the data folder.
+
+JSON: id, offence, peerId, name, summary, federationId.`,
+		Example: `  frostfed verify evidence bob.pem --charter charter.toml
+  frostfed verify evidence bob.pem --federation 8bac54ab... --peer 12D3KooW...`,
+		RunE: func(_ *cobra.Command, args []string) error {
+			id, charter, err := federationOf(a, federation)
+			if err != nil {
+				return err
+			}
+			file, err := a.ReadText(args[0], evidence.MaxFileSize)
+			if err != nil {
+				return err
+			}
+			verdict, err := verify.Evidence(id, file)
+			if err != nil {
+				return cli.Hinted(fmt.Errorf("%s: %w", args[0], err), "the file convicts nobody here; ask for it again")
+			}
+			r := verdictResult{
+				ID: verdict.ID.String(), Offence: verdict.Kind, PeerID: peer.ID(verdict.Culprit).String(),
+				Summary: verdict.Summary, FederationID: verdict.Federation.String(),
+			}
+			if charter != nil {
+				for _, card := range charter.Founders {
+					if card.NodeID() == verdict.Culprit {
+						r.Name = card.Name
+					}
+				}
+			}
+			switch {
+			case accused != "" && accused != r.PeerID:
+				return cli.Hinted(fmt.Errorf("%s convicts %s, and not %s", args[0], r.PeerID, accused), "check --peer")
+			case accused == "" && r.Name == "":
+				return cli.NotReady(fmt.Errorf("%s convicts %s, which is not known to be a member", args[0], r.PeerID),
+					"if 'frostfed verify federation' or a member that you trust shows that peer ID, give it as --peer")
+			}
+			return a.Show(r, func(w io.Writer) { printVerdict(w, r) })
+		},
+	}
+	federation.add(cmd)
+	cmd.Flags().StringVar(&accused, "peer", "", "peer ID of the accused member; needed unless it is in the charter")
+	return cmd
+}
+
+func printVerdict(w io.Writer, r verdictResult) {
+	fmt.Fprintf(w, "guilty: %s %s\n\n", cli.Clean(cmp.Or(r.Name, r.PeerID)), cli.Clean(r.Summary))
+	cli.Fields(w, [][2]string{
+		{"offence", r.Offence}, {"peer", r.PeerID}, {"evidence", r.ID}, {"federation", r.FederationID},
+	})
+}

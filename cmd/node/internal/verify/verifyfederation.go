@@ -1,0 +1,158 @@
+package verify
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/verify"
+)
+
+type historyResult struct {
+	FederationID string       `json:"federationId"`
+	Name         string       `json:"name"`
+	Network      string       `json:"network"`
+	Transition   uint32       `json:"transition"`
+	TxID         string       `json:"txid"`
+	Height       uint32       `json:"height"`
+	Committee    uint32       `json:"committee"`
+	Members      []string     `json:"members"`
+	TreasuryKey  string       `json:"treasuryKey"`
+	LockedSat    int64        `json:"lockedSat"`
+	ReserveSat   int64        `json:"reserveSat"`
+	TipHeight    int32        `json:"tipHeight"`
+	TipHash      string       `json:"tipHash"`
+	Bonds        []bondResult `json:"bonds"`
+}
+
+type bondResult struct {
+	Name        string `json:"name"`
+	PeerID      string `json:"peerId"`
+	BondKey     string `json:"bondKey"`
+	OutPoint    string `json:"outpoint"`
+	ValueSat    int64  `json:"valueSat"`
+	State       string `json:"state"` // locked, expired, released or spent
+	SinceHeight uint32 `json:"sinceHeight"`
+	ExitHeight  uint32 `json:"exitHeight"`
+}
+
+func verifyFederationCmd(a *cli.App) *cobra.Command {
+	var federation federationFlags
+	var node cli.ChainFlags
+	cmd := &cobra.Command{
+		Use:   "federation FOLDER",
+		Short: "Check who has locked a bond, against the Bitcoin chain",
+		Long: `Check a federation's bonds from its founding until now, without a daemon. FOLDER
+comes from 'frostfed member bonds --export' and need not be trusted: every
+transaction is rebuilt and found in the chain. Only the federation's ID must come
+from a source that you trust.
+
+The command reads the chain from the Bitcoin node that is configured in the data folder,
+or from the node given in the flags. Exit code 3 means that the files are valid but out
+of date, or that the Bitcoin node is not ready.
+
+Each bond is shown as locked, expired (its time lock has ended, so its owner can spend it
+at any time), released (the federation has left it for its owner to spend) or spent. The
+check does not prove that the members' keys are held by different people.
+
+JSON: federationId, name, network, transition, txid, height, committee, members,
+treasuryKey, lockedSat, reserveSat, tipHeight, tipHash, bonds.`,
+		Example: `  frostfed verify federation ./bonds --federation 8bac54ab...
+  frostfed verify federation ./bonds --charter charter.toml --json`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id, _, err := federationOf(a, federation)
+			if err != nil {
+				return err
+			}
+			files, err := verify.ReadFiles(args[0])
+			if err != nil {
+				return cli.Hinted(err, "name a folder that 'frostfed member bonds --export' has written")
+			}
+			if actual := files.Charter.ID(); actual != id { // first, because it may be on another network
+				return explainHistory(args[0], fmt.Errorf("%w, %v", verify.ErrOtherFederation, actual))
+			}
+			backend, done, err := cli.SyncedChain(cmd.Context(), a, files.Charter.Network, node)
+			if err != nil {
+				return err
+			}
+			defer done()
+			history, err := verify.Federation(cmd.Context(), id, files, backend)
+			if err != nil {
+				return explainHistory(args[0], err)
+			}
+			result := newHistoryResult(files.Charter, history)
+			return a.Show(result, result.print)
+		},
+	}
+	federation.add(cmd)
+	node.Add(cmd)
+	return cmd
+}
+
+func explainHistory(folder string, err error) error {
+	switch {
+	case errors.Is(err, verify.ErrBackend):
+		return cli.NotReady(err, "check the Bitcoin node, and run this again")
+	case errors.Is(err, verify.ErrIncomplete):
+		return cli.NotReady(fmt.Errorf("%s: %w", folder, err),
+			"get newer files from any member; a transition has a proof once it has 6 confirmations")
+	}
+	return cli.Hinted(fmt.Errorf("%s: %w", folder, err), "do not trust these files; get them from another member")
+}
+
+func newHistoryResult(charter *membership.Charter, h *verify.History) historyResult {
+	last := h.Last()
+	d := last.Descriptor
+	r := historyResult{
+		FederationID: charter.ID().String(), Name: charter.Name, Network: charter.Network,
+		Transition: d.Number, TxID: last.TxID.String(), Height: uint32(last.Height),
+		Committee: d.Committee, TreasuryKey: hex.EncodeToString(d.Key[:]), ReserveSat: int64(last.Reserve),
+		TipHeight: h.Tip.Height, TipHash: h.Tip.Hash.String(),
+	}
+	for _, m := range d.Members {
+		r.Members = append(r.Members, m.Name)
+	}
+	for _, b := range h.Bonds {
+		state := "locked"
+		switch {
+		case !b.IsUnspent:
+			state = "spent"
+		case b.IsReleased:
+			state = "released"
+		case int64(b.ExitHeight) <= int64(h.Tip.Height)+1:
+			state = "expired"
+		default:
+			r.LockedSat += int64(b.Value)
+		}
+		r.Bonds = append(r.Bonds, bondResult{
+			Name: b.Name, PeerID: peer.ID(protocols.IDOf(b.Identity[:])).String(),
+			BondKey: hex.EncodeToString(b.BondKey[:]), OutPoint: b.OutPoint.String(), ValueSat: int64(b.Value),
+			State: state, SinceHeight: uint32(b.Since), ExitHeight: uint32(b.ExitHeight),
+		})
+	}
+	return r
+}
+
+func (r historyResult) print(w io.Writer) {
+	cli.Fields(w, [][2]string{
+		{"federation", r.Name + " on " + r.Network},
+		{"id", r.FederationID},
+		{"transition", fmt.Sprintf("%d is the newest, in block %d: %s", r.Transition, r.Height, r.TxID)},
+		{"committee", fmt.Sprintf("%d at that time, with the members %v", r.Committee, r.Members)},
+		{"treasury key", r.TreasuryKey},
+		{"locked", cli.Amount(r.LockedSat) + " in bonds, and a fee reserve of " + cli.Amount(r.ReserveSat)},
+		{"checked up to", fmt.Sprintf("block %d, %s", r.TipHeight, r.TipHash)},
+	})
+	cli.TableBelow(w, "MEMBER PEER BTC STATE SINCE EXIT-FROM", protocols.Map(r.Bonds, func(b bondResult) []string {
+		return []string{
+			b.Name, b.PeerID, cli.BTC(b.ValueSat), b.State, cli.Count(b.SinceHeight), cli.Count(b.ExitHeight),
+		}
+	}))
+}

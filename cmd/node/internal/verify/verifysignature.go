@@ -1,0 +1,72 @@
+package verify
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/verify"
+)
+
+// maxVerifiedMessage is in bytes, and is more than a federation signs.
+const maxVerifiedMessage = 16 << 20
+
+func verifySignatureCmd(a *cli.App) *cobra.Command {
+	var address, suite, text, file string
+	var key, raw []byte
+	cmd := &cobra.Command{
+		Use:   "signature SIGNATURE",
+		Short: "Check the signature of a message",
+		Long: `Check a signature from 'frostfed sign message', without a daemon. The exit code is 0
+only if the signature is valid.
+
+With --address, SIGNATURE is a BIP 322 "simple" signature in base64. With --public-key,
+SIGNATURE is in hex and covers the unchanged message. It is then verified as in BIP 340
+for the suite bitcoin, where the message must have 32 bytes, and as in RFC 9591 for all
+other suites.
+
+JSON: valid.`,
+		Example: `  frostfed verify signature AUHd69Pr... --address bc1p... --text "reserves of week 47"
+  frostfed verify signature "$(cat release.sig)" --suite ed25519 --file release.txt \
+      --public-key 3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29`,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			message := append([]byte(text), raw...) // only one flag is given
+			if cmd.Flags().Changed("file") {
+				if message, err = a.ReadFile(file, maxVerifiedMessage); err != nil {
+					return err
+				}
+			}
+			if cmd.Flags().Changed("address") {
+				err = verify.Message(address, message, args[0])
+			} else if signature, malformed := hex.DecodeString(args[0]); malformed != nil {
+				return cli.Usage(errors.New("the signature is not hexadecimal"), "for BIP 322, give --address")
+			} else {
+				err = verify.Signature(suite, key, message, signature)
+			}
+			if errors.Is(err, verify.ErrSignature) {
+				return cli.Hinted(err, "check the key and the suite; the message must match byte for byte")
+			} else if err != nil {
+				return cli.Usage(err, "")
+			}
+			result := map[string]bool{"valid": true}
+			return a.Show(result, func(w io.Writer) { fmt.Fprintln(w, "the signature is valid") })
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&address, "address", "", "Taproot address for which the message is signed")
+	f.BytesHexVar(&key, "public-key", nil, "public key in hexadecimal, as 'frostfed key show' prints it")
+	f.StringVar(&suite, "suite", "bitcoin", "suite of the key: bitcoin, ed25519, ristretto255, p256 or secp256k1")
+	f.StringVar(&text, "text", "", "the message as text")
+	f.BytesHexVar(&raw, "hex", nil, "the message in hexadecimal")
+	f.StringVar(&file, "file", "", "file with the message; - is standard input")
+	cmd.MarkFlagsOneRequired("address", "public-key")
+	cmd.MarkFlagsMutuallyExclusive("address", "public-key")
+	cmd.MarkFlagsMutuallyExclusive("address", "suite")
+	cmd.MarkFlagsOneRequired("text", "hex", "file")
+	cmd.MarkFlagsMutuallyExclusive("text", "hex", "file")
+	return cmd
+}

@@ -1,0 +1,92 @@
+package vote
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"unicode"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// findLookAlikes returns a warning for each open proposal and recent payout that an operator could mistake for an open
+// proposal. The log pays a reference only once, but a faulty member can copy a list under another reference.
+func findLookAlikes(ctx context.Context, c cli.MemberClient, p *pb.Proposal) ([]string, error) {
+	if p.GetCreatePayout() == nil && p.GetAdmitMember() == nil {
+		return nil, nil
+	}
+	open, err := operator.Open(ctx, c) // first, so that an approval in between is not missed
+	if err != nil || p.GetAdmitMember() != nil {
+		return similarNewcomers(p, open), err
+	}
+	recent, err := c.ListPayouts(ctx, &pb.ListPayoutsRequest{NewestFirst: true, PageSize: cli.RecentPayouts})
+	return SimilarPayouts(p, open, recent.GetPayouts()), err
+}
+
+func SimilarPayouts(p *pb.Proposal, open []*pb.Proposal, payouts []*pb.Payout) (warnings []string) {
+	own, total := p.GetCreatePayout().PayoutId, proposedAmount(p)
+	compare := func(other, reference string, sat int64) {
+		likeness := "a similar reference"
+		if sat == total && total > 0 {
+			likeness = "the same amount"
+		} else if !looksAlike(reference, own) {
+			return
+		}
+		if reference != own {
+			warnings = append(warnings,
+				fmt.Sprintf("%s %q has %s. If you approve this too, BOTH can be paid", other, reference, likeness))
+		}
+	}
+	for _, q := range open {
+		if q.GetCreatePayout() != nil {
+			compare("in proposal "+cli.IDOf(q.Name)+", the payout", q.GetCreatePayout().PayoutId, proposedAmount(q))
+		}
+	}
+	for _, payout := range payouts {
+		if payout.State != pb.Payout_STATE_CANCELLED && payout.State != pb.Payout_STATE_EXPIRED {
+			compare("the approved payout", cli.IDOf(payout.Name), payout.AmountSat)
+		}
+	}
+	return warnings
+}
+
+func proposedAmount(p *pb.Proposal) int64 {
+	if p.Spend != nil {
+		return PayeeTotal(p.Spend.Payees)
+	}
+	return PayeeTotal(p.GetCreatePayout().GetOrder().GetPayees())
+}
+
+func similarNewcomers(p *pb.Proposal, open []*pb.Proposal) (warnings []string) {
+	own, err := membership.ParseCard(p.GetAdmitMember().GetCard())
+	if err != nil {
+		return nil
+	}
+	for _, q := range open {
+		card, err := membership.ParseCard(q.GetAdmitMember().GetCard())
+		if err == nil && card.NodeID() != own.NodeID() && looksAlike(card.Name, own.Name) {
+			warnings = append(warnings, fmt.Sprintf("proposal %s admits ANOTHER node as %q, with the fingerprint %s",
+				cli.IDOf(q.Name), card.Name, cli.CardFingerprint(card)))
+		}
+	}
+	return warnings
+}
+
+// looksAlike reports whether two ASCII texts differ only in case, spaces, punctuation, or digit-like letters.
+func looksAlike(a, b string) bool {
+	normalize := func(r rune) rune {
+		switch r = unicode.ToLower(r); {
+		case r == 'o':
+			return '0'
+		case r == 'i' || r == 'l':
+			return '1'
+		case unicode.IsLetter(r) || unicode.IsDigit(r):
+			return r
+		}
+		return -1
+	}
+	return strings.Map(normalize, a) == strings.Map(normalize, b)
+}

@@ -1,0 +1,67 @@
+package vote
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+)
+
+// A Consent holds the flags with which an operator accepts the consequences of a vote.
+type Consent struct {
+	Yes    bool // --yes
+	Weaken bool // --weaken
+}
+
+func AddWeakenFlag(cmd *cobra.Command, weaken *bool) {
+	cmd.Flags().BoolVar(weaken, "weaken", false, "accept a lower threshold, or that fewer faults are tolerated")
+}
+
+// confirmVote returns nil if the operator, who has been shown the preview, wants to vote. The preview may be nil.
+func confirmVote(a *cli.App, preview *pb.Preview, c Consent, question string) error {
+	if preview.GetWeakens() && !c.Weaken {
+		return cli.Usage(errors.New("this change weakens the federation, so nothing was done"),
+			"to accept that, repeat the command with --weaken")
+	}
+	return a.AskToConfirm(c.Yes, question)
+}
+
+// PreviewAndDecide is decide for a change that cannot be undone. It first shows the consequences, and asks the
+// question.
+func (s *Session) PreviewAndDecide(change *pb.Proposal, c Consent, question string) (*pb.Proposal, error) {
+	p, err := s.Member.CreateProposal(s.Submit, &pb.CreateProposalRequest{Proposal: change, PreviewOnly: true})
+	if err != nil {
+		return nil, err
+	}
+	PrintPreview(s.Err, p.Preview)
+	if !s.noVote {
+		if err := confirmVote(s.App, p.Preview, c, question); err != nil {
+			return nil, err
+		}
+	}
+	fmt.Fprintln(s.Err)
+	submit, cancel := s.AfterPrompt()
+	defer cancel()
+	later := *s
+	later.Submit = submit
+	return later.Decide(&pb.Proposal{Change: p.Change}) // the preview fills in remaining_count
+}
+
+// PrintPreview prints nothing for nil.
+func PrintPreview(w io.Writer, preview *pb.Preview) {
+	var rows [][2]string
+	for _, fact := range preview.GetFacts() {
+		rows = append(rows, [2]string{"  " + cli.Clean(fact.Label), fact.Text})
+	}
+	if len(rows) > 0 {
+		fmt.Fprintln(w, "\nAfter this change:")
+		cli.Fields(w, rows)
+	}
+	for _, warning := range preview.GetWarnings() {
+		fmt.Fprintf(w, "\nWARNING: %s\n", cli.Clean(warning))
+	}
+}

@@ -1,0 +1,238 @@
+package vote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+)
+
+func ProposalCmd(a *cli.App) *cobra.Command {
+	return cli.Group("proposal", "Your inbox: review what other members propose, and vote",
+		proposalListCmd(a), proposalShowCmd(a), proposalApproveCmd(a), proposalRejectCmd(a),
+		proposalWithdrawCmd(a))
+}
+
+func proposalListCmd(a *cli.App) *cobra.Command {
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List the open proposals, and your votes",
+		Long: `List all open proposals, such as payouts and changes of members or keys. The column YOU
+shows "to vote" if this member will not vote automatically and needs your decision. Notices
+of members that the operators should replace or remove follow the list.
+
+JSON: ListProposalsResponse of the API.`,
+		Example: "  frostfed proposal list\n  frostfed proposal list --all",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
+			req := &pb.ListProposalsRequest{Filter: "state = STATE_OPEN"}
+			if all {
+				req.Filter = ""
+			}
+			res, err := operator.All(ctx, c.ListProposals, req)
+			if err != nil {
+				return err
+			}
+			status, err := c.GetStatus(ctx, &pb.GetStatusRequest{})
+			if err != nil {
+				return err
+			}
+			return a.Show(res, func(w io.Writer) {
+				printProposals(w, res.Proposals)
+				cli.PrintNotices(w, slices.DeleteFunc(status.Notices, func(n *pb.Notice) bool { return !n.Due }))
+			})
+		}),
+	}
+	cmd.Flags().BoolVar(&all, "all", false, "also list the proposals that have ended")
+	return cmd
+}
+
+func printProposals(w io.Writer, proposals []*pb.Proposal) {
+	if len(proposals) == 0 {
+		fmt.Fprintln(w, "No proposal is open.")
+		return
+	}
+	var rows [][]string
+	for _, p := range proposals {
+		own, title := "", ProposalTitle(p)
+		switch {
+		case p.OwnVote != pb.Vote_VOTE_UNSPECIFIED:
+			own = cli.EnumText(p.OwnVote, "VOTE_")
+		case p.AwaitsOperator:
+			own = "to vote"
+		case p.OwnWait != nil:
+			own = "waits: " + cli.EnumText(p.OwnWait.Reason, "REASON_")
+		}
+		for _, conflict := range p.Conflicts {
+			title += "; DIFFERS from proposal " + cli.IDOf(conflict.Other)
+		}
+		rows = append(rows, []string{
+			cli.IDOf(p.Name), cli.EnumText(p.State, "STATE_"), ProposalAuthor(p), cli.Count(len(p.YesVoters)),
+			cli.Count(len(p.NoVoters)), own, title,
+		})
+	}
+	cli.Table(w, "NUMBER STATE FROM YES NO YOU PROPOSAL", rows)
+}
+
+// proposalName accepts only a number. A reference would be ambiguous, because two proposals can share it.
+func proposalName(number string) (string, error) {
+	if _, err := strconv.ParseUint(number, 10, 64); err != nil {
+		return "", cli.Usage(fmt.Errorf("%q is not the number of a proposal", number), "see 'frostfed proposal list'")
+	}
+	return "proposals/" + number, nil
+}
+
+func proposalShowCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "show NUMBER",
+		Short: "Show a proposal in full, for review",
+		Long: `Show a proposal in full. For a payout, the command shows every payee, and the differences
+from any other list with the same reference. For an admission, it shows the new member's
+card and fingerprint, and checks the new member's deposit with this member's own Bitcoin
+node.
+
+JSON: proposal (Proposal of the API); problem (a reason not to approve the proposal);
+warnings (about other payouts or new members that look similar).`,
+		Example: "  frostfed proposal show 7",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
+			r, err := ReviewProposal(ctx, c, args[0])
+			if err != nil {
+				return err
+			}
+			result := cli.JSONParts{"proposal": r.Proposal, "problem": r.problem}
+			result["warnings"] = append([]string{}, r.warnings...) // never null
+			return a.Show(result, func(w io.Writer) {
+				r.Print(w)
+				if r.AwaitsOperator {
+					fmt.Fprintf(w, "\nVote with '%s' or 'frostfed proposal reject %s'.\n",
+						approveCommand(r.Proposal), args[0])
+				}
+			})
+		}),
+	}
+}
+
+func proposalApproveCmd(a *cli.App) *cobra.Command {
+	var c Consent
+	var override bool
+	cmd := &cobra.Command{
+		Use:   "approve NUMBER",
+		Short: "Review a proposal, and vote for it",
+		Long: `Show a proposal in full, ask for your confirmation, and vote for it. The command refuses
+to vote for a proposal that this member cannot decode or check, unless --override is given.
+
+A vote for a spend is still subject to this member's spending limits, its pause and its
+validator (the application's own check). If one of these only delays the vote, the command
+reports that, and the member votes as soon as it is allowed to. A restart of the daemon
+discards such a delayed vote.
+
+JSON: Proposal of the API.`,
+		Example: "  frostfed proposal approve 7\n  frostfed proposal approve 7 --yes",
+	}
+	cli.AddYesFlag(cmd, &c.Yes)
+	AddWeakenFlag(cmd, &c.Weaken)
+	cmd.Flags().BoolVar(&override, "override", false,
+		"vote yes regardless of this member's checks, limits, pause and validator")
+	s := new(Session)
+	return WithSession(a, cmd, s, func(args []string) error {
+		r, err := ReviewProposal(s.Submit, s.Member, args[0])
+		if err != nil {
+			return err
+		}
+		if r.State == pb.Proposal_STATE_APPROVED {
+			return a.Show(r.Proposal, func(w io.Writer) { PrintTally(w, r.Proposal) })
+		}
+		if err := decisionError(r.Proposal); err != nil {
+			return err
+		}
+		r.Print(a.Err)
+		if r.problem != "" && !override {
+			return cli.Fail(cli.ExitRefused, errors.New(r.problem), fmt.Sprintf(
+				"ask its author, or vote against it with 'frostfed proposal reject %s'", args[0]))
+		}
+		if err := confirmVote(a, r.Preview, c, "Approve proposal "+args[0]+"?"); err != nil {
+			return err
+		}
+		fmt.Fprintln(a.Err)
+		ctx, cancel := s.AfterPrompt()
+		defer cancel()
+		var p *pb.Proposal
+		if override {
+			vote := &pb.VoteProposalRequest{Name: r.Name, Vote: pb.Vote_VOTE_YES, OverridePolicy: true}
+			p, err = s.Member.VoteProposal(ctx, vote)
+			err = operator.IfSent(err)
+		} else {
+			p, err = operator.Approve(ctx, s.Member, r.Name)
+		}
+		if errors.Is(err, operator.ErrObjection) {
+			return cli.Fail(cli.ExitRefused, err, fmt.Sprintf("the other members can still approve it. To overrule "+
+				"this member's vote, run 'frostfed proposal approve %s --override'", args[0]))
+		}
+		return s.showVote(p, err)
+	})
+}
+
+func (s *Session) showVote(p *pb.Proposal, err error) error {
+	if err != nil {
+		return s.VoteError(err)
+	}
+	if p.State == pb.Proposal_STATE_FAILED {
+		return decisionError(p)
+	}
+	return s.Show(p, func(w io.Writer) {
+		cli.Fields(w, append([][2]string{{"proposal", cli.IDOf(p.Name) + ": " + ProposalTitle(p)}}, tallyFields(p)...))
+	})
+}
+
+func proposalRejectCmd(a *cli.App) *cobra.Command {
+	s := new(Session)
+	return WithSession(a, &cobra.Command{
+		Use:   "reject NUMBER",
+		Short: "Vote against a proposal",
+		Long: `Vote against a proposal. While the proposal is open, this also replaces an earlier yes
+vote of yours. The proposal is refused once so many members have voted no that it can no
+longer get t yes votes. Until then, the other members can still approve it.
+
+JSON: Proposal of the API.`,
+		Example: "  frostfed proposal reject 7",
+	}, s, func(args []string) error {
+		name, err := proposalName(args[0])
+		if err != nil {
+			return err
+		}
+		p, err := s.Member.VoteProposal(s.Submit, &pb.VoteProposalRequest{Name: name, Vote: pb.Vote_VOTE_NO})
+		return s.showVote(p, operator.IfSent(err))
+	})
+}
+
+func proposalWithdrawCmd(a *cli.App) *cobra.Command {
+	s := new(Session)
+	return WithSession(a, &cobra.Command{
+		Use:   "withdraw NUMBER",
+		Short: "Withdraw a proposal that this member created",
+		Long: `Withdraw an open proposal that this member created, regardless of how many votes it has.
+If the command succeeds, the proposal never takes effect.
+
+JSON: Proposal of the API.`,
+		Example: "  frostfed proposal withdraw 7",
+	}, s, func(args []string) error {
+		name, err := proposalName(args[0])
+		if err != nil {
+			return err
+		}
+		p, err := s.Member.WithdrawProposal(s.Submit, &pb.WithdrawProposalRequest{Name: name})
+		if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_AUTHOR) {
+			return cli.Hinted(fmt.Errorf("proposal %s is not from this member", args[0]),
+				"vote against it with 'frostfed proposal reject %s'", args[0])
+		}
+		return s.showVote(p, operator.IfSent(err))
+	})
+}

@@ -1,0 +1,282 @@
+package vote
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// A ProposalReview is a proposal with all that this member has found out about it.
+type ProposalReview struct {
+	*pb.Proposal
+	details [][2]string
+
+	// problem says why the operator cannot review the proposal, or should not approve it.
+	problem string
+
+	// warnings name the proposals and payouts that the operator could mistake for this proposal.
+	warnings []string
+}
+
+func ReviewProposal(ctx context.Context, c cli.MemberClient, number string) (*ProposalReview, error) {
+	name, err := proposalName(number)
+	if err != nil {
+		return nil, err
+	}
+	p, err := c.GetProposal(ctx, &pb.GetProposalRequest{Name: name})
+	if err != nil {
+		return nil, err
+	}
+	r := &ProposalReview{Proposal: p}
+	err = r.examine(ctx, c)
+	if p.State != pb.Proposal_STATE_OPEN {
+		r.problem = ""
+	} else if err == nil {
+		r.warnings, err = findLookAlikes(ctx, c, p)
+	}
+	return r, err
+}
+
+func (r *ProposalReview) add(name, value string) {
+	r.details = append(r.details, [2]string{name, value})
+}
+
+func (r *ProposalReview) examine(ctx context.Context, c cli.MemberClient) error {
+	switch change := r.Change.(type) {
+	case nil:
+		r.problem = "this member cannot read the content of the proposal"
+	case *pb.Proposal_AdmitMember_:
+		return r.examineAdmission(ctx, c, change.AdmitMember)
+	case *pb.Proposal_RemoveMember_:
+		return r.addMember(ctx, c, "removes", change.RemoveMember.Member)
+	case *pb.Proposal_CreatePayout_:
+		order := change.CreatePayout.Order
+		r.add("last block", cli.UnlessZero(order.GetLastHeight(), cli.Count))
+		if len(order.GetContext()) > 0 {
+			r.add("context", strconv.Quote(string(order.Context)))
+		}
+		if len(order.GetPsbt()) > 0 && r.Spend == nil {
+			r.problem = "this member cannot determine what the PSBT spends, because its inputs are unknown or spent"
+		}
+	case *pb.Proposal_CancelPayout_:
+		payout, err := c.GetPayout(ctx, &pb.GetPayoutRequest{Name: change.CancelPayout.Payout})
+		if err == nil {
+			r.add("payout", cli.Amount(payout.AmountSat)+", "+cli.EnumText(payout.State, "STATE_"))
+		}
+	case *pb.Proposal_BumpFee_:
+		return r.examineBump(ctx, c, change.BumpFee)
+	case *pb.Proposal_ImportOutputs_:
+		for _, o := range change.ImportOutputs.Outputs {
+			r.add("output", fmt.Sprintf("%s at /%d/%d of the key %x", o.Outpoint, o.Branch, o.Index, o.TreasuryKey))
+		}
+	case *pb.Proposal_AssignMiner:
+		r.add("miner", change.AssignMiner.GetMiner())
+		r.add("address", cmp.Or(change.AssignMiner.GetAddress(), "none"))
+	case *pb.Proposal_ModuleRequest_:
+		r.add("request", fmt.Sprintf("%x", change.ModuleRequest.Body))
+	}
+	if r.Spend != nil {
+		r.add("fee", cli.Amount(r.Spend.FeeSat))
+		r.add("txid", r.Spend.Txid)
+	}
+	return nil
+}
+
+func (r *ProposalReview) examineAdmission(
+	ctx context.Context, c cli.MemberClient, admit *pb.Proposal_AdmitMember,
+) error {
+	card, err := membership.ParseCard(admit.Card)
+	if err != nil {
+		r.problem = "the card is not valid: " + err.Error()
+		return nil
+	}
+	r.details = cardFields(card)
+	r.add("note", "the newcomer gets a share of every key: compare the fingerprint with its operator")
+	if admit.Replaces != "" {
+		if err := r.addMember(ctx, c, "replaces", admit.Replaces); err != nil {
+			return err
+		}
+	}
+	if admit.Deposit == nil {
+		if _, err := c.GetBondStatus(ctx, &pb.GetBondStatusRequest{}); err == nil {
+			r.add("deposit", "none yet; the newcomer must pay it after the admission")
+		}
+		return nil
+	}
+	r.add("deposit", admit.Deposit.Outpoint)
+	if r.State != pb.Proposal_STATE_OPEN {
+		return nil
+	}
+	found, err := c.VerifyDeposit(ctx, &pb.VerifyDepositRequest{Card: admit.Card, Outpoint: admit.Deposit.Outpoint})
+	switch {
+	case err != nil:
+		r.problem = "this member's node does not confirm the deposit: " + cli.PlainError(err)
+	case string(found.TreasuryKey) != string(admit.Deposit.TreasuryKey):
+		r.problem = "the deposit was paid under another treasury key than the proposal names"
+	default:
+		r.add("deposit check", "ok: this member's node has it unspent and 6 blocks deep")
+	}
+	return nil
+}
+
+func (r *ProposalReview) examineBump(ctx context.Context, c cli.MemberClient, bump *pb.Proposal_BumpFee) error {
+	payment, err := c.GetPayment(ctx, &pb.GetPaymentRequest{Name: bump.Payment})
+	if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_FOUND) {
+		r.problem = "the payment has ended"
+		return nil
+	} else if err != nil {
+		return err
+	}
+	newest := payment.Attempts[len(payment.Attempts)-1]
+	r.add("transaction", newest.Txid+" of the account "+payment.Account)
+	r.add("present fee", cli.AttemptFee(newest))
+	r.add("new fee", "about "+cli.Amount(BumpedFee(newest, bump.FeeRateSatPerKvb))+", or more if fee rates have risen")
+	paying, err := operator.All(ctx, c.ListPayouts, &pb.ListPayoutsRequest{Filter: "state = STATE_PAYING"})
+	for _, payout := range paying.GetPayouts() {
+		if slices.ContainsFunc(payout.Parts, func(part *pb.Payout_Part) bool { return part.Payment == bump.Payment }) {
+			r.add("pays", fmt.Sprintf("%q, %s", cli.IDOf(payout.Name), cli.Amount(payout.AmountSat)))
+		}
+	}
+	return err
+}
+
+// BumpedFee estimates the fee after a bump. A bump raises the fee by at least 50%, even if the requested rate is only
+// slightly higher than the old rate.
+func BumpedFee(newest *pb.Payment_Attempt, perKVB int64) int64 {
+	return max(perKVB*cli.AttemptSize(newest)/1000, newest.FeeSat+newest.FeeSat/2)
+}
+
+// addMember adds a member by its name on the card, and by its peer ID.
+func (r *ProposalReview) addMember(ctx context.Context, c cli.MemberClient, label, name string) error {
+	m, err := c.GetMember(ctx, &pb.GetMemberRequest{Name: name})
+	if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_FOUND) {
+		m, err = &pb.Member{DisplayName: "an unknown node"}, nil
+	}
+	r.add(label, m.GetDisplayName()+", "+cli.IDOf(name))
+	return err
+}
+
+func cardFields(card *membership.Card) [][2]string {
+	return [][2]string{
+		{"newcomer", card.Name}, {"fingerprint", cli.CardFingerprint(card)},
+		{"peer ID", peer.ID(card.NodeID()).String()},
+		{"addresses", strings.Join(card.Addrs, " ")}, {"card", card.String()},
+	}
+}
+
+func (r *ProposalReview) Print(w io.Writer) {
+	rows := [][2]string{
+		{"proposal", cli.IDOf(r.Name) + ": " + ProposalTitle(r.Proposal)}, {"from", ProposalAuthor(r.Proposal)},
+		{"created", cli.When(r.CreateTime)},
+	}
+	if r.State == pb.Proposal_STATE_OPEN {
+		rows = append(rows, [2]string{"expires", cli.When(r.ExpireTime)})
+	}
+	rows = append(append(rows, tallyFields(r.Proposal)...), r.details...)
+	cli.Fields(w, append(rows, [2]string{"PROBLEM", r.problem}))
+	order := r.GetCreatePayout().GetOrder()
+	if r.Spend != nil {
+		order = &pb.Order{Payees: r.Spend.Payees}
+	}
+	PrintOrder(w, order)
+	PrintPreview(w, r.Preview)
+	PrintConflicts(w, r.Conflicts) // last, so that a long list does not hide them
+	for _, warning := range r.warnings {
+		fmt.Fprintf(w, "\nWARNING: %s.\n", cli.Clean(warning))
+	}
+}
+
+func PrintOrder(w io.Writer, order *pb.Order) {
+	var rows [][]string
+	for _, payee := range order.GetPayees() {
+		rows = append(rows, []string{payee.Address, cli.BTC(payee.AmountSat)})
+	}
+	if len(rows) > 1 {
+		rows = append(rows, []string{"total", cli.BTC(PayeeTotal(order.Payees))})
+	}
+	if order.GetRestAddress() != "" {
+		rows = append(rows, []string{order.RestAddress, "ALL THAT IS LEFT"})
+	}
+	cli.TableBelow(w, "ADDRESS BTC", rows)
+}
+
+func PrintConflicts(w io.Writer, conflicts []*pb.OrderConflict) {
+	cell := func(sat int64, isRest bool) string {
+		if isRest {
+			return "the rest"
+		}
+		return cli.UnlessZero(sat, cli.BTC)
+	}
+	for _, conflict := range conflicts {
+		other := "Proposal " + cli.IDOf(conflict.Other)
+		if strings.HasPrefix(conflict.Other, "payouts/") {
+			other = "An approved payout"
+		}
+		fmt.Fprintf(w, "\nWARNING: %s from %s has the same reference, and a reference is paid only once.\n",
+			other, cli.Clean(conflict.OtherAuthor.GetDisplayName()))
+		fmt.Fprintf(w, "The difference: %s\n", cli.Clean(conflict.Description))
+		var rows [][]string
+		for _, row := range conflict.Rows {
+			rows = append(rows,
+				[]string{row.Address, cell(row.AmountSat, row.Rest), cell(row.OtherAmountSat, row.OtherRest)})
+		}
+		cli.TableBelow(w, "ADDRESS THIS(BTC) OTHER(BTC)", rows)
+		if more := int(conflict.RowCount) - len(rows); more > 0 {
+			fmt.Fprintf(w, "and %d more rows\n", more)
+		}
+	}
+}
+
+func PayeeTotal(payees []*pb.Payee) (sat int64) {
+	for _, payee := range payees {
+		sat += payee.AmountSat
+	}
+	return sat
+}
+
+func ProposalAuthor(p *pb.Proposal) string {
+	return cmp.Or(p.Author.GetDisplayName(), "the module "+p.Module)
+}
+
+// ProposalTitle describes a proposal in one line. Amounts are in BTC, as in all output of the commands.
+func ProposalTitle(p *pb.Proposal) string {
+	switch change := p.Change.(type) {
+	case *pb.Proposal_CreatePayout_:
+		reference, order := change.CreatePayout.PayoutId, change.CreatePayout.Order
+		switch {
+		case p.Spend != nil:
+			return fmt.Sprintf("pay %q: a PSBT that sends %s, with a fee of %s",
+				reference, cli.Amount(PayeeTotal(p.Spend.Payees)), cli.Amount(p.Spend.FeeSat))
+		case len(order.GetPsbt()) > 0:
+			return fmt.Sprintf("pay %q: a PSBT", reference)
+		}
+		return fmt.Sprintf("pay %q: %s", reference, OrderSummary(order))
+	case *pb.Proposal_CancelPayout_:
+		return fmt.Sprintf("cancel the payout %q", cli.IDOf(change.CancelPayout.Payout))
+	case *pb.Proposal_Payday_:
+		return fmt.Sprintf("payday: %s to %d miners", cli.Amount(change.Payday.AmountSat), change.Payday.PayeeCount)
+	}
+	return cmp.Or(p.Description, "a request to the module "+p.Module)
+}
+
+func OrderSummary(order *pb.Order) string {
+	text := fmt.Sprintf("%s to %d addresses", cli.Amount(PayeeTotal(order.GetPayees())), len(order.GetPayees()))
+	if len(order.GetPayees()) == 1 {
+		text = strings.TrimSuffix(text, "es")
+	}
+	if order.GetRestAddress() != "" {
+		text += ", and ALL THAT IS LEFT to " + order.RestAddress
+	}
+	return text
+}

@@ -1,0 +1,279 @@
+package vote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+)
+
+// logTimeout is how long a command waits for its proposal or vote to be committed, unless --timeout is given.
+const logTimeout = 30 * time.Second
+
+// HowToVote ends the help of each command that makes a proposal.
+const HowToVote = `This needs the approval of t members. The other operators run the same command, or approve the
+proposal, which 'frostfed proposal list' shows. The command returns once this member has
+voted, unless --wait is given. After exit code 7 it is safe to repeat the command.`
+
+// A Session is one run of a command that talks to a member and may wait.
+type Session struct {
+	*cli.App
+	Member cli.MemberClient
+
+	// Ctx ends with --timeout. submit is for the calls that need the log, and ends after logTimeout by default.
+	Ctx, Submit context.Context
+
+	Wait   bool // --wait
+	noVote bool // --no-vote
+
+	progress string // the last line of progress
+}
+
+// WithSession makes work the action of a command, and adds the flag --timeout.
+func WithSession(a *cli.App, cmd *cobra.Command, s *Session, work func(args []string) error) *cobra.Command {
+	var timeout time.Duration
+	cmd.Flags().DurationVar(&timeout, "timeout", 0,
+		"give up after this time (default 30s for the log to answer, and no limit for a wait)")
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		s.App, s.Ctx = a, cmd.Context()
+		limit := logTimeout
+		if cmd.Flags().Changed("timeout") {
+			if timeout <= 0 {
+				return cli.Usage(fmt.Errorf("--timeout is %v", timeout), "give a positive time, such as 10m")
+			}
+			ctx, cancel := context.WithTimeout(s.Ctx, timeout)
+			defer cancel()
+			s.Ctx, limit = ctx, timeout
+		}
+		submit, cancel := context.WithTimeout(s.Ctx, limit)
+		defer cancel()
+		s.Submit = submit
+		if s.Member, err = a.Client(); err != nil {
+			return err
+		}
+		return work(args)
+	}
+	return cmd
+}
+
+// WithVote is WithSession for a command that makes a proposal. awaited is the event that ends --wait.
+func WithVote(
+	a *cli.App, cmd *cobra.Command, awaited string, work func(s *Session, args []string) error,
+) *cobra.Command {
+	s := new(Session)
+	cmd.Long += "\n\n" + HowToVote
+	cmd.Flags().BoolVar(&s.Wait, "wait", false, "wait until "+awaited)
+	NoVoteFlag(cmd, s)
+	return WithSession(a, cmd, s, func(args []string) error { return work(s, args) })
+}
+
+func NoVoteFlag(cmd *cobra.Command, s *Session) {
+	cmd.Flags().BoolVar(&s.noVote, "no-vote", false, "only propose, and do not cast this member's vote yet")
+}
+
+// Decide votes for a change, and with --wait waits for the decision. The result is open or approved.
+func (s *Session) Decide(change *pb.Proposal) (p *pb.Proposal, err error) {
+	if s.noVote {
+		p, _, err = operator.Propose(s.Submit, s.Member, change)
+	} else {
+		p, err = operator.Back(s.Submit, s.Member, change)
+	}
+	if err != nil {
+		return nil, s.VoteError(err)
+	}
+	name := p.Name
+	err = s.Await(func() (string, error) {
+		if p, err = s.Member.GetProposal(s.Ctx, &pb.GetProposalRequest{Name: name}); err != nil {
+			return "", err
+		}
+		if p.State != pb.Proposal_STATE_OPEN {
+			return "", nil
+		}
+		return VotesNeeded(p), nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return p, decisionError(p)
+}
+
+// DecideAndShow is decide for a change that is complete when it is approved.
+func (s *Session) DecideAndShow(change *pb.Proposal) error {
+	p, err := s.Decide(change)
+	if err != nil {
+		return err
+	}
+	return s.ShowDecision(p, "")
+}
+
+// ShowDecision prints a proposal that this member has voted for, and a line about its effect. p is nil if the members
+// had decided the same change before.
+func (s *Session) ShowDecision(p *pb.Proposal, effect string) error {
+	return s.Show(cli.JSONParts{"proposal": p, "effect": effect}, func(w io.Writer) {
+		if p != nil {
+			PrintTally(w, p)
+		}
+		if effect != "" {
+			fmt.Fprintln(w, cli.Clean(effect))
+		}
+	})
+}
+
+// ShowEffect is ShowDecision after a wait for the effect of an approved proposal. waitsFor is as in await.
+func (s *Session) ShowEffect(p *pb.Proposal, done string, waitsFor func() (string, error)) error {
+	if p.GetState() == pb.Proposal_STATE_OPEN {
+		return s.ShowDecision(p, "")
+	}
+	waitsFor = s.withCeremony(waitsFor)
+	if err := s.Await(waitsFor); err != nil {
+		return err
+	}
+	if !s.Wait {
+		if pending, err := waitsFor(); err != nil {
+			return s.VoteError(&operator.UncertainError{Err: err})
+		} else if pending != "" {
+			done = pending
+		}
+	}
+	return s.ShowDecision(p, done)
+}
+
+// withCeremony extends each answer of waitsFor by the nodes for which the running key ceremony waits.
+func (s *Session) withCeremony(waitsFor func() (string, error)) func() (string, error) {
+	steps := []pb.Wait_Reason{pb.Wait_REASON_KEY_GENERATION, pb.Wait_REASON_DEALINGS, pb.Wait_REASON_ACKNOWLEDGEMENTS}
+	return func() (string, error) {
+		pending, err := waitsFor()
+		if pending == "" || err != nil {
+			return "", err
+		}
+		status, err := s.Member.GetStatus(s.Ctx, &pb.GetStatusRequest{})
+		if err != nil {
+			return "", err
+		}
+		for _, w := range status.Waits {
+			if slices.Contains(steps, w.Reason) && len(w.Members) > 0 {
+				return pending + "; waiting for " + cli.RefNames(w.Members) +
+					" (if this lasts, see 'frostfed status')", nil
+			}
+		}
+		return pending, nil
+	}
+}
+
+// Await does nothing without --wait. Otherwise it calls waitsFor until that returns "", and prints each new answer as
+// progress. The change is under way by then, so each failure has the exit code of an unknown outcome.
+func (s *Session) Await(waitsFor func() (string, error)) error {
+	if !s.Wait {
+		return nil
+	}
+	err := operator.Poll(s.Ctx, func() (bool, error) {
+		pending, err := waitsFor()
+		if pending != "" && pending != s.progress {
+			fmt.Fprintf(s.Err, "frostfed: %s\n", cli.Clean(pending))
+			s.progress = pending
+		}
+		return pending == "", err
+	})
+	switch {
+	case err == nil || errors.As(err, new(*cli.Failure)):
+		return err
+	case s.Ctx.Err() != nil || cli.HasReason(err, pb.ErrorInfo_REASON_TIMEOUT):
+		err = errors.New(strings.TrimSuffix("stopped waiting: "+s.progress, ": "))
+	}
+	return s.VoteError(&operator.UncertainError{Err: err})
+}
+
+// VoteError gives an error of package operator its exit code and its hint.
+func (s *Session) VoteError(err error) error {
+	switch {
+	case errors.As(err, new(*operator.UncertainError)):
+		return cli.Fail(cli.ExitUnknown, errors.New(cli.PlainError(err)),
+			"this may still take effect, and it is safe to "+
+				"repeat the same command. 'frostfed status' shows what this member waits for")
+	case errors.Is(err, operator.ErrObjection):
+		return cli.Fail(cli.ExitRefused, err, cli.PolicyHint)
+	}
+	return err
+}
+
+// decisionError returns nil if a proposal is open or approved.
+func decisionError(p *pb.Proposal) error {
+	id := cli.IDOf(p.Name)
+	code, err := cli.ExitRefused, fmt.Errorf("proposal %s was %s", id, cli.EnumText(p.State, "STATE_"))
+	switch p.State {
+	case pb.Proposal_STATE_OPEN, pb.Proposal_STATE_APPROVED:
+		return nil
+	case pb.Proposal_STATE_REFUSED:
+		err = fmt.Errorf("%w by %s", err, cli.RefNames(p.NoVoters))
+	case pb.Proposal_STATE_FAILED:
+		code, err = cli.ExitError, fmt.Errorf("proposal %s has failed: %s", id, p.Failure)
+	case pb.Proposal_STATE_UNKNOWN, pb.Proposal_STATE_UNSPECIFIED:
+		code, err = cli.ExitUnknown, fmt.Errorf("this member has missed the end of proposal %s", id)
+	case pb.Proposal_STATE_WITHDRAWN, pb.Proposal_STATE_ORPHANED:
+	}
+	return cli.Fail(code, err, fmt.Sprintf("see 'frostfed proposal show %s' before you repeat the command", id))
+}
+
+func VotesNeeded(p *pb.Proposal) string {
+	return fmt.Sprintf("proposal %s has %d yes and %d no, and waits until %s; no vote yet from %s", cli.IDOf(p.Name),
+		len(p.YesVoters), len(p.NoVoters), p.Wait.GetEndingEvent(), cli.RefNames(p.Wait.GetMembers()))
+}
+
+// PrintTally prints the state of a proposal in short, and what it still needs.
+func PrintTally(w io.Writer, p *pb.Proposal) {
+	cli.Fields(w, append([][2]string{{"proposal", cli.IDOf(p.Name) + ": " + ProposalTitle(p)}}, tallyFields(p)...))
+	if p.State == pb.Proposal_STATE_OPEN {
+		fmt.Fprintf(w, "\nNext, the other operators run the same command, or '%s'.\n", approveCommand(p))
+	}
+}
+
+func approveCommand(p *pb.Proposal) string {
+	command := "frostfed proposal approve " + cli.IDOf(p.Name)
+	if p.Preview.GetWeakens() {
+		command += " --weaken"
+	}
+	return command
+}
+
+func tallyFields(p *pb.Proposal) [][2]string {
+	ownWait := cli.WaitText(p.OwnWait)
+	if p.OwnWait.GetReason() == pb.Wait_REASON_OPERATOR {
+		ownWait = "for you"
+	}
+	return [][2]string{
+		{"state", cli.EnumText(p.State, "STATE_")}, {"failure", p.Failure}, {"yes", cli.RefNames(p.YesVoters)},
+		{"no", cli.RefNames(p.NoVoters)}, {"no vote yet", cli.RefNames(p.Wait.GetMembers())},
+		{"ends when", p.Wait.GetEndingEvent()}, {"own vote waits", ownWait},
+		{"own objection", p.OwnObjection},
+	}
+}
+
+// AfterPrompt is like s.submit, and does not count the time that the operator took to answer.
+func (s *Session) AfterPrompt() (context.Context, context.CancelFunc) {
+	if _, hasTimeout := s.Ctx.Deadline(); hasTimeout {
+		return context.WithCancel(s.Ctx)
+	}
+	return context.WithTimeout(s.Ctx, logTimeout)
+}
+
+func RequestIDFlag(cmd *cobra.Command, id *string, result string) {
+	cmd.Flags().StringVar(id, "request-id", "", "an idempotency key: the same `ID` gives the same "+result)
+}
+
+// RepeatWith is VoteError for a command that is safe to repeat only with its request ID.
+func (s *Session) RepeatWith(requestID string, err error) error {
+	err = s.VoteError(err)
+	if f := new(cli.Failure); errors.As(err, &f) && f.Code == cli.ExitUnknown {
+		f.Hint = "this may still take effect. Repeat the command with " + cli.QuoteCommand("--request-id", requestID)
+	}
+	return err
+}
