@@ -138,25 +138,25 @@ func (k *Key) sign(ctx context.Context, payload signer.Payload, opts []SignOptio
 	if (payload.Kind == signer.RFC9591) == (k.Suite() == Bitcoin) {
 		return nil, fmt.Errorf("%w: only a Bitcoin key signs PSBTs and BIP 322 messages", ErrSuite)
 	}
-	proposal := signer.Proposal{Key: k.key.Name, Payload: payload}
+	params := signer.RequestParams{Key: k.key.Name, Payload: payload}
 	for _, opt := range opts {
-		opt.apply(&proposal)
+		opt.apply(&params)
 	}
-	return k.member.node.Sign(ctx, k.key.Public, proposal)
+	return k.member.node.Sign(ctx, k.key.Public, params)
 }
 
 // A SignOption changes a request to sign.
-type SignOption struct{ apply func(*signer.Proposal) }
+type SignOption struct{ apply func(*signer.RequestParams) }
 
 // WithContext passes up to 64 KiB to the validators as [Request.Context], for example the number of an order.
 func WithContext(data []byte) SignOption {
-	return SignOption{func(p *signer.Proposal) { p.Context = data }}
+	return SignOption{func(p *signer.RequestParams) { p.Context = data }}
 }
 
 // WithDeadline sets the time from which no honest member signs the request. The default is in ten minutes, and the
 // limit is in 24 hours. Each member goes by its own clock.
 func WithDeadline(deadline time.Time) SignOption {
-	return SignOption{func(p *signer.Proposal) { p.Deadline = max(1, deadline.UnixMilli()) }}
+	return SignOption{func(p *signer.RequestParams) { p.Deadline = max(1, deadline.UnixMilli()) }}
 }
 
 // WithIdempotencyKey gives the request an idempotency key of up to 128 bytes. A later call with the same key at the
@@ -164,7 +164,7 @@ func WithDeadline(deadline time.Time) SignOption {
 // request has ended. A request with an idempotency key stays open when ctx ends, whereas any other request is
 // cancelled.
 func WithIdempotencyKey(key string) SignOption {
-	return SignOption{func(p *signer.Proposal) { p.IdempotencyKey = key }}
+	return SignOption{func(p *signer.RequestParams) { p.IdempotencyKey = key }}
 }
 
 // Signer returns an Ed25519 key as a [crypto.Signer], for packages such as crypto/x509 and x/crypto/ssh. Each signature

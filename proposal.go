@@ -7,13 +7,13 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Propose opens a request to one of [Config.Modules], and waits for the decision. It casts no vote: at every member,
-// including this member, the module's reactor or the operator answers. Each call is a request of its own.
+// Propose opens a proposal to one of [Config.Modules], and waits for the decision. It casts no vote: at every member,
+// including this member, the module's reactor or the operator answers. Each call is a proposal of its own.
 //
-// It returns nil if the request has taken effect, an error that wraps [ErrRefused] if the members have voted no, and
-// the module's error if the module has refused the request.
-func (m *Member) Propose(ctx context.Context, moduleName string, request []byte) error {
-	return m.node.Propose(ctx, moduleName, request)
+// It returns nil if the proposal has taken effect, an error that wraps [ErrRefused] if the members have voted no, and
+// the module's error if the module has refused the proposal.
+func (m *Member) Propose(ctx context.Context, moduleName string, proposal []byte) error {
+	return m.node.Propose(ctx, moduleName, proposal)
 }
 
 // Submit sends a statement from this member to one of [Config.Modules]. It returns the result of the module's Apply
@@ -37,7 +37,7 @@ func (m *Member) ViewUntil(ctx context.Context, read func() (done bool)) error {
 }
 
 // Update is like [Member.View], but change may also give new input to the reactors of [Config.Modules]. The member then
-// polls the reactors again for their proposals and votes. change must not modify the state of a module.
+// polls the reactors again for their statements and votes. change must not modify the state of a module.
 // Update does not wait for a verified history, so use View to read the state.
 func (m *Member) Update(ctx context.Context, change func()) error {
 	return m.node.View(ctx, func(now protocols.Time, c *core.Core) {

@@ -26,13 +26,13 @@ type diary struct {
 
 type written string
 
-func (*diary) Name() string                             { return "diary" }
-func (*diary) EndEntry(module.Env)                      {}
-func (d *diary) Snapshot() []byte                       { return slices.Clone(d.text) }
-func (d *diary) Restore(snapshot []byte) error          { d.text = slices.Clone(snapshot); return nil }
-func (*diary) Check(module.View, module.Proposal) error { return nil }
+func (*diary) Name() string                           { return "diary" }
+func (*diary) EndEntry(module.Env)                    {}
+func (d *diary) Snapshot() []byte                     { return slices.Clone(d.text) }
+func (d *diary) Restore(snapshot []byte) error        { d.text = slices.Clone(snapshot); return nil }
+func (*diary) Check(module.View, module.Motion) error { return nil }
 
-func (d *diary) Decide(env module.Env, p module.Proposal) error { return d.Apply(env, "", p.Body) }
+func (d *diary) Decide(env module.Env, p module.Motion) error { return d.Apply(env, "", p.Body) }
 
 func (d *diary) Apply(env module.Env, _ module.MemberID, statement []byte) error {
 	switch string(statement) {
@@ -56,7 +56,7 @@ func (d *diary) Desired(module.Local) (statements, findings [][]byte) {
 	return statements, nil
 }
 
-func (*diary) Review(_ module.Local, p module.Proposal) error {
+func (*diary) Review(_ module.Local, p module.Motion) error {
 	if string(p.Body) == "no" {
 		return errors.New("not that")
 	}

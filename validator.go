@@ -148,7 +148,7 @@ func (validate Validator) adaptToSpends() member.SpendValidator {
 		err := errors.New("this member has no validator")
 		if validate != nil {
 			err = validate(ctx, Request{
-				ID: strconv.FormatUint(uint64(v.Request), 10), Proposer: proposer, Kind: KindSpend,
+				ID: strconv.FormatUint(uint64(v.Proposal), 10), Proposer: proposer, Kind: KindSpend,
 				Spend: newSpend(v.Spend, network), Context: v.Spend.Context,
 			})
 		}

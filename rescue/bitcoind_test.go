@@ -111,7 +111,7 @@ func TestBitcoindImportsTheExportedKeysAndSpendsEverything(t *testing.T) {
 		Success bool
 		Error   any
 	}
-	n.call(&results, "importdescriptors", json.RawMessage(must(ImportRequest(descriptors, 0))))
+	n.call(&results, "importdescriptors", json.RawMessage(must(ImportProposal(descriptors, 0))))
 	for i, result := range results {
 		if !result.Success {
 			t.Fatalf("import of descriptor %d: %v", i, result.Error)

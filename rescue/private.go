@@ -62,9 +62,9 @@ func (k *Key) BeyondImport(margin uint32) []error {
 	return left
 }
 
-// ImportRequest returns the argument of importdescriptors, as one line of JSON. The wallet rescans the blocks from
+// ImportProposal returns the argument of importdescriptors, as one line of JSON. The wallet rescans the blocks from
 // since, which is a Unix time. The range of a descriptor without a wildcard is ignored.
-func ImportRequest(descriptors []Descriptor, since int64) ([]byte, error) {
+func ImportProposal(descriptors []Descriptor, since int64) ([]byte, error) {
 	type request struct {
 		Desc      string     `json:"desc"`
 		Range     *[2]uint32 `json:"range,omitempty"`

@@ -19,7 +19,7 @@ import (
 // maxNames bounds the state, which the log hashes after each entry.
 const maxNames = 1000
 
-// claim is the form of a request: "name=value". Requests come from other members, so they can be any bytes.
+// claim is the form of a proposal: "name=value". Proposals come from other members, so they can be any bytes.
 var claim = regexp.MustCompile(`^([a-z]{1,32})=([!-~]{1,128})$`)
 
 // A registry is the replicated half of the module. Its methods depend only on the state and their arguments.
@@ -32,10 +32,10 @@ func (*registry) Apply(module.Env, module.MemberID, []byte) error {
 	return errors.New("no member can change the registry alone")
 }
 
-func (r *registry) Check(_ module.View, p module.Proposal) error {
+func (r *registry) Check(_ module.View, p module.Motion) error {
 	switch parts := claim.FindSubmatch(p.Body); {
-	case p.Kind != module.Request || parts == nil:
-		return errors.New("not a request of the form name=value")
+	case p.Kind != module.Proposal || parts == nil:
+		return errors.New("not a proposal of the form name=value")
 	case r.names[string(parts[1])] != "":
 		return errors.New("the name is taken")
 	case len(r.names) >= maxNames:
@@ -44,7 +44,7 @@ func (r *registry) Check(_ module.View, p module.Proposal) error {
 	return nil
 }
 
-func (r *registry) Decide(env module.Env, p module.Proposal) error {
+func (r *registry) Decide(env module.Env, p module.Motion) error {
 	if err := r.Check(env, p); err != nil {
 		return err
 	}
@@ -73,8 +73,8 @@ type policy struct{ reserved string }
 
 func (policy) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
 
-func (p policy) Review(_ module.Local, request module.Proposal) error {
-	if string(claim.FindSubmatch(request.Body)[1]) == p.reserved { // the request has passed Check
+func (p policy) Review(_ module.Local, proposal module.Motion) error {
+	if string(claim.FindSubmatch(proposal.Body)[1]) == p.reserved { // the proposal has passed Check
 		return errors.New("the name is reserved")
 	}
 	return nil
@@ -104,8 +104,8 @@ func run(ctx context.Context, out io.Writer) error {
 			return err
 		}
 		report("member1 has registered alice=alice.example.")
-		for _, request := range []string{"alice=mallory.example", "admin=mallory.example"} {
-			report("member2 asks for %s: %v", request, c.Member("member2").Propose(ctx, "registry", []byte(request)))
+		for _, proposal := range []string{"alice=mallory.example", "admin=mallory.example"} {
+			report("member2 asks for %s: %v", proposal, c.Member("member2").Propose(ctx, "registry", []byte(proposal)))
 		}
 
 		for _, member := range c.Names() {

@@ -61,12 +61,12 @@ func TestOneOfSeveralSimultaneousClaimsWinsAtEveryMember(t *testing.T) {
 	}
 }
 
-func TestBadRequestsChangeNothing(t *testing.T) {
+func TestBadProposalsChangeNothing(t *testing.T) {
 	r := &registry{names: make(map[string]string)}
 	refuse := func(kind module.Kind, body string) {
 		t.Helper()
 		before := string(r.Snapshot())
-		if err := r.Decide(nil, module.Proposal{Kind: kind, Body: []byte(body)}); err == nil {
+		if err := r.Decide(nil, module.Motion{Kind: kind, Body: []byte(body)}); err == nil {
 			t.Errorf("Decide(%q) succeeded, want an error", body)
 		}
 		if after := string(r.Snapshot()); after != before {
@@ -74,11 +74,11 @@ func TestBadRequestsChangeNothing(t *testing.T) {
 		}
 	}
 	for _, body := range []string{"", "a", "a=", "=b", "a=\xff", "a=b\n", "a=" + strings.Repeat("b", 129)} {
-		refuse(module.Request, body)
+		refuse(module.Proposal, body)
 	}
 	refuse(module.Finding, "a=b")
 	for i := range maxNames {
 		r.names[fmt.Sprint(i)] = "taken"
 	}
-	refuse(module.Request, "a=b")
+	refuse(module.Proposal, "a=b")
 }

@@ -11,13 +11,13 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// A change returns the request that would bring a change about, or nil if the state shows that it has been decided.
-type change func(t turn) (request []byte, err error)
+// A change returns the proposal that would bring a change about, or nil if the state shows that it has been decided.
+type change func(t turn) (proposal []byte, err error)
 
 // approve votes for a change until it has been decided.
 //
-// Members that approve at the same moment each open a request with the same content. All of them see these requests in
-// the order of the log, and vote only for the oldest. So the votes are not split, and the change is decided once.
+// Members that approve at the same moment each open a proposal with the same content. All of them see these proposals
+// in the order of the log, and vote only for the oldest. So the votes are not split, and the change is decided once.
 func (d *Daemon) approve(ctx context.Context, moduleName string, c change) error {
 	a := &approving{self: d.self, module: moduleName, change: c}
 	var isOver bool
@@ -45,21 +45,21 @@ type approving struct {
 	module string
 	change change
 
-	pending   *act             // the opening or the vote that the log does not show yet, or nil
-	backed    module.RequestID // the open request that this call votes for, or 0
-	own       module.RequestID // the request that this call has opened, or 0
-	isOpening bool             // whether pending opens a request
-	hasActed  bool             // whether this member's vote may be in the log
+	pending   *act              // the opening or the vote that the log does not show yet, or nil
+	backed    module.ProposalID // the open proposal that this call votes for, or 0
+	own       module.ProposalID // the proposal that this call has opened, or 0
+	isOpening bool              // whether pending opens a proposal
+	hasActed  bool              // whether this member's vote may be in the log
 
-	// wantsOwn is true after a request that this call backed was withdrawn. The call then opens a request of its own,
-	// because a faulty member could keep opening and withdrawing requests.
+	// wantsOwn is true after a proposal that this call backed was withdrawn. The call then opens a proposal of its own,
+	// because a faulty member could keep opening and withdrawing proposals.
 	wantsOwn bool
 }
 
 func (a *approving) step(t turn) (done bool, err error) {
 	pendingErr := a.followPending(t)
-	request, err := a.change(t)
-	if request == nil || err != nil {
+	proposal, err := a.change(t)
+	if proposal == nil || err != nil {
 		return true, err
 	}
 	if pendingErr != nil {
@@ -75,15 +75,15 @@ func (a *approving) step(t turn) (done bool, err error) {
 		return false, nil
 	}
 
-	open := t.Replica.Requests()
-	oldest := slices.IndexFunc(open, func(r replica.Request) bool {
-		return r.Module == a.module && bytes.Equal(r.Body, request)
+	open := t.Replica.Proposals()
+	oldest := slices.IndexFunc(open, func(r replica.Proposal) bool {
+		return r.Module == a.module && bytes.Equal(r.Body, proposal)
 	})
 	switch {
 	case oldest < 0 || a.wantsOwn:
 		a.backed, a.wantsOwn, a.isOpening = 0, false, true
 		return false, a.begin(t, func(t turn) (replica.Ticket, error) {
-			return t.Replica.Open(t.now, a.module, request, replica.OpenOptions{Approve: true})
+			return t.Replica.Open(t.now, a.module, proposal, replica.OpenOptions{Approve: true})
 		})
 	case open[oldest].ID == a.backed:
 		return false, nil
@@ -115,7 +115,7 @@ func (a *approving) followPending(t turn) error {
 		return nil
 	}
 	if a.isOpening && err == nil {
-		a.own = a.pending.request
+		a.own = a.pending.proposal
 	}
 	a.pending = nil
 	switch {
@@ -128,12 +128,12 @@ func (a *approving) followPending(t turn) error {
 	return nil
 }
 
-// withdrawDuplicate withdraws this call's own request if it is still open, so that no operator is asked to vote on it.
-// It reports false as long as the request has not appeared in the log.
+// withdrawDuplicate withdraws this call's own proposal if it is still open, so that no operator is asked to vote on it.
+// It reports false as long as the proposal has not appeared in the log.
 func (a *approving) withdrawDuplicate(t turn) (done bool) {
 	_ = a.followPending(t) // if the log has skipped the opening, there is nothing to withdraw
 	if a.own != 0 {
-		_, _ = t.Replica.Withdraw(t.now, a.own) // fails if the request has ended
+		_, _ = t.Replica.Withdraw(t.now, a.own) // fails if the proposal has ended
 	}
 	return a.pending == nil || a.own != 0
 }

@@ -103,7 +103,7 @@ func confirmationOf(t turn, ticket replica.Ticket) (replica.Confirmed, bool) {
 }
 
 // Proposal returns a proposal that is open or still kept, or else ErrUnverified or ErrUnknownProposal.
-func (d *Daemon) Proposal(ctx context.Context, id module.RequestID) (Proposal, error) {
+func (d *Daemon) Proposal(ctx context.Context, id module.ProposalID) (Proposal, error) {
 	return query(ctx, d, func(t turn) (Proposal, error) {
 		p, err := d.proposal(id)
 		if err != nil {
@@ -134,11 +134,11 @@ func (d *Daemon) OpenProposals(ctx context.Context) ([]archive.Proposal, error) 
 }
 
 // AwaitProposal returns when a proposal is no longer open.
-func (d *Daemon) AwaitProposal(ctx context.Context, id module.RequestID) error {
+func (d *Daemon) AwaitProposal(ctx context.Context, id module.ProposalID) error {
 	return d.await(ctx, func(turn) (bool, error) { return !d.archive.IsOpen(id), nil })
 }
 
-func (d *Daemon) proposal(id module.RequestID) (archive.Proposal, error) {
+func (d *Daemon) proposal(id module.ProposalID) (archive.Proposal, error) {
 	if !d.core.IsTrusted() {
 		return archive.Proposal{}, ErrUnverified
 	}

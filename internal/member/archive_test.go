@@ -16,7 +16,7 @@ func TestRepeatedOpeningFindsAProposalThatEndedWhileItsAuthorWasAway(t *testing.
 	inFederation(t, func(t *testing.T, f *federation) {
 		f.pass()
 		author := f.nodes[3]
-		opening := Opening{RequestID: "id", Module: membership.Name, Body: membership.RotateRequest()}
+		opening := Opening{RequestID: "id", Module: membership.Name, Body: membership.RotateProposal()}
 		author.set(func() { author.isCut = true })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()

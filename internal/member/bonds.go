@@ -79,17 +79,17 @@ func (bs Bonds) AdmitWithDeposit(ctx context.Context, card *membership.Card, rep
 	}
 	// A failed look-up does not matter if the node has been admitted, because a transition then spends the deposit.
 	utxo, lookUpErr := bs.lookUp(ctx, at)
-	var request []byte
+	var proposal []byte
 	return bs.d.admit(ctx, card, replaces, func(t turn, replaced module.MemberID) ([]byte, error) {
-		if request != nil || lookUpErr != nil {
-			return request, lookUpErr
+		if proposal != nil || lookUpErr != nil {
+			return proposal, lookUpErr
 		}
 		deposit, err := t.Bitcoin.Bonds.MatchDeposit(card, at, utxo)
 		if err != nil {
 			return nil, err
 		}
-		request = bonds.AdmitRequest(card, replaced, deposit)
-		return request, nil
+		proposal = bonds.AdmitProposal(card, replaced, deposit)
+		return proposal, nil
 	})
 }
 

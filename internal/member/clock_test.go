@@ -102,7 +102,7 @@ func TestVoteOutlastsAJumpUnlessOthersConfirmIt(t *testing.T) {
 		n := f.nodes[3]
 		f.setClock(n, -8*days)
 		p, err := n.OpenOnce(f.context(), Opening{
-			RequestID: "id", Module: membership.Name, Body: membership.RotateRequest(),
+			RequestID: "id", Module: membership.Name, Body: membership.RotateProposal(),
 			Approve: true, Lifetime: 7 * days,
 		})
 		f.must(err)
@@ -153,9 +153,9 @@ func TestSigningWithAWrongClock(t *testing.T) {
 			return err
 		})
 		n := f.nodes[3]
-		p := signer.Proposal{Key: "key", Payload: signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)}}
+		p := signer.RequestParams{Key: "key", Payload: signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)}}
 		for _, proposer := range []*testNode{f.nodes[0], n} {
-			status, err := proposer.ProposeSigning(f.context(), nil, p)
+			status, err := proposer.RequestSigning(f.context(), nil, p)
 			f.must(err)
 			f.pass()
 			f.setClock(n, 8*days)

@@ -190,10 +190,10 @@ func (f *federation) each(nodes []*testNode, call func(ctx context.Context, n *t
 	f.must(errors.Join(errs...))
 }
 
-// open has a node open a request without its vote, and returns the request's number.
-func (f *federation) open(n *testNode, moduleName string, request []byte) module.RequestID {
+// open has a node open a proposal without its vote, and returns the proposal's number.
+func (f *federation) open(n *testNode, moduleName string, proposal []byte) module.ProposalID {
 	f.t.Helper()
-	p, err := n.OpenOnce(f.context(), Opening{RequestID: rand.Text(), Module: moduleName, Body: request})
+	p, err := n.OpenOnce(f.context(), Opening{RequestID: rand.Text(), Module: moduleName, Body: proposal})
 	f.must(err)
 	return p.ID
 }
@@ -245,9 +245,9 @@ func TestLateDuplicateOfAnApprovalIsWithdrawn(t *testing.T) {
 		f.each(f.nodes[:3], rotate)
 		result := make(chan error, 1)
 		go func() { result <- rotate(f.context(), late) }()
-		synctest.Wait() // until it has queued its own request
+		synctest.Wait() // until it has queued its own proposal
 
-		// It can learn of the decision before its request enters the log.
+		// It can learn of the decision before its proposal enters the log.
 		late.set(func() { late.isCut = false })
 		f.pass()
 		late.set(func() { late.isMute = false })
@@ -266,10 +266,10 @@ func TestLateDuplicateOfAnApprovalIsWithdrawn(t *testing.T) {
 	})
 }
 
-func TestApprovalOutlastsARequestThatIsWithdrawn(t *testing.T) {
+func TestApprovalOutlastsAProposalThatIsWithdrawn(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		ctx, faulty := f.context(), f.nodes[3]
-		id := f.open(faulty, membership.Name, membership.RotateRequest())
+		id := f.open(faulty, membership.Name, membership.RotateProposal())
 		f.pass()
 		results := make(chan error, 3)
 		rotate := func(i int) { results <- f.nodes[i].Rotate(ctx, 1) }
@@ -350,7 +350,7 @@ func TestExpiredRequestInterruptsItsValidators(t *testing.T) {
 			_, err := n.Key(ctx, "key", new(keys.Bitcoin))
 			return err
 		})
-		_, err := f.nodes[0].Sign(f.context(), nil, signer.Proposal{
+		_, err := f.nodes[0].Sign(f.context(), nil, signer.RequestParams{
 			Key:      "key",
 			Payload:  signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)},
 			Deadline: time.Now().Add(time.Minute).UnixMilli(),

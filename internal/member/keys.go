@@ -50,9 +50,9 @@ func (d *Daemon) Key(ctx context.Context, name string, suite *keys.Suite) (keys.
 		var isDecided bool
 		switch order, isDecided = t.orderNamed(name); {
 		case !isDecided && suite == nil:
-			return keys.NewKeyRequest(name, keys.Bitcoin), nil
+			return keys.NewKeyProposal(name, keys.Bitcoin), nil
 		case !isDecided:
-			return keys.NewKeyRequest(name, *suite), nil
+			return keys.NewKeyProposal(name, *suite), nil
 		case suite != nil && order.Suite != *suite:
 			return nil, fmt.Errorf("%w: the key %q exists with another suite", ErrSuite, name)
 		}
@@ -61,11 +61,11 @@ func (d *Daemon) Key(ctx context.Context, name string, suite *keys.Suite) (keys.
 	if err != nil {
 		return keys.Key{}, err
 	}
-	return d.awaitKey(ctx, name, order.Request)
+	return d.awaitKey(ctx, name, order.Proposal)
 }
 
 // awaitKey waits until a key that the members have decided to make is usable.
-func (d *Daemon) awaitKey(ctx context.Context, name string, request module.RequestID) (keys.Key, error) {
+func (d *Daemon) awaitKey(ctx context.Context, name string, proposal module.ProposalID) (keys.Key, error) {
 	var key keys.Key
 	var isRetired bool
 	err := d.await(ctx, func(t turn) (bool, error) {
@@ -78,12 +78,12 @@ func (d *Daemon) awaitKey(ctx context.Context, name string, request module.Reque
 	case isRetired:
 		return keys.Key{}, fmt.Errorf("%w: %q has been retired", signer.ErrUnknownKey, name)
 	case err != nil:
-		return keys.Key{}, unknownOutcome(request, d.explain(err))
+		return keys.Key{}, unknownOutcome(proposal, d.explain(err))
 	}
 	return key, nil
 }
 
-// orderNamed describes a key that exists or will be made. For a key that exists, the request is 0.
+// orderNamed describes a key that exists or will be made. For a key that exists, the proposal is 0.
 func (t turn) orderNamed(name string) (keys.Order, bool) {
 	if key, ok := t.Keys.Key(name); ok {
 		return keys.Order{Name: name, Suite: key.Suite}, true
@@ -101,7 +101,7 @@ func (d *Daemon) Retire(ctx context.Context, key keys.Key) error {
 		if live, ok := t.Keys.Key(key.Name); !ok || !bytes.Equal(live.Public, key.Public) {
 			return nil, nil
 		}
-		return keys.RetireRequest(key.Name), nil
+		return keys.RetireProposal(key.Name), nil
 	})
 }
 

@@ -13,13 +13,13 @@ import (
 // applicant takes the place of the member with that name.
 func (d *Daemon) Admit(ctx context.Context, card *membership.Card, replaces string) error {
 	return d.admit(ctx, card, replaces, func(_ turn, replaced module.MemberID) ([]byte, error) {
-		return membership.AdmitRequest(card, replaced), nil
+		return membership.AdmitProposal(card, replaced), nil
 	})
 }
 
-// admit is Admit with a function that makes the request. It is called only while the node has not been admitted.
+// admit is Admit with a function that makes the proposal. It is called only while the node has not been admitted.
 func (d *Daemon) admit(
-	ctx context.Context, card *membership.Card, replaces string, request func(turn, module.MemberID) ([]byte, error),
+	ctx context.Context, card *membership.Card, replaces string, proposal func(turn, module.MemberID) ([]byte, error),
 ) error {
 	var replaced module.MemberID
 	return d.approve(ctx, membership.Name, func(t turn) ([]byte, error) {
@@ -33,7 +33,7 @@ func (d *Daemon) admit(
 		n, isAdmitted := t.activeNode(card.NodeID())
 		switch {
 		case !isAdmitted:
-			return request(t, replaced)
+			return proposal(t, replaced)
 		case n.Departing:
 			return nil, fmt.Errorf("%s: %w", n.Card.Name, membership.ErrDeparting)
 		case replaced != "" && n.Replaces != replaced && t.isStaying(replaced):
@@ -61,9 +61,9 @@ func (d *Daemon) Remove(ctx context.Context, name string, fine bool) error {
 		}
 		remaining = max(remaining, t.Membership.Remaining(id))
 		if fine {
-			return membership.RemoveRequestWithFine(id, remaining), nil
+			return membership.RemoveProposalWithFine(id, remaining), nil
 		}
-		return membership.RemoveRequest(id, remaining), nil
+		return membership.RemoveProposal(id, remaining), nil
 	})
 }
 
@@ -78,7 +78,7 @@ func (d *Daemon) Rotate(ctx context.Context, committee uint32) error {
 		case committee < current || isChanging:
 			return nil, nil
 		}
-		return membership.RotateRequest(), nil
+		return membership.RotateProposal(), nil
 	})
 }
 

@@ -162,18 +162,18 @@ func (b *bank) startPay(n *testNode, list bitcoin.PayoutList) <-chan error {
 	return result
 }
 
-// decide has three members approve a request, as operators do through the API.
-func (b *bank) decide(moduleName string, request []byte) {
+// decide has three members approve a proposal, as operators do through the API.
+func (b *bank) decide(moduleName string, proposal []byte) {
 	b.t.Helper()
-	id := b.open(b.nodes[0], moduleName, request)
+	id := b.open(b.nodes[0], moduleName, proposal)
 	b.settle()
 	b.each(b.founders[:3], func(ctx context.Context, n *testNode) error { return n.Vote(ctx, id, true) })
 	b.settle()
 }
 
-// refusal returns the error with which a member refuses to open a request.
-func (b *bank) refusal(moduleName string, request []byte) error {
-	_, err := b.nodes[0].OpenOnce(b.context(), Opening{RequestID: "refused", Module: moduleName, Body: request})
+// refusal returns the error with which a member refuses to open a proposal.
+func (b *bank) refusal(moduleName string, proposal []byte) error {
+	_, err := b.nodes[0].OpenOnce(b.context(), Opening{RequestID: "refused", Module: moduleName, Body: proposal})
 	return err
 }
 
@@ -242,7 +242,7 @@ func TestSimultaneousCallsOfPaySplitNoDailyLimit(t *testing.T) {
 	inBank(t, nil, func(cfg *Config) {
 		withDailyLimit(cfg)
 		cfg.Core.Bitcoin.HasValidator = true
-		// Each validator is fastest for its own member's request, which then uses up that member's limit.
+		// Each validator is fastest for its own member's proposal, which then uses up that member's limit.
 		cfg.SpendValidator = func(
 			_ context.Context, _ approval.Validate, by string, _ bitcoin.Network,
 		) approval.Verdict {
@@ -284,19 +284,19 @@ func TestPayOverridesNoLimit(t *testing.T) {
 	})
 }
 
-func TestPayOutlastsAFaultyMembersEqualRequest(t *testing.T) {
+func TestPayOutlastsAFaultyMembersEqualProposal(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		faulty, list := b.nodes[3], b.list("rent", 100_000)
-		request, err := treasury.PayoutRequest(list, 0, nil)
+		proposal, err := treasury.PayoutProposal(list, 0, nil)
 		b.must(err)
-		id := b.open(faulty, treasury.Name, request)
+		id := b.open(faulty, treasury.Name, proposal)
 		result := b.startPay(b.nodes[0], list)
 		b.must(faulty.Withdraw(b.context(), id))
 		b.settle()
 
 		open := b.openProposals()
 		if len(open) != 1 || open[0].Author.Name != "node0" {
-			t.Fatalf("open proposals after the withdrawal = %+v, want a request of node0", open)
+			t.Fatalf("open proposals after the withdrawal = %+v, want a proposal of node0", open)
 		}
 		b.each(b.founders[1:3], func(ctx context.Context, n *testNode) error {
 			return n.Policy().ApproveSpend(ctx, open[0].ID)
@@ -358,10 +358,10 @@ func TestPSBTReservesItsUTXOUntilItConfirms(t *testing.T) {
 		b.must(errors.Join(err, unsigned.Serialize(&raw)))
 		packet, err := bitcoin.DecodePSBT(raw.Bytes())
 		b.must(err)
-		request, err := treasury.PSBTRequest("", packet, nil)
+		proposal, err := treasury.PSBTProposal("", packet, nil)
 		b.must(err)
 		b.each(b.founders, func(ctx context.Context, n *testNode) error {
-			_, err := n.Payouts().PayRequest(ctx, request, 0)
+			_, err := n.Payouts().PayProposal(ctx, proposal, 0)
 			return err
 		})
 
@@ -399,12 +399,12 @@ func TestAddressBeyondTheMarginIsImportedOrWatched(t *testing.T) {
 		missed := pay(30)
 		absent := missed
 		absent.OutPoint.Index = 99
-		b.decide(chain.Name, chain.ImportRequest([]chain.Import{missed, absent}))
+		b.decide(chain.Name, chain.ImportProposal([]chain.Import{missed, absent}))
 		if rows := b.wantBalancedLedger(b.nodes[2]); len(rows) != 1 {
 			t.Errorf("ledger after the import = %+v, want only the output that exists", rows)
 		}
 
-		watch, err := treasury.WatchRequest(treasury.Quota{Lookahead: 40, Unpaid: 1000})
+		watch, err := treasury.WatchProposal(treasury.Quota{Lookahead: 40, Unpaid: 1000})
 		b.must(err)
 		b.decide(treasury.Name, watch)
 		pay(35)
@@ -424,10 +424,10 @@ func TestOperatorsResumeAfterAnUnknownSpend(t *testing.T) {
 			b.must(err)
 		})
 		b.wantWait(b.nodes[0], wallet.WaitUnknownSpend)
-		if err := b.refusal(wallet.Name, wallet.ResumeRequest(chainhash.Hash{1})); !errors.Is(err, wallet.ErrStale) {
+		if err := b.refusal(wallet.Name, wallet.ResumeProposal(chainhash.Hash{1})); !errors.Is(err, wallet.ErrStale) {
 			t.Errorf("Resume after another transaction = %v, want ErrStale", err)
 		}
-		b.decide(wallet.Name, wallet.ResumeRequest(theft.TxHash()))
+		b.decide(wallet.Name, wallet.ResumeProposal(theft.TxHash()))
 		if status, err := b.nodes[0].Wallet().ChainStatus(b.context()); err != nil || status.Held != nil {
 			t.Errorf("ChainStatus after Resume = %+v, %v; want nothing held", status, err)
 		}
@@ -444,10 +444,10 @@ func TestAbandonedPaymentIsPaidFromOtherUTXOs(t *testing.T) {
 		b.fund(400_000)
 		b.wantWait(b.nodes[0], wallet.WaitReorganised)
 
-		if err := b.refusal(wallet.Name, wallet.AbandonRequest(payment+1)); err == nil {
+		if err := b.refusal(wallet.Name, wallet.AbandonProposal(payment+1)); err == nil {
 			t.Error("Abandon of a payment that has not begun succeeded, want an error")
 		}
-		b.decide(wallet.Name, wallet.AbandonRequest(payment))
+		b.decide(wallet.Name, wallet.AbandonProposal(payment))
 		b.mine(1)
 		b.wantPayout("rent", treasury.Confirmed, 100_000)
 		b.wantBalancedLedger(b.nodes[0])
@@ -544,7 +544,7 @@ func TestOperatorsGiveARewardItsTableAndANameItsAddress(t *testing.T) {
 				t.Errorf("Account = %+v, %v; want the whole reward", balance, err)
 			}
 
-			assign, err := hub.AssignRequest(bitcoin.Regtest, "ann.rig1", market.Script("ann"))
+			assign, err := hub.AssignProposal(bitcoin.Regtest, "ann.rig1", market.Script("ann"))
 			b.must(err)
 			b.decide(hub.Name, assign)
 			status, err := b.nodes[0].Pool().Status(ctx)

@@ -29,7 +29,7 @@ type Notice struct {
 	// Level is that of the line in the log. An error needs the operator.
 	Level slog.Level
 
-	// Subject is the resource that the event is about, or nil. Its type identifies the collection: module.RequestID,
+	// Subject is the resource that the event is about, or nil. Its type identifies the collection: module.ProposalID,
 	// module.MemberID, wallet.PaymentID, keys.Key, signer.Status, evidence.Verdict, treasury.Address, treasury.Payout,
 	// hub.Assigned for a miner, or wire.OutPoint for a reward.
 	Subject any
@@ -136,9 +136,9 @@ func moneyNotice(event module.Event, name func(module.MemberID) string) Notice {
 		return warning("chain_reorganised", nil, "a reorganisation has removed the blocks %d to %d", e.Height+1, e.From)
 	case chain.ImportEnded:
 		if !e.Found {
-			return info("import_ended", e.Request, "%v is spent, or does not pay that address", e.OutPoint)
+			return info("import_ended", e.Proposal, "%v is spent, or does not pay that address", e.OutPoint)
 		}
-		return info("import_ended", e.Request, "%v has been imported", e.OutPoint)
+		return info("import_ended", e.Proposal, "%v has been imported", e.OutPoint)
 	case chain.OutputsIgnored:
 		return warning("outputs_ignored", nil, "ignored %d small payments, %v in total, in block %d during a flood",
 			e.Count, e.Total, e.Height)

@@ -51,12 +51,12 @@ func TestRefusedPayIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
 func TestMembersEnforceADeadlineWhileTheAuthorIsOff(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		b.fund(1_000_000)
-		request, err := treasury.PayoutRequest(b.list("rent", 100_000), 0, nil)
+		proposal, err := treasury.PayoutProposal(b.list("rent", 100_000), 0, nil)
 		b.must(err)
 		author, result := b.nodes[3], make(chan error, 1)
 		ctx, deadline := b.context(), time.Now().Add(time.Minute).UnixMilli()
 		go func() {
-			_, err := author.Payouts().PayRequest(ctx, request, deadline)
+			_, err := author.Payouts().PayProposal(ctx, proposal, deadline)
 			result <- err
 		}()
 		b.settle()
@@ -73,7 +73,7 @@ func TestMembersEnforceADeadlineWhileTheAuthorIsOff(t *testing.T) {
 		}
 		b.start(3, nil)
 		b.pass()
-		if _, err := author.Payouts().PayRequest(b.context(), request, deadline); !errors.Is(err, replica.ErrExpired) {
+		if _, err := author.Payouts().PayProposal(b.context(), proposal, deadline); !errors.Is(err, replica.ErrExpired) {
 			t.Errorf("the repeated call = %v, want %v", err, replica.ErrExpired)
 		}
 		b.wantNothingPaid()

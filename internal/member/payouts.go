@@ -37,32 +37,32 @@ type Payout struct {
 }
 
 // Pay approves a payout list, and returns its status once the members have accepted it. It first waits until this
-// member is ready. Members that give the same arguments approve the same request. A list that was accepted before is
-// not paid again, and Pay returns its status. See [treasury.Request] for the arguments.
+// member is ready. Members that give the same arguments approve the same proposal. A list that was accepted before is
+// not paid again, and Pay returns its status. See [treasury.Proposal] for the arguments.
 //
 // The approval overrides nothing; see [Policy.ApproveSpend]. A list that exceeds this member's limits fails at once,
 // with an error of package approval.
 func (ps Payouts) Pay(
 	ctx context.Context, list bitcoin.PayoutList, lastHeight bitcoin.Height, forValidators []byte,
 ) (Payout, error) {
-	request, err := treasury.PayoutRequest(list, lastHeight, forValidators)
+	proposal, err := treasury.PayoutProposal(list, lastHeight, forValidators)
 	if err != nil {
 		return Payout{}, err
 	}
-	return ps.PayRequest(ctx, request, 0)
+	return ps.PayProposal(ctx, proposal, 0)
 }
 
-// PayRequest is [Payouts.Pay] for the result of [treasury.PayoutRequest] or [treasury.PSBTRequest]. A request
+// PayProposal is [Payouts.Pay] for the result of [treasury.PayoutProposal] or [treasury.PSBTProposal]. A proposal
 // that the call opens has the deadline, which is in Unix milliseconds, or 0.
-func (ps Payouts) PayRequest(ctx context.Context, request []byte, deadline int64) (Payout, error) {
-	decoded, err := treasury.ParseRequest(request)
+func (ps Payouts) PayProposal(ctx context.Context, proposal []byte, deadline int64) (Payout, error) {
+	decoded, err := treasury.ParseProposal(proposal)
 	if err != nil {
 		return Payout{}, err
 	}
 	if err := ps.d.readyForMoney(ctx); err != nil {
 		return Payout{}, err
 	}
-	if err := ps.d.spend(ctx, request, deadline); err != nil {
+	if err := ps.d.spend(ctx, proposal, deadline); err != nil {
 		return Payout{}, err
 	}
 	payout, err := ps.Payout(ps.d.ctx, decoded.Reference) // the payout is accepted, even if ctx has ended since
@@ -113,39 +113,40 @@ func (ps Payouts) List(ctx context.Context, q treasury.Query, limit int) (Page[P
 	})
 }
 
-// A Forecast describes what paying a request would do in the current state.
+// A Forecast describes what paying a proposal would do in the current state.
 type Forecast struct {
-	// Spend describes the request. The fee of a list is an estimate. Spend is zero for an unusable PSBT.
+	// Spend describes the proposal. The fee of a list is an estimate. Spend is zero for an unusable PSBT.
 	Spend approval.Spend
 
 	// Missing is the amount that the treasury lacks for a list.
 	Missing bitcoin.Sat
 
-	// Refusal is the error with which [Payouts.PayRequest] would fail at once, or nil.
+	// Refusal is the error with which [Payouts.PayProposal] would fail at once, or nil.
 	Refusal error
 
 	// Hold reports why this member would not vote at once, or is zero.
 	Hold module.Wait
 
-	// Earlier is the payout that holds the request's reference, or nil. IsDuplicate is true if it has the same content.
+	// Earlier is the payout that holds the proposal's reference, or nil. IsDuplicate is true if it has the same
+	// content.
 	Earlier     *Payout
 	IsDuplicate bool
 }
 
-// Forecast is a dry run of [Payouts.PayRequest]: it makes the same checks on an encoded payout request, and changes
+// Forecast is a dry run of [Payouts.PayProposal]: it makes the same checks on an encoded payout proposal, and changes
 // nothing. It does not ask the validator.
-func (ps Payouts) Forecast(ctx context.Context, request []byte) (Forecast, error) {
-	decoded, err := treasury.ParseRequest(request)
+func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, error) {
+	decoded, err := treasury.ParseProposal(proposal)
 	if err != nil {
 		return Forecast{}, err
 	}
 	return queryMoney(ctx, ps.d, func(t turn) (f Forecast, _ error) {
 		b, local := t.Bitcoin, t.local(treasury.Name)
-		f.Spend, _ = b.Treasury.Spend(request) // it fails only if the module refuses the request
+		f.Spend, _ = b.Treasury.Spend(proposal) // it fails only if the module refuses the proposal
 		if p, ok := b.Treasury.Payout(decoded.Reference); ok && p.State != treasury.Expired {
 			f.Earlier = new(t.payout(p))
 		}
-		err := b.Treasury.Check(local, module.Proposal{Kind: module.Request, Body: request, Author: t.self})
+		err := b.Treasury.Check(local, module.Motion{Kind: module.Proposal, Body: proposal, Author: t.self})
 		if f.IsDuplicate = errors.Is(err, treasury.ErrDuplicate); f.IsDuplicate {
 			return f, nil
 		}
@@ -183,7 +184,7 @@ func (t turn) payout(p treasury.Payout) Payout {
 // Drop votes to cancel a payout, and waits for the decision. Rows that are already in a transaction may still be paid,
 // so only the payout's final state shows whether the cancellation worked.
 func (ps Payouts) Drop(ctx context.Context, reference string) error {
-	request, err := treasury.DropRequest(reference)
+	proposal, err := treasury.DropProposal(reference)
 	if err != nil {
 		return err
 	}
@@ -194,6 +195,6 @@ func (ps Payouts) Drop(ctx context.Context, reference string) error {
 		if p, _ := t.Bitcoin.Treasury.Payout(reference); p.Dropped {
 			return nil, nil
 		}
-		return request, nil
+		return proposal, nil
 	})
 }

@@ -46,10 +46,10 @@ func (pol Policy) SetLimits(ctx context.Context, limits approval.Limits) error {
 	return err
 }
 
-// ApproveSpend is the operator's approval of an open request that spends UTXOs, and returns once the log holds this
+// ApproveSpend is the operator's approval of an open proposal that spends UTXOs, and returns once the log holds this
 // member's vote. Unlike [Daemon.Vote] it overrides nothing: the member votes yes when its limits, its pause, its node
 // and its validator allow that. The error wraps ErrRefused if the member has voted no.
-func (pol Policy) ApproveSpend(ctx context.Context, id module.RequestID) error {
+func (pol Policy) ApproveSpend(ctx context.Context, id module.ProposalID) error {
 	var hasActed bool
 	var stepErr error
 	step := func(t turn) (bool, error) {
@@ -62,7 +62,7 @@ func (pol Policy) ApproveSpend(ctx context.Context, id module.RequestID) error {
 		case err != nil || slices.ContainsFunc(p.Yes, isSelf) || p.Outcome == replica.Approved:
 			return true, err
 		case slices.ContainsFunc(p.No, isSelf):
-			return true, fmt.Errorf("%w: this member has voted against request %d", ErrRefused, id)
+			return true, fmt.Errorf("%w: this member has voted against proposal %d", ErrRefused, id)
 		case p.Outcome != archive.Open:
 			return true, replica.ErrNotOpen
 		case !t.Replica.Committee().Has(t.self):

@@ -124,8 +124,8 @@ func (pl Pool) TableOf(ctx context.Context, matches func(hub.UTXO) bool) (pool.T
 }
 
 // PaydayPayees returns the payees of the draft or of a recent payday, with their balances before fees.
-func (pl Pool) PaydayPayees(ctx context.Context, request module.RequestID) (pool.Table, error) {
-	return queryPool(ctx, pl.d, func(_ turn, m *hub.Module) (pool.Table, error) { return m.Payees(request), nil })
+func (pl Pool) PaydayPayees(ctx context.Context, proposal module.ProposalID) (pool.Table, error) {
+	return queryPool(ctx, pl.d, func(_ turn, m *hub.Module) (pool.Table, error) { return m.Payees(proposal), nil })
 }
 
 // Account returns the balance of a miner, which is named by its address or by whatever name it gives the pool.

@@ -21,13 +21,13 @@ type Preview struct {
 	HasBonds   bool
 }
 
-// Preview returns the preview of a request to the membership module that has not been opened.
-func (d *Daemon) Preview(ctx context.Context, request []byte) (*Preview, error) {
+// Preview returns the preview of a proposal to the membership module that has not been opened.
+func (d *Daemon) Preview(ctx context.Context, proposal []byte) (*Preview, error) {
 	return query(ctx, d, func(t turn) (*Preview, error) {
 		if !t.Replica.Committee().Has(t.self) {
 			return nil, ErrNotMember
 		}
-		p := t.preview(0, request)
+		p := t.preview(0, proposal)
 		return p, p.Err
 	})
 }
@@ -42,9 +42,9 @@ func (d *Daemon) PreviewLeave(ctx context.Context) (*Preview, error) {
 	})
 }
 
-// preview returns the preview of a request to the membership module. id is 0 unless the request is open.
-func (v view) preview(id module.RequestID, request []byte) *Preview {
-	change, err := v.Membership.Preview(module.Proposal{Kind: module.Request, ID: id, Body: request})
+// preview returns the preview of a proposal to the membership module. id is 0 unless the proposal is open.
+func (v view) preview(id module.ProposalID, proposal []byte) *Preview {
+	change, err := v.Membership.Preview(module.Motion{Kind: module.Proposal, ID: id, Body: proposal})
 	if err != nil {
 		return &Preview{Err: err}
 	}

@@ -13,39 +13,39 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// Propose opens a request and waits until it has ended. It returns nil if the request has taken effect.
-func (d *Daemon) Propose(ctx context.Context, moduleName string, request []byte) error {
-	request = bytes.Clone(request)
+// Propose opens a proposal and waits until it has ended. It returns nil if the proposal has taken effect.
+func (d *Daemon) Propose(ctx context.Context, moduleName string, proposal []byte) error {
+	proposal = bytes.Clone(proposal)
 	a := &act{start: func(t turn) (replica.Ticket, error) {
-		// The key distinguishes this request from an open request of this member with the same content.
-		return t.Replica.Open(t.now, moduleName, request, replica.OpenOptions{Key: rand.Text()})
+		// The key distinguishes this proposal from an open proposal of this member with the same content.
+		return t.Replica.Open(t.now, moduleName, proposal, replica.OpenOptions{Key: rand.Text()})
 	}}
 	return d.perform(ctx, a, func(t turn) (bool, error) {
 		if done, err := a.step(t); !done || err != nil {
 			return false, err
 		}
-		if ended, ok := endOf(t, a.request); ok {
+		if ended, ok := endOf(t, a.proposal); ok {
 			return true, outcomeOf(ended)
 		}
-		if !t.local(moduleName).IsOpen(a.request) { // a snapshot has skipped the end
-			return true, unknownOutcome(a.request, replica.ErrResultUnknown)
+		if !t.local(moduleName).IsOpen(a.proposal) { // a snapshot has skipped the end
+			return true, unknownOutcome(a.proposal, replica.ErrResultUnknown)
 		}
 		return false, nil
 	})
 }
 
-// Vote casts or changes this member's vote on a request, and returns once the vote is committed.
-func (d *Daemon) Vote(ctx context.Context, id module.RequestID, yes bool) error {
-	a := &act{request: id, start: func(t turn) (replica.Ticket, error) {
+// Vote casts or changes this member's vote on a proposal, and returns once the vote is committed.
+func (d *Daemon) Vote(ctx context.Context, id module.ProposalID, yes bool) error {
+	a := &act{proposal: id, start: func(t turn) (replica.Ticket, error) {
 		ticket, err := t.Replica.Vote(t.now, id, yes)
 		return ticket, t.withClocks(err)
 	}}
 	return d.perform(ctx, a, a.step)
 }
 
-// Withdraw ends a request of this member, and returns once the withdrawal is committed.
-func (d *Daemon) Withdraw(ctx context.Context, id module.RequestID) error {
-	a := &act{request: id, start: func(t turn) (replica.Ticket, error) { return t.Replica.Withdraw(t.now, id) }}
+// Withdraw ends a proposal of this member, and returns once the withdrawal is committed.
+func (d *Daemon) Withdraw(ctx context.Context, id module.ProposalID) error {
+	a := &act{proposal: id, start: func(t turn) (replica.Ticket, error) { return t.Replica.Withdraw(t.now, id) }}
 	return d.perform(ctx, a, a.step)
 }
 
@@ -59,9 +59,9 @@ func (d *Daemon) Submit(ctx context.Context, moduleName string, statement []byte
 type act struct {
 	start func(t turn) (replica.Ticket, error)
 
-	ticket    replica.Ticket   // 0 until start has succeeded
-	request   module.RequestID // that the act names or has opened; 0 if that is not known
-	confirmed bool             // whether the log shows the act
+	ticket    replica.Ticket    // 0 until start has succeeded
+	proposal  module.ProposalID // that the act names or has opened; 0 if that is not known
+	confirmed bool              // whether the log shows the act
 }
 
 // step starts the act in its first turn, and reports whether the log shows it.
@@ -74,9 +74,9 @@ func (a *act) step(t turn) (done bool, err error) {
 	if !ok {
 		return a.confirmed, nil
 	}
-	a.request, a.confirmed = cmp.Or(c.Request, a.request), true
+	a.proposal, a.confirmed = cmp.Or(c.Proposal, a.proposal), true
 	if errors.Is(c.Err, replica.ErrResultUnknown) {
-		return true, unknownOutcome(a.request, c.Err)
+		return true, unknownOutcome(a.proposal, c.Err)
 	}
 	return true, c.Err
 }
@@ -93,20 +93,20 @@ func (d *Daemon) perform(ctx context.Context, a *act, step func(t turn) (done bo
 	case stepErr != nil:
 		return stepErr
 	case err != nil && a.ticket != 0:
-		return unknownOutcome(a.request, d.explain(err))
+		return unknownOutcome(a.proposal, d.explain(err))
 	}
 	return err
 }
 
-func unknownOutcome(id module.RequestID, reason error) error {
+func unknownOutcome(id module.ProposalID, reason error) error {
 	if id == 0 {
 		return &UnknownOutcomeError{Err: reason}
 	}
 	return &UnknownOutcomeError{Request: strconv.FormatUint(uint64(id), 10), Err: reason}
 }
 
-// endOf returns the event for the end of a request, if it is among the events of a turn.
-func endOf(t turn, id module.RequestID) (replica.Ended, bool) {
+// endOf returns the event for the end of a proposal, if it is among the events of a turn.
+func endOf(t turn, id module.ProposalID) (replica.Ended, bool) {
 	for _, event := range t.events {
 		if ended, ok := event.(replica.Ended); ok && ended.ID == id {
 			return ended, true
@@ -115,14 +115,14 @@ func endOf(t turn, id module.RequestID) (replica.Ended, bool) {
 	return replica.Ended{}, false
 }
 
-// outcomeOf returns nil if a request has taken effect, and otherwise the reason why it has not.
+// outcomeOf returns nil if a proposal has taken effect, and otherwise the reason why it has not.
 func outcomeOf(e replica.Ended) error {
 	switch e.Outcome {
 	case replica.Approved:
 		return e.Err
 	case replica.Refused:
-		return fmt.Errorf("%w: request %d has %d votes against it", ErrRefused, e.ID, len(e.No))
+		return fmt.Errorf("%w: proposal %d has %d votes against it", ErrRefused, e.ID, len(e.No))
 	case replica.Withdrawn, replica.Orphaned:
 	}
-	return fmt.Errorf("%w: request %d was %s", ErrAbandoned, e.ID, e.Outcome)
+	return fmt.Errorf("%w: proposal %d was %s", ErrAbandoned, e.ID, e.Outcome)
 }

@@ -100,7 +100,7 @@ func (v view) notices() []membership.Notice {
 func (t turn) usage(receipts int) (usage []Usage) {
 	add := func(bound string, used, limit int) { usage = append(usage, Usage{bound, int64(used), int64(limit)}) }
 	var proposals, proposalBytes int
-	for _, r := range t.Replica.Requests() {
+	for _, r := range t.Replica.Proposals() {
 		if r.Author == t.self {
 			proposals, proposalBytes = proposals+1, proposalBytes+len(r.Body)
 		}
@@ -109,7 +109,7 @@ func (t turn) usage(receipts int) (usage []Usage) {
 	signing := t.Signer.Usage(t.local(signer.Name))
 	add("members", len(t.Membership.Members())+len(t.Membership.Applicants()), protocols.MaxMembers)
 	add("keys", signerKeys+len(t.Keys.Queued()), keys.MaxKeys)
-	add("open_proposals", proposals, replica.MaxOpenRequests)
+	add("open_proposals", proposals, replica.MaxOpenProposals)
 	add("open_proposal_bytes", proposalBytes, replica.MaxOpenBytes)
 	add("proposal_request_ids", receipts, archive.MaxReceipts)
 	add("open_signing_requests", signing.Open, signer.MaxOpen)

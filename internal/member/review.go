@@ -15,11 +15,11 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// A Proposal is a request in the log with this member's view of it. Only an open proposal has the view.
+// A Proposal is a proposal in the log with this member's view of it. Only an open proposal has the view.
 type Proposal struct {
 	archive.Proposal
 
-	// IsSpend is true for a request that is subject to this member's limits and validator. A spend of one of the
+	// IsSpend is true for a proposal that is subject to this member's limits and validator. A spend of one of the
 	// application's modules is only recognised while it waits for them.
 	IsSpend bool
 
@@ -90,9 +90,9 @@ func (t turn) votesWait(p Proposal) module.Wait {
 	return wait
 }
 
-// explainVotes is explain for a call that has waited for the votes on one request. It leaves out the waits that do not
-// concern this request.
-func (d *Daemon) explainVotes(id module.RequestID, err error) error {
+// explainVotes is explain for a call that has waited for the votes on one proposal. It leaves out the waits that do not
+// concern this proposal.
+func (d *Daemon) explainVotes(id module.ProposalID, err error) error {
 	if !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}

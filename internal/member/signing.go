@@ -18,15 +18,15 @@ func (t turn) callSigner(f func(module.Local) (module.Effects, error)) error {
 	return err
 }
 
-// ProposeSigning opens a request to sign, and returns without waiting for the members. Unless public is nil, the
+// RequestSigning opens a request to sign, and returns without waiting for the members. Unless public is nil, the
 // key must have that public key: the name of a retired key can be used again. The errors are those of
 // [signer.Reactor.Propose].
-func (d *Daemon) ProposeSigning(ctx context.Context, public []byte, p signer.Proposal) (signer.Status, error) {
+func (d *Daemon) RequestSigning(ctx context.Context, public []byte, p signer.RequestParams) (signer.Status, error) {
 	var status signer.Status
 	p.PublicKey = public
 	err := d.do(ctx, func(t turn) error {
 		return t.callSigner(func(local module.Local) (effects module.Effects, err error) {
-			status, effects, err = t.Signer.Propose(local, p)
+			status, effects, err = t.Signer.Request(local, p)
 			return effects, t.withClocks(err)
 		})
 	})
@@ -102,12 +102,12 @@ func (d *Daemon) Signings(ctx context.Context, q signer.Query) (page []signer.St
 	return page, next, err
 }
 
-// Sign is [Daemon.ProposeSigning] followed by [Daemon.AwaitSigning], and returns the result of the request.
+// Sign is [Daemon.RequestSigning] followed by [Daemon.AwaitSigning], and returns the result of the request.
 //
 // If ctx ends first, a request with an idempotency key stays open, so that a later call can get its result. Any other
 // request is cancelled. Members may have signed in both cases, so the error is an [*UnknownOutcomeError].
-func (d *Daemon) Sign(ctx context.Context, public []byte, p signer.Proposal) ([]byte, error) {
-	status, err := d.ProposeSigning(ctx, public, p)
+func (d *Daemon) Sign(ctx context.Context, public []byte, p signer.RequestParams) ([]byte, error) {
+	status, err := d.RequestSigning(ctx, public, p)
 	if status.State == 0 {
 		return nil, err
 	}

@@ -15,40 +15,42 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// isSpend reports whether a request is a payout list, a PSBT, a sweep or a payday.
+// isSpend reports whether a proposal is a payout list, a PSBT, a sweep or a payday.
 func isSpend(moduleName string, body []byte) bool {
 	switch moduleName {
 	case treasury.Name:
-		r, err := treasury.ParseRequest(body)
+		r, err := treasury.ParseProposal(body)
 		spends := []treasury.Action{treasury.PayList, treasury.PayPSBT, treasury.Sweep}
 		return err == nil && slices.Contains(spends, r.Action)
 	case hub.Name:
-		r, err := hub.ParseRequest(body)
+		r, err := hub.ParseProposal(body)
 		return err == nil && r.Payday != nil
 	}
 	return false
 }
 
-// checkLimits returns the limit of this member that a request to the treasury exceeds on its own, or nil.
-func (t turn) checkLimits(request []byte) error {
-	spend, _ := t.Bitcoin.Treasury.Spend(request) // it fails only if the module refuses the request
+// checkLimits returns the limit of this member that a proposal to the treasury exceeds on its own, or nil.
+func (t turn) checkLimits(proposal []byte) error {
+	spend, _ := t.Bitcoin.Treasury.Spend(proposal) // it fails only if the module refuses the proposal
 	return t.Bitcoin.Approval.Check(spend)
 }
 
-func (t turn) approveSpend(id module.RequestID) error {
+func (t turn) approveSpend(id module.ProposalID) error {
 	return t.callReactor(approval.Name, func() error {
 		t.Bitcoin.Approval.Approve(id)
 		return nil
 	})
 }
 
-// spend puts a payout list or a PSBT to the vote. It supports the oldest open request with that content, and opens a
-// request if no such request exists. It casts no vote itself, so that this member's limits and validator always apply.
+// spend puts a payout list or a PSBT to the vote. It supports the oldest open proposal with that content, and opens a
+// proposal if no such proposal exists. It casts no vote itself, so that this member's limits and validator always
+// apply.
 //
-// A request that the treasury or this member's limits refuse fails at once. Once the call has opened or approved a
-// request, it reports a failure only while no request with that content is open, because such a request could be paid.
-func (d *Daemon) spend(ctx context.Context, request []byte, deadline int64) error {
-	s := &spending{self: d.self, request: request, deadline: deadline}
+// A proposal that the treasury or this member's limits refuse fails at once. Once the call has opened or approved a
+// proposal, it reports a failure only while no proposal with that content is open, because such a proposal could be
+// paid.
+func (d *Daemon) spend(ctx context.Context, proposal []byte, deadline int64) error {
+	s := &spending{self: d.self, proposal: proposal, deadline: deadline}
 	var isOver bool
 	var result error
 	err := d.await(ctx, func(t turn) (bool, error) {
@@ -75,20 +77,20 @@ func (d *Daemon) spend(ctx context.Context, request []byte, deadline int64) erro
 // A spending is the progress of one call of spend.
 type spending struct {
 	self     module.MemberID
-	request  []byte
-	deadline int64 // of the requests that this call opens; see replica.OpenOptions
+	proposal []byte
+	deadline int64 // of the proposals that this call opens; see replica.OpenOptions
 
-	hasActed  bool             // whether the call has opened or backed a request
-	opening   *act             // the opening that the log does not show yet, or nil
-	own       module.RequestID // the request that this call has opened and not withdrawn, or 0
-	withdrawn module.RequestID // the last request that this call has withdrawn, or 0
-	backed    module.RequestID // the open request that has the operator's approval, or 0
+	hasActed  bool              // whether the call has opened or backed a proposal
+	opening   *act              // the opening that the log does not show yet, or nil
+	own       module.ProposalID // the proposal that this call has opened and not withdrawn, or 0
+	withdrawn module.ProposalID // the last proposal that this call has withdrawn, or 0
+	backed    module.ProposalID // the open proposal that has the operator's approval, or 0
 
-	objection error // why this member has voted against a backed request, or nil
-	failure   error // the result of the call, once no request with this content is open
+	objection error // why this member has voted against a backed proposal, or nil
+	failure   error // the result of the call, once no proposal with this content is open
 
-	// unreliable lists the authors of backed requests that were withdrawn or had a deadline. A faulty member could
-	// keep opening such requests, so the call never gives up its own request for theirs.
+	// unreliable lists the authors of backed proposals that were withdrawn or had a deadline. A faulty member could
+	// keep opening such proposals, so the call never gives up its own proposal for theirs.
 	unreliable []module.MemberID
 }
 
@@ -98,22 +100,22 @@ func (s *spending) step(t turn) (done bool, err error) {
 	}
 	openingErr := s.followOpening(t)
 	s.noteEnd(t, s.backed)
-	checkErr := t.Bitcoin.Treasury.Check(t.local(treasury.Name), module.Proposal{
-		Kind: module.Request, Body: s.request, Author: s.self,
+	checkErr := t.Bitcoin.Treasury.Check(t.local(treasury.Name), module.Motion{
+		Kind: module.Proposal, Body: s.proposal, Author: s.self,
 	})
 	switch {
 	case errors.Is(checkErr, treasury.ErrDuplicate):
 		return true, nil
 	case !s.hasActed:
-		if err := cmp.Or(checkErr, t.checkLimits(s.request)); err != nil {
+		if err := cmp.Or(checkErr, t.checkLimits(s.proposal)); err != nil {
 			return true, err
 		}
 	case s.opening != nil:
 		return false, nil
 	}
 
-	open := slices.DeleteFunc(t.Replica.Requests(), func(r replica.Request) bool {
-		return r.Module != treasury.Name || !bytes.Equal(r.Body, s.request)
+	open := slices.DeleteFunc(t.Replica.Proposals(), func(r replica.Proposal) bool {
+		return r.Module != treasury.Name || !bytes.Equal(r.Body, s.proposal)
 	})
 	if len(open) > 0 {
 		return false, s.back(t, open)
@@ -122,7 +124,7 @@ func (s *spending) step(t turn) (done bool, err error) {
 		return true, err
 	}
 	opening := &act{start: func(t turn) (replica.Ticket, error) {
-		return t.Replica.Open(t.now, treasury.Name, s.request, replica.OpenOptions{Deadline: s.deadline})
+		return t.Replica.Open(t.now, treasury.Name, s.proposal, replica.OpenOptions{Deadline: s.deadline})
 	}}
 	if _, err := opening.step(t); err != nil {
 		return true, err
@@ -131,11 +133,11 @@ func (s *spending) step(t turn) (done bool, err error) {
 	return false, nil
 }
 
-// back approves the oldest of the open requests with this content. Members that call at the same moment each open a
-// request, and validators could split their votes and daily limits among these requests. This member therefore
-// withdraws its own request if an older request is open whose author is not in s.unreliable.
-func (s *spending) back(t turn, open []replica.Request) error {
-	if slices.ContainsFunc(open, func(r replica.Request) bool {
+// back approves the oldest of the open proposals with this content. Members that call at the same moment each open a
+// proposal, and validators could split their votes and daily limits among these proposals. This member therefore
+// withdraws its own proposal if an older proposal is open whose author is not in s.unreliable.
+func (s *spending) back(t turn, open []replica.Proposal) error {
+	if slices.ContainsFunc(open, func(r replica.Proposal) bool {
 		return r.ID < s.own && !slices.Contains(s.unreliable, r.Author)
 	}) {
 		s.withdrawOwn(t)
@@ -157,8 +159,8 @@ func (s *spending) followOpening(t turn) error {
 		return nil
 	}
 	if err == nil {
-		s.own = s.opening.request
-		s.noteEnd(t, s.own) // the request can end in the batch that has opened it
+		s.own = s.opening.proposal
+		s.noteEnd(t, s.own) // the proposal can end in the batch that has opened it
 	}
 	s.opening = nil
 	if errors.Is(err, replica.ErrResultUnknown) || errors.Is(err, replica.ErrAlreadyOpen) {
@@ -167,10 +169,10 @@ func (s *spending) followOpening(t turn) error {
 	return err
 }
 
-// noteEnd looks for this member's objection to a request, and for the request's end.
-func (s *spending) noteEnd(t turn, id module.RequestID) {
+// noteEnd looks for this member's objection to a proposal, and for the proposal's end.
+func (s *spending) noteEnd(t turn, id module.ProposalID) {
 	for _, event := range t.events {
-		if objected, ok := event.(replica.Objected); ok && objected.Request == id {
+		if objected, ok := event.(replica.Objected); ok && objected.Proposal == id {
 			s.objection = objected.Err
 		}
 	}
@@ -191,7 +193,7 @@ func (s *spending) noteEnd(t turn, id module.RequestID) {
 
 func (s *spending) withdrawOwn(t turn) {
 	if s.own != 0 {
-		_, _ = t.Replica.Withdraw(t.now, s.own) // fails if the request has ended
+		_, _ = t.Replica.Withdraw(t.now, s.own) // fails if the proposal has ended
 		s.own, s.withdrawn = 0, s.own
 	}
 }

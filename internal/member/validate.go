@@ -48,7 +48,7 @@ func (d *Daemon) validateSpend(v approval.Validate) {
 		proposer = d.view.name(v.Author)
 	}
 	ask := func(ctx context.Context) { verdict = d.cfg.SpendValidator(ctx, v, proposer, network) }
-	d.runValidator(v.Ticket, v.Request, ask, approval.Name, func(local module.Local) (module.Effects, error) {
+	d.runValidator(v.Ticket, v.Proposal, ask, approval.Name, func(local module.Local) (module.Effects, error) {
 		return d.core.Bitcoin.Approval.Verdict(local, v.Ticket, verdict), nil
 	})
 }

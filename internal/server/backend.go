@@ -88,17 +88,17 @@ type evidenceSource interface {
 
 type proposalSource interface {
 	OpenOnce(context.Context, member.Opening) (archive.Proposal, error)
-	Proposal(context.Context, module.RequestID) (member.Proposal, error)
+	Proposal(context.Context, module.ProposalID) (member.Proposal, error)
 	Proposals(ctx context.Context, q archive.ProposalQuery, limit int) (member.Page[member.Proposal], error)
 	OpenProposals(context.Context) ([]archive.Proposal, error)
-	AwaitProposal(context.Context, module.RequestID) error
-	Vote(ctx context.Context, id module.RequestID, yes bool) error
-	Withdraw(context.Context, module.RequestID) error
+	AwaitProposal(context.Context, module.ProposalID) error
+	Vote(ctx context.Context, id module.ProposalID, yes bool) error
+	Withdraw(context.Context, module.ProposalID) error
 }
 
 type signerSource interface {
 	DecidedKeys(context.Context) ([]keys.Key, error)
-	ProposeSigning(ctx context.Context, public []byte, p signer.Proposal) (signer.Status, error)
+	RequestSigning(ctx context.Context, public []byte, p signer.RequestParams) (signer.Status, error)
 	Signing(context.Context, module.Hash) (signer.Status, error)
 	Signings(context.Context, signer.Query) (page []signer.Status, next uint64, err error)
 	AwaitSigning(context.Context, module.Hash) (signer.Status, error)
@@ -121,7 +121,7 @@ type ledgerSource interface {
 }
 
 type payoutSource interface {
-	PayRequest(ctx context.Context, request []byte, deadline int64) (member.Payout, error)
+	PayProposal(ctx context.Context, request []byte, deadline int64) (member.Payout, error)
 	Forecast(ctx context.Context, request []byte) (member.Forecast, error)
 	Payout(ctx context.Context, reference string) (member.Payout, error)
 	NextPayout(ctx context.Context, reference string, last member.Payout) (member.Payout, error)
@@ -131,7 +131,7 @@ type payoutSource interface {
 
 type policySource interface {
 	Limits(context.Context) (member.Limits, error)
-	ApproveSpend(context.Context, module.RequestID) error
+	ApproveSpend(context.Context, module.ProposalID) error
 	Pause(ctx context.Context, reason string) error
 	Unpause(context.Context) error
 }
@@ -151,7 +151,7 @@ type poolSource interface {
 	UTXOs(context.Context) ([]hub.UTXO, error)
 	Rewards(context.Context) ([]member.Reward, error)
 	TableOf(ctx context.Context, matches func(hub.UTXO) bool) (pool.Table, error)
-	PaydayPayees(context.Context, module.RequestID) (pool.Table, error)
+	PaydayPayees(context.Context, module.ProposalID) (pool.Table, error)
 	Correct(ctx context.Context, reward wire.OutPoint, table pool.Table) error
 	WithdrawCorrection(ctx context.Context, reward wire.OutPoint) error
 }

@@ -21,13 +21,13 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// builtinModules are the modules whose requests have messages of their own, or that take no requests.
+// builtinModules are the modules whose proposals have messages of their own, or that take no proposals.
 var builtinModules = []string{
 	replica.Name, membership.Name, keys.Name, signer.Name,
 	chain.Name, wallet.Name, approval.Name, treasury.Name, bonds.Name, hub.Name,
 }
 
-// encodeChange returns the request for the change in a proposal. It does not look at the state, so a repeated call has
+// encodeChange returns the proposal for the change in a proposal. It does not look at the state, so a repeated call has
 // the same content even after the change has taken effect.
 func (r roster) encodeChange(p *pb.Proposal) (moduleName string, body []byte, err error) {
 	switch change := p.GetChange().(type) {
@@ -38,19 +38,19 @@ func (r roster) encodeChange(p *pb.Proposal) (moduleName string, body []byte, er
 		body, err = encodeRemoval(change.RemoveMember)
 		return membership.Name, body, err
 	case *pb.Proposal_RotateShares_:
-		return membership.Name, membership.RotateRequest(), nil
+		return membership.Name, membership.RotateProposal(), nil
 	case *pb.Proposal_CreateKey_:
 		suite, err := suiteOf(change.CreateKey.GetSuite())
-		return keys.Name, keys.NewKeyRequest(change.CreateKey.GetKeyId(), suite), err
+		return keys.Name, keys.NewKeyProposal(change.CreateKey.GetKeyId(), suite), err
 	case *pb.Proposal_RetireKey_:
 		id, err := keyID(change.RetireKey.GetKey())
-		return keys.Name, keys.RetireRequest(id), err
+		return keys.Name, keys.RetireProposal(id), err
 	case *pb.Proposal_UpgradeModule_:
 		name, version := change.UpgradeModule.GetModule(), change.UpgradeModule.GetVersion()
 		if version < 1 || version > math.MaxUint32 {
 			return "", nil, invalid("%d is not a version", version)
 		}
-		return replica.Name, replica.UpgradeRequest(replica.ModuleVersion{Name: name, Version: uint32(version)}), nil
+		return replica.Name, replica.UpgradeProposal(replica.ModuleVersion{Name: name, Version: uint32(version)}), nil
 	case *pb.Proposal_ModuleRequest_:
 		if name := change.ModuleRequest.GetModule(); name == "" || slices.Contains(builtinModules, name) {
 			return "", nil, invalid("module_request must name a module of the application")
@@ -78,14 +78,14 @@ func encodeAdmission(admit *pb.Proposal_AdmitMember) ([]byte, error) {
 		}
 	}
 	if admit.GetDeposit() == nil {
-		return membership.AdmitRequest(card, replaces), nil
+		return membership.AdmitProposal(card, replaces), nil
 	}
 	var deposit bond.Deposit
 	if deposit.OutPoint, err = parseOutPoint(admit.Deposit.GetOutpoint()); err != nil {
 		return nil, err
 	}
 	deposit.Key, err = parseTreasuryKey(admit.Deposit.GetTreasuryKey())
-	return bonds.AdmitRequest(card, replaces, deposit), err
+	return bonds.AdmitProposal(card, replaces, deposit), err
 }
 
 func encodeRemoval(remove *pb.Proposal_RemoveMember) ([]byte, error) {
@@ -96,9 +96,9 @@ func encodeRemoval(remove *pb.Proposal_RemoveMember) ([]byte, error) {
 	case remaining < 1 || remaining > protocols.MaxMembers:
 		return nil, invalid("remaining_count must be the number of members that stay; preview_only returns it")
 	case remove.GetFine():
-		return membership.RemoveRequestWithFine(id, remaining), nil
+		return membership.RemoveProposalWithFine(id, remaining), nil
 	default:
-		return membership.RemoveRequest(id, remaining), nil
+		return membership.RemoveProposal(id, remaining), nil
 	}
 }
 
@@ -110,31 +110,31 @@ func parseCard(text string) (*membership.Card, error) {
 	return card, nil
 }
 
-// setChange is the inverse of encodeChange. It leaves the change unset if a faulty member has sent a malformed request.
+// setChange is the inverse of encodeChange. It leaves the change unset if a faulty member has sent a malformed proposal.
 func (r roster) setChange(p *pb.Proposal, moduleName string, body []byte) {
 	switch moduleName {
 	case membership.Name:
-		if request, err := membership.ParseRequest(body); err == nil {
-			setMembershipChange(p, request)
+		if parsed, err := membership.ParseProposal(body); err == nil {
+			setMembershipChange(p, parsed)
 		}
 	case keys.Name:
-		if request, err := keys.ParseRequest(body); err == nil {
-			setKeyChange(p, request)
+		if parsed, err := keys.ParseProposal(body); err == nil {
+			setKeyChange(p, parsed)
 		}
 	case replica.Name:
-		if v, err := replica.ParseUpgradeRequest(body); err == nil {
+		if v, err := replica.ParseUpgradeProposal(body); err == nil {
 			upgrade := &pb.Proposal_UpgradeModule{Module: v.Name, Version: int64(v.Version)}
 			p.Change = &pb.Proposal_UpgradeModule_{UpgradeModule: upgrade}
 		}
 	case chain.Name, wallet.Name, treasury.Name, hub.Name:
 		r.setMoneyChange(p, moduleName, body)
 	default:
-		request := &pb.Proposal_ModuleRequest{Module: moduleName, Body: body}
-		p.Change = &pb.Proposal_ModuleRequest_{ModuleRequest: request}
+		parsed := &pb.Proposal_ModuleRequest{Module: moduleName, Body: body}
+		p.Change = &pb.Proposal_ModuleRequest_{ModuleRequest: parsed}
 	}
 }
 
-func setMembershipChange(p *pb.Proposal, r membership.Request) {
+func setMembershipChange(p *pb.Proposal, r membership.Proposal) {
 	switch {
 	case r.Admit != nil:
 		admit := &pb.Proposal_AdmitMember{Card: r.Admit.String()}
@@ -154,7 +154,7 @@ func setMembershipChange(p *pb.Proposal, r membership.Request) {
 	}
 }
 
-func setKeyChange(p *pb.Proposal, r keys.Request) {
+func setKeyChange(p *pb.Proposal, r keys.Proposal) {
 	switch r.Action {
 	case keys.NewKey:
 		p.Change = &pb.Proposal_CreateKey_{CreateKey: &pb.Proposal_CreateKey{KeyId: r.Name, Suite: suites[r.Suite]}}

@@ -31,7 +31,7 @@ func (s *service) CheckPayout(ctx context.Context, request *pb.CheckPayoutReques
 	if err != nil {
 		return nil, err
 	}
-	own, err := treasury.ParseRequest(body)
+	own, err := treasury.ParseProposal(body)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func (s *service) CheckPayout(ctx context.Context, request *pb.CheckPayoutReques
 // An openOrder is an open proposal of a payout list or a PSBT.
 type openOrder struct {
 	proposal archive.Proposal
-	request  treasury.Request
+	request  treasury.Proposal
 }
 
 // openOrders returns the open orders by their payout IDs, oldest first.
@@ -79,7 +79,7 @@ func (s *service) openOrders(ctx context.Context) (map[string][]openOrder, error
 		if p.Module != treasury.Name {
 			continue
 		}
-		r, err := treasury.ParseRequest(p.Body)
+		r, err := treasury.ParseProposal(p.Body)
 		if err == nil && (r.Action == treasury.PayList || r.Action == treasury.PayPSBT) {
 			orders[r.Reference] = append(orders[r.Reference], openOrder{p, r})
 		}
@@ -89,7 +89,7 @@ func (s *service) openOrders(ctx context.Context) (map[string][]openOrder, error
 
 // appendConflicts adds a conflict for each rival whose body is not the order's own body.
 func (r roster) appendConflicts(
-	conflicts []*pb.OrderConflict, own treasury.Request, body []byte, rivals []openOrder,
+	conflicts []*pb.OrderConflict, own treasury.Proposal, body []byte, rivals []openOrder,
 ) []*pb.OrderConflict {
 	for _, rival := range rivals {
 		if len(conflicts) < maxConflicts && !bytes.Equal(rival.proposal.Body, body) {
@@ -101,10 +101,10 @@ func (r roster) appendConflicts(
 	return conflicts
 }
 
-func (r roster) conflictWithPayout(own treasury.Request, p member.Payout) *pb.OrderConflict {
+func (r roster) conflictWithPayout(own treasury.Proposal, p member.Payout) *pb.OrderConflict {
 	c := &pb.OrderConflict{Description: fmt.Sprintf("the payout with this ID is %v", p.State)}
 	if p.List != nil && !p.Dropped {
-		c = r.compareOrders(own, treasury.Request{
+		c = r.compareOrders(own, treasury.Proposal{
 			Action: treasury.PayList, List: *p.List, LastHeight: p.LastHeight,
 			Context: own.Context, // the state does not keep the context
 		})
@@ -114,7 +114,7 @@ func (r roster) conflictWithPayout(own treasury.Request, p member.Payout) *pb.Or
 }
 
 // compareOrders returns the differences between two orders.
-func (r roster) compareOrders(own, other treasury.Request) *pb.OrderConflict {
+func (r roster) compareOrders(own, other treasury.Proposal) *pb.OrderConflict {
 	c := new(pb.OrderConflict)
 	var differences []string
 	note := func(differs bool, format string, args ...any) {

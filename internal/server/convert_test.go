@@ -224,11 +224,11 @@ func newCard(t *testing.T) *membership.Card {
 
 // FuzzProposal checks that no proposal of a faulty member keeps a response from being encoded.
 func FuzzProposal(f *testing.F) {
-	f.Add(keys.RetireRequest("\xff"), int64(math.MaxInt64))
-	f.Add(replica.UpgradeRequest(replica.ModuleVersion{Name: "\xff"}), int64(math.MinInt64))
-	f.Add(membership.RemoveRequest("\xff", 2), int64(1))
-	f.Add(wallet.AbandonRequest(0), int64(1))
-	assignment, _ := hub.AssignRequest(bitcoin.Regtest, "\xff", nil) // the name is no address
+	f.Add(keys.RetireProposal("\xff"), int64(math.MaxInt64))
+	f.Add(replica.UpgradeProposal(replica.ModuleVersion{Name: "\xff"}), int64(math.MinInt64))
+	f.Add(membership.RemoveProposal("\xff", 2), int64(1))
+	f.Add(wallet.AbandonProposal(0), int64(1))
+	assignment, _ := hub.AssignProposal(bitcoin.Regtest, "\xff", nil) // the name is no address
 	f.Add(assignment, int64(1))
 	r := roster{network: bitcoin.Regtest}
 	f.Fuzz(func(t *testing.T, body []byte, deadline int64) {

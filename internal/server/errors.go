@@ -161,7 +161,7 @@ func explainOutcome(err error, collection, requestID string) error {
 
 // afterChange wraps the error of a query that follows a change, because a plain error would deny the change. proposal
 // is the proposal that the call is about, or 0.
-func afterChange(err error, proposal module.RequestID) error {
+func afterChange(err error, proposal module.ProposalID) error {
 	if err == nil {
 		return nil
 	}

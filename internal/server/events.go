@@ -69,7 +69,7 @@ func eventOf(n member.Notice) *pb.Event {
 // resourceName returns the name of a notice's subject.
 func resourceName(subject any) string {
 	switch s := subject.(type) {
-	case module.RequestID:
+	case module.ProposalID:
 		return proposalName(s)
 	case module.MemberID:
 		return memberName(s)

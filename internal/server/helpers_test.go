@@ -64,17 +64,17 @@ func (notes) Apply(module.Env, module.MemberID, []byte) error      { return nil 
 func (notes) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
 func (notes) Describe(request []byte) string                       { return string(request) }
 
-func (notes) Check(_ module.View, p module.Proposal) error { return failIf(p, "invalid") }
-func (notes) Decide(_ module.Env, p module.Proposal) error { return failIf(p, "failing") }
+func (notes) Check(_ module.View, p module.Motion) error { return failIf(p, "invalid") }
+func (notes) Decide(_ module.Env, p module.Motion) error { return failIf(p, "failing") }
 
-func (notes) Review(_ module.Local, p module.Proposal) error {
+func (notes) Review(_ module.Local, p module.Motion) error {
 	if strings.HasPrefix(string(p.Body), "manual") {
 		return module.ErrUndecided
 	}
 	return nil
 }
 
-func failIf(p module.Proposal, prefix string) error {
+func failIf(p module.Motion, prefix string) error {
 	if strings.HasPrefix(string(p.Body), prefix) {
 		return errors.New("the note is " + prefix)
 	}

@@ -104,7 +104,7 @@ func ledgerEntry(row member.LedgerRow) *pb.LedgerEntry {
 		Label:      row.Label,
 		Reference:  row.Reference,
 		Payment:    paymentName(row.Payment),
-		Proposal:   proposalName(row.Request),
+		Proposal:   proposalName(row.Proposal),
 		Reversal:   row.IsReversal,
 		Reverses:   int64(row.Reverses),
 		ReversedBy: int64(row.ReversedBy),

@@ -21,27 +21,27 @@ func (r roster) encodeMoneyChange(p *pb.Proposal) (moduleName string, body []byt
 	case *pb.Proposal_CancelPayout_:
 		id, err := payoutID(change.CancelPayout.GetPayout())
 		if err == nil {
-			body, err = treasury.DropRequest(id)
+			body, err = treasury.DropProposal(id)
 		}
 		return treasury.Name, body, err
 	case *pb.Proposal_RaiseAddressQuota:
-		q := change.RaiseAddressQuota // a negative number becomes too large, which WatchRequest refuses
+		q := change.RaiseAddressQuota // a negative number becomes too large, which WatchProposal refuses
 		quota := treasury.Quota{Lookahead: uint32(q.GetLookahead()), Unpaid: uint32(q.GetUnpaid())}
-		body, err = treasury.WatchRequest(quota)
+		body, err = treasury.WatchProposal(quota)
 		return treasury.Name, body, err
 	case *pb.Proposal_ResumeSpending_:
 		txid, err := parseTxID(change.ResumeSpending.GetTxid())
-		return wallet.Name, wallet.ResumeRequest(txid), err
+		return wallet.Name, wallet.ResumeProposal(txid), err
 	case *pb.Proposal_AbandonPayment_:
 		id, err := numberID(paymentCollection, change.AbandonPayment.GetPayment(), 64)
-		return wallet.Name, wallet.AbandonRequest(wallet.PaymentID(id)), err
+		return wallet.Name, wallet.AbandonProposal(wallet.PaymentID(id)), err
 	case *pb.Proposal_BumpFee_:
 		id, err := numberID(paymentCollection, change.BumpFee.GetPayment(), 64)
 		rate := change.BumpFee.GetFeeRateSatPerKvb()
 		if rate <= 0 || rate > perKVB(bitcoin.MaxFeeRate) {
 			return "", nil, invalid("fee_rate_sat_per_kvb must be from 1 to %d", perKVB(bitcoin.MaxFeeRate))
 		}
-		return wallet.Name, wallet.BumpRequest(wallet.PaymentID(id), bitcoin.SatPerKWU((rate+3)/4)), err
+		return wallet.Name, wallet.BumpProposal(wallet.PaymentID(id), bitcoin.SatPerKWU((rate+3)/4)), err
 	case *pb.Proposal_ImportOutputs_:
 		body, err = encodeImports(change.ImportOutputs.GetOutputs())
 		return chain.Name, body, err
@@ -69,7 +69,7 @@ func encodeImports(outputs []*pb.Proposal_ImportOutputs_Output) (_ []byte, err e
 		}
 		imports[i].Path = bitcoin.Path{Branch: bitcoin.Branch(o.Branch), Index: uint32(o.Index)}
 	}
-	return chain.ImportRequest(imports), nil
+	return chain.ImportProposal(imports), nil
 }
 
 func (r roster) encodeAssignment(a *pb.Assignment) (body []byte, err error) {
@@ -79,7 +79,7 @@ func (r roster) encodeAssignment(a *pb.Assignment) (body []byte, err error) {
 			return nil, err
 		}
 	}
-	if body, err = hub.AssignRequest(r.network, a.GetMiner(), script); err != nil {
+	if body, err = hub.AssignProposal(r.network, a.GetMiner(), script); err != nil {
 		return nil, invalid("assign_miner: %v", err)
 	}
 	return body, nil
@@ -89,24 +89,24 @@ func (r roster) encodeAssignment(a *pb.Assignment) (body []byte, err error) {
 func (r roster) setMoneyChange(p *pb.Proposal, moduleName string, body []byte) {
 	switch moduleName {
 	case treasury.Name:
-		if request, err := treasury.ParseRequest(body); err == nil {
-			r.setTreasuryChange(p, request)
+		if parsed, err := treasury.ParseProposal(body); err == nil {
+			r.setTreasuryChange(p, parsed)
 		}
 	case wallet.Name:
-		if request, err := wallet.ParseRequest(body); err == nil {
-			setWalletChange(p, request)
+		if parsed, err := wallet.ParseProposal(body); err == nil {
+			setWalletChange(p, parsed)
 		}
 	case chain.Name:
-		if imports, err := chain.ParseRequest(body); err == nil {
+		if imports, err := chain.ParseProposal(body); err == nil {
 			change := &pb.Proposal_ImportOutputs{Outputs: protocols.Map(imports, newImport)}
 			p.Change = &pb.Proposal_ImportOutputs_{ImportOutputs: change}
 		}
 	case hub.Name:
-		request, _ := hub.ParseRequest(body) // a malformed request has neither field
-		if request.Assign != nil {
-			p.Change = &pb.Proposal_AssignMiner{AssignMiner: r.assignment(*request.Assign)}
+		parsed, _ := hub.ParseProposal(body) // a malformed proposal has neither field
+		if parsed.Assign != nil {
+			p.Change = &pb.Proposal_AssignMiner{AssignMiner: r.assignment(*parsed.Assign)}
 		}
-		if d := request.Payday; d != nil {
+		if d := parsed.Payday; d != nil {
 			p.Change = &pb.Proposal_Payday_{Payday: &pb.Proposal_Payday{
 				Height: clamp(d.Height), PayeeCount: int32(d.Payees), AmountSat: int64(d.Amount),
 			}}
@@ -114,34 +114,34 @@ func (r roster) setMoneyChange(p *pb.Proposal, moduleName string, body []byte) {
 	}
 }
 
-func (r roster) setTreasuryChange(p *pb.Proposal, request treasury.Request) {
-	switch request.Action {
+func (r roster) setTreasuryChange(p *pb.Proposal, parsed treasury.Proposal) {
+	switch parsed.Action {
 	case treasury.PayList, treasury.PayPSBT:
-		order := r.order(request.List, request.LastHeight)
-		order.Psbt, order.Context = request.PSBT, request.Context
-		change := &pb.Proposal_CreatePayout{PayoutId: request.Reference, Order: order}
+		order := r.order(parsed.List, parsed.LastHeight)
+		order.Psbt, order.Context = parsed.PSBT, parsed.Context
+		change := &pb.Proposal_CreatePayout{PayoutId: parsed.Reference, Order: order}
 		p.Change = &pb.Proposal_CreatePayout_{CreatePayout: change}
 	case treasury.Drop:
-		change := &pb.Proposal_CancelPayout{Payout: payoutCollection + request.Reference}
+		change := &pb.Proposal_CancelPayout{Payout: payoutCollection + parsed.Reference}
 		p.Change = &pb.Proposal_CancelPayout_{CancelPayout: change}
 	case treasury.Watch:
-		p.Change = &pb.Proposal_RaiseAddressQuota{RaiseAddressQuota: newQuota(request.Quota)}
+		p.Change = &pb.Proposal_RaiseAddressQuota{RaiseAddressQuota: newQuota(parsed.Quota)}
 	case treasury.Sweep:
-		change := &pb.Proposal_Sweep{Outpoints: protocols.Map(request.UTXOs, wire.OutPoint.String)}
+		change := &pb.Proposal_Sweep{Outpoints: protocols.Map(parsed.UTXOs, wire.OutPoint.String)}
 		p.Change = &pb.Proposal_Sweep_{Sweep: change}
 	}
 }
 
-func setWalletChange(p *pb.Proposal, request wallet.Request) {
-	switch request.Action {
+func setWalletChange(p *pb.Proposal, parsed wallet.Proposal) {
+	switch parsed.Action {
 	case wallet.Resume:
-		change := &pb.Proposal_ResumeSpending{Txid: request.TxID.String()}
+		change := &pb.Proposal_ResumeSpending{Txid: parsed.TxID.String()}
 		p.Change = &pb.Proposal_ResumeSpending_{ResumeSpending: change}
 	case wallet.Abandon:
-		change := &pb.Proposal_AbandonPayment{Payment: paymentName(request.Payment)}
+		change := &pb.Proposal_AbandonPayment{Payment: paymentName(parsed.Payment)}
 		p.Change = &pb.Proposal_AbandonPayment_{AbandonPayment: change}
 	case wallet.Bump:
-		change := &pb.Proposal_BumpFee{Payment: paymentName(request.Payment), FeeRateSatPerKvb: perKVB(request.Rate)}
+		change := &pb.Proposal_BumpFee{Payment: paymentName(parsed.Payment), FeeRateSatPerKvb: perKVB(parsed.Rate)}
 		p.Change = &pb.Proposal_BumpFee_{BumpFee: change}
 	}
 }

@@ -36,7 +36,7 @@ const (
 // memberName returns the name of a node. It holds the peer ID, because the name on a card can be used again.
 func memberName(id module.MemberID) string { return memberCollection + peer.ID(id).String() }
 
-func proposalName(id module.RequestID) string { return numberedName(proposalCollection, uint64(id)) }
+func proposalName(id module.ProposalID) string { return numberedName(proposalCollection, uint64(id)) }
 
 func paymentName(id wallet.PaymentID) string { return numberedName(paymentCollection, uint64(id)) }
 
@@ -57,9 +57,9 @@ func memberID(name string) (module.MemberID, error) {
 	return module.MemberID(id), nil
 }
 
-func proposalID(name string) (module.RequestID, error) {
+func proposalID(name string) (module.ProposalID, error) {
 	id, err := numberID(proposalCollection, name, 64)
-	return module.RequestID(id), err
+	return module.ProposalID(id), err
 }
 
 // numberID returns the number in a name, which must fit into a number of bits.

@@ -31,7 +31,7 @@ func (s *service) CreatePayout(ctx context.Context, request *pb.CreatePayoutRequ
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.payouts.PayRequest(ctx, body, deadline)
+	p, err := s.payouts.PayProposal(ctx, body, deadline)
 	if err != nil {
 		return nil, explainOutcome(err, proposalCollection, "")
 	}
@@ -53,7 +53,7 @@ func (r roster) encodeOrder(id string, o *pb.Order) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		return treasury.PayoutRequest(list, bitcoin.Height(o.GetLastHeight()), o.GetContext())
+		return treasury.PayoutProposal(list, bitcoin.Height(o.GetLastHeight()), o.GetContext())
 	case len(o.Payees) > 0 || o.RestAddress != "" || o.LastHeight != 0:
 		return nil, invalid("an order with a psbt has no payees, rest_address or last_height")
 	case len(o.Psbt) > treasury.MaxPSBT:
@@ -63,7 +63,7 @@ func (r roster) encodeOrder(id string, o *pb.Order) ([]byte, error) {
 	if err != nil {
 		return nil, invalid("psbt: %v", err)
 	}
-	return treasury.PSBTRequest(id, packet, o.Context)
+	return treasury.PSBTProposal(id, packet, o.Context)
 }
 
 func (r roster) parseList(id string, o *pb.Order) (list bitcoin.PayoutList, err error) {
@@ -195,7 +195,7 @@ func (r roster) payout(p member.Payout) *pb.Payout {
 		AmountSat:      int64(p.Amount),
 		QueuedSat:      int64(p.Queued),
 		CancelApproved: p.Dropped,
-		Proposal:       proposalName(p.Request),
+		Proposal:       proposalName(p.Proposal),
 		Author:         r.ref(p.Author),
 		Waits:          protocols.Map(p.Waits, func(w member.Wait) *pb.Wait { return r.wait(w.Wait) }),
 	}

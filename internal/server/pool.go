@@ -37,7 +37,7 @@ func (s *service) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.Pool, 
 		Assignments:      protocols.Map(p.Assignments, r.assignment),
 	}
 	if p.Draft != nil {
-		out.PaydayProposal = proposalName(p.Draft.Request)
+		out.PaydayProposal = proposalName(p.Draft.Proposal)
 	}
 	if p.Statement != nil {
 		out.StatementId = p.Statement.ID().String()

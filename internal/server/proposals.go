@@ -94,7 +94,7 @@ func (s *service) ListProposals(
 	q.OpenOnly = p.filter.is("state", protoreflect.ValueOfEnum(pb.Proposal_STATE_OPEN.Number())) ||
 		p.filter.is("awaits_operator", protoreflect.ValueOfBool(true))
 	fetch := func(after uint64, limit int) (member.Page[member.Proposal], error) {
-		q.After = module.RequestID(after)
+		q.After = module.ProposalID(after)
 		return s.proposals.Proposals(ctx, q, limit)
 	}
 	err = fill(p, fetch, func(proposal member.Proposal) (*pb.Proposal, uint64) {
@@ -111,7 +111,7 @@ func (s *service) VoteProposal(ctx context.Context, request *pb.VoteProposalRequ
 	if !yes && request.GetVote() != pb.Vote_VOTE_NO {
 		return nil, invalid("vote must be VOTE_YES or VOTE_NO")
 	}
-	vote := func(id module.RequestID) error {
+	vote := func(id module.ProposalID) error {
 		if yes && !request.GetOverridePolicy() {
 			return s.voteYes(ctx, id)
 		}
@@ -121,7 +121,7 @@ func (s *service) VoteProposal(ctx context.Context, request *pb.VoteProposalRequ
 }
 
 // voteYes votes for a proposal. It leaves the vote on a spend to this member's limits, pause and validator.
-func (s *service) voteYes(ctx context.Context, id module.RequestID) error {
+func (s *service) voteYes(ctx context.Context, id module.ProposalID) error {
 	p, err := s.proposals.Proposal(ctx, id)
 	switch {
 	case err != nil:
@@ -138,7 +138,7 @@ func (s *service) voteYes(ctx context.Context, id module.RequestID) error {
 }
 
 func (s *service) WithdrawProposal(ctx context.Context, request *pb.WithdrawProposalRequest) (*pb.Proposal, error) {
-	withdraw := func(id module.RequestID) error { return s.proposals.Withdraw(ctx, id) }
+	withdraw := func(id module.ProposalID) error { return s.proposals.Withdraw(ctx, id) }
 	return s.answer(ctx, request.GetName(), withdraw, func(p *pb.Proposal) bool {
 		return p.State == pb.Proposal_STATE_WITHDRAWN && s.isSelf(p.Author)
 	})
@@ -147,7 +147,7 @@ func (s *service) WithdrawProposal(ctx context.Context, request *pb.WithdrawProp
 // answer carries out a vote or a withdrawal. If the proposal has ended, the call still succeeds if the proposal already
 // records that vote or withdrawal, so that a caller can repeat a call whose outcome was unknown.
 func (s *service) answer(
-	ctx context.Context, name string, act func(module.RequestID) error, shows func(*pb.Proposal) bool,
+	ctx context.Context, name string, act func(module.ProposalID) error, shows func(*pb.Proposal) bool,
 ) (*pb.Proposal, error) {
 	id, err := proposalID(name)
 	if err != nil {
@@ -183,7 +183,7 @@ func (s *service) WaitProposal(ctx context.Context, request *pb.WaitProposalRequ
 
 func (s *service) isSelf(ref *pb.MemberRef) bool { return ref.GetName() == memberName(s.self()) }
 
-func (s *service) proposal(ctx context.Context, id module.RequestID) (*pb.Proposal, error) {
+func (s *service) proposal(ctx context.Context, id module.ProposalID) (*pb.Proposal, error) {
 	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err

@@ -13,7 +13,7 @@ func (s *service) CreateSigningRequest(
 	ctx context.Context, request *pb.CreateSigningRequestRequest,
 ) (*pb.SigningRequest, error) {
 	given := request.GetSigningRequest()
-	p := signer.Proposal{Context: given.GetContext()}
+	p := signer.RequestParams{Context: given.GetContext()}
 	var err error
 	if p.IdempotencyKey, err = requestID(request.GetRequestId()); err != nil {
 		return nil, err
@@ -35,7 +35,7 @@ func (s *service) CreateSigningRequest(
 	if err != nil {
 		return nil, err
 	}
-	status, err := s.signer.ProposeSigning(ctx, nil, p)
+	status, err := s.signer.RequestSigning(ctx, nil, p)
 	if err != nil {
 		return nil, explainOutcome(err, signingCollection, p.IdempotencyKey)
 	}

@@ -1,10 +1,10 @@
 // Package approval is one member's policy for spending the federation's funds. It serves all modules, so payouts,
 // PSBTs, sweeps and paydays share one set of [Limits] and pass the same validator.
 //
-// The reactor of a module that spends UTXOs describes each request as a [Spend], and makes two calls:
+// The reactor of a module that spends UTXOs describes each proposal as a [Spend], and makes two calls:
 //
 //	Tick     approval.CountVotes(local, spendOf)          so that the limits cover this member's open votes
-//	Review   approval.ReviewSpend(local, request, spend)  whose result it returns
+//	Review   approval.ReviewSpend(local, proposal, spend)  whose result it returns
 //
 // If the spend itself breaks the policy, the member refuses it, and a refusal is final. If the obstacle is temporary,
 // the spend waits:

@@ -34,8 +34,8 @@ type Limits struct {
 	// Fee is the largest fee that one spend may pay; see [Spend.Fee]. The limit does not apply to fee bumps.
 	Fee bitcoin.Sat
 
-	// Allowed lists the scriptPubKeys that a member's request may pay. If it is empty, all scripts are allowed. It does
-	// not apply to a payday, whose payees follow from the pool's accounts.
+	// Allowed lists the scriptPubKeys that a member's proposal may pay. If it is empty, all scripts are allowed. It
+	// does not apply to a payday, whose payees follow from the pool's accounts.
 	Allowed [][]byte
 }
 

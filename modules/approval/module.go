@@ -22,10 +22,10 @@ func (m Module) Name() string { return Name }
 func (m Module) Apply(module.Env, module.MemberID, []byte) error { return errNotInLog }
 
 // Check implements [module.Module].
-func (m Module) Check(module.View, module.Proposal) error { return errNotInLog }
+func (m Module) Check(module.View, module.Motion) error { return errNotInLog }
 
 // Decide implements [module.Module].
-func (m Module) Decide(module.Env, module.Proposal) error { return errNotInLog }
+func (m Module) Decide(module.Env, module.Motion) error { return errNotInLog }
 
 // EndEntry implements [module.Module].
 func (m Module) EndEntry(module.Env) {}

@@ -58,26 +58,26 @@ type Reactor struct {
 	// reviews holds the spends that this member has seen, in ascending order of ID, until they have ended.
 	reviews []*review
 
-	// operatorApproved holds the open requests that the operator has approved in this process.
-	operatorApproved map[module.RequestID]bool
+	// operatorApproved holds the open proposals that the operator has approved in this process.
+	operatorApproved map[module.ProposalID]bool
 
 	// promised is the sum of review.promised.
 	promised bitcoin.Sat
 
-	// tickets holds the [Validate] events that the validator has not answered, even if their requests have ended.
+	// tickets holds the [Validate] events that the validator has not answered, even if their proposals have ended.
 	tickets    map[Ticket]*review
 	lastTicket Ticket
 
-	// cancelled lists the tickets whose requests have ended since the last Advance.
+	// cancelled lists the tickets whose proposals have ended since the last Advance.
 	cancelled []Ticket
 
 	// changed is true if a verdict or new limits have arrived since the last Advance.
 	changed bool
 }
 
-// A review is this member's progress with one open request.
+// A review is this member's progress with one open proposal.
 type review struct {
-	id     module.RequestID
+	id     module.ProposalID
 	author module.MemberID
 	spend  Spend
 
@@ -100,7 +100,7 @@ type review struct {
 // NewReactor returns the policy of one member.
 func NewReactor(cfg ReactorConfig) *Reactor {
 	cfg.Limits = cfg.Limits.sorted()
-	return &Reactor{cfg: cfg, operatorApproved: make(map[module.RequestID]bool), tickets: make(map[Ticket]*review)}
+	return &Reactor{cfg: cfg, operatorApproved: make(map[module.ProposalID]bool), tickets: make(map[Ticket]*review)}
 }
 
 // AddQueue makes a module's queued payouts count against the daily limit. queued returns the sum that the module has
@@ -120,13 +120,13 @@ func (r *Reactor) SetLimits(limits Limits) error {
 	return nil
 }
 
-// Approve records the operator's approval of an open request. A member without a validator needs this approval before
+// Approve records the operator's approval of an open proposal. A member without a validator needs this approval before
 // it votes yes (V4). Limits, pauses and the validator still apply, whereas a direct vote of the operator overrides
 // them. The approval is not stored, so it is lost in a restart.
-func (r *Reactor) Approve(id module.RequestID) { r.operatorApproved[id], r.changed = true, true }
+func (r *Reactor) Approve(id module.ProposalID) { r.operatorApproved[id], r.changed = true, true }
 
 // Check returns an error if the spend exceeds a limit by itself, regardless of other spends. Check changes nothing, so
-// a member can test its own request before it opens the request.
+// a member can test its own proposal before it opens the proposal.
 func (r *Reactor) Check(spend Spend) error { return r.cfg.Limits.check(r.cfg.Network, spend) }
 
 // Used returns the amount that counts against the daily limit at present (V3).
@@ -140,14 +140,14 @@ func (r *Reactor) Used() bitcoin.Sat {
 
 // CountVotes brings the daily limit up to date with this member's votes in the log, which include its operator's votes
 // and those of earlier processes (V3). Each reactor that calls ReviewSpend must call this from its Tick, with its own
-// local. spendOf describes one of that module's open requests, and returns false if the request is not a spend.
-func (r *Reactor) CountVotes(local module.Local, spendOf func(module.Proposal) (Spend, bool)) {
-	for _, request := range local.Requests() {
-		yes, no := slices.Contains(request.Yes, local.Self()), slices.Contains(request.No, local.Self())
-		v := r.find(request.ID)
+// local. spendOf describes one of that module's open proposals, and returns false if the proposal is not a spend.
+func (r *Reactor) CountVotes(local module.Local, spendOf func(module.Motion) (Spend, bool)) {
+	for _, proposal := range local.Proposals() {
+		yes, no := slices.Contains(proposal.Yes, local.Self()), slices.Contains(proposal.No, local.Self())
+		v := r.find(proposal.ID)
 		if v == nil && yes {
-			if spend, ok := spendOf(request.Proposal); ok {
-				v = r.add(request.Proposal, spend)
+			if spend, ok := spendOf(proposal.Motion); ok {
+				v = r.add(proposal.Motion, spend)
 			}
 		}
 		if v != nil && (yes || no) {
@@ -157,13 +157,13 @@ func (r *Reactor) CountVotes(local module.Local, spendOf func(module.Proposal) (
 	}
 }
 
-// ReviewSpend is this member's policy for a request that spends UTXOs. A reactor calls it from its Review, and returns
+// ReviewSpend is this member's policy for a proposal that spends UTXOs. A reactor calls it from its Review, and returns
 // its result: nil to vote yes, an error that wraps module.ErrUndecided to wait, or a refusal, which wraps one of this
 // package's errors. The reactor retains spend, and does not modify it.
-func (r *Reactor) ReviewSpend(local module.Local, request module.Proposal, spend Spend) error {
-	v := r.find(request.ID)
+func (r *Reactor) ReviewSpend(local module.Local, proposal module.Motion, spend Spend) error {
+	v := r.find(proposal.ID)
 	if v == nil {
-		v = r.add(request, spend)
+		v = r.add(proposal, spend)
 	}
 	v.spend, v.wait, v.validation.wanted = spend, module.Wait{}, false
 	if v.refusal == nil && !v.approved {
@@ -217,9 +217,9 @@ func (r *Reactor) Hold(local module.Local, spend Spend) module.Wait {
 	return module.Wait{}
 }
 
-// NeedsOperator reports whether this member's vote for a request still depends on a call of [Reactor.Approve] (V4).
-// author is empty for a draft, which is a request that a module has opened.
-func (r *Reactor) NeedsOperator(id module.RequestID, author module.MemberID) bool {
+// NeedsOperator reports whether this member's vote for a proposal still depends on a call of [Reactor.Approve] (V4).
+// author is empty for a draft, which is a proposal that a module has opened.
+func (r *Reactor) NeedsOperator(id module.ProposalID, author module.MemberID) bool {
 	return !r.cfg.HasValidator && author != "" && !r.operatorApproved[id]
 }
 
@@ -233,21 +233,21 @@ type undecided struct{ wait module.Wait }
 func (e *undecided) Error() string { return e.wait.Reason + ": " + e.wait.Until }
 func (e *undecided) Unwrap() error { return module.ErrUndecided }
 
-func (r *Reactor) position(id module.RequestID) (int, bool) {
-	return slices.BinarySearchFunc(r.reviews, id, func(v *review, id module.RequestID) int {
+func (r *Reactor) position(id module.ProposalID) (int, bool) {
+	return slices.BinarySearchFunc(r.reviews, id, func(v *review, id module.ProposalID) int {
 		return cmp.Compare(v.id, id)
 	})
 }
 
-func (r *Reactor) find(id module.RequestID) *review {
+func (r *Reactor) find(id module.ProposalID) *review {
 	if i, found := r.position(id); found {
 		return r.reviews[i]
 	}
 	return nil
 }
 
-func (r *Reactor) add(request module.Proposal, spend Spend) *review {
-	v := &review{id: request.ID, author: request.Author, spend: spend}
+func (r *Reactor) add(proposal module.Motion, spend Spend) *review {
+	v := &review{id: proposal.ID, author: proposal.Author, spend: spend}
 	i, _ := r.position(v.id)
 	r.reviews = slices.Insert(r.reviews, i, v)
 	return v
@@ -262,10 +262,10 @@ func (r *Reactor) promise(v *review, yes bool) {
 	r.promised += v.promised
 }
 
-// forgetEnded drops the requests that have ended. A decided spend still counts against the daily limit, as part of a
+// forgetEnded drops the proposals that have ended. A decided spend still counts against the daily limit, as part of a
 // module's queue or of the wallet's outflow.
 func (r *Reactor) forgetEnded(view module.View) {
-	maps.DeleteFunc(r.operatorApproved, func(id module.RequestID, _ bool) bool { return !view.IsOpen(id) })
+	maps.DeleteFunc(r.operatorApproved, func(id module.ProposalID, _ bool) bool { return !view.IsOpen(id) })
 	r.reviews = slices.DeleteFunc(r.reviews, func(v *review) bool {
 		if view.IsOpen(v.id) {
 			return false
@@ -278,7 +278,7 @@ func (r *Reactor) forgetEnded(view module.View) {
 	})
 }
 
-// Tick implements [module.Timer]. It runs before the reactors of higher modules review their requests.
+// Tick implements [module.Timer]. It runs before the reactors of higher modules review their proposals.
 func (r *Reactor) Tick(local module.Local) protocols.Time {
 	r.forgetEnded(local)
 	return protocols.Never
@@ -287,8 +287,8 @@ func (r *Reactor) Tick(local module.Local) protocols.Time {
 // Desired implements [module.Reactor].
 func (r *Reactor) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
 
-// Review implements [module.Reactor]. This module has no requests of its own; see [Reactor.ReviewSpend].
-func (r *Reactor) Review(module.Local, module.Proposal) error { return errNotInLog }
+// Review implements [module.Reactor]. This module has no proposals of its own; see [Reactor.ReviewSpend].
+func (r *Reactor) Review(module.Local, module.Motion) error { return errNotInLog }
 
 // Start implements [module.Service].
 func (r *Reactor) Start([]protocols.Record) error { return nil }
@@ -312,7 +312,7 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 	for _, v := range r.reviews {
 		if v.wait.Reason != "" && local.IsOpen(v.id) {
 			wait := v.wait
-			wait.Until = fmt.Sprintf("request %d: %s", v.id, wait.Until)
+			wait.Until = fmt.Sprintf("proposal %d: %s", v.id, wait.Until)
 			waits = append(waits, wait)
 		}
 	}
@@ -320,8 +320,8 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 }
 
 // Wait returns why this member has not voted on a spend. It returns false if the member has voted, or has not reviewed
-// the request.
-func (r *Reactor) Wait(id module.RequestID) (module.Wait, bool) {
+// the proposal.
+func (r *Reactor) Wait(id module.ProposalID) (module.Wait, bool) {
 	if v := r.find(id); v != nil {
 		return v.wait, v.wait.Reason != ""
 	}

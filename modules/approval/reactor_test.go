@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed/test/sim/moduletest"
 )
 
-// A spender is a module whose requests are amounts in decimal. Its statement drafts such a request.
+// A spender is a module whose proposals are amounts in decimal. Its statement drafts such a proposal.
 type spender struct {
 	approval.Module
 	name   string
@@ -25,15 +25,15 @@ type spender struct {
 	policy *approval.Reactor
 }
 
-func spendOf(p module.Proposal) (approval.Spend, bool) {
+func spendOf(p module.Motion) (approval.Spend, bool) {
 	payee := bitcoin.Payee{Script: market.Script("alice")}
 	_, err := fmt.Sscan(string(p.Body), (*int64)(&payee.Amount))
 	return approval.Spend{Kind: approval.KindPayout, Payees: []bitcoin.Payee{payee}}, err == nil
 }
 
-func (s *spender) Name() string                             { return s.name }
-func (s *spender) Check(module.View, module.Proposal) error { return nil }
-func (s *spender) Snapshot() []byte                         { return fmt.Append(nil, int64(s.queued)) }
+func (s *spender) Name() string                           { return s.name }
+func (s *spender) Check(module.View, module.Motion) error { return nil }
+func (s *spender) Snapshot() []byte                       { return fmt.Append(nil, int64(s.queued)) }
 
 func (s *spender) Restore(raw []byte) error {
 	_, err := fmt.Sscan(string(raw), (*int64)(&s.queued))
@@ -45,7 +45,7 @@ func (s *spender) Apply(env module.Env, _ module.MemberID, statement []byte) err
 	return nil
 }
 
-func (s *spender) Decide(_ module.Env, p module.Proposal) error {
+func (s *spender) Decide(_ module.Env, p module.Motion) error {
 	spend, _ := spendOf(p)
 	s.queued += spend.Leaving()
 	return nil
@@ -58,7 +58,7 @@ func (s *spender) Tick(local module.Local) protocols.Time {
 	return protocols.Never
 }
 
-func (s *spender) Review(local module.Local, p module.Proposal) error {
+func (s *spender) Review(local module.Local, p module.Motion) error {
 	spend, _ := spendOf(p)
 	return s.policy.ReviewSpend(local, p, spend)
 }
@@ -123,7 +123,7 @@ func (w *world) answer(m *member, ticket approval.Ticket, verdict approval.Verdi
 	})
 }
 
-func (w *world) open(name string, amount int) *moduletest.Request {
+func (w *world) open(name string, amount int) *moduletest.Proposal {
 	return w.Members[1].Open(name, fmt.Append(nil, amount))
 }
 
@@ -137,20 +137,20 @@ func (w *world) setLimits(limits approval.Limits) {
 	w.Settle()
 }
 
-func (w *world) wantWait(r *moduletest.Request, reason string) module.Wait {
+func (w *world) wantWait(r *moduletest.Proposal, reason string) module.Wait {
 	w.t.Helper()
 	wait, _ := w.Members[0].App.Wait(r.ID)
 	if !r.IsOpen() || wait.Reason != reason {
-		w.t.Fatalf("request %d has outcome %q and waits for %+v, want it open and waiting for %s",
+		w.t.Fatalf("proposal %d has outcome %q and waits for %+v, want it open and waiting for %s",
 			r.ID, r.Outcome, wait, reason)
 	}
 	return wait
 }
 
-func (w *world) wantDecided(r *moduletest.Request) {
+func (w *world) wantDecided(r *moduletest.Proposal) {
 	w.t.Helper()
 	if !r.IsDecided() {
-		w.t.Fatalf("request %d has outcome %q, want it decided; waits: %v", r.ID, r.Outcome, w.Members[0].Waits())
+		w.t.Fatalf("proposal %d has outcome %q, want it decided; waits: %v", r.ID, r.Outcome, w.Members[0].Waits())
 	}
 }
 
@@ -226,7 +226,7 @@ func TestAnswerStandsUntilItsVoteIsInTheLog(t *testing.T) {
 		before, after bitcoin.Sat
 		want          error
 	}{{1, 0, approval.ErrSpendLimit}, {0, 1, nil}} {
-		draft := module.Proposal{Kind: module.Request, ID: module.RequestID(100 + i), Body: []byte("500")}
+		draft := module.Motion{Kind: module.Proposal, ID: module.ProposalID(100 + i), Body: []byte("500")}
 		spend, _ := spendOf(draft)
 		for _, limit := range []bitcoin.Sat{c.before, c.after} {
 			if err := m.App.SetLimits(approval.Limits{Spend: limit}); err != nil {
@@ -281,8 +281,8 @@ func TestSimultaneousSpendsShareTheDailyLimit(t *testing.T) {
 			_ = w.Members[0].Submit(name, []byte("600"))
 		}
 	})
-	w.wantDecided(w.Requests("a")[0])
-	w.wantWait(w.Requests("b")[0], approval.WaitDailyLimit)
+	w.wantDecided(w.Proposals("a")[0])
+	w.wantWait(w.Proposals("b")[0], approval.WaitDailyLimit)
 }
 
 // TestOpenVotesCountAfterALostDisk checks rule V3: the member reads its open votes, also its operator's, from the log.
@@ -312,7 +312,7 @@ func TestWithoutAValidatorOnlyDraftsAreApproved(t *testing.T) {
 	for _, amount := range []string{"600", "601"} {
 		_ = w.Members[0].Submit("b", []byte(amount))
 	}
-	drafts := w.Requests("b")
+	drafts := w.Proposals("b")
 	if w.wantDecided(drafts[0]); drafts[1].Outcome != replica.Refused {
 		t.Errorf("a draft above the limit has outcome %q, want a refusal", drafts[1].Outcome)
 	}
@@ -323,7 +323,7 @@ func TestValidatorDecidesDraftsToo(t *testing.T) {
 	for _, vote := range []approval.Vote{approval.Refuse, 99} {
 		w := newWorld(t, approval.Limits{}, always(vote))
 		_ = w.Members[0].Submit("a", []byte("5"))
-		draft := w.Requests("a")[0]
+		draft := w.Proposals("a")[0]
 		err := draft.Objections[w.Members[0].ID]
 		if draft.Outcome != replica.Refused || !errors.Is(err, approval.ErrValidator) ||
 			!strings.HasSuffix(err.Error(), "be cause") {
@@ -348,15 +348,15 @@ func TestLaterIsRepeatedWithGrowingDelays(t *testing.T) {
 }
 
 // TestOneAuthorCannotOccupyTheValidator checks rule V5: questions are limited for each author, and end with their
-// request.
+// proposal.
 func TestOneAuthorCannotOccupyTheValidator(t *testing.T) {
 	w := newWorld(t, approval.Limits{}, always(0))
-	var flood []*moduletest.Request
+	var flood []*moduletest.Proposal
 	for i := range approval.MaxValidations + 1 {
 		flood = append(flood, w.open("a", i+1))
 	}
 	other := w.Members[2].Open("a", []byte("7"))
-	if n := len(w.asked); n != approval.MaxValidations+1 || w.asked[n-1].Request != other.ID {
+	if n := len(w.asked); n != approval.MaxValidations+1 || w.asked[n-1].Proposal != other.ID {
 		t.Fatalf("the validator got %d questions, want %d of the flood and then the other author's", n, n-1)
 	}
 	w.Members[1].Withdraw(flood[0])
@@ -364,18 +364,18 @@ func TestOneAuthorCannotOccupyTheValidator(t *testing.T) {
 		t.Fatalf("cancelled tickets = %v, want %d", w.cancelled, w.asked[0].Ticket)
 	}
 	w.answer(w.Members[0], w.cancelled[0], approval.Verdict{Vote: approval.Approve})
-	if last := w.asked[len(w.asked)-1]; last.Request != flood[approval.MaxValidations].ID {
-		t.Errorf("the last question is about request %d, want the end of the flood", last.Request)
+	if last := w.asked[len(w.asked)-1]; last.Proposal != flood[approval.MaxValidations].ID {
+		t.Errorf("the last question is about proposal %d, want the end of the flood", last.Proposal)
 	}
 }
 
 func TestValidatorCannotChangeTheSpend(t *testing.T) {
 	w := newWorld(t, approval.Limits{}, always(0))
-	m, request := w.Members[0], w.open("a", 5)
-	spend, _ := spendOf(module.Proposal{Body: request.Body})
+	m, proposal := w.Members[0], w.open("a", 5)
+	spend, _ := spendOf(module.Motion{Body: proposal.Body})
 	spend.Tx, spend.Context = wire.NewMsgTx(2), []byte{1}
 	policy := approval.NewReactor(approval.ReactorConfig{Wallet: w, Guard: w, HasValidator: true})
-	_ = policy.ReviewSpend(m.Local("a"), module.Proposal{ID: request.ID, Author: request.Author}, spend)
+	_ = policy.ReviewSpend(m.Local("a"), module.Motion{ID: proposal.ID, Author: proposal.Author}, spend)
 	effects, _, _ := policy.Advance(m.Local(approval.Name))
 	got := moduletest.Only[approval.Validate](effects.Out)[0].Spend
 	got.Tx.Version, got.Context[0], got.Payees[0].Script[0] = 9, 9, 9

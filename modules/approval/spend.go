@@ -17,7 +17,7 @@ const (
 	KindPayday = "payday" // the payment of a pool's miners, which a module requests by a fixed rule
 )
 
-// A Spend describes the funds that a request would take out of the federation. All amounts are at least 0, and add up
+// A Spend describes the funds that a proposal would take out of the federation. All amounts are at least 0, and add up
 // to at most bitcoin.MaxMoney.
 type Spend struct {
 	Kind string

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// MaxValidations is the largest number of one author's requests that the validator checks concurrently. All drafts
-	// together count as the requests of one additional author.
+	// MaxValidations is the largest number of one author's proposals that the validator checks concurrently. All drafts
+	// together count as the proposals of one additional author.
 	MaxValidations = 16
 
 	// MaxReason is the number of characters to which the reason of a verdict is cut.
@@ -26,15 +26,15 @@ const (
 // each such event with exactly one call of [Reactor.Verdict], even after [ValidationCancelled]. The receiver owns
 // all slices.
 //
-// The validator can be asked about one request several times: after Later, and after a restart (V5).
+// The validator can be asked about one proposal several times: after Later, and after a restart (V5).
 type Validate struct {
-	Ticket  Ticket
-	Request module.RequestID
-	Author  module.MemberID // empty for a draft
-	Spend   Spend
+	Ticket   Ticket
+	Proposal module.ProposalID
+	Author   module.MemberID // empty for a draft
+	Spend    Spend
 }
 
-// ValidationCancelled says that a verdict is no longer needed, because the request has ended. The driver should
+// ValidationCancelled says that a verdict is no longer needed, because the proposal has ended. The driver should
 // interrupt the validator.
 type ValidationCancelled struct{ Ticket Ticket }
 
@@ -61,7 +61,7 @@ type Verdict struct {
 	Reason string
 }
 
-// A validation is the validator's progress with one request.
+// A validation is the validator's progress with one proposal.
 type validation struct {
 	// wanted is true while the last review found that only the validator's approval is missing.
 	wanted bool
@@ -78,7 +78,7 @@ type validation struct {
 	reason           string
 }
 
-// ask emits the [Validate] events that are due, oldest request first, and returns when the next event is due.
+// ask emits the [Validate] events that are due, oldest proposal first, and returns when the next event is due.
 func (r *Reactor) ask(now protocols.Time, fx *module.Effects) protocols.Time {
 	asking := make(map[module.MemberID]int)
 	for _, v := range r.tickets {
@@ -94,7 +94,7 @@ func (r *Reactor) ask(now protocols.Time, fx *module.Effects) protocols.Time {
 			asking[v.author]++
 			r.lastTicket++
 			q.ticket, r.tickets[r.lastTicket] = r.lastTicket, v
-			fx.Out = append(fx.Out, Validate{Ticket: q.ticket, Request: v.id, Author: v.author, Spend: v.spend.clone()})
+			fx.Out = append(fx.Out, Validate{Ticket: q.ticket, Proposal: v.id, Author: v.author, Spend: v.spend.clone()})
 		}
 	}
 	return deadline

@@ -163,7 +163,7 @@ func (w *world) apply() (*member, bond.Deposit) {
 	m := w.NewNode()
 	deposit := w.deposit(m)
 	w.mine(6)
-	w.MustDecide(membership.Name, bonds.AdmitRequest(m.Card, "", deposit))
+	w.MustDecide(membership.Name, bonds.AdmitProposal(m.Card, "", deposit))
 	return m, deposit
 }
 

@@ -71,13 +71,13 @@ func (m *Module) MatchDeposit(card *membership.Card, at wire.OutPoint, utxo chai
 	return bond.Deposit{}, fmt.Errorf("%w: it does not pay a deposit address of %s", ErrDeposit, card.Name)
 }
 
-// AdmitRequest returns the request to the module membership that admits a node which has paid a deposit. A node that
-// pays after its admission needs only [membership.AdmitRequest].
-func AdmitRequest(card *membership.Card, replaces module.MemberID, deposit bond.Deposit) []byte {
-	return membership.AdmitRequestWithDeposit(card, replaces, codec.Write(depositForm(&deposit)))
+// AdmitProposal returns the proposal to the module membership that admits a node which has paid a deposit. A node that
+// pays after its admission needs only [membership.AdmitProposal].
+func AdmitProposal(card *membership.Card, replaces module.MemberID, deposit bond.Deposit) []byte {
+	return membership.AdmitProposalWithDeposit(card, replaces, codec.Write(depositForm(&deposit)))
 }
 
-// DecodeDeposit reads membership.Request.Deposit, or returns [ErrMalformed].
+// DecodeDeposit reads membership.Proposal.Deposit, or returns [ErrMalformed].
 func DecodeDeposit(raw []byte) (bond.Deposit, error) {
 	var deposit bond.Deposit
 	if !codec.Read(raw, depositForm(&deposit)) {

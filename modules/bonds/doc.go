@@ -10,6 +10,6 @@
 // attempt of a transition confirms, or how often a reorganisation replaces it. Transitions are payments of package
 // wallet, which signs and broadcasts them and bumps their fees.
 //
-// The module has no requests. Its one finding says that the next transition is due, and its one statement is a
+// The module has no proposals. Its one finding says that the next transition is due, and its one statement is a
 // founder's endorsement of the first descriptor.
 package bonds

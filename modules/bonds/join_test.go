@@ -60,7 +60,7 @@ func TestFounderThatNeverPaysIsRemovedOrReplaced(t *testing.T) {
 		want := 3
 		if isReplaced {
 			replacement := w.NewNode()
-			w.MustDecide(membership.Name, bonds.AdmitRequest(replacement.Card, w.Members[3].ID, w.deposit(replacement)))
+			w.MustDecide(membership.Name, bonds.AdmitProposal(replacement.Card, w.Members[3].ID, w.deposit(replacement)))
 			want++
 		} else {
 			w.Remove(w.Members[3])
@@ -130,7 +130,7 @@ func TestInvitedNodePaysToAnOlderKey(t *testing.T) {
 	}
 	deposit, err := w.app().bonds.MatchDeposit(newcomer.Card, at, utxo)
 	w.must(err)
-	w.MustDecide(membership.Name, bonds.AdmitRequest(newcomer.Card, "", deposit))
+	w.MustDecide(membership.Name, bonds.AdmitProposal(newcomer.Card, "", deposit))
 	w.mine(6)
 	w.wantMember(newcomer, true, "six blocks after its transition")
 	joined := w.verify(3)[2].Joined
@@ -146,8 +146,8 @@ func TestUnusableDepositsAreLeftAlone(t *testing.T) {
 	old, small, outsider := w.NewNode(), w.NewNode(), w.NewNode()
 	oldDeposit, foreign := w.deposit(old), w.deposit(outsider)
 	w.mine(25)
-	w.MustDecide(membership.Name, bonds.AdmitRequest(old.Card, "", oldDeposit))
-	w.MustDecide(membership.Name, bonds.AdmitRequest(small.Card, "", foreign))
+	w.MustDecide(membership.Name, bonds.AdmitProposal(old.Card, "", oldDeposit))
+	w.MustDecide(membership.Name, bonds.AdmitProposal(small.Card, "", foreign))
 	address, err := w.app().bonds.DepositAddress(small.Card)
 	w.must(err)
 	w.market.Pay(address.Script, w.params.Deposit()-1)
@@ -157,9 +157,9 @@ func TestUnusableDepositsAreLeftAlone(t *testing.T) {
 	w.wantStage(small, bonds.Missing, "with a small deposit and another node's deposit")
 
 	unknownKey := bond.Deposit{OutPoint: foreign.OutPoint, Key: outsider.Card.Host}
-	request := w.Decide(membership.Name, bonds.AdmitRequest(outsider.Card, "", unknownKey))
-	if !errors.Is(request.Err, bonds.ErrDepositKey) {
-		t.Errorf("admission with a deposit under a foreign key: error %v, want %v", request.Err, bonds.ErrDepositKey)
+	proposal := w.Decide(membership.Name, bonds.AdmitProposal(outsider.Card, "", unknownKey))
+	if !errors.Is(proposal.Err, bonds.ErrDepositKey) {
+		t.Errorf("admission with a deposit under a foreign key: error %v, want %v", proposal.Err, bonds.ErrDepositKey)
 	}
 
 	w.mine(19)

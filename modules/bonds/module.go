@@ -16,10 +16,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Errors for statements, proposals and deposits that the module refuses.
+// Errors for statements, motions and deposits that the module refuses.
 var (
-	ErrMalformed = errors.New("bonds: malformed statement, proposal or deposit")
-	ErrStale     = errors.New("bonds: the statement or proposal is for another transition")
+	ErrMalformed = errors.New("bonds: malformed statement, motion or deposit")
+	ErrStale     = errors.New("bonds: the statement or motion is for another transition")
 )
 
 // Membership is what this module needs of [membership.Module].
@@ -121,14 +121,14 @@ func (m *Module) Federation() *bond.Federation { return m.federation }
 // Params returns the settings from the charter.
 func (m *Module) Params() Params { return m.params }
 
-// Check returns an error unless a proposal is the finding for a transition that can begin now.
-func (m *Module) Check(view module.View, p module.Proposal) error {
+// Check returns an error unless a motion is the finding for a transition that can begin now.
+func (m *Module) Check(view module.View, p module.Motion) error {
 	_, _, err := m.checkFinding(view, p)
 	return err
 }
 
 // Decide begins a transition.
-func (m *Module) Decide(env module.Env, p module.Proposal) error {
+func (m *Module) Decide(env module.Env, p module.Motion) error {
 	terms, first, err := m.checkFinding(env, p)
 	if err != nil {
 		return err

@@ -36,8 +36,8 @@ func (m *Module) finding() []byte {
 	return codec.Write(func(c *codec.Codec) { bitcoin.FormOutPoint(c, &spent) })
 }
 
-// checkFinding returns the payment that a proposal begins.
-func (m *Module) checkFinding(view module.View, p module.Proposal) (wallet.Terms, wallet.Attempt, error) {
+// checkFinding returns the payment that a motion begins.
+func (m *Module) checkFinding(view module.View, p module.Motion) (wallet.Terms, wallet.Attempt, error) {
 	switch {
 	case p.Kind != module.Finding:
 		return wallet.Terms{}, wallet.Attempt{}, ErrMalformed

@@ -70,5 +70,5 @@ func (r *Reactor) endorse(self module.MemberID) (statements [][]byte) {
 	return statements
 }
 
-// Review refuses everything, because the module has no requests.
-func (r *Reactor) Review(module.Local, module.Proposal) error { return ErrMalformed }
+// Review refuses everything, because the module has no proposals.
+func (r *Reactor) Review(module.Local, module.Motion) error { return ErrMalformed }

@@ -155,7 +155,7 @@ func TestSecondFoundingWaitsForTheOperators(t *testing.T) {
 	if len(open) != 1 || open[0].State != wallet.Orphaned {
 		t.Fatalf("%d transitions are unconfirmed, want only the orphaned first transition", len(open))
 	}
-	w.MustDecide(wallet.Name, wallet.AbandonRequest(open[0].ID))
+	w.MustDecide(wallet.Name, wallet.AbandonProposal(open[0].ID))
 	w.mine(6)
 	w.verify(1)
 }
@@ -232,11 +232,11 @@ func TestKeyOfTheStateOutputIsNotRetired(t *testing.T) {
 	}
 	w.Rotate()
 	w.mine(99)
-	if err := w.Members[0].Check(keys.Name, module.Request, keys.RetireRequest(first.Name)); err == nil {
+	if err := w.Members[0].Check(keys.Name, module.Proposal, keys.RetireProposal(first.Name)); err == nil {
 		t.Errorf("the first key can be retired while a reorganisation can give it the bonds again")
 	}
 	w.mine(2)
-	w.MustDecide(keys.Name, keys.RetireRequest(first.Name))
+	w.MustDecide(keys.Name, keys.RetireProposal(first.Name))
 	w.Rotate()
 	w.mine(6)
 	w.verify(3)

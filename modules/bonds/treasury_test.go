@@ -26,9 +26,9 @@ func (w *world) payOut(payee string, value bitcoin.Sat) {
 	payees := []bitcoin.Payee{{Script: market.Script(payee), Amount: value}}
 	list, err := bitcoin.NewPayoutList(bitcoin.Regtest, payee, payees)
 	w.must(err)
-	request, err := treasury.PayoutRequest(list, 0, nil)
+	proposal, err := treasury.PayoutProposal(list, 0, nil)
 	w.must(err)
-	w.MustDecide(treasury.Name, request)
+	w.MustDecide(treasury.Name, proposal)
 	w.mine(1)
 	if got := w.market.Balance(market.Script(payee)); got != value {
 		w.t.Fatalf("the payee %q has %v after one block, want %v", payee, got, value)
@@ -74,7 +74,7 @@ func TestFirstAddressOutlivesRenewalsAndReplacements(t *testing.T) {
 	}
 	for _, founder := range replaced {
 		successor := w.NewNode()
-		w.MustDecide(membership.Name, bonds.AdmitRequest(successor.Card, founder.ID, w.deposit(successor)))
+		w.MustDecide(membership.Name, bonds.AdmitProposal(successor.Card, founder.ID, w.deposit(successor)))
 		for range 3 { // the deposit, the bond, and the refund
 			w.mine(6)
 		}

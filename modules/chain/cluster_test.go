@@ -49,20 +49,20 @@ type fakeEnv struct {
 	events    []module.Event
 }
 
-func (e *fakeEnv) Committee() module.Committee    { return e.committee }
-func (e *fakeEnv) Version() uint32                { return 1 }
-func (e *fakeEnv) IsOpen(module.RequestID) bool   { return false }
-func (e *fakeEnv) Blob(hash module.Hash) []byte   { return e.blobs[hash] }
-func (e *fakeEnv) Emit(event module.Event)        { e.events = append(e.events, event) }
-func (e *fakeEnv) Draft([]byte) module.RequestID  { panic("the chain module drafts nothing") }
-func (e *fakeEnv) Slot() uint64                   { panic("the chain module reads no slot") }
-func (e *fakeEnv) Withdraw(module.RequestID)      { panic("the chain module drafts nothing") }
-func (e *fakeEnv) Self() module.MemberID          { return e.self }
-func (e *fakeEnv) Now() protocols.Time            { return e.now }
-func (e *fakeEnv) Date() int64                    { return 0 }
-func (e *fakeEnv) ConfirmedDate() int64           { return 0 }
-func (e *fakeEnv) LastCommand() protocols.Time    { return e.now }
-func (e *fakeEnv) Requests() []module.OpenRequest { return nil }
+func (e *fakeEnv) Committee() module.Committee      { return e.committee }
+func (e *fakeEnv) Version() uint32                  { return 1 }
+func (e *fakeEnv) IsOpen(module.ProposalID) bool    { return false }
+func (e *fakeEnv) Blob(hash module.Hash) []byte     { return e.blobs[hash] }
+func (e *fakeEnv) Emit(event module.Event)          { e.events = append(e.events, event) }
+func (e *fakeEnv) Draft([]byte) module.ProposalID   { panic("the chain module drafts nothing") }
+func (e *fakeEnv) Slot() uint64                     { panic("the chain module reads no slot") }
+func (e *fakeEnv) Withdraw(module.ProposalID)       { panic("the chain module drafts nothing") }
+func (e *fakeEnv) Self() module.MemberID            { return e.self }
+func (e *fakeEnv) Now() protocols.Time              { return e.now }
+func (e *fakeEnv) Date() int64                      { return 0 }
+func (e *fakeEnv) ConfirmedDate() int64             { return 0 }
+func (e *fakeEnv) LastCommand() protocols.Time      { return e.now }
+func (e *fakeEnv) Proposals() []module.OpenProposal { return nil }
 
 func (e *fakeEnv) PutBlob(content []byte) module.Hash {
 	if len(content) > module.MaxBlobSize {
@@ -272,7 +272,7 @@ func (c *cluster) step() (changed bool) {
 	return changed
 }
 
-func asFinding(body []byte) module.Proposal { return module.Proposal{Kind: module.Finding, Body: body} }
+func asFinding(body []byte) module.Motion { return module.Motion{Kind: module.Finding, Body: body} }
 
 // endEntry ends an entry, and checks that the observer and a restored copy have the same state.
 func (c *cluster) endEntry() {

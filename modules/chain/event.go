@@ -32,8 +32,8 @@ type OutputsIgnored struct {
 type ImportEnded struct {
 	OutPoint wire.OutPoint
 
-	// Request is the ID of the operator's request, or 0 if a module started the import.
-	Request module.RequestID
+	// Proposal is the ID of the operator's proposal, or 0 if a module started the import.
+	Proposal module.ProposalID
 
 	// Found is true if the output is unspent and has the expected script. The state then tracks it.
 	Found bool

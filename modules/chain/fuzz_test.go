@@ -20,7 +20,7 @@ func busyCluster(tb testing.TB) *cluster {
 	return c
 }
 
-// FuzzModule applies an arbitrary statement, request or finding. An error must change nothing, Check must agree with
+// FuzzModule applies an arbitrary statement, proposal or finding. An error must change nothing, Check must agree with
 // Decide, and whatever was accepted must survive a snapshot and be undone by a rewind.
 func FuzzModule(f *testing.F) {
 	c := busyCluster(f)
@@ -39,14 +39,14 @@ func FuzzModule(f *testing.F) {
 		body := seed.encode()
 		f.Add(uint8(module.Finding), append(body[:1], body[33:]...))
 	}
-	f.Add(uint8(module.Request), ImportRequest([]Import{c.importOf(wire.OutPoint{}, 9)}))
+	f.Add(uint8(module.Proposal), ImportProposal([]Import{c.importOf(wire.OutPoint{}, 9)}))
 	f.Add(uint8(0), codec.Write((&report{rate: 500, feeMax: 9000}).form))
 
 	f.Fuzz(func(t *testing.T, kind uint8, body []byte) {
 		c := busyCluster(t)
 		c.observers = nil // a threshold of faulty members can decide transactions that no chain has
 		c.skipsRestore = true
-		p := module.Proposal{Kind: module.Kind(kind), Body: body, ID: 1}
+		p := module.Motion{Kind: module.Kind(kind), Body: body, ID: 1}
 		if tip := c.tip().hash; p.Kind == module.Finding && len(body) > 0 {
 			p.Body = bytes.Join([][]byte{body[:1], tip[:], body[1:]}, nil)
 		}

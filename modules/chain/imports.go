@@ -35,13 +35,13 @@ func formImports(c *codec.Codec, imports *[]Import) {
 	c.Check(len(*imports) > 0)
 }
 
-// ImportRequest encodes this module's only request: to track 1 to MaxImports outputs of earlier blocks (C4).
-func ImportRequest(imports []Import) []byte {
+// ImportProposal encodes this module's only proposal: to track 1 to MaxImports outputs of earlier blocks (C4).
+func ImportProposal(imports []Import) []byte {
 	return codec.Write(func(c *codec.Codec) { formImports(c, &imports) })
 }
 
-// ParseRequest decodes a request, or returns ErrMalformed.
-func ParseRequest(body []byte) ([]Import, error) {
+// ParseProposal decodes a proposal, or returns ErrMalformed.
+func ParseProposal(body []byte) ([]Import, error) {
 	var imports []Import
 	if !codec.Read(body, func(c *codec.Codec) { formImports(c, &imports) }) {
 		return nil, ErrMalformed
@@ -52,14 +52,14 @@ func ParseRequest(body []byte) ([]Import, error) {
 // A pendingImport is an output that the members have yet to look up in their nodes.
 type pendingImport struct {
 	number   uint64
-	request  module.RequestID // 0 if a module started the import
+	proposal module.ProposalID // 0 if a module started the import
 	outPoint wire.OutPoint
 	watch    Watch
 }
 
 func (p *pendingImport) form(c *codec.Codec) {
 	codec.Int(c, 8, &p.number)
-	codec.Int(c, 8, &p.request)
+	codec.Int(c, 8, &p.proposal)
 	bitcoin.FormOutPoint(c, &p.outPoint)
 	p.watch.form(c)
 }
@@ -88,18 +88,18 @@ func (m *Module) beginImport(p pendingImport) {
 
 func (m *Module) endImport(env module.Env, p pendingImport, found bool) {
 	m.imports = slices.DeleteFunc(m.imports, func(other pendingImport) bool { return other.number == p.number })
-	env.Emit(ImportEnded{OutPoint: p.outPoint, Request: p.request, Found: found})
+	env.Emit(ImportEnded{OutPoint: p.outPoint, Proposal: p.proposal, Found: found})
 }
 
-// prepareImport checks an operator's request.
-func (m *Module) prepareImport(p module.Proposal) (action, error) {
-	imports, err := ParseRequest(p.Body)
+// prepareImport checks an operator's proposal.
+func (m *Module) prepareImport(p module.Motion) (action, error) {
+	imports, err := ParseProposal(p.Body)
 	if err != nil {
 		return nil, err
 	}
 	count := len(imports)
 	for _, pending := range m.imports {
-		if pending.request != 0 {
+		if pending.proposal != 0 {
 			count++
 		}
 	}
@@ -115,7 +115,7 @@ func (m *Module) prepareImport(p module.Proposal) (action, error) {
 		for _, i := range imports {
 			owner := findBranch(m.branches, i.Path.Branch).owner
 			w := Watch{Script: m.scriptAt(i.Key, i.Path), Owner: owner, Key: i.Key, Path: i.Path}
-			m.beginImport(pendingImport{request: p.ID, outPoint: i.OutPoint, watch: w})
+			m.beginImport(pendingImport{proposal: p.ID, outPoint: i.OutPoint, watch: w})
 		}
 	}, nil
 }

@@ -16,9 +16,9 @@ func (c *cluster) importOf(op wire.OutPoint, index uint32) Import {
 	return Import{OutPoint: op, Key: c.TreasuryKeys()[0], Path: bitcoin.Path{Branch: bitcoin.Receive, Index: index}}
 }
 
-// decideImport decides an operator's request with the number 7.
+// decideImport decides an operator's proposal with the number 7.
 func (c *cluster) decideImport(imports ...Import) error {
-	return c.Decide(c.env, module.Proposal{Kind: module.Request, ID: 7, Body: ImportRequest(imports)})
+	return c.Decide(c.env, module.Motion{Kind: module.Proposal, ID: 7, Body: ImportProposal(imports)})
 }
 
 // TestImportFindsOnlyUnspentOutputsAndReadsNoBlock checks rule C4: nothing makes members rescan.
@@ -40,7 +40,7 @@ func TestImportFindsOnlyUnspentOutputsAndReadsNoBlock(t *testing.T) {
 	c.wantBalance(11_000)
 	var want []ImportEnded
 	for index, found := range []bool{true, false, false, true} {
-		want = append(want, ImportEnded{OutPoint: outPoint(missed, uint32(index)), Request: 7, Found: found})
+		want = append(want, ImportEnded{OutPoint: outPoint(missed, uint32(index)), Proposal: 7, Found: found})
 	}
 	if got := eventsOf[ImportEnded](c); !slices.Equal(got, want) {
 		t.Errorf("events = %+v, want %+v", got, want)
@@ -115,7 +115,7 @@ func TestImportWaitsForFailingNodesWhileBlocksGoOn(t *testing.T) {
 	}
 }
 
-func TestImportRequestIsCheckedAndBounded(t *testing.T) {
+func TestImportProposalIsCheckedAndBounded(t *testing.T) {
 	c := newCluster(t)
 	valid := c.importOf(wire.OutPoint{}, 0)
 	otherBranch := valid

@@ -16,9 +16,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Errors for statements and proposals that the module refuses.
+// Errors for statements and motions that the module refuses.
 var (
-	ErrMalformed = errors.New("chain: malformed statement or proposal")
+	ErrMalformed = errors.New("chain: malformed statement or motion")
 	ErrStale     = errors.New("chain: the finding is out of date")
 	ErrUnknown   = errors.New("chain: unknown key or branch")
 	ErrLimit     = errors.New("chain: too many imports")
@@ -186,14 +186,14 @@ func (m *Module) Header(height bitcoin.Height) (hash chainhash.Hash, time int64,
 // A result that another module has computed from these stays valid while the number is the same.
 func (m *Module) Revision() uint64 { return m.revision }
 
-// Check returns an error if a proposal cannot take effect now.
-func (m *Module) Check(view module.View, p module.Proposal) error {
+// Check returns an error if a motion cannot take effect now.
+func (m *Module) Check(view module.View, p module.Motion) error {
 	_, err := m.prepare(view, p)
 	return err
 }
 
 // Decide connects or disconnects blocks, begins an import, or ends an import.
-func (m *Module) Decide(env module.Env, p module.Proposal) error {
+func (m *Module) Decide(env module.Env, p module.Motion) error {
 	execute, err := m.prepare(env, p)
 	if err == nil {
 		execute(env)
@@ -201,12 +201,12 @@ func (m *Module) Decide(env module.Env, p module.Proposal) error {
 	return err
 }
 
-// An action executes a proposal that has been checked. It cannot fail.
+// An action executes a motion that has been checked. It cannot fail.
 type action func(env module.Env)
 
-// prepare checks a proposal without changing the state.
-func (m *Module) prepare(view module.View, p module.Proposal) (action, error) {
-	if p.Kind == module.Request {
+// prepare checks a motion without changing the state.
+func (m *Module) prepare(view module.View, p module.Motion) (action, error) {
+	if p.Kind == module.Proposal {
 		return m.prepareImport(p)
 	}
 	var f finding

@@ -252,11 +252,11 @@ func (r *Reactor) startLookUp() module.Effects {
 }
 
 // Review leaves every import to the operator.
-func (r *Reactor) Review(module.Local, module.Proposal) error { return module.ErrUndecided }
+func (r *Reactor) Review(module.Local, module.Motion) error { return module.ErrUndecided }
 
-// Describe returns one line about a request.
+// Describe returns one line about a proposal.
 func (r *Reactor) Describe(body []byte) string {
-	imports, err := ParseRequest(body)
+	imports, err := ParseProposal(body)
 	switch {
 	case err != nil:
 		return "malformed import"

@@ -48,12 +48,12 @@ type timedModule struct {
 	*stopwatch
 }
 
-func (m timedModule) Check(view module.View, p module.Proposal) error {
+func (m timedModule) Check(view module.View, p module.Motion) error {
 	defer m.measure("Check")()
 	return m.Module.Check(view, p)
 }
 
-func (m timedModule) Decide(env module.Env, p module.Proposal) error {
+func (m timedModule) Decide(env module.Env, p module.Motion) error {
 	defer m.measure("Decide")()
 	return m.Module.Decide(env, p)
 }
@@ -78,9 +78,9 @@ func (r timedReactor) Desired(local module.Local) (statements, findings [][]byte
 	return r.Reactor.Desired(local)
 }
 
-func (r timedReactor) Review(local module.Local, request module.Proposal) error {
+func (r timedReactor) Review(local module.Local, proposal module.Motion) error {
 	defer r.measure("Review")()
-	return r.Reactor.Review(local, request)
+	return r.Reactor.Review(local, proposal)
 }
 
 func (r timedReactor) Advance(local module.Local) (module.Effects, bool, protocols.Time) {

@@ -35,12 +35,12 @@ type Assigned struct {
 	Script []byte
 }
 
-// PaydayDrafted reports that the module has opened the request for a payday, which members now review.
+// PaydayDrafted reports that the module has opened the proposal for a payday, which members now review.
 type PaydayDrafted struct{ Payday Payday }
 
-// PaydayVoided reports that the module has withdrawn the request for a payday, because an input has changed or a day
+// PaydayVoided reports that the module has withdrawn the proposal for a payday, because an input has changed or a day
 // has passed.
-type PaydayVoided struct{ Request module.RequestID }
+type PaydayVoided struct{ Proposal module.ProposalID }
 
 // PaydayDecided reports that the members have approved a payday. The owners of its inputs can no longer be corrected,
 // and the wallet has begun the payment of its fan-out transaction.

@@ -24,7 +24,7 @@ func newBusyWorld(t testing.TB) (*world, []moduletest.Op) {
 		{Kind: moduletest.Statement, Body: hub.ReportStatement(undecided, module.Hash{1})},
 		{Kind: moduletest.Statement, Body: hub.CertificateStatement(1)},
 		{Kind: moduletest.Decision, Body: w.Drafts(hub.Name)[0].Body},
-		{Kind: moduletest.Decision, Body: must(hub.AssignRequest(bitcoin.Regtest, "Typo", market.Script("bob")))},
+		{Kind: moduletest.Decision, Body: must(hub.AssignProposal(bitcoin.Regtest, "Typo", market.Script("bob")))},
 		{Kind: moduletest.Finding, Body: hub.Credits(provisional, 1, weights{"bob": 1e8}.table())[0]},
 		{Kind: moduletest.Finding, Body: hub.RenewalFinding(provisional)},
 		{Kind: moduletest.Finding, Body: hub.Credits(undecided, 0, weights{"bob": 1e8 - 1, "Typo": 1}.table())[0]},
@@ -76,7 +76,7 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		w.Members[0].App.reactor.Describe(data)
-		hub.ParseRequest(data)
+		hub.ParseProposal(data)
 		if !hub.IsCanonical(data) {
 			t.Errorf("%x decodes to a value that has another encoding", data)
 		}

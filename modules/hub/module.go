@@ -46,7 +46,7 @@ type Module struct {
 	tables      tableStore
 
 	// splits is the cache of [Module.split]. It is no part of the state, and no result depends on it.
-	splits map[module.RequestID]*pool.Payday
+	splits map[module.ProposalID]*pool.Payday
 }
 
 var _ interface {
@@ -65,9 +65,9 @@ type state struct {
 	// threshold.
 	endorsements []pool.Endorsement
 
-	// draft is the ID of the open request for a payday, or 0. The module opens no further such request before the
+	// draft is the ID of the open proposal for a payday, or 0. The module opens no further such proposal before the
 	// height nextPayday.
-	draft      module.RequestID
+	draft      module.ProposalID
 	nextPayday bitcoin.Height
 
 	// skipped is why the last try to draft a payday has failed, if it has.
@@ -105,7 +105,7 @@ func New(charter Charter, keys Keys, chain *chain.Module, wallet *wallet.Module,
 		records: blobmap.WithForm((*record).form), rewards: blobmap.WithForm((*reward).form),
 		paydays: blobmap.WithForm((*payday).form), assignments: blobmap.WithForm((*Assignment).form),
 		tables: tableStore{blobmap.New(chunk.encode, decodeChunk)},
-		splits: make(map[module.RequestID]*pool.Payday),
+		splits: make(map[module.ProposalID]*pool.Payday),
 	}
 	keys.AddUser(m)
 	chain.WatchBranch(Name, poolPath.Branch, 1)
@@ -133,30 +133,30 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 	return ErrMalformed
 }
 
-// decodeProposal returns the body of a proposal, or nil if the body is malformed or belongs to another kind.
-func decodeProposal(p module.Proposal) message {
+// decodeMotion returns the body of a motion, or nil if the body is malformed or belongs to another kind.
+func decodeMotion(p module.Motion) message {
 	switch body := decode(p.Body); body.(type) {
 	case *credit, *renewal:
 		if p.Kind == module.Finding {
 			return body
 		}
-	case *assignRequest, *paydayDraft:
-		if p.Kind == module.Request {
+	case *assignProposal, *paydayDraft:
+		if p.Kind == module.Proposal {
 			return body
 		}
 	}
 	return nil
 }
 
-// Check returns an error if a proposal cannot take effect now.
-func (m *Module) Check(_ module.View, p module.Proposal) error {
+// Check returns an error if a motion cannot take effect now.
+func (m *Module) Check(_ module.View, p module.Motion) error {
 	err := ErrMalformed
-	switch body := decodeProposal(p).(type) {
+	switch body := decodeMotion(p).(type) {
 	case *credit:
 		_, err = m.checkCredit(body)
 	case *renewal:
 		_, err = m.checkRenewal(body.utxo)
-	case *assignRequest:
+	case *assignProposal:
 		err = m.checkAssign(body.Assignment)
 	case *paydayDraft:
 		_, _, err = m.checkPayday(p)
@@ -165,13 +165,13 @@ func (m *Module) Check(_ module.View, p module.Proposal) error {
 }
 
 // Decide stores a chunk of a table, begins a renewal or a payday, or assigns an address to a name.
-func (m *Module) Decide(env module.Env, p module.Proposal) error {
-	switch body := decodeProposal(p).(type) {
+func (m *Module) Decide(env module.Env, p module.Motion) error {
+	switch body := decodeMotion(p).(type) {
 	case *credit:
 		return m.decideCredit(env, body)
 	case *renewal:
 		return m.decideRenewal(env, body.utxo)
-	case *assignRequest:
+	case *assignProposal:
 		return m.decideAssign(env, body.Assignment)
 	case *paydayDraft:
 		return m.decidePayday(env, p)
@@ -179,7 +179,7 @@ func (m *Module) Decide(env module.Env, p module.Proposal) error {
 	return ErrMalformed
 }
 
-// EndEntry begins the payments that spend confirmed page outputs, opens the request for a payday if that is due, and
+// EndEntry begins the payments that spend confirmed page outputs, opens the proposal for a payday if that is due, and
 // updates the pool's published statement. It does this work only after a block or a decision has changed something, so
 // other entries cost nothing.
 func (m *Module) EndEntry(env module.Env) {

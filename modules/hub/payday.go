@@ -22,7 +22,7 @@ import (
 // inputs; see [Module.split]. It is kept until the payment of its fan-out transaction has ended and no output of that
 // transaction has a record.
 type payday struct {
-	request module.RequestID
+	proposal module.ProposalID
 
 	// paydayDraft names the payees with their balances before any fee.
 	paydayDraft
@@ -41,7 +41,7 @@ type payday struct {
 }
 
 func (p *payday) form(c *codec.Codec) {
-	codec.Int(c, 8, &p.request)
+	codec.Int(c, 8, &p.proposal)
 	p.paydayDraft.form(c)
 	formOutPoints(c, &p.inputs)
 	formHashes(c, &p.tables)
@@ -50,11 +50,11 @@ func (p *payday) form(c *codec.Codec) {
 	codec.List(c, 1, &p.approvers, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
 }
 
-func paydayKey(id module.RequestID) string {
+func paydayKey(id module.ProposalID) string {
 	return string(binary.BigEndian.AppendUint64(nil, uint64(id)))
 }
 
-func (m *Module) payday(id module.RequestID) (payday, bool) { return m.paydays.Get(paydayKey(id)) }
+func (m *Module) payday(id module.ProposalID) (payday, bool) { return m.paydays.Get(paydayKey(id)) }
 
 // A skip is the reason why no payday was requested although the pool had spendable UTXOs.
 type skip uint8
@@ -65,14 +65,14 @@ const (
 	skipOverhead
 )
 
-// draftPayday withdraws the open request for a payday if it has become invalid or is a day old, and opens the next
-// request when it is due (P8).
+// draftPayday withdraws the open proposal for a payday if it has become invalid or is a day old, and opens the next
+// proposal when it is due (P8).
 func (m *Module) draftPayday(env module.Env) {
 	now := m.chain.MaxHeight()
 	switch p, ok := m.payday(m.draft); {
 	case ok && (now >= m.nextPayday || m.checkInputs(p) != nil):
 		env.Withdraw(m.draft)
-		env.Emit(PaydayVoided{Request: m.draft})
+		env.Emit(PaydayVoided{Proposal: m.draft})
 		m.draft, m.nextPayday = 0, now
 	case ok && !env.IsOpen(m.draft): // Members have refused it, so the next draft waits for the next day.
 		m.draft = 0
@@ -99,10 +99,10 @@ func (m *Module) draftPayday(env module.Env) {
 	}
 	payees := plan.Payees()
 	p.payees, p.count, p.amount = m.tables.put(payees), len(payees), payees.Sum()
-	p.request = env.Draft(encode(&p.paydayDraft))
-	m.draft = p.request
-	m.paydays.Set(paydayKey(p.request), p)
-	m.splits[p.request] = plan
+	p.proposal = env.Draft(encode(&p.paydayDraft))
+	m.draft = p.proposal
+	m.paydays.Set(paydayKey(p.proposal), p)
+	m.splits[p.proposal] = plan
 	env.Emit(PaydayDrafted{Payday: p.export()})
 }
 
@@ -147,40 +147,40 @@ func (m *Module) assignedUTXOs(p payday, inputs []wire.OutPoint) []pool.UTXO {
 // p.inputs. The result is cached, because computing it merges the tables of all these inputs.
 func (m *Module) split(p payday, inputs []wire.OutPoint) (*pool.Payday, error) {
 	isSame := func(u pool.UTXO, op wire.OutPoint) bool { return u.OutPoint == op }
-	if plan := m.splits[p.request]; plan != nil && slices.EqualFunc(plan.Inputs, inputs, isSame) {
+	if plan := m.splits[p.proposal]; plan != nil && slices.EqualFunc(plan.Inputs, inputs, isSame) {
 		return plan, nil
 	}
 	plan, err := pool.RebuildPayday(m.assignedUTXOs(p, inputs), m.tables.get(p.payees))
 	if err == nil {
-		m.splits[p.request] = plan
+		m.splits[p.proposal] = plan
 	}
 	return plan, err
 }
 
 // checkPayday returns the requested payday and the first attempt of its fan-out transaction.
-func (m *Module) checkPayday(proposal module.Proposal) (payday, wallet.Attempt, error) {
+func (m *Module) checkPayday(motion module.Motion) (payday, wallet.Attempt, error) {
 	p, ok := m.payday(m.draft)
-	if !ok || proposal.Author != "" || proposal.ID != m.draft {
+	if !ok || motion.Author != "" || motion.ID != m.draft {
 		return p, wallet.Attempt{}, fmt.Errorf("%w: only the module drafts paydays", ErrStale)
 	}
 	if err := m.checkInputs(p); err != nil {
 		return p, wallet.Attempt{}, err
 	}
-	first, err := m.firstAttempt(note{kind: fanOut, payday: p.request}, p.inputs)
+	first, err := m.firstAttempt(note{kind: fanOut, payday: p.proposal}, p.inputs)
 	return p, first, err
 }
 
 // decidePayday makes the inputs' tables final, and begins the fan-out (P6, P10).
-func (m *Module) decidePayday(env module.Env, proposal module.Proposal) error {
-	p, first, err := m.checkPayday(proposal)
+func (m *Module) decidePayday(env module.Env, motion module.Motion) error {
+	p, first, err := m.checkPayday(motion)
 	if err != nil {
 		return err
 	}
 	if p.payment, err = m.begin(env, first); err != nil {
 		return err
 	}
-	p.approvers = slices.Clone(proposal.Voters)
-	m.paydays.Set(paydayKey(p.request), p)
+	p.approvers = slices.Clone(motion.Voters)
+	m.paydays.Set(paydayKey(p.proposal), p)
 	for _, op := range p.inputs {
 		r, _ := m.record(op)
 		m.finalise(r.reward)
@@ -207,7 +207,7 @@ func (m *Module) payPages(env module.Env) {
 			m.queued += r.value
 		}
 	}
-	unconfirmed := make(map[module.RequestID]bool)
+	unconfirmed := make(map[module.ProposalID]bool)
 	for _, payment := range m.wallet.Unconfirmed(Name) {
 		if n := noteOf(payment.Newest()); n.kind == fanOut {
 			p, _ := m.payday(n.payday)
@@ -215,7 +215,7 @@ func (m *Module) payPages(env module.Env) {
 			unconfirmed[n.payday] = true
 		}
 	}
-	maps.DeleteFunc(m.splits, func(id module.RequestID, _ *pool.Payday) bool {
+	maps.DeleteFunc(m.splits, func(id module.ProposalID, _ *pool.Payday) bool {
 		return id != m.draft && !unconfirmed[id]
 	})
 }

@@ -58,8 +58,8 @@ func TestOnlyTheStateDraftsPaydays(t *testing.T) {
 	w.pause(0, 1)
 	w.skip(99)
 	body := w.Drafts(hub.Name)[0].Body
-	if request := w.Decide(hub.Name, body); !errors.Is(request.Err, hub.ErrStale) {
-		t.Errorf("a member's copy of the draft gave %v, want ErrStale", request.Err)
+	if proposal := w.Decide(hub.Name, body); !errors.Is(proposal.Err, hub.ErrStale) {
+		t.Errorf("a member's copy of the draft gave %v, want ErrStale", proposal.Err)
 	}
 	if err := w.Find(hub.Name, body); !errors.Is(err, hub.ErrMalformed) {
 		t.Errorf("the draft as a finding gave %v, want ErrMalformed", err)
@@ -179,9 +179,9 @@ func TestValidatorSeesThePaydaysRowsAndCanRefuse(t *testing.T) {
 	w.mine(2)
 	w.wantPaid("alice", btc/2, 1)
 	booked := moduletest.Only[wallet.Booked](w.Events)
-	last, request := booked[len(booked)-1].Entry, moduletest.Only[hub.PaydayDecided](w.Events)[0].Payday.Request
-	if last.Kind != hub.KindPage || last.Reference != fmt.Sprint("payday/", request) || len(last.Approvers) < 3 {
-		t.Fatalf("the page's entry in the ledger = %+v, want payday %d with its approvers", last, request)
+	last, proposal := booked[len(booked)-1].Entry, moduletest.Only[hub.PaydayDecided](w.Events)[0].Payday.Proposal
+	if last.Kind != hub.KindPage || last.Reference != fmt.Sprint("payday/", proposal) || len(last.Approvers) < 3 {
+		t.Fatalf("the page's entry in the ledger = %+v, want payday %d with its approvers", last, proposal)
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 )
 
 // The kinds of this module's entries in the ledger. The reference of a fan-out and of its pages is "payday/N", where N
-// is the number of the request.
+// is the number of the proposal.
 const (
 	KindFanOut  = "payday_fan_out"
 	KindPage    = "payday"
@@ -36,7 +36,7 @@ const (
 // A note is what the wallet keeps for this module with each attempt.
 type note struct {
 	kind   paymentKind
-	payday module.RequestID // 0 for a renewal and for the page of a will
+	payday module.ProposalID // 0 for a renewal and for the page of a will
 }
 
 func (n *note) form(c *codec.Codec) {
@@ -190,12 +190,12 @@ func (m owner) Describe(p wallet.Payment) []wallet.Memo {
 	memo := wallet.Memo{Kind: map[paymentKind]string{fanOut: KindFanOut, page: KindPage, renew: KindRenewal}[n.kind]}
 	if n.payday != 0 {
 		decided, _ := m.payday(n.payday)
-		memo.Reference, memo.Request, memo.Approvers = reference(n.payday), n.payday, slices.Clone(decided.approvers)
+		memo.Reference, memo.Proposal, memo.Approvers = reference(n.payday), n.payday, slices.Clone(decided.approvers)
 	}
 	return []wallet.Memo{memo}
 }
 
-func reference(payday module.RequestID) string { return fmt.Sprintf("payday/%d", payday) }
+func reference(payday module.ProposalID) string { return fmt.Sprintf("payday/%d", payday) }
 
 // afterRenewal returns table after deducting the fee that a renewal of its UTXO has paid.
 func afterRenewal(table pool.Table, fee bitcoin.Sat) pool.Table {

@@ -117,7 +117,7 @@ type Reactor struct {
 
 	// spend describes the draft with the number spendOf.
 	spend   approval.Spend
-	spendOf module.RequestID
+	spendOf module.ProposalID
 
 	// isDirty is true if an input has arrived since the last Advance, and deadline is what that Advance returned.
 	isDirty  bool
@@ -215,34 +215,34 @@ func (r *Reactor) Tick(local module.Local) protocols.Time {
 }
 
 // Review checks a payday against this member's limits and validator (P9). It leaves an assignment to the operator.
-func (r *Reactor) Review(local module.Local, request module.Proposal) error {
-	if spend, ok := r.spendOfDraft(request); ok {
-		return r.cfg.Approval.ReviewSpend(local, request, spend)
+func (r *Reactor) Review(local module.Local, proposal module.Motion) error {
+	if spend, ok := r.spendOfDraft(proposal); ok {
+		return r.cfg.Approval.ReviewSpend(local, proposal, spend)
 	}
 	return module.ErrUndecided
 }
 
 // spendOfDraft describes the requested payday for the approval module. All fees are deducted from the payees' balances,
 // so the rows add up to the entire amount that leaves, and Spend.Fee is 0.
-func (r *Reactor) spendOfDraft(request module.Proposal) (approval.Spend, bool) {
-	if request.ID == 0 || request.ID != r.state.draft {
+func (r *Reactor) spendOfDraft(proposal module.Motion) (approval.Spend, bool) {
+	if proposal.ID == 0 || proposal.ID != r.state.draft {
 		return approval.Spend{}, false
 	}
-	if r.spendOf != request.ID {
-		r.spendOf, r.spend = request.ID, approval.Spend{Kind: approval.KindPayday, Reference: reference(request.ID)}
-		for _, a := range r.state.Payees(request.ID) {
+	if r.spendOf != proposal.ID {
+		r.spendOf, r.spend = proposal.ID, approval.Spend{Kind: approval.KindPayday, Reference: reference(proposal.ID)}
+		for _, a := range r.state.Payees(proposal.ID) {
 			r.spend.Payees = append(r.spend.Payees, bitcoin.Payee{Script: a.ID.Script(), Amount: a.Amount})
 		}
 	}
 	return r.spend, true
 }
 
-// Describe returns one line about a request.
-func (r *Reactor) Describe(request []byte) string {
-	switch body := decode(request).(type) {
+// Describe returns one line about a proposal.
+func (r *Reactor) Describe(proposal []byte) string {
+	switch body := decode(proposal).(type) {
 	case *paydayDraft:
 		return fmt.Sprintf("pay %v to %d miners, as drafted at block %d", body.amount, body.count, body.height)
-	case *assignRequest:
+	case *assignProposal:
 		if len(body.Script) == 0 {
 			return fmt.Sprintf("remove the assigned address of the miner %+q", body.Name)
 		}

@@ -49,8 +49,8 @@ type record struct {
 	// can restore the output.
 	keepUntil bitcoin.Height
 
-	// payday is the request whose fan-out created the output, or 0.
-	payday module.RequestID
+	// payday is the proposal whose fan-out created the output, or 0.
+	payday module.ProposalID
 
 	// willSpends holds the transactions that spend the output as part of a last will whose first transaction has been
 	// in a block.
@@ -134,7 +134,7 @@ func (m *Module) isNeeded(r record) bool {
 // collect deletes the records, rewards, paydays and tables that can no longer matter (P17).
 func (m *Module) collect() {
 	var tables []module.Hash
-	paydays := map[module.RequestID]bool{m.draft: true}
+	paydays := map[module.ProposalID]bool{m.draft: true}
 	for key, r := range m.records.All() {
 		if !m.isNeeded(r) {
 			m.records.Delete(key)
@@ -145,7 +145,7 @@ func (m *Module) collect() {
 		paydays[r.payday] = true
 	}
 	for key, p := range m.paydays.All() {
-		if _, isOpen := m.wallet.Payment(p.payment); isOpen || paydays[p.request] {
+		if _, isOpen := m.wallet.Payment(p.payment); isOpen || paydays[p.proposal] {
 			tables = append(tables, p.payees)
 		} else {
 			m.paydays.Delete(key)

@@ -335,21 +335,21 @@ func TestAssignedNameIsPaidFromTheNextPayday(t *testing.T) {
 	w.wantPaid("alice", 75e6, 1)
 	w.wantBalance("Typo", hub.Balance{Credited: 25e6})
 
-	request := w.Members[0].Open(hub.Name, must(hub.AssignRequest(bitcoin.Regtest, "Typo.rig", market.Script("bob"))))
-	if !request.IsOpen() {
-		t.Fatalf("the request ended as %q with %v, want it to wait for the operators", request.Outcome, request.Err)
+	proposal := w.Members[0].Open(hub.Name, must(hub.AssignProposal(bitcoin.Regtest, "Typo.rig", market.Script("bob"))))
+	if !proposal.IsOpen() {
+		t.Fatalf("the proposal ended as %q with %v, want it to wait for the operators", proposal.Outcome, proposal.Err)
 	}
-	w.Approve(request)
+	w.Approve(proposal)
 	w.skip(20)
 	w.wantBalance("Typo", hub.Balance{InFlight: 25e6})
-	w.MustDecide(hub.Name, must(hub.AssignRequest(bitcoin.Regtest, "Typo", market.Script("mallory"))))
+	w.MustDecide(hub.Name, must(hub.AssignProposal(bitcoin.Regtest, "Typo", market.Script("mallory"))))
 	w.Members[0].Restart()
 	w.mine(2)
 	w.wantPaid("bob", 25e6, 1)
 	w.credited[op] = weights{"alice": 75e6, "bob": 25e6}.table()
 	w.wantExactAccounts()
 
-	if _, err := hub.AssignRequest(bitcoin.Regtest, market.Address("alice"), market.Script("mallory")); err == nil {
+	if _, err := hub.AssignProposal(bitcoin.Regtest, market.Address("alice"), market.Script("mallory")); err == nil {
 		t.Fatal("an address was assigned to another address")
 	}
 }

@@ -129,7 +129,7 @@ func (m *Module) isPayee(id pool.AccountID, op wire.OutPoint) bool {
 
 // A Payday is the summary of a draft or of a decided payday.
 type Payday struct {
-	Request module.RequestID
+	Proposal module.ProposalID
 
 	// Height is the height at which the payday was drafted.
 	Height bitcoin.Height
@@ -141,7 +141,7 @@ type Payday struct {
 }
 
 func (p payday) export() Payday {
-	return Payday{p.request, p.height, slices.Clone(p.inputs), p.count, p.amount}
+	return Payday{p.proposal, p.height, slices.Clone(p.inputs), p.count, p.amount}
 }
 
 // Draft returns the payday that waits for votes, if there is one.
@@ -151,8 +151,8 @@ func (m *Module) Draft() (Payday, bool) {
 }
 
 // Payees returns a copy of the rows of the draft or of a recent payday: each payee with its balance before fees.
-func (m *Module) Payees(request module.RequestID) pool.Table {
-	p, _ := m.payday(request)
+func (m *Module) Payees(proposal module.ProposalID) pool.Table {
+	p, _ := m.payday(proposal)
 	return m.tables.get(p.payees)
 }
 

@@ -165,10 +165,10 @@ func (r *Reactor) paydayWaits(local module.Local, l *waitList) {
 		cause := map[skip]error{skipNoPayees: pool.ErrNoPayees, skipOverhead: pool.ErrOverhead}[m.skipped]
 		l.addf(WaitTooSmall, nil, "balances grow or fees fall; the last payday was skipped because %v", cause)
 	}
-	for _, request := range local.Requests() {
-		if committee := local.Committee(); request.ID == m.draft {
-			l.addf(WaitVotes, without(committee.Members, request.Yes), "%d members approve payday %d; yes: %d, no: %d",
-				committee.Threshold(), m.draft, len(request.Yes), len(request.No))
+	for _, proposal := range local.Proposals() {
+		if committee := local.Committee(); proposal.ID == m.draft {
+			l.addf(WaitVotes, without(committee.Members, proposal.Yes), "%d members approve payday %d; yes: %d, no: %d",
+				committee.Threshold(), m.draft, len(proposal.Yes), len(proposal.No))
 		}
 	}
 }

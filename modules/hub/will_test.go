@@ -166,9 +166,9 @@ func TestUndecidedRewardOutlivesItsKey(t *testing.T) {
 		t.Fatalf("%d renewals of a UTXO without a will at the current key, want none", n)
 	}
 
-	retire := keys.RetireRequest(w.Members[0].Keys.Keys()[0].Name)
+	retire := keys.RetireProposal(w.Members[0].Keys.Keys()[0].Name)
 	w.Rotate()
-	if request := w.Decide(keys.Name, retire); request.IsDecided() {
+	if proposal := w.Decide(keys.Name, retire); proposal.IsDecided() {
 		t.Fatal("the key of an undecided reward was retired")
 	}
 	w.mine(2)
@@ -428,7 +428,7 @@ func TestTheftIsNotTakenForAWill(t *testing.T) {
 	w.mine(2)
 	w.wantWait(0, hub.WaitWallet)
 	w.wantBalance("bob", hub.Balance{Provisional: btc})
-	w.MustDecide(wallet.Name, wallet.ResumeRequest(theft.TxHash()))
+	w.MustDecide(wallet.Name, wallet.ResumeProposal(theft.TxHash()))
 	w.mine(3)
 	w.wantPaid("bob", btc, 1)
 }
@@ -459,11 +459,11 @@ func TestStatementFollowsChangesAndIsAtMostADayOld(t *testing.T) {
 func TestOldAddressWorksAndCertifiesTheNext(t *testing.T) {
 	w := newWorld(t, setup{})
 	old, oldKey := w.script(), w.check(0, "alice").Statement.Signer
-	retire := keys.RetireRequest(w.Members[0].Keys.Keys()[0].Name)
+	retire := keys.RetireProposal(w.Members[0].Keys.Keys()[0].Name)
 	w.Members[0].RefusesToSign, w.Members[1].RefusesToSign = true, true
 	w.Rotate()
 	w.wantWait(2, hub.WaitKeyChain)
-	if request := w.Decide(keys.Name, retire); request.IsDecided() || !slices.Equal(w.script(), old) {
+	if proposal := w.Decide(keys.Name, retire); proposal.IsDecided() || !slices.Equal(w.script(), old) {
 		t.Fatal("the old key was retired, or the address changed, before the new key was certified")
 	}
 	if err := w.Members[3].Submit(hub.Name, hub.CertificateStatement(1)); !errors.Is(err, module.ErrForged) {

@@ -12,27 +12,27 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Errors for statements and proposals that the module refuses. A bad table is refused with pool.ErrTable.
+// Errors for statements and motions that the module refuses. A bad table is refused with pool.ErrTable.
 var (
-	ErrMalformed = errors.New("hub: malformed statement or proposal")
-	ErrStale     = errors.New("hub: the statement or proposal is out of date")
+	ErrMalformed = errors.New("hub: malformed statement or motion")
+	ErrStale     = errors.New("hub: the statement or motion is out of date")
 	ErrFinal     = errors.New("hub: no such reward, or its table can no longer change")
 	ErrNotDue    = errors.New("hub: the UTXO is not due for a renewal")
 	ErrLimit     = errors.New("hub: a limit is reached")
 )
 
-// The first byte of each statement, finding and request.
+// The first byte of each statement, finding and proposal.
 const (
 	opReport  byte = iota + 1 // statement
 	opEndorse                 // statement
 	opCertify                 // statement
 	opCredit                  // finding
 	opRenew                   // finding
-	opAssign                  // request
+	opAssign                  // proposal
 	opPayday                  // draft
 )
 
-// A message is the body of a statement, a finding or a request.
+// A message is the body of a statement, a finding or a proposal.
 type message interface{ form(c *codec.Codec) }
 
 func encode(m message) []byte { return codec.Write(m.form) }
@@ -55,7 +55,7 @@ func decode(raw []byte) message {
 	case opRenew:
 		m = new(renewal)
 	case opAssign:
-		m = new(assignRequest)
+		m = new(assignProposal)
 	case opPayday:
 		m = new(paydayDraft)
 	}
@@ -129,49 +129,49 @@ func (f *renewal) form(c *codec.Codec) {
 	bitcoin.FormOutPoint(c, &f.utxo)
 }
 
-// An assignRequest asks to give an address to a name (P7).
-type assignRequest struct{ Assignment }
+// An assignProposal asks to give an address to a name (P7).
+type assignProposal struct{ Assignment }
 
-func (r *assignRequest) form(c *codec.Codec) {
+func (r *assignProposal) form(c *codec.Codec) {
 	c.Const(opAssign)
 	r.Assignment.form(c)
 }
 
-// AssignRequest encodes the only request that members can open. It asks to pay the balance of the account name, which
+// AssignProposal encodes the only proposal that members can open. It asks to pay the balance of the account name, which
 // is not an address, to script from the next payday on. name may have a worker suffix. An empty script removes the
 // assignment.
-func AssignRequest(network bitcoin.Network, name string, script []byte) ([]byte, error) {
+func AssignProposal(network bitcoin.Network, name string, script []byte) ([]byte, error) {
 	name, isName := pool.ParseAccount(network, name).Name()
 	if !isName {
 		return nil, fmt.Errorf("%w: an address cannot be assigned to another address", ErrMalformed)
 	}
-	request := &assignRequest{Assignment{Name: name, Script: script}}
-	if err := request.validate(network); err != nil {
+	proposal := &assignProposal{Assignment{Name: name, Script: script}}
+	if err := proposal.validate(network); err != nil {
 		return nil, err
 	}
-	return encode(request), nil
+	return encode(proposal), nil
 }
 
-// A Request is the content of a request to this module. Exactly one field is set.
-type Request struct {
+// A Proposal is the content of a proposal to this module. Exactly one field is set.
+type Proposal struct {
 	Assign *Assignment
 
-	// Payday is set for a payday. Its fields Request and Inputs are zero, because only the state holds them.
+	// Payday is set for a payday. Its fields Proposal and Inputs are zero, because only the state holds them.
 	Payday *Payday
 }
 
-// ParseRequest decodes a request, or returns [ErrMalformed]. It does not check the request against the state.
-func ParseRequest(body []byte) (Request, error) {
+// ParseProposal decodes a proposal, or returns [ErrMalformed]. It does not check the proposal against the state.
+func ParseProposal(body []byte) (Proposal, error) {
 	switch m := decode(body).(type) {
-	case *assignRequest:
-		return Request{Assign: &m.Assignment}, nil
+	case *assignProposal:
+		return Proposal{Assign: &m.Assignment}, nil
 	case *paydayDraft:
-		return Request{Payday: &Payday{Height: m.height, Payees: m.count, Amount: m.amount}}, nil
+		return Proposal{Payday: &Payday{Height: m.height, Payees: m.count, Amount: m.amount}}, nil
 	}
-	return Request{}, ErrMalformed
+	return Proposal{}, ErrMalformed
 }
 
-// A paydayDraft is the body of a payday's request. It is a summary; the state holds the rows.
+// A paydayDraft is the body of a payday's proposal. It is a summary; the state holds the rows.
 type paydayDraft struct {
 	height bitcoin.Height
 	payees module.Hash

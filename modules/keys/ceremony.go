@@ -146,7 +146,7 @@ func (m *Module) finish(env module.Env) {
 		Public:    c.public,
 		Committee: committee.Number,
 		Record:    c.record,
-		request:   c.order.Request,
+		proposal:  c.order.Proposal,
 	}
 	if c.isReconfiguration() {
 		key.Kind = Treasury

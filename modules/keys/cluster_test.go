@@ -209,26 +209,26 @@ func (c *cluster) waitUsable(name string) Key {
 	return key
 }
 
-// open has a member open a request and returns its number.
-func (c *cluster) open(author *node, name string, body []byte) (id module.RequestID) {
+// open has a member open a proposal and returns its number.
+func (c *cluster) open(author *node, name string, body []byte) (id module.ProposalID) {
 	c.Helper()
 	ticket, err := author.replica.Open(c.Now, name, body, replica.OpenOptions{})
 	if err != nil {
 		c.Fatalf("node %d: Open: %v", author.index, err)
 	}
-	c.waitFor(timeLimit, "a request to open", func(n *node) bool {
+	c.waitFor(timeLimit, "a proposal to open", func(n *node) bool {
 		for _, e := range eventsOf[replica.Confirmed](author.member) {
 			if e.Ticket == ticket {
-				id = e.Request
+				id = e.Proposal
 			}
 		}
-		return slices.ContainsFunc(n.replica.Requests(), func(r replica.Request) bool { return r.ID == id })
+		return slices.ContainsFunc(n.replica.Proposals(), func(r replica.Proposal) bool { return r.ID == id })
 	})
 	return id
 }
 
-// approve has all honest members vote for a request, and returns the error of its Decide.
-func (c *cluster) approve(id module.RequestID) (err error) {
+// approve has all honest members vote for a proposal, and returns the error of its Decide.
+func (c *cluster) approve(id module.ProposalID) (err error) {
 	c.Helper()
 	witness := c.witness()
 	for _, n := range c.running() {
@@ -236,7 +236,7 @@ func (c *cluster) approve(id module.RequestID) (err error) {
 			c.Fatalf("node %d: Vote(%d): %v", n.index, id, err)
 		}
 	}
-	c.waitFor(timeLimit, "a request to end", func(*node) bool {
+	c.waitFor(timeLimit, "a proposal to end", func(*node) bool {
 		return slices.ContainsFunc(eventsOf[replica.Ended](witness.member), func(e replica.Ended) bool {
 			err = e.Err
 			return e.ID == id
@@ -245,18 +245,18 @@ func (c *cluster) approve(id module.RequestID) (err error) {
 	return err
 }
 
-// decide opens a request and has it approved.
+// decide opens a proposal and has it approved.
 func (c *cluster) decide(name string, body []byte) {
 	c.Helper()
 	if err := c.approve(c.open(c.witness(), name, body)); err != nil {
-		c.Fatalf("an approved request to module %s was refused: %v", name, err)
+		c.Fatalf("an approved proposal to module %s was refused: %v", name, err)
 	}
 }
 
 // newKey makes a signer key.
 func (c *cluster) newKey(name string, suite Suite) Key {
 	c.Helper()
-	c.decide(Name, NewKeyRequest(name, suite))
+	c.decide(Name, NewKeyProposal(name, suite))
 	return c.waitUsable(name)
 }
 
@@ -271,7 +271,7 @@ func (c *cluster) addNode() int {
 // admit decides the admission of a node, which replaces a member unless that is empty.
 func (c *cluster) admit(i int, replaces module.MemberID) {
 	c.Helper()
-	c.decide(membership.Name, membership.AdmitRequest(c.members[i].card, replaces))
+	c.decide(membership.Name, membership.AdmitProposal(c.members[i].card, replaces))
 }
 
 // join starts a new node, admits it, and waits for the committee that has it.

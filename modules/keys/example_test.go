@@ -7,16 +7,16 @@ import (
 	"github.com/frostfed/frostfed/modules/keys"
 )
 
-// A member asks for a new signer key by putting a request into the log. The other members decode it before they vote.
-func ExampleNewKeyRequest() {
+// A member asks for a new signer key by putting a proposal into the log. The other members decode it before they vote.
+func ExampleNewKeyProposal() {
 	const name = "releases"
 	if err := keys.CheckName(name); err != nil {
 		log.Fatal(err)
 	}
-	request, err := keys.ParseRequest(keys.NewKeyRequest(name, keys.Bitcoin))
+	proposal, err := keys.ParseProposal(keys.NewKeyProposal(name, keys.Bitcoin))
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(request.Action == keys.NewKey, request.Name)
+	fmt.Println(proposal.Action == keys.NewKey, proposal.Name)
 	// Output: true releases
 }

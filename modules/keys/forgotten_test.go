@@ -24,7 +24,7 @@ func TestKeyGenerationEndsWithOneRestoredMember(t *testing.T) {
 func TestRestoredMembersEchoOnlyInLaterCeremonies(t *testing.T) {
 	c := found(t, 4)
 	c.members[0].isRestored, c.members[1].isRestored = true, true
-	c.decide(Name, NewKeyRequest("k", Bitcoin))
+	c.decide(Name, NewKeyProposal("k", Bitcoin))
 	c.Run(5 * second)
 	c.members[0].isRestored, c.members[1].isRestored = false, false
 	for range 2 { // The second process finds the bound that the first has stored.
@@ -37,6 +37,6 @@ func TestRestoredMembersEchoOnlyInLaterCeremonies(t *testing.T) {
 	if _, exists := c.node(0).state.Key("k"); exists || !slices.ContainsFunc(waits, isAdvice) {
 		t.Fatalf("the key exists: %t, waits: %v; want no key, and the advice to rotate", exists, waits)
 	}
-	c.decide(membership.Name, membership.RotateRequest())
+	c.decide(membership.Name, membership.RotateProposal())
 	c.waitUsable("k")
 }

@@ -37,10 +37,10 @@ func playCeremony(tb testing.TB) (moves []move) {
 		}
 	}
 	play(move{body: s.keyRecords[3].encode()})
-	play(move{kind: module.Request, body: NewKeyRequest("bridge", Bitcoin)})
+	play(move{kind: module.Proposal, body: NewKeyProposal("bridge", Bitcoin)})
 	play(move{})
 	play(move{body: s.keyProof.encode()})
-	play(move{kind: module.Request, body: RetireRequest("treasury/1")})
+	play(move{kind: module.Proposal, body: RetireProposal("treasury/1")})
 	return moves
 }
 
@@ -54,7 +54,7 @@ func (s *stage) play(m move) error {
 	case m.kind == 0:
 		return s.apply(m.from, m.body)
 	}
-	return s.decide(module.Proposal{Kind: m.kind, ID: 9, Body: m.body})
+	return s.decide(module.Motion{Kind: m.kind, ID: 9, Body: m.body})
 }
 
 // FuzzModule plays the moves of a ceremony in any order, from any sender, and with changed or arbitrary bytes. The
@@ -123,12 +123,12 @@ func FuzzRestore(f *testing.F) {
 // stageLocal is the view that member 0 has of a stage.
 type stageLocal struct{ *stage }
 
-func (l stageLocal) Self() module.MemberID        { return l.members[0].id }
-func (stageLocal) Now() protocols.Time            { return 0 }
-func (stageLocal) Date() int64                    { return 0 }
-func (stageLocal) ConfirmedDate() int64           { return 0 }
-func (stageLocal) LastCommand() protocols.Time    { return 0 }
-func (stageLocal) Requests() []module.OpenRequest { return nil }
+func (l stageLocal) Self() module.MemberID          { return l.members[0].id }
+func (stageLocal) Now() protocols.Time              { return 0 }
+func (stageLocal) Date() int64                      { return 0 }
+func (stageLocal) ConfirmedDate() int64             { return 0 }
+func (stageLocal) LastCommand() protocols.Time      { return 0 }
+func (stageLocal) Proposals() []module.OpenProposal { return nil }
 
 // FuzzReactor gives a reactor an arbitrary record and an arbitrary message. It must not panic, and may blame only the
 // sender.

@@ -23,7 +23,7 @@ const (
 	// new treasury key.
 	Treasury Kind = iota + 1
 
-	// Signer keys sign what the members' validators approve, outside the log. They are made on request.
+	// Signer keys sign what the members' validators approve, outside the log. They are made on proposal.
 	Signer
 )
 
@@ -63,8 +63,8 @@ type Key struct {
 	Record   module.Hash
 	Position int
 
-	// request is the request that the key was made for, and 0 for a treasury key.
-	request module.RequestID
+	// proposal is the proposal that the key was made for, and 0 for a treasury key.
+	proposal module.ProposalID
 }
 
 func (k *Key) form(c *codec.Codec) {
@@ -76,7 +76,7 @@ func (k *Key) form(c *codec.Codec) {
 	codec.Int(c, 4, &k.Committee)
 	c.Bool(&k.Usable)
 	codec.Int(c, 1, &k.Position)
-	codec.Int(c, 8, &k.request)
+	codec.Int(c, 8, &k.proposal)
 }
 
 // clone returns a copy that shares no memory with the state.
@@ -117,20 +117,20 @@ func (m *Module) Treasury() (Key, bool) {
 // be made.
 func (m *Module) Queued() []Order { return slices.Clone(m.queue) }
 
-// An Order is the instruction to generate a key. It results from a decided request for a signer key, or from a change
+// An Order is the instruction to generate a key. It results from a decided proposal for a signer key, or from a change
 // of committee, which needs a new treasury key.
 type Order struct {
 	Name  string
 	Suite Suite
 
-	// Request is the request that was decided, and 0 for a treasury key.
-	Request module.RequestID
+	// Proposal is the proposal that was decided, and 0 for a treasury key.
+	Proposal module.ProposalID
 }
 
 func (o *Order) form(c *codec.Codec) {
 	codec.Bytes(c, 1, &o.Name)
 	codec.Int(c, 1, &o.Suite)
-	codec.Int(c, 8, &o.Request)
+	codec.Int(c, 8, &o.Proposal)
 }
 
 // indexOfName returns the index of a live key, or -1.

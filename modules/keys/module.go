@@ -125,12 +125,12 @@ func (m *Module) Apply(env module.Env, from module.MemberID, raw []byte) error {
 	return m.applyAck(env, session, from, s)
 }
 
-// Check returns an error if a proposal cannot take effect now.
-func (m *Module) Check(view module.View, p module.Proposal) error {
+// Check returns an error if a motion cannot take effect now.
+func (m *Module) Check(view module.View, p module.Motion) error {
 	err := ErrMalformed
 	switch p.Kind {
-	case module.Request:
-		_, err = m.checkRequest(p)
+	case module.Proposal:
+		_, err = m.checkProposal(p)
 	case module.Finding:
 		_, _, err = m.checkTranscript(view, p.Body)
 	}
@@ -138,11 +138,11 @@ func (m *Module) Check(view module.View, p module.Proposal) error {
 }
 
 // Decide queues a new key, retires a key, or accepts the transcript of a resharing session.
-func (m *Module) Decide(env module.Env, p module.Proposal) error {
+func (m *Module) Decide(env module.Env, p module.Motion) error {
 	err := ErrMalformed
 	switch p.Kind {
-	case module.Request:
-		err = m.decideRequest(env, p)
+	case module.Proposal:
+		err = m.decideProposal(env, p)
 	case module.Finding:
 		err = m.decideTranscript(env, p.Body)
 	}

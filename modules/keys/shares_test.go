@@ -20,13 +20,13 @@ func TestSharesFollowFromSeedAndSnapshot(t *testing.T) {
 	c.keepEntries = 4
 	c.startAll()
 	inherited := c.waitUsable("treasury/1")
-	c.decide(membership.Name, membership.RotateRequest())
+	c.decide(membership.Name, membership.RotateProposal())
 	c.waitUsable("treasury/2")
 	generated := c.newKey("ssh", rfc9591.Ed25519)
 
 	c.stop(3)
-	for range 6 { // These requests only move the log on.
-		c.open(c.node(0), Name, NewKeyRequest(fmt.Sprint("filler", c.Now), Bitcoin))
+	for range 6 { // These proposals only move the log on.
+		c.open(c.node(0), Name, NewKeyProposal(fmt.Sprint("filler", c.Now), Bitcoin))
 	}
 	c.Nodes[3].Disk = make(drive.Disk)
 	c.start(3)
@@ -68,7 +68,7 @@ func TestNoSecretLeavesTheReactor(t *testing.T) {
 	}
 	c.startAll()
 	collect(c.waitUsable("treasury/1"))
-	c.decide(membership.Name, membership.RotateRequest())
+	c.decide(membership.Name, membership.RotateProposal())
 	collect(c.waitUsable("treasury/2"))
 	for i, secret := range secrets {
 		if bytes.Contains(public, secret) {
@@ -91,7 +91,7 @@ func TestShareIsAFreshCopyForTheCurrentCommittee(t *testing.T) {
 	c.mustSign(bitcoinKey)
 	c.mustSign(suiteKey)
 
-	c.decide(membership.Name, membership.RotateRequest())
+	c.decide(membership.Name, membership.RotateProposal())
 	c.waitUsable("treasury/2")
 	if after, _ := c.witness().reactor.Share(bitcoinKey.Public); after.ID == bitcoinShare.ID {
 		t.Errorf("ID of a share after a switch = %x, want a new one", after.ID)

@@ -96,14 +96,14 @@ func newStage(tb testing.TB) *stage {
 	return s
 }
 
-func (s *stage) Committee() module.Committee   { return s.committee }
-func (s *stage) Version() uint32               { return 1 }
-func (s *stage) IsOpen(module.RequestID) bool  { return true }
-func (s *stage) Emit(event module.Event)       { s.events = append(s.events, event) }
-func (s *stage) Draft([]byte) module.RequestID { panic("the module makes no drafts") }
-func (s *stage) Slot() uint64                  { return 1 }
-func (s *stage) Withdraw(module.RequestID)     { panic("the module makes no drafts") }
-func (s *stage) Ready(number uint64)           { s.ready = number }
+func (s *stage) Committee() module.Committee    { return s.committee }
+func (s *stage) Version() uint32                { return 1 }
+func (s *stage) IsOpen(module.ProposalID) bool  { return true }
+func (s *stage) Emit(event module.Event)        { s.events = append(s.events, event) }
+func (s *stage) Draft([]byte) module.ProposalID { panic("the module makes no drafts") }
+func (s *stage) Slot() uint64                   { return 1 }
+func (s *stage) Withdraw(module.ProposalID)     { panic("the module makes no drafts") }
+func (s *stage) Ready(number uint64)            { s.ready = number }
 
 func (s *stage) Blob(hash module.Hash) []byte {
 	if !slices.Contains(s.state.Blobs(), hash) {
@@ -147,7 +147,7 @@ func (s *stage) apply(from int, raw []byte) error {
 }
 
 // decide fails the test unless Check and Decide agree.
-func (s *stage) decide(p module.Proposal) error {
+func (s *stage) decide(p module.Motion) error {
 	s.Helper()
 	checked := s.state.Check(s, p)
 	err := s.unchangedByError(func() error { return s.state.Decide(s, p) })
@@ -157,14 +157,14 @@ func (s *stage) decide(p module.Proposal) error {
 	return err
 }
 
-func (s *stage) request(id module.RequestID, body []byte) error {
+func (s *stage) proposal(id module.ProposalID, body []byte) error {
 	s.Helper()
-	return s.decide(module.Proposal{Kind: module.Request, ID: id, Body: body})
+	return s.decide(module.Motion{Kind: module.Proposal, ID: id, Body: body})
 }
 
 func (s *stage) find(body []byte) error {
 	s.Helper()
-	return s.decide(module.Proposal{Kind: module.Finding, Body: body})
+	return s.decide(module.Motion{Kind: module.Finding, Body: body})
 }
 
 func (s *stage) want(what string, got, want error) {

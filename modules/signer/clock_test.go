@@ -10,7 +10,7 @@ func TestRequestOutlastsAJumpOfTheClock(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	proposer, n := c.nodes[0], c.nodes[1]
 	proposer.jump, n.jump = -hour, hour
-	id := proposer.propose(hashProposal("a"))
+	id := proposer.propose(hashRequest("a"))
 	proposer.jump = hour
 	c.run(minute)
 	proposer.wantState(id, Open)
@@ -24,7 +24,7 @@ func TestWrongClockDoesNotShortenTheRetention(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	n := c.nodes[0]
 	n.jump, n.unconfirmed = -2*Retention, true
-	id := n.propose(hashProposal("a"))
+	id := n.propose(hashRequest("a"))
 	c.run(4 * hop)
 	n.jump = 2 * Retention
 	n.restart()
@@ -45,7 +45,7 @@ func TestRefusalNamesTheClockOnlyIfAnHonestMemberDoes(t *testing.T) {
 		c.nodes[2].cfg.HasValidator = false
 		c.nodes[2].restart()
 		c.nodes[1].skew, c.nodes[2].skew = hour, skew
-		id := c.nodes[0].propose(hashProposal("a"))
+		id := c.nodes[0].propose(hashRequest("a"))
 		c.run(second)
 		if got := c.nodes[0].wantState(id, Refused).Reason; strings.Contains(got, "clock") != want {
 			t.Errorf("reason = %q, want the clock named: %t", got, want)

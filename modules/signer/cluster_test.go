@@ -318,17 +318,17 @@ func (n *node) deadline() protocols.Time {
 	return min(n.wake, n.machine.Deadline())
 }
 
-// hashProposal asks the key "app" to sign the hash of a text.
-func hashProposal(text string) Proposal {
+// hashRequest asks the key "app" to sign the hash of a text.
+func hashRequest(text string) RequestParams {
 	hash := sha256.Sum256([]byte(text))
-	return Proposal{Key: "app", Payload: Payload{Kind: BIP340, Data: hash[:]}}
+	return RequestParams{Key: "app", Payload: Payload{Kind: BIP340, Data: hash[:]}}
 }
 
-func (n *node) propose(p Proposal) module.Hash {
+func (n *node) propose(p RequestParams) module.Hash {
 	n.cluster.Helper()
-	status, fx, err := n.reactor.Propose(n, p)
+	status, fx, err := n.reactor.Request(n, p)
 	if err != nil {
-		n.cluster.Fatalf("proposal at %s: %v", n.id, err)
+		n.cluster.Fatalf("request at %s: %v", n.id, err)
 	}
 	n.do(fx)
 	return status.ID

@@ -2,7 +2,7 @@
 // pass through the log, so a signature takes two round trips and the log does not grow.
 //
 //	proposer                                every member
-//	  Propose ── request ──────────────────▶  emits Validate; the application answers with Verdict
+//	  Request ── request ──────────────────▶  emits Validate; the application answers with Verdict
 //	          ◀── answer, and nonces ──────   lists a signing task once it has approved
 //	          ── signers and their nonces ─▶
 //	          ◀── partial signatures ──────

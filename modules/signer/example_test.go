@@ -44,7 +44,7 @@ func ExampleReactor_Verdict() {
 
 	var local alice
 	payload := signer.Payload{Kind: signer.RFC9591, Data: []byte("version 1.0")}
-	if _, _, err := reactor.Propose(local, signer.Proposal{Key: "releases", Payload: payload}); err != nil {
+	if _, _, err := reactor.Request(local, signer.RequestParams{Key: "releases", Payload: payload}); err != nil {
 		log.Fatal(err)
 	}
 	effects, _, _ := reactor.Advance(local)

@@ -29,7 +29,7 @@ func (n *node) wantConsistent() {
 // FuzzMessage checks that no message of a faulty member keeps an honest request from being signed.
 func FuzzMessage(f *testing.F) {
 	data, _ := keyPathPSBT(1)
-	id := newCluster(f, 4, 4).nodes[0].propose(hashProposal("a"))
+	id := newCluster(f, 4, 4).nodes[0].propose(hashRequest("a"))
 	request := Request{Key: "app", PublicKey: appPublic.SerializeCompressed(), Deadline: startDate + minute}
 	for _, request.Payload = range []Payload{{Kind: PSBT, Data: data}, {Kind: BIP322, Path: []uint32{1}}} {
 		f.Add(codec.Write((&message{typ: msgRequest, request: request}).form))
@@ -42,7 +42,7 @@ func FuzzMessage(f *testing.F) {
 		c := newCluster(t, 4, 4)
 		faulty := c.nodes[3]
 		faulty.disconnect()
-		id := c.nodes[0].propose(hashProposal("a"))
+		id := c.nodes[0].propose(hashRequest("a"))
 		for range 4 {
 			for _, n := range c.nodes[:3] {
 				n.receive(faulty, body)
@@ -54,7 +54,7 @@ func FuzzMessage(f *testing.F) {
 	})
 }
 
-// FuzzOperations runs honest members through arbitrary proposals, verdicts, restarts and outages. Every request ends
+// FuzzOperations runs honest members through arbitrary requests, verdicts, restarts and outages. Every request ends
 // exactly once, nobody is blamed, and nothing is left behind.
 func FuzzOperations(f *testing.F) {
 	f.Add([]byte{0, 7, 7, 8, 3, 12, 7, 21, 1, 15})
@@ -66,9 +66,9 @@ func FuzzOperations(f *testing.F) {
 			n, choice := c.nodes[op>>3&3], op>>5
 			switch op & 7 {
 			case 0:
-				proposal := hashProposal("a")
-				proposal.Deadline = n.Date() + 10*second
-				proposed[n] = append(proposed[n], n.propose(proposal))
+				params := hashRequest("a")
+				params.Deadline = n.Date() + 10*second
+				proposed[n] = append(proposed[n], n.propose(params))
 			case 1:
 				if own := proposed[n]; len(own) > 0 {
 					n.cancel(own[int(choice)%len(own)])
@@ -109,7 +109,7 @@ func FuzzOperations(f *testing.F) {
 // FuzzStart checks that a damaged record is an error, or else a request that the module's reactor can work with.
 func FuzzStart(f *testing.F) {
 	c := newCluster(f, 2, 2)
-	id := c.nodes[0].propose(hashProposal("a"))
+	id := c.nodes[0].propose(hashRequest("a"))
 	f.Add(c.nodes[0].disk[id.String()])
 	c.run(4 * hop)
 	f.Add(c.nodes[0].disk[id.String()])

@@ -8,7 +8,7 @@ const (
 	minute = 60 * second
 	hour   = 60 * minute
 
-	// DefaultLifetime and MaxLifetime are the default and the longest time from a proposal to its deadline (G5).
+	// DefaultLifetime and MaxLifetime are the default and the longest time from a request to its deadline (G5).
 	DefaultLifetime = 10 * minute
 	MaxLifetime     = 24 * hour
 

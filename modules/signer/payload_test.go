@@ -20,7 +20,7 @@ import (
 // sign has the cluster sign a payload, and returns the result.
 func (c *cluster) sign(key string, payload Payload) []byte {
 	c.Helper()
-	id := c.nodes[0].propose(Proposal{Key: key, Payload: payload})
+	id := c.nodes[0].propose(RequestParams{Key: key, Payload: payload})
 	c.run(5 * hop)
 	return c.nodes[0].wantState(id, Signed).Result
 }
@@ -48,7 +48,7 @@ func TestRawMessageIsSignedByTheChosenKey(t *testing.T) {
 		{"child with scripts", Payload{Path: []uint32{7, 9}, Taproot: true, MerkleRoot: root},
 			txscript.ComputeTaprootOutputKey(child, root)},
 	} {
-		test.payload.Kind, test.payload.Data = BIP340, hashProposal(test.name).Payload.Data
+		test.payload.Kind, test.payload.Data = BIP340, hashRequest(test.name).Payload.Data
 		if !must(schnorr.ParseSignature(c.sign("app", test.payload))).Verify(test.payload.Data, test.key) {
 			t.Errorf("%s: the signature does not verify", test.name)
 		}
@@ -104,7 +104,7 @@ func keyPathPSBT(inputs int) (data []byte, spent []*wire.TxOut) {
 func TestPSBTComesBackSigned(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	data, spent := keyPathPSBT(3)
-	id := c.nodes[0].propose(Proposal{Key: "app", Payload: Payload{Kind: PSBT, Data: data}})
+	id := c.nodes[0].propose(RequestParams{Key: "app", Payload: Payload{Kind: PSBT, Data: data}})
 	c.nodes[0].restart()
 	c.run(4 * hop)
 	packet := must(psbt.NewFromRawBytes(bytes.NewReader(c.nodes[0].wantState(id, Signed).Result), false))
@@ -139,7 +139,7 @@ func TestValidatorSeesWhatWillBeSigned(t *testing.T) {
 		return Verdict{Vote: Approve}, true
 	}
 	payload := Payload{Kind: PSBT, Data: data}
-	id := c.nodes[0].propose(Proposal{Key: "app", Payload: payload, Context: []byte("order 17")})
+	id := c.nodes[0].propose(RequestParams{Key: "app", Payload: payload, Context: []byte("order 17")})
 	c.run(4 * hop)
 	c.nodes[0].wantState(id, Signed)
 }
@@ -164,32 +164,32 @@ func TestRawHashCanSpendFunds(t *testing.T) {
 		}
 		return Verdict{Vote: Approve}, true
 	}, c.nodes...)
-	id := c.nodes[0].propose(Proposal{Key: "app", Payload: disguised})
+	id := c.nodes[0].propose(RequestParams{Key: "app", Payload: disguised})
 	c.run(2 * hop)
 	c.nodes[0].wantState(id, Refused)
 }
 
-// TestInvalidProposalChangesNothing checks rules G2, G5 and G12: Propose returns an error and has no effects.
-func TestInvalidProposalChangesNothing(t *testing.T) {
+// TestInvalidRequestChangesNothing checks rules G2, G5 and G12: Request returns an error and has no effects.
+func TestInvalidRequestChangesNothing(t *testing.T) {
 	c := newCluster(t, 2, 3)
 	n, hash := c.nodes[0], make([]byte, 32)
 	unusable := n.keys["app"]
 	unusable.Usable = false
 	n.keys["new"] = unusable
 	raw := Payload{Kind: BIP340, Data: hash}
-	withPayload := func(p Payload) Proposal { return Proposal{Key: "app", Payload: p} }
+	withPayload := func(p Payload) RequestParams { return RequestParams{Key: "app", Payload: p} }
 	data, _ := keyPathPSBT(1)
 	for name, test := range map[string]struct {
-		proposal Proposal
-		want     error
+		params RequestParams
+		want   error
 	}{
-		"unknown key":     {Proposal{Key: "other", Payload: raw}, ErrUnknownKey},
-		"unusable key":    {Proposal{Key: "new", Payload: raw}, ErrUnknownKey},
-		"treasury key":    {Proposal{Key: "treasury/1", Payload: raw}, ErrTreasuryKey},
-		"past deadline":   {Proposal{Key: "app", Payload: raw, Deadline: n.Date()}, ErrInvalid},
-		"far deadline":    {Proposal{Key: "app", Payload: raw, Deadline: n.Date() + MaxLifetime + 1}, ErrInvalid},
-		"long context":    {Proposal{Key: "app", Payload: raw, Context: make([]byte, MaxContext+1)}, ErrInvalid},
-		"long key":        {Proposal{Key: "app", Payload: raw, IdempotencyKey: string(make([]byte, 300))}, ErrInvalid},
+		"unknown key":     {RequestParams{Key: "other", Payload: raw}, ErrUnknownKey},
+		"unusable key":    {RequestParams{Key: "new", Payload: raw}, ErrUnknownKey},
+		"treasury key":    {RequestParams{Key: "treasury/1", Payload: raw}, ErrTreasuryKey},
+		"past deadline":   {RequestParams{Key: "app", Payload: raw, Deadline: n.Date()}, ErrInvalid},
+		"far deadline":    {RequestParams{Key: "app", Payload: raw, Deadline: n.Date() + MaxLifetime + 1}, ErrInvalid},
+		"long context":    {RequestParams{Key: "app", Payload: raw, Context: make([]byte, MaxContext+1)}, ErrInvalid},
+		"long key":        {RequestParams{Key: "app", Payload: raw, IdempotencyKey: string(make([]byte, 300))}, ErrInvalid},
 		"no kind":         {withPayload(Payload{Data: hash}), ErrInvalid},
 		"short hash":      {withPayload(Payload{Kind: BIP340, Data: hash[1:]}), ErrInvalid},
 		"long message":    {withPayload(Payload{Kind: BIP322, Data: make([]byte, MaxPayload+1)}), ErrInvalid},
@@ -201,13 +201,13 @@ func TestInvalidProposalChangesNothing(t *testing.T) {
 		"not a PSBT":      {withPayload(Payload{Kind: PSBT, Data: hash}), bitcoin.ErrPSBT},
 	} {
 		before := n.reactor.Usage(n)
-		_, fx, err := n.reactor.Propose(n, test.proposal)
+		_, fx, err := n.reactor.Request(n, test.params)
 		if !errors.Is(err, test.want) || len(fx.Persist)+len(fx.Send) > 0 || n.reactor.Usage(n) != before {
 			t.Errorf("%s: error %v and effects %+v, want %v and no change", name, err, fx, test.want)
 		}
 	}
 	outsider := c.nodes[2]
-	if _, _, err := outsider.reactor.Propose(outsider, withPayload(raw)); !errors.Is(err, ErrNotMember) {
-		t.Errorf("proposal of a node outside the committee: error %v, want %v", err, ErrNotMember)
+	if _, _, err := outsider.reactor.Request(outsider, withPayload(raw)); !errors.Is(err, ErrNotMember) {
+		t.Errorf("request of a node outside the committee: error %v, want %v", err, ErrNotMember)
 	}
 }

@@ -33,7 +33,7 @@ type Config struct {
 // A Reactor is one member's part in all requests: it proposes its own, and reviews and signs those of every member.
 // It implements [module.Service], [module.Signer] and [module.Waiter].
 //
-// After each input, including Propose, Cancel and Verdict, the driver must call Advance and Signing.
+// After each input, including Request, Cancel and Verdict, the driver must call Advance and Signing.
 type Reactor struct {
 	cfg Config
 
@@ -101,7 +101,7 @@ func NewReactor(cfg Config) *Reactor {
 func (*Reactor) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
 
 // Review implements [module.Reactor]. The log holds no requests of this module.
-func (*Reactor) Review(module.Local, module.Proposal) error { return errNotInLog }
+func (*Reactor) Review(module.Local, module.Motion) error { return errNotInLog }
 
 // Handle implements [module.Service].
 func (r *Reactor) Handle(local module.Local, input module.Input) (fx module.Effects) {

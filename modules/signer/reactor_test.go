@@ -35,7 +35,7 @@ func (n *node) wantSignature(id module.Hash) {
 // receiveRequest delivers a request that a faulty proposer has made up, and returns its ID.
 func (n *node) receiveRequest(from *node, text string, change func(*Request)) module.Hash {
 	request := Request{
-		Proposer: from.id, Key: "app", PublicKey: appPublic.SerializeCompressed(), Payload: hashProposal(text).Payload,
+		Proposer: from.id, Key: "app", PublicKey: appPublic.SerializeCompressed(), Payload: hashRequest(text).Payload,
 		Deadline: n.Date() + minute,
 	}
 	if change != nil {
@@ -70,7 +70,7 @@ func TestSignatureTakesTwoRoundTrips(t *testing.T) {
 				n.disconnect()
 			}
 			proposer := c.nodes[size-1]
-			id := proposer.propose(hashProposal("a"))
+			id := proposer.propose(hashRequest("a"))
 			c.run(4 * hop)
 			proposer.wantSignature(id)
 			c.run(minute)
@@ -93,7 +93,7 @@ func TestProposerNeedNotApprove(t *testing.T) {
 	for _, validator := range []func(Validate) (Verdict, bool){hang, always(Refuse, "no")} {
 		c := newCluster(t, 4, 4)
 		c.nodes[0].validator = validator
-		id := c.nodes[0].propose(hashProposal("a"))
+		id := c.nodes[0].propose(hashRequest("a"))
 		c.run(2500)
 		c.nodes[0].wantSignature(id)
 	}
@@ -103,8 +103,8 @@ func TestProposerNeedNotApprove(t *testing.T) {
 func TestFalseSignatureIsNotAResult(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	proposer, faulty := c.nodes[0], c.nodes[1]
-	other := c.sign("app", hashProposal("another message").Payload)
-	id := proposer.propose(hashProposal("a"))
+	other := c.sign("app", hashRequest("another message").Payload)
+	id := proposer.propose(hashRequest("a"))
 	for range 3 {
 		proposer.receiveMessage(faulty, message{typ: msgSignatures, id: id, signatures: [][]byte{other}})
 	}
@@ -129,7 +129,7 @@ func TestRequestSurvivesAFailureAtAnyMoment(t *testing.T) {
 				t.Run(fmt.Sprintf("%s of node %d after %d hops", name, victim, hops), func(t *testing.T) {
 					c := newCluster(t, 4, 4)
 					c.nodes[3].disconnect()
-					id := c.nodes[0].propose(hashProposal("a"))
+					id := c.nodes[0].propose(hashRequest("a"))
 					c.run(hops * hop)
 					fail(c.nodes[victim])
 					c.run(5000)
@@ -145,7 +145,7 @@ func TestProposerFetchesTheSignatureThatItMissed(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	proposer := c.nodes[0]
 	proposer.validator = hang
-	id := proposer.propose(hashProposal("a"))
+	id := proposer.propose(hashRequest("a"))
 	c.run(hop)
 	proposer.disconnect()
 	c.run(minute)
@@ -159,7 +159,7 @@ func TestLostVerdictIsRepeated(t *testing.T) {
 	for informed := range 2 {
 		c := newCluster(t, 2, 2)
 		c.nodes[1].validator = always(Refuse, "no")
-		id := c.nodes[0].propose(hashProposal("a"))
+		id := c.nodes[0].propose(hashRequest("a"))
 		c.run(hop)
 		c.queue = nil
 		c.nodes[informed].peerUp(c.nodes[1-informed])
@@ -174,7 +174,7 @@ func TestRequestContinuesAcrossASwitch(t *testing.T) {
 	c := newCluster(t, 4, 5)
 	proposer, stays, refuses, departs, newcomer := c.nodes[0], c.nodes[1], c.nodes[2], c.nodes[3], c.nodes[4]
 	refuses.validator, departs.validator = hang, always(Refuse, "no")
-	id := proposer.propose(hashProposal("a"))
+	id := proposer.propose(hashRequest("a"))
 	c.run(minute)
 	proposer.wantState(id, Open)
 
@@ -197,7 +197,7 @@ func TestRequestContinuesAcrossASwitch(t *testing.T) {
 func TestOnlyTheProposerEndsARequest(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	setValidators(hang, c.nodes...)
-	id := c.nodes[0].propose(hashProposal("a"))
+	id := c.nodes[0].propose(hashRequest("a"))
 	c.run(hop)
 	for _, n := range c.nodes[:2] {
 		n.receiveMessage(c.nodes[3], message{typ: msgEnd, id: id})
@@ -227,7 +227,7 @@ func TestMemberWaitsForAKeyThatItLacks(t *testing.T) {
 		}
 	}
 	behind.keys["app"] = older
-	id := proposer.propose(hashProposal("a"))
+	id := proposer.propose(hashRequest("a"))
 	wantWaiting(id)
 	delete(behind.keys, "app")
 	wantWaiting(id)
@@ -277,7 +277,7 @@ func TestNothingIsSignedWithoutAValidator(t *testing.T) {
 		n.cfg.HasValidator = false
 		n.restart()
 	}
-	id := c.nodes[0].propose(hashProposal("a"))
+	id := c.nodes[0].propose(hashRequest("a"))
 	c.run(2 * hop)
 	if got := verdictOf(c.nodes[0].wantState(id, Refused), c.nodes[3]); !strings.Contains(got.Reason, "no validator") {
 		t.Errorf("verdict = %+v, want a reason that names the missing validator", got)
@@ -289,7 +289,7 @@ func TestLaterIsRetriedWithBackoff(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	proposer, n := c.nodes[0], c.nodes[1]
 	n.validator = always(Later, "unknown order")
-	id := proposer.propose(hashProposal("a"))
+	id := proposer.propose(hashRequest("a"))
 	c.run(100 * second)
 	var delays []protocols.Time
 	for i, at := range n.askedAt[1:] {
@@ -313,7 +313,7 @@ func TestHangingValidatorDelaysOnlyItsOwnVote(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	n := c.nodes[1]
 	n.validator = hang
-	id := c.nodes[0].propose(hashProposal("a"))
+	id := c.nodes[0].propose(hashRequest("a"))
 	c.run(4 * hop)
 	c.nodes[0].wantSignature(id)
 	c.run(hop)
@@ -328,7 +328,7 @@ func TestReasonIsMadePrintable(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	setValidators(hang, c.nodes...)
 	c.nodes[1].validator = always(0, "a"+strings.Repeat("é", 40_000))
-	id := c.nodes[0].propose(hashProposal("a"))
+	id := c.nodes[0].propose(hashRequest("a"))
 	c.nodes[0].receiveMessage(c.nodes[2], message{typ: msgVerdict, id: id, verdict: Verdict{Later, "a\x1b[2J\nb"}})
 	c.run(2 * hop)
 	status := c.nodes[0].wantState(id, Open)
@@ -345,7 +345,7 @@ func TestEachMemberEnforcesTheDeadline(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	proposer, n := c.nodes[0], c.nodes[1]
 	setValidators(hang, c.nodes[2:]...)
-	id := proposer.propose(hashProposal("a"))
+	id := proposer.propose(hashRequest("a"))
 	c.run(hop)
 	proposer.disconnect()
 	c.run(DefaultLifetime - hop - 1)
@@ -368,7 +368,7 @@ func TestEachMemberEnforcesTheDeadline(t *testing.T) {
 func TestRequestExpiresWhileItsProposerIsOff(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	proposer := c.nodes[0]
-	id := proposer.propose(hashProposal("a"))
+	id := proposer.propose(hashRequest("a"))
 	proposer.skew = DefaultLifetime
 	proposer.restart()
 	c.run(second)
@@ -378,22 +378,22 @@ func TestRequestExpiresWhileItsProposerIsOff(t *testing.T) {
 	}
 }
 
-// TestProposerGetsAnErrorAtItsLimits checks rule G6: Propose refuses at the count and at the size, until a request
+// TestProposerGetsAnErrorAtItsLimits checks rule G6: Request refuses at the count and at the size, until a request
 // ends.
 func TestProposerGetsAnErrorAtItsLimits(t *testing.T) {
-	large := Proposal{Key: "app", Payload: Payload{Kind: BIP322, Data: make([]byte, MaxPayload)}}
-	for fit, proposal := range map[int]Proposal{MaxOpen: hashProposal("a"), MaxOpenBytes / MaxPayload: large} {
+	large := RequestParams{Key: "app", Payload: Payload{Kind: BIP322, Data: make([]byte, MaxPayload)}}
+	for fit, params := range map[int]RequestParams{MaxOpen: hashRequest("a"), MaxOpenBytes / MaxPayload: large} {
 		n := newCluster(t, 2, 2).nodes[0]
 		n.validator = hang
 		var id module.Hash
 		for range fit {
-			id = n.propose(proposal)
+			id = n.propose(params)
 		}
-		if _, _, err := n.reactor.Propose(n, proposal); !errors.Is(err, ErrLimit) {
-			t.Errorf("proposal %d: error %v, want %v", fit+1, err, ErrLimit)
+		if _, _, err := n.reactor.Request(n, params); !errors.Is(err, ErrLimit) {
+			t.Errorf("request %d: error %v, want %v", fit+1, err, ErrLimit)
 		}
 		n.cancel(id)
-		n.propose(proposal)
+		n.propose(params)
 	}
 }
 
@@ -420,7 +420,7 @@ func TestFloodUsesOnlyItsProposersShare(t *testing.T) {
 
 	faulty.disconnect()
 	n.validator = always(Approve, "")
-	id := c.nodes[0].propose(hashProposal("a"))
+	id := c.nodes[0].propose(hashRequest("a"))
 	c.run(4 * hop)
 	c.nodes[0].wantSignature(id)
 
@@ -457,7 +457,7 @@ func TestRequestIsRefusedWhenAThresholdIsImpossible(t *testing.T) {
 	proposer, last := c.nodes[0], c.nodes[3]
 	setValidators(hang, c.nodes...)
 	setValidators(always(Refuse, "too much"), c.nodes[1:3]...)
-	id := proposer.propose(hashProposal("a"))
+	id := proposer.propose(hashRequest("a"))
 	for _, from := range []*node{c.nodes[1], c.nodes[7]} { // a second time, and from outside the committee
 		proposer.receiveMessage(from, message{typ: msgVerdict, id: id, verdict: Verdict{Vote: Refuse}})
 	}
@@ -484,7 +484,7 @@ func TestRequestFailsWithoutItsKeyOrProposer(t *testing.T) {
 	} {
 		c := newCluster(t, 4, 4)
 		setValidators(hang, c.nodes[2:]...)
-		id := c.nodes[0].propose(hashProposal("a"))
+		id := c.nodes[0].propose(hashRequest("a"))
 		c.run(second)
 		for _, n := range c.nodes {
 			change(n)
@@ -501,9 +501,9 @@ func TestRequestFailsWithoutItsKeyOrProposer(t *testing.T) {
 func TestCancelledRequestStaysCancelled(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	proposer, away, late := c.nodes[0], c.nodes[1], c.nodes[2]
-	signature := c.sign("app", hashProposal("a").Payload)
+	signature := c.sign("app", hashRequest("a").Payload)
 	setValidators(hang, c.nodes[2:]...)
-	id := proposer.propose(hashProposal("a"))
+	id := proposer.propose(hashRequest("a"))
 	c.run(second)
 	away.disconnect()
 	proposer.cancel(id)
@@ -527,7 +527,7 @@ func TestCancelledRequestStaysCancelled(t *testing.T) {
 // TestCancelDoesNotUndoASignature checks rule G8: Cancel reports that the request was signed.
 func TestCancelDoesNotUndoASignature(t *testing.T) {
 	c := newCluster(t, 2, 2)
-	id := c.nodes[0].propose(hashProposal("a"))
+	id := c.nodes[0].propose(hashRequest("a"))
 	c.run(4 * hop)
 	c.nodes[0].cancel(id)
 	c.nodes[0].wantSignature(id)
@@ -537,33 +537,33 @@ func TestCancelDoesNotUndoASignature(t *testing.T) {
 // content is an error.
 func TestIdempotencyKeySurvivesRestarts(t *testing.T) {
 	c := newCluster(t, 2, 2)
-	n, proposal := c.nodes[0], hashProposal("a")
-	proposal.IdempotencyKey = "order 17"
-	id := n.propose(proposal)
+	n, params := c.nodes[0], hashRequest("a")
+	params.IdempotencyKey = "order 17"
+	id := n.propose(params)
 	for _, want := range []State{Open, Signed} {
 		n.restart()
-		proposal.Deadline = n.Date() + hour
-		status, fx, err := n.reactor.Propose(n, proposal)
+		params.Deadline = n.Date() + hour
+		status, fx, err := n.reactor.Request(n, params)
 		if err != nil || status.ID != id || status.State != want || len(fx.Send)+len(fx.Persist) > 0 {
 			t.Fatalf("retry = request %v in state %v, error %v; want %v in state %v without effects",
 				status.ID, status.State, err, id, want)
 		}
 		c.run(second)
 	}
-	for name, change := range map[string]func(*Proposal){
-		"key":     func(p *Proposal) { p.Key = "other" },
-		"message": func(p *Proposal) { p.Payload = hashProposal("b").Payload },
-		"tweak":   func(p *Proposal) { p.Payload.Taproot = true },
-		"context": func(p *Proposal) { p.Context = []byte("other") },
+	for name, change := range map[string]func(*RequestParams){
+		"key":     func(p *RequestParams) { p.Key = "other" },
+		"message": func(p *RequestParams) { p.Payload = hashRequest("b").Payload },
+		"tweak":   func(p *RequestParams) { p.Payload.Taproot = true },
+		"context": func(p *RequestParams) { p.Context = []byte("other") },
 	} {
-		other := proposal
+		other := params
 		change(&other)
-		if _, _, err := n.reactor.Propose(n, other); !errors.Is(err, ErrIdempotency) {
+		if _, _, err := n.reactor.Request(n, other); !errors.Is(err, ErrIdempotency) {
 			t.Errorf("retry with another %s: error %v, want %v", name, err, ErrIdempotency)
 		}
 	}
-	if first, second := n.propose(hashProposal("a")), n.propose(hashProposal("a")); first == second {
-		t.Error("two proposals without an idempotency key became one request")
+	if first, second := n.propose(hashRequest("a")), n.propose(hashRequest("a")); first == second {
+		t.Error("two requests without an idempotency key became one request")
 	}
 }
 
@@ -571,17 +571,17 @@ func TestIdempotencyKeySurvivesRestarts(t *testing.T) {
 // its idempotency key only when the retention is over.
 func TestResultsAreKeptForTheWholeRetention(t *testing.T) {
 	c := newCluster(t, 2, 2)
-	n, proposal := c.nodes[0], hashProposal("a")
-	proposal.IdempotencyKey = "order 17"
+	n, params := c.nodes[0], hashRequest("a")
+	params.IdempotencyKey = "order 17"
 	n.cfg.MaxStoredBytes = 1
 	n.restart()
-	id := n.propose(proposal)
+	id := n.propose(params)
 	c.run(4 * hop)
 	result := n.wantState(id, Signed).Result
 	n.restart()
 	c.run(Retention - 1)
-	if _, _, err := n.reactor.Propose(n, hashProposal("b")); !errors.Is(err, ErrLimit) {
-		t.Errorf("proposal to a full store: error %v, want %v", err, ErrLimit)
+	if _, _, err := n.reactor.Request(n, hashRequest("b")); !errors.Is(err, ErrLimit) {
+		t.Errorf("request to a full store: error %v, want %v", err, ErrLimit)
 	}
 	if waits := n.reactor.Waits(n); len(waits) != 1 || waits[0].Reason != WaitLimit {
 		t.Errorf("waits = %+v, want %s", waits, WaitLimit)
@@ -594,7 +594,7 @@ func TestResultsAreKeptForTheWholeRetention(t *testing.T) {
 	if stored := n.reactor.Usage(n).StoredBytes; stored != 0 || len(n.disk) != 0 {
 		t.Errorf("after the retention %d bytes and %d records are stored, want none", stored, len(n.disk))
 	}
-	n.wantState(n.propose(proposal), Open)
+	n.wantState(n.propose(params), Open)
 }
 
 // TestListReturnsEachRequestOnce checks rule G11: pages cover all requests in order, also across a restart, and filters
@@ -605,10 +605,10 @@ func TestListReturnsEachRequestOnce(t *testing.T) {
 	setValidators(hang, c.nodes...)
 	var own []module.Hash
 	for i := range 7 {
-		own = append(own, n.propose(hashProposal(fmt.Sprint(i))))
+		own = append(own, n.propose(hashRequest(fmt.Sprint(i))))
 	}
 	n.cancel(own[2])
-	foreign := c.nodes[1].propose(hashProposal("b"))
+	foreign := c.nodes[1].propose(hashRequest("b"))
 	for _, test := range []struct {
 		query Query
 		want  []module.Hash
@@ -639,7 +639,7 @@ func TestEveryOpenRequestReportsItsWait(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	proposer, slow := c.nodes[0], c.nodes[2]
 	setValidators(hang, c.nodes[2:]...)
-	id := proposer.propose(hashProposal("a"))
+	id := proposer.propose(hashRequest("a"))
 	c.run(2 * hop)
 	if got, want := proposer.wantWait(id, WaitApprovals).Members, ids(c.nodes[2:]...); !slices.Equal(got, want) {
 		t.Errorf("the proposer waits for %q, want %q", got, want)
@@ -657,10 +657,10 @@ func TestEveryOpenRequestReportsItsWait(t *testing.T) {
 	}
 }
 
-// TestLogAcceptsNothingForTheSigner checks rule G1: statements and proposals for this module are refused.
+// TestLogAcceptsNothingForTheSigner checks rule G1: statements and requests for this module are refused.
 func TestLogAcceptsNothingForTheSigner(t *testing.T) {
 	var m Module
-	request := module.Proposal{Kind: module.Request}
+	request := module.Motion{Kind: module.Proposal}
 	if m.Apply(nil, "member", nil) == nil || m.Check(nil, request) == nil || m.Decide(nil, request) == nil {
 		t.Error("the module accepted an operation, want an error")
 	}
@@ -673,9 +673,9 @@ func TestLogAcceptsNothingForTheSigner(t *testing.T) {
 // returns a signature of the old key for the new key, and a retry for the old key still gets its result.
 func TestIdempotencyKeyBelongsToOnePublicKey(t *testing.T) {
 	c := newCluster(t, 2, 2)
-	n, proposal := c.nodes[0], hashProposal("a")
-	proposal.IdempotencyKey = "order 17"
-	id := n.propose(proposal)
+	n, params := c.nodes[0], hashRequest("a")
+	params.IdempotencyKey = "order 17"
+	id := n.propose(params)
 	c.run(second)
 	key := n.keys["app"]
 	oldPublic := key.Public
@@ -683,17 +683,17 @@ func TestIdempotencyKeyBelongsToOnePublicKey(t *testing.T) {
 	n.keys["app"] = key
 
 	for _, public := range [][]byte{nil, key.Public} {
-		proposal.PublicKey = public
-		if status, _, err := n.reactor.Propose(n, proposal); !errors.Is(err, ErrIdempotency) {
+		params.PublicKey = public
+		if status, _, err := n.reactor.Request(n, params); !errors.Is(err, ErrIdempotency) {
 			t.Errorf("retry for the new key = state %v, error %v; want %v", status.State, err, ErrIdempotency)
 		}
 	}
-	proposal.PublicKey = oldPublic
-	if status, _, err := n.reactor.Propose(n, proposal); err != nil || status.ID != id {
+	params.PublicKey = oldPublic
+	if status, _, err := n.reactor.Request(n, params); err != nil || status.ID != id {
 		t.Errorf("retry for the old key = request %v, error %v; want %v", status.ID, err, id)
 	}
-	proposal.IdempotencyKey = "order 18"
-	if _, _, err := n.reactor.Propose(n, proposal); !errors.Is(err, ErrUnknownKey) {
+	params.IdempotencyKey = "order 18"
+	if _, _, err := n.reactor.Request(n, params); !errors.Is(err, ErrUnknownKey) {
 		t.Errorf("new request for the old key: error %v, want %v", err, ErrUnknownKey)
 	}
 }

@@ -44,7 +44,7 @@ const (
 	WaitApprovals  = "signer_approvals"  // the proposer knows of fewer approvals than the threshold
 	WaitSignatures = "signer_signatures" // enough members have approved, and they are signing
 	WaitProposer   = "signer_proposer"   // this member has answered, and the proposer has not ended the request
-	WaitLimit      = "signer_limit"      // Propose returns ErrLimit
+	WaitLimit      = "signer_limit"      // Request returns ErrLimit
 )
 
 // A Status is a copy of this member's data about a request. A member keeps its own requests until Retention has

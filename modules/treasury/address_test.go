@@ -89,7 +89,7 @@ func TestMemberCannotUseUpTheAddressesOfOthers(t *testing.T) {
 // TestUnpaidAddressesDoNotRefillWithTime checks rule T10: one member cannot grow the watched range for ever.
 func TestUnpaidAddressesDoNotRefillWithTime(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
-	watch := func(quota treasury.Quota) []byte { return must(treasury.WatchRequest(quota)) }
+	watch := func(quota treasury.Quota) []byte { return must(treasury.WatchProposal(quota)) }
 	w.wantRefusal(watch(treasury.Quota{Lookahead: margin - 1, Unpaid: 5000}), treasury.ErrWatch)
 	w.MustDecide(treasury.Name, watch(treasury.Quota{Lookahead: 100, Unpaid: treasury.DefaultUnpaid}))
 	m := w.Members[0]
@@ -128,8 +128,8 @@ func TestUnpaidAddressesDoNotRefillWithTime(t *testing.T) {
 	w.MustDecide(treasury.Name, watch(treasury.Quota{Lookahead: 100, Unpaid: treasury.DefaultUnpaid + 1}))
 	wantQuota("after Watch", nil)
 
-	if _, err := treasury.WatchRequest(treasury.Quota{Lookahead: chain.MaxMargin + 1}); err == nil {
-		t.Error("WatchRequest accepts a lookahead above the chain's limit")
+	if _, err := treasury.WatchProposal(treasury.Quota{Lookahead: chain.MaxMargin + 1}); err == nil {
+		t.Error("WatchProposal accepts a lookahead above the chain's limit")
 	}
 }
 

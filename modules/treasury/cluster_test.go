@@ -38,7 +38,7 @@ type node struct {
 
 type member = moduletest.Member[*node]
 
-// options describes a world. Without a validator, operators approve requests and the policies approve sweeps.
+// options describes a world. Without a validator, operators approve proposals and the policies approve sweeps.
 type options struct {
 	founders      int
 	limits        approval.Limits
@@ -189,18 +189,18 @@ func listWithRest(reference string, amounts ...bitcoin.Sat) bitcoin.PayoutList {
 	return must(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, reference, rows, market.Script("rest")))
 }
 
-func request(l bitcoin.PayoutList) []byte { return must(treasury.PayoutRequest(l, 0, nil)) }
+func proposal(l bitcoin.PayoutList) []byte { return must(treasury.PayoutProposal(l, 0, nil)) }
 
 // pay lets the members accept a list.
 func (w *world) pay(l bitcoin.PayoutList) bitcoin.PayoutList {
 	w.t.Helper()
-	w.MustDecide(treasury.Name, request(l))
+	w.MustDecide(treasury.Name, proposal(l))
 	return l
 }
 
 func (w *world) drop(reference string) {
 	w.t.Helper()
-	w.MustDecide(treasury.Name, must(treasury.DropRequest(reference)))
+	w.MustDecide(treasury.Name, must(treasury.DropProposal(reference)))
 }
 
 func (w *world) payout(reference string) treasury.Payout {
@@ -245,11 +245,11 @@ func (w *world) wantWait(reference, reason, words string) {
 	}
 }
 
-// wantRefusal checks that the module refuses a request even if all members vote for it.
+// wantRefusal checks that the module refuses a proposal even if all members vote for it.
 func (w *world) wantRefusal(body []byte, want error) {
 	w.t.Helper()
 	if err := w.Decide(treasury.Name, body).Err; !errors.Is(err, want) {
-		w.t.Fatalf("request %.40x: %v, want %v", body, err, want)
+		w.t.Fatalf("proposal %.40x: %v, want %v", body, err, want)
 	}
 }
 

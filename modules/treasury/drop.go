@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// prepareDrop checks a request to cancel a payout (T8).
+// prepareDrop checks a proposal to cancel a payout (T8).
 func (m *Module) prepareDrop(reference string) (effect, error) {
 	p := m.book.find(reference)
 	if p == nil {
@@ -33,7 +33,7 @@ func (m *Module) prepareDrop(reference string) (effect, error) {
 
 func (m *Module) isDropped(s share) bool { return m.book.get(s.number).dropped }
 
-// paysDropped reports whether the newest attempt of p pays rows of a payout that a Drop request has cancelled.
+// paysDropped reports whether the newest attempt of p pays rows of a payout that a Drop proposal has cancelled.
 func (m *Module) paysDropped(p wallet.Payment) bool {
 	return slices.ContainsFunc(noteOf(p.Newest()).shares, m.isDropped)
 }

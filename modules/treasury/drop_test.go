@@ -8,11 +8,11 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 )
 
-// TestDroppedPayoutIsNeverPaid checks rule T8: not even an older request with the same list brings it back.
+// TestDroppedPayoutIsNeverPaid checks rule T8: not even an older proposal with the same list brings it back.
 func TestDroppedPayoutIsNeverPaid(t *testing.T) {
 	w := newWorld(t, options{})
 	l := list("a", 50_000)
-	twin := w.Members[1].Open(treasury.Name, request(l))
+	twin := w.Members[1].Open(treasury.Name, proposal(l))
 	w.Members[1].Vote(twin, true)
 	w.Members[2].Vote(twin, true)
 	w.pay(l)
@@ -22,16 +22,16 @@ func TestDroppedPayoutIsNeverPaid(t *testing.T) {
 	w.mine(1)
 	w.wantState("a", treasury.Cancelled)
 	w.wantUnpaid(l)
-	w.wantRefusal(request(l), treasury.ErrReferenceUsed)
-	w.wantRefusal(must(treasury.DropRequest("a")), treasury.ErrTooLate)
-	w.wantRefusal(must(treasury.DropRequest("b")), treasury.ErrUnknown)
+	w.wantRefusal(proposal(l), treasury.ErrReferenceUsed)
+	w.wantRefusal(must(treasury.DropProposal("a")), treasury.ErrTooLate)
+	w.wantRefusal(must(treasury.DropProposal("b")), treasury.ErrUnknown)
 }
 
 // TestDropIsLeftToOperators checks rule T8: a validator that checks payees must not let one member cancel payouts.
 func TestDropIsLeftToOperators(t *testing.T) {
 	w := newWorld(t, options{validate: always(approval.Approve)})
 	w.pay(list("a", 50_000))
-	if r := w.Members[3].Open(treasury.Name, must(treasury.DropRequest("a"))); !r.IsOpen() || len(r.Yes) > 0 {
+	if r := w.Members[3].Open(treasury.Name, must(treasury.DropProposal("a"))); !r.IsOpen() || len(r.Yes) > 0 {
 		t.Errorf("Drop has the outcome %q and the votes %v, want no vote without an operator", r.Outcome, r.Yes)
 	}
 }
@@ -86,7 +86,7 @@ func TestDropReachesAPartThatAReorganisationUnconfirms(t *testing.T) {
 	w.fund(btc)
 	w.pay(list("single", 50_000))
 	w.mine(1)
-	w.wantRefusal(must(treasury.DropRequest("single")), treasury.ErrTooLate)
+	w.wantRefusal(must(treasury.DropProposal("single")), treasury.ErrTooLate)
 
 	l := w.pay(list("a", repeat(10_000, 700)...))
 	w.mine(1)

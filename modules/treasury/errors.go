@@ -2,14 +2,14 @@ package treasury
 
 import "errors"
 
-// Errors for requests and statements that the module refuses. A list or a PSBT can also fail with an error of package
+// Errors for proposals and statements that the module refuses. A list or a PSBT can also fail with an error of package
 // bitcoin.
 var (
-	ErrMalformed = errors.New("treasury: malformed statement or proposal")
+	ErrMalformed = errors.New("treasury: malformed statement or motion")
 	ErrWatch     = errors.New("treasury: invalid limits on addresses")
 
 	// ErrDuplicate means that the same list or transaction was accepted before, under the same reference. A caller that
-	// repeats a request can treat this error as success. ErrReferenceUsed means that the reference belongs to a
+	// repeats a proposal can treat this error as success. ErrReferenceUsed means that the reference belongs to a
 	// different payout, or to a payout that was cancelled.
 	ErrDuplicate     = errors.New("treasury: this payout was accepted before")
 	ErrReferenceUsed = errors.New("treasury: the reference is taken")

@@ -7,16 +7,16 @@ import (
 	"github.com/frostfed/frostfed/modules/treasury"
 )
 
-// A member cancels a payout by putting a request into the log. The other members decode it before they vote.
-func ExampleDropRequest() {
-	body, err := treasury.DropRequest("invoice-42")
+// A member cancels a payout by putting a proposal into the log. The other members decode it before they vote.
+func ExampleDropProposal() {
+	body, err := treasury.DropProposal("invoice-42")
 	if err != nil {
 		log.Fatal(err)
 	}
-	request, err := treasury.ParseRequest(body)
+	proposal, err := treasury.ParseProposal(body)
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(request.Action == treasury.Drop, request.Reference)
+	fmt.Println(proposal.Action == treasury.Drop, proposal.Reference)
 	// Output: true invoice-42
 }

@@ -22,12 +22,12 @@ func busyWorld(t testing.TB) *world {
 	must(w.reserve(w.Members[0]))
 	packet := w.compose(w.utxos()[0].OutPoint, "alice", 1000)
 	w.addForeignInput(packet)
-	w.MustDecide(treasury.Name, psbtRequest("psbt", packet))
+	w.MustDecide(treasury.Name, psbtProposal("psbt", packet))
 	w.pay(list("paying", 50_000, 60_000))
 	w.pay(listWithRest("waiting", 9*btc))
 	w.pay(list("dropped", 9*btc))
 	w.drop("dropped")
-	w.MustDecide(treasury.Name, must(treasury.WatchRequest(treasury.Quota{Lookahead: margin, Unpaid: 1001})))
+	w.MustDecide(treasury.Name, must(treasury.WatchProposal(treasury.Quota{Lookahead: margin, Unpaid: 1001})))
 	return w
 }
 
@@ -42,16 +42,16 @@ func FuzzOperations(f *testing.F) {
 	})
 }
 
-func FuzzParseRequest(f *testing.F) {
+func FuzzParseProposal(f *testing.F) {
 	w := busyWorld(f)
 	for _, op := range w.History(treasury.Name) {
 		f.Add(op.Body)
 	}
 	m := w.Members[0]
 	f.Fuzz(func(t *testing.T, body []byte) {
-		_, err := treasury.ParseRequest(body)
-		if m.Check(treasury.Name, module.Request, body) == nil && err != nil {
-			t.Errorf("the module accepts a request that ParseRequest refuses: %v", err)
+		_, err := treasury.ParseProposal(body)
+		if m.Check(treasury.Name, module.Proposal, body) == nil && err != nil {
+			t.Errorf("the module accepts a proposal that ParseProposal refuses: %v", err)
 		}
 		m.App.reactor.Describe(body)
 	})
@@ -135,7 +135,7 @@ func (h *history) act() {
 		h.lists = append(h.lists, h.pay(list(fmt.Sprint("list ", len(h.lists)), repeat(1000+amount, rows)...)))
 	case 3:
 		if len(h.lists) > 0 {
-			h.Decide(treasury.Name, must(treasury.DropRequest(h.lists[r.IntN(len(h.lists))].Reference)))
+			h.Decide(treasury.Name, must(treasury.DropProposal(h.lists[r.IntN(len(h.lists))].Reference)))
 		}
 	case 4:
 		h.setRate(1 << r.IntN(6))

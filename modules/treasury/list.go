@@ -13,7 +13,7 @@ import (
 const minScriptSize = 5
 
 // prepareList checks a payout list (T1).
-func (m *Module) prepareList(proposal module.Proposal, r *decodedRequest) (effect, error) {
+func (m *Module) prepareList(motion module.Motion, r *decodedProposal) (effect, error) {
 	if err := m.checkReference(r); err != nil {
 		return nil, err
 	}
@@ -28,13 +28,13 @@ func (m *Module) prepareList(proposal module.Proposal, r *decodedRequest) (effec
 		return nil, err
 	}
 	return func(module.Env) error {
-		m.enqueue(proposal, r)
+		m.enqueue(motion, r)
 		return nil
 	}, nil
 }
 
 // checkReference returns an error unless the reference of a list or a PSBT is free.
-func (m *Module) checkReference(r *decodedRequest) error {
+func (m *Module) checkReference(r *decodedProposal) error {
 	earlier := m.book.find(r.Reference)
 	if earlier == nil || earlier.expired {
 		return nil
@@ -79,11 +79,11 @@ func (m *Module) checkPayee(script []byte) error {
 	return fmt.Errorf("%w: %s %s", ErrPayee, address, problem)
 }
 
-func (m *Module) enqueue(proposal module.Proposal, r *decodedRequest) {
+func (m *Module) enqueue(motion module.Motion, r *decodedProposal) {
 	p := &payout{
-		number: m.book.nextNumber(), reference: r.Reference, id: r.id, request: proposal.ID, author: proposal.Author,
+		number: m.book.nextNumber(), reference: r.Reference, id: r.id, proposal: motion.ID, author: motion.Author,
 		amount: r.List.Total(), hasRest: r.List.Rest != nil, lastHeight: r.LastHeight, fixedRows: len(r.List.Payees),
-		approvers: proposal.Voters,
+		approvers: motion.Voters,
 	}
 	spans := []span{{0, p.fixedRows}, {p.fixedRows, p.rows()}}
 	p.setQueued(r.List, slices.DeleteFunc(spans, func(s span) bool { return s.from == s.to }))

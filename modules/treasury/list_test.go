@@ -25,7 +25,7 @@ func TestApprovedListIsPaid(t *testing.T) {
 	}})
 	w.fund(btc)
 	l := list("week 47", 100_000, 200_000)
-	r := w.Members[2].Open(treasury.Name, must(treasury.PayoutRequest(l, 0, []byte("order 5"))))
+	r := w.Members[2].Open(treasury.Name, must(treasury.PayoutProposal(l, 0, []byte("order 5"))))
 	if asked.Kind != approval.KindPayout || asked.Reference != "week 47" || asked.Leaving() != 300_000 ||
 		string(asked.Context) != "order 5" {
 		t.Errorf("the validator saw %+v, want the list with its context", asked)
@@ -41,8 +41,8 @@ func TestApprovedListIsPaid(t *testing.T) {
 	want := treasury.Part{
 		To: 2, State: treasury.Paid, Amount: 300_000, Payment: 1, TxID: utxo.OutPoint.Hash, Height: utxo.Height,
 	}
-	if !slices.Equal(p.Parts, []treasury.Part{want}) || p.Request != r.ID || p.Author != w.Members[2].ID {
-		t.Errorf("status = %+v, want the part %+v and request %d of member 2", p, want, r.ID)
+	if !slices.Equal(p.Parts, []treasury.Part{want}) || p.Proposal != r.ID || p.Author != w.Members[2].ID {
+		t.Errorf("status = %+v, want the part %+v and proposal %d of member 2", p, want, r.ID)
 	}
 	states := protocols.Map(moduletest.Only[treasury.PayoutChanged](w.Events),
 		func(e treasury.PayoutChanged) treasury.State { return e.Payout.State })
@@ -50,26 +50,26 @@ func TestApprovedListIsPaid(t *testing.T) {
 		t.Errorf("events show the states %v, want %v", states, want)
 	}
 	if e := w.ledger(treasury.KindPayout); len(e) != 1 || e[0].Reference != "week 47" || e[0].Out != 300_000 ||
-		e[0].Request != r.ID {
-		t.Errorf("ledger = %+v, want one entry with the reference, the amount and the request", e)
+		e[0].Proposal != r.ID {
+		t.Errorf("ledger = %+v, want one entry with the reference, the amount and the proposal", e)
 	}
 }
 
-// TestReferenceIsPaidOnce checks rule T1: a repeated request says whether it was the same list, in every state.
+// TestReferenceIsPaidOnce checks rule T1: a repeated proposal says whether it was the same list, in every state.
 func TestReferenceIsPaidOnce(t *testing.T) {
 	w := newWorld(t, options{})
 	l := list("a", 50_000)
-	var twin *moduletest.Request
+	var twin *moduletest.Proposal
 	w.Together(func() {
 		w.pay(l)
-		twin = w.Members[1].Open(treasury.Name, request(l))
+		twin = w.Members[1].Open(treasury.Name, proposal(l))
 	})
 	if w.Approve(twin); twin.IsDecided() {
 		t.Fatal("the same list of another member was decided too")
 	}
 	for _, next := range []func(){func() { w.fund(btc) }, func() { w.mine(1) }, func() { w.mine(100) }, func() {}} {
-		w.wantRefusal(request(l), treasury.ErrDuplicate)
-		w.wantRefusal(request(list("a", 50_001)), treasury.ErrReferenceUsed)
+		w.wantRefusal(proposal(l), treasury.ErrDuplicate)
+		w.wantRefusal(proposal(list("a", 50_001)), treasury.ErrReferenceUsed)
 		next()
 	}
 	w.wantState("a", treasury.Paid)
@@ -78,7 +78,7 @@ func TestReferenceIsPaidOnce(t *testing.T) {
 	unnamed := list("", 60_000)
 	w.pay(unnamed)
 	w.wantState(treasury.ListReference(unnamed), treasury.Paying)
-	w.wantRefusal(request(unnamed), treasury.ErrDuplicate)
+	w.wantRefusal(proposal(unnamed), treasury.ErrDuplicate)
 }
 
 // TestListsThatCannotBePaidAreRefused checks rule T1: such a list never enters the queue.
@@ -90,13 +90,13 @@ func TestListsThatCannotBePaidAreRefused(t *testing.T) {
 	}
 	dust, mainnet := list("a", 1000), list("a", 1000)
 	dust.Payees[0].Amount, mainnet.Network = 293, bitcoin.Mainnet
-	w.wantRefusal(request(dust), treasury.ErrMalformed)
-	w.wantRefusal(request(mainnet), bitcoin.ErrNetwork)
-	w.wantRefusal(request(to(w.script(bitcoin.Change, 3))), treasury.ErrPayee)
-	w.wantRefusal(request(to([]byte{0x52, 2, 1, 1})), treasury.ErrPayee)
-	w.wantRefusal(must(treasury.PayoutRequest(list("a", 1000), 2, nil)), treasury.ErrExpired)
-	if _, err := treasury.PayoutRequest(dust, 0, make([]byte, treasury.MaxContext+1)); err == nil {
-		t.Error("PayoutRequest accepts too large a context")
+	w.wantRefusal(proposal(dust), treasury.ErrMalformed)
+	w.wantRefusal(proposal(mainnet), bitcoin.ErrNetwork)
+	w.wantRefusal(proposal(to(w.script(bitcoin.Change, 3))), treasury.ErrPayee)
+	w.wantRefusal(proposal(to([]byte{0x52, 2, 1, 1})), treasury.ErrPayee)
+	w.wantRefusal(must(treasury.PayoutProposal(list("a", 1000), 2, nil)), treasury.ErrExpired)
+	if _, err := treasury.PayoutProposal(dust, 0, make([]byte, treasury.MaxContext+1)); err == nil {
+		t.Error("PayoutProposal accepts too large a context")
 	}
 }
 
@@ -123,7 +123,7 @@ func TestPayoutExpiresUnlessItHasBegun(t *testing.T) {
 	last := w.market.Height() + 2
 	large, small := list("large", 2*btc), list("small", 50_000)
 	for _, l := range []bitcoin.PayoutList{large, small} {
-		w.MustDecide(treasury.Name, must(treasury.PayoutRequest(l, last, nil)))
+		w.MustDecide(treasury.Name, must(treasury.PayoutProposal(l, last, nil)))
 	}
 	w.market.MineEmpty(2)
 	w.sync()
@@ -347,7 +347,7 @@ func TestRowsReturnOnlyWhenTheirPaymentIsDead(t *testing.T) {
 	w.wantUnpaid(l)
 
 	// Only operators can tell that a third party's transaction will not return.
-	w.MustDecide(wallet.Name, wallet.AbandonRequest(w.payment("a").ID))
+	w.MustDecide(wallet.Name, wallet.AbandonProposal(w.payment("a").ID))
 	w.mine(1)
 	w.wantPaid(l)
 	if parts := w.payout("a").Parts; len(parts) != 1 || parts[0].Payment != 2 {
@@ -387,16 +387,16 @@ func TestRefusedListIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
 	w := newWorld(t, options{limits: approval.Limits{Payee: 60_000}, validate: always(approval.Approve)})
 	w.fund(btc)
 	whole, half := list("whole", 100_000), list("half", 50_000)
-	spend, _ := w.node().treasury.Spend(request(whole))
+	spend, _ := w.node().treasury.Spend(proposal(whole))
 	if err := w.node().policy.Check(spend); !errors.Is(err, approval.ErrPayeeLimit) {
 		t.Errorf("the check before opening = %v, want ErrPayeeLimit", err)
 	}
 	for _, l := range []bitcoin.PayoutList{whole, listWithRest("all")} {
-		if r := w.Members[0].Open(treasury.Name, request(l)); r.Outcome != replica.Refused {
+		if r := w.Members[0].Open(treasury.Name, proposal(l)); r.Outcome != replica.Refused {
 			t.Fatalf("list %q has the outcome %q, want a refusal", l.Reference, r.Outcome)
 		}
 	}
-	w.Members[0].Open(treasury.Name, request(half))
+	w.Members[0].Open(treasury.Name, proposal(half))
 	for _, m := range w.Members {
 		if err := m.App.policy.SetLimits(approval.Limits{}); err != nil {
 			t.Fatal(err)
@@ -410,8 +410,8 @@ func TestRefusedListIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
 // TestDailyLimitFollowsAPayoutFromTheQueueIntoABlock checks rule V3 with real payouts, and the wait of rule T12.
 func TestDailyLimitFollowsAPayoutFromTheQueueIntoABlock(t *testing.T) {
 	w := newWorld(t, options{limits: approval.Limits{Daily: 1_000_000}, validate: always(approval.Approve)})
-	w.Members[0].Open(treasury.Name, request(list("first", 600_000)))
-	second := w.Members[0].Open(treasury.Name, request(list("second", 600_000)))
+	w.Members[0].Open(treasury.Name, proposal(list("first", 600_000)))
+	second := w.Members[0].Open(treasury.Name, proposal(list("second", 600_000)))
 	for _, next := range []func(){
 		func() { w.fund(btc) },
 		func() { w.mine(1) },

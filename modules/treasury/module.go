@@ -34,8 +34,8 @@ type Module struct {
 
 	entry entryNotes
 
-	// decoded caches the open requests, so that they are not decoded at each review. It is not replicated.
-	decoded map[module.RequestID]*decodedRequest
+	// decoded caches the open proposals, so that they are not decoded at each review. It is not replicated.
+	decoded map[module.ProposalID]*decodedProposal
 
 	// change caches the derived change addresses of the current key. It is not replicated.
 	change changeCache
@@ -49,7 +49,7 @@ var _ interface {
 
 // state is the part of a Module that a snapshot holds directly.
 type state struct {
-	// quota changes only by a Watch request.
+	// quota changes only by a Watch proposal.
 	quota Quota
 
 	// allowances counts the addresses that each member has reserved, sorted by member. It lists only members of the
@@ -97,7 +97,7 @@ func New(chain *chain.Module, wallet *wallet.Module) *Module {
 		addresses: blobmap.New(encodeAddress, decodeAddress),
 		byToken:   make(map[memberToken]uint32),
 		entry:     entryNotes{changed: make(map[uint64]bool)},
-		decoded:   make(map[module.RequestID]*decodedRequest),
+		decoded:   make(map[module.ProposalID]*decodedProposal),
 	}
 	chain.AddObserver(observer{m})
 	wallet.AddOwner(Name, owner{m})
@@ -109,9 +109,9 @@ func New(chain *chain.Module, wallet *wallet.Module) *Module {
 // Name returns "treasury".
 func (m *Module) Name() string { return Name }
 
-// A decodedRequest is a request with its PSBT, if it has one.
-type decodedRequest struct {
-	Request
+// A decodedProposal is a proposal with its PSBT, if it has one.
+type decodedProposal struct {
+	Proposal
 	body   []byte
 	id     [32]byte // of the list or the transaction
 	packet *bitcoin.PSBT
@@ -119,7 +119,7 @@ type decodedRequest struct {
 	// inputs holds those inputs of the PSBT whose tweaks have been derived.
 	inputs map[wire.OutPoint]wallet.Input
 
-	// passedOn is the relevant state at the time when the request last passed Check, or nil.
+	// passedOn is the relevant state at the time when the proposal last passed Check, or nil.
 	passedOn *basis
 
 	// spend caches the description of the PSBT for the approval module, or is nil. It is valid for the chain's revision
@@ -128,12 +128,12 @@ type decodedRequest struct {
 	spendAt uint64
 }
 
-func decodeRequest(body []byte) (*decodedRequest, error) {
-	request, err := ParseRequest(body)
+func decodeProposal(body []byte) (*decodedProposal, error) {
+	proposal, err := ParseProposal(body)
 	if err != nil {
 		return nil, err
 	}
-	r := &decodedRequest{Request: request, body: body}
+	r := &decodedProposal{Proposal: proposal, body: body}
 	if r.Action == PayList {
 		r.id = r.List.ID()
 	} else if r.Action == PayPSBT {
@@ -145,27 +145,27 @@ func decodeRequest(body []byte) (*decodedRequest, error) {
 	return r, nil
 }
 
-// decode returns the content of a request. It caches open requests, because decoding a list costs a curve operation for
-// each Taproot payee, and an undecided request is checked again after each entry.
-func (m *Module) decode(p module.Proposal) (*decodedRequest, error) {
-	if p.Kind != module.Request {
+// decode returns the content of a proposal. It caches open proposals, because decoding a list costs a curve operation
+// for each Taproot payee, and an undecided proposal is checked again after each entry.
+func (m *Module) decode(p module.Motion) (*decodedProposal, error) {
+	if p.Kind != module.Proposal {
 		return nil, ErrMalformed
 	}
 	if r := m.decoded[p.ID]; r != nil && bytes.Equal(r.body, p.Body) {
 		return r, nil
 	}
-	r, err := decodeRequest(p.Body)
+	r, err := decodeProposal(p.Body)
 	if err == nil && p.ID != 0 {
 		m.decoded[p.ID] = r
 	}
 	return r, err
 }
 
-// An effect carries out a request that has passed all checks. If it returns an error, the state is unchanged.
+// An effect carries out a proposal that has passed all checks. If it returns an error, the state is unchanged.
 type effect func(env module.Env) error
 
-// prepare checks a request against the state, and returns its effect.
-func (m *Module) prepare(p module.Proposal, r *decodedRequest) (effect, error) {
+// prepare checks a proposal against the state, and returns its effect.
+func (m *Module) prepare(p module.Motion, r *decodedProposal) (effect, error) {
 	switch r.Action {
 	case PayList:
 		return m.prepareList(p, r)
@@ -186,14 +186,14 @@ type basis struct {
 	chainRevision uint64
 	canBegin      bool
 
-	// earlier is the record that has the request's reference, or nil.
+	// earlier is the record that has the proposal's reference, or nil.
 	earlier *payout
 
 	// holders names each payment that has reserved an input of the PSBT, with the number of its attempts.
 	holders string
 }
 
-func (m *Module) basisOf(r *decodedRequest) basis {
+func (m *Module) basisOf(r *decodedProposal) basis {
 	var holders []byte
 	if r.packet != nil {
 		for i, in := range r.packet.Tx().TxIn {
@@ -205,10 +205,10 @@ func (m *Module) basisOf(r *decodedRequest) basis {
 	return basis{m.chain.Revision(), m.canBegin() == nil, m.book.find(r.Reference), string(holders)}
 }
 
-// Check implements [module.Module]. Members check each undecided request after each entry, and one member can keep
-// megabytes of requests open. So Check examines an open list or PSBT again only when the state that it depends on has
+// Check implements [module.Module]. Members check each undecided proposal after each entry, and one member can keep
+// megabytes of proposals open. So Check examines an open list or PSBT again only when the state that it depends on has
 // changed. Decide always repeats the full check.
-func (m *Module) Check(_ module.View, p module.Proposal) error {
+func (m *Module) Check(_ module.View, p module.Motion) error {
 	r, err := m.decode(p)
 	if err != nil {
 		return err
@@ -224,7 +224,7 @@ func (m *Module) Check(_ module.View, p module.Proposal) error {
 }
 
 // Decide implements [module.Module].
-func (m *Module) Decide(env module.Env, p module.Proposal) error {
+func (m *Module) Decide(env module.Env, p module.Motion) error {
 	r, err := m.decode(p)
 	if err != nil {
 		return err
@@ -239,7 +239,7 @@ func (m *Module) Decide(env module.Env, p module.Proposal) error {
 // EndEntry begins payments for the queued payouts, drafts a sweep if one is due, and reports the payouts that have
 // changed.
 func (m *Module) EndEntry(env module.Env) {
-	maps.DeleteFunc(m.decoded, func(id module.RequestID, _ *decodedRequest) bool { return !env.IsOpen(id) })
+	maps.DeleteFunc(m.decoded, func(id module.ProposalID, _ *decodedProposal) bool { return !env.IsOpen(id) })
 	m.noteRefusedSweep(env)
 
 	if m.entry.replan || m.plannedFor != m.conditions() {

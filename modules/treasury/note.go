@@ -23,10 +23,10 @@ type note struct {
 	change uint32
 	split  bool
 
-	// request is the request that was decided for a sweep or a PSBT, and 0 otherwise.
-	request module.RequestID
+	// proposal is the proposal that was decided for a sweep or a PSBT, and 0 otherwise.
+	proposal module.ProposalID
 
-	// approvers are the voters of that request.
+	// approvers are the voters of that proposal.
 	approvers []module.MemberID
 }
 
@@ -53,7 +53,7 @@ func (n *note) form(c *codec.Codec) {
 	c.Bool(&n.isSweep)
 	codec.Int(c, 4, &n.change)
 	c.Bool(&n.split)
-	codec.Number(c, &n.request)
+	codec.Number(c, &n.proposal)
 	formMembers(c, &n.approvers)
 }
 

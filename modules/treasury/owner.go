@@ -81,16 +81,16 @@ func (o owner) Describe(payment wallet.Payment) (memos []wallet.Memo) {
 	n := noteOf(payment.Mined())
 	switch {
 	case n.isSweep:
-		return []wallet.Memo{{Kind: KindSweep, Request: n.request, Approvers: n.approvers}}
+		return []wallet.Memo{{Kind: KindSweep, Proposal: n.proposal, Approvers: n.approvers}}
 	case len(n.shares) == 0:
 		return []wallet.Memo{{Kind: KindCancel}}
 	}
 	for _, s := range n.shares {
 		p := o.m.book.get(s.number)
-		memo := wallet.Memo{Kind: KindPayout, Reference: p.reference, Amount: s.amount, Request: p.request}
+		memo := wallet.Memo{Kind: KindPayout, Reference: p.reference, Amount: s.amount, Proposal: p.proposal}
 		memo.Approvers = p.approvers
 		if p.isPSBT {
-			memo.Kind, memo.Request, memo.Approvers = KindPSBT, n.request, n.approvers
+			memo.Kind, memo.Proposal, memo.Approvers = KindPSBT, n.proposal, n.approvers
 		}
 		memos = append(memos, memo)
 	}

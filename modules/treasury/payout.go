@@ -17,13 +17,13 @@ type payout struct {
 	reference  string
 	id         [32]byte
 	isPSBT     bool
-	request    module.RequestID
+	proposal   module.ProposalID
 	author     module.MemberID
 	amount     bitcoin.Sat
 	hasRest    bool
 	lastHeight bitcoin.Height
 
-	// approvers are the voters of a list's request, for the ledger. They are forgotten when the payout has ended,
+	// approvers are the voters of a list's proposal, for the ledger. They are forgotten when the payout has ended,
 	// because they would triple the size of a record that is kept for ever.
 	approvers []module.MemberID
 
@@ -59,7 +59,7 @@ func (p *payout) form(c *codec.Codec) {
 	codec.Number(c, &p.number)
 	codec.Bytes(c, 1, &p.reference)
 	c.Fixed(p.id[:])
-	codec.Number(c, &p.request)
+	codec.Number(c, &p.proposal)
 	codec.Bytes(c, 1, &p.author)
 	formMembers(c, &p.approvers)
 	codec.Number(c, &p.amount)

@@ -18,7 +18,7 @@ import (
 
 // preparePSBT checks a transaction that was composed outside the federation (T7). The transaction either begins a new
 // payment, or replaces an earlier PSBT as the next attempt of that PSBT's payment.
-func (m *Module) preparePSBT(proposal module.Proposal, r *decodedRequest) (effect, error) {
+func (m *Module) preparePSBT(motion module.Motion, r *decodedProposal) (effect, error) {
 	earlier, replaces := m.replacedBy(r.packet.Tx())
 	p, err := m.recordOfPSBT(r, earlier)
 	if err != nil {
@@ -28,10 +28,10 @@ func (m *Module) preparePSBT(proposal module.Proposal, r *decodedRequest) (effec
 	if err != nil {
 		return nil, err
 	}
-	p.id, p.request, p.author = r.id, proposal.ID, proposal.Author
+	p.id, p.proposal, p.author = r.id, motion.ID, motion.Author
 	p.amount, _ = measure(payeesOf(attempt))
-	n := note{shares: []share{{p.number, span{0, 1}, p.amount}}, change: m.nextChange, request: proposal.ID}
-	n.approvers = proposal.Voters
+	n := note{shares: []share{{p.number, span{0, 1}, p.amount}}, change: m.nextChange, proposal: motion.ID}
+	n.approvers = motion.Voters
 	attempt.Note = codec.Write(n.form)
 
 	if replaces {
@@ -74,7 +74,7 @@ func (m *Module) replacedBy(tx *wire.MsgTx) (wallet.Payment, bool) {
 // recordOfPSBT returns the payout record for a PSBT. If the PSBT replaces an earlier PSBT with the same reference, it
 // reuses that record, which is safe because at most one of the two transactions can confirm. If the PSBT replaces none,
 // the record is new.
-func (m *Module) recordOfPSBT(r *decodedRequest, replaced wallet.Payment) (*payout, error) {
+func (m *Module) recordOfPSBT(r *decodedProposal, replaced wallet.Payment) (*payout, error) {
 	p := m.book.find(r.Reference)
 	if p != nil && p.isPSBT && !p.dropped && p.parts[0].Payment == replaced.ID && p.id != r.id {
 		return p.clone(), nil
@@ -94,7 +94,7 @@ func (m *Module) checkReplacement(p wallet.Payment, next wallet.Attempt) error {
 }
 
 // attemptOfPSBT returns the attempt without its note. The wallet checks the rest: amounts, outputs, size and fee.
-func (m *Module) attemptOfPSBT(r *decodedRequest) (wallet.Attempt, error) {
+func (m *Module) attemptOfPSBT(r *decodedProposal) (wallet.Attempt, error) {
 	tx := r.packet.Tx().Copy()
 	if len(tx.TxIn) > bitcoin.MaxPSBTSignatures {
 		return wallet.Attempt{}, fmt.Errorf("%w: it has too many inputs", ErrPSBT)
@@ -132,7 +132,7 @@ func (m *Module) attemptOfPSBT(r *decodedRequest) (wallet.Attempt, error) {
 	return attempt, nil
 }
 
-func (m *Module) ownInput(r *decodedRequest, i int, utxo chain.Output) (wallet.Input, error) {
+func (m *Module) ownInput(r *decodedProposal, i int, utxo chain.Output) (wallet.Input, error) {
 	in, claimed := r.packet.Packet().Inputs[i], r.packet.Spent(i)
 	switch {
 	case utxo.Owner != Name:
@@ -143,7 +143,7 @@ func (m *Module) ownInput(r *decodedRequest, i int, utxo chain.Output) (wallet.I
 		// The actual fee would differ from the fee that the author of the PSBT has calculated.
 		return wallet.Input{}, fmt.Errorf("it misstates the amount or script of a UTXO of %v", utxo.Value)
 	}
-	// Deriving the tweaks is the slow part of a check, and an undecided request is checked after each entry.
+	// Deriving the tweaks is the slow part of a check, and an undecided proposal is checked after each entry.
 	input, ok := r.inputs[utxo.OutPoint]
 	if ok && input.Key == utxo.Key {
 		return input, nil

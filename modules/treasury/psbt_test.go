@@ -38,12 +38,12 @@ func (w *world) addForeignInput(packet *psbt.Packet) {
 	})
 }
 
-func psbtRequest(reference string, packet *psbt.Packet) []byte {
+func psbtProposal(reference string, packet *psbt.Packet) []byte {
 	var raw bytes.Buffer
 	if err := packet.Serialize(&raw); err != nil {
 		panic(err)
 	}
-	return must(treasury.PSBTRequest(reference, must(bitcoin.DecodePSBT(raw.Bytes())), nil))
+	return must(treasury.PSBTProposal(reference, must(bitcoin.DecodePSBT(raw.Bytes())), nil))
 }
 
 func (w *world) wantReceived(payee string, want bitcoin.Sat) {
@@ -64,13 +64,13 @@ func TestPSBTIsSignedAsItIs(t *testing.T) {
 	packet := w.compose(w.utxos()[0].OutPoint, "alice", 1000)
 	w.addForeignInput(packet)
 	txid := packet.UnsignedTx.TxHash()
-	w.Members[1].Open(treasury.Name, psbtRequest("", packet))
+	w.Members[1].Open(treasury.Name, psbtProposal("", packet))
 	if len(asked.Payees) != 1 || asked.Leaving() != 71_000 || asked.Fee != 1000 || asked.Tx.TxHash() != txid {
 		t.Errorf("the validator saw %+v, want the transaction, its one payee and its fee", asked)
 	}
 	w.wantWait(txid.String(), wallet.WaitUnconfirmed, "cannot be bumped")
-	w.wantRefusal(psbtRequest("", packet), treasury.ErrDuplicate)
-	w.wantRefusal(psbtRequest("another name", packet), treasury.ErrPSBT)
+	w.wantRefusal(psbtProposal("", packet), treasury.ErrDuplicate)
+	w.wantRefusal(psbtProposal("another name", packet), treasury.ErrPSBT)
 	w.mine(wallet.FinalDepth)
 	w.wantReceived("alice", 70_000)
 	if p := w.wantState(txid.String(), treasury.Paid); p.Parts[0].TxID != txid {
@@ -110,7 +110,7 @@ func TestUnsafePSBTIsRefused(t *testing.T) {
 		packet := w.compose(free, "alice", 1000)
 		w.addForeignInput(packet)
 		spoil(packet)
-		err := w.Members[0].Check(treasury.Name, module.Request, psbtRequest("p", packet))
+		err := w.Members[0].Check(treasury.Name, module.Proposal, psbtProposal("p", packet))
 		if name == "nothing" && err != nil || name != "nothing" && !errors.Is(err, treasury.ErrPSBT) {
 			t.Errorf("a PSBT with %s wrong: %v", name, err)
 		}
@@ -121,7 +121,7 @@ func TestUnsafePSBTIsRefused(t *testing.T) {
 func TestPSBTOutputToAnOlderKeyIsAPayee(t *testing.T) {
 	w := newWorld(t, options{validate: always(approval.Later)})
 	w.fund(btc)
-	body := psbtRequest("p", w.compose(w.utxos()[0].OutPoint, "alice", 1000))
+	body := psbtProposal("p", w.compose(w.utxos()[0].OutPoint, "alice", 1000))
 	before, _ := w.node().treasury.Spend(body)
 	w.Rotate()
 	if after, _ := w.node().treasury.Spend(body); before.Leaving() != 51_000 || after.Leaving() != btc {
@@ -136,9 +136,9 @@ func TestLaterPSBTIsTheNextAttempt(t *testing.T) {
 		w := newWorld(t, options{})
 		w.fund(btc)
 		utxo := w.utxos()[0].OutPoint
-		w.MustDecide(treasury.Name, psbtRequest("a", w.compose(utxo, "alice", 200)))
-		w.MustDecide(treasury.Name, psbtRequest("a", w.compose(utxo, "alice", 2000)))
-		w.MustDecide(treasury.Name, psbtRequest("b", w.compose(utxo, "bob", 4000)))
+		w.MustDecide(treasury.Name, psbtProposal("a", w.compose(utxo, "alice", 200)))
+		w.MustDecide(treasury.Name, psbtProposal("a", w.compose(utxo, "alice", 2000)))
+		w.MustDecide(treasury.Name, psbtProposal("b", w.compose(utxo, "bob", 4000)))
 		w.wantWait("a", treasury.WaitReplaced, "")
 		attempt := w.payment("a").Attempts[winner]
 		w.mineTx(attempt.Tx)
@@ -153,7 +153,7 @@ func TestLaterPSBTIsTheNextAttempt(t *testing.T) {
 			t.Errorf("attempt %d has settled, and the status is %+v", winner, p)
 		}
 		other := wire.OutPoint{Hash: w.fund(btc).TxHash()}
-		w.wantRefusal(psbtRequest(paid, w.compose(other, "carol", 500)), treasury.ErrReferenceUsed)
+		w.wantRefusal(psbtProposal(paid, w.compose(other, "carol", 500)), treasury.ErrReferenceUsed)
 	}
 }
 
@@ -163,7 +163,7 @@ func TestLockedPSBTKeepsItsUTXOUntilItIsDropped(t *testing.T) {
 	w.fund(btc)
 	packet := w.compose(w.utxos()[0].OutPoint, "alice", 1000)
 	packet.UnsignedTx.LockTime = 2_000_000_000
-	w.MustDecide(treasury.Name, psbtRequest("locked", packet))
+	w.MustDecide(treasury.Name, psbtProposal("locked", packet))
 	waiting := w.pay(list("waiting", 60_000))
 	w.step(3)
 	w.wantWait("waiting", treasury.WaitUTXOsBusy, "payment 1")
@@ -181,7 +181,7 @@ func TestLockedPSBTKeepsItsUTXOUntilItIsDropped(t *testing.T) {
 	}
 }
 
-func TestRequestsAreDescribedInOneLine(t *testing.T) {
+func TestProposalsAreDescribedInOneLine(t *testing.T) {
 	w := newWorld(t, options{validate: always(approval.Later)})
 	w.fund(btc)
 	packet := w.compose(w.utxos()[0].OutPoint, "alice", 1000)
@@ -190,11 +190,11 @@ func TestRequestsAreDescribedInOneLine(t *testing.T) {
 			t.Errorf("description = %q, want %q in it", got, want)
 		}
 	}
-	described(request(list("a", 1000, 2000)), `pay 3000 sat to 2 payees as "a"`)
-	described(request(listWithRest("a")), "pay ALL THAT IS LEFT to "+market.Address("rest"))
-	described(psbtRequest("p", packet), "50000 sat to "+market.Address("alice")+" and a fee of 1000 sat")
-	described(must(treasury.DropRequest("a")), `drop the payout "a"`)
-	described(must(treasury.WatchRequest(treasury.Quota{Lookahead: 50, Unpaid: 2000})), "50 addresses ahead")
+	described(proposal(list("a", 1000, 2000)), `pay 3000 sat to 2 payees as "a"`)
+	described(proposal(listWithRest("a")), "pay ALL THAT IS LEFT to "+market.Address("rest"))
+	described(psbtProposal("p", packet), "50000 sat to "+market.Address("alice")+" and a fee of 1000 sat")
+	described(must(treasury.DropProposal("a")), `drop the payout "a"`)
+	described(must(treasury.WatchProposal(treasury.Quota{Lookahead: 50, Unpaid: 2000})), "50 addresses ahead")
 	w.Rotate()
 	described(w.Drafts(treasury.Name)[0].Body, "sweep 1 UTXO")
 }
@@ -207,7 +207,7 @@ func TestDropCancelsAPSBTWhoseForeignInputWasADeposit(t *testing.T) {
 	packet := w.compose(w.utxos()[0].OutPoint, "alice", 1000)
 	w.addForeignInput(packet)
 	packet.UnsignedTx.TxIn[1].PreviousOutPoint = w.market.Pay(w.script(bitcoin.Receive, 0), 330)
-	w.MustDecide(treasury.Name, psbtRequest("trap", packet))
+	w.MustDecide(treasury.Name, psbtProposal("trap", packet))
 	w.mine(1)
 	w.drop("trap")
 	waiting := w.pay(list("waiting", 60_000))
@@ -226,15 +226,15 @@ func TestPSBTCannotTurnUTXOsIntoDust(t *testing.T) {
 		change.Value += 50_000 - 330*int64(outputs-1)
 		tx.TxOut = append(slices.Repeat([]*wire.TxOut{wire.NewTxOut(330, change.PkScript)}, outputs-1), change)
 		packet.Outputs = make([]psbt.POutput, outputs)
-		r := w.Members[1].Open(treasury.Name, psbtRequest("dust", packet))
+		r := w.Members[1].Open(treasury.Name, psbtProposal("dust", packet))
 		if want := outputs <= treasury.ChangeAddresses; r.IsDecided() != want {
 			t.Fatalf("a PSBT with %d change outputs is decided: %v, want %v (%v)", outputs, r.IsDecided(), want, r.Err)
 		}
 	}
 }
 
-// TestUndecidedPSBTIsCheckedAgainOnlyAfterAChange checks rule T7: members review each undecided request after each
-// entry, and one member can keep megabytes of requests open.
+// TestUndecidedPSBTIsCheckedAgainOnlyAfterAChange checks rule T7: members review each undecided proposal after each
+// entry, and one member can keep megabytes of proposals open.
 func TestUndecidedPSBTIsCheckedAgainOnlyAfterAChange(t *testing.T) {
 	for name, spoil := range map[string]func(*world){
 		"a payout has taken its UTXO":      func(w *world) { w.pay(list("other", 50_000)) },
@@ -251,12 +251,12 @@ func TestUndecidedPSBTIsCheckedAgainOnlyAfterAChange(t *testing.T) {
 			packet.UnsignedTx.TxOut[1].Value -= 1000
 			packet.Outputs = append(packet.Outputs, psbt.POutput{})
 		}
-		r := w.Members[1].Open(treasury.Name, psbtRequest("p", packet))
+		r := w.Members[1].Open(treasury.Name, psbtProposal("p", packet))
 		n, local := w.node(), w.Voters()[0].Local(treasury.Name)
-		proposal := local.Requests()[0].Proposal
+		motion := local.Proposals()[0].Motion
 		allocations := testing.AllocsPerRun(1, func() {
-			_ = n.treasury.Check(local, proposal)
-			_ = n.reactor.Review(local, proposal)
+			_ = n.treasury.Check(local, motion)
+			_ = n.reactor.Review(local, motion)
 		})
 		if allocations > 30 {
 			t.Fatalf("reviewing a PSBT again makes %v allocations, want at most 30, whatever its size", allocations)

@@ -16,7 +16,7 @@ type ReactorConfig struct {
 	Wallet   *wallet.Reactor
 }
 
-// A Reactor passes the treasury's spends to one member's approval policy, and explains why requests and payouts are
+// A Reactor passes the treasury's spends to one member's approval policy, and explains why proposals and payouts are
 // delayed. It stores nothing.
 type Reactor struct {
 	m   *Module
@@ -56,33 +56,33 @@ func (r *Reactor) Tick(local module.Local) protocols.Time {
 }
 
 // Review passes lists, PSBTs and sweeps to the member's policy. It leaves Drop and Watch to the operator.
-func (r *Reactor) Review(local module.Local, request module.Proposal) error {
-	spend, ok := r.spendOf(request)
+func (r *Reactor) Review(local module.Local, proposal module.Motion) error {
+	spend, ok := r.spendOf(proposal)
 	if !ok {
 		return module.ErrUndecided
 	}
-	return r.cfg.Approval.ReviewSpend(local, request, spend)
+	return r.cfg.Approval.ReviewSpend(local, proposal, spend)
 }
 
-func (r *Reactor) spendOf(request module.Proposal) (approval.Spend, bool) {
-	decoded, err := r.m.decode(request)
+func (r *Reactor) spendOf(proposal module.Motion) (approval.Spend, bool) {
+	decoded, err := r.m.decode(proposal)
 	if err != nil {
 		return approval.Spend{}, false
 	}
 	return r.m.spend(decoded)
 }
 
-// Spend describes a request as validators see it. It returns false if the request spends nothing, or is malformed. A
-// member can give the result to [approval.Reactor.Check] before it opens the request.
-func (m *Module) Spend(request []byte) (approval.Spend, bool) {
-	decoded, err := decodeRequest(request)
+// Spend describes a proposal as validators see it. It returns false if the proposal spends nothing, or is malformed. A
+// member can give the result to [approval.Reactor.Check] before it opens the proposal.
+func (m *Module) Spend(proposal []byte) (approval.Spend, bool) {
+	decoded, err := decodeProposal(proposal)
 	if err != nil {
 		return approval.Spend{}, false
 	}
 	return m.spend(decoded)
 }
 
-func (m *Module) spend(r *decodedRequest) (approval.Spend, bool) {
+func (m *Module) spend(r *decodedProposal) (approval.Spend, bool) {
 	spend := approval.Spend{Reference: r.Reference, Context: r.Context}
 	switch r.Action {
 	case PayList:
@@ -110,11 +110,11 @@ func (m *Module) spend(r *decodedRequest) (approval.Spend, bool) {
 	return approval.Spend{}, false
 }
 
-// Describe returns one line about a request.
-func (r *Reactor) Describe(request []byte) string {
-	decoded, err := decodeRequest(request)
+// Describe returns one line about a proposal.
+func (r *Reactor) Describe(proposal []byte) string {
+	decoded, err := decodeProposal(proposal)
 	if err != nil {
-		return "malformed request to the treasury"
+		return "malformed proposal to the treasury"
 	}
 	spend, _ := r.m.spend(decoded)
 	amount, _ := measure(spend.Payees)

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// DefaultUnpaid is Quota.Unpaid until a Watch request increases it.
+	// DefaultUnpaid is Quota.Unpaid until a Watch proposal increases it.
 	DefaultUnpaid = 1000
 
 	// MaxUnpaid is the largest Quota.Unpaid.
@@ -147,7 +147,7 @@ func (m *Module) nextAddress() (Address, error) {
 	return Address{Index: index, Key: key.PublicKey(), Text: derived.Address}, nil
 }
 
-// prepareWatch checks a request to increase the limits on addresses (T10).
+// prepareWatch checks a proposal to increase the limits on addresses (T10).
 func (m *Module) prepareWatch(quota Quota) (effect, error) {
 	if quota == m.quota || quota.Lookahead < m.quota.Lookahead || quota.Unpaid < m.quota.Unpaid {
 		return nil, fmt.Errorf("%w: the lookahead is %d and the limit of unpaid addresses is %d; both can only rise",

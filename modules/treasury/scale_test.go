@@ -51,7 +51,7 @@ func TestPaidReferencesAreKeptForEver(t *testing.T) {
 			t.Errorf("member %d knows %d paid payouts, want %d", m.Index, count, 1+rounds*1000)
 		}
 	}
-	w.wantRefusal(request(first), treasury.ErrDuplicate)
+	w.wantRefusal(proposal(first), treasury.ErrDuplicate)
 	w.wantPaid(first)
 	if size := len(w.Snapshot(treasury.Name)); size > 3000 {
 		t.Errorf("the snapshot has %d bytes, want at most 3000, because ended payouts move into volumes", size)

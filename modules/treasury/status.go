@@ -19,7 +19,7 @@ const (
 	Paying                      // a transaction exists, and at least one row is unconfirmed
 	Confirmed                   // all rows are confirmed, but some have fewer than 100 confirmations
 	Paid                        // all rows have at least 100 confirmations
-	PartlyPaid                  // some rows are paid, and a Drop request has cancelled the other rows
+	PartlyPaid                  // some rows are paid, and a Drop proposal has cancelled the other rows
 	Cancelled                   // no row was paid, or ever will be
 	Expired                     // LastHeight passed before a payment began; the reference can be reused
 )
@@ -47,9 +47,9 @@ type Payout struct {
 	ID     [32]byte
 	IsPSBT bool
 
-	// Request is the request that was decided, and Author is the member that opened it.
-	Request module.RequestID
-	Author  module.MemberID
+	// Proposal is the proposal that was decided, and Author is the member that opened it.
+	Proposal module.ProposalID
+	Author   module.MemberID
 
 	// Rows is the number of payees. They are numbered from 0 in the order of the list's Payees, and the row for the
 	// remaining balance comes last. A PSBT counts as one row.
@@ -62,7 +62,7 @@ type Payout struct {
 
 	LastHeight bitcoin.Height
 
-	// Dropped is true once the members have decided a Drop request for this payout. Rows whose payment had already
+	// Dropped is true once the members have decided a Drop proposal for this payout. Rows whose payment had already
 	// begun may still be paid (T8).
 	Dropped bool
 
@@ -143,7 +143,7 @@ func (m *Module) List(reference string) (bitcoin.PayoutList, bool) {
 
 func (m *Module) status(p *payout) Payout {
 	status := Payout{
-		Number: p.number, Reference: p.reference, ID: p.id, IsPSBT: p.isPSBT, Request: p.request, Author: p.author,
+		Number: p.number, Reference: p.reference, ID: p.id, IsPSBT: p.isPSBT, Proposal: p.proposal, Author: p.author,
 		Rows: p.rows(), Amount: p.amount, Queued: p.queuedAmount, HasRest: p.hasRest, LastHeight: p.lastHeight,
 		Dropped: p.dropped,
 	}

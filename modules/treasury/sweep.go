@@ -25,17 +25,17 @@ const (
 
 // sweepState is the module's progress with sweeps (T11).
 type sweepState struct {
-	// draft is the ID of the open sweep request, or 0. utxos holds the UTXOs that this request would spend.
-	draft module.RequestID
+	// draft is the ID of the open sweep proposal, or 0. utxos holds the UTXOs that this proposal would spend.
+	draft module.ProposalID
 	utxos []wire.OutPoint
 
-	// notBefore is the lowest height at which the module may open the next sweep request.
+	// notBefore is the lowest height at which the module may open the next sweep proposal.
 	notBefore bitcoin.Height
 }
 
-// prepareSweep checks a sweep request. Only the module itself may open such a request, because members may approve
+// prepareSweep checks a sweep proposal. Only the module itself may open such a proposal, because members may approve
 // sweeps without asking their operators.
-func (m *Module) prepareSweep(p module.Proposal, named []wire.OutPoint) (effect, error) {
+func (m *Module) prepareSweep(p module.Motion, named []wire.OutPoint) (effect, error) {
 	if p.Author != "" || p.ID == 0 || p.ID != m.sweep.draft {
 		return nil, fmt.Errorf("%w: only the module drafts a sweep", ErrMalformed)
 	}
@@ -44,7 +44,7 @@ func (m *Module) prepareSweep(p module.Proposal, named []wire.OutPoint) (effect,
 		return nil, err
 	}
 	return func(env module.Env) error {
-		attempt, err := m.firstAttempt(note{isSweep: true, request: p.ID, approvers: p.Voters}, utxos)
+		attempt, err := m.firstAttempt(note{isSweep: true, proposal: p.ID, approvers: p.Voters}, utxos)
 		if err == nil {
 			_, err = m.begin(env, attempt)
 		}
@@ -90,15 +90,15 @@ func isWorthSweeping(utxos []chain.Output, rate bitcoin.SatPerKWU) bool {
 	return fee <= moved/sweepBudgetDivisor && moved-fee >= bitcoin.P2TR.Dust()
 }
 
-// noteRefusedSweep suspends sweeps for SweepPause blocks if the sweep request has ended without a payment.
+// noteRefusedSweep suspends sweeps for SweepPause blocks if the sweep proposal has ended without a payment.
 func (m *Module) noteRefusedSweep(view module.View) {
 	if m.sweep.draft != 0 && !view.IsOpen(m.sweep.draft) {
 		m.sweep = sweepState{notBefore: m.chain.MaxHeight() + SweepPause}
 	}
 }
 
-// updateSweep withdraws a sweep request that can no longer be carried out, and opens a new request if a sweep is due. s
-// is the pass that has just processed the queue, or nil.
+// updateSweep withdraws a sweep proposal that can no longer be carried out, and opens a new proposal if a sweep is due.
+// s is the pass that has just processed the queue, or nil.
 func (m *Module) updateSweep(env module.Env, s *pass) {
 	if m.sweep.draft != 0 {
 		if _, err := m.sweepable(m.sweep.utxos); err == nil {
@@ -114,7 +114,7 @@ func (m *Module) updateSweep(env module.Env, s *pass) {
 	if utxos == nil {
 		return
 	}
-	r := Request{Action: Sweep}
+	r := Proposal{Action: Sweep}
 	for _, utxo := range utxos {
 		r.UTXOs = append(r.UTXOs, utxo.OutPoint)
 	}

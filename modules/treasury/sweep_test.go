@@ -68,7 +68,7 @@ func TestOneMemberCannotBurnFees(t *testing.T) {
 	w.fund(btc, btc)
 	faulty, utxo := w.Members[3], w.utxos()[0].OutPoint
 	sweep := append(append([]byte{byte(treasury.Sweep), 1}, utxo.Hash[:]...), 0, 0, 0, byte(utxo.Index))
-	if r, err := treasury.ParseRequest(sweep); err != nil || !slices.Equal(r.UTXOs, outpoints(w.utxos()[:1])) {
+	if r, err := treasury.ParseProposal(sweep); err != nil || !slices.Equal(r.UTXOs, outpoints(w.utxos()[:1])) {
 		t.Fatalf("the forged sweep decodes to %+v, %v", r, err)
 	}
 	w.wantRefusal(sweep, treasury.ErrMalformed)
@@ -77,7 +77,7 @@ func TestOneMemberCannotBurnFees(t *testing.T) {
 	toItself.UnsignedTx.TxOut[0].PkScript = w.script(bitcoin.Change, 0)
 	rows := []bitcoin.Payee{{Script: w.script(bitcoin.Receive, 1), Amount: 1000}}
 	for _, body := range [][]byte{
-		psbtRequest("", toItself), request(must(bitcoin.NewPayoutList(bitcoin.Regtest, "", rows))),
+		psbtProposal("", toItself), proposal(must(bitcoin.NewPayoutList(bitcoin.Regtest, "", rows))),
 	} {
 		r := faulty.Open(treasury.Name, body)
 		if faulty.Vote(r, true); !r.IsOpen() || len(r.Yes) != 1 {
@@ -98,7 +98,7 @@ func TestDustIsNotSwept(t *testing.T) {
 	w.Rotate()
 	w.fund(btc, btc)
 	w.fundAt(old, repeat(worthwhile-1, treasury.ManyUTXOs+50)...)
-	if drafts := w.Requests(treasury.Name); len(drafts) > 0 {
+	if drafts := w.Proposals(treasury.Name); len(drafts) > 0 {
 		t.Fatalf("the module has drafted %d sweeps of dust, want none", len(drafts))
 	}
 	// The dust is spent first, but must not keep the large UTXOs from paying.
@@ -119,7 +119,7 @@ func TestRefusedSweepIsNotRepeatedForADay(t *testing.T) {
 	w.fund(btc)
 	w.Rotate()
 	w.mine(treasury.SweepPause - 1)
-	drafts := w.Requests(treasury.Name)
+	drafts := w.Proposals(treasury.Name)
 	if len(drafts) != 1 || drafts[0].Outcome != replica.Refused {
 		t.Fatalf("there are %d drafts, want one draft that the fee limit has refused", len(drafts))
 	}
@@ -192,7 +192,7 @@ func TestManySmallUTXOsPayALargeList(t *testing.T) {
 func TestSmallestOfManyUTXOsAreConsolidated(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	w.fund(repeat(20_000, treasury.ManyUTXOs)...)
-	if drafts := w.Requests(treasury.Name); len(drafts) > 0 {
+	if drafts := w.Proposals(treasury.Name); len(drafts) > 0 {
 		t.Fatalf("%d UTXOs have led to a sweep", treasury.ManyUTXOs)
 	}
 	large := w.fund(btc)

@@ -12,9 +12,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Reasons why a request or a payout waits (T12). A payout can also wait for any reason of package wallet.
+// Reasons why a proposal or a payout waits (T12). A payout can also wait for any reason of package wallet.
 const (
-	WaitVotes     = "votes"      // the request has too few votes
+	WaitVotes     = "votes"      // the proposal has too few votes
 	WaitFunds     = "funds"      // the UTXOs do not cover the payout
 	WaitUTXOsBusy = "utxos_busy" // change must confirm, or a sweep must consolidate the UTXOs
 	WaitTooSmall  = "too_small"  // the fee would exceed half of the amount
@@ -31,8 +31,8 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 			waits = append(waits, wait)
 		}
 	}
-	for _, request := range local.Requests() {
-		add(fmt.Sprint("request ", request.ID), r.RequestWait(local, request))
+	for _, proposal := range local.Proposals() {
+		add(fmt.Sprint("proposal ", proposal.ID), r.ProposalWait(local, proposal))
 	}
 	for _, number := range r.m.book.queue() {
 		p := r.m.book.get(number)
@@ -46,24 +46,24 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 	return waits
 }
 
-// RequestWait explains an open request. It names the members that have not voted yes, those of them that have paused,
+// ProposalWait explains an open proposal. It names the members that have not voted yes, those of them that have paused,
 // and why this member has not voted.
-func (r *Reactor) RequestWait(local module.Local, request module.OpenRequest) module.Wait {
+func (r *Reactor) ProposalWait(local module.Local, proposal module.OpenProposal) module.Wait {
 	committee := local.Committee()
 	wait := module.Wait{Reason: WaitVotes}
 	for _, member := range committee.Members {
-		if !slices.Contains(request.Yes, member) {
+		if !slices.Contains(proposal.Yes, member) {
 			wait.Members = append(wait.Members, member)
 		}
 	}
 	details := []string{fmt.Sprintf("%d members vote yes; %d have voted yes and %d no",
-		committee.Threshold(), len(request.Yes), len(request.No))}
+		committee.Threshold(), len(proposal.Yes), len(proposal.No))}
 	for _, pause := range r.m.wallet.Pauses() {
 		if slices.Contains(wait.Members, pause.Member) {
 			details = append(details, r.cfg.Wallet.DescribePause(pause))
 		}
 	}
-	if own, ok := r.cfg.Approval.Wait(request.ID); ok {
+	if own, ok := r.cfg.Approval.Wait(proposal.ID); ok {
 		details = append(details, "this member has not voted, and waits until "+own.Until)
 	}
 	wait.Until = strings.Join(details, "; ")
@@ -196,7 +196,7 @@ func (r *Reactor) sweepWait(f *funds) module.Wait {
 	const need = "it needs more than %d inputs, so "
 	switch sweep := r.m.sweep; {
 	case sweep.draft != 0:
-		return waitUntil(WaitUTXOsBusy, need+"the members approve the sweep in request %d", MaxInputs, sweep.draft)
+		return waitUntil(WaitUTXOsBusy, need+"the members approve the sweep in proposal %d", MaxInputs, sweep.draft)
 	case r.m.chain.MaxHeight() < sweep.notBefore:
 		return waitUntil(WaitUTXOsBusy, need+"a sweep is drafted at block %d; the members have refused the last sweep",
 			MaxInputs, sweep.notBefore)

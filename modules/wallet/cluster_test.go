@@ -26,22 +26,22 @@ const (
 
 const feeMax = 200 * 250 // 200 sat/vB
 
-// An order is the request of a toy owner: to pay one payee.
+// An order is the proposal of a toy owner: to pay one payee.
 type order struct {
 	payee  string
 	amount bitcoin.Sat
 	exempt bool
 
-	// Decide sets request and voters.
-	request module.RequestID
-	voters  []module.MemberID
+	// Decide sets proposal and voters.
+	proposal module.ProposalID
+	voters   []module.MemberID
 }
 
 func (o *order) form(c *codec.Codec) {
 	codec.Bytes(c, 1, &o.payee)
 	codec.Int(c, 8, &o.amount)
 	c.Bool(&o.exempt)
-	codec.Int(c, 8, &o.request)
+	codec.Int(c, 8, &o.proposal)
 	codec.List(c, 1, &o.voters, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
 }
 
@@ -52,7 +52,7 @@ func orderOf(p wallet.Payment) (o order) {
 
 // A script tells the toy owners of all members how to misbehave. Tests change it only between entries.
 type script struct {
-	// decide replaces the decision of a request.
+	// decide replaces the decision of a proposal.
 	decide func(t *toy, env module.Env) error
 
 	// tamper changes each bump.
@@ -92,9 +92,9 @@ func (*toy) Restore([]byte) error                            { return nil }
 // A dryRun stands in for the Env in Check.
 type dryRun struct{ module.Env }
 
-func (t *toy) Check(_ module.View, p module.Proposal) error { return t.Decide(dryRun{}, p) }
+func (t *toy) Check(_ module.View, p module.Motion) error { return t.Decide(dryRun{}, p) }
 
-func (t *toy) Decide(env module.Env, p module.Proposal) error {
+func (t *toy) Decide(env module.Env, p module.Motion) error {
 	if t.script.decide != nil {
 		return t.script.decide(t, env)
 	}
@@ -102,7 +102,7 @@ func (t *toy) Decide(env module.Env, p module.Proposal) error {
 	if !codec.Read(p.Body, o.form) {
 		return wallet.ErrMalformed
 	}
-	o.request, o.voters = p.ID, p.Voters
+	o.proposal, o.voters = p.ID, p.Voters
 	quote, err := t.wallet.Quote()
 	if err != nil {
 		return err
@@ -184,7 +184,7 @@ func (t *toy) Describe(p wallet.Payment) []wallet.Memo {
 		return t.script.memos
 	}
 	o := orderOf(p)
-	return []wallet.Memo{{Kind: "order", Reference: o.payee, Request: o.request, Approvers: o.voters}}
+	return []wallet.Memo{{Kind: "order", Reference: o.payee, Proposal: o.proposal, Approvers: o.voters}}
 }
 
 func (t *toy) Spent(module.Env, *chain.Block, chain.Tx) (wallet.Explanation, bool) {

@@ -228,27 +228,27 @@ func TestNoBumpWhileTheStateIsBehind(t *testing.T) {
 	w.wantState("at the tip", id, wallet.Confirmed)
 }
 
-// TestOperatorsCanBumpAFeeAtOnce checks the request of rule W5.
+// TestOperatorsCanBumpAFeeAtOnce checks the proposal of rule W5.
 func TestOperatorsCanBumpAFeeAtOnce(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
 	id := w.pay("alice", 300_000)
 	rate := bitcoin.PerVByte(30)
-	request := w.Members[1].Open(wallet.Name, wallet.BumpRequest(id, rate))
+	proposal := w.Members[1].Open(wallet.Name, wallet.BumpProposal(id, rate))
 	w.wantAttempts("before operators vote", id, 1)
-	w.Approve(request)
+	w.Approve(proposal)
 	w.wantAttempts("after operators have voted", id, 2)
 	if a := w.payment(id).Newest(); a.Fee() != rate.Fee(a.Weight()) {
 		t.Errorf("the bump pays %v, want %v", a.Fee(), rate.Fee(a.Weight()))
 	}
 	for _, bad := range []bitcoin.SatPerKWU{rate, rate - 1, bitcoin.MaxFeeRate, 1 << 62} {
-		if err := w.Decide(wallet.Name, wallet.BumpRequest(id, bad)).Err; !errors.Is(err, wallet.ErrRate) {
+		if err := w.Decide(wallet.Name, wallet.BumpProposal(id, bad)).Err; !errors.Is(err, wallet.ErrRate) {
 			t.Errorf("a further bump to %v: %v, want %v", bad, err, wallet.ErrRate)
 		}
 	}
 	w.mine(1)
 	w.wantPaid("alice", 300_000)
-	if err := w.Decide(wallet.Name, wallet.BumpRequest(id, 2*rate)).Err; !errors.Is(err, wallet.ErrState) {
+	if err := w.Decide(wallet.Name, wallet.BumpProposal(id, 2*rate)).Err; !errors.Is(err, wallet.ErrState) {
 		t.Errorf("bumping a confirmed payment: %v, want %v", err, wallet.ErrState)
 	}
 	w.wantBalanced("at the end")

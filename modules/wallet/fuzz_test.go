@@ -31,8 +31,8 @@ func validOps(w *world) []moduletest.Op {
 	return []moduletest.Op{
 		{Kind: moduletest.Statement, Body: []byte{1, 1, 'x'}},
 		{Kind: moduletest.Finding, Body: wallet.BumpFinding(2, 1)},
-		{Kind: moduletest.Decision, Body: wallet.AbandonRequest(3)},
-		{Kind: moduletest.Decision, Body: wallet.ResumeRequest(w.wallet().UnknownSpends()[0].TxID)},
+		{Kind: moduletest.Decision, Body: wallet.AbandonProposal(3)},
+		{Kind: moduletest.Decision, Body: wallet.ResumeProposal(w.wallet().UnknownSpends()[0].TxID)},
 	}
 }
 
@@ -62,7 +62,7 @@ func FuzzDecode(f *testing.F) {
 	p := w.payment(3)
 	for _, seed := range [][]byte{
 		w.wallet().Snapshot(), wallet.EncodePayment(&p), wallet.EncodeAttempt(p.Newest()), w.ledger()[3].Encode(),
-		wallet.AbandonRequest(3), w.Members[0].Records(wallet.Name)[0].Value,
+		wallet.AbandonProposal(3), w.Members[0].Records(wallet.Name)[0].Value,
 	} {
 		f.Add(seed)
 	}
@@ -85,9 +85,9 @@ func FuzzDecode(f *testing.F) {
 			same("an entry", entry.Encode())
 		}
 		reactor := wallet.NewReactor(w.wallet(), wallet.ReactorConfig{})
-		_, err := wallet.ParseRequest(data)
+		_, err := wallet.ParseProposal(data)
 		if (err != nil) != (reactor.Describe(data) == wallet.ErrMalformed.Error()) {
-			t.Errorf("ParseRequest returns %v for %x, but Describe returns %q", err, data, reactor.Describe(data))
+			t.Errorf("ParseProposal returns %v for %x, but Describe returns %q", err, data, reactor.Describe(data))
 		}
 		_ = reactor.Start([]protocols.Record{{Key: "signatures/x", Value: data}}) // It may fail, but must not panic.
 	})

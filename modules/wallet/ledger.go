@@ -55,7 +55,7 @@ type Entry struct {
 	// Payment is 0 unless the transaction is an attempt. The other fields are from the owner's Memo.
 	Payment   PaymentID
 	Reference string
-	Request   module.RequestID
+	Proposal  module.ProposalID
 	Approvers []module.MemberID
 }
 
@@ -140,7 +140,7 @@ func (s spend) entries(b *chain.Block, txid chainhash.Hash, net bitcoin.Sat) []E
 		e := Entry{
 			ID: fmt.Sprintf("%v/%s/%d", txid, s.account, i), TxID: txid, Height: b.Height, Time: b.Time,
 			Account: s.account, Kind: cut(memo.Kind), Payment: s.payment, Reference: cut(memo.Reference),
-			Request: memo.Request, Approvers: slices.Clone(approvers),
+			Proposal: memo.Proposal, Approvers: slices.Clone(approvers),
 		}
 		if i == 0 {
 			e.Fee = max(0, min(s.fee, net))

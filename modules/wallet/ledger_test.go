@@ -69,12 +69,12 @@ func TestLedgerNamesTheApprovers(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
 	w.Members[2].Muted = true
-	request := w.Members[0].Open(shop, codec.Write((&order{payee: "alice", amount: 300_000}).form))
-	w.Approve(request)
+	proposal := w.Members[0].Open(shop, codec.Write((&order{payee: "alice", amount: 300_000}).form))
+	w.Approve(proposal)
 	w.mine(1)
 	entry, want := w.ledger()[1], []module.MemberID{w.Members[0].ID, w.Members[1].ID, w.Members[3].ID}
-	if entry.Request != request.ID || !slices.Equal(entry.Approvers, want) {
-		t.Errorf("the entry names request %d and %q, want %d and %q", entry.Request, entry.Approvers, request.ID, want)
+	if entry.Proposal != proposal.ID || !slices.Equal(entry.Approvers, want) {
+		t.Errorf("the entry names proposal %d and %q, want %d and %q", entry.Proposal, entry.Approvers, proposal.ID, want)
 	}
 	if block := w.market.BlockAt(entry.Height); entry.Time != block.Header.Timestamp.Unix() {
 		t.Errorf("the entry has the time %d, want that of its block", entry.Time)
@@ -89,7 +89,7 @@ func TestImportedOutputIsUnbookedWithItsBlock(t *testing.T) {
 	will := w.market.Spend(w.fund(shop, 30_000), market.Output(watch.Script, 29_500))
 	w.force(will)
 	missed := chain.Import{OutPoint: wire.OutPoint{Hash: will.TxHash()}, Key: watch.Key, Path: watch.Path}
-	w.MustDecide(chain.Name, chain.ImportRequest([]chain.Import{missed}))
+	w.MustDecide(chain.Name, chain.ImportProposal([]chain.Import{missed}))
 	if balance := w.wallet().Balance(shop); balance != 29_500 {
 		t.Fatalf("after the import the balance is %v, want 29500 sat", balance)
 	}

@@ -60,9 +60,9 @@ type Memo struct {
 	// remainder that the other memos do not cover, so a single memo needs no amount.
 	Amount bitcoin.Sat
 
-	// Request and Approvers are the ID and the Voters of the module.Proposal that was decided. Both are zero if the
-	// spend followed from a fixed rule and not from a request.
-	Request   module.RequestID
+	// Proposal and Approvers are the ID and the Voters of the module.Motion that was decided. Both are zero if the
+	// spend followed from a fixed rule and not from a proposal.
+	Proposal  module.ProposalID
 	Approvers []module.MemberID
 }
 

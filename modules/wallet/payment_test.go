@@ -267,16 +267,16 @@ func TestOnlyOperatorsAbandonAnOrphanedPayment(t *testing.T) {
 	w := newWorld(t)
 	utxo := w.fund(shop, 1_000_000)[0]
 	id := w.pay("alice", 100_000)
-	if err := w.Decide(wallet.Name, wallet.AbandonRequest(id)).Err; !errors.Is(err, wallet.ErrState) {
+	if err := w.Decide(wallet.Name, wallet.AbandonProposal(id)).Err; !errors.Is(err, wallet.ErrState) {
 		t.Fatalf("abandoning a pending payment: %v, want %v", err, wallet.ErrState)
 	}
 	w.reorg(wallet.DepositDepth, w.market.DoubleSpend(utxo.Hash))
 	w.skip(2 * wallet.FinalDepth)
 	w.wantWait("long after the deposit was double-spent", id, wallet.WaitReorganised)
 
-	request := w.Members[1].Open(wallet.Name, wallet.AbandonRequest(id))
+	proposal := w.Members[1].Open(wallet.Name, wallet.AbandonProposal(id))
 	w.wantState("before operators vote", id, wallet.Orphaned)
-	w.Approve(request)
+	w.Approve(proposal)
 	w.wantState("after operators have voted", id, wallet.Dead)
 	w.wantBalanced("at the end")
 }
@@ -318,11 +318,11 @@ func TestKeyIsRetiredOnlyAfterItsPaymentsHaveEnded(t *testing.T) {
 	w.Rotate()
 	id := w.pay("alice", 300_000)
 	w.reorg(wallet.DepositDepth, w.market.DoubleSpend(utxo.Hash))
-	if err := w.Decide(keys.Name, keys.RetireRequest(old.Name)).Err; !errors.Is(err, keys.ErrInUse) {
+	if err := w.Decide(keys.Name, keys.RetireProposal(old.Name)).Err; !errors.Is(err, keys.ErrInUse) {
 		t.Fatalf("retiring the key of an orphaned payment: %v, want %v", err, keys.ErrInUse)
 	}
-	w.MustDecide(wallet.Name, wallet.AbandonRequest(id))
-	w.MustDecide(keys.Name, keys.RetireRequest(old.Name))
+	w.MustDecide(wallet.Name, wallet.AbandonProposal(id))
+	w.MustDecide(keys.Name, keys.RetireProposal(old.Name))
 	entries := w.ledger()
 	if got, want := summary(entries[len(entries)-1]), `shop write_off "" in=0 out=400 fee=0`; got != want {
 		t.Errorf("the last entry is %s, want %s", got, want)

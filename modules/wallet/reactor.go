@@ -158,12 +158,12 @@ func (r *Reactor) checkBump(p Payment) error {
 	return g.bumpError
 }
 
-// Review leaves every request to the operator.
-func (r *Reactor) Review(module.Local, module.Proposal) error { return module.ErrUndecided }
+// Review leaves every proposal to the operator.
+func (r *Reactor) Review(module.Local, module.Motion) error { return module.ErrUndecided }
 
-// Describe returns one line about a request, with the warning that the operator needs.
-func (r *Reactor) Describe(request []byte) string {
-	switch parsed, _ := ParseRequest(request); parsed.Action {
+// Describe returns one line about a proposal, with the warning that the operator needs.
+func (r *Reactor) Describe(proposal []byte) string {
+	switch parsed, _ := ParseProposal(proposal); parsed.Action {
 	case Abandon:
 		return fmt.Sprintf("abandon payment %d; if its lost UTXO returns, its payees can be paid twice", parsed.Payment)
 	case Resume:

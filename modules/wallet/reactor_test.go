@@ -172,16 +172,16 @@ func TestUnknownSpendPausesEverybody(t *testing.T) {
 	exempt := w.order(shop, order{payee: "bob", amount: 100_000, exempt: true})
 	w.wantWait("as an exempt payment", exempt, wallet.WaitUnconfirmed)
 
-	outdated := w.Members[1].Open(wallet.Name, wallet.ResumeRequest(first.TxHash()))
+	outdated := w.Members[1].Open(wallet.Name, wallet.ResumeProposal(first.TxHash()))
 	if !outdated.IsOpen() {
-		t.Fatalf("the request to resume has ended without operators: %v, %v", outdated.Outcome, outdated.Err)
+		t.Fatalf("the proposal to resume has ended without operators: %v, %v", outdated.Outcome, outdated.Err)
 	}
 	second := w.market.Spend(banks[1:], market.Output(market.Script("thief"), 19_000))
 	w.force(second)
 	w.Approve(outdated)
 	w.wantWait("after a Resume that knew only the first theft", id, wallet.WaitUnknownSpend)
 
-	w.MustDecide(wallet.Name, wallet.ResumeRequest(second.TxHash()))
+	w.MustDecide(wallet.Name, wallet.ResumeProposal(second.TxHash()))
 	w.force(w.signed(w.payment(id).Newest()))
 	w.wantPaid("alice", 300_000)
 	w.wantBalanced("at the end")

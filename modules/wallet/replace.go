@@ -24,7 +24,7 @@ func (m *Module) bump(p Payment) (Attempt, error) {
 	return m.bumpTo(p, 0)
 }
 
-// requestedBump returns the attempt that the operators' request for a fee rate would add now (W5).
+// requestedBump returns the attempt that the operators' proposal for a fee rate would add now (W5).
 func (m *Module) requestedBump(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
 	switch newest := p.Newest(); {
 	case p.State != Pending:

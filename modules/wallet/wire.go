@@ -130,7 +130,7 @@ func (e *Entry) form(c *codec.Codec) {
 	codec.Bytes(c, 2, &e.Script)
 	codec.Int(c, 8, &e.Payment)
 	codec.Bytes(c, 1, &e.Reference)
-	codec.Int(c, 8, &e.Request)
+	codec.Int(c, 8, &e.Proposal)
 	codec.List(c, 1, &e.Approvers, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
 }
 

@@ -39,10 +39,10 @@ func (e *fakeEscrow) Removing(n Node, isFormer bool) {
 // also accepts a proof against a former node.
 func TestEscrowLearnsOfDepositsAndCauses(t *testing.T) {
 	b, escrow := newBench(t, 4), new(fakeEscrow)
-	replacement := request(AdmitRequestWithDeposit(cardOf(4), idOf(3), []byte("UTXO")))
+	replacement := proposal(AdmitProposalWithDeposit(cardOf(4), idOf(3), []byte("UTXO")))
 	b.wantRefusal("a deposit without bonds", replacement, ErrMalformed)
 	b.m.SetGate(escrow)
-	b.wantRefusal("a bad deposit", request(AdmitRequestWithDeposit(cardOf(4), "", []byte("bad"))), errBadDeposit)
+	b.wantRefusal("a bad deposit", proposal(AdmitProposalWithDeposit(cardOf(4), "", []byte("bad"))), errBadDeposit)
 	b.decide(replacement)
 	b.complete()
 	b.apply(0, b.proofAgainst(3).encode())
@@ -86,8 +86,8 @@ func TestMissingDepositCountsOnlyWhileSynced(t *testing.T) {
 // TestOnlyABondedMemberCanBeFined checks rule M3.
 func TestOnlyABondedMemberCanBeFined(t *testing.T) {
 	b := newBench(t, 4)
-	b.wantRefusal("a fine without bonds", request(RemoveRequestWithFine(idOf(0), 3)), ErrFine)
+	b.wantRefusal("a fine without bonds", proposal(RemoveProposalWithFine(idOf(0), 3)), ErrFine)
 	b.m.SetGate(new(fakeEscrow))
 	b.decide(admit(4))
-	b.wantRefusal("a fine for an applicant", request(RemoveRequestWithFine(idOf(4), 4)), ErrFine)
+	b.wantRefusal("a fine for an applicant", proposal(RemoveProposalWithFine(idOf(4), 4)), ErrFine)
 }

@@ -20,7 +20,7 @@ func TestFollowingANoticeEndsIt(t *testing.T) {
 		"wait for it":    func(o *observer) { o.owing = culprit },
 		"no bond":        func(o *observer) { o.m.SetGate(&fakeEscrow{unbonded: culprit}); o.wait(7 * day) },
 	} {
-		for remedy, change := range map[string]module.Proposal{"replace": replace(1, 9), "remove": remove(1)} {
+		for remedy, change := range map[string]module.Motion{"replace": replace(1, 9), "remove": remove(1)} {
 			for _, n := range []int{4, 7} {
 				t.Run(fmt.Sprint(problem, "/", remedy, "/", n), func(t *testing.T) {
 					o := newObserver(newBench(t, n), 1, 2, 3, 4, 5, 6)

@@ -9,8 +9,8 @@ import (
 // A Preview shows the committee that a change would lead to if it were decided now. It does not count members that are
 // departing anyway, or other applicants, who may never join.
 type Preview struct {
-	// Request is the change. It is zero for a Leave.
-	Request
+	// Proposal is the change. It is zero for a Leave.
+	Proposal
 
 	// Before and After are the members without the change and with it.
 	Before, After []*Card
@@ -32,21 +32,21 @@ func (p Preview) Weakens() bool {
 	return p.Understates || len(p.After) < len(p.Before)
 }
 
-// Preview returns the preview of a request, or the error that Check would return.
-func (m *Module) Preview(p module.Proposal) (Preview, error) {
-	request, err := ParseRequest(p.Body)
+// Preview returns the preview of a proposal, or the error that Check would return.
+func (m *Module) Preview(p module.Motion) (Preview, error) {
+	proposal, err := ParseProposal(p.Body)
 	if err != nil {
 		return Preview{}, err
 	}
 	if _, err := m.check(p); err != nil {
 		return Preview{}, err
 	}
-	preview, next := Preview{Request: request}, state{members: m.staying(), waiting: m.waiting}
-	if card := request.Admit; card != nil {
-		next.applicants = nodes{{ID: card.NodeID(), Card: card, Replaces: request.Remove}}
-	} else if request.Remove != "" {
-		next.members = next.members.without(request.Remove)
-		preview.Understates = max(MinMembers, request.Remaining) < len(next.members)
+	preview, next := Preview{Proposal: proposal}, state{members: m.staying(), waiting: m.waiting}
+	if card := proposal.Admit; card != nil {
+		next.applicants = nodes{{ID: card.NodeID(), Card: card, Replaces: proposal.Remove}}
+	} else if proposal.Remove != "" {
+		next.members = next.members.without(proposal.Remove)
+		preview.Understates = max(MinMembers, proposal.Remaining) < len(next.members)
 	}
 	return m.completePreview(preview, next), nil
 }

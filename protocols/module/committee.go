@@ -40,7 +40,7 @@ func NewCommittee(federation Hash, number uint32, members []MemberID) Committee 
 // Has reports whether id is a member.
 func (c Committee) Has(id MemberID) bool { return slices.Contains(c.Members, id) }
 
-// Threshold returns t = ⌈2n/3⌉. It is the quorum of the log, the number of votes that decide a proposal, and the number
+// Threshold returns t = ⌈2n/3⌉. It is the quorum of the log, the number of votes that decide a motion, and the number
 // of shares that make a signature.
 func (c Committee) Threshold() int { return protocols.Threshold(len(c.Members)) }
 

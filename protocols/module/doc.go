@@ -5,7 +5,7 @@
 // Bitcoin node or a database, and reports what the member wants to change.
 //
 // A module's state changes in two ways. A statement takes effect on the authority of the one member that signed it.
-// A [Proposal] takes effect when a threshold of members have voted for it; it is then called a decision.
+// A [Motion] takes effect when a threshold of members have voted for it; it is then called a decision.
 //
 // An application needs only the methods of Module and Reactor. All other interfaces are optional:
 //

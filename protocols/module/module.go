@@ -9,7 +9,7 @@ import (
 // A Module is a deterministic state machine. It must not use a clock, a disk, the network, randomness or the iteration
 // order of a map, and it must not panic: that would stop every member at the same entry.
 //
-// Statements and proposals come from other members, so a module must handle arbitrary bytes. It must not modify them.
+// Statements and motions come from other members, so a module must handle arbitrary bytes. It must not modify them.
 // A method that returns an error must leave the state unchanged and emit no event.
 type Module interface {
 	// Name identifies the module in the log. It is 1 to 255 bytes long and never changes.
@@ -20,11 +20,11 @@ type Module interface {
 	Apply(env Env, from MemberID, statement []byte) error
 
 	// Check returns the error that Decide would return in the current state, without changing the state. Members vote
-	// only for proposals that pass Check.
-	Check(view View, p Proposal) error
+	// only for motions that pass Check.
+	Check(view View, p Motion) error
 
-	// Decide executes a proposal that has reached the threshold.
-	Decide(env Env, p Proposal) error
+	// Decide executes a motion that has reached the threshold.
+	Decide(env Env, p Motion) error
 
 	// EndEntry is called after the statements and decisions of each log entry, for all modules in order.
 	EndEntry(env Env)
@@ -43,32 +43,32 @@ type Module interface {
 // (R3).
 var ErrForged = errors.New("invalid signature or proof")
 
-// A Proposal is something that members vote on.
-type Proposal struct {
+// A Motion is something that members vote on.
+type Motion struct {
 	Kind Kind
 	Body []byte
 
-	// ID is the number of a request. It is 0 for a finding, and while a request is being opened.
-	ID RequestID
+	// ID is the number of a proposal. It is 0 for a finding, and while a proposal is being opened.
+	ID ProposalID
 
-	// Author is the member that opened a request. It is empty for a finding, and for a request that a module has opened
-	// with [Env.Draft].
+	// Author is the member that opened a proposal. It is empty for a finding, and for a proposal that a module has
+	// opened with [Env.Draft].
 	Author MemberID
 
-	// Voters holds the members that have approved a request, in the order of the committee. It is set only for Decide,
+	// Voters holds the members that have approved a proposal, in the order of the committee. It is set only for Decide,
 	// and only for bookkeeping: whether Decide succeeds must not depend on it.
 	Voters []MemberID
 }
 
-// A Kind distinguishes the two kinds of proposals, requests and findings. A module must refuse a proposal of the wrong
+// A Kind distinguishes the two kinds of motions, proposals and findings. A module must refuse a motion of the wrong
 // kind.
 type Kind uint8
 
 const (
-	// A Request is something that a member asks for, such as an admission or a payout. The member puts it into the log,
-	// where it gets a number. Each member's policy or operator votes yes or no. A request that has ended is never
+	// A Proposal is something that a member asks for, such as an admission or a payout. The member puts it into the
+	// log, where it gets a number. Each member's policy or operator votes yes or no. A proposal that has ended is never
 	// reopened, so it takes effect at most once (R4).
-	Request Kind = iota + 1
+	Proposal Kind = iota + 1
 
 	// A Finding is a fact that each member observes independently, such as the next Bitcoin block. It is decided when a
 	// threshold of members report identical bytes. A finding must identify the state that it applies to, so that it no
@@ -76,8 +76,8 @@ const (
 	Finding
 )
 
-// A RequestID is the number of a request. Numbers start at 1 and are never reused, not even by a later committee.
-type RequestID uint64
+// A ProposalID is the number of a proposal. Numbers start at 1 and are never reused, not even by a later committee.
+type ProposalID uint64
 
 // An Event reports something to the application. Each package documents the types that it emits.
 type Event any
@@ -97,8 +97,8 @@ type View interface {
 	// Version returns the version of this module that is in force (U1).
 	Version() uint32
 
-	// IsOpen reports whether a request has been opened and has not ended.
-	IsOpen(id RequestID) bool
+	// IsOpen reports whether a proposal has been opened and has not ended.
+	IsOpen(id ProposalID) bool
 
 	// Blob returns the content of a blob that this module lists in [BlobOwner.Blobs], and nil for any other hash.
 	// The caller must not modify it.
@@ -119,11 +119,11 @@ type Env interface {
 	// that hash in [BlobOwner.Blobs]. The module must not modify the content afterwards.
 	PutBlob(content []byte) Hash
 
-	// Draft opens a request in the name of this module. Members review it like any other request.
-	Draft(request []byte) RequestID
+	// Draft opens a proposal in the name of this module. Members review it like any other proposal.
+	Draft(proposal []byte) ProposalID
 
-	// Withdraw cancels a request that this module has opened with Draft. It does nothing for any other request.
-	Withdraw(id RequestID)
+	// Withdraw cancels a proposal that this module has opened with Draft. It does nothing for any other proposal.
+	Withdraw(id ProposalID)
 }
 
 // A Switcher is a Module whose state refers to members.

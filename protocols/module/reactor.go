@@ -11,22 +11,22 @@ import (
 // A reactor need not remember which statements and votes it has sent. The driver calls it again after every change, and
 // submits each result that the log does not yet reflect. The driver retains the returned bytes.
 //
-// A reactor must not store the operator's votes or requests, because a restored backup would then repeat them (R6).
+// A reactor must not store the operator's votes or proposals, because a restored backup would then repeat them (R6).
 type Reactor interface {
 	// Desired returns the statements that the state does not yet reflect, and this member's present findings, most
 	// important first.
 	Desired(local Local) (statements, findings [][]byte)
 
-	// Review is this member's policy for a request that has passed Module.Check. It returns nil to vote yes,
+	// Review is this member's policy for a proposal that has passed Module.Check. It returns nil to vote yes,
 	// ErrUndecided to be asked again, or any other error to vote no. Only the operator can change a vote.
-	Review(local Local, request Proposal) error
+	Review(local Local, proposal Motion) error
 }
 
-// ErrUndecided is returned by [Reactor.Review], possibly wrapped, for a request that it neither approves nor refuses.
+// ErrUndecided is returned by [Reactor.Review], possibly wrapped, for a proposal that it neither approves nor refuses.
 var ErrUndecided = errors.New("waiting for the operator")
 
-// A Local gives a module's reactor access to this member's identity, its clocks and the open requests. It is valid only
-// during the call that it was passed to.
+// A Local gives a module's reactor access to this member's identity, its clocks and the open proposals. It is valid
+// only during the call that it was passed to.
 type Local interface {
 	View
 
@@ -48,13 +48,13 @@ type Local interface {
 	// none. A recent command shows that this member is connected and that the log is moving (M3).
 	LastCommand() protocols.Time
 
-	// Requests returns this module's open requests, oldest first.
-	Requests() []OpenRequest
+	// Proposals returns this module's open proposals, oldest first.
+	Proposals() []OpenProposal
 }
 
-// An OpenRequest is a request with the votes that the log has applied.
-type OpenRequest struct {
-	Proposal
+// An OpenProposal is a proposal with the votes that the log has applied.
+type OpenProposal struct {
+	Motion
 	Yes, No []MemberID // in the order of the committee
 }
 
@@ -115,10 +115,10 @@ func (PeerUp) isInput()   {}
 func (PeerDown) isInput() {}
 func (JobDone) isInput()  {}
 
-// A Describer is a Reactor that can show its requests to people.
+// A Describer is a Reactor that can show its proposals to people.
 type Describer interface {
-	// Describe returns one line about a request that has passed Module.Check, such as "remove carol".
-	Describe(request []byte) string
+	// Describe returns one line about a proposal that has passed Module.Check, such as "remove carol".
+	Describe(proposal []byte) string
 }
 
 // A Waiter is a Reactor that can explain what its module is waiting for (R10).

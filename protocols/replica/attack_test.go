@@ -41,7 +41,7 @@ func TestSwitchIsAnnouncedAfterAWait(t *testing.T) {
 		c.showBlocks(i, "main", 1)
 	}
 	c.Run(5 * second)
-	c.change(removeRequest(idOf(blind)), 0, 1, 2, 4)
+	c.change(removeProposal(idOf(blind)), 0, 1, 2, 4)
 	r := c.Nodes[blind].M
 	c.Until(timeLimit, func() bool { return slices.ContainsFunc(r.unapplied, (*Entry).isClosing) })
 	c.Do(blind, r.Tick(c.Now))
@@ -126,7 +126,7 @@ func TestFaultyPeerCannotSlowSnapshot(t *testing.T) {
 	const bad, absent = 0, 3
 	c := newPruningCluster(t, 4, 1)
 	c.stop(absent)
-	c.open(1, vaultName, filler("request", 6*chunkSize))
+	c.open(1, vaultName, filler("proposal", 6*chunkSize))
 	c.outrun(1)
 	c.drop = func(from, to int, m message) bool {
 		if m.kind == msgBlobs && from != bad {
@@ -186,7 +186,7 @@ func TestRepeatedGuestStatementOutlastsItsFirstCopy(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
 	guest := c.addNode()
-	c.change(admitRequest(idOf(guest), ""), 0, 1, 2)
+	c.change(admitProposal(idOf(guest), ""), 0, 1, 2)
 	c.Run(5 * second)
 	g := guestStatement{guest: idOf(guest), payload: encodePayload(rosterName, []byte("refused"))}
 	g.signature = signature(drivetest.Sign(g.guest, g.preimage(c.founders.ID)))

@@ -46,7 +46,7 @@ var testCharter = []ModuleVersion{{rosterName, 1}, {"chain", 1}, {payoutName, 1}
 const autoLimit = 1_000_000
 
 // A cluster is a federation in virtual time that runs the toy modules. It fails the test if
-// two nodes reach different states, if a request ends twice, or if an honest member pays a reference twice, is blamed,
+// two nodes reach different states, if a proposal ends twice, or if an honest member pays a reference twice, is blamed,
 // halts, or lists or applies a finding that is not on its disk. Honest leavers switch off as soon as they are released.
 type cluster struct {
 	*drivetest.World[*Replica, module.Event]
@@ -71,7 +71,7 @@ type member struct {
 	roster *toyRoster
 	vault  *toyVault
 	keeper *vaultReactor
-	ended  map[module.RequestID]Outcome
+	ended  map[module.ProposalID]Outcome
 
 	events  []module.Event  // of the running process
 	tickets map[Ticket]bool // that the running process has confirmed
@@ -149,7 +149,7 @@ func (c *cluster) config(i int) Config {
 	m.events = nil
 	m.tickets = make(map[Ticket]bool)
 	m.paid = make(map[string]payoutList)
-	m.ended = make(map[module.RequestID]Outcome)
+	m.ended = make(map[module.ProposalID]Outcome)
 
 	cfg := Config{
 		Self:     self,
@@ -173,9 +173,9 @@ func (c *cluster) config(i int) Config {
 		Date:     func() int64 { return startDate + int64(c.Now) },
 
 		// Without these timers a cluster becomes idle.
-		Heartbeat:       protocols.Never,
-		RequestLifetime: protocols.Never,
-		FindingDelay:    1,
+		Heartbeat:        protocols.Never,
+		ProposalLifetime: protocols.Never,
+		FindingDelay:     1,
 	}
 	if c.configure != nil {
 		c.configure(i, &cfg)
@@ -233,7 +233,7 @@ func (c *cluster) record(i int, event module.Event) {
 		m.tickets[event.Ticket] = true
 	case Ended:
 		if earlier, twice := m.ended[event.ID]; twice {
-			c.Fatalf("member %d: request %d was %s and then %s", i, event.ID, earlier, event.Outcome)
+			c.Fatalf("member %d: proposal %d was %s and then %s", i, event.ID, earlier, event.Outcome)
 		}
 		m.ended[event.ID] = event.Outcome
 	case Released:
@@ -343,32 +343,32 @@ func (c *cluster) confirmed(i int, ticket Ticket) Confirmed {
 
 func (c *cluster) status(i int) Status { return c.Nodes[i].M.Status(c.Now) }
 
-// submit has a member's operator open a request, without waiting for the log.
+// submit has a member's operator open a proposal, without waiting for the log.
 func (c *cluster) submit(author int, name string, body []byte) Ticket {
 	c.Helper()
 	return c.must(c.Nodes[author].M.Open(c.Now, name, body, OpenOptions{}))
 }
 
-// open has a member's operator open a request and returns its ID as soon as that member's state shows it.
-func (c *cluster) open(author int, name string, body []byte) module.RequestID {
+// open has a member's operator open a proposal and returns its ID as soon as that member's state shows it.
+func (c *cluster) open(author int, name string, body []byte) module.ProposalID {
 	c.Helper()
 	result := c.confirmed(author, c.submit(author, name, body))
 	if result.Err != nil {
-		c.Fatalf("member %d: the log skipped its request: %v", author, result.Err)
+		c.Fatalf("member %d: the log skipped its proposal: %v", author, result.Err)
 	}
-	return result.Request
+	return result.Proposal
 }
 
-// pay opens a request for a list with one output.
-func (c *cluster) pay(author int, reference string, total uint64) module.RequestID {
+// pay opens a proposal for a list with one output.
+func (c *cluster) pay(author int, reference string, total uint64) module.ProposalID {
 	c.Helper()
 	return c.open(author, payoutName, newList(c, reference, 1, total))
 }
 
-// vote has the operators of some members vote on a request, once they see it.
-func (c *cluster) vote(id module.RequestID, yes bool, members ...int) {
+// vote has the operators of some members vote on a proposal, once they see it.
+func (c *cluster) vote(id module.ProposalID, yes bool, members ...int) {
 	for _, i := range members {
-		c.Until(timeLimit, func() bool { return c.Nodes[i].M.state.requests.lastID >= id })
+		c.Until(timeLimit, func() bool { return c.Nodes[i].M.state.proposals.lastID >= id })
 		if _, err := c.Nodes[i].M.Vote(c.Now, id, yes); err != nil && !errors.Is(err, ErrNotOpen) {
 			c.Fatalf("member %d: Vote(%d): %v", i, id, err)
 		}
@@ -400,12 +400,12 @@ func (c *cluster) waitPaid(reference string) protocols.Time {
 	return c.waitFor("payout "+reference, func(m *member) bool { return len(m.paid[reference].Outputs) > 0 })
 }
 
-// waitEnded waits until a request has ended, and fails the test if its outcome is not the wanted one.
-func (c *cluster) waitEnded(id module.RequestID, want Outcome) {
+// waitEnded waits until a proposal has ended, and fails the test if its outcome is not the wanted one.
+func (c *cluster) waitEnded(id module.ProposalID, want Outcome) {
 	c.Helper()
-	c.waitFor(fmt.Sprint("the end of request ", id), func(m *member) bool {
+	c.waitFor(fmt.Sprint("the end of proposal ", id), func(m *member) bool {
 		if got := m.ended[id]; got != stillOpen && got != want {
-			c.Fatalf("outcome of request %d = %q, want %q", id, got, want)
+			c.Fatalf("outcome of proposal %d = %q, want %q", id, got, want)
 		}
 		return m.ended[id] == want
 	})
@@ -467,7 +467,7 @@ func sign(committee module.Committee, cmd Command) Command {
 	return cmd
 }
 
-// newList returns a request to pay total satoshis in equal parts to addresses of a realistic length.
+// newList returns a proposal to pay total satoshis in equal parts to addresses of a realistic length.
 func newList(tb testing.TB, reference string, outputs int, total uint64) []byte {
 	tb.Helper()
 	list := payoutList{Reference: reference}
@@ -504,5 +504,5 @@ func eventsOf[T any](events []module.Event) []T {
 
 func encode(m message) []byte { return codec.Write(m.form) }
 
-// openOp returns the operation that opens a small request.
+// openOp returns the operation that opens a small proposal.
 func openOp(name string, body []byte) Op { return openOps(name, body, OpenOptions{})[0] }

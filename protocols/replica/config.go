@@ -68,9 +68,9 @@ type Config struct {
 	// protocols.Never turns it off.
 	Heartbeat protocols.Time
 
-	// RequestLifetime is the time after which this member votes no on a request that is still open, counted from when
-	// it first saw the request (R4). The default is a week, and protocols.Never turns it off.
-	RequestLifetime protocols.Time
+	// ProposalLifetime is the time after which this member votes no on a proposal that is still open, counted from when
+	// it first saw the proposal (R4). The default is a week, and protocols.Never turns it off.
+	ProposalLifetime protocols.Time
 
 	// KeepEntries and KeepTime say how much of the log this node keeps for its peers (R9). It deletes an entry
 	// when both are exceeded or 64 MiB of entries follow it, and takes a snapshot every KeepEntries/4 entries. The
@@ -82,7 +82,7 @@ type Config struct {
 func (c Config) withDefaults() Config {
 	c.FindingDelay = cmp.Or(c.FindingDelay, 5*second)
 	c.Heartbeat = cmp.Or(c.Heartbeat, 6*hour)
-	c.RequestLifetime = cmp.Or(c.RequestLifetime, 7*24*hour)
+	c.ProposalLifetime = cmp.Or(c.ProposalLifetime, 7*24*hour)
 	c.KeepEntries = cmp.Or(c.KeepEntries, 2000)
 	c.KeepTime = cmp.Or(c.KeepTime, hour)
 	if c.ConfirmedDate == nil {

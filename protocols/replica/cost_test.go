@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// newAgedCluster returns four members with a log of at least the given length, in which requests and blobs have come
+// newAgedCluster returns four members with a log of at least the given length, in which proposals and blobs have come
 // and gone. They keep 200 entries.
 func newAgedCluster(tb testing.TB, entries int) *cluster {
 	c := newCluster(tb, 4, 1)
@@ -16,11 +16,11 @@ func newAgedCluster(tb testing.TB, entries int) *cluster {
 	return c
 }
 
-// work adds at least count entries, with approved requests and short-lived blobs.
+// work adds at least count entries, with approved proposals and short-lived blobs.
 func (c *cluster) work(count int) {
 	for end := len(c.states) + count; len(c.states) < end; {
 		author := len(c.states) % 4
-		c.vote(c.open(author, vaultName, fmt.Append(nil, "request ", c.Now)), true, 0, 1, 2)
+		c.vote(c.open(author, vaultName, fmt.Append(nil, "proposal ", c.Now)), true, 0, 1, 2)
 		c.state(author, vaultClear, "")
 		c.state(author, vaultPut, fmt.Sprint("blob ", c.Now))
 		for _, m := range c.members {

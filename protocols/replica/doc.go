@@ -1,8 +1,8 @@
 // Package replica runs modules on a Byzantine fault tolerant log.
 //
 // Members sign commands, and package agree orders them into entries. A command lists its author's present findings, and
-// operations: statements, new requests, votes on requests, and withdrawals. A request is written into the log, gets a
-// number there and ends once. A finding is named by its hash; its content is a blob, which each voter has computed.
+// operations: statements, new proposals, votes on proposals, and withdrawals. A proposal is written into the log, gets
+// a number there and ends once. A finding is named by its hash; its content is a blob, which each voter has computed.
 //
 // The package has two layers. The state is what all members have in common: a deterministic function of the entries.
 // A [Replica] is one node's side. It asks the reactors what they want, sends the difference between that and the state
@@ -28,14 +28,14 @@
 //
 //   - Honest members apply the same entries and reach the same state.
 //   - Every decision had the votes of at least t-f honest members of the committee that took it.
-//   - A request that has ended is never decided, even if a member replays old commands or restores an old disk.
+//   - A proposal that has ended is never decided, even if a member replays old commands or restores an old disk.
 //   - No command can halt the log, because the validity of an entry never depends on its operations.
 //
 // All four assume that the modules are deterministic and do not panic while they change their state.
 //
 // # Reading order
 //
-// The replicated state is in entry.go, state.go, execute.go, requests.go, findings.go, versions.go and snapshot.go.
+// The replicated state is in entry.go, state.go, execute.go, proposals.go, findings.go, versions.go and snapshot.go.
 // A node's side begins in replica.go. It writes to the log in operator.go, reactors.go, review.go, relay.go and
 // reconcile.go; takes part in the agreement in seat.go and mempool.go; applies and stores the log in apply.go,
 // history.go, lineage.go and blobs.go; and exchanges it with peers in serve.go, follow.go, download.go and

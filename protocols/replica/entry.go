@@ -120,12 +120,12 @@ type OpKind uint8
 // The kinds of operations.
 const (
 	OpStatement OpKind = 1 // the body is a module's name and a statement
-	OpOpen      OpKind = 2 // the body is a module's name, the options, and a request or its end
-	OpYes       OpKind = 3 // the body is the number of a request
-	OpNo        OpKind = 4 // the body is the number of a request
-	OpWithdraw  OpKind = 5 // the body is the number of a request
+	OpOpen      OpKind = 2 // the body is a module's name, the options, and a proposal or its end
+	OpYes       OpKind = 3 // the body is the number of a proposal
+	OpNo        OpKind = 4 // the body is the number of a proposal
+	OpWithdraw  OpKind = 5 // the body is the number of a proposal
 	OpRelay     OpKind = 6 // the body is a guest's signed statement
-	OpPart      OpKind = 7 // the body is one part of a large request, which a later OpOpen completes
+	OpPart      OpKind = 7 // the body is one part of a large proposal, which a later OpOpen completes
 )
 
 func newOp(kind OpKind, form func(*codec.Codec)) Op {
@@ -136,12 +136,12 @@ func statementOp(name string, statement []byte) Op {
 	return Op{Kind: OpStatement, Body: string(encodePayload(name, statement))}
 }
 
-func requestOp(kind OpKind, id module.RequestID) Op {
+func proposalOp(kind OpKind, id module.ProposalID) Op {
 	return newOp(kind, func(c *codec.Codec) { codec.Int(c, 8, &id) })
 }
 
-// request returns the request that a vote or a withdrawal names, or false if the body is malformed.
-func (op Op) request() (id module.RequestID, ok bool) {
+// proposal returns the proposal that a vote or a withdrawal names, or false if the body is malformed.
+func (op Op) proposal() (id module.ProposalID, ok bool) {
 	ok = codec.Read([]byte(op.Body), func(c *codec.Codec) { codec.Int(c, 8, &id) })
 	return id, ok
 }
@@ -179,7 +179,7 @@ func (o *opening) form(c *codec.Codec) {
 
 // A part is the body of OpPart.
 type part struct {
-	index int    // 0 begins a new request
+	index int    // 0 begins a new proposal
 	data  []byte // exactly chunkSize bytes
 }
 
@@ -188,7 +188,7 @@ func (p *part) form(c *codec.Codec) {
 	c.Next(chunkSize, &p.data)
 }
 
-// openOps returns the operations that open a request of at most MaxOpenBytes (R4).
+// openOps returns the operations that open a proposal of at most MaxOpenBytes (R4).
 func openOps(name string, body []byte, options OpenOptions) []Op {
 	var ops []Op
 	for len(body) > chunkSize {

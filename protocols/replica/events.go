@@ -24,15 +24,15 @@ type Skipped struct {
 	Err    error // reason for the first one
 }
 
-// Opened is the event for a new request.
-type Opened struct{ Request }
+// Opened is the event for a new proposal.
+type Opened struct{ Proposal }
 
-// Ended is the event for a request that has ended, with its last votes. There is at most one for each ID. It follows
+// Ended is the event for a proposal that has ended, with its last votes. There is at most one for each ID. It follows
 // the events of the module's Decide.
 type Ended struct {
-	Request
+	Proposal
 	Outcome Outcome
-	Err     error // why the module refused an approved request; otherwise nil
+	Err     error // why the module refused an approved proposal; otherwise nil
 }
 
 // Found is the event for a finding that has reached the threshold. It follows the module's own events.
@@ -62,9 +62,9 @@ type Applied struct {
 type Confirmed struct {
 	Ticket Ticket
 
-	// Request is the request that the call has opened or refers to. With ErrAlreadyOpen and ErrKeyInUse it is the
-	// request that was open before. It is 0 for a statement.
-	Request module.RequestID
+	// Proposal is the proposal that the call has opened or refers to. With ErrAlreadyOpen and ErrKeyInUse it is the
+	// proposal that was open before. It is 0 for a statement.
+	Proposal module.ProposalID
 
 	// Err is nil if the call took effect, and otherwise explains why the log skipped it. It is ErrNotMember if this
 	// node left the committee before the operation entered the log. Only with ErrResultUnknown is it unknown whether
@@ -72,11 +72,11 @@ type Confirmed struct {
 	Err error
 }
 
-// Objected reports that this member votes against a request automatically, without its operator. Err is the error of
+// Objected reports that this member votes against a proposal automatically, without its operator. Err is the error of
 // the module's Check or the reactor's Review, or ErrExpired.
 type Objected struct {
-	Request module.RequestID
-	Err     error
+	Proposal module.ProposalID
+	Err      error
 }
 
 // Failed is the event for a local problem that keeps this member from submitting something, such as a module's reactor

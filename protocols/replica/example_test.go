@@ -28,14 +28,14 @@ func (r *registry) form(c *codec.Codec) {
 
 func (r *registry) Apply(module.Env, module.MemberID, []byte) error { return errors.ErrUnsupported }
 
-func (r *registry) Check(_ module.View, p module.Proposal) error {
-	if p.Kind != module.Request || slices.Contains(r.granted, string(p.Body)) {
-		return errors.New("not a request for a free name")
+func (r *registry) Check(_ module.View, p module.Motion) error {
+	if p.Kind != module.Proposal || slices.Contains(r.granted, string(p.Body)) {
+		return errors.New("not a proposal for a free name")
 	}
 	return nil
 }
 
-func (r *registry) Decide(env module.Env, p module.Proposal) error {
+func (r *registry) Decide(env module.Env, p module.Motion) error {
 	if err := r.Check(env, p); err != nil {
 		return err
 	}
@@ -52,14 +52,14 @@ type registrar struct{}
 
 func (registrar) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
 
-func (registrar) Review(_ module.Local, request module.Proposal) error {
-	if len(request.Body) < 4 {
+func (registrar) Review(_ module.Local, proposal module.Motion) error {
+	if len(proposal.Body) < 4 {
 		return errors.New("short names are reserved")
 	}
 	return nil
 }
 
-// Four members run a name registry. Two of them receive requests; the others learn of the names from the log.
+// Four members run a name registry. Two of them receive proposals; the others learn of the names from the log.
 func Example() {
 	var members []module.Instance
 	for range 4 {

@@ -20,8 +20,8 @@ type execution struct {
 
 // A receipt is the result of one operation.
 type receipt struct {
-	request module.RequestID // the request that the operation has opened or names, or 0
-	err     error            // why the operation had no effect, or nil
+	proposal module.ProposalID // the proposal that the operation has opened or names, or 0
+	err      error             // why the operation had no effect, or nil
 }
 
 // apply executes a valid entry that the state precedes. blobs must hold the findings that the entry decides.
@@ -34,7 +34,7 @@ func (s *state) apply(entry *Entry, blobs blobSet) (*execution, error) {
 	return x, contain(func() error { return x.run(entry, blobs) })
 }
 
-// run executes the commands in order or the switch, then the decided findings, then the requests that have ended, then
+// run executes the commands in order or the switch, then the decided findings, then the proposals that have ended, then
 // each module's EndEntry, then the upgrades. Votes are counted after all commands, so a leader cannot change the count
 // by the order of commands (R3).
 func (x *execution) run(entry *Entry, blobs blobSet) error {
@@ -50,14 +50,14 @@ func (x *execution) run(entry *Entry, blobs blobSet) error {
 	for _, d := range decisions {
 		x.emit(Found{Finding: d.finding, Err: x.decideFinding(blobs[d.finding])})
 	}
-	x.endRequests()
+	x.endProposals()
 	for _, m := range s.modules() {
 		m.EndEntry(x.env(m))
 	}
 	if err := x.upgrade(); err != nil {
 		return err
 	}
-	x.endRequests() // Modules may have withdrawn drafts since the first count.
+	x.endProposals() // Modules may have withdrawn drafts since the first count.
 	for _, m := range s.modules() {
 		if cache, ok := m.(module.BlobCache); ok {
 			cache.Store(x.env(m))
@@ -82,10 +82,10 @@ func (x *execution) applyCommand(cmd *Command) []receipt {
 		if isForged {
 			r.err = ErrAfterForgery // One command must not cost thousands of failed verifications.
 		} else {
-			r.request, r.err = x.applyOp(skipped.Author, op)
+			r.proposal, r.err = x.applyOp(skipped.Author, op)
 			isForged = errors.Is(r.err, module.ErrForged)
 		}
-		// A vote on a request that has ended causes no event, because the votes of the slowest honest members are
+		// A vote on a proposal that has ended causes no event, because the votes of the slowest honest members are
 		// always late.
 		if r.err == nil || errors.Is(r.err, ErrNotOpen) {
 			continue
@@ -101,7 +101,7 @@ func (x *execution) applyCommand(cmd *Command) []receipt {
 	return receipts
 }
 
-func (x *execution) applyOp(author module.MemberID, op Op) (module.RequestID, error) {
+func (x *execution) applyOp(author module.MemberID, op Op) (module.ProposalID, error) {
 	body := []byte(op.Body)
 	switch op.Kind {
 	case OpStatement:
@@ -115,7 +115,7 @@ func (x *execution) applyOp(author module.MemberID, op Op) (module.RequestID, er
 	case OpPart:
 		var p part
 		if codec.Read(body, p.form) {
-			return 0, x.state.requests.addPart(author, p)
+			return 0, x.state.proposals.addPart(author, p)
 		}
 	case OpOpen:
 		var o opening
@@ -123,8 +123,8 @@ func (x *execution) applyOp(author module.MemberID, op Op) (module.RequestID, er
 			return x.open(author, o)
 		}
 	case OpYes, OpNo, OpWithdraw:
-		if id, ok := op.request(); ok {
-			return id, x.state.requests.answer(author, op.Kind, id)
+		if id, ok := op.proposal(); ok {
+			return id, x.state.proposals.answer(author, op.Kind, id)
 		}
 	}
 	return 0, ErrMalformed
@@ -158,25 +158,25 @@ func (x *execution) decideFinding(blob []byte) error {
 	if err != nil {
 		return err
 	}
-	return m.Decide(x.env(m), module.Proposal{Kind: module.Finding, Body: finding})
+	return m.Decide(x.env(m), module.Motion{Kind: module.Finding, Body: finding})
 }
 
-// open numbers a member's request (R4). If the author has it open already, open returns that number with the error.
-func (x *execution) open(author module.MemberID, o opening) (module.RequestID, error) {
-	requests := &x.state.requests
-	body, err := requests.takeParts(author, o.parts)
+// open numbers a member's proposal (R4). If the author has it open already, open returns that number with the error.
+func (x *execution) open(author module.MemberID, o opening) (module.ProposalID, error) {
+	proposals := &x.state.proposals
+	body, err := proposals.takeParts(author, o.parts)
 	if err != nil {
 		return 0, err
 	}
 	body.extend(o.tail)
-	r := &request{module: o.module, author: author, key: o.Key, deadline: o.Deadline, body: body}
-	if rival, err := requests.admits(r); err != nil {
+	r := &proposal{module: o.module, author: author, key: o.Key, deadline: o.Deadline, body: body}
+	if rival, err := proposals.admits(r); err != nil {
 		return rival, err
 	}
-	if err := x.state.check(r.module, r.proposal()); err != nil {
+	if err := x.state.check(r.module, r.motion()); err != nil {
 		return 0, err
 	}
-	requests.add(r)
+	proposals.add(r)
 	if o.Approve {
 		r.votes[author] = OpYes
 	}
@@ -184,24 +184,24 @@ func (x *execution) open(author module.MemberID, o opening) (module.RequestID, e
 	return r.id, nil
 }
 
-// endRequests ends the requests that have an outcome, oldest first. A request is still open during its Decide.
-func (x *execution) endRequests() {
+// endProposals ends the proposals that have an outcome, oldest first. A proposal is still open during its Decide.
+func (x *execution) endProposals() {
 	s := x.state
-	for _, r := range s.requests.open { // A draft that Decide appends has no votes, and need not be visited.
+	for _, r := range s.proposals.open { // A draft that Decide appends has no votes, and need not be visited.
 		ended := Ended{Outcome: r.outcome(s.committee)}
 		if ended.Outcome == stillOpen {
 			continue
 		}
 		if ended.Outcome == Approved {
-			m, decision := s.installed[r.module], r.proposal()
+			m, decision := s.installed[r.module], r.motion()
 			decision.Voters = r.voters(s.committee, OpYes)
 			ended.Err = m.Decide(x.env(m), decision)
 		}
 		r.isEnded = true
-		ended.Request = r.export(s.committee)
+		ended.Proposal = r.export(s.committee)
 		x.emit(ended)
 	}
-	s.requests.dropEnded()
+	s.proposals.dropEnded()
 }
 
 // switchCommittee hands the log to the next committee (M6).
@@ -209,7 +209,7 @@ func (x *execution) switchCommittee() {
 	s := x.state
 	s.install(s.next, s.slot+1)
 	x.emit(Switched{Committee: s.committee})
-	s.requests.forgetDeparted(s.committee)
+	s.proposals.forgetDeparted(s.committee)
 	for _, m := range s.modules() {
 		if switcher, ok := m.(module.Switcher); ok {
 			switcher.Switch(x.env(m))
@@ -254,15 +254,15 @@ func (e env) PutBlob(content []byte) module.Hash {
 	return e.state.blobs.add(content)
 }
 
-func (e env) Draft(body []byte) module.RequestID {
-	r := &request{module: e.name, body: newChunked(bytes.Clone(body))}
-	e.state.requests.add(r)
+func (e env) Draft(body []byte) module.ProposalID {
+	r := &proposal{module: e.name, body: newChunked(bytes.Clone(body))}
+	e.state.proposals.add(r)
 	e.Emit(Opened{r.export(e.state.committee)})
 	return r.id
 }
 
-func (e env) Withdraw(id module.RequestID) {
-	if r := e.state.requests.find(id); r != nil && r.isDraft() && r.module == e.name {
+func (e env) Withdraw(id module.ProposalID) {
+	if r := e.state.proposals.find(id); r != nil && r.isDraft() && r.module == e.name {
 		r.isWithdrawn = true
 	}
 }

@@ -16,7 +16,7 @@ func TestFormerMemberReadsOnlyItsReleaseUntilItIsAdmittedAgain(t *testing.T) {
 			c.record(i, event)
 		}
 	}
-	c.change(removeRequest(idOf(former)), 0, 1, 2, 3)
+	c.change(removeProposal(idOf(former)), 0, 1, 2, 3)
 	c.waitCommittee(0, 1, 2, 3)
 	c.waitIdle()
 	c.drop = func(_, to int, m message) bool {
@@ -51,7 +51,7 @@ func TestFormerMemberReadsOnlyItsReleaseUntilItIsAdmittedAgain(t *testing.T) {
 
 	c.outrun(0)
 	c.drop = nil
-	c.change(admitRequest(idOf(former), ""), 0, 1, 2, 3)
+	c.change(admitProposal(idOf(former), ""), 0, 1, 2, 3)
 	c.waitCommittee(0, 1, 2, 3, former)
 }
 

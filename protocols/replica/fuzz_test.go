@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// recordedCluster returns a cluster with a pruned history, an open request and a switch, and one message of each kind
+// recordedCluster returns a cluster with a pruned history, an open proposal and a switch, and one message of each kind
 // that its members have sent.
 func recordedCluster(tb testing.TB) (*cluster, map[messageKind][]byte) {
 	c := newPruningCluster(tb, 4, 1)
@@ -24,7 +24,7 @@ func recordedCluster(tb testing.TB) (*cluster, map[messageKind][]byte) {
 	}
 	c.open(1, vaultName, []byte("open"))
 	c.outrun(0)
-	c.change(admitRequest(idOf(c.addApplicant(0)), idOf(0)), 1, 2, 3)
+	c.change(admitProposal(idOf(c.addApplicant(0)), idOf(0)), 1, 2, 3)
 	c.waitCommittee(1, 2, 3, 4)
 	c.waitIdle()
 	return c, messages
@@ -85,15 +85,15 @@ func FuzzRecords(f *testing.F) {
 }
 
 // FuzzOperations applies any operations, each in an entry of its own. No entry may fail, a skipped operation must leave
-// the modules and the open requests unchanged, and the snapshot must restore to the same state.
+// the modules and the open proposals unchanged, and the snapshot must restore to the same state.
 func FuzzOperations(f *testing.F) {
 	a := announcement{{vaultName, 1, 1}}
 	g := guestStatement{guest: idOf(4), payload: encodePayload(rosterName, nil)}
 	for _, ops := range [][]Op{
-		{openList(f, "rent", 2), requestOp(OpYes, 1), requestOp(OpYes, 1), requestOp(OpYes, 1)},
-		{vaultOp(vaultDraft, "draft"), requestOp(OpNo, 1), vaultOp(vaultWithdraw, "\x01"), vaultOp(vaultPut, "blob")},
-		{statementOp(Name, codec.Write(a.form)), openOp(Name, UpgradeRequest(ModuleVersion{vaultName, 2}))},
-		{openOp(rosterName, admitRequest(idOf(4), "")), newOp(OpRelay, g.form), requestOp(OpWithdraw, 1)},
+		{openList(f, "rent", 2), proposalOp(OpYes, 1), proposalOp(OpYes, 1), proposalOp(OpYes, 1)},
+		{vaultOp(vaultDraft, "draft"), proposalOp(OpNo, 1), vaultOp(vaultWithdraw, "\x01"), vaultOp(vaultPut, "blob")},
+		{statementOp(Name, codec.Write(a.form)), openOp(Name, UpgradeProposal(ModuleVersion{vaultName, 2}))},
+		{openOp(rosterName, admitProposal(idOf(4), "")), newOp(OpRelay, g.form), proposalOp(OpWithdraw, 1)},
 	} {
 		cmd := Command{Ops: ops}
 		f.Add(codec.Write(cmd.signedForm))
@@ -106,7 +106,7 @@ func FuzzOperations(f *testing.F) {
 		s := newTestState(t)
 		visible := func() string {
 			modules := protocols.Map(s.modules(), module.Module.Snapshot)
-			return fmt.Sprint(modules, s.requests.lastID, len(s.requests.open))
+			return fmt.Sprint(modules, s.proposals.lastID, len(s.proposals.open))
 		}
 		for i, op := range cmd.Ops[:min(len(cmd.Ops), 64)] {
 			if s.isClosing() {

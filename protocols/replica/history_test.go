@@ -85,7 +85,7 @@ func TestRestartReplaysOnlyRecentEntries(t *testing.T) {
 }
 
 // TestDiskAndMemoryDoNotGrowWithHistory checks rule R9: entries, snapshots, findings, blobs and the records of ended
-// requests are all deleted.
+// proposals are all deleted.
 func TestDiskAndMemoryDoNotGrowWithHistory(t *testing.T) {
 	c := newPruningCluster(t, 4, 1)
 	// Each round uses every kind of record. Rounds differ in their number of entries, so only the peaks compare.
@@ -93,7 +93,7 @@ func TestDiskAndMemoryDoNotGrowWithHistory(t *testing.T) {
 		for range rounds {
 			c.state(0, vaultPut, fmt.Sprint("blob ", c.Now))
 			c.state(1, vaultClear, "")
-			id := c.open(2, vaultName, fmt.Append(nil, "request ", c.Now))
+			id := c.open(2, vaultName, fmt.Append(nil, "proposal ", c.Now))
 			c.vote(id, true, 0, 1, 2)
 			for i := range c.members {
 				c.showBlocks(i, "main", 1)
@@ -156,14 +156,14 @@ func TestMemberCatchesUpByRanges(t *testing.T) {
 	}
 }
 
-// TestMemberFarBehindTakesSnapshot checks rule R9: the snapshot comes in parts, with the open requests and the blobs of
-// the state, and the member reports the gap in its events.
+// TestMemberFarBehindTakesSnapshot checks rule R9: the snapshot comes in parts, with the open proposals and the blobs
+// of the state, and the member reports the gap in its events.
 func TestMemberFarBehindTakesSnapshot(t *testing.T) {
 	const absent = 3
 	c := newPruningCluster(t, 4, 1)
 	from := c.status(absent).Slot
 	c.stop(absent)
-	body, blob := filler("request", 5*chunkSize+1), filler("blob", 100<<10)
+	body, blob := filler("proposal", 5*chunkSize+1), filler("blob", 100<<10)
 	id := c.open(0, vaultName, body)
 	c.state(1, vaultPut, string(blob))
 	c.state(1, vaultPut, "")
@@ -186,8 +186,8 @@ func TestMemberFarBehindTakesSnapshot(t *testing.T) {
 
 	for range 2 { // as installed, and after a restart
 		r := c.Nodes[absent].M
-		if got := r.Requests(); len(got) != 1 || !bytes.Equal(got[0].Body, body) {
-			t.Fatalf("%d open requests, want one with its whole body", len(got))
+		if got := r.Proposals(); len(got) != 1 || !bytes.Equal(got[0].Body, body) {
+			t.Fatalf("%d open proposals, want one with its whole body", len(got))
 		}
 		local, hashes := r.Local(c.Now, vaultName), c.members[absent].vault.blobs
 		if !bytes.Equal(local.Blob(hashes[0]), blob) || local.Blob(hashes[1]) == nil {
@@ -233,7 +233,7 @@ func TestNewcomerVerifiesChainOfClosingEntries(t *testing.T) {
 		c := newPruningCluster(t, 4, seed)
 		for founder := range 4 {
 			newcomer := c.addApplicant(founder)
-			c.change(admitRequest(idOf(newcomer), idOf(founder)), indexes(founder, founder+4)...)
+			c.change(admitProposal(idOf(newcomer), idOf(founder)), indexes(founder, founder+4)...)
 			if seed%2 == 1 {
 				c.crashOnce([]int{newcomer})
 			}
@@ -263,7 +263,7 @@ func TestDepartedMemberIsReleasedWithoutASnapshot(t *testing.T) {
 	const removed = 4
 	c := newPruningCluster(t, 5, 1)
 	c.stop(removed)
-	c.change(removeRequest(idOf(removed)), 0, 1, 2, 3)
+	c.change(removeProposal(idOf(removed)), 0, 1, 2, 3)
 	c.waitCommittee(0, 1, 2, 3)
 	c.outrun(0)
 

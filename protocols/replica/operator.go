@@ -21,70 +21,70 @@ const (
 // until the state is trusted (R11).
 type Ticket uint64
 
-// OpenOptions are the optional parts of a request.
+// OpenOptions are the optional parts of a proposal.
 type OpenOptions struct {
 	// Deadline is a time in Unix milliseconds, or 0. Once a member's confirmed date has passed it, that member
-	// votes no, even if it had voted yes. The request can still be approved until these votes are in the log.
+	// votes no, even if it had voted yes. The proposal can still be approved until these votes are in the log.
 	Deadline int64
 
-	// Approve adds the operator's yes vote. Without it, this member's policy reviews the request like any other
-	// request.
+	// Approve adds the operator's yes vote. Without it, this member's policy reviews the proposal like any other
+	// proposal.
 	Approve bool
 
-	// Key is an idempotency key of at most MaxKeySize arbitrary bytes, or empty. The request carries it, so a caller
-	// that has lost its ticket can recognize the request. One author's open requests have distinct keys.
+	// Key is an idempotency key of at most MaxKeySize arbitrary bytes, or empty. The proposal carries it, so a caller
+	// that has lost its ticket can recognize the proposal. One author's open proposals have distinct keys.
 	Key string
 }
 
-// Open puts a request of at most MaxOpenBytes to the vote. It returns ErrNotMember, ErrTooLarge, ErrExpired, ErrBusy,
+// Open puts a proposal of at most MaxOpenBytes to the vote. It returns ErrNotMember, ErrTooLarge, ErrExpired, ErrBusy,
 // ErrUnknownModule, the error of the module's Check, or the reason why this replica has stopped.
-func (r *Replica) Open(now protocols.Time, name string, request []byte, options OpenOptions) (Ticket, error) {
+func (r *Replica) Open(now protocols.Time, name string, proposal []byte, options OpenOptions) (Ticket, error) {
 	if err := r.checkMember(); err != nil {
 		return 0, err
 	}
-	if len(request) > MaxOpenBytes || len(options.Key) > MaxKeySize {
+	if len(proposal) > MaxOpenBytes || len(options.Key) > MaxKeySize {
 		return 0, ErrTooLarge
 	}
 	if options.Deadline < 0 || options.Deadline > 0 && options.Deadline <= max(r.cfg.Date(), r.cfg.ConfirmedDate()) {
 		return 0, ErrExpired
 	}
-	proposal := module.Proposal{Kind: module.Request, Body: request, Author: r.cfg.Self}
-	if err := r.state.check(name, proposal); err != nil {
+	motion := module.Motion{Kind: module.Proposal, Body: proposal, Author: r.cfg.Self}
+	if err := r.state.check(name, motion); err != nil {
 		return 0, err
 	}
-	return r.act(now, openOps(name, request, options)...)
+	return r.act(now, openOps(name, proposal, options)...)
 }
 
-// Vote casts or changes this member's vote on a request, whatever its policy says. It returns ErrNotMember, ErrNotOpen,
-// ErrExpired for a yes after the request's time, ErrBusy, or the reason why this replica has stopped.
-func (r *Replica) Vote(now protocols.Time, id module.RequestID, yes bool) (Ticket, error) {
+// Vote casts or changes this member's vote on a proposal, whatever its policy says. It returns ErrNotMember,
+// ErrNotOpen, ErrExpired for a yes after the proposal's time, ErrBusy, or the reason why this replica has stopped.
+func (r *Replica) Vote(now protocols.Time, id module.ProposalID, yes bool) (Ticket, error) {
 	if err := r.checkMember(); err != nil {
 		return 0, err
 	}
-	switch req := r.state.requests.find(id); {
-	case req == nil:
+	switch p := r.state.proposals.find(id); {
+	case p == nil:
 		return 0, ErrNotOpen
 	case !yes:
-		return r.act(now, requestOp(OpNo, id))
-	case r.reviewer.isLate(req):
+		return r.act(now, proposalOp(OpNo, id))
+	case r.reviewer.isLate(p):
 		return 0, ErrExpired
 	}
-	return r.act(now, requestOp(OpYes, id))
+	return r.act(now, proposalOp(OpYes, id))
 }
 
-// Withdraw ends a request that this member has opened. It can still be approved until the log shows the withdrawal.
+// Withdraw ends a proposal that this member has opened. It can still be approved until the log shows the withdrawal.
 // Withdraw returns ErrNotMember, ErrNotOpen, ErrNotAuthor, ErrBusy, or the reason why this replica has stopped.
-func (r *Replica) Withdraw(now protocols.Time, id module.RequestID) (Ticket, error) {
+func (r *Replica) Withdraw(now protocols.Time, id module.ProposalID) (Ticket, error) {
 	if err := r.checkMember(); err != nil {
 		return 0, err
 	}
-	switch req := r.state.requests.find(id); {
-	case req == nil:
+	switch p := r.state.proposals.find(id); {
+	case p == nil:
 		return 0, ErrNotOpen
-	case req.author != r.cfg.Self:
+	case p.author != r.cfg.Self:
 		return 0, ErrNotAuthor
 	}
-	return r.act(now, requestOp(OpWithdraw, id))
+	return r.act(now, proposalOp(OpWithdraw, id))
 }
 
 // Submit makes a statement on behalf of the operator, such as the announcement that it leaves. A guest of the module
@@ -128,7 +128,7 @@ func (r *Replica) maySend(op Op) bool {
 
 func (r *Replica) act(now protocols.Time, ops ...Op) (Ticket, error) {
 	if !r.isTrusted {
-		return 0, ErrBehind // The operator may have been shown a false request under a genuine number.
+		return 0, ErrBehind // The operator may have been shown a false proposal under a genuine number.
 	}
 	r.Refresh(now)
 	return r.operator.add(ops)
@@ -143,7 +143,7 @@ type operator struct {
 	lastTicket Ticket
 }
 
-// A step is one operation of an act. Only a large request has several.
+// A step is one operation of an act. Only a large proposal has several.
 type step struct {
 	op     Op
 	ticket Ticket
@@ -175,7 +175,7 @@ func (o *operator) confirm(ops []Op, receipts []receipt, out *Effects) {
 		s, r := o.queue[done], receipts[done]
 		if s.ticket != ended && (s.isLast || r.err != nil) {
 			ended = s.ticket
-			out.Out = append(out.Out, Confirmed{Ticket: s.ticket, Request: r.request, Err: r.err})
+			out.Out = append(out.Out, Confirmed{Ticket: s.ticket, Proposal: r.proposal, Err: r.err})
 		}
 	}
 	for done < len(o.queue) && o.queue[done].ticket == ended {

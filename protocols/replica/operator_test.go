@@ -27,7 +27,7 @@ func TestOperatorLearnsWhyActWasSkipped(t *testing.T) {
 	tests := []struct {
 		name   string
 		ticket Ticket
-		id     module.RequestID
+		id     module.ProposalID
 		err    error
 	}{
 		{"the same again", open("first", "key"), 1, ErrAlreadyOpen},
@@ -39,8 +39,8 @@ func TestOperatorLearnsWhyActWasSkipped(t *testing.T) {
 		{"vote after the end", c.must(r.Vote(c.Now, 1, false)), 1, ErrNotOpen},
 	}
 	for _, tt := range tests {
-		if got := c.confirmed(0, tt.ticket); got.Request != tt.id || !errors.Is(got.Err, tt.err) {
-			t.Errorf("%s: result = request %d, %v, want request %d, %v", tt.name, got.Request, got.Err, tt.id, tt.err)
+		if got := c.confirmed(0, tt.ticket); got.Proposal != tt.id || !errors.Is(got.Err, tt.err) {
+			t.Errorf("%s: result = proposal %d, %v, want proposal %d, %v", tt.name, got.Proposal, got.Err, tt.id, tt.err)
 		}
 	}
 }
@@ -60,16 +60,16 @@ func TestOperatorCallsRefuseWhatCannotSucceed(t *testing.T) {
 		got, want error
 	}{
 		{"unknown module", open("bonds", nil, OpenOptions{}), ErrUnknownModule},
-		{"refused by Check", open(vaultName, []byte(badRequest), OpenOptions{}), errVault},
-		{"panic in Check", open(vaultName, []byte(panicRequest), OpenOptions{}), ErrPanic},
-		{"large request", open(vaultName, make([]byte, MaxOpenBytes+1), OpenOptions{}), ErrTooLarge},
+		{"refused by Check", open(vaultName, []byte(badProposal), OpenOptions{}), errVault},
+		{"panic in Check", open(vaultName, []byte(panicProposal), OpenOptions{}), ErrPanic},
+		{"large proposal", open(vaultName, make([]byte, MaxOpenBytes+1), OpenOptions{}), ErrTooLarge},
 		{"long key", open(vaultName, nil, OpenOptions{Key: strings.Repeat("k", MaxKeySize+1)}), ErrTooLarge},
 		{"past deadline", open(vaultName, nil, OpenOptions{Deadline: startDate}), ErrExpired},
 		{"large statement", errOf(r.Submit(c.Now, vaultName, make([]byte, MaxStatementSize+1))), ErrTooLarge},
 		{"long name", errOf(r.Submit(c.Now, strings.Repeat("n", 300), nil)), ErrUnknownModule},
-		{"vote on an unknown request", errOf(r.Vote(c.Now, others+1, true)), ErrNotOpen},
-		{"withdrawal of another's request", errOf(r.Withdraw(c.Now, others)), ErrNotAuthor},
-		{"outsider's request", errOf(outsider.Open(c.Now, vaultName, nil, OpenOptions{})), ErrNotMember},
+		{"vote on an unknown proposal", errOf(r.Vote(c.Now, others+1, true)), ErrNotOpen},
+		{"withdrawal of another's proposal", errOf(r.Withdraw(c.Now, others)), ErrNotAuthor},
+		{"outsider's proposal", errOf(outsider.Open(c.Now, vaultName, nil, OpenOptions{})), ErrNotMember},
 		{"outsider's vote", errOf(outsider.Vote(c.Now, others, true)), ErrNotMember},
 		{"outsider's statement", errOf(outsider.Submit(c.Now, vaultName, nil)), ErrNotMember},
 	}
@@ -105,7 +105,7 @@ func TestOperatorsLastVoteCounts(t *testing.T) {
 			c.Run(protocols.Time(c.Rand.IntN(200)))
 		}
 		c.confirmed(0, last)
-		approvals, results := len(c.Nodes[0].M.Requests()[0].Yes), len(c.members[0].tickets)
+		approvals, results := len(c.Nodes[0].M.Proposals()[0].Yes), len(c.members[0].tickets)
 		if approvals != 1 || results != int(last) {
 			t.Errorf("seed %d: %d approvals and %d results, want 1 and %d", seed, approvals, results, last)
 		}
@@ -204,8 +204,8 @@ func TestFaultyReactorHarmsOnlyItsOwnModule(t *testing.T) {
 		want    error
 	}{
 		{"panic in Desired", vaultReactor{desired: func() (_, _ lists) { panic("bug") }}, ErrPanic},
-		{"panic in Review", vaultReactor{review: func(module.Proposal) error { panic("bug") }}, ErrPanic},
-		{"panic in Check", desiring(nil, lists{[]byte(panicRequest)}), ErrPanic},
+		{"panic in Review", vaultReactor{review: func(module.Motion) error { panic("bug") }}, ErrPanic},
+		{"panic in Check", desiring(nil, lists{[]byte(panicProposal)}), ErrPanic},
 		{"large statement", desiring(lists{make([]byte, MaxStatementSize+1)}, nil), ErrTooLarge},
 		{"large finding", desiring(nil, lists{make([]byte, module.MaxBlobSize+1)}), ErrTooLarge},
 	}
@@ -228,9 +228,9 @@ func TestFaultyReactorHarmsOnlyItsOwnModule(t *testing.T) {
 	}
 }
 
-// TestPanicInCheckIsRefusal checks rule R10: a member cannot halt the log with a request that makes Check panic.
+// TestPanicInCheckIsRefusal checks rule R10: a member cannot halt the log with a proposal that makes Check panic.
 func TestPanicInCheckIsRefusal(t *testing.T) {
-	events := apply(t, newTestState(t), opsByAuthor{0: {openOp(vaultName, []byte(panicRequest))}})
+	events := apply(t, newTestState(t), opsByAuthor{0: {openOp(vaultName, []byte(panicProposal))}})
 	if got := eventsOf[Skipped](events); len(got) != 1 || !errors.Is(got[0].Err, ErrPanic) {
 		t.Errorf("Skipped = %v, want one with %v", got, ErrPanic)
 	}
@@ -294,8 +294,8 @@ func TestGuestCannotUseUpMembersBudgets(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
 	noisy, quiet := c.addNode(), c.addApplicant(0)
-	c.change(admitRequest(idOf(noisy), ""), 0, 1, 2)
-	c.change(admitRequest(idOf(quiet), ""), 0, 1, 2)
+	c.change(admitProposal(idOf(noisy), ""), 0, 1, 2)
+	c.change(admitProposal(idOf(quiet), ""), 0, 1, 2)
 	var flood func()
 	flood = func() {
 		g := guestStatement{guest: idOf(noisy), payload: encodePayload(rosterName, fmt.Append(nil, c.Now))}
@@ -345,7 +345,7 @@ func TestLeaderGathersFindings(t *testing.T) {
 	}
 }
 
-// TestLeaderGathersVotes checks rule R8: votes wait for a short delay unless they end a request.
+// TestLeaderGathersVotes checks rule R8: votes wait for a short delay unless they end a proposal.
 func TestLeaderGathersVotes(t *testing.T) {
 	for _, tt := range []struct {
 		name   string

@@ -90,7 +90,7 @@ func (rs *reactorSet) addFinding(d *desire, name string, finding []byte) error {
 	if len(finding) > module.MaxBlobSize {
 		return ErrTooLarge
 	}
-	switch err := rs.state.check(name, module.Proposal{Kind: module.Finding, Body: finding}); {
+	switch err := rs.state.check(name, module.Motion{Kind: module.Finding, Body: finding}); {
 	case errors.Is(err, ErrPanic):
 		return err
 	case err != nil:
@@ -113,13 +113,13 @@ func (rs *reactorSet) observe(now protocols.Time, statement Op, err error) {
 	}
 }
 
-// review returns the objection of a request's module or of its reactor, or nil.
-func (rs *reactorSet) review(now protocols.Time, req *request) (objection, panicked error) {
-	if err := rs.state.check(req.module, req.proposal()); err != nil {
+// review returns the objection of a proposal's module or of its reactor, or nil.
+func (rs *reactorSet) review(now protocols.Time, p *proposal) (objection, panicked error) {
+	if err := rs.state.check(p.module, p.motion()); err != nil {
 		return err, nil
 	}
 	panicked = contain(func() error {
-		objection = rs.byName[req.module].Review(rs.local(now, req.module), req.proposal())
+		objection = rs.byName[p.module].Review(rs.local(now, p.module), p.motion())
 		return nil
 	})
 	if panicked != nil {
@@ -164,13 +164,13 @@ func (l local) Date() int64                 { return l.reactors.date() }
 func (l local) ConfirmedDate() int64        { return l.reactors.confirmedDate() }
 func (l local) LastCommand() protocols.Time { return l.reactors.lastCommand }
 
-func (l local) Requests() []module.OpenRequest {
-	var requests []module.OpenRequest
-	for _, r := range l.state.requests.open {
+func (l local) Proposals() []module.OpenProposal {
+	var proposals []module.OpenProposal
+	for _, r := range l.state.proposals.open {
 		if r.module == l.name {
 			yes, no := r.voters(l.Committee(), OpYes), r.voters(l.Committee(), OpNo)
-			requests = append(requests, module.OpenRequest{Proposal: r.proposal(), Yes: yes, No: no})
+			proposals = append(proposals, module.OpenProposal{Motion: r.motion(), Yes: yes, No: no})
 		}
 	}
-	return requests
+	return proposals
 }

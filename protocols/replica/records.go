@@ -16,7 +16,7 @@ const (
 	recordBlob       = "blob"     // the hash of the blob in hexadecimal
 	recordCheckpoint = "snapshot" // the slot that follows the snapshot
 	recordEntry      = "entry"    // the slot
-	recordSeen       = "seen"     // the number of an open request
+	recordSeen       = "seen"     // the number of an open proposal
 	recordSuccession = "closing"  // the number of the committee that has closed
 
 	// restoredKey is a whole key. Its record is present while Replica.isRestored is true.

@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// TestPayoutNeedsThreshold checks rule R4: a request is approved only while t yes votes stand at the same time.
+// TestPayoutNeedsThreshold checks rule R4: a proposal is approved only while t yes votes stand at the same time.
 func TestPayoutNeedsThreshold(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -45,7 +45,7 @@ func TestLostCommandIsResent(t *testing.T) {
 	c.waitPaid("rent")
 }
 
-// TestRivalListsArePaidOnce checks rule R4: Decide may refuse an approved request. Every member's policy approves both
+// TestRivalListsArePaidOnce checks rule R4: Decide may refuse an approved proposal. Every member's policy approves both
 // lists, and the cluster checks that the reference is paid only once.
 func TestRivalListsArePaidOnce(t *testing.T) {
 	for seed := range seeds(3) {
@@ -58,10 +58,10 @@ func TestRivalListsArePaidOnce(t *testing.T) {
 	}
 }
 
-// TestRequestExpires checks rule R4: after its lifetime every member votes no, including those that had voted yes.
-func TestRequestExpires(t *testing.T) {
+// TestProposalExpires checks rule R4: after its lifetime every member votes no, including those that had voted yes.
+func TestProposalExpires(t *testing.T) {
 	c := newCluster(t, 4, 1)
-	c.configure = func(_ int, cfg *Config) { cfg.RequestLifetime = minute }
+	c.configure = func(_ int, cfg *Config) { cfg.ProposalLifetime = minute }
 	c.startAll()
 	id := c.pay(0, "rent", 5*autoLimit)
 	c.vote(id, true, 0, 1)
@@ -148,7 +148,7 @@ func TestDivergedMemberStops(t *testing.T) {
 // A panickingModule panics when a proposal is decided.
 type panickingModule struct{ module.Module }
 
-func (panickingModule) Decide(module.Env, module.Proposal) error { panic("bug") }
+func (panickingModule) Decide(module.Env, module.Motion) error { panic("bug") }
 
 // TestPanicHaltsUntilCorrected checks rules R10 and U3: a panic in Decide stops all members at one entry until a patch.
 func TestPanicHaltsUntilCorrected(t *testing.T) {
@@ -240,7 +240,7 @@ var attacks = []attack{
 			if state.slot%2 == 0 {
 				kind, findings = OpNo, nil
 			}
-			ops := protocols.Map(state.requests.open, func(r *request) Op { return requestOp(kind, r.id) })
+			ops := protocols.Map(state.proposals.open, func(r *proposal) Op { return proposalOp(kind, r.id) })
 			return c.forge(bad, findings, ops...)
 		},
 		drop: func(c *cluster, from, _ int, m message) bool { return c.faulty[from] && m.kind == msgBlobs },
@@ -322,8 +322,9 @@ func TestProgressUnderAttack(t *testing.T) {
 }
 
 // TestFaultyMembersCannotExhaustVotes checks rule R4: the quota belongs to the author, so votes never run out. The
-// faulty members open as many requests as they can, and replace them whenever they can. Only one honest member's policy
-// approves them, and the faulty members abstain from all else, so each payout needs the votes of all honest members.
+// faulty members open as many proposals as they can, and replace them whenever they can. Only one honest member's
+// policy approves them, and the faulty members abstain from all else, so each payout needs the votes of all honest
+// members.
 func TestFaultyMembersCannotExhaustVotes(t *testing.T) {
 	for _, n := range sizes() {
 		t.Run(fmt.Sprintf("n=%d", n), func(t *testing.T) {
@@ -337,14 +338,14 @@ func TestFaultyMembersCannotExhaustVotes(t *testing.T) {
 			}
 			c.startAll()
 			var opens []Op
-			for i := range MaxOpenRequests + 1 {
+			for i := range MaxOpenProposals + 1 {
 				opens = append(opens, openList(t, fmt.Sprint("junk ", i), 1))
 			}
 			attack{command: func(c *cluster, bad, _ int) Command {
 				var withdrawals []Op
-				for _, r := range c.Nodes[bad].M.state.requests.open {
+				for _, r := range c.Nodes[bad].M.state.proposals.open {
 					if r.author == idOf(bad) {
-						withdrawals = append(withdrawals, requestOp(OpWithdraw, r.id))
+						withdrawals = append(withdrawals, proposalOp(OpWithdraw, r.id))
 					}
 				}
 				if len(withdrawals) > 0 && c.Nodes[bad].M.state.seqs[bad]%4 == 0 {
@@ -363,12 +364,12 @@ func TestFaultyMembersCannotExhaustVotes(t *testing.T) {
 					t.Errorf("payout %d took %d ms, want at most %d ms", round, got, limit)
 				}
 			}
-			requests := &c.Nodes[0].M.state.requests
-			if got, limit := len(requests.open), len(c.faulty)*MaxOpenRequests; got > limit {
-				t.Errorf("open requests = %d, want at most %d", got, limit)
+			proposals := &c.Nodes[0].M.state.proposals
+			if got, limit := len(proposals.open), len(c.faulty)*MaxOpenProposals; got > limit {
+				t.Errorf("open proposals = %d, want at most %d", got, limit)
 			}
-			if got, want := int(requests.lastID), len(c.faulty)*MaxOpenRequests; got < want {
-				t.Errorf("requests opened = %d, want at least %d", got, want)
+			if got, want := int(proposals.lastID), len(c.faulty)*MaxOpenProposals; got < want {
+				t.Errorf("proposals opened = %d, want at least %d", got, want)
 			}
 		})
 	}
@@ -430,16 +431,16 @@ func TestKeptVoteCannotBeUsed(t *testing.T) {
 	const author, bad = 2, 3
 	tests := []struct {
 		name    string
-		between func(c *cluster, id module.RequestID, backup drive.Disk)
+		between func(c *cluster, id module.ProposalID, backup drive.Disk)
 		want    Outcome
 	}{
-		{"nothing happens", func(*cluster, module.RequestID, drive.Disk) {}, Approved},
-		{"operator votes no", func(c *cluster, id module.RequestID, _ drive.Disk) { c.vote(id, false, 0) }, stillOpen},
-		{"member restarts", func(c *cluster, _ module.RequestID, _ drive.Disk) { c.start(0) }, stillOpen},
-		{"disk is restored", func(c *cluster, _ module.RequestID, old drive.Disk) { c.restore(0, old) }, stillOpen},
+		{"nothing happens", func(*cluster, module.ProposalID, drive.Disk) {}, Approved},
+		{"operator votes no", func(c *cluster, id module.ProposalID, _ drive.Disk) { c.vote(id, false, 0) }, stillOpen},
+		{"member restarts", func(c *cluster, _ module.ProposalID, _ drive.Disk) { c.start(0) }, stillOpen},
+		{"disk is restored", func(c *cluster, _ module.ProposalID, old drive.Disk) { c.restore(0, old) }, stillOpen},
 		{
-			name: "request is withdrawn and opened again",
-			between: func(c *cluster, id module.RequestID, _ drive.Disk) {
+			name: "proposal is withdrawn and opened again",
+			between: func(c *cluster, id module.ProposalID, _ drive.Disk) {
 				c.must(c.Nodes[author].M.Withdraw(c.Now, id))
 				c.waitEnded(id, Withdrawn)
 				c.vote(c.pay(author, "mistake", 5*autoLimit), true, 1, bad)
@@ -447,8 +448,8 @@ func TestKeptVoteCannotBeUsed(t *testing.T) {
 			want: Withdrawn,
 		},
 		{
-			name:    "request is refused",
-			between: func(c *cluster, id module.RequestID, _ drive.Disk) { c.vote(id, false, 1, author) },
+			name:    "proposal is refused",
+			between: func(c *cluster, id module.ProposalID, _ drive.Disk) { c.vote(id, false, 1, author) },
 			want:    Refused,
 		},
 	}
@@ -481,8 +482,8 @@ func TestKeptVoteCannotBeUsed(t *testing.T) {
 	}
 }
 
-// TestOldDiskRevivesNothing checks rules R4 and R6: an ended request stays ended when its author restores a backup. The
-// backup is taken while a request is open and has this member's yes. Then its operator withdraws the request.
+// TestOldDiskRevivesNothing checks rules R4 and R6: an ended proposal stays ended when its author restores a backup.
+// The backup is taken while a proposal is open and has this member's yes. Then its operator withdraws the proposal.
 func TestOldDiskRevivesNothing(t *testing.T) {
 	const bad = 3
 	c := newCluster(t, 4, 1)
@@ -510,8 +511,8 @@ func TestOldDiskRevivesNothing(t *testing.T) {
 		c.vote(id, true, 1, 2, bad)
 		c.waitIdle()
 	}
-	if got := c.Nodes[1].M.state.requests.lastID; got != id {
-		t.Errorf("last request = %d, want %d", got, id)
+	if got := c.Nodes[1].M.state.proposals.lastID; got != id {
+		t.Errorf("last proposal = %d, want %d", got, id)
 	}
 	if got := len(c.members[1].paid); got != 0 {
 		t.Errorf("payouts = %d, want 0", got)

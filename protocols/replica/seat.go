@@ -197,24 +197,24 @@ func (r *Replica) handleAgreement(effects agree.Effects, out *Effects) {
 }
 
 // voteDelay is the least time in milliseconds that a leader waits if its commands contain only votes that end no
-// request (R8). The members' policies vote at about the same time, and the delay lets these votes reach the leader and
+// proposal (R8). The members' policies vote at about the same time, and the delay lets these votes reach the leader and
 // share one entry. The delay is short because an operator's call blocks until its vote is in the log.
 const voteDelay protocols.Time = 200
 
 // host implements agree.Host. It is a separate type to keep these methods out of the API of Replica.
 type host struct{ r *Replica }
 
-// proposalTime returns when the next entry should be proposed, or protocols.Never if there is nothing to propose.
+// nextEntryTime returns when the next entry should be proposed, or protocols.Never if there is nothing to propose.
 //
 // Votes arrive one by one. Proposing each of them at once would cost up to t entries, and the deciding vote would have
 // to wait for the entry before it (R8).
-func (h host) proposalTime(now protocols.Time) protocols.Time {
+func (h host) nextEntryTime(now protocols.Time) protocols.Time {
 	r := h.r
 	if r.state.isClosing() {
 		return now
 	}
 	batch := r.mempool.batch(now)
-	decides := len(r.state.decisions(batch)) > 0 || r.state.requests.endsAny(batch, r.state.committee)
+	decides := len(r.state.decisions(batch)) > 0 || r.state.proposals.endsAny(batch, r.state.committee)
 	gatherVotes := max(r.cfg.Estimate.Pace(r.cfg.Self, r.state.committee.Members).Bound/3, voteDelay)
 	return r.mempool.readyAt(func(cmd *Command) protocols.Time {
 		switch {

@@ -16,12 +16,12 @@ import (
 //
 //	root     the hashes of the image's chunks; the hash of the root is the state hash
 //	image    the logState and the modules' snapshots, which name the leaves by hash
-//	leaves   the chunks of the requests, and the modules' blobs
+//	leaves   the chunks of the proposals, and the modules' blobs
 //
 // An entry therefore certifies every byte of the state before it. A node can check each blob as it arrives, and no part
 // of a module's state escapes the hash. The leaves are hashed once, and not again after each entry.
 
-// chunkSize is the size in bytes of a chunk of the image or of a request.
+// chunkSize is the size in bytes of a chunk of the image or of a proposal.
 const chunkSize = 128 << 10
 
 // errBadSnapshot means that certified bytes do not decode, so they come from a release with other formats.
@@ -100,7 +100,7 @@ func (s *state) encode() chunked {
 // snapshot returns all blobs of the state's snapshot.
 func (s *state) snapshot() blobSet {
 	blobs := maps.Clone(s.blobs)
-	for _, body := range s.requests.bodies() {
+	for _, body := range s.proposals.bodies() {
 		body.store(blobs)
 	}
 	s.encoded.store(blobs)
@@ -127,7 +127,7 @@ func readSnapshot(hash module.Hash, blobs blobSet) (im *image, missing []module.
 		return nil, nil, errBadSnapshot
 	}
 	leaves := slices.Clone(im.blobs)
-	for _, body := range im.logState.requests.bodies() {
+	for _, body := range im.logState.proposals.bodies() {
 		leaves = append(leaves, body.hashes...)
 	}
 	if missing := blobs.missing(leaves); len(missing) > 0 {
@@ -155,7 +155,7 @@ func (s *state) restore(hash module.Hash, blobs blobSet) error {
 	}
 
 	s.logState = im.logState
-	for _, body := range s.requests.bodies() {
+	for _, body := range s.proposals.bodies() {
 		body.load(blobs)
 	}
 	s.blobs = blobs // seal keeps a copy with those that the modules list.

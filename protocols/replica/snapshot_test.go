@@ -12,17 +12,17 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// busyEntries returns entries that use all parts of the state: requests with votes, a draft, a request in parts, blobs,
-// announcements, and a switch.
+// busyEntries returns entries that use all parts of the state: proposals with votes, a draft, a proposal in parts,
+// blobs, announcements, and a switch.
 func busyEntries(tb testing.TB) []opsByAuthor {
 	large := openOps(vaultName, filler("large", 2*chunkSize+5), OpenOptions{Key: "key", Deadline: 7, Approve: true})
 	announce := announcement{{vaultName, 1, 2}}
-	yes := func(id module.RequestID) []Op { return []Op{requestOp(OpYes, id)} }
+	yes := func(id module.ProposalID) []Op { return []Op{proposalOp(OpYes, id)} }
 	ack := []Op{statementOp(rosterName, rosterMessage{op: opAck, occasion: 1}.encode())}
 	return []opsByAuthor{
-		{0: {openOp(rosterName, removeRequest(idOf(0)))}, 1: {openList(tb, "rent", 2)}},
+		{0: {openOp(rosterName, removeProposal(idOf(0)))}, 1: {openList(tb, "rent", 2)}},
 		{0: {vaultOp(vaultPut, "one"), large[0]}, 2: {large[0], statementOp(Name, codec.Write(announce.form))}},
-		{1: {vaultOp(vaultDraft, "draft"), requestOp(OpNo, 2)}, 3: yes(2)},
+		{1: {vaultOp(vaultDraft, "draft"), proposalOp(OpNo, 2)}, 3: yes(2)},
 		{0: yes(1), 1: yes(1), 2: yes(1)},
 		{1: ack, 2: ack, 3: ack},
 		{},

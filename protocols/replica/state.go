@@ -33,11 +33,11 @@ type state struct {
 // A logState is the part of the state that belongs to no module.
 type logState struct {
 	committee module.Committee
-	firstSlot uint64       // slot of the committee's first entry; at most slot
-	slot      uint64       // number of entries applied, which is also the slot of the next entry
-	seqs      []uint64     // by member: number of its commands that this committee has applied
-	findings  tally        // by member: the findings of its last command, without those decided since
-	requests  requestTable // the open requests
+	firstSlot uint64        // slot of the committee's first entry; at most slot
+	slot      uint64        // number of entries applied, which is also the slot of the next entry
+	seqs      []uint64      // by member: number of its commands that this committee has applied
+	findings  tally         // by member: the findings of its last command, without those decided since
+	proposals proposalTable // the open proposals
 }
 
 func (l *logState) form(c *codec.Codec) {
@@ -47,7 +47,7 @@ func (l *logState) form(c *codec.Codec) {
 	codec.Int(c, 8, &l.firstSlot, &l.slot)
 	codec.List(c, 1, &l.seqs, func(seq *uint64) { codec.Int(c, 8, seq) })
 	l.findings.form(c)
-	l.requests.form(c, l.committee)
+	l.proposals.form(c, l.committee)
 }
 
 // install makes a committee the current one, from firstSlot on.
@@ -89,7 +89,7 @@ func newState(founders module.Committee, charter []ModuleVersion, modules []modu
 		return nil, fmt.Errorf("%d modules are governors, and a log has at most one", governors)
 	}
 	s.install(founders, 0)
-	s.requests = newRequestTable()
+	s.proposals = newProposalTable()
 	s.blobs = make(blobSet)
 	return s, nil
 }
@@ -181,9 +181,9 @@ func (s *state) authenticate(cmd *Command) error {
 	return nil
 }
 
-// check returns the error with which a module would refuse a proposal. Check changes nothing, so a panic in it is just
+// check returns the error with which a module would refuse a motion. Check changes nothing, so a panic in it is just
 // another refusal (R10).
-func (s *state) check(name string, p module.Proposal) error {
+func (s *state) check(name string, p module.Motion) error {
 	m, err := s.module(name)
 	if err != nil {
 		return err
@@ -197,7 +197,7 @@ func (s *state) checkFinding(blob []byte) error {
 	if !codec.Read(blob, p.form) {
 		return ErrMalformed
 	}
-	return s.check(p.module, module.Proposal{Kind: module.Finding, Body: p.body})
+	return s.check(p.module, module.Motion{Kind: module.Finding, Body: p.body})
 }
 
 // hosts reports whether the module that an encoded payload names accepts statements of a guest.
@@ -232,9 +232,9 @@ type view struct {
 	name  string
 }
 
-func (v view) Committee() module.Committee     { return v.state.committee }
-func (v view) Version() uint32                 { return v.state.versions.of(v.name) }
-func (v view) IsOpen(id module.RequestID) bool { return v.state.requests.find(id) != nil }
+func (v view) Committee() module.Committee      { return v.state.committee }
+func (v view) Version() uint32                  { return v.state.versions.of(v.name) }
+func (v view) IsOpen(id module.ProposalID) bool { return v.state.proposals.find(id) != nil }
 
 func (v view) Blob(hash module.Hash) []byte {
 	if !slices.Contains(blobsOf(v.state.installed[v.name]), hash) {

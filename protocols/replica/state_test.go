@@ -104,7 +104,7 @@ func TestEntryValidityIgnoresOperations(t *testing.T) {
 // TestApplySkipsBadOperations checks rule R3: a bad operation is skipped with its reason, and harms no other command.
 func TestApplySkipsBadOperations(t *testing.T) {
 	var tooMany, tooLarge []opsByAuthor
-	for i := range MaxOpenRequests / 256 {
+	for i := range MaxOpenProposals / 256 {
 		var ops []Op
 		for j := range 256 {
 			ops = append(ops, openList(t, fmt.Sprint(i, "/", j), 1))
@@ -129,11 +129,11 @@ func TestApplySkipsBadOperations(t *testing.T) {
 		{"statement refused by the module", nil, statementOp("chain", nil), errChainMalformed},
 		{"largest statement", nil, statementOp("chain", make([]byte, MaxStatementSize)), errChainMalformed},
 		{"oversized statement", nil, statementOp("chain", make([]byte, MaxStatementSize+1)), ErrTooLarge},
-		{"request refused by the module", nil, openOp("chain", nil), errChainMalformed},
+		{"proposal refused by the module", nil, openOp("chain", nil), errChainMalformed},
 		{"outsider", nil, Op{Kind: OpRelay, Body: string(codec.Write(outsider.form))}, ErrNotGuest},
 		{"same content", []opsByAuthor{{0: {rent}}}, rent, ErrAlreadyOpen},
-		{"another's request", []opsByAuthor{{1: {rent}}}, requestOp(OpWithdraw, 1), ErrNotAuthor},
-		{"too many requests", tooMany, rent, ErrOverQuota},
+		{"another's proposal", []opsByAuthor{{1: {rent}}}, proposalOp(OpWithdraw, 1), ErrNotAuthor},
+		{"too many proposals", tooMany, rent, ErrOverQuota},
 		{"too many bytes", tooLarge, openList(t, "rent", 2400), ErrOverQuota},
 	}
 	for _, tt := range tests {
@@ -145,20 +145,20 @@ func TestApplySkipsBadOperations(t *testing.T) {
 				t.Errorf("Skipped events = %v, want one operation with error %q", got, tt.want)
 			}
 			if got := len(eventsOf[Opened](events)); got != 1 {
-				t.Errorf("requests opened = %d, want 1, by the other member", got)
+				t.Errorf("proposals opened = %d, want 1, by the other member", got)
 			}
 		})
 	}
 }
 
-// TestRequestEndsOnce checks rule R4: however the votes arrive, a request has at most one outcome.
-func TestRequestEndsOnce(t *testing.T) {
+// TestProposalEndsOnce checks rule R4: however the votes arrive, a proposal has at most one outcome.
+func TestProposalEndsOnce(t *testing.T) {
 	open := []Op{openList(t, "rent", 1)}
-	yes, no, withdraw := []Op{requestOp(OpYes, 1)}, []Op{requestOp(OpNo, 1)}, []Op{requestOp(OpWithdraw, 1)}
+	yes, no, withdraw := []Op{proposalOp(OpYes, 1)}, []Op{proposalOp(OpNo, 1)}, []Op{proposalOp(OpWithdraw, 1)}
 	all := opsByAuthor{0: yes, 1: yes, 2: yes, 3: yes}
 	tests := []struct {
 		name    string
-		entries []opsByAuthor // after member 3 has opened request 1
+		entries []opsByAuthor // after member 3 has opened proposal 1
 		want    []Outcome
 	}{
 		{"below the threshold", []opsByAuthor{{0: yes, 1: yes, 2: no}}, nil},
@@ -207,15 +207,15 @@ func TestFindingsAreOrderedByMedianPosition(t *testing.T) {
 
 // TestCommandSizeMatchesEncoding checks rule R3: the size that limits a command is the size of its encoding.
 func TestCommandSizeMatchesEncoding(t *testing.T) {
-	cmd := Command{Findings: []module.Hash{{}}, Ops: []Op{{}, requestOp(OpYes, 1)}}
+	cmd := Command{Findings: []module.Hash{{}}, Ops: []Op{{}, proposalOp(OpYes, 1)}}
 	entry := Entry{Commands: []Command{cmd}}
 	if got, want := entryOverhead+cmd.size(), len(codec.Write(entry.form)); got != want {
 		t.Errorf("computed size = %d, want %d", got, want)
 	}
 }
 
-// TestAuthorsAreReviewedInTurn checks rule R4: members review the authors in turn. One author has more requests than
-// fit in a command. A later request of another author must not wait for them.
+// TestAuthorsAreReviewedInTurn checks rule R4: members review the authors in turn. One author has more proposals than
+// fit in a command. A later proposal of another author must not wait for them.
 func TestAuthorsAreReviewedInTurn(t *testing.T) {
 	r, _ := newCluster(t, 4, 1).newReplica(0, nil)
 	var flood []Op
@@ -228,7 +228,7 @@ func TestAuthorsAreReviewedInTurn(t *testing.T) {
 	if got, want := len(votes), maxReviews; got != want {
 		t.Fatalf("votes = %d, want %d", got, want)
 	}
-	if got, want := votes[1], requestOp(OpYes, r.state.requests.lastID); got != want {
+	if got, want := votes[1], proposalOp(OpYes, r.state.proposals.lastID); got != want {
 		t.Errorf("second vote = %q, want %q", got, want)
 	}
 }

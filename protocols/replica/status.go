@@ -20,7 +20,7 @@ const (
 	WaitCommand  = "command"        // the log has not yet applied this node's command or statement
 	WaitBudget   = "command_budget" // this member's command exceeds its rate limit
 	WaitClosing  = "closing_entry"  // the next committee is ready
-	WaitVotes    = "votes"          // requests are open
+	WaitVotes    = "votes"          // proposals are open
 	WaitUpgrade  = "upgrade"        // some members run a release with a newer version of a module
 	WaitProblem  = "local_problem"  // see Failed
 	WaitRelease  = "release"        // this node has departed and may not switch off yet
@@ -147,11 +147,11 @@ func (r *Replica) logWaits(now protocols.Time) []module.Wait {
 	if r.state.isClosing() {
 		add(WaitClosing, fmt.Sprintf("committee %d decides its closing entry", committee.Number))
 	}
-	if open := r.state.requests.open; len(open) > 0 {
+	if open := r.state.proposals.open; len(open) > 0 {
 		owing := slices.DeleteFunc(slices.Clone(committee.Members), func(id module.MemberID) bool {
-			return !slices.ContainsFunc(open, func(req *request) bool { return req.votes[id] == 0 })
+			return !slices.ContainsFunc(open, func(p *proposal) bool { return p.votes[id] == 0 })
 		})
-		add(WaitVotes, fmt.Sprintf("members vote on the open requests (%d)", len(open)), owing...)
+		add(WaitVotes, fmt.Sprintf("members vote on the open proposals (%d)", len(open)), owing...)
 	}
 	if r.state.slot+1 == r.lineage.releaseLength(r.cfg.Self) {
 		add(WaitRelease, fmt.Sprintf("committee %d decides its first entry", committee.Number))

@@ -28,15 +28,15 @@ func (c *cluster) addStuckApplicant() int {
 	c.Helper()
 	c.faulty[3] = true // It blocks the ceremony, so the applicant stays one.
 	applicant := c.addApplicant(0)
-	c.change(admitRequest(idOf(applicant), ""), 0, 1, 2)
+	c.change(admitProposal(idOf(applicant), ""), 0, 1, 2)
 	c.waitFor("the admission", func(m *member) bool { return m.roster.IsGuest(idOf(applicant)) })
 	return applicant
 }
 
-// change has the first of the voters open a request to the roster, and all of them vote for it.
-func (c *cluster) change(request []byte, voters ...int) {
+// change has the first of the voters open a proposal to the roster, and all of them vote for it.
+func (c *cluster) change(proposal []byte, voters ...int) {
 	c.Helper()
-	c.vote(c.open(voters[0], rosterName, request), true, voters...)
+	c.vote(c.open(voters[0], rosterName, proposal), true, voters...)
 }
 
 // leave has a node's operator ask to leave.
@@ -73,7 +73,7 @@ func TestReplaceAllFounders(t *testing.T) {
 				for founder := range n {
 					acting := indexes(founder, founder+n)
 					newcomer := c.addApplicant(founder)
-					c.change(admitRequest(idOf(newcomer), idOf(founder)), acting...)
+					c.change(admitProposal(idOf(newcomer), idOf(founder)), acting...)
 					c.waitFor("the admission", func(m *member) bool { return len(m.ended) == 2*founder+1 })
 
 					c.Run(protocols.Time(c.Rand.IntN(1000)))
@@ -88,7 +88,7 @@ func TestReplaceAllFounders(t *testing.T) {
 					c.submit(founder+1, payoutName, newList(t, reference, 1, 100))
 					if seed%2 == 1 {
 						c.crashOnce(slices.DeleteFunc(indexes(founder, newcomer+1), func(i int) bool {
-							return i == founder+1 // It would forget its operator's request.
+							return i == founder+1 // It would forget its operator's proposal.
 						}))
 					}
 
@@ -152,7 +152,7 @@ func TestClosingCertificateShownToLeaverOnly(t *testing.T) {
 				}
 				return to == cutOff
 			}
-			c.change(admitRequest(idOf(newcomer), idOf(leaver)), 0, 1, 2)
+			c.change(admitProposal(idOf(newcomer), idOf(leaver)), 0, 1, 2)
 			c.Until(timeLimit, func() bool { return hasSwitched(leaver) })
 			c.faulty[bad] = true
 			c.stop(bad)
@@ -189,9 +189,9 @@ func (c *cluster) reconnect() {
 	}
 }
 
-// TestRequestsSurviveSwitch checks rule M6: open requests are counted again under the new committee. Five members
+// TestProposalsSurviveSwitch checks rule M6: open proposals are counted again under the new committee. Five members
 // become four, so the threshold drops from four to three.
-func TestRequestsSurviveSwitch(t *testing.T) {
+func TestProposalsSurviveSwitch(t *testing.T) {
 	const leaver = 0
 	tests := []struct {
 		name    string
@@ -202,7 +202,7 @@ func TestRequestsSurviveSwitch(t *testing.T) {
 		{"enough votes for the new threshold", 1, []int{1, 2, 3}, nil, Approved},
 		{"the leaver's yes goes", 1, []int{leaver, 1, 2}, nil, stillOpen},
 		{"the leaver's no goes", 1, nil, []int{leaver}, stillOpen},
-		{"the leaver's request goes", leaver, []int{1, 2, 3}, nil, Orphaned},
+		{"the leaver's proposal goes", leaver, []int{1, 2, 3}, nil, Orphaned},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -239,7 +239,7 @@ func TestSwitchUnderAttack(t *testing.T) {
 			c.startAll()
 			attack.begin(c)
 			newcomer := c.addApplicant(0)
-			c.change(admitRequest(idOf(newcomer), idOf(0)), indexes(0, 5)...)
+			c.change(admitProposal(idOf(newcomer), idOf(0)), indexes(0, 5)...)
 			c.waitCommittee(1, 2, 3, 4, newcomer)
 			c.pay(newcomer, "rent", 100)
 			c.waitPaid("rent")
@@ -252,7 +252,7 @@ func TestSwitchUnderAttack(t *testing.T) {
 func TestTimerFiresInIdleLog(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
-	c.change(admitRequest(idOf(c.addNode()), idOf(0)), 1, 2, 3)
+	c.change(admitProposal(idOf(c.addNode()), idOf(0)), 1, 2, 3)
 	c.Run(patience + timeLimit)
 	want := module.Committee{Number: 1, Members: c.founders.Members}
 	if got := c.Nodes[0].M.state.committee; got.Number != want.Number || !slices.Equal(got.Members, want.Members) {
@@ -283,7 +283,7 @@ func TestRestoreAcrossSwitches(t *testing.T) {
 			c.startAll()
 			backup := maps.Clone(c.Nodes[3].Disk)
 			for founder := range 2 {
-				c.change(admitRequest(idOf(c.addApplicant(3)), idOf(founder)), indexes(founder, founder+4)...)
+				c.change(admitProposal(idOf(c.addApplicant(3)), idOf(founder)), indexes(founder, founder+4)...)
 				c.waitCommittee(indexes(founder+1, founder+5)...)
 				c.waitIdle()
 			}
@@ -330,8 +330,8 @@ func TestFollowerChecksCertificates(t *testing.T) {
 // valid.
 func TestClosingEntryCannotBePutOff(t *testing.T) {
 	s := newTestState(t)
-	yes := []Op{requestOp(OpYes, 1)}
-	apply(t, s, opsByAuthor{0: {openOp(rosterName, admitRequest(idOf(4), ""))}})
+	yes := []Op{proposalOp(OpYes, 1)}
+	apply(t, s, opsByAuthor{0: {openOp(rosterName, admitProposal(idOf(4), ""))}})
 	apply(t, s, opsByAuthor{0: yes, 1: yes, 2: yes})
 
 	ack := statementOp(rosterName, rosterMessage{op: opAck, occasion: 1}.encode())

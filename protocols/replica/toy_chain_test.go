@@ -101,13 +101,13 @@ func (m *toyChain) Apply(_ module.Env, from module.MemberID, statement []byte) e
 }
 
 // Check returns errChainMalformed or errWrongTip if a proposal cannot be applied to the current tip.
-func (m *toyChain) Check(_ module.View, p module.Proposal) error {
+func (m *toyChain) Check(_ module.View, p module.Motion) error {
 	_, err := m.parse(p)
 	return err
 }
 
 // Decide moves the tip and updates the fee rate.
-func (m *toyChain) Decide(env module.Env, p module.Proposal) error {
+func (m *toyChain) Decide(env module.Env, p module.Motion) error {
 	u, err := m.parse(p)
 	if err != nil {
 		return err
@@ -122,7 +122,7 @@ func (m *toyChain) Decide(env module.Env, p module.Proposal) error {
 }
 
 // parse decodes a proposal and checks it against the state.
-func (m *toyChain) parse(p module.Proposal) (update, error) {
+func (m *toyChain) parse(p module.Motion) (update, error) {
 	var u update
 	if p.Kind != module.Finding || !codec.Read(p.Body, u.form) || u.disconnect > m.Height() {
 		return update{}, errChainMalformed
@@ -202,8 +202,8 @@ func (r *chainReactor) Desired(module.Local) (statements, findings [][]byte) {
 	return statements, r.updates()
 }
 
-// Review returns errChainMalformed, because the module has no requests.
-func (r *chainReactor) Review(module.Local, module.Proposal) error { return errChainMalformed }
+// Review returns errChainMalformed, because the module has no proposals.
+func (r *chainReactor) Review(module.Local, module.Motion) error { return errChainMalformed }
 
 // updates returns the encoded findings that the node supports.
 func (r *chainReactor) updates() [][]byte {

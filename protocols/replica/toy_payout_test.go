@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// This file holds a toy module with requests: it pays lists of recipients, at most once for each reference.
+// This file holds a toy module with proposals: it pays lists of recipients, at most once for each reference.
 
 // payoutName identifies the module in the log.
 const payoutName = "payout"
@@ -23,7 +23,7 @@ var (
 	errReferenceUsed   = errors.New("payout: reference is already used")
 )
 
-// A payoutList is a request to pay one or more recipients.
+// A payoutList is a proposal to pay one or more recipients.
 type payoutList struct {
 	Reference string // chosen by the application, 1 to 255 bytes; of all lists with one reference, at most one is paid
 	Outputs   []payoutOutput
@@ -47,7 +47,7 @@ func (l *payoutList) Total() uint64 {
 	return total
 }
 
-// Encode returns the list as the body of a request, or errPayoutMalformed if it is invalid.
+// Encode returns the list as the body of a proposal, or errPayoutMalformed if it is invalid.
 func (l *payoutList) Encode() ([]byte, error) {
 	if !l.isValid() {
 		return nil, errPayoutMalformed
@@ -100,13 +100,13 @@ func (m *toyPayouts) Name() string { return payoutName }
 func (m *toyPayouts) Apply(module.Env, module.MemberID, []byte) error { return errPayoutMalformed }
 
 // Check returns errPayoutMalformed or errReferenceUsed if a list cannot be queued.
-func (m *toyPayouts) Check(_ module.View, p module.Proposal) error {
+func (m *toyPayouts) Check(_ module.View, p module.Motion) error {
 	_, err := m.parse(p)
 	return err
 }
 
 // Decide queues a list.
-func (m *toyPayouts) Decide(_ module.Env, p module.Proposal) error {
+func (m *toyPayouts) Decide(_ module.Env, p module.Motion) error {
 	list, err := m.parse(p)
 	if err != nil {
 		return err
@@ -118,9 +118,9 @@ func (m *toyPayouts) Decide(_ module.Env, p module.Proposal) error {
 }
 
 // parse decodes a proposal and checks it against the state.
-func (m *toyPayouts) parse(p module.Proposal) (payoutList, error) {
+func (m *toyPayouts) parse(p module.Motion) (payoutList, error) {
 	var list payoutList
-	if p.Kind != module.Request || !codec.Read(p.Body, list.form) || !list.isValid() {
+	if p.Kind != module.Proposal || !codec.Read(p.Body, list.form) || !list.isValid() {
 		return payoutList{}, errPayoutMalformed
 	}
 	if _, found := slices.BinarySearch(m.used, list.Reference); found {
@@ -180,8 +180,8 @@ func newPayoutReactor(state *toyPayouts, limit uint64) *payoutReactor {
 func (r *payoutReactor) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
 
 // Review approves a list that is within the limit.
-func (r *payoutReactor) Review(_ module.Local, request module.Proposal) error {
-	list, err := r.state.parse(request)
+func (r *payoutReactor) Review(_ module.Local, proposal module.Motion) error {
+	list, err := r.state.parse(proposal)
 	if err != nil {
 		return err
 	}

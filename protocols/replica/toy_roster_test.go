@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// This file holds a toy governor. Members admit applicants and remove members by request. The module then fixes a
+// This file holds a toy governor. Members admit applicants and remove members by proposal. The module then fixes a
 // target, and hands over once every member of the target has acknowledged it.
 
 // rosterName identifies the module in the log.
@@ -17,7 +17,7 @@ const rosterName = "roster"
 
 // Lower limits for the size of the committee.
 const (
-	minMembers     = 2 // for removeRequest
+	minMembers     = 2 // for removeProposal
 	minSafeMembers = 4 // for any other reason; the smallest committee that survives a faulty member
 )
 
@@ -120,20 +120,20 @@ func (m *toyRoster) Apply(_ module.Env, from module.MemberID, statement []byte) 
 }
 
 // Check returns an error if a proposal cannot take effect now.
-func (m *toyRoster) Check(_ module.View, p module.Proposal) error {
+func (m *toyRoster) Check(_ module.View, p module.Motion) error {
 	_, err := m.parse(p)
 	return err
 }
 
 // parse decodes a proposal and checks it against the state.
-func (m *toyRoster) parse(p module.Proposal) (rosterMessage, error) {
+func (m *toyRoster) parse(p module.Motion) (rosterMessage, error) {
 	var msg rosterMessage
 	switch {
 	case !codec.Read(p.Body, msg.form):
 		return rosterMessage{}, errRosterMalformed
-	case p.Kind == module.Request && msg.op == opAdmit:
+	case p.Kind == module.Proposal && msg.op == opAdmit:
 		return msg, m.checkAdmit(msg.node, msg.replaces)
-	case p.Kind == module.Request && msg.op == opRemove:
+	case p.Kind == module.Proposal && msg.op == opRemove:
 		return msg, m.checkRemove(msg.node)
 	case p.Kind == module.Finding && msg.op == opOverdue:
 		return msg, m.checkOverdue(msg.node, msg.occasion)
@@ -178,7 +178,7 @@ func (m *toyRoster) checkOverdue(id module.MemberID, ceremony uint64) error {
 }
 
 // Decide admits or removes a node.
-func (m *toyRoster) Decide(_ module.Env, p module.Proposal) error {
+func (m *toyRoster) Decide(_ module.Env, p module.Motion) error {
 	msg, err := m.parse(p)
 	if err != nil {
 		return err
@@ -345,15 +345,15 @@ func (r *rosterReactor) Desired(module.Local) (statements, findings [][]byte) {
 	return statements, findings
 }
 
-// Review leaves every request to the operator.
-func (r *rosterReactor) Review(module.Local, module.Proposal) error { return module.ErrUndecided }
+// Review leaves every proposal to the operator.
+func (r *rosterReactor) Review(module.Local, module.Motion) error { return module.ErrUndecided }
 
 // A rosterOp is the first byte of a message. The values are part of the wire format.
 type rosterOp uint8
 
 const (
-	opAdmit   rosterOp = 1 // a request
-	opRemove  rosterOp = 2 // a request
+	opAdmit   rosterOp = 1 // a proposal
+	opRemove  rosterOp = 2 // a proposal
 	opOverdue rosterOp = 3 // a finding: the node has not acknowledged a ceremony in time
 	opAck     rosterOp = 4 // a statement
 	opLeave   rosterOp = 5 // a statement
@@ -376,14 +376,14 @@ func (m *rosterMessage) form(c *codec.Codec) {
 
 func (m rosterMessage) encode() []byte { return codec.Write(m.form) }
 
-// admitRequest returns the request to admit a node in place of a member, or in addition if replaces is empty.
+// admitProposal returns the proposal to admit a node in place of a member, or in addition if replaces is empty.
 // Each ID has at most 255 bytes.
-func admitRequest(id, replaces module.MemberID) []byte {
+func admitProposal(id, replaces module.MemberID) []byte {
 	return rosterMessage{op: opAdmit, node: id, replaces: replaces}.encode()
 }
 
-// removeRequest returns the request to remove a member or an applicant. The ID has at most 255 bytes.
-func removeRequest(id module.MemberID) []byte { return rosterMessage{op: opRemove, node: id}.encode() }
+// removeProposal returns the proposal to remove a member or an applicant. The ID has at most 255 bytes.
+func removeProposal(id module.MemberID) []byte { return rosterMessage{op: opRemove, node: id}.encode() }
 
 // Leave returns the statement with which a member or an applicant asks to go. An applicant's names its admission, so
 // that a member cannot relay it again after a later one.

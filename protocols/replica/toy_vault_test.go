@@ -18,14 +18,14 @@ const (
 	vaultPut      = "p" // stores the argument as a blob
 	vaultClear    = "c" // stops listing all blobs
 	vaultDraft    = "d" // drafts the argument
-	vaultWithdraw = "w" // withdraws the request whose number is the argument's first byte, in EndEntry
+	vaultWithdraw = "w" // withdraws the proposal whose number is the argument's first byte, in EndEntry
 	vaultForged   = "f" // is refused as a forgery
 )
 
-// Check refuses the first of these requests and panics at the second. It accepts all others.
+// Check refuses the first of these proposals and panics at the second. It accepts all others.
 const (
-	badRequest   = "bad"
-	panicRequest = "panic"
+	badProposal   = "bad"
+	panicProposal = "panic"
 )
 
 var errVault = errors.New("vault: refused")
@@ -42,7 +42,7 @@ type toyVault struct {
 	blobs    []module.Hash
 	upgrades uint32 // number of calls of Upgrade
 
-	withdraw module.RequestID // 0 between entries
+	withdraw module.ProposalID // 0 between entries
 }
 
 func (v *toyVault) Name() string                      { return vaultName }
@@ -71,7 +71,7 @@ func (v *toyVault) Apply(env module.Env, _ module.MemberID, statement []byte) er
 	case verb == vaultDraft:
 		env.Draft(argument)
 	case verb == vaultWithdraw && len(argument) > 0:
-		v.withdraw = module.RequestID(argument[0])
+		v.withdraw = module.ProposalID(argument[0])
 	case verb == vaultForged:
 		return module.ErrForged
 	default:
@@ -80,18 +80,18 @@ func (v *toyVault) Apply(env module.Env, _ module.MemberID, statement []byte) er
 	return nil
 }
 
-func (v *toyVault) Check(_ module.View, p module.Proposal) error {
-	if string(p.Body) == panicRequest {
+func (v *toyVault) Check(_ module.View, p module.Motion) error {
+	if string(p.Body) == panicProposal {
 		panic("bug in Check")
 	}
-	if p.Kind != module.Request || string(p.Body) == badRequest {
+	if p.Kind != module.Proposal || string(p.Body) == badProposal {
 		return errVault
 	}
 	return nil
 }
 
-func (v *toyVault) Decide(env module.Env, p module.Proposal) error {
-	if p.Kind != module.Request || string(p.Body) == badRequest || string(p.Body) == panicRequest {
+func (v *toyVault) Decide(env module.Env, p module.Motion) error {
+	if p.Kind != module.Proposal || string(p.Body) == badProposal || string(p.Body) == panicProposal {
 		return errVault
 	}
 	env.Emit(decided{body: string(p.Body), version: env.Version()})
@@ -103,10 +103,10 @@ func (v *toyVault) EndEntry(env module.Env) {
 	v.withdraw = 0
 }
 
-// A vaultReactor does what the test says. By default it desires nothing and leaves requests to the operator.
+// A vaultReactor does what the test says. By default it desires nothing and leaves proposals to the operator.
 type vaultReactor struct {
 	desired func() (statements, findings [][]byte)
-	review  func(request module.Proposal) error
+	review  func(proposal module.Motion) error
 }
 
 func (r *vaultReactor) Desired(module.Local) (statements, findings [][]byte) {
@@ -116,11 +116,11 @@ func (r *vaultReactor) Desired(module.Local) (statements, findings [][]byte) {
 	return r.desired()
 }
 
-func (r *vaultReactor) Review(_ module.Local, request module.Proposal) error {
+func (r *vaultReactor) Review(_ module.Local, proposal module.Motion) error {
 	if r.review == nil {
 		return module.ErrUndecided
 	}
-	return r.review(request)
+	return r.review(proposal)
 }
 
 func vaultOp(verb, argument string) Op { return statementOp(vaultName, []byte(verb+argument)) }

@@ -52,7 +52,7 @@ func TestRestoredMemberHelpsToDecideTheEntryThatItWillTrust(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	c.startAll()
 	c.drop = func(_, _ int, m message) bool { return m.kind == msgAgreement && m.number == 1 }
-	c.change(admitRequest(idOf(c.addApplicant(0)), idOf(0)), 0, 1)
+	c.change(admitProposal(idOf(c.addApplicant(0)), idOf(0)), 0, 1)
 	c.waitCommittee(1, 2)
 	c.configure = func(_ int, cfg *Config) { cfg.Recent = c.Nodes[2].M.Committee() }
 	c.restore(1, drive.Disk{})
@@ -109,9 +109,9 @@ func TestPastCommitteeCannotNameTheSuccessorOfTheRecentOne(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.configure = func(_ int, cfg *Config) { cfg.KeepEntries = 4 } // A checkpoint precedes each entry.
 	c.startAll()
-	c.change(admitRequest(idOf(c.addApplicant(0)), ""), 0, 1, 2)
+	c.change(admitProposal(idOf(c.addApplicant(0)), ""), 0, 1, 2)
 	c.waitCommittee(0, 1, 2, 3, 4)
-	c.change(removeRequest(idOf(4)), 0, 1, 2, 3)
+	c.change(removeProposal(idOf(4)), 0, 1, 2, 3)
 	c.waitCommittee(0, 1, 2, 3)
 	c.waitIdle()
 	log, chain := c.Nodes[0].M.history, c.Nodes[0].M.lineage
@@ -173,7 +173,7 @@ func TestPastCommitteeCannotNameTheSuccessorOfTheRecentOne(t *testing.T) {
 func TestStrangerCannotLeadARestoredMemberAstray(t *testing.T) {
 	c := newCluster(t, 5, 1)
 	c.startAll()
-	c.change(removeRequest(idOf(4)), 0, 1, 2, 3)
+	c.change(removeProposal(idOf(4)), 0, 1, 2, 3)
 	c.waitCommittee(0, 1, 2, 3)
 	c.waitIdle()
 	recent := c.Nodes[0].M.Committee()
@@ -192,7 +192,7 @@ func TestPastCommitteeCannotContinueTheStateOfALaterOne(t *testing.T) {
 	c := newCluster(t, 5, 1)
 	c.configure = func(_ int, cfg *Config) { cfg.KeepEntries = 4 } // A checkpoint precedes each entry.
 	c.startAll()
-	c.change(removeRequest(idOf(4)), 0, 1, 2, 3)
+	c.change(removeProposal(idOf(4)), 0, 1, 2, 3)
 	c.waitCommittee(0, 1, 2, 3)
 	c.waitIdle()
 	log, closing := c.Nodes[0].M.history, c.Nodes[0].M.lineage.successions[0]
@@ -266,7 +266,7 @@ func TestVouchDoesNotHideTheRestoreFromReactors(t *testing.T) {
 	c := newCluster(t, 5, 1)
 	c.startAll()
 	c.drop = func(_, _ int, m message) bool { return m.kind == msgAgreement && m.number == 1 }
-	c.change(removeRequest(idOf(4)), 0, 1, 2, 3)
+	c.change(removeProposal(idOf(4)), 0, 1, 2, 3)
 	c.waitCommittee(0, 1, 2, 3)
 	c.stop(2)
 	c.drop, c.configure = nil, func(_ int, cfg *Config) { cfg.Recent = c.Nodes[0].M.Committee() }

@@ -10,7 +10,7 @@ import (
 )
 
 // Name is the name of the built-in module, which is always in force. Its version covers the rules and formats of this
-// package (U1), and its requests are upgrades; see [UpgradeRequest].
+// package (U1), and its proposals are upgrades; see [UpgradeProposal].
 const Name = "replica"
 
 // maxModules bounds the modules that a federation runs and that a member announces, including the built-in module.
@@ -29,17 +29,17 @@ func (v *ModuleVersion) form(c *codec.Codec) {
 
 func isName(name string) bool { return name != "" && len(name) <= maxNameSize }
 
-// UpgradeRequest returns the request to module [Name] that adds a module or raises its version by one (U2). For a name
-// that no module can have, it returns a request that is refused as malformed.
-func UpgradeRequest(v ModuleVersion) []byte {
+// UpgradeProposal returns the proposal to module [Name] that adds a module or raises its version by one (U2). For a
+// name that no module can have, it returns a proposal that is refused as malformed.
+func UpgradeProposal(v ModuleVersion) []byte {
 	if !isName(v.Name) {
 		return nil
 	}
 	return codec.Write(v.form)
 }
 
-// ParseUpgradeRequest is the inverse of [UpgradeRequest]. It returns ErrMalformed for other bytes.
-func ParseUpgradeRequest(body []byte) (ModuleVersion, error) {
+// ParseUpgradeProposal is the inverse of [UpgradeProposal]. It returns ErrMalformed for other bytes.
+func ParseUpgradeProposal(body []byte) (ModuleVersion, error) {
 	var v ModuleVersion
 	if !codec.Read(body, v.form) {
 		return ModuleVersion{}, ErrMalformed
@@ -91,8 +91,8 @@ func (a *announcement) form(c *codec.Codec) {
 	c.Check(len(*a) <= maxModules)
 }
 
-// A versionTable is the built-in module (U1, U2). Its only proposal is to put a ModuleVersion in force. As a finding,
-// the proposal passes Check once all members have announced support for that version. As a request, it passes once t
+// A versionTable is the built-in module (U1, U2). Its only motion is to put a ModuleVersion in force. As a finding,
+// the motion passes Check once all members have announced support for that version. As a proposal, it passes once t
 // members have.
 type versionTable struct {
 	// inForce lists the modules with a positive version: the built-in module, those of the charter, and then those that
@@ -163,12 +163,12 @@ func (t *versionTable) Apply(_ module.Env, from module.MemberID, statement []byt
 	return nil
 }
 
-func (t *versionTable) Check(view module.View, p module.Proposal) error {
+func (t *versionTable) Check(view module.View, p module.Motion) error {
 	_, err := t.parse(view.Committee(), p)
 	return err
 }
 
-func (t *versionTable) Decide(env module.Env, p module.Proposal) error {
+func (t *versionTable) Decide(env module.Env, p module.Motion) error {
 	v, err := t.parse(env.Committee(), p)
 	if err == nil {
 		t.decided = append(t.decided, v)
@@ -176,9 +176,9 @@ func (t *versionTable) Decide(env module.Env, p module.Proposal) error {
 	return err
 }
 
-// parse decodes a proposal and checks it against the state.
-func (t *versionTable) parse(committee module.Committee, p module.Proposal) (ModuleVersion, error) {
-	v, err := ParseUpgradeRequest(p.Body)
+// parse decodes a motion and checks it against the state.
+func (t *versionTable) parse(committee module.Committee, p module.Motion) (ModuleVersion, error) {
+	v, err := ParseUpgradeProposal(p.Body)
 	if err != nil {
 		return v, err
 	}
@@ -260,9 +260,9 @@ func (r *versionReactor) Desired(local module.Local) (statements, findings [][]b
 	return statements, findings
 }
 
-// Review leaves a request for an upgrade to the operator, because the upgrade stops the members whose release lacks the
-// new version.
-func (r *versionReactor) Review(module.Local, module.Proposal) error { return module.ErrUndecided }
+// Review leaves a proposal for an upgrade to the operator, because the upgrade stops the members whose release lacks
+// the new version.
+func (r *versionReactor) Review(module.Local, module.Motion) error { return module.ErrUndecided }
 
 // Waits reports each next version that this release runs or that more than f members have announced. A member on the
 // older release thus learns that the upgrade waits for it, and whether it is the last member to upgrade. Fewer
@@ -285,8 +285,8 @@ func (r *versionReactor) Waits(local module.Local) []module.Wait {
 	return waits
 }
 
-func (r *versionReactor) Describe(request []byte) string {
+func (r *versionReactor) Describe(proposal []byte) string {
 	var v ModuleVersion
-	codec.Read(request, v.form)
+	codec.Read(proposal, v.form)
 	return fmt.Sprintf("run version %d of module %q", v.Version, v.Name)
 }

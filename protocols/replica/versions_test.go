@@ -79,7 +79,7 @@ func TestNodeSkipsAnOutdatedVersionOfAnAddedModule(t *testing.T) {
 	releases := map[int]release{0: {1, 2}, 1: {1, 2}, 2: {1, 2}, 3: {1, 2}, 4: {2, 3}}
 	c := newReleaseCluster(t, testCharter[:3], releases)
 	c.waitIdle()
-	c.vote(c.open(0, Name, UpgradeRequest(ModuleVersion{vaultName, 1})), true, 0, 1, 2)
+	c.vote(c.open(0, Name, UpgradeProposal(ModuleVersion{vaultName, 1})), true, 0, 1, 2)
 	c.waitIdle()
 	c.state(0, vaultPut, "under version 2")
 	c.waitIdle()
@@ -98,7 +98,7 @@ func TestMemberWithAnOutdatedVersionDoesNotRepeatItsCommand(t *testing.T) {
 	const newer = 3
 	c := newReleaseCluster(t, testCharter[:3], map[int]release{0: {1, 2}, 1: {1, 2}, 2: {1, 2}, newer: {2, 3}})
 	c.waitIdle()
-	id := c.open(0, Name, UpgradeRequest(ModuleVersion{vaultName, 1}))
+	id := c.open(0, Name, UpgradeProposal(ModuleVersion{vaultName, 1}))
 	c.vote(id, true, 0, 1)
 	c.waitIdle()
 	c.vote(id, true, newer)
@@ -133,14 +133,14 @@ func TestMemberWithoutVersionStops(t *testing.T) {
 			c.faulty[behind] = true
 			v := ModuleVersion{vaultName, tt.new.newest}
 			r := c.Nodes[0].M
-			if _, err := r.Open(c.Now, Name, UpgradeRequest(v), OpenOptions{}); !errors.Is(err, ErrNotAnnounced) {
+			if _, err := r.Open(c.Now, Name, UpgradeProposal(v), OpenOptions{}); !errors.Is(err, ErrNotAnnounced) {
 				t.Fatalf("Open(upgrade) with two new releases = %v, want %v", err, ErrNotAnnounced)
 			}
 			releases[2] = tt.new
 			c.start(2)
 			c.waitIdle()
-			id := c.open(0, Name, UpgradeRequest(v))
-			if got, want := r.Describe(r.Requests()[0]), "run version"; !strings.HasPrefix(got, want) {
+			id := c.open(0, Name, UpgradeProposal(v))
+			if got, want := r.Describe(r.Proposals()[0]), "run version"; !strings.HasPrefix(got, want) {
 				t.Errorf("Describe() = %q, want it to begin with %q", got, want)
 			}
 			c.vote(id, true, 0, 1, 2)
@@ -192,7 +192,7 @@ func TestAbsentModuleIsNeverCalled(t *testing.T) {
 	}
 }
 
-// TestUpgradeNeedsAnnouncements checks rule U2: what the built-in module accepts as a finding and as a request.
+// TestUpgradeNeedsAnnouncements checks rule U2: what the built-in module accepts as a finding and as a proposal.
 func TestUpgradeNeedsAnnouncements(t *testing.T) {
 	tests := []struct {
 		name       string
@@ -203,11 +203,11 @@ func TestUpgradeNeedsAnnouncements(t *testing.T) {
 	}{
 		{"finding of all", 4, module.Finding, ModuleVersion{vaultName, 2}, nil},
 		{"finding of t", 3, module.Finding, ModuleVersion{vaultName, 2}, ErrNotAnnounced},
-		{"request of t", 3, module.Request, ModuleVersion{vaultName, 2}, nil},
-		{"request of fewer", 2, module.Request, ModuleVersion{vaultName, 2}, ErrNotAnnounced},
-		{"version in force", 4, module.Request, ModuleVersion{vaultName, 1}, ErrNotNewer},
-		{"skipped version", 4, module.Request, ModuleVersion{vaultName, 3}, ErrNotNewer},
-		{"new module by request", 3, module.Request, ModuleVersion{"bonds", 5}, nil},
+		{"proposal of t", 3, module.Proposal, ModuleVersion{vaultName, 2}, nil},
+		{"proposal of fewer", 2, module.Proposal, ModuleVersion{vaultName, 2}, ErrNotAnnounced},
+		{"version in force", 4, module.Proposal, ModuleVersion{vaultName, 1}, ErrNotNewer},
+		{"skipped version", 4, module.Proposal, ModuleVersion{vaultName, 3}, ErrNotNewer},
+		{"new module by proposal", 3, module.Proposal, ModuleVersion{"bonds", 5}, nil},
 		{"new module by finding", 4, module.Finding, ModuleVersion{"bonds", 5}, ErrUnknownModule},
 	}
 	for _, tt := range tests {
@@ -216,7 +216,7 @@ func TestUpgradeNeedsAnnouncements(t *testing.T) {
 		for i := range tt.announcers {
 			apply(t, s, opsByAuthor{i: {statementOp(Name, codec.Write(a.form))}})
 		}
-		proposal := module.Proposal{Kind: tt.kind, Body: UpgradeRequest(tt.version)}
+		proposal := module.Motion{Kind: tt.kind, Body: UpgradeProposal(tt.version)}
 		if got := s.check(Name, proposal); !errors.Is(got, tt.want) {
 			t.Errorf("%s: Check() = %v, want %v", tt.name, got, tt.want)
 		}

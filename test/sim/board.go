@@ -27,7 +27,7 @@ var (
 	errPolicy   = errors.New("this policy refuses the notice")
 )
 
-// A board is an application's module that uses all that the log offers. Its requests are notices, which the members'
+// A board is an application's module that uses all that the log offers. Its proposals are notices, which the members'
 // policies review. Its findings are the items of World.news, which reach each node at another time, as blocks do.
 type board struct {
 	// release is the newest version that this process can run. It is not part of the state.
@@ -66,9 +66,9 @@ func (b *board) Restore(snapshot []byte) error {
 	return codec.Parse(snapshot, b.form)
 }
 
-func (b *board) Check(_ module.View, p module.Proposal) error {
+func (b *board) Check(_ module.View, p module.Motion) error {
 	switch {
-	case p.Kind == module.Request && len(p.Body) == 0:
+	case p.Kind == module.Proposal && len(p.Body) == 0:
 		return errNoNotice
 	case p.Kind == module.Finding && !bytes.HasPrefix(p.Body, newsFinding(b.height, nil)):
 		return errNotNext
@@ -76,12 +76,12 @@ func (b *board) Check(_ module.View, p module.Proposal) error {
 	return nil
 }
 
-func (b *board) Decide(env module.Env, p module.Proposal) error {
+func (b *board) Decide(env module.Env, p module.Motion) error {
 	if err := b.Check(env, p); err != nil {
 		return err
 	}
 	b.absorb(p.Body)
-	if p.Kind == module.Request {
+	if p.Kind == module.Proposal {
 		return nil
 	}
 	if len(b.news) == keptNews {
@@ -115,8 +115,8 @@ func (r boardReactor) Desired(module.Local) (statements, findings [][]byte) {
 	return nil, findings
 }
 
-func (r boardReactor) Review(_ module.Local, request module.Proposal) error {
-	if !r.node.approves(request.Body) {
+func (r boardReactor) Review(_ module.Local, proposal module.Motion) error {
+	if !r.node.approves(proposal.Body) {
 		return errPolicy
 	}
 	return nil
@@ -165,15 +165,15 @@ func (w *World) Upgrade(lag Time) {
 	isDone := func() bool { return w.ledger.version == version }
 
 	// A faulty member need not announce the version, so the operators must step in (U2).
-	var request *Request
+	var proposal *Proposal
 	var stepIn func()
 	stepIn = func() {
 		if isDone() {
 			return
 		}
-		if request == nil || request.IsDone() || request.isLost() {
+		if proposal == nil || proposal.IsDone() || proposal.isLost() {
 			next := replica.ModuleVersion{Name: boardName, Version: version}
-			request = w.Request(w.Author(), replica.Name, replica.UpgradeRequest(next))
+			proposal = w.Proposal(w.Author(), replica.Name, replica.UpgradeProposal(next))
 		}
 		w.After(Minute, stepIn)
 	}
@@ -182,6 +182,6 @@ func (w *World) Upgrade(lag Time) {
 }
 
 // Post opens a notice of some size that every honest policy approves.
-func (w *World) Post(author *Node, size int) *Request {
-	return w.Request(author, boardName, append([]byte{everybody}, w.randomBytes(size)...))
+func (w *World) Post(author *Node, size int) *Proposal {
+	return w.Proposal(author, boardName, append([]byte{everybody}, w.randomBytes(size)...))
 }

@@ -21,8 +21,8 @@ import (
 	"github.com/frostfed/frostfed/test/sim/market"
 )
 
-// patience is how long a client leaves a request open before it withdraws the request and asks again. A faulty member
-// can keep a request open for a week if one honest member has voted no.
+// patience is how long a client leaves a proposal open before it withdraws the proposal and asks again. A faulty member
+// can keep a proposal open for a week if one honest member has voted no.
 const patience = 6 * blockInterval
 
 // clients are the people who use the treasury, together with the members' validators and operators.
@@ -32,26 +32,26 @@ type clients struct {
 	payouts []*Payout
 	rows    map[string]*row // by script
 
-	// approvals holds the honest nodes whose validators have approved each request.
-	approvals map[module.RequestID][]*Node
+	// approvals holds the honest nodes whose validators have approved each proposal.
+	approvals map[module.ProposalID][]*Node
 
-	// openedIn holds the number of entries before each request.
-	openedIn map[module.RequestID]int
+	// openedIn holds the number of entries before each proposal.
+	openedIn map[module.ProposalID]int
 
 	// pausing holds the honest members that pause or are about to. pausedIn holds the number of entries up to the entry
 	// that shows each pause.
 	pausing  []*Node
 	pausedIn map[*Node]int
 
-	// abandoning holds the operators' newest request to abandon each payment.
-	abandoning map[*payment]*Request
+	// abandoning holds the operators' newest proposal to abandon each payment.
+	abandoning map[*payment]*Proposal
 }
 
 func newClients(e *economy) clients {
 	return clients{
-		economy: e, rows: make(map[string]*row), approvals: make(map[module.RequestID][]*Node),
-		openedIn: make(map[module.RequestID]int), pausedIn: make(map[*Node]int),
-		abandoning: make(map[*payment]*Request),
+		economy: e, rows: make(map[string]*row), approvals: make(map[module.ProposalID][]*Node),
+		openedIn: make(map[module.ProposalID]int), pausedIn: make(map[*Node]int),
+		abandoning: make(map[*payment]*Proposal),
 	}
 }
 
@@ -194,13 +194,13 @@ func (c *clients) requirePayout(p *Payout) *Payout {
 	return p
 }
 
-// submit asks a member for the payout, unless the log has accepted it or a recent request is open.
+// submit asks a member for the payout, unless the log has accepted it or a recent proposal is open.
 func (p *Payout) submit() {
 	w := p.clients.world
 	if p.approvers != everybody || p.State != 0 && p.State != treasury.Expired {
 		return
 	}
-	open := protocols.Find(w.ledger.open, func(r replica.Request) bool { return r.Key == p.Reference })
+	open := protocols.Find(w.ledger.open, func(r replica.Proposal) bool { return r.Key == p.Reference })
 	if n := w.byID[open.Author]; n != nil && n.IsHonest() {
 		if w.Now() > p.askedAt+patience {
 			n.try(func() (replica.Ticket, error) { return n.Core.Replica.Withdraw(n.Now(), open.ID) })
@@ -210,14 +210,14 @@ func (p *Payout) submit() {
 	n := w.Author()
 	n.try(func() (replica.Ticket, error) {
 		p.askedAt = w.Now()
-		return n.Core.Replica.Open(n.Now(), treasury.Name, p.request(n), replica.OpenOptions{Key: p.Reference})
+		return n.Core.Replica.Open(n.Now(), treasury.Name, p.proposal(n), replica.OpenOptions{Key: p.Reference})
 	})
 }
 
-// request returns the request for the payout. A PSBT spends the largest unreserved UTXO in a node's state.
-func (p *Payout) request(n *Node) []byte {
+// proposal returns the proposal for the payout. A PSBT spends the largest unreserved UTXO in a node's state.
+func (p *Payout) proposal(n *Node) []byte {
 	if !p.isPSBT {
-		return must(treasury.PayoutRequest(p.list(), 0, nil))
+		return must(treasury.PayoutProposal(p.list(), 0, nil))
 	}
 	c, payee := p.clients, p.payees[0]
 	utxos := n.Core.Bitcoin.Wallet.Spendable(treasury.Name)
@@ -227,23 +227,23 @@ func (p *Payout) request(n *Node) []byte {
 		return nil // The log refuses this, and the client asks again.
 	}
 	change := c.audit.derive(len(c.audit.keys)-1, bitcoin.Path{Branch: bitcoin.Change, Index: treasury.ChangeAddresses})
-	return psbtRequest(p.Reference, utxo.OutPoint,
+	return psbtProposal(p.Reference, utxo.OutPoint,
 		market.Output(payee.Script, payee.Amount), market.Output(change, utxo.Value-payee.Amount-fee))
 }
 
-func psbtRequest(reference string, utxo wire.OutPoint, outputs ...*wire.TxOut) []byte {
+func psbtProposal(reference string, utxo wire.OutPoint, outputs ...*wire.TxOut) []byte {
 	input := &wire.TxIn{PreviousOutPoint: utxo, Sequence: wallet.Sequence}
 	packet := must(psbt.NewFromUnsignedTx(&wire.MsgTx{Version: 3, TxIn: []*wire.TxIn{input}, TxOut: outputs}))
 	var raw bytes.Buffer
 	_ = packet.Serialize(&raw) // A buffer takes everything.
-	return must(treasury.PSBTRequest(reference, must(bitcoin.DecodePSBT(raw.Bytes())), nil))
+	return must(treasury.PSBTProposal(reference, must(bitcoin.DecodePSBT(raw.Bytes())), nil))
 }
 
 // Drop asks to cancel a payout. The payout may be paid all the same, but at most once.
-func (w *World) Drop(p *Payout) *Request {
+func (w *World) Drop(p *Payout) *Proposal {
 	w.logf("the operators want to drop %q", p.Reference)
 	p.isDropped = true
-	return w.Request(w.Author(), treasury.Name, must(treasury.DropRequest(p.Reference)))
+	return w.Proposal(w.Author(), treasury.Name, must(treasury.DropProposal(p.Reference)))
 }
 
 // Pause lets a member's operator pause for some time. That suspends the deadlines of all that a pause may hold up.
@@ -288,7 +288,7 @@ func (c *clients) tend() {
 	for _, p := range c.audit.payments {
 		last := c.abandoning[p]
 		if p.state == wallet.Orphaned && p.conflictDepth() >= chain.FinalDepth && (last == nil || last.IsDone()) {
-			c.abandoning[p] = c.world.Request(c.world.Author(), wallet.Name, wallet.AbandonRequest(p.id))
+			c.abandoning[p] = c.world.Proposal(c.world.Author(), wallet.Name, wallet.AbandonProposal(p.id))
 		}
 	}
 }
@@ -320,18 +320,18 @@ func (c *clients) payout(reference string) *Payout {
 	return protocols.Find(c.payouts, func(p *Payout) bool { return p.Reference == reference })
 }
 
-// isSpend reports whether a request is for the validators rather than for the operators.
-func isSpend(request replica.Request) bool {
-	if request.Module == treasury.Name {
-		r, _ := treasury.ParseRequest(request.Body)
+// isSpend reports whether a proposal is for the validators rather than for the operators.
+func isSpend(proposal replica.Proposal) bool {
+	if proposal.Module == treasury.Name {
+		r, _ := treasury.ParseProposal(proposal.Body)
 		return r.Action == treasury.PayList || r.Action == treasury.PayPSBT || r.Action == treasury.Sweep
 	}
-	return request.Module == hub.Name && request.Author == ""
+	return proposal.Module == hub.Name && proposal.Author == ""
 }
 
 // hasApproved reports whether a node's yes on a spend is one that its validator gave and its pause allowed (S2, I8).
-func (c *clients) hasApproved(n *Node, request module.RequestID) bool {
-	return slices.Contains(c.approvals[request], n) && !c.wasPaused(n, c.openedIn[request])
+func (c *clients) hasApproved(n *Node, proposal module.ProposalID) bool {
+	return slices.Contains(c.approvals[proposal], n) && !c.wasPaused(n, c.openedIn[proposal])
 }
 
 // validateSpend runs the node's validator. It approves drafts, and the exact rows of a payout that a client has
@@ -346,7 +346,7 @@ func (n *Node) validateSpend(event approval.Validate) {
 		verdict := approval.Verdict{Vote: approval.Refuse}
 		if isWanted || event.Author == "" || !n.IsHonest() {
 			verdict.Vote = approval.Approve
-			c.approvals[event.Request] = append(c.approvals[event.Request], n)
+			c.approvals[event.Proposal] = append(c.approvals[event.Proposal], n)
 		}
 		if isWanted {
 			p.approvedBy = append(p.approvedBy, n)

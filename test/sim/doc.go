@@ -6,7 +6,8 @@
 // [World.Run] or [World.Settle].
 //
 // A world with [Money] also has a Bitcoin network of package market, clients who deposit and ask for payouts, and
-// optionally bonds and a mining pool with its keeper. It keeps its own books, from the chain and the clients' requests.
+// optionally bonds and a mining pool with its keeper. It keeps its own books, from the chain and the clients'
+// proposals.
 //
 // The world itself checks the federation's guarantees, and fails the test at the first violation. It checks safety
 // after every step. Each piece of work comes with a deadline, which runs while the network is calm, whatever the

@@ -57,10 +57,10 @@ func TestRestoredFounderGivesFormerMembersNoShareOfALaterKey(t *testing.T) {
 	forged := entry{prevState: blobHash(root)}
 	for author := 1; author < 4; author++ {
 		forged.commands = append(forged.commands, command{Author: author, Ops: []replica.Op{
-			requestOp(replica.OpYes, w.ledger.lastRequest), requestOp(replica.OpYes, w.ledger.lastRequest+1),
+			proposalOp(replica.OpYes, w.ledger.lastProposal), proposalOp(replica.OpYes, w.ledger.lastProposal+1),
 		}})
 	}
-	forged.commands[0].Ops = []replica.Op{openOp(membership.Name, membership.RotateRequest())}
+	forged.commands[0].Ops = []replica.Op{openOp(membership.Name, membership.RotateProposal())}
 	proof := make([]byte, noCertificate)
 	proof[4] = 0b1110
 	v := vote{kind: precommit, round: round{slot: slot}}.proposing(forged.encode())

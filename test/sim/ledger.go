@@ -26,20 +26,20 @@ type ledger struct {
 	outcomes []outcome
 
 	// The following fields reflect all entries in outcomes.
-	committee   module.Committee
-	committees  []module.Committee // by number
-	open        []replica.Request
-	lastRequest module.RequestID
-	keys        []keys.Key     // the live keys that are usable
-	everUsable  []string       // the names of all keys, in the order in which they became usable
-	news        int            // number of decided news items
-	version     uint32         // of the board
-	target      []*Node        // of the running reconfiguration, or nil
-	hasCause    map[*Node]bool // whether the node has had a cause for its removal
-	isDeparting map[*Node]bool // whether the node goes or went at a switch without being replaced
-	isOut       map[*Node]bool // whether the node has departed or was dropped
+	committee    module.Committee
+	committees   []module.Committee // by number
+	open         []replica.Proposal
+	lastProposal module.ProposalID
+	keys         []keys.Key     // the live keys that are usable
+	everUsable   []string       // the names of all keys, in the order in which they became usable
+	news         int            // number of decided news items
+	version      uint32         // of the board
+	target       []*Node        // of the running reconfiguration, or nil
+	hasCause     map[*Node]bool // whether the node has had a cause for its removal
+	isDeparting  map[*Node]bool // whether the node goes or went at a switch without being replaced
+	isOut        map[*Node]bool // whether the node has departed or was dropped
 
-	opened       map[*Node]int     // number of requests that the node has opened
+	opened       map[*Node]int     // number of proposals that the node has opened
 	lastCommands map[*Node]command // the last command of each member under the present committee
 	switchSlot   uint64            // of the last closing entry
 
@@ -82,8 +82,8 @@ func newLedger(w *World) ledger {
 
 func (l *ledger) hasLeft(n *Node) bool { return l.isOut[n] }
 
-func (l *ledger) isOpen(id module.RequestID) bool {
-	return slices.ContainsFunc(l.open, func(r replica.Request) bool { return r.ID == id })
+func (l *ledger) isOpen(id module.ProposalID) bool {
+	return slices.ContainsFunc(l.open, func(r replica.Proposal) bool { return r.ID == id })
 }
 
 // Evidence returns one proof for each offence that an honest node has reported.
@@ -119,7 +119,7 @@ func (l *ledger) observe(n *Node, batch core.Effects) {
 		case replica.Diverged, agree.Forked:
 			w.failf("S1: %v reports %T%+v", n, event, event)
 		case replica.Objected:
-			if r := w.wanted(event.Request); r != nil && n.IsHonest() && !r.isDisputed {
+			if r := w.wanted(event.Proposal); r != nil && n.IsHonest() && !r.isDisputed {
 				r.isDisputed = true
 				w.After(w.draw(w.cfg.Operators), r.withdraw)
 			}
@@ -195,7 +195,7 @@ func (l *ledger) record(event module.Event) {
 	w := l.world
 	switch event := event.(type) {
 	case replica.Opened:
-		l.recordOpening(event.Request)
+		l.recordOpening(event.Proposal)
 	case replica.Ended:
 		l.recordEnd(event)
 	case replica.Switched:
@@ -238,48 +238,48 @@ func (l *ledger) record(event module.Event) {
 	}
 }
 
-// recordOpening checks that no number is used twice (S3), and shows the request to the operators.
-func (l *ledger) recordOpening(request replica.Request) {
+// recordOpening checks that no number is used twice (S3), and shows the proposal to the operators.
+func (l *ledger) recordOpening(proposal replica.Proposal) {
 	w := l.world
-	if request.ID <= l.lastRequest {
-		w.failf("S3: request %d was opened after request %d", request.ID, l.lastRequest)
+	if proposal.ID <= l.lastProposal {
+		w.failf("S3: proposal %d was opened after proposal %d", proposal.ID, l.lastProposal)
 	}
-	l.lastRequest, l.open = request.ID, append(l.open, request)
-	l.opened[w.byID[request.Author]]++
-	for _, r := range w.requests {
-		if r.ID == 0 && r.author.ID == request.Author && r.key == request.Key {
-			r.ID, r.Err = request.ID, nil
+	l.lastProposal, l.open = proposal.ID, append(l.open, proposal)
+	l.opened[w.byID[proposal.Author]]++
+	for _, r := range w.proposals {
+		if r.ID == 0 && r.author.ID == proposal.Author && r.key == proposal.Key {
+			r.ID, r.Err = proposal.ID, nil
 		}
 	}
 	for _, n := range w.Nodes {
-		n.review(request)
+		n.review(proposal)
 	}
 }
 
-// recordEnd checks that a request ends once (S3), and as the honest members want (S2).
+// recordEnd checks that a proposal ends once (S3), and as the honest members want (S2).
 func (l *ledger) recordEnd(ended replica.Ended) {
 	w := l.world
 	if !l.isOpen(ended.ID) {
-		w.failf("S3: request %d has ended as %s although it is not open", ended.ID, ended.Outcome)
+		w.failf("S3: proposal %d has ended as %s although it is not open", ended.ID, ended.Outcome)
 	}
-	l.open = slices.DeleteFunc(l.open, func(r replica.Request) bool { return r.ID == ended.ID })
+	l.open = slices.DeleteFunc(l.open, func(r replica.Proposal) bool { return r.ID == ended.ID })
 	wanted := w.wanted(ended.ID)
 	if wanted != nil {
 		wanted.Outcome, wanted.Err = ended.Outcome, ended.Err
-		w.logf("request %s to %s is %s (%v)", wanted.key, ended.Module, ended.Outcome, ended.Err)
+		w.logf("proposal %s to %s is %s (%v)", wanted.key, ended.Module, ended.Outcome, ended.Err)
 	}
 	approvers := filter(w.nodes(ended.Yes), func(n *Node) bool {
-		if isSpend(ended.Request) {
+		if isSpend(ended.Proposal) {
 			return w.economy.clients.hasApproved(n, ended.ID)
 		}
 		return wanted != nil || ended.Module == boardName && n.approves(ended.Body)
 	})
 	if ended.Outcome == replica.Approved && !w.haveQuorum(l.committee, approvers) {
-		w.failf("S2: request %d to %s was decided, but only %v approve it", ended.ID, ended.Module, approvers)
+		w.failf("S2: proposal %d to %s was decided, but only %v approve it", ended.ID, ended.Module, approvers)
 	}
 	hasFailed := ended.Outcome == replica.Withdrawn || ended.Outcome == replica.Refused
 	if wanted != nil && !wanted.isDisputed && hasFailed && !w.isSafetyOnly {
-		w.failf("request %d has ended as %s, although all honest members want it", ended.ID, ended.Outcome)
+		w.failf("proposal %d has ended as %s, although all honest members want it", ended.ID, ended.Outcome)
 	}
 }
 

@@ -89,13 +89,13 @@ func statementOf(op replica.Op, name string) ([]byte, bool) {
 	return statement, ok && op.Kind == replica.OpStatement
 }
 
-// openOp opens a request without key, deadline or parts, and with its author's approval.
-func openOp(name string, request []byte) replica.Op {
+// openOp opens a proposal without key, deadline or parts, and with its author's approval.
+func openOp(name string, proposal []byte) replica.Op {
 	options := []byte{9: 1, 10: 0}
-	return replica.Op{Kind: replica.OpOpen, Body: string(named(name, options, request))}
+	return replica.Op{Kind: replica.OpOpen, Body: string(named(name, options, proposal))}
 }
 
-func requestOp(kind replica.OpKind, id module.RequestID) replica.Op {
+func proposalOp(kind replica.OpKind, id module.ProposalID) replica.Op {
 	return replica.Op{Kind: kind, Body: string(codec.Write(func(c *codec.Codec) { codec.Int(c, 8, &id) }))}
 }
 
@@ -252,7 +252,7 @@ func (b broadcast) preimage(ceremony module.Hash, sender module.MemberID) []byte
 // A signingMessage is a message of package sign. Its slices point into the message.
 type signingMessage struct {
 	kind  uint8
-	batch []byte // the request and its first item
+	batch []byte // the proposal and its first item
 	rest  []byte
 }
 

@@ -122,19 +122,19 @@ func TestDoubleSpentDepositDelaysAPayoutUntilOperatorsAbandonIt(t *testing.T) {
 	wantPaid(t, w, payout)
 }
 
-// TestAbsurdOperationsHaltNeitherTheLogNorAPayout checks that well-formed requests for unknown keys, UTXOs and payments
-// are skipped or refused, and that a faulty member can neither move funds nor change the fee rate.
+// TestAbsurdOperationsHaltNeitherTheLogNorAPayout checks that well-formed proposals for unknown keys, UTXOs and
+// payments are skipped or refused, and that a faulty member can neither move funds nor change the fee rate.
 func TestAbsurdOperationsHaltNeitherTheLogNorAPayout(t *testing.T) {
 	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Money{Bonds: true, Pool: true})
 	skipped, ended := collect[replica.Skipped](w, w.Nodes[1]), collect[replica.Ended](w, w.Nodes[1])
 	reserved := collect[treasury.Reserved](w, w.Nodes[1])
 	unknownKeys := Tactic{Name: "name unknown keys", command: func(a *agent, cmd *command) {
-		cmd.Ops = append(cmd.Ops, openOp(keys.Name, keys.RetireRequest(fmt.Sprint(keys.TreasuryPrefix, cmd.Seq+1))))
+		cmd.Ops = append(cmd.Ops, openOp(keys.Name, keys.RetireProposal(fmt.Sprint(keys.TreasuryPrefix, cmd.Seq+1))))
 	}}
 	w.Corrupt(w.Nodes[0], unknownKeys, Embezzle, MisreportFees, GrabAddresses, FlipVotes, KeepBusy)
 	w.DepositToNewAddress(w.Nodes[1], BTC)
-	isRefusedSpend := func(e replica.Ended) bool { return isSpend(e.Request) && e.Outcome == replica.Refused }
+	isRefusedSpend := func(e replica.Ended) bool { return isSpend(e.Proposal) && e.Outcome == replica.Refused }
 	for round := 0; len(*skipped) == 0 || len(*reserved) < 3 || !slices.ContainsFunc(*ended, isRefusedSpend); round++ {
 		if round == 20 {
 			t.Fatalf("%d commands were skipped and %d addresses reserved; want both, and a refused spend",
@@ -212,8 +212,8 @@ func TestMemberThatRefusesEverythingIsVotedOutAndRefunded(t *testing.T) {
 	w := funded(t, Config{Founders: 5}, Money{Bonds: true})
 	refuser := w.Nodes[0]
 	refuse := Tactic{Name: "refuse", command: func(a *agent, cmd *command) {
-		cmd.Findings, cmd.Ops = nil, protocols.Map(w.ledger.open, func(r replica.Request) replica.Op {
-			return requestOp(replica.OpNo, r.ID)
+		cmd.Findings, cmd.Ops = nil, protocols.Map(w.ledger.open, func(r replica.Proposal) replica.Op {
+			return proposalOp(replica.OpNo, r.ID)
 		})
 	}, send: func(_ *agent, m *message) {
 		if m.protocol == protocols.Sign || m.protocol == protocols.Module || m.protocol == protocols.Echo {

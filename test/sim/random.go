@@ -182,7 +182,7 @@ func (s *scenario) publish() {
 }
 
 func (s *scenario) newKey() {
-	s.NewKey(fmt.Sprint("key", len(s.requests)), pick(s.World, append(rfc9591.Suites(), keys.Bitcoin)))
+	s.NewKey(fmt.Sprint("key", len(s.proposals)), pick(s.World, append(rfc9591.Suites(), keys.Bitcoin)))
 }
 
 func (s *scenario) retire() {

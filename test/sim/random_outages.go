@@ -20,7 +20,7 @@ const (
 	// shortTimeout stands for the three days after which a member is overdue.
 	shortTimeout = 2 * Minute
 
-	// decisionTime is enough for the log to decide a request, if a quorum is present.
+	// decisionTime is enough for the log to decide a proposal, if a quorum is present.
 	decisionTime = 5 * Second
 )
 
@@ -85,7 +85,7 @@ type outageScenario struct {
 	outsiders int
 
 	// heldBack holds the removals on which the colluders do not vote until releaseVotes.
-	heldBack []*Request
+	heldBack []*Proposal
 
 	// backups holds the disk of each honest member before each episode.
 	backups map[*Node][]drive.Disk
@@ -114,29 +114,29 @@ func (s *outageScenario) episodes() []func() {
 	return slices.Concat(attacks, others, slices.Repeat(attacks[i:i+1], 4))
 }
 
-// play runs an episode. Sometimes operators ignore its requests, and sometimes its outages last into the next episode.
+// play runs an episode. Sometimes operators ignore its proposals, and sometimes its outages last into the next episode.
 func (s *outageScenario) play(episode func()) {
 	for _, n := range s.authors() {
 		s.backups[n] = append(s.backups[n], n.Backup())
 	}
-	known := len(s.requests)
+	known := len(s.proposals)
 	episode()
 	if idle := s.victims(); s.plan.IntN(4) == 0 {
-		for _, r := range s.requests[known:] {
+		for _, r := range s.proposals[known:] {
 			r.ignoredBy = slices.Concat(r.ignoredBy, idle)
 		}
 	}
 	s.Run(Time(s.plan.Int64N(int64(decisionTime))))
-	s.addFaultyVotes(filter(s.requests, func(r *Request) bool { return !slices.Contains(s.heldBack, r) })...)
+	s.addFaultyVotes(filter(s.proposals, func(r *Proposal) bool { return !slices.Contains(s.heldBack, r) })...)
 	if s.plan.IntN(3) > 0 {
 		s.Run(max(0, s.healedAt-s.Now()) + decisionTime)
 	}
 }
 
-// addFaultyVotes lets the faulty members vote for those of the requests that are open.
-func (w *World) addFaultyVotes(requests ...*Request) {
+// addFaultyVotes lets the faulty members vote for those of the proposals that are open.
+func (w *World) addFaultyVotes(proposals ...*Proposal) {
 	for _, n := range colluders(w.Members()) {
-		for _, r := range requests {
+		for _, r := range proposals {
 			n.try(func() (replica.Ticket, error) { return n.Core.Replica.Vote(n.Now(), r.ID, true) })
 		}
 	}

@@ -38,7 +38,7 @@ func TestRestoredMemberCompletesAKeyGeneration(t *testing.T) {
 	}
 }
 
-// TestExpelledMemberStopsReadingTheLog checks that a member that was voted out does not see requests weeks later.
+// TestExpelledMemberStopsReadingTheLog checks that a member that was voted out does not see proposals weeks later.
 func TestExpelledMemberStopsReadingTheLog(t *testing.T) {
 	_, day, tuning := timeouts()
 	w := found(t, Config{Founders: 5, Tuning: tuning})
@@ -51,7 +51,7 @@ func TestExpelledMemberStopsReadingTheLog(t *testing.T) {
 	w.Post(w.Author(), 10)
 	w.Run(Minute)
 	if len(*seen) > 0 {
-		t.Errorf("two weeks after its removal %v reads request %d, want no access", expelled, (*seen)[0].ID)
+		t.Errorf("two weeks after its removal %v reads proposal %d, want no access", expelled, (*seen)[0].ID)
 	}
 	if !expelled.Core.Replica.IsReleased() {
 		t.Errorf("%v has not learnt that it may switch off", expelled)

@@ -73,17 +73,17 @@ func (s *Signing) submit() {
 		return
 	}
 	n.world.After(retryDelay, s.submit)
-	proposal := signer.Proposal{
+	params := signer.RequestParams{
 		Key:            s.Key.Name,
 		Payload:        signer.Payload{Kind: signer.RFC9591, Data: s.Message},
 		IdempotencyKey: fmt.Sprintf("%x", s.Message[:16]),
 	}
 	if s.Key.Suite == keys.Bitcoin {
-		proposal.Payload.Kind = signer.BIP340
+		params.Payload.Kind = signer.BIP340
 	}
 	var status signer.Status
 	err := n.callSigner(func(local module.Local) (effects module.Effects, err error) {
-		status, effects, err = n.Core.Signer.Propose(local, proposal)
+		status, effects, err = n.Core.Signer.Request(local, params)
 		return effects, err
 	})
 	switch {

@@ -96,7 +96,7 @@ var GrabAddresses = Tactic{Name: "grab addresses", command: func(a *agent, cmd *
 	cmd.Ops = append(cmd.Ops, statementOp(wallet.Name, isPausedWithoutReason))
 }}
 
-// Embezzle opens well-formed requests that no honest member or only some honest members approve, and repeats requests
+// Embezzle opens well-formed proposals that no honest member or only some honest members approve, and repeats proposals
 // that have been paid.
 var Embezzle = Tactic{Name: "embezzle", command: func(a *agent, cmd *command) {
 	if a.takesChance() && len(a.world.economy.audit.keys) > 0 {
@@ -128,18 +128,18 @@ func (a *agent) theftOp() replica.Op {
 		list.Reference = "once more"
 	case 2:
 		theft := market.Output(thief, utxo.Value-min(utxo.Value/10, 10_000))
-		return openOp(treasury.Name, psbtRequest(payout.Reference, utxo.OutPoint, theft))
+		return openOp(treasury.Name, psbtProposal(payout.Reference, utxo.OutPoint, theft))
 	case 3:
-		return openOp(treasury.Name, must(treasury.DropRequest(payout.Reference)))
+		return openOp(treasury.Name, must(treasury.DropProposal(payout.Reference)))
 	case 4:
-		return openOp(wallet.Name, wallet.AbandonRequest(wallet.PaymentID(w.random.IntN(len(e.audit.payments)+1))))
+		return openOp(wallet.Name, wallet.AbandonProposal(wallet.PaymentID(w.random.IntN(len(e.audit.payments)+1))))
 	case 5:
 		sweep := codec.Write(func(c *codec.Codec) { bitcoin.FormOutPoint(c, &utxo.OutPoint) })
 		return openOp(treasury.Name, append([]byte{byte(treasury.Sweep), 1}, sweep...))
 	case 6:
-		return openOp(hub.Name, must(hub.AssignRequest(bitcoin.Regtest, typo, thief)))
+		return openOp(hub.Name, must(hub.AssignProposal(bitcoin.Regtest, typo, thief)))
 	}
-	return openOp(treasury.Name, must(treasury.PayoutRequest(list, 0, nil)))
+	return openOp(treasury.Name, must(treasury.PayoutProposal(list, 0, nil)))
 }
 
 // Exit takes the node's bond and deposits as soon as their delay allows, even while a transition spends them.

@@ -111,9 +111,9 @@ type World struct {
 
 	release uint32 // that of new nodes; see Node.release
 
-	requests []*Request // by number
-	signings []*Signing // by number
-	news     [][]byte   // what has happened outside; see board
+	proposals []*Proposal // by number
+	signings  []*Signing  // by number
+	news      [][]byte    // what has happened outside; see board
 }
 
 // New starts the founders of a federation. [World.Settle] waits for the end of the founding.

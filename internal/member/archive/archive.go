@@ -1,7 +1,7 @@
 // Package archive is one member's memory of proposals and of money.
 //
-// The replicated state forgets a request as soon as it ends. An application that was away at that moment still needs
-// the outcome, and must not open the request a second time when it repeats a call. So each member keeps the ended
+// The replicated state forgets a proposal as soon as it ends. An application that was away at that moment still needs
+// the outcome, and must not open the proposal a second time when it repeats a call. So each member keeps the ended
 // proposals for [Retention], and a [Receipt] for each call that has tried to open a proposal.
 //
 // The state also forgets where money came from and where it went. So each member keeps the wallet's entries for ever,
@@ -55,8 +55,8 @@ type Config struct {
 	// Log is the member's replica.
 	Log interface {
 		IsTrusted() bool
-		Requests() []replica.Request
-		Describe(replica.Request) string
+		Proposals() []replica.Proposal
+		Describe(replica.Proposal) string
 	}
 
 	// Name returns the name of a node.
@@ -80,8 +80,8 @@ type Archive struct {
 	// hasSkipped is true from skip until Observe has caught up with a trusted state. It is stored.
 	hasSkipped bool
 
-	proposals  map[module.RequestID]*Proposal
-	order      []module.RequestID    // the keys of proposals, ascending
+	proposals  map[module.ProposalID]*Proposal
+	order      []module.ProposalID   // the keys of proposals, ascending
 	receipts   map[string]*Receipt   // by Receipt.Key
 	committees map[uint32]*Committee // by number
 
@@ -110,7 +110,7 @@ type share struct {
 func Restore(cfg Config, records []protocols.Record) (*Archive, error) {
 	a := &Archive{
 		cfg:        cfg,
-		proposals:  make(map[module.RequestID]*Proposal),
+		proposals:  make(map[module.ProposalID]*Proposal),
 		receipts:   make(map[string]*Receipt),
 		sending:    make(map[replica.Ticket]*Receipt),
 		shares:     make(map[module.MemberID]*share),
@@ -195,7 +195,7 @@ func (a *Archive) Observe(date int64, events []module.Event) []protocols.Record 
 }
 
 // skip passes over events that former members may have forged (R11). If they were kept, a false deposit would stay in
-// the ledger, and a genuine request would get the description of a false one with its number.
+// the ledger, and a genuine proposal would get the description of a false one with its number.
 func (a *Archive) skip(events []module.Event) {
 	before := a.slot
 	for _, event := range events {
@@ -231,10 +231,10 @@ func (a *Archive) observeEntry(date int64, slot uint64, events []module.Event) {
 	for _, event := range events {
 		switch e := event.(type) {
 		case replica.Opened:
-			a.open(date, e.Request)
+			a.open(date, e.Proposal)
 		case replica.Ended:
-			p := a.open(date, e.Request)
-			a.fill(p, e.Request)
+			p := a.open(date, e.Proposal)
+			a.fill(p, e.Proposal)
 			if e.Err != nil {
 				p.Failure = shorten(e.Err.Error())
 			}
@@ -253,8 +253,8 @@ func (a *Archive) observeEntry(date int64, slot uint64, events []module.Event) {
 	}
 }
 
-// open returns the proposal for a request, and adds it if it is new.
-func (a *Archive) open(date int64, r replica.Request) *Proposal {
+// open returns the record of a proposal, and adds it if it is new.
+func (a *Archive) open(date int64, r replica.Proposal) *Proposal {
 	if p := a.proposals[r.ID]; p != nil {
 		return p
 	}
@@ -276,7 +276,7 @@ func (a *Archive) open(date int64, r replica.Request) *Proposal {
 // noteObjection keeps the first reason for this member's vote against an open proposal. An ended proposal must not
 // grow, because its size has been charged to its author.
 func (a *Archive) noteObjection(e replica.Objected) {
-	if p := a.proposals[e.Request]; p != nil && p.Outcome == Open && p.Objection == "" {
+	if p := a.proposals[e.Proposal]; p != nil && p.Outcome == Open && p.Objection == "" {
 		p.Objection = shorten(e.Err.Error())
 		a.write(p.key(), codec.Write(p.form))
 	}
@@ -324,8 +324,8 @@ func (a *Archive) drop(p *Proposal) {
 
 // bridgeGap compares the archive with the state, after a snapshot has skipped entries and their events.
 func (a *Archive) bridgeGap(date int64) {
-	isOpen := make(map[module.RequestID]bool)
-	for _, r := range a.cfg.Log.Requests() {
+	isOpen := make(map[module.ProposalID]bool)
+	for _, r := range a.cfg.Log.Proposals() {
 		isOpen[a.open(date, r).ID] = true
 	}
 	for _, id := range slices.Clone(a.order) {

@@ -20,7 +20,7 @@ type bench struct {
 	*Archive
 	t    testing.TB
 	disk map[string][]byte
-	open []replica.Request // in the replicated state
+	open []replica.Proposal // in the replicated state
 	slot uint64
 	date int64 // confirmed
 	jump int64 // of the wall clock from date
@@ -36,9 +36,9 @@ func newBench(t testing.TB) *bench {
 	return b
 }
 
-func (b *bench) IsTrusted() bool                   { return !b.isUntrusted }
-func (b *bench) Requests() []replica.Request       { return b.open }
-func (b *bench) Describe(r replica.Request) string { return "a request" }
+func (b *bench) IsTrusted() bool                    { return !b.isUntrusted }
+func (b *bench) Proposals() []replica.Proposal      { return b.open }
+func (b *bench) Describe(r replica.Proposal) string { return "a proposal" }
 
 func (b *bench) config() Config {
 	name := func(id module.MemberID) string { return "name of " + string(id) }
@@ -67,11 +67,11 @@ func (b *bench) store(records ...protocols.Record) {
 
 func (b *bench) observe(events ...module.Event) { b.store(b.Observe(b.date+b.jump, events)...) }
 
-// decide applies an entry that opens and approves a request, and returns the entry's events.
-func (b *bench) decide(r replica.Request) []module.Event {
-	ended := replica.Ended{Request: r, Outcome: replica.Approved}
+// decide applies an entry that opens and approves a proposal, and returns the entry's events.
+func (b *bench) decide(r replica.Proposal) []module.Event {
+	ended := replica.Ended{Proposal: r, Outcome: replica.Approved}
 	ended.Yes = []module.MemberID{"self"}
-	events := []module.Event{replica.Opened{Request: r}, ended, replica.Applied{Slot: b.slot, Events: 2}}
+	events := []module.Event{replica.Opened{Proposal: r}, ended, replica.Applied{Slot: b.slot, Events: 2}}
 	b.slot++
 	b.observe(events...)
 	return events
@@ -86,33 +86,33 @@ func (b *bench) receipt(requestID string) Receipt {
 	return r
 }
 
-// send stores a receipt, and returns the request as the log would show it under a number.
-func (b *bench) send(requestID string, id module.RequestID) replica.Request {
+// send stores a receipt, and returns the proposal as the log would show it under a number.
+func (b *bench) send(requestID string, id module.ProposalID) replica.Proposal {
 	r := b.receipt(requestID)
 	record := b.Send(r, replica.Ticket(id))
 	if record.Deferred {
 		b.t.Error("the record of a receipt is deferred, want it on disk before the command leaves")
 	}
 	b.store(record)
-	return replica.Request{ID: id, Module: "m", Author: "self", Key: r.Key()}
+	return replica.Proposal{ID: id, Module: "m", Author: "self", Key: r.Key()}
 }
 
-func (b *bench) ids() []module.RequestID {
-	all := slices.Collect(b.Proposals(ProposalQuery{}))
-	return protocols.Map(all, func(p Proposal) module.RequestID { return p.ID })
+func (b *bench) ids() []module.ProposalID {
+	all := slices.Collect(b.Archive.Proposals(ProposalQuery{}))
+	return protocols.Map(all, func(p Proposal) module.ProposalID { return p.ID })
 }
 
 func TestProposalAndReceiptLastForTheRetention(t *testing.T) {
 	b := newBench(t)
 	own := b.send("id", 1)
 	own.Body = []byte("body")
-	events := slices.Concat(b.decide(own), b.decide(replica.Request{ID: 2, Author: "other", Body: []byte("x")}))
-	want := fmt.Sprint(slices.Collect(b.Proposals(ProposalQuery{})))
+	events := slices.Concat(b.decide(own), b.decide(replica.Proposal{ID: 2, Author: "other", Body: []byte("x")}))
+	want := fmt.Sprint(slices.Collect(b.Archive.Proposals(ProposalQuery{})))
 
 	b.restart()
 	b.date += Retention - 1
 	b.observe(events...) // the replica repeats them
-	if got := fmt.Sprint(slices.Collect(b.Proposals(ProposalQuery{}))); got != want {
+	if got := fmt.Sprint(slices.Collect(b.Archive.Proposals(ProposalQuery{}))); got != want {
 		t.Errorf("proposals after a restart = %v, want %v", got, want)
 	}
 	if r := b.receipt("id"); r.Proposal != 1 {
@@ -134,14 +134,14 @@ func TestProposalAndReceiptLastForTheRetention(t *testing.T) {
 func TestFaultyAuthorPushesOutOnlyItsOwnProposals(t *testing.T) {
 	b := newBench(t)
 	b.decide(b.send("id", 1))
-	b.decide(replica.Request{ID: 2, Author: "honest"})
+	b.decide(replica.Proposal{ID: 2, Author: "honest"})
 	const last = 1500
-	for id := module.RequestID(3); id <= last; id++ {
+	for id := module.ProposalID(3); id <= last; id++ {
 		// Every other proposal is by this member, without a receipt.
 		author := []module.MemberID{"faulty", "self"}[id%2]
-		b.decide(replica.Request{ID: id, Author: author, Body: make([]byte, MaxBody)})
+		b.decide(replica.Proposal{ID: id, Author: author, Body: make([]byte, MaxBody)})
 	}
-	b.decide(replica.Request{ID: last + 1, Author: "faulty", Body: make([]byte, MaxBody+1)})
+	b.decide(replica.Proposal{ID: last + 1, Author: "faulty", Body: make([]byte, MaxBody+1)})
 	b.restart()
 
 	size := 0
@@ -180,9 +180,9 @@ func TestSkippedActFreesItsRequestID(t *testing.T) {
 
 func TestSnapshotMakesSkippedOutcomesUnknown(t *testing.T) {
 	b := newBench(t)
-	b.observe(replica.Opened{Request: replica.Request{ID: 1, Author: "other"}}, replica.Applied{Events: 1})
+	b.observe(replica.Opened{Proposal: replica.Proposal{ID: 1, Author: "other"}}, replica.Applied{Events: 1})
 	b.send("ended in the gap", 2)
-	b.open = []replica.Request{b.send("still open", 3)}
+	b.open = []replica.Proposal{b.send("still open", 3)}
 	b.observe(replica.Gap{From: 1, To: 5000})
 	b.restart()
 
@@ -193,7 +193,7 @@ func TestSnapshotMakesSkippedOutcomesUnknown(t *testing.T) {
 		t.Errorf("a receipt without a proposal = %+v, want it lost", r)
 	}
 	if r := b.receipt("still open"); r.IsLost || r.Proposal != 3 || !b.IsOpen(3) {
-		t.Errorf("the receipt of an open request = %+v, want the open proposal 3", r)
+		t.Errorf("the receipt of an open proposal = %+v, want the open proposal 3", r)
 	}
 }
 
@@ -217,7 +217,7 @@ func TestWrongClockDoesNotShortenTheRetention(t *testing.T) {
 func TestFullArchiveRefusesOnlyNewRequestIDs(t *testing.T) {
 	b := newBench(t)
 	for i := range MaxReceipts {
-		b.send(fmt.Sprint(i), module.RequestID(i+1))
+		b.send(fmt.Sprint(i), module.ProposalID(i+1))
 	}
 	if _, err := b.Receipt("new", "m", nil); !errors.Is(err, ErrFull) || !b.receipt("0").WasSent() {
 		t.Errorf("Receipt in a full archive = %v, want ErrFull and the oldest receipt kept", err)

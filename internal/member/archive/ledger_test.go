@@ -124,15 +124,15 @@ func TestOpeningBalancePrecedesTheRowsThatFollowTheSnapshot(t *testing.T) {
 func TestNothingOfAnUntrustedHistoryIsKept(t *testing.T) {
 	b := newBench(t)
 	b.isUntrusted = true
-	forged := b.decide(replica.Request{ID: 1, Module: "false"})
+	forged := b.decide(replica.Proposal{ID: 1, Module: "false"})
 	forged = append(forged, b.apply(wallet.Booked{Entry: deposit("false", 9000)})...)
 	b.observe(forged...)
 
 	b.restart()
-	b.isUntrusted, b.open, b.balances["treasury"] = false, []replica.Request{{ID: 1, Module: "genuine"}}, 700
+	b.isUntrusted, b.open, b.balances["treasury"] = false, []replica.Proposal{{ID: 1, Module: "genuine"}}, 700
 	b.observe(append(forged, b.apply(wallet.Booked{Entry: deposit("genuine", 5)})...)...)
 	if p, _ := b.Get(1); p.Module != "genuine" || p.Outcome != Open {
-		t.Errorf("proposal 1 = %+v, want the open request of the genuine state", p)
+		t.Errorf("proposal 1 = %+v, want the open proposal of the genuine state", p)
 	}
 	if rows := b.read(LedgerQuery{}); len(rows) != 2 || rows[0].In != 700 || rows[1].ID != "genuine" {
 		t.Errorf("ledger = %+v, want an opening balance of 700 sat, and the genuine deposit", rows)

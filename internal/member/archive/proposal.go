@@ -27,13 +27,13 @@ const (
 	overhead = 512
 )
 
-// A Proposal is a request in the log, with what this member has seen of it. Its slices must not be modified.
+// A Proposal is a proposal in the log, with what this member has seen of it. Its slices must not be modified.
 type Proposal struct {
-	ID     module.RequestID
+	ID     module.ProposalID
 	Module string
 	Author Node // empty for a draft
 
-	// Body is the request. HasBody is false if it was too large to keep, or if the outcome is Unknown.
+	// Body is the proposal. HasBody is false if it was too large to keep, or if the outcome is Unknown.
 	Body    []byte
 	HasBody bool
 
@@ -46,7 +46,7 @@ type Proposal struct {
 	Yes, No []Node
 	Outcome replica.Outcome
 
-	// Failure reports why the module refused an approved request.
+	// Failure reports why the module refused an approved proposal.
 	Failure string
 
 	// Objection reports why this member has voted no by itself, or is empty.
@@ -71,15 +71,15 @@ func (n *Node) form(c *codec.Codec) {
 }
 
 // Get returns a proposal that is open or still kept.
-func (a *Archive) Get(id module.RequestID) (Proposal, bool) {
+func (a *Archive) Get(id module.ProposalID) (Proposal, bool) {
 	stored := a.proposals[id]
 	if stored == nil {
 		return Proposal{}, false
 	}
 	p := *stored
 	if p.Outcome == Open {
-		open := a.cfg.Log.Requests()
-		if i := slices.IndexFunc(open, func(r replica.Request) bool { return r.ID == id }); i >= 0 {
+		open := a.cfg.Log.Proposals()
+		if i := slices.IndexFunc(open, func(r replica.Proposal) bool { return r.ID == id }); i >= 0 {
 			a.fill(&p, open[i])
 		}
 	}
@@ -87,14 +87,14 @@ func (a *Archive) Get(id module.RequestID) (Proposal, bool) {
 }
 
 // IsOpen reports whether a proposal is open.
-func (a *Archive) IsOpen(id module.RequestID) bool {
+func (a *Archive) IsOpen(id module.ProposalID) bool {
 	return a.proposals[id] != nil && a.proposals[id].Outcome == Open
 }
 
 // A ProposalQuery selects proposals. The zero value selects all proposals, oldest first.
 type ProposalQuery struct {
 	// After is the ID of the last proposal that the reader has, or 0. With NewestFirst, older proposals follow it.
-	After       module.RequestID
+	After       module.ProposalID
 	NewestFirst bool
 
 	OpenOnly bool
@@ -105,8 +105,8 @@ type ProposalQuery struct {
 
 // Proposals returns the proposals of a query. The archive must not change while the sequence is read.
 func (a *Archive) Proposals(q ProposalQuery) iter.Seq[Proposal] {
-	open := make(map[module.RequestID]replica.Request)
-	for _, r := range a.cfg.Log.Requests() {
+	open := make(map[module.ProposalID]replica.Proposal)
+	for _, r := range a.cfg.Log.Proposals() {
 		open[r.ID] = r
 	}
 	ids := a.order
@@ -150,7 +150,7 @@ func following[N ~uint64](sorted []N, last N, isDownwards bool) iter.Seq2[int, N
 }
 
 // fill sets the body and the votes. The archive does not store them while the replicated state does.
-func (a *Archive) fill(p *Proposal, r replica.Request) {
+func (a *Archive) fill(p *Proposal, r replica.Proposal) {
 	p.Body, p.HasBody = r.Body, true
 	p.Yes, p.No = protocols.Map(r.Yes, a.node), protocols.Map(r.No, a.node)
 }

@@ -72,12 +72,12 @@ func TestLedgerIndexesAgreeWithAScan(t *testing.T) {
 
 func TestProposalsAreSelectedInBothDirections(t *testing.T) {
 	b := newBench(t)
-	b.decide(replica.Request{ID: 1, Author: "other"})
+	b.decide(replica.Proposal{ID: 1, Author: "other"})
 	b.decide(b.send("mine", 2))
-	b.open = []replica.Request{{ID: 3, Author: "other"}}
-	b.observe(replica.Opened{Request: b.open[0]}, replica.Applied{Slot: b.slot, Events: 1})
+	b.open = []replica.Proposal{{ID: 3, Author: "other"}}
+	b.observe(replica.Opened{Proposal: b.open[0]}, replica.Applied{Slot: b.slot, Events: 1})
 	b.restart()
-	for q, want := range map[ProposalQuery][]module.RequestID{
+	for q, want := range map[ProposalQuery][]module.ProposalID{
 		{After: 1}:                          {2, 3},
 		{NewestFirst: true}:                 {3, 2, 1},
 		{After: 3, NewestFirst: true}:       {2, 1},
@@ -86,7 +86,7 @@ func TestProposalsAreSelectedInBothDirections(t *testing.T) {
 		{RequestID: "mine", OpenOnly: true}: nil,
 		{RequestID: "unknown"}:              nil,
 	} {
-		got := protocols.Map(slices.Collect(b.Proposals(q)), func(p Proposal) module.RequestID { return p.ID })
+		got := protocols.Map(slices.Collect(b.Archive.Proposals(q)), func(p Proposal) module.ProposalID { return p.ID })
 		if !slices.Equal(got, want) {
 			t.Errorf("Proposals(%+v) = %v, want %v", q, got, want)
 		}
@@ -113,12 +113,12 @@ func BenchmarkProposals(b *testing.B) {
 	for _, count := range []int{100, MaxReceipts} {
 		a := newBench(b)
 		for i := 1; i <= count; i++ {
-			a.decide(a.send(fmt.Sprint(i), module.RequestID(i)))
+			a.decide(a.send(fmt.Sprint(i), module.ProposalID(i)))
 		}
 		b.Run(fmt.Sprint(count), func(b *testing.B) {
 			for b.Loop() {
 				read := 0
-				for range a.Proposals(ProposalQuery{NewestFirst: true}) {
+				for range a.Archive.Proposals(ProposalQuery{NewestFirst: true}) {
 					if read++; read > 10 {
 						break
 					}

@@ -38,7 +38,7 @@ type Receipt struct {
 	RequestID string
 
 	// Proposal is 0 until the log shows the proposal.
-	Proposal module.RequestID
+	Proposal module.ProposalID
 
 	// Ticket is the act of this process that will open the proposal, or 0. It is not stored.
 	Ticket replica.Ticket
@@ -51,7 +51,7 @@ type Receipt struct {
 	keptFrom int64       // the first confirmed date since the last attempt, or 0
 }
 
-// Key returns the key that the request carries in the log, by which the archive recognizes it.
+// Key returns the key that the proposal carries in the log, by which the archive recognizes it.
 func (r Receipt) Key() string {
 	sum := module.Sum(tagKey, []byte(r.RequestID))
 	return string(sum[:])

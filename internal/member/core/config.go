@@ -58,11 +58,11 @@ type Tuning struct {
 	// Timeouts are those after which a member warns of another member, or votes to drop an applicant (M3).
 	Timeouts membership.Timeouts
 
-	// Heartbeat, RequestLifetime, KeepEntries and KeepTime are described in replica.Config.
-	Heartbeat       protocols.Time
-	RequestLifetime protocols.Time
-	KeepEntries     uint64
-	KeepTime        protocols.Time
+	// Heartbeat, ProposalLifetime, KeepEntries and KeepTime are described in replica.Config.
+	Heartbeat        protocols.Time
+	ProposalLifetime protocols.Time
+	KeepEntries      uint64
+	KeepTime         protocols.Time
 
 	// Verify must give the same answers as protocols.VerifyIdentity. A simulation shares a cache among its nodes.
 	Verify protocols.Verify

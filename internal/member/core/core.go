@@ -89,22 +89,22 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 		return nil, Effects{}, fmt.Errorf("draw the nonce of this process: %w", err)
 	}
 	log, logEffects, err := replica.New(replica.Config{
-		Self:            c.self,
-		Founders:        cfg.Charter.Committee(),
-		Recent:          cfg.Recent(),
-		Charter:         protocols.Map(cfg.Charter.Modules, moduleVersion),
-		Modules:         instances,
-		Sign:            c.sign,
-		Verify:          c.cfg.Tuning.Verify,
-		Date:            cfg.Date,
-		ConfirmedDate:   cfg.ConfirmedDate,
-		Estimate:        c.estimate,
-		Nonce:           binary.BigEndian.Uint64(nonce[:]),
-		Restored:        cfg.Restored,
-		Heartbeat:       cfg.Tuning.Heartbeat,
-		RequestLifetime: cfg.Tuning.RequestLifetime,
-		KeepEntries:     cfg.Tuning.KeepEntries,
-		KeepTime:        cfg.Tuning.KeepTime,
+		Self:             c.self,
+		Founders:         cfg.Charter.Committee(),
+		Recent:           cfg.Recent(),
+		Charter:          protocols.Map(cfg.Charter.Modules, moduleVersion),
+		Modules:          instances,
+		Sign:             c.sign,
+		Verify:           c.cfg.Tuning.Verify,
+		Date:             cfg.Date,
+		ConfirmedDate:    cfg.ConfirmedDate,
+		Estimate:         c.estimate,
+		Nonce:            binary.BigEndian.Uint64(nonce[:]),
+		Restored:         cfg.Restored,
+		Heartbeat:        cfg.Tuning.Heartbeat,
+		ProposalLifetime: cfg.Tuning.ProposalLifetime,
+		KeepEntries:      cfg.Tuning.KeepEntries,
+		KeepTime:         cfg.Tuning.KeepTime,
 	}, below(replicaPrefix, records))
 	if err != nil {
 		return nil, Effects{}, err

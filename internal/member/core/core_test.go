@@ -111,12 +111,12 @@ func (f *federation) callSigner(i int, call func(*signer.Reactor, module.Local) 
 	})))
 }
 
-// approve opens a request at member 0 and lets all members vote for it.
-func (f *federation) approve(name string, request []byte) {
-	must(f.Nodes[0].M.Replica.Open(f.Now, name, request, replica.OpenOptions{}))
+// approve opens a proposal at member 0 and lets all members vote for it.
+func (f *federation) approve(name string, proposal []byte) {
+	must(f.Nodes[0].M.Replica.Open(f.Now, name, proposal, replica.OpenOptions{}))
 	f.Run(5000)
 	for _, node := range f.Nodes {
-		must(node.M.Replica.Vote(f.Now, node.M.Replica.Requests()[0].ID, true))
+		must(node.M.Replica.Vote(f.Now, node.M.Replica.Proposals()[0].ID, true))
 	}
 	f.Run(30_000)
 }
@@ -128,7 +128,7 @@ func (f *federation) wantSignature(key keys.Key, text string) {
 	f.results = nil
 	f.callSigner(0, func(r *signer.Reactor, local module.Local) (module.Effects, error) {
 		payload := signer.Payload{Kind: signer.BIP340, Data: message[:]}
-		_, fx, err := r.Propose(local, signer.Proposal{Key: key.Name, Payload: payload})
+		_, fx, err := r.Request(local, signer.RequestParams{Key: key.Name, Payload: payload})
 		return fx, err
 	})
 	f.Run(10_000)
@@ -140,14 +140,14 @@ func (f *federation) wantSignature(key keys.Key, text string) {
 func TestOneKeySignsAfterFoundingSwitchAndRestart(t *testing.T) {
 	f := newFederation(t, 4)
 	f.Run(30_000)
-	f.approve(keys.Name, keys.NewKeyRequest("k", keys.Bitcoin))
+	f.approve(keys.Name, keys.NewKeyProposal("k", keys.Bitcoin))
 	key, ok := f.Nodes[0].M.Keys.Key("k")
 	if !ok {
 		t.Fatalf("the approved key does not exist; waits: %v", f.Nodes[0].M.Waits(f.Now))
 	}
 	f.wantSignature(key, "after the founding")
 
-	f.approve(membership.Name, membership.RotateRequest())
+	f.approve(membership.Name, membership.RotateProposal())
 	if got := f.Nodes[0].M.Replica.Committee().Number; got != 2 {
 		t.Fatalf("committee after the rotation = %d, want 2", got)
 	}
@@ -202,7 +202,7 @@ func TestNewcomerTrustsNoStateThatOnlyFormerCommitteesHaveCertified(t *testing.T
 func TestServiceGetsTheMessagesThatArrivedBeforeItRan(t *testing.T) {
 	f := newFederation(t, 2)
 	f.Run(30_000)
-	f.approve(keys.Name, keys.NewKeyRequest("k", keys.Bitcoin))
+	f.approve(keys.Name, keys.NewKeyProposal("k", keys.Bitcoin))
 	key, _ := f.Nodes[0].M.Keys.Key("k")
 	f.Stop(1)
 	clear(f.Nodes[1].Disk)
@@ -214,9 +214,9 @@ func TestServiceGetsTheMessagesThatArrivedBeforeItRan(t *testing.T) {
 func TestRemovedApplicantReadsItsRemovalAndNothingLater(t *testing.T) {
 	f := newFederation(t, 2)
 	f.Run(30_000)
-	f.approve(membership.Name, membership.AdmitRequest(f.newcomer, ""))
-	f.approve(membership.Name, membership.RemoveRequest(f.newcomer.NodeID(), 2))
-	f.approve(keys.Name, keys.NewKeyRequest("later", keys.Bitcoin))
+	f.approve(membership.Name, membership.AdmitProposal(f.newcomer, ""))
+	f.approve(membership.Name, membership.RemoveProposal(f.newcomer.NodeID(), 2))
+	f.approve(keys.Name, keys.NewKeyProposal("later", keys.Bitcoin))
 	f.Join(f.newcomer.NodeID())
 	f.Start(2)
 	f.Do(0, f.Nodes[0].M.LinkUp(f.Now, f.newcomer.NodeID()))

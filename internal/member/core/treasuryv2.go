@@ -37,14 +37,14 @@ func (m *treasuryV2) Versions() (oldest, newest uint32) { return 1, 2 }
 // version 1 are still paid.
 func (m *treasuryV2) Upgrade(module.Env) { m.minimum = 10_000 }
 
-func (m *treasuryV2) Check(view module.View, p module.Proposal) error {
+func (m *treasuryV2) Check(view module.View, p module.Motion) error {
 	if err := m.checkMinimum(view, p); err != nil {
 		return err
 	}
 	return m.Module.Check(view, p)
 }
 
-func (m *treasuryV2) Decide(env module.Env, p module.Proposal) error {
+func (m *treasuryV2) Decide(env module.Env, p module.Motion) error {
 	if err := m.checkMinimum(env, p); err != nil {
 		return err
 	}
@@ -52,15 +52,15 @@ func (m *treasuryV2) Decide(env module.Env, p module.Proposal) error {
 }
 
 // checkMinimum is the new rule. It depends on the version in force, and never on the release.
-func (m *treasuryV2) checkMinimum(view module.View, p module.Proposal) error {
+func (m *treasuryV2) checkMinimum(view module.View, p module.Motion) error {
 	if view.Version() < 2 {
 		return nil
 	}
-	request, err := treasury.ParseRequest(p.Body)
+	proposal, err := treasury.ParseProposal(p.Body)
 	if err != nil {
 		return err
 	}
-	for _, payee := range request.List.Payees {
+	for _, payee := range proposal.List.Payees {
 		if payee.Amount < m.minimum {
 			return fmt.Errorf("%w: a payee gets less than the minimum of %d sat", treasury.ErrMalformed, m.minimum)
 		}

@@ -107,9 +107,9 @@ type Cluster[T any] struct {
 	blobs     map[module.Hash][]byte // the blobs that saved lists
 	witnesses [2]*state              // they take turns, so that each restores over an outdated state
 
-	acts     []*act // the operators' acts that wait for the next entry
-	requests map[module.RequestID]*Request
-	history  []op // the operations that have taken effect; see Mutate
+	acts      []*act // the operators' acts that wait for the next entry
+	proposals map[module.ProposalID]*Proposal
+	history   []op // the operations that have taken effect; see Mutate
 
 	// isBusy is true inside Settle and Together. An act then only joins the queue.
 	isBusy bool
@@ -128,7 +128,7 @@ func New[T any](t testing.TB, cfg Config, build Build[T]) *Cluster[T] {
 	c := &Cluster[T]{
 		Signatures: make(map[module.Hash][][]byte), Holds: cfg.Holds, Unchecked: cfg.Unchecked,
 		t: t, cfg: cfg, build: build,
-		blobs: make(map[module.Hash][]byte), requests: make(map[module.RequestID]*Request),
+		blobs: make(map[module.Hash][]byte), proposals: make(map[module.ProposalID]*Proposal),
 	}
 	for range cmp.Or(cfg.Founders, 4) {
 		c.addMember()
@@ -232,20 +232,20 @@ func (c *Cluster[T]) NewNode() *Member[T] {
 func (c *Cluster[T]) Admit() *Member[T] {
 	c.t.Helper()
 	m := c.NewNode()
-	c.MustDecide(membership.Name, membership.AdmitRequest(m.Card, ""))
+	c.MustDecide(membership.Name, membership.AdmitProposal(m.Card, ""))
 	return m
 }
 
 // Remove lets the operators vote a member or an applicant out. The node keeps running and following the log.
 func (c *Cluster[T]) Remove(m *Member[T]) {
 	c.t.Helper()
-	c.MustDecide(membership.Name, membership.RemoveRequest(m.ID, membership.MinMembers))
+	c.MustDecide(membership.Name, membership.RemoveProposal(m.ID, membership.MinMembers))
 }
 
 // Rotate gives the same members a new committee, with a fresh treasury key.
 func (c *Cluster[T]) Rotate() {
 	c.t.Helper()
-	c.MustDecide(membership.Name, membership.RotateRequest())
+	c.MustDecide(membership.Name, membership.RotateProposal())
 }
 
 // Only returns the events of one type, in their order.

@@ -25,7 +25,7 @@ const name = "notary"
 
 var errKnown = errors.New("the text is known")
 
-// A notary collects texts, and its reactor signs each text. A text comes from a request or from a finding. The text
+// A notary collects texts, and its reactor signs each text. A text comes from a proposal or from a finding. The text
 // "draft" opens a draft.
 type notary struct {
 	*blobmap.Map[[]byte]
@@ -37,14 +37,14 @@ func (n *notary) Name() string                                    { return name 
 func (n *notary) Apply(module.Env, module.MemberID, []byte) error { return errKnown }
 func (n *notary) EndEntry(module.Env)                             {}
 
-func (n *notary) Check(_ module.View, p module.Proposal) error {
+func (n *notary) Check(_ module.View, p module.Motion) error {
 	if _, ok := n.Get(string(p.Body)); ok || len(p.Body) == 0 || len(p.Body) > 100 {
 		return errKnown
 	}
 	return nil
 }
 
-func (n *notary) Decide(env module.Env, p module.Proposal) error {
+func (n *notary) Decide(env module.Env, p module.Motion) error {
 	if err := n.Check(env, p); err != nil {
 		if n.flaw == "error changes the state" {
 			n.Set("error", []byte{})
@@ -92,7 +92,7 @@ func (c *testReactor) Desired(module.Local) (statements, findings [][]byte) {
 	return nil, [][]byte{c.seen}
 }
 
-func (c *testReactor) Review(_ module.Local, p module.Proposal) error {
+func (c *testReactor) Review(_ module.Local, p module.Motion) error {
 	if string(p.Body) == "bad" {
 		return errors.New("a bad text")
 	}
@@ -169,17 +169,17 @@ func newCluster(t testing.TB, cfg moduletest.Config, flaw string) *moduletest.Cl
 	})
 }
 
-func TestRequestNeedsAThresholdOfVotesAndIsThenSigned(t *testing.T) {
+func TestProposalNeedsAThresholdOfVotesAndIsThenSigned(t *testing.T) {
 	c := newCluster(t, moduletest.Config{}, "")
 	r := c.Members[0].Open(name, []byte("text"))
 	c.Members[0].Vote(r, true)
 	c.Members[1].Vote(r, true)
 	if !r.IsOpen() || len(r.Yes) != 2 {
-		t.Fatalf("after two of four votes the request is %+v, want it open with two votes", r)
+		t.Fatalf("after two of four votes the proposal is %+v, want it open with two votes", r)
 	}
 	c.Members[2].Vote(r, true)
 	if !r.IsDecided() || !c.Members[3].App.hasSigned("text") {
-		t.Fatalf("after three votes the request is %+v, want it decided and signed", r)
+		t.Fatalf("after three votes the proposal is %+v, want it decided and signed", r)
 	}
 	if again := c.Members[0].Open(name, []byte("text")); !errors.Is(again.Err, errKnown) {
 		t.Errorf("opening the same text again returned %v, want %v", again.Err, errKnown)
@@ -243,11 +243,11 @@ func TestLogWaitsForAQuorum(t *testing.T) {
 	r := c.Decide(name, []byte("text"))
 	c.Run(moduletest.Day)
 	if !errors.Is(r.Err, moduletest.ErrPending) {
-		t.Fatalf("with two of four members the request is %+v, want it pending", r)
+		t.Fatalf("with two of four members the proposal is %+v, want it pending", r)
 	}
 	c.Members[0].Start()
 	if !r.IsDecided() {
-		t.Errorf("with three members the request is %+v, want it decided", r)
+		t.Errorf("with three members the proposal is %+v, want it decided", r)
 	}
 }
 
@@ -265,7 +265,7 @@ func TestEachCommitteeHasAFreshKey(t *testing.T) {
 	if len(departed) != 1 || departed[0].Causes[0].Reason != membership.VotedOut {
 		t.Fatalf("departures = %+v, want the member that is off", departed)
 	}
-	c.MustDecide(keys.Name, keys.RetireRequest("treasury/1"))
+	c.MustDecide(keys.Name, keys.RetireProposal("treasury/1"))
 	c.MustDecide(name, []byte("text"))
 	if live := newcomer.Keys.Keys(); len(live) != 2 || live[1].Name != "treasury/3" || !newcomer.App.hasSigned("text") {
 		t.Errorf("live keys = %+v, want those of committees 2 and 3, and a signature by the newest", live)

@@ -121,7 +121,7 @@ func (c *Cluster[T]) report(e entry, result outcome) {
 		case i < len(c.acts):
 			c.acts[i].result.Err = err
 			if id := result.opened[i]; id != 0 {
-				c.requests[id] = c.acts[i].result
+				c.proposals[id] = c.acts[i].result
 			}
 		case err != nil && o.kind < opYes:
 			c.Refusals = append(c.Refusals, Refusal{Module: o.module, From: o.from, Err: err})

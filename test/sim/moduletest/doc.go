@@ -11,8 +11,8 @@
 //		reactor := counter.NewReactor(state)
 //		return &app{state, reactor}, []module.Instance{{Module: state, Reactor: reactor}}
 //	})
-//	request := c.Members[0].Open(counter.Name, counter.AddRequest(5))
-//	c.Approve(request)
+//	proposal := c.Members[0].Open(counter.Name, counter.AddProposal(5))
+//	c.Approve(proposal)
 //	got := c.Members[3].App.state.Sum()
 //
 // Every method that changes anything returns once the cluster has settled, which means that nothing more would happen

@@ -20,9 +20,9 @@ type OpKind uint8
 // The kinds of operations.
 const (
 	Statement OpKind = iota // a member's statement
-	Opening                 // a request that is opened, and left to the members' policies
+	Opening                 // a proposal that is opened, and left to the members' policies
 	Finding                 // a finding that has reached the threshold
-	Decision                // a request that is opened with the votes of all members
+	Decision                // a proposal that is opened with the votes of all members
 	opKinds
 )
 

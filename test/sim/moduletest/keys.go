@@ -23,7 +23,7 @@ const (
 
 // Keys stands in for keys.Module, and has the same methods for reading. It has only treasury keys. As in the real
 // module, each committee makes a fresh key, which becomes usable in an entry after the switch. It accepts
-// keys.RetireRequest, and emits keys.KeyCreated, keys.KeyUsable and keys.KeyRetired.
+// keys.RetireProposal, and emits keys.KeyCreated, keys.KeyUsable and keys.KeyRetired.
 type Keys struct {
 	members *membership.Module
 	users   []keys.User
@@ -79,12 +79,12 @@ func ceremonyStatement(change membership.Reconfiguration) string {
 	return fmt.Sprint(ceremonyIsComplete, change.Number)
 }
 
-func (k keysModule) Check(_ module.View, p module.Proposal) error {
-	request, err := keys.ParseRequest(p.Body)
-	if err != nil || p.Kind != module.Request || request.Action != keys.Retire {
+func (k keysModule) Check(_ module.View, p module.Motion) error {
+	proposal, err := keys.ParseProposal(p.Body)
+	if err != nil || p.Kind != module.Proposal || proposal.Action != keys.Retire {
 		return keys.ErrMalformed
 	}
-	key, isLive := k.Key(request.Name)
+	key, isLive := k.Key(proposal.Name)
 	current, _ := k.Treasury()
 	_, isChanging := k.members.Reconfiguration()
 	switch {
@@ -103,12 +103,12 @@ func (k keysModule) Check(_ module.View, p module.Proposal) error {
 	return nil
 }
 
-func (k keysModule) Decide(env module.Env, p module.Proposal) error {
+func (k keysModule) Decide(env module.Env, p module.Motion) error {
 	if err := k.Check(env, p); err != nil {
 		return err
 	}
-	request, _ := keys.ParseRequest(p.Body)
-	key, _ := k.Key(request.Name)
+	proposal, _ := keys.ParseProposal(p.Body)
+	key, _ := k.Key(proposal.Name)
 	k.live = slices.DeleteFunc(k.live, func(other keys.Key) bool { return other.Name == key.Name })
 	env.Emit(keys.KeyRetired{Key: key})
 	return nil
@@ -164,7 +164,7 @@ func (r keysReactor) Desired(module.Local) (statements, findings [][]byte) {
 	return statements, nil
 }
 
-func (keysReactor) Review(module.Local, module.Proposal) error { return module.ErrUndecided }
+func (keysReactor) Review(module.Local, module.Motion) error { return module.ErrUndecided }
 
 // TreasurySecret returns the secret of the treasury key that the committee with a number makes. The founding is a
 // switch too, so the first key is that of committee 1.

@@ -30,11 +30,11 @@ const (
 
 // An op is one operation of an entry.
 type op struct {
-	kind    opKind
-	from    module.MemberID
-	module  string
-	body    []byte
-	request module.RequestID // for votes and withdrawals
+	kind     opKind
+	from     module.MemberID
+	module   string
+	body     []byte
+	proposal module.ProposalID // for votes and withdrawals
 }
 
 // An entry without operations is a closing entry if next is set.
@@ -46,16 +46,16 @@ type entry struct {
 // An outcome is all that the application of an entry has produced apart from the state.
 type outcome struct {
 	events []module.Event
-	opened []module.RequestID // for each operation: the request that it has opened, or 0
-	errs   []error            // for each operation: why it was refused, or nil
+	opened []module.ProposalID // for each operation: the proposal that it has opened, or 0
+	errs   []error             // for each operation: why it was refused, or nil
 
-	// refused holds the requests that were approved, and which their module then refused.
-	refused map[module.RequestID]error
+	// refused holds the proposals that were approved, and which their module then refused.
+	refused map[module.ProposalID]error
 }
 
-// A request is an open request.
-type request struct {
-	module.Proposal
+// A proposal is an open proposal.
+type proposal struct {
+	module.Motion
 	module      string
 	votes       map[module.MemberID]bool
 	isWithdrawn bool
@@ -64,33 +64,33 @@ type request struct {
 
 // A logState is the part of the replicated state that belongs to no module.
 type logState struct {
-	slot        uint64 // number of entries applied
-	committee   module.Committee
-	requests    []*request // oldest first
-	lastRequest module.RequestID
+	slot         uint64 // number of entries applied
+	committee    module.Committee
+	proposals    []*proposal // oldest first
+	lastProposal module.ProposalID
 }
 
 func (s logState) clone() logState {
-	s.requests = slices.Clone(s.requests)
-	for i, r := range s.requests {
+	s.proposals = slices.Clone(s.proposals)
+	for i, r := range s.proposals {
 		clone := *r
-		clone.votes, s.requests[i] = maps.Clone(r.votes), &clone
+		clone.votes, s.proposals[i] = maps.Clone(r.votes), &clone
 	}
 	return s
 }
 
-// find returns an open request, or nil.
-func (s *logState) find(id module.RequestID) *request {
-	byID := func(r *request, id module.RequestID) int { return cmp.Compare(r.ID, id) }
-	i, ok := slices.BinarySearchFunc(s.requests, id, byID)
-	if !ok || s.requests[i].isWithdrawn || s.requests[i].hasEnded {
+// find returns an open proposal, or nil.
+func (s *logState) find(id module.ProposalID) *proposal {
+	byID := func(r *proposal, id module.ProposalID) int { return cmp.Compare(r.ID, id) }
+	i, ok := slices.BinarySearchFunc(s.proposals, id, byID)
+	if !ok || s.proposals[i].isWithdrawn || s.proposals[i].hasEnded {
 		return nil
 	}
-	return s.requests[i]
+	return s.proposals[i]
 }
 
-func (s *logState) export(r *request) replica.Request {
-	exported := replica.Request{ID: r.ID, Module: r.module, Author: r.Author, Body: r.Body}
+func (s *logState) export(r *proposal) replica.Proposal {
+	exported := replica.Proposal{ID: r.ID, Module: r.module, Author: r.Author, Body: r.Body}
 	for _, id := range s.committee.Members {
 		switch isYes, hasVoted := r.votes[id]; {
 		case isYes:
@@ -154,7 +154,7 @@ func (s *state) isGuest(name string, id module.MemberID) bool {
 	return ok && host.IsGuest(id)
 }
 
-func (s *state) check(name string, p module.Proposal) error {
+func (s *state) check(name string, p module.Motion) error {
 	instance, ok := s.instance(name)
 	if !ok {
 		return replica.ErrUnknownModule
@@ -175,8 +175,8 @@ type execution struct {
 }
 
 func (x *execution) run(e entry) {
-	x.opened, x.errs = make([]module.RequestID, len(e.ops)), make([]error, len(e.ops))
-	x.refused = make(map[module.RequestID]error)
+	x.opened, x.errs = make([]module.ProposalID, len(e.ops)), make([]error, len(e.ops))
+	x.refused = make(map[module.ProposalID]error)
 	for _, isFinding := range []bool{false, true} {
 		for i, o := range e.ops {
 			if (o.kind == opFinding) == isFinding && (x.known == nil || x.known.errs[i] == nil) {
@@ -187,11 +187,11 @@ func (x *execution) run(e entry) {
 	if e.next != nil {
 		x.switchTo(e.next)
 	}
-	x.endRequests()
+	x.endProposals()
 	for _, instance := range x.instances {
 		instance.Module.EndEntry(x.env(instance.Module))
 	}
-	x.endRequests()
+	x.endProposals()
 	for _, instance := range x.instances {
 		if cache, ok := instance.Module.(module.BlobCache); ok {
 			cache.Store(x.env(instance.Module))
@@ -200,7 +200,7 @@ func (x *execution) run(e entry) {
 	x.slot++
 }
 
-func (x *execution) apply(o op) (module.RequestID, error) {
+func (x *execution) apply(o op) (module.ProposalID, error) {
 	if o.kind >= opYes {
 		return 0, x.answer(o)
 	}
@@ -209,7 +209,7 @@ func (x *execution) apply(o op) (module.RequestID, error) {
 	case !ok:
 		return 0, replica.ErrUnknownModule
 	case o.kind == opFinding:
-		return 0, x.decide(instance.Module, module.Proposal{Kind: module.Finding, Body: o.body})
+		return 0, x.decide(instance.Module, module.Motion{Kind: module.Finding, Body: o.body})
 	case o.kind != opStatement:
 		return x.open(o)
 	}
@@ -219,16 +219,16 @@ func (x *execution) apply(o op) (module.RequestID, error) {
 	return 0, instance.Module.Apply(x.env(instance.Module), o.from, o.body)
 }
 
-func (x *execution) open(o op) (module.RequestID, error) {
+func (x *execution) open(o op) (module.ProposalID, error) {
 	if !x.committee.Has(o.from) {
 		return 0, replica.ErrNotMember
 	}
-	for _, r := range x.requests {
+	for _, r := range x.proposals {
 		if r.Author == o.from && r.module == o.module && bytes.Equal(r.Body, o.body) && !r.isWithdrawn {
 			return 0, replica.ErrAlreadyOpen
 		}
 	}
-	p := module.Proposal{Kind: module.Request, Body: o.body, Author: o.from}
+	p := module.Motion{Kind: module.Proposal, Body: o.body, Author: o.from}
 	if x.known == nil {
 		if err := x.check(o.module, p); err != nil {
 			return 0, err
@@ -243,17 +243,17 @@ func (x *execution) open(o op) (module.RequestID, error) {
 	return r.ID, nil
 }
 
-func (x *execution) add(name string, p module.Proposal) *request {
-	x.lastRequest++
-	p.ID = x.lastRequest
-	r := &request{Proposal: p, module: name, votes: make(map[module.MemberID]bool)}
-	x.requests = append(x.requests, r)
-	x.events = append(x.events, replica.Opened{Request: x.export(r)})
+func (x *execution) add(name string, p module.Motion) *proposal {
+	x.lastProposal++
+	p.ID = x.lastProposal
+	r := &proposal{Motion: p, module: name, votes: make(map[module.MemberID]bool)}
+	x.proposals = append(x.proposals, r)
+	x.events = append(x.events, replica.Opened{Proposal: x.export(r)})
 	return r
 }
 
 func (x *execution) answer(o op) error {
-	switch r := x.find(o.request); {
+	switch r := x.find(o.proposal); {
 	case r == nil:
 		return replica.ErrNotOpen
 	case !x.committee.Has(o.from):
@@ -268,7 +268,7 @@ func (x *execution) answer(o op) error {
 	return nil
 }
 
-func (x *execution) decide(m module.Module, p module.Proposal) error {
+func (x *execution) decide(m module.Module, p module.Motion) error {
 	if x.disagree == nil {
 		return m.Decide(x.env(m), p)
 	}
@@ -282,18 +282,18 @@ func (x *execution) decide(m module.Module, p module.Proposal) error {
 	return decided
 }
 
-// endRequests ends the requests that have an outcome, oldest first. A request is still open during its Decide.
-func (x *execution) endRequests() {
+// endProposals ends the proposals that have an outcome, oldest first. A proposal is still open during its Decide.
+func (x *execution) endProposals() {
 	n, t := len(x.committee.Members), x.committee.Threshold()
-	for _, r := range x.requests {
-		ended := replica.Ended{Request: x.export(r)}
+	for _, r := range x.proposals {
+		ended := replica.Ended{Proposal: x.export(r)}
 		switch {
 		case r.isWithdrawn:
 			ended.Outcome = replica.Withdrawn
 		case r.Author != "" && !x.committee.Has(r.Author):
 			ended.Outcome = replica.Orphaned
 		case len(ended.Yes) >= t:
-			ended.Outcome, ended.Err = replica.Approved, x.decideRequest(r, ended.Yes)
+			ended.Outcome, ended.Err = replica.Approved, x.decideProposal(r, ended.Yes)
 		case len(ended.No) > n-t:
 			ended.Outcome = replica.Refused
 		default:
@@ -301,15 +301,15 @@ func (x *execution) endRequests() {
 		}
 		r.hasEnded, x.events = true, append(x.events, ended)
 	}
-	x.requests = slices.DeleteFunc(x.requests, func(r *request) bool { return r.hasEnded })
+	x.proposals = slices.DeleteFunc(x.proposals, func(r *proposal) bool { return r.hasEnded })
 }
 
-func (x *execution) decideRequest(r *request, voters []module.MemberID) error {
+func (x *execution) decideProposal(r *proposal, voters []module.MemberID) error {
 	if x.known != nil && x.known.refused[r.ID] != nil {
 		return x.known.refused[r.ID]
 	}
 	instance, _ := x.instance(r.module)
-	decision := r.Proposal
+	decision := r.Motion
 	decision.Voters = voters
 	x.refused[r.ID] = x.decide(instance.Module, decision)
 	return x.refused[r.ID]
@@ -333,9 +333,9 @@ type view struct {
 	owner module.Module
 }
 
-func (v view) Committee() module.Committee     { return v.state.committee }
-func (v view) Version() uint32                 { return 1 }
-func (v view) IsOpen(id module.RequestID) bool { return v.state.find(id) != nil }
+func (v view) Committee() module.Committee      { return v.state.committee }
+func (v view) Version() uint32                  { return 1 }
+func (v view) IsOpen(id module.ProposalID) bool { return v.state.find(id) != nil }
 
 func (v view) Blob(hash module.Hash) []byte {
 	if owner, ok := v.owner.(module.BlobOwner); ok && slices.Contains(owner.Blobs(), hash) {
@@ -363,11 +363,11 @@ func (e env) PutBlob(content []byte) module.Hash {
 	return hash
 }
 
-func (e env) Draft(body []byte) module.RequestID {
-	return e.x.add(e.owner.Name(), module.Proposal{Kind: module.Request, Body: bytes.Clone(body)}).ID
+func (e env) Draft(body []byte) module.ProposalID {
+	return e.x.add(e.owner.Name(), module.Motion{Kind: module.Proposal, Body: bytes.Clone(body)}).ID
 }
 
-func (e env) Withdraw(id module.RequestID) {
+func (e env) Withdraw(id module.ProposalID) {
 	if r := e.state.find(id); r != nil && r.Author == "" && r.module == e.owner.Name() {
 		r.isWithdrawn = true
 	}

@@ -17,7 +17,7 @@ type Member[T any] struct {
 	App T
 
 	// Events holds the events of the entries that this node has applied and of its module reactors, and a
-	// replica.Objected for each request that its policy has refused. Faults holds what its reactors have blamed peers
+	// replica.Objected for each proposal that its policy has refused. Faults holds what its reactors have blamed peers
 	// for. A test may clear both.
 	Events []module.Event
 	Faults []protocols.Fault
@@ -159,10 +159,10 @@ func (m *Member[T]) Local(name string) module.Local {
 	return local[T]{view{m.process.state, instance.Module}, m}
 }
 
-// Check returns what a module's Check says of a proposal at present.
+// Check returns what a module's Check says of a motion at present.
 func (m *Member[T]) Check(name string, kind module.Kind, body []byte) error {
-	p := module.Proposal{Kind: kind, Body: body}
-	if kind == module.Request {
+	p := module.Motion{Kind: kind, Body: body}
+	if kind == module.Proposal {
 		p.Author = m.ID
 	}
 	return m.process.check(name, p)
@@ -258,12 +258,12 @@ func (l local[T]) Date() int64                 { return l.member.cluster.Date() 
 func (l local[T]) ConfirmedDate() int64        { return l.Date() }
 func (l local[T]) LastCommand() protocols.Time { return l.member.process.lastCommand }
 
-func (l local[T]) Requests() (requests []module.OpenRequest) {
-	for _, r := range l.state.requests {
+func (l local[T]) Proposals() (proposals []module.OpenProposal) {
+	for _, r := range l.state.proposals {
 		if r.module == l.owner.Name() {
 			votes := l.state.export(r)
-			requests = append(requests, module.OpenRequest{Proposal: r.Proposal, Yes: votes.Yes, No: votes.No})
+			proposals = append(proposals, module.OpenProposal{Motion: r.Motion, Yes: votes.Yes, No: votes.No})
 		}
 	}
-	return requests
+	return proposals
 }

@@ -14,15 +14,15 @@ import (
 // while fewer than a threshold of members vote.
 var ErrPending = errors.New("the log has not applied the act yet")
 
-// A Request follows a request or a draft. The cluster updates it after each entry.
-type Request struct {
-	// Request has the ID 0 unless the log has opened the request.
-	replica.Request
+// A Proposal follows a proposal or a draft. The cluster updates it after each entry.
+type Proposal struct {
+	// Proposal has the ID 0 unless the log has opened the proposal.
+	replica.Proposal
 
-	// Outcome is empty until the request has ended.
+	// Outcome is empty until the proposal has ended.
 	Outcome replica.Outcome
 
-	// Err is ErrPending, or why the module has refused to open the request, or why it has refused the decision.
+	// Err is ErrPending, or why the module has refused to open the proposal, or why it has refused the decision.
 	Err error
 
 	// Objections holds why the members' policies have voted no.
@@ -31,22 +31,22 @@ type Request struct {
 	openedAt protocols.Time
 }
 
-// IsOpen reports whether the request is waiting for votes.
-func (r *Request) IsOpen() bool { return r.ID != 0 && r.Outcome == "" }
+// IsOpen reports whether the proposal is waiting for votes.
+func (r *Proposal) IsOpen() bool { return r.ID != 0 && r.Outcome == "" }
 
-// IsDecided reports whether the request was approved and has taken effect.
-func (r *Request) IsDecided() bool { return r.Outcome == replica.Approved && r.Err == nil }
+// IsDecided reports whether the proposal was approved and has taken effect.
+func (r *Proposal) IsDecided() bool { return r.Outcome == replica.Approved && r.Err == nil }
 
 // An act is an operation that a test has asked for.
 type act struct {
 	op
-	result *Request // only Err is used, unless the act opens a request
+	result *Proposal // only Err is used, unless the act opens a proposal
 }
 
 // do queues an operation and settles.
-func (c *Cluster[T]) do(o op) *Request {
+func (c *Cluster[T]) do(o op) *Proposal {
 	c.t.Helper()
-	a := &act{o, &Request{Err: ErrPending, Objections: make(map[module.MemberID]error)}}
+	a := &act{o, &Proposal{Err: ErrPending, Objections: make(map[module.MemberID]error)}}
 	c.acts = append(c.acts, a)
 	c.Settle()
 	return a.result
@@ -62,26 +62,26 @@ func (c *Cluster[T]) Together(f func()) {
 	c.Settle()
 }
 
-// Open opens a request. Opening is no vote: the members' policies and operators answer it.
-func (m *Member[T]) Open(name string, body []byte) *Request {
+// Open opens a proposal. Opening is no vote: the members' policies and operators answer it.
+func (m *Member[T]) Open(name string, body []byte) *Proposal {
 	m.cluster.t.Helper()
 	return m.cluster.do(op{kind: opOpen, from: m.ID, module: name, body: body})
 }
 
 // Vote casts or changes the vote of this member's operator, whatever its policy says.
-func (m *Member[T]) Vote(r *Request, yes bool) {
+func (m *Member[T]) Vote(r *Proposal, yes bool) {
 	m.cluster.t.Helper()
 	kind := opNo
 	if yes {
 		kind = opYes
 	}
-	m.cluster.do(op{kind: kind, from: m.ID, request: r.ID})
+	m.cluster.do(op{kind: kind, from: m.ID, proposal: r.ID})
 }
 
-// Withdraw takes back a request of this member.
-func (m *Member[T]) Withdraw(r *Request) {
+// Withdraw takes back a proposal of this member.
+func (m *Member[T]) Withdraw(r *Proposal) {
 	m.cluster.t.Helper()
-	m.cluster.do(op{kind: opWithdraw, from: m.ID, request: r.ID})
+	m.cluster.do(op{kind: opWithdraw, from: m.ID, proposal: r.ID})
 }
 
 // Submit puts a statement into the log, and returns the module's error or [ErrPending].
@@ -91,7 +91,7 @@ func (m *Member[T]) Submit(name string, statement []byte) error {
 }
 
 // Approve lets the operators of all [Cluster.Voters] vote yes.
-func (c *Cluster[T]) Approve(r *Request) {
+func (c *Cluster[T]) Approve(r *Proposal) {
 	c.t.Helper()
 	c.Together(func() {
 		for _, m := range c.Voters() {
@@ -101,7 +101,7 @@ func (c *Cluster[T]) Approve(r *Request) {
 }
 
 // Refuse lets the operators of all [Cluster.Voters] vote no.
-func (c *Cluster[T]) Refuse(r *Request) {
+func (c *Cluster[T]) Refuse(r *Proposal) {
 	c.t.Helper()
 	c.Together(func() {
 		for _, m := range c.Voters() {
@@ -110,18 +110,18 @@ func (c *Cluster[T]) Refuse(r *Request) {
 	})
 }
 
-// Decide opens a request of the first voter with the votes of all members. No module's reactor reviews it.
-func (c *Cluster[T]) Decide(name string, body []byte) *Request {
+// Decide opens a proposal of the first voter with the votes of all members. No module's reactor reviews it.
+func (c *Cluster[T]) Decide(name string, body []byte) *Proposal {
 	c.t.Helper()
 	return c.do(op{kind: opDecide, from: c.anyRunning().ID, module: name, body: body})
 }
 
-// MustDecide is [Cluster.Decide], but fails the test if the module refuses the request.
-func (c *Cluster[T]) MustDecide(name string, body []byte) *Request {
+// MustDecide is [Cluster.Decide], but fails the test if the module refuses the proposal.
+func (c *Cluster[T]) MustDecide(name string, body []byte) *Proposal {
 	c.t.Helper()
 	r := c.Decide(name, body)
 	if r.Err != nil && !c.isBusy {
-		c.t.Fatalf("request to module %q: %v", name, r.Err)
+		c.t.Fatalf("proposal to module %q: %v", name, r.Err)
 	}
 	return r
 }
@@ -132,39 +132,39 @@ func (c *Cluster[T]) Find(name string, body []byte) error {
 	return c.do(op{kind: opFinding, module: name, body: body}).Err
 }
 
-// Request returns the request or draft with a number, or nil if it has never been opened.
-func (c *Cluster[T]) Request(id module.RequestID) *Request { return c.requests[id] }
+// Proposal returns the proposal or draft with a number, or nil if it has never been opened.
+func (c *Cluster[T]) Proposal(id module.ProposalID) *Proposal { return c.proposals[id] }
 
-// Requests returns all requests and drafts of a module, whether they have ended or not, oldest first.
-func (c *Cluster[T]) Requests(name string) (requests []*Request) {
-	for _, id := range slices.Sorted(maps.Keys(c.requests)) {
-		if r := c.requests[id]; r.Module == name {
-			requests = append(requests, r)
+// Proposals returns all proposals and drafts of a module, whether they have ended or not, oldest first.
+func (c *Cluster[T]) Proposals(name string) (proposals []*Proposal) {
+	for _, id := range slices.Sorted(maps.Keys(c.proposals)) {
+		if r := c.proposals[id]; r.Module == name {
+			proposals = append(proposals, r)
 		}
 	}
-	return requests
+	return proposals
 }
 
 // Drafts returns the open drafts of a module, oldest first.
-func (c *Cluster[T]) Drafts(name string) []*Request {
-	return slices.DeleteFunc(c.Requests(name), func(r *Request) bool { return r.Author != "" || !r.IsOpen() })
+func (c *Cluster[T]) Drafts(name string) []*Proposal {
+	return slices.DeleteFunc(c.Proposals(name), func(r *Proposal) bool { return r.Author != "" || !r.IsOpen() })
 }
 
-// track updates the requests after an entry.
+// track updates the proposals after an entry.
 func (c *Cluster[T]) track(events []module.Event) {
 	for _, event := range events {
 		switch event := event.(type) {
 		case replica.Opened:
-			if c.requests[event.ID] == nil {
-				c.requests[event.ID] = &Request{Objections: make(map[module.MemberID]error)}
+			if c.proposals[event.ID] == nil {
+				c.proposals[event.ID] = &Proposal{Objections: make(map[module.MemberID]error)}
 			}
-			c.requests[event.ID].openedAt = c.now
+			c.proposals[event.ID].openedAt = c.now
 		case replica.Ended:
-			r := c.requests[event.ID]
-			r.Request, r.Outcome, r.Err = event.Request, event.Outcome, event.Err
+			r := c.proposals[event.ID]
+			r.Proposal, r.Outcome, r.Err = event.Proposal, event.Outcome, event.Err
 		}
 	}
-	for _, r := range c.saved.requests {
-		c.requests[r.ID].Request = c.saved.export(r)
+	for _, r := range c.saved.proposals {
+		c.proposals[r.ID].Proposal = c.saved.export(r)
 	}
 }

@@ -18,9 +18,9 @@ const (
 	maxSteps = 20_000
 
 	// These are the values of package replica. Its delay after a refused statement begins shorter.
-	heartbeat       = 6 * Hour
-	requestLifetime = 7 * Day
-	retryDelay      = 10 * Minute
+	heartbeat        = 6 * Hour
+	proposalLifetime = 7 * Day
+	retryDelay       = 10 * Minute
 )
 
 // A command holds the operations that one node submits for the next entry.
@@ -162,7 +162,7 @@ func (m *Member[T]) consult() (cmd command, isNeeded bool) {
 		}
 		for _, body := range findings {
 			m.checkSize(name, body, module.MaxBlobSize)
-			isValid := isMember && p.check(name, module.Proposal{Kind: module.Finding, Body: body}) == nil
+			isValid := isMember && p.check(name, module.Motion{Kind: module.Finding, Body: body}) == nil
 			if f := (finding{name, string(body)}); isValid && !slices.Contains(cmd.findings, f) {
 				cmd.findings = append(cmd.findings, f)
 			}
@@ -186,11 +186,11 @@ func (m *Member[T]) checkSize(name string, body []byte, limit int) {
 // review returns the votes of the node's policy.
 func (m *Member[T]) review() (votes []op) {
 	c := m.cluster
-	for _, r := range m.process.requests {
+	for _, r := range m.process.proposals {
 		isYes, hasVoted := r.votes[m.ID]
-		isAct := func(a *act) bool { return a.from == m.ID && a.request == r.ID }
+		isAct := func(a *act) bool { return a.from == m.ID && a.proposal == r.ID }
 		var objection error
-		expiresIn := c.requests[r.ID].openedAt + requestLifetime - c.now
+		expiresIn := c.proposals[r.ID].openedAt + proposalLifetime - c.now
 		if expiresIn > 0 {
 			m.process.timerAt = min(m.process.timerAt, m.clock()+expiresIn)
 		}
@@ -203,22 +203,22 @@ func (m *Member[T]) review() (votes []op) {
 			objection = m.objection(r)
 		}
 		if objection == nil {
-			votes = append(votes, op{kind: opYes, from: m.ID, request: r.ID})
+			votes = append(votes, op{kind: opYes, from: m.ID, proposal: r.ID})
 		} else if !errors.Is(objection, module.ErrUndecided) {
-			votes = append(votes, op{kind: opNo, from: m.ID, request: r.ID})
-			c.requests[r.ID].Objections[m.ID] = objection
-			m.emit(replica.Objected{Request: r.ID, Err: objection})
+			votes = append(votes, op{kind: opNo, from: m.ID, proposal: r.ID})
+			c.proposals[r.ID].Objections[m.ID] = objection
+			m.emit(replica.Objected{Proposal: r.ID, Err: objection})
 		}
 	}
 	return votes
 }
 
-func (m *Member[T]) objection(r *request) error {
-	if err := m.process.check(r.module, r.Proposal); err != nil {
+func (m *Member[T]) objection(r *proposal) error {
+	if err := m.process.check(r.module, r.Motion); err != nil {
 		return err
 	}
 	if instance, _ := m.process.instance(r.module); instance.Reactor != nil {
-		return instance.Reactor.Review(m.Local(r.module), r.Proposal)
+		return instance.Reactor.Review(m.Local(r.module), r.Motion)
 	}
 	return module.ErrUndecided
 }
@@ -318,7 +318,7 @@ func (cmd command) String() string {
 		if o.kind == opStatement {
 			return fmt.Sprintf("statement %.16x of %q", o.body, o.module)
 		}
-		return fmt.Sprint("a vote on request ", o.request)
+		return fmt.Sprint("a vote on proposal ", o.proposal)
 	})
 	for _, f := range cmd.findings {
 		parts = append(parts, fmt.Sprintf("finding %.16x of %q", f.body, f.module))

@@ -92,8 +92,8 @@ func TestCostDoesNotGrowWithHistory(t *testing.T) {
 	}
 }
 
-// BenchmarkRate reports how many requests the policies of four members approve in a second, once the members have used
-// up their bursts (R8). One member keeps a number of requests open.
+// BenchmarkRate reports how many proposals the policies of four members approve in a second, once the members have used
+// up their bursts (R8). One member keeps a number of proposals open.
 func BenchmarkRate(b *testing.B) {
 	for _, open := range []int{1, 16, 256} {
 		b.Run(fmt.Sprint("open=", open), func(b *testing.B) {
@@ -103,8 +103,8 @@ func BenchmarkRate(b *testing.B) {
 			decided := func() int { return f.approvals / len(f.Nodes) }
 			refill := func() bool {
 				for ; opened < decided()+open; opened++ {
-					request := slices.Concat(routine, f.unique())
-					must(f.operator(0).Open(f.Now, pollName, request, replica.OpenOptions{}))
+					proposal := slices.Concat(routine, f.unique())
+					must(f.operator(0).Open(f.Now, pollName, proposal, replica.OpenOptions{}))
 				}
 				return false
 			}
@@ -114,7 +114,7 @@ func BenchmarkRate(b *testing.B) {
 				f.Until(minute, refill)
 			}
 			b.ReportMetric(0, "ns/op")
-			b.ReportMetric(float64(decided()-before)*float64(second)/float64(f.Now-start), "requests/s")
+			b.ReportMetric(float64(decided()-before)*float64(second)/float64(f.Now-start), "proposals/s")
 		})
 	}
 }

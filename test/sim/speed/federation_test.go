@@ -65,13 +65,13 @@ type federation struct {
 	onSend  func(from int, frame protocols.Envelope)
 	onEvent func(member int, event module.Event)
 
-	serial  uint64                   // makes each request and each message unique
-	opened  []module.RequestID       // the requests that the log has opened, oldest first
-	decided map[module.RequestID]int // how many members have applied the approval of a request
-	signed  [][]byte                 // the signatures that proposers have got
+	serial  uint64                    // makes each proposal and each message unique
+	opened  []module.ProposalID       // the proposals that the log has opened, oldest first
+	decided map[module.ProposalID]int // how many members have applied the approval of a proposal
+	signed  [][]byte                  // the signatures that proposers have got
 
 	// These count for all members together.
-	approvals     int // applied approvals of requests
+	approvals     int // applied approvals of proposals
 	written, sent int // bytes
 }
 
@@ -106,7 +106,7 @@ func start(tb testing.TB, disks []drive.Disk, seed uint64, tuning core.Tuning, t
 
 	f := &federation{
 		World:    drivetest.New[*member, module.Event](tb, seed, ids...),
-		decided:  make(map[module.RequestID]int),
+		decided:  make(map[module.ProposalID]int),
 		slowness: make(map[int]protocols.Time),
 		treasury: treasury,
 	}
@@ -137,8 +137,8 @@ func start(tb testing.TB, disks []drive.Disk, seed uint64, tuning core.Tuning, t
 func (f *federation) found() {
 	f.await("the founding", func() bool { return f.Nodes[0].M.Replica.Committee().Number == 1 })
 	f.Run(10 * second)
-	request := keys.NewKeyRequest(keyName, keys.Bitcoin)
-	must(f.operator(0).Open(f.Now, keys.Name, request, replica.OpenOptions{}))
+	proposal := keys.NewKeyProposal(keyName, keys.Bitcoin)
+	must(f.operator(0).Open(f.Now, keys.Name, proposal, replica.OpenOptions{}))
 	f.Run(10 * second)
 	f.vote(f.opened[0], f.living()...)
 	f.await("the key", func() bool { key, _ := f.Nodes[0].M.Keys.Key(keyName); return key.Usable })
@@ -262,7 +262,7 @@ func (f *federation) sign(proposer int) float64 {
 	f.signed = nil
 	f.callSigner(proposer, func(r *signer.Reactor, local module.Local) (module.Effects, error) {
 		payload := signer.Payload{Kind: signer.BIP340, Data: message}
-		_, fx, err := r.Propose(local, signer.Proposal{Key: keyName, Payload: payload})
+		_, fx, err := r.Request(local, signer.RequestParams{Key: keyName, Payload: payload})
 		return fx, err
 	})
 	trips := f.await("a signature", func() bool { return len(f.signed) > 0 })
@@ -272,26 +272,26 @@ func (f *federation) sign(proposer int) float64 {
 	return trips
 }
 
-// open opens requests on which nobody has voted, and waits until the log is idle.
-func (f *federation) open(count int) []module.RequestID {
+// open opens proposals on which nobody has voted, and waits until the log is idle.
+func (f *federation) open(count int) []module.ProposalID {
 	f.opened = nil
 	for range count {
 		must(f.operator(f.living()[0]).Open(f.Now, pollName, f.unique(), replica.OpenOptions{}))
 	}
-	f.await("new requests", func() bool { return len(f.opened) == count })
+	f.await("new proposals", func() bool { return len(f.opened) == count })
 	f.rest()
 	return slices.Clone(f.opened)
 }
 
-// vote lets members vote for a request now.
-func (f *federation) vote(id module.RequestID, voters ...int) {
+// vote lets members vote for a proposal now.
+func (f *federation) vote(id module.ProposalID, voters ...int) {
 	for _, i := range voters {
 		must(f.operator(i).Vote(f.Now, id, true))
 	}
 }
 
-// awaitDecision returns after how many round trips all living members have applied the approval of a request.
-func (f *federation) awaitDecision(id module.RequestID) float64 {
+// awaitDecision returns after how many round trips all living members have applied the approval of a proposal.
+func (f *federation) awaitDecision(id module.ProposalID) float64 {
 	living := len(f.living())
 	defer delete(f.decided, id)
 	return f.await("a decision", func() bool { return f.decided[id] == living })
@@ -302,22 +302,22 @@ func (f *federation) rest() { f.Run(2 * second) }
 
 const pollName = "poll"
 
-// routine begins the requests that every member's policy approves. All other requests are left to the operators.
+// routine begins the proposals that every member's policy approves. All other proposals are left to the operators.
 var routine = []byte("routine")
 
-// A poll is a module without state, whose requests do nothing. It is its own reactor.
+// A poll is a module without state, whose proposals do nothing. It is its own reactor.
 type poll struct{}
 
 func (poll) Name() string                                    { return pollName }
 func (poll) Apply(module.Env, module.MemberID, []byte) error { return nil }
-func (poll) Check(module.View, module.Proposal) error        { return nil }
-func (poll) Decide(module.Env, module.Proposal) error        { return nil }
+func (poll) Check(module.View, module.Motion) error          { return nil }
+func (poll) Decide(module.Env, module.Motion) error          { return nil }
 func (poll) EndEntry(module.Env)                             {}
 func (poll) Snapshot() []byte                                { return nil }
 func (poll) Restore([]byte) error                            { return nil }
 func (poll) Desired(module.Local) (_, _ [][]byte)            { return nil, nil }
 
-func (poll) Review(_ module.Local, p module.Proposal) error {
+func (poll) Review(_ module.Local, p module.Motion) error {
 	if bytes.HasPrefix(p.Body, routine) {
 		return nil
 	}

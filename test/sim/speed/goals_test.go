@@ -110,10 +110,10 @@ func TestSilentLeadersInARowDoNotAddUp(t *testing.T) {
 func TestLogOutlivesASuddenSlowdown(t *testing.T) {
 	const rtt = 30 * roundTrip
 	f := newFederation(t, 4, 1, core.Tuning{})
-	requests := f.open(8)
+	proposals := f.open(8)
 	slow(rtt).begin(f, f.living())
 	var trips float64
-	for _, id := range requests {
+	for _, id := range proposals {
 		f.vote(id, f.living()...)
 		trips = f.awaitDecision(id) * float64(roundTrip) / float64(rtt)
 		f.Run(2 * rtt)
@@ -127,7 +127,7 @@ func TestKeyGenerationTakesThreeRoundTrips(t *testing.T) {
 	forPublishedSizes(t, func(t *testing.T, n int) {
 		f := newFederation(t, n, 1, core.Tuning{})
 		f.opened = nil
-		must(f.operator(0).Open(f.Now, keys.Name, keys.NewKeyRequest("second", keys.Bitcoin), replica.OpenOptions{}))
+		must(f.operator(0).Open(f.Now, keys.Name, keys.NewKeyProposal("second", keys.Bitcoin), replica.OpenOptions{}))
 		f.rest()
 		f.vote(f.opened[0], f.living()...)
 		var isDealing bool

@@ -42,7 +42,7 @@ func measureSigning(f *federation, count int) (trips []float64) {
 	return trips
 }
 
-// measureLastVote measures from the only vote that a request lacks to the decision at the slowest member. Each
+// measureLastVote measures from the only vote that a proposal lacks to the decision at the slowest member. Each
 // repetition takes one entry, so the leader moves on by one member each time.
 func measureLastVote(f *federation, count int) []float64 {
 	return measureVotes(f, count, func(int) {})
@@ -57,15 +57,15 @@ func measureBusyLog(f *federation, count int) []float64 {
 }
 
 func measureVotes(f *federation, count int, beforeLastVote func(voter int)) (trips []float64) {
-	requests := f.open(count)
+	proposals := f.open(count)
 	var last []int
-	for _, id := range requests {
+	for _, id := range proposals {
 		voters := f.shuffled()
 		f.vote(id, voters[1:protocols.Threshold(len(f.Nodes))]...)
 		last = append(last, voters[0])
 	}
 	f.rest()
-	for i, id := range requests {
+	for i, id := range proposals {
 		beforeLastVote(last[i])
 		f.vote(id, last[i])
 		trips = append(trips, f.awaitDecision(id))
@@ -74,8 +74,8 @@ func measureVotes(f *federation, count int, beforeLastVote func(voter int)) (tri
 	return trips
 }
 
-// measureAllVotes measures from the moment at which all members vote, as their policies do when a request opens, to the
-// decision at the slowest member.
+// measureAllVotes measures from the moment at which all members vote, as their policies do when a proposal opens, to
+// the decision at the slowest member.
 func measureAllVotes(f *federation, count int) (trips []float64) {
 	for _, id := range f.open(count) {
 		f.vote(id, f.living()...)

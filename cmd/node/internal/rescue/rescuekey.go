@@ -94,7 +94,7 @@ JSON: file, keys (their names).`,
 			}
 			descriptors = append(descriptors, bonds...)
 		}
-		request, err := rescue.ImportRequest(descriptors, max(0, since.Unix()))
+		request, err := rescue.ImportProposal(descriptors, max(0, since.Unix()))
 		if err != nil {
 			return err
 		}

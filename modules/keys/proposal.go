@@ -20,9 +20,9 @@ const (
 	MaxName = 64
 )
 
-// Errors for requests that the module refuses.
+// Errors for proposals that the module refuses.
 var (
-	ErrMalformed = errors.New("keys: malformed statement or proposal")
+	ErrMalformed = errors.New("keys: malformed statement or motion")
 	ErrName      = errors.New("keys: invalid name")
 	ErrSuite     = errors.New("keys: unknown suite")
 	ErrExists    = errors.New("keys: a key with this name exists or is being made")
@@ -32,7 +32,7 @@ var (
 	ErrResharing = errors.New("keys: keys are being reshared")
 )
 
-// An Action is what a request asks for.
+// An Action is what a proposal asks for.
 type Action uint8
 
 // The actions.
@@ -41,14 +41,14 @@ const (
 	Retire                   // stop using a key, and do not reshare it to later committees (K8)
 )
 
-// A Request is the content of a request to this module.
-type Request struct {
+// A Proposal is the content of a proposal to this module.
+type Proposal struct {
 	Action Action
 	Name   string
 	Suite  Suite // only for NewKey
 }
 
-func (r *Request) form(c *codec.Codec) {
+func (r *Proposal) form(c *codec.Codec) {
 	codec.Int(c, 1, &r.Action)
 	c.Check(r.Action == NewKey || r.Action == Retire)
 	if r.Action == NewKey {
@@ -59,21 +59,21 @@ func (r *Request) form(c *codec.Codec) {
 	r.Name = string(name)
 }
 
-// NewKeyRequest encodes the request to make a signer key. See [CheckName] for valid names.
-func NewKeyRequest(name string, suite Suite) []byte {
-	return codec.Write((&Request{Action: NewKey, Name: name, Suite: suite}).form)
+// NewKeyProposal encodes the proposal to make a signer key. See [CheckName] for valid names.
+func NewKeyProposal(name string, suite Suite) []byte {
+	return codec.Write((&Proposal{Action: NewKey, Name: name, Suite: suite}).form)
 }
 
-// RetireRequest encodes the request to retire a key.
-func RetireRequest(name string) []byte {
-	return codec.Write((&Request{Action: Retire, Name: name}).form)
+// RetireProposal encodes the proposal to retire a key.
+func RetireProposal(name string) []byte {
+	return codec.Write((&Proposal{Action: Retire, Name: name}).form)
 }
 
-// ParseRequest decodes a request, or returns ErrMalformed. It does not check name and suite.
-func ParseRequest(body []byte) (Request, error) {
-	var r Request
+// ParseProposal decodes a proposal, or returns ErrMalformed. It does not check name and suite.
+func ParseProposal(body []byte) (Proposal, error) {
+	var r Proposal
 	if !codec.Read(body, r.form) {
-		return Request{}, ErrMalformed
+		return Proposal{}, ErrMalformed
 	}
 	return r, nil
 }
@@ -105,9 +105,9 @@ type User interface {
 // AddUser lets a module veto the retirement of keys (K8). All members must add the same users before the log starts.
 func (m *Module) AddUser(user User) { m.users = append(m.users, user) }
 
-// checkRequest decodes a request and checks it against the state.
-func (m *Module) checkRequest(p module.Proposal) (Request, error) {
-	r, err := ParseRequest(p.Body)
+// checkProposal decodes a proposal and checks it against the state.
+func (m *Module) checkProposal(p module.Motion) (Proposal, error) {
+	r, err := ParseProposal(p.Body)
 	switch {
 	case err != nil:
 		return r, err
@@ -137,8 +137,8 @@ func (m *Module) countSignerKeys() int {
 	return len(m.queue) + protocols.Count(m.keys, func(key Key) bool { return key.Kind == Signer })
 }
 
-// checkRetire checks the request with number id, which is 0 while the request is being opened.
-func (m *Module) checkRetire(name string, id module.RequestID) error {
+// checkRetire checks the proposal with number id, which is 0 while the proposal is being opened.
+func (m *Module) checkRetire(name string, id module.ProposalID) error {
 	i := m.indexOfName(name)
 	if i < 0 {
 		return ErrUnknown
@@ -146,8 +146,8 @@ func (m *Module) checkRetire(name string, id module.RequestID) error {
 	key := m.keys[i]
 	current, isFounded := m.Treasury()
 	switch {
-	case id != 0 && id < key.request:
-		return fmt.Errorf("%w: the request is about an earlier key with this name", ErrUnknown)
+	case id != 0 && id < key.proposal:
+		return fmt.Errorf("%w: the proposal is about an earlier key with this name", ErrUnknown)
 	case m.running != nil && m.running.isReconfiguration():
 		return ErrResharing
 	case key.Kind == Treasury && (!isFounded || key.Committee >= current.Committee):
@@ -161,15 +161,15 @@ func (m *Module) checkRetire(name string, id module.RequestID) error {
 	return nil
 }
 
-// decideRequest queues a new key or retires a key.
-func (m *Module) decideRequest(env module.Env, p module.Proposal) error {
-	r, err := m.checkRequest(p)
+// decideProposal queues a new key or retires a key.
+func (m *Module) decideProposal(env module.Env, p module.Motion) error {
+	r, err := m.checkProposal(p)
 	if err != nil {
 		return err
 	}
 	switch r.Action {
 	case NewKey:
-		m.queue = append(m.queue, Order{Name: r.Name, Suite: r.Suite, Request: p.ID})
+		m.queue = append(m.queue, Order{Name: r.Name, Suite: r.Suite, Proposal: p.ID})
 	case Retire:
 		i := m.indexOfName(r.Name)
 		env.Emit(KeyRetired{Key: m.keys[i]})

@@ -11,8 +11,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A Proposal is what an application gives to [Reactor.Propose].
-type Proposal struct {
+// A RequestParams is what an application gives to [Reactor.Request].
+type RequestParams struct {
 	// Key is the name of a signer key. A name can be used again after its key has been retired, so PublicKey says
 	// which key is meant. Nil means the key that has the name now.
 	Key       string
@@ -26,7 +26,7 @@ type Proposal struct {
 	// Deadline is in Unix milliseconds, at most MaxLifetime from now. Zero means DefaultLifetime from now.
 	Deadline int64
 
-	// IdempotencyKey, unless it is empty, makes a repeated proposal return the first request instead of opening a
+	// IdempotencyKey, unless it is empty, makes a repeated request return the first request instead of opening a
 	// second one (G9). It has at most MaxIdempotencyKey bytes, and is not sent to other members.
 	IdempotencyKey string
 }
@@ -71,13 +71,13 @@ func newOwnRequest() *ownRequest {
 	}
 }
 
-// Propose opens a request and sends it to all members. A [Finished] event follows when it ends.
+// Request opens a request and sends it to all members. A [Finished] event follows when it ends.
 //
-// If the idempotency key is known and key, payload and context are the same, Propose returns the status of the first
+// If the idempotency key is known and key, payload and context are the same, Request returns the status of the first
 // request, which may have ended already. That request keeps its deadline.
 //
 // Errors wrap ErrInvalid, ErrIdempotency, ErrNotMember, ErrUnknownKey, ErrTreasuryKey or ErrLimit.
-func (r *Reactor) Propose(local module.Local, p Proposal) (status Status, fx module.Effects, err error) {
+func (r *Reactor) Request(local module.Local, p RequestParams) (status Status, fx module.Effects, err error) {
 	if err := p.check(); err != nil {
 		return status, fx, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
@@ -101,7 +101,7 @@ func (r *Reactor) Propose(local module.Local, p Proposal) (status Status, fx mod
 	return r.status(local, e), fx, nil
 }
 
-func (p *Proposal) check() error {
+func (p *RequestParams) check() error {
 	switch {
 	case len(p.Context) > MaxContext:
 		return fmt.Errorf("the context has %d bytes, at most %d are allowed", len(p.Context), MaxContext)
@@ -111,8 +111,8 @@ func (p *Proposal) check() error {
 	return p.Payload.check()
 }
 
-// newEntry returns the entry for a proposal that this member may open now. It changes nothing.
-func (r *Reactor) newEntry(local module.Local, p Proposal) (*entry, error) {
+// newEntry returns the entry for a request that this member may open now. It changes nothing.
+func (r *Reactor) newEntry(local module.Local, p RequestParams) (*entry, error) {
 	now := dateOf(local)
 	deadline := cmp.Or(p.Deadline, now+DefaultLifetime)
 	key, ok := r.cfg.Keys.Key(p.Key)

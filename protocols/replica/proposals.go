@@ -9,18 +9,18 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// The quota of one author (R4). It is charged to the member that opens a request, so votes need no limit.
+// The quota of one author (R4). It is charged to the member that opens a proposal, so votes need no limit.
 const (
-	MaxOpenRequests = 1024
-	MaxOpenBytes    = 4 << 20
+	MaxOpenProposals = 1024
+	MaxOpenBytes     = 4 << 20
 )
 
 // MaxKeySize is the size in bytes of the longest idempotency key.
 const MaxKeySize = 32
 
-// A Request is a request with the votes that the log has applied.
-type Request struct {
-	ID       module.RequestID
+// A Proposal is a proposal with the votes that the log has applied.
+type Proposal struct {
+	ID       module.ProposalID
 	Module   string
 	Author   module.MemberID // empty for a draft
 	Body     []byte          // shared with the state; must not be modified
@@ -30,10 +30,10 @@ type Request struct {
 	Yes, No []module.MemberID // in the order of the committee
 }
 
-// An Outcome is the way in which a request has ended.
+// An Outcome is the way in which a proposal has ended.
 type Outcome string
 
-// The outcomes of a request.
+// The outcomes of a proposal.
 const (
 	Approved  Outcome = "approved"  // t members voted yes
 	Refused   Outcome = "refused"   // n-t+1 members voted no
@@ -43,9 +43,9 @@ const (
 
 const stillOpen = ""
 
-// A request is an open request with its votes. Only votes and the two flags change while it is open.
-type request struct {
-	id       module.RequestID
+// A proposal is an open proposal with its votes. Only votes and the two flags change while it is open.
+type proposal struct {
+	id       module.ProposalID
 	module   string          // is in force
 	author   module.MemberID // empty for a draft
 	key      string
@@ -55,19 +55,19 @@ type request struct {
 	// votes holds OpYes or OpNo for each member that has voted. Every key is in the committee.
 	votes map[module.MemberID]OpKind
 
-	// Both flags are false between entries, because the request is then removed.
+	// Both flags are false between entries, because the proposal is then removed.
 	isWithdrawn bool
 	isEnded     bool
 }
 
-func (r *request) isDraft() bool { return r.author == "" }
+func (r *proposal) isDraft() bool { return r.author == "" }
 
-func (r *request) proposal() module.Proposal {
-	return module.Proposal{Kind: module.Request, Body: slices.Clip(r.body.data), ID: r.id, Author: r.author}
+func (r *proposal) motion() module.Motion {
+	return module.Motion{Kind: module.Proposal, Body: slices.Clip(r.body.data), ID: r.id, Author: r.author}
 }
 
 // voters returns the members that have cast a vote, in the order of the committee. Vote 0 stands for none.
-func (r *request) voters(committee module.Committee, vote OpKind) []module.MemberID {
+func (r *proposal) voters(committee module.Committee, vote OpKind) []module.MemberID {
 	var ids []module.MemberID
 	for _, id := range committee.Members {
 		if r.votes[id] == vote {
@@ -77,15 +77,15 @@ func (r *request) voters(committee module.Committee, vote OpKind) []module.Membe
 	return ids
 }
 
-func (r *request) export(committee module.Committee) Request {
-	return Request{
+func (r *proposal) export(committee module.Committee) Proposal {
+	return Proposal{
 		ID: r.id, Module: r.module, Author: r.author, Body: slices.Clip(r.body.data), Key: r.key, Deadline: r.deadline,
 		Yes: r.voters(committee, OpYes), No: r.voters(committee, OpNo),
 	}
 }
 
-// outcome returns how the request ends under a committee, or stillOpen.
-func (r *request) outcome(committee module.Committee) Outcome {
+// outcome returns how the proposal ends under a committee, or stillOpen.
+func (r *proposal) outcome(committee module.Committee) Outcome {
 	yes := 0
 	for _, vote := range r.votes {
 		if vote == OpYes {
@@ -105,7 +105,7 @@ func (r *request) outcome(committee module.Committee) Outcome {
 	return stillOpen
 }
 
-func (r *request) form(c *codec.Codec, committee module.Committee) {
+func (r *proposal) form(c *codec.Codec, committee module.Committee) {
 	codec.Int(c, 8, &r.id)
 	codec.Bytes(c, 1, &r.module)
 	codec.Bytes(c, 1, &r.author)
@@ -124,29 +124,29 @@ func (r *request) form(c *codec.Codec, committee module.Committee) {
 	}
 }
 
-// A requestTable holds the open requests (R4).
-type requestTable struct {
-	// open is in ascending order of ID. Between entries, the outcome of every request is stillOpen.
-	open []*request
+// A proposalTable holds the open proposals (R4).
+type proposalTable struct {
+	// open is in ascending order of ID. Between entries, the outcome of every proposal is stillOpen.
+	open []*proposal
 
-	// byAuthor is an index of open. Each member is within its quota, and has no request twice.
-	byAuthor map[module.MemberID][]*request
+	// byAuthor is an index of open. Each member is within its quota, and has no proposal twice.
+	byAuthor map[module.MemberID][]*proposal
 
-	// parts holds the beginning of the large request that a member is sending. Every key is in the committee, and every
-	// value has at least one chunk. These bytes count toward the member's quota.
+	// parts holds the beginning of the large proposal that a member is sending. Every key is in the committee, and
+	// every value has at least one chunk. These bytes count toward the member's quota.
 	parts map[module.MemberID]*chunked
 
-	// lastID is the number of requests that were ever opened.
-	lastID module.RequestID
+	// lastID is the number of proposals that were ever opened.
+	lastID module.ProposalID
 }
 
-func newRequestTable() requestTable {
-	return requestTable{byAuthor: make(map[module.MemberID][]*request), parts: make(map[module.MemberID]*chunked)}
+func newProposalTable() proposalTable {
+	return proposalTable{byAuthor: make(map[module.MemberID][]*proposal), parts: make(map[module.MemberID]*chunked)}
 }
 
-// find returns a request that is open and not withdrawn, or nil.
-func (t *requestTable) find(id module.RequestID) *request {
-	byID := func(r *request, id module.RequestID) int { return cmp.Compare(r.id, id) }
+// find returns a proposal that is open and not withdrawn, or nil.
+func (t *proposalTable) find(id module.ProposalID) *proposal {
+	byID := func(r *proposal, id module.ProposalID) int { return cmp.Compare(r.id, id) }
 	i, found := slices.BinarySearchFunc(t.open, id, byID)
 	if !found || t.open[i].isWithdrawn || t.open[i].isEnded {
 		return nil
@@ -154,17 +154,17 @@ func (t *requestTable) find(id module.RequestID) *request {
 	return t.open[i]
 }
 
-// fits reports whether one more request of a size is within an author's quota.
-func (t *requestTable) fits(author module.MemberID, size int) bool {
+// fits reports whether one more proposal of a size is within an author's quota.
+func (t *proposalTable) fits(author module.MemberID, size int) bool {
 	for _, r := range t.byAuthor[author] {
 		size += len(r.body.data)
 	}
-	return len(t.byAuthor[author]) < MaxOpenRequests && size <= MaxOpenBytes
+	return len(t.byAuthor[author]) < MaxOpenProposals && size <= MaxOpenBytes
 }
 
-// admits returns ErrOverQuota if r exceeds its author's quota. If r conflicts with an open request, admits returns the
-// ID of that request with ErrAlreadyOpen or ErrKeyInUse.
-func (t *requestTable) admits(r *request) (module.RequestID, error) {
+// admits returns ErrOverQuota if r exceeds its author's quota. If r conflicts with an open proposal, admits returns the
+// ID of that proposal with ErrAlreadyOpen or ErrKeyInUse.
+func (t *proposalTable) admits(r *proposal) (module.ProposalID, error) {
 	for _, other := range t.byAuthor[r.author] {
 		switch {
 		case other.isWithdrawn || other.key != r.key:
@@ -180,8 +180,8 @@ func (t *requestTable) admits(r *request) (module.RequestID, error) {
 	return 0, nil
 }
 
-// add gives a request its number and opens it.
-func (t *requestTable) add(r *request) {
+// add gives a proposal its number and opens it.
+func (t *proposalTable) add(r *proposal) {
 	t.lastID++
 	r.id = t.lastID
 	r.votes = make(map[module.MemberID]OpKind)
@@ -189,9 +189,9 @@ func (t *requestTable) add(r *request) {
 	t.byAuthor[r.author] = append(t.byAuthor[r.author], r)
 }
 
-// takeParts removes the parts of a large request that author has sent so far, and returns them if there are exactly
-// count parts. A count of 0 starts a new request.
-func (t *requestTable) takeParts(author module.MemberID, count int) (chunked, error) {
+// takeParts removes the parts of a large proposal that author has sent so far, and returns them if there are exactly
+// count parts. A count of 0 starts a new proposal.
+func (t *proposalTable) takeParts(author module.MemberID, count int) (chunked, error) {
 	sent := t.parts[author]
 	delete(t.parts, author)
 	switch {
@@ -203,8 +203,8 @@ func (t *requestTable) takeParts(author module.MemberID, count int) (chunked, er
 	return *sent, nil
 }
 
-// addPart stores the next part of an author's request. After an error the author must begin anew.
-func (t *requestTable) addPart(author module.MemberID, p part) error {
+// addPart stores the next part of an author's proposal. After an error the author must begin anew.
+func (t *proposalTable) addPart(author module.MemberID, p part) error {
 	sent, err := t.takeParts(author, p.index)
 	if err != nil {
 		return err
@@ -218,7 +218,7 @@ func (t *requestTable) addPart(author module.MemberID, p part) error {
 }
 
 // answer executes a vote or a withdrawal.
-func (t *requestTable) answer(from module.MemberID, kind OpKind, id module.RequestID) error {
+func (t *proposalTable) answer(from module.MemberID, kind OpKind, id module.ProposalID) error {
 	switch r := t.find(id); {
 	case r == nil:
 		return ErrNotOpen
@@ -232,21 +232,21 @@ func (t *requestTable) answer(from module.MemberID, kind OpKind, id module.Reque
 	return nil
 }
 
-// endsAny reports whether the votes in commands would end a request. It changes nothing.
-func (t *requestTable) endsAny(commands []Command, committee module.Committee) bool {
-	copies := make(map[*request]*request)
+// endsAny reports whether the votes in commands would end a proposal. It changes nothing.
+func (t *proposalTable) endsAny(commands []Command, committee module.Committee) bool {
+	copies := make(map[*proposal]*proposal)
 	for _, cmd := range commands {
 		for _, op := range cmd.Ops {
 			if !op.isVote() {
 				continue
 			}
-			id, ok := op.request()
+			id, ok := op.proposal()
 			r := t.find(id)
 			if !ok || r == nil {
 				continue
 			}
 			if copies[r] == nil {
-				copies[r] = &request{author: r.author, votes: maps.Clone(r.votes)}
+				copies[r] = &proposal{author: r.author, votes: maps.Clone(r.votes)}
 			}
 			copies[r].votes[committee.Members[cmd.Author]] = op.Kind
 			if copies[r].outcome(committee) != stillOpen {
@@ -257,9 +257,9 @@ func (t *requestTable) endsAny(commands []Command, committee module.Committee) b
 	return false
 }
 
-// dropEnded removes the requests that have ended, and rebuilds the index.
-func (t *requestTable) dropEnded() {
-	t.open = slices.DeleteFunc(t.open, func(r *request) bool { return r.isEnded })
+// dropEnded removes the proposals that have ended, and rebuilds the index.
+func (t *proposalTable) dropEnded() {
+	t.open = slices.DeleteFunc(t.open, func(r *proposal) bool { return r.isEnded })
 	clear(t.byAuthor)
 	for _, r := range t.open {
 		t.byAuthor[r.author] = append(t.byAuthor[r.author], r)
@@ -267,28 +267,28 @@ func (t *requestTable) dropEnded() {
 }
 
 // forgetDeparted removes the votes and the parts of everybody outside the committee (M6).
-func (t *requestTable) forgetDeparted(committee module.Committee) {
+func (t *proposalTable) forgetDeparted(committee module.Committee) {
 	maps.DeleteFunc(t.parts, func(id module.MemberID, _ *chunked) bool { return !committee.Has(id) })
 	for _, r := range t.open {
 		maps.DeleteFunc(r.votes, func(id module.MemberID, _ OpKind) bool { return !committee.Has(id) })
 	}
 }
 
-// inTurn returns the open requests: the oldest of each author, then the second oldest of each, and so on.
-func (t *requestTable) inTurn() []*request {
-	turn := make(map[module.RequestID]int)
-	for _, requests := range t.byAuthor {
-		for i, r := range requests {
+// inTurn returns the open proposals: the oldest of each author, then the second oldest of each, and so on.
+func (t *proposalTable) inTurn() []*proposal {
+	turn := make(map[module.ProposalID]int)
+	for _, proposals := range t.byAuthor {
+		for i, r := range proposals {
 			turn[r.id] = i
 		}
 	}
 	ordered := slices.Clone(t.open)
-	slices.SortStableFunc(ordered, func(a, b *request) int { return cmp.Compare(turn[a.id], turn[b.id]) })
+	slices.SortStableFunc(ordered, func(a, b *proposal) int { return cmp.Compare(turn[a.id], turn[b.id]) })
 	return ordered
 }
 
-// bodies returns the content of the open requests and of the requests that are being sent.
-func (t *requestTable) bodies() []*chunked {
+// bodies returns the content of the open proposals and of the proposals that are being sent.
+func (t *proposalTable) bodies() []*chunked {
 	var bodies []*chunked
 	for _, r := range t.open {
 		bodies = append(bodies, &r.body)
@@ -299,14 +299,14 @@ func (t *requestTable) bodies() []*chunked {
 	return bodies
 }
 
-// form describes the table without the content of the requests, for which the hashes of their chunks stand.
-func (t *requestTable) form(c *codec.Codec, committee module.Committee) {
+// form describes the table without the content of the proposals, for which the hashes of their chunks stand.
+func (t *proposalTable) form(c *codec.Codec, committee module.Committee) {
 	if c.Reading() {
-		*t = newRequestTable()
+		*t = newProposalTable()
 		defer t.dropEnded()
 	}
 	codec.Int(c, 8, &t.lastID)
-	codec.List(c, 4, &t.open, func(r **request) { codec.New(c, r).form(c, committee) })
+	codec.List(c, 4, &t.open, func(r **proposal) { codec.New(c, r).form(c, committee) })
 	for _, id := range committee.Members {
 		sent := cmp.Or(t.parts[id], new(chunked))
 		sent.form(c)

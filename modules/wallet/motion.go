@@ -11,13 +11,13 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Errors for statements and proposals that the module refuses.
+// Errors for statements and motions that the module refuses.
 var (
-	ErrMalformed = errors.New("wallet: malformed statement or proposal")
-	ErrStale     = errors.New("wallet: the proposal is out of date")
+	ErrMalformed = errors.New("wallet: malformed statement or motion")
+	ErrStale     = errors.New("wallet: the motion is out of date")
 )
 
-// An Action is the kind of a request to this module. Members vote on these requests only when their operators do.
+// An Action is the kind of a proposal to this module. Members vote on these proposals only when their operators do.
 type Action uint8
 
 const (
@@ -32,8 +32,8 @@ const (
 	Bump
 )
 
-// A Request is the content of a request to this module.
-type Request struct {
+// A Proposal is the content of a proposal to this module.
+type Proposal struct {
 	Action Action
 
 	// Payment is the payment to abandon or to bump.
@@ -47,7 +47,7 @@ type Request struct {
 	TxID chainhash.Hash
 }
 
-func (r *Request) form(c *codec.Codec) {
+func (r *Proposal) form(c *codec.Codec) {
 	codec.Int(c, 1, &r.Action)
 	switch r.Action {
 	case Abandon:
@@ -63,27 +63,27 @@ func (r *Request) form(c *codec.Codec) {
 	}
 }
 
-// AbandonRequest encodes the request to abandon a payment.
-func AbandonRequest(id PaymentID) []byte {
-	return codec.Write((&Request{Action: Abandon, Payment: id}).form)
+// AbandonProposal encodes the proposal to abandon a payment.
+func AbandonProposal(id PaymentID) []byte {
+	return codec.Write((&Proposal{Action: Abandon, Payment: id}).form)
 }
 
-// ResumeRequest encodes the request to resume spending. txid must be that of the last element of
+// ResumeProposal encodes the proposal to resume spending. txid must be that of the last element of
 // [Module.UnknownSpends].
-func ResumeRequest(txid chainhash.Hash) []byte {
-	return codec.Write((&Request{Action: Resume, TxID: txid}).form)
+func ResumeProposal(txid chainhash.Hash) []byte {
+	return codec.Write((&Proposal{Action: Resume, TxID: txid}).form)
 }
 
-// BumpRequest encodes the request to bump a payment to the fee rate rate, which must be positive.
-func BumpRequest(id PaymentID, rate bitcoin.SatPerKWU) []byte {
-	return codec.Write((&Request{Action: Bump, Payment: id, Rate: rate}).form)
+// BumpProposal encodes the proposal to bump a payment to the fee rate rate, which must be positive.
+func BumpProposal(id PaymentID, rate bitcoin.SatPerKWU) []byte {
+	return codec.Write((&Proposal{Action: Bump, Payment: id, Rate: rate}).form)
 }
 
-// ParseRequest decodes a request, or returns ErrMalformed.
-func ParseRequest(body []byte) (Request, error) {
-	var r Request
+// ParseProposal decodes a proposal, or returns ErrMalformed.
+func ParseProposal(body []byte) (Proposal, error) {
+	var r Proposal
 	if !codec.Read(body, r.form) {
-		return Request{}, ErrMalformed
+		return Proposal{}, ErrMalformed
 	}
 	return r, nil
 }
@@ -102,14 +102,14 @@ func (f *bumpFinding) form(c *codec.Codec) {
 	codec.Int(c, 2, &f.attempts)
 }
 
-// Check returns an error if a proposal cannot take effect now.
-func (m *Module) Check(_ module.View, p module.Proposal) error {
+// Check returns an error if a motion cannot take effect now.
+func (m *Module) Check(_ module.View, p module.Motion) error {
 	_, err := m.prepare(p)
 	return err
 }
 
 // Decide bumps a fee, abandons a payment, or resumes spending after an unknown spend.
-func (m *Module) Decide(env module.Env, p module.Proposal) error {
+func (m *Module) Decide(env module.Env, p module.Motion) error {
 	execute, err := m.prepare(p)
 	if err == nil {
 		execute(env)
@@ -117,14 +117,14 @@ func (m *Module) Decide(env module.Env, p module.Proposal) error {
 	return err
 }
 
-// prepare checks a proposal, and returns the function that executes it.
-func (m *Module) prepare(p module.Proposal) (func(module.Env), error) {
+// prepare checks a motion, and returns the function that executes it.
+func (m *Module) prepare(p module.Motion) (func(module.Env), error) {
 	var f bumpFinding
-	var r Request
+	var r Proposal
 	switch {
 	case p.Kind == module.Finding && codec.Read(p.Body, f.form):
 		return m.prepareBump(f)
-	case p.Kind != module.Request || !codec.Read(p.Body, r.form):
+	case p.Kind != module.Proposal || !codec.Read(p.Body, r.form):
 		return nil, ErrMalformed
 	case r.Action == Abandon:
 		return m.prepareAbandon(r.Payment)
@@ -143,7 +143,7 @@ func (m *Module) prepareBump(f bumpFinding) (func(module.Env), error) {
 	return func(env module.Env) { m.owners[p.Owner].Attempted(env, m.add(env, p, next)) }, err
 }
 
-func (m *Module) prepareRequestedBump(r Request) (func(module.Env), error) {
+func (m *Module) prepareRequestedBump(r Proposal) (func(module.Env), error) {
 	p, ok := m.Payment(r.Payment)
 	if !ok {
 		return nil, fmt.Errorf("%w %d", ErrUnknownPayment, r.Payment)

@@ -25,16 +25,16 @@ func steadyStage(tb testing.TB) *stage {
 func TestNewKeyMakesOnlySignerKeysWithPlainNames(t *testing.T) {
 	s := newStage(t)
 	for _, name := range []string{"a", "7", "treasury", "ca/root-2.pem_", strings.Repeat("x", MaxName)} {
-		s.want(fmt.Sprintf("NewKey(%q)", name), s.request(9, NewKeyRequest(name, Bitcoin)), nil)
+		s.want(fmt.Sprintf("NewKey(%q)", name), s.proposal(9, NewKeyProposal(name, Bitcoin)), nil)
 	}
 	bad := []string{"", "treasury/", "treasury/9", "Ssh", "a b", "a\nb", "ѕsh", "-a", strings.Repeat("x", 256+1)}
 	for _, name := range bad {
-		s.want(fmt.Sprintf("NewKey(%q)", name), s.request(9, NewKeyRequest(name, Bitcoin)), ErrName)
+		s.want(fmt.Sprintf("NewKey(%q)", name), s.proposal(9, NewKeyProposal(name, Bitcoin)), ErrName)
 	}
-	s.want("NewKey in suite 9", s.request(9, NewKeyRequest("b", 9)), ErrSuite)
-	s.want("NewKey for a live name", s.request(9, NewKeyRequest("ssh", Bitcoin)), ErrExists)
-	s.want("NewKey for a queued name", s.request(9, NewKeyRequest("a", rfc9591.P256)), ErrExists)
-	s.want("NewKey as a finding", s.find(NewKeyRequest("b", Bitcoin)), ErrMalformed)
+	s.want("NewKey in suite 9", s.proposal(9, NewKeyProposal("b", 9)), ErrSuite)
+	s.want("NewKey for a live name", s.proposal(9, NewKeyProposal("ssh", Bitcoin)), ErrExists)
+	s.want("NewKey for a queued name", s.proposal(9, NewKeyProposal("a", rfc9591.P256)), ErrExists)
+	s.want("NewKey as a finding", s.find(NewKeyProposal("b", Bitcoin)), ErrMalformed)
 
 	kinds := protocols.Map(s.state.Keys(), func(key Key) string { return key.Name + ": " + key.Kind.String() })
 	if want := []string{"treasury/1: treasury", "ssh: signer"}; !slices.Equal(kinds, want) {
@@ -49,11 +49,11 @@ func TestOnlySignerKeysCountTowardsTheLimit(t *testing.T) {
 		s.state.keys = append(s.state.keys, Key{Name: fmt.Sprint(TreasuryPrefix, committee), Kind: Treasury})
 	}
 	for i := 1; i < MaxKeys; i++ { // The key "ssh" is the first.
-		s.want("NewKey below the limit", s.request(9, NewKeyRequest(fmt.Sprint("key", i), Bitcoin)), nil)
+		s.want("NewKey below the limit", s.proposal(9, NewKeyProposal(fmt.Sprint("key", i), Bitcoin)), nil)
 	}
-	s.want("NewKey at the limit", s.request(9, NewKeyRequest("more", Bitcoin)), ErrLimit)
-	s.want("Retire", s.request(9, RetireRequest("ssh")), nil)
-	s.want("NewKey after Retire", s.request(9, NewKeyRequest("more", Bitcoin)), nil)
+	s.want("NewKey at the limit", s.proposal(9, NewKeyProposal("more", Bitcoin)), ErrLimit)
+	s.want("Retire", s.proposal(9, RetireProposal("ssh")), nil)
+	s.want("NewKey after Retire", s.proposal(9, NewKeyProposal("more", Bitcoin)), nil)
 }
 
 type userFunc func(Key) error
@@ -63,30 +63,30 @@ func (f userFunc) InUse(key Key) error { return f(key) }
 // TestRetireIsRefusedForKeysInUse checks rule K8.
 func TestRetireIsRefusedForKeysInUse(t *testing.T) {
 	s := newStage(t)
-	s.want("Retire during a reconfiguration", s.request(9, RetireRequest("ssh")), ErrResharing)
+	s.want("Retire during a reconfiguration", s.proposal(9, RetireProposal("ssh")), ErrResharing)
 
 	s = steadyStage(t)
-	s.want("Retire of an unknown key", s.request(9, RetireRequest("nothing")), ErrUnknown)
-	s.want("Retire of the current key", s.request(9, RetireRequest("treasury/1")), ErrInUse)
-	s.want("Retire of the next key", s.request(9, RetireRequest("treasury/2")), ErrInUse)
+	s.want("Retire of an unknown key", s.proposal(9, RetireProposal("nothing")), ErrUnknown)
+	s.want("Retire of the current key", s.proposal(9, RetireProposal("treasury/1")), ErrInUse)
+	s.want("Retire of the next key", s.proposal(9, RetireProposal("treasury/2")), ErrInUse)
 	s.want("the key proof", s.apply(0, s.keyProof.encode()), nil)
-	s.want("Retire of the new current key", s.request(9, RetireRequest("treasury/2")), ErrInUse)
+	s.want("Retire of the new current key", s.proposal(9, RetireProposal("treasury/2")), ErrInUse)
 
 	utxos := errors.New("it holds funds")
 	veto := utxos
 	s.state.AddUser(userFunc(func(Key) error { return veto }))
-	s.want("Retire of a key with UTXOs", s.request(9, RetireRequest("treasury/1")), utxos)
+	s.want("Retire of a key with UTXOs", s.proposal(9, RetireProposal("treasury/1")), utxos)
 	veto = nil
-	s.want("Retire of an empty old key", s.request(9, RetireRequest("treasury/1")), nil)
-	s.want("Retire again", s.request(10, RetireRequest("treasury/1")), ErrUnknown)
+	s.want("Retire of an empty old key", s.proposal(9, RetireProposal("treasury/1")), nil)
+	s.want("Retire again", s.proposal(10, RetireProposal("treasury/1")), ErrUnknown)
 }
 
-// TestOldRetireRequestSparesANewKeyOfThatName checks rule K8.
-func TestOldRetireRequestSparesANewKeyOfThatName(t *testing.T) {
+// TestOldRetireProposalSparesANewKeyOfThatName checks rule K8.
+func TestOldRetireProposalSparesANewKeyOfThatName(t *testing.T) {
 	s := steadyStage(t)
-	s.state.keys[s.state.indexOfName("ssh")].request = 7
-	s.want("Retire that was opened before NewKey", s.request(6, RetireRequest("ssh")), ErrUnknown)
-	s.want("Retire that was opened after NewKey", s.request(8, RetireRequest("ssh")), nil)
+	s.state.keys[s.state.indexOfName("ssh")].proposal = 7
+	s.want("Retire that was opened before NewKey", s.proposal(6, RetireProposal("ssh")), ErrUnknown)
+	s.want("Retire that was opened after NewKey", s.proposal(8, RetireProposal("ssh")), nil)
 }
 
 // TestRetiredKeyIsNotInherited checks rule K8: only operators retire a key. Its neighbours in the record keep working,
@@ -94,13 +94,13 @@ func TestOldRetireRequestSparesANewKeyOfThatName(t *testing.T) {
 func TestRetiredKeyIsNotInherited(t *testing.T) {
 	c := found(t, 2)
 	retired, kept := c.newKey("a", Bitcoin), c.newKey("b", Bitcoin)
-	c.decide(membership.Name, membership.RotateRequest())
+	c.decide(membership.Name, membership.RotateProposal())
 	c.waitUsable("treasury/2")
 
 	n := c.witness()
-	id := c.open(n, Name, RetireRequest("a"))
-	if c.Run(20 * second); len(n.replica.Requests()) != 1 || len(n.local(Name).Requests()[0].Yes) != 0 {
-		t.Fatalf("requests = %+v, want one without votes", n.local(Name).Requests())
+	id := c.open(n, Name, RetireProposal("a"))
+	if c.Run(20 * second); len(n.replica.Proposals()) != 1 || len(n.local(Name).Proposals()[0].Yes) != 0 {
+		t.Fatalf("proposals = %+v, want one without votes", n.local(Name).Proposals())
 	}
 	if err := c.approve(id); err != nil {
 		t.Fatalf("Retire: %v", err)
@@ -110,7 +110,7 @@ func TestRetiredKeyIsNotInherited(t *testing.T) {
 	}
 	c.mustSign(kept)
 
-	c.decide(membership.Name, membership.RotateRequest())
+	c.decide(membership.Name, membership.RotateProposal())
 	c.waitUsable("treasury/3")
 	c.mustSign(kept)
 	if got := eventsOf[CeremonyStarted](n.member); got[len(got)-1].Inherited != 3 {
@@ -123,15 +123,15 @@ func TestRetiredKeyIsNotInherited(t *testing.T) {
 
 func TestDescribeShowsNameAndSuite(t *testing.T) {
 	var r Reactor
-	for want, request := range map[string][]byte{
-		`make the bitcoin signer key "a"`:                                  NewKeyRequest("a", Bitcoin),
-		`make the ed25519 signer key "b"`:                                  NewKeyRequest("b", rfc9591.Ed25519),
-		`retire the key "c", which later committees will be unable to use`: RetireRequest("c"),
+	for want, proposal := range map[string][]byte{
+		`make the bitcoin signer key "a"`:                                  NewKeyProposal("a", Bitcoin),
+		`make the ed25519 signer key "b"`:                                  NewKeyProposal("b", rfc9591.Ed25519),
+		`retire the key "c", which later committees will be unable to use`: RetireProposal("c"),
 	} {
-		if got := r.Describe(request); got != want {
+		if got := r.Describe(proposal); got != want {
 			t.Errorf("Describe = %q, want %q", got, want)
 		}
-		if err := r.Review(nil, module.Proposal{Body: request}); !errors.Is(err, module.ErrUndecided) {
+		if err := r.Review(nil, module.Motion{Body: proposal}); !errors.Is(err, module.ErrUndecided) {
 			t.Errorf("Review(%s) = %v, want ErrUndecided", want, err)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// TestLargeRequestArrivesInParts checks rule R4: a request of any size up to the quota is opened once and whole.
-func TestLargeRequestArrivesInParts(t *testing.T) {
+// TestLargeProposalArrivesInParts checks rule R4: a proposal of any size up to the quota is opened once and whole.
+func TestLargeProposalArrivesInParts(t *testing.T) {
 	for _, size := range []int{0, chunkSize, chunkSize + 1, 2 * chunkSize, MaxOpenBytes} {
 		s := newTestState(t)
 		body := filler("body", size)
@@ -23,9 +23,9 @@ func TestLargeRequestArrivesInParts(t *testing.T) {
 			events = append(events, apply(t, s, opsByAuthor{0: {op}})...)
 		}
 		if got := eventsOf[Opened](events); len(got) != 1 || !bytes.Equal(got[0].Body, body) {
-			t.Errorf("%d bytes: %d requests, want one with that body", size, len(got))
+			t.Errorf("%d bytes: %d proposals, want one with that body", size, len(got))
 		}
-		if got := len(s.requests.parts); got != 0 {
+		if got := len(s.proposals.parts); got != 0 {
 			t.Errorf("%d bytes: %d authors with parts left, want 0", size, got)
 		}
 	}
@@ -63,9 +63,9 @@ func TestPartsMustBeCompleteAndWithinQuota(t *testing.T) {
 	}
 }
 
-// TestLargeRequestSurvivesSwitch checks rules R4, R8 and M6: a request that is sent more slowly than its author would
+// TestLargeProposalSurvivesSwitch checks rules R4, R8 and M6: a proposal that is sent more slowly than its author would
 // like neither delays that author's acknowledgement nor is lost at the switch.
-func TestLargeRequestSurvivesSwitch(t *testing.T) {
+func TestLargeProposalSurvivesSwitch(t *testing.T) {
 	c := newCluster(t, 5, 1)
 	c.startAll()
 	body := filler("body", 11*chunkSize)
@@ -75,33 +75,33 @@ func TestLargeRequestSurvivesSwitch(t *testing.T) {
 	c.leave(4)
 	c.waitCommittee(0, 1, 2, 3)
 	if c.members[0].tickets[ticket] {
-		t.Fatal("the request was complete before the switch, want it under way")
+		t.Fatal("the proposal was complete before the switch, want it under way")
 	}
 	result := c.confirmed(0, ticket)
-	if got := c.Nodes[0].M.Requests(); result.Err != nil || len(got) != 1 || !bytes.Equal(got[0].Body, body) {
-		t.Errorf("result = %v with %d open requests, want one with the whole body", result.Err, len(got))
+	if got := c.Nodes[0].M.Proposals(); result.Err != nil || len(got) != 1 || !bytes.Equal(got[0].Body, body) {
+		t.Errorf("result = %v with %d open proposals, want one with the whole body", result.Err, len(got))
 	}
 }
 
-// TestDraftIsVotedOnLikeAnyRequest checks rules R4 and M6: a draft has no author, outlives a switch, and can be
+// TestDraftIsVotedOnLikeAnyProposal checks rules R4 and M6: a draft has no author, outlives a switch, and can be
 // withdrawn only by its module.
-func TestDraftIsVotedOnLikeAnyRequest(t *testing.T) {
-	yes := func(id module.RequestID) []Op { return []Op{requestOp(OpYes, id)} }
+func TestDraftIsVotedOnLikeAnyProposal(t *testing.T) {
+	yes := func(id module.ProposalID) []Op { return []Op{proposalOp(OpYes, id)} }
 	ack := []Op{statementOp(rosterName, rosterMessage{op: opAck, occasion: 1}.encode())}
-	type outcomes = map[module.RequestID]Outcome
+	type outcomes = map[module.ProposalID]Outcome
 	tests := []struct {
 		name    string
-		entries []opsByAuthor // after draft 1 and member 1's request 2 to the vault
+		entries []opsByAuthor // after draft 1 and member 1's proposal 2 to the vault
 		want    outcomes
 	}{
 		{"approved", []opsByAuthor{{0: yes(1), 1: yes(1), 2: yes(1)}}, outcomes{1: Approved}},
 		{"withdrawn in EndEntry", []opsByAuthor{{0: {vaultOp(vaultWithdraw, "\x01")}}}, outcomes{1: Withdrawn}},
-		{"a member withdraws the draft", []opsByAuthor{{0: {requestOp(OpWithdraw, 1)}}}, nil},
-		{"the module withdraws a request", []opsByAuthor{{0: {vaultOp(vaultWithdraw, "\x02")}}}, nil},
+		{"a member withdraws the draft", []opsByAuthor{{0: {proposalOp(OpWithdraw, 1)}}}, nil},
+		{"the module withdraws a proposal", []opsByAuthor{{0: {vaultOp(vaultWithdraw, "\x02")}}}, nil},
 		{
 			name: "the member that caused it departs",
 			entries: []opsByAuthor{
-				{1: {openOp(rosterName, removeRequest(idOf(0)))}},
+				{1: {openOp(rosterName, removeProposal(idOf(0)))}},
 				{1: yes(3), 2: yes(3), 3: yes(3)}, {1: ack, 2: ack, 3: ack}, {},
 			},
 			want: outcomes{3: Approved},
@@ -126,14 +126,14 @@ func TestDraftIsVotedOnLikeAnyRequest(t *testing.T) {
 	}
 }
 
-// TestEventsDescribeRequest checks rules R4 and R6: the events and lists carry all that the author gave, and the
+// TestEventsDescribeProposal checks rules R4 and R6: the events and lists carry all that the author gave, and the
 // voters.
-func TestEventsDescribeRequest(t *testing.T) {
+func TestEventsDescribeProposal(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
 	options := OpenOptions{Deadline: startDate + int64(hour), Approve: true, Key: "order 17"}
-	id := c.confirmed(1, c.must(c.Nodes[1].M.Open(c.Now, vaultName, []byte("body"), options))).Request
-	want := Request{
+	id := c.confirmed(1, c.must(c.Nodes[1].M.Open(c.Now, vaultName, []byte("body"), options))).Proposal
+	want := Proposal{
 		ID: 1, Module: vaultName, Author: idOf(1), Body: []byte("body"), Key: options.Key, Deadline: options.Deadline,
 		Yes: []module.MemberID{idOf(1)},
 	}
@@ -143,13 +143,13 @@ func TestEventsDescribeRequest(t *testing.T) {
 	c.vote(id, false, 0)
 	c.Run(5 * second)
 	want.No = []module.MemberID{idOf(0)}
-	if got := c.Nodes[2].M.Requests(); !reflect.DeepEqual(got, []Request{want}) {
-		t.Errorf("Requests() = %+v, want %+v", got, want)
+	if got := c.Nodes[2].M.Proposals(); !reflect.DeepEqual(got, []Proposal{want}) {
+		t.Errorf("Proposals() = %+v, want %+v", got, want)
 	}
-	proposal := module.Proposal{Kind: module.Request, Body: want.Body, ID: id, Author: want.Author}
-	own, other := c.Nodes[2].M.Local(c.Now, vaultName).Requests(), c.Nodes[2].M.Local(c.Now, payoutName).Requests()
-	if !reflect.DeepEqual(own, []module.OpenRequest{{Proposal: proposal, Yes: want.Yes, No: want.No}}) || other != nil {
-		t.Errorf("requests that the vault and another module see = %+v and %+v, want only the first", own, other)
+	proposal := module.Motion{Kind: module.Proposal, Body: want.Body, ID: id, Author: want.Author}
+	own, other := c.Nodes[2].M.Local(c.Now, vaultName).Proposals(), c.Nodes[2].M.Local(c.Now, payoutName).Proposals()
+	if !reflect.DeepEqual(own, []module.OpenProposal{{Motion: proposal, Yes: want.Yes, No: want.No}}) || other != nil {
+		t.Errorf("proposals that the vault and another module see = %+v and %+v, want only the first", own, other)
 	}
 	if got, want := c.wantWait(2, WaitVotes).Members, c.founders.Members[2:]; !slices.Equal(got, want) {
 		t.Errorf("members that owe a vote = %q, want %q", got, want)
@@ -159,7 +159,7 @@ func TestEventsDescribeRequest(t *testing.T) {
 	c.waitEnded(id, Approved)
 	want.Yes = c.founders.Members[1:]
 	events := c.members[0].events
-	ended := Ended{Request: want, Outcome: Approved}
+	ended := Ended{Proposal: want, Outcome: Approved}
 	at := slices.IndexFunc(events, func(e module.Event) bool { return reflect.DeepEqual(e, ended) })
 	if at < 0 {
 		t.Fatalf("Ended = %+v, want %+v", eventsOf[Ended](events), want)
@@ -169,17 +169,17 @@ func TestEventsDescribeRequest(t *testing.T) {
 	}
 }
 
-// TestDeadlineTurnsVotesIntoNo checks rule R4: from its deadline on all members vote against a request, and their
+// TestDeadlineTurnsVotesIntoNo checks rule R4: from its deadline on all members vote against a proposal, and their
 // operators cannot approve it.
 func TestDeadlineTurnsVotesIntoNo(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
 	options := OpenOptions{Deadline: startDate + int64(c.Now+minute), Approve: true}
-	id := c.confirmed(0, c.must(c.Nodes[0].M.Open(c.Now, vaultName, nil, options))).Request
+	id := c.confirmed(0, c.must(c.Nodes[0].M.Open(c.Now, vaultName, nil, options))).Proposal
 	c.vote(id, true, 1)
 	c.Run(protocols.Time(options.Deadline-startDate) - c.Now - 1)
-	if got := c.Nodes[0].M.Requests(); len(got) != 1 || len(got[0].Yes) != 2 {
-		t.Fatalf("requests just before the deadline = %+v, want one with two approvals", got)
+	if got := c.Nodes[0].M.Proposals(); len(got) != 1 || len(got[0].Yes) != 2 {
+		t.Fatalf("proposals just before the deadline = %+v, want one with two approvals", got)
 	}
 	// This yes is still on its way at the deadline. The command that carries it must end with a no.
 	c.intercept(2, func() { c.vote(id, true, 2) })
@@ -188,7 +188,7 @@ func TestDeadlineTurnsVotesIntoNo(t *testing.T) {
 		t.Errorf("Vote(yes) at the deadline = %v, want %v", err, ErrExpired)
 	}
 	c.Run(1)
-	want := []Op{requestOp(OpYes, id), requestOp(OpNo, id)}
+	want := []Op{proposalOp(OpYes, id), proposalOp(OpNo, id)}
 	if got := c.Nodes[2].M.seat.pending.Ops; !slices.Equal(got, want) {
 		t.Errorf("operations of the late voter = %q, want %q", got, want)
 	}
@@ -199,10 +199,10 @@ func TestDeadlineTurnsVotesIntoNo(t *testing.T) {
 	c.waitIdle()
 }
 
-// TestLifetimeSurvivesRestarts checks rule R4: a request expires after a week, although no process runs that long.
+// TestLifetimeSurvivesRestarts checks rule R4: a proposal expires after a week, although no process runs that long.
 func TestLifetimeSurvivesRestarts(t *testing.T) {
 	c := newCluster(t, 4, 1)
-	c.configure = func(_ int, cfg *Config) { cfg.RequestLifetime = 0 }
+	c.configure = func(_ int, cfg *Config) { cfg.ProposalLifetime = 0 }
 	c.startAll()
 	id := c.open(0, vaultName, nil)
 	for range 2 {
@@ -218,19 +218,19 @@ func TestLifetimeSurvivesRestarts(t *testing.T) {
 	c.waitEnded(id, Refused)
 	c.waitIdle()
 	if got := c.keys(0, recordSeen); len(got) > 0 {
-		t.Errorf("records of ended requests = %q, want none", got)
+		t.Errorf("records of ended proposals = %q, want none", got)
 	}
 }
 
 // TestWrongClockCastsNoVote checks rules R4 and E5: a wall clock that is wrong for a while, even from the start of the
-// process, neither changes a vote nor shortens the lifetime of a request.
+// process, neither changes a vote nor shortens the lifetime of a proposal.
 func TestWrongClockCastsNoVote(t *testing.T) {
 	const jump = int64(8 * 24 * hour)
 	c := newCluster(t, 4, 1)
 	skew, isConfirmed := -jump, false
 	c.configure = func(_ int, cfg *Config) {
 		date := cfg.Date
-		cfg.RequestLifetime = 0
+		cfg.ProposalLifetime = 0
 		cfg.Date = func() int64 { return date() + skew }
 		cfg.ConfirmedDate = func() int64 {
 			if !isConfirmed {
@@ -250,8 +250,8 @@ func TestWrongClockCastsNoVote(t *testing.T) {
 			c.start(i)
 		}
 		c.Run(minute)
-		if got := c.Nodes[0].M.Requests(); len(got) != 1 || len(got[0].No) > 0 {
-			t.Fatalf("requests after %+v = %+v, want one without a no vote", step, got)
+		if got := c.Nodes[0].M.Proposals(); len(got) != 1 || len(got[0].No) > 0 {
+			t.Fatalf("proposals after %+v = %+v, want one without a no vote", step, got)
 		}
 	}
 	if _, err := c.Nodes[1].M.Vote(c.Now, id, true); !errors.Is(err, ErrExpired) {
@@ -267,7 +267,7 @@ func TestForgerySkipsRestOfCommand(t *testing.T) {
 		t.Errorf("Skipped = %v, want %v", got, want)
 	}
 	if got := eventsOf[Opened](events); len(got) != 1 || string(got[0].Body) != "before" {
-		t.Errorf("Opened = %+v, want only the request before the forgery", got)
+		t.Errorf("Opened = %+v, want only the proposal before the forgery", got)
 	}
 }
 

@@ -11,14 +11,14 @@ import (
 
 // Sizes in bytes.
 const (
-	// MaxContext is the largest size of Request.Context, which a proposer attaches for the validators.
+	// MaxContext is the largest size of Proposal.Context, which a proposer attaches for the validators.
 	MaxContext = 16 << 10
 
 	// MaxPSBT is the largest size of a PSBT in its binary encoding.
 	MaxPSBT = 1 << 20
 )
 
-// An Action is the kind of a request to this module.
+// An Action is the kind of a proposal to this module.
 type Action uint8
 
 // The actions.
@@ -30,8 +30,8 @@ const (
 	Sweep                     // move UTXOs to the current key; only the module drafts it (T11)
 )
 
-// A Request is the content of a request to this module.
-type Request struct {
+// A Proposal is the content of a proposal to this module.
+type Proposal struct {
 	Action Action
 
 	// Reference names the payout of PayList, PayPSBT and Drop. It has 1 to bitcoin.MaxReference printable ASCII
@@ -56,7 +56,7 @@ type Request struct {
 	UTXOs []wire.OutPoint
 }
 
-func (r *Request) form(c *codec.Codec) {
+func (r *Proposal) form(c *codec.Codec) {
 	codec.Int(c, 1, &r.Action)
 	switch r.Action {
 	case PayList:
@@ -78,7 +78,7 @@ func (r *Request) form(c *codec.Codec) {
 	}
 }
 
-func (r *Request) formList(c *codec.Codec) {
+func (r *Proposal) formList(c *codec.Codec) {
 	var raw []byte
 	if !c.Reading() {
 		raw = r.List.Encode()
@@ -90,8 +90,8 @@ func (r *Request) formList(c *codec.Codec) {
 	}
 }
 
-// check validates the fields of a request without consulting the state.
-func (r *Request) check() error {
+// check validates the fields of a proposal without consulting the state.
+func (r *Proposal) check() error {
 	switch {
 	case r.Action == Watch:
 		return r.Quota.check()
@@ -107,15 +107,15 @@ func (r *Request) check() error {
 	return bitcoin.CheckReference(r.Reference)
 }
 
-func (r *Request) encode() ([]byte, error) {
+func (r *Proposal) encode() ([]byte, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
 	return codec.Write(r.form), nil
 }
 
-// ListReference returns the reference under which [PayoutRequest] queues list. That is the list's own reference, or the
-// list's ID in hexadecimal if it has no reference. So even a list without a reference is paid at most once.
+// ListReference returns the reference under which [PayoutProposal] queues list. That is the list's own reference, or
+// the list's ID in hexadecimal if it has no reference. So even a list without a reference is paid at most once.
 func ListReference(list bitcoin.PayoutList) string {
 	if list.Reference == "" {
 		return list.ID().String()
@@ -123,15 +123,15 @@ func ListReference(list bitcoin.PayoutList) string {
 	return list.Reference
 }
 
-// PayoutRequest encodes the request to pay a list that package bitcoin has made. See [Request] for the arguments.
-func PayoutRequest(list bitcoin.PayoutList, lastHeight bitcoin.Height, context []byte) ([]byte, error) {
+// PayoutProposal encodes the proposal to pay a list that package bitcoin has made. See [Proposal] for the arguments.
+func PayoutProposal(list bitcoin.PayoutList, lastHeight bitcoin.Height, context []byte) ([]byte, error) {
 	list.Reference = ListReference(list)
-	r := Request{Action: PayList, Reference: list.Reference, List: list, LastHeight: lastHeight, Context: context}
+	r := Proposal{Action: PayList, Reference: list.Reference, List: list, LastHeight: lastHeight, Context: context}
 	return r.encode()
 }
 
-// PSBTRequest encodes the request to sign and broadcast a PSBT. An empty reference stands for the txid.
-func PSBTRequest(reference string, packet *bitcoin.PSBT, context []byte) ([]byte, error) {
+// PSBTProposal encodes the request to sign and broadcast a PSBT. An empty reference stands for the txid.
+func PSBTProposal(reference string, packet *bitcoin.PSBT, context []byte) ([]byte, error) {
 	raw, err := packet.Bytes()
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
@@ -139,27 +139,27 @@ func PSBTRequest(reference string, packet *bitcoin.PSBT, context []byte) ([]byte
 	if reference == "" {
 		reference = packet.Tx().TxID()
 	}
-	r := Request{Action: PayPSBT, Reference: reference, PSBT: raw, Context: context}
+	r := Proposal{Action: PayPSBT, Reference: reference, PSBT: raw, Context: context}
 	return r.encode()
 }
 
-// DropRequest encodes the request to cancel the payout with a reference.
-func DropRequest(reference string) ([]byte, error) {
-	r := Request{Action: Drop, Reference: reference}
+// DropProposal encodes the proposal to cancel the payout with a reference.
+func DropProposal(reference string) ([]byte, error) {
+	r := Proposal{Action: Drop, Reference: reference}
 	return r.encode()
 }
 
-// WatchRequest encodes the request to increase the limits on addresses.
-func WatchRequest(quota Quota) ([]byte, error) {
-	r := Request{Action: Watch, Quota: quota}
+// WatchProposal encodes the proposal to increase the limits on addresses.
+func WatchProposal(quota Quota) ([]byte, error) {
+	r := Proposal{Action: Watch, Quota: quota}
 	return r.encode()
 }
 
-// ParseRequest decodes a request. The result refers to body. It does not decode a PSBT.
-func ParseRequest(body []byte) (Request, error) {
-	var r Request
+// ParseProposal decodes a proposal. The result refers to body. It does not decode a PSBT.
+func ParseProposal(body []byte) (Proposal, error) {
+	var r Proposal
 	if !codec.Read(body, r.form) {
-		return Request{}, ErrMalformed
+		return Proposal{}, ErrMalformed
 	}
 	return r, r.check()
 }
