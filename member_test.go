@@ -52,7 +52,9 @@ func TestRestoredMemberCatchesUpFromMembersThatItDoesNotKnow(t *testing.T) {
 	c.Stop("member1")
 	must(t, "back up", os.CopyFS(backup, os.DirFS(state)))
 	c.Start("member1")
-	invitation, err := c.Member(c.Replace("member2")).Invite(patient(t))
+	c.Replace("member2")
+	// The others must be able to decide alone, because the restore may erase a vote in the open slot (A10).
+	invitation, err := c.Member(c.Add()).Invite(patient(t))
 	must(t, "Invite", err)
 
 	c.Stop("member1")
