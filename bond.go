@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member/setup"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -17,7 +17,7 @@ import (
 // complete. A new member calls it before its admission, and gives the outpoint of its payment to the existing members;
 // see [WithDeposit]. The error can be [ErrNoBonds].
 func (m *Member) DepositAddress(ctx context.Context) (Payee, error) {
-	deposit, err := m.node.Bonds().DepositAddress(ctx, m.node.Card)
+	deposit, err := m.inner.Bonds().DepositAddress(ctx, m.inner.Card)
 	return Payee{Address: deposit.Address, Amount: deposit.Amount}, err
 }
 
@@ -68,6 +68,6 @@ type ExitTx struct {
 // it returns an error, such as [ErrNothingToExit], it has broadcast nothing. To find a refund, it scans the blocks
 // since the member's departure.
 func Exit(ctx context.Context, cfg Config, order ExitOrder) ([]ExitTx, error) {
-	exits, err := cfg.node().Exit(ctx, node.ExitOrder(order))
-	return protocols.Map(exits, func(exit node.ExitTx) ExitTx { return ExitTx(exit) }), hint.Inline(err)
+	exits, err := setup.Exit(ctx, cfg.member(), setup.ExitOrder(order))
+	return protocols.Map(exits, func(exit setup.ExitTx) ExitTx { return ExitTx(exit) }), hint.Inline(err)
 }

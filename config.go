@@ -2,14 +2,15 @@ package frostfed
 
 import (
 	"log/slog"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
 
-	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -40,19 +41,8 @@ type Config struct {
 	// federation has [Terms]. The member never closes it.
 	Chain chain.Backend
 
-	// ChainPoll is the interval at which the member polls its Bitcoin node for the chain tip. Zero means 5 seconds. A
-	// backend that is a chain.Notifier is also polled as soon as it announces a block.
-	ChainPoll time.Duration
-
-	// FeeMax is the highest fee rate that this member allows. The federation's cap is the highest rate that at least t
-	// members allow, and that cap applies to all members. Zero means 500 sat/vB; use bitcoin.PerVByte to convert.
-	FeeMax bitcoin.SatPerKWU
-
-	// Limits bound the spends that this member approves.
-	Limits Limits
-
-	// Pool is used if the federation runs a mining pool.
-	Pool PoolConfig
+	// Settings holds the member's limits and its other choices. Its fields can be set directly, as in cfg.FeeMax.
+	Settings
 
 	// Logger receives the member's log. Nil means no log.
 	Logger *slog.Logger
@@ -126,13 +116,11 @@ type Config struct {
 
 	// API adds further listeners: for callers with fewer rights, for the member's page, and for metrics.
 	API APIConfig
-
-	// RecoveryCopy is the path of a file outside Dir, preferably on another disk or machine. The member keeps a copy of
-	// its recovery file there. The members' secret seeds cannot spend anything without a current recovery file; see
-	// package recovery. A failure to write the copy does not stop the member: it is logged, and appears in the status
-	// of [Member.Client].
-	RecoveryCopy string
 }
+
+// Settings are a member's own choices: ChainPoll, FeeMax, [Limits], Pool and RecoveryCopy. [member.Settings] documents
+// the fields.
+type Settings = member.Settings
 
 // Reachability is "auto", "public" or "private". A private member is reached through relays and by hole punching.
 type Reachability = p2p.Reachability
@@ -143,21 +131,25 @@ type Proxy = p2p.Proxy
 // Certificate names the PEM files of a TLS certificate and its key. They are read again when they have been renewed.
 type Certificate = p2p.Certificate
 
-func (c Config) node() node.Config {
-	network := node.Network{
+func (c Config) member() member.Config {
+	network := peering.Network{
 		Listen: c.Listen, Announce: c.Announce, Seeds: c.Seeds, LAN: c.LAN, Host: c.Host, Neighbours: c.Neighbours,
 		Reachability: c.Reachability, QUIC: c.QUIC, PortMapping: c.PortMapping, NoRelay: c.NoRelay,
 		Proxy: c.Proxy, Certificate: c.Certificate, PublicNetwork: c.PublicNetwork,
 	}
-	return node.Config{
-		Dir:        node.Dir(c.Dir),
-		Passphrase: c.Passphrase,
-		Network:    network,
-		Log:        c.Logger,
-		Validator:  c.Validator.adapt(),
-		Modules:    c.Modules,
-		Bitcoin:    c.bitcoin(),
-
-		RecoveryCopy: c.RecoveryCopy,
+	cfg := member.Config{
+		Settings:      c.Settings,
+		Network:       network,
+		Dir:           datadir.Dir(c.Dir),
+		Passphrase:    c.Passphrase,
+		Log:           c.Logger,
+		Chain:         c.Chain,
+		Validator:     c.Validator.adapt(),
+		Modules:       c.Modules,
+		WalletModules: protocols.Map(c.WalletModules, WalletModule.adapt),
 	}
+	if c.ValidateSpends {
+		cfg.SpendValidator = c.Validator.adaptToSpends()
+	}
+	return cfg
 }

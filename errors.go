@@ -2,9 +2,10 @@ package frostfed
 
 import (
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/internal/member/keystore"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
+	"github.com/frostfed/frostfed/internal/member/setup"
 	"github.com/frostfed/frostfed/internal/member/store"
-	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/modules/treasury"
@@ -13,18 +14,18 @@ import (
 
 // Errors of [Init], [Found], [Join], [Rejoin] and [Open]. Test for them with errors.Is.
 var (
-	ErrInitialized     = node.ErrInitialized     // the data folder already holds a member
-	ErrNotInitialized  = node.ErrNotInitialized  // Init has not been called for the data folder
-	ErrNoFederation    = node.ErrNoFederation    // neither Found nor Join has been called
-	ErrFederated       = node.ErrFederated       // the member already belongs to another federation
-	ErrDatabaseLost    = node.ErrDatabaseLost    // the database is gone, and Rejoin has not been called
-	ErrStaleInvitation = node.ErrStaleInvitation // the member already knows a later committee
-	ErrModules         = node.ErrModules         // Config.Modules lacks a module that the federation runs
-	ErrNoChain         = node.ErrNoChain         // the federation holds bitcoin, and Config.Chain is nil
-	ErrBirthday        = node.ErrBirthday        // Terms.Birthday is not a deep block of this member's node
-	ErrPassphrase      = keystore.ErrPassphrase  // the passphrase does not open the seed
-	ErrLocked          = store.ErrLocked         // another process uses the data folder
-	ErrHost            = p2p.ErrHost             // Config.Host cannot be used, for example because of its identity
+	ErrInitialized     = datadir.ErrInitialized     // the data folder already holds a member
+	ErrNotInitialized  = datadir.ErrNotInitialized  // Init has not been called for the data folder
+	ErrNoFederation    = datadir.ErrNoFederation    // neither Found nor Join has been called
+	ErrFederated       = datadir.ErrFederated       // the member already belongs to another federation
+	ErrDatabaseLost    = datadir.ErrDatabaseLost    // the database is gone, and Rejoin has not been called
+	ErrStaleInvitation = datadir.ErrStaleInvitation // the member already knows a later committee
+	ErrModules         = member.ErrModules          // Config.Modules lacks a module that the federation runs
+	ErrNoChain         = member.ErrNoChain          // the federation holds bitcoin, and Config.Chain is nil
+	ErrBirthday        = setup.ErrBirthday          // Terms.Birthday is not a deep block of this member's node
+	ErrPassphrase      = keystore.ErrPassphrase     // the passphrase does not open the seed
+	ErrLocked          = store.ErrLocked            // another process uses the data folder
+	ErrHost            = p2p.ErrHost                // Config.Host cannot be used, for example because of its identity
 )
 
 // Errors of the methods of [Member] and [Key].
@@ -51,11 +52,11 @@ var (
 
 // Errors about bonds and the pool.
 var (
-	ErrNoBonds       = member.ErrNoBonds     // the federation was founded without Terms.Bonds
-	ErrNoPool        = member.ErrNoPool      // the federation was founded without Terms.Pool
-	ErrDeposit       = bonds.ErrDeposit      // the output is not the newcomer's deposit, or not deep enough
-	ErrNothingToExit = node.ErrNothingToExit // no deposit, bond or refund of the member is unspent
-	ErrTooEarly      = node.ErrTooEarly      // the output's time lock has not expired
+	ErrNoBonds       = member.ErrNoBonds      // the federation was founded without Terms.Bonds
+	ErrNoPool        = member.ErrNoPool       // the federation was founded without Terms.Pool
+	ErrDeposit       = bonds.ErrDeposit       // the output is not the newcomer's deposit, or not deep enough
+	ErrNothingToExit = setup.ErrNothingToExit // no deposit, bond or refund of the member is unspent
+	ErrTooEarly      = setup.ErrTooEarly      // the output's time lock has not expired
 )
 
 // Reasons why a member has stopped; see [Member.Err].

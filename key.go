@@ -91,7 +91,7 @@ func (k *Key) root() (bitcoin.Key, error) {
 	if k.Suite() != Bitcoin {
 		return bitcoin.Key{}, fmt.Errorf("%w: a key of suite %v has no Bitcoin addresses", ErrSuite, k.Suite())
 	}
-	network, err := bitcoin.ParseNetwork(k.member.node.Charter.Network)
+	network, err := bitcoin.ParseNetwork(k.member.inner.Charter.Network)
 	if err != nil {
 		return bitcoin.Key{}, err
 	}
@@ -142,7 +142,7 @@ func (k *Key) sign(ctx context.Context, payload signer.Payload, opts []SignOptio
 	for _, opt := range opts {
 		opt.apply(&params)
 	}
-	return k.member.node.Sign(ctx, k.key.Public, params)
+	return k.member.inner.Sign(ctx, k.key.Public, params)
 }
 
 // A SignOption changes a request to sign.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/server"
 	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/internal/server/metrics"
@@ -19,7 +19,7 @@ import (
 
 // A Member is a running member of a federation. It is safe for concurrent use.
 type Member struct {
-	node    *node.Node
+	inner   *member.Member
 	api     *server.Server
 	access  *access.Server
 	metrics *metrics.Monitor // nil without APIConfig.Metrics
@@ -31,17 +31,17 @@ func Open(ctx context.Context, cfg Config) (*Member, error) {
 	if err := cfg.access().Check(); err != nil {
 		return nil, hint.Inline(err)
 	}
-	nodeConfig := cfg.node()
+	memberConfig := cfg.member()
 	var registry *prometheus.Registry
 	if cfg.API.Metrics != "" {
 		registry = prometheus.NewRegistry()
-		nodeConfig.Metrics = registry
+		memberConfig.Metrics = registry
 	}
-	n, err := node.Open(ctx, nodeConfig)
+	inner, err := member.Open(ctx, memberConfig)
 	if err != nil {
 		return nil, hint.Inline(err)
 	}
-	m := &Member{node: n}
+	m := &Member{inner: inner}
 	if err := m.serve(cfg, registry); err != nil {
 		return nil, errors.Join(hint.Inline(err), m.Close())
 	}
@@ -55,7 +55,7 @@ func (m *Member) Close() error {
 	if m.metrics != nil {
 		m.metrics.Close()
 	}
-	return errors.Join(err, m.node.Close())
+	return errors.Join(err, m.inner.Close())
 }
 
 // Client returns the member's RPC client, which works inside this process and needs no socket. It offers the operations
@@ -64,13 +64,13 @@ func (m *Member) Close() error {
 func (m *Member) Client() frostfedv1connect.MemberServiceClient { return m.api.Client() }
 
 // Done is closed when the member has stopped, by Close or by itself. The caller must still call Close.
-func (m *Member) Done() <-chan struct{} { return m.node.Done() }
+func (m *Member) Done() <-chan struct{} { return m.inner.Done() }
 
 // Err returns nil while the member runs. Afterwards it wraps [ErrClosed], [ErrDisk], [ErrCloned] or [ErrHalted].
-func (m *Member) Err() error { return m.node.Err() }
+func (m *Member) Err() error { return m.inner.Err() }
 
 // Addrs returns the multiaddrs at which the member listens, for use as [Config.Seeds].
-func (m *Member) Addrs() []string { return m.node.Host.Addrs() }
+func (m *Member) Addrs() []string { return m.inner.Host.Addrs() }
 
 // Key returns the signer key with the given name. If the key does not exist, Key votes to create it, and waits until t
 // members have approved and all members have generated it. The generation needs every member, so while a
@@ -84,7 +84,7 @@ func (m *Member) Key(ctx context.Context, name string, opts ...KeyOption) (*Key,
 	for _, opt := range opts {
 		suite = new(keys.Suite(opt.suite))
 	}
-	key, err := m.node.Key(ctx, name, suite)
+	key, err := m.inner.Key(ctx, name, suite)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +99,7 @@ func WithSuite(suite Suite) KeyOption { return KeyOption{suite} }
 
 // Keys returns the keys that can sign, oldest first.
 func (m *Member) Keys(ctx context.Context) ([]*Key, error) {
-	all, err := m.node.Keys(ctx)
+	all, err := m.inner.Keys(ctx)
 	var list []*Key
 	for _, key := range all {
 		if key.Kind == keys.Signer && key.Usable {
@@ -111,7 +111,7 @@ func (m *Member) Keys(ctx context.Context) ([]*Key, error) {
 
 // Retire votes to stop using a key, and waits for the decision. A retired key is not reshared to later committees, so
 // move its funds first. The key's name can then be used again.
-func (m *Member) Retire(ctx context.Context, key *Key) error { return m.node.Retire(ctx, key.key) }
+func (m *Member) Retire(ctx context.Context, key *Key) error { return m.inner.Retire(ctx, key.key) }
 
 // RetireTreasury is [Member.Retire] for the treasury key of the past committee with the given number. Every committee
 // generates a treasury key for the federation's own funds, and each such key makes later changes of members a little
@@ -120,12 +120,12 @@ func (m *Member) Retire(ctx context.Context, key *Key) error { return m.node.Ret
 //
 // The error wraps [ErrUnknownKey] unless the number is at least 1 and below [Status.Committee].
 func (m *Member) RetireTreasury(ctx context.Context, committee uint32) error {
-	return m.node.RetireTreasury(ctx, committee)
+	return m.inner.RetireTreasury(ctx, committee)
 }
 
 // Invite returns an invitation for a new member; see [Join].
 func (m *Member) Invite(ctx context.Context) (Invitation, error) {
-	invitation, err := m.node.Invite(ctx)
+	invitation, err := m.inner.Invite(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -154,9 +154,9 @@ func (m *Member) admit(ctx context.Context, card Card, replaces string, opts []A
 		return err
 	}
 	if len(opts) > 0 {
-		return m.node.Bonds().AdmitWithDeposit(ctx, parsed, replaces, opts[len(opts)-1].deposit)
+		return m.inner.Bonds().AdmitWithDeposit(ctx, parsed, replaces, opts[len(opts)-1].deposit)
 	}
-	return m.node.Admit(ctx, parsed, replaces)
+	return m.inner.Admit(ctx, parsed, replaces)
 }
 
 // Remove votes to remove the named member or applicant, and waits for the decision. The member departs as soon as all
@@ -165,14 +165,14 @@ func (m *Member) admit(ctx context.Context, card Card, replaces string, opts []A
 // A removal can lower the threshold, and a member under attack looks dead, so prefer [Member.Replace]. The removal
 // fails if it would leave fewer members than at the time of the call.
 func (m *Member) Remove(ctx context.Context, name string, opts ...RemoveOption) error {
-	return m.node.Remove(ctx, name, slices.Contains(opts, WithFine()))
+	return m.inner.Remove(ctx, name, slices.Contains(opts, WithFine()))
 }
 
 // Leave announces that this member is leaving, which needs no approval and cannot be undone. It returns when the
 // announcement is committed to the log. If the rest would tolerate fewer faults, or none, the member keeps its seat
 // until the others vote it out or admit a newcomer. It may stop at any time, and counts as absent until its role is
 // [RoleDeparted].
-func (m *Member) Leave(ctx context.Context) error { return m.node.Leave(ctx) }
+func (m *Member) Leave(ctx context.Context) error { return m.inner.Leave(ctx) }
 
 // Rotate votes to replace the given committee by a new committee of the same members, and waits for the decision. The
 // members get new shares of all keys, which cannot be combined with the old shares. Rotation does not help if a
@@ -181,11 +181,11 @@ func (m *Member) Leave(ctx context.Context) error { return m.node.Leave(ctx) }
 // The number comes from [Status.Committee]. Rotate does nothing if that committee has ended or is being replaced. To
 // restart a change that is stuck, propose the rotation through [Member.Client].
 func (m *Member) Rotate(ctx context.Context, committee uint32) error {
-	return m.node.Rotate(ctx, committee)
+	return m.inner.Rotate(ctx, committee)
 }
 
 // Vouch makes the member cast consensus votes again after it was restored from a backup, or has seen votes from another
 // copy of itself; see [Status.Waits]. Call it only if the log cannot advance without this member, and you are sure that
 // no other copy is running. The member may cast a vote that conflicts with an earlier vote of which it has no record,
 // so it counts as one of the f faulty members.
-func (m *Member) Vouch(ctx context.Context) error { return m.node.Vouch(ctx) }
+func (m *Member) Vouch(ctx context.Context) error { return m.inner.Vouch(ctx) }

@@ -2,34 +2,14 @@ package frostfed
 
 import (
 	"context"
-	"time"
 
-	"github.com/btcsuite/btcd/chainhash/v2"
-
-	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/internal/member"
 )
 
-// PoolConfig holds one member's own settings for a federation with [Terms.Pool].
-type PoolConfig struct {
-	// Shares queries this member's own pool node for the division of a block's reward among miners. A reward is
-	// credited when t members have the same result. After an error the member calls Shares again, at the latest with
-	// the next block. ctx ends after 30 seconds. If Shares is nil, the member votes only for the divisions that its
-	// operator submits.
-	Shares func(ctx context.Context, block chainhash.Hash) (pool.Shares, error)
-
-	// Folder receives the pool's statements, tables and last wills, which hold no secret. Serve it with any web server
-	// or with keeper.Folder: the wills protect miners only if others have copied them. Empty means "public" in
-	// Config.Dir. Files appear atomically, and are deleted a week after the last statement that needs them.
-	Folder string
-
-	// MaxAccounts is the largest number of miners in a reward that this member votes for. Zero means 2,000,000.
-	MaxAccounts int
-
-	// PublishDelay is how long this member waits before it signs a transaction, after it has published the last wills
-	// for that transaction's outputs in Folder. Zero means one minute.
-	PublishDelay time.Duration
-}
+// PoolConfig holds one member's own settings for a federation with [Terms.Pool]. [member.PoolConfig] documents the
+// fields.
+type PoolConfig = member.PoolConfig
 
 // PoolAddress returns the address that the pool's coinbases should pay, or [ErrNoPool]. It waits until the founding is
 // complete. Each change of members brings a new address, and older addresses work until operators retire their keys.
-func (m *Member) PoolAddress(ctx context.Context) (string, error) { return m.node.Pool().Address(ctx) }
+func (m *Member) PoolAddress(ctx context.Context) (string, error) { return m.inner.Pool().Address(ctx) }

@@ -13,13 +13,13 @@ import (
 // It returns nil if the proposal has taken effect, an error that wraps [ErrRefused] if the members have voted no, and
 // the module's error if the module has refused the proposal.
 func (m *Member) Propose(ctx context.Context, moduleName string, proposal []byte) error {
-	return m.node.Propose(ctx, moduleName, proposal)
+	return m.inner.Propose(ctx, moduleName, proposal)
 }
 
 // Submit sends a statement from this member to one of [Config.Modules]. It returns the result of the module's Apply
 // once the statement is committed to the log.
 func (m *Member) Submit(ctx context.Context, moduleName string, statement []byte) error {
-	return m.node.Submit(ctx, moduleName, statement)
+	return m.inner.Submit(ctx, moduleName, statement)
 }
 
 // View calls read while the member's event loop is paused, so that read can look at the state of [Config.Modules].
@@ -33,14 +33,14 @@ func (m *Member) View(ctx context.Context, read func()) error {
 // ViewUntil is like [Member.View], but calls read again whenever the state may have changed, until read returns true.
 // Use it to wait until this member has applied a change that another member has made.
 func (m *Member) ViewUntil(ctx context.Context, read func() (done bool)) error {
-	return m.node.ViewUntil(ctx, read)
+	return m.inner.ViewUntil(ctx, read)
 }
 
 // Update is like [Member.View], but change may also give new input to the reactors of [Config.Modules]. The member then
 // polls the reactors again for their statements and votes. change must not modify the state of a module.
 // Update does not wait for a verified history, so use View to read the state.
 func (m *Member) Update(ctx context.Context, change func()) error {
-	return m.node.View(ctx, func(now protocols.Time, c *core.Core) {
+	return m.inner.View(ctx, func(now protocols.Time, c *core.Core) {
 		change()
 		c.Replica.Refresh(now)
 	})

@@ -5,7 +5,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/internal/server"
 	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/internal/server/metrics"
@@ -61,7 +60,7 @@ func (m *Member) serve(cfg Config, registry *prometheus.Registry) error {
 		listeners.Registerer = registry
 	}
 	m.access = access.New(listeners)
-	m.api = server.New(m.node, node.Dir(cfg.Dir), m.access.Interceptor())
+	m.api = server.New(m.inner, m.access.Interceptor())
 	handlers := access.Handlers{
 		API: m.api.Handler(), Member: m.Client(), Options: server.Encoding(), Page: web.Member(),
 	}

@@ -9,8 +9,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/member/keystore"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
+	"github.com/frostfed/frostfed/internal/member/setup"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -38,7 +40,7 @@ func (v Invitation) Fingerprint() (string, error) {
 //
 // Init never overwrites a seed: it returns [ErrInitialized] instead. Back up the member after Found or Join.
 func Init(cfg Config, name string) (Card, error) {
-	n := cfg.node()
+	n := cfg.member()
 	card, err := n.Dir.Init(name, n.Network, cfg.Passphrase, cmp.Or(cfg.WorkFactor, keystore.WorkDefault))
 	if err != nil {
 		return "", hint.Inline(err)
@@ -48,7 +50,7 @@ func Init(cfg Config, name string) (Card, error) {
 
 // ReadCard returns the card that [Init] has made.
 func ReadCard(cfg Config) (Card, error) {
-	card, err := node.Dir(cfg.Dir).Card()
+	card, err := datadir.Dir(cfg.Dir).Card()
 	if err != nil {
 		return "", hint.Inline(err)
 	}
@@ -58,7 +60,7 @@ func ReadCard(cfg Config) (Card, error) {
 // Identity returns the member's libp2p key, which you need to make a [Config.Host]. The key also signs the member's
 // votes, so never sign bytes with it that somebody else has chosen.
 func Identity(cfg Config) (crypto.PrivKey, error) {
-	keys, err := node.Dir(cfg.Dir).Keys(cfg.Passphrase)
+	keys, err := datadir.Dir(cfg.Dir).Keys(cfg.Passphrase)
 	if err != nil {
 		return nil, hint.Inline(err)
 	}
@@ -74,13 +76,13 @@ func Found(ctx context.Context, cfg Config, how Founding) error {
 	if how == nil {
 		return errors.New("Found needs a Founding, such as ByCards or NewCode")
 	}
-	return hint.Inline(how.found(ctx, cfg.node()))
+	return hint.Inline(how.found(ctx, cfg.member()))
 }
 
 // A Founding is a way for founders to agree on their federation. Programs that can exchange cards securely all use
 // [ByCards]. Among people, one founder uses [NewCode] and the others use [ByCode].
 type Founding interface {
-	found(ctx context.Context, cfg node.Config) error
+	found(ctx context.Context, cfg member.Config) error
 }
 
 // ByCards founds a federation without talking to the other founders. All founders must give the same values.
@@ -133,7 +135,7 @@ type Summary struct {
 	Check         string   // eight digits, such as "1234 5678"
 }
 
-func (b ByCards) found(ctx context.Context, cfg node.Config) error {
+func (b ByCards) found(ctx context.Context, cfg member.Config) error {
 	cards := make([]*membership.Card, len(b.Cards))
 	for i, text := range b.Cards {
 		var err error
@@ -141,35 +143,36 @@ func (b ByCards) found(ctx context.Context, cfg node.Config) error {
 			return fmt.Errorf("card %d: %w", i+1, err)
 		}
 	}
-	return cfg.Found(ctx, node.Founding{Name: b.Name, Network: b.Network, Terms: (*node.Terms)(b.Bitcoin)}, cards)
+	founding := setup.Founding{Name: b.Name, Network: b.Network, Terms: (*member.Terms)(b.Bitcoin)}
+	return setup.Found(ctx, cfg, founding, cards)
 }
 
-func (b ByCharter) found(ctx context.Context, cfg node.Config) error {
+func (b ByCharter) found(ctx context.Context, cfg member.Config) error {
 	charter, err := membership.ParseCharter(b.Text)
 	if err != nil {
 		return err
 	}
-	return cfg.Adopt(ctx, charter)
+	return setup.Adopt(ctx, cfg, charter)
 }
 
-func (n NewCode) found(ctx context.Context, cfg node.Config) error {
+func (n NewCode) found(ctx context.Context, cfg member.Config) error {
 	if n.Show == nil || n.Confirm == nil {
 		return errors.New("NewCode needs Show and Confirm")
 	}
-	founding := node.Founding{Name: n.Name, Network: n.Network, Terms: (*node.Terms)(n.Bitcoin)}
-	founder := node.Founder{Config: cfg, Confirm: n.Confirm.ask, Arrived: n.Arrived}
+	founding := setup.Founding{Name: n.Name, Network: n.Network, Terms: (*member.Terms)(n.Bitcoin)}
+	founder := setup.Founder{Config: cfg, Confirm: n.Confirm.ask, Arrived: n.Arrived}
 	return founder.Start(ctx, founding, n.Founders, n.Show)
 }
 
-func (b ByCode) found(ctx context.Context, cfg node.Config) error {
+func (b ByCode) found(ctx context.Context, cfg member.Config) error {
 	if b.Confirm == nil {
 		return errors.New("ByCode needs Confirm")
 	}
-	return node.Founder{Config: cfg, Confirm: b.Confirm.ask, Arrived: b.Arrived}.Enter(ctx, b.Code)
+	return setup.Founder{Config: cfg, Confirm: b.Confirm.ask, Arrived: b.Arrived}.Enter(ctx, b.Code)
 }
 
 func (c Confirm) ask(ctx context.Context, charter *membership.Charter, check string) (bool, error) {
-	terms, err := node.TermsOf(charter.Modules)
+	terms, err := member.TermsOf(charter.Modules)
 	if err != nil {
 		return false, err
 	}
@@ -194,7 +197,7 @@ func Join(cfg Config, invitation Invitation) error {
 	if err != nil {
 		return err
 	}
-	return hint.Inline(cfg.node().Join(parsed))
+	return hint.Inline(setup.Join(cfg.member(), parsed))
 }
 
 // Rejoin must be called once before [Open] if the data folder was restored from a backup or a copy, or its database was
@@ -209,5 +212,5 @@ func Rejoin(cfg Config, invitation Invitation) error {
 	if err != nil {
 		return err
 	}
-	return hint.Inline(cfg.node().Rejoin(parsed))
+	return hint.Inline(datadir.Dir(cfg.Dir).Rejoin(parsed, cfg.RecoveryCopy))
 }

@@ -45,11 +45,11 @@ type Role string
 
 // The roles.
 const (
-	RoleOutsider  = Role(member.Outsider)  // not admitted, or not yet aware of its admission
-	RoleApplicant = Role(member.Applicant) // admitted, and waiting for its shares
-	RoleMember    = Role(member.Member)    // in the current committee
-	RoleLeaving   = Role(member.Leaving)   // departing or departed, but must keep running
-	RoleDeparted  = Role(member.Departed)  // a former member that may be switched off
+	RoleOutsider  = Role(member.RoleOutsider)  // not admitted, or not yet aware of its admission
+	RoleApplicant = Role(member.RoleApplicant) // admitted, and waiting for its shares
+	RoleMember    = Role(member.RoleMember)    // in the current committee
+	RoleLeaving   = Role(member.RoleLeaving)   // departing or departed, but must keep running
+	RoleDeparted  = Role(member.RoleDeparted)  // a former member that may be switched off
 )
 
 // A Peer is a member or an applicant.
@@ -78,7 +78,7 @@ func (m *Member) Status(ctx context.Context) (Status, error) {
 func (m *Member) Await(ctx context.Context, condition func(Status) bool) (Status, error) {
 	var last member.Status
 	for {
-		next, err := m.node.NextStatus(ctx, last)
+		next, err := m.inner.NextStatus(ctx, last)
 		if err != nil {
 			return newStatus(last), err
 		}
@@ -91,7 +91,7 @@ func (m *Member) Await(ctx context.Context, condition func(Status) bool) (Status
 
 // Ready waits until [Status.Ready] is true. Call it after the first Open of a founder or a newcomer. If ctx ends first,
 // the error says what the member was waiting for. A member that has been removed gets [ErrNotMember].
-func (m *Member) Ready(ctx context.Context) error { return m.node.Ready(ctx) }
+func (m *Member) Ready(ctx context.Context) error { return m.inner.Ready(ctx) }
 
 func newStatus(s member.Status) Status {
 	newPeer := func(p member.Peer) Peer {
@@ -133,7 +133,7 @@ type Event struct {
 // Events are not stored, so a program that needs the state must also read the state.
 func (m *Member) Events(ctx context.Context) iter.Seq[Event] {
 	ctx, cancel := context.WithCancel(ctx)
-	events := m.node.Subscribe(ctx)
+	events := m.inner.Subscribe(ctx)
 	return func(yield func(Event) bool) {
 		defer cancel()
 		for e := range events {

@@ -98,7 +98,7 @@ type Spend struct {
 	Tx *wire.MsgTx
 }
 
-// adapt returns the validator in the daemon's terms.
+// adapt returns the validator in the terms of package member.
 func (validate Validator) adapt() member.Validator {
 	if validate == nil {
 		return nil
@@ -142,7 +142,7 @@ func newRequest(v signer.Validate, proposer string) (r Request, err error) {
 	return r, err
 }
 
-// adaptToSpends returns the validator in the daemon's terms. A nil validator refuses every spend.
+// adaptToSpends returns the validator in the terms of package member. A nil validator refuses every spend.
 func (validate Validator) adaptToSpends() member.SpendValidator {
 	return func(ctx context.Context, v approval.Validate, proposer string, network bitcoin.Network) approval.Verdict {
 		err := errors.New("this member has no validator")

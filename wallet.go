@@ -13,18 +13,17 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
-	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols"
 )
 
 // A Wallet is one member's access to the bitcoin that its federation holds. It is safe for concurrent use. In a
 // federation that was founded without [Terms], all methods return [ErrNoBitcoin].
-type Wallet struct{ node *node.Node }
+type Wallet struct{ inner *member.Member }
 
 // Wallet returns the federation's wallet. Use [Member.Client] for the operations that Wallet has no methods for, such
 // as UTXOs, PSBTs, pauses and the cancellation of payouts.
-func (m *Member) Wallet() Wallet { return Wallet{m.node} }
+func (m *Member) Wallet() Wallet { return Wallet{m.inner} }
 
 // Address returns this member's receiving address for a label of 1 to 64 bytes, such as the number of an invoice. The
 // first call reserves the address in the log. All members can read the label, and [Wallet.History] shows it with each
@@ -33,7 +32,7 @@ func (w Wallet) Address(ctx context.Context, label string) (string, error) {
 	if label == "" || len(label) > treasury.MaxToken {
 		return "", fmt.Errorf("a label has 1 to %d bytes, not %d", treasury.MaxToken, len(label))
 	}
-	address, err := w.node.Wallet().NewAddress(ctx, label, label)
+	address, err := w.inner.Wallet().NewAddress(ctx, label, label)
 	return address.Text, err
 }
 
@@ -49,7 +48,7 @@ type Balance struct {
 
 // Balance returns the balance at the newest block that the federation has read.
 func (w Wallet) Balance(ctx context.Context) (Balance, error) {
-	b, err := w.node.Wallet().Balance(ctx)
+	b, err := w.inner.Wallet().Balance(ctx)
 	return Balance{b.Height, b.Confirmed, b.Immature, b.Reserved, b.Queued}, err
 }
 
@@ -89,11 +88,11 @@ type Payee struct {
 // have voted no. An order that exceeds this member's own limits fails at once, but t other members can still pay it.
 // A retry after that error must therefore keep the reference, or the payees may be paid twice.
 func (w Wallet) Pay(ctx context.Context, order Order) (Payout, error) {
-	list, err := order.list(w.node.Charter.Network)
+	list, err := order.list(w.inner.Charter.Network)
 	if err != nil {
 		return Payout{}, err
 	}
-	payout, err := w.node.Payouts().Pay(ctx, list, order.LastHeight, order.Context)
+	payout, err := w.inner.Payouts().Pay(ctx, list, order.LastHeight, order.Context)
 	return newPayout(payout), err
 }
 
@@ -161,7 +160,7 @@ const (
 
 // Payout returns the status of the payout with the given reference, or [ErrUnknownPayout].
 func (w Wallet) Payout(ctx context.Context, reference string) (Payout, error) {
-	payout, err := w.node.Payouts().Payout(ctx, reference)
+	payout, err := w.inner.Payouts().Payout(ctx, reference)
 	return newPayout(payout), err
 }
 
@@ -171,7 +170,7 @@ func (w Wallet) Await(ctx context.Context, reference string, condition func(Payo
 	var last member.Payout
 	for {
 		var err error
-		last, err = w.node.Payouts().NextPayout(ctx, reference, last)
+		last, err = w.inner.Payouts().NextPayout(ctx, reference, last)
 		if payout := newPayout(last); err != nil || condition(payout) {
 			return payout, err
 		}
@@ -195,7 +194,7 @@ func newPayout(p member.Payout) Payout {
 // Unconfirmed returns the newest transaction of each payment that waits for a block, including sweeps, bond transitions
 // and paydays. It has its signatures if this member has them. The members broadcast these transactions by themselves.
 func (w Wallet) Unconfirmed(ctx context.Context) ([]*wire.MsgTx, error) {
-	payments, err := w.node.Wallet().UnconfirmedPayments(ctx)
+	payments, err := w.inner.Wallet().UnconfirmedPayments(ctx)
 	var txs []*wire.MsgTx
 	for _, p := range payments {
 		if p.Tx != nil && p.Tx.TxHash() == p.Newest().TxID {
@@ -232,7 +231,7 @@ type Movement struct {
 // History returns up to 1,000 rows of this member's ledger that follow the row with the given number, oldest first.
 // Begin with 0, and continue with the last [Movement.Number] until the result is empty.
 func (w Wallet) History(ctx context.Context, after uint64) ([]Movement, error) {
-	page, err := w.node.Ledger().Rows(ctx, member.LedgerQuery{LedgerQuery: archive.LedgerQuery{After: after}})
+	page, err := w.inner.Ledger().Rows(ctx, member.LedgerQuery{LedgerQuery: archive.LedgerQuery{After: after}})
 	return protocols.Map(page.Items, func(r member.LedgerRow) Movement {
 		m := Movement{
 			Number: r.Number, Account: r.Account, Kind: r.Kind, In: r.In, Out: r.Out, Fee: r.Fee,

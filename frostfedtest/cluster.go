@@ -30,7 +30,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/internal/member/keystore"
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 )
 
 // timeout limits each step of a cluster. It is long enough for a loaded machine with the race detector.
@@ -102,7 +102,7 @@ func (c *Cluster) Config(name string) frostfed.Config {
 		Validator:  func(context.Context, frostfed.Request) error { return nil },
 		Listen:     []string{"/ip4/127.0.0.1/tcp/0"},
 
-		RecoveryCopy: filepath.Join(c.dir, name+"-recovery.json"),
+		Settings: frostfed.Settings{RecoveryCopy: filepath.Join(c.dir, name+"-recovery.json")},
 	}
 	for _, m := range c.Members() {
 		cfg.Seeds = append(cfg.Seeds, m.Addrs()...)

@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/setup"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -81,10 +81,10 @@ advertised addresses, answers is true if the peer responded, and address is wher
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
-			network := node.Network{Seeds: file.Seeds, QUIC: file.QUIC, Proxy: p2p.Proxy(file.Proxy)}
-			found, err := node.Find(ctx, [32]byte(id), network)
+			network := peering.Network{Seeds: file.Seeds, QUIC: file.QUIC, Proxy: p2p.Proxy(file.Proxy)}
+			found, err := peering.Find(ctx, [32]byte(id), network)
 			switch {
-			case errors.Is(err, node.ErrNoSeed):
+			case errors.Is(err, peering.ErrNoSeed):
 				return cli.NotReady(err, "try other seed nodes; every running member can serve as a seed node")
 			case err != nil:
 				return err
@@ -101,8 +101,8 @@ advertised addresses, answers is true if the peer responded, and address is wher
 	return cmd
 }
 
-func showFoundPeers(a *cli.App, federation string, found []node.FoundPeer) error {
-	peers := protocols.Map(found, func(p node.FoundPeer) foundPeerView {
+func showFoundPeers(a *cli.App, federation string, found []peering.FoundPeer) error {
+	peers := protocols.Map(found, func(p peering.FoundPeer) foundPeerView {
 		view := foundPeerView{
 			Peer: peer.ID(p.ID).String(), Addresses: append([]string{}, p.Addrs...), Answers: p.Err == nil,
 			Address: p.Reached.Addr, Agent: p.Reached.Agent,

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member/datadir"
 )
 
 func TestLocalnetFoundsOnceAndLeavesNothingAfterAnError(t *testing.T) {
@@ -37,12 +37,12 @@ func TestLocalnetFoundsOnceAndLeavesNothingAfterAnError(t *testing.T) {
 		t.Errorf("the second run prints %q, want %q", again.stdout, first.stdout)
 	}
 	bob := filepath.Join(root, "net", "bob")
-	if card, err := node.Dir(bob).Card(); err != nil || !slices.Equal(card.Addrs, []string{"/dns4/bob/tcp/9470"}) {
+	if card, err := datadir.Dir(bob).Card(); err != nil || !slices.Equal(card.Addrs, []string{"/dns4/bob/tcp/9470"}) {
 		t.Errorf("bob's card = %+v (error %v), want his host name on it", card, err)
 	}
 	passphrase, err := cli.ReadPhraseFile(filepath.Join(bob, "passphrase"))
 	if err == nil {
-		_, err = node.Dir(bob).Keys(passphrase)
+		_, err = datadir.Dir(bob).Keys(passphrase)
 	}
 	if err != nil {
 		t.Errorf("open bob's seed with his passphrase file: %v", err)

@@ -18,7 +18,7 @@ type change func(t turn) (proposal []byte, err error)
 //
 // Members that approve at the same moment each open a proposal with the same content. All of them see these proposals
 // in the order of the log, and vote only for the oldest. So the votes are not split, and the change is decided once.
-func (d *Daemon) approve(ctx context.Context, moduleName string, c change) error {
+func (d *Member) approve(ctx context.Context, moduleName string, c change) error {
 	a := &approving{self: d.self, module: moduleName, change: c}
 	var isOver bool
 	var result error

@@ -34,7 +34,7 @@ type Opening struct {
 
 // OpenOnce opens a proposal, and returns it once it is committed. If the request ID has opened a proposal before, even
 // in an earlier process, OpenOnce returns that proposal.
-func (d *Daemon) OpenOnce(ctx context.Context, o Opening) (archive.Proposal, error) {
+func (d *Member) OpenOnce(ctx context.Context, o Opening) (archive.Proposal, error) {
 	var proposal archive.Proposal
 	var receipt archive.Receipt
 	var stepErr error
@@ -45,7 +45,7 @@ func (d *Daemon) OpenOnce(ctx context.Context, o Opening) (archive.Proposal, err
 			proposal, stepErr = d.proposal(receipt.Proposal)
 		}
 		if backsSpend && d.archive.IsOpen(proposal.ID) {
-			_ = t.approveSpend(proposal.ID) // it fails only if the replica has stopped, which stops the daemon too
+			_ = t.approveSpend(proposal.ID) // it fails only if the replica has stopped, which stops the member too
 		}
 		return receipt.Proposal != 0, stepErr
 	})
@@ -56,7 +56,7 @@ func (d *Daemon) OpenOnce(ctx context.Context, o Opening) (archive.Proposal, err
 }
 
 // advanceOpening is one turn of OpenOnce. awaited is the ticket that the receipt had after the previous turn.
-func (d *Daemon) advanceOpening(t turn, o Opening, backsSpend bool, awaited replica.Ticket) (archive.Receipt, error) {
+func (d *Member) advanceOpening(t turn, o Opening, backsSpend bool, awaited replica.Ticket) (archive.Receipt, error) {
 	if c, ok := confirmationOf(t, awaited); ok && c.Err != nil && !errors.Is(c.Err, replica.ErrResultUnknown) {
 		return archive.Receipt{}, c.Err
 	}
@@ -103,7 +103,7 @@ func confirmationOf(t turn, ticket replica.Ticket) (replica.Confirmed, bool) {
 }
 
 // Proposal returns a proposal that is open or still kept, or else ErrUnverified or ErrUnknownProposal.
-func (d *Daemon) Proposal(ctx context.Context, id module.ProposalID) (Proposal, error) {
+func (d *Member) Proposal(ctx context.Context, id module.ProposalID) (Proposal, error) {
 	return query(ctx, d, func(t turn) (Proposal, error) {
 		p, err := d.proposal(id)
 		if err != nil {
@@ -114,7 +114,7 @@ func (d *Daemon) Proposal(ctx context.Context, id module.ProposalID) (Proposal, 
 }
 
 // Proposals returns a page of the proposals that are open or still kept. It is empty until the state is trusted (R11).
-func (d *Daemon) Proposals(ctx context.Context, q archive.ProposalQuery, limit int) (Page[Proposal], error) {
+func (d *Member) Proposals(ctx context.Context, q archive.ProposalQuery, limit int) (Page[Proposal], error) {
 	return query(ctx, d, func(t turn) (Page[Proposal], error) {
 		if !t.IsTrusted() {
 			return Page[Proposal]{}, nil
@@ -123,8 +123,8 @@ func (d *Daemon) Proposals(ctx context.Context, q archive.ProposalQuery, limit i
 	})
 }
 
-// OpenProposals returns all open proposals, oldest first. Unlike [Daemon.Proposals] it decodes none of them.
-func (d *Daemon) OpenProposals(ctx context.Context) ([]archive.Proposal, error) {
+// OpenProposals returns all open proposals, oldest first. Unlike [Member.Proposals] it decodes none of them.
+func (d *Member) OpenProposals(ctx context.Context) ([]archive.Proposal, error) {
 	return query(ctx, d, func(t turn) ([]archive.Proposal, error) {
 		if !t.IsTrusted() {
 			return nil, nil
@@ -134,11 +134,11 @@ func (d *Daemon) OpenProposals(ctx context.Context) ([]archive.Proposal, error) 
 }
 
 // AwaitProposal returns when a proposal is no longer open.
-func (d *Daemon) AwaitProposal(ctx context.Context, id module.ProposalID) error {
+func (d *Member) AwaitProposal(ctx context.Context, id module.ProposalID) error {
 	return d.await(ctx, func(turn) (bool, error) { return !d.archive.IsOpen(id), nil })
 }
 
-func (d *Daemon) proposal(id module.ProposalID) (archive.Proposal, error) {
+func (d *Member) proposal(id module.ProposalID) (archive.Proposal, error) {
 	if !d.core.IsTrusted() {
 		return archive.Proposal{}, ErrUnverified
 	}

@@ -23,7 +23,7 @@ func TestRepeatedOpeningFindsAProposalThatEndedWhileItsAuthorWasAway(t *testing.
 		if _, err := author.OpenOnce(ctx, opening); !errors.As(err, new(*UnknownOutcomeError)) {
 			t.Fatalf("OpenOnce without an answer = %v, want an unknown outcome", err)
 		}
-		author.Close()
+		author.stopLoop()
 		f.pass()
 		f.each(f.nodes[:2], func(ctx context.Context, n *testNode) error { return n.Vote(ctx, 1, false) })
 

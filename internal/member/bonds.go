@@ -22,15 +22,15 @@ import (
 var ErrNoBonds = bonds.ErrNoBonds
 
 // Bonds has the operations on the members' bonds.
-type Bonds struct{ d *Daemon }
+type Bonds struct{ d *Member }
 
 // Bonds returns the bonds. In a federation without bonds, their methods return ErrNoBonds.
-func (d *Daemon) Bonds() Bonds { return Bonds{d} }
+func (d *Member) Bonds() Bonds { return Bonds{d} }
 
-func (d *Daemon) hasBonds() bool { return d.core.Bitcoin != nil && d.core.Bitcoin.Bonds != nil }
+func (d *Member) hasBonds() bool { return d.core.Bitcoin != nil && d.core.Bitcoin.Bonds != nil }
 
 // queryBonds is query for a function that needs the module bonds.
-func queryBonds[T any](ctx context.Context, d *Daemon, f func(t turn, m *bonds.Module) (T, error)) (T, error) {
+func queryBonds[T any](ctx context.Context, d *Member, f func(t turn, m *bonds.Module) (T, error)) (T, error) {
 	if !d.hasBonds() {
 		return *new(T), ErrNoBonds
 	}
@@ -71,7 +71,7 @@ func (bs Bonds) DepositAddress(ctx context.Context, card *membership.Card) (Depo
 	return deposit, nil
 }
 
-// AdmitWithDeposit is [Daemon.Admit] for a node that has paid its deposit. This member's own Bitcoin node must show the
+// AdmitWithDeposit is [Member.Admit] for a node that has paid its deposit. This member's own Bitcoin node must show the
 // output as unspent and bond.Confirmations deep. Otherwise the error wraps bonds.ErrDeposit.
 func (bs Bonds) AdmitWithDeposit(ctx context.Context, card *membership.Card, replaces string, at wire.OutPoint) error {
 	if !bs.d.hasBonds() {
@@ -133,7 +133,7 @@ func lookUpDeposit(node chain.Node, at wire.OutPoint) (chain.UTXO, error) {
 var ErrBitcoinNode = errors.New("the Bitcoin node has failed")
 
 // callNode runs a function that calls this member's Bitcoin node, outside the loop. It stops waiting when ctx ends.
-func callNode[T any](ctx context.Context, d *Daemon, f func(chain.Node) (T, error)) (T, error) {
+func callNode[T any](ctx context.Context, d *Member, f func(chain.Node) (T, error)) (T, error) {
 	var result T
 	done := make(chan error, 1)
 	go func() {
@@ -208,7 +208,7 @@ func (bs Bonds) Claims(ctx context.Context, bondKey [32]byte) ([]bond.UTXO, erro
 
 // saveClaims stores this member's claims if the events of a batch may have changed them. It runs before the batch's
 // messages leave, so this member signs no transition that its file lacks.
-func (d *Daemon) saveClaims(events []module.Event) error {
+func (d *Member) saveClaims(events []module.Event) error {
 	if !d.hasBonds() || d.cfg.SaveClaims == nil {
 		return nil
 	}

@@ -48,9 +48,9 @@ func (c *call) runTurn(t turn) bool {
 	return c.done
 }
 
-// await has the loop run step until it is done or fails. If ctx ends or the daemon stops first, await returns that
+// await has the loop run step until it is done or fails. If ctx ends or the member stops first, await returns that
 // reason. Once await has returned, step does not run, so the caller can read what step has written.
-func (d *Daemon) await(ctx context.Context, step func(t turn) (done bool, err error)) error {
+func (d *Member) await(ctx context.Context, step func(t turn) (done bool, err error)) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -76,18 +76,18 @@ func (d *Daemon) await(ctx context.Context, step func(t turn) (done bool, err er
 
 // detach has the loop run step after each later batch, until step is done. Nobody waits for it. Only the loop calls
 // detach.
-func (d *Daemon) detach(step func(t turn) (done bool)) {
+func (d *Member) detach(step func(t turn) (done bool)) {
 	c := &call{step: func(t turn) (bool, error) { return step(t), nil }, result: make(chan error, 1)}
 	d.waiting = append(d.waiting, c)
 }
 
 // do has the loop run f once.
-func (d *Daemon) do(ctx context.Context, f func(t turn) error) error {
+func (d *Member) do(ctx context.Context, f func(t turn) error) error {
 	return d.await(ctx, func(t turn) (bool, error) { return true, f(t) })
 }
 
 // query has the loop run f once, and returns its result.
-func query[T any](ctx context.Context, d *Daemon, f func(t turn) (T, error)) (T, error) {
+func query[T any](ctx context.Context, d *Member, f func(t turn) (T, error)) (T, error) {
 	var result T
 	err := d.do(ctx, func(t turn) (err error) {
 		result, err = f(t)
@@ -100,8 +100,8 @@ func query[T any](ctx context.Context, d *Daemon, f func(t turn) (T, error)) (T,
 }
 
 // View runs read while no entry is being applied, so that read can look at the state of any module. The event loop is
-// paused meanwhile, so read must be quick. It must change nothing, and must not call the daemon.
-func (d *Daemon) View(ctx context.Context, read func(now protocols.Time, c *core.Core)) error {
+// paused meanwhile, so read must be quick. It must change nothing, and must not call the member.
+func (d *Member) View(ctx context.Context, read func(now protocols.Time, c *core.Core)) error {
 	return d.do(ctx, func(t turn) error {
 		read(t.now, t.Core)
 		return nil
@@ -110,6 +110,6 @@ func (d *Daemon) View(ctx context.Context, read func(now protocols.Time, c *core
 
 // ViewUntil runs read as View does, and again after each batch, until read returns true. Unlike View, it first
 // waits until the state is trusted (R11).
-func (d *Daemon) ViewUntil(ctx context.Context, read func() (done bool)) error {
+func (d *Member) ViewUntil(ctx context.Context, read func() (done bool)) error {
 	return d.await(ctx, func(t turn) (bool, error) { return t.IsTrusted() && read(), nil })
 }

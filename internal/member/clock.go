@@ -41,7 +41,7 @@ type clock struct {
 	wall func() int64
 	now  func() protocols.Time
 
-	// peers holds the origin that each connected peer claims. Daemon.receive writes it.
+	// peers holds the origin that each connected peer claims. Member.receive writes it.
 	peers map[module.MemberID]int64
 
 	// confirmed is the last origin of the wall clock that was confirmed, or 0. Only confirm writes it.
@@ -150,7 +150,7 @@ func correction(by int64) string {
 }
 
 // confirmClock tries to confirm the wall clock, and tells the replica if the confirmed date has jumped.
-func (d *Daemon) confirmClock() {
+func (d *Member) confirmClock() {
 	if d.clock.confirm(d.view.newestCommittee()) {
 		d.core.Replica.Refresh(d.now())
 	}

@@ -119,7 +119,7 @@ func TestVoteOutlastsAJumpUnlessOthersConfirmIt(t *testing.T) {
 		if err := n.Vote(f.context(), p.ID, true); !strings.Contains(fmt.Sprint(err), "8 days ahead") {
 			t.Errorf("Vote = %v, want an error that names the clock", err)
 		}
-		n.Close()
+		n.stopLoop()
 		f.start(3, nil)
 		wantYes("after a start with a wrong clock")
 		f.setClock(n, 0)
@@ -138,7 +138,7 @@ func TestVoteOutlastsAJumpUnlessOthersConfirmIt(t *testing.T) {
 
 // TestSigningWithAWrongClock checks rules G5 and E6 with signing sessions that need the member whose clock is wrong.
 func TestSigningWithAWrongClock(t *testing.T) {
-	approve := func(cfg *Config) {
+	approve := func(cfg *loopConfig) {
 		cfg.Core.HasValidator = cfg.Name != "node1"
 		cfg.Validator = func(context.Context, signer.Validate, string) signer.Verdict {
 			if cfg.Name == "node2" {
@@ -173,7 +173,7 @@ func TestSigningWithAWrongClock(t *testing.T) {
 		}
 		f.setClock(n, 11*minutes)
 		wantFailure(f.nodes[0], ErrAbandoned, "11 min ahead of the others (node3)")
-		n.Close()
+		n.stopLoop()
 		n.skew.Store(-11 * minutes)
 		f.start(3, nil)
 		f.pass()

@@ -13,9 +13,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// handle acts on an event of the core, whose records have been written. Instructions to the daemon end here, and all
+// handle acts on an event of the core, whose records have been written. Instructions to the member end here, and all
 // other events are logged and published.
-func (d *Daemon) handle(event module.Event) {
+func (d *Member) handle(event module.Event) {
 	switch e := event.(type) {
 	case core.RosterChanged:
 		d.roster.cards, d.roster.isStale = e.Peers, true
@@ -49,7 +49,7 @@ func (d *Daemon) handle(event module.Event) {
 }
 
 // saveEvidence stores a proof of cheating beside the loop, because verifying and writing it can be slow.
-func (d *Daemon) saveEvidence(e *evidence.Evidence) {
+func (d *Member) saveEvidence(e *evidence.Evidence) {
 	d.wg.Go(func() {
 		verdict, err := e.Verify(protocols.VerifyIdentity)
 		if err == nil {
@@ -59,7 +59,7 @@ func (d *Daemon) saveEvidence(e *evidence.Evidence) {
 			d.cfg.Log.Error("cannot save a proof of cheating", "err", err)
 			return
 		}
-		_ = d.do(d.ctx, func(turn) error { // fails only if the daemon has stopped
+		_ = d.do(d.ctx, func(turn) error { // fails only if the member has stopped
 			d.announce(verdict)
 			return nil
 		})
@@ -68,7 +68,7 @@ func (d *Daemon) saveEvidence(e *evidence.Evidence) {
 
 // announce logs an event if it has a notice, and publishes it. Only the loop calls announce, because notices name
 // members.
-func (d *Daemon) announce(event module.Event) {
+func (d *Member) announce(event module.Event) {
 	notice := noticeOf(event, d.view.name)
 	if notice.Text != "" {
 		d.cfg.Log.Log(context.Background(), notice.Level, notice.Text, "event", notice.Type)

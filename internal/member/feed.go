@@ -27,9 +27,9 @@ type Event struct {
 	Lost int
 }
 
-// Subscribe returns the events that happen from now on. The channel is closed when ctx ends or the daemon stops. The
-// daemon never waits for a subscriber.
-func (d *Daemon) Subscribe(ctx context.Context) <-chan Event {
+// Subscribe returns the events that happen from now on. The channel is closed when ctx ends or the member stops. The
+// member never waits for a subscriber.
+func (d *Member) Subscribe(ctx context.Context) <-chan Event {
 	events := d.feed.subscribe()
 	go func() {
 		select {

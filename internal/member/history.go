@@ -2,9 +2,14 @@ package member
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
+	"math/rand/v2"
 	"slices"
+	"time"
 
+	"github.com/frostfed/frostfed/internal/base/repeat"
+	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -15,23 +20,35 @@ import (
 // These entries prove which committee is the newest, so the node either learns that it was removed, or connects to that
 // committee.
 
-// HistoryWanted returns the number of the newest committee that this node knows, and whether the node should ask for
+// The protocol history/1 lets a node that has missed changes of members learn of them from any peer. The question is
+// the number of the newest committee that the node knows, in 4 bytes, big-endian. The answer is the result of
+// history.entries, which the node verifies.
+
+const (
+	historyInterval = time.Second     // between two questions
+	historyTimeout  = 5 * time.Second // for an answer
+)
+
+// history runs that protocol for a member.
+type history struct{ d *Member }
+
+// wanted returns the number of the newest committee that this node knows, and whether the node should ask for
 // later committees. That is so while it reaches too few members to follow the log.
-func (d *Daemon) HistoryWanted(ctx context.Context) (committee uint32, wanted bool, err error) {
-	err = d.do(ctx, func(t turn) error {
+func (h history) wanted(ctx context.Context) (committee uint32, wanted bool, err error) {
+	err = h.d.do(ctx, func(t turn) error {
 		newest, reachable := t.newestCommittee(), t.reachable()
 		count := protocols.Count(newest.Members, func(id module.MemberID) bool { return reachable[id] })
-		committee, wanted = newest.Number, count < newest.Threshold() && t.role() != Departed
+		committee, wanted = newest.Number, count < newest.Threshold() && t.role() != RoleDeparted
 		return nil
 	})
 	return committee, wanted, err
 }
 
-// History returns the closing entries from the given committee on, in at most maxSize bytes. It returns nil if there
+// entries returns the closing entries from the given committee on, in at most maxSize bytes. It returns nil if there
 // are no such entries. It also returns nil to a node that has never been admitted, because the entries reveal all
 // members.
-func (d *Daemon) History(ctx context.Context, asker module.MemberID, from uint32, maxSize int) ([]byte, error) {
-	return query(ctx, d, func(t turn) ([]byte, error) {
+func (h history) entries(ctx context.Context, asker module.MemberID, from uint32, maxSize int) ([]byte, error) {
+	return query(ctx, h.d, func(t turn) ([]byte, error) {
 		wasMember := slices.ContainsFunc(t.Replica.Committees(), func(c module.Committee) bool { return c.Has(asker) })
 		if !wasMember && t.Membership.Card(asker) == nil {
 			return nil, nil
@@ -40,17 +57,47 @@ func (d *Daemon) History(ctx context.Context, asker module.MemberID, from uint32
 	})
 }
 
-// LearnHistory takes what History has returned at a peer. Entries without a valid certificate are ignored.
-func (d *Daemon) LearnHistory(ctx context.Context, history []byte) error {
-	return d.do(ctx, func(t turn) error {
-		t.effects.Append(t.LearnSuccessions(t.now, history))
+// learn takes what entries has returned at a peer. Entries without a valid certificate are ignored.
+func (h history) learn(ctx context.Context, entries []byte) error {
+	return h.d.do(ctx, func(t turn) error {
+		t.effects.Append(t.LearnSuccessions(t.now, entries))
 		return nil
 	})
 }
 
+func (h history) answer(ctx context.Context, from protocols.NodeID, question []byte) []byte {
+	if len(question) != 4 {
+		return nil
+	}
+	answer, _ := h.entries(ctx, from, binary.BigEndian.Uint32(question), p2p.MaxAnswer) // no answer after an error
+	return answer
+}
+
+// follow asks a random peer for newer committees whenever this node reaches too few members. The peers are seed
+// nodes, former members, and members that have dialed this node. It returns when the member stops.
+func (h history) follow() {
+	ctx := h.d.ctx
+	for repeat.Pause(ctx, historyInterval) {
+		committee, wanted, err := h.wanted(ctx)
+		if peers := h.d.Host.Answerers(p2p.HistoryProtocol); err == nil && wanted && len(peers) > 0 {
+			h.ask(ctx, peers[rand.N(len(peers))], committee)
+		}
+	}
+}
+
+// ask asks one peer. Errors need no handling, because the next question follows soon.
+func (h history) ask(ctx context.Context, peer protocols.NodeID, committee uint32) {
+	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
+	defer cancel()
+	answer, err := h.d.Host.Ask(ctx, peer, nil, p2p.HistoryProtocol, binary.BigEndian.AppendUint32(nil, committee))
+	if err == nil {
+		_ = h.learn(ctx, answer)
+	}
+}
+
 // checkHistory returns an error if the log contradicts this member's invitation. A threshold of former members can sign
 // a false history that begins in their own time.
-func (d *Daemon) checkHistory() error {
+func (d *Member) checkHistory() error {
 	invited, committees := d.view.invited, d.core.Replica.Committees()
 	if int(invited.Number) < len(committees) && committees[invited.Number].ID != invited.ID {
 		return fmt.Errorf("%w: committee %d in the peers' log differs from the invitation", ErrHalted, invited.Number)

@@ -13,7 +13,7 @@ import (
 
 // Keys returns the live keys, oldest first. On a new member the list is empty until the member has verified the
 // federation's history.
-func (d *Daemon) Keys(ctx context.Context) ([]keys.Key, error) {
+func (d *Member) Keys(ctx context.Context) ([]keys.Key, error) {
 	return query(ctx, d, func(t turn) ([]keys.Key, error) {
 		if !t.IsTrusted() {
 			return nil, nil
@@ -22,10 +22,10 @@ func (d *Daemon) Keys(ctx context.Context) ([]keys.Key, error) {
 	})
 }
 
-// DecidedKeys is [Daemon.Keys], followed by a key without a public key for each key that will be made.
-func (d *Daemon) DecidedKeys(ctx context.Context) ([]keys.Key, error) {
+// DecidedKeys is [Member.Keys], followed by a key without a public key for each key that will be made.
+func (d *Member) DecidedKeys(ctx context.Context) ([]keys.Key, error) {
 	return query(ctx, d, func(t turn) ([]keys.Key, error) {
-		if t.role() == Outsider {
+		if t.role() == RoleOutsider {
 			return nil, nil
 		}
 		all := t.Keys.Keys()
@@ -38,7 +38,7 @@ func (d *Daemon) DecidedKeys(ctx context.Context) ([]keys.Key, error) {
 
 // Key returns the signer key with a name once it is usable. If there is no such key, Key approves making it. A nil
 // suite accepts any key that exists, and asks for a Bitcoin key otherwise. Key first waits until this member is ready.
-func (d *Daemon) Key(ctx context.Context, name string, suite *keys.Suite) (keys.Key, error) {
+func (d *Member) Key(ctx context.Context, name string, suite *keys.Suite) (keys.Key, error) {
 	if err := keys.CheckName(name); err != nil {
 		return keys.Key{}, err
 	}
@@ -65,7 +65,7 @@ func (d *Daemon) Key(ctx context.Context, name string, suite *keys.Suite) (keys.
 }
 
 // awaitKey waits until a key that the members have decided to make is usable.
-func (d *Daemon) awaitKey(ctx context.Context, name string, proposal module.ProposalID) (keys.Key, error) {
+func (d *Member) awaitKey(ctx context.Context, name string, proposal module.ProposalID) (keys.Key, error) {
 	var key keys.Key
 	var isRetired bool
 	err := d.await(ctx, func(t turn) (bool, error) {
@@ -96,7 +96,7 @@ func (t turn) orderNamed(name string) (keys.Order, bool) {
 }
 
 // Retire approves retiring a key, and waits for the decision. It does not touch a later key with the same name.
-func (d *Daemon) Retire(ctx context.Context, key keys.Key) error {
+func (d *Member) Retire(ctx context.Context, key keys.Key) error {
 	return d.approve(ctx, keys.Name, func(t turn) ([]byte, error) {
 		if live, ok := t.Keys.Key(key.Name); !ok || !bytes.Equal(live.Public, key.Public) {
 			return nil, nil
@@ -107,7 +107,7 @@ func (d *Daemon) Retire(ctx context.Context, key keys.Key) error {
 
 // RetireTreasury is Retire for the treasury key of a past committee. It first waits until this member is ready and a
 // later treasury key is usable.
-func (d *Daemon) RetireTreasury(ctx context.Context, committee uint32) error {
+func (d *Member) RetireTreasury(ctx context.Context, committee uint32) error {
 	if err := d.Ready(ctx); err != nil {
 		return err
 	}

@@ -10,10 +10,10 @@ import (
 )
 
 // A Ledger reads this member's record of all movements of money.
-type Ledger struct{ d *Daemon }
+type Ledger struct{ d *Member }
 
 // Ledger returns the ledger. In a federation without bitcoin, its methods return ErrNoBitcoin.
-func (d *Daemon) Ledger() Ledger { return Ledger{d} }
+func (d *Member) Ledger() Ledger { return Ledger{d} }
 
 // A LedgerQuery selects a page of the ledger.
 type LedgerQuery struct {

@@ -11,14 +11,14 @@ import (
 
 // Admit votes to admit the node that a card describes, and waits for the decision. If replaces is not empty, the
 // applicant takes the place of the member with that name.
-func (d *Daemon) Admit(ctx context.Context, card *membership.Card, replaces string) error {
+func (d *Member) Admit(ctx context.Context, card *membership.Card, replaces string) error {
 	return d.admit(ctx, card, replaces, func(_ turn, replaced module.MemberID) ([]byte, error) {
 		return membership.AdmitProposal(card, replaced), nil
 	})
 }
 
 // admit is Admit with a function that makes the proposal. It is called only while the node has not been admitted.
-func (d *Daemon) admit(
+func (d *Member) admit(
 	ctx context.Context, card *membership.Card, replaces string, proposal func(turn, module.MemberID) ([]byte, error),
 ) error {
 	var replaced module.MemberID
@@ -45,7 +45,7 @@ func (d *Daemon) admit(
 
 // Remove approves the removal of a member or an applicant, and waits for the decision. If fine is true, the member
 // pays the fine for silence.
-func (d *Daemon) Remove(ctx context.Context, name string, fine bool) error {
+func (d *Member) Remove(ctx context.Context, name string, fine bool) error {
 	var id module.MemberID
 	var remaining int // never falls, so that other removals do not widen what the caller has approved
 	return d.approve(ctx, membership.Name, func(t turn) ([]byte, error) {
@@ -68,7 +68,7 @@ func (d *Daemon) Remove(ctx context.Context, name string, fine bool) error {
 }
 
 // Rotate approves a reconfiguration that ends the committee with a number, and waits for the decision.
-func (d *Daemon) Rotate(ctx context.Context, committee uint32) error {
+func (d *Member) Rotate(ctx context.Context, committee uint32) error {
 	return d.approve(ctx, membership.Name, func(t turn) ([]byte, error) {
 		current := t.Replica.Committee().Number
 		_, isChanging := t.Membership.Reconfiguration()
@@ -83,7 +83,7 @@ func (d *Daemon) Rotate(ctx context.Context, committee uint32) error {
 }
 
 // Leave announces that this member or applicant leaves, and returns once the announcement is committed.
-func (d *Daemon) Leave(ctx context.Context) error {
+func (d *Member) Leave(ctx context.Context) error {
 	a := &act{start: func(t turn) (replica.Ticket, error) {
 		statement, err := t.Membership.LeaveStatement(d.self)
 		if err != nil {

@@ -36,7 +36,7 @@ func (t turn) checkMoney() error {
 }
 
 // queryMoney is query for a function that needs t.Bitcoin.
-func queryMoney[T any](ctx context.Context, d *Daemon, f func(t turn) (T, error)) (T, error) {
+func queryMoney[T any](ctx context.Context, d *Member, f func(t turn) (T, error)) (T, error) {
 	return query(ctx, d, func(t turn) (T, error) {
 		if err := t.checkMoney(); err != nil {
 			return *new(T), err
@@ -45,8 +45,8 @@ func queryMoney[T any](ctx context.Context, d *Daemon, f func(t turn) (T, error)
 	})
 }
 
-// readyForMoney is [Daemon.Ready], but fails at once in a federation without bitcoin.
-func (d *Daemon) readyForMoney(ctx context.Context) error {
+// readyForMoney is [Member.Ready], but fails at once in a federation without bitcoin.
+func (d *Member) readyForMoney(ctx context.Context) error {
 	if d.core.Bitcoin == nil { // the field never changes, so any goroutine may read it
 		return ErrNoBitcoin
 	}
@@ -64,8 +64,8 @@ func (t turn) callReactor(moduleName string, input func() error) error {
 }
 
 // wakeChain notifies the chain module's reactor that this member's Bitcoin node has a new tip.
-func (d *Daemon) wakeChain() {
-	// The call fails only if the replica has stopped, which stops the daemon too.
+func (d *Member) wakeChain() {
+	// The call fails only if the replica has stopped, which stops the member too.
 	effects, _ := d.core.Call(d.now(), chain.Name, func(module.Local) (module.Effects, error) {
 		d.core.Bitcoin.ChainReactor.Wake()
 		return module.Effects{}, nil

@@ -42,13 +42,13 @@ type bank struct {
 	newTips []chan struct{}
 }
 
-// inBank is inFederation with bitcoin. The members' nodes are never polled, so they depend on Config.NewTips.
-func inBank(t *testing.T, modules []membership.ModuleSpec, configure func(*Config), test func(*testing.T, *bank)) {
+// inBank is inFederation with bitcoin. The members' nodes are never polled, so they depend on loopConfig.NewTips.
+func inBank(t *testing.T, modules []membership.ModuleSpec, configure func(*loopConfig), test func(*testing.T, *bank)) {
 	b := &bank{market: market.New(market.Config{})}
 	b.node = b.market.NewNode()
 	_, genesis := b.market.Tip()
 	modules = append(core.BitcoinModules(chain.Params{BirthdayHash: genesis, Margin: 20}), modules...)
-	inFederationWith(t, modules, func(cfg *Config) {
+	inFederationWith(t, modules, func(cfg *loopConfig) {
 		newTips := make(chan struct{}, 1)
 		b.newTips, cfg.NewTips = append(b.newTips, newTips), newTips
 		cfg.Core.Bitcoin = &core.BitcoinConfig{Node: b, Poll: protocols.Never}
@@ -220,7 +220,7 @@ func (b *bank) wantBalancedLedger(n *testNode) []LedgerRow {
 	return ledger.Items
 }
 
-func withDailyLimit(cfg *Config) { cfg.Core.Bitcoin.Limits.Daily = 150_000 }
+func withDailyLimit(cfg *loopConfig) { cfg.Core.Bitcoin.Limits.Daily = 150_000 }
 
 func TestMoneyNeedsItsModules(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
@@ -239,7 +239,7 @@ func TestMoneyNeedsItsModules(t *testing.T) {
 }
 
 func TestSimultaneousCallsOfPaySplitNoDailyLimit(t *testing.T) {
-	inBank(t, nil, func(cfg *Config) {
+	inBank(t, nil, func(cfg *loopConfig) {
 		withDailyLimit(cfg)
 		cfg.Core.Bitcoin.HasValidator = true
 		// Each validator is fastest for its own member's proposal, which then uses up that member's limit.
@@ -275,7 +275,7 @@ func TestPayOverridesNoLimit(t *testing.T) {
 		}
 
 		b.each(b.founders[:3], func(ctx context.Context, n *testNode) error {
-			return n.Policy().SetLimits(ctx, approval.Limits{Daily: 200_000})
+			return n.Policy().SetLimits(ctx, Limits{Daily: 200_000})
 		})
 		for _, result := range results {
 			b.must(<-result)
@@ -309,7 +309,7 @@ func TestPauseSurvivesARestartAndHoldsBackAPayout(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		b.fund(1_000_000)
 		b.each(b.founders[2:], func(ctx context.Context, n *testNode) error { return n.Policy().Pause(ctx, "audit") })
-		b.nodes[3].Close()
+		b.nodes[3].stopLoop()
 		b.start(3, nil)
 		var results []<-chan error
 		for _, n := range b.founders {
@@ -455,10 +455,10 @@ func TestAbandonedPaymentIsPaidFromOtherUTXOs(t *testing.T) {
 }
 
 func TestLedgerHasAnOpeningBalanceAfterASnapshot(t *testing.T) {
-	inBank(t, nil, func(cfg *Config) { cfg.Core.Tuning = core.Tuning{KeepEntries: 4, KeepTime: 1} },
+	inBank(t, nil, func(cfg *loopConfig) { cfg.Core.Tuning = core.Tuning{KeepEntries: 4, KeepTime: 1} },
 		func(t *testing.T, b *bank) {
 			b.fund(100_000)
-			b.nodes[3].Close()
+			b.nodes[3].stopLoop()
 			for _, n := range b.founders[:3] {
 				n.events <- p2p.PeerDown{ID: b.nodes[3].card.NodeID()}
 			}

@@ -28,7 +28,7 @@ func (b *bank) wantNothingPaid() {
 }
 
 func TestRefusedPayIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
-	limit := func(cfg *Config) {
+	limit := func(cfg *loopConfig) {
 		if cfg.Name != "node0" {
 			cfg.Core.Bitcoin.Limits.Payee = 50_000
 		}
@@ -42,7 +42,7 @@ func TestRefusedPayIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
 			}
 		}
 		b.each(b.founders, func(ctx context.Context, n *testNode) error {
-			return n.Policy().SetLimits(ctx, approval.Limits{})
+			return n.Policy().SetLimits(ctx, Limits{})
 		})
 		b.wantNothingPaid()
 	})
@@ -63,7 +63,7 @@ func TestMembersEnforceADeadlineWhileTheAuthorIsOff(t *testing.T) {
 		id := b.openProposals()[0].ID
 		b.must(b.nodes[0].Policy().ApproveSpend(b.context(), id)) // one more vote would pay
 
-		author.Close()
+		author.stopLoop()
 		if err := <-result; !errors.As(err, new(*UnknownOutcomeError)) {
 			t.Fatalf("Pay at a member that stops = %v, want an unknown outcome, because the proposal lives on", err)
 		}
@@ -100,14 +100,14 @@ func TestTimedOutPayNamesTheMissingVotesInOneShortLine(t *testing.T) {
 }
 
 func TestObjectionSurvivesARestart(t *testing.T) {
-	limit := func(cfg *Config) {
+	limit := func(cfg *loopConfig) {
 		if cfg.Name == "node3" {
 			cfg.Core.Bitcoin.Limits.Payee = 50_000
 		}
 	}
 	inBank(t, nil, limit, func(t *testing.T, b *bank) {
 		b.startPay(b.nodes[0], b.list("rent", 100_000))
-		b.nodes[3].Close()
+		b.nodes[3].stopLoop()
 		b.start(3, nil)
 		page, err := b.nodes[3].Proposals(b.context(), archive.ProposalQuery{OpenOnly: true}, 0)
 		if err != nil || len(page.Items) != 1 || page.Items[0].AwaitsOperator ||

@@ -16,10 +16,10 @@ import (
 )
 
 // Payouts has the operations on the treasury's payout lists and PSBTs.
-type Payouts struct{ d *Daemon }
+type Payouts struct{ d *Member }
 
 // Payouts returns the payouts. In a federation without bitcoin, their methods return ErrNoBitcoin.
-func (d *Daemon) Payouts() Payouts { return Payouts{d} }
+func (d *Member) Payouts() Payouts { return Payouts{d} }
 
 // ErrUnknownPayout means that the members have accepted no payout with a reference.
 var ErrUnknownPayout = treasury.ErrUnknown

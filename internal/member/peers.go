@@ -12,11 +12,11 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// MaxLinks is the largest number of nodes that a member connects to: all members and applicants, and some former nodes.
+// maxLinks is the largest number of nodes that a member connects to: all members and applicants, and some former nodes.
 // The network's limits for non-member peers grow with it.
-const MaxLinks = protocols.MaxMembers + 32
+const maxLinks = protocols.MaxMembers + 32
 
-// A roster holds what the daemon knows about the nodes that the core wants to be connected to.
+// A roster holds what the member knows about the nodes that the core wants to be connected to.
 type roster struct {
 	cards []*membership.Card       // from the core's last RosterChanged; former nodes come last
 	up    map[module.MemberID]bool // peers whose direct link works
@@ -43,23 +43,23 @@ func selfOf(cfg core.Config) module.MemberID {
 	return protocols.IDOf(cfg.Keys.Identity.Public().(ed25519.PublicKey))
 }
 
-// FirstPeers returns the nodes that the network should know from its start, so that it loads their stored addresses.
-// It must be called before Run.
-func (d *Daemon) FirstPeers() []*membership.Card {
+// firstPeers returns the nodes that the network should know from its start, so that it loads their stored addresses.
+// It must be called before runOn.
+func (d *Member) firstPeers() []*membership.Card {
 	var cards []*membership.Card
 	for _, event := range d.batch.Out {
 		if changed, ok := event.(core.RosterChanged); ok {
 			cards = changed.Peers
 		}
 	}
-	return cards[:min(len(cards), MaxLinks)]
+	return cards[:min(len(cards), maxLinks)]
 }
 
 // updateLinks tells the network which nodes to connect to, if that has changed.
 //
 // A node that has missed changes of members can know of a newer committee than its state shows; see history.go. It
 // then links to that committee too, although it has no cards of its members, so that it can fetch the log from them.
-func (d *Daemon) updateLinks() {
+func (d *Member) updateLinks() {
 	var successors module.Committee
 	if newest := d.view.newestCommittee(); newest.Number > d.core.Replica.Committee().Number {
 		successors = newest
@@ -81,9 +81,9 @@ func (d *Daemon) updateLinks() {
 	for _, card := range d.roster.cards {
 		members = append(members, p2p.Member{ID: card.NodeID(), Addrs: card.Addrs})
 	}
-	if len(members) > MaxLinks {
-		d.cfg.Log.Warn("too many peers; leaving out former members", "peers", len(members), "limit", MaxLinks)
-		members = members[:MaxLinks]
+	if len(members) > maxLinks {
+		d.cfg.Log.Warn("too many peers; leaving out former members", "peers", len(members), "limit", maxLinks)
+		members = members[:maxLinks]
 	}
 	if err := d.network.SetMembers(members); err != nil {
 		d.cfg.Log.Error("cannot connect to the new members", "err", err)
@@ -98,7 +98,7 @@ func (d *Daemon) updateLinks() {
 }
 
 // receive gives an event of the network to the core.
-func (d *Daemon) receive(event p2p.Event) {
+func (d *Member) receive(event p2p.Event) {
 	switch event := event.(type) {
 	case p2p.Frame:
 		d.confirmClock() // the frame may carry a deadline
@@ -121,8 +121,8 @@ func (d *Daemon) receive(event p2p.Event) {
 	}
 }
 
-// noteWitness stops the daemon once an honest member must be among those that see a copy of this member.
-func (d *Daemon) noteWitness(id module.MemberID) {
+// noteWitness stops the member once an honest member must be among those that see a copy of this member.
+func (d *Member) noteWitness(id module.MemberID) {
 	if !d.roster.witnesses[id] { // a faulty member can repeat the report at will
 		d.cfg.Log.Warn("a peer reports that another running process uses this member's identity",
 			"peer", d.view.name(id))
@@ -147,7 +147,7 @@ type faultKey struct {
 }
 
 // noteFault counts a fault. Only the first of each kind and culprit is reported, so a peer cannot flood the log.
-func (d *Daemon) noteFault(fault protocols.Fault) {
+func (d *Member) noteFault(fault protocols.Fault) {
 	key := faultKey{fault.Culprit, fault.Kind}
 	if d.faults[key] == 0 && len(d.faults) == maxFaultKeys {
 		return
@@ -159,7 +159,7 @@ func (d *Daemon) noteFault(fault protocols.Fault) {
 
 // Vouch records that the operator has made sure that no other process runs with this member's identity, and accepts
 // that a lost disk may have cast votes. A member that has abstained for these reasons then votes again.
-func (d *Daemon) Vouch(ctx context.Context) error {
+func (d *Member) Vouch(ctx context.Context) error {
 	var hasVouched bool
 	err := d.do(ctx, func(t turn) error {
 		effects, err := t.Vouch(t.now)

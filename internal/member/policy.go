@@ -14,29 +14,33 @@ import (
 )
 
 // A Policy has the operations that decide which spends this member votes for and signs.
-type Policy struct{ d *Daemon }
+type Policy struct{ d *Member }
 
 // Policy returns the policy. In a federation without bitcoin, its methods return ErrNoBitcoin.
-func (d *Daemon) Policy() Policy { return Policy{d} }
+func (d *Member) Policy() Policy { return Policy{d} }
 
-// Limits holds this member's limits, and what counts against its daily limit at present.
-type Limits struct {
+// LimitUsage holds this member's limits, and what counts against its daily limit at present.
+type LimitUsage struct {
 	approval.Limits
 	Used bitcoin.Sat
 }
 
 // Limits returns the limits in force.
-func (pol Policy) Limits(ctx context.Context) (Limits, error) {
-	return queryMoney(ctx, pol.d, func(t turn) (Limits, error) {
-		return Limits{Limits: t.Bitcoin.Approval.Limits(), Used: t.Bitcoin.Approval.Used()}, nil
+func (pol Policy) Limits(ctx context.Context) (LimitUsage, error) {
+	return queryMoney(ctx, pol.d, func(t turn) (LimitUsage, error) {
+		return LimitUsage{Limits: t.Bitcoin.Approval.Limits(), Used: t.Bitcoin.Approval.Used()}, nil
 	})
 }
 
 // SetLimits replaces this member's limits until it stops. They apply to the spends on which it has not voted yet.
-func (pol Policy) SetLimits(ctx context.Context, limits approval.Limits) error {
+func (pol Policy) SetLimits(ctx context.Context, limits Limits) error {
 	var isSet bool
 	_, err := queryMoney(ctx, pol.d, func(t turn) (bool, error) {
-		err := t.callReactor(approval.Name, func() error { return t.Bitcoin.Approval.SetLimits(limits) })
+		parsed, err := limits.parse(t.Bitcoin.Chain.Network())
+		if err != nil {
+			return false, err
+		}
+		err = t.callReactor(approval.Name, func() error { return t.Bitcoin.Approval.SetLimits(parsed) })
 		isSet = err == nil
 		return isSet, err
 	})
@@ -47,7 +51,7 @@ func (pol Policy) SetLimits(ctx context.Context, limits approval.Limits) error {
 }
 
 // ApproveSpend is the operator's approval of an open proposal that spends UTXOs, and returns once the log holds this
-// member's vote. Unlike [Daemon.Vote] it overrides nothing: the member votes yes when its limits, its pause, its node
+// member's vote. Unlike [Member.Vote] it overrides nothing: the member votes yes when its limits, its pause, its node
 // and its validator allow that. The error wraps ErrRefused if the member has voted no.
 func (pol Policy) ApproveSpend(ctx context.Context, id module.ProposalID) error {
 	var hasActed bool

@@ -27,15 +27,15 @@ var (
 )
 
 // A Pool has the operations on the mining pool.
-type Pool struct{ d *Daemon }
+type Pool struct{ d *Member }
 
 // Pool returns the pool. In a federation without a pool, its methods return ErrNoPool.
-func (d *Daemon) Pool() Pool { return Pool{d} }
+func (d *Member) Pool() Pool { return Pool{d} }
 
-func (d *Daemon) hasPool() bool { return d.core.Bitcoin != nil && d.core.Bitcoin.Hub != nil }
+func (d *Member) hasPool() bool { return d.core.Bitcoin != nil && d.core.Bitcoin.Hub != nil }
 
 // queryPool is query for a function that needs the module hub.
-func queryPool[T any](ctx context.Context, d *Daemon, f func(t turn, m *hub.Module) (T, error)) (T, error) {
+func queryPool[T any](ctx context.Context, d *Member, f func(t turn, m *hub.Module) (T, error)) (T, error) {
 	if !d.hasPool() {
 		return *new(T), ErrNoPool
 	}

@@ -22,7 +22,7 @@ type Preview struct {
 }
 
 // Preview returns the preview of a proposal to the membership module that has not been opened.
-func (d *Daemon) Preview(ctx context.Context, proposal []byte) (*Preview, error) {
+func (d *Member) Preview(ctx context.Context, proposal []byte) (*Preview, error) {
 	return query(ctx, d, func(t turn) (*Preview, error) {
 		if !t.Replica.Committee().Has(t.self) {
 			return nil, ErrNotMember
@@ -32,8 +32,8 @@ func (d *Daemon) Preview(ctx context.Context, proposal []byte) (*Preview, error)
 	})
 }
 
-// PreviewLeave returns the preview of [Daemon.Leave].
-func (d *Daemon) PreviewLeave(ctx context.Context) (*Preview, error) {
+// PreviewLeave returns the preview of [Member.Leave].
+func (d *Member) PreviewLeave(ctx context.Context) (*Preview, error) {
 	return query(ctx, d, func(t turn) (*Preview, error) {
 		if _, ok := t.activeNode(t.self); !ok {
 			return nil, ErrNotMember

@@ -38,7 +38,7 @@ func findWait(waits []Wait, reasons ...string) (Wait, bool) {
 
 // healthWait returns why this member is not healthy, or the zero value. A member is healthy if it is ready and votes, t
 // members are reachable, and one of its commands was recently committed to the log.
-func (d *Daemon) healthWait(t turn, waits []Wait) module.Wait {
+func (d *Member) healthWait(t turn, waits []Wait) module.Wait {
 	if wait, isStalled := findWait(waits, stallReasons...); isStalled {
 		return wait.Wait
 	}
@@ -62,7 +62,7 @@ func (t turn) hasRecentCommand() bool {
 // refreshHealth probes the log if the lack of a recently committed command is the only reason why this member is not
 // healthy. An idle log cannot be distinguished from a stalled log without a probe. Probing only on demand means that an
 // idle, unmonitored federation writes nothing.
-func (d *Daemon) refreshHealth(ctx context.Context) {
+func (d *Member) refreshHealth(ctx context.Context) {
 	timeout, _ := query(ctx, d, func(t turn) (protocols.Time, error) { // the caller's next query reports an error
 		if t.hasRecentCommand() || !t.isReady() {
 			return 0, nil
@@ -89,7 +89,7 @@ func (d *Daemon) refreshHealth(ctx context.Context) {
 //
 // Concurrent calls share no-ops, and only one no-op is pending at a time, so a stalled log does not make the queue of
 // unsent commands grow.
-func (d *Daemon) Probe(ctx context.Context) error {
+func (d *Member) Probe(ctx context.Context) error {
 	var earlier, awaited replica.Ticket
 	isFirstTurn := true
 	return d.await(ctx, func(t turn) (done bool, err error) {

@@ -14,7 +14,7 @@ import (
 )
 
 // Propose opens a proposal and waits until it has ended. It returns nil if the proposal has taken effect.
-func (d *Daemon) Propose(ctx context.Context, moduleName string, proposal []byte) error {
+func (d *Member) Propose(ctx context.Context, moduleName string, proposal []byte) error {
 	proposal = bytes.Clone(proposal)
 	a := &act{start: func(t turn) (replica.Ticket, error) {
 		// The key distinguishes this proposal from an open proposal of this member with the same content.
@@ -35,7 +35,7 @@ func (d *Daemon) Propose(ctx context.Context, moduleName string, proposal []byte
 }
 
 // Vote casts or changes this member's vote on a proposal, and returns once the vote is committed.
-func (d *Daemon) Vote(ctx context.Context, id module.ProposalID, yes bool) error {
+func (d *Member) Vote(ctx context.Context, id module.ProposalID, yes bool) error {
 	a := &act{proposal: id, start: func(t turn) (replica.Ticket, error) {
 		ticket, err := t.Replica.Vote(t.now, id, yes)
 		return ticket, t.withClocks(err)
@@ -44,13 +44,13 @@ func (d *Daemon) Vote(ctx context.Context, id module.ProposalID, yes bool) error
 }
 
 // Withdraw ends a proposal of this member, and returns once the withdrawal is committed.
-func (d *Daemon) Withdraw(ctx context.Context, id module.ProposalID) error {
+func (d *Member) Withdraw(ctx context.Context, id module.ProposalID) error {
 	a := &act{proposal: id, start: func(t turn) (replica.Ticket, error) { return t.Replica.Withdraw(t.now, id) }}
 	return d.perform(ctx, a, a.step)
 }
 
 // Submit makes a statement, and returns the result of the module's Apply once the statement is committed.
-func (d *Daemon) Submit(ctx context.Context, moduleName string, statement []byte) error {
+func (d *Member) Submit(ctx context.Context, moduleName string, statement []byte) error {
 	a := &act{start: func(t turn) (replica.Ticket, error) { return t.Replica.Submit(t.now, moduleName, statement) }}
 	return d.perform(ctx, a, a.step)
 }
@@ -83,7 +83,7 @@ func (a *act) step(t turn) (done bool, err error) {
 
 // perform is await for a step that carries out an act. If the wait is cut short after the act has started, the outcome
 // is unknown.
-func (d *Daemon) perform(ctx context.Context, a *act, step func(t turn) (done bool, err error)) error {
+func (d *Member) perform(ctx context.Context, a *act, step func(t turn) (done bool, err error)) error {
 	var stepErr error
 	err := d.await(ctx, func(t turn) (done bool, _ error) {
 		done, stepErr = step(t)

@@ -28,7 +28,7 @@ type Directory struct {
 }
 
 // Directory returns the present directory.
-func (d *Daemon) Directory(ctx context.Context) (Directory, error) {
+func (d *Member) Directory(ctx context.Context) (Directory, error) {
 	return query(ctx, d, func(t turn) (Directory, error) { return t.directory(), nil })
 }
 
@@ -71,7 +71,7 @@ type Usage struct {
 }
 
 // Report returns the present report. If the log has been idle, it first tests the log for a few seconds at most.
-func (d *Daemon) Report(ctx context.Context) (Report, error) {
+func (d *Member) Report(ctx context.Context) (Report, error) {
 	d.refreshHealth(ctx)
 	return query(ctx, d, func(t turn) (Report, error) {
 		r := Report{Status: t.status(), Directory: t.directory(), Log: t.Replica.Status(t.now), Notices: t.notices()}
@@ -85,7 +85,7 @@ func (d *Daemon) Report(ctx context.Context) (Report, error) {
 
 // notices returns the notices about members (M9). A node that has no vote has none.
 func (v view) notices() []membership.Notice {
-	if role := v.role(); role != Member && role != Leaving {
+	if role := v.role(); role != RoleMember && role != RoleLeaving {
 		return nil
 	}
 	committee := v.Replica.Committee()
@@ -145,7 +145,7 @@ type Nodes struct {
 }
 
 // Nodes returns the members, the applicants and the nodes that have left recently.
-func (d *Daemon) Nodes(ctx context.Context) (Nodes, error) {
+func (d *Member) Nodes(ctx context.Context) (Nodes, error) {
 	return query(ctx, d, func(t turn) (Nodes, error) {
 		m := t.Membership
 		return Nodes{t.directory(), m.Members(), m.Applicants(), m.Former(), t.Peers.Status()}, nil
@@ -159,7 +159,7 @@ type PastCommittee struct {
 }
 
 // Committees returns all committees up to that of the state, oldest first.
-func (d *Daemon) Committees(ctx context.Context) ([]PastCommittee, error) {
+func (d *Member) Committees(ctx context.Context) ([]PastCommittee, error) {
 	return query(ctx, d, func(t turn) ([]PastCommittee, error) {
 		if !t.IsTrusted() {
 			return nil, ErrUnverified

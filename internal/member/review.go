@@ -92,11 +92,11 @@ func (t turn) votesWait(p Proposal) module.Wait {
 
 // explainVotes is explain for a call that has waited for the votes on one proposal. It leaves out the waits that do not
 // concern this proposal.
-func (d *Daemon) explainVotes(id module.ProposalID, err error) error {
+func (d *Member) explainVotes(id module.ProposalID, err error) error {
 	if !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
-	waits, _ := query(d.ctx, d, func(t turn) ([]Wait, error) { // none if the daemon stops
+	waits, _ := query(d.ctx, d, func(t turn) ([]Wait, error) { // none if the member stops
 		all := t.waits()
 		if wait, isStalled := findWait(all, stallReasons...); isStalled {
 			return []Wait{wait}, nil

@@ -21,7 +21,7 @@ func (t turn) callSigner(f func(module.Local) (module.Effects, error)) error {
 // RequestSigning opens a request to sign, and returns without waiting for the members. Unless public is nil, the
 // key must have that public key: the name of a retired key can be used again. The errors are those of
 // [signer.Reactor.Propose].
-func (d *Daemon) RequestSigning(ctx context.Context, public []byte, p signer.RequestParams) (signer.Status, error) {
+func (d *Member) RequestSigning(ctx context.Context, public []byte, p signer.RequestParams) (signer.Status, error) {
 	var status signer.Status
 	p.PublicKey = public
 	err := d.do(ctx, func(t turn) error {
@@ -40,7 +40,7 @@ func (d *Daemon) RequestSigning(ctx context.Context, public []byte, p signer.Req
 }
 
 // AwaitSigning returns the status of a request of this member once the request has ended.
-func (d *Daemon) AwaitSigning(ctx context.Context, id module.Hash) (signer.Status, error) {
+func (d *Member) AwaitSigning(ctx context.Context, id module.Hash) (signer.Status, error) {
 	var status signer.Status
 	err := d.await(ctx, func(t turn) (done bool, err error) {
 		if status.State == 0 {
@@ -61,7 +61,7 @@ func (d *Daemon) AwaitSigning(ctx context.Context, id module.Hash) (signer.Statu
 }
 
 // CancelSigning ends an open request of this member. A signature may exist all the same.
-func (d *Daemon) CancelSigning(ctx context.Context, id module.Hash) (signer.Status, error) {
+func (d *Member) CancelSigning(ctx context.Context, id module.Hash) (signer.Status, error) {
 	var status signer.Status
 	err := d.do(ctx, func(t turn) error {
 		return t.callSigner(func(local module.Local) (effects module.Effects, err error) {
@@ -76,7 +76,7 @@ func (d *Daemon) CancelSigning(ctx context.Context, id module.Hash) (signer.Stat
 }
 
 // Signing returns the status of a request to sign.
-func (d *Daemon) Signing(ctx context.Context, id module.Hash) (signer.Status, error) {
+func (d *Member) Signing(ctx context.Context, id module.Hash) (signer.Status, error) {
 	return query(ctx, d, func(t turn) (signer.Status, error) {
 		status, err := t.Signer.Get(t.local(signer.Name), id)
 		return t.nameClocks(status), err
@@ -94,7 +94,7 @@ func (v view) nameClocks(status signer.Status) signer.Status {
 }
 
 // Signings returns a page of requests to sign, and the cursor of the next page; see [signer.Reactor.List].
-func (d *Daemon) Signings(ctx context.Context, q signer.Query) (page []signer.Status, next uint64, err error) {
+func (d *Member) Signings(ctx context.Context, q signer.Query) (page []signer.Status, next uint64, err error) {
 	err = d.do(ctx, func(t turn) error {
 		page, next = t.Signer.List(t.local(signer.Name), q)
 		return nil
@@ -102,11 +102,11 @@ func (d *Daemon) Signings(ctx context.Context, q signer.Query) (page []signer.St
 	return page, next, err
 }
 
-// Sign is [Daemon.RequestSigning] followed by [Daemon.AwaitSigning], and returns the result of the request.
+// Sign is [Member.RequestSigning] followed by [Member.AwaitSigning], and returns the result of the request.
 //
 // If ctx ends first, a request with an idempotency key stays open, so that a later call can get its result. Any other
 // request is cancelled. Members may have signed in both cases, so the error is an [*UnknownOutcomeError].
-func (d *Daemon) Sign(ctx context.Context, public []byte, p signer.RequestParams) ([]byte, error) {
+func (d *Member) Sign(ctx context.Context, public []byte, p signer.RequestParams) ([]byte, error) {
 	status, err := d.RequestSigning(ctx, public, p)
 	if status.State == 0 {
 		return nil, err
@@ -121,7 +121,7 @@ func (d *Daemon) Sign(ctx context.Context, public []byte, p signer.RequestParams
 		}
 		err = d.explain(err) // before the cancellation ends the request's waits
 		if p.IdempotencyKey == "" {
-			_, _ = d.CancelSigning(d.ctx, id) // if the daemon has stopped, the request ends at its deadline
+			_, _ = d.CancelSigning(d.ctx, id) // if the member has stopped, the request ends at its deadline
 		}
 		return nil, &UnknownOutcomeError{Request: id.String(), Err: err}
 	}
@@ -139,7 +139,7 @@ func (d *Daemon) Sign(ctx context.Context, public []byte, p signer.RequestParams
 }
 
 // objections lists the reasons of the members that have not approved a request, each after a semicolon.
-func (d *Daemon) objections(status signer.Status) string {
+func (d *Member) objections(status signer.Status) string {
 	text, _ := query(d.ctx, d, func(t turn) (string, error) { // the error of Sign is complete without them
 		var text strings.Builder
 		for _, v := range status.Verdicts {

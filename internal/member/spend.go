@@ -49,7 +49,7 @@ func (t turn) approveSpend(id module.ProposalID) error {
 // A proposal that the treasury or this member's limits refuse fails at once. Once the call has opened or approved a
 // proposal, it reports a failure only while no proposal with that content is open, because such a proposal could be
 // paid.
-func (d *Daemon) spend(ctx context.Context, proposal []byte, deadline int64) error {
+func (d *Member) spend(ctx context.Context, proposal []byte, deadline int64) error {
 	s := &spending{self: d.self, proposal: proposal, deadline: deadline}
 	var isOver bool
 	var result error

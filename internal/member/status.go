@@ -22,18 +22,18 @@ type Role string
 
 // The roles.
 const (
-	Outsider  Role = "outsider"  // not admitted, as far as this node knows
-	Applicant Role = "applicant" // admitted, and not yet in the committee
-	Member    Role = "member"    // in the committee
-	Leaving   Role = "leaving"   // departing, or departed and not yet released (M7)
-	Departed  Role = "departed"  // released
+	RoleOutsider  Role = "outsider"  // not admitted, as far as this node knows
+	RoleApplicant Role = "applicant" // admitted, and not yet in the committee
+	RoleMember    Role = "member"    // in the committee
+	RoleLeaving   Role = "leaving"   // departing, or departed and not yet released (M7)
+	RoleDeparted  Role = "departed"  // released
 )
 
-// WaitAdmission is the reason of the wait of a node that is an Outsider.
+// WaitAdmission is the reason of the wait of a node that has RoleOutsider.
 const WaitAdmission = "admission"
 
 // Status describes a member and its federation. It has no field that changes with every entry, such as the slot, so
-// [Daemon.NextStatus] returns only for changes that matter.
+// [Member.NextStatus] returns only for changes that matter.
 type Status struct {
 	Name string
 	Role Role
@@ -68,10 +68,10 @@ type Wait struct {
 }
 
 // Status returns the present status.
-func (d *Daemon) Status(ctx context.Context) (Status, error) { return d.NextStatus(ctx, Status{}) }
+func (d *Member) Status(ctx context.Context) (Status, error) { return d.NextStatus(ctx, Status{}) }
 
 // NextStatus returns the status as soon as it differs from last.
-func (d *Daemon) NextStatus(ctx context.Context, last Status) (Status, error) {
+func (d *Member) NextStatus(ctx context.Context, last Status) (Status, error) {
 	var status Status
 	err := d.await(ctx, func(t turn) (bool, error) {
 		status = t.status()
@@ -81,13 +81,13 @@ func (d *Daemon) NextStatus(ctx context.Context, last Status) (Status, error) {
 }
 
 // Ready waits until this member is ready. If the wait is cut short, the error reports what the member was waiting for.
-func (d *Daemon) Ready(ctx context.Context) error {
+func (d *Member) Ready(ctx context.Context) error {
 	var waits []Wait
 	err := d.await(ctx, func(t turn) (bool, error) {
 		if t.isReady() {
 			return true, nil
 		}
-		if t.role() == Departed {
+		if t.role() == RoleDeparted {
 			return true, ErrNotMember
 		}
 		waits = t.waits()
@@ -100,11 +100,11 @@ func (d *Daemon) Ready(ctx context.Context) error {
 }
 
 // explain adds the member's present waits to the error of a call whose time has run out.
-func (d *Daemon) explain(err error) error {
+func (d *Member) explain(err error) error {
 	if !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
-	waits, _ := query(d.ctx, d, func(t turn) ([]Wait, error) { return t.waits(), nil }) // none if the daemon stops
+	waits, _ := query(d.ctx, d, func(t turn) ([]Wait, error) { return t.waits(), nil }) // none if the member stops
 	return withWaits(err, waits)
 }
 
@@ -148,9 +148,9 @@ func (t turn) status() Status {
 
 func (t turn) waits() []Wait {
 	switch t.role() {
-	case Departed:
+	case RoleDeparted:
 		return nil
-	case Outsider:
+	case RoleOutsider:
 		if t.invited.Has(t.self) {
 			// A restored member needs no admission. Its other waits come from a state that is old or forged.
 			reasons := []string{replica.WaitStopped, replica.WaitSnapshot, replica.WaitVoting}
@@ -159,7 +159,7 @@ func (t turn) waits() []Wait {
 		}
 		until := "the members admit this node's card, and a member sends the log"
 		return []Wait{{Wait: module.Wait{Reason: WaitAdmission, Until: until}}}
-	case Applicant, Member, Leaving:
+	case RoleApplicant, RoleMember, RoleLeaving:
 	}
 	return append(protocols.Map(t.Waits(t.now), t.nameWait), t.clockWaits()...)
 }

@@ -32,7 +32,7 @@ func (v validations) interrupt(ticket any) {
 const panicReason = "this member's validator has panicked"
 
 // validate asks the validator about a request to sign, and gives its verdict to the core.
-func (d *Daemon) validate(v signer.Validate) {
+func (d *Member) validate(v signer.Validate) {
 	proposer, verdict := d.view.name(v.Request.Proposer), signer.Verdict{Vote: signer.Later, Reason: panicReason}
 	ask := func(ctx context.Context) { verdict = d.cfg.Validator(ctx, v, proposer) }
 	d.runValidator(v.Ticket, v.Request.ID, ask, signer.Name, func(local module.Local) (module.Effects, error) {
@@ -41,7 +41,7 @@ func (d *Daemon) validate(v signer.Validate) {
 }
 
 // validateSpend asks the validator about a spend, and gives its verdict to the core.
-func (d *Daemon) validateSpend(v approval.Validate) {
+func (d *Member) validateSpend(v approval.Validate) {
 	network, verdict := d.core.Bitcoin.Chain.Network(), approval.Verdict{Vote: approval.Later, Reason: panicReason}
 	var proposer string
 	if v.Author != "" {
@@ -57,7 +57,7 @@ func (d *Daemon) validateSpend(v approval.Validate) {
 //
 // Nothing waits for the goroutine, so a validator that hangs blocks neither the loop nor Close. The reactors bound the
 // number of unanswered tickets, and therefore the number of goroutines.
-func (d *Daemon) runValidator(
+func (d *Member) runValidator(
 	ticket, request any, ask func(context.Context),
 	moduleName string, deliver func(module.Local) (module.Effects, error),
 ) {
@@ -70,7 +70,7 @@ func (d *Daemon) runValidator(
 				d.cfg.Log.Error("the validator has panicked",
 					"request", request, "panic", value, "stack", string(debug.Stack()))
 			}
-			_ = d.do(d.ctx, func(t turn) error { // fails only if the daemon has stopped
+			_ = d.do(d.ctx, func(t turn) error { // fails only if the member has stopped
 				delete(d.tickets, ticket)
 				effects, err := t.Call(t.now, moduleName, deliver)
 				t.effects.Append(effects)

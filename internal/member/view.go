@@ -57,19 +57,19 @@ func (v view) role() Role {
 	n, isActive := v.activeNode(v.self)
 	switch {
 	case !v.IsTrusted():
-		return Outsider
+		return RoleOutsider
 	case v.Membership.IsGuest(v.self) && (isCurrent || v.newestCommittee().Has(v.self)):
-		return Applicant
+		return RoleApplicant
 	case v.Replica.IsReleased():
-		return Departed
+		return RoleDeparted
 	case isActive && !n.Departing && v.newestCommittee().Has(v.self):
-		return Member
+		return RoleMember
 	case v.newestCommittee().Has(v.self) && !isActive:
-		return Applicant // it has yet to apply the entries that made it a member
+		return RoleApplicant // it has yet to apply the entries that made it a member
 	case slices.ContainsFunc(committees, func(c module.Committee) bool { return c.Has(v.self) }):
-		return Leaving
+		return RoleLeaving
 	}
-	return Outsider
+	return RoleOutsider
 }
 
 func (v view) isReady() bool {

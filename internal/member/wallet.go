@@ -18,10 +18,10 @@ import (
 )
 
 // A Wallet has the operations on the federation's addresses, UTXOs and payments.
-type Wallet struct{ d *Daemon }
+type Wallet struct{ d *Member }
 
 // Wallet returns the wallet. In a federation without bitcoin, its methods return ErrNoBitcoin.
-func (d *Daemon) Wallet() Wallet { return Wallet{d} }
+func (d *Member) Wallet() Wallet { return Wallet{d} }
 
 // NewAddress reserves a receiving address, and returns it once the reservation is committed. It first waits until
 // this member is ready. Each token reserves one address for this member, for ever; an empty token stands for a random

@@ -12,7 +12,7 @@ import (
 )
 
 func (s *service) GetBondStatus(ctx context.Context, _ *pb.GetBondStatusRequest) (*pb.BondStatus, error) {
-	b, err := s.bonds.Status(ctx)
+	b, err := s.member.Bonds().Status(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func (s *service) ListBonds(ctx context.Context, request *pb.ListBondsRequest) (
 	if err != nil {
 		return nil, err
 	}
-	b, err := s.bonds.Status(ctx)
+	b, err := s.member.Bonds().Status(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -70,13 +70,13 @@ func newBond(b bonds.Status) *pb.Bond {
 func (s *service) GetDepositAddress(
 	ctx context.Context, request *pb.GetDepositAddressRequest,
 ) (_ *pb.DepositAddress, err error) {
-	card := s.card
+	card := s.member.Card
 	if request.GetCard() != "" {
 		if card, err = parseCard(request.Card); err != nil {
 			return nil, err
 		}
 	}
-	d, err := s.bonds.DepositAddress(ctx, card)
+	d, err := s.member.Bonds().DepositAddress(ctx, card)
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func (s *service) VerifyDeposit(ctx context.Context, request *pb.VerifyDepositRe
 	if err != nil {
 		return nil, err
 	}
-	deposit, err := s.bonds.VerifyDeposit(ctx, card, at)
+	deposit, err := s.member.Bonds().VerifyDeposit(ctx, card, at)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func (s *service) GetTransition(ctx context.Context, request *pb.GetTransitionRe
 	if err != nil {
 		return nil, err
 	}
-	t, proof, err := s.bonds.ProvenTransition(ctx, uint32(number))
+	t, proof, err := s.member.Bonds().ProvenTransition(ctx, uint32(number))
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func (s *service) ListTransitions(
 		return nil, err
 	}
 	fetch := func(from uint64, limit int) (member.Page[bonds.Transition], error) {
-		return s.bonds.Transitions(ctx, uint32(from), limit)
+		return s.member.Bonds().Transitions(ctx, uint32(from), limit)
 	}
 	err = fill(p, fetch, func(t bonds.Transition) (*pb.Transition, uint64) {
 		return newTransition(t), uint64(t.Descriptor.Number) + 1
@@ -154,13 +154,13 @@ func newTransition(t bonds.Transition) *pb.Transition {
 }
 
 func (s *service) GetExitData(ctx context.Context, request *pb.GetExitDataRequest) (*pb.ExitData, error) {
-	key := s.card.Bond
+	key := s.member.Card.Bond
 	if given := request.GetBondKey(); len(given) == len(key) {
 		key = [32]byte(given)
 	} else if len(given) > 0 {
 		return nil, invalid("bond_key has %d bytes instead of %d", len(given), len(key))
 	}
-	claims, err := s.bonds.Claims(ctx, key)
+	claims, err := s.member.Bonds().Claims(ctx, key)
 	if err != nil {
 		return nil, err
 	}

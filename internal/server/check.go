@@ -35,7 +35,7 @@ func (s *service) CheckPayout(ctx context.Context, request *pb.CheckPayoutReques
 	if err != nil {
 		return nil, err
 	}
-	f, err := s.payouts.Forecast(ctx, body)
+	f, err := s.member.Payouts().Forecast(ctx, body)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ type openOrder struct {
 // openOrders returns the open orders by their payout IDs, oldest first.
 func (s *service) openOrders(ctx context.Context) (map[string][]openOrder, error) {
 	orders := make(map[string][]openOrder)
-	open, err := s.proposals.OpenProposals(ctx)
+	open, err := s.member.OpenProposals(ctx)
 	for _, p := range open {
 		if p.Module != treasury.Name {
 			continue

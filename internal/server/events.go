@@ -33,11 +33,11 @@ func (s *service) streamEvents(ctx context.Context, request *pb.StreamEventsRequ
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	events := s.events.Subscribe(ctx)
+	events := s.member.Subscribe(ctx)
 
 	started := newEvent(pb.Event_TYPE_STARTED, "", "the stream has begun")
 	started.EventTime = timestamppb.Now()
-	if err := cmp.Or(s.events.Err(), send(started)); err != nil {
+	if err := cmp.Or(s.member.Err(), send(started)); err != nil {
 		return err
 	}
 	for event := range events {
@@ -55,7 +55,7 @@ func (s *service) streamEvents(ctx context.Context, request *pb.StreamEventsRequ
 			}
 		}
 	}
-	return cmp.Or(s.events.Err(), ctx.Err())
+	return cmp.Or(s.member.Err(), ctx.Err())
 }
 
 // eventOf converts a notice. It returns nil for the events that the API does not show.

@@ -34,7 +34,7 @@ func (s *service) ListEvidence(ctx context.Context, request *pb.ListEvidenceRequ
 	if err != nil {
 		return nil, err
 	}
-	ids, err := s.proofs.EvidenceIDs()
+	ids, err := s.member.Dir.EvidenceIDs()
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errInternal, err)
 	}
@@ -58,7 +58,7 @@ func (s *service) ListEvidence(ctx context.Context, request *pb.ListEvidenceRequ
 
 // evidence reads and verifies a file. A damaged file is no error, so that it cannot hide the other files.
 func (s *service) evidence(r roster, id string) (*pb.Evidence, error) {
-	file, written, err := s.proofs.Evidence(id)
+	file, written, err := s.member.Dir.Evidence(id)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s%s: %w", evidenceCollection, id, errNotFound)
 	}

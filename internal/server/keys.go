@@ -42,7 +42,7 @@ func (s *service) ListKeys(ctx context.Context, request *pb.ListKeysRequest) (*p
 	if err != nil {
 		return nil, err
 	}
-	all, err := s.signer.DecidedKeys(ctx)
+	all, err := s.member.DecidedKeys(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func (s *service) key(ctx context.Context, name string) (keys.Key, error) {
 	if err != nil {
 		return keys.Key{}, err
 	}
-	all, err := s.signer.DecidedKeys(ctx)
+	all, err := s.member.DecidedKeys(ctx)
 	if err != nil {
 		return keys.Key{}, err
 	}
@@ -137,7 +137,7 @@ func (s *service) root(key keys.Key) (bitcoin.Key, error) {
 	if !key.Usable || key.Kind != keys.Signer || key.Suite != keys.Bitcoin {
 		return bitcoin.Key{}, fmt.Errorf("%w: only a usable signer key of SUITE_BITCOIN has addresses", errWrongKey)
 	}
-	network, err := bitcoin.ParseNetwork(s.charter.Network)
+	network, err := bitcoin.ParseNetwork(s.member.Charter.Network)
 	if err != nil {
 		return bitcoin.Key{}, fmt.Errorf("%w: %w", errInternal, err)
 	}

@@ -28,7 +28,7 @@ func (s *service) ListLedgerEntries(
 	}
 	fetch := func(after uint64, limit int) (member.Page[member.LedgerRow], error) {
 		q.After, q.Limit = after, limit
-		return s.ledger.Rows(ctx, q)
+		return s.member.Ledger().Rows(ctx, q)
 	}
 	err = fill(p, fetch, func(row member.LedgerRow) (*pb.LedgerEntry, uint64) { return ledgerEntry(row), row.Number })
 	return &pb.ListLedgerEntriesResponse{LedgerEntries: p.items, NextPageToken: p.next}, err
@@ -67,7 +67,7 @@ func (s *service) streamLedger(
 	var q member.LedgerQuery
 	q.After, q.Limit = uint64(request.GetAfterNumber()), maxPageSize
 	for {
-		rows, err := s.ledger.Rows(ctx, q)
+		rows, err := s.member.Ledger().Rows(ctx, q)
 		if err != nil {
 			return err
 		}
@@ -79,7 +79,7 @@ func (s *service) streamLedger(
 		if err := send(response); err != nil {
 			return err
 		}
-		if err := s.ledger.Await(ctx, q.After); err != nil {
+		if err := s.member.Ledger().Await(ctx, q.After); err != nil {
 			return err
 		}
 	}

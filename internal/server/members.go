@@ -37,7 +37,7 @@ func newRoster(d member.Directory) roster {
 }
 
 func (s *service) roster(ctx context.Context) (roster, error) {
-	directory, err := s.federation.Directory(ctx)
+	directory, err := s.member.Directory(ctx)
 	return newRoster(directory), err
 }
 
@@ -78,11 +78,11 @@ func (s *service) ListMembers(ctx context.Context, request *pb.ListMembersReques
 }
 
 func (s *service) members(ctx context.Context) (members []*pb.Member, err error) {
-	all, err := s.federation.Nodes(ctx)
+	all, err := s.member.Nodes(ctx)
 	connections := s.connections()
 	add := func(role pb.Role, nodes []membership.Node) {
 		for _, n := range nodes {
-			m := s.member(newRoster(all.Directory), all.Links, role, n)
+			m := s.memberMessage(newRoster(all.Directory), all.Links, role, n)
 			m.Connection = connections[n.ID]
 			members = append(members, m)
 		}
@@ -101,7 +101,7 @@ var connectionPaths = map[p2p.Path]pb.Connection_Path{
 
 func (s *service) connections() map[module.MemberID]*pb.Connection {
 	all := make(map[module.MemberID]*pb.Connection)
-	for _, info := range s.network.Peers() {
+	for _, info := range s.member.Host.Peers() {
 		c := &pb.Connection{Path: connectionPaths[info.Path], Address: info.Addr, LastError: info.LastError}
 		c.NeedsRelay, c.Relays = info.NeedsRelay, protocols.Map(info.Relays, peerText)
 		if !info.LastSeen.IsZero() {
@@ -112,7 +112,7 @@ func (s *service) connections() map[module.MemberID]*pb.Connection {
 	return all
 }
 
-func (s *service) member(r roster, links []peers.Status, role pb.Role, n membership.Node) *pb.Member {
+func (s *service) memberMessage(r roster, links []peers.Status, role pb.Role, n membership.Node) *pb.Member {
 	m := &pb.Member{
 		Name: memberName(n.ID), DisplayName: n.Card.Name, Role: role, Card: n.Card.String(),
 		Replaces: r.ref(n.Replaces),
@@ -145,7 +145,7 @@ func (s *service) member(r roster, links []peers.Status, role pb.Role, n members
 }
 
 func (s *service) GetInvitation(ctx context.Context, _ *pb.GetInvitationRequest) (*pb.Invitation, error) {
-	invitation, err := s.federation.Invite(ctx)
+	invitation, err := s.member.Invite(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -157,13 +157,13 @@ func (s *service) Leave(ctx context.Context, request *pb.LeaveRequest) (*pb.Leav
 		return nil, err
 	}
 	if request.GetPreviewOnly() {
-		p, err := s.federation.PreviewLeave(ctx)
+		p, err := s.member.PreviewLeave(ctx)
 		if err != nil {
 			return nil, err
 		}
 		return &pb.LeaveResponse{Preview: membersPreview(p)}, nil
 	}
-	if err := s.federation.Leave(ctx); err != nil {
+	if err := s.member.Leave(ctx); err != nil {
 		return nil, explainOutcome(err, "", "")
 	}
 	return new(pb.LeaveResponse), nil
@@ -173,7 +173,7 @@ func (s *service) Vouch(ctx context.Context, request *pb.VouchRequest) (*pb.Vouc
 	if err := s.checkSelf(request.GetName()); err != nil {
 		return nil, err
 	}
-	return new(pb.VouchResponse), explainOutcome(s.federation.Vouch(ctx), "", "")
+	return new(pb.VouchResponse), explainOutcome(s.member.Vouch(ctx), "", "")
 }
 
 func (s *service) checkSelf(name string) error {
@@ -194,7 +194,7 @@ func (s *service) ListCommittees(
 	if err != nil {
 		return nil, err
 	}
-	committees, err := s.federation.Committees(ctx)
+	committees, err := s.member.Committees(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -31,7 +31,7 @@ func (s *service) CreatePayout(ctx context.Context, request *pb.CreatePayoutRequ
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.payouts.PayProposal(ctx, body, deadline)
+	p, err := s.member.Payouts().PayProposal(ctx, body, deadline)
 	if err != nil {
 		return nil, explainOutcome(err, proposalCollection, "")
 	}
@@ -115,7 +115,7 @@ func (s *service) ListPayouts(ctx context.Context, request *pb.ListPayoutsReques
 	}
 	fetch := func(after uint64, limit int) (member.Page[member.Payout], error) {
 		q := treasury.Query{After: after, NewestFirst: request.GetNewestFirst(), Selects: p.filter.allowsClass}
-		return s.payouts.List(ctx, q, limit)
+		return s.member.Payouts().List(ctx, q, limit)
 	}
 	err = fill(p, fetch, func(payout member.Payout) (*pb.Payout, uint64) {
 		payout.List = nil
@@ -150,7 +150,7 @@ func (s *service) WaitPayout(ctx context.Context, request *pb.WaitPayoutRequest)
 	err = waitUpTo(ctx, request.GetTimeout(), defaultWait, func(ctx context.Context) (err error) {
 		var p member.Payout
 		for err == nil && payoutState(p.State) < wanted && !p.State.IsFinal() {
-			p, err = s.payouts.NextPayout(ctx, id, p)
+			p, err = s.member.Payouts().NextPayout(ctx, id, p)
 		}
 		return err
 	})
@@ -165,7 +165,7 @@ func (s *service) CancelPayout(ctx context.Context, request *pb.CancelPayoutRequ
 	if err != nil {
 		return nil, err
 	}
-	if err := s.payouts.Drop(ctx, id); err != nil {
+	if err := s.member.Payouts().Drop(ctx, id); err != nil {
 		return nil, explainOutcome(err, proposalCollection, "")
 	}
 	out, err := s.payout(ctx, id)
@@ -177,7 +177,7 @@ func (s *service) payout(ctx context.Context, id string) (*pb.Payout, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.payouts.Payout(ctx, id)
+	p, err := s.member.Payouts().Payout(ctx, id)
 	if err != nil {
 		return nil, err
 	}
@@ -238,7 +238,7 @@ func (s *service) GetPayment(ctx context.Context, request *pb.GetPaymentRequest)
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.wallet.Payment(ctx, wallet.PaymentID(id))
+	p, err := s.member.Wallet().Payment(ctx, wallet.PaymentID(id))
 	if err != nil {
 		return nil, err
 	}
@@ -266,7 +266,7 @@ func (s *service) ListPayments(ctx context.Context, request *pb.ListPaymentsRequ
 	if err != nil {
 		return nil, err
 	}
-	payments, err := s.wallet.UnconfirmedPayments(ctx)
+	payments, err := s.member.Wallet().UnconfirmedPayments(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -22,7 +22,7 @@ func (s *service) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.Pool, 
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.pool.Status(ctx)
+	p, err := s.member.Pool().Status(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func (s *service) GetMiner(ctx context.Context, request *pb.GetMinerRequest) (*p
 	if !ok {
 		return nil, badName(request.GetName(), minerCollection+"{address or name}")
 	}
-	b, err := s.pool.Account(ctx, miner)
+	b, err := s.member.Pool().Account(ctx, miner)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func (s *service) ListPoolUtxos(
 	if err != nil {
 		return nil, err
 	}
-	utxos, err := s.pool.UTXOs(ctx)
+	utxos, err := s.member.Pool().UTXOs(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func (s *service) reward(ctx context.Context, name string) (member.Reward, error
 	if err != nil {
 		return member.Reward{}, err
 	}
-	rewards, err := s.pool.Rewards(ctx)
+	rewards, err := s.member.Pool().Rewards(ctx)
 	if err != nil {
 		return member.Reward{}, err
 	}
@@ -139,7 +139,7 @@ func (s *service) ListRewards(ctx context.Context, request *pb.ListRewardsReques
 	if err != nil {
 		return nil, err
 	}
-	rewards, err := s.pool.Rewards(ctx)
+	rewards, err := s.member.Pool().Rewards(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -209,7 +209,7 @@ func (s *service) table(ctx context.Context, parent string, isMismatched bool) (
 		return s.mismatchedTable(ctx, parent)
 	}
 	if id, err := proposalID(parent); err == nil {
-		table, err := s.pool.PaydayPayees(ctx, id)
+		table, err := s.member.Pool().PaydayPayees(ctx, id)
 		if err == nil && len(table) == 0 {
 			err = fmt.Errorf("%w: %s is not an open or recent payday", errNotFound, parent)
 		}
@@ -220,7 +220,7 @@ func (s *service) table(ctx context.Context, parent string, isMismatched bool) (
 	if utxoErr != nil && rewardErr != nil {
 		return nil, invalid("parent must name a UTXO of the pool, a reward or a proposal")
 	}
-	return s.pool.TableOf(ctx, func(u hub.UTXO) bool {
+	return s.member.Pool().TableOf(ctx, func(u hub.UTXO) bool {
 		return utxoErr == nil && u.OutPoint == asUTXO || rewardErr == nil && optional(u.Reward) == asReward.String()
 	})
 }
@@ -266,7 +266,7 @@ func (s *service) CorrectReward(ctx context.Context, request *pb.CorrectRewardRe
 	if err != nil {
 		return nil, err
 	}
-	if err := s.pool.Correct(ctx, op, table); err != nil {
+	if err := s.member.Pool().Correct(ctx, op, table); err != nil {
 		return nil, explainOutcome(err, "", "")
 	}
 	reward, err := s.reward(ctx, request.Name)
@@ -296,5 +296,5 @@ func (s *service) WithdrawCorrection(
 	if err != nil {
 		return nil, err
 	}
-	return new(pb.WithdrawCorrectionResponse), explainOutcome(s.pool.WithdrawCorrection(ctx, op), "", "")
+	return new(pb.WithdrawCorrectionResponse), explainOutcome(s.member.Pool().WithdrawCorrection(ctx, op), "", "")
 }

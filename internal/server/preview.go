@@ -31,7 +31,7 @@ func (s *service) previewProposal(ctx context.Context, r roster, given *pb.Propo
 	}
 	var members *member.Preview
 	if moduleName == membership.Name {
-		if members, err = s.federation.Preview(ctx, body); err != nil {
+		if members, err = s.member.Preview(ctx, body); err != nil {
 			return nil, err
 		}
 	}

@@ -47,7 +47,7 @@ func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposal
 		return nil, err
 	}
 
-	p, err := s.proposals.OpenOnce(ctx, o)
+	p, err := s.member.OpenOnce(ctx, o)
 	if errors.Is(err, replica.ErrExpired) {
 		return nil, invalid("expire_time: %v", err)
 	}
@@ -95,7 +95,7 @@ func (s *service) ListProposals(
 		p.filter.is("awaits_operator", protoreflect.ValueOfBool(true))
 	fetch := func(after uint64, limit int) (member.Page[member.Proposal], error) {
 		q.After = module.ProposalID(after)
-		return s.proposals.Proposals(ctx, q, limit)
+		return s.member.Proposals(ctx, q, limit)
 	}
 	err = fill(p, fetch, func(proposal member.Proposal) (*pb.Proposal, uint64) {
 		return r.proposal(proposal, s.self()), uint64(proposal.ID)
@@ -115,30 +115,30 @@ func (s *service) VoteProposal(ctx context.Context, request *pb.VoteProposalRequ
 		if yes && !request.GetOverridePolicy() {
 			return s.voteYes(ctx, id)
 		}
-		return s.proposals.Vote(ctx, id, yes)
+		return s.member.Vote(ctx, id, yes)
 	}
 	return s.answer(ctx, request.GetName(), vote, func(p *pb.Proposal) bool { return p.OwnVote == request.GetVote() })
 }
 
 // voteYes votes for a proposal. It leaves the vote on a spend to this member's limits, pause and validator.
 func (s *service) voteYes(ctx context.Context, id module.ProposalID) error {
-	p, err := s.proposals.Proposal(ctx, id)
+	p, err := s.member.Proposal(ctx, id)
 	switch {
 	case err != nil:
 		return err
 	case p.Outcome != archive.Open:
 		return replica.ErrNotOpen
 	case !p.IsSpend:
-		return s.proposals.Vote(ctx, id, true)
+		return s.member.Vote(ctx, id, true)
 	}
-	if err = s.policy.ApproveSpend(ctx, id); errors.Is(err, member.ErrRefused) {
+	if err = s.member.Policy().ApproveSpend(ctx, id); errors.Is(err, member.ErrRefused) {
 		return errVotedNo
 	}
 	return err
 }
 
 func (s *service) WithdrawProposal(ctx context.Context, request *pb.WithdrawProposalRequest) (*pb.Proposal, error) {
-	withdraw := func(id module.ProposalID) error { return s.proposals.Withdraw(ctx, id) }
+	withdraw := func(id module.ProposalID) error { return s.member.Withdraw(ctx, id) }
 	return s.answer(ctx, request.GetName(), withdraw, func(p *pb.Proposal) bool {
 		return p.State == pb.Proposal_STATE_WITHDRAWN && s.isSelf(p.Author)
 	})
@@ -174,7 +174,7 @@ func (s *service) WaitProposal(ctx context.Context, request *pb.WaitProposalRequ
 	if err != nil {
 		return nil, err
 	}
-	await := func(ctx context.Context) error { return s.proposals.AwaitProposal(ctx, id) }
+	await := func(ctx context.Context) error { return s.member.AwaitProposal(ctx, id) }
 	if err := waitUpTo(ctx, request.GetTimeout(), defaultWait, await); err != nil {
 		return nil, err
 	}
@@ -188,7 +188,7 @@ func (s *service) proposal(ctx context.Context, id module.ProposalID) (*pb.Propo
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.proposals.Proposal(ctx, id)
+	p, err := s.member.Proposal(ctx, id)
 	if err != nil {
 		return nil, err
 	}

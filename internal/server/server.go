@@ -1,6 +1,6 @@
 // Package server implements a member's API. Package access serves it to other processes.
 //
-// The handlers only translate. They hold no state, and all that must survive a restart belongs to the daemon. The files
+// The handlers only translate. They hold no state, and all that must survive a restart belongs to the member. The files
 // in api/proto define the API, and docs/library/api.md states its rules.
 package server
 
@@ -14,7 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
@@ -29,10 +30,15 @@ const (
 // A Server is the API of one member.
 type Server struct{ handler http.Handler }
 
+// service implements the calls. Its methods may return any error; see toStatus.
+type service struct{ member *member.Member }
+
+func (s *service) self() module.MemberID { return s.member.Card.NodeID() }
+
 // New returns the API of a running member. outer runs around every call.
-func New(n *node.Node, dir node.Dir, outer connect.Interceptor) *Server {
+func New(m *member.Member, outer connect.Interceptor) *Server {
 	mux := http.NewServeMux()
-	mux.Handle(frostfedv1connect.NewMemberServiceHandler(newService(n, dir),
+	mux.Handle(frostfedv1connect.NewMemberServiceHandler(&service{m},
 		connect.WithInterceptors(outer, connect.UnaryInterceptorFunc(intercept)),
 		connect.WithHandlerOptions(Encoding()...),
 	))

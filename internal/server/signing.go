@@ -35,7 +35,7 @@ func (s *service) CreateSigningRequest(
 	if err != nil {
 		return nil, err
 	}
-	status, err := s.signer.RequestSigning(ctx, nil, p)
+	status, err := s.member.RequestSigning(ctx, nil, p)
 	if err != nil {
 		return nil, explainOutcome(err, signingCollection, p.IdempotencyKey)
 	}
@@ -45,13 +45,13 @@ func (s *service) CreateSigningRequest(
 func (s *service) GetSigningRequest(
 	ctx context.Context, request *pb.GetSigningRequestRequest,
 ) (*pb.SigningRequest, error) {
-	return s.withSigning(ctx, request.GetName(), s.signer.Signing)
+	return s.withSigning(ctx, request.GetName(), s.member.Signing)
 }
 
 func (s *service) CancelSigningRequest(
 	ctx context.Context, request *pb.CancelSigningRequestRequest,
 ) (*pb.SigningRequest, error) {
-	return s.withSigning(ctx, request.GetName(), s.signer.CancelSigning)
+	return s.withSigning(ctx, request.GetName(), s.member.CancelSigning)
 }
 
 func (s *service) WaitSigningRequest(
@@ -59,13 +59,13 @@ func (s *service) WaitSigningRequest(
 ) (*pb.SigningRequest, error) {
 	return s.withSigning(ctx, request.GetName(), func(ctx context.Context, id module.Hash) (signer.Status, error) {
 		err := waitUpTo(ctx, request.GetTimeout(), defaultWait, func(ctx context.Context) error {
-			_, err := s.signer.AwaitSigning(ctx, id)
+			_, err := s.member.AwaitSigning(ctx, id)
 			return err
 		})
 		if err != nil {
 			return signer.Status{}, err
 		}
-		return s.signer.Signing(ctx, id)
+		return s.member.Signing(ctx, id)
 	})
 }
 
@@ -103,7 +103,7 @@ func (s *service) ListSigningRequests(
 	if err != nil {
 		return nil, err
 	}
-	statuses, next, err := s.signer.Signings(ctx, query)
+	statuses, next, err := s.member.Signings(ctx, query)
 	if err != nil {
 		return nil, err
 	}

@@ -10,21 +10,21 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/release"
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/internal/member/recoveryfile"
+	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 func (s *service) GetStatus(ctx context.Context, _ *pb.GetStatusRequest) (*pb.Status, error) {
-	report, err := s.federation.Report(ctx)
+	report, err := s.member.Report(ctx)
 	if err != nil {
 		return nil, err
 	}
 	r := newRoster(report.Directory)
 	return &pb.Status{
 		FederationId:          report.Committee.Federation.String(),
-		FederationDisplayName: s.charter.Name,
-		Network:               s.charter.Network,
+		FederationDisplayName: s.member.Charter.Name,
+		Network:               s.member.Charter.Network,
 		Self:                  &pb.MemberRef{Name: memberName(s.self()), DisplayName: report.Name},
 		Role:                  enumOf[pb.Role]("ROLE_", string(report.Role)),
 		Ready:                 report.Ready,
@@ -38,7 +38,7 @@ func (s *service) GetStatus(ctx context.Context, _ *pb.GetStatusRequest) (*pb.St
 		HealthWait:            r.wait(report.HealthWait),
 		Notices:               protocols.Map(report.Notices, r.notice),
 		Peering:               s.peering(),
-		Recovery:              newRecovery(s.recovery()),
+		Recovery:              newRecovery(s.member.Recovery.Status()),
 	}, nil
 }
 
@@ -46,7 +46,7 @@ func (s *service) CheckHealth(ctx context.Context, request *pb.CheckHealthReques
 	response := new(pb.CheckHealthResponse)
 	err := waitUpTo(ctx, request.GetTimeout(), defaultHealthWait, func(ctx context.Context) error {
 		start := time.Now()
-		err := s.federation.Probe(ctx)
+		err := s.member.Probe(ctx)
 		if err == nil {
 			response.Latency = durationpb.New(time.Since(start))
 		}

@@ -28,7 +28,7 @@ func (s *service) moneyRoster(ctx context.Context) (roster, error) {
 }
 
 func (s *service) GetBalance(ctx context.Context, _ *pb.GetBalanceRequest) (*pb.Balance, error) {
-	b, err := s.wallet.Balance(ctx)
+	b, err := s.member.Wallet().Balance(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func (s *service) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatusRequ
 	if err != nil {
 		return nil, err
 	}
-	c, err := s.wallet.ChainStatus(ctx)
+	c, err := s.member.Wallet().ChainStatus(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +132,7 @@ func (s *service) CreateReceivingAddress(
 	if err != nil {
 		return nil, err
 	}
-	address, err := s.wallet.NewAddress(ctx, id, request.GetReceivingAddress().GetLabel())
+	address, err := s.member.Wallet().NewAddress(ctx, id, request.GetReceivingAddress().GetLabel())
 	if err != nil {
 		return nil, explainOutcome(err, addressCollection, id)
 	}
@@ -150,7 +150,7 @@ func (s *service) GetReceivingAddress(
 	if err != nil {
 		return nil, err
 	}
-	found, err := s.wallet.Addresses(ctx, uint32(index), 1)
+	found, err := s.member.Wallet().Addresses(ctx, uint32(index), 1)
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +172,7 @@ func (s *service) ListReceivingAddresses(
 		return nil, err
 	}
 	fetch := func(from uint64, limit int) (member.Page[treasury.Address], error) {
-		return s.wallet.Addresses(ctx, uint32(from), limit)
+		return s.member.Wallet().Addresses(ctx, uint32(from), limit)
 	}
 	err = fill(p, fetch, func(a treasury.Address) (*pb.ReceivingAddress, uint64) {
 		return r.receivingAddress(a), uint64(a.Index) + 1
@@ -210,7 +210,7 @@ func (s *service) ListUtxos(ctx context.Context, request *pb.ListUtxosRequest) (
 		return nil, err
 	}
 	for limit, hasMore := p.size+1, true; hasMore && p.next == ""; limit = member.MaxPage {
-		fetched, err := s.wallet.UTXOs(ctx, account, after, limit)
+		fetched, err := s.member.Wallet().UTXOs(ctx, account, after, limit)
 		if err != nil {
 			return nil, err
 		}
@@ -245,7 +245,7 @@ func (s *service) GetLimits(ctx context.Context, _ *pb.GetLimitsRequest) (*pb.Li
 	if err != nil {
 		return nil, err
 	}
-	l, err := s.policy.Limits(ctx)
+	l, err := s.member.Policy().Limits(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -262,11 +262,11 @@ func (s *service) GetLimits(ctx context.Context, _ *pb.GetLimitsRequest) (*pb.Li
 func (s *service) PauseSpending(
 	ctx context.Context, request *pb.PauseSpendingRequest,
 ) (*pb.PauseSpendingResponse, error) {
-	return new(pb.PauseSpendingResponse), explainOutcome(s.policy.Pause(ctx, request.GetReason()), "", "")
+	return new(pb.PauseSpendingResponse), explainOutcome(s.member.Policy().Pause(ctx, request.GetReason()), "", "")
 }
 
 func (s *service) UnpauseSpending(
 	ctx context.Context, _ *pb.UnpauseSpendingRequest,
 ) (*pb.UnpauseSpendingResponse, error) {
-	return new(pb.UnpauseSpendingResponse), explainOutcome(s.policy.Unpause(ctx), "", "")
+	return new(pb.UnpauseSpendingResponse), explainOutcome(s.member.Policy().Unpause(ctx), "", "")
 }

@@ -17,9 +17,9 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/base/release"
-	"github.com/frostfed/frostfed/internal/member/backup"
-	"github.com/frostfed/frostfed/internal/member/keystore"
-	"github.com/frostfed/frostfed/internal/member/recoveryfile"
+	"github.com/frostfed/frostfed/internal/member/datadir/backup"
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
+	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/hub"
 )

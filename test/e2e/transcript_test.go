@@ -16,7 +16,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/repeat"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -243,7 +243,7 @@ func (r *reading) step(page string, operators []*operator, command, want string)
 		return
 	}
 	if strings.Contains(command, "--federation ID") {
-		charter := must(node.Dir(operators[0].Dir).Charter())
+		charter := must(datadir.Dir(operators[0].Dir).Charter())
 		command = strings.Replace(command, "--federation ID", "--federation "+charter.ID().String(), 1)
 	}
 	var foreground sync.WaitGroup

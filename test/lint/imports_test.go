@@ -21,7 +21,7 @@ const (
 	machine     = "protocols crypto/... "
 	application = machine + "protocols/module "
 	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/bond pool recovery "
-	member      = pureCore + "bitcoin/chain pool/... p2p/... internal/member/... internal/node "
+	member      = pureCore + "bitcoin/chain pool/... p2p/... internal/member/... "
 	server      = member + "api/... internal/server/... "
 	everything  = server + ". bitcoin/... frostfedtest rescue verify "
 )
@@ -36,9 +36,10 @@ var layers = map[string]layer{
 	"pool/keeper":              {imports: "bitcoin bitcoin/chain pool"},
 
 	// A rescue must survive the bugs of the log and the modules, so these packages import neither.
-	"recovery":               {pure: true, imports: "crypto/... bitcoin bitcoin/bond"},
-	"rescue":                 {imports: "crypto/... bitcoin bitcoin/bond recovery"},
-	"internal/member/backup": {imports: "crypto/... protocols/membership recovery internal/member/..."},
+	"recovery": {pure: true, imports: "crypto/... bitcoin bitcoin/bond"},
+	"rescue":   {imports: "crypto/... bitcoin bitcoin/bond recovery"},
+	"internal/member/datadir/backup": {imports: "crypto/... protocols/membership recovery " +
+		"internal/member/datadir/keystore"},
 
 	// The basic protocols do not import each other. A protocol that composes other protocols lists them.
 	"protocols":            {pure: true, imports: machine},
@@ -70,13 +71,12 @@ var layers = map[string]layer{
 	"cmd":                     {imports: everything + "cmd/... test/lab"},
 	".":                       {imports: server},
 	"internal/server":         {imports: server},
-	"internal/node":           {imports: member},
 	"internal/member":         {imports: member},
 	"internal/member/core":    {pure: true, imports: pureCore},
 	"internal/member/archive": {pure: true, imports: pureCore},
 	"internal/base/codec":     {pure: true},
 
-	"frostfedtest": {imports: ". bitcoin/... modules/... pool protocols/module internal/member/keystore"},
+	"frostfedtest": {imports: ". bitcoin/... modules/... pool protocols/module internal/member/datadir/keystore"},
 	"examples":     {imports: ". api/... bitcoin pool frostfedtest protocols/module"},
 	"test":         {imports: everything + "test/..."},
 }
@@ -106,7 +106,7 @@ func (l layer) mayImport(target string) bool {
 }
 
 // A rescue must survive the bugs of the core, so it uses none of the core's code, not even through another package.
-// The command also needs the reader of backups.
+// The command also needs the readers of data folders and of backups.
 func TestRescueSharesNoCodeWithTheCore(t *testing.T) {
 	graph := make(map[string][]string)
 	sources(t, func(dir string, _ *token.FileSet, file *ast.File) {
@@ -137,7 +137,8 @@ func TestRescueSharesNoCodeWithTheCore(t *testing.T) {
 	if !reached["crypto/internal/secp"] {
 		t.Error("the walk from rescue has not reached the curve arithmetic, so it is broken")
 	}
-	visit("internal/member/backup")
+	visit("internal/member/datadir")
+	visit("internal/member/datadir/backup")
 }
 
 func TestImportsFollowTheTableOfLayers(t *testing.T) {

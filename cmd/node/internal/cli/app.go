@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/internal/base/filemode"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member/datadir"
 )
 
 // App is the environment that all commands share: the standard streams, the global flags, and the connection to the
@@ -47,7 +47,7 @@ func (a *App) Dir() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return folder, node.Dir(folder).CheckVersion()
+	return folder, datadir.Dir(folder).CheckVersion()
 }
 
 // Next returns a command line for the same data folder as this command.

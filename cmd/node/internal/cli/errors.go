@@ -18,9 +18,10 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/member/backup"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/datadir/backup"
+	"github.com/frostfed/frostfed/internal/member/setup"
 	"github.com/frostfed/frostfed/internal/member/store"
-	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
@@ -178,11 +179,11 @@ var knownErrors = []struct {
 	{recovery.ErrNotCovered, ExitError, "one of the two files is forged; get the recovery file from another member"},
 	{recovery.ErrInvalid, ExitError, "get the recovery file from another member; all members have the same file"},
 	{config.ErrInvalid, ExitConfig, "correct it, and run 'frostfed admin config check'"},
-	{node.ErrNotFounder, ExitError, "send the output of 'frostfed admin card' to the founder who makes the charter"},
-	{node.ErrNoWay, ExitNotReady, "ask the first founder, and run 'frostfed found --public-network' or give --seed"},
+	{datadir.ErrNotFounder, ExitError, "send the output of 'frostfed admin card' to the founder who makes the charter"},
+	{setup.ErrNoWay, ExitNotReady, "ask the first founder, and run 'frostfed found --public-network' or give --seed"},
 	{p2p.ErrNoDHT, ExitNotReady, "check this machine's network, and that the seed nodes are running"},
 	{p2p.ErrNoRelay, ExitNotReady, "try again, or forward the port and set announce in config.toml"},
-	{node.ErrNoMeeting, ExitNotReady, "check that 'frostfed found' still runs there, and the address after the @"},
+	{setup.ErrNoMeeting, ExitNotReady, "check that 'frostfed found' still runs there, and the address after the @"},
 	{founding.ErrCode, ExitError, "ask for the code again; it has 24 characters, and may end with @ and an address"},
 	{founding.ErrEnded, ExitError, "this member is unchanged; start again with a new code"},
 	{client.ErrAddress, ExitUsage, "give --api the path of a socket, or a URL such as https://192.0.2.1:9472"},

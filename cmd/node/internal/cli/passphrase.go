@@ -14,7 +14,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/filemode"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/member/keystore"
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 )
 
 // PhraseFlags name the source of the passphrase of the seed.

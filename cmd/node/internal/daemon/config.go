@@ -8,7 +8,8 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -16,8 +17,7 @@ import (
 // and the result of [OpenChain] if it needs them. [Run] also adds the validator and the pool node.
 func Config(dir string, f config.File) frostfed.Config {
 	return frostfed.Config{
-		Dir:          dir,
-		RecoveryCopy: f.RecoveryCopy,
+		Dir: dir,
 
 		Listen:       f.Listen,
 		Announce:     f.Announce,
@@ -33,9 +33,12 @@ func Config(dir string, f config.File) frostfed.Config {
 
 		PublicNetwork: f.PublicNetwork == config.Yes,
 
-		ChainPoll:      time.Duration(f.Chain.PollSeconds) * time.Second,
-		FeeMax:         bitcoin.PerVByte(f.Policy.FeeMax),
-		Limits:         limits(f.Policy),
+		Settings: frostfed.Settings{
+			ChainPoll:    time.Duration(f.Chain.PollSeconds) * time.Second,
+			FeeMax:       bitcoin.PerVByte(f.Policy.FeeMax),
+			Limits:       limits(f.Policy),
+			RecoveryCopy: f.RecoveryCopy,
+		},
 		ValidateSpends: f.Policy.ExternalSpends,
 
 		ServeAPI: true,
@@ -63,6 +66,6 @@ func limits(p config.Policy) frostfed.Limits {
 // RenewCard returns the member's card. Until the member belongs to a federation, it first replaces a card whose
 // addresses differ from the file's. Only then does it call passphrase.
 func RenewCard(dir string, f config.File, passphrase func() ([]byte, error)) (*membership.Card, error) {
-	network := node.Network{Listen: f.Listen, Announce: f.Announce, Proxy: frostfed.Proxy(f.Proxy)}
-	return node.Dir(dir).RenewCard(network, passphrase)
+	network := peering.Network{Listen: f.Listen, Announce: f.Announce, Proxy: frostfed.Proxy(f.Proxy)}
+	return datadir.Dir(dir).RenewCard(network, passphrase)
 }

@@ -16,7 +16,9 @@ import (
 	"github.com/frostfed/frostfed/internal/base/filemode"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/process"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -35,14 +37,14 @@ type Report struct {
 // 'frostfed run' and 'frostfed admin config check' both call it, so they cannot disagree.
 func Preflight(dir string, override func(*config.File)) (Report, error) {
 	f, err := config.Load(dir, override)
-	if _, noCard := node.Dir(dir).Card(); errors.Is(err, config.ErrMissing) {
-		if errors.Is(noCard, node.ErrNotInitialized) {
+	if _, noCard := datadir.Dir(dir).Card(); errors.Is(err, config.ErrMissing) {
+		if errors.Is(noCard, datadir.ErrNotInitialized) {
 			return Report{}, err // every other check would only repeat that there is no member
 		}
 		err = hint.Add(err, "put it back, or write a new file with 'frostfed admin config default'")
 	}
 	r := Report{File: f, Running: answers(filepath.Join(dir, client.SocketName))}
-	charter, folderErr := node.Dir(dir).Check()
+	charter, folderErr := datadir.Dir(dir).Check()
 	problems := []error{err, folderErr, filemode.CheckWriters(config.Path(dir))}
 	if f.Network == "" { // the file could not be decoded
 		return r, hint.Join(problems...)
@@ -57,7 +59,7 @@ func Preflight(dir string, override func(*config.File)) (Report, error) {
 	}
 	r.Warnings = slices.Concat(missingPrograms(f), missingCopyFolder(f), process.LowLimits())
 	if charter != nil {
-		_, err := node.Neighbours(charter, f.Neighbours)
+		_, err := peering.Neighbours(charter, f.Neighbours)
 		problems = append(problems, CheckNetwork(f, charter.Network), err)
 		r.Warnings = append(r.Warnings, missingLogin(f.Chain, charter)...)
 	}
@@ -169,7 +171,7 @@ func missingLogin(c config.Chain, charter *membership.Charter) []error {
 	if path == "" {
 		key, path = "chain.password_file", c.PasswordFile
 	}
-	if terms, _ := node.TermsOf(charter.Modules); terms == nil || path == "" {
+	if terms, _ := member.TermsOf(charter.Modules); terms == nil || path == "" {
 		return nil
 	}
 	file, err := os.Open(path)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/internal/server/httpd"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -34,9 +34,9 @@ func RunRelay(ctx context.Context, env Env, o RelayOptions) (err error) {
 	f := o.File
 	env.Level.Set(f.Level())
 	registry := prometheus.NewRegistry()
-	relay, err := node.OpenRelay(node.RelayConfig{
+	relay, err := peering.OpenRelay(peering.RelayConfig{
 		Dir: o.Dir, Members: o.Members, Log: env.Log, Metrics: registry,
-		Network: node.Network{
+		Network: peering.Network{
 			Listen: f.Listen, Announce: f.Announce, Seeds: f.Seeds, QUIC: f.QUIC, NoRelay: !f.Relay,
 			Certificate: p2p.Certificate(f.WebSocket),
 			Proxy:       p2p.Proxy(f.Proxy), // package p2p refuses it; to ignore it would show the hidden address

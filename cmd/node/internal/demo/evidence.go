@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/cmd/node/internal/demo/cheat"
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
@@ -25,7 +25,7 @@ const maxRequests = 200
 // secretsOf returns the secret keys of a member, which its own operator could also read.
 func (s *stage) secretsOf(name string) (*memberkey.Keys, error) {
 	cfg := s.Config(name)
-	return node.Dir(cfg.Dir).Keys(cfg.Passphrase)
+	return datadir.Dir(cfg.Dir).Keys(cfg.Passphrase)
 }
 
 // A conviction is a file of evidence, and what it proves.

@@ -15,9 +15,10 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
-	"github.com/frostfed/frostfed/internal/member/keystore"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/store"
-	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -40,8 +41,8 @@ func (e *exam) stateDir() string { return filepath.Join(e.Dir, "state") }
 
 // readBasics fills the exam, and returns the findings about what it has read.
 func (e *exam) readBasics(ctx context.Context) (checks []Check, isMember bool) {
-	card, err := node.Dir(e.Dir).Card()
-	if errors.Is(err, node.ErrNotInitialized) && !keystore.Exists(e.keysDir()) {
+	card, err := datadir.Dir(e.Dir).Card()
+	if errors.Is(err, datadir.ErrNotInitialized) && !keystore.Exists(e.keysDir()) {
 		return []Check{problem("folder", "there is no member in "+e.Dir,
 			"name the data folder with --dir, or make a member with 'frostfed init'")}, false
 	}
@@ -95,8 +96,8 @@ func (e *exam) checkSeed() []Check {
 
 func (e *exam) readCharter() []Check {
 	const name, action = "charter", "get charter.toml from another member, and compare the federation ID"
-	charter, err := node.Dir(e.Dir).Charter()
-	if errors.Is(err, node.ErrNoFederation) {
+	charter, err := datadir.Dir(e.Dir).Charter()
+	if errors.Is(err, datadir.ErrNoFederation) {
 		return []Check{problem(name, "this member has no federation yet", "run 'frostfed found' or 'frostfed join'")}
 	} else if err != nil {
 		return failed(name, err, action)
@@ -118,7 +119,7 @@ func (e *exam) checkPoolSource() []Check {
 	if e.charter == nil || e.config == nil || e.config.Pool.Source != config.SourceNone {
 		return nil
 	}
-	if terms, _ := node.TermsOf(e.charter.Modules); terms == nil || terms.Pool == nil {
+	if terms, _ := member.TermsOf(e.charter.Modules); terms == nil || terms.Pool == nil {
 		return nil
 	}
 	return []Check{warning("pool node", "none is configured, and a reward is credited only when t pool nodes agree",
@@ -137,10 +138,10 @@ func (e *exam) readDatabase() []Check {
 	}
 	contents, err := store.Read(e.stateDir())
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && node.Dir(e.Dir).CheckDatabase() == nil:
+	case errors.Is(err, fs.ErrNotExist) && datadir.Dir(e.Dir).CheckDatabase() == nil:
 		return []Check{skipped(name, "there is no database yet, because this member has never run in this folder")}
 	case errors.Is(err, fs.ErrNotExist):
-		return []Check{problem(name, node.ErrDatabaseLost.Error(), restore)}
+		return []Check{problem(name, datadir.ErrDatabaseLost.Error(), restore)}
 	case errors.Is(err, store.ErrLocked):
 		return []Check{problem(name, "a process has it open, but serves no API",
 			fmt.Sprintf("find the process with 'lsof %s'; a daemon that is starting needs a moment", path))}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member"
 )
 
 const checkNode = "check that the node runs, and that the section [chain] of config.toml names it and its credentials"
@@ -19,7 +19,7 @@ func (e *exam) checkBitcoin(ctx context.Context) []Check {
 	const name = "bitcoin node"
 	noClock := skipped("clock", "there is no Bitcoin node to compare it with")
 	if e.charter != nil {
-		if terms, err := node.TermsOf(e.charter.Modules); err == nil && terms == nil {
+		if terms, err := member.TermsOf(e.charter.Modules); err == nil && terms == nil {
 			return []Check{skipped(name, "the federation holds no bitcoin"), noClock}
 		}
 	}

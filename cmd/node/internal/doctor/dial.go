@@ -12,7 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -65,7 +65,7 @@ func (e *exam) targets(ctx context.Context) (targets []*target, checks []Check) 
 	}
 	if e.charter != nil {
 		cards := e.charter.Founders
-		if invitation, err := node.Dir(e.Dir).Invitation(); err != nil {
+		if invitation, err := datadir.Dir(e.Dir).Invitation(); err != nil {
 			checks = failed("invitation", err, "run 'frostfed join' again with a new invitation")
 		} else if invitation != nil {
 			cards = invitation.Members

@@ -11,10 +11,11 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/base/release"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/internal/member/recoveryfile"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
 	"github.com/frostfed/frostfed/internal/member/store"
-	"github.com/frostfed/frostfed/internal/node"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/recovery"
@@ -75,7 +76,7 @@ func (u Upgrade) checkFolder() []Check {
 // checkDatabase also returns the versions in force, or nil if they are unknown. It prefers the daemon's answer.
 func (u Upgrade) checkDatabase(status *pb.Status) ([]replica.ModuleVersion, []Check) {
 	const name = "database"
-	inForce, err := node.Dir(u.Dir).StoredVersions()
+	inForce, err := member.StoredVersions(datadir.Dir(u.Dir))
 	if status != nil {
 		inForce = nil
 		for _, m := range status.Modules {

@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member/datadir"
 )
 
 type exitFlags struct {
@@ -91,7 +91,7 @@ func signExits(ctx context.Context, a *cli.App, f exitFlags) ([]frostfed.ExitTx,
 	if err != nil {
 		return nil, err
 	}
-	charter, err := node.Dir(dir).Charter()
+	charter, err := datadir.Dir(dir).Charter()
 	if err != nil {
 		return nil, cli.Hinted(err, "name the member's data folder with --dir")
 	}

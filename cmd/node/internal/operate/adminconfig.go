@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/redact"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member/datadir"
 )
 
 func adminConfigCmd(a *cli.App) *cobra.Command {
@@ -51,7 +51,7 @@ JSON: file, ok, unchecked.`,
 			if report.Running {
 				unchecked = append(unchecked, "database", "ports in use")
 			} else {
-				err = hint.Join(err, node.Dir(dir).CheckState())
+				err = hint.Join(err, datadir.Dir(dir).CheckState())
 			}
 			if err := hint.Join(err, phraseErr); err != nil {
 				return cannotStart(err)
@@ -155,7 +155,7 @@ JSON: an empty object.`,
 				return cli.Hinted(errors.New("the new passphrase is the same as the old passphrase"),
 					"choose another passphrase")
 			}
-			if err := node.Dir(dir).ChangePassphrase(before, after, workFactor); err != nil {
+			if err := datadir.Dir(dir).ChangePassphrase(before, after, workFactor); err != nil {
 				return err
 			}
 			return a.Show(struct{}{}, func(w io.Writer) {

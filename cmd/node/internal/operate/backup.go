@@ -11,8 +11,8 @@ import (
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/member/backup"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/recovery"
 )
 
@@ -124,10 +124,10 @@ func (b *backupCommands) create(cmd *cobra.Command, path string) error {
 	if err := hint.Join(err, cli.CheckWorkFactor(b.workFactor)); err != nil {
 		return err
 	}
-	if _, err := node.Dir(dir).Card(); err != nil {
+	if _, err := datadir.Dir(dir).Card(); err != nil {
 		return err
 	}
-	if _, err := node.Dir(dir).Charter(); err != nil {
+	if _, err := datadir.Dir(dir).Charter(); err != nil {
 		return err
 	}
 	phrase, err := b.Passphrase(cmd.Context(), b.phrase, false)

@@ -15,9 +15,9 @@ import (
 	"github.com/frostfed/frostfed/internal/base/filemode"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/process"
-	"github.com/frostfed/frostfed/internal/member/keystore"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/store"
-	"github.com/frostfed/frostfed/internal/node"
 )
 
 func RunCmd(a *cli.App) *cobra.Command {
@@ -109,7 +109,7 @@ func checkPassphrase(ctx context.Context, a *cli.App, dir string, p cli.PhraseFl
 		return false, err
 	}
 	defer clear(phrase)
-	if _, err = node.Dir(dir).Keys(phrase); errors.Is(err, frostfed.ErrPassphrase) {
+	if _, err = datadir.Dir(dir).Keys(phrase); errors.Is(err, frostfed.ErrPassphrase) {
 		return true, err
 	}
 	return err == nil, nil

@@ -14,7 +14,8 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -52,7 +53,7 @@ type poolTermsView struct {
 }
 
 func viewCharter(c *membership.Charter) (charterView, error) {
-	terms, err := node.TermsOf(c.Modules)
+	terms, err := member.TermsOf(c.Modules)
 	view := viewSummary(frostfed.Summary{
 		Name: c.Name, Network: c.Network, Bitcoin: (*frostfed.Terms)(terms),
 		Founders: protocols.Map(c.Founders, func(card *membership.Card) string { return card.Name }),
@@ -148,7 +149,7 @@ JSON: federation, name, network, founders, threshold, birthday, bonds, pool.`,
 			if len(args) > 0 {
 				charter, err = cli.ReadCharterFile(a, args[0])
 			} else if err == nil {
-				charter, err = node.Dir(dir).Charter()
+				charter, err = datadir.Dir(dir).Charter()
 			}
 			if err != nil {
 				return err

@@ -19,7 +19,8 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/setup"
 	"github.com/frostfed/frostfed/p2p"
 )
 
@@ -142,7 +143,7 @@ func runFounding(cmd *cobra.Command, a *cli.App, flags foundFlags) (err error) {
 	if err != nil {
 		return err
 	}
-	if old, err := node.Dir(dir).Charter(); err == nil && flags.charter == "" {
+	if old, err := datadir.Dir(dir).Charter(); err == nil && flags.charter == "" {
 		return cli.Hinted(fmt.Errorf("this member already belongs to the federation %s", old.Name),
 			"start it with '%s', or make another member with 'frostfed init --dir NEW'", a.Next("run"))
 	}
@@ -204,13 +205,13 @@ func (f *foundRun) byCards(ctx context.Context, terms *frostfed.Terms) error {
 		return err
 	}
 	cards := []frostfed.Card{frostfed.Card(own.String())}
-	isBehindNAT := node.AllBehindRouters(own)
+	isBehindNAT := setup.AllBehindRouters(own)
 	var problems []error
 	for _, path := range f.flags.cards {
 		card, err := cli.ReadCardFile(f.App, path)
 		if problems = append(problems, err); err == nil && card.NodeID() != own.NodeID() {
 			cards = append(cards, frostfed.Card(card.String()))
-			isBehindNAT = isBehindNAT && node.AllBehindRouters(card)
+			isBehindNAT = isBehindNAT && setup.AllBehindRouters(card)
 		}
 	}
 	if err := hint.Join(problems...); err != nil {
@@ -237,7 +238,7 @@ func (f *foundRun) byCharter(ctx context.Context) error {
 	} else if !same {
 		return cli.Hinted(errors.New("the charter was not confirmed"), "nothing was written; ask for the right file")
 	}
-	if err := f.choosePublicNetwork(ctx, node.AllBehindRouters(charter.Founders...)); err != nil {
+	if err := f.choosePublicNetwork(ctx, setup.AllBehindRouters(charter.Founders...)); err != nil {
 		return err
 	}
 	text, err := charter.Text()
@@ -265,7 +266,7 @@ func (f *foundRun) byCode(ctx context.Context, terms *frostfed.Terms) (err error
 		fmt.Fprintf(f.Err, "frostfed: %d of %d founders are here\n", present, founders)
 	}
 	if f.flags.name != "" {
-		if err := f.choosePublicNetwork(ctx, node.AllBehindRouters(own)); err != nil {
+		if err := f.choosePublicNetwork(ctx, setup.AllBehindRouters(own)); err != nil {
 			return err
 		}
 		return frostfed.Found(ctx, f.cfg, frostfed.NewCode{
@@ -280,7 +281,7 @@ func (f *foundRun) byCode(ctx context.Context, terms *frostfed.Terms) (err error
 	} else if err != nil {
 		return err
 	}
-	if err := f.choosePublicNetwork(ctx, node.CodeNeedsDHT(code)); err != nil {
+	if err := f.choosePublicNetwork(ctx, setup.CodeNeedsDHT(code)); err != nil {
 		return err
 	}
 	return frostfed.Found(ctx, f.cfg, frostfed.ByCode{Code: code, Confirm: f.confirm, Arrived: arrived})
@@ -331,7 +332,7 @@ func (f *foundRun) compare(ctx context.Context, view charterView, check, subject
 }
 
 func (f *foundRun) showFounded() error {
-	charter, err := node.Dir(f.cfg.Dir).Charter()
+	charter, err := datadir.Dir(f.cfg.Dir).Charter()
 	if err != nil {
 		return err
 	}
@@ -343,7 +344,7 @@ func (f *foundRun) showFounded() error {
 		if len(f.flags.cards) > 0 {
 			cli.Fields(w, view.rows(len(view.Founders)))
 			fmt.Fprintf(w, "\nSend %s to the other founders. They run 'frostfed found --charter FILE'.\n",
-				node.Dir(f.cfg.Dir).CharterPath())
+				datadir.Dir(f.cfg.Dir).CharterPath())
 		}
 		fmt.Fprintf(w, "The federation %s is founded. Next: %s\n", cli.Clean(view.Name), f.Next("run"))
 		if view.Bonds != nil {

@@ -17,7 +17,9 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/redact"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/peering"
+	"github.com/frostfed/frostfed/internal/member/setup"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -90,7 +92,8 @@ func initMember(cmd *cobra.Command, a *cli.App, f initFlags) error {
 	if err := hint.Join(cli.CheckWorkFactor(f.workFactor), file.Validate()); err != nil {
 		return cli.WithCode(err, cli.ExitUsage)
 	}
-	if err := node.Dir(dir).CheckInit(f.name, node.Network{Listen: file.Listen, Announce: file.Announce}); err != nil {
+	addrs := peering.Network{Listen: file.Listen, Announce: file.Announce}
+	if err := datadir.Dir(dir).CheckInit(f.name, addrs); err != nil {
 		return err
 	}
 	if _, err := os.Lstat(config.Path(dir)); err == nil {
@@ -158,7 +161,7 @@ func (f initFlags) file(home string) config.File {
 // describeAddresses lists the addresses on a card, and warns if the internet probably cannot reach any of them.
 func describeAddresses(card *membership.Card) string {
 	addresses := strings.Join(card.Addrs, " ")
-	if addresses != "" && node.AllBehindRouters(card) {
+	if addresses != "" && setup.AllBehindRouters(card) {
 		return addresses + " (probably not reachable from the internet; see docs/run/network.md)"
 	}
 	return cmp.Or(addresses, "no fixed address")

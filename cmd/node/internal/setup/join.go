@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member/setup"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -68,7 +68,7 @@ JSON: members, committeeFingerprint; without --restored also charter, card, fing
 				return err
 			}
 			choice := PublicNetworkChoice{a, dir, flaggedConsent(cmd)}
-			if err := choice.Choose(cmd.Context(), &file, node.AllBehindRouters(invitation.Members...)); err != nil {
+			if err := choice.Choose(cmd.Context(), &file, setup.AllBehindRouters(invitation.Members...)); err != nil {
 				return err
 			}
 			for _, member := range invitation.Members {

@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member/datadir"
 )
 
 var hostName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$`)
@@ -110,7 +110,7 @@ func foundLocalnet(ctx context.Context, a *cli.App, net daemon.Localnet, timeout
 // showLocalnet prints the charter in an existing folder, if it is that of the wanted federation.
 func showLocalnet(a *cli.App, net daemon.Localnet) error {
 	first := filepath.Join(net.Folder, net.Names[0])
-	charter, err := node.Dir(first).Charter()
+	charter, err := datadir.Dir(first).Charter()
 	var view charterView
 	if err == nil {
 		view, err = viewCharter(charter)

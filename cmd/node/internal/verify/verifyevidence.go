@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/internal/node"
+	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/verify"
@@ -45,7 +45,7 @@ func federationOf(a *cli.App, f federationFlags) (id [32]byte, charter *membersh
 	}
 	dir, err := a.Dir()
 	if err == nil {
-		charter, err = node.Dir(dir).Charter()
+		charter, err = datadir.Dir(dir).Charter()
 	}
 	if errors.Is(err, membership.ErrWithdrawnVersion) {
 		return id, nil, err

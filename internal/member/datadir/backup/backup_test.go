@@ -1,0 +1,117 @@
+package backup
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
+	"github.com/frostfed/frostfed/recovery"
+)
+
+// The stored backup is real. It was made between the recovery files older.json and recovery.json.
+const (
+	stored        = "testdata/member1.backup"
+	recoveryFiles = "../../../../recovery/testdata/"
+)
+
+var passphrase = []byte("only for tests")
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func open(t testing.TB) *Backup {
+	t.Helper()
+	b, err := Open(stored, passphrase)
+	must(t, err)
+	return b
+}
+
+func TestOnlyANewerRecoveryFileOfTheSameFederationIsTaken(t *testing.T) {
+	for name, want := range map[string]error{
+		"recovery.json": nil, "older.json": ErrStale, "foreign.json": ErrMixed, "seed.hex": recovery.ErrInvalid,
+	} {
+		b := open(t)
+		before := b.Recovery
+		if err := b.Update(recoveryFiles + name); !errors.Is(err, want) || (b.Recovery == before) != (want != nil) {
+			t.Errorf("Update(%s) = %v, want %v, and a change only without an error", name, err, want)
+		}
+		if _, err := b.Check(); err != nil {
+			t.Errorf("checking after Update(%s): %v", name, err)
+		}
+	}
+}
+
+func TestChangedOrTruncatedBackupIsRefused(t *testing.T) {
+	text, err := os.ReadFile(stored)
+	must(t, err)
+	lines := bytes.SplitAfter(text, []byte("\n"))
+	middle := len(lines) / 2
+	lines[middle], lines[middle+1] = lines[middle+1], lines[middle]
+	seedFile, err := keystore.Encrypt(keystore.SeedText(open(t).Seed), passphrase, keystore.WorkFast)
+	must(t, err)
+	for name, text := range map[string][]byte{
+		"empty": nil, "truncated": text[:len(text)-50], "reordered": bytes.Join(lines, nil), "seed file": seedFile,
+	} {
+		if _, err := decrypt(text, passphrase); !errors.Is(err, ErrInvalid) {
+			t.Errorf("%s: decrypt = %v, want %v", name, err, ErrInvalid)
+		}
+	}
+}
+
+func TestBackupWithTheSeedOfAnotherMemberIsRefused(t *testing.T) {
+	b := open(t)
+	b.Seed[0] ^= 1
+	text, err := b.encrypt(passphrase, keystore.WorkFast)
+	must(t, err)
+	_, err = decrypt(text, passphrase)
+	if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "other seed") {
+		t.Errorf("decrypt = %v, want %v, because the card belongs to another seed", err, ErrInvalid)
+	}
+}
+
+func TestBackupFromBeforeTheFirstKeyNeedsARecoveryFile(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "member")
+	must(t, open(t).Restore(dir, passphrase, keystore.WorkFast))
+	must(t, os.Remove(filepath.Join(dir, recoveryFile)))
+	b, err := Create(dir, filepath.Join(t.TempDir(), "early.backup"), passphrase, keystore.WorkFast)
+	must(t, err)
+	if _, err := b.Check(); !errors.Is(err, ErrNoRecovery) {
+		t.Errorf("Check = %v, want %v", err, ErrNoRecovery)
+	}
+	must(t, b.Update(recoveryFiles+"recovery.json"))
+	if keys, err := b.Check(); err != nil || len(keys) != 4 {
+		t.Errorf("Check with a recovery file = %d keys, %v, want 4 keys", len(keys), err)
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	text, err := os.ReadFile(stored)
+	must(f, err)
+	archive, err := keystore.Decrypt(text, passphrase)
+	must(f, err)
+	f.Add(archive)
+	f.Fuzz(func(t *testing.T, archive []byte) {
+		if b, err := parse(archive); err == nil && b.Card.Host != b.Keys.Host.Public() {
+			t.Error("parse has accepted the card of another seed")
+		}
+	})
+}
+
+func TestNewerRecoveryFileThatHidesAddressesIsRefused(t *testing.T) {
+	forged := open(t).Recovery
+	forged.Serial++
+	forged.Keys[0].Branches = nil
+	text, err := forged.Encode()
+	must(t, err)
+	if err := open(t).update(text); !errors.Is(err, recovery.ErrNotCovered) {
+		t.Errorf("update = %v, want %v", err, recovery.ErrNotCovered)
+	}
+}

@@ -1,0 +1,77 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/filemode"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
+	"github.com/frostfed/frostfed/internal/member/store"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// Check returns all problems of the folder that would stop member.Open, joined by hint.Join, and the charter if it
+// can be read. It needs no passphrase, does not read the database, and is safe beside a running member.
+func (d Dir) Check() (*membership.Charter, error) {
+	charter, charterErr := d.Charter()
+	_, cardErr := d.Card()
+	_, invitationErr := d.Invitation()
+	seedErr := keystore.Check(d.path(keysDir))
+	if errors.Is(seedErr, keystore.ErrMissing) {
+		seedErr = hint.Add(seedErr, "restore the backup into an empty folder: see docs/run/recover.md")
+	}
+	return charter, hint.Join(
+		d.CheckWriters(), charterErr, cardErr, invitationErr, seedErr, d.checkWritable(), d.CheckDatabase())
+}
+
+// CheckState returns the error that opening the database would give, and changes nothing. It finds nothing while a
+// process has the database open.
+func (d Dir) CheckState() error {
+	contents, err := store.Read(d.path(stateDir))
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, store.ErrLocked) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	charter, charterErr := d.Charter()
+	card, cardErr := d.Card()
+	if charterErr != nil || cardErr != nil {
+		return nil //nolint:nilerr // Check reports these problems
+	}
+	return d.checkOwner(contents, charter, card)
+}
+
+// checkWritable checks that the database is private, and that this process can write to it and to the folder.
+func (d Dir) checkWritable() error {
+	database := filepath.Join(d.path(stateDir), store.File)
+	probe := func(folder string) error {
+		f, err := os.CreateTemp(folder, durable.Unfinished)
+		if err == nil {
+			err = errors.Join(f.Close(), os.Remove(f.Name()))
+		}
+		return notWritable(folder, err)
+	}
+	f, err := os.OpenFile(database, os.O_RDWR, 0)
+	if err == nil {
+		err = f.Close()
+	}
+	return hint.Join(
+		filemode.CheckPrivate(database), probe(string(d)), probe(d.path(stateDir)), notWritable(database, err))
+}
+
+// notWritable explains the error of a write to a path. A path that does not exist yet is no problem.
+func notWritable(path string, err error) error {
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if pathErr := new(fs.PathError); errors.As(err, &pathErr) {
+		err = pathErr.Err // without the name of the temporary file
+	}
+	return hint.Add(fmt.Errorf("user %d cannot write to %s: %w", os.Geteuid(), path, err),
+		"mount it writable, with free space, and give it to this user or to one of its groups (fsGroup in Kubernetes)")
+}

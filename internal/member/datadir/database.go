@@ -1,0 +1,84 @@
+package datadir
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/frostfed/frostfed/internal/member/datadir/backup"
+	"github.com/frostfed/frostfed/internal/member/store"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// OpenDatabase opens and locks the database of the member self, and marks the folder as started.
+func (d Dir) OpenDatabase(charter *membership.Charter, self protocols.NodeID) (*store.Store, error) {
+	if err := d.CheckDatabase(); err != nil {
+		return nil, err
+	}
+	db, err := store.Open(d.path(stateDir), databaseOwner(charter, self))
+	if err != nil {
+		return nil, err
+	}
+	if err := d.markStarted(); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	return db, nil
+}
+
+// Records verifies the database and returns its records, or none if there is no database. It changes nothing, and is
+// safe beside a running member; see store.ReadLive for its errors.
+func (d Dir) Records(charter *membership.Charter) ([]protocols.Record, error) {
+	card, err := d.Card()
+	if err != nil {
+		return nil, err
+	}
+	contents, err := store.ReadLive(d.path(stateDir))
+	if err == nil {
+		err = d.checkOwner(contents, charter, card)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return contents.Records, nil
+}
+
+// CheckDatabase returns ErrDatabaseLost if the member has run before, has no database, and has not rejoined. With an
+// empty database, the member could contradict the votes that it has forgotten.
+func (d Dir) CheckDatabase() error {
+	if _, err := os.Stat(d.path(backup.StartedFile)); errors.Is(err, fs.ErrNotExist) || d.IsRestored() {
+		return nil
+	}
+	path := filepath.Join(d.path(stateDir), store.File)
+	_, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w: put %s back, or rejoin with a fresh invitation; if no member has a database, rescue "+
+			"the funds", ErrDatabaseLost, path)
+	}
+	return err
+}
+
+// markStarted records, outside the database's folder, that the member has a database.
+func (d Dir) markStarted() error {
+	if _, err := os.Stat(d.path(backup.StartedFile)); err == nil {
+		return nil
+	}
+	return backup.MarkStarted(string(d))
+}
+
+// databaseOwner returns the value by which a database names its federation and its member.
+func databaseOwner(charter *membership.Charter, self protocols.NodeID) []byte {
+	id := charter.ID()
+	return append(id[:], self...)
+}
+
+// checkOwner returns store.ErrOwner unless the database belongs to the member with this charter and card.
+func (d Dir) checkOwner(contents store.Contents, charter *membership.Charter, card *membership.Card) error {
+	if !bytes.Equal(contents.Owner, databaseOwner(charter, card.NodeID())) {
+		return fmt.Errorf("the database in %s: %w", d.path(stateDir), store.ErrOwner)
+	}
+	return nil
+}

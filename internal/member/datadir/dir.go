@@ -1,0 +1,302 @@
+package datadir
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/filemode"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
+	"github.com/frostfed/frostfed/internal/member/peering"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// Names in a data folder. The package documentation describes them.
+const (
+	keysDir        = "keys"
+	stateDir       = "state"
+	evidenceDir    = "evidence"
+	cardFile       = "card.txt"
+	charterFile    = "charter.toml"
+	invitationFile = "invitation.txt"
+	restoredFile   = "restored.txt"
+	claimsFile     = "claims.bin"
+	publicDir      = "public"
+	unneededFile   = "unneeded.json"
+)
+
+// maxFileSize bounds the text files of a data folder. The largest is an invitation to 128 members.
+const maxFileSize = 1 << 20
+
+// Errors about data folders.
+var (
+	ErrInitialized     = errors.New("the data folder already holds a member")
+	ErrNotInitialized  = errors.New("the data folder holds no member")
+	ErrNoFederation    = errors.New("the member has neither founded nor joined a federation")
+	ErrFederated       = errors.New("the member already belongs to another federation")
+	ErrNotFounder      = errors.New("the founders' cards do not include this member's card")
+	ErrDatabaseLost    = errors.New("the member has run before, but its database is missing")
+	ErrStaleInvitation = errors.New("the invitation does not name the newest known committee")
+)
+
+// A Dir is the path of a member's data folder.
+type Dir string
+
+func (d Dir) path(name string) string { return filepath.Join(string(d), name) }
+
+// CheckVersion returns an error that wraps membership.ErrWithdrawnVersion if the folder is one of frostfed 0.1.0, and
+// ignores every other problem. Init, Keys and Card call it, so the library refuses such a folder before it writes.
+func (d Dir) CheckVersion() error {
+	if _, err := d.Charter(); errors.Is(err, membership.ErrWithdrawnVersion) {
+		return fmt.Errorf("data folder %s: %w", d, err)
+	}
+	return nil
+}
+
+// Init makes a new member in the folder, and returns its card. It encrypts a fresh seed with the passphrase, at the
+// scrypt cost 2^workFactor. It never overwrites a seed.
+func (d Dir) Init(name string, network peering.Network, passphrase []byte, workFactor int) (*membership.Card, error) {
+	if d == "" {
+		return nil, errors.New("no data folder was given")
+	}
+	if err := d.CheckVersion(); err != nil {
+		return nil, err
+	}
+	if keystore.Exists(d.path(keysDir)) {
+		return nil, fmt.Errorf("%w: %s", ErrInitialized, d)
+	}
+	seed := make([]byte, memberkey.SeedSize)
+	defer clear(seed)
+	rand.Read(seed)
+	keys, err := memberkey.Derive(seed, 0)
+	if err != nil {
+		return nil, err
+	}
+	card, err := newCard(keys, name, network)
+	if err != nil {
+		return nil, err
+	}
+
+	if err := os.MkdirAll(string(d), 0o700); err != nil {
+		return nil, fmt.Errorf("make the data folder: %w", err)
+	}
+	if err := d.CheckWriters(); err != nil {
+		return nil, err
+	}
+	// The seed comes last, because a folder with a seed counts as a member.
+	if err := durable.Replace(d.path(cardFile), []byte(card.String()+"\n"), 0o600); err != nil {
+		return nil, fmt.Errorf("write the card: %w", err)
+	}
+	if err := keystore.Create(d.path(keysDir), seed, passphrase, workFactor); err != nil {
+		return nil, errors.Join(err, os.Remove(d.path(cardFile)))
+	}
+	return card, nil
+}
+
+// RenewCard returns the member's card. If the member belongs to no federation yet, and the card's addresses no longer
+// follow from the network, it calls passphrase and replaces the card first.
+func (d Dir) RenewCard(network peering.Network, passphrase func() ([]byte, error)) (*membership.Card, error) {
+	card, err := d.Card()
+	if err != nil {
+		return nil, err
+	}
+	addrs, err := network.CardAddrs()
+	if _, noCharter := d.Charter(); err != nil || noCharter == nil || slices.Equal(addrs, card.Addrs) {
+		return card, err
+	}
+	phrase, err := passphrase()
+	if err != nil {
+		return nil, err
+	}
+	defer clear(phrase)
+	keys, err := d.Keys(phrase)
+	if err != nil {
+		return nil, err
+	}
+	if card, err = newCard(keys, card.Name, network); err != nil {
+		return nil, err
+	}
+	return card, durable.Replace(d.path(cardFile), []byte(card.String()+"\n"), 0o600)
+}
+
+// CheckInit returns the error that Init would return about the folder or the name. Callers use it before they prompt
+// for a passphrase.
+func (d Dir) CheckInit(name string, network peering.Network) error {
+	if keystore.Exists(d.path(keysDir)) {
+		return fmt.Errorf("%w: %s", ErrInitialized, d)
+	}
+	seed := random() // for a card that is thrown away
+	keys, err := memberkey.Derive(seed[:], 0)
+	if err == nil {
+		_, err = newCard(keys, name, network)
+	}
+	return hint.Join(err, d.CheckWriters())
+}
+
+// ChangePassphrase encrypts the seed with a new passphrase. It is safe beside a running member.
+func (d Dir) ChangePassphrase(old, fresh []byte, workFactor int) error {
+	err := keystore.ChangePassphrase(d.path(keysDir), old, fresh, workFactor)
+	if errors.Is(err, keystore.ErrMissing) {
+		return fmt.Errorf("%w: %s", ErrNotInitialized, d)
+	}
+	return err
+}
+
+// CharterPath returns the path of the charter's file.
+func (d Dir) CharterPath() string { return d.path(charterFile) }
+
+// PublicPath returns the default folder for a pool's public files.
+func (d Dir) PublicPath() string { return d.path(publicDir) }
+
+// UnneededPath returns the path of the list of public files that wait for their deletion.
+func (d Dir) UnneededPath() string { return d.path(unneededFile) }
+
+func newCard(keys *memberkey.Keys, name string, network peering.Network) (*membership.Card, error) {
+	addrs, err := network.CardAddrs()
+	if err != nil {
+		return nil, err
+	}
+	return membership.NewCard(keys, name, uint64(time.Now().Unix()), addrs, random)
+}
+
+func random() (out [32]byte) {
+	rand.Read(out[:])
+	return out
+}
+
+// Keys decrypts the seed and derives the member's keys. It changes nothing, so it is safe beside a running member.
+func (d Dir) Keys(passphrase []byte) (*memberkey.Keys, error) {
+	if err := d.CheckVersion(); err != nil {
+		return nil, err
+	}
+	seed, err := keystore.Open(d.path(keysDir), passphrase)
+	if errors.Is(err, keystore.ErrMissing) {
+		return nil, fmt.Errorf("%w: %s", ErrNotInitialized, d)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer clear(seed)
+	return memberkey.Derive(seed, 0)
+}
+
+// Card returns the card that Init made.
+func (d Dir) Card() (*membership.Card, error) {
+	if err := d.CheckVersion(); err != nil {
+		return nil, err
+	}
+	text, err := d.read(cardFile, ErrNotInitialized)
+	if err != nil {
+		return nil, err
+	}
+	return membership.ParseCard(string(text))
+}
+
+// Charter returns the charter of the member's federation, or ErrNoFederation.
+func (d Dir) Charter() (*membership.Charter, error) {
+	text, err := d.read(charterFile, ErrNoFederation)
+	if err != nil {
+		return nil, err
+	}
+	return membership.ParseCharter(text)
+}
+
+// Invitation returns the invitation with which the member has last joined or rejoined, or nil.
+func (d Dir) Invitation() (*membership.Invitation, error) {
+	text, err := d.read(invitationFile, fs.ErrNotExist)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return membership.ParseInvitation(string(text))
+}
+
+// read returns the content of a file, or an error that wraps missing if there is no such file.
+func (d Dir) read(name string, missing error) ([]byte, error) {
+	text, err := durable.Read(d.path(name), maxFileSize)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w: %s", missing, d)
+	}
+	return text, err
+}
+
+// Found makes the member a founder of the charter's federation. Repeating the call does nothing.
+func (d Dir) Found(charter *membership.Charter) error {
+	card, err := d.Card()
+	if err != nil {
+		return err
+	}
+	if !charter.Committee().Has(card.NodeID()) {
+		return ErrNotFounder
+	}
+	if adopted, err := d.HasCharter(charter); adopted || err != nil {
+		return err
+	}
+	return d.writeCharter(charter)
+}
+
+// Join makes the member a node of the invitation's federation. A later invitation to the same federation replaces the
+// earlier invitation.
+func (d Dir) Join(invitation *membership.Invitation) error {
+	if _, err := d.Card(); err != nil {
+		return err
+	}
+	adopted, err := d.HasCharter(invitation.Charter)
+	if err != nil {
+		return err
+	}
+	// The charter comes last, because a folder with a charter belongs to that federation for ever.
+	if err := durable.Replace(d.path(invitationFile), []byte(invitation.String()+"\n"), 0o600); err != nil {
+		return fmt.Errorf("write the invitation: %w", err)
+	}
+	if adopted {
+		return nil
+	}
+	return d.writeCharter(invitation.Charter)
+}
+
+// HasCharter reports whether the folder holds this charter. It returns ErrFederated if the folder holds another.
+// A nil charter differs from every charter.
+func (d Dir) HasCharter(charter *membership.Charter) (bool, error) {
+	old, err := d.Charter()
+	switch {
+	case errors.Is(err, ErrNoFederation):
+		return false, nil
+	case err != nil:
+		return false, err
+	case charter == nil || old.ID() != charter.ID():
+		return false, fmt.Errorf("%w: %s (%s)", ErrFederated, old.Name, old.ID())
+	}
+	return true, nil
+}
+
+func (d Dir) writeCharter(charter *membership.Charter) error {
+	text, err := charter.Text()
+	if err != nil {
+		return err
+	}
+	if err := durable.Create(d.path(charterFile), text, 0o600); err != nil {
+		return fmt.Errorf("write the charter: %w", err)
+	}
+	return nil
+}
+
+// CheckWriters returns an error if untrusted users can change the folder. They could choose the members that this
+// member trusts, or make it forget its votes by moving the database.
+func (d Dir) CheckWriters() error {
+	var problems []error
+	for _, name := range []string{".", charterFile, invitationFile, stateDir} {
+		problems = append(problems, filemode.CheckWriters(d.path(name)))
+	}
+	return hint.Join(problems...)
+}

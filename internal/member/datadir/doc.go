@@ -1,0 +1,20 @@
+// Package datadir makes, checks, reads and writes a member's data folder. Neither it nor the packages below it use the
+// core, because a rescue reads the folder and its backups.
+//
+// A data folder holds:
+//
+//	config.toml      the settings of the daemon, if that runs the member; see package config
+//	keys/seed.age    the seed, encrypted with the passphrase; all secrets follow from it
+//	card.txt         the member's card
+//	charter.toml     the federation's charter, once the member has founded or joined one
+//	invitation.txt   the invitation, if the member has joined or rejoined
+//	started.txt      a mark that the member may have voted, by which Open notices a lost database
+//	restored.txt     a mark that the member has rejoined after a restore; the next start removes it
+//	recovery.json    the recovery file, which a rescue needs beside the seeds; it holds no secret
+//	state/state.db   the log, the member's votes and requests, and the addresses of peers; it holds no secret key
+//	evidence/*.pem   proofs of cheating, which anybody can verify
+//	claims.bin       with bonds: the outputs that the member can spend alone, for Exit; it holds no secret
+//	public/          with a pool: its statements, tables and wills, unless another folder is configured
+//	unneeded.json    with a pool: the public files that wait for their deletion
+//	api.sock         the socket of the API, while a member serves it
+package datadir

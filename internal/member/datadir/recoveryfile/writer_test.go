@@ -1,0 +1,157 @@
+package recoveryfile
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/recovery"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func load(t *testing.T, name string) ([]byte, *recovery.File) {
+	t.Helper()
+	text, err := os.ReadFile("../../../../recovery/testdata/" + name)
+	must(t, err)
+	file, err := recovery.Parse(text)
+	must(t, err)
+	return text, file
+}
+
+func wantContent(t *testing.T, path string, want []byte, what string) {
+	t.Helper()
+	if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("%s does not hold %s (error: %v)", filepath.Base(path), what, err)
+	}
+}
+
+// save writes a file with a new writer, and returns the status after the copier's pass.
+func save(t *testing.T, dir, copyPath string, file *recovery.File) Status {
+	t.Helper()
+	w := NewWriter(dir, copyPath, slog.New(slog.DiscardHandler))
+	must(t, w.Save(file))
+	passed := make(chan struct{})
+	w.wake <- passed // on a slow disk, Save has not waited for the copy
+	<-passed
+	w.Close()
+	return w.Status()
+}
+
+func TestNewerFileReplacesOlderFileButNeverTheReverse(t *testing.T) {
+	dir, copyPath := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
+	_, older := load(t, "older.json")
+	text, newer := load(t, "recovery.json")
+	for _, file := range []*recovery.File{older, newer, older} {
+		if status := save(t, dir, copyPath, file); status.CopyErr != nil {
+			t.Fatalf("saving serial number %d: the copy has failed: %v", file.Serial, status.CopyErr)
+		}
+	}
+	wantContent(t, filepath.Join(dir, Name), text, "the newer file")
+	wantContent(t, copyPath, text, "the newer file")
+
+	restored := t.TempDir()
+	if status := save(t, restored, copyPath, older); !errors.Is(status.CopyErr, ErrNewer) {
+		t.Errorf("copying an older file from another folder = %v, want %v", status.CopyErr, ErrNewer)
+	}
+	wantContent(t, copyPath, text, "the newer file")
+}
+
+// Founders that have all lost their databases can found the same federation again, with other keys.
+func TestFileWithOtherKeysIsNeverDestroyed(t *testing.T) {
+	dir, copyPath := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
+	text, original := load(t, "older.json")
+	_, refounded := load(t, "foreign.json")
+	refounded.Federation, refounded.Serial = original.Federation, original.Serial+1
+	save(t, dir, copyPath, original)
+	if status := save(t, dir, copyPath, refounded); !errors.Is(status.CopyErr, ErrForeign) {
+		t.Errorf("copying over a file with other keys = %v, want %v", status.CopyErr, ErrForeign)
+	}
+	wantContent(t, copyPath, text, "the original file")
+	aside, err := filepath.Glob(filepath.Join(dir, "recovery-replaced-*.json"))
+	if err != nil || len(aside) != 1 {
+		t.Fatalf("the files that were set aside = %q, %v, want one", aside, err)
+	}
+	wantContent(t, aside[0], text, "the original file")
+}
+
+func TestBadCopyPathIsReportedButDoesNotFailTheSave(t *testing.T) {
+	dir := t.TempDir()
+	_, file := load(t, "older.json")
+	link := filepath.Join(t.TempDir(), "link")
+	must(t, os.Symlink(dir, link))
+	for copyPath, want := range map[string]error{
+		filepath.Join(t.TempDir(), "unmounted", "copy.json"): fs.ErrNotExist,
+		filepath.Join(link, "copy.json"):                     ErrInside,
+	} {
+		got := save(t, dir, copyPath, file).CopyErr
+		if !errors.Is(got, want) || !errors.Is(CheckCopy(dir, copyPath), want) {
+			t.Errorf("copying to %s = %v, and CheckCopy = %v, want %v", copyPath, got, CheckCopy(dir, copyPath), want)
+		}
+	}
+}
+
+func TestHangingCopyDoesNotBlockTheMember(t *testing.T) {
+	dir, drive := t.TempDir(), t.TempDir()
+	isHanging, release := make(chan struct{}, 1), make(chan struct{})
+	step := durable.Step
+	durable.Step = func() {
+		if entries, _ := os.ReadDir(drive); len(entries) > 0 && len(isHanging) == 0 {
+			isHanging <- struct{}{}
+			<-release
+		}
+	}
+	w := NewWriter(dir, filepath.Join(drive, "copy.json"), slog.New(slog.DiscardHandler))
+	defer func() {
+		close(release)
+		w.Close()
+		<-w.done
+		durable.Step = step
+	}()
+	_, older := load(t, "older.json")
+	text, newer := load(t, "recovery.json")
+	must(t, w.Save(older))
+	isHanging <- <-isHanging
+	must(t, w.Save(newer))
+	wantContent(t, filepath.Join(dir, Name), text, "the newer file")
+	if w.Status().CopyErr == nil {
+		t.Error("the status shows a current copy, want a failure")
+	}
+}
+
+// An operator has restored its member with a recovery file from a faulty member.
+func TestForgedAgeDoesNotKeepNewKeysOrBondsOffTheDisk(t *testing.T) {
+	text, genuine := load(t, "recovery.json")
+	for original, name := range map[string]string{"older.json": Name, "recovery.json": BehindName} {
+		dir, copyPath := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
+		_, forged := load(t, original)
+		forged.Committee, forged.Serial, forged.Bonds.States = 1000, 1000, nil
+		save(t, dir, copyPath, forged)
+		save(t, dir, copyPath, genuine)
+		wantContent(t, filepath.Join(dir, name), text, "the genuine file")
+		if got, want := IsBehind(dir), name == BehindName; got != want {
+			t.Errorf("after a forgery of %s: IsBehind = %t, want %t", original, got, want)
+		}
+	}
+}
+
+func TestMemberThatHasCaughtUpIsNotBehind(t *testing.T) {
+	dir, copyPath := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
+	_, older := load(t, "older.json")
+	_, newer := load(t, "recovery.json")
+	for i, file := range []*recovery.File{newer, older, newer} {
+		if save(t, dir, copyPath, file); IsBehind(dir) != (file == older) {
+			t.Errorf("after save %d: IsBehind = %t, want the opposite", i, IsBehind(dir))
+		}
+	}
+}

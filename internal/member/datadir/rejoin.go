@@ -1,0 +1,109 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
+	"github.com/frostfed/frostfed/internal/member/store"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/recovery"
+)
+
+// Rejoin declares that the member's database is lost or old, and gives the member a committee to trust (R11). Nothing
+// else marks a folder as restored, so no restored member starts without a fresh invitation.
+func (d Dir) Rejoin(invitation *membership.Invitation, recoveryCopy string) error {
+	if _, err := d.Charter(); err != nil {
+		return err
+	}
+	if _, err := store.Read(d.path(stateDir)); errors.Is(err, store.ErrLocked) {
+		return err // A running member would go on voting. Open reports all other problems of the database.
+	}
+	if err := d.CheckFresh(invitation, recoveryCopy); err != nil {
+		return err
+	}
+	// Exit finds the member's deposit by the key in its first invitation.
+	if old, _ := d.Invitation(); old != nil && old.Treasury != [33]byte{} {
+		invitation = invitation.WithTreasury(old.Treasury)
+	}
+	// The mark comes last, so a crash cannot leave it beside an old invitation.
+	if err := d.Join(invitation); err != nil {
+		return err
+	}
+	const text = "This folder was restored, so the member has forgotten its votes. Do not delete this file.\n"
+	if err := durable.Replace(d.path(restoredFile), []byte(text), 0o600); err != nil {
+		return fmt.Errorf("mark the data folder as restored: %w", err)
+	}
+	return nil
+}
+
+// CheckFresh returns ErrFederated, or ErrStaleInvitation if the stored invitation, the recovery file or its copy
+// contradicts the invitation.
+func (d Dir) CheckFresh(invitation *membership.Invitation, recoveryCopy string) error {
+	if _, err := d.HasCharter(invitation.Charter); err != nil {
+		return err
+	}
+	old, _ := d.Invitation() // A damaged invitation is replaced.
+	if old != nil && old.Charter.ID() == invitation.Charter.ID() && old.Number > invitation.Number {
+		// The advice is not to delete the file, because a member without an invitation trusts the founders.
+		return hint.Add(fmt.Errorf("%w: it names committee %d, and %s has committee %d",
+			ErrStaleInvitation, invitation.Number, d.path(invitationFile), old.Number),
+			"get a new invitation; if the other operators confirm that the stored one is false, keep a copy of that "+
+				"file, overwrite it with the new invitation, and try again")
+	}
+	isSame := func(m recovery.Member, card *membership.Card) bool { return m.HostKey == card.Host }
+	for _, path := range []string{d.path(recoveryfile.Name), recoveryCopy} {
+		file, err := readRecovery(path)
+		switch {
+		case err != nil:
+			return hint.Add(fmt.Errorf("compare the invitation with %s: %w", path, err),
+				"move that file away, and put another member's recovery file there")
+		case file == nil || file.Federation != invitation.Charter.ID():
+		case file.Committee > invitation.Number:
+			return staleInvitation(invitation, path, fmt.Sprint("committee ", file.Committee))
+		case file.Committee == invitation.Number && !slices.EqualFunc(file.Members, invitation.Members, isSame):
+			return staleInvitation(invitation, path, "other members in that committee")
+		}
+	}
+	return nil
+}
+
+// readRecovery returns the recovery file at a path, or nil if none has been written there.
+func readRecovery(path string) (*recovery.File, error) {
+	text, err := durable.Read(path, recovery.MaxSize)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0 {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return recovery.Parse(text)
+}
+
+func staleInvitation(invitation *membership.Invitation, path, content string) error {
+	err := fmt.Errorf("%w: it names committee %d, and %s has %s", ErrStaleInvitation, invitation.Number, path, content)
+	return hint.Add(err, "get a new invitation from another member; if none has a database, see docs/run/rescue.md")
+}
+
+// IsRestored reports whether the folder was restored from a backup or a copy, and the database does not know that
+// yet.
+func (d Dir) IsRestored() bool {
+	_, err := os.Lstat(d.path(restoredFile))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// ClearRestored removes the mark of a restored folder. Call it after the first batch, in which the log has recorded the
+// restore in the database.
+func (d Dir) ClearRestored(db *store.Store) error {
+	if !d.IsRestored() {
+		return nil
+	}
+	if err := db.Sync(); err != nil {
+		return err
+	}
+	return os.Remove(d.path(restoredFile))
+}

@@ -1,0 +1,43 @@
+package member
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+
+	"github.com/frostfed/frostfed/modules/chain"
+)
+
+// A loggedNode is a Bitcoin node that logs each change between being usable, syncing and failing.
+type loggedNode struct {
+	chain.Node
+	lifetime context.Context // a failure after its end is not the node's fault
+	log      *slog.Logger
+
+	mu   sync.Mutex
+	last string // the newest message in the log
+}
+
+// Status implements [chain.Node].
+func (n *loggedNode) Status() (chain.NodeStatus, error) {
+	status, err := n.Node.Status()
+	switch {
+	case n.lifetime.Err() != nil:
+	case err != nil:
+		n.note(slog.LevelWarn, "the Bitcoin node does not answer, or cannot be used", "err", err)
+	case !status.Synced:
+		n.note(slog.LevelWarn, "the Bitcoin node is syncing", "height", status.Height, "progress", status.Progress)
+	default:
+		n.note(slog.LevelInfo, "the Bitcoin node answers", "height", status.Height)
+	}
+	return status, err
+}
+
+func (n *loggedNode) note(level slog.Level, message string, args ...any) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if message != n.last {
+		n.last = message
+		n.log.Log(n.lifetime, level, message, args...)
+	}
+}

@@ -1,0 +1,368 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/drive"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/recovery"
+)
+
+const (
+	// maxBatch is the largest number of inputs that share one write.
+	maxBatch = 256
+
+	// maxWorkers is the number of slow computations that run beside the loop for each module, and for the signing
+	// sessions. They share no queue, because other members decide how much work some modules have.
+	maxWorkers = 2
+
+	// syncInterval is how often an idle member asks its store whether the disk has failed.
+	syncInterval = time.Second
+)
+
+// Reasons why a member has stopped. Calls to a stopped member return the reason.
+var (
+	// ErrClosed means that Close was called.
+	ErrClosed = errors.New("the member has been closed")
+
+	// ErrDisk means that a write has failed. The content of the disk is then unknown, so the member must stop sending.
+	ErrDisk = errors.New("a write to the disk failed")
+
+	// ErrCloned means that more than f members see a second running process with this member's identity. Two copies of
+	// one data folder could cast conflicting votes, so both copies must stop.
+	ErrCloned = errors.New("another running process uses this member's identity")
+
+	// ErrHalted means that the member cannot follow the log. The error says why.
+	ErrHalted = errors.New("the member cannot follow the log")
+)
+
+// A Store makes records durable.
+type Store interface {
+	// Write stores records atomically. If protocols.MustSync(records), it returns once they and all earlier records
+	// are on disk.
+	Write(records []protocols.Record) error
+
+	// Sync returns once all earlier records are on disk.
+	Sync() error
+}
+
+// A Network carries frames to and from peers. *p2p.Host implements it.
+type Network interface {
+	Send(to protocols.NodeID, p protocols.Protocol, body []byte) bool
+	Events() <-chan p2p.Event
+	SetMembers([]p2p.Member) error
+}
+
+// A loopConfig holds what the event loop works with. Open takes it from a data folder, and tests from memory.
+// Only the validators, NewTips, SaveClaims and Recovery may be nil.
+type loopConfig struct {
+	Core    core.Config
+	Records []protocols.Record // all that Store holds
+	Store   Store
+	Log     *slog.Logger
+
+	// NewRoster, unless it is nil, gets the cards of the nodes to connect to whenever they change. It must not keep the
+	// slice, nor block.
+	NewRoster func([]*membership.Card)
+
+	// Name is the name on this member's card.
+	Name string
+
+	Validator      Validator
+	SpendValidator SpendValidator
+
+	// NewTips receives a value when this member's Bitcoin node has a new tip.
+	NewTips <-chan struct{}
+
+	// SaveEvidence stores a proof of cheating. It may be called again with the same proof.
+	SaveEvidence func(*evidence.Evidence, evidence.Verdict) error
+
+	// SaveClaims durably stores the outputs that this member can spend alone, as of a height. Only bonds need it.
+	SaveClaims func(bitcoin.Height, []bond.UTXO) error
+
+	// Recovery stores the recovery file.
+	Recovery interface {
+		// Save returns once the file is on disk. An error stops the member.
+		Save(*recovery.File) error
+	}
+}
+
+// A Member is a running member.
+type Member struct {
+	*resources // the loop uses none of them directly, so its tests run without them
+
+	cfg   loopConfig
+	self  module.MemberID
+	start time.Time
+
+	ctx   context.Context // ends when the member stops; its cause is the reason
+	stop  context.CancelCauseFunc
+	wg    sync.WaitGroup // all goroutines but those of the validator, which may never return
+	calls chan *call
+	feed  feed
+
+	// After runOn, only the loop uses the fields below.
+	network  Network
+	core     *core.Core
+	view     view         // of core, roster and clock
+	batch    core.Effects // what has happened since the last write
+	waiting  []*call      // calls that need more turns
+	ended    []*call      // calls that get their result after the next write
+	roster   roster
+	clock    clock
+	faults   map[faultKey]int
+	tickets  validations
+	workers  map[string]chan struct{} // by the owner of jobs; holds one token for each running job
+	archive  *archive.Archive
+	labels   addressIndex
+	probe    replica.Ticket // the statement of Probe that the log does not show yet, or 0
+	probedAt protocols.Time // when that statement was submitted
+
+	// isReplaying is true during the first batch, whose events come from entries that an earlier process has applied.
+	isReplaying bool
+
+	// claimsAreStale is true if this member's claims may have changed since SaveClaims was last called.
+	claimsAreStale bool
+
+	// recoverySerial is the serial number of the recovery file that this process has last saved, or 0.
+	recoverySerial uint64
+}
+
+// restore rebuilds a member from its records. The member does nothing until runOn is called.
+func restore(cfg loopConfig) (*Member, error) {
+	d := &Member{
+		cfg:     cfg,
+		self:    selfOf(cfg.Core),
+		start:   time.Now(),
+		calls:   make(chan *call),
+		workers: make(map[string]chan struct{}),
+		roster:  newRoster(),
+		faults:  make(map[faultKey]int),
+		labels:  newAddressIndex(),
+		tickets: make(validations),
+	}
+	d.clock = clock{wall: cfg.Core.Date, now: d.now, peers: make(map[module.MemberID]int64)}
+	cfg.Core.ConfirmedDate = d.clock.confirmedDate
+	var err error
+	if d.core, d.batch, err = core.New(d.now(), cfg.Core, cfg.Records); err != nil {
+		return nil, err
+	}
+	d.view = view{
+		Core: d.core, self: d.self, ownName: cfg.Name, roster: &d.roster, clock: &d.clock, invited: cfg.Core.Recent(),
+	}
+	memory := archive.Config{Self: d.self, Log: d.core.Replica, Name: d.view.name, ConfirmedDate: d.clock.confirmedDate}
+	if b := d.core.Bitcoin; b != nil {
+		memory.OpeningEntries = b.Wallet.OpeningEntries
+	}
+	if d.archive, err = archive.Restore(memory, cfg.Records); err != nil {
+		return nil, err
+	}
+	d.cfg.Records = nil
+	d.batch.Append(d.core.Tick(d.now())) // applies the stored entries
+	d.ctx, d.stop = context.WithCancelCause(context.Background())
+	return d, nil
+}
+
+// runOn starts the loop on a network, and returns once the first batch is on disk. Even after an error, the caller must
+// call stopLoop before it closes the network.
+func (d *Member) runOn(network Network) error {
+	d.network, d.isReplaying = network, true
+	if d.finishBatch(); d.Err() != nil {
+		return d.Err()
+	}
+	d.isReplaying = false
+	d.wg.Go(d.loop)
+	d.wg.Go(d.watchDisk)
+	return nil
+}
+
+// stopLoop stops the member and waits for it. It does not wait for the validator.
+func (d *Member) stopLoop() {
+	d.stop(ErrClosed)
+	d.wg.Wait()
+}
+
+// Done is closed when the member stops, by Close or by itself.
+func (d *Member) Done() <-chan struct{} { return d.ctx.Done() }
+
+// Err returns why the member has stopped, and nil while it runs.
+func (d *Member) Err() error { return context.Cause(d.ctx) }
+
+// fail stops the member.
+func (d *Member) fail(reason error) {
+	d.cfg.Log.Error("the member stops", "err", reason)
+	d.stop(reason)
+}
+
+// now returns the core's time: milliseconds since the start, beginning at 1.
+func (d *Member) now() protocols.Time { return protocols.Time(time.Since(d.start).Milliseconds()) + 1 }
+
+// loop is the only goroutine that uses the core.
+func (d *Member) loop() {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case c := <-d.calls:
+			d.begin(c)
+		case event := <-d.network.Events():
+			d.receive(event)
+		case <-d.cfg.NewTips:
+			d.wakeChain()
+		case <-timer.C:
+		case <-d.ctx.Done():
+		}
+		if d.drain(); d.Err() != nil {
+			return // a stopped member must send nothing more, especially if it has a running copy
+		}
+		if d.finishBatch(); d.Err() != nil {
+			return
+		}
+		timer.Reset(d.idleTime())
+	}
+}
+
+// finishBatch lets the core act on the inputs of the batch, and carries out the effects. It may stop the member.
+func (d *Member) finishBatch() {
+	d.confirmClock()
+	d.batch.Append(d.core.Tick(d.now()))
+	if err := d.checkHistory(); err != nil {
+		d.fail(err)
+		return
+	}
+	events, err := d.settle()
+	if err != nil {
+		d.fail(fmt.Errorf("%w: %w", ErrDisk, err))
+	}
+	if d.Err() == nil {
+		d.updateLinks()
+		d.resume(events)
+	}
+}
+
+// drain takes the inputs that are already waiting, so that they share one write.
+func (d *Member) drain() {
+	for range maxBatch {
+		select {
+		case c := <-d.calls:
+			d.begin(c)
+		case event := <-d.network.Events():
+			d.receive(event)
+		default:
+			return
+		}
+	}
+}
+
+// begin gives a call its first turn.
+func (d *Member) begin(c *call) {
+	d.confirmClock() // the wall clock may have been corrected while the loop was idle
+	d.run(c, turn{view: d.view, now: d.now(), effects: &d.batch})
+}
+
+// resume gives each waiting call a turn.
+func (d *Member) resume(events []module.Event) {
+	t := turn{view: d.view, now: d.now(), events: events, effects: &d.batch}
+	calls := d.waiting
+	d.waiting = nil
+	for _, c := range calls {
+		d.run(c, t)
+	}
+}
+
+// run gives a call one turn.
+func (d *Member) run(c *call, t turn) {
+	if c.runTurn(t) {
+		d.ended = append(d.ended, c)
+	} else {
+		d.waiting = append(d.waiting, c)
+	}
+}
+
+// settle makes the batch durable, and only then lets it take effect. It returns the events of the batch.
+func (d *Member) settle() ([]module.Event, error) {
+	batch := d.batch
+	d.batch = core.Effects{}
+	batch.Persist = append(batch.Persist, d.archive.Observe(d.clock.date(), batch.Out)...)
+	if err := errors.Join(d.saveClaims(batch.Out), d.saveRecovery()); err != nil {
+		return nil, err
+	}
+	err := drive.Driver[module.Event]{
+		Commit: d.cfg.Store.Write,
+		Send:   func(m protocols.Envelope) { d.network.Send(m.To, m.Protocol, m.Body) }, // the core sends again
+		Fault:  d.noteFault,
+		Work:   d.startJob,
+		Out:    d.handle,
+	}.Do(batch)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range d.ended {
+		c.result <- c.err
+	}
+	d.ended = nil
+	return batch.Out, nil
+}
+
+// idleTime returns how long the loop may wait for an input.
+func (d *Member) idleTime() time.Duration {
+	b := &d.batch
+	if len(d.ended)+len(b.Persist)+len(b.Send)+len(b.Work)+len(b.Out)+len(b.Faults) > 0 {
+		return 0
+	}
+	const hour = protocols.Time(time.Hour / time.Millisecond)
+	return time.Duration(min(d.core.Deadline()-d.now(), hour)) * time.Millisecond
+}
+
+// startJob runs a slow computation beside the loop, and gives the result to the core.
+func (d *Member) startJob(job protocols.Job) {
+	owner := d.core.JobOwner(job.ID)
+	if d.workers[owner] == nil {
+		d.workers[owner] = make(chan struct{}, maxWorkers)
+	}
+	workers := d.workers[owner]
+	d.wg.Go(func() {
+		select {
+		case workers <- struct{}{}:
+		case <-d.ctx.Done():
+			return
+		}
+		result := job.Run()
+		<-workers
+		_ = d.do(d.ctx, func(t turn) error { // fails only if the member has stopped
+			t.effects.Append(t.Done(t.now, job.ID, result))
+			return nil
+		})
+	})
+}
+
+// watchDisk stops the member soon after its database has failed or disappeared, even if nothing is being written.
+func (d *Member) watchDisk() {
+	ticker := time.NewTicker(syncInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			if err := d.cfg.Store.Sync(); err != nil {
+				d.fail(fmt.Errorf("%w: %w", ErrDisk, err))
+				return
+			}
+		case <-d.ctx.Done():
+			return
+		}
+	}
+}

@@ -1,0 +1,200 @@
+package member
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/base/logging"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
+	"github.com/frostfed/frostfed/internal/member/peering"
+	"github.com/frostfed/frostfed/internal/member/store"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// resources holds what Open has read or acquired for a member. The fields do not change afterwards.
+type resources struct {
+	Dir      datadir.Dir
+	Charter  *membership.Charter
+	Card     *membership.Card
+	Host     *p2p.Host
+	Recovery *recoveryfile.Writer
+
+	db    *store.Store
+	names *nameBook
+
+	// disconnect ends the calls to the Bitcoin node, for which stopLoop would wait.
+	disconnect context.CancelFunc
+
+	// releaseOnce calls release the first time, and always returns its result.
+	releaseOnce func() error
+}
+
+// Open starts a member. ctx limits only the start, and the caller must call Close.
+func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
+	if cfg.Log == nil {
+		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	if err := cfg.Dir.CheckWriters(); err != nil {
+		return nil, err
+	}
+	keys, err := cfg.Dir.Keys(cfg.Passphrase)
+	if err != nil {
+		return nil, err
+	}
+	r := &resources{Dir: cfg.Dir, names: new(nameBook)}
+	if r.Charter, err = cfg.Dir.Charter(); err != nil {
+		return nil, err
+	}
+	if r.Card, err = cfg.Dir.Card(); err != nil {
+		return nil, err
+	}
+	if err := cfg.CheckModules(r.Charter.Modules); err != nil {
+		return nil, err
+	}
+	invitation, err := cfg.Dir.Invitation()
+	if err != nil {
+		return nil, err
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+
+	// The database is locked before the network starts, so that a second process never sends messages under this
+	// identity.
+	self := protocols.IDOf(keys.Identity.Public().(ed25519.PublicKey))
+	if r.db, err = cfg.Dir.OpenDatabase(r.Charter, self); err != nil {
+		return nil, err
+	}
+	r.Recovery = recoveryfile.NewWriter(string(cfg.Dir), cfg.RecoveryCopy, cfg.Log)
+	lifetime, disconnect := context.WithCancel(context.Background())
+	r.disconnect, r.releaseOnce = disconnect, sync.OnceValue(r.release)
+	m, err := r.newMember(lifetime, cfg, keys, invitation)
+	if err != nil {
+		disconnect()
+		return nil, errors.Join(err, r.release())
+	}
+	m.resources = r
+
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, m.Close())
+		}
+	}()
+	if r.Host, err = r.newHost(cfg, keys, invitation, m.firstPeers()); err != nil {
+		return nil, err
+	}
+	if err := m.runOn(r.Host); err != nil {
+		return nil, err
+	}
+	if err := cfg.Dir.ClearRestored(r.db); err != nil {
+		return nil, err
+	}
+	h := history{m}
+	r.Host.HandleQuestions(p2p.HistoryProtocol, h.answer)
+	m.wg.Go(h.follow)
+	return m, nil
+}
+
+// newMember restores the member from the database. Its calls to the Bitcoin node and the pool node end with lifetime.
+func (r *resources) newMember(
+	lifetime context.Context, cfg Config, keys *memberkey.Keys, invitation *membership.Invitation,
+) (*Member, error) {
+	records, err := r.db.Load()
+	if err != nil {
+		return nil, err
+	}
+	loop := loopConfig{
+		Core: core.Config{
+			Charter:      r.Charter,
+			Keys:         keys,
+			Invitation:   invitation,
+			Modules:      cfg.Modules,
+			HasValidator: cfg.Validator != nil,
+			Rand:         rand.Reader,
+			Date:         func() int64 { return time.Now().UnixMilli() },
+			Restored:     cfg.Dir.IsRestored(),
+		},
+		Records:      records,
+		Store:        r.db,
+		Log:          cfg.Log,
+		Name:         r.Card.Name,
+		Validator:    cfg.Validator,
+		SaveEvidence: cfg.Dir.SaveEvidence,
+		Recovery:     r.Recovery,
+		NewRoster:    r.names.set,
+	}
+	if err := cfg.connect(lifetime, r.Charter, &loop); err != nil {
+		return nil, err
+	}
+	return restore(loop)
+}
+
+func (r *resources) newHost(
+	cfg Config, keys *memberkey.Keys, invitation *membership.Invitation, peers []*membership.Card,
+) (*p2p.Host, error) {
+	pc, err := cfg.Network.HostConfig(keys.Identity)
+	if err != nil {
+		return nil, err
+	}
+	pc.Federation = r.Charter.ID()
+	pc.Registerer = cfg.Metrics
+	pc.Capacity = maxLinks
+	pc.AddrRecords, pc.AddrBook = peering.AddrRecords{Identity: pc.Identity}, peering.AddrBook{DB: r.db}
+	r.names.set(peers)
+	pc.Logger = slog.New(namingHandler{logging.Limit(cfg.Log).Handler(), r.names})
+	if pc.Neighbours, err = peering.Neighbours(r.Charter, cfg.Network.Neighbours); err != nil {
+		return nil, err
+	}
+	pc.MemberAddrs = make(map[peer.ID][]string)
+	for _, card := range peers {
+		id := peer.ID(card.NodeID())
+		pc.Members = append(pc.Members, id)
+		pc.MemberAddrs[id] = slices.DeleteFunc(slices.Clone(card.Addrs), isUnusable)
+	}
+	if invitation != nil {
+		// The invitation's addresses are not used as seed nodes, because a seed node would keep a member's resource
+		// quota even after it has left the federation.
+		for _, text := range invitation.Addrs {
+			if info, err := peer.AddrInfoFromString(text); err == nil && len(info.Addrs) > 0 {
+				pc.MemberAddrs[info.ID] = append(pc.MemberAddrs[info.ID], info.Addrs[0].String())
+			}
+		}
+	}
+	return p2p.New(context.Background(), pc)
+}
+
+// isUnusable reports whether an address on a card does not parse. Another member has chosen it, so it must not keep
+// this member from starting.
+func isUnusable(addr string) bool {
+	_, err := peering.ParseAddrs([]string{addr})
+	return err != nil
+}
+
+// Close stops the loop, then the network, and then releases the database. It does not wait for the validator. Later
+// calls return the same result.
+func (d *Member) Close() error {
+	d.disconnect()
+	d.stopLoop()
+	return d.releaseOnce()
+}
+
+func (r *resources) release() (err error) {
+	r.Recovery.Close()
+	if r.Host != nil {
+		err = r.Host.Close()
+	}
+	return errors.Join(err, r.db.Close())
+}

@@ -1,0 +1,86 @@
+package peering
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/record"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/frostfed/frostfed/internal/member/store"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// AddrBook implements find.Store, and keeps the addresses of peers in the database. No line contains a space.
+type AddrBook struct{ DB *store.Store }
+
+// Load implements find.Store.
+func (b AddrBook) Load() (map[protocols.NodeID][]string, error) {
+	stored, err := b.DB.LoadPeers()
+	lines := make(map[protocols.NodeID][]string, len(stored))
+	for id, text := range stored {
+		lines[id] = strings.Fields(string(text))
+	}
+	return lines, err
+}
+
+// Save implements find.Store.
+func (b AddrBook) Save(id protocols.NodeID, lines []string) error {
+	return b.DB.SavePeer(id, []byte(strings.Join(lines, " ")))
+}
+
+// AddrRecords implements find.AddrRecords with libp2p's signed peer records. Members pass these records on to each
+// other, so a member whose address has changed needs no new card in the log.
+type AddrRecords struct{ Identity crypto.PrivKey }
+
+// maxRecordAddr is the length of the longest address in a record. Only addresses through relays are longer.
+const maxRecordAddr = 128
+
+// An addrRecord has a signature domain of its own. With a shared domain, a member could publish the record that another
+// member sent in libp2p's identify protocol, which also lists private addresses.
+type addrRecord struct{ peer.PeerRecord }
+
+// Domain implements record.Record.
+func (*addrRecord) Domain() string { return "frostfed/v1/address record" }
+
+// Own implements find.AddrRecords.
+func (a AddrRecords) Own(addrs []string, after uint64) (text string, issued uint64, err error) {
+	self, err := peer.IDFromPrivateKey(a.Identity)
+	if err != nil {
+		return "", 0, err
+	}
+	r := &addrRecord{peer.PeerRecord{PeerID: self, Seq: max(uint64(time.Now().Unix()), after+1)}}
+	for _, text := range addrs {
+		if addr, err := ma.NewMultiaddr(text); err == nil && len(text) <= maxRecordAddr {
+			r.Addrs = append(r.Addrs, addr)
+		}
+	}
+	envelope, err := record.Seal(r, a.Identity)
+	if err != nil {
+		return "", 0, err
+	}
+	raw, err := envelope.Marshal()
+	return base64.RawURLEncoding.EncodeToString(raw), r.Seq, err
+}
+
+// Read implements find.AddrRecords.
+func (AddrRecords) Read(text string) (id protocols.NodeID, issued uint64, addrs []string, err error) {
+	raw, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil {
+		return "", 0, nil, fmt.Errorf("decode address record: %w", err)
+	}
+	var r addrRecord
+	envelope, err := record.ConsumeTypedEnvelope(raw, &r)
+	if err != nil {
+		return "", 0, nil, fmt.Errorf("verify address record: %w", err)
+	}
+	if !r.PeerID.MatchesPublicKey(envelope.PublicKey) {
+		return "", 0, nil, errors.New("the address record was signed by another peer")
+	}
+	return protocols.NodeID(r.PeerID), r.Seq, protocols.Map(r.Addrs, ma.Multiaddr.String), nil
+}

@@ -1,0 +1,245 @@
+// Package peering turns a member's settings and this machine's addresses into the configuration of a p2p.Host, and
+// into the addresses on a card. It also runs a host without a member, as a [Relay].
+package peering
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+const (
+	// DefaultPort is the TCP port on which a member listens unless it is told otherwise.
+	DefaultPort = 9470
+
+	agent = "frostfed"
+)
+
+// Network describes how a member meets the other members. All addresses are multiaddrs.
+type Network struct {
+	Listen   []string  // nil means DefaultPort on all interfaces
+	Announce []string  // where others reach this member, if that is not an address of this machine
+	Seeds    []string  // nodes to connect to first; each ends in /p2p/ and a peer ID
+	LAN      bool      // all members are in one private network
+	Host     host.Host // the application's own host, which takes the place of Listen
+
+	// Package frostfed documents these fields.
+	Reachability               p2p.Reachability
+	QUIC, PortMapping, NoRelay bool
+	Neighbours                 []string
+	Proxy                      p2p.Proxy
+	Certificate                p2p.Certificate
+	PublicNetwork              bool
+}
+
+func (n Network) listenAddrs() []string {
+	if n.Listen != nil || n.Host != nil || n.Proxy.IsSet() {
+		return n.Listen
+	}
+	return []string{fmt.Sprintf("/ip4/0.0.0.0/tcp/%d", DefaultPort), fmt.Sprintf("/ip6/::/tcp/%d", DefaultPort)}
+}
+
+// ownAddrs returns the addresses on which the member listens, or will listen.
+func (n Network) ownAddrs() ([]ma.Multiaddr, error) {
+	if n.Host != nil {
+		return n.Host.Addrs(), nil
+	}
+	return ParseAddrs(n.listenAddrs())
+}
+
+// HostConfig returns the part of a host's configuration that follows from the network.
+func (n Network) HostConfig(identity []byte) (p2p.Config, error) {
+	key, err := crypto.UnmarshalEd25519PrivateKey(identity)
+	if err != nil {
+		return p2p.Config{}, fmt.Errorf("load the identity key: %w", err)
+	}
+	own, err := n.ownAddrs()
+	if err != nil {
+		return p2p.Config{}, err
+	}
+	cfg := p2p.Config{
+		Identity:      key,
+		Agent:         agent,
+		Seeds:         n.Seeds,
+		PublicNetwork: n.PublicNetwork,
+		Reachability:  n.Reachability,
+		QUIC:          n.QUIC,
+		PortMapping:   n.PortMapping,
+		NoRelay:       n.NoRelay,
+		AllowPrivate:  n.LAN,
+		AllowLoopback: len(own) > 0 && !slices.ContainsFunc(own, isNotLoopback) && !n.hasReverseProxy(),
+		Proxy:         n.Proxy,
+		Certificate:   n.Certificate,
+	}
+	if n.Host != nil {
+		cfg.Host, cfg.Listen = n.Host, n.Listen // package p2p refuses the two together
+		return cfg, nil
+	}
+	cfg.Announce = n.Announce
+	cfg.QUIC = n.QUIC || slices.ContainsFunc(own, isQUIC)
+	cfg.Listen, err = listenable(own)
+	return cfg, err
+}
+
+// hasReverseProxy reports whether the member announces a WebSocket address outside this machine. Listening only on
+// loopback then does not mean that the whole federation runs on this machine.
+func (n Network) hasReverseProxy() bool {
+	announced, _ := ParseAddrs(n.Announce) // package p2p reports a malformed address
+	return slices.ContainsFunc(announced, func(a ma.Multiaddr) bool { return p2p.IsWebSocket(a) && isNotLoopback(a) })
+}
+
+// Neighbours resolves a list of founders' names and textual peer IDs to peer IDs. It returns nil for an empty list, and
+// joins all problems with hint.Join.
+func Neighbours(charter *membership.Charter, names []string) (ids []peer.ID, _ error) {
+	var problems []error
+	for _, name := range names {
+		if i := slices.IndexFunc(charter.Founders, func(c *membership.Card) bool { return c.Name == name }); i >= 0 {
+			ids = append(ids, peer.ID(charter.Founders[i].NodeID()))
+		} else if id, err := peer.Decode(name); err == nil {
+			ids = append(ids, id)
+		} else {
+			problems = append(problems, fmt.Errorf("neighbours: %q is neither a founder's name nor a peer ID", name))
+		}
+	}
+	return ids, hint.Join(problems...)
+}
+
+func isQUIC(a ma.Multiaddr) bool        { return strings.HasSuffix(a.String(), "/quic-v1") }
+func isNotLoopback(a ma.Multiaddr) bool { return !manet.IsIPLoopback(a) }
+
+// listenable checks that no other process has the addresses, because libp2p would share a port with any other libp2p
+// process. It leaves out a wildcard address if the machine lacks that version of IP and another address remains.
+func listenable(addrs []ma.Multiaddr) ([]string, error) {
+	var usable []string
+	var missing error
+	for _, a := range addrs {
+		err := tryListen(a)
+		lacksFamily := errors.Is(err, syscall.EAFNOSUPPORT) || errors.Is(err, syscall.EADDRNOTAVAIL)
+		switch {
+		case err == nil:
+			usable = append(usable, a.String())
+		case lacksFamily && manet.IsIPUnspecified(a):
+			missing = fmt.Errorf("listen on %s: %w", a, err)
+		default:
+			return nil, fmt.Errorf("listen on %s: %w", a, err)
+		}
+	}
+	if len(usable) == 0 {
+		return nil, missing
+	}
+	return usable, nil
+}
+
+func tryListen(a ma.Multiaddr) error {
+	network, address, err := manet.DialArgs(a)
+	if err != nil {
+		return err
+	}
+	var listener io.Closer
+	if strings.HasPrefix(network, "udp") {
+		listener, err = net.ListenPacket(network, address)
+	} else {
+		listener, err = net.Listen(network, address)
+	}
+	if err != nil {
+		return err
+	}
+	return listener.Close()
+}
+
+// CardAddrs returns the addresses for the member's card: Announce if it is set, and otherwise the addresses of this
+// machine on which the member will listen. The list is empty if the system chooses the port, or if the member
+// has a proxy.
+func (n Network) CardAddrs() ([]string, error) {
+	if n.Proxy.IsSet() {
+		return nil, nil
+	}
+	addrs, err := ParseAddrs(n.Announce)
+	if err == nil && len(addrs) == 0 {
+		if addrs, err = n.ownAddrs(); err == nil {
+			addrs, err = MachineAddrs(addrs)
+		}
+	}
+	var texts []string
+	for _, a := range addrs[:min(len(addrs), membership.MaxCardAddrs)] {
+		texts = append(texts, a.String())
+	}
+	return texts, err
+}
+
+// MachineAddrs replaces wildcards by the addresses of this machine, and sorts the result by how widely it can be
+// dialed. Loopback and link-local addresses remain only if there are no others.
+func MachineAddrs(listen []ma.Multiaddr) ([]ma.Multiaddr, error) {
+	var addrs []ma.Multiaddr
+	for _, a := range listen {
+		switch {
+		case strings.Contains(a.String()+"/", "p/0/"): // port 0 of TCP or UDP
+		case manet.IsIPUnspecified(a):
+			interfaces, err := manet.InterfaceMultiaddrs()
+			if err != nil {
+				return nil, fmt.Errorf("list the addresses of this machine: %w", err)
+			}
+			resolved, _ := manet.ResolveUnspecifiedAddress(a, interfaces) // fails if the machine lacks that family
+			addrs = append(addrs, resolved...)
+		default:
+			addrs = append(addrs, a)
+		}
+	}
+
+	const public, outbound, private, local = 0, 1, 2, 3
+	source := defaultSource()
+	rank := func(a ma.Multiaddr) int {
+		ip, _ := manet.ToIP(a)
+		switch {
+		case manet.IsPublicAddr(a):
+			return public
+		case ip.IsLoopback() || ip.IsLinkLocalUnicast():
+			return local
+		case ip.Equal(source):
+			return outbound
+		}
+		return private
+	}
+	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return rank(a) - rank(b) })
+	if i := slices.IndexFunc(addrs, func(a ma.Multiaddr) bool { return rank(a) == local }); i > 0 {
+		addrs = addrs[:i]
+	}
+	return addrs, nil
+}
+
+// defaultSource returns the address from which this machine's packets leave, or nil. It sends nothing.
+func defaultSource() net.IP {
+	conn, err := net.DialUDP("udp4", nil, net.UDPAddrFromAddrPort(netip.MustParseAddrPort("192.0.2.1:9")))
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = conn.Close() }() // nothing was written
+	return conn.LocalAddr().(*net.UDPAddr).IP
+}
+
+// ParseAddrs parses multiaddrs. An error wraps p2p.ErrAddress.
+func ParseAddrs(texts []string) ([]ma.Multiaddr, error) {
+	addrs := make([]ma.Multiaddr, len(texts))
+	for i, text := range texts {
+		var err error
+		if addrs[i], err = ma.NewMultiaddr(text); err != nil {
+			return nil, fmt.Errorf("%w: %w", p2p.ErrAddress, err)
+		}
+	}
+	return addrs, nil
+}

@@ -1,0 +1,92 @@
+package peering
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/logging"
+	"github.com/frostfed/frostfed/internal/member/store"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// RelayConfig describes a [Relay].
+type RelayConfig struct {
+	Dir     string // the relay's own folder, which is made if it is missing
+	Network Network
+	Members []*membership.Card // they are relayed for without the limits for non-members
+	Log     *slog.Logger
+	Metrics prometheus.Registerer
+}
+
+// A Relay is a public node that belongs to no federation. It serves the DHT, lets other nodes test whether they can be
+// dialed, and relays for the nodes that cannot be dialed.
+type Relay struct {
+	Host *p2p.Host
+	db   *store.Store
+}
+
+// OpenRelay starts a relay. The caller must call Close.
+func OpenRelay(cfg RelayConfig) (*Relay, error) {
+	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
+		return nil, fmt.Errorf("make the relay's folder: %w", err)
+	}
+	db, err := store.Open(cfg.Dir, []byte("relay")) // the lock comes first, as for a member
+	if err != nil {
+		return nil, err
+	}
+	host, err := cfg.newHost(db)
+	if err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	return &Relay{Host: host, db: db}, nil
+}
+
+func (c RelayConfig) newHost(db *store.Store) (*p2p.Host, error) {
+	identity, err := relayIdentity(filepath.Join(c.Dir, "identity"))
+	if err != nil {
+		return nil, err
+	}
+	pc, err := c.Network.HostConfig(identity)
+	if err != nil {
+		return nil, err
+	}
+	pc.Agent, pc.Seed, pc.Reachability, pc.Capacity = agent+"-relay", true, p2p.ReachPublic, protocols.MaxMembers
+	pc.AddrBook, pc.Logger, pc.Registerer = AddrBook{DB: db}, logging.Limit(c.Log), c.Metrics
+	pc.RelayFor = protocols.Map(c.Members, func(card *membership.Card) peer.ID { return peer.ID(card.NodeID()) })
+	return p2p.New(context.Background(), pc)
+}
+
+// Close stops the relay.
+func (r *Relay) Close() error { return errors.Join(r.Host.Close(), r.db.Close()) }
+
+// relayIdentity reads a relay's key, or makes it. The file is not encrypted, because the key protects only a peer ID.
+func relayIdentity(path string) (ed25519.PrivateKey, error) {
+	seed, err := durable.Read(path, ed25519.SeedSize)
+	if errors.Is(err, fs.ErrNotExist) {
+		seed = make([]byte, ed25519.SeedSize)
+		rand.Read(seed)
+		err = durable.Create(path, seed, 0o600)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the relay's identity: %w", err)
+	}
+	if len(seed) != ed25519.SeedSize {
+		return nil, hint.Add(fmt.Errorf("%s has %d bytes instead of %d", path, len(seed), ed25519.SeedSize),
+			"restore the file, or delete it and give the members the relay's new address")
+	}
+	return ed25519.NewKeyFromSeed(seed), nil
+}

@@ -1,0 +1,105 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strconv"
+	"strings"
+	"unicode"
+
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/frostfed/frostfed/internal/member/peering"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols/membership/founding"
+)
+
+// A meetingCode is a founding code together with the place of its meeting.
+type meetingCode struct {
+	founding.Code
+	address string // host and port of the meeting; empty if it is found through seed nodes
+	scheme  string // "ws://" or "wss://" for WebSocket, and empty for TCP
+}
+
+// String returns CODE, CODE@HOST, or CODE@HOST:PORT if the port is not the default. A WebSocket address is
+// written as CODE@wss://HOST:PORT.
+func (c meetingCode) String() string {
+	host, port, err := net.SplitHostPort(c.address)
+	switch {
+	case err != nil:
+		return c.Code.String()
+	case c.scheme != "":
+		return c.Code.String() + "@" + c.scheme + c.address
+	case port == strconv.Itoa(peering.DefaultPort):
+		return c.Code.String() + "@" + host
+	}
+	return c.Code.String() + "@" + c.address
+}
+
+// parseMeetingCode reads what String returns, as people type it. An error wraps founding.ErrCode.
+func parseMeetingCode(text string) (meetingCode, error) {
+	before, address, hasAddress := strings.Cut(text, "@")
+	code, err := founding.ParseCode(strings.TrimSpace(before))
+	if err != nil || !hasAddress {
+		return meetingCode{Code: code}, err
+	}
+	address = strings.TrimSpace(address)
+	c, port := meetingCode{Code: code}, strconv.Itoa(peering.DefaultPort)
+	if rest, ok := strings.CutPrefix(address, "wss://"); ok {
+		c.scheme, address, port = "wss://", rest, "443"
+	} else if rest, ok := strings.CutPrefix(address, "ws://"); ok {
+		c.scheme, address, port = "ws://", rest, "80"
+	}
+	if _, _, err := net.SplitHostPort(address); err != nil {
+		address = net.JoinHostPort(strings.Trim(address, "[]"), port)
+	}
+	c.address = address
+	if _, err := c.multiaddr(); err != nil {
+		return meetingCode{}, fmt.Errorf("%w: a host, or a host and a port, must follow the @", founding.ErrCode)
+	}
+	return c, nil
+}
+
+func (c meetingCode) multiaddr() (ma.Multiaddr, error) {
+	host, port, err := net.SplitHostPort(c.address)
+	if err != nil {
+		return nil, err
+	}
+	if strings.ContainsAny(c.address, "/@") || strings.ContainsFunc(c.address, unicode.IsSpace) {
+		return nil, errors.New("not a host name")
+	}
+	protocol := "dns"
+	if ip, err := netip.ParseAddr(host); err == nil && ip.Is4() {
+		protocol = "ip4"
+	} else if strings.Contains(host, ":") {
+		protocol = "ip6"
+	}
+	return ma.NewMultiaddr("/" + protocol + "/" + host + "/tcp/" + port + schemeSuffixes[c.scheme])
+}
+
+// schemeSuffixes holds what follows the port in the multiaddr of each scheme.
+var schemeSuffixes = map[string]string{"ws://": "/ws", "wss://": "/tls/ws"}
+
+// meetingAddress returns the scheme, and the host and port, to put into a code, given the addresses of the meeting in
+// order of preference. The address is "" if founders are more likely to reach the meeting through seed nodes.
+func meetingAddress(addrs []ma.Multiaddr, hasSeeds bool) (scheme, address string) {
+	for _, a := range addrs {
+		network, address, err := manet.DialArgs(a)
+		if err != nil || !strings.HasPrefix(network, "tcp") || hasSeeds && !manet.IsPublicAddr(a) {
+			continue
+		}
+		switch _, noCircuit := a.ValueForProtocol(ma.P_CIRCUIT); {
+		case noCircuit == nil: // the host and the port are those of a relay
+		case p2p.NeedsCertificate(a.String()):
+			return "wss://", address
+		case p2p.IsWebSocket(a):
+			return "ws://", address
+		default:
+			return "", address
+		}
+	}
+	return "", ""
+}

@@ -1,0 +1,77 @@
+package setup
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/frostfed/frostfed/internal/member/peering"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols/membership/founding"
+)
+
+func TestMeetingCodeNamesItsAddress(t *testing.T) {
+	code := founding.Code{Password: [5]byte{1}}.String()
+	for suffix, want := range map[string]string{
+		"":                 "",
+		"@example.org":     "example.org:9470",
+		" @ 192.0.2.1:7 ":  "192.0.2.1:7",
+		"@2001:db8::1":     "[2001:db8::1]:9470",
+		"@[2001:db8::1]:7": "[2001:db8::1]:7",
+	} {
+		if got, err := parseMeetingCode(code + suffix); err != nil || got.address != want {
+			t.Errorf("address of CODE%s = %q, %v; want %q", suffix, got.address, err, want)
+		}
+	}
+	for _, suffix := range []string{"@", "@host:port", "@host:70000", "x"} {
+		if _, err := parseMeetingCode(code + suffix); !errors.Is(err, founding.ErrCode) {
+			t.Errorf("parse CODE%s: error = %v, want ErrCode", suffix, err)
+		}
+	}
+}
+
+func TestMeetingCodeKeepsTheTransportOfItsAddress(t *testing.T) {
+	for _, want := range []string{"/dns/a.org/tcp/443/tls/ws", "/ip6/2001:db8::1/tcp/80/ws", "/ip4/8.8.8.8/tcp/443"} {
+		var code meetingCode
+		code.scheme, code.address = meetingAddress([]ma.Multiaddr{ma.StringCast(want)}, false)
+		entered, err := parseMeetingCode(code.String())
+		if got, _ := entered.multiaddr(); err != nil || got.String() != want {
+			t.Errorf("the code %s leads to %v, %v; want %s", code, got, err, want)
+		}
+	}
+}
+
+// FuzzMeetingCode checks that a code which parses is printed in a form that parses to the same code.
+func FuzzMeetingCode(f *testing.F) {
+	f.Add(founding.Code{}.String() + "@[::1]:7")
+	f.Fuzz(func(t *testing.T, text string) {
+		_, _ = peering.ParseAddrs([]string{text})
+		code, err := parseMeetingCode(text)
+		if err != nil {
+			return
+		}
+		if again, err := parseMeetingCode(code.String()); err != nil || again.String() != code.String() {
+			t.Errorf("%q is printed as %q, which parses to %q, %v", text, code, again, err)
+		}
+	})
+}
+
+func TestCardHoldsOnlyAddressesThatOthersCanDial(t *testing.T) {
+	const public, private, loopback = "/ip4/8.8.8.8/tcp/1", "/ip4/10.9.8.7/tcp/1", "/ip4/127.0.0.1/tcp/1"
+	for _, test := range []struct {
+		network peering.Network
+		want    []string
+	}{
+		{peering.Network{Listen: []string{loopback, private, public}}, []string{public, private}},
+		{peering.Network{Proxy: p2p.Proxy{Address: "127.0.0.1:9050"}}, nil},
+		{peering.Network{Listen: []string{loopback}}, []string{loopback}},
+		{peering.Network{Listen: []string{"/ip4/127.0.0.1/tcp/0", "/ip4/0.0.0.0/udp/0/quic-v1"}}, nil},
+		{peering.Network{Listen: []string{private}, Announce: []string{public}}, []string{public}},
+	} {
+		if got, err := test.network.CardAddrs(); err != nil || !slices.Equal(got, test.want) {
+			t.Errorf("card addresses of %+v = %q, %v; want %q", test.network, got, err, test.want)
+		}
+	}
+}

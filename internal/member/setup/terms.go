@@ -1,0 +1,93 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	backend "github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/chainnode"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// ErrBirthday means that the birthday is not a final block of this member's Bitcoin node.
+var ErrBirthday = errors.New("invalid birthday")
+
+// moneySpecs lists the project's modules for a federation with these terms. It asks the node for the birthday's hash.
+func moneySpecs(
+	ctx context.Context, b backend.Backend, network string, terms member.Terms,
+) ([]membership.ModuleSpec, error) {
+	params, err := chainParams(ctx, b, network, terms)
+	if err != nil {
+		return nil, err
+	}
+	specs := core.BitcoinModules(params)
+	if terms.Bonds != nil {
+		specs = append(specs, membership.ModuleSpec{Name: bonds.Name, Version: 1, Params: terms.Bonds.Encode()})
+	}
+	if terms.Pool != nil {
+		if err := terms.Pool.Validate(); err != nil { // first, because an overlong script has no encoding
+			return nil, err
+		}
+		specs = append(specs, membership.ModuleSpec{Name: hub.Name, Version: 1, Params: terms.Pool.Encode()})
+	}
+	_, err = member.TermsOf(specs) // so that no charter is written that Open would refuse
+	return specs, err
+}
+
+// chainParams returns the settings of module chain, with the birthday that this member's node has at that height. The
+// state can never disconnect its birthday, so the block must be final.
+func chainParams(ctx context.Context, b backend.Backend, networkName string, terms member.Terms) (chain.Params, error) {
+	params := chain.Params{Birthday: terms.Birthday, Margin: terms.Margin}
+	if b == nil {
+		return params, member.ErrNoChain
+	}
+	network, err := bitcoin.ParseNetwork(networkName)
+	if err != nil {
+		return params, err
+	}
+	// The network comes first, because the later checks would blame the node's chain or the birthday.
+	if genesis, err := b.BlockHashAt(ctx, 0); err != nil {
+		return params, fmt.Errorf("ask the Bitcoin node: %w", err)
+	} else if genesis != *network.Params().GenesisHash {
+		return params, fmt.Errorf("the Bitcoin node is not on the network %v", network)
+	}
+	node := chainnode.New(ctx, b, network)
+	status, err := node.Status()
+	if err != nil {
+		return params, fmt.Errorf("ask the Bitcoin node: %w", err)
+	}
+	newest := status.Height - min(status.Height, chain.FinalDepth-1)
+	switch {
+	case !status.Synced:
+		return params, fmt.Errorf("the Bitcoin node is still syncing, at block %d", status.Height)
+	case terms.Birthday > newest:
+		return params, fmt.Errorf("%w: block %d needs %d confirmations; the newest such block is %d",
+			ErrBirthday, terms.Birthday, chain.FinalDepth, newest)
+	case terms.Birthday == 0 && network != bitcoin.Regtest:
+		return params, fmt.Errorf("%w: the members would read the whole chain; choose block %d", ErrBirthday, newest)
+	}
+	if params.BirthdayHash, err = node.BlockHash(terms.Birthday); err != nil {
+		return params, fmt.Errorf("ask the Bitcoin node for block %d: %w", terms.Birthday, err)
+	}
+	return params, nil
+}
+
+// checkBirthday returns an error unless this member's node has the birthday that another founder has chosen.
+func checkBirthday(ctx context.Context, b backend.Backend, plan membership.Plan) error {
+	chosen, err := member.ParamsOf(plan.Modules, chain.Name, chain.DecodeParams)
+	if chosen == nil {
+		return err
+	}
+	own, err := chainParams(ctx, b, plan.Network, member.Terms{Birthday: chosen.Birthday})
+	if err == nil && own.BirthdayHash != chosen.BirthdayHash {
+		err = fmt.Errorf("%w: this member's node has another block at height %d", ErrBirthday, chosen.Birthday)
+	}
+	return err
+}
