@@ -31,9 +31,9 @@ model: ## the Spin models of broadcast and agreement; needs spin and a C compile
 	FROSTFED_TEST=long go test ./test/model -count=1 -timeout=60m -v
 
 lab: ## regenerate the tables and figures of docs/multi-hop.md
-	go run ./cmd/node dev lab reach --runs 2000 --degrees 2.5,3,4,5,6,7,8,10,12 --csv > docs/multi-hop/reach.csv
-	go run ./cmd/node dev lab links --degrees 4,6,8 --faulty 1,2,3 --runs 10 --csv > docs/multi-hop/links.csv
-	go run ./cmd/node dev lab cost --members 4,7,10,16 --csv > docs/multi-hop/cost.csv
+	go run ./test/lab reach --runs 2000 --degrees 2.5,3,4,5,6,7,8,10,12 --csv > docs/multi-hop/reach.csv
+	go run ./test/lab links --degrees 4,6,8 --faulty 1,2,3 --runs 10 --csv > docs/multi-hop/links.csv
+	go run ./test/lab cost --members 4,7,10,16 --csv > docs/multi-hop/cost.csv
 	FROSTFED_TEST=long go test ./test/lab -run 'Page|Matrix|Ablate' -update -count=1
 	cd test/lab/plot && go run . ../../../docs/multi-hop
 

@@ -23,7 +23,7 @@ services:
     image: frostfed
     pull_policy: never
     command: >-
-      dev localnet /var/lib/frostfed/members alice bob carol dave erin --network regtest
+      localnet /var/lib/frostfed/members alice bob carol dave erin --network regtest
       --chain-url http://bitcoin:18443 --chain-cookie-file /bitcoin/regtest/.cookie --metrics 0.0.0.0:9471
     depends_on: [miner]
     volumes: ["members:/var/lib/frostfed", "bitcoin:/bitcoin:ro"]

@@ -26,7 +26,7 @@ func TestLocalnetFoundsOnceAndLeavesNothingAfterAnError(t *testing.T) {
 	url := chaintest.Serve(t, chain)
 	localnet := func(folder, rest string) outcome {
 		folder = filepath.Join(root, folder)
-		args := []string{"dev", "localnet", folder, "--chain-url", url, "--chain-cookie-file", cookie}
+		args := []string{"localnet", folder, "--chain-url", url, "--chain-cookie-file", cookie}
 		return execute(t, "", "", append(args, strings.Fields(rest)...)...)
 	}
 

@@ -59,7 +59,7 @@ func helpSections(a *cli.App) []section {
 			verify.Cmd(a),
 			rescue.Cmd(a),
 			operate.RelayCmd(a),
-			devCmd(a),
+			setup.LocalnetCmd(a),
 			operate.VersionCmd(a),
 		}},
 	}

@@ -1,4 +1,4 @@
-package lab
+package main
 
 import (
 	"github.com/frostfed/frostfed/internal/member/drive"

@@ -1,9 +1,9 @@
-// Package lab simulates attacks on multi-hop channels, and measures the cost of forwarding. docs/multi-hop.md presents
-// the results. The daemon does not use this package.
+// Command lab simulates attacks on multi-hop channels, and measures the cost of forwarding. docs/multi-hop.md presents
+// the results. 'go run ./test/lab --help' lists the experiments.
 //
 // Multihop runs each attack by a forwarder against each handshake pattern. Each run simulates a network in which honest
 // members send messages and a scripted forwarder manipulates the packets. The result is what the honest members accept.
 // One pattern is protocols/sealed, which frostfed uses. The other patterns exist only in this package.
 //
 // All experiments are deterministic: the options and the random seed determine the result.
-package lab
+package main

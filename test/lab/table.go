@@ -1,4 +1,4 @@
-package lab
+package main
 
 import (
 	"encoding/csv"
@@ -20,7 +20,7 @@ func (t Table) Text(w io.Writer) {
 	for _, row := range append([][]string{t.Head}, t.Rows...) {
 		fmt.Fprintln(tw, strings.Join(row, "\t"))
 	}
-	tw.Flush() // to a buffer
+	tw.Flush()
 }
 
 // CSV writes comma-separated values with a line of names.

@@ -68,7 +68,7 @@ var layers = map[string]layer{
 		"protocols protocols/evidence protocols/membership"},
 
 	// In the shell, imports go one way: command, library, server, member.
-	"cmd":                     {imports: everything + "cmd/... test/lab"},
+	"cmd":                     {imports: everything + "cmd/..."},
 	".":                       {imports: server},
 	"internal/server":         {imports: server},
 	"internal/member":         {imports: member},

@@ -139,7 +139,7 @@ func TestReleasesHaveNoAttacks(t *testing.T) {
 		return strings.Fields(string(out))
 	}
 	all, release := packages(""), packages("release")
-	for _, name := range []string{"test/lab", "cmd/node/internal/demo", "cmd/node/internal/demo/cheat", "frostfedtest",
+	for _, name := range []string{"cmd/node/internal/demo", "cmd/node/internal/demo/cheat", "frostfedtest",
 		"crypto/chilldkg/cheat", "bitcoin/chain/regtest"} {
 		if !slices.Contains(all, module+name) {
 			t.Errorf("the demonstrations do not use %s: the test looks for the wrong packages", name)

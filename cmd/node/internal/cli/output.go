@@ -143,13 +143,6 @@ func When(t *timestamppb.Timestamp) string {
 // Short returns a prefix of an ID that is long enough for commands to accept.
 func Short(id string) string { return id[:min(12, len(id))] }
 
-func YesNo(b bool) string {
-	if b {
-		return "yes"
-	}
-	return "no"
-}
-
 // UnlessZero formats n with text, or returns "" if n is 0, which stands for unknown or not applicable.
 func UnlessZero[N int32 | int64 | uint32](n N, text func(N) string) string {
 	if n == 0 {

@@ -39,7 +39,7 @@ Each member's passphrase is stored in its data folder. Anybody who can read FOLD
 therefore has all keys, so the command refuses to run on mainnet.
 
 JSON: as for 'frostfed admin charter'.`,
-		Example: `  frostfed dev localnet ./members alice bob carol dave erin --metrics 0.0.0.0:9471 \
+		Example: `  frostfed localnet ./members alice bob carol dave erin --metrics 0.0.0.0:9471 \
       --chain-url http://bitcoin:18443 --chain-cookie-file /bitcoin/regtest/.cookie`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			net := daemon.Localnet{Folder: args[0], Names: args[1:], File: f.file(a.Env("HOME"))}

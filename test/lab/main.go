@@ -1,63 +1,81 @@
-//go:build !release
-
 package main
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
-
-	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/test/lab"
 )
 
-// labProgressInterval is the least time between two lines about an experiment's progress.
-const labProgressInterval = 2 * time.Second
+// progressInterval is the least time between two lines about an experiment's progress.
+const progressInterval = 2 * time.Second
 
-// A labApp is the app with the flags of all experiments.
+// A labApp holds the streams and the flags of all experiments.
 type labApp struct {
-	*cli.App
-	seed uint64
-	csv  bool
+	out, err  io.Writer
+	seed      uint64
+	csv, json bool
 }
 
-func labCmd(a *cli.App) *cobra.Command {
-	l := &labApp{App: a}
-	cmd := cli.Group("lab", "Try attacks on channels over many hops, and measure what forwarding costs",
-		l.multihopCmd(), l.reachCmd(), l.linksCmd(), l.costCmd(), l.ablateCmd())
+func main() {
+	if err := execute(os.Args[1:], os.Stdout, os.Stderr); err != nil {
+		fmt.Fprintln(os.Stderr, "lab:", err)
+		os.Exit(1)
+	}
+}
+
+// execute runs the experiment that args name.
+func execute(args []string, stdout, stderr io.Writer) error {
+	l := &labApp{out: stdout, err: stderr}
+	cmd := &cobra.Command{
+		Use: "lab", SilenceErrors: true, SilenceUsage: true,
+		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
+		RunE:              func(*cobra.Command, []string) error { return errors.New("name an experiment; see --help") },
+	}
+	for _, experiment := range []*cobra.Command{
+		l.multihopCmd(), l.reachCmd(), l.linksCmd(), l.costCmd(), l.ablateCmd(),
+	} {
+		experiment.Args = cobra.NoArgs
+		cmd.AddCommand(experiment)
+	}
 	cmd.Long = `Experiments about members that reach each other only through other members. They
 run in this process, in virtual time, and use neither a network nor a data folder.
 The same flags and random seed always give the same result.
-docs/multi-hop.md explains the results.
-
-Releases do not contain the experiments.`
+docs/multi-hop.md explains the results.`
 	cmd.PersistentFlags().Uint64Var(&l.seed, "seed", 1, "seed of all randomness")
 	cmd.PersistentFlags().BoolVar(&l.csv, "csv", false, "print comma-separated values")
-	return cmd
+	cmd.PersistentFlags().BoolVar(&l.json, "json", false, "print one line of JSON")
+	cmd.SetArgs(args)
+	cmd.SetOut(stdout)
+	return cmd.Execute()
 }
 
 // progress returns a function that reports a slow experiment on standard error.
-func (l *labApp) progress() lab.Progress {
+func (l *labApp) progress() Progress {
 	last := time.Now()
 	return func(done, total int) {
-		if done < total && time.Since(last) >= labProgressInterval {
-			fmt.Fprintf(l.Err, "%d of %d done\n", done, total)
+		if done < total && time.Since(last) >= progressInterval {
+			fmt.Fprintf(l.err, "%d of %d done\n", done, total)
 			last = time.Now()
 		}
 	}
 }
 
 // print prints a result. note continues the last line, which names the seed.
-func (l *labApp) print(result interface{ Table() lab.Table }, note string) error {
-	if l.csv && !l.JSON {
-		return result.Table().CSV(l.Out)
+func (l *labApp) print(result interface{ Table() Table }, note string) error {
+	switch {
+	case l.json:
+		return json.NewEncoder(l.out).Encode(result)
+	case l.csv:
+		return result.Table().CSV(l.out)
 	}
-	return l.Show(result, func(w io.Writer) {
-		result.Table().Text(w)
-		fmt.Fprintf(w, "\nseed %d%s\n", l.seed, note)
-	})
+	result.Table().Text(l.out)
+	_, err := fmt.Fprintf(l.out, "\nseed %d%s\n", l.seed, note)
+	return err
 }
 
 func (l *labApp) multihopCmd() *cobra.Command {
@@ -77,9 +95,9 @@ uses (protocols/sealed).
 
 JSON: seed, patterns, attacks, and cells with pattern, attack, outcome, delivered
 and sent.`,
-		Example: `  frostfed dev lab multihop
-  frostfed dev lab multihop --seed 7 --json`,
-		RunE: func(*cobra.Command, []string) error { return l.print(lab.Multihop(l.seed, l.progress()), "") },
+		Example: `  go run ./test/lab multihop
+  go run ./test/lab multihop --seed 7 --json`,
+		RunE: func(*cobra.Command, []string) error { return l.print(Multihop(l.seed, l.progress()), "") },
 	}
 }
 
@@ -98,11 +116,11 @@ fraction of honest members that accept a forged message when Dolev's method runs
 more faulty member than it tolerates.
 
 JSON: seed, members, runs and rows.`,
-		Example: `  frostfed dev lab reach
-  frostfed dev lab reach --runs 2000 --degrees 3,4,6,8,12 --csv > reach.csv`,
+		Example: `  go run ./test/lab reach
+  go run ./test/lab reach --runs 2000 --degrees 3,4,6,8,12 --csv > reach.csv`,
 	}
-	standard := lab.GraphOptions{Degrees: []float64{3, 4, 6, 8, 12}, Faulty: []int{1, 2, 3, 5}, Runs: 300}
-	return onGraphs(l, cmd, standard, lab.Reach)
+	standard := GraphOptions{Degrees: []float64{3, 4, 6, 8, 12}, Faulty: []int{1, 2, 3, 5}, Runs: 300}
+	return onGraphs(l, cmd, standard, Reach)
 }
 
 func (l *labApp) linksCmd() *cobra.Command {
@@ -119,15 +137,15 @@ and flooding. The column "connected" is the fraction of pairs that have a path o
 members between them, which is an upper bound for every method.
 
 JSON: seed, members, runs and rows.`,
-		Example: `  frostfed dev lab links
-  frostfed dev lab links --degrees 4,6,8 --faulty 1,2,3 --runs 10 --csv > links.csv`,
+		Example: `  go run ./test/lab links
+  go run ./test/lab links --degrees 4,6,8 --faulty 1,2,3 --runs 10 --csv > links.csv`,
 	}
-	return onGraphs(l, cmd, lab.GraphOptions{Degrees: []float64{4, 8}, Faulty: []int{1, 3}, Runs: 5}, lab.FalseLinks)
+	return onGraphs(l, cmd, GraphOptions{Degrees: []float64{4, 8}, Faulty: []int{1, 3}, Runs: 5}, FalseLinks)
 }
 
 // onGraphs completes the command of an experiment on random graphs. o holds the defaults of its flags.
-func onGraphs[Result interface{ Table() lab.Table }](
-	l *labApp, cmd *cobra.Command, o lab.GraphOptions, experiment func(lab.GraphOptions, lab.Progress) Result,
+func onGraphs[Result interface{ Table() Table }](
+	l *labApp, cmd *cobra.Command, o GraphOptions, experiment func(GraphOptions, Progress) Result,
 ) *cobra.Command {
 	cmd.Flags().IntVar(&o.Members, "members", 16, "number of members")
 	cmd.Flags().Float64SliceVar(&o.Degrees, "degrees", o.Degrees, "mean numbers of links of a member")
@@ -157,15 +175,15 @@ Frames and KiB are counted twice: until the last member has delivered, and until
 frames are acknowledged. Sessions and routes exist beforehand.
 
 JSON: seed and rows.`,
-		Example: `  frostfed dev lab cost
-  frostfed dev lab cost --members 4,7,10,16 --csv > cost.csv`,
+		Example: `  go run ./test/lab cost
+  go run ./test/lab cost --members 4,7,10,16 --csv > cost.csv`,
 		RunE: func(*cobra.Command, []string) error {
 			for _, n := range sizes {
 				if n < 4 || n > 20 {
-					return cli.Usage(fmt.Errorf("--members has the value %d", n), "give 4 to 20")
+					return fmt.Errorf("--members has the value %d: give 4 to 20", n)
 				}
 			}
-			return l.print(lab.Cost(l.seed, sizes, l.progress()), "")
+			return l.print(Cost(l.seed, sizes, l.progress()), "")
 		},
 	}
 	cmd.Flags().IntSliceVar(&sizes, "members", []int{4, 7, 10}, "sizes of the federation")
@@ -179,37 +197,37 @@ func (l *labApp) ablateCmd() *cobra.Command {
 		Short: "Remove each element of the design in turn, and attack",
 		Long: `Each row removes one element from the design of the encrypted sessions or of the
 forwarding, and shows what an attack achieves with and without that element. An outcome is
-either a fraction or one of the labels that the help of 'frostfed dev lab multihop'
+either a fraction or one of the labels that the help of 'go run ./test/lab multihop'
 explains.
 
 JSON: seed and rows.`,
-		Example: `  frostfed dev lab ablate
-  frostfed dev lab ablate --runs 2000 --json`,
+		Example: `  go run ./test/lab ablate
+  go run ./test/lab ablate --runs 2000 --json`,
 		RunE: func(*cobra.Command, []string) error {
 			if err := checkRuns(runs); err != nil {
 				return err
 			}
-			return l.print(lab.Ablate(l.seed, runs, l.progress()), fmt.Sprintf(", %d graphs", runs))
+			return l.print(Ablate(l.seed, runs, l.progress()), fmt.Sprintf(", %d graphs", runs))
 		},
 	}
 	cmd.Flags().IntVar(&runs, "runs", 500, "number of random graphs")
 	return cmd
 }
 
-func checkGraphs(o lab.GraphOptions) error {
+func checkGraphs(o GraphOptions) error {
 	if o.Members < 4 || o.Members > 40 {
-		return cli.Usage(fmt.Errorf("--members is %d", o.Members), "give 4 to 40")
+		return fmt.Errorf("--members is %d: give 4 to 40", o.Members)
 	}
 	for _, degree := range o.Degrees {
 		if isPossible := degree >= 1 && degree <= float64(o.Members-1); !isPossible { // it may be NaN
 			err := fmt.Errorf("--degrees has the value %v", degree)
-			return cli.Usage(err, "give 1 to %d for %d members", o.Members-1, o.Members)
+			return fmt.Errorf("%w: give 1 to %d for %d members", err, o.Members-1, o.Members)
 		}
 	}
 	for _, faulty := range o.Faulty {
 		if most := (o.Members - 1) / 3; faulty < 1 || faulty > most {
 			err := fmt.Errorf("--faulty has the value %d", faulty)
-			return cli.Usage(err, "give 1 to %d, which is the most that %d members tolerate", most, o.Members)
+			return fmt.Errorf("%w: give 1 to %d, which is the most that %d members tolerate", err, most, o.Members)
 		}
 	}
 	return checkRuns(o.Runs)
@@ -217,7 +235,7 @@ func checkGraphs(o lab.GraphOptions) error {
 
 func checkRuns(runs int) error {
 	if runs < 1 || runs > 100_000 {
-		return cli.Usage(fmt.Errorf("--runs is %d", runs), "give 1 to 100000")
+		return fmt.Errorf("--runs is %d: give 1 to 100000", runs)
 	}
 	return nil
 }

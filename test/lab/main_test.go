@@ -1,0 +1,50 @@
+package main
+
+import (
+	"io"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestLabPrintsTheSameResultForTheSameSeed(t *testing.T) {
+	lab := func(line string, patterns ...string) string {
+		t.Helper()
+		var out strings.Builder
+		if err := execute(strings.Fields(line), &out, io.Discard); err != nil {
+			t.Fatalf("lab %s: %v", line, err)
+		}
+		for _, pattern := range patterns {
+			if !regexp.MustCompile("(?m)" + pattern).MatchString(out.String()) {
+				t.Errorf("lab %s prints %s, want a match of %q", line, &out, pattern)
+			}
+		}
+		return out.String()
+	}
+	const reach = "reach --members 7 --degrees 3 --faulty 1,2 --runs 20"
+	lab(reach, `^degree +connectivity +b +one path `, `^seed 1, 7 members, 20 graphs in each row$`)
+	lab(reach+" --csv", `^degree,connectivity,b,`)
+	first := lab(reach+" --json --seed 3", `^{"seed":3,"members":7,"runs":20,"rows":\[{"degree":3,`)
+	if again := lab(reach + " --json --seed 3"); again != first {
+		t.Errorf("the second run prints %s, want %s", again, first)
+	}
+	lab("links --members 4 --degrees 3 --faulty 1 --runs 1", `^3 +1 +to everybody `)
+	lab("cost --members 4", `^4 +direct +1.00 +\d+ `, `^4 +line +1.67 +\d+ `)
+}
+
+func TestLabRefusesImpossibleExperiments(t *testing.T) {
+	for line, message := range map[string]string{
+		"":                     "name an experiment",
+		"multihop --seed many": "--seed",
+		"ablate --runs 0":      "--runs is 0",
+		"reach --members 7 --degrees 3 --faulty 3": "--faulty has the value 3",
+		"reach --degrees 40":                       "--degrees has the value 40",
+		"reach --degrees NaN":                      "--degrees has the value NaN",
+		"cost --members 3":                         "--members has the value 3",
+	} {
+		err := execute(strings.Fields(line), io.Discard, io.Discard)
+		if err == nil || !strings.Contains(err.Error(), message) {
+			t.Errorf("lab %s: %v, want an error with %q", line, err, message)
+		}
+	}
+}
