@@ -152,7 +152,9 @@ func (d *deployment) stop(p *kit.Process) {
 func (d *deployment) startWithoutPassphrase() (*kit.Process, *os.File) {
 	d.t.Helper()
 	d.check(syscall.Mkfifo(d.path("pipe"), 0o600))
-	p := d.start(d.command("frostfed", "run", "--passphrase-file", d.path("pipe"), "--log-level", "debug"))
+	cmd := d.command("frostfed", "run", "--passphrase-file", d.path("pipe"))
+	cmd.Env = append(cmd.Env, "FROSTFED_LOG_LEVEL=debug")
+	p := d.start(cmd)
 	var pipe *os.File
 	kit.Eventually(d.t, "the daemon opens the pipe", func(context.Context) (err error) {
 		pipe, err = os.OpenFile(d.path("pipe"), os.O_WRONLY|syscall.O_NONBLOCK, 0)

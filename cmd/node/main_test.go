@@ -209,3 +209,46 @@ func TestAmountsAreInBTC(t *testing.T) {
 		}
 	}
 }
+
+// A script that still uses a removed command must fail. The verb must not pass as an argument, or lead to the help.
+func TestRemovedCommandsAndFlagsAreUnknown(t *testing.T) {
+	term := terminal{t, t.TempDir()}
+	refuse := func(line, message string) {
+		t.Helper()
+		if o := term.run(line, cli.ExitUsage, message, "^frostfed: hint: "); o.stdout != "" {
+			t.Errorf("frostfed %s prints %q, want only an error", line, o.stdout)
+		}
+	}
+	for _, command := range []string{
+		"dev find", "dev lab", "dev localnet", "payout check", "wallet addresses", "member deposit",
+		"pool utxos", "pool table", "pool reward",
+		"admin config check", "admin config show", "admin config default", "admin upgrade check",
+	} {
+		for _, line := range []string{command, command + " 1", command + " --help", "help " + command} {
+			refuse(line, "unknown command|unexpected argument")
+		}
+	}
+	for _, flag := range []string{"--listen", "--seed", "--chain-url", "--api-listen", "--metrics", "--log-level"} {
+		refuse("run "+flag+" x", "unknown flag: "+flag)
+	}
+	for _, line := range []string{"help", "--help", "help pool rewards", "pool --help", "payout add list.csv --help"} {
+		term.run(line, cli.ExitOK, "^Usage:")
+	}
+}
+
+func TestAFlagThatWouldHaveNoEffectIsRefused(t *testing.T) {
+	term := terminal{t, t.TempDir()}
+	for _, line := range []string{
+		"payout add list.csv --network regtest", "payout add list.csv --dry-run --wait",
+		"wallet address --list --label shop", "member bonds --card card.txt", "member bonds --deposit --export x",
+		"pool rewards --table", "pool rewards 1 --table --payday", "doctor --passphrase-file x",
+	} {
+		term.run(line, cli.ExitUsage)
+	}
+}
+
+func TestDefaultSettingsNeedNoMember(t *testing.T) {
+	term := terminal{t, ""}
+	term.run("admin config --default signet", cli.ExitOK, `^network = "signet"`)
+	term.run("admin config --default moonnet", cli.ExitUsage, "moonnet")
+}

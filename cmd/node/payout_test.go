@@ -43,12 +43,12 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	c.Send(strings.TrimSpace(address), 100_000_000)
 	c.Mine(6)
 	bob.until("status --timeout 1m", `^spendable +1.00000000 BTC`).want(t, cli.ExitOK, "Nothing waits for your vote")
-	bob.run("wallet addresses", cli.ExitOK, `member1 +\d+ +=shop`)
+	bob.run("wallet address --list", cli.ExitOK, `member1 +\d+ +=shop`)
 
 	// The command returns at once, and says what is missing.
 	good := alice.list(25_000_000, 10_000)
 	alice.run("payout add "+good, cli.ExitUsage, "has no reference")
-	alice.run(`payout check -r "week 47" `+good, cli.ExitOK, "0.25010000 BTC to 2 addresses", "^estimated fee")
+	alice.run(`payout add --dry-run -r "week 47" `+good, cli.ExitOK, "0.25010000 BTC to 2 addresses", "^estimated fee")
 	add := `payout add -r "week 47" ` + good
 	number := alice.proposalOf(alice.run(add, cli.ExitOK, "^state +open", "^yes +member1$", "proposal approve"))
 	alice.run(add, cli.ExitOK, "^proposal +"+number+":")
@@ -93,9 +93,10 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 		`^in 1.00000000 - out 0.25010000 - fees \S+ = `+balance)
 	dave.run("wallet history --csv", cli.ExitOK, `,deposit,1.00000000,.*,'=shop,`, ",week 47,,,"+txid)
 	dave.run("wallet descriptor", cli.ExitOK, `^tr\(`)
-	dave.wantJSON("status", "wallet balance", "wallet addresses", "wallet utxos", "wallet history", "wallet limits",
+	dave.wantJSON("status", "wallet balance", "wallet address --list", "wallet utxos", "wallet history",
+		"wallet limits",
 		"wallet descriptor", "wallet address", "payout list --all", `payout show "week 47"`, add,
-		"payout check "+good, "proposal list --all", "proposal show "+number)
+		"payout add --dry-run "+good, "proposal list --all", "proposal show "+number)
 
 	// Operators who add a list at the same moment do not split their votes. The list lacks funds, and is cancelled.
 	large := "payout add -r large " + alice.list(500_000_000, 10_000)
@@ -206,7 +207,7 @@ func TestAFailedPayoutIsNeverPaidUnlessTheExitCodeSaysUnknown(t *testing.T) {
 	list := carol.list(100_000, 10_000)
 
 	// A refusal leaves nothing behind that the other members could approve.
-	limited.run("payout check -r a "+list, cli.ExitRefused)
+	limited.run("payout add --dry-run -r a "+list, cli.ExitRefused)
 	limited.run(limited.hintOf(limited.run("payout add -r a "+list, cli.ExitRefused)), cli.ExitOK, "0.00050000 BTC")
 	limited.run("proposal list --all", cli.ExitOK, "No proposal")
 	validating.run("payout add -r a "+list, cli.ExitRefused, "no such order")

@@ -49,7 +49,7 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 	awaitPool(t, one, `^provisional +30.00000000 BTC`, "pool", "miner", annTheMiner)
 	awaitPool(t, "", "^"+address+"$", append([]string{"pool", "address"}, files...)...)
 	execute(t, one, "", "pool", "rewards").want(t, cli.ExitOK, ` 50.00000000 +provisional `)
-	owners := execute(t, one, "", "pool", "table", block).want(t, cli.ExitOK,
+	owners := execute(t, one, "", "pool", "rewards", "--table", block).want(t, cli.ExitOK,
 		`^miner,sat$`, `^ben,1000000000$`, `^"""=cmd\\x1b\\xff""",1000000000$`).stdout
 
 	// A correction needs both operators, and the first operator need not wait for the second.
@@ -57,25 +57,25 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 	execute(t, one, "miner,sat\nben,1\n", "pool", "correct", block, "-").want(t, cli.ExitError, "1")
 	execute(t, one, "ben,1\n", "pool", "correct", block, "-").want(t, cli.ExitError, `write the header "miner,sat"`)
 	execute(t, one, "", "pool", "correct", block).want(t, cli.ExitUsage, "exactly one of")
-	execute(t, one, "", "pool", "reward", "999").want(t, cli.ExitError, "see 'frostfed pool rewards'")
+	execute(t, one, "", "pool", "rewards", "999").want(t, cli.ExitError, "see 'frostfed pool rewards'")
 	execute(t, one, "", "pool", "correct", block, "--withdraw").want(t, cli.ExitOK)
 	kit.Eventually(t, "the first operator's vote is in the log", func(context.Context) error {
 		execute(t, one, owners, "pool", "correct", block, "-", "--timeout", "300ms").
-			want(t, cli.ExitUnknown, "pool reward")
-		if o := execute(t, two, "", "pool", "reward", block); !strings.Contains(o.stdout, "member1") {
+			want(t, cli.ExitUnknown, "pool rewards")
+		if o := execute(t, two, "", "pool", "rewards", block); !strings.Contains(o.stdout, "member1") {
 			return errors.New(o.stdout + o.stderr)
 		}
 		return nil
 	})
 	execute(t, two, owners, "pool", "correct", block, "-").want(t, cli.ExitOK, `^revision +2$`)
-	execute(t, two, "", "pool", "table", block).want(t, cli.ExitOK, `^"""=cmd\\x1b\\xff""",1000000000$`)
+	execute(t, two, "", "pool", "rewards", "--table", block).want(t, cli.ExitOK, `^"""=cmd\\x1b\\xff""",1000000000$`)
 
 	donation := c.Send(address, 100_000).String()
 	c.Mine(1)
 	awaitPool(t, one, `^undecided +0.00100000 BTC; see 'frostfed pool rewards'`, "pool", "status")
-	execute(t, one, "", "pool", "utxos").want(t, cli.ExitOK, donation+` .* undecided`)
-	execute(t, one, "", "pool", "table", donation).want(t, cli.ExitNotReady, "no table yet")
-	execute(t, one, "", "pool", "reward", donation).
+	execute(t, one, "", "pool", "status", "--utxos").want(t, cli.ExitOK, donation+` .* undecided`)
+	execute(t, one, "", "pool", "rewards", "--table", donation).want(t, cli.ExitNotReady, "no table yet")
+	execute(t, one, "", "pool", "rewards", donation).
 		want(t, cli.ExitOK, "not a coinbase", "frostfed pool correct "+donation)
 	awaitPool(t, "", `^provisional +10.00000000 BTC(.*\n)+undecided +0.00100000 BTC.*\nwithout a will +0.00000000`,
 		append([]string{"verify", "balance", benTheMiner}, files...)...)

@@ -31,7 +31,7 @@ func TestCommandsRefuseAWithdrawnFolderUntouched(t *testing.T) {
 		"init --name alice --network regtest", "found --name pool --members 4", "join OLD/invitation.txt",
 		"run", "join --restored OLD/invitation.txt", "relay", "status", "open --print", "doctor",
 		"backup create OLD/new.backup", "backup restore BACKUP",
-		"admin card", "admin charter", "admin config check", "admin passphrase", "admin upgrade check",
+		"admin card", "admin charter", "admin config", "admin passphrase", "doctor --preflight",
 		"member exit --to bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", "verify evidence ../../testdata/evidence.pem",
 	} {
 		wantWithdrawn(t, old, old, command)

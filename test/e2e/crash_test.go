@@ -110,7 +110,8 @@ func TestTwoCopiesOfAFolderHaltButRestartsDoNot(t *testing.T) {
 	}
 	clone := f.process("clone")
 	copyFolder(t, dave.Dir, clone.Dir)
-	clone.Start("--listen", freeMultiaddr(t))
+	clone.Configure("listen", "['"+freeMultiaddr(t)+"']")
+	clone.Start()
 	f.Members[3] = clone
 	f.AwaitHealth()
 	if err := dave.Process.Cmd.Process.Signal(syscall.SIGCONT); err != nil {

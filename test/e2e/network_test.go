@@ -39,17 +39,19 @@ func TestMembersMeetThroughASeedNodeAndPayWithoutItUnderAFlood(t *testing.T) {
 	for _, m := range f.Members {
 		address := multiaddr.StringCast(freeMultiaddr(t))
 		members = append(members, peer.AddrInfo{ID: m.PeerID(), Addrs: []multiaddr.Multiaddr{address}})
-		m.Start("--listen", address.String(), "--seed", seed)
+		m.Configure("listen", "['"+address.String()+"']")
+		m.Configure("seeds", "['"+seed+"']")
+		m.Start()
 	}
 	f.AwaitHealth()
 	f.Fund(len(members))
 	relay.Kill()
 
 	connected := sendNonMembers(t, members)
-	for i, m := range f.Members {
+	for _, m := range f.Members {
 		m.Kill()
 		f.Pay("without-" + m.Name)
-		m.Start("--listen", members[i].Addrs[0].String(), "--seed", seed)
+		m.Start()
 		f.AwaitHealth()
 	}
 	if connected.Load() == 0 {

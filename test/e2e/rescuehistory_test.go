@@ -83,7 +83,7 @@ func (d *drill) address(args ...string) string {
 
 // deposit pays the deposit of a running node, and returns its outpoint.
 func (d *drill) deposit(m *daemons.Member) string {
-	return d.pay(m.Await(regtestAddress.String(), "member", "deposit")[0], drillBond+drillEntryFee).String()
+	return d.pay(m.Await(regtestAddress.String(), "member", "bonds", "--deposit")[0], drillBond+drillEntryFee).String()
 }
 
 // invite starts a newcomer, and returns the file with its card.

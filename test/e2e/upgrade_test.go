@@ -325,10 +325,10 @@ func (f *upgradingFederation) audit(oldAddress string) {
 	})
 }
 
-// checkUpgrade runs 'frostfed admin upgrade check' with the member's binary. It returns an error unless the report has
+// checkUpgrade runs 'frostfed doctor --preflight' with the member's binary. It returns an error unless the report has
 // the given finding, and the command fails exactly if that finding is a problem.
 func checkUpgrade(m *daemons.Member, name, verdict, seen string) error {
-	output, runErr := m.Try("admin", "upgrade", "check", "--json")
+	output, runErr := m.Try("doctor", "--preflight", "--json")
 	type check struct{ Name, Verdict, Seen string }
 	var report struct{ Checks []check }
 	if err := json.Unmarshal([]byte(output), &report); err != nil {

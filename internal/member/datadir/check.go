@@ -29,22 +29,6 @@ func (d Dir) Check() (*membership.Charter, error) {
 		d.CheckWriters(), charterErr, cardErr, invitationErr, seedErr, d.checkWritable(), d.CheckDatabase())
 }
 
-// CheckState returns the error that opening the database would give, and changes nothing. It finds nothing while a
-// process has the database open.
-func (d Dir) CheckState() error {
-	contents, err := store.Read(d.path(stateDir))
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, store.ErrLocked) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	charter, charterErr := d.Charter()
-	card, cardErr := d.Card()
-	if charterErr != nil || cardErr != nil {
-		return nil //nolint:nilerr // Check reports these problems
-	}
-	return d.checkOwner(contents, charter, card)
-}
 
 // checkWritable checks that the database is private, and that this process can write to it and to the folder.
 func (d Dir) checkWritable() error {

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"errors"
 	"io"
 	"path/filepath"
@@ -61,27 +60,15 @@ func (a *App) Next(command string) string {
 	return "frostfed " + command + " --dir " + a.Folder
 }
 
-// LoadConfig returns the data folder, and its configuration with the environment and the flags applied.
-func (a *App) LoadConfig(flags RunFlags) (string, config.File, error) {
+// LoadConfig returns the data folder, and its configuration with the environment and then the flags applied.
+func (a *App) LoadConfig(flags ...func(*config.File)) (string, config.File, error) {
 	dir, err := a.Dir()
 	if err != nil {
 		return "", config.File{}, err
 	}
-	file, err := config.Load(dir, a.Override(flags))
+	file, err := config.Load(dir, append([]func(*config.File){a.ApplyEnv}, flags...)...)
 	return dir, file, hint.Join(err, filemode.CheckWriters(config.Path(dir)))
 }
 
-// Override returns the function that applies the environment, and then the flags, to the configuration.
-func (a *App) Override(flags RunFlags) func(*config.File) {
-	return func(f *config.File) {
-		f.ApplyEnv(a.Env)
-		if len(flags.listen) > 0 {
-			f.Listen = flags.listen
-		}
-		if len(flags.Seeds) > 0 {
-			f.Seeds = flags.Seeds
-		}
-		f.Chain.URL, f.API.Listen = cmp.Or(flags.chainURL, f.Chain.URL), cmp.Or(flags.apiListen, f.API.Listen)
-		f.Metrics, f.LogLevel = cmp.Or(flags.metrics, f.Metrics), cmp.Or(flags.logLevel, f.LogLevel)
-	}
-}
+// ApplyEnv overrides settings with their environment variables.
+func (a *App) ApplyEnv(f *config.File) { f.ApplyEnv(a.Env) }

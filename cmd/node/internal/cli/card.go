@@ -38,15 +38,15 @@ func FingerprintLine(invitation *membership.Invitation) string {
 	return fmt.Sprintf("Committee %d has the fingerprint %s.", invitation.Number, invitation.Fingerprint())
 }
 
-// MaxCardText bounds a file that holds one card.
-const MaxCardText = 64 << 10
+// maxCardText bounds a file that holds one card.
+const maxCardText = 64 << 10
 
 // CardArgument reads a card that is given as text, or as the name of a file.
 func CardArgument(a *App, arg string) (*membership.Card, error) {
 	text := []byte(arg)
 	if !strings.HasPrefix(arg, "frostcard") || !strings.Contains(arg, ":") {
 		var err error
-		if text, err = a.ReadText(arg, MaxCardText); err != nil {
+		if text, err = a.ReadText(arg, maxCardText); err != nil {
 			return nil, err
 		}
 	}

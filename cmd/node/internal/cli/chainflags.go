@@ -31,7 +31,7 @@ func (c *ChainFlags) Add(cmd *cobra.Command) {
 func ChainConfig(a *App, network string, flags ChainFlags) (config.File, error) {
 	file, c := config.Default(network), flags.Chain
 	if c.URL+c.CookieFile+c.User+c.PasswordFile+c.CertFile == "" {
-		_, own, err := a.LoadConfig(RunFlags{})
+		_, own, err := a.LoadConfig()
 		if err == nil && own.Network == network {
 			return own, nil
 		} else if err != nil && !errors.Is(err, config.ErrMissing) {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,24 @@ func (a *App) Attach(root *cobra.Command) {
 // Execute runs the command that args name below root, prints its error, and returns the exit code.
 func (a *App) Execute(ctx context.Context, root *cobra.Command, args []string) int {
 	root.SetArgs(args)
+	// Cobra answers a request for help without looking at the arguments. It would print the help of the parent for a
+	// command that does not exist, and succeed.
+	var helpErr error
+	help := root.HelpFunc()
+	root.SetHelpFunc(func(c *cobra.Command, args []string) {
+		if helpErr = checkHelpTopic(c, c.Flags().Args()); helpErr == nil {
+			help(c, args)
+		}
+	})
+	root.InitDefaultHelpCmd()
+	helpCmd, _, _ := root.Find([]string{"help"}) // it exists now
+	helpCmd.Args = func(_ *cobra.Command, args []string) error {
+		c, rest, err := root.Find(args)
+		return cmp.Or(err, checkHelpTopic(c, rest))
+	}
+
 	cmd, err := root.ExecuteContextC(ctx)
+	err = cmp.Or(err, helpErr)
 	a.command = cmd.CommandPath()
 	if f := (*Failure)(nil); err != nil && !a.begun && !errors.As(err, &f) {
 		// An error before the command has begun is a mistake in the command line.
@@ -66,6 +84,14 @@ func onlyCommands(c *cobra.Command) {
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		return Usage(fmt.Errorf("%s needs a command", cmd.CommandPath()), "")
 	}
+}
+
+// checkHelpTopic refuses words after a command that takes no arguments.
+func checkHelpTopic(c *cobra.Command, rest []string) error {
+	if c.Use != c.Name() {
+		return nil
+	}
+	return knownCommand(c, rest)
 }
 
 // knownCommand refuses an argument that is not a subcommand.

@@ -16,29 +16,6 @@ import (
 	"github.com/frostfed/frostfed/internal/base/process"
 )
 
-// RunFlags are the flags that 'run' and 'admin config check' share.
-type RunFlags struct {
-	listen, Seeds                          []string
-	chainURL, apiListen, metrics, logLevel string
-	Phrase                                 PhraseFlags
-}
-
-func (f *RunFlags) Add(cmd *cobra.Command) {
-	f.AddForAnyDaemon(cmd)
-	flags := cmd.Flags()
-	flags.StringVar(&f.chainURL, "chain-url", "", "JSON-RPC of the Bitcoin node")
-	flags.StringVar(&f.apiListen, "api-listen", "", "IP address and port of the API for callers with a token")
-	f.Phrase.Add(cmd)
-}
-
-func (f *RunFlags) AddForAnyDaemon(cmd *cobra.Command) {
-	flags := cmd.Flags()
-	flags.StringArrayVar(&f.listen, "listen", nil, "multiaddr to listen on (repeatable)")
-	flags.StringArrayVar(&f.Seeds, "seed", nil, "multiaddr of a relay or a member, ending in /p2p/ID (repeatable)")
-	flags.StringVar(&f.metrics, "metrics", "", "IP address and port for /metrics, /livez and /readyz")
-	flags.StringVar(&f.logLevel, "log-level", "", "debug, info, warn or error")
-}
-
 func AddLogFormatFlag(cmd *cobra.Command, format *string) {
 	cmd.Flags().StringVar(format, "log-format", "", "text or json (default text on a terminal, otherwise json)")
 }

@@ -98,7 +98,7 @@ func (a *App) report(err error) int {
 		return ExitOK
 	}
 	if !errors.As(err, new(logged)) {
-		a.PrintProblems("error", err)
+		a.printProblems(err)
 	}
 	if coded := new(withCode); errors.As(err, coded) {
 		return coded.code
@@ -107,14 +107,14 @@ func (a *App) report(err error) int {
 	return code
 }
 
-func (a *App) PrintProblems(label string, err error) {
+func (a *App) printProblems(err error) {
 	for _, problem := range problemsOf(err) {
 		code, text, hint := a.Explain(problem)
 		if hint == "" && code == ExitUsage {
 			hint = fmt.Sprintf("run '%s --help'", a.command)
 		}
 		for line := range strings.SplitSeq(text, "\n") { // the error about a payout list has a line for each row
-			fmt.Fprintf(a.Err, "frostfed: %s: %s\n", label, Clean(line))
+			fmt.Fprintf(a.Err, "frostfed: error: %s\n", Clean(line))
 		}
 		if hint != "" {
 			fmt.Fprintf(a.Err, "frostfed: hint: %s\n", Clean(hint))
@@ -178,7 +178,7 @@ var knownErrors = []struct {
 	{backup.ErrStale, ExitError, "give the newest recovery file, or leave out --recovery"},
 	{recovery.ErrNotCovered, ExitError, "one of the two files is forged; get the recovery file from another member"},
 	{recovery.ErrInvalid, ExitError, "get the recovery file from another member; all members have the same file"},
-	{config.ErrInvalid, ExitConfig, "correct it, and run 'frostfed admin config check'"},
+	{config.ErrInvalid, ExitConfig, "correct it, and run 'frostfed doctor --preflight'"},
 	{datadir.ErrNotFounder, ExitError, "send the output of 'frostfed admin card' to the founder who makes the charter"},
 	{setup.ErrNoWay, ExitNotReady, "ask the first founder, and run 'frostfed found --public-network' or give --seed"},
 	{p2p.ErrNoDHT, ExitNotReady, "check this machine's network, and that the seed nodes are running"},

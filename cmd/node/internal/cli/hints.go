@@ -25,7 +25,7 @@ var ReasonHints = map[pb.ErrorInfo_Reason]string{
 	pb.ErrorInfo_REASON_PAYOUT_ID_USED:  "'frostfed payout list' shows that payout; a further payment needs a new name",
 	pb.ErrorInfo_REASON_POLICY:          PolicyHint,
 	pb.ErrorInfo_REASON_NOT_APPROVED:    "'frostfed proposal list --all' shows the votes",
-	pb.ErrorInfo_REASON_BAD_DEPOSIT:     "compare it with 'frostfed member deposit', or wait until it is 6 blocks deep",
+	pb.ErrorInfo_REASON_BAD_DEPOSIT:     "see 'frostfed member bonds --deposit', or wait until it is 6 blocks deep",
 	pb.ErrorInfo_REASON_BITCOIN_NODE:    "'frostfed doctor' checks this member's Bitcoin node",
 
 	pb.ErrorInfo_REASON_REQUEST_ID_REUSED: "give a new --request-id for new content",

@@ -81,7 +81,8 @@ func decode(text []byte) (f File, isDecoded bool, _ error) {
 		for _, e := range unknown.Errors {
 			line, _ := e.Position()
 			err := fmt.Errorf("line %d: unknown key %q", line, strings.Join(e.Key(), "."))
-			const advice = "check its spelling and its [section]; 'frostfed admin config default' prints all keys"
+			const advice = "check its spelling and its [section]; " +
+				"'frostfed admin config --default mainnet' prints all keys"
 			problems = append(problems, hint.Add(err, advice))
 		}
 		return f, true, hint.Join(problems...)
@@ -106,7 +107,7 @@ func (f File) Write(dir string) error {
 // Text returns the file as TOML, with a comment for each key.
 func (f File) Text() []byte {
 	var b bytes.Buffer
-	b.WriteString("# Settings of a frostfed member. Check a change with 'frostfed admin config check'.\n")
+	b.WriteString("# Settings of a frostfed member. Check a change with 'frostfed doctor --preflight'.\n")
 	current := ""
 	for _, s := range f.Settings() {
 		key := s.Key

@@ -34,14 +34,14 @@ type Report struct {
 // Preflight checks all that a start depends on, except for the passphrase and the content of the database. It returns
 // all problems at once, joined by hint.Join. It contacts nobody, changes nothing, and can run beside the daemon.
 //
-// 'frostfed run' and 'frostfed admin config check' both call it, so they cannot disagree.
+// 'frostfed run' and 'frostfed doctor --preflight' both call it, so they cannot disagree.
 func Preflight(dir string, override func(*config.File)) (Report, error) {
 	f, err := config.Load(dir, override)
 	if _, noCard := datadir.Dir(dir).Card(); errors.Is(err, config.ErrMissing) {
 		if errors.Is(noCard, datadir.ErrNotInitialized) {
 			return Report{}, err // every other check would only repeat that there is no member
 		}
-		err = hint.Add(err, "put it back, or write a new file with 'frostfed admin config default'")
+		err = hint.Add(err, "put it back, or write a new file with 'frostfed admin config --default NETWORK'")
 	}
 	r := Report{File: f, Running: answers(filepath.Join(dir, client.SocketName))}
 	charter, folderErr := datadir.Dir(dir).Check()

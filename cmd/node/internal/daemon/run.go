@@ -32,7 +32,7 @@ type Env struct {
 type Options struct {
 	Dir        string
 	File       config.File        // as [Preflight] has returned it
-	Override   func(*config.File) // applies flags and environment when the file is reloaded
+	Override   func(*config.File) // applies the environment when the file is reloaded
 	Passphrase []byte             // Run clears it once the seed is open
 }
 

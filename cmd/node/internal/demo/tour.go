@@ -177,8 +177,8 @@ func (t *tour) refuse() error {
 	return nil
 }
 
-// rejectConflict does what an operator does with 'frostfed payout check' and 'frostfed proposal reject'. It waits for
-// a proposal that has the reference of an order but other payees, and votes against it.
+// rejectConflict does what an operator does with 'frostfed payout add --dry-run' and 'frostfed proposal reject'.
+// It waits for a proposal that has the reference of an order but other payees, and votes against it.
 func (t *tour) rejectConflict(name string, order frostfed.Order) error {
 	client := t.Member(name).Client()
 	check := &pb.CheckPayoutRequest{PayoutId: order.Reference, Order: new(pb.Order)}

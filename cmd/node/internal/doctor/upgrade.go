@@ -10,6 +10,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/release"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/core"
@@ -21,7 +22,7 @@ import (
 	"github.com/frostfed/frostfed/recovery"
 )
 
-// An Upgrade describes a member whose daemon is to be replaced by this program, which may be newer or older.
+// An Upgrade describes a member whose daemon is to be replaced by this program, which may be of any release.
 type Upgrade struct {
 	Dir string
 
@@ -30,6 +31,9 @@ type Upgrade struct {
 
 	// StartErr holds the problems that this program's start-up checks have found in the folder, joined by hint.Join.
 	StartErr error
+
+	// StartWarnings holds their findings that do not prevent a start. Each has a hint.
+	StartWarnings []error
 
 	// HasPassphrase is true if those checks have decrypted the seed.
 	HasPassphrase bool
@@ -42,8 +46,11 @@ const keepRelease = "keep the release that last ran on this folder, and delete n
 func (u Upgrade) Examine(ctx context.Context) Report {
 	status, releaseCheck := u.askDaemon(ctx)
 	inForce, databaseChecks := u.checkDatabase(status)
+	warnings := protocols.Map(u.StartWarnings, func(err error) Check {
+		return warning("folder", oneLine(err), hint.Of(err))
+	})
 	return Report{Running: status != nil, Checks: slices.Concat(
-		releaseCheck, u.checkFolder(), databaseChecks, u.checkRecoveryFile(), rateVersions(inForce, status),
+		releaseCheck, u.checkFolder(), warnings, databaseChecks, u.checkRecoveryFile(), rateVersions(inForce, status),
 		u.checkRestart(ctx, status),
 	)}
 }
@@ -88,6 +95,8 @@ func (u Upgrade) checkDatabase(status *pb.Status) ([]replica.ModuleVersion, []Ch
 	switch {
 	case errors.Is(err, store.ErrLocked) && status != nil:
 		return inForce, []Check{warning(name, oneLine(err), "run this check again after you have stopped the daemon")}
+	case errors.Is(err, datadir.ErrNoFederation), errors.Is(err, datadir.ErrNotInitialized): // StartErr says so
+		return nil, []Check{skipped(name, "this folder has no federation")}
 	case err != nil:
 		return inForce, failed(name, err, keepRelease)
 	}

@@ -15,7 +15,6 @@ func Cmd(a *cli.App) *cobra.Command {
 		memberLeaveCmd(a),
 		memberHistoryCmd(a),
 		memberEvidenceCmd(a),
-		memberDepositCmd(a),
 		memberBondsCmd(a),
 		memberExitCmd(a),
 	)

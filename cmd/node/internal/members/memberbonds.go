@@ -2,10 +2,10 @@ package members
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,40 +18,29 @@ import (
 	"github.com/frostfed/frostfed/verify"
 )
 
-func memberDepositCmd(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "deposit [CARD]",
-		Short: "Show where to pay the deposit for a bond",
-		Long: `Show the address and the amount of the deposit that this node must pay, or that the node
-with the card in the file CARD must pay. Pay the amount in a single output. The federation
-turns the deposit into a bond, which is the member's collateral. If the deposit never
-becomes a bond, you can reclaim it with 'frostfed member exit'.
-
-A founder's deposit address exists only after the founders have generated their first key.
-
-JSON: DepositAddress of the API.`,
-		Example: "  frostfed member deposit",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			request := new(pb.GetDepositAddressRequest)
-			if len(args) > 0 {
-				card, err := a.ReadText(args[0], cli.MaxCardText)
-				if err != nil {
-					return err
-				}
-				request.Card = strings.TrimSpace(string(card))
-			}
-			return cli.Ask(cmd, a, cli.MemberClient.GetDepositAddress, request,
-				func(w io.Writer, d *pb.DepositAddress) {
-					cli.Fields(w, [][2]string{
-						{"address", d.Address},
-						{"amount", cli.Amount(d.AmountSat) + " or more, in a single output"},
-						{"descriptor", d.OutputDescriptor},
-					})
-					fmt.Fprintln(w, "\nnext: pay it. A newcomer then sends its card and the outpoint (TXID:INDEX) "+
-						"to the members. Keep the outpoint.")
-				})
-		},
+// showDeposit prints the deposit of the node whose card is in a file, or of this node if cardFile is empty.
+func showDeposit(ctx context.Context, a *cli.App, c cli.MemberClient, cardFile string) error {
+	request := new(pb.GetDepositAddressRequest)
+	if cardFile != "" {
+		card, err := cli.ReadCardFile(a, cardFile)
+		if err != nil {
+			return err
+		}
+		request.Card = card.String()
 	}
+	d, err := c.GetDepositAddress(ctx, request)
+	if err != nil {
+		return err
+	}
+	return a.Show(d, func(w io.Writer) {
+		cli.Fields(w, [][2]string{
+			{"address", d.Address},
+			{"amount", cli.Amount(d.AmountSat) + " or more, in a single output"},
+			{"descriptor", d.OutputDescriptor},
+		})
+		fmt.Fprintln(w, "\nnext: pay it. A newcomer then sends its card and the outpoint (TXID:INDEX) "+
+			"to the members. Keep the outpoint.")
+	})
 }
 
 // bondsView is all that "member bonds" shows.
@@ -62,12 +51,18 @@ type bondsView struct {
 }
 
 func memberBondsCmd(a *cli.App) *cobra.Command {
-	var folder string
+	var folder, card string
+	var deposit bool
 	cmd := &cobra.Command{
 		Use:   "bonds",
-		Short: "Show the bonds, their terms and their history",
+		Short: "Show the bonds and their history, or where to pay the deposit for a bond",
 		Long: `Show the terms of the bonds, the fee reserve, each node's bond, and the newest
 transitions. A transition is a transaction that locks, renews or refunds bonds.
+
+--deposit shows the address and the amount that this node must pay, in a single output. The
+federation turns the deposit into a bond, which is the member's collateral. If the deposit
+never becomes a bond, you can reclaim it with 'frostfed member exit'. A founder's deposit
+address exists only after the founders have generated their first key.
 
 --export writes the charter and the proof of each transition into a folder, as input for
 'frostfed verify federation'. It also writes the file exit.claims, which lets
@@ -75,10 +70,17 @@ transitions. A transition is a transaction that locks, renews or refunds bonds.
 contains a secret. Repeat the command to bring the folder up to date.
 
 JSON: status, bonds and history, which are BondStatus, ListBondsResponse and
-ListTransitionsResponse of the API. With --export: folder, federationId, proofs.`,
+ListTransitionsResponse of the API. With --export: folder, federationId, proofs.
+With --deposit: DepositAddress of the API.`,
 		Example: `  frostfed member bonds
+  frostfed member bonds --deposit
   frostfed member bonds --export ./bonds`,
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
+			if deposit {
+				return showDeposit(ctx, a, c, card)
+			} else if card != "" {
+				return cli.Usage(errors.New("--card needs --deposit"), "")
+			}
 			v, err := viewBonds(ctx, c)
 			if err != nil {
 				return err
@@ -90,6 +92,9 @@ ListTransitionsResponse of the API. With --export: folder, federationId, proofs.
 		}),
 	}
 	cmd.Flags().StringVar(&folder, "export", "", "folder to which the public files are written")
+	cmd.Flags().BoolVar(&deposit, "deposit", false, "show where to pay the deposit for a bond")
+	cmd.Flags().StringVar(&card, "card", "", "with --deposit, the card `FILE` of another node that will pay")
+	cmd.MarkFlagsMutuallyExclusive("deposit", "export")
 	return cmd
 }
 

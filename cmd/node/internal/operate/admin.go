@@ -16,7 +16,6 @@ func AdminCmd(a *cli.App) *cobra.Command {
 		stopCmd(a),
 		reloadCmd(a),
 		adminConfigCmd(a),
-		upgradeCmd(a),
 		adminPassphraseCmd(a),
 		setup.CharterCmd(a),
 		setup.CardCmd(a),

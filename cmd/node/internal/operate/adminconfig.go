@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
@@ -18,93 +17,34 @@ import (
 )
 
 func adminConfigCmd(a *cli.App) *cobra.Command {
-	return cli.Group("config", "Check and show config.toml", configCheckCmd(a), configShowCmd(a), configDefaultCmd(a))
-}
-
-func configCheckCmd(a *cli.App) *cobra.Command {
-	var flags cli.RunFlags
+	var network string
 	cmd := &cobra.Command{
-		Use:   "check",
-		Short: "Check that 'frostfed run' would start",
-		Long: `Run the startup checks of 'frostfed run', with the same flags and environment variables,
-and list all problems with the settings, charter, secret seed, database, file modes,
-certificates and ports. Run the command as the daemon's user. It changes nothing.
-
-The passphrase is checked only if it is supplied in a file or through a file descriptor.
-While the daemon is running, the command skips the database and the ports that are in use.
-It does not contact the Bitcoin node or the other members; 'frostfed doctor' does that.
-
-JSON: file, ok, unchecked.`,
-		Example: "  frostfed admin config check && systemctl restart frostfed",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			dir, err := a.Dir()
-			if err != nil {
-				return err
-			}
-			report, err := preflight(a, dir, flags)
-			a.PrintProblems("warning", hint.Join(report.Warnings...))
-			unchecked := []string{}
-			isChecked, phraseErr := checkPassphrase(cmd.Context(), a, dir, flags.Phrase)
-			if !isChecked {
-				unchecked = append(unchecked, "passphrase")
-			}
-			if report.Running {
-				unchecked = append(unchecked, "database", "ports in use")
-			} else {
-				err = hint.Join(err, datadir.Dir(dir).CheckState())
-			}
-			if err := hint.Join(err, phraseErr); err != nil {
-				return cannotStart(err)
-			}
-			result := map[string]any{"file": config.Path(dir), "ok": true, "unchecked": unchecked}
-			return a.Show(result, func(w io.Writer) {
-				fmt.Fprintln(w, "no problems found")
-				if len(unchecked) > 0 {
-					fmt.Fprintln(w, "not checked:", strings.Join(unchecked, ", "))
-				}
-			})
-		},
-	}
-	flags.Add(cmd)
-	return cmd
-}
-
-func configShowCmd(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "show",
+		Use:   "config",
 		Short: "Print the settings, with defaults and environment applied",
 		Long: `Print the effective settings: config.toml, with defaults for missing settings and with the
 environment variables applied. The path and query of a URL are hidden, because they may
-contain an API key.
+contain an API key. 'frostfed doctor --preflight' checks the settings.
 
 JSON: the keys of the file.`,
-		Example: "  frostfed admin config show\n  frostfed admin config show --json | jq .policy",
-		RunE: func(*cobra.Command, []string) error {
-			_, file, err := a.LoadConfig(cli.RunFlags{})
+		Example: `  frostfed admin config
+  frostfed admin config --json | jq .policy
+  frostfed admin config --default signet`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("default") {
+				file := config.Default(network)
+				if err := file.Validate(); err != nil {
+					return cli.Usage(err, "")
+				}
+				return showConfig(a, file)
+			}
+			_, file, err := a.LoadConfig()
 			if err != nil {
 				return err
 			}
 			return showConfig(a, file)
 		},
 	}
-}
-
-func configDefaultCmd(a *cli.App) *cobra.Command {
-	var network string
-	cmd := &cobra.Command{
-		Use:     "default",
-		Short:   "Print the default settings",
-		Long:    "Print the default config.toml, with a comment for every key.\n\nJSON: the keys of the file.",
-		Example: "  frostfed admin config default --network signet",
-		RunE: func(*cobra.Command, []string) error {
-			file := config.Default(network)
-			if err := file.Validate(); err != nil {
-				return cli.Usage(err, "")
-			}
-			return showConfig(a, file)
-		},
-	}
-	cli.AddNetworkFlag(cmd, &network, "mainnet")
+	cmd.Flags().StringVar(&network, "default", "", "print the default config.toml of this `NETWORK` instead")
 	return cmd
 }
 

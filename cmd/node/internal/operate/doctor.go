@@ -1,6 +1,8 @@
 package operate
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/doctor"
+	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -22,6 +25,8 @@ type doctorResult struct {
 
 func DoctorCmd(a *cli.App) *cobra.Command {
 	o := doctor.Options{Getenv: a.Env}
+	var isPreflight bool
+	var phrase cli.PhraseFlags
 	cmd := &cobra.Command{
 		Use:   "doctor",
 		Short: "Diagnose this member's problems, and suggest a fix for each",
@@ -31,12 +36,22 @@ also checks the other members, the progress of the replicated log, the resource 
 and everything that the member is waiting for. If the daemon is stopped, the command
 checks the ports, and dials the seed nodes and the members in the charter or invitation.
 
+Use --preflight before a restart or an upgrade, with the program that you want to run and
+the daemon's environment. It contacts only this member's daemon, if that runs, and reports:
+
+  - every problem that would keep 'frostfed run' from starting; the passphrase is checked
+    only if a file or a descriptor supplies it
+  - whether this program reads the database and runs every module version in force
+  - which new module versions it brings, and when they take effect
+  - whether enough other members answer for payments to continue during the restart
+
 Run it on the member's machine, as the daemon's user. It needs no passphrase. The
 exit code is 1 if there is a problem; warnings do not change it.
 
 JSON: running, checks (name, subject, verdict, seen, action), ok, problems, warnings.
 A verdict is ok, warning, problem or skipped.`,
 		Example: `  frostfed doctor
+  frostfed doctor --preflight && systemctl restart frostfed
   frostfed doctor --json | jq -r '.checks[] | select(.verdict == "problem") | .action'`,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if o.Timeout <= 0 {
@@ -44,6 +59,11 @@ A verdict is ok, warning, problem or skipped.`,
 			}
 			if o.Dir, err = a.Dir(); err != nil {
 				return err
+			}
+			if isPreflight {
+				return showPreflight(cmd.Context(), a, o.Dir, phrase)
+			} else if phrase.File != "" || phrase.FD >= 0 {
+				return cli.Usage(errors.New("only --preflight checks the passphrase"), "add --preflight")
 			}
 			if o.Member, err = a.Client(); err != nil {
 				return err
@@ -56,7 +76,36 @@ A verdict is ok, warning, problem or skipped.`,
 		},
 	}
 	cmd.Flags().DurationVar(&o.Timeout, "timeout", 15*time.Second, "how long each check may take")
+	cmd.Flags().BoolVar(&isPreflight, "preflight", false, "check that this program can start, or replace the daemon")
+	cmd.MarkFlagsMutuallyExclusive("preflight", "timeout")
+	phrase.Add(cmd)
 	return cmd
+}
+
+// preflightTimeout ends the calls to a daemon that hangs. It leaves time to verify a large database between them.
+const preflightTimeout = 2 * time.Minute
+
+func showPreflight(ctx context.Context, a *cli.App, dir string, phrase cli.PhraseFlags) (err error) {
+	start, startErr := preflight(a, dir, phrase)
+	hasPassphrase, phraseErr := checkPassphrase(ctx, a, dir, phrase)
+	withHint := func(problem error) error {
+		if _, text, next := a.Explain(problem); next != "" {
+			return hint.New(text, next)
+		}
+		return problem
+	}
+	u := doctor.Upgrade{
+		Dir: dir, StartErr: hint.Wrap(hint.Join(startErr, phraseErr), withHint), StartWarnings: start.Warnings,
+		HasPassphrase: hasPassphrase,
+	}
+	if start.Running {
+		if u.Member, err = a.Client(); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, preflightTimeout)
+	defer cancel()
+	return showReport(a, u.Examine(ctx))
 }
 
 // showReport prints a report, and returns an error if it holds a problem.

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -16,8 +17,10 @@ import (
 	"github.com/frostfed/frostfed/internal/base/process"
 )
 
+// relayFlags are the settings of a relay, which has no config.toml.
 type relayFlags struct {
-	cli.RunFlags
+	listen, seeds             []string
+	metrics, logLevel         string
 	announce, charters, cards []string
 	quic, noRelay             bool
 	logFormat                 string
@@ -50,8 +53,11 @@ JSON: seeds.`,
 			})
 		},
 	}
-	f.AddForAnyDaemon(cmd)
 	flags := cmd.Flags()
+	flags.StringArrayVar(&f.listen, "listen", nil, "multiaddr to listen on (repeatable)")
+	flags.StringArrayVar(&f.seeds, "seed", nil, "multiaddr of a relay or a member, ending in /p2p/ID (repeatable)")
+	flags.StringVar(&f.metrics, "metrics", "", "IP address and port for /metrics, /livez and /readyz")
+	flags.StringVar(&f.logLevel, "log-level", "", "debug, info, warn or error")
 	flags.StringArrayVar(&f.announce, "announce", nil, "multiaddr at which peers reach this node (repeatable)")
 	flags.StringArrayVar(&f.charters, "charter", nil, "charter `file` of a federation to relay for (repeatable)")
 	flags.StringArrayVar(&f.cards, "card", nil, "card `file` of a later member to relay for (repeatable)")
@@ -67,7 +73,14 @@ func runRelay(ctx context.Context, a *cli.App, env daemon.Env, f relayFlags) err
 	dir, err := a.Dir()
 	// A relay has a part of a member's settings, so the same checks apply.
 	file := config.Default("regtest")
-	a.Override(f.RunFlags)(&file)
+	a.ApplyEnv(&file)
+	if len(f.listen) > 0 {
+		file.Listen = f.listen
+	}
+	if len(f.seeds) > 0 {
+		file.Seeds = f.seeds
+	}
+	file.Metrics, file.LogLevel = cmp.Or(f.metrics, file.Metrics), cmp.Or(f.logLevel, file.LogLevel)
 	file.Announce, file.QUIC, file.Relay = f.announce, f.quic, !f.noRelay
 	file.WebSocket = f.certificate
 	file.API, file.Chain = config.API{}, config.Default("regtest").Chain

@@ -21,7 +21,7 @@ import (
 )
 
 func RunCmd(a *cli.App) *cobra.Command {
-	var flags cli.RunFlags
+	var flags cli.PhraseFlags
 	var logFormat string
 	cmd := &cobra.Command{
 		Use:   "run",
@@ -39,13 +39,10 @@ If you restored the data folder from a backup, a file copy or a disk snapshot, f
 'frostfed join --restored'. Otherwise the member may cast consensus votes that conflict with
 votes it cast after the copy was made, and be expelled for cheating.
 
-A flag overrides its environment variable, which overrides config.toml. The variables
-are FROSTFED_LISTEN and FROSTFED_SEEDS (separated by commas), FROSTFED_CHAIN_URL,
-FROSTFED_API_LISTEN, FROSTFED_API_PAGE, FROSTFED_METRICS, FROSTFED_LOG_LEVEL and
-FROSTFED_RECOVERY_COPY.`,
+Environment variables override some settings of config.toml; see docs/run/reference.md.`,
 		Example: `  frostfed run
   frostfed run --dir /var/lib/frostfed --passphrase-file "$CREDENTIALS_DIRECTORY/passphrase"
-  frostfed run --log-level debug --metrics 127.0.0.1:9471`,
+  FROSTFED_LOG_LEVEL=debug frostfed run`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return cli.AsDaemon(cmd.Context(), a, logFormat, func(ctx context.Context, env daemon.Env) error {
 				return runMember(ctx, a, env, flags)
@@ -57,27 +54,27 @@ FROSTFED_RECOVERY_COPY.`,
 	return cmd
 }
 
-func runMember(ctx context.Context, a *cli.App, env daemon.Env, flags cli.RunFlags) error {
+func runMember(ctx context.Context, a *cli.App, env daemon.Env, flags cli.PhraseFlags) error {
 	dir, err := a.Dir()
 	if err != nil {
 		return cannotStart(err)
 	}
 	report, err := preflight(a, dir, flags)
 	if err != nil {
-		_, phraseErr := checkPassphrase(ctx, a, dir, flags.Phrase) // so that one attempt lists all problems
+		_, phraseErr := checkPassphrase(ctx, a, dir, flags) // so that one attempt lists all problems
 		return cannotStart(hint.Join(err, phraseErr))
 	}
 	if report.Running {
 		return cannotStart(fmt.Errorf("%w: %s", frostfed.ErrLocked, dir))
 	}
-	phrase, err := a.Passphrase(ctx, flags.Phrase, false)
+	phrase, err := a.Passphrase(ctx, flags, false)
 	if err != nil {
 		return cannotStart(err)
 	}
 	a.LogProblems(env.Log, slog.LevelWarn, "starting in spite of a problem", hint.Join(report.Warnings...))
 	process.LimitMemory(ctx, env.Log)
 	err = daemon.Run(ctx, env, daemon.Options{
-		Dir: dir, File: report.File, Override: a.Override(flags), Passphrase: phrase,
+		Dir: dir, File: report.File, Override: a.ApplyEnv, Passphrase: phrase,
 	})
 	permanent := []error{frostfed.ErrPassphrase, keystore.ErrDamaged, store.ErrOwner, frostfed.ErrModules}
 	for _, cause := range permanent {
@@ -88,10 +85,10 @@ func runMember(ctx context.Context, a *cli.App, env daemon.Env, flags cli.RunFla
 	return err
 }
 
-// preflight is daemon.Preflight with the flags, and with a warning about the passphrase's file.
-func preflight(a *cli.App, dir string, flags cli.RunFlags) (daemon.Report, error) {
-	report, err := daemon.Preflight(dir, a.Override(flags))
-	if file := a.PhraseFile(flags.Phrase); flags.Phrase.FD < 0 && filemode.Exposed(file) {
+// preflight is daemon.Preflight with the environment, and with a warning about the passphrase's file.
+func preflight(a *cli.App, dir string, flags cli.PhraseFlags) (daemon.Report, error) {
+	report, err := daemon.Preflight(dir, a.ApplyEnv)
+	if file := a.PhraseFile(flags); flags.FD < 0 && filemode.Exposed(file) {
 		report.Warnings = append(report.Warnings, hint.Add(fmt.Errorf("other users can read %s", file),
 			"that is fine in a container with one user; elsewhere run: chmod go= %s", file))
 	}

@@ -200,11 +200,11 @@ var WaitHints = map[pb.Wait_Reason]string{
 	pb.Wait_REASON_NODE_BEHIND:     "frostfed doctor",
 	pb.Wait_REASON_UNKNOWN_SPEND:   "frostfed admin resume --help",
 	pb.Wait_REASON_DAILY_LIMIT:     "frostfed wallet limits",
-	pb.Wait_REASON_UPGRADE:         "frostfed admin upgrade check --help",
+	pb.Wait_REASON_UPGRADE:         "frostfed doctor --preflight --help",
 	pb.Wait_REASON_FUNDS:           "frostfed wallet address --help",
 	pb.Wait_REASON_AT_LIMIT:        "frostfed payout bump --help",
 	pb.Wait_REASON_REORGANISED:     "frostfed wallet abandon --help",
-	pb.Wait_REASON_DEPOSIT_MISSING: "frostfed member deposit",
+	pb.Wait_REASON_DEPOSIT_MISSING: "frostfed member bonds --deposit",
 	pb.Wait_REASON_FEE_RESERVE_LOW: "frostfed member bonds",
 }
 
@@ -269,4 +269,22 @@ func recoveryLine(r *pb.Recovery) string {
 		return line + "the copy is STALE: " + r.CopyFailure
 	}
 	return line + "the copy is current"
+}
+
+// versionsLine describes the daemon's release and the module versions in force.
+func versionsLine(s *pb.Status) string {
+	var modules []string
+	for _, m := range s.Modules {
+		switch {
+		case m.Current == 0:
+		case m.Newest > m.Current:
+			modules = append(modules, fmt.Sprintf("%s %d (ready for %d)", m.Module, m.Current, m.Newest))
+		default:
+			modules = append(modules, fmt.Sprintf("%s %d", m.Module, m.Current))
+		}
+	}
+	if len(modules) == 0 {
+		return s.LibraryVersion
+	}
+	return s.LibraryVersion + " with " + strings.Join(modules, ", ")
 }

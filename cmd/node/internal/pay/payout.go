@@ -33,9 +33,14 @@ this command has paid nothing.
 
 JSON: reference; proposal and payout (Proposal and Payout of the API), each of which may be null.`
 
+const howToCheck = `--dry-run changes nothing. It shows the total and the estimated fee, whether the funds and
+this member's limits allow the payout, and how the list differs from other lists with the same
+reference. A refusal has the same exit code as without the flag. With --network, no running
+member is needed. JSON: reference, rows, amountSat; check (CheckPayoutResponse, or null).`
+
 func PayoutCmd(a *cli.App) *cobra.Command {
 	return cli.Group("payout", "Pay a list of addresses from the treasury",
-		payoutAddCmd(a), payoutCheckCmd(a), payoutListCmd(a), payoutShowCmd(a), payoutBumpCmd(a),
+		payoutAddCmd(a), payoutListCmd(a), payoutShowCmd(a), payoutBumpCmd(a),
 		payoutCancelCmd(a), payoutPSBTCmd(a))
 }
 
@@ -77,21 +82,23 @@ func referenceFlag(cmd *cobra.Command, reference *string, fallback string) {
 }
 
 func payoutAddCmd(a *cli.App) *cobra.Command {
-	var reference string
+	var reference, network string
+	var isDryRun bool
 	var lastBlock int32
 	cmd := &cobra.Command{
 		Use:   "add FILE",
 		Short: "Propose or approve a payout list",
 		Long: "Vote to pay a list. It is paid once t members have approved it and the treasury has enough\n" +
-			"funds. The federation pays the fee.\n\n" + payoutListFormat + "\n\n" + howToPay,
-		Example: `  frostfed payout add week-47.csv --reference week-47
+			"funds. The federation pays the fee.\n\n" + payoutListFormat + "\n\n" + howToPay + "\n\n" + howToCheck,
+		Example: `  frostfed payout add week-47.csv --reference week-47 --dry-run
+  frostfed payout add week-47.csv --reference week-47
   frostfed payout add week-47.csv --reference week-47 --wait=confirmed`,
 	}
 	referenceFlag(cmd, &reference, "the reference in the file")
 	cmd.Flags().Int32Var(&lastBlock, "last-block", 0, "let the payout expire if it has not begun by this `HEIGHT`")
 	s := new(vote.Session)
 	vote.NoVoteFlag(cmd, s)
-	return withPayoutWait(a, cmd, s, func(args []string, until payoutWait) error {
+	withPayoutWait(a, cmd, s, func(args []string, until payoutWait) error {
 		if cmd.Flags().Changed("last-block") && lastBlock <= 0 {
 			return cli.Usage(fmt.Errorf("--last-block is %d", lastBlock), "give the height of a block, or leave it out")
 		}
@@ -110,6 +117,20 @@ func payoutAddCmd(a *cli.App) *cobra.Command {
 		payout.Order.LastHeight = lastBlock
 		return pay(s, payout, until)
 	})
+	cmd.Flags().BoolVar(&isDryRun, "dry-run", false, "check the list, and change nothing")
+	cmd.Flags().StringVar(&network, "network", "", "with --dry-run, check only the file, for this `NETWORK`")
+	cmd.MarkFlagsMutuallyExclusive("dry-run", "wait")
+	cmd.MarkFlagsMutuallyExclusive("dry-run", "timeout")
+	add := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if isDryRun { // outside the session, which needs a member
+			return checkList(cmd.Context(), a, args[0], network, reference)
+		} else if cmd.Flags().Changed("network") {
+			return cli.Usage(errors.New("--network needs --dry-run"), "a payout uses the federation's network")
+		}
+		return add(cmd, args)
+	}
+	return cmd
 }
 
 // readPayoutList returns a list in the form in which the API returns it. Its reference may be empty.
@@ -374,58 +395,38 @@ func printPayout(w io.Writer, p *pb.Payout) {
 	cli.Fields(w, rows)
 }
 
-func payoutCheckCmd(a *cli.App) *cobra.Command {
-	var reference, network string
-	cmd := &cobra.Command{
-		Use:   "check FILE",
-		Short: "Check a payout list, and change nothing",
-		Long: `Check a payout list, and show its total. The member also reports the estimated fee,
-whether the funds and its own spending limits allow the payout, and how the list differs
-from other lists with the same reference. If 'frostfed payout add' would refuse the list,
-this command exits with the same code. With --network, only the file is checked, and no
-running member is needed.
-
-` + payoutListFormat + `
-
-JSON: reference, rows, amountSat; check (CheckPayoutResponse of the API, or null).`,
-		Example: `  frostfed payout check week-47.csv --reference week-47
-  frostfed payout check week-47.csv --network signet`,
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			var c cli.MemberClient
-			if !cmd.Flags().Changed("network") {
-				if c, err = a.Client(); err != nil {
-					return err
-				}
-				status, err := c.GetStatus(cmd.Context(), &pb.GetStatusRequest{})
-				if err != nil {
-					return err
-				}
-				network = status.Network
-			}
-			payout, err := readPayoutList(a, args[0], network, reference)
-			if err != nil {
-				return err
-			}
-			var check *pb.CheckPayoutResponse
-			if c != nil {
-				named := &pb.Proposal_CreatePayout{PayoutId: cmp.Or(payout.PayoutId, rand.Text()), Order: payout.Order}
-				if check, err = checkPayout(cmd.Context(), c, named); err != nil {
-					return err
-				}
-			}
-			result := cli.JSONParts{
-				"reference": payout.PayoutId, "rows": len(payout.Order.Payees),
-				"amountSat": cli.Count(vote.PayeeTotal(payout.Order.Payees)), "check": check,
-			}
-			if err := a.Show(result, func(w io.Writer) { printCheck(w, payout, check) }); err != nil || check == nil {
-				return err
-			}
-			return PayoutRefusal(a, check)
-		},
+// checkList prints what adding a payout list would do. With a network, it checks only the file and needs no member.
+func checkList(ctx context.Context, a *cli.App, file, network, reference string) (err error) {
+	var c cli.MemberClient
+	if network == "" {
+		if c, err = a.Client(); err != nil {
+			return err
+		}
+		status, err := c.GetStatus(ctx, &pb.GetStatusRequest{})
+		if err != nil {
+			return err
+		}
+		network = status.Network
 	}
-	referenceFlag(cmd, &reference, "the reference in the file")
-	cmd.Flags().StringVar(&network, "network", "", "check only the file, for mainnet, testnet4, signet or regtest")
-	return cmd
+	payout, err := readPayoutList(a, file, network, reference)
+	if err != nil {
+		return err
+	}
+	var check *pb.CheckPayoutResponse
+	if c != nil {
+		named := &pb.Proposal_CreatePayout{PayoutId: cmp.Or(payout.PayoutId, rand.Text()), Order: payout.Order}
+		if check, err = checkPayout(ctx, c, named); err != nil {
+			return err
+		}
+	}
+	result := cli.JSONParts{
+		"reference": payout.PayoutId, "rows": len(payout.Order.Payees),
+		"amountSat": cli.Count(vote.PayeeTotal(payout.Order.Payees)), "check": check,
+	}
+	if err := a.Show(result, func(w io.Writer) { printCheck(w, payout, check) }); err != nil || check == nil {
+		return err
+	}
+	return PayoutRefusal(a, check)
 }
 
 func printCheck(w io.Writer, payout *pb.Proposal_CreatePayout, check *pb.CheckPayoutResponse) {

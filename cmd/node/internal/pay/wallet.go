@@ -23,7 +23,7 @@ import (
 
 func WalletCmd(a *cli.App) *cobra.Command {
 	return cli.Group("wallet", "Receive bitcoin, and see the balance and the ledger",
-		walletBalanceCmd(a), walletAddressCmd(a), walletAddressesCmd(a), walletUTXOsCmd(a), walletHistoryCmd(a),
+		walletBalanceCmd(a), walletAddressCmd(a), walletUTXOsCmd(a), walletHistoryCmd(a),
 		walletLimitsCmd(a), walletDescriptorCmd(a), walletWatchCmd(a), walletImportCmd(a), walletAbandonCmd(a),
 		keys.WalletSignerCmd(a))
 }
@@ -67,21 +67,31 @@ func BalanceFields(b *pb.Balance) [][2]string {
 
 func walletAddressCmd(a *cli.App) *cobra.Command {
 	var label, requestID string
+	var list bool
 	cmd := &cobra.Command{
 		Use:   "address",
-		Short: "Get a new receiving address",
+		Short: "Get a new receiving address, or list the reserved addresses",
 		Long: `Reserve a new receiving address of the treasury, and print it. No member will issue the
 same address again. After a change of members, the address keeps working until the
 operators retire its key. The ledger shows the address's label next to each payment
 to it.
 
-JSON: ReceivingAddress of the API.`,
+--list reserves nothing. It shows the addresses that any member has reserved, each with the
+block in which it was first paid.
+
+JSON: ReceivingAddress of the API, or with --list ListReceivingAddressesResponse.`,
 		Example: "  frostfed wallet address\n  frostfed wallet address --label shop --request-id invoice-12",
 	}
 	cmd.Flags().StringVar(&label, "label", "", "a note, which all members can read")
 	vote.RequestIDFlag(cmd, &requestID, "address")
+	cmd.Flags().BoolVar(&list, "list", false, "list the reserved addresses instead")
+	cmd.MarkFlagsMutuallyExclusive("list", "label")
+	cmd.MarkFlagsMutuallyExclusive("list", "request-id")
 	s := new(vote.Session)
 	return vote.WithSession(a, cmd, s, func([]string) error {
+		if list {
+			return listAddresses(s.Ctx, a, s.Member)
+		}
 		requestID = cmp.Or(requestID, rand.Text())
 		address, err := s.Member.CreateReceivingAddress(s.Submit, &pb.CreateReceivingAddressRequest{
 			ReceivingAddress: &pb.ReceivingAddress{Label: label}, RequestId: requestID,
@@ -93,30 +103,19 @@ JSON: ReceivingAddress of the API.`,
 	})
 }
 
-func walletAddressesCmd(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "addresses",
-		Short: "List the addresses that members have reserved",
-		Long: `List the receiving addresses that any member has reserved, each with the block in which it
-was first paid.
-
-JSON: ListReceivingAddressesResponse of the API.`,
-		Example: "  frostfed wallet addresses",
-		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
-			res, err := operator.All(ctx, c.ListReceivingAddresses, &pb.ListReceivingAddressesRequest{})
-			if err != nil {
-				return err
-			}
-			var rows [][]string
-			for _, r := range res.ReceivingAddresses {
-				rows = append(rows, []string{
-					cli.IDOf(r.Name), r.Address, r.Member.GetDisplayName(), cli.UnlessZero(r.PaidHeight, cli.Count),
-					r.Label,
-				})
-			}
-			return a.Show(res, func(w io.Writer) { cli.Table(w, "INDEX ADDRESS MEMBER PAID LABEL", rows) })
-		}),
+func listAddresses(ctx context.Context, a *cli.App, c cli.MemberClient) error {
+	res, err := operator.All(ctx, c.ListReceivingAddresses, &pb.ListReceivingAddressesRequest{})
+	if err != nil {
+		return err
 	}
+	var rows [][]string
+	for _, r := range res.ReceivingAddresses {
+		rows = append(rows, []string{
+			cli.IDOf(r.Name), r.Address, r.Member.GetDisplayName(), cli.UnlessZero(r.PaidHeight, cli.Count),
+			r.Label,
+		})
+	}
+	return a.Show(res, func(w io.Writer) { cli.Table(w, "INDEX ADDRESS MEMBER PAID LABEL", rows) })
 }
 
 func walletUTXOsCmd(a *cli.App) *cobra.Command {

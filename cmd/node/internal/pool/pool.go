@@ -18,24 +18,33 @@ import (
 
 func Cmd(a *cli.App) *cobra.Command {
 	return cli.Group("pool", "Credit and pay the miners of a mining pool",
-		poolStatusCmd(a), poolAddressCmd(a), poolMinerCmd(a), poolUTXOsCmd(a), poolRewardsCmd(a),
-		poolRewardCmd(a), poolTableCmd(a), poolCorrectCmd(a), poolAssignCmd(a), poolKeepCmd(a))
+		poolStatusCmd(a), poolAddressCmd(a), poolMinerCmd(a),
+		poolRewardsCmd(a), poolCorrectCmd(a), poolAssignCmd(a), poolKeepCmd(a))
 }
 
 func poolStatusCmd(a *cli.App) *cobra.Command {
-	return &cobra.Command{
+	var listsUTXOs bool
+	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the pool's address, balances and terms",
 		Long: `Show the address that the pool's coinbase transactions should pay, the sum of the miners'
 balances in each state, the next payday (the daily payment to miners) and the pool's
 terms.
 
-JSON: Pool of the API. For the amounts, use 'frostfed pool utxos'.`,
+--utxos lists the UTXOs that hold the miners' money, with their states. An "undecided" UTXO has not
+been divided among miners yet. A "provisional" UTXO has been divided, but the operators
+can still correct the division. A "carry" UTXO holds balances that wait for a later payday
+(the daily payment to miners). A "page" UTXO holds balances that are being paid now.
+
+JSON: Pool of the API, or with --utxos ListPoolUtxosResponse, which has the amounts.`,
 		Example: "  frostfed pool status",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
 			utxos, err := operator.All(ctx, c.ListPoolUtxos, &pb.ListPoolUtxosRequest{})
 			if err != nil {
 				return err
+			}
+			if listsUTXOs {
+				return a.Show(utxos, func(w io.Writer) { printUTXOs(w, utxos.PoolUtxos) })
 			}
 			p, err := c.GetPool(ctx, &pb.GetPoolRequest{})
 			if err != nil {
@@ -44,6 +53,8 @@ JSON: Pool of the API. For the amounts, use 'frostfed pool utxos'.`,
 			return a.Show(p, func(w io.Writer) { printPool(w, p, utxos.PoolUtxos) })
 		}),
 	}
+	cmd.Flags().BoolVar(&listsUTXOs, "utxos", false, "list the pool's UTXOs instead")
+	return cmd
 }
 
 func printPool(w io.Writer, p *pb.Pool, utxos []*pb.PoolUtxo) {
@@ -170,32 +181,15 @@ func balanceRows(provisional, credited, inFlight, undecided bitcoin.Sat) [][2]st
 	}
 }
 
-func poolUTXOsCmd(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "utxos",
-		Short: "List the pool's UTXOs",
-		Long: `List the UTXOs that hold the miners' money, with their states. An "undecided" UTXO has not
-been divided among miners yet. A "provisional" UTXO has been divided, but the operators
-can still correct the division. A "carry" UTXO holds balances that wait for a later payday
-(the daily payment to miners). A "page" UTXO holds balances that are being paid now.`,
-		Example: "  frostfed pool utxos",
-		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
-			all, err := operator.All(ctx, c.ListPoolUtxos, &pb.ListPoolUtxosRequest{})
-			if err != nil {
-				return err
-			}
-			return a.Show(all, func(w io.Writer) {
-				var rows [][]string
-				for _, u := range all.PoolUtxos {
-					rows = append(rows, []string{
-						cli.IDOf(u.Name), cli.Count(u.Height), cli.BTC(u.ValueSat), cli.EnumText(u.State, "STATE_"),
-						cli.IDOf(u.Payment),
-					})
-				}
-				cli.Table(w, "UTXO BLOCK BTC STATE PAYMENT", rows)
-			})
-		}),
+func printUTXOs(w io.Writer, utxos []*pb.PoolUtxo) {
+	var rows [][]string
+	for _, u := range utxos {
+		rows = append(rows, []string{
+			cli.IDOf(u.Name), cli.Count(u.Height), cli.BTC(u.ValueSat), cli.EnumText(u.State, "STATE_"),
+			cli.IDOf(u.Payment),
+		})
 	}
+	cli.Table(w, "UTXO BLOCK BTC STATE PAYMENT", rows)
 }
 
 func poolAssignCmd(a *cli.App) *cobra.Command {

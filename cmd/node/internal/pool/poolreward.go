@@ -45,32 +45,21 @@ func findReward(ctx context.Context, c cli.MemberClient, id string) (*pb.Reward,
 		"name the reward as TXID:INDEX; see 'frostfed pool rewards'")
 }
 
-func poolRewardsCmd(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "rewards",
-		Short: "List the rewards whose division among miners can still change",
-		Long: `List the pool's rewards that no payday (the daily payment to miners) has spent yet. A
-reward is undecided until t members agree on its table, which lists the amount that each
-miner owns. An undecided reward is not paid out, and is not covered by a last will (the
-presigned fallback payment to miners).`,
-		Example: "  frostfed pool rewards",
-		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
-			all, err := poolRewards(ctx, c)
-			if err != nil {
-				return err
-			}
-			return a.Show(all, func(w io.Writer) {
-				var rows [][]string
-				for _, r := range all.Rewards {
-					rows = append(rows, []string{
-						cli.Count(r.Height), cli.BTC(r.ValueSat), rewardState(r), cli.Short(r.TableId),
-						cli.IDOf(r.Name),
-					})
-				}
-				cli.Table(w, "BLOCK BTC STATE TABLE REWARD", rows)
-			})
-		}),
+func listRewards(ctx context.Context, a *cli.App, c cli.MemberClient) error {
+	all, err := poolRewards(ctx, c)
+	if err != nil {
+		return err
 	}
+	return a.Show(all, func(w io.Writer) {
+		var rows [][]string
+		for _, r := range all.Rewards {
+			rows = append(rows, []string{
+				cli.Count(r.Height), cli.BTC(r.ValueSat), rewardState(r), cli.Short(r.TableId),
+				cli.IDOf(r.Name),
+			})
+		}
+		cli.Table(w, "BLOCK BTC STATE TABLE REWARD", rows)
+	})
 }
 
 func rewardState(r *pb.Reward) string {
@@ -80,15 +69,34 @@ func rewardState(r *pb.Reward) string {
 	return "undecided"
 }
 
-func poolRewardCmd(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "reward REWARD",
-		Short: "Show a reward, and how each member would divide it",
-		Long: `Show a reward. REWARD is the height or hash of its block, or TXID:INDEX. For each member,
-the command shows which table of miners and amounts the member supports, or why the member
-could not compute a table.`,
-		Example: "  frostfed pool reward 930966",
+func poolRewardsCmd(a *cli.App) *cobra.Command {
+	var table tableFlags
+	cmd := &cobra.Command{
+		Use:   "rewards [ID]",
+		Short: "List the rewards, or show how a reward is divided among miners",
+		Long: `List the pool's rewards that no payday (the daily payment to miners) has spent yet. A
+reward is undecided until t members agree on its table, which lists the amount that each
+miner owns. An undecided reward is not paid out, and is not covered by a last will (the
+presigned fallback payment to miners).
+
+ID selects a reward by the height or hash of its block, or as TXID:INDEX. The command then
+shows which table each member supports, or why the member could not compute a table.
+
+--table, --mismatched and --payday print a table as CSV. A miner's name that contains unusual
+characters is written as a quoted string with backslash escapes.`,
+		Example: `  frostfed pool rewards
+  frostfed pool rewards 930966
+  frostfed pool rewards --table 930966 > owners.csv
+  frostfed pool rewards --payday 41`,
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
+			switch wantsTable := table != (tableFlags{}); {
+			case wantsTable && len(args) == 0:
+				return cli.Usage(errors.New("a table needs an ID"), "'frostfed pool rewards' lists the rewards")
+			case wantsTable:
+				return showTable(ctx, a, c, args[0], table)
+			case len(args) == 0:
+				return listRewards(ctx, a, c)
+			}
 			r, err := findReward(ctx, c, args[0])
 			if err != nil {
 				return err
@@ -96,6 +104,8 @@ could not compute a table.`,
 			return a.Show(r, func(w io.Writer) { printReward(w, r) })
 		}),
 	}
+	table.add(cmd)
+	return cmd
 }
 
 func printReward(w io.Writer, r *pb.Reward) {
@@ -138,13 +148,13 @@ first table or a replacement for the current table. A table can be replaced unti
 (the daily payment to miners) spends the reward. It takes effect when t operators have
 each submitted the same table to their own member.
 
-FILE is CSV as 'frostfed pool table' prints it, or - for standard input. Its
+FILE is CSV as 'frostfed pool rewards --table' prints it, or - for standard input. Its
 amounts must add up to the reward.
 
 The command waits for the other operators, and exits with code 7 if it times out. Your
 vote then remains valid until you withdraw it, the members agree on a table, or the
 daemon stops.`,
-		Example: `  frostfed pool table 930966 > owners.csv    # edit it, and send it to the other operators
+		Example: `  frostfed pool rewards --table 930966 > owners.csv    # edit it, and send it to the other operators
   frostfed pool correct 930966 owners.csv
   frostfed pool correct 930966 --withdraw`,
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
@@ -195,7 +205,7 @@ func correctReward(
 	r, err := c.CorrectReward(ctx, request)
 	if cli.HasReason(err, pb.ErrorInfo_REASON_OUTCOME_UNKNOWN) || err != nil && ctx.Err() != nil {
 		return nil, cli.Fail(cli.ExitUnknown, errors.New("the vote is not decided yet"),
-			fmt.Sprintf("see who has voted with 'frostfed pool reward %s'", cli.IDOf(request.Name)))
+			fmt.Sprintf("see who has voted with 'frostfed pool rewards %s'", cli.IDOf(request.Name)))
 	}
 	return r, err
 }

@@ -25,46 +25,39 @@ const maxOwnersFile = 200 << 20
 
 var ownersHeader = []string{"miner", "sat"}
 
-func poolTableCmd(a *cli.App) *cobra.Command {
-	var mismatched, payday bool
-	cmd := &cobra.Command{
-		Use:   "table ID",
-		Short: "Print who owns a reward or a UTXO, or whom a payday pays",
-		Long: `Print a table of miners and amounts as CSV. ID identifies a reward or a UTXO of the pool.
-With --payday, ID is the number of the proposal for a payday (the daily payment to
-miners). A miner's name that contains unusual characters is written as a quoted string
-with backslash escapes.`,
-		Example: `  frostfed pool table 930966 > owners.csv
-  frostfed pool table 930966 --mismatched
-  frostfed pool table 41 --payday`,
-		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
-			request := &pb.ListTableRowsRequest{Parent: "proposals/" + args[0], Mismatched: mismatched}
-			if !payday {
-				r, err := findReward(ctx, c, args[0])
-				switch {
-				case errors.Is(err, errNoReward) && strings.Contains(args[0], ":") && !mismatched:
-					request.Parent = "poolUtxos/" + args[0]
-				case err != nil:
-					return err
-				case !r.Decided && !mismatched:
-					return cli.NotReady(errors.New("the reward has no table yet"),
-						"see why with 'frostfed pool reward %s'", args[0])
-				default:
-					request.Parent = r.Name
-				}
-			}
-			all, err := operator.All(ctx, c.ListTableRows, request)
-			if err != nil {
-				return err
-			}
-			return a.Show(all, func(w io.Writer) { writeOwners(w, all.TableRows) })
-		}),
-	}
-	cmd.Flags().BoolVar(&mismatched, "mismatched", false,
+// tableFlags choose a table of miners and amounts. At most one of them is set.
+type tableFlags struct{ agreed, mismatched, payday bool }
+
+func (f *tableFlags) add(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.BoolVar(&f.agreed, "table", false, "print who owns the reward, or any other UTXO of the pool")
+	flags.BoolVar(&f.mismatched, "mismatched", false,
 		"print the table of this member's pool node, whose weights contradict the coinbase")
-	cmd.Flags().BoolVar(&payday, "payday", false, "ID is the number of a payday's proposal")
-	cmd.MarkFlagsMutuallyExclusive("mismatched", "payday")
-	return cmd
+	flags.BoolVar(&f.payday, "payday", false, "print whom a payday pays; ID is the number of its proposal")
+	cmd.MarkFlagsMutuallyExclusive("table", "mismatched", "payday")
+}
+
+func showTable(ctx context.Context, a *cli.App, c cli.MemberClient, id string, f tableFlags) error {
+	request := &pb.ListTableRowsRequest{Parent: "proposals/" + id, Mismatched: f.mismatched}
+	if !f.payday {
+		r, err := findReward(ctx, c, id)
+		switch {
+		case errors.Is(err, errNoReward) && strings.Contains(id, ":") && !f.mismatched:
+			request.Parent = "poolUtxos/" + id
+		case err != nil:
+			return err
+		case !r.Decided && !f.mismatched:
+			return cli.NotReady(errors.New("the reward has no table yet"),
+				"see why with 'frostfed pool rewards %s'", id)
+		default:
+			request.Parent = r.Name
+		}
+	}
+	all, err := operator.All(ctx, c.ListTableRows, request)
+	if err != nil {
+		return err
+	}
+	return a.Show(all, func(w io.Writer) { writeOwners(w, all.TableRows) })
 }
 
 // plainMiner matches the names that need no quotes. Miners choose their names, so any other name could be a command to

@@ -179,7 +179,7 @@ new card. It needs the passphrase only in that case.
 JSON: card, fingerprint, name, peerId, addresses.`,
 		Example: "  frostfed admin card > alice.card",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			dir, file, err := a.LoadConfig(cli.RunFlags{})
+			dir, file, err := a.LoadConfig()
 			if err != nil {
 				return err
 			}

@@ -139,7 +139,11 @@ type foundEvent struct {
 }
 
 func runFounding(cmd *cobra.Command, a *cli.App, flags foundFlags) (err error) {
-	dir, file, err := a.LoadConfig(cli.RunFlags{Seeds: flags.seeds})
+	dir, file, err := a.LoadConfig(func(f *config.File) {
+		if len(flags.seeds) > 0 {
+			f.Seeds = flags.seeds
+		}
+	})
 	if err != nil {
 		return err
 	}
@@ -348,7 +352,7 @@ func (f *foundRun) showFounded() error {
 		}
 		fmt.Fprintf(w, "The federation %s is founded. Next: %s\n", cli.Clean(view.Name), f.Next("run"))
 		if view.Bonds != nil {
-			fmt.Fprintf(w, "Then pay your deposit: %s\n", f.Next("member deposit"))
+			fmt.Fprintf(w, "Then pay your deposit: %s\n", f.Next("member bonds --deposit"))
 		}
 		fmt.Fprintf(w, "Before it holds funds, set recovery_copy in config.toml and make a backup: %s\n",
 			f.Next("backup create FILE"))

@@ -38,7 +38,7 @@ terminal; scripts answer with --public-network.
 
 Afterwards start 'frostfed run'. This node becomes a member after enough members have run
 'frostfed member admit' with its card. In a federation with bonds, this node must first
-pay a deposit; see 'frostfed member deposit'.
+pay a deposit; see 'frostfed member bonds --deposit'.
 
 A member whose data folder was restored, or whose database was lost, joins again with
 --restored and a fresh invitation. It needs no admission. The command asks you to confirm
@@ -48,7 +48,7 @@ member a forged log. If no member has a database left, see 'frostfed rescue'.
 JSON: members, committeeFingerprint; without --restored also charter, card, fingerprint.`,
 		Example: "  frostfed join\n  frostfed join invitation.txt\n  frostfed join --restored invitation.txt",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			dir, file, err := a.LoadConfig(cli.RunFlags{})
+			dir, file, err := a.LoadConfig()
 			if err != nil {
 				return err
 			}
@@ -92,7 +92,7 @@ JSON: members, committeeFingerprint; without --restored also charter, card, fing
 					a.Next("backup create FILE"))
 				fmt.Fprintf(w, "  - Start your member, and keep it running: %s\n", a.Next("run"))
 				if view.Bonds != nil {
-					fmt.Fprintf(w, "  - Pay your deposit: %s\n", a.Next("member deposit"))
+					fmt.Fprintf(w, "  - Pay your deposit: %s\n", a.Next("member bonds --deposit"))
 					fmt.Fprintln(w, "  - Send your card and the deposit's outpoint to the members. They run: "+
 						"frostfed member admit CARD --deposit TXID:INDEX")
 					return
@@ -122,7 +122,7 @@ func rejoin(a *cli.App, cfg frostfed.Config, invitation *membership.Invitation, 
 	result := map[string]any{"members": members, "committeeFingerprint": invitation.Fingerprint()}
 	return a.Show(result, func(w io.Writer) {
 		fmt.Fprintf(w, "The member will fetch the log of committee %d. Next:\n", invitation.Number)
-		fmt.Fprintf(w, "  - Check the addresses and paths in config.toml: %s\n", a.Next("admin config check"))
+		fmt.Fprintf(w, "  - Check the addresses and paths in config.toml: %s\n", a.Next("doctor --preflight"))
 		fmt.Fprintf(w, "  - Start it: %s\n", a.Next("run"))
 	})
 }

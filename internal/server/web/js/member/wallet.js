@@ -52,7 +52,7 @@ function newAddress() {
   show('New address', redraw => reserved ? html`
     <p class="address" role="status">${mono(reserved.address)}</p>
     <p class="soft">Before a large payment, have another member confirm that its own
-      <code>frostfed wallet addresses</code> lists this address.</p>
+      <code>frostfed wallet address --list</code> lists this address.</p>
     <div class="row">${copyButton('Copy', reserved.address)}${closeButton()}</div>` : html`
     <label>Label <small>Optional. All members can read it, and the ledger shows it with each payment.</small>
       <input autofocus maxlength="128" ?readonly=${attempt.busy || attempt.uncertain}
