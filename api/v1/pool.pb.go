@@ -927,52 +927,6 @@ func (x *ListPoolUtxosResponse) GetNextPageToken() string {
 	return ""
 }
 
-// The request of GetReward.
-type GetRewardRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required: "rewards/{txid}:{index}".
-	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GetRewardRequest) Reset() {
-	*x = GetRewardRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[10]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GetRewardRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GetRewardRequest) ProtoMessage() {}
-
-func (x *GetRewardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[10]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GetRewardRequest.ProtoReflect.Descriptor instead.
-func (*GetRewardRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{10}
-}
-
-func (x *GetRewardRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
 // The request of ListRewards.
 type ListRewardsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -988,7 +942,7 @@ type ListRewardsRequest struct {
 
 func (x *ListRewardsRequest) Reset() {
 	*x = ListRewardsRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[11]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1000,7 +954,7 @@ func (x *ListRewardsRequest) String() string {
 func (*ListRewardsRequest) ProtoMessage() {}
 
 func (x *ListRewardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[11]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1013,7 +967,7 @@ func (x *ListRewardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRewardsRequest.ProtoReflect.Descriptor instead.
 func (*ListRewardsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{11}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListRewardsRequest) GetPageSize() int32 {
@@ -1050,7 +1004,7 @@ type ListRewardsResponse struct {
 
 func (x *ListRewardsResponse) Reset() {
 	*x = ListRewardsResponse{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[12]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1062,7 +1016,7 @@ func (x *ListRewardsResponse) String() string {
 func (*ListRewardsResponse) ProtoMessage() {}
 
 func (x *ListRewardsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[12]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1075,7 +1029,7 @@ func (x *ListRewardsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRewardsResponse.ProtoReflect.Descriptor instead.
 func (*ListRewardsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{12}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListRewardsResponse) GetRewards() []*Reward {
@@ -1112,7 +1066,7 @@ type ListTableRowsRequest struct {
 
 func (x *ListTableRowsRequest) Reset() {
 	*x = ListTableRowsRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[13]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1124,7 +1078,7 @@ func (x *ListTableRowsRequest) String() string {
 func (*ListTableRowsRequest) ProtoMessage() {}
 
 func (x *ListTableRowsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[13]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1137,7 +1091,7 @@ func (x *ListTableRowsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTableRowsRequest.ProtoReflect.Descriptor instead.
 func (*ListTableRowsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{13}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListTableRowsRequest) GetPageSize() int32 {
@@ -1188,7 +1142,7 @@ type ListTableRowsResponse struct {
 
 func (x *ListTableRowsResponse) Reset() {
 	*x = ListTableRowsResponse{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[14]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1200,7 +1154,7 @@ func (x *ListTableRowsResponse) String() string {
 func (*ListTableRowsResponse) ProtoMessage() {}
 
 func (x *ListTableRowsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[14]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1213,7 +1167,7 @@ func (x *ListTableRowsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTableRowsResponse.ProtoReflect.Descriptor instead.
 func (*ListTableRowsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{14}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListTableRowsResponse) GetTableRows() []*TableRow {
@@ -1245,7 +1199,7 @@ type CorrectRewardRequest struct {
 
 func (x *CorrectRewardRequest) Reset() {
 	*x = CorrectRewardRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[15]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1257,7 +1211,7 @@ func (x *CorrectRewardRequest) String() string {
 func (*CorrectRewardRequest) ProtoMessage() {}
 
 func (x *CorrectRewardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[15]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1270,7 +1224,7 @@ func (x *CorrectRewardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorrectRewardRequest.ProtoReflect.Descriptor instead.
 func (*CorrectRewardRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{15}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CorrectRewardRequest) GetName() string {
@@ -1305,7 +1259,7 @@ type WithdrawCorrectionRequest struct {
 
 func (x *WithdrawCorrectionRequest) Reset() {
 	*x = WithdrawCorrectionRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[16]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1317,7 +1271,7 @@ func (x *WithdrawCorrectionRequest) String() string {
 func (*WithdrawCorrectionRequest) ProtoMessage() {}
 
 func (x *WithdrawCorrectionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[16]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1330,7 +1284,7 @@ func (x *WithdrawCorrectionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawCorrectionRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawCorrectionRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{16}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WithdrawCorrectionRequest) GetName() string {
@@ -1349,7 +1303,7 @@ type WithdrawCorrectionResponse struct {
 
 func (x *WithdrawCorrectionResponse) Reset() {
 	*x = WithdrawCorrectionResponse{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[17]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1361,7 +1315,7 @@ func (x *WithdrawCorrectionResponse) String() string {
 func (*WithdrawCorrectionResponse) ProtoMessage() {}
 
 func (x *WithdrawCorrectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[17]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1374,7 +1328,7 @@ func (x *WithdrawCorrectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawCorrectionResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawCorrectionResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{17}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{16}
 }
 
 // One member's report on how the reward should be divided. The report is information for operators, and does not
@@ -1393,7 +1347,7 @@ type Reward_Report struct {
 
 func (x *Reward_Report) Reset() {
 	*x = Reward_Report{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[18]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1405,7 +1359,7 @@ func (x *Reward_Report) String() string {
 func (*Reward_Report) ProtoMessage() {}
 
 func (x *Reward_Report) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[18]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1530,9 +1484,7 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\x15ListPoolUtxosResponse\x124\n" +
 	"\n" +
 	"pool_utxos\x18\x01 \x03(\v2\x15.frostfed.v1.PoolUtxoR\tpoolUtxos\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"&\n" +
-	"\x10GetRewardRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"h\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"h\n" +
 	"\x12ListRewardsRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
@@ -1576,7 +1528,7 @@ func file_frostfed_v1_pool_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_pool_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_frostfed_v1_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_frostfed_v1_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_frostfed_v1_pool_proto_goTypes = []any{
 	(PoolUtxo_State)(0),                // 0: frostfed.v1.PoolUtxo.State
 	(Reward_Problem)(0),                // 1: frostfed.v1.Reward.Problem
@@ -1590,26 +1542,25 @@ var file_frostfed_v1_pool_proto_goTypes = []any{
 	(*GetMinerRequest)(nil),            // 9: frostfed.v1.GetMinerRequest
 	(*ListPoolUtxosRequest)(nil),       // 10: frostfed.v1.ListPoolUtxosRequest
 	(*ListPoolUtxosResponse)(nil),      // 11: frostfed.v1.ListPoolUtxosResponse
-	(*GetRewardRequest)(nil),           // 12: frostfed.v1.GetRewardRequest
-	(*ListRewardsRequest)(nil),         // 13: frostfed.v1.ListRewardsRequest
-	(*ListRewardsResponse)(nil),        // 14: frostfed.v1.ListRewardsResponse
-	(*ListTableRowsRequest)(nil),       // 15: frostfed.v1.ListTableRowsRequest
-	(*ListTableRowsResponse)(nil),      // 16: frostfed.v1.ListTableRowsResponse
-	(*CorrectRewardRequest)(nil),       // 17: frostfed.v1.CorrectRewardRequest
-	(*WithdrawCorrectionRequest)(nil),  // 18: frostfed.v1.WithdrawCorrectionRequest
-	(*WithdrawCorrectionResponse)(nil), // 19: frostfed.v1.WithdrawCorrectionResponse
-	(*Reward_Report)(nil),              // 20: frostfed.v1.Reward.Report
-	(*MemberRef)(nil),                  // 21: frostfed.v1.MemberRef
+	(*ListRewardsRequest)(nil),         // 12: frostfed.v1.ListRewardsRequest
+	(*ListRewardsResponse)(nil),        // 13: frostfed.v1.ListRewardsResponse
+	(*ListTableRowsRequest)(nil),       // 14: frostfed.v1.ListTableRowsRequest
+	(*ListTableRowsResponse)(nil),      // 15: frostfed.v1.ListTableRowsResponse
+	(*CorrectRewardRequest)(nil),       // 16: frostfed.v1.CorrectRewardRequest
+	(*WithdrawCorrectionRequest)(nil),  // 17: frostfed.v1.WithdrawCorrectionRequest
+	(*WithdrawCorrectionResponse)(nil), // 18: frostfed.v1.WithdrawCorrectionResponse
+	(*Reward_Report)(nil),              // 19: frostfed.v1.Reward.Report
+	(*MemberRef)(nil),                  // 20: frostfed.v1.MemberRef
 }
 var file_frostfed_v1_pool_proto_depIdxs = []int32{
 	3,  // 0: frostfed.v1.Pool.assignments:type_name -> frostfed.v1.Assignment
 	0,  // 1: frostfed.v1.PoolUtxo.state:type_name -> frostfed.v1.PoolUtxo.State
-	20, // 2: frostfed.v1.Reward.reports:type_name -> frostfed.v1.Reward.Report
+	19, // 2: frostfed.v1.Reward.reports:type_name -> frostfed.v1.Reward.Report
 	5,  // 3: frostfed.v1.ListPoolUtxosResponse.pool_utxos:type_name -> frostfed.v1.PoolUtxo
 	6,  // 4: frostfed.v1.ListRewardsResponse.rewards:type_name -> frostfed.v1.Reward
 	7,  // 5: frostfed.v1.ListTableRowsResponse.table_rows:type_name -> frostfed.v1.TableRow
 	7,  // 6: frostfed.v1.CorrectRewardRequest.table_rows:type_name -> frostfed.v1.TableRow
-	21, // 7: frostfed.v1.Reward.Report.member:type_name -> frostfed.v1.MemberRef
+	20, // 7: frostfed.v1.Reward.Report.member:type_name -> frostfed.v1.MemberRef
 	1,  // 8: frostfed.v1.Reward.Report.problem:type_name -> frostfed.v1.Reward.Problem
 	9,  // [9:9] is the sub-list for method output_type
 	9,  // [9:9] is the sub-list for method input_type
@@ -1630,7 +1581,7 @@ func file_frostfed_v1_pool_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_pool_proto_rawDesc), len(file_frostfed_v1_pool_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   19,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -24,7 +24,7 @@ var File_frostfed_v1_service_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\n" +
-	"\x19frostfed/v1/service.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x17frostfed/v1/event.proto\x1a\x1afrostfed/v1/evidence.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/ledger.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x1cfrostfed/v1/payoutlist.proto\x1a\x16frostfed/v1/pool.proto\x1a\x1afrostfed/v1/proposal.proto\x1a\x19frostfed/v1/signing.proto\x1a\x18frostfed/v1/status.proto\x1a\x18frostfed/v1/wallet.proto2\xf5'\n" +
+	"\x19frostfed/v1/service.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x17frostfed/v1/event.proto\x1a\x1afrostfed/v1/evidence.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/ledger.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x1cfrostfed/v1/payoutlist.proto\x1a\x16frostfed/v1/pool.proto\x1a\x1afrostfed/v1/proposal.proto\x1a\x19frostfed/v1/signing.proto\x1a\x18frostfed/v1/status.proto\x1a\x18frostfed/v1/wallet.proto2\xcb&\n" +
 	"\rMemberService\x12D\n" +
 	"\tGetStatus\x12\x1d.frostfed.v1.GetStatusRequest\x1a\x13.frostfed.v1.Status\"\x03\x90\x02\x01\x12U\n" +
 	"\vCheckHealth\x12\x1f.frostfed.v1.CheckHealthRequest\x1a .frostfed.v1.CheckHealthResponse\"\x03\x90\x02\x02\x12D\n" +
@@ -54,8 +54,7 @@ const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\n" +
 	"GetBalance\x12\x1e.frostfed.v1.GetBalanceRequest\x1a\x14.frostfed.v1.Balance\"\x03\x90\x02\x01\x12V\n" +
 	"\x0fGetWalletStatus\x12#.frostfed.v1.GetWalletStatusRequest\x1a\x19.frostfed.v1.WalletStatus\"\x03\x90\x02\x01\x12c\n" +
-	"\x16CreateReceivingAddress\x12*.frostfed.v1.CreateReceivingAddressRequest\x1a\x1d.frostfed.v1.ReceivingAddress\x12b\n" +
-	"\x13GetReceivingAddress\x12'.frostfed.v1.GetReceivingAddressRequest\x1a\x1d.frostfed.v1.ReceivingAddress\"\x03\x90\x02\x01\x12v\n" +
+	"\x16CreateReceivingAddress\x12*.frostfed.v1.CreateReceivingAddressRequest\x1a\x1d.frostfed.v1.ReceivingAddress\x12v\n" +
 	"\x16ListReceivingAddresses\x12*.frostfed.v1.ListReceivingAddressesRequest\x1a+.frostfed.v1.ListReceivingAddressesResponse\"\x03\x90\x02\x01\x12O\n" +
 	"\tListUtxos\x12\x1d.frostfed.v1.ListUtxosRequest\x1a\x1e.frostfed.v1.ListUtxosResponse\"\x03\x90\x02\x01\x12g\n" +
 	"\x11ListLedgerEntries\x12%.frostfed.v1.ListLedgerEntriesRequest\x1a&.frostfed.v1.ListLedgerEntriesResponse\"\x03\x90\x02\x01\x12Z\n" +
@@ -83,8 +82,7 @@ const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\vGetExitData\x12\x1f.frostfed.v1.GetExitDataRequest\x1a\x15.frostfed.v1.ExitData\"\x03\x90\x02\x01\x12>\n" +
 	"\aGetPool\x12\x1b.frostfed.v1.GetPoolRequest\x1a\x11.frostfed.v1.Pool\"\x03\x90\x02\x01\x12A\n" +
 	"\bGetMiner\x12\x1c.frostfed.v1.GetMinerRequest\x1a\x12.frostfed.v1.Miner\"\x03\x90\x02\x01\x12[\n" +
-	"\rListPoolUtxos\x12!.frostfed.v1.ListPoolUtxosRequest\x1a\".frostfed.v1.ListPoolUtxosResponse\"\x03\x90\x02\x01\x12D\n" +
-	"\tGetReward\x12\x1d.frostfed.v1.GetRewardRequest\x1a\x13.frostfed.v1.Reward\"\x03\x90\x02\x01\x12U\n" +
+	"\rListPoolUtxos\x12!.frostfed.v1.ListPoolUtxosRequest\x1a\".frostfed.v1.ListPoolUtxosResponse\"\x03\x90\x02\x01\x12U\n" +
 	"\vListRewards\x12\x1f.frostfed.v1.ListRewardsRequest\x1a .frostfed.v1.ListRewardsResponse\"\x03\x90\x02\x01\x12[\n" +
 	"\rListTableRows\x12!.frostfed.v1.ListTableRowsRequest\x1a\".frostfed.v1.ListTableRowsResponse\"\x03\x90\x02\x01\x12L\n" +
 	"\rCorrectReward\x12!.frostfed.v1.CorrectRewardRequest\x1a\x13.frostfed.v1.Reward\"\x03\x90\x02\x02\x12j\n" +
@@ -119,86 +117,84 @@ var file_frostfed_v1_service_proto_goTypes = []any{
 	(*GetBalanceRequest)(nil),              // 25: frostfed.v1.GetBalanceRequest
 	(*GetWalletStatusRequest)(nil),         // 26: frostfed.v1.GetWalletStatusRequest
 	(*CreateReceivingAddressRequest)(nil),  // 27: frostfed.v1.CreateReceivingAddressRequest
-	(*GetReceivingAddressRequest)(nil),     // 28: frostfed.v1.GetReceivingAddressRequest
-	(*ListReceivingAddressesRequest)(nil),  // 29: frostfed.v1.ListReceivingAddressesRequest
-	(*ListUtxosRequest)(nil),               // 30: frostfed.v1.ListUtxosRequest
-	(*ListLedgerEntriesRequest)(nil),       // 31: frostfed.v1.ListLedgerEntriesRequest
-	(*StreamLedgerRequest)(nil),            // 32: frostfed.v1.StreamLedgerRequest
-	(*CreatePayoutRequest)(nil),            // 33: frostfed.v1.CreatePayoutRequest
-	(*ParsePayoutListRequest)(nil),         // 34: frostfed.v1.ParsePayoutListRequest
-	(*CheckPayoutRequest)(nil),             // 35: frostfed.v1.CheckPayoutRequest
-	(*GetPayoutRequest)(nil),               // 36: frostfed.v1.GetPayoutRequest
-	(*ListPayoutsRequest)(nil),             // 37: frostfed.v1.ListPayoutsRequest
-	(*WaitPayoutRequest)(nil),              // 38: frostfed.v1.WaitPayoutRequest
-	(*CancelPayoutRequest)(nil),            // 39: frostfed.v1.CancelPayoutRequest
-	(*GetPaymentRequest)(nil),              // 40: frostfed.v1.GetPaymentRequest
-	(*ListPaymentsRequest)(nil),            // 41: frostfed.v1.ListPaymentsRequest
-	(*GetLimitsRequest)(nil),               // 42: frostfed.v1.GetLimitsRequest
-	(*PauseSpendingRequest)(nil),           // 43: frostfed.v1.PauseSpendingRequest
-	(*UnpauseSpendingRequest)(nil),         // 44: frostfed.v1.UnpauseSpendingRequest
-	(*GetBondStatusRequest)(nil),           // 45: frostfed.v1.GetBondStatusRequest
-	(*ListBondsRequest)(nil),               // 46: frostfed.v1.ListBondsRequest
-	(*GetDepositAddressRequest)(nil),       // 47: frostfed.v1.GetDepositAddressRequest
-	(*VerifyDepositRequest)(nil),           // 48: frostfed.v1.VerifyDepositRequest
-	(*GetTransitionRequest)(nil),           // 49: frostfed.v1.GetTransitionRequest
-	(*ListTransitionsRequest)(nil),         // 50: frostfed.v1.ListTransitionsRequest
-	(*GetExitDataRequest)(nil),             // 51: frostfed.v1.GetExitDataRequest
-	(*GetPoolRequest)(nil),                 // 52: frostfed.v1.GetPoolRequest
-	(*GetMinerRequest)(nil),                // 53: frostfed.v1.GetMinerRequest
-	(*ListPoolUtxosRequest)(nil),           // 54: frostfed.v1.ListPoolUtxosRequest
-	(*GetRewardRequest)(nil),               // 55: frostfed.v1.GetRewardRequest
-	(*ListRewardsRequest)(nil),             // 56: frostfed.v1.ListRewardsRequest
-	(*ListTableRowsRequest)(nil),           // 57: frostfed.v1.ListTableRowsRequest
-	(*CorrectRewardRequest)(nil),           // 58: frostfed.v1.CorrectRewardRequest
-	(*WithdrawCorrectionRequest)(nil),      // 59: frostfed.v1.WithdrawCorrectionRequest
-	(*Status)(nil),                         // 60: frostfed.v1.Status
-	(*CheckHealthResponse)(nil),            // 61: frostfed.v1.CheckHealthResponse
-	(*Member)(nil),                         // 62: frostfed.v1.Member
-	(*ListMembersResponse)(nil),            // 63: frostfed.v1.ListMembersResponse
-	(*ListCommitteesResponse)(nil),         // 64: frostfed.v1.ListCommitteesResponse
-	(*Invitation)(nil),                     // 65: frostfed.v1.Invitation
-	(*LeaveResponse)(nil),                  // 66: frostfed.v1.LeaveResponse
-	(*VouchResponse)(nil),                  // 67: frostfed.v1.VouchResponse
-	(*Proposal)(nil),                       // 68: frostfed.v1.Proposal
-	(*ListProposalsResponse)(nil),          // 69: frostfed.v1.ListProposalsResponse
-	(*Key)(nil),                            // 70: frostfed.v1.Key
-	(*ListKeysResponse)(nil),               // 71: frostfed.v1.ListKeysResponse
-	(*ListAddressesResponse)(nil),          // 72: frostfed.v1.ListAddressesResponse
-	(*SigningRequest)(nil),                 // 73: frostfed.v1.SigningRequest
-	(*ListSigningRequestsResponse)(nil),    // 74: frostfed.v1.ListSigningRequestsResponse
-	(*Evidence)(nil),                       // 75: frostfed.v1.Evidence
-	(*ListEvidenceResponse)(nil),           // 76: frostfed.v1.ListEvidenceResponse
-	(*Event)(nil),                          // 77: frostfed.v1.Event
-	(*Balance)(nil),                        // 78: frostfed.v1.Balance
-	(*WalletStatus)(nil),                   // 79: frostfed.v1.WalletStatus
-	(*ReceivingAddress)(nil),               // 80: frostfed.v1.ReceivingAddress
-	(*ListReceivingAddressesResponse)(nil), // 81: frostfed.v1.ListReceivingAddressesResponse
-	(*ListUtxosResponse)(nil),              // 82: frostfed.v1.ListUtxosResponse
-	(*ListLedgerEntriesResponse)(nil),      // 83: frostfed.v1.ListLedgerEntriesResponse
-	(*StreamLedgerResponse)(nil),           // 84: frostfed.v1.StreamLedgerResponse
-	(*Payout)(nil),                         // 85: frostfed.v1.Payout
-	(*ParsePayoutListResponse)(nil),        // 86: frostfed.v1.ParsePayoutListResponse
-	(*CheckPayoutResponse)(nil),            // 87: frostfed.v1.CheckPayoutResponse
-	(*ListPayoutsResponse)(nil),            // 88: frostfed.v1.ListPayoutsResponse
-	(*Payment)(nil),                        // 89: frostfed.v1.Payment
-	(*ListPaymentsResponse)(nil),           // 90: frostfed.v1.ListPaymentsResponse
-	(*Limits)(nil),                         // 91: frostfed.v1.Limits
-	(*PauseSpendingResponse)(nil),          // 92: frostfed.v1.PauseSpendingResponse
-	(*UnpauseSpendingResponse)(nil),        // 93: frostfed.v1.UnpauseSpendingResponse
-	(*BondStatus)(nil),                     // 94: frostfed.v1.BondStatus
-	(*ListBondsResponse)(nil),              // 95: frostfed.v1.ListBondsResponse
-	(*DepositAddress)(nil),                 // 96: frostfed.v1.DepositAddress
-	(*Deposit)(nil),                        // 97: frostfed.v1.Deposit
-	(*Transition)(nil),                     // 98: frostfed.v1.Transition
-	(*ListTransitionsResponse)(nil),        // 99: frostfed.v1.ListTransitionsResponse
-	(*ExitData)(nil),                       // 100: frostfed.v1.ExitData
-	(*Pool)(nil),                           // 101: frostfed.v1.Pool
-	(*Miner)(nil),                          // 102: frostfed.v1.Miner
-	(*ListPoolUtxosResponse)(nil),          // 103: frostfed.v1.ListPoolUtxosResponse
+	(*ListReceivingAddressesRequest)(nil),  // 28: frostfed.v1.ListReceivingAddressesRequest
+	(*ListUtxosRequest)(nil),               // 29: frostfed.v1.ListUtxosRequest
+	(*ListLedgerEntriesRequest)(nil),       // 30: frostfed.v1.ListLedgerEntriesRequest
+	(*StreamLedgerRequest)(nil),            // 31: frostfed.v1.StreamLedgerRequest
+	(*CreatePayoutRequest)(nil),            // 32: frostfed.v1.CreatePayoutRequest
+	(*ParsePayoutListRequest)(nil),         // 33: frostfed.v1.ParsePayoutListRequest
+	(*CheckPayoutRequest)(nil),             // 34: frostfed.v1.CheckPayoutRequest
+	(*GetPayoutRequest)(nil),               // 35: frostfed.v1.GetPayoutRequest
+	(*ListPayoutsRequest)(nil),             // 36: frostfed.v1.ListPayoutsRequest
+	(*WaitPayoutRequest)(nil),              // 37: frostfed.v1.WaitPayoutRequest
+	(*CancelPayoutRequest)(nil),            // 38: frostfed.v1.CancelPayoutRequest
+	(*GetPaymentRequest)(nil),              // 39: frostfed.v1.GetPaymentRequest
+	(*ListPaymentsRequest)(nil),            // 40: frostfed.v1.ListPaymentsRequest
+	(*GetLimitsRequest)(nil),               // 41: frostfed.v1.GetLimitsRequest
+	(*PauseSpendingRequest)(nil),           // 42: frostfed.v1.PauseSpendingRequest
+	(*UnpauseSpendingRequest)(nil),         // 43: frostfed.v1.UnpauseSpendingRequest
+	(*GetBondStatusRequest)(nil),           // 44: frostfed.v1.GetBondStatusRequest
+	(*ListBondsRequest)(nil),               // 45: frostfed.v1.ListBondsRequest
+	(*GetDepositAddressRequest)(nil),       // 46: frostfed.v1.GetDepositAddressRequest
+	(*VerifyDepositRequest)(nil),           // 47: frostfed.v1.VerifyDepositRequest
+	(*GetTransitionRequest)(nil),           // 48: frostfed.v1.GetTransitionRequest
+	(*ListTransitionsRequest)(nil),         // 49: frostfed.v1.ListTransitionsRequest
+	(*GetExitDataRequest)(nil),             // 50: frostfed.v1.GetExitDataRequest
+	(*GetPoolRequest)(nil),                 // 51: frostfed.v1.GetPoolRequest
+	(*GetMinerRequest)(nil),                // 52: frostfed.v1.GetMinerRequest
+	(*ListPoolUtxosRequest)(nil),           // 53: frostfed.v1.ListPoolUtxosRequest
+	(*ListRewardsRequest)(nil),             // 54: frostfed.v1.ListRewardsRequest
+	(*ListTableRowsRequest)(nil),           // 55: frostfed.v1.ListTableRowsRequest
+	(*CorrectRewardRequest)(nil),           // 56: frostfed.v1.CorrectRewardRequest
+	(*WithdrawCorrectionRequest)(nil),      // 57: frostfed.v1.WithdrawCorrectionRequest
+	(*Status)(nil),                         // 58: frostfed.v1.Status
+	(*CheckHealthResponse)(nil),            // 59: frostfed.v1.CheckHealthResponse
+	(*Member)(nil),                         // 60: frostfed.v1.Member
+	(*ListMembersResponse)(nil),            // 61: frostfed.v1.ListMembersResponse
+	(*ListCommitteesResponse)(nil),         // 62: frostfed.v1.ListCommitteesResponse
+	(*Invitation)(nil),                     // 63: frostfed.v1.Invitation
+	(*LeaveResponse)(nil),                  // 64: frostfed.v1.LeaveResponse
+	(*VouchResponse)(nil),                  // 65: frostfed.v1.VouchResponse
+	(*Proposal)(nil),                       // 66: frostfed.v1.Proposal
+	(*ListProposalsResponse)(nil),          // 67: frostfed.v1.ListProposalsResponse
+	(*Key)(nil),                            // 68: frostfed.v1.Key
+	(*ListKeysResponse)(nil),               // 69: frostfed.v1.ListKeysResponse
+	(*ListAddressesResponse)(nil),          // 70: frostfed.v1.ListAddressesResponse
+	(*SigningRequest)(nil),                 // 71: frostfed.v1.SigningRequest
+	(*ListSigningRequestsResponse)(nil),    // 72: frostfed.v1.ListSigningRequestsResponse
+	(*Evidence)(nil),                       // 73: frostfed.v1.Evidence
+	(*ListEvidenceResponse)(nil),           // 74: frostfed.v1.ListEvidenceResponse
+	(*Event)(nil),                          // 75: frostfed.v1.Event
+	(*Balance)(nil),                        // 76: frostfed.v1.Balance
+	(*WalletStatus)(nil),                   // 77: frostfed.v1.WalletStatus
+	(*ReceivingAddress)(nil),               // 78: frostfed.v1.ReceivingAddress
+	(*ListReceivingAddressesResponse)(nil), // 79: frostfed.v1.ListReceivingAddressesResponse
+	(*ListUtxosResponse)(nil),              // 80: frostfed.v1.ListUtxosResponse
+	(*ListLedgerEntriesResponse)(nil),      // 81: frostfed.v1.ListLedgerEntriesResponse
+	(*StreamLedgerResponse)(nil),           // 82: frostfed.v1.StreamLedgerResponse
+	(*Payout)(nil),                         // 83: frostfed.v1.Payout
+	(*ParsePayoutListResponse)(nil),        // 84: frostfed.v1.ParsePayoutListResponse
+	(*CheckPayoutResponse)(nil),            // 85: frostfed.v1.CheckPayoutResponse
+	(*ListPayoutsResponse)(nil),            // 86: frostfed.v1.ListPayoutsResponse
+	(*Payment)(nil),                        // 87: frostfed.v1.Payment
+	(*ListPaymentsResponse)(nil),           // 88: frostfed.v1.ListPaymentsResponse
+	(*Limits)(nil),                         // 89: frostfed.v1.Limits
+	(*PauseSpendingResponse)(nil),          // 90: frostfed.v1.PauseSpendingResponse
+	(*UnpauseSpendingResponse)(nil),        // 91: frostfed.v1.UnpauseSpendingResponse
+	(*BondStatus)(nil),                     // 92: frostfed.v1.BondStatus
+	(*ListBondsResponse)(nil),              // 93: frostfed.v1.ListBondsResponse
+	(*DepositAddress)(nil),                 // 94: frostfed.v1.DepositAddress
+	(*Deposit)(nil),                        // 95: frostfed.v1.Deposit
+	(*Transition)(nil),                     // 96: frostfed.v1.Transition
+	(*ListTransitionsResponse)(nil),        // 97: frostfed.v1.ListTransitionsResponse
+	(*ExitData)(nil),                       // 98: frostfed.v1.ExitData
+	(*Pool)(nil),                           // 99: frostfed.v1.Pool
+	(*Miner)(nil),                          // 100: frostfed.v1.Miner
+	(*ListPoolUtxosResponse)(nil),          // 101: frostfed.v1.ListPoolUtxosResponse
+	(*ListRewardsResponse)(nil),            // 102: frostfed.v1.ListRewardsResponse
+	(*ListTableRowsResponse)(nil),          // 103: frostfed.v1.ListTableRowsResponse
 	(*Reward)(nil),                         // 104: frostfed.v1.Reward
-	(*ListRewardsResponse)(nil),            // 105: frostfed.v1.ListRewardsResponse
-	(*ListTableRowsResponse)(nil),          // 106: frostfed.v1.ListTableRowsResponse
-	(*WithdrawCorrectionResponse)(nil),     // 107: frostfed.v1.WithdrawCorrectionResponse
+	(*WithdrawCorrectionResponse)(nil),     // 105: frostfed.v1.WithdrawCorrectionResponse
 }
 var file_frostfed_v1_service_proto_depIdxs = []int32{
 	0,   // 0: frostfed.v1.MemberService.GetStatus:input_type -> frostfed.v1.GetStatusRequest
@@ -229,100 +225,96 @@ var file_frostfed_v1_service_proto_depIdxs = []int32{
 	25,  // 25: frostfed.v1.MemberService.GetBalance:input_type -> frostfed.v1.GetBalanceRequest
 	26,  // 26: frostfed.v1.MemberService.GetWalletStatus:input_type -> frostfed.v1.GetWalletStatusRequest
 	27,  // 27: frostfed.v1.MemberService.CreateReceivingAddress:input_type -> frostfed.v1.CreateReceivingAddressRequest
-	28,  // 28: frostfed.v1.MemberService.GetReceivingAddress:input_type -> frostfed.v1.GetReceivingAddressRequest
-	29,  // 29: frostfed.v1.MemberService.ListReceivingAddresses:input_type -> frostfed.v1.ListReceivingAddressesRequest
-	30,  // 30: frostfed.v1.MemberService.ListUtxos:input_type -> frostfed.v1.ListUtxosRequest
-	31,  // 31: frostfed.v1.MemberService.ListLedgerEntries:input_type -> frostfed.v1.ListLedgerEntriesRequest
-	32,  // 32: frostfed.v1.MemberService.StreamLedger:input_type -> frostfed.v1.StreamLedgerRequest
-	33,  // 33: frostfed.v1.MemberService.CreatePayout:input_type -> frostfed.v1.CreatePayoutRequest
-	34,  // 34: frostfed.v1.MemberService.ParsePayoutList:input_type -> frostfed.v1.ParsePayoutListRequest
-	35,  // 35: frostfed.v1.MemberService.CheckPayout:input_type -> frostfed.v1.CheckPayoutRequest
-	36,  // 36: frostfed.v1.MemberService.GetPayout:input_type -> frostfed.v1.GetPayoutRequest
-	37,  // 37: frostfed.v1.MemberService.ListPayouts:input_type -> frostfed.v1.ListPayoutsRequest
-	38,  // 38: frostfed.v1.MemberService.WaitPayout:input_type -> frostfed.v1.WaitPayoutRequest
-	39,  // 39: frostfed.v1.MemberService.CancelPayout:input_type -> frostfed.v1.CancelPayoutRequest
-	40,  // 40: frostfed.v1.MemberService.GetPayment:input_type -> frostfed.v1.GetPaymentRequest
-	41,  // 41: frostfed.v1.MemberService.ListPayments:input_type -> frostfed.v1.ListPaymentsRequest
-	42,  // 42: frostfed.v1.MemberService.GetLimits:input_type -> frostfed.v1.GetLimitsRequest
-	43,  // 43: frostfed.v1.MemberService.PauseSpending:input_type -> frostfed.v1.PauseSpendingRequest
-	44,  // 44: frostfed.v1.MemberService.UnpauseSpending:input_type -> frostfed.v1.UnpauseSpendingRequest
-	45,  // 45: frostfed.v1.MemberService.GetBondStatus:input_type -> frostfed.v1.GetBondStatusRequest
-	46,  // 46: frostfed.v1.MemberService.ListBonds:input_type -> frostfed.v1.ListBondsRequest
-	47,  // 47: frostfed.v1.MemberService.GetDepositAddress:input_type -> frostfed.v1.GetDepositAddressRequest
-	48,  // 48: frostfed.v1.MemberService.VerifyDeposit:input_type -> frostfed.v1.VerifyDepositRequest
-	49,  // 49: frostfed.v1.MemberService.GetTransition:input_type -> frostfed.v1.GetTransitionRequest
-	50,  // 50: frostfed.v1.MemberService.ListTransitions:input_type -> frostfed.v1.ListTransitionsRequest
-	51,  // 51: frostfed.v1.MemberService.GetExitData:input_type -> frostfed.v1.GetExitDataRequest
-	52,  // 52: frostfed.v1.MemberService.GetPool:input_type -> frostfed.v1.GetPoolRequest
-	53,  // 53: frostfed.v1.MemberService.GetMiner:input_type -> frostfed.v1.GetMinerRequest
-	54,  // 54: frostfed.v1.MemberService.ListPoolUtxos:input_type -> frostfed.v1.ListPoolUtxosRequest
-	55,  // 55: frostfed.v1.MemberService.GetReward:input_type -> frostfed.v1.GetRewardRequest
-	56,  // 56: frostfed.v1.MemberService.ListRewards:input_type -> frostfed.v1.ListRewardsRequest
-	57,  // 57: frostfed.v1.MemberService.ListTableRows:input_type -> frostfed.v1.ListTableRowsRequest
-	58,  // 58: frostfed.v1.MemberService.CorrectReward:input_type -> frostfed.v1.CorrectRewardRequest
-	59,  // 59: frostfed.v1.MemberService.WithdrawCorrection:input_type -> frostfed.v1.WithdrawCorrectionRequest
-	60,  // 60: frostfed.v1.MemberService.GetStatus:output_type -> frostfed.v1.Status
-	61,  // 61: frostfed.v1.MemberService.CheckHealth:output_type -> frostfed.v1.CheckHealthResponse
-	62,  // 62: frostfed.v1.MemberService.GetMember:output_type -> frostfed.v1.Member
-	63,  // 63: frostfed.v1.MemberService.ListMembers:output_type -> frostfed.v1.ListMembersResponse
-	64,  // 64: frostfed.v1.MemberService.ListCommittees:output_type -> frostfed.v1.ListCommitteesResponse
-	65,  // 65: frostfed.v1.MemberService.GetInvitation:output_type -> frostfed.v1.Invitation
-	66,  // 66: frostfed.v1.MemberService.Leave:output_type -> frostfed.v1.LeaveResponse
-	67,  // 67: frostfed.v1.MemberService.Vouch:output_type -> frostfed.v1.VouchResponse
-	68,  // 68: frostfed.v1.MemberService.CreateProposal:output_type -> frostfed.v1.Proposal
-	68,  // 69: frostfed.v1.MemberService.GetProposal:output_type -> frostfed.v1.Proposal
-	69,  // 70: frostfed.v1.MemberService.ListProposals:output_type -> frostfed.v1.ListProposalsResponse
-	68,  // 71: frostfed.v1.MemberService.VoteProposal:output_type -> frostfed.v1.Proposal
-	68,  // 72: frostfed.v1.MemberService.WithdrawProposal:output_type -> frostfed.v1.Proposal
-	68,  // 73: frostfed.v1.MemberService.WaitProposal:output_type -> frostfed.v1.Proposal
-	70,  // 74: frostfed.v1.MemberService.GetKey:output_type -> frostfed.v1.Key
-	71,  // 75: frostfed.v1.MemberService.ListKeys:output_type -> frostfed.v1.ListKeysResponse
-	72,  // 76: frostfed.v1.MemberService.ListAddresses:output_type -> frostfed.v1.ListAddressesResponse
-	73,  // 77: frostfed.v1.MemberService.CreateSigningRequest:output_type -> frostfed.v1.SigningRequest
-	73,  // 78: frostfed.v1.MemberService.GetSigningRequest:output_type -> frostfed.v1.SigningRequest
-	74,  // 79: frostfed.v1.MemberService.ListSigningRequests:output_type -> frostfed.v1.ListSigningRequestsResponse
-	73,  // 80: frostfed.v1.MemberService.CancelSigningRequest:output_type -> frostfed.v1.SigningRequest
-	73,  // 81: frostfed.v1.MemberService.WaitSigningRequest:output_type -> frostfed.v1.SigningRequest
-	75,  // 82: frostfed.v1.MemberService.GetEvidence:output_type -> frostfed.v1.Evidence
-	76,  // 83: frostfed.v1.MemberService.ListEvidence:output_type -> frostfed.v1.ListEvidenceResponse
-	77,  // 84: frostfed.v1.MemberService.StreamEvents:output_type -> frostfed.v1.Event
-	78,  // 85: frostfed.v1.MemberService.GetBalance:output_type -> frostfed.v1.Balance
-	79,  // 86: frostfed.v1.MemberService.GetWalletStatus:output_type -> frostfed.v1.WalletStatus
-	80,  // 87: frostfed.v1.MemberService.CreateReceivingAddress:output_type -> frostfed.v1.ReceivingAddress
-	80,  // 88: frostfed.v1.MemberService.GetReceivingAddress:output_type -> frostfed.v1.ReceivingAddress
-	81,  // 89: frostfed.v1.MemberService.ListReceivingAddresses:output_type -> frostfed.v1.ListReceivingAddressesResponse
-	82,  // 90: frostfed.v1.MemberService.ListUtxos:output_type -> frostfed.v1.ListUtxosResponse
-	83,  // 91: frostfed.v1.MemberService.ListLedgerEntries:output_type -> frostfed.v1.ListLedgerEntriesResponse
-	84,  // 92: frostfed.v1.MemberService.StreamLedger:output_type -> frostfed.v1.StreamLedgerResponse
-	85,  // 93: frostfed.v1.MemberService.CreatePayout:output_type -> frostfed.v1.Payout
-	86,  // 94: frostfed.v1.MemberService.ParsePayoutList:output_type -> frostfed.v1.ParsePayoutListResponse
-	87,  // 95: frostfed.v1.MemberService.CheckPayout:output_type -> frostfed.v1.CheckPayoutResponse
-	85,  // 96: frostfed.v1.MemberService.GetPayout:output_type -> frostfed.v1.Payout
-	88,  // 97: frostfed.v1.MemberService.ListPayouts:output_type -> frostfed.v1.ListPayoutsResponse
-	85,  // 98: frostfed.v1.MemberService.WaitPayout:output_type -> frostfed.v1.Payout
-	85,  // 99: frostfed.v1.MemberService.CancelPayout:output_type -> frostfed.v1.Payout
-	89,  // 100: frostfed.v1.MemberService.GetPayment:output_type -> frostfed.v1.Payment
-	90,  // 101: frostfed.v1.MemberService.ListPayments:output_type -> frostfed.v1.ListPaymentsResponse
-	91,  // 102: frostfed.v1.MemberService.GetLimits:output_type -> frostfed.v1.Limits
-	92,  // 103: frostfed.v1.MemberService.PauseSpending:output_type -> frostfed.v1.PauseSpendingResponse
-	93,  // 104: frostfed.v1.MemberService.UnpauseSpending:output_type -> frostfed.v1.UnpauseSpendingResponse
-	94,  // 105: frostfed.v1.MemberService.GetBondStatus:output_type -> frostfed.v1.BondStatus
-	95,  // 106: frostfed.v1.MemberService.ListBonds:output_type -> frostfed.v1.ListBondsResponse
-	96,  // 107: frostfed.v1.MemberService.GetDepositAddress:output_type -> frostfed.v1.DepositAddress
-	97,  // 108: frostfed.v1.MemberService.VerifyDeposit:output_type -> frostfed.v1.Deposit
-	98,  // 109: frostfed.v1.MemberService.GetTransition:output_type -> frostfed.v1.Transition
-	99,  // 110: frostfed.v1.MemberService.ListTransitions:output_type -> frostfed.v1.ListTransitionsResponse
-	100, // 111: frostfed.v1.MemberService.GetExitData:output_type -> frostfed.v1.ExitData
-	101, // 112: frostfed.v1.MemberService.GetPool:output_type -> frostfed.v1.Pool
-	102, // 113: frostfed.v1.MemberService.GetMiner:output_type -> frostfed.v1.Miner
-	103, // 114: frostfed.v1.MemberService.ListPoolUtxos:output_type -> frostfed.v1.ListPoolUtxosResponse
-	104, // 115: frostfed.v1.MemberService.GetReward:output_type -> frostfed.v1.Reward
-	105, // 116: frostfed.v1.MemberService.ListRewards:output_type -> frostfed.v1.ListRewardsResponse
-	106, // 117: frostfed.v1.MemberService.ListTableRows:output_type -> frostfed.v1.ListTableRowsResponse
-	104, // 118: frostfed.v1.MemberService.CorrectReward:output_type -> frostfed.v1.Reward
-	107, // 119: frostfed.v1.MemberService.WithdrawCorrection:output_type -> frostfed.v1.WithdrawCorrectionResponse
-	60,  // [60:120] is the sub-list for method output_type
-	0,   // [0:60] is the sub-list for method input_type
+	28,  // 28: frostfed.v1.MemberService.ListReceivingAddresses:input_type -> frostfed.v1.ListReceivingAddressesRequest
+	29,  // 29: frostfed.v1.MemberService.ListUtxos:input_type -> frostfed.v1.ListUtxosRequest
+	30,  // 30: frostfed.v1.MemberService.ListLedgerEntries:input_type -> frostfed.v1.ListLedgerEntriesRequest
+	31,  // 31: frostfed.v1.MemberService.StreamLedger:input_type -> frostfed.v1.StreamLedgerRequest
+	32,  // 32: frostfed.v1.MemberService.CreatePayout:input_type -> frostfed.v1.CreatePayoutRequest
+	33,  // 33: frostfed.v1.MemberService.ParsePayoutList:input_type -> frostfed.v1.ParsePayoutListRequest
+	34,  // 34: frostfed.v1.MemberService.CheckPayout:input_type -> frostfed.v1.CheckPayoutRequest
+	35,  // 35: frostfed.v1.MemberService.GetPayout:input_type -> frostfed.v1.GetPayoutRequest
+	36,  // 36: frostfed.v1.MemberService.ListPayouts:input_type -> frostfed.v1.ListPayoutsRequest
+	37,  // 37: frostfed.v1.MemberService.WaitPayout:input_type -> frostfed.v1.WaitPayoutRequest
+	38,  // 38: frostfed.v1.MemberService.CancelPayout:input_type -> frostfed.v1.CancelPayoutRequest
+	39,  // 39: frostfed.v1.MemberService.GetPayment:input_type -> frostfed.v1.GetPaymentRequest
+	40,  // 40: frostfed.v1.MemberService.ListPayments:input_type -> frostfed.v1.ListPaymentsRequest
+	41,  // 41: frostfed.v1.MemberService.GetLimits:input_type -> frostfed.v1.GetLimitsRequest
+	42,  // 42: frostfed.v1.MemberService.PauseSpending:input_type -> frostfed.v1.PauseSpendingRequest
+	43,  // 43: frostfed.v1.MemberService.UnpauseSpending:input_type -> frostfed.v1.UnpauseSpendingRequest
+	44,  // 44: frostfed.v1.MemberService.GetBondStatus:input_type -> frostfed.v1.GetBondStatusRequest
+	45,  // 45: frostfed.v1.MemberService.ListBonds:input_type -> frostfed.v1.ListBondsRequest
+	46,  // 46: frostfed.v1.MemberService.GetDepositAddress:input_type -> frostfed.v1.GetDepositAddressRequest
+	47,  // 47: frostfed.v1.MemberService.VerifyDeposit:input_type -> frostfed.v1.VerifyDepositRequest
+	48,  // 48: frostfed.v1.MemberService.GetTransition:input_type -> frostfed.v1.GetTransitionRequest
+	49,  // 49: frostfed.v1.MemberService.ListTransitions:input_type -> frostfed.v1.ListTransitionsRequest
+	50,  // 50: frostfed.v1.MemberService.GetExitData:input_type -> frostfed.v1.GetExitDataRequest
+	51,  // 51: frostfed.v1.MemberService.GetPool:input_type -> frostfed.v1.GetPoolRequest
+	52,  // 52: frostfed.v1.MemberService.GetMiner:input_type -> frostfed.v1.GetMinerRequest
+	53,  // 53: frostfed.v1.MemberService.ListPoolUtxos:input_type -> frostfed.v1.ListPoolUtxosRequest
+	54,  // 54: frostfed.v1.MemberService.ListRewards:input_type -> frostfed.v1.ListRewardsRequest
+	55,  // 55: frostfed.v1.MemberService.ListTableRows:input_type -> frostfed.v1.ListTableRowsRequest
+	56,  // 56: frostfed.v1.MemberService.CorrectReward:input_type -> frostfed.v1.CorrectRewardRequest
+	57,  // 57: frostfed.v1.MemberService.WithdrawCorrection:input_type -> frostfed.v1.WithdrawCorrectionRequest
+	58,  // 58: frostfed.v1.MemberService.GetStatus:output_type -> frostfed.v1.Status
+	59,  // 59: frostfed.v1.MemberService.CheckHealth:output_type -> frostfed.v1.CheckHealthResponse
+	60,  // 60: frostfed.v1.MemberService.GetMember:output_type -> frostfed.v1.Member
+	61,  // 61: frostfed.v1.MemberService.ListMembers:output_type -> frostfed.v1.ListMembersResponse
+	62,  // 62: frostfed.v1.MemberService.ListCommittees:output_type -> frostfed.v1.ListCommitteesResponse
+	63,  // 63: frostfed.v1.MemberService.GetInvitation:output_type -> frostfed.v1.Invitation
+	64,  // 64: frostfed.v1.MemberService.Leave:output_type -> frostfed.v1.LeaveResponse
+	65,  // 65: frostfed.v1.MemberService.Vouch:output_type -> frostfed.v1.VouchResponse
+	66,  // 66: frostfed.v1.MemberService.CreateProposal:output_type -> frostfed.v1.Proposal
+	66,  // 67: frostfed.v1.MemberService.GetProposal:output_type -> frostfed.v1.Proposal
+	67,  // 68: frostfed.v1.MemberService.ListProposals:output_type -> frostfed.v1.ListProposalsResponse
+	66,  // 69: frostfed.v1.MemberService.VoteProposal:output_type -> frostfed.v1.Proposal
+	66,  // 70: frostfed.v1.MemberService.WithdrawProposal:output_type -> frostfed.v1.Proposal
+	66,  // 71: frostfed.v1.MemberService.WaitProposal:output_type -> frostfed.v1.Proposal
+	68,  // 72: frostfed.v1.MemberService.GetKey:output_type -> frostfed.v1.Key
+	69,  // 73: frostfed.v1.MemberService.ListKeys:output_type -> frostfed.v1.ListKeysResponse
+	70,  // 74: frostfed.v1.MemberService.ListAddresses:output_type -> frostfed.v1.ListAddressesResponse
+	71,  // 75: frostfed.v1.MemberService.CreateSigningRequest:output_type -> frostfed.v1.SigningRequest
+	71,  // 76: frostfed.v1.MemberService.GetSigningRequest:output_type -> frostfed.v1.SigningRequest
+	72,  // 77: frostfed.v1.MemberService.ListSigningRequests:output_type -> frostfed.v1.ListSigningRequestsResponse
+	71,  // 78: frostfed.v1.MemberService.CancelSigningRequest:output_type -> frostfed.v1.SigningRequest
+	71,  // 79: frostfed.v1.MemberService.WaitSigningRequest:output_type -> frostfed.v1.SigningRequest
+	73,  // 80: frostfed.v1.MemberService.GetEvidence:output_type -> frostfed.v1.Evidence
+	74,  // 81: frostfed.v1.MemberService.ListEvidence:output_type -> frostfed.v1.ListEvidenceResponse
+	75,  // 82: frostfed.v1.MemberService.StreamEvents:output_type -> frostfed.v1.Event
+	76,  // 83: frostfed.v1.MemberService.GetBalance:output_type -> frostfed.v1.Balance
+	77,  // 84: frostfed.v1.MemberService.GetWalletStatus:output_type -> frostfed.v1.WalletStatus
+	78,  // 85: frostfed.v1.MemberService.CreateReceivingAddress:output_type -> frostfed.v1.ReceivingAddress
+	79,  // 86: frostfed.v1.MemberService.ListReceivingAddresses:output_type -> frostfed.v1.ListReceivingAddressesResponse
+	80,  // 87: frostfed.v1.MemberService.ListUtxos:output_type -> frostfed.v1.ListUtxosResponse
+	81,  // 88: frostfed.v1.MemberService.ListLedgerEntries:output_type -> frostfed.v1.ListLedgerEntriesResponse
+	82,  // 89: frostfed.v1.MemberService.StreamLedger:output_type -> frostfed.v1.StreamLedgerResponse
+	83,  // 90: frostfed.v1.MemberService.CreatePayout:output_type -> frostfed.v1.Payout
+	84,  // 91: frostfed.v1.MemberService.ParsePayoutList:output_type -> frostfed.v1.ParsePayoutListResponse
+	85,  // 92: frostfed.v1.MemberService.CheckPayout:output_type -> frostfed.v1.CheckPayoutResponse
+	83,  // 93: frostfed.v1.MemberService.GetPayout:output_type -> frostfed.v1.Payout
+	86,  // 94: frostfed.v1.MemberService.ListPayouts:output_type -> frostfed.v1.ListPayoutsResponse
+	83,  // 95: frostfed.v1.MemberService.WaitPayout:output_type -> frostfed.v1.Payout
+	83,  // 96: frostfed.v1.MemberService.CancelPayout:output_type -> frostfed.v1.Payout
+	87,  // 97: frostfed.v1.MemberService.GetPayment:output_type -> frostfed.v1.Payment
+	88,  // 98: frostfed.v1.MemberService.ListPayments:output_type -> frostfed.v1.ListPaymentsResponse
+	89,  // 99: frostfed.v1.MemberService.GetLimits:output_type -> frostfed.v1.Limits
+	90,  // 100: frostfed.v1.MemberService.PauseSpending:output_type -> frostfed.v1.PauseSpendingResponse
+	91,  // 101: frostfed.v1.MemberService.UnpauseSpending:output_type -> frostfed.v1.UnpauseSpendingResponse
+	92,  // 102: frostfed.v1.MemberService.GetBondStatus:output_type -> frostfed.v1.BondStatus
+	93,  // 103: frostfed.v1.MemberService.ListBonds:output_type -> frostfed.v1.ListBondsResponse
+	94,  // 104: frostfed.v1.MemberService.GetDepositAddress:output_type -> frostfed.v1.DepositAddress
+	95,  // 105: frostfed.v1.MemberService.VerifyDeposit:output_type -> frostfed.v1.Deposit
+	96,  // 106: frostfed.v1.MemberService.GetTransition:output_type -> frostfed.v1.Transition
+	97,  // 107: frostfed.v1.MemberService.ListTransitions:output_type -> frostfed.v1.ListTransitionsResponse
+	98,  // 108: frostfed.v1.MemberService.GetExitData:output_type -> frostfed.v1.ExitData
+	99,  // 109: frostfed.v1.MemberService.GetPool:output_type -> frostfed.v1.Pool
+	100, // 110: frostfed.v1.MemberService.GetMiner:output_type -> frostfed.v1.Miner
+	101, // 111: frostfed.v1.MemberService.ListPoolUtxos:output_type -> frostfed.v1.ListPoolUtxosResponse
+	102, // 112: frostfed.v1.MemberService.ListRewards:output_type -> frostfed.v1.ListRewardsResponse
+	103, // 113: frostfed.v1.MemberService.ListTableRows:output_type -> frostfed.v1.ListTableRowsResponse
+	104, // 114: frostfed.v1.MemberService.CorrectReward:output_type -> frostfed.v1.Reward
+	105, // 115: frostfed.v1.MemberService.WithdrawCorrection:output_type -> frostfed.v1.WithdrawCorrectionResponse
+	58,  // [58:116] is the sub-list for method output_type
+	0,   // [0:58] is the sub-list for method input_type
 	0,   // [0:0] is the sub-list for extension type_name
 	0,   // [0:0] is the sub-list for extension extendee
 	0,   // [0:0] is the sub-list for field type_name

@@ -1062,52 +1062,6 @@ func (x *CreateReceivingAddressRequest) GetRequestId() string {
 	return ""
 }
 
-// The request of GetReceivingAddress.
-type GetReceivingAddressRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required: "receivingAddresses/{index}".
-	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GetReceivingAddressRequest) Reset() {
-	*x = GetReceivingAddressRequest{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[14]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GetReceivingAddressRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GetReceivingAddressRequest) ProtoMessage() {}
-
-func (x *GetReceivingAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[14]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GetReceivingAddressRequest.ProtoReflect.Descriptor instead.
-func (*GetReceivingAddressRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{14}
-}
-
-func (x *GetReceivingAddressRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
 // The request of ListReceivingAddresses.
 type ListReceivingAddressesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1123,7 +1077,7 @@ type ListReceivingAddressesRequest struct {
 
 func (x *ListReceivingAddressesRequest) Reset() {
 	*x = ListReceivingAddressesRequest{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[15]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1135,7 +1089,7 @@ func (x *ListReceivingAddressesRequest) String() string {
 func (*ListReceivingAddressesRequest) ProtoMessage() {}
 
 func (x *ListReceivingAddressesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[15]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1148,7 +1102,7 @@ func (x *ListReceivingAddressesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReceivingAddressesRequest.ProtoReflect.Descriptor instead.
 func (*ListReceivingAddressesRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{15}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListReceivingAddressesRequest) GetPageSize() int32 {
@@ -1185,7 +1139,7 @@ type ListReceivingAddressesResponse struct {
 
 func (x *ListReceivingAddressesResponse) Reset() {
 	*x = ListReceivingAddressesResponse{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[16]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1197,7 +1151,7 @@ func (x *ListReceivingAddressesResponse) String() string {
 func (*ListReceivingAddressesResponse) ProtoMessage() {}
 
 func (x *ListReceivingAddressesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[16]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1210,7 +1164,7 @@ func (x *ListReceivingAddressesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReceivingAddressesResponse.ProtoReflect.Descriptor instead.
 func (*ListReceivingAddressesResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{16}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListReceivingAddressesResponse) GetReceivingAddresses() []*ReceivingAddress {
@@ -1244,7 +1198,7 @@ type ListUtxosRequest struct {
 
 func (x *ListUtxosRequest) Reset() {
 	*x = ListUtxosRequest{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[17]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1256,7 +1210,7 @@ func (x *ListUtxosRequest) String() string {
 func (*ListUtxosRequest) ProtoMessage() {}
 
 func (x *ListUtxosRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[17]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1269,7 +1223,7 @@ func (x *ListUtxosRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUtxosRequest.ProtoReflect.Descriptor instead.
 func (*ListUtxosRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{17}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListUtxosRequest) GetPageSize() int32 {
@@ -1313,7 +1267,7 @@ type ListUtxosResponse struct {
 
 func (x *ListUtxosResponse) Reset() {
 	*x = ListUtxosResponse{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[18]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1325,7 +1279,7 @@ func (x *ListUtxosResponse) String() string {
 func (*ListUtxosResponse) ProtoMessage() {}
 
 func (x *ListUtxosResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[18]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1338,7 +1292,7 @@ func (x *ListUtxosResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUtxosResponse.ProtoReflect.Descriptor instead.
 func (*ListUtxosResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{18}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListUtxosResponse) GetUtxos() []*Utxo {
@@ -1368,7 +1322,7 @@ type Balance_Account struct {
 
 func (x *Balance_Account) Reset() {
 	*x = Balance_Account{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[19]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1380,7 +1334,7 @@ func (x *Balance_Account) String() string {
 func (*Balance_Account) ProtoMessage() {}
 
 func (x *Balance_Account) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[19]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1433,7 +1387,7 @@ type WalletStatus_Node struct {
 
 func (x *WalletStatus_Node) Reset() {
 	*x = WalletStatus_Node{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[20]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1445,7 +1399,7 @@ func (x *WalletStatus_Node) String() string {
 func (*WalletStatus_Node) ProtoMessage() {}
 
 func (x *WalletStatus_Node) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[20]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1524,7 +1478,7 @@ type WalletStatus_Pause struct {
 
 func (x *WalletStatus_Pause) Reset() {
 	*x = WalletStatus_Pause{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[21]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1536,7 +1490,7 @@ func (x *WalletStatus_Pause) String() string {
 func (*WalletStatus_Pause) ProtoMessage() {}
 
 func (x *WalletStatus_Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[21]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1580,7 +1534,7 @@ type WalletStatus_UnknownSpend struct {
 
 func (x *WalletStatus_UnknownSpend) Reset() {
 	*x = WalletStatus_UnknownSpend{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[22]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1592,7 +1546,7 @@ func (x *WalletStatus_UnknownSpend) String() string {
 func (*WalletStatus_UnknownSpend) ProtoMessage() {}
 
 func (x *WalletStatus_UnknownSpend) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[22]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1640,7 +1594,7 @@ type WalletStatus_TreasuryKey struct {
 
 func (x *WalletStatus_TreasuryKey) Reset() {
 	*x = WalletStatus_TreasuryKey{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[23]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1652,7 +1606,7 @@ func (x *WalletStatus_TreasuryKey) String() string {
 func (*WalletStatus_TreasuryKey) ProtoMessage() {}
 
 func (x *WalletStatus_TreasuryKey) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[23]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1804,9 +1758,7 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\x1dCreateReceivingAddressRequest\x12J\n" +
 	"\x11receiving_address\x18\x01 \x01(\v2\x1d.frostfed.v1.ReceivingAddressR\x10receivingAddress\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tR\trequestId\"0\n" +
-	"\x1aGetReceivingAddressRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"s\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\"s\n" +
 	"\x1dListReceivingAddressesRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
@@ -1838,7 +1790,7 @@ func file_frostfed_v1_wallet_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_wallet_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_frostfed_v1_wallet_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_frostfed_v1_wallet_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_frostfed_v1_wallet_proto_goTypes = []any{
 	(WalletStatus_Hold)(0),                 // 0: frostfed.v1.WalletStatus.Hold
 	(*Balance)(nil),                        // 1: frostfed.v1.Balance
@@ -1855,31 +1807,30 @@ var file_frostfed_v1_wallet_proto_goTypes = []any{
 	(*UnpauseSpendingRequest)(nil),         // 12: frostfed.v1.UnpauseSpendingRequest
 	(*UnpauseSpendingResponse)(nil),        // 13: frostfed.v1.UnpauseSpendingResponse
 	(*CreateReceivingAddressRequest)(nil),  // 14: frostfed.v1.CreateReceivingAddressRequest
-	(*GetReceivingAddressRequest)(nil),     // 15: frostfed.v1.GetReceivingAddressRequest
-	(*ListReceivingAddressesRequest)(nil),  // 16: frostfed.v1.ListReceivingAddressesRequest
-	(*ListReceivingAddressesResponse)(nil), // 17: frostfed.v1.ListReceivingAddressesResponse
-	(*ListUtxosRequest)(nil),               // 18: frostfed.v1.ListUtxosRequest
-	(*ListUtxosResponse)(nil),              // 19: frostfed.v1.ListUtxosResponse
-	(*Balance_Account)(nil),                // 20: frostfed.v1.Balance.Account
-	(*WalletStatus_Node)(nil),              // 21: frostfed.v1.WalletStatus.Node
-	(*WalletStatus_Pause)(nil),             // 22: frostfed.v1.WalletStatus.Pause
-	(*WalletStatus_UnknownSpend)(nil),      // 23: frostfed.v1.WalletStatus.UnknownSpend
-	(*WalletStatus_TreasuryKey)(nil),       // 24: frostfed.v1.WalletStatus.TreasuryKey
-	(*MemberRef)(nil),                      // 25: frostfed.v1.MemberRef
+	(*ListReceivingAddressesRequest)(nil),  // 15: frostfed.v1.ListReceivingAddressesRequest
+	(*ListReceivingAddressesResponse)(nil), // 16: frostfed.v1.ListReceivingAddressesResponse
+	(*ListUtxosRequest)(nil),               // 17: frostfed.v1.ListUtxosRequest
+	(*ListUtxosResponse)(nil),              // 18: frostfed.v1.ListUtxosResponse
+	(*Balance_Account)(nil),                // 19: frostfed.v1.Balance.Account
+	(*WalletStatus_Node)(nil),              // 20: frostfed.v1.WalletStatus.Node
+	(*WalletStatus_Pause)(nil),             // 21: frostfed.v1.WalletStatus.Pause
+	(*WalletStatus_UnknownSpend)(nil),      // 22: frostfed.v1.WalletStatus.UnknownSpend
+	(*WalletStatus_TreasuryKey)(nil),       // 23: frostfed.v1.WalletStatus.TreasuryKey
+	(*MemberRef)(nil),                      // 24: frostfed.v1.MemberRef
 }
 var file_frostfed_v1_wallet_proto_depIdxs = []int32{
-	20, // 0: frostfed.v1.Balance.accounts:type_name -> frostfed.v1.Balance.Account
-	21, // 1: frostfed.v1.WalletStatus.node:type_name -> frostfed.v1.WalletStatus.Node
+	19, // 0: frostfed.v1.Balance.accounts:type_name -> frostfed.v1.Balance.Account
+	20, // 1: frostfed.v1.WalletStatus.node:type_name -> frostfed.v1.WalletStatus.Node
 	0,  // 2: frostfed.v1.WalletStatus.hold:type_name -> frostfed.v1.WalletStatus.Hold
-	22, // 3: frostfed.v1.WalletStatus.pauses:type_name -> frostfed.v1.WalletStatus.Pause
-	23, // 4: frostfed.v1.WalletStatus.unknown_spends:type_name -> frostfed.v1.WalletStatus.UnknownSpend
+	21, // 3: frostfed.v1.WalletStatus.pauses:type_name -> frostfed.v1.WalletStatus.Pause
+	22, // 4: frostfed.v1.WalletStatus.unknown_spends:type_name -> frostfed.v1.WalletStatus.UnknownSpend
 	3,  // 5: frostfed.v1.WalletStatus.address_quota:type_name -> frostfed.v1.AddressQuota
-	24, // 6: frostfed.v1.WalletStatus.treasury_keys:type_name -> frostfed.v1.WalletStatus.TreasuryKey
-	25, // 7: frostfed.v1.ReceivingAddress.member:type_name -> frostfed.v1.MemberRef
+	23, // 6: frostfed.v1.WalletStatus.treasury_keys:type_name -> frostfed.v1.WalletStatus.TreasuryKey
+	24, // 7: frostfed.v1.ReceivingAddress.member:type_name -> frostfed.v1.MemberRef
 	5,  // 8: frostfed.v1.CreateReceivingAddressRequest.receiving_address:type_name -> frostfed.v1.ReceivingAddress
 	5,  // 9: frostfed.v1.ListReceivingAddressesResponse.receiving_addresses:type_name -> frostfed.v1.ReceivingAddress
 	6,  // 10: frostfed.v1.ListUtxosResponse.utxos:type_name -> frostfed.v1.Utxo
-	25, // 11: frostfed.v1.WalletStatus.Pause.member:type_name -> frostfed.v1.MemberRef
+	24, // 11: frostfed.v1.WalletStatus.Pause.member:type_name -> frostfed.v1.MemberRef
 	12, // [12:12] is the sub-list for method output_type
 	12, // [12:12] is the sub-list for method input_type
 	12, // [12:12] is the sub-list for extension type_name
@@ -1899,7 +1850,7 @@ func file_frostfed_v1_wallet_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_wallet_proto_rawDesc), len(file_frostfed_v1_wallet_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   24,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

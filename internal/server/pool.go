@@ -103,18 +103,6 @@ func (r roster) poolUTXO(u hub.UTXO) *pb.PoolUtxo {
 
 func rewardName(op wire.OutPoint) string { return rewardCollection + op.String() }
 
-func (s *service) GetReward(ctx context.Context, request *pb.GetRewardRequest) (*pb.Reward, error) {
-	r, err := s.moneyRoster(ctx)
-	if err != nil {
-		return nil, err
-	}
-	reward, err := s.reward(ctx, request.GetName())
-	if err != nil {
-		return nil, err
-	}
-	return r.reward(reward), nil
-}
-
 func (s *service) reward(ctx context.Context, name string) (member.Reward, error) {
 	op, err := outPointID(rewardCollection, name)
 	if err != nil {

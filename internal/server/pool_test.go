@@ -36,7 +36,6 @@ func (b *bank) testPool(t *testing.T) {
 	refuseInvalid(t, b.one.CorrectReward, correct())
 	refuseInvalid(t, b.one.CorrectReward, correct(&pb.TableRow{Miner: "ben", AmountSat: 1}))
 	refuseInvalid(t, b.one.CorrectReward, correct(&pb.TableRow{AmountSat: 40_000_000}))
-	refuseNotFound(t, b.one.GetReward, &pb.GetRewardRequest{Name: "rewards/" + wire.OutPoint{}.String()})
 	refuseNotFound(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: "rewards/" + wire.OutPoint{}.String()})
 	weighed := call(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: reward.Name, Mismatched: true}).TableRows
 	atBoth(t, b, frostfedv1connect.MemberServiceClient.CorrectReward, correct(weighed...))
@@ -51,7 +50,8 @@ func (b *bank) testPool(t *testing.T) {
 		b.catchUp(t, name)
 		b.catchUp(t, name) // the first probe can be in a command that was signed before the withdrawal
 	}
-	if got := call(t, b.one.GetReward, &pb.GetRewardRequest{Name: reward.Name}); !got.Decided || got.Revision != 1 {
+	got := call(t, b.one.ListRewards, &pb.ListRewardsRequest{Filter: "block_hash = " + block.String()}).Rewards[0]
+	if !got.Decided || got.Revision != 1 {
 		t.Fatalf("the reward = {%v}, want its first table", got)
 	}
 	atBoth(t, b, frostfedv1connect.MemberServiceClient.CorrectReward, correct(

@@ -139,27 +139,6 @@ func (s *service) CreateReceivingAddress(
 	return r.receivingAddress(address), nil
 }
 
-func (s *service) GetReceivingAddress(
-	ctx context.Context, request *pb.GetReceivingAddressRequest,
-) (*pb.ReceivingAddress, error) {
-	index, err := numberID(addressCollection, request.GetName(), 31)
-	if err != nil {
-		return nil, err
-	}
-	r, err := s.moneyRoster(ctx)
-	if err != nil {
-		return nil, err
-	}
-	found, err := s.member.Wallet().Addresses(ctx, uint32(index), 1)
-	if err != nil {
-		return nil, err
-	}
-	if len(found.Items) == 0 { // the indexes have no gaps
-		return nil, fmt.Errorf("%s: %w", request.GetName(), errNotFound)
-	}
-	return r.receivingAddress(found.Items[0]), nil
-}
-
 func (s *service) ListReceivingAddresses(
 	ctx context.Context, request *pb.ListReceivingAddressesRequest,
 ) (*pb.ListReceivingAddressesResponse, error) {

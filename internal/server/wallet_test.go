@@ -33,9 +33,9 @@ func (b *bank) testAddresses(t *testing.T) {
 	refuseInvalid(t, b.one.CreateReceivingAddress, reserve(strings.Repeat("x", 65), ""))
 	refuseInvalid(t, b.one.CreateReceivingAddress, reserve("", strings.Repeat("x", 129)))
 	other := call(t, b.two.CreateReceivingAddress, reserve("invoice 1", ""))
-	wantEqual(t, "the address at member2", call(t, b.two.GetReceivingAddress,
-		&pb.GetReceivingAddressRequest{Name: a.Name}), a)
-	refuseNotFound(t, b.two.GetReceivingAddress, &pb.GetReceivingAddressRequest{Name: "receivingAddresses/2"})
+	wantEqual(t, "the address at member2", call(t, b.two.ListReceivingAddresses,
+		&pb.ListReceivingAddressesRequest{Filter: "address = " + a.Address}),
+		&pb.ListReceivingAddressesResponse{ReceivingAddresses: []*pb.ReceivingAddress{a}})
 
 	deposit := b.Send(a.Address, 5_000_000)
 	b.Mine(1)

@@ -111,9 +111,6 @@ const (
 	// MemberServiceCreateReceivingAddressProcedure is the fully-qualified name of the MemberService's
 	// CreateReceivingAddress RPC.
 	MemberServiceCreateReceivingAddressProcedure = "/frostfed.v1.MemberService/CreateReceivingAddress"
-	// MemberServiceGetReceivingAddressProcedure is the fully-qualified name of the MemberService's
-	// GetReceivingAddress RPC.
-	MemberServiceGetReceivingAddressProcedure = "/frostfed.v1.MemberService/GetReceivingAddress"
 	// MemberServiceListReceivingAddressesProcedure is the fully-qualified name of the MemberService's
 	// ListReceivingAddresses RPC.
 	MemberServiceListReceivingAddressesProcedure = "/frostfed.v1.MemberService/ListReceivingAddresses"
@@ -186,8 +183,6 @@ const (
 	// MemberServiceListPoolUtxosProcedure is the fully-qualified name of the MemberService's
 	// ListPoolUtxos RPC.
 	MemberServiceListPoolUtxosProcedure = "/frostfed.v1.MemberService/ListPoolUtxos"
-	// MemberServiceGetRewardProcedure is the fully-qualified name of the MemberService's GetReward RPC.
-	MemberServiceGetRewardProcedure = "/frostfed.v1.MemberService/GetReward"
 	// MemberServiceListRewardsProcedure is the fully-qualified name of the MemberService's ListRewards
 	// RPC.
 	MemberServiceListRewardsProcedure = "/frostfed.v1.MemberService/ListRewards"
@@ -280,8 +275,6 @@ type MemberServiceClient interface {
 	// Reserves a receiving address of the treasury, and returns when the reservation is committed to the log. It needs no
 	// approval.
 	CreateReceivingAddress(context.Context, *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error)
-	// Returns a receiving address of any member.
-	GetReceivingAddress(context.Context, *v1.GetReceivingAddressRequest) (*v1.ReceivingAddress, error)
 	// Lists the receiving addresses of all members, ordered by index.
 	ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error)
 	// Lists the UTXOs of an account, ordered by outpoint.
@@ -350,8 +343,6 @@ type MemberServiceClient interface {
 	GetMiner(context.Context, *v1.GetMinerRequest) (*v1.Miner, error)
 	// Lists the UTXOs of the pool, ordered by name.
 	ListPoolUtxos(context.Context, *v1.ListPoolUtxosRequest) (*v1.ListPoolUtxosResponse, error)
-	// Returns a mining reward whose table (its division among miners) can still change.
-	GetReward(context.Context, *v1.GetRewardRequest) (*v1.Reward, error)
 	// Lists the mining rewards whose tables (their division among miners) can still change, ordered by name.
 	ListRewards(context.Context, *v1.ListRewardsRequest) (*v1.ListRewardsResponse, error)
 	// Lists the miners and amounts of a UTXO, a reward or a payday (the daily payment to miners), ordered by account_id.
@@ -570,13 +561,6 @@ func NewMemberServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithSchema(memberServiceMethods.ByName("CreateReceivingAddress")),
 			connect.WithClientOptions(opts...),
 		),
-		getReceivingAddress: connect.NewClient[v1.GetReceivingAddressRequest, v1.ReceivingAddress](
-			httpClient,
-			baseURL+MemberServiceGetReceivingAddressProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("GetReceivingAddress")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
 		listReceivingAddresses: connect.NewClient[v1.ListReceivingAddressesRequest, v1.ListReceivingAddressesResponse](
 			httpClient,
 			baseURL+MemberServiceListReceivingAddressesProcedure,
@@ -759,13 +743,6 @@ func NewMemberServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
-		getReward: connect.NewClient[v1.GetRewardRequest, v1.Reward](
-			httpClient,
-			baseURL+MemberServiceGetRewardProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("GetReward")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
 		listRewards: connect.NewClient[v1.ListRewardsRequest, v1.ListRewardsResponse](
 			httpClient,
 			baseURL+MemberServiceListRewardsProcedure,
@@ -827,7 +804,6 @@ type memberServiceClient struct {
 	getBalance             *connect.Client[v1.GetBalanceRequest, v1.Balance]
 	getWalletStatus        *connect.Client[v1.GetWalletStatusRequest, v1.WalletStatus]
 	createReceivingAddress *connect.Client[v1.CreateReceivingAddressRequest, v1.ReceivingAddress]
-	getReceivingAddress    *connect.Client[v1.GetReceivingAddressRequest, v1.ReceivingAddress]
 	listReceivingAddresses *connect.Client[v1.ListReceivingAddressesRequest, v1.ListReceivingAddressesResponse]
 	listUtxos              *connect.Client[v1.ListUtxosRequest, v1.ListUtxosResponse]
 	listLedgerEntries      *connect.Client[v1.ListLedgerEntriesRequest, v1.ListLedgerEntriesResponse]
@@ -854,7 +830,6 @@ type memberServiceClient struct {
 	getPool                *connect.Client[v1.GetPoolRequest, v1.Pool]
 	getMiner               *connect.Client[v1.GetMinerRequest, v1.Miner]
 	listPoolUtxos          *connect.Client[v1.ListPoolUtxosRequest, v1.ListPoolUtxosResponse]
-	getReward              *connect.Client[v1.GetRewardRequest, v1.Reward]
 	listRewards            *connect.Client[v1.ListRewardsRequest, v1.ListRewardsResponse]
 	listTableRows          *connect.Client[v1.ListTableRowsRequest, v1.ListTableRowsResponse]
 	correctReward          *connect.Client[v1.CorrectRewardRequest, v1.Reward]
@@ -1109,15 +1084,6 @@ func (c *memberServiceClient) CreateReceivingAddress(ctx context.Context, req *v
 	return nil, err
 }
 
-// GetReceivingAddress calls frostfed.v1.MemberService.GetReceivingAddress.
-func (c *memberServiceClient) GetReceivingAddress(ctx context.Context, req *v1.GetReceivingAddressRequest) (*v1.ReceivingAddress, error) {
-	response, err := c.getReceivingAddress.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
 // ListReceivingAddresses calls frostfed.v1.MemberService.ListReceivingAddresses.
 func (c *memberServiceClient) ListReceivingAddresses(ctx context.Context, req *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error) {
 	response, err := c.listReceivingAddresses.CallUnary(ctx, connect.NewRequest(req))
@@ -1348,15 +1314,6 @@ func (c *memberServiceClient) ListPoolUtxos(ctx context.Context, req *v1.ListPoo
 	return nil, err
 }
 
-// GetReward calls frostfed.v1.MemberService.GetReward.
-func (c *memberServiceClient) GetReward(ctx context.Context, req *v1.GetRewardRequest) (*v1.Reward, error) {
-	response, err := c.getReward.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
 // ListRewards calls frostfed.v1.MemberService.ListRewards.
 func (c *memberServiceClient) ListRewards(ctx context.Context, req *v1.ListRewardsRequest) (*v1.ListRewardsResponse, error) {
 	response, err := c.listRewards.CallUnary(ctx, connect.NewRequest(req))
@@ -1471,8 +1428,6 @@ type MemberServiceHandler interface {
 	// Reserves a receiving address of the treasury, and returns when the reservation is committed to the log. It needs no
 	// approval.
 	CreateReceivingAddress(context.Context, *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error)
-	// Returns a receiving address of any member.
-	GetReceivingAddress(context.Context, *v1.GetReceivingAddressRequest) (*v1.ReceivingAddress, error)
 	// Lists the receiving addresses of all members, ordered by index.
 	ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error)
 	// Lists the UTXOs of an account, ordered by outpoint.
@@ -1541,8 +1496,6 @@ type MemberServiceHandler interface {
 	GetMiner(context.Context, *v1.GetMinerRequest) (*v1.Miner, error)
 	// Lists the UTXOs of the pool, ordered by name.
 	ListPoolUtxos(context.Context, *v1.ListPoolUtxosRequest) (*v1.ListPoolUtxosResponse, error)
-	// Returns a mining reward whose table (its division among miners) can still change.
-	GetReward(context.Context, *v1.GetRewardRequest) (*v1.Reward, error)
 	// Lists the mining rewards whose tables (their division among miners) can still change, ordered by name.
 	ListRewards(context.Context, *v1.ListRewardsRequest) (*v1.ListRewardsResponse, error)
 	// Lists the miners and amounts of a UTXO, a reward or a payday (the daily payment to miners), ordered by account_id.
@@ -1757,13 +1710,6 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 		connect.WithSchema(memberServiceMethods.ByName("CreateReceivingAddress")),
 		connect.WithHandlerOptions(opts...),
 	)
-	memberServiceGetReceivingAddressHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceGetReceivingAddressProcedure,
-		svc.GetReceivingAddress,
-		connect.WithSchema(memberServiceMethods.ByName("GetReceivingAddress")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
 	memberServiceListReceivingAddressesHandler := connect.NewUnaryHandlerSimple(
 		MemberServiceListReceivingAddressesProcedure,
 		svc.ListReceivingAddresses,
@@ -1946,13 +1892,6 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
-	memberServiceGetRewardHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceGetRewardProcedure,
-		svc.GetReward,
-		connect.WithSchema(memberServiceMethods.ByName("GetReward")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
 	memberServiceListRewardsHandler := connect.NewUnaryHandlerSimple(
 		MemberServiceListRewardsProcedure,
 		svc.ListRewards,
@@ -2039,8 +1978,6 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 			memberServiceGetWalletStatusHandler.ServeHTTP(w, r)
 		case MemberServiceCreateReceivingAddressProcedure:
 			memberServiceCreateReceivingAddressHandler.ServeHTTP(w, r)
-		case MemberServiceGetReceivingAddressProcedure:
-			memberServiceGetReceivingAddressHandler.ServeHTTP(w, r)
 		case MemberServiceListReceivingAddressesProcedure:
 			memberServiceListReceivingAddressesHandler.ServeHTTP(w, r)
 		case MemberServiceListUtxosProcedure:
@@ -2093,8 +2030,6 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 			memberServiceGetMinerHandler.ServeHTTP(w, r)
 		case MemberServiceListPoolUtxosProcedure:
 			memberServiceListPoolUtxosHandler.ServeHTTP(w, r)
-		case MemberServiceGetRewardProcedure:
-			memberServiceGetRewardHandler.ServeHTTP(w, r)
 		case MemberServiceListRewardsProcedure:
 			memberServiceListRewardsHandler.ServeHTTP(w, r)
 		case MemberServiceListTableRowsProcedure:
@@ -2224,10 +2159,6 @@ func (UnimplementedMemberServiceHandler) CreateReceivingAddress(context.Context,
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.CreateReceivingAddress is not implemented"))
 }
 
-func (UnimplementedMemberServiceHandler) GetReceivingAddress(context.Context, *v1.GetReceivingAddressRequest) (*v1.ReceivingAddress, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.GetReceivingAddress is not implemented"))
-}
-
 func (UnimplementedMemberServiceHandler) ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ListReceivingAddresses is not implemented"))
 }
@@ -2330,10 +2261,6 @@ func (UnimplementedMemberServiceHandler) GetMiner(context.Context, *v1.GetMinerR
 
 func (UnimplementedMemberServiceHandler) ListPoolUtxos(context.Context, *v1.ListPoolUtxosRequest) (*v1.ListPoolUtxosResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ListPoolUtxos is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) GetReward(context.Context, *v1.GetRewardRequest) (*v1.Reward, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.GetReward is not implemented"))
 }
 
 func (UnimplementedMemberServiceHandler) ListRewards(context.Context, *v1.ListRewardsRequest) (*v1.ListRewardsResponse, error) {

@@ -42,8 +42,6 @@ var needs = map[string]pb.Right{
 	rpc.MemberServiceGetPayoutProcedure:              read,
 	rpc.MemberServiceGetPoolProcedure:                read,
 	rpc.MemberServiceGetProposalProcedure:            read,
-	rpc.MemberServiceGetReceivingAddressProcedure:    read,
-	rpc.MemberServiceGetRewardProcedure:              read,
 	rpc.MemberServiceGetSigningRequestProcedure:      read,
 	rpc.MemberServiceGetStatusProcedure:              read,
 	rpc.MemberServiceGetTransitionProcedure:          read,
