@@ -14,9 +14,6 @@ import (
 // APIConfig configures the listeners that a member opens in addition to the socket of [Config.ServeAPI]. The zero value
 // opens no further listener. Relative paths are relative to Config.Dir. docs/library/api.md explains tokens and rights.
 type APIConfig struct {
-	// ReadSocket is the path of a second Unix socket, with mode 0660, whose callers can only read.
-	ReadSocket string
-
 	// Listen is a TCP address for callers with a token, such as "127.0.0.1:9472". It uses TLS, unless it is a loopback
 	// address and CertFile is empty. Tokens are created over the socket of ServeAPI.
 	Listen string
@@ -47,7 +44,7 @@ type APIConfig struct {
 
 func (c Config) access() access.Config {
 	return access.Config{
-		Dir: c.Dir, Socket: c.ServeAPI, ReadSocket: c.API.ReadSocket, Listen: c.API.Listen, Page: c.API.Page,
+		Dir: c.Dir, Socket: c.ServeAPI, Listen: c.API.Listen, Page: c.API.Page,
 		Metrics: c.API.Metrics, Hosts: c.API.Hosts, CertFile: c.API.CertFile, KeyFile: c.API.KeyFile,
 		Reload: c.API.Reload, Stop: c.API.Stop, Stopped: ErrClosed, Log: c.Logger,
 	}

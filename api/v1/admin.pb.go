@@ -245,7 +245,7 @@ type AuditEntry struct {
 	Number int64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	// When the call began.
 	CallTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=call_time,json=callTime,proto3" json:"call_time,omitempty"`
-	// The name of a token or a session, "operator socket" or "read socket".
+	// The name of a token or a session, or "operator socket".
 	Caller string `protobuf:"bytes,3,opt,name=caller,proto3" json:"caller,omitempty"`
 	// The name of the call, such as "VoteProposal".
 	Method string `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`

@@ -3,14 +3,15 @@
 // For each block template, the pool asks a member for the federation's address, builds the outputs of the coinbase, and
 // saves the weights that it has used. The command prints the template's ID and the outputs:
 //
-//	go run ./examples/pool template -socket ~/.frostfed/read.sock -value 312500000 shares.csv
+//	go run ./examples/pool template -socket ~/.frostfed/api.sock -value 312500000 shares.csv
+//
+// That socket has all rights. A real pool calls the member's api.listen with a token that can only read.
 //
 // When a miner has found a block with that template, the pool publishes the saved weights under the block's hash:
 //
 //	go run ./examples/pool found TEMPLATE BLOCK
 //
-// A member with pool.source = "file" reads them from the folder. A member on another machine uses pool.source = "http"
-// and pool.url = "http://HOST:46884/weights/{block}":
+// The members fetch them with pool.source = "http" and pool.url = "http://HOST:46884/weights/{block}":
 //
 //	go run ./examples/pool serve -listen 127.0.0.1:46884
 //
@@ -44,8 +45,8 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	}
 	var rule payoutRule
 	flags := flag.NewFlagSet(args[0], flag.ContinueOnError)
-	dir := flags.String("folder", "weights", "folder for the weights: pool.folder in the member's config.toml")
-	socket := flags.String("socket", "", "template: absolute path of the member's read.sock")
+	dir := flags.String("folder", "weights", "folder for the weights")
+	socket := flags.String("socket", "", "template: absolute path of the member's api.sock")
 	value := flags.Uint64("value", 0, "template: satoshis that the next coinbase pays")
 	flags.IntVar(&rule.outputs, "outputs", 13, "template: number of outputs that the coinbase has room for")
 	flags.StringVar(&rule.feeAddress, "fee-address", "", "template: address of the pool's own fee")

@@ -49,19 +49,15 @@ func toWire(t *testing.T, outputs []output) (txOuts []*wire.TxOut) {
 	return txOuts
 }
 
-// One member reads the folder and the other asks the server. Both must vote, so both must get the same weights.
 func TestTheFederationCreditsTheMinersThatTheCoinbaseLeavesOut(t *testing.T) {
 	folder, shares := t.TempDir(), filepath.Join(t.TempDir(), "shares.csv")
 	server := httptest.NewServer(weightsFolder(folder).handler())
 	defer server.Close()
-	byFile, err := poolnode.Folder(folder)
-	must(t, err)
 	byHTTP, err := poolnode.HTTP(server.URL + "/weights/{block}")
 	must(t, err)
-	sources := map[string]poolnode.Source{"member1": byFile, "member2": byHTTP}
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithPool(hub.DefaultParams()),
-		frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
-			cfg.ServeAPI, cfg.Pool.Shares = true, sources[name]
+		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
+			cfg.ServeAPI, cfg.Pool.Shares = true, byHTTP
 		}))
 	_, err = c.Member("member1").PoolAddress(t.Context()) // waits for the first address
 	must(t, err)
@@ -123,7 +119,9 @@ func TestWeightsThatNoLongerFollowThePoolsRuleAreRefused(t *testing.T) {
 		id, err := folder.save(answer{Version: 1, Weights: stated})
 		must(t, err)
 		must(t, folder.publish(id, block.String()))
-		source, err := poolnode.Folder(string(folder))
+		server := httptest.NewServer(folder.handler())
+		t.Cleanup(server.Close)
+		source, err := poolnode.HTTP(server.URL + "/weights/{block}")
 		must(t, err)
 		shares, err := source(t.Context(), block)
 		must(t, err)

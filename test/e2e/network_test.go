@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -115,9 +114,10 @@ func TestMembersOnALinePayThroughEachOther(t *testing.T) {
 	f := newFederation(t)
 	names := []string{"alice", "bob", "carol", "dave"}
 	f.add(names...)
+	sparse := daemons.BuildSparse(t)
 	for i, m := range f.Members {
-		neighbours := slices.Concat(names[max(i-1, 0):i], names[i+1:min(i+2, len(names))])
-		m.Configure("neighbours", "['"+strings.Join(neighbours, "', '")+"']")
+		m.SetNeighbours(slices.Concat(names[max(i-1, 0):i], names[i+1:min(i+2, len(names))]))
+		f.Members[i] = m.Using(sparse)
 	}
 	f.launch(1)
 	f.Pay("over-three-hops")

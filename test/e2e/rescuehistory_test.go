@@ -4,8 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
+	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"slices"
 	"strconv"
@@ -45,12 +45,16 @@ func (d *drill) member(name string) *daemons.Member {
 	return d.Members[slices.IndexFunc(d.Members, func(m *daemons.Member) bool { return m.Name == name })]
 }
 
-// enrol makes the data folder of a further node, which reads the pool's weights from the drill's folder.
+// enrol makes the data folder of a further node, which gets the pool's weights from a server of its own.
 func (d *drill) enrol(name string) *daemons.Member {
 	d.add(name)
 	m := d.member(name)
-	m.Configure("source", `"file"`)
-	m.Configure("folder", strconv.Quote(d.dir))
+	poolNode := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"version": 1, "weights": {%q: 1}}`, daemons.Payee("miner"))
+	}))
+	d.t.Cleanup(poolNode.Close)
+	m.Configure("pool.source", `"http"`)
+	m.Configure("pool.url", strconv.Quote(poolNode.URL+"/{block}"))
 	return m
 }
 
@@ -162,11 +166,7 @@ func (d *drill) isSettled() bool {
 
 // findBlock mines a block for the pool, and waits until the members have agreed on its owners.
 func (d *drill) findBlock() {
-	hash := d.reward(d.address("pool", "address"))
-	weights := d.write(hash+".tmp", fmt.Sprintf("address,weight\n%s,1\n", daemons.Payee("miner")))
-	if err := os.Rename(weights, filepath.Join(d.dir, hash+".csv")); err != nil {
-		d.t.Fatal(err)
-	}
+	d.reward(d.address("pool", "address"))
 	d.Mine(1)
 	d.Members[0].Await(`^undecided +0\.00000000 BTC`, "pool", "status")
 }

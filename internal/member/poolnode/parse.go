@@ -2,7 +2,6 @@ package poolnode
 
 import (
 	"bytes"
-	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,7 +16,6 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/pool"
 )
 
 // maxAnswer bounds an answer in bytes. It leaves room for 2,000,000 miners, which is a member's default limit.
@@ -26,7 +24,7 @@ const maxAnswer = 200 << 20
 // maxRows bounds the memory that an answer of many short rows can take.
 const maxRows = 4_000_000
 
-// Parse reads how a pool divides a block: JSON if the first character is {, and otherwise CSV.
+// Parse reads how a pool divides a block, in JSON:
 //
 //	{"version": 1, "block": "00000000000000000001a3…",
 //	 "fees": [{"address": "bc1q…", "sat": 3146000}],
@@ -36,19 +34,39 @@ const maxRows = 4_000_000
 // A pool with rules of its own gives credits instead of weights and fees; see [pool.Shares]. Miners are named as
 // [pool.ParseAccount] reads them, so every name is accepted.
 //
-// CSV has the header address,weight. The last row needs a line end too, or else a file that is still being written
-// could pass for a complete file.
-//
 // An unknown field, a name that appears twice and a sum of 2^63 or more are errors. Each error has a hint.
 func Parse(data []byte) (Answer, error) {
 	if len(data) > maxAnswer {
 		return Answer{}, tooLarge()
 	}
-	data = bytes.TrimPrefix(data, []byte("\ufeff")) // spreadsheets begin files with a byte order mark
-	if bytes.HasPrefix(bytes.TrimLeft(data, " \t\r\n"), []byte("{")) {
-		return parseJSON(data)
+	data = bytes.TrimPrefix(data, []byte("\ufeff")) // some tools begin files with a byte order mark
+	r := &jsonReader{data: data, dec: json.NewDecoder(bytes.NewReader(data))}
+	r.dec.UseNumber() // a float64 cannot hold every weight
+	var answer Answer
+	version := uint64(0)
+	r.object(map[string]func(){
+		"version": func() { version = r.number() },
+		"block":   func() { answer.Block = r.hash() },
+		"fees":    func() { answer.Fees = r.fees() },
+		"weights": func() { answer.Weights = r.table() },
+		"credits": func() { answer.Credits = r.table() },
+	})
+	if _, err := r.dec.Token(); r.err == nil && !errors.Is(err, io.EOF) {
+		r.fail(hint.New("text after the closing brace", "print one JSON object and nothing else"))
 	}
-	return parseCSV(data)
+	switch {
+	case r.err != nil:
+		return Answer{}, r.err
+	case version != 1:
+		return Answer{}, hint.New("the version of the pool's answer is missing or unknown",
+			`add "version": 1, or update frostfed`)
+	case (answer.Weights == nil) == (answer.Credits == nil):
+		return Answer{}, hint.New("the pool's answer must have weights or credits, and not both",
+			"give weights, or credits if the pool has its own rules")
+	case answer.Credits != nil && answer.Fees != nil:
+		return Answer{}, hint.New("the pool's answer has both credits and fees", "remove the fees")
+	}
+	return answer, nil
 }
 
 func tooLarge() error {
@@ -100,87 +118,12 @@ func parseNumber(s string) (uint64, error) {
 	return n, nil
 }
 
-func parseCSV(data []byte) (Answer, error) {
-	const usage = `write the header "address,weight", then a row for each miner`
-	r := csv.NewReader(bytes.NewReader(data))
-	r.FieldsPerRecord = -1
-	t := &table{rows: map[string]uint64{}}
-	for header := true; ; header = false {
-		row, err := r.Read()
-		if errors.Is(err, io.EOF) && !header {
-			break
-		}
-		var bad *csv.ParseError
-		if errors.As(err, &bad) {
-			return Answer{}, hint.Add(fmt.Errorf("line %d: %w", bad.Line, bad.Err), usage)
-		}
-		if err != nil {
-			return Answer{}, hint.New("the pool's answer is empty", usage)
-		}
-		line, _ := r.FieldPos(0)
-		for len(row) > 2 && strings.TrimSpace(row[len(row)-1]) == "" { // spreadsheets write empty cells
-			row = row[:len(row)-1]
-		}
-		if len(row) != 2 {
-			return Answer{}, hint.Add(fmt.Errorf("line %d: %w", line, csv.ErrFieldCount), usage)
-		}
-		if !header && strings.TrimSpace(row[0]+row[1]) == "" { // and empty rows
-			continue
-		}
-		address, weight := strings.TrimSpace(row[0]), strings.TrimSpace(row[1])
-		if !header {
-			err = t.add(address, weight)
-		} else if address != "address" || weight != "weight" {
-			err = hint.Add(fmt.Errorf("the header is %q", clip(address+","+weight)), usage)
-		}
-		if err != nil {
-			return Answer{}, fmt.Errorf("line %d: %w", line, err)
-		}
-	}
-	if !bytes.HasSuffix(data, []byte("\n")) {
-		return Answer{}, hint.New("the last row has no line end",
-			"check that the file is complete, then add a line end")
-	}
-	weights, err := t.done()
-	return Answer{Shares: pool.Shares{Weights: weights}}, err
-}
-
 // A jsonReader reads tokens one by one, because decoding into a map silently takes the last of two equal keys and
 // gives no line numbers. After the first error it reads nothing more.
 type jsonReader struct {
 	data []byte
 	dec  *json.Decoder
 	err  error
-}
-
-func parseJSON(data []byte) (Answer, error) {
-	r := &jsonReader{data: data, dec: json.NewDecoder(bytes.NewReader(data))}
-	r.dec.UseNumber() // a float64 cannot hold every weight
-	var answer Answer
-	version := uint64(0)
-	r.object(map[string]func(){
-		"version": func() { version = r.number() },
-		"block":   func() { answer.Block = r.hash() },
-		"fees":    func() { answer.Fees = r.fees() },
-		"weights": func() { answer.Weights = r.table() },
-		"credits": func() { answer.Credits = r.table() },
-	})
-	if _, err := r.dec.Token(); r.err == nil && !errors.Is(err, io.EOF) {
-		r.fail(hint.New("text after the closing brace", "print one JSON object and nothing else"))
-	}
-	switch {
-	case r.err != nil:
-		return Answer{}, r.err
-	case version != 1:
-		return Answer{}, hint.New("the version of the pool's answer is missing or unknown",
-			`add "version": 1, or update frostfed`)
-	case (answer.Weights == nil) == (answer.Credits == nil):
-		return Answer{}, hint.New("the pool's answer must have weights or credits, and not both",
-			"give weights, or credits if the pool has its own rules")
-	case answer.Credits != nil && answer.Fees != nil:
-		return Answer{}, hint.New("the pool's answer has both credits and fees", "remove the fees")
-	}
-	return answer, nil
 }
 
 // fail keeps the first error, with the line where reading stopped.

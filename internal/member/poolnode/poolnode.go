@@ -1,5 +1,5 @@
-// Package poolnode asks a member's own pool node how the reward of a block is divided: by running a program, by reading
-// a file, or by an HTTP request. All three give the format that [Parse] reads.
+// Package poolnode asks a member's own pool node how the reward of a block is divided: by running a program, or by an
+// HTTP request. Both give the format that [Parse] reads.
 //
 // The pool states its own weights. This package copies no pool's consensus rules, because a copy gives wrong amounts
 // without an error when the pool changes a rule. The member checks every answer against the block's coinbase.

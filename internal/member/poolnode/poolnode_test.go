@@ -83,20 +83,6 @@ func TestTheOutputOfACommandIsBounded(t *testing.T) {
 	}
 }
 
-func TestAFolderDistinguishesAMissingFileFromABrokenFile(t *testing.T) {
-	dir := t.TempDir()
-	source, err := Folder(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	name := filepath.Join(dir, block.String())
-	wantError(t.Context(), t, source, true, "has no file")
-	write(t, name+".csv", "address,weight\nbc1qa,7")
-	wantError(t.Context(), t, source, false, ".csv: the last row has no line end")
-	write(t, name+".json", answer)
-	wantAnswer(t, source)
-}
-
 func TestHTTPAsksForTheBlockAndKeepsTheKeyOutOfErrors(t *testing.T) {
 	const key = "secret-key"
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -134,22 +120,18 @@ func TestHTTPAsksForTheBlockAndKeepsTheKeyOutOfErrors(t *testing.T) {
 }
 
 func TestUnusableSettingsAreRefusedWithAHint(t *testing.T) {
-	for _, c := range []struct {
-		open    func(string) (Source, error)
-		setting string
-	}{
-		{Folder, "/nowhere"}, {HTTP, "127.0.0.1:46884/{block}"},
-		{HTTP, "http://127.0.0.1/weights"}, {HTTP, "http://me:secret@127.0.0.1/{block}"},
+	for _, url := range []string{
+		"127.0.0.1:46884/{block}", "http://127.0.0.1/weights", "http://me:secret@127.0.0.1/{block}",
 	} {
-		if _, err := c.open(c.setting); hint.Of(err) == "" || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%q: error = %v, want an error with a hint and without the password", c.setting, err)
+		if _, err := HTTP(url); hint.Of(err) == "" || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%q: error = %v, want an error with a hint and without the password", url, err)
 		}
 	}
 }
 
 func TestEveryNameOfAMinerIsAccepted(t *testing.T) {
 	long := strings.Repeat("x", 500)
-	got, err := Parse([]byte("\ufeffaddress,weight,\r\nbc1qa, 3,,\r\n,,\r\n,4\r\n" + long + ",5\r\n"))
+	got, err := Parse([]byte("\ufeff" + `{"version": 1, "weights": {"bc1qa": 3, "": 4, "` + long + `": 5}}`))
 	if want := map[string]uint64{"bc1qa": 3, "": 4, long: 5}; err != nil || !maps.Equal(got.Weights, want) {
 		t.Errorf("weights = %v, %v; want %v", got.Weights, err, want)
 	}
@@ -157,15 +139,11 @@ func TestEveryNameOfAMinerIsAccepted(t *testing.T) {
 
 func TestErrorsInAnAnswerNameTheLineAndTheRemedy(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
-		{"", "empty"},
-		{"bc1qa,3\n", `line 1: the header is "bc1qa,3"`},
-		{"address,weight\n", "no miner has a weight"},
-		{"address,weight\nbc1qa,3", "no line end"},
-		{"address,weight\nbc1qa,3\nbc1qa,4\n", `line 3: "bc1qa" appears twice`},
-		{"address,weight\nbc1qa,3,4\n", "line 2: wrong number of fields"},
-		{"address,weight\nbc1qa,-3\n", `line 2: "-3" is not a whole number`},
-		{"address,weight\na,9223372036854775807\nb,1\n", "line 3: the sum is 2^63 or more"},
-		{"address,weight\na,9223372036854775808\n", "line 2: 9223372036854775808 is 2^63 or more"},
+		{"", "not JSON"},
+		{"address,weight\nbc1qa,3\n", "line 1: not JSON"},
+		{`{"version": 1, "weights": {"a": -3}}`, `"-3" is not a whole number`},
+		{`{"version": 1, "weights": {"a": 9223372036854775807, "b": 1}}`, "the sum is 2^63 or more"},
+		{`{"version": 1, "weights": {"a": 9223372036854775808}}`, "9223372036854775808 is 2^63 or more"},
 		{"{\"version\": 1,\n \"weight\": {}}", `line 2: unknown or repeated field "weight"`},
 		{`{"version": 1, "weights": {"a": 1}, "weights": {"b": 1}}`, `unknown or repeated field "weights"`},
 		{"{\"version\": 1, \"weights\": {\"a\": 1,\n\"a\": 1}}", `line 2: "a" appears twice`},
@@ -191,7 +169,6 @@ func TestErrorsInAnAnswerNameTheLineAndTheRemedy(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	f.Add([]byte(answer))
 	f.Add([]byte(`{"version":1,"block":"` + block.String() + `","credits":{"a":"1"}}`))
-	f.Add([]byte("address,weight\nbc1qa,3\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var w Answer
 		var err error

@@ -70,7 +70,7 @@ func startTarget(t *testing.T, page, secure bool) *target {
 	wantOK(t, "opening the files", f.open(handlers))
 	_, token, err := f.tokens.create("reader", read, nil, time.Hour)
 	wantOK(t, "creating a token", err)
-	server := f.budgeted("api", f.tokenEntrance())
+	server := f.budgeted("api")
 	if page {
 		server = f.pageServer()
 	}

@@ -38,9 +38,6 @@ func (s *Server) operatorEntrance() entrance {
 	}}
 }
 
-// readerEntrance lets all callers read, whatever token they send.
-var readerEntrance = entrance{checkSocketHost, func(*http.Request) (*grant, error) { return readerGrant, nil }}
-
 // tokenEntrance is for TCP listeners.
 func (s *Server) tokenEntrance() entrance {
 	return entrance{func(host string) error {

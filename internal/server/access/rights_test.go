@@ -97,13 +97,9 @@ func TestOverridesAndSigningKeysNeedTheirOwnRights(t *testing.T) {
 	}
 }
 
-func TestSocketsGiveTheirOwnRights(t *testing.T) {
+func TestATokenLowersTheRightOfTheSocket(t *testing.T) {
 	f := start(t)
 	vote := func(c *client.Client) error { return errorOf(c.VoteProposal(t.Context(), new(pb.VoteProposalRequest))) }
-	reader := f.dial(client.Target{Address: f.cfg.path("read.sock"), Token: f.token("root", admin)})
-	wantOK(t, "reading on the read socket", status(t, reader))
-	wantRefusal(t, "a vote on the read socket, with a token", vote(reader), rightMissing, "approve")
-
 	wantOK(t, "a vote on the operator's socket", vote(f.operator))
 	socket := f.cfg.path(client.SocketName)
 	lowered := f.dial(client.Target{Address: socket, Token: f.token("shop", propose)})

@@ -43,9 +43,9 @@ type Config struct {
 	Dir    string
 	Socket bool // whether to serve the operator's socket
 
-	ReadSocket, Listen, Page, Metrics string
-	Hosts                             []string
-	CertFile, KeyFile                 string
+	Listen, Page, Metrics string
+	Hosts                 []string
+	CertFile, KeyFile     string
 
 	Reload func(context.Context) (applied, needsRestart []string, err error)
 	Stop   func()
@@ -59,10 +59,6 @@ type Config struct {
 func (c Config) Check() error {
 	// The file of tokens holds only hashes, but a user who can change it can add a token with the right admin.
 	problems := []error{filemode.CheckWriters(c.path(TokenFile)), filemode.CheckPrivate(c.path(KeyFile))}
-	if c.ReadSocket != "" && c.path(c.ReadSocket) == c.path(client.SocketName) {
-		err := fmt.Errorf("the read socket cannot be %s, which has all rights", client.SocketName)
-		problems = append(problems, hint.Add(err, "choose another name, such as read.sock"))
-	}
 	for _, host := range c.Hosts {
 		if host == "" || strings.ContainsAny(host, ":/ *") {
 			problems = append(problems, fmt.Errorf("%q is not a host name, such as member.example.org", host))
@@ -141,21 +137,15 @@ func (s *Server) Start(h Handlers) error {
 			return err
 		}
 	}
-	if !s.cfg.Socket && s.cfg.ReadSocket == "" && s.cfg.Listen == "" {
+	if !s.cfg.Socket && s.cfg.Listen == "" {
 		return nil
 	}
 	err := s.open(h)
 	if err != nil {
 		return err
 	}
-	if s.cfg.ReadSocket != "" {
-		server := s.budgeted("read_socket", readerEntrance)
-		if err := s.serveSocket(server, s.cfg.path(s.cfg.ReadSocket), 0o660); err != nil {
-			return err
-		}
-	}
 	if s.cfg.Listen != "" {
-		server := s.budgeted("api", s.tokenEntrance())
+		server := s.budgeted("api")
 		if s.apiURL, err = s.serveTCP(server, s.cfg.Listen, s.cfg.CertFile != ""); err != nil {
 			return err
 		}
@@ -166,7 +156,7 @@ func (s *Server) Start(h Handlers) error {
 	return s.serveSocket(httpd.Server{
 		Name: "socket", Handler: s.enter(s.operatorEntrance()), HTTP2: true, Trusted: true, Stopped: s.cfg.Stopped,
 		Log: s.cfg.Log,
-	}, s.cfg.path(client.SocketName), 0o600)
+	}, s.cfg.path(client.SocketName))
 }
 
 // open reads the tokens, opens the audit log and assembles the services.
@@ -189,7 +179,7 @@ func (s *Server) open(h Handlers) (err error) {
 // URLs returns where this machine reaches Config.Listen and Config.Metrics. A URL is empty if its listener is off.
 func (s *Server) URLs() (api, metrics string) { return s.apiURL, s.metricsURL }
 
-// Close ends all calls, and removes the sockets. It may be called more than once.
+// Close ends all calls, and removes the socket. It may be called more than once.
 func (s *Server) Close() error {
 	s.cancel()
 	s.wg.Wait()
@@ -200,7 +190,8 @@ func (s *Server) Close() error {
 }
 
 // budgeted returns a server of the API whose callers are not trusted.
-func (s *Server) budgeted(name string, e entrance) httpd.Server {
+func (s *Server) budgeted(name string) httpd.Server {
+	e := s.tokenEntrance()
 	return httpd.Server{
 		Name: name, Handler: s.enter(e), HTTP2: true, Identify: e.budget, Refuse: writeLimit,
 		Stopped: s.cfg.Stopped, Log: s.cfg.Log, Metrics: s.limits,
@@ -230,7 +221,7 @@ func (s *Server) pageURL() (url string, err error) {
 
 // pageServer serves the page's files to everybody, and the API to callers with a token.
 func (s *Server) pageServer() httpd.Server {
-	server := s.budgeted("page", s.tokenEntrance())
+	server := s.budgeted("page")
 	mux := http.NewServeMux()
 	mux.Handle("/"+rpc.MemberServiceName+"/", server.Handler)
 	mux.Handle("/"+rpc.AdminServiceName+"/", server.Handler)

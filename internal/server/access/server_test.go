@@ -20,44 +20,38 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
-func TestDeletedSocketsComeBackWithTheirModes(t *testing.T) {
+func TestDeletedSocketComesBackWithItsMode(t *testing.T) {
 	f := start(t)
-	modes := map[string]fs.FileMode{f.cfg.path(client.SocketName): 0o600, f.cfg.path("read.sock"): 0o660}
-	for path := range modes {
-		wantOK(t, "deleting the socket", os.Remove(path))
-	}
-	for path, want := range modes {
-		c := f.dial(client.Target{Address: path})
-		kit.Eventually(t, path+" answers again", func(context.Context) error { return status(t, c) })
-		if info, err := os.Stat(path); err != nil || info.Mode().Perm() != want {
-			t.Errorf("%s: %v, %v; want the mode %v", path, info, err, want)
-		}
+	path := f.cfg.path(client.SocketName)
+	wantOK(t, "deleting the socket", os.Remove(path))
+	c := f.dial(client.Target{Address: path})
+	kit.Eventually(t, path+" answers again", func(context.Context) error { return status(t, c) })
+	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("%s: %v, %v; want the mode 0600", path, info, err)
 	}
 	wantOK(t, "Close", f.Close())
-	for path := range modes {
-		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("%s after Close: %v, want it gone", path, err)
-		}
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("%s after Close: %v, want it gone", path, err)
 	}
 }
 
 func TestListenReplacesOnlyAStaleSocket(t *testing.T) {
 	dir := shortDir(t)
 	path, file := filepath.Join(dir, "a.sock"), filepath.Join(dir, "file")
-	first, err := listenUnix(path, 0o600)
+	first, err := listenUnix(path)
 	if err := errors.Join(err, os.WriteFile(file, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	for path, want := range map[string]string{
 		path: "another process answers", file: "not a socket", filepath.Join(dir, strings.Repeat("a", 100)): "bytes",
 	} {
-		if _, err := listenUnix(path, 0o600); hint.Of(err) == "" || !strings.Contains(err.Error(), want) {
+		if _, err := listenUnix(path); hint.Of(err) == "" || !strings.Contains(err.Error(), want) {
 			t.Errorf("listening on %s: %v, want %q and a hint", path, err, want)
 		}
 	}
 	first.(*net.UnixListener).SetUnlinkOnClose(false) // as if its process was killed
 	wantOK(t, "Close", first.Close())
-	second, err := listenUnix(path, 0o600)
+	second, err := listenUnix(path)
 	if err != nil {
 		t.Fatalf("listening on a stale socket: %v", err)
 	}
@@ -65,9 +59,9 @@ func TestListenReplacesOnlyAStaleSocket(t *testing.T) {
 }
 
 func TestCheckFindsEachMistake(t *testing.T) {
-	c := Config{Dir: "/d", ReadSocket: "/d/./api.sock", Hosts: []string{"a:1"}, CertFile: "c", Listen: "9472"}
-	if got := hint.Split(c.Check()); len(got) != 4 {
-		t.Errorf("Check finds %v, want 4 problems", got)
+	c := Config{Dir: "/d", Hosts: []string{"a:1"}, CertFile: "c", Listen: "9472"}
+	if got := hint.Split(c.Check()); len(got) != 3 {
+		t.Errorf("Check finds %v, want 3 problems", got)
 	}
 }
 

@@ -23,11 +23,11 @@ const (
 	socketCheckInterval = time.Second
 )
 
-// listenUnix opens a Unix socket with a mode. It replaces a socket that a killed process has left behind.
+// listenUnix opens a Unix socket with mode 0600. It replaces a socket that a killed process has left behind.
 //
 // Nobody else can connect before the mode is set: the data folder has mode 0700, and elsewhere the usual umask denies
 // others the right to write.
-func listenUnix(path string, mode fs.FileMode) (net.Listener, error) {
+func listenUnix(path string) (net.Listener, error) {
 	if len(path) > maxSocketPath {
 		err := fmt.Errorf("the path %s has %d bytes, and a socket allows %d", path, len(path), maxSocketPath)
 		return nil, hint.Add(err, "choose a shorter data folder")
@@ -39,7 +39,7 @@ func listenUnix(path string, mode fs.FileMode) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := os.Chmod(path, mode); err != nil {
+	if err := os.Chmod(path, 0o600); err != nil {
 		return nil, errors.Join(fmt.Errorf("protect the socket: %w", err), listener.Close())
 	}
 	return listener, nil
@@ -69,8 +69,8 @@ func removeStale(path string) error {
 
 // serveSocket serves a Unix socket until Close. If the socket is deleted, for example by a cleaner of temporary files,
 // it creates the socket again.
-func (s *Server) serveSocket(server httpd.Server, path string, mode fs.FileMode) error {
-	listener, err := listenUnix(path, mode)
+func (s *Server) serveSocket(server httpd.Server, path string) error {
+	listener, err := listenUnix(path)
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (s *Server) serveSocket(server httpd.Server, path string, mode fs.FileMode)
 		for s.serveUntilDeleted(server, listener, path) {
 			s.cfg.Log.Warn("the socket was deleted; creating it again", "socket", path)
 			var err error
-			for listener, err = listenUnix(path, mode); err != nil; listener, err = listenUnix(path, mode) {
+			for listener, err = listenUnix(path); err != nil; listener, err = listenUnix(path) {
 				if !repeat.Pause(s.ctx, socketCheckInterval) { // the folder may be missing too
 					return
 				}

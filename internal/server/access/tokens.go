@@ -52,7 +52,6 @@ type grant struct {
 // The grants of callers without a token. No token has a space in its name.
 var (
 	operatorGrant  = &grant{Name: "operator socket", Right: issue}
-	readerGrant    = &grant{Name: "read socket", Right: read}
 	anonymousGrant = &grant{Right: anybody}
 )
 

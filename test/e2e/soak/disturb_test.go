@@ -97,11 +97,11 @@ func (s *soak) restoreBackup() {
 // list of neighbours at its start, so only the smaller group is restarted.
 func (s *soak) partition() {
 	group := s.choose(1 + s.random.IntN(len(s.Members)/2))
-	ids := protocols.Map(group, func(m *daemons.Member) string { return "'" + m.PeerID().String() + "'" })
+	ids := protocols.Map(group, func(m *daemons.Member) string { return m.PeerID().String() })
 	setNeighbours := func(list []string) {
 		for _, m := range group {
 			m.Kill()
-			m.Configure("neighbours", "["+strings.Join(list, ", ")+"]")
+			m.SetNeighbours(list)
 			m.Start()
 		}
 	}

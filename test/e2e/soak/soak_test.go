@@ -93,8 +93,7 @@ func found(t *testing.T) *soak {
 	t.Logf("-seed=%d", *seed)
 	s := &soak{t: t, dir: dir, random: rand.New(rand.NewPCG(*seed, 0))}
 	s.Federation = &daemons.Federation{T: t, Node: kit.NewBitcoind(t)}
-	s.program, _, err = kit.Build(dir)
-	s.check("build the program", err)
+	s.program = daemons.BuildSparse(t)
 	s.StartNode()
 	s.market = newMarket(t, s.Node)
 	for range founders {

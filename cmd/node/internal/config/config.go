@@ -29,7 +29,6 @@ type File struct {
 	LAN           bool     `toml:"lan"`
 	PortMapping   bool     `toml:"port_mapping"`
 	Relay         bool     `toml:"relay"`
-	Neighbours    []string `toml:"neighbours"`
 
 	RecoveryCopy string `toml:"recovery_copy"`
 
@@ -47,12 +46,11 @@ type File struct {
 
 // API says where the API is served, in addition to the socket that has all rights.
 type API struct {
-	ReadSocket string   `toml:"read_socket"`
-	Listen     string   `toml:"listen"`
-	Page       string   `toml:"page"`
-	Hosts      []string `toml:"hosts"`
-	CertFile   string   `toml:"cert_file"`
-	KeyFile    string   `toml:"key_file"`
+	Listen   string   `toml:"listen"`
+	Page     string   `toml:"page"`
+	Hosts    []string `toml:"hosts"`
+	CertFile string   `toml:"cert_file"`
+	KeyFile  string   `toml:"key_file"`
 }
 
 // Chain names this member's Bitcoin node.

@@ -11,7 +11,6 @@ import (
 const (
 	SourceNone    = "none"
 	SourceCommand = "command"
-	SourceFile    = "file"
 	SourceHTTP    = "http"
 )
 
@@ -19,7 +18,6 @@ const (
 type Pool struct {
 	Source      string `toml:"source"`
 	Command     string `toml:"command"`
-	Folder      string `toml:"folder"`
 	URL         string `toml:"url"`
 	MaxAccounts int    `toml:"max_accounts"`
 
@@ -34,7 +32,6 @@ func (p Pool) check() error {
 	isKnown := p.Source == SourceNone
 	for _, s := range []struct{ source, key, value string }{
 		{SourceCommand, "pool.command", p.Command},
-		{SourceFile, "pool.folder", p.Folder},
 		{SourceHTTP, "pool.url", p.URL},
 	} {
 		isChosen := p.Source == s.source
@@ -47,5 +44,5 @@ func (p Pool) check() error {
 	if p.PublicFolder == "" {
 		problems = append(problems, hint.New("pool.public_folder is empty", `name a folder, such as "public"`))
 	}
-	return hint.Join(append(problems, oneOf("pool.source", p.Source, isKnown, "command, file, http or none"))...)
+	return hint.Join(append(problems, oneOf("pool.source", p.Source, isKnown, "command, http or none"))...)
 }

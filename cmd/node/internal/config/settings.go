@@ -39,7 +39,7 @@ var Sections = map[string]string{
 	"api":       "Further listeners for the API. The socket api.sock in the data folder always has all rights.",
 	"chain":     "This member's own Bitcoin node. A federation that holds no bitcoin needs none.",
 	"policy":    `Rules by which this member approves. Amounts carry a unit, as in "0.5btc" or "2000sat".`,
-	"pool":      "For a federation that pays miners. Folders and pool.address_file are relative to the data folder.",
+	"pool":      "For a mining pool. Its public folder and address file are relative to the data folder.",
 }
 
 // Settings lists all keys in the order of the file. Some defaults depend on f.Network.
@@ -76,8 +76,6 @@ func (f *File) Settings() []Setting {
 		setting("port_mapping", &f.PortMapping, false, "Ask the router to forward the port, by UPnP or NAT-PMP."),
 		setting("relay", &f.Relay, true,
 			"If this member is public, relay connections for other members, and within tight limits for non-members."),
-		setting("neighbours", &f.Neighbours, none,
-			"For tests: the only members to connect to, by a founder's name or by peer ID. Empty: all members."),
 		setting("recovery_copy", &f.RecoveryCopy, "",
 			"Absolute path of a file on another disk or machine, where the member keeps a current copy of its",
 			"recovery file. Backups lack the keys that are made after them. Empty: no copy.").
@@ -98,8 +96,6 @@ func (f *File) Settings() []Setting {
 			"is used within a minute."),
 		setting("websocket.key_file", &f.WebSocket.KeyFile, "", "Private key of websocket.cert_file, in PEM."),
 
-		setting("api.read_socket", &f.API.ReadSocket, "read.sock",
-			"Unix socket with mode 0660 that can only read. The path is relative to the data folder. Empty: none."),
 		setting("api.listen", &f.API.Listen, "",
 			"IP address and port for callers with a token, such as 127.0.0.1:9472. It uses TLS unless it is",
 			"a loopback address and api.cert_file is empty. Empty: off.").env("FROSTFED_API_LISTEN"),
@@ -150,12 +146,10 @@ func (f *File) Settings() []Setting {
 			"Seconds that the validator has for an answer, 1 to 600. After a timeout it is asked again."),
 
 		setting("pool.source", &f.Pool.Source, SourceNone,
-			"How this member learns the miners' weights from its own pool node: command, file or http. With none it",
+			"How this member learns the miners' weights from its own pool node: command or http. With none it",
 			"votes only for divisions that its operator submits. At least t members need a source."),
 		setting("pool.command", &f.Pool.Command, "",
 			"For command: a program that gets a block's hash and prints the weights. Exit code 75: not known yet."),
-		setting("pool.folder", &f.Pool.Folder, "",
-			"For file: a folder with the file HASH.json or HASH.csv for each block."),
 		setting("pool.url", &f.Pool.URL, "",
 			"For http: a URL in which {block} stands for a block's hash. Status 404 or 503: not known yet."),
 		setting("pool.max_accounts", &f.Pool.MaxAccounts, 2_000_000,

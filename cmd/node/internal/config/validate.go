@@ -93,10 +93,6 @@ func (f File) checkPaths() error {
 
 func (a API) check() error {
 	var problems []error
-	if filepath.Clean(a.ReadSocket) == "api.sock" {
-		problems = append(problems, hint.New("api.read_socket: api.sock is the socket with all rights",
-			"choose another name, such as read.sock"))
-	}
 	for _, host := range a.Hosts {
 		if host == "" || strings.ContainsAny(host, ":/ *") {
 			problems = append(problems, fmt.Errorf("api.hosts: %q is not a host name, such as pool.example.org", host))

@@ -27,7 +27,6 @@ func Config(dir string, f config.File) frostfed.Config {
 		QUIC:         f.QUIC,
 		PortMapping:  f.PortMapping,
 		NoRelay:      !f.Relay,
-		Neighbours:   f.Neighbours,
 		Proxy:        frostfed.Proxy(f.Proxy),
 		Certificate:  frostfed.Certificate(f.WebSocket),
 
@@ -43,7 +42,7 @@ func Config(dir string, f config.File) frostfed.Config {
 
 		ServeAPI: true,
 		API: frostfed.APIConfig{
-			ReadSocket: f.API.ReadSocket, Listen: f.API.Listen, Page: f.API.Page, Hosts: f.API.Hosts,
+			Listen: f.API.Listen, Page: f.API.Page, Hosts: f.API.Hosts,
 			CertFile: f.API.CertFile, KeyFile: f.API.KeyFile, Metrics: f.Metrics,
 		},
 	}

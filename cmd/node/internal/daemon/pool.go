@@ -40,8 +40,6 @@ func poolConfig(dir string, p config.Pool) (cfg frostfed.PoolConfig, err error) 
 	switch p.Source {
 	case config.SourceCommand:
 		cfg.Shares = poolnode.Command(p.Command)
-	case config.SourceFile:
-		cfg.Shares, err = poolnode.Folder(inDir(dir, p.Folder))
 	case config.SourceHTTP:
 		cfg.Shares, err = poolnode.HTTP(p.URL)
 	}

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -30,8 +32,11 @@ func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	weights := t.TempDir()
+	poolNode := httptest.NewServer(http.FileServer(http.Dir(weights)))
+	defer poolNode.Close()
 	f := config.Default("regtest")
-	f.Pool.Source, f.Pool.Folder, f.Pool.PublicFolder = config.SourceFile, t.TempDir(), "files"
+	f.Pool.Source, f.Pool.URL, f.Pool.PublicFolder = config.SourceHTTP, poolNode.URL+"/{block}", "files"
 	f.Pool.AddressFile, f.Pool.Public = "address.json", kit.FreeAddress(t)
 	must(f.Validate())
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithPool(hub.DefaultParams()),
@@ -58,7 +63,8 @@ func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
 	})
 
 	block := c.MineReward(nil)
-	must(os.WriteFile(filepath.Join(f.Pool.Folder, block.String()+".csv"), []byte("address,weight\na,1\nb,4\n"), 0o600))
+	answer := []byte(`{"version": 1, "weights": {"a": 1, "b": 4}}`)
+	must(os.WriteFile(filepath.Join(weights, block.String()), answer, 0o600))
 	c.Mine(1) // Members that have asked too early ask again with the next block.
 	status, err := m.Status(t.Context())
 	must(err)
@@ -80,7 +86,6 @@ func TestUnusableSettingsOfThePoolAreNamed(t *testing.T) {
 		`pool.source: "p2poolv2" is unknown`:  func(p *config.Pool) { p.Source = "p2poolv2" },
 		`pool.source: "hydrapool" is unknown`: func(p *config.Pool) { p.Source = "hydrapool" },
 		`pool.url and pool.source = "http"`:   func(p *config.Pool) { p.URL = "http://127.0.0.1/{block}" },
-		"there is no folder":                  func(p *config.Pool) { p.Source, p.Folder = config.SourceFile, "none" },
 		"URL that contains {block}":           func(p *config.Pool) { p.Source, p.URL = config.SourceHTTP, "http://a" },
 	} {
 		f := config.Default("regtest")

@@ -18,7 +18,6 @@ import (
 	"github.com/frostfed/frostfed/internal/base/process"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/datadir"
-	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -59,8 +58,7 @@ func Preflight(dir string, override func(*config.File)) (Report, error) {
 	}
 	r.Warnings = slices.Concat(missingPrograms(f), missingCopyFolder(f), process.LowLimits())
 	if charter != nil {
-		_, err := peering.Neighbours(charter, f.Neighbours)
-		problems = append(problems, CheckNetwork(f, charter.Network), err)
+		problems = append(problems, CheckNetwork(f, charter.Network))
 		r.Warnings = append(r.Warnings, missingLogin(f.Chain, charter)...)
 	}
 	return r, hint.Join(problems...)
@@ -85,7 +83,7 @@ func checkListeners(dir string, f config.File) error {
 		return nil // config.Load has reported it
 	}
 	return access.Config{
-		Dir: dir, Socket: true, ReadSocket: f.API.ReadSocket, Listen: f.API.Listen, Page: f.API.Page,
+		Dir: dir, Socket: true, Listen: f.API.Listen, Page: f.API.Page,
 		Hosts: f.API.Hosts, CertFile: f.API.CertFile, KeyFile: f.API.KeyFile,
 	}.Check()
 }

@@ -49,7 +49,7 @@ type PublicNetworkChoice struct {
 // question must not publish the member's address.
 func (c PublicNetworkChoice) Choose(ctx context.Context, file *config.File, isBehindNAT bool) (err error) {
 	answer := c.Flagged
-	canMeet := len(file.Seeds) > 0 || file.LAN || len(file.Neighbours) > 0
+	canMeet := len(file.Seeds) > 0 || file.LAN
 	if answer == config.Ask && file.PublicNetwork == config.Ask && isBehindNAT && !canMeet {
 		if _, isTerminal := cli.TerminalOf(c.App.In); isTerminal {
 			answer, err = c.ask(ctx)
