@@ -47,49 +47,8 @@ type Config struct {
 	// Logger receives the member's log. Nil means no log.
 	Logger *slog.Logger
 
-	// Listen holds the multiaddrs to listen on. Nil means TCP port 9470 on all interfaces.
-	Listen []string
-
-	// Announce holds multiaddrs at which others reach this member, such as "/dns4/alice.example.org/tcp/9470". Init
-	// writes them on the card. If there are none, it writes the addresses of this machine that follow from Listen.
-	Announce []string
-
-	// Seeds holds the multiaddrs of seed nodes (bootstrap nodes), in the form that [Member.Addrs] returns. Seed nodes
-	// are needed only if the addresses on the members' cards are unreachable. One running member is enough to find all
-	// other members.
-	Seeds []string
-
-	// PublicNetwork lets members that have no server find each other through the public IPFS DHT, and use public relays
-	// until hole punching succeeds. Third parties then learn this member's IP address, its peer ID and which members it
-	// connects to, so ask the operator first. All members should make the same choice. Seeds, if there are any, must be
-	// IPFS nodes; they replace the bootstrap peers of IPFS. A test that sets PublicNetwork must give Seeds.
-	PublicNetwork bool
-
-	// LAN declares that all members are in one private network, so that private addresses may be published and dialed.
-	LAN bool
-
-	// Reachability declares whether other nodes can dial this member. Empty means "auto", in which case other nodes
-	// test that by dialing back.
-	Reachability Reachability
-
-	// QUIC allows dialing QUIC addresses. It is implied if Listen has such an address.
-	QUIC bool
-
-	// PortMapping asks the router to forward the port, by UPnP or NAT-PMP.
-	PortMapping bool
-
-	// NoRelay keeps a public member from relaying connections for members behind NAT.
-	NoRelay bool
-
-	// Proxy is a SOCKS5 proxy, such as Tor, that carries all connections with other nodes and hides this member's
-	// address from them. The member then accepts no incoming connections, makes no DNS look-up, and puts no address on
-	// its card, so set Proxy before [Init]. Proxy cannot be combined with Listen, Announce, QUIC, PortMapping, Host, a
-	// Reachability of "public" or /dnsaddr seed nodes. Chain does not use the proxy.
-	Proxy Proxy
-
-	// Certificate is needed if Listen has a /tls/ws address, such as "/ip4/0.0.0.0/tcp/443/tls/ws". Dialing WebSocket
-	// addresses needs no setting.
-	Certificate Certificate
+	// Peering says how the member meets the other members. Its fields can be set directly, as in cfg.Listen.
+	Peering
 
 	// Neighbours is for tests of sparse networks. If it is not empty, the member connects to no other nodes than these,
 	// and reaches the other members through them. Each item is a founder's name or a peer ID.
@@ -122,6 +81,10 @@ type Config struct {
 // the fields.
 type Settings = member.Settings
 
+// Peering holds the addresses, the seed nodes and the choices about NAT and proxies. [p2p.Peering] documents the
+// fields.
+type Peering = p2p.Peering
+
 // Reachability is "auto", "public" or "private". A private member is reached through relays and by hole punching.
 type Reachability = p2p.Reachability
 
@@ -132,14 +95,9 @@ type Proxy = p2p.Proxy
 type Certificate = p2p.Certificate
 
 func (c Config) member() member.Config {
-	network := peering.Network{
-		Listen: c.Listen, Announce: c.Announce, Seeds: c.Seeds, LAN: c.LAN, Host: c.Host, Neighbours: c.Neighbours,
-		Reachability: c.Reachability, QUIC: c.QUIC, PortMapping: c.PortMapping, NoRelay: c.NoRelay,
-		Proxy: c.Proxy, Certificate: c.Certificate, PublicNetwork: c.PublicNetwork,
-	}
 	cfg := member.Config{
 		Settings:      c.Settings,
-		Network:       network,
+		Network:       peering.Network{Peering: c.Peering, Host: c.Host, Neighbours: c.Neighbours},
 		Dir:           datadir.Dir(c.Dir),
 		Passphrase:    c.Passphrase,
 		Log:           c.Logger,

@@ -58,7 +58,7 @@ func ExampleInit() {
 	cfg := frostfed.Config{
 		Dir:        "/var/lib/myapp/frostfed",
 		Passphrase: passphrase,
-		Announce:   []string{"/dns4/alice.example.org/tcp/9470"},
+		Peering:    frostfed.Peering{Announce: []string{"/dns4/alice.example.org/tcp/9470"}},
 		Validator:  validate,
 		Logger:     slog.Default(),
 	}

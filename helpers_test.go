@@ -58,7 +58,7 @@ func newConfig(t *testing.T) frostfed.Config {
 		Dir:        filepath.Join(t.TempDir(), "member"),
 		Passphrase: []byte("only for tests"),
 		WorkFactor: 10,
-		Listen:     []string{"/ip4/127.0.0.1/tcp/0"},
+		Peering:    frostfed.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0"}},
 		Validator:  func(context.Context, frostfed.Request) error { return nil },
 	}
 }

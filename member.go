@@ -69,7 +69,7 @@ func (m *Member) Done() <-chan struct{} { return m.inner.Done() }
 // Err returns nil while the member runs. Afterwards it wraps [ErrClosed], [ErrDisk], [ErrCloned] or [ErrHalted].
 func (m *Member) Err() error { return m.inner.Err() }
 
-// Addrs returns the multiaddrs at which the member listens, for use as [Config.Seeds].
+// Addrs returns the multiaddrs at which the member listens, for use as Config.Seeds.
 func (m *Member) Addrs() []string { return m.inner.Host.Addrs() }
 
 // Key returns the signer key with the given name. If the key does not exist, Key votes to create it, and waits until t

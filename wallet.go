@@ -81,7 +81,7 @@ type Payee struct {
 // federation then pays as soon as it has the funds, and bumps the fee until the transaction confirms.
 //
 // A member with [Config.ValidateSpends] votes for whatever its validator approves, so among such members one call is
-// enough. Every other member approves only by calling Pay with an equal order. [Config.Limits] apply in both cases.
+// enough. Every other member approves only by calling Pay with an equal order. Config.Limits apply in both cases.
 //
 // It is always safe to repeat the call: if the order was accepted before, Pay returns its status. The error wraps
 // [ErrReferenceUsed] if the reference belongs to a different or a cancelled payout, and [ErrRefused] if the members

@@ -100,7 +100,7 @@ func (c *Cluster) Config(name string) frostfed.Config {
 		Passphrase: []byte("only for tests"),
 		WorkFactor: keystore.WorkFast,
 		Validator:  func(context.Context, frostfed.Request) error { return nil },
-		Listen:     []string{"/ip4/127.0.0.1/tcp/0"},
+		Peering:    frostfed.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0"}},
 
 		Settings: frostfed.Settings{RecoveryCopy: filepath.Join(c.dir, name+"-recovery.json")},
 	}

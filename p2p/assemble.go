@@ -136,7 +136,7 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 	opts := &basichost.HostOpts{
 		ConnManager: conns, UserAgent: cfg.Agent, ProtocolVersion: "frostfed/1",
 		// Members exchange their private addresses by gossip instead; see gossip.go.
-		DisableNonPublicAddrPublishing: !cfg.AllowLoopback && !cfg.AllowPrivate,
+		DisableNonPublicAddrPublishing: !cfg.AllowLoopback && !cfg.LAN,
 		AddrsFactory: func(listened []ma.Multiaddr) []ma.Multiaddr {
 			if cfg.PublicNetwork {
 				listened = trimCircuits(listened)

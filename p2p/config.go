@@ -42,9 +42,7 @@ type Config struct {
 	// package documentation lists what an application with its own host must provide itself.
 	Host host.Host
 
-	Listen   []string // multiaddrs to listen on; New fails unless all of them bind
-	Announce []string // multiaddrs published in addition to those listened on
-	Seeds    []string // multiaddrs of seed nodes, ending in /p2p/ID; a member can be a seed node
+	Peering
 
 	Members     []peer.ID             // the members; this node's own ID is ignored
 	Neighbours  []peer.ID             // if not nil, connections to all other peers are refused
@@ -57,9 +55,6 @@ type Config struct {
 	// AllowLoopback lets the DHT carry loopback and link-local addresses. It is for federations on one machine. In
 	// other federations such addresses only make members dial themselves.
 	AllowLoopback bool
-	// AllowPrivate lets this node publish addresses of private networks, and dial such addresses when it learns them
-	// from non-member peers. It is for federations within one private network.
-	AllowPrivate bool
 
 	Federation  [32]byte         // ID under which the node announces itself in the DHT; zero disables that
 	AddrRecords find.AddrRecords // signs and verifies address records; nil disables their exchange
@@ -76,22 +71,7 @@ type Config struct {
 	// Lobby.
 	Seed bool
 
-	// PublicNetwork makes the node a client of the public IPFS DHT in place of the private DHT, and lets it make
-	// reservations on public relays. Third parties then learn its peer ID and addresses. Without Seeds, the node starts
-	// from the bootstrap peers of IPFS.
-	PublicNetwork bool
-
-	Reachability Reachability
-	QUIC         bool      // allow /quic-v1 addresses, which use TLS 1.3 in place of Noise
-	PortMapping  bool      // ask the router for a port by UPnP or NAT-PMP
-	NoRelay      bool      // do not act as a relay, even if this node is publicly reachable
-	RelayFor     []peer.ID // non-members that may use this node's relay under the limits for members
-
-	// Proxy carries all connections if it is set. The node is then private: it does not listen, makes no DNS look-ups,
-	// does no hole punching, and publishes only the addresses of its relays. New refuses settings that contradict this.
-	Proxy Proxy
-	// Certificate is needed to listen on /tls/ws addresses.
-	Certificate Certificate
+	RelayFor []peer.ID // non-members that may use this node's relay under the limits for members
 
 	roots     *x509.CertPool  // for dialing /tls/ws; nil means the system's roots
 	resolver  *madns.Resolver // nil means the system's resolver

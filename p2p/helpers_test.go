@@ -102,9 +102,8 @@ func config(tb testing.TB, name string, members []peer.ID, seeds ...string) Conf
 	cfg := Config{
 		Identity:      k,
 		Agent:         "frostfed-test/" + name,
-		Listen:        []string{"/ip4/127.0.0.1/tcp/0"},
+		Peering:       Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Seeds: seeds},
 		Members:       members,
-		Seeds:         seeds,
 		AllowLoopback: true,
 		timing:        fast,
 	}

@@ -97,8 +97,10 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 		timing:     cfg.timing,
 		nonMembers: newNonMembers(),
 	}
-	h.probeConfig = Config{Agent: cfg.Agent, Proxy: cfg.Proxy, roots: cfg.roots, transport: cfg.transport}
-	h.gate = gater{h: h, local: cfg.AllowLoopback || cfg.AllowPrivate, anyKey: cfg.PublicNetwork}
+	h.probeConfig = Config{
+		Agent: cfg.Agent, Peering: Peering{Proxy: cfg.Proxy}, roots: cfg.roots, transport: cfg.transport,
+	}
+	h.gate = gater{h: h, local: cfg.AllowLoopback || cfg.LAN, anyKey: cfg.PublicNetwork}
 	if cfg.Neighbours != nil {
 		h.gate.only = make(map[peer.ID]struct{}, len(cfg.Neighbours))
 		for _, id := range cfg.Neighbours {
@@ -149,7 +151,7 @@ func (h *Host) newFinder(cfg Config, addrs addresses) (*find.Finder, error) {
 		Self: h.self, Log: h.log, Go: h.wg.Go, Timing: h.timing.find,
 		Members: h.memberIDs, IsMember: func(id peer.ID) bool { return h.link(id) != nil }, Guests: cfg.RelayFor,
 		Known: addrs.known, Seeds: cfg.Seeds, Resolver: cfg.nameResolver(), Store: cfg.AddrBook,
-		Federation: cfg.Federation, Server: h.mode == ReachPublic, Local: cfg.AllowLoopback || cfg.AllowPrivate,
+		Federation: cfg.Federation, Server: h.mode == ReachPublic, Local: cfg.AllowLoopback || cfg.LAN,
 		Public:   cfg.PublicNetwork,
 		CanDial:  func(a ma.Multiaddr) bool { return canDial(cmp.Or(cfg.Host, h.host).Network(), a) },
 		Findable: cfg.Findable, Client: cfg.Lobby, AddrRecords: cfg.AddrRecords, SendItems: h.sendGossip,

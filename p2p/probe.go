@@ -31,7 +31,7 @@ type Prober struct{ host host.Host }
 // NewProber returns a Prober that dials over TCP, WebSocket and relays, and over QUIC if withQUIC is true. If proxy is
 // set, the Prober dials only through the proxy.
 func NewProber(agent string, withQUIC bool, proxy Proxy) (*Prober, error) {
-	return newProber(Config{Agent: agent, QUIC: withQUIC, Proxy: proxy})
+	return newProber(Config{Agent: agent, Peering: Peering{QUIC: withQUIC, Proxy: proxy}})
 }
 
 func newProber(cfg Config) (_ *Prober, err error) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/api/client"
+	"github.com/frostfed/frostfed/api/page"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/operate"
@@ -23,6 +24,7 @@ func TestTokensAndSessions(t *testing.T) {
 	stop := make(chan struct{})
 	c := newCluster(t, 2, frostfedtest.WithBitcoin(), frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 		cfg.API.Listen, cfg.API.Stop = "0.0.0.0:0", func() { close(stop) }
+		cfg.API.PageFiles = page.Handler()
 		cfg.API.Reload = func(context.Context) (_, _ []string, _ error) { return []string{"a"}, []string{"b"}, nil }
 		if name == "member1" {
 			cfg.Validator = func(context.Context, frostfed.Request) error { return errors.New("not in the books") }

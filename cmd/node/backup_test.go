@@ -244,7 +244,7 @@ func TestDoctorFailsWhileTheRecoveryCopyIsStaleOrUnset(t *testing.T) {
 
 	t.Log("doctor notices an old copy without the daemon")
 	c.Stop("member1")
-	file.RecoveryCopy = place
+	file.Member.RecoveryCopy = place
 	if err := errors.Join(os.WriteFile(place, old, 0o600), os.Remove(config.Path(one)), file.Write(one)); err != nil {
 		t.Fatal(err)
 	}

@@ -46,7 +46,9 @@ func deploy(t *testing.T) *deployment {
 	t.Cleanup(func() { d.check(os.RemoveAll(d.root)) })
 	d.dir = filepath.Join(d.root, "alice")
 	d.file.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
-	cfg := frostfed.Config{Passphrase: []byte(deployedPassphrase), WorkFactor: keystore.WorkFast, Listen: d.file.Listen}
+	cfg := frostfed.Config{
+		Passphrase: []byte(deployedPassphrase), WorkFactor: keystore.WorkFast, Peering: d.file.Peering,
+	}
 	founding := frostfed.ByCards{Name: "pair", Network: "regtest"}
 	for _, name := range []string{"bob", "alice"} {
 		cfg.Dir = filepath.Join(d.root, name)

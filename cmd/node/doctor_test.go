@@ -34,7 +34,7 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 	dir := c.Config("member1").Dir
 	file := config.Default("regtest")
 	file.Listen, file.Chain.URL = []string{"/ip4/127.0.0.1/tcp/0"}, chaintest.Serve(t, c.Regtest())
-	file.RecoveryCopy = c.Config("member1").RecoveryCopy
+	file.Member.RecoveryCopy = c.Config("member1").RecoveryCopy
 	check(file.Write(dir))
 	doctor := func(args ...string) outcome {
 		t.Helper()
@@ -90,7 +90,7 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	check(err)
 	defer taken.Close()
-	file.Metrics, file.Chain.URL = taken.Addr().String(), "http://127.0.0.1:1"
+	file.API.Metrics, file.Chain.URL = taken.Addr().String(), "http://127.0.0.1:1"
 	file.Policy.External = []string{"/nonexistent/validator"}
 	check(file.Write(dir))
 	check(os.Chmod(filepath.Join(dir, "charter.toml"), 0o666))

@@ -137,15 +137,16 @@ func unpack(t *testing.T, path string) (dir string) {
 
 // start opens the members whose data folders are in dir.
 func start(t *testing.T, dir string, names []string, node *regtest.Chain) (members []*frostfed.Member) {
+	shares := func(context.Context, chainhash.Hash) (pool.Shares, error) {
+		return pool.Shares{Weights: map[string]uint64{firstPayee: 1}}, nil
+	}
 	var seeds []string
 	for _, name := range names {
 		m, err := frostfed.Open(t.Context(), frostfed.Config{
 			Dir: filepath.Join(dir, name), Passphrase: []byte(passphrase), Chain: node,
-			Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Seeds: seeds,
+			Peering:   frostfed.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Seeds: seeds},
 			Validator: func(context.Context, frostfed.Request) error { return nil },
-			Pool: frostfed.PoolConfig{Shares: func(context.Context, chainhash.Hash) (pool.Shares, error) {
-				return pool.Shares{Weights: map[string]uint64{firstPayee: 1}}, nil
-			}},
+			Settings:  frostfed.Settings{Pool: frostfed.PoolConfig{Shares: shares}},
 		})
 		must(t, "open "+name, err)
 		t.Cleanup(func() { must(t, "close "+name, m.Close()) })

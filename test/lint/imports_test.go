@@ -62,8 +62,9 @@ var layers = map[string]layer{
 		"modules/approval modules/blobmap modules/chain modules/keys modules/wallet bitcoin pool"},
 	"modules/signer": {pure: true, imports: application + "modules/keys bitcoin"},
 
-	"p2p": {imports: "p2p/... protocols"},
-	"api": {imports: "api/..."},
+	"p2p":      {imports: "p2p/... protocols"},
+	"api":      {imports: "api/..."},
+	"api/page": {imports: "internal/server/web"},
 	"verify": {imports: "bitcoin bitcoin/bond bitcoin/chain crypto/rfc9591 modules/bonds " +
 		"protocols protocols/evidence protocols/membership"},
 
@@ -108,6 +109,33 @@ func (l layer) mayImport(target string) bool {
 // A rescue must survive the bugs of the core, so it uses none of the core's code, not even through another package.
 // The command also needs the readers of data folders and of backups.
 func TestRescueSharesNoCodeWithTheCore(t *testing.T) {
+	reached := reach(t, "rescue", "internal/member/datadir", "internal/member/datadir/backup")
+	for dir, chain := range reached {
+		if isBelow(dir, []string{"modules", "protocols/replica", "internal/member/core"}) {
+			t.Errorf("a rescue depends on the core: %s", chain)
+		}
+	}
+	if reached["crypto/internal/secp"] == "" {
+		t.Error("the walk from rescue has not reached the curve arithmetic, so it is broken")
+	}
+}
+
+// A program that only opens a member and signs must not carry the pages and their JavaScript.
+func TestLibraryLinksNoWebPage(t *testing.T) {
+	const pages = "internal/server/web"
+	for dir, chain := range reach(t, ".", "frostfedtest", "api/client") {
+		if isBelow(dir, []string{pages, "third_party"}) {
+			t.Errorf("the library links a web page: %s", chain)
+		}
+	}
+	if reach(t, "api/page")[pages] == "" {
+		t.Errorf("the pages are no longer in %s, so this test is broken", pages)
+	}
+}
+
+// reach returns the packages of this module that the roots link, each with a chain of imports that leads to it.
+func reach(t *testing.T, roots ...string) map[string]string {
+	t.Helper()
 	graph := make(map[string][]string)
 	sources(t, func(dir string, _ *token.FileSet, file *ast.File) {
 		for _, path := range imports(file) {
@@ -116,29 +144,24 @@ func TestRescueSharesNoCodeWithTheCore(t *testing.T) {
 			}
 		}
 	})
-	core := []string{"modules", "protocols/replica", "internal/member/core"}
-	reached := make(map[string]bool)
-	var visit func(chain ...string)
-	visit = func(chain ...string) {
-		last := chain[len(chain)-1]
-		if reached[last] {
+	reached := make(map[string]string)
+	var visit func(dir, chain string)
+	visit = func(dir, chain string) {
+		if reached[dir] != "" {
 			return
 		}
-		reached[last] = true
-		if isBelow(last, core) {
-			t.Errorf("a rescue depends on the core: %s", strings.Join(chain, " imports "))
-			return
-		}
-		for _, target := range graph[last] {
-			visit(append(slices.Clip(chain), target)...)
+		reached[dir] = chain
+		for _, target := range graph[dir] {
+			visit(target, chain+" imports "+target)
 		}
 	}
-	visit("rescue")
-	if !reached["crypto/internal/secp"] {
-		t.Error("the walk from rescue has not reached the curve arithmetic, so it is broken")
+	for _, root := range roots {
+		if graph[root] == nil {
+			t.Errorf("%s imports nothing from this module, so it has probably moved", root)
+		}
+		visit(root, root)
 	}
-	visit("internal/member/datadir")
-	visit("internal/member/datadir/backup")
+	return reached
 }
 
 func TestImportsFollowTheTableOfLayers(t *testing.T) {

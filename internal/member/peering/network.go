@@ -30,28 +30,23 @@ const (
 	agent = "frostfed"
 )
 
-// Network describes how a member meets the other members. All addresses are multiaddrs.
+// Network describes how a member meets the other members.
 type Network struct {
-	Listen   []string  // nil means DefaultPort on all interfaces
-	Announce []string  // where others reach this member, if that is not an address of this machine
-	Seeds    []string  // nodes to connect to first; each ends in /p2p/ and a peer ID
-	LAN      bool      // all members are in one private network
-	Host     host.Host // the application's own host, which takes the place of Listen
-
-	// Package frostfed documents these fields.
-	Reachability               p2p.Reachability
-	QUIC, PortMapping, NoRelay bool
-	Neighbours                 []string
-	Proxy                      p2p.Proxy
-	Certificate                p2p.Certificate
-	PublicNetwork              bool
+	p2p.Peering
+	Host       host.Host // the application's own host, which takes the place of Listen
+	Neighbours []string  // if it is not empty, the only nodes to connect to; see [Neighbours]
 }
 
 func (n Network) listenAddrs() []string {
 	if n.Listen != nil || n.Host != nil || n.Proxy.IsSet() {
 		return n.Listen
 	}
-	return []string{fmt.Sprintf("/ip4/0.0.0.0/tcp/%d", DefaultPort), fmt.Sprintf("/ip6/::/tcp/%d", DefaultPort)}
+	return ListenOn(DefaultPort)
+}
+
+// ListenOn returns the multiaddrs of a TCP port on all interfaces.
+func ListenOn(port uint16) []string {
+	return []string{fmt.Sprintf("/ip4/0.0.0.0/tcp/%d", port), fmt.Sprintf("/ip6/::/tcp/%d", port)}
 }
 
 // ownAddrs returns the addresses on which the member listens, or will listen.
@@ -75,22 +70,13 @@ func (n Network) HostConfig(identity []byte) (p2p.Config, error) {
 	cfg := p2p.Config{
 		Identity:      key,
 		Agent:         agent,
-		Seeds:         n.Seeds,
-		PublicNetwork: n.PublicNetwork,
-		Reachability:  n.Reachability,
-		QUIC:          n.QUIC,
-		PortMapping:   n.PortMapping,
-		NoRelay:       n.NoRelay,
-		AllowPrivate:  n.LAN,
+		Peering:       n.Peering,
 		AllowLoopback: len(own) > 0 && !slices.ContainsFunc(own, isNotLoopback) && !n.hasReverseProxy(),
-		Proxy:         n.Proxy,
-		Certificate:   n.Certificate,
 	}
 	if n.Host != nil {
-		cfg.Host, cfg.Listen = n.Host, n.Listen // package p2p refuses the two together
+		cfg.Host, cfg.Announce = n.Host, nil // that host publishes its own addresses, so Announce is only for the card
 		return cfg, nil
 	}
-	cfg.Announce = n.Announce
 	cfg.QUIC = n.QUIC || slices.ContainsFunc(own, isQUIC)
 	cfg.Listen, err = listenable(own)
 	return cfg, err

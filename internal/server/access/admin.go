@@ -3,6 +3,7 @@ package access
 import (
 	"cmp"
 	"context"
+	"errors"
 	"regexp"
 	"strconv"
 	"strings"
@@ -67,6 +68,9 @@ func (s adminService) RevokeToken(_ context.Context, r *pb.RevokeTokenRequest) (
 func (s adminService) CreateSession(_ context.Context, r *pb.CreateSessionRequest) (*pb.CreateSessionResponse, error) {
 	if err := checkRight(r.Right); err != nil {
 		return nil, err
+	}
+	if s.cfg.PageFiles == nil {
+		return nil, rejected(errors.New("this member has no page"), "set Config.API.PageFiles; see package api/page")
 	}
 	url, err := s.pageURL()
 	if err != nil {

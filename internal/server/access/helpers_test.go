@@ -106,19 +106,20 @@ func shortDir(t *testing.T) string {
 
 // newFixture returns a server without listeners, and its handlers.
 func newFixture(t *testing.T, cfg Config) (*fixture, Handlers) {
+	cfg.PageFiles = web.Member()
 	f := &fixture{t: t, fake: new(fakeMember), log: new(lockedBuffer)}
 	cfg.Log = slog.New(slog.NewTextHandler(f.log, nil))
 	f.Server = New(cfg)
 	t.Cleanup(func() { _ = f.Close() })
 	_, api := rpc.NewMemberServiceHandler(f.fake, connect.WithInterceptors(f.Interceptor()))
 	member := rpc.NewMemberServiceClient(direct{api}, "http://frostfed")
-	return f, Handlers{API: api, Member: member, Page: web.Member(), Metrics: http.NotFoundHandler()}
+	return f, Handlers{API: api, Member: member, Metrics: http.NotFoundHandler()}
 }
 
 // start returns a server with all listeners. The changes apply to its configuration.
 func start(t *testing.T, changes ...func(*Config)) *fixture {
 	t.Helper()
-	cfg := Config{Dir: shortDir(t), Socket: true, Listen: "127.0.0.1:0"}
+	cfg := Config{Dir: shortDir(t), Socket: true, Settings: Settings{Listen: "127.0.0.1:0"}}
 	for _, change := range changes {
 		change(&cfg)
 	}

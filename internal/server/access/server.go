@@ -38,17 +38,12 @@ const (
 	KeyFile   = "api.key"
 )
 
-// Config describes the listeners. frostfed.APIConfig documents most fields.
+// Config describes the listeners.
 type Config struct {
+	Settings
+
 	Dir    string
 	Socket bool // whether to serve the operator's socket
-
-	Listen, Page, Metrics string
-	Hosts                 []string
-	CertFile, KeyFile     string
-
-	Reload func(context.Context) (applied, needsRestart []string, err error)
-	Stop   func()
 
 	Stopped    error                 // the error of calls that Close ends
 	Log        *slog.Logger          // nil: no log
@@ -88,7 +83,6 @@ type Handlers struct {
 	API     http.Handler            // MemberService, with the interceptor of the Server
 	Member  rpc.MemberServiceClient // calls API inside the process
 	Options []connect.HandlerOption // the codecs of API, for AdminService
-	Page    http.Handler            // the static files of the member's page
 	Metrics http.Handler            // for Config.Metrics
 }
 
@@ -106,7 +100,7 @@ type Server struct {
 	tokens             *tokens
 	audit              auditor
 	member             rpc.MemberServiceClient
-	services, files    http.Handler
+	services           http.Handler
 	apiURL, metricsURL string
 
 	tests logTests
@@ -172,7 +166,7 @@ func (s *Server) open(h Handlers) (err error) {
 	mux.Handle("/", h.API)
 	mux.Handle(rpc.NewAdminServiceHandler(adminService{s},
 		connect.WithInterceptors(s.Interceptor()), connect.WithHandlerOptions(h.Options...)))
-	s.member, s.services, s.files = h.Member, mux, h.Page
+	s.member, s.services = h.Member, mux
 	return nil
 }
 
@@ -225,7 +219,7 @@ func (s *Server) pageServer() httpd.Server {
 	mux := http.NewServeMux()
 	mux.Handle("/"+rpc.MemberServiceName+"/", server.Handler)
 	mux.Handle("/"+rpc.AdminServiceName+"/", server.Handler)
-	mux.Handle("/", s.files)
+	mux.Handle("/", s.cfg.PageFiles)
 	// A browser asks for all files at once and without a token, which an anonymous HTTP/2 connection may not do.
 	server.Handler, server.HTTP2 = mux, false
 	return server

@@ -59,7 +59,7 @@ func TestListenReplacesOnlyAStaleSocket(t *testing.T) {
 }
 
 func TestCheckFindsEachMistake(t *testing.T) {
-	c := Config{Dir: "/d", Hosts: []string{"a:1"}, CertFile: "c", Listen: "9472"}
+	c := Config{Dir: "/d", Settings: Settings{Hosts: []string{"a:1"}, CertFile: "c", Listen: "9472"}}
 	if got := hint.Split(c.Check()); len(got) != 3 {
 		t.Errorf("Check finds %v, want 3 problems", got)
 	}
@@ -107,7 +107,7 @@ func TestListenerForOtherMachinesUsesTLS(t *testing.T) {
 }
 
 func TestCertificateFollowsItsFiles(t *testing.T) {
-	f, _ := newFixture(t, Config{Dir: t.TempDir(), CertFile: "own.crt", KeyFile: "own.key"})
+	f, _ := newFixture(t, Config{Dir: t.TempDir(), Settings: Settings{CertFile: "own.crt", KeyFile: "own.key"}})
 	c := f.newCertificate("api", netip.IPv6Loopback())
 	wantOK(t, "writing", c.selfSign(time.Now().Add(-time.Minute)))
 	wantOK(t, "loading an expired certificate", errorOf(c.load()))
@@ -153,4 +153,12 @@ func TestReloadAndStopCallTheProgram(t *testing.T) {
 	wantRefusal(t, "Reload", err, pb.ErrorInfo_REASON_REJECTED, "bad key; fix it")
 	wantOK(t, "Stop", errorOf(f.operator.Stop(t.Context(), new(pb.StopRequest))))
 	wantOK(t, "Close inside the hook", <-closed)
+}
+
+func TestMemberWithoutAPageOpensNoSession(t *testing.T) {
+	s := adminService{New(Config{Dir: t.TempDir()})}
+	_, err := s.CreateSession(t.Context(), &pb.CreateSessionRequest{Right: read})
+	if err == nil || !strings.Contains(err.Error(), "has no page") || s.page != "" {
+		t.Errorf("CreateSession = %v with the listener %q, want an error and no listener", err, s.page)
+	}
 }

@@ -141,7 +141,8 @@ func TestPageListsAllMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	host, err := p2p.New(t.Context(), p2p.Config{
-		Identity: identity, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Federation: [32]byte{1}, Registerer: registry,
+		Identity: identity, Federation: [32]byte{1}, Registerer: registry,
+		Peering: p2p.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0"}},
 	})
 	if err != nil {
 		t.Fatal(err)

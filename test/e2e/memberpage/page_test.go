@@ -20,6 +20,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/server/web"
 	"github.com/frostfed/frostfed/test/e2e/browser"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -38,7 +39,7 @@ func newPage(t *testing.T, options ...frostfedtest.Option) page {
 	level.Need(t, level.CI)
 	address := kit.FreeAddress(t)
 	serve := frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
-		cfg.ServeAPI = true
+		cfg.ServeAPI, cfg.API.PageFiles = true, web.Member()
 		if name == "alice" {
 			cfg.API.Page = address
 		}

@@ -18,7 +18,7 @@ func TestFederationBehindNATsSurvivesCutsAndTheLossOfItsRelay(t *testing.T) {
 	seed := f.startRelay()
 	f.relay.Kill()
 	f.init(seed)
-	alice.Configure("relay", "false")
+	alice.Configure("no_relay", "true")
 	f.startRelay("--charter", f.FoundByFiles())
 	f.Start()
 	f.await("all are connected", link.isUp)

@@ -35,7 +35,7 @@ func newNode(t *testing.T, name string) *node {
 		Dir:        filepath.Join(t.TempDir(), name),
 		Passphrase: []byte("only for tests"),
 		WorkFactor: 10,
-		Listen:     []string{"/ip4/127.0.0.1/tcp/0"},
+		Peering:    frostfed.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0"}},
 		Validator:  func(context.Context, frostfed.Request) error { return nil },
 	}
 	card, err := frostfed.Init(config, name)

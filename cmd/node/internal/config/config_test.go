@@ -14,6 +14,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/test/testutil/docblock"
 )
 
@@ -28,28 +29,36 @@ func load(t *testing.T, text string, overrides ...func(*File)) (File, error) {
 	return Load(dir, overrides...)
 }
 
-func TestEveryFieldHasOneSettingWithItsKey(t *testing.T) {
+func TestEveryFieldHasOneSetting(t *testing.T) {
 	var f File
-	fields := make(map[string]any)
-	var collect func(prefix string, v reflect.Value)
-	collect = func(prefix string, v reflect.Value) {
+	fields := make(map[any]string) // by address
+	var collect func(name string, v reflect.Value)
+	collect = func(name string, v reflect.Value) {
+		if v.Kind() != reflect.Struct {
+			fields[v.Addr().Interface()] = name
+			return
+		}
 		for i := range v.NumField() {
-			if key := prefix + v.Type().Field(i).Tag.Get("toml"); v.Field(i).Kind() == reflect.Struct {
-				collect(key+".", v.Field(i))
-			} else {
-				fields[key] = v.Field(i).Addr().Interface()
-			}
+			collect(name+"."+v.Type().Field(i).Name, v.Field(i))
 		}
 	}
-	collect("", reflect.ValueOf(&f).Elem())
+	collect("File", reflect.ValueOf(&f).Elem())
+	m := &f.Member
+	for _, setByDaemon := range []any{
+		&f.Peering.PublicNetwork, &f.API.PageFiles, &f.API.Reload, &f.API.Stop, &m.Pool.Shares, &m.Pool.PublishDelay,
+		&m.ChainPoll, &m.FeeMax, &m.Limits.Payee, &m.Limits.Spend, &m.Limits.Daily, &m.Limits.Fee,
+	} {
+		delete(fields, setByDaemon)
+	}
 	for _, s := range f.Settings() {
-		if fields[s.Key] != s.field.Addr().Interface() {
-			t.Errorf("the setting %s is listed twice, or does not point to the field with that key", s.Key)
+		address := s.field.Addr().Interface()
+		if fields[address] == "" {
+			t.Errorf("the setting %s has a field that something else sets too", s.Key)
 		}
-		delete(fields, s.Key)
+		delete(fields, address)
 	}
-	for key := range fields {
-		t.Errorf("the field for %s has no setting", key)
+	for _, name := range fields {
+		t.Errorf("%s has no row in File.Settings", name)
 	}
 }
 
@@ -72,7 +81,7 @@ func TestWrittenFileLoadsUnchanged(t *testing.T) {
 
 func TestMissingKeysHaveTheDefaultsOfTheNetwork(t *testing.T) {
 	f, err := load(t, "\ufeffnetwork = 'signet'") // with the byte order mark of some editors
-	if err != nil || f.Chain.URL != "http://127.0.0.1:38332" || !f.Relay {
+	if err != nil || f.Chain.URL != "http://127.0.0.1:38332" || f.Policy.FeeMax != 500 {
 		t.Errorf("Load = %+v, %v; want the defaults of signet", f, err)
 	}
 }
@@ -81,7 +90,7 @@ func TestEachWrongValueIsNamedByItsKey(t *testing.T) {
 	const proxied = "listen = []\nproxy.address = '127.0.0.1:9050'\n"
 	for text, want := range map[string]string{
 		`lisen = []`:   `line 2: unknown key "lisen"`,
-		`quic = "yes"`: `line 2, column 8: key "quic"`,
+		`quic = "yes"`: `line 2, column 8: key "quic": toml: cannot decode TOML string into type bool`,
 		`listen = []`:  "listen: a multiaddr is needed",
 		`listen = ["/ip4/0.0.0.0/udp/1/quic-v1"]`:     "listen: ",
 		`announce = ["example.org:9470"]`:             "announce: ",
@@ -162,7 +171,8 @@ func TestBusyPortIsAProblemUnlessTheDaemonRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = taken.Close() }()
-	f := File{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Metrics: taken.Addr().String()}
+	f := File{Peering: p2p.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0"}}}
+	f.API.Metrics = taken.Addr().String()
 	if err := f.CheckPorts(false); !errors.Is(err, ErrUnavailable) {
 		t.Errorf("CheckPorts = %v, want ErrUnavailable", err)
 	}

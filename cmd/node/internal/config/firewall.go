@@ -9,22 +9,9 @@ import (
 	"github.com/frostfed/frostfed/p2p"
 )
 
-// Proxy names a SOCKS5 proxy for all connections with other nodes. It converts to [p2p.Proxy].
-type Proxy struct {
-	Address      string `toml:"address"`
-	User         string `toml:"user"`
-	PasswordFile string `toml:"password_file"`
-}
-
-// WebSocket names the certificate for /tls/ws addresses in listen. It converts to [p2p.Certificate].
-type WebSocket struct {
-	CertFile string `toml:"cert_file"`
-	KeyFile  string `toml:"key_file"`
-}
-
 // checkProxy refuses each setting that would show the address which the proxy is meant to hide.
 func (f File) checkProxy() error {
-	if f.Proxy == (Proxy{}) {
+	if f.Proxy == (p2p.Proxy{}) {
 		return nil
 	}
 	problems := []error{about("proxy.address", p2p.Proxy{Address: f.Proxy.Address}.Check())}
@@ -41,7 +28,7 @@ func (f File) checkProxy() error {
 	refuse(len(f.Announce) > 0, "announce", "set announce = []")
 	refuse(f.QUIC, "quic", "set quic = false")
 	refuse(f.PortMapping, "port_mapping", "set port_mapping = false")
-	refuse(f.Reachability == string(p2p.ReachPublic), "reachability", `set reachability = "auto"`)
+	refuse(f.Reachability == p2p.ReachPublic, "reachability", `set reachability = "auto"`)
 	refuse(slices.ContainsFunc(f.Seeds, p2p.NeedsDNS), "seeds",
 		"replace /dnsaddr, which needs a DNS look-up, by the addresses that it stands for")
 	return hint.Join(problems...)
@@ -51,10 +38,10 @@ func (f File) checkProxy() error {
 func (f File) checkWebSocket() error {
 	needed := slices.ContainsFunc(f.Listen, p2p.NeedsCertificate)
 	switch {
-	case needed && (f.WebSocket.CertFile == "" || f.WebSocket.KeyFile == ""):
+	case needed && (f.Certificate.CertFile == "" || f.Certificate.KeyFile == ""):
 		return hint.Add(errors.New("listen: a /tls/ws address needs websocket.cert_file and websocket.key_file"),
 			"give both, or listen on /ws behind a reverse proxy that has the certificate")
-	case !needed && f.WebSocket != (WebSocket{}):
+	case !needed && f.Certificate != (p2p.Certificate{}):
 		return hint.New("websocket.cert_file and websocket.key_file are only for a /tls/ws address in listen",
 			"add /ip4/0.0.0.0/tcp/443/tls/ws to listen, or remove the two files")
 	}

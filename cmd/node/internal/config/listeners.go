@@ -39,7 +39,8 @@ func (f File) listeners() (all []listener) {
 		}
 	}
 	for _, http := range [][2]string{
-		{"metrics", f.Metrics}, {"api.listen", f.API.Listen}, {"api.page", f.API.Page}, {"pool.public", f.Pool.Public},
+		{"metrics", f.API.Metrics}, {"api.listen", f.API.Listen}, {"api.page", f.API.Page},
+		{"pool.public", f.Pool.Public},
 	} {
 		if key, text := http[0], http[1]; text != "" {
 			addr, _ := netip.ParseAddrPort(text) // checkListeners reports an invalid address

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/member"
 )
 
 // The values of pool.source.
@@ -16,19 +17,17 @@ const (
 
 // Pool names this member's pool node, and says where the pool's address and files are published.
 type Pool struct {
-	Source      string `toml:"source"`
-	Command     string `toml:"command"`
-	URL         string `toml:"url"`
-	MaxAccounts int    `toml:"max_accounts"`
+	Source  string
+	Command string
+	URL     string
 
-	AddressFile  string `toml:"address_file"`
-	PublicFolder string `toml:"public_folder"`
-	Public       string `toml:"public"`
+	AddressFile string
+	Public      string
 }
 
 // check also refuses keys that would silently have no effect.
-func (p Pool) check() error {
-	problems := []error{within("pool.max_accounts", p.MaxAccounts, 1, math.MaxInt32)}
+func (p Pool) check(own member.PoolConfig) error {
+	problems := []error{within("pool.max_accounts", own.MaxAccounts, 1, math.MaxInt32)}
 	isKnown := p.Source == SourceNone
 	for _, s := range []struct{ source, key, value string }{
 		{SourceCommand, "pool.command", p.Command},
@@ -41,7 +40,7 @@ func (p Pool) check() error {
 		}
 		isKnown = isKnown || isChosen
 	}
-	if p.PublicFolder == "" {
+	if own.Folder == "" {
 		problems = append(problems, hint.New("pool.public_folder is empty", `name a folder, such as "public"`))
 	}
 	return hint.Join(append(problems, oneOf("pool.source", p.Source, isKnown, "command, http or none"))...)

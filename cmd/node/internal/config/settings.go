@@ -1,13 +1,11 @@
 package config
 
 import (
-	"fmt"
 	"reflect"
 	"strings"
-)
 
-// DefaultPort is the TCP port on which a member listens for other members, unless it is told otherwise.
-const DefaultPort = 9470
+	"github.com/frostfed/frostfed/internal/member/peering"
+)
 
 // A Setting is one key of a [File].
 type Setting struct {
@@ -52,7 +50,7 @@ func (f *File) Settings() []Setting {
 	return []Setting{
 		setting("network", &f.Network, f.Network,
 			"Bitcoin network, as in the charter: mainnet, testnet4, signet or regtest."),
-		setting("listen", &f.Listen, ListenOn(DefaultPort),
+		setting("listen", &f.Listen, peering.ListenOn(peering.DefaultPort),
 			"Multiaddrs on which to listen for other members. A machine without IPv6, or without IPv4, leaves out",
 			"the wildcard address of that version.").env("FROSTFED_LISTEN"),
 		setting("announce", &f.Announce, none,
@@ -74,13 +72,14 @@ func (f *File) Settings() []Setting {
 		setting("lan", &f.LAN, false,
 			"All members are in one private network, so private addresses may be published and dialed."),
 		setting("port_mapping", &f.PortMapping, false, "Ask the router to forward the port, by UPnP or NAT-PMP."),
-		setting("relay", &f.Relay, true,
-			"If this member is public, relay connections for other members, and within tight limits for non-members."),
-		setting("recovery_copy", &f.RecoveryCopy, "",
+		setting("no_relay", &f.NoRelay, false,
+			"Do not relay. Otherwise a public member relays connections for other members, and within tight limits",
+			"for non-members."),
+		setting("recovery_copy", &f.Member.RecoveryCopy, "",
 			"Absolute path of a file on another disk or machine, where the member keeps a current copy of its",
 			"recovery file. Backups lack the keys that are made after them. Empty: no copy.").
 			env("FROSTFED_RECOVERY_COPY"),
-		setting("metrics", &f.Metrics, "",
+		setting("metrics", &f.API.Metrics, "",
 			"IP address and port for /metrics, /livez and /readyz, such as 127.0.0.1:9471. Anyone who reaches the",
 			"port can read them. Empty: off.").env("FROSTFED_METRICS"),
 		setting("log_level", &f.LogLevel, "info", "debug, info, warn or error.").env("FROSTFED_LOG_LEVEL").reloadable(),
@@ -91,10 +90,10 @@ func (f *File) Settings() []Setting {
 		setting("proxy.user", &f.Proxy.User, "", "User, if the proxy asks for a login."),
 		setting("proxy.password_file", &f.Proxy.PasswordFile, "", "File whose first line is that user's password."),
 
-		setting("websocket.cert_file", &f.WebSocket.CertFile, "",
+		setting("websocket.cert_file", &f.Certificate.CertFile, "",
 			"TLS certificate chain in PEM, from an authority that the other members' machines trust. A renewed file",
 			"is used within a minute."),
-		setting("websocket.key_file", &f.WebSocket.KeyFile, "", "Private key of websocket.cert_file, in PEM."),
+		setting("websocket.key_file", &f.Certificate.KeyFile, "", "Private key of websocket.cert_file, in PEM."),
 
 		setting("api.listen", &f.API.Listen, "",
 			"IP address and port for callers with a token, such as 127.0.0.1:9472. It uses TLS unless it is",
@@ -132,7 +131,7 @@ func (f *File) Settings() []Setting {
 			"Largest total of all spends within 144 blocks, including fees. Empty: no limit.").reloadable(),
 		setting("policy.fee_limit", &f.Policy.FeeLimit, "",
 			"Highest fee of a PSBT or a sweep. Empty: no limit.").reloadable(),
-		setting("policy.allow_list", &f.Policy.AllowList, none,
+		setting("policy.allow_list", &f.Member.Limits.Allowed, none,
 			"The only addresses that payouts and PSBTs may pay, at most 1000. Empty: all addresses.").reloadable(),
 		setting("policy.external", &f.Policy.External, none,
 			"Your validator: a program and its arguments. It decides about requests for signer keys. Empty: this",
@@ -152,11 +151,11 @@ func (f *File) Settings() []Setting {
 			"For command: a program that gets a block's hash and prints the weights. Exit code 75: not known yet."),
 		setting("pool.url", &f.Pool.URL, "",
 			"For http: a URL in which {block} stands for a block's hash. Status 404 or 503: not known yet."),
-		setting("pool.max_accounts", &f.Pool.MaxAccounts, 2_000_000,
+		setting("pool.max_accounts", &f.Member.Pool.MaxAccounts, 2_000_000,
 			"Largest number of miners in a reward for which this member votes."),
 		setting("pool.address_file", &f.Pool.AddressFile, "",
 			"File in which this member keeps the address that the pool's blocks should pay, as JSON. Empty: none."),
-		setting("pool.public_folder", &f.Pool.PublicFolder, "public",
+		setting("pool.public_folder", &f.Member.Pool.Folder, "public",
 			"Folder for the pool's statements, tables and last wills, which hold no secret."),
 		setting("pool.public", &f.Pool.Public, "",
 			"IP address and port at which anybody can read that folder and the page for miners, such as",
@@ -167,11 +166,6 @@ func (f *File) Settings() []Setting {
 var rpcURLs = map[string]string{
 	"mainnet": "http://127.0.0.1:8332", "testnet4": "http://127.0.0.1:48332",
 	"signet": "http://127.0.0.1:38332", "regtest": "http://127.0.0.1:18443",
-}
-
-// ListenOn returns the multiaddrs of a TCP port on all interfaces.
-func ListenOn(port uint16) []string {
-	return []string{fmt.Sprintf("/ip4/0.0.0.0/tcp/%d", port), fmt.Sprintf("/ip6/::/tcp/%d", port)}
 }
 
 // Default returns the settings of a new member on a Bitcoin network.

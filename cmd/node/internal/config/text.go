@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"reflect"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
@@ -71,7 +74,9 @@ func decode(text []byte) (f File, isDecoded bool, _ error) {
 	var first struct{ Network string }
 	_ = toml.Unmarshal(text, &first) // some defaults depend on the network; the second pass reports errors
 	f = Default(first.Network)
-	err := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(&f)
+	document, store := documentOf(f.Settings())
+	err := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(document.Addr().Interface())
+	store()
 
 	var unknown *toml.StrictMissingError
 	var malformed *toml.DecodeError
@@ -88,12 +93,51 @@ func decode(text []byte) (f File, isDecoded bool, _ error) {
 		return f, true, hint.Join(problems...)
 	case errors.As(err, &malformed):
 		line, column := malformed.Position()
+		err = errors.New(goStruct.ReplaceAllString(err.Error(), "$1"))
 		if key := malformed.Key(); len(key) > 0 {
 			err = fmt.Errorf("key %q: %w", strings.Join(key, "."), err)
 		}
 		return File{}, false, fmt.Errorf("line %d, column %d: %w", line, column, err)
 	}
 	return f, err == nil, err
+}
+
+// goStruct matches the type of a document in the decoder's errors, which would mean nothing to an operator.
+var goStruct = regexp.MustCompile(`struct field .*? of (type )|(?: \{.*\})`)
+
+// documentOf returns a struct for the decoder, with a field for each key and a nested struct for each section. The
+// fields begin with the settings' values, and store copies them back.
+func documentOf(settings []Setting) (document reflect.Value, store func()) {
+	field := func(name string, typ reflect.Type) reflect.StructField {
+		return reflect.StructField{Name: strings.ToUpper(name), Type: typ} // the decoder ignores case
+	}
+	var top []reflect.StructField
+	sections := make(map[string][]reflect.StructField)
+	for _, s := range settings {
+		if section, name, ok := strings.Cut(s.Key, "."); ok {
+			sections[section] = append(sections[section], field(name, s.field.Type()))
+		} else {
+			top = append(top, field(s.Key, s.field.Type()))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(sections)) {
+		top = append(top, field(name, reflect.StructOf(sections[name])))
+	}
+	document = reflect.New(reflect.StructOf(top)).Elem()
+
+	values := make([]reflect.Value, len(settings))
+	for i, s := range settings {
+		values[i] = document
+		for name := range strings.SplitSeq(strings.ToUpper(s.Key), ".") {
+			values[i] = values[i].FieldByName(name)
+		}
+		values[i].Set(s.field)
+	}
+	return document, func() {
+		for i, s := range settings {
+			s.field.Set(values[i])
+		}
+	}
 }
 
 // Write stores the file in a data folder, which must exist. It replaces an earlier file atomically.

@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/p2p"
 )
 
@@ -25,12 +26,12 @@ func (f File) Validate() error {
 		f.checkWebSocket(),
 		f.checkListeners(),
 		oneOf("log_level", f.LogLevel, isLevel, "debug, info, warn or error"),
-		f.API.check(),
-		f.Pool.check(),
+		checkAPI(f.API),
+		f.Pool.check(f.Member.Pool),
 		f.checkPaths(),
 	}
 	if network, err := bitcoin.ParseNetwork(f.Network); isNetwork && err == nil {
-		problems = append(problems, f.Chain.Validate(), f.Policy.check(network))
+		problems = append(problems, f.Chain.Validate(), f.Policy.check(network, f.Member.Limits.Allowed))
 	}
 	return hint.Join(problems...)
 }
@@ -70,15 +71,15 @@ func (f File) checkPeering() error {
 	}
 	isConsent := f.PublicNetwork == Ask || f.PublicNetwork == Yes || f.PublicNetwork == No
 	problems = append(problems, oneOf("public_network", string(f.PublicNetwork), isConsent, "yes, no or ask"))
-	reach := p2p.Reachability(f.Reachability)
+	reach := f.Reachability
 	isKnown := reach == p2p.ReachAuto || reach == p2p.ReachPublic || reach == p2p.ReachPrivate
-	return hint.Join(append(problems, oneOf("reachability", f.Reachability, isKnown, "auto, public or private"))...)
+	return hint.Join(append(problems, oneOf("reachability", string(reach), isKnown, "auto, public or private"))...)
 }
 
 // checkPaths refuses paths that begin with a tilde. No other kind of value begins with that character.
 func (f File) checkPaths() error {
 	var problems []error
-	if path := f.RecoveryCopy; path != "" && !filepath.IsAbs(path) && !strings.HasPrefix(path, "~") {
+	if path := f.Member.RecoveryCopy; path != "" && !filepath.IsAbs(path) && !strings.HasPrefix(path, "~") {
 		problems = append(problems, hint.Add(fmt.Errorf("recovery_copy: %q is not an absolute path", path),
 			"name a file outside the data folder, such as /mnt/nas/recovery.json"))
 	}
@@ -91,7 +92,7 @@ func (f File) checkPaths() error {
 	return hint.Join(problems...)
 }
 
-func (a API) check() error {
+func checkAPI(a access.Settings) error {
 	var problems []error
 	for _, host := range a.Hosts {
 		if host == "" || strings.ContainsAny(host, ":/ *") {
@@ -118,7 +119,7 @@ func (c Chain) Validate() error {
 	return hint.Join(problems...)
 }
 
-func (p Policy) check(network bitcoin.Network) error {
+func (p Policy) check(network bitcoin.Network, allowed []string) error {
 	amount := func(key string, a Amount) error {
 		_, err := a.Sat()
 		return about(key, err)
@@ -129,10 +130,10 @@ func (p Policy) check(network bitcoin.Network) error {
 		amount("policy.spend_limit", p.SpendLimit),
 		amount("policy.daily_limit", p.DailyLimit),
 		amount("policy.fee_limit", p.FeeLimit),
-		within("policy.allow_list: the number of addresses", len(p.AllowList), 0, maxAllowList),
+		within("policy.allow_list: the number of addresses", len(allowed), 0, maxAllowList),
 		within("policy.external_timeout", p.ExternalTimeout, 1, 600),
 	}
-	for _, address := range p.AllowList {
+	for _, address := range allowed {
 		_, err := bitcoin.ParseAddress(network, address)
 		problems = append(problems, about(fmt.Sprintf("policy.allow_list: %.100q", address), err))
 	}

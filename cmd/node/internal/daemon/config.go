@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/api/page"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/internal/member/datadir"
@@ -16,39 +17,22 @@ import (
 // Config returns the library's form of a valid file. It opens nothing, so the caller adds the passphrase, the logger,
 // and the result of [OpenChain] if it needs them. [Run] also adds the validator and the pool node.
 func Config(dir string, f config.File) frostfed.Config {
-	return frostfed.Config{
-		Dir: dir,
-
-		Listen:       f.Listen,
-		Announce:     f.Announce,
-		Seeds:        f.Seeds,
-		LAN:          f.LAN,
-		Reachability: frostfed.Reachability(f.Reachability),
-		QUIC:         f.QUIC,
-		PortMapping:  f.PortMapping,
-		NoRelay:      !f.Relay,
-		Proxy:        frostfed.Proxy(f.Proxy),
-		Certificate:  frostfed.Certificate(f.WebSocket),
-
-		PublicNetwork: f.PublicNetwork == config.Yes,
-
-		Settings: frostfed.Settings{
-			ChainPoll:    time.Duration(f.Chain.PollSeconds) * time.Second,
-			FeeMax:       bitcoin.PerVByte(f.Policy.FeeMax),
-			Limits:       limits(f.Policy),
-			RecoveryCopy: f.RecoveryCopy,
-		},
-		ValidateSpends: f.Policy.ExternalSpends,
-
-		ServeAPI: true,
-		API: frostfed.APIConfig{
-			Listen: f.API.Listen, Page: f.API.Page, Hosts: f.API.Hosts,
-			CertFile: f.API.CertFile, KeyFile: f.API.KeyFile, Metrics: f.Metrics,
-		},
+	cfg := frostfed.Config{
+		Dir: dir, Peering: f.Peering, Settings: f.Member, API: f.API,
+		ServeAPI: true, ValidateSpends: f.Policy.ExternalSpends,
 	}
+	cfg.API.PageFiles = page.Handler()
+
+	// The file spells these settings for people.
+	cfg.PublicNetwork = f.PublicNetwork == config.Yes
+	cfg.ChainPoll = time.Duration(f.Chain.PollSeconds) * time.Second
+	cfg.FeeMax = bitcoin.PerVByte(f.Policy.FeeMax)
+	cfg.Limits = limits(f)
+	cfg.Pool.Folder = inDir(dir, cfg.Pool.Folder)
+	return cfg
 }
 
-func limits(p config.Policy) frostfed.Limits {
+func limits(f config.File) frostfed.Limits {
 	sat := func(a config.Amount) bitcoin.Sat {
 		value, err := a.Sat()
 		if err != nil {
@@ -56,15 +40,13 @@ func limits(p config.Policy) frostfed.Limits {
 		}
 		return value
 	}
-	return frostfed.Limits{
-		Payee: sat(p.PayeeLimit), Spend: sat(p.SpendLimit), Daily: sat(p.DailyLimit), Fee: sat(p.FeeLimit),
-		Allowed: p.AllowList,
-	}
+	l, p := f.Member.Limits, f.Policy
+	l.Payee, l.Spend, l.Daily, l.Fee = sat(p.PayeeLimit), sat(p.SpendLimit), sat(p.DailyLimit), sat(p.FeeLimit)
+	return l
 }
 
 // RenewCard returns the member's card. Until the member belongs to a federation, it first replaces a card whose
 // addresses differ from the file's. Only then does it call passphrase.
 func RenewCard(dir string, f config.File, passphrase func() ([]byte, error)) (*membership.Card, error) {
-	network := peering.Network{Listen: f.Listen, Announce: f.Announce, Proxy: frostfed.Proxy(f.Proxy)}
-	return datadir.Dir(dir).RenewCard(network, passphrase)
+	return datadir.Dir(dir).RenewCard(peering.Network{Peering: f.Peering}, passphrase)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
+	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/p2p"
 )
 
@@ -63,8 +64,8 @@ func (l Localnet) Found(ctx context.Context, node chain.Backend) error {
 
 func (l Localnet) initMember(dir, name string) (frostfed.Config, frostfed.Card, error) {
 	file := l.File
-	file.Announce = []string{fmt.Sprintf("/dns4/%s/tcp/%d", name, config.DefaultPort)}
-	file.LAN, file.Reachability = true, string(p2p.ReachPublic)
+	file.Announce = []string{fmt.Sprintf("/dns4/%s/tcp/%d", name, peering.DefaultPort)}
+	file.LAN, file.Reachability = true, p2p.ReachPublic
 	cfg := Config(dir, file)
 	cfg.Passphrase, cfg.WorkFactor = []byte(rand.Text()), keystore.WorkFast // a random key needs no stretching
 	card, err := frostfed.Init(cfg, name)

@@ -35,9 +35,9 @@ func inDir(dir, path string) string {
 }
 
 // poolConfig returns the library's form of the section [pool]. It contacts nobody.
-func poolConfig(dir string, p config.Pool) (cfg frostfed.PoolConfig, err error) {
-	cfg = frostfed.PoolConfig{Folder: inDir(dir, p.PublicFolder), MaxAccounts: p.MaxAccounts}
-	switch p.Source {
+func poolConfig(dir string, f config.File) (cfg frostfed.PoolConfig, err error) {
+	cfg = Config(dir, f).Pool
+	switch p := f.Pool; p.Source {
 	case config.SourceCommand:
 		cfg.Shares = poolnode.Command(p.Command)
 	case config.SourceHTTP:
@@ -63,7 +63,7 @@ func publishPool(ctx context.Context, m *frostfed.Member, o Options, log *slog.L
 	var running sync.WaitGroup
 	if listener != nil {
 		log.Info("serving the pool's files and the page for miners", "url", "http://"+listener.Addr().String())
-		site := poolsite.Handler(keeper.Folder(inDir(o.Dir, p.PublicFolder)))
+		site := poolsite.Handler(keeper.Folder(inDir(o.Dir, o.File.Member.Pool.Folder)))
 		running.Go(func() {
 			if err := (httpd.Server{Name: "pool.public", Handler: site, Log: log}).Serve(ctx, listener); err != nil {
 				log.Error("the pool's files are no longer served", "err", err)

@@ -36,13 +36,13 @@ func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
 	poolNode := httptest.NewServer(http.FileServer(http.Dir(weights)))
 	defer poolNode.Close()
 	f := config.Default("regtest")
-	f.Pool.Source, f.Pool.URL, f.Pool.PublicFolder = config.SourceHTTP, poolNode.URL+"/{block}", "files"
+	f.Pool.Source, f.Pool.URL, f.Member.Pool.Folder = config.SourceHTTP, poolNode.URL+"/{block}", "files"
 	f.Pool.AddressFile, f.Pool.Public = "address.json", kit.FreeAddress(t)
 	must(f.Validate())
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithPool(hub.DefaultParams()),
 		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
 			var err error
-			cfg.Pool, err = poolConfig(cfg.Dir, f.Pool)
+			cfg.Pool, err = poolConfig(cfg.Dir, f)
 			must(err)
 		}))
 	m, dir := c.Member("member1"), c.Config("member1").Dir
@@ -92,7 +92,7 @@ func TestUnusableSettingsOfThePoolAreNamed(t *testing.T) {
 		change(&f.Pool)
 		err := f.Validate()
 		if err == nil {
-			_, err = poolConfig(t.TempDir(), f.Pool)
+			_, err = poolConfig(t.TempDir(), f)
 		}
 		if err == nil || !strings.Contains(err.Error(), want) || hint.Of(hint.Split(err)[0]) == "" {
 			t.Errorf("error = %v, want %q and a hint", err, want)

@@ -19,7 +19,6 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/server/access"
-	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -49,7 +48,7 @@ func Preflight(dir string, override func(*config.File)) (Report, error) {
 		return r, hint.Join(problems...)
 	}
 
-	_, poolErr := poolConfig(dir, f.Pool)
+	_, poolErr := poolConfig(dir, f)
 	problems = append(problems, poolErr)
 	problems = append(problems, f.CheckPorts(r.Running), checkListeners(dir, f), checkChainCert(f.Chain))
 	problems = append(problems, checkPeeringFiles(f))
@@ -82,10 +81,8 @@ func checkListeners(dir string, f config.File) error {
 	if (f.API.CertFile == "") != (f.API.KeyFile == "") {
 		return nil // config.Load has reported it
 	}
-	return access.Config{
-		Dir: dir, Socket: true, Listen: f.API.Listen, Page: f.API.Page,
-		Hosts: f.API.Hosts, CertFile: f.API.CertFile, KeyFile: f.API.KeyFile,
-	}.Check()
+	f.API.Metrics = "" // config.Load has checked it
+	return access.Config{Settings: f.API, Dir: dir, Socket: true}.Check()
 }
 
 // checkPeeringFiles reads the proxy's password and the certificate for WebSocket.
@@ -94,7 +91,7 @@ func checkPeeringFiles(f config.File) error {
 		return nil // config.Load has reported it
 	}
 	invalid := func(err error) error { return fmt.Errorf("%w: %w", config.ErrInvalid, err) }
-	return hint.Wrap(hint.Join(p2p.Proxy(f.Proxy).Check(), p2p.Certificate(f.WebSocket).Check()), invalid)
+	return hint.Wrap(hint.Join(f.Proxy.Check(), f.Certificate.Check()), invalid)
 }
 
 func checkChainCert(c config.Chain) error {
@@ -153,10 +150,10 @@ func missingPrograms(f config.File) (warnings []error) {
 
 // missingCopyFolder only warns, because the folder may be on a disk that is mounted later.
 func missingCopyFolder(f config.File) []error {
-	if f.RecoveryCopy == "" {
+	if f.Member.RecoveryCopy == "" {
 		return nil
 	}
-	if _, err := os.Stat(filepath.Dir(f.RecoveryCopy)); err != nil {
+	if _, err := os.Stat(filepath.Dir(f.Member.RecoveryCopy)); err != nil {
 		return []error{hint.Add(fmt.Errorf("recovery_copy: %w", err),
 			"create or mount the folder; until then the recovery file has no current copy")}
 	}

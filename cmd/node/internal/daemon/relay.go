@@ -13,7 +13,6 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/internal/server/httpd"
-	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -36,11 +35,7 @@ func RunRelay(ctx context.Context, env Env, o RelayOptions) (err error) {
 	registry := prometheus.NewRegistry()
 	relay, err := peering.OpenRelay(peering.RelayConfig{
 		Dir: o.Dir, Members: o.Members, Log: env.Log, Metrics: registry,
-		Network: peering.Network{
-			Listen: f.Listen, Announce: f.Announce, Seeds: f.Seeds, QUIC: f.QUIC, NoRelay: !f.Relay,
-			Certificate: p2p.Certificate(f.WebSocket),
-			Proxy:       p2p.Proxy(f.Proxy), // package p2p refuses it; to ignore it would show the hidden address
-		},
+		Network: peering.Network{Peering: f.Peering},
 	})
 	if err != nil {
 		return err
@@ -48,8 +43,8 @@ func RunRelay(ctx context.Context, env Env, o RelayOptions) (err error) {
 	defer func() { err = hint.Join(err, relay.Close()) }()
 
 	failed := make(chan error, 1)
-	if f.Metrics != "" {
-		listener, err := net.Listen("tcp", f.Metrics)
+	if f.API.Metrics != "" {
+		listener, err := net.Listen("tcp", f.API.Metrics)
 		if err != nil {
 			return fmt.Errorf("metrics: %w", err)
 		}

@@ -58,7 +58,7 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 	cfg := Config(o.Dir, o.File)
 	cfg.Passphrase, cfg.Logger = o.Passphrase, d.Log
 	cfg.API.Reload, cfg.API.Stop = d.reload, func() { d.Stop(nil) }
-	if cfg.Pool, err = poolConfig(o.Dir, o.File.Pool); err != nil {
+	if cfg.Pool, err = poolConfig(o.Dir, o.File); err != nil {
 		return err
 	}
 	if o.File.Network == bitcoin.Regtest.String() {
@@ -146,7 +146,7 @@ func (d *daemon) reload(ctx context.Context) (applied, restart []string, err err
 	}
 	file := d.file
 	applied, restart = file.Reload(next)
-	if err := d.member.SetLimits(ctx, limits(file.Policy)); err != nil && !errors.Is(err, frostfed.ErrNoBitcoin) {
+	if err := d.member.SetLimits(ctx, limits(file)); err != nil && !errors.Is(err, frostfed.ErrNoBitcoin) {
 		return nil, nil, err
 	}
 	d.file = file

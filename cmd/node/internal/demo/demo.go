@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/api/page"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 )
@@ -136,7 +137,7 @@ func (s *stage) play(founders int, founding func() error, steps []func() error, 
 }
 
 // serve lets the commands and a browser reach a member.
-func serve(_ string, cfg *frostfed.Config) { cfg.ServeAPI = true }
+func serve(_ string, cfg *frostfed.Config) { cfg.ServeAPI, cfg.API.PageFiles = true, page.Handler() }
 
 // keep mines blocks until the demo's context ends. It does not wait for the members, which the user may stop.
 func (s *stage) keep() {

@@ -29,7 +29,9 @@ func startSeed(ctx context.Context) (*p2p.Host, error) {
 	if err != nil {
 		return nil, err
 	}
-	return p2p.New(ctx, p2p.Config{Identity: identity, Listen: []string{loopback}, AllowLoopback: true, Seed: true})
+	return p2p.New(ctx, p2p.Config{
+		Identity: identity, Peering: p2p.Peering{Listen: []string{loopback}}, AllowLoopback: true, Seed: true,
+	})
 }
 
 // A tap sees each frame that a member sends. It may change the frame in place, and returns false to drop the

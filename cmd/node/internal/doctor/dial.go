@@ -98,7 +98,7 @@ func storedAddrs(record []byte) []string {
 }
 
 func dialAll(ctx context.Context, file *config.File, targets []*target) error {
-	prober, err := p2p.NewProber("frostfed-doctor", file.QUIC, p2p.Proxy(file.Proxy))
+	prober, err := p2p.NewProber("frostfed-doctor", file.QUIC, file.Proxy)
 	if err != nil {
 		return err
 	}

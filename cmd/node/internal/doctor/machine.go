@@ -61,7 +61,7 @@ func (e *exam) checkFiles(context.Context) (checks []Check) {
 func checkNamedFiles(f config.File) (checks []Check) {
 	const name = "files"
 	for _, path := range []string{
-		f.Chain.CookieFile, f.Chain.PasswordFile, f.API.KeyFile, f.Proxy.PasswordFile, f.WebSocket.KeyFile,
+		f.Chain.CookieFile, f.Chain.PasswordFile, f.API.KeyFile, f.Proxy.PasswordFile, f.Certificate.KeyFile,
 	} {
 		if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o004 != 0 {
 			seen := fmt.Sprintf("all users can read this secret (mode %04o)", info.Mode().Perm())

@@ -10,11 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/process"
+	"github.com/frostfed/frostfed/p2p"
 )
 
 // relayFlags are the settings of a relay, which has no config.toml.
@@ -24,7 +26,7 @@ type relayFlags struct {
 	announce, charters, cards []string
 	quic, noRelay             bool
 	logFormat                 string
-	certificate               config.WebSocket
+	certificate               p2p.Certificate
 }
 
 func RelayCmd(a *cli.App) *cobra.Command {
@@ -80,10 +82,10 @@ func runRelay(ctx context.Context, a *cli.App, env daemon.Env, f relayFlags) err
 	if len(f.seeds) > 0 {
 		file.Seeds = f.seeds
 	}
-	file.Metrics, file.LogLevel = cmp.Or(f.metrics, file.Metrics), cmp.Or(f.logLevel, file.LogLevel)
-	file.Announce, file.QUIC, file.Relay = f.announce, f.quic, !f.noRelay
-	file.WebSocket = f.certificate
-	file.API, file.Chain = config.API{}, config.Default("regtest").Chain
+	file.API.Metrics, file.LogLevel = cmp.Or(f.metrics, file.API.Metrics), cmp.Or(f.logLevel, file.LogLevel)
+	file.Announce, file.QUIC, file.NoRelay = f.announce, f.quic, f.noRelay
+	file.Certificate = f.certificate
+	file.API, file.Chain = frostfed.APIConfig{Metrics: file.API.Metrics}, config.Default("regtest").Chain
 	o := daemon.RelayOptions{Dir: filepath.Join(dir, "relay"), File: file}
 	problems := []error{err, file.Validate(), file.CheckPorts(false)}
 	for _, path := range f.charters {

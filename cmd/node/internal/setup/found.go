@@ -253,7 +253,7 @@ func (f *foundRun) byCharter(ctx context.Context) error {
 }
 
 func (f *foundRun) byCode(ctx context.Context, terms *frostfed.Terms) (err error) {
-	peering := config.File{Listen: f.file.Listen}
+	peering := config.File{Peering: f.file.Peering}
 	if err := peering.CheckPorts(false); err != nil {
 		return err
 	}

@@ -57,7 +57,7 @@ JSON: dir, config, name, network, card.`,
 	flags := cmd.Flags()
 	flags.StringVar(&f.name, "name", "", "name of the member, which the other members see")
 	cli.AddNetworkFlag(cmd, &f.network, "")
-	flags.Uint16Var(&f.port, "port", config.DefaultPort, "TCP port on which other members reach this member")
+	flags.Uint16Var(&f.port, "port", peering.DefaultPort, "TCP port on which other members reach this member")
 	flags.StringArrayVar(&f.listen, "listen", nil, "multiaddr to listen on, in place of --port (repeatable)")
 	flags.StringArrayVar(&f.announce, "announce", nil,
 		"multiaddr at which peers reach this member, if this machine does not have that address (repeatable)")
@@ -92,8 +92,7 @@ func initMember(cmd *cobra.Command, a *cli.App, f initFlags) error {
 	if err := hint.Join(cli.CheckWorkFactor(f.workFactor), file.Validate()); err != nil {
 		return cli.WithCode(err, cli.ExitUsage)
 	}
-	addrs := peering.Network{Listen: file.Listen, Announce: file.Announce}
-	if err := datadir.Dir(dir).CheckInit(f.name, addrs); err != nil {
+	if err := datadir.Dir(dir).CheckInit(f.name, peering.Network{Peering: file.Peering}); err != nil {
 		return err
 	}
 	if _, err := os.Lstat(config.Path(dir)); err == nil {
@@ -135,8 +134,8 @@ func initMember(cmd *cobra.Command, a *cli.App, f initFlags) error {
 // file returns the configuration that the flags describe.
 func (f initFlags) file(home string) config.File {
 	file := config.Default(f.network)
-	file.Listen, file.Announce, file.Seeds = config.ListenOn(f.port), f.announce, f.seeds
-	file.LAN, file.Metrics = f.lan, f.metrics
+	file.Listen, file.Announce, file.Seeds = peering.ListenOn(f.port), f.announce, f.seeds
+	file.LAN, file.API.Metrics = f.lan, f.metrics
 	if len(f.listen) > 0 {
 		file.Listen = f.listen
 	}

@@ -15,15 +15,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/peering"
 )
 
 var hostName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$`)
 
 func LocalnetCmd(a *cli.App) *cobra.Command {
-	f := initFlags{port: config.DefaultPort}
+	f := initFlags{port: peering.DefaultPort}
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "localnet FOLDER NAME...",
