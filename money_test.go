@@ -166,10 +166,10 @@ func (j *tipJar) Apply(env module.Env, _ module.MemberID, script []byte) error {
 }
 
 func (*tipJar) Bump(wallet.Payment, wallet.Quote) (a wallet.Attempt, _ error) {
-	return a, wallet.ErrFixed
+	return a, errors.ErrUnsupported
 }
 func (*tipJar) Rebuild(wallet.Payment, wallet.Quote) (a wallet.Attempt, _ error) {
-	return a, wallet.ErrFixed
+	return a, errors.ErrUnsupported
 }
 func (*tipJar) Attempted(module.Env, wallet.Payment)   {}
 func (*tipJar) Confirmed(module.Env, wallet.Payment)   {}

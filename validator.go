@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/btcsuite/btcd/psbt/v2"
-	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member"
@@ -77,25 +76,22 @@ const (
 
 // A Spend describes a proposed payment from the federation's wallet. It is within this member's [Limits].
 type Spend struct {
-	// Kind is "payout" for [Wallet.Pay], and "psbt" for a transaction that a member has composed. The federation itself
-	// proposes a "sweep", which moves UTXOs to its newest key, and a "payday", which pays a pool's miners. Refusing
-	// sweeps leaves UTXOs at keys that former members know. [Config.WalletModules] can add further kinds.
+	// Kind is "payout" for [Wallet.Pay]. The federation itself proposes a "sweep", which moves UTXOs to its newest
+	// key, and a "payday", which pays a pool's miners. Refusing sweeps leaves UTXOs at keys that former members know.
+	// [Config.WalletModules] can add further kinds.
 	Kind string
 
 	Reference string
 
-	// Payees lists all outputs except change. An output of a PSBT may have no address.
+	// Payees lists all outputs except change.
 	Payees []Payee
 
 	// Rest is the address that receives the wallet's remaining balance, or empty. It is not among the payees.
 	Rest string
 
-	// Fee is exact for a PSBT, and an estimate for a sweep. It is 0 for a payout, whose fee follows the market, and for
-	// a payday, whose fee is deducted from the payees' amounts.
+	// Fee is an estimate for a sweep. It is 0 for a payout, whose fee follows the market, and for a payday, whose fee
+	// is deducted from the payees' amounts.
 	Fee bitcoin.Sat
-
-	// Tx is the unsigned transaction of a PSBT, and nil for all other kinds.
-	Tx *wire.MsgTx
 }
 
 // adapt returns the validator in the terms of package member.
@@ -167,7 +163,7 @@ func newSpend(s approval.Spend, network bitcoin.Network) *Spend {
 		text, _ := bitcoin.EncodeAddress(network, script) // it is empty for a script without an address
 		return text
 	}
-	spend := &Spend{Kind: s.Kind, Reference: s.Reference, Rest: address(s.Rest), Fee: s.Fee, Tx: s.Tx}
+	spend := &Spend{Kind: s.Kind, Reference: s.Reference, Rest: address(s.Rest), Fee: s.Fee}
 	for _, payee := range s.Payees {
 		spend.Payees = append(spend.Payees, Payee{address(payee.Script), payee.Amount})
 	}

@@ -22,7 +22,7 @@ import (
 type Wallet struct{ inner *member.Member }
 
 // Wallet returns the federation's wallet. Use [Member.Client] for the operations that Wallet has no methods for, such
-// as UTXOs, PSBTs, pauses and the cancellation of payouts.
+// as UTXOs, pauses and the cancellation of payouts.
 func (m *Member) Wallet() Wallet { return Wallet{m.inner} }
 
 // Address returns this member's receiving address for a label of 1 to 64 bytes, such as the number of an invoice. The
@@ -64,9 +64,6 @@ type Order struct {
 	// Rest is an address that gets the wallet's remaining balance, or empty.
 	Rest string
 
-	// LastHeight is the last block at which the payment may begin. Zero means that the payout never expires.
-	LastHeight bitcoin.Height
-
 	// Context passes up to 16 KiB to the validators as [Request.Context].
 	Context []byte
 }
@@ -92,7 +89,7 @@ func (w Wallet) Pay(ctx context.Context, order Order) (Payout, error) {
 	if err != nil {
 		return Payout{}, err
 	}
-	payout, err := w.inner.Payouts().Pay(ctx, list, order.LastHeight, order.Context)
+	payout, err := w.inner.Payouts().Pay(ctx, list, order.Context)
 	return newPayout(payout), err
 }
 
@@ -155,7 +152,6 @@ const (
 	PayoutPaid       PayoutState = "paid"        // these blocks have 100 confirmations
 	PayoutPartlyPaid PayoutState = "partly_paid" // operators have dropped the payout after some payees were paid
 	PayoutCancelled  PayoutState = "cancelled"   // operators have dropped the payout, and nobody was paid
-	PayoutExpired    PayoutState = "expired"     // Order.LastHeight has passed; the reference is free again
 )
 
 // Payout returns the status of the payout with the given reference, or [ErrUnknownPayout].

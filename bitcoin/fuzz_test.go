@@ -73,13 +73,6 @@ func FuzzDecodePSBT(f *testing.F) {
 		if tx, err := p.Extract(); err == nil && !reflect.DeepEqual(tx.TxHash(), p.Tx().TxHash()) {
 			t.Fatal("extracted another transaction")
 		}
-		signed, err := SignPSBT(data, make([][64]byte, len(p.Tx().TxIn)))
-		if err != nil {
-			t.Fatalf("SignPSBT of a decodable PSBT = %v, want nil", err)
-		}
-		if back, err := DecodePSBT(signed); err != nil || back.Tx().TxHash() != p.Tx().TxHash() {
-			t.Fatalf("signed it is another transaction: %v", err)
-		}
 	})
 }
 

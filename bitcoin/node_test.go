@@ -89,12 +89,13 @@ func (n *realNode) testAccept(tx *wire.MsgTx) (string, verdict) {
 func (n *realNode) signPSBT(text string) chainhash.Hash {
 	n.Helper()
 	p := noError(DecodePSBT([]byte(text)))
-	var signatures [][64]byte
-	for _, slot := range noError(p.Slots(Root{n.key.root})) {
+	slots := noError(p.Slots(Root{n.key.root}))
+	var signatures [][]byte
+	for _, slot := range slots {
 		secret := tweaked(testSecret, Derived{Tweaks: slot.Key.Tweaks, XOnly: slot.Key.XOnly})
-		signatures = append(signatures, [64]byte(noError(schnorr.Sign(secret, slot.Sighash[:])).Serialize()))
+		signatures = append(signatures, noError(schnorr.Sign(secret, slot.Sighash[:])).Serialize())
 	}
-	signed := noError(SignPSBT([]byte(text), signatures))
+	signed := noError(p.WithSignatures(slots, signatures))
 	tx := noError(noError(DecodePSBT(signed)).Extract())
 
 	var final struct{ Hex string }

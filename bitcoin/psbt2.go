@@ -26,13 +26,11 @@ const (
 	globalModifiable = 0x06
 	globalVersion    = 0xfb // the version of the PSBT format
 
-	inSighash    = 0x03
 	inTxID       = 0x0e
 	inIndex      = 0x0f
 	inSequence   = 0x10
 	inTimeLock   = 0x11
 	inHeightLock = 0x12
-	inSignature  = 0x13 // TAP_KEY_SIG of BIP 371
 
 	outAmount = 0x03
 	outScript = 0x04
@@ -194,47 +192,6 @@ func psbtVersion0(data []byte) ([]byte, error) {
 	_, _ = r.WriteTo(&out) // keep any trailing bytes, so that the decoder of version 0 rejects them
 	return out.Bytes(), nil
 }
-
-// SignPSBT adds one key-path signature for each input to a binary or base64 PSBT, and returns the result in binary. It
-// removes the sighash types and the flags that allow modification, and keeps the version and all other fields. It does
-// not verify the signatures. Errors wrap [ErrPSBT] or [ErrTx].
-func SignPSBT(data []byte, signatures [][64]byte) ([]byte, error) {
-	p, err := DecodePSBT(data)
-	if err != nil {
-		return nil, err
-	}
-	if n := len(p.Tx().TxIn); n != len(signatures) {
-		return nil, fmt.Errorf("%w: %d inputs and %d signatures", ErrPSBT, n, len(signatures))
-	}
-	if data, err = binaryPSBT(data); err != nil {
-		return nil, err
-	}
-	r := bytes.NewReader(data[len(psbtMagic):])
-	global, err := readPSBTMap(r, data)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
-	}
-	_, _ = global.take(globalModifiable, anySize) // the signatures commit to all inputs and outputs
-	var out bytes.Buffer
-	out.Write(psbtMagic)
-	global.write(&out)
-	for i := range signatures {
-		in, err := readPSBTMap(r, data)
-		if err != nil {
-			return nil, fmt.Errorf("%w: input %d: %w", ErrPSBT, i, err)
-		}
-		_, err1 := in.take(inSighash, anySize) // SIGHASH_ALL would need 65 bytes; SIGHASH_DEFAULT covers the same data
-		_, err2 := in.take(inSignature, anySize)
-		if err := errors.Join(err1, err2); err != nil {
-			return nil, fmt.Errorf("%w: input %d: %w", ErrPSBT, i, err)
-		}
-		append(in, field(inSignature, signatures[i][:])).write(&out)
-	}
-	_, _ = r.WriteTo(&out) // a bytes.Buffer does not fail
-	return out.Bytes(), nil
-}
-
-func field(kind byte, value []byte) [2][]byte { return [2][]byte{{kind}, value} }
 
 // notVersion0 returns an error if a PSBT of version 0 has fields that only version 2 has.
 func notVersion0(p *psbt.Packet) error {

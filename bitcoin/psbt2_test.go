@@ -2,7 +2,6 @@ package bitcoin
 
 import (
 	"bytes"
-	"encoding/base64"
 	"encoding/binary"
 	"errors"
 	"os"
@@ -105,50 +104,10 @@ func TestPSBTVersion2Vectors(t *testing.T) {
 		}
 		if valid++; err != nil || want != "valid" && want != strconv.Itoa(int(p.Tx().LockTime)) {
 			t.Errorf("%s: %v, want lock time %s", name, err, want)
-			continue
-		}
-		signed, err := SignPSBT(data, make([][64]byte, len(p.Tx().TxIn)))
-		if err != nil || bytes.HasPrefix(signed[len(psbtMagic):], []byte{1, globalUnsignedTx}) {
-			t.Errorf("%s: signed: %v, %x", name, err, signed)
-			continue
-		}
-		if back, err := DecodePSBT(signed); err != nil || back.Tx().TxHash() != p.Tx().TxHash() {
-			t.Errorf("%s: signed it is another transaction: %v", name, err)
 		}
 	}
 	if valid != 23 || invalid != 25 {
 		t.Errorf("ran %d valid and %d invalid PSBTs, want 23 and 25", valid, invalid)
-	}
-}
-
-// TestSignPSBT checks for both versions that signing adds the signatures and preserves the other data.
-func TestSignPSBT(t *testing.T) {
-	s := sampleTx(t)
-	old, signatures := mustPSBT(t, s, nil), s.signatures(t)
-	v := asVersion2(t, old)
-	v.global = append(v.global, field(globalModifiable, []byte{3}))
-	v.ins[0] = append(v.ins[0], field(inSighash, le32(uint32(txscript.SigHashAll))))
-	for _, data := range [][]byte{old, []byte(base64.StdEncoding.EncodeToString(old)), v.bytes()} {
-		signed, err := SignPSBT(data, signatures)
-		if err != nil {
-			t.Fatal(err)
-		}
-		p, err := DecodePSBT(signed)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if tx, err := p.Extract(); err != nil || tx.TxHash() != s.tx.TxHash() {
-			t.Errorf("Extract: error %v, want none and the same txid", err)
-		}
-		for i := range p.packet.Inputs {
-			p.packet.Inputs[i].TaprootKeySpendSig = nil
-		}
-		if unsigned, err := p.Bytes(); err != nil || !bytes.Equal(unsigned, old) {
-			t.Errorf("%v: without signatures it is\n%x, not\n%x", err, unsigned, old)
-		}
-	}
-	if _, err := SignPSBT(old, signatures[1:]); !errors.Is(err, ErrPSBT) {
-		t.Errorf("SignPSBT with too few signatures = %v, want an error", err)
 	}
 }
 
@@ -223,3 +182,5 @@ func TestPSBTVersion2Refuses(t *testing.T) {
 		}
 	}
 }
+
+func field(kind byte, value []byte) [2][]byte { return [2][]byte{{kind}, value} }

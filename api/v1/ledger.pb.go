@@ -39,34 +39,32 @@ const (
 	LedgerEntry_KIND_MINING_REWARD LedgerEntry_Kind = 4
 	// A list of payees, or a part of such a list.
 	LedgerEntry_KIND_PAYOUT LedgerEntry_Kind = 5
-	// A transaction that was composed elsewhere.
-	LedgerEntry_KIND_PSBT LedgerEntry_Kind = 6
 	// The fee for moving UTXOs to the current key, or for consolidating them.
-	LedgerEntry_KIND_SWEEP LedgerEntry_Kind = 7
+	LedgerEntry_KIND_SWEEP LedgerEntry_Kind = 6
 	// The fee of a transaction that returns the inputs of a cancelled payout to the treasury.
-	LedgerEntry_KIND_CANCELLATION LedgerEntry_Kind = 8
+	LedgerEntry_KIND_CANCELLATION LedgerEntry_Kind = 7
 	// A payment that its module does not describe.
-	LedgerEntry_KIND_PAYMENT LedgerEntry_Kind = 9
+	LedgerEntry_KIND_PAYMENT LedgerEntry_Kind = 8
 	// A spend of the federation's UTXOs that is neither a payment nor another expected spend, such as a bond exit or a
 	// last will.
-	LedgerEntry_KIND_UNKNOWN_SPEND LedgerEntry_Kind = 10
+	LedgerEntry_KIND_UNKNOWN_SPEND LedgerEntry_Kind = 9
 	// A UTXO that was not worth sweeping when its key was retired.
-	LedgerEntry_KIND_WRITE_OFF LedgerEntry_Kind = 11
+	LedgerEntry_KIND_WRITE_OFF LedgerEntry_Kind = 10
 	// The fee of a bond transition.
-	LedgerEntry_KIND_BOND_TRANSITION LedgerEntry_Kind = 12
+	LedgerEntry_KIND_BOND_TRANSITION LedgerEntry_Kind = 11
 	// A bond that was paid back to its owner.
-	LedgerEntry_KIND_BOND_REFUND LedgerEntry_Kind = 13
+	LedgerEntry_KIND_BOND_REFUND LedgerEntry_Kind = 12
 	// A bond or a deposit that its owner has withdrawn without the federation.
-	LedgerEntry_KIND_BOND_EXIT LedgerEntry_Kind = 14
+	LedgerEntry_KIND_BOND_EXIT LedgerEntry_Kind = 13
 	// The first transaction of a payday (the daily payment to miners), which creates one output for each batch of
 	// miners.
-	LedgerEntry_KIND_PAYDAY_FAN_OUT LedgerEntry_Kind = 15
+	LedgerEntry_KIND_PAYDAY_FAN_OUT LedgerEntry_Kind = 14
 	// A transaction that pays one batch of miners in a payday.
-	LedgerEntry_KIND_PAYDAY LedgerEntry_Kind = 16
+	LedgerEntry_KIND_PAYDAY LedgerEntry_Kind = 15
 	// The fee for renewing a UTXO of the pool.
-	LedgerEntry_KIND_RENEWAL LedgerEntry_Kind = 17
+	LedgerEntry_KIND_RENEWAL LedgerEntry_Kind = 16
 	// A transaction of a last will.
-	LedgerEntry_KIND_WILL LedgerEntry_Kind = 18
+	LedgerEntry_KIND_WILL LedgerEntry_Kind = 17
 )
 
 // Enum value maps for LedgerEntry_Kind.
@@ -78,19 +76,18 @@ var (
 		3:  "KIND_DEPOSIT",
 		4:  "KIND_MINING_REWARD",
 		5:  "KIND_PAYOUT",
-		6:  "KIND_PSBT",
-		7:  "KIND_SWEEP",
-		8:  "KIND_CANCELLATION",
-		9:  "KIND_PAYMENT",
-		10: "KIND_UNKNOWN_SPEND",
-		11: "KIND_WRITE_OFF",
-		12: "KIND_BOND_TRANSITION",
-		13: "KIND_BOND_REFUND",
-		14: "KIND_BOND_EXIT",
-		15: "KIND_PAYDAY_FAN_OUT",
-		16: "KIND_PAYDAY",
-		17: "KIND_RENEWAL",
-		18: "KIND_WILL",
+		6:  "KIND_SWEEP",
+		7:  "KIND_CANCELLATION",
+		8:  "KIND_PAYMENT",
+		9:  "KIND_UNKNOWN_SPEND",
+		10: "KIND_WRITE_OFF",
+		11: "KIND_BOND_TRANSITION",
+		12: "KIND_BOND_REFUND",
+		13: "KIND_BOND_EXIT",
+		14: "KIND_PAYDAY_FAN_OUT",
+		15: "KIND_PAYDAY",
+		16: "KIND_RENEWAL",
+		17: "KIND_WILL",
 	}
 	LedgerEntry_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":     0,
@@ -99,19 +96,18 @@ var (
 		"KIND_DEPOSIT":         3,
 		"KIND_MINING_REWARD":   4,
 		"KIND_PAYOUT":          5,
-		"KIND_PSBT":            6,
-		"KIND_SWEEP":           7,
-		"KIND_CANCELLATION":    8,
-		"KIND_PAYMENT":         9,
-		"KIND_UNKNOWN_SPEND":   10,
-		"KIND_WRITE_OFF":       11,
-		"KIND_BOND_TRANSITION": 12,
-		"KIND_BOND_REFUND":     13,
-		"KIND_BOND_EXIT":       14,
-		"KIND_PAYDAY_FAN_OUT":  15,
-		"KIND_PAYDAY":          16,
-		"KIND_RENEWAL":         17,
-		"KIND_WILL":            18,
+		"KIND_SWEEP":           6,
+		"KIND_CANCELLATION":    7,
+		"KIND_PAYMENT":         8,
+		"KIND_UNKNOWN_SPEND":   9,
+		"KIND_WRITE_OFF":       10,
+		"KIND_BOND_TRANSITION": 11,
+		"KIND_BOND_REFUND":     12,
+		"KIND_BOND_EXIT":       13,
+		"KIND_PAYDAY_FAN_OUT":  14,
+		"KIND_PAYDAY":          15,
+		"KIND_RENEWAL":         16,
+		"KIND_WILL":            17,
 	}
 )
 
@@ -598,7 +594,7 @@ var File_frostfed_v1_ledger_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/ledger.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xde\a\n" +
+	"\x18frostfed/v1/ledger.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xcf\a\n" +
 	"\vLedgerEntry\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x03R\x06number\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x121\n" +
@@ -622,29 +618,28 @@ const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\breversal\x18\x11 \x01(\bR\breversal\x12\x1a\n" +
 	"\breverses\x18\x12 \x01(\x03R\breverses\x12\x1f\n" +
 	"\vreversed_by\x18\x13 \x01(\x03R\n" +
-	"reversedBy\"\x85\x03\n" +
+	"reversedBy\"\xf6\x02\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vKIND_MODULE\x10\x01\x12\x18\n" +
 	"\x14KIND_OPENING_BALANCE\x10\x02\x12\x10\n" +
 	"\fKIND_DEPOSIT\x10\x03\x12\x16\n" +
 	"\x12KIND_MINING_REWARD\x10\x04\x12\x0f\n" +
-	"\vKIND_PAYOUT\x10\x05\x12\r\n" +
-	"\tKIND_PSBT\x10\x06\x12\x0e\n" +
+	"\vKIND_PAYOUT\x10\x05\x12\x0e\n" +
 	"\n" +
-	"KIND_SWEEP\x10\a\x12\x15\n" +
-	"\x11KIND_CANCELLATION\x10\b\x12\x10\n" +
-	"\fKIND_PAYMENT\x10\t\x12\x16\n" +
-	"\x12KIND_UNKNOWN_SPEND\x10\n" +
-	"\x12\x12\n" +
-	"\x0eKIND_WRITE_OFF\x10\v\x12\x18\n" +
-	"\x14KIND_BOND_TRANSITION\x10\f\x12\x14\n" +
-	"\x10KIND_BOND_REFUND\x10\r\x12\x12\n" +
-	"\x0eKIND_BOND_EXIT\x10\x0e\x12\x17\n" +
-	"\x13KIND_PAYDAY_FAN_OUT\x10\x0f\x12\x0f\n" +
-	"\vKIND_PAYDAY\x10\x10\x12\x10\n" +
-	"\fKIND_RENEWAL\x10\x11\x12\r\n" +
-	"\tKIND_WILL\x10\x12\"\xb6\x01\n" +
+	"KIND_SWEEP\x10\x06\x12\x15\n" +
+	"\x11KIND_CANCELLATION\x10\a\x12\x10\n" +
+	"\fKIND_PAYMENT\x10\b\x12\x16\n" +
+	"\x12KIND_UNKNOWN_SPEND\x10\t\x12\x12\n" +
+	"\x0eKIND_WRITE_OFF\x10\n" +
+	"\x12\x18\n" +
+	"\x14KIND_BOND_TRANSITION\x10\v\x12\x14\n" +
+	"\x10KIND_BOND_REFUND\x10\f\x12\x12\n" +
+	"\x0eKIND_BOND_EXIT\x10\r\x12\x17\n" +
+	"\x13KIND_PAYDAY_FAN_OUT\x10\x0e\x12\x0f\n" +
+	"\vKIND_PAYDAY\x10\x0f\x12\x10\n" +
+	"\fKIND_RENEWAL\x10\x10\x12\r\n" +
+	"\tKIND_WILL\x10\x11\"\xb6\x01\n" +
 	"\x18ListLedgerEntriesRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +

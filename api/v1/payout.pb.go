@@ -42,8 +42,6 @@ const (
 	Payout_STATE_PARTLY_PAID Payout_State = 5
 	// No row was paid, or ever will be.
 	Payout_STATE_CANCELLED Payout_State = 6
-	// The chain passed last_height before the payout started. The payout ID can be used again.
-	Payout_STATE_EXPIRED Payout_State = 7
 )
 
 // Enum value maps for Payout_State.
@@ -56,7 +54,6 @@ var (
 		4: "STATE_PAID",
 		5: "STATE_PARTLY_PAID",
 		6: "STATE_CANCELLED",
-		7: "STATE_EXPIRED",
 	}
 	Payout_State_value = map[string]int32{
 		"STATE_UNSPECIFIED": 0,
@@ -66,7 +63,6 @@ var (
 		"STATE_PAID":        4,
 		"STATE_PARTLY_PAID": 5,
 		"STATE_CANCELLED":   6,
-		"STATE_EXPIRED":     7,
 	}
 )
 
@@ -163,7 +159,7 @@ func (Payment_State) EnumDescriptor() ([]byte, []int) {
 	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{4, 0}
 }
 
-// The content of a payout: either a list of payees with an optional rest_address, or a PSBT.
+// The content of a payout: a list of payees with an optional rest_address.
 type Order struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Up to 3,225 payees with distinct addresses. Each payee receives its exact amount, because the federation pays the
@@ -171,14 +167,8 @@ type Order struct {
 	Payees []*Payee `protobuf:"bytes,1,rep,name=payees,proto3" json:"payees,omitempty"`
 	// An address that receives the remaining balance after the payees and the fees, or empty.
 	RestAddress string `protobuf:"bytes,2,opt,name=rest_address,json=restAddress,proto3" json:"rest_address,omitempty"`
-	// A transaction that another wallet has built: a binary PSBT of version 0 or 2, of at most 1 MiB. The federation
-	// signs and broadcasts it unchanged, and never bumps its fee. Inputs that do not belong to the federation must
-	// already be finalized.
-	Psbt []byte `protobuf:"bytes,3,opt,name=psbt,proto3" json:"psbt,omitempty"`
-	// The last block height at which the federation may start paying the payees. 0 means that the payout never expires.
-	LastHeight int32 `protobuf:"varint,4,opt,name=last_height,json=lastHeight,proto3" json:"last_height,omitempty"`
 	// Up to 16 KiB for the members' validators.
-	Context       []byte `protobuf:"bytes,5,opt,name=context,proto3" json:"context,omitempty"`
+	Context       []byte `protobuf:"bytes,3,opt,name=context,proto3" json:"context,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -227,20 +217,6 @@ func (x *Order) GetRestAddress() string {
 	return ""
 }
 
-func (x *Order) GetPsbt() []byte {
-	if x != nil {
-		return x.Psbt
-	}
-	return nil
-}
-
-func (x *Order) GetLastHeight() int32 {
-	if x != nil {
-		return x.LastHeight
-	}
-	return 0
-}
-
 func (x *Order) GetContext() []byte {
 	if x != nil {
 		return x.Context
@@ -251,7 +227,7 @@ func (x *Order) GetContext() []byte {
 // An amount for an address.
 type Payee struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required: the address. A response shows a script that has no address as "script:" and hexadecimal digits.
+	// Required: the address.
 	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
 	// Required: the amount, which must not be dust.
 	AmountSat     int64 `protobuf:"varint,2,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
@@ -308,33 +284,31 @@ type Payout struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "payouts/{payout ID}".
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The order, which is the only field that CreatePayout reads. In a response it contains only payees, rest_address and
-	// last_height, and only until the payout's state is final. It is unset for a PSBT, and ListPayouts omits it.
+	// The order, which is the only field that CreatePayout reads. In a response it contains only payees and rest_address,
+	// and only until the payout's state is final. ListPayouts omits it.
 	Order *Order `protobuf:"bytes,2,opt,name=order,proto3" json:"order,omitempty"`
 	// How far the payout has come.
 	State Payout_State `protobuf:"varint,3,opt,name=state,proto3,enum=frostfed.v1.Payout_State" json:"state,omitempty"`
 	// The sequence number of the payout among all approved payouts, starting at 1.
 	Number int64 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`
-	// Whether the order was a PSBT.
-	FromPsbt bool `protobuf:"varint,5,opt,name=from_psbt,json=fromPsbt,proto3" json:"from_psbt,omitempty"`
 	// The number of rows.
-	RowCount int32 `protobuf:"varint,6,opt,name=row_count,json=rowCount,proto3" json:"row_count,omitempty"`
+	RowCount int32 `protobuf:"varint,5,opt,name=row_count,json=rowCount,proto3" json:"row_count,omitempty"`
 	// The sum of the payees' amounts, excluding the amount for rest_address.
-	AmountSat int64 `protobuf:"varint,7,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
+	AmountSat int64 `protobuf:"varint,6,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
 	// The part of amount_sat that no transaction pays yet.
-	QueuedSat int64 `protobuf:"varint,8,opt,name=queued_sat,json=queuedSat,proto3" json:"queued_sat,omitempty"`
+	QueuedSat int64 `protobuf:"varint,7,opt,name=queued_sat,json=queuedSat,proto3" json:"queued_sat,omitempty"`
 	// Whether t members have approved a cancellation. Parts that already had a transaction may still be paid.
-	CancelApproved bool `protobuf:"varint,9,opt,name=cancel_approved,json=cancelApproved,proto3" json:"cancel_approved,omitempty"`
+	CancelApproved bool `protobuf:"varint,8,opt,name=cancel_approved,json=cancelApproved,proto3" json:"cancel_approved,omitempty"`
 	// "proposals/{number}" of the proposal that approved the payout.
-	Proposal string `protobuf:"bytes,10,opt,name=proposal,proto3" json:"proposal,omitempty"`
+	Proposal string `protobuf:"bytes,9,opt,name=proposal,proto3" json:"proposal,omitempty"`
 	// The member that created that proposal.
-	Author *MemberRef `protobuf:"bytes,11,opt,name=author,proto3" json:"author,omitempty"`
+	Author *MemberRef `protobuf:"bytes,10,opt,name=author,proto3" json:"author,omitempty"`
 	// The groups of rows that are no longer queued, in the order in which they left the queue.
-	Parts []*Payout_Part `protobuf:"bytes,12,rep,name=parts,proto3" json:"parts,omitempty"`
+	Parts []*Payout_Part `protobuf:"bytes,11,rep,name=parts,proto3" json:"parts,omitempty"`
 	// Why the payout is not confirmed.
-	Waits []*Wait `protobuf:"bytes,13,rep,name=waits,proto3" json:"waits,omitempty"`
+	Waits []*Wait `protobuf:"bytes,12,rep,name=waits,proto3" json:"waits,omitempty"`
 	// Whether the state is final. That is true for STATE_PAID and all states listed after it.
-	Ended         bool `protobuf:"varint,14,opt,name=ended,proto3" json:"ended,omitempty"`
+	Ended         bool `protobuf:"varint,13,opt,name=ended,proto3" json:"ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -395,13 +369,6 @@ func (x *Payout) GetNumber() int64 {
 		return x.Number
 	}
 	return 0
-}
-
-func (x *Payout) GetFromPsbt() bool {
-	if x != nil {
-		return x.FromPsbt
-	}
-	return false
 }
 
 func (x *Payout) GetRowCount() int32 {
@@ -474,12 +441,11 @@ type OrderConflict struct {
 	Other string `protobuf:"bytes,1,opt,name=other,proto3" json:"other,omitempty"`
 	// The member that has proposed the other order.
 	OtherAuthor *MemberRef `protobuf:"bytes,2,opt,name=other_author,json=otherAuthor,proto3" json:"other_author,omitempty"`
-	// The first 100 rows that differ, in the order of their scripts. Only lists of payees are compared.
+	// The first 100 rows that differ, in the order of their scripts.
 	Rows []*OrderConflict_Row `protobuf:"bytes,3,rep,name=rows,proto3" json:"rows,omitempty"`
 	// The number of all rows that differ.
 	RowCount int32 `protobuf:"varint,4,opt,name=row_count,json=rowCount,proto3" json:"row_count,omitempty"`
-	// A human-readable summary. It also covers differences outside the rows, such as in last_height. The context is
-	// compared only with that of an open proposal.
+	// A human-readable summary. It also covers the context, which is compared only with that of an open proposal.
 	Description   string `protobuf:"bytes,5,opt,name=description,proto3" json:"description,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -759,8 +725,7 @@ type CreatePayoutRequest struct {
 	// Required: a payout with an order.
 	Payout *Payout `protobuf:"bytes,1,opt,name=payout,proto3" json:"payout,omitempty"`
 	// Required: 1 to 64 printable ASCII characters, such as "week 47". It is an idempotency key that all members share.
-	// Once a payout is approved, its ID can be used again only if the payout ends in STATE_EXPIRED. The Go library calls
-	// it the reference.
+	// Once a payout is approved, its ID cannot be used again.
 	PayoutId string `protobuf:"bytes,2,opt,name=payout_id,json=payoutId,proto3" json:"payout_id,omitempty"`
 	// The deadline of the proposal that this call opens; see Proposal.expire_time. The members enforce it even if this
 	// member has stopped. The limit is seven days from now. If it is unset, the proposal has no deadline, but the members
@@ -880,15 +845,14 @@ func (x *CheckPayoutRequest) GetOrder() *Order {
 // CreatePayout.
 type CheckPayoutResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The outputs that the order would pay: sorted by script for a list of payees, and in the transaction's order for a
-	// PSBT. Change and the output for rest_address are not included.
+	// The outputs that the order would pay, sorted by script. Change and the output for rest_address are not included.
 	Payees []*Payee `protobuf:"bytes,1,rep,name=payees,proto3" json:"payees,omitempty"`
 	// The sum of their amounts.
 	AmountSat int64 `protobuf:"varint,2,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
-	// The fee: exact for a PSBT, and otherwise an estimate at the present fee rate.
+	// An estimate of the fee at the present fee rate.
 	FeeSat int64 `protobuf:"varint,3,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
-	// The additional amount that the treasury would need to pay this order after all queued payouts, or 0. It is 0 for a
-	// PSBT. A list of payees that exceeds the available funds can still be approved, and then waits for funds.
+	// The additional amount that the treasury would need to pay this order after all queued payouts, or 0. An order
+	// that exceeds the available funds can still be approved, and then waits for funds.
 	MissingSat int64 `protobuf:"varint,4,opt,name=missing_sat,json=missingSat,proto3" json:"missing_sat,omitempty"`
 	// Why CreatePayout would fail at this member, or empty. The validator is not asked.
 	Refusal string `protobuf:"bytes,5,opt,name=refusal,proto3" json:"refusal,omitempty"`
@@ -1060,7 +1024,7 @@ type ListPayoutsRequest struct {
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// A filter expression over the fields state, ended, from_psbt and author.name.
+	// A filter expression over the fields state, ended and author.name.
 	Filter string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	// Lists the newest results first.
 	NewestFirst   bool `protobuf:"varint,4,opt,name=newest_first,json=newestFirst,proto3" json:"newest_first,omitempty"`
@@ -1457,7 +1421,7 @@ func (x *ListPaymentsResponse) GetNextPageToken() string {
 }
 
 // The rows (payees) of a payout that are paid together by one payment. Rows are numbered from 0, in the order in
-// which a response lists the payees, and rest_address is the last row. A PSBT counts as one row.
+// which a response lists the payees, and rest_address is the last row.
 type Payout_Part struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The first row.
@@ -1725,36 +1689,32 @@ var File_frostfed_v1_payout_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/payout.proto\x12\vfrostfed.v1\x1a\x17frostfed/v1/error.proto\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa5\x01\n" +
+	"\x18frostfed/v1/payout.proto\x12\vfrostfed.v1\x1a\x17frostfed/v1/error.proto\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"p\n" +
 	"\x05Order\x12*\n" +
 	"\x06payees\x18\x01 \x03(\v2\x12.frostfed.v1.PayeeR\x06payees\x12!\n" +
-	"\frest_address\x18\x02 \x01(\tR\vrestAddress\x12\x12\n" +
-	"\x04psbt\x18\x03 \x01(\fR\x04psbt\x12\x1f\n" +
-	"\vlast_height\x18\x04 \x01(\x05R\n" +
-	"lastHeight\x12\x18\n" +
-	"\acontext\x18\x05 \x01(\fR\acontext\"@\n" +
+	"\frest_address\x18\x02 \x01(\tR\vrestAddress\x12\x18\n" +
+	"\acontext\x18\x03 \x01(\fR\acontext\"@\n" +
 	"\x05Payee\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1d\n" +
 	"\n" +
-	"amount_sat\x18\x02 \x01(\x03R\tamountSat\"\xa7\a\n" +
+	"amount_sat\x18\x02 \x01(\x03R\tamountSat\"\xf7\x06\n" +
 	"\x06Payout\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\x05order\x18\x02 \x01(\v2\x12.frostfed.v1.OrderR\x05order\x12/\n" +
 	"\x05state\x18\x03 \x01(\x0e2\x19.frostfed.v1.Payout.StateR\x05state\x12\x16\n" +
 	"\x06number\x18\x04 \x01(\x03R\x06number\x12\x1b\n" +
-	"\tfrom_psbt\x18\x05 \x01(\bR\bfromPsbt\x12\x1b\n" +
-	"\trow_count\x18\x06 \x01(\x05R\browCount\x12\x1d\n" +
+	"\trow_count\x18\x05 \x01(\x05R\browCount\x12\x1d\n" +
 	"\n" +
-	"amount_sat\x18\a \x01(\x03R\tamountSat\x12\x1d\n" +
+	"amount_sat\x18\x06 \x01(\x03R\tamountSat\x12\x1d\n" +
 	"\n" +
-	"queued_sat\x18\b \x01(\x03R\tqueuedSat\x12'\n" +
-	"\x0fcancel_approved\x18\t \x01(\bR\x0ecancelApproved\x12\x1a\n" +
-	"\bproposal\x18\n" +
-	" \x01(\tR\bproposal\x12.\n" +
-	"\x06author\x18\v \x01(\v2\x16.frostfed.v1.MemberRefR\x06author\x12.\n" +
-	"\x05parts\x18\f \x03(\v2\x18.frostfed.v1.Payout.PartR\x05parts\x12'\n" +
-	"\x05waits\x18\r \x03(\v2\x11.frostfed.v1.WaitR\x05waits\x12\x14\n" +
-	"\x05ended\x18\x0e \x01(\bR\x05ended\x1a\x90\x02\n" +
+	"queued_sat\x18\a \x01(\x03R\tqueuedSat\x12'\n" +
+	"\x0fcancel_approved\x18\b \x01(\bR\x0ecancelApproved\x12\x1a\n" +
+	"\bproposal\x18\t \x01(\tR\bproposal\x12.\n" +
+	"\x06author\x18\n" +
+	" \x01(\v2\x16.frostfed.v1.MemberRefR\x06author\x12.\n" +
+	"\x05parts\x18\v \x03(\v2\x18.frostfed.v1.Payout.PartR\x05parts\x12'\n" +
+	"\x05waits\x18\f \x03(\v2\x11.frostfed.v1.WaitR\x05waits\x12\x14\n" +
+	"\x05ended\x18\r \x01(\bR\x05ended\x1a\x90\x02\n" +
 	"\x04Part\x12\x1b\n" +
 	"\tfirst_row\x18\x01 \x01(\x05R\bfirstRow\x12\x1b\n" +
 	"\trow_count\x18\x02 \x01(\x05R\browCount\x12/\n" +
@@ -1765,7 +1725,7 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x04txid\x18\x06 \x01(\tR\x04txid\x12\x16\n" +
 	"\x06height\x18\a \x01(\x05R\x06height\x128\n" +
 	"\vnode_answer\x18\b \x01(\v2\x17.frostfed.v1.NodeAnswerR\n" +
-	"nodeAnswer\"\xa6\x01\n" +
+	"nodeAnswer\"\x93\x01\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSTATE_QUEUED\x10\x01\x12\x10\n" +
@@ -1774,8 +1734,7 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\n" +
 	"STATE_PAID\x10\x04\x12\x15\n" +
 	"\x11STATE_PARTLY_PAID\x10\x05\x12\x13\n" +
-	"\x0fSTATE_CANCELLED\x10\x06\x12\x11\n" +
-	"\rSTATE_EXPIRED\x10\a\"\xf1\x02\n" +
+	"\x0fSTATE_CANCELLED\x10\x06\"\xf1\x02\n" +
 	"\rOrderConflict\x12\x14\n" +
 	"\x05other\x18\x01 \x01(\tR\x05other\x129\n" +
 	"\fother_author\x18\x02 \x01(\v2\x16.frostfed.v1.MemberRefR\votherAuthor\x122\n" +

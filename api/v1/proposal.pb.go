@@ -187,21 +187,19 @@ type Proposal struct {
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	// When this member saw the proposal end.
 	EndTime *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
-	// For an open proposal of a PSBT or a sweep: its effect. It is unset if the UTXOs are gone.
-	Spend *Proposal_Spend `protobuf:"bytes,14,opt,name=spend,proto3" json:"spend,omitempty"`
 	// For an open proposal: why this member has not voted. It is unset if the member has voted, or is about to.
-	OwnWait *Wait `protobuf:"bytes,15,opt,name=own_wait,json=ownWait,proto3" json:"own_wait,omitempty"`
+	OwnWait *Wait `protobuf:"bytes,14,opt,name=own_wait,json=ownWait,proto3" json:"own_wait,omitempty"`
 	// Whether the proposal is open, and this member will not vote for it unless its operator calls VoteProposal. It is
 	// also true while a module of the application postpones its own vote on a request that is not a spend. The filter
 	// "awaits_operator = true" lists the operator's inbox.
-	AwaitsOperator bool `protobuf:"varint,16,opt,name=awaits_operator,json=awaitsOperator,proto3" json:"awaits_operator,omitempty"`
+	AwaitsOperator bool `protobuf:"varint,15,opt,name=awaits_operator,json=awaitsOperator,proto3" json:"awaits_operator,omitempty"`
 	// This member's vote in the log, or VOTE_UNSPECIFIED if it has not voted.
-	OwnVote Vote `protobuf:"varint,17,opt,name=own_vote,json=ownVote,proto3,enum=frostfed.v1.Vote" json:"own_vote,omitempty"`
+	OwnVote Vote `protobuf:"varint,16,opt,name=own_vote,json=ownVote,proto3,enum=frostfed.v1.Vote" json:"own_vote,omitempty"`
 	// Why this member has automatically voted no, such as a spending limit, its validator's explanation or the deadline.
 	// It may be empty.
-	OwnObjection string `protobuf:"bytes,18,opt,name=own_objection,json=ownObjection,proto3" json:"own_objection,omitempty"`
+	OwnObjection string `protobuf:"bytes,17,opt,name=own_objection,json=ownObjection,proto3" json:"own_objection,omitempty"`
 	// For an open create_payout: up to 8 open proposals that have the same payout ID but a different order.
-	Conflicts []*OrderConflict `protobuf:"bytes,19,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
+	Conflicts []*OrderConflict `protobuf:"bytes,18,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
 	// For an open proposal that changes the members, retires a key or abandons a payment: its consequences.
 	Preview *Preview `protobuf:"bytes,40,opt,name=preview,proto3" json:"preview,omitempty"`
 	// Required: what is proposed.
@@ -347,13 +345,6 @@ func (x *Proposal) GetExpireTime() *timestamppb.Timestamp {
 func (x *Proposal) GetEndTime() *timestamppb.Timestamp {
 	if x != nil {
 		return x.EndTime
-	}
-	return nil
-}
-
-func (x *Proposal) GetSpend() *Proposal_Spend {
-	if x != nil {
-		return x.Spend
 	}
 	return nil
 }
@@ -600,7 +591,7 @@ type Proposal_ModuleRequest_ struct {
 }
 
 type Proposal_CreatePayout_ struct {
-	// Pay payees or a PSBT.
+	// Pay a list of payees.
 	CreatePayout *Proposal_CreatePayout `protobuf:"bytes,27,opt,name=create_payout,json=createPayout,proto3,oneof"`
 }
 
@@ -1782,7 +1773,9 @@ func (x *Proposal_ImportOutputs) GetOutputs() []*Proposal_ImportOutputs_Output {
 type Proposal_Sweep struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The UTXOs.
-	Outpoints     []string `protobuf:"bytes,1,rep,name=outpoints,proto3" json:"outpoints,omitempty"`
+	Outpoints []string `protobuf:"bytes,1,rep,name=outpoints,proto3" json:"outpoints,omitempty"`
+	// While the proposal is open: an estimate of the fee for those UTXOs that are still free.
+	FeeSat        int64 `protobuf:"varint,2,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1822,6 +1815,13 @@ func (x *Proposal_Sweep) GetOutpoints() []string {
 		return x.Outpoints
 	}
 	return nil
+}
+
+func (x *Proposal_Sweep) GetFeeSat() int64 {
+	if x != nil {
+		return x.FeeSat
+	}
+	return 0
 }
 
 // Pays the pool's miners. This counts as a spend. Only the pool's module proposes it. ListTableRows lists the miners.
@@ -1888,70 +1888,6 @@ func (x *Proposal_Payday) GetAmountSat() int64 {
 	return 0
 }
 
-// The effect of a PSBT or a sweep on the treasury's present UTXOs, as the members' validators see it.
-type Proposal_Spend struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The outputs that pay addresses outside the treasury. Change is not included.
-	Payees []*Payee `protobuf:"bytes,1,rep,name=payees,proto3" json:"payees,omitempty"`
-	// The fee: exact for a PSBT, and an estimate for a sweep.
-	FeeSat int64 `protobuf:"varint,2,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
-	// The transaction of a PSBT.
-	Txid          string `protobuf:"bytes,3,opt,name=txid,proto3" json:"txid,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Proposal_Spend) Reset() {
-	*x = Proposal_Spend{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Proposal_Spend) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Proposal_Spend) ProtoMessage() {}
-
-func (x *Proposal_Spend) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Proposal_Spend.ProtoReflect.Descriptor instead.
-func (*Proposal_Spend) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 15}
-}
-
-func (x *Proposal_Spend) GetPayees() []*Payee {
-	if x != nil {
-		return x.Payees
-	}
-	return nil
-}
-
-func (x *Proposal_Spend) GetFeeSat() int64 {
-	if x != nil {
-		return x.FeeSat
-	}
-	return 0
-}
-
-func (x *Proposal_Spend) GetTxid() string {
-	if x != nil {
-		return x.Txid
-	}
-	return ""
-}
-
 // An output and the address that it pays.
 type Proposal_ImportOutputs_Output struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1969,7 +1905,7 @@ type Proposal_ImportOutputs_Output struct {
 
 func (x *Proposal_ImportOutputs_Output) Reset() {
 	*x = Proposal_ImportOutputs_Output{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[24]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1981,7 +1917,7 @@ func (x *Proposal_ImportOutputs_Output) String() string {
 func (*Proposal_ImportOutputs_Output) ProtoMessage() {}
 
 func (x *Proposal_ImportOutputs_Output) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[24]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2029,7 +1965,7 @@ var File_frostfed_v1_proposal_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\n" +
-	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/pool.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x98\x1b\n" +
+	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/pool.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x9c\x1a\n" +
 	"\bProposal\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Proposal.StateR\x05state\x12\x16\n" +
@@ -2048,13 +1984,12 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"createTime\x12;\n" +
 	"\vexpire_time\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"expireTime\x125\n" +
-	"\bend_time\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x121\n" +
-	"\x05spend\x18\x0e \x01(\v2\x1b.frostfed.v1.Proposal.SpendR\x05spend\x12,\n" +
-	"\bown_wait\x18\x0f \x01(\v2\x11.frostfed.v1.WaitR\aownWait\x12'\n" +
-	"\x0fawaits_operator\x18\x10 \x01(\bR\x0eawaitsOperator\x12,\n" +
-	"\bown_vote\x18\x11 \x01(\x0e2\x11.frostfed.v1.VoteR\aownVote\x12#\n" +
-	"\rown_objection\x18\x12 \x01(\tR\fownObjection\x128\n" +
-	"\tconflicts\x18\x13 \x03(\v2\x1a.frostfed.v1.OrderConflictR\tconflicts\x12.\n" +
+	"\bend_time\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12,\n" +
+	"\bown_wait\x18\x0e \x01(\v2\x11.frostfed.v1.WaitR\aownWait\x12'\n" +
+	"\x0fawaits_operator\x18\x0f \x01(\bR\x0eawaitsOperator\x12,\n" +
+	"\bown_vote\x18\x10 \x01(\x0e2\x11.frostfed.v1.VoteR\aownVote\x12#\n" +
+	"\rown_objection\x18\x11 \x01(\tR\fownObjection\x128\n" +
+	"\tconflicts\x18\x12 \x03(\v2\x1a.frostfed.v1.OrderConflictR\tconflicts\x12.\n" +
 	"\apreview\x18( \x01(\v2\x14.frostfed.v1.PreviewR\apreview\x12F\n" +
 	"\fadmit_member\x18\x14 \x01(\v2!.frostfed.v1.Proposal.AdmitMemberH\x00R\vadmitMember\x12I\n" +
 	"\rremove_member\x18\x15 \x01(\v2\".frostfed.v1.Proposal.RemoveMemberH\x00R\fremoveMember\x12I\n" +
@@ -2113,19 +2048,16 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\boutpoint\x18\x01 \x01(\tR\boutpoint\x12!\n" +
 	"\ftreasury_key\x18\x02 \x01(\fR\vtreasuryKey\x12\x16\n" +
 	"\x06branch\x18\x03 \x01(\x05R\x06branch\x12\x14\n" +
-	"\x05index\x18\x04 \x01(\x05R\x05index\x1a%\n" +
+	"\x05index\x18\x04 \x01(\x05R\x05index\x1a>\n" +
 	"\x05Sweep\x12\x1c\n" +
-	"\toutpoints\x18\x01 \x03(\tR\toutpoints\x1a`\n" +
+	"\toutpoints\x18\x01 \x03(\tR\toutpoints\x12\x17\n" +
+	"\afee_sat\x18\x02 \x01(\x03R\x06feeSat\x1a`\n" +
 	"\x06Payday\x12\x16\n" +
 	"\x06height\x18\x01 \x01(\x05R\x06height\x12\x1f\n" +
 	"\vpayee_count\x18\x02 \x01(\x05R\n" +
 	"payeeCount\x12\x1d\n" +
 	"\n" +
-	"amount_sat\x18\x03 \x01(\x03R\tamountSat\x1a`\n" +
-	"\x05Spend\x12*\n" +
-	"\x06payees\x18\x01 \x03(\v2\x12.frostfed.v1.PayeeR\x06payees\x12\x17\n" +
-	"\afee_sat\x18\x02 \x01(\x03R\x06feeSat\x12\x12\n" +
-	"\x04txid\x18\x03 \x01(\tR\x04txid\"\xa3\x01\n" +
+	"amount_sat\x18\x03 \x01(\x03R\tamountSat\"\xa3\x01\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -2181,7 +2113,7 @@ func file_frostfed_v1_proposal_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_proposal_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_frostfed_v1_proposal_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_frostfed_v1_proposal_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_frostfed_v1_proposal_proto_goTypes = []any{
 	(Vote)(0),                             // 0: frostfed.v1.Vote
 	(Proposal_State)(0),                   // 1: frostfed.v1.Proposal.State
@@ -2208,66 +2140,62 @@ var file_frostfed_v1_proposal_proto_goTypes = []any{
 	(*Proposal_ImportOutputs)(nil),        // 22: frostfed.v1.Proposal.ImportOutputs
 	(*Proposal_Sweep)(nil),                // 23: frostfed.v1.Proposal.Sweep
 	(*Proposal_Payday)(nil),               // 24: frostfed.v1.Proposal.Payday
-	(*Proposal_Spend)(nil),                // 25: frostfed.v1.Proposal.Spend
-	(*Proposal_ImportOutputs_Output)(nil), // 26: frostfed.v1.Proposal.ImportOutputs.Output
-	(*MemberRef)(nil),                     // 27: frostfed.v1.MemberRef
-	(*Wait)(nil),                          // 28: frostfed.v1.Wait
-	(*timestamppb.Timestamp)(nil),         // 29: google.protobuf.Timestamp
-	(*OrderConflict)(nil),                 // 30: frostfed.v1.OrderConflict
-	(*Preview)(nil),                       // 31: frostfed.v1.Preview
-	(*AddressQuota)(nil),                  // 32: frostfed.v1.AddressQuota
-	(*Assignment)(nil),                    // 33: frostfed.v1.Assignment
-	(*durationpb.Duration)(nil),           // 34: google.protobuf.Duration
-	(*Deposit)(nil),                       // 35: frostfed.v1.Deposit
-	(Suite)(0),                            // 36: frostfed.v1.Suite
-	(*Order)(nil),                         // 37: frostfed.v1.Order
-	(*Payee)(nil),                         // 38: frostfed.v1.Payee
+	(*Proposal_ImportOutputs_Output)(nil), // 25: frostfed.v1.Proposal.ImportOutputs.Output
+	(*MemberRef)(nil),                     // 26: frostfed.v1.MemberRef
+	(*Wait)(nil),                          // 27: frostfed.v1.Wait
+	(*timestamppb.Timestamp)(nil),         // 28: google.protobuf.Timestamp
+	(*OrderConflict)(nil),                 // 29: frostfed.v1.OrderConflict
+	(*Preview)(nil),                       // 30: frostfed.v1.Preview
+	(*AddressQuota)(nil),                  // 31: frostfed.v1.AddressQuota
+	(*Assignment)(nil),                    // 32: frostfed.v1.Assignment
+	(*durationpb.Duration)(nil),           // 33: google.protobuf.Duration
+	(*Deposit)(nil),                       // 34: frostfed.v1.Deposit
+	(Suite)(0),                            // 35: frostfed.v1.Suite
+	(*Order)(nil),                         // 36: frostfed.v1.Order
 }
 var file_frostfed_v1_proposal_proto_depIdxs = []int32{
 	1,  // 0: frostfed.v1.Proposal.state:type_name -> frostfed.v1.Proposal.State
-	27, // 1: frostfed.v1.Proposal.author:type_name -> frostfed.v1.MemberRef
-	27, // 2: frostfed.v1.Proposal.yes_voters:type_name -> frostfed.v1.MemberRef
-	27, // 3: frostfed.v1.Proposal.no_voters:type_name -> frostfed.v1.MemberRef
-	28, // 4: frostfed.v1.Proposal.wait:type_name -> frostfed.v1.Wait
-	29, // 5: frostfed.v1.Proposal.create_time:type_name -> google.protobuf.Timestamp
-	29, // 6: frostfed.v1.Proposal.expire_time:type_name -> google.protobuf.Timestamp
-	29, // 7: frostfed.v1.Proposal.end_time:type_name -> google.protobuf.Timestamp
-	25, // 8: frostfed.v1.Proposal.spend:type_name -> frostfed.v1.Proposal.Spend
-	28, // 9: frostfed.v1.Proposal.own_wait:type_name -> frostfed.v1.Wait
-	0,  // 10: frostfed.v1.Proposal.own_vote:type_name -> frostfed.v1.Vote
-	30, // 11: frostfed.v1.Proposal.conflicts:type_name -> frostfed.v1.OrderConflict
-	31, // 12: frostfed.v1.Proposal.preview:type_name -> frostfed.v1.Preview
-	10, // 13: frostfed.v1.Proposal.admit_member:type_name -> frostfed.v1.Proposal.AdmitMember
-	11, // 14: frostfed.v1.Proposal.remove_member:type_name -> frostfed.v1.Proposal.RemoveMember
-	12, // 15: frostfed.v1.Proposal.rotate_shares:type_name -> frostfed.v1.Proposal.RotateShares
-	13, // 16: frostfed.v1.Proposal.create_key:type_name -> frostfed.v1.Proposal.CreateKey
-	14, // 17: frostfed.v1.Proposal.retire_key:type_name -> frostfed.v1.Proposal.RetireKey
-	15, // 18: frostfed.v1.Proposal.upgrade_module:type_name -> frostfed.v1.Proposal.UpgradeModule
-	16, // 19: frostfed.v1.Proposal.module_request:type_name -> frostfed.v1.Proposal.ModuleRequest
-	17, // 20: frostfed.v1.Proposal.create_payout:type_name -> frostfed.v1.Proposal.CreatePayout
-	18, // 21: frostfed.v1.Proposal.cancel_payout:type_name -> frostfed.v1.Proposal.CancelPayout
-	19, // 22: frostfed.v1.Proposal.resume_spending:type_name -> frostfed.v1.Proposal.ResumeSpending
-	20, // 23: frostfed.v1.Proposal.abandon_payment:type_name -> frostfed.v1.Proposal.AbandonPayment
-	22, // 24: frostfed.v1.Proposal.import_outputs:type_name -> frostfed.v1.Proposal.ImportOutputs
-	32, // 25: frostfed.v1.Proposal.raise_address_quota:type_name -> frostfed.v1.AddressQuota
-	33, // 26: frostfed.v1.Proposal.assign_miner:type_name -> frostfed.v1.Assignment
-	23, // 27: frostfed.v1.Proposal.sweep:type_name -> frostfed.v1.Proposal.Sweep
-	24, // 28: frostfed.v1.Proposal.payday:type_name -> frostfed.v1.Proposal.Payday
-	21, // 29: frostfed.v1.Proposal.bump_fee:type_name -> frostfed.v1.Proposal.BumpFee
-	2,  // 30: frostfed.v1.CreateProposalRequest.proposal:type_name -> frostfed.v1.Proposal
-	2,  // 31: frostfed.v1.ListProposalsResponse.proposals:type_name -> frostfed.v1.Proposal
-	0,  // 32: frostfed.v1.VoteProposalRequest.vote:type_name -> frostfed.v1.Vote
-	34, // 33: frostfed.v1.WaitProposalRequest.timeout:type_name -> google.protobuf.Duration
-	35, // 34: frostfed.v1.Proposal.AdmitMember.deposit:type_name -> frostfed.v1.Deposit
-	36, // 35: frostfed.v1.Proposal.CreateKey.suite:type_name -> frostfed.v1.Suite
-	37, // 36: frostfed.v1.Proposal.CreatePayout.order:type_name -> frostfed.v1.Order
-	26, // 37: frostfed.v1.Proposal.ImportOutputs.outputs:type_name -> frostfed.v1.Proposal.ImportOutputs.Output
-	38, // 38: frostfed.v1.Proposal.Spend.payees:type_name -> frostfed.v1.Payee
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	26, // 1: frostfed.v1.Proposal.author:type_name -> frostfed.v1.MemberRef
+	26, // 2: frostfed.v1.Proposal.yes_voters:type_name -> frostfed.v1.MemberRef
+	26, // 3: frostfed.v1.Proposal.no_voters:type_name -> frostfed.v1.MemberRef
+	27, // 4: frostfed.v1.Proposal.wait:type_name -> frostfed.v1.Wait
+	28, // 5: frostfed.v1.Proposal.create_time:type_name -> google.protobuf.Timestamp
+	28, // 6: frostfed.v1.Proposal.expire_time:type_name -> google.protobuf.Timestamp
+	28, // 7: frostfed.v1.Proposal.end_time:type_name -> google.protobuf.Timestamp
+	27, // 8: frostfed.v1.Proposal.own_wait:type_name -> frostfed.v1.Wait
+	0,  // 9: frostfed.v1.Proposal.own_vote:type_name -> frostfed.v1.Vote
+	29, // 10: frostfed.v1.Proposal.conflicts:type_name -> frostfed.v1.OrderConflict
+	30, // 11: frostfed.v1.Proposal.preview:type_name -> frostfed.v1.Preview
+	10, // 12: frostfed.v1.Proposal.admit_member:type_name -> frostfed.v1.Proposal.AdmitMember
+	11, // 13: frostfed.v1.Proposal.remove_member:type_name -> frostfed.v1.Proposal.RemoveMember
+	12, // 14: frostfed.v1.Proposal.rotate_shares:type_name -> frostfed.v1.Proposal.RotateShares
+	13, // 15: frostfed.v1.Proposal.create_key:type_name -> frostfed.v1.Proposal.CreateKey
+	14, // 16: frostfed.v1.Proposal.retire_key:type_name -> frostfed.v1.Proposal.RetireKey
+	15, // 17: frostfed.v1.Proposal.upgrade_module:type_name -> frostfed.v1.Proposal.UpgradeModule
+	16, // 18: frostfed.v1.Proposal.module_request:type_name -> frostfed.v1.Proposal.ModuleRequest
+	17, // 19: frostfed.v1.Proposal.create_payout:type_name -> frostfed.v1.Proposal.CreatePayout
+	18, // 20: frostfed.v1.Proposal.cancel_payout:type_name -> frostfed.v1.Proposal.CancelPayout
+	19, // 21: frostfed.v1.Proposal.resume_spending:type_name -> frostfed.v1.Proposal.ResumeSpending
+	20, // 22: frostfed.v1.Proposal.abandon_payment:type_name -> frostfed.v1.Proposal.AbandonPayment
+	22, // 23: frostfed.v1.Proposal.import_outputs:type_name -> frostfed.v1.Proposal.ImportOutputs
+	31, // 24: frostfed.v1.Proposal.raise_address_quota:type_name -> frostfed.v1.AddressQuota
+	32, // 25: frostfed.v1.Proposal.assign_miner:type_name -> frostfed.v1.Assignment
+	23, // 26: frostfed.v1.Proposal.sweep:type_name -> frostfed.v1.Proposal.Sweep
+	24, // 27: frostfed.v1.Proposal.payday:type_name -> frostfed.v1.Proposal.Payday
+	21, // 28: frostfed.v1.Proposal.bump_fee:type_name -> frostfed.v1.Proposal.BumpFee
+	2,  // 29: frostfed.v1.CreateProposalRequest.proposal:type_name -> frostfed.v1.Proposal
+	2,  // 30: frostfed.v1.ListProposalsResponse.proposals:type_name -> frostfed.v1.Proposal
+	0,  // 31: frostfed.v1.VoteProposalRequest.vote:type_name -> frostfed.v1.Vote
+	33, // 32: frostfed.v1.WaitProposalRequest.timeout:type_name -> google.protobuf.Duration
+	34, // 33: frostfed.v1.Proposal.AdmitMember.deposit:type_name -> frostfed.v1.Deposit
+	35, // 34: frostfed.v1.Proposal.CreateKey.suite:type_name -> frostfed.v1.Suite
+	36, // 35: frostfed.v1.Proposal.CreatePayout.order:type_name -> frostfed.v1.Order
+	25, // 36: frostfed.v1.Proposal.ImportOutputs.outputs:type_name -> frostfed.v1.Proposal.ImportOutputs.Output
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_proposal_proto_init() }
@@ -2307,7 +2235,7 @@ func file_frostfed_v1_proposal_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_proposal_proto_rawDesc), len(file_frostfed_v1_proposal_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   25,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -92,7 +92,7 @@ type Balance struct {
 	// The value of the UTXOs that have enough confirmations and are not reserved by a payment.
 	SpendableSat int64 `protobuf:"varint,2,opt,name=spendable_sat,json=spendableSat,proto3" json:"spendable_sat,omitempty"`
 	// The value of the unreserved UTXOs that have too few confirmations. A coinbase output needs 100 confirmations. A
-	// deposit needs 6, and so does the change of a PSBT that has a third party's input.
+	// deposit needs 6.
 	ImmatureSat int64 `protobuf:"varint,3,opt,name=immature_sat,json=immatureSat,proto3" json:"immature_sat,omitempty"`
 	// The value of the UTXOs that payments have reserved.
 	ReservedSat int64 `protobuf:"varint,4,opt,name=reserved_sat,json=reservedSat,proto3" json:"reserved_sat,omitempty"`
@@ -408,20 +408,20 @@ func (x *AddressQuota) GetUnpaid() int32 {
 	return 0
 }
 
-// One member's limits on payouts, PSBTs, sweeps and paydays. An amount of 0 means no limit. They come from the member's
+// One member's limits on payouts, sweeps and paydays. An amount of 0 means no limit. They come from the member's
 // configuration, and no call changes them.
 type Limits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The most that one spend may pay to one address.
 	PayeeSat int64 `protobuf:"varint,1,opt,name=payee_sat,json=payeeSat,proto3" json:"payee_sat,omitempty"`
-	// The most that one spend may pay in total, including the fee of a PSBT or a sweep.
+	// The most that one spend may pay in total, including the fee of a sweep.
 	SpendSat int64 `protobuf:"varint,2,opt,name=spend_sat,json=spendSat,proto3" json:"spend_sat,omitempty"`
 	// The most that all spends within 144 blocks may pay, including their fees. Bond transitions and the renewals of a
 	// pool's UTXOs do not count.
 	DailySat int64 `protobuf:"varint,3,opt,name=daily_sat,json=dailySat,proto3" json:"daily_sat,omitempty"`
-	// The highest fee of a PSBT or a sweep.
+	// The highest fee of a sweep.
 	FeeSat int64 `protobuf:"varint,4,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
-	// The only addresses that payouts and PSBTs may pay. If it is empty, all addresses are allowed.
+	// The only addresses that payouts may pay. If it is empty, all addresses are allowed.
 	AllowedAddresses []string `protobuf:"bytes,5,rep,name=allowed_addresses,json=allowedAddresses,proto3" json:"allowed_addresses,omitempty"`
 	// The amount that counts against daily_sat at present.
 	DailyUsedSat  int64 `protobuf:"varint,6,opt,name=daily_used_sat,json=dailyUsedSat,proto3" json:"daily_used_sat,omitempty"`

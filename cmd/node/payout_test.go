@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"regexp"
@@ -11,11 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed"
-	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
@@ -110,37 +107,12 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	carol.run("payout show large --wait", cli.ExitRefused, "is cancelled")
 	carol.run(large, cli.ExitError)
 
-	// The review of a PSBT shows its outputs and its fee.
-	invoice := "payout psbt -r invoice " + alice.spendOfFirstUTXO()
-	number = alice.proposalOf(alice.run(invoice, cli.ExitOK))
-	bob.approve(number, "a PSBT that sends", "^fee +0.00002000 BTC", firstPayee)
-	carol.run(invoice+" --wait", cli.ExitOK, "has accepted it")
-
 	together(all[:3], "wallet watch --lookahead 4000 --wait", "approved")
 	alice.run("wallet watch --lookahead 4000", cli.ExitOK, "4000 for --lookahead")
 	alice.run("wallet watch --lookahead 0", cli.ExitUsage)
 	alice.run("wallet import --index 3 "+txid+":0", cli.ExitOK, "^state +open")
 	alice.run(alice.hintOf(alice.run("wallet abandon -y 1", cli.ExitError, "not orphaned"))+" --timeout 1m", cli.ExitOK)
 	alice.run("admin resume --after "+txid, cli.ExitError, "not the newest unknown spend")
-}
-
-// spendOfFirstUTXO writes a PSBT that pays the treasury's first UTXO to the first payee, less 2,000 sat.
-func (term terminal) spendOfFirstUTXO() string {
-	utxos := term.run("wallet utxos --json", cli.ExitOK).stdout
-	outpoint, err := wire.NewOutPointFromString(term.capture(utxos, `"outpoint":"(.*?)"`))
-	var value int64
-	_, scanErr := fmt.Sscan(term.capture(utxos, `"valueSat":"(\d+)"`), &value)
-	script, addressErr := bitcoin.ParseAddress(bitcoin.Regtest, firstPayee)
-	if err := errors.Join(err, scanErr, addressErr); err != nil {
-		term.t.Fatal(err)
-	}
-	outputs := []*wire.TxOut{wire.NewTxOut(value-2000, script)}
-	packet, err := psbt.New([]*wire.OutPoint{outpoint}, outputs, 2, 0, []uint32{wire.MaxTxInSequenceNum - 2})
-	var raw strings.Builder
-	if err := errors.Join(err, packet.Serialize(&raw)); err != nil {
-		term.t.Fatal(err)
-	}
-	return term.file(base64.StdEncoding.EncodeToString([]byte(raw.String())))
 }
 
 // A fullMempool refuses the first transaction that any member sends.

@@ -16,7 +16,6 @@ func TestTheAmountOfAPayoutIncludesItsRest(t *testing.T) {
 		"70":             {Order: order, Parts: []*pb.Payout_Part{{AmountSat: 70}}},
 		"75":             {AmountSat: 5, Parts: []*pb.Payout_Part{{AmountSat: 5}, {AmountSat: 70}}},
 		"8":              {AmountSat: 8, QueuedSat: 3, Parts: []*pb.Payout_Part{{AmountSat: 5}}},
-		"0":              {FromPsbt: true},
 	} {
 		if got := pay.PayoutAmount(p, func(sat int64) string { return fmt.Sprint(sat) }); got != want {
 			t.Errorf("the amount of %v is %q, want %q", p, got, want)

@@ -59,15 +59,15 @@ type Settings struct {
 }
 
 // Limits are this member's spending limits. They apply even if its validator or a call of Wallet.Pay approves a
-// spend, and cover payouts, PSBTs, sweeps and paydays. An amount of 0 means no limit. Members may have different
+// spend, and cover payouts, sweeps and paydays. An amount of 0 means no limit. Members may have different
 // limits.
 type Limits struct {
 	Payee bitcoin.Sat // for one address in one spend
 	Spend bitcoin.Sat // for one spend
 	Daily bitcoin.Sat // for all spends within 144 blocks, including their fees
-	Fee   bitcoin.Sat // for the fee of a PSBT or a sweep
+	Fee   bitcoin.Sat // for the fee of a sweep
 
-	// Allowed lists the only addresses that payouts and PSBTs may pay. If it is empty, all addresses are allowed.
+	// Allowed lists the only addresses that payouts may pay. If it is empty, all addresses are allowed.
 	Allowed []string
 }
 

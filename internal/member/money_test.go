@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
-	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -146,7 +145,7 @@ func (b *bank) list(reference string, amount bitcoin.Sat) bitcoin.PayoutList {
 func (b *bank) payByAll(list bitcoin.PayoutList) {
 	b.t.Helper()
 	b.each(b.founders, func(ctx context.Context, n *testNode) error {
-		_, err := n.Payouts().Pay(ctx, list, 0, nil)
+		_, err := n.Payouts().Pay(ctx, list, nil)
 		return err
 	})
 }
@@ -155,7 +154,7 @@ func (b *bank) payByAll(list bitcoin.PayoutList) {
 func (b *bank) startPay(n *testNode, list bitcoin.PayoutList) <-chan error {
 	ctx, result := b.context(), make(chan error, 1)
 	go func() {
-		_, err := n.Payouts().Pay(ctx, list, 0, nil)
+		_, err := n.Payouts().Pay(ctx, list, nil)
 		result <- err
 	}()
 	b.settle()
@@ -287,7 +286,7 @@ func TestPayOverridesNoLimit(t *testing.T) {
 func TestPayOutlastsAFaultyMembersEqualProposal(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		faulty, list := b.nodes[3], b.list("rent", 100_000)
-		proposal, err := treasury.PayoutProposal(list, 0, nil)
+		proposal, err := treasury.PayoutProposal(list, nil)
 		b.must(err)
 		id := b.open(faulty, treasury.Name, proposal)
 		result := b.startPay(b.nodes[0], list)
@@ -339,33 +338,23 @@ func TestDroppedPayoutIsNeverPaid(t *testing.T) {
 		b.fund(1_000_000)
 		b.mine(1)
 		b.wantPayout("rent", treasury.Cancelled, 0)
-		_, err := b.nodes[0].Payouts().Pay(b.context(), b.list("rent", 100_000), 0, nil)
+		_, err := b.nodes[0].Payouts().Pay(b.context(), b.list("rent", 100_000), nil)
 		if !errors.Is(err, treasury.ErrReferenceUsed) {
 			t.Errorf("Pay after Drop = %v, want ErrReferenceUsed", err)
 		}
 	})
 }
 
-func TestPSBTReservesItsUTXOUntilItConfirms(t *testing.T) {
+func TestPayoutReservesItsUTXOUntilItConfirms(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
-		utxo := b.fund(101_000)
-		b.fund(500_000)
-		tx := wire.NewMsgTx(2)
-		tx.AddTxIn(&wire.TxIn{PreviousOutPoint: utxo, Sequence: wallet.Sequence})
-		tx.AddTxOut(market.Output(market.Script("payee"), 100_000))
-		var raw bytes.Buffer
-		unsigned, err := psbt.NewFromUnsignedTx(tx)
-		b.must(errors.Join(err, unsigned.Serialize(&raw)))
-		packet, err := bitcoin.DecodePSBT(raw.Bytes())
-		b.must(err)
-		proposal, err := treasury.PSBTProposal("", packet, nil)
-		b.must(err)
+		b.fund(101_000)
+		utxo := b.fund(500_000)
 		b.each(b.founders, func(ctx context.Context, n *testNode) error {
-			_, err := n.Payouts().PayProposal(ctx, proposal, 0)
+			_, err := n.Payouts().Pay(ctx, b.list("rent", 100_000), nil)
 			return err
 		})
 
-		payment := b.wantPayout(tx.TxID(), treasury.Paying, 0).Parts[0].Payment
+		payment := b.wantPayout("rent", treasury.Paying, 0).Parts[0].Payment
 		var after wire.OutPoint
 		for _, wantMore := range []bool{true, false} {
 			page, err := b.nodes[0].Wallet().UTXOs(b.context(), treasury.Name, after, 1)
@@ -376,7 +365,7 @@ func TestPSBTReservesItsUTXOUntilItConfirms(t *testing.T) {
 			after = page.Items[0].OutPoint
 		}
 		b.mine(1)
-		b.wantPayout(tx.TxID(), treasury.Confirmed, 100_000)
+		b.wantPayout("rent", treasury.Confirmed, 100_000)
 	})
 }
 

@@ -51,7 +51,7 @@ func TestRefusedPayIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
 func TestMembersEnforceADeadlineWhileTheAuthorIsOff(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		b.fund(1_000_000)
-		proposal, err := treasury.PayoutProposal(b.list("rent", 100_000), 0, nil)
+		proposal, err := treasury.PayoutProposal(b.list("rent", 100_000), nil)
 		b.must(err)
 		author, result := b.nodes[3], make(chan error, 1)
 		ctx, deadline := b.context(), time.Now().Add(time.Minute).UnixMilli()
@@ -86,7 +86,7 @@ func TestTimedOutPayNamesTheMissingVotesInOneShortLine(t *testing.T) {
 		b.must(b.nodes[2].Policy().Pause(b.context(), "audit"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		_, err := b.nodes[0].Payouts().Pay(ctx, b.list("rent", 100_000), 0, nil)
+		_, err := b.nodes[0].Payouts().Pay(ctx, b.list("rent", 100_000), nil)
 		if !errors.As(err, new(*UnknownOutcomeError)) {
 			t.Fatalf("Pay without the other operators = %v, want an unknown outcome", err)
 		}

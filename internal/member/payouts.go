@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Payouts has the operations on the treasury's payout lists and PSBTs.
+// Payouts has the operations on the treasury's payouts.
 type Payouts struct{ d *Member }
 
 // Payouts returns the payouts. In a federation without bitcoin, their methods return ErrNoBitcoin.
@@ -24,12 +24,12 @@ func (d *Member) Payouts() Payouts { return Payouts{d} }
 // ErrUnknownPayout means that the members have accepted no payout with a reference.
 var ErrUnknownPayout = treasury.ErrUnknown
 
-// A Payout is the status of a list or a PSBT that the members have accepted, with what it waits for.
+// A Payout is the status of a list that the members have accepted, with what it waits for.
 type Payout struct {
 	treasury.Payout
 	Waits []Wait
 
-	// List is the payout's list until its state is final. It is nil for a PSBT. The caller must not modify it.
+	// List is the payout's list until its state is final. The caller must not modify it.
 	List *bitcoin.PayoutList
 
 	// Broadcasts holds the answer of this member's node for each of the Parts.
@@ -42,18 +42,16 @@ type Payout struct {
 //
 // The approval overrides nothing; see [Policy.ApproveSpend]. A list that exceeds this member's limits fails at once,
 // with an error of package approval.
-func (ps Payouts) Pay(
-	ctx context.Context, list bitcoin.PayoutList, lastHeight bitcoin.Height, forValidators []byte,
-) (Payout, error) {
-	proposal, err := treasury.PayoutProposal(list, lastHeight, forValidators)
+func (ps Payouts) Pay(ctx context.Context, list bitcoin.PayoutList, forValidators []byte) (Payout, error) {
+	proposal, err := treasury.PayoutProposal(list, forValidators)
 	if err != nil {
 		return Payout{}, err
 	}
 	return ps.PayProposal(ctx, proposal, 0)
 }
 
-// PayProposal is [Payouts.Pay] for the result of [treasury.PayoutProposal] or [treasury.PSBTProposal]. A proposal
-// that the call opens has the deadline, which is in Unix milliseconds, or 0.
+// PayProposal is [Payouts.Pay] for the result of [treasury.PayoutProposal]. A proposal that the call opens has the
+// deadline, which is in Unix milliseconds, or 0.
 func (ps Payouts) PayProposal(ctx context.Context, proposal []byte, deadline int64) (Payout, error) {
 	decoded, err := treasury.ParseProposal(proposal)
 	if err != nil {
@@ -115,7 +113,7 @@ func (ps Payouts) List(ctx context.Context, q treasury.Query, limit int) (Page[P
 
 // A Forecast describes what paying a proposal would do in the current state.
 type Forecast struct {
-	// Spend describes the proposal. The fee of a list is an estimate. Spend is zero for an unusable PSBT.
+	// Spend describes the proposal. Its fee is an estimate.
 	Spend approval.Spend
 
 	// Missing is the amount that the treasury lacks for a list.
@@ -143,7 +141,7 @@ func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, erro
 	return queryMoney(ctx, ps.d, func(t turn) (f Forecast, _ error) {
 		b, local := t.Bitcoin, t.local(treasury.Name)
 		f.Spend, _ = b.Treasury.Spend(proposal) // it fails only if the module refuses the proposal
-		if p, ok := b.Treasury.Payout(decoded.Reference); ok && p.State != treasury.Expired {
+		if p, ok := b.Treasury.Payout(decoded.Reference); ok {
 			f.Earlier = new(t.payout(p))
 		}
 		err := b.Treasury.Check(local, module.Motion{Kind: module.Proposal, Body: proposal, Author: t.self})
@@ -154,9 +152,7 @@ func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, erro
 			f.Refusal = ErrNotMember
 		}
 		f.Hold = b.Approval.Hold(local, f.Spend)
-		if decoded.Action == treasury.PayList {
-			f.Spend.Fee, f.Missing = b.Treasury.Estimate(decoded.List)
-		}
+		f.Spend.Fee, f.Missing = b.Treasury.Estimate(decoded.List)
 		return f, nil
 	})
 }
@@ -164,12 +160,12 @@ func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, erro
 // payout adds this member's view to a payout.
 func (t turn) payout(p treasury.Payout) Payout {
 	payout := Payout{Payout: p, Broadcasts: make([]wallet.Broadcast, len(p.Parts))}
-	if p.State.IsFinal() { // the reference of an expired payout may name a later payout
+	if p.State.IsFinal() {
 		return payout
 	}
 	b := t.Bitcoin
 	payout.Waits = protocols.Map(b.TreasuryReactor.PayoutWaits(t.local(treasury.Name), p.Reference), t.nameWait)
-	if list, ok := b.Treasury.List(p.Reference); ok && !p.IsPSBT {
+	if list, ok := b.Treasury.List(p.Reference); ok {
 		payout.List = &list
 	}
 	for i, part := range p.Parts {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/treasury"
@@ -23,8 +24,8 @@ type Proposal struct {
 	// application's modules is only recognised while it waits for them.
 	IsSpend bool
 
-	// Effect is what a PSBT or a sweep would take out of the treasury's present UTXOs, or nil.
-	Effect *approval.Spend
+	// SweepFee is the estimated fee of a sweep, and 0 for all other proposals.
+	SweepFee bitcoin.Sat
 
 	// Preview is nil unless the proposal is for the membership module.
 	Preview *Preview
@@ -46,10 +47,7 @@ func (t turn) review(stored archive.Proposal) Proposal {
 		p.OwnWait, p.IsSpend = b.Approval.Wait(p.ID)
 		if p.Module == treasury.Name {
 			spend, ok := b.Treasury.Spend(p.Body)
-			if ok && spend.Kind != approval.KindPayout {
-				p.Effect = &spend
-			}
-			p.IsSpend = p.IsSpend || ok
+			p.SweepFee, p.IsSpend = spend.Fee, p.IsSpend || ok
 		}
 		p.IsSpend = p.IsSpend || isSpend(p.Module, p.Body)
 	}

@@ -15,13 +15,12 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// isSpend reports whether a proposal is a payout list, a PSBT, a sweep or a payday.
+// isSpend reports whether a proposal is a payout list, a sweep or a payday.
 func isSpend(moduleName string, body []byte) bool {
 	switch moduleName {
 	case treasury.Name:
 		r, err := treasury.ParseProposal(body)
-		spends := []treasury.Action{treasury.PayList, treasury.PayPSBT, treasury.Sweep}
-		return err == nil && slices.Contains(spends, r.Action)
+		return err == nil && (r.Action == treasury.PayList || r.Action == treasury.Sweep)
 	case hub.Name:
 		r, err := hub.ParseProposal(body)
 		return err == nil && r.Payday != nil
@@ -42,7 +41,7 @@ func (t turn) approveSpend(id module.ProposalID) error {
 	})
 }
 
-// spend puts a payout list or a PSBT to the vote. It supports the oldest open proposal with that content, and opens a
+// spend puts a payout list to the vote. It supports the oldest open proposal with that content, and opens a
 // proposal if no such proposal exists. It casts no vote itself, so that this member's limits and validator always
 // apply.
 //

@@ -48,15 +48,9 @@ func (r roster) parseAddress(field, address string) ([]byte, error) {
 	return script, nil
 }
 
-// address returns the address of a script, and "" for no script. A PSBT can pay a script that has no address.
+// address returns the address of a script, and "" for no script.
 func (r roster) address(script []byte) string {
-	if len(script) == 0 {
-		return ""
-	}
-	address, err := bitcoin.EncodeAddress(r.network, script)
-	if err != nil {
-		return fmt.Sprintf("script:%x", script)
-	}
+	address, _ := bitcoin.EncodeAddress(r.network, script) // the federation pays and watches only addresses
 	return address
 }
 

@@ -275,7 +275,6 @@ func (s *shop) testLists(t *testing.T) {
 		"ended = false":           "shaky, twins, cheap, week 1",
 		"state = STATE_CONFIRMED": "shaky, twins, cheap, week 1",
 		"state = STATE_CANCELLED": "unfunded",
-		"from_psbt = true":        "",
 	} {
 		var got []string
 		for request := (&pb.ListPayoutsRequest{Filter: filter, NewestFirst: true, PageSize: 2}); ; {

@@ -65,7 +65,7 @@ func (s *service) CheckPayout(ctx context.Context, request *pb.CheckPayoutReques
 	return out, nil
 }
 
-// An openOrder is an open proposal of a payout list or a PSBT.
+// An openOrder is an open proposal of a payout.
 type openOrder struct {
 	proposal archive.Proposal
 	request  treasury.Proposal
@@ -80,7 +80,7 @@ func (s *service) openOrders(ctx context.Context) (map[string][]openOrder, error
 			continue
 		}
 		r, err := treasury.ParseProposal(p.Body)
-		if err == nil && (r.Action == treasury.PayList || r.Action == treasury.PayPSBT) {
+		if err == nil && r.Action == treasury.PayList {
 			orders[r.Reference] = append(orders[r.Reference], openOrder{p, r})
 		}
 	}
@@ -105,7 +105,7 @@ func (r roster) conflictWithPayout(own treasury.Proposal, p member.Payout) *pb.O
 	c := &pb.OrderConflict{Description: fmt.Sprintf("the payout with this ID is %v", p.State)}
 	if p.List != nil && !p.Dropped {
 		c = r.compareOrders(own, treasury.Proposal{
-			Action: treasury.PayList, List: *p.List, LastHeight: p.LastHeight,
+			List:    *p.List,
 			Context: own.Context, // the state does not keep the context
 		})
 	}
@@ -122,14 +122,9 @@ func (r roster) compareOrders(own, other treasury.Proposal) *pb.OrderConflict {
 			differences = append(differences, fmt.Sprintf(format, args...))
 		}
 	}
-	if own.Action == treasury.PayList && other.Action == treasury.PayList {
-		c.Rows, c.RowCount = r.compareLists(own.List, other.List)
-		note(c.RowCount == 1, "1 row differs")
-		note(c.RowCount > 1, "%d rows differ", c.RowCount)
-		note(own.LastHeight != other.LastHeight, "the last heights are %d and %d", own.LastHeight, other.LastHeight)
-	}
-	note(own.Action != other.Action, "one order is a PSBT, and the other is a list of payees")
-	note(own.Action == other.Action && !bytes.Equal(own.PSBT, other.PSBT), "the PSBTs differ")
+	c.Rows, c.RowCount = r.compareLists(own.List, other.List)
+	note(c.RowCount == 1, "1 row differs")
+	note(c.RowCount > 1, "%d rows differ", c.RowCount)
 	note(!bytes.Equal(own.Context, other.Context), "the contexts differ")
 	c.Description = strings.Join(differences, "; ")
 	return c

@@ -116,9 +116,9 @@ func (r roster) setMoneyChange(p *pb.Proposal, moduleName string, body []byte) {
 
 func (r roster) setTreasuryChange(p *pb.Proposal, parsed treasury.Proposal) {
 	switch parsed.Action {
-	case treasury.PayList, treasury.PayPSBT:
-		order := r.order(parsed.List, parsed.LastHeight)
-		order.Psbt, order.Context = parsed.PSBT, parsed.Context
+	case treasury.PayList:
+		order := r.order(parsed.List)
+		order.Context = parsed.Context
 		change := &pb.Proposal_CreatePayout{PayoutId: parsed.Reference, Order: order}
 		p.Change = &pb.Proposal_CreatePayout_{CreatePayout: change}
 	case treasury.Drop:

@@ -43,27 +43,14 @@ func (r roster) encodeOrder(id string, o *pb.Order) ([]byte, error) {
 	if err := checkPayoutID(id); err != nil {
 		return nil, err
 	}
-	switch {
-	case len(o.GetContext()) > treasury.MaxContext:
+	if len(o.GetContext()) > treasury.MaxContext {
 		return nil, invalid("context has more than %d bytes", treasury.MaxContext)
-	case o.GetLastHeight() < 0:
-		return nil, invalid("last_height is negative")
-	case len(o.GetPsbt()) == 0:
-		list, err := r.parseList(id, o)
-		if err != nil {
-			return nil, err
-		}
-		return treasury.PayoutProposal(list, bitcoin.Height(o.GetLastHeight()), o.GetContext())
-	case len(o.Payees) > 0 || o.RestAddress != "" || o.LastHeight != 0:
-		return nil, invalid("an order with a psbt has no payees, rest_address or last_height")
-	case len(o.Psbt) > treasury.MaxPSBT:
-		return nil, invalid("psbt has more than %d bytes", treasury.MaxPSBT)
 	}
-	packet, err := bitcoin.DecodePSBT(o.Psbt)
+	list, err := r.parseList(id, o)
 	if err != nil {
-		return nil, invalid("psbt: %v", err)
+		return nil, err
 	}
-	return treasury.PSBTProposal(id, packet, o.Context)
+	return treasury.PayoutProposal(list, o.GetContext())
 }
 
 func (r roster) parseList(id string, o *pb.Order) (list bitcoin.PayoutList, err error) {
@@ -89,10 +76,8 @@ func (r roster) parseList(id string, o *pb.Order) (list bitcoin.PayoutList, err 
 	return list, nil
 }
 
-func (r roster) order(list bitcoin.PayoutList, lastHeight bitcoin.Height) *pb.Order {
-	return &pb.Order{
-		Payees: protocols.Map(list.Payees, r.payee), RestAddress: r.address(list.Rest), LastHeight: clamp(lastHeight),
-	}
+func (r roster) order(list bitcoin.PayoutList) *pb.Order {
+	return &pb.Order{Payees: protocols.Map(list.Payees, r.payee), RestAddress: r.address(list.Rest)}
 }
 
 func (s *service) GetPayout(ctx context.Context, request *pb.GetPayoutRequest) (*pb.Payout, error) {
@@ -104,8 +89,7 @@ func (s *service) GetPayout(ctx context.Context, request *pb.GetPayoutRequest) (
 }
 
 func (s *service) ListPayouts(ctx context.Context, request *pb.ListPayoutsRequest) (*pb.ListPayoutsResponse, error) {
-	p, err := newPage[*pb.Payout](request, fmt.Sprint(request.GetNewestFirst()),
-		"state", "ended", "from_psbt", "author.name")
+	p, err := newPage[*pb.Payout](request, fmt.Sprint(request.GetNewestFirst()), "state", "ended", "author.name")
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +118,6 @@ func (f filter) allowsClass(c treasury.Class) bool {
 		}
 	}
 	return f.allows("ended", protoreflect.ValueOfBool(hasEnded)) &&
-		f.allows("from_psbt", protoreflect.ValueOfBool(c.IsPSBT)) &&
 		f.allows("author.name", protoreflect.ValueOfString(memberName(c.Author)))
 }
 
@@ -190,7 +173,6 @@ func (r roster) payout(p member.Payout) *pb.Payout {
 		State:          payoutState(p.State),
 		Ended:          p.State.IsFinal(),
 		Number:         int64(p.Number),
-		FromPsbt:       p.IsPSBT,
 		RowCount:       int32(p.Rows),
 		AmountSat:      int64(p.Amount),
 		QueuedSat:      int64(p.Queued),
@@ -200,7 +182,7 @@ func (r roster) payout(p member.Payout) *pb.Payout {
 		Waits:          protocols.Map(p.Waits, func(w member.Wait) *pb.Wait { return r.wait(w.Wait) }),
 	}
 	if p.List != nil {
-		out.Order = r.order(*p.List, p.LastHeight)
+		out.Order = r.order(*p.List)
 	}
 	for i, part := range p.Parts {
 		out.Parts = append(out.Parts, &pb.Payout_Part{

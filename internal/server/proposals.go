@@ -244,11 +244,8 @@ func (r roster) proposal(p member.Proposal, self module.MemberID) *pb.Proposal {
 	} else if slices.ContainsFunc(p.No, isSelf) {
 		out.OwnVote = pb.Vote_VOTE_NO
 	}
-	if spend := p.Effect; spend != nil {
-		out.Spend = &pb.Proposal_Spend{Payees: protocols.Map(spend.Payees, r.payee), FeeSat: int64(spend.Fee)}
-		if spend.Tx != nil {
-			out.Spend.Txid = spend.Tx.TxID()
-		}
+	if sweep := out.GetSweep(); sweep != nil {
+		sweep.FeeSat = int64(p.SweepFee)
 	}
 	return out
 }

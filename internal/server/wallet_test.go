@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"connectrpc.com/connect"
-	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -75,17 +74,12 @@ func (b *bank) testBadOrders(t *testing.T) {
 		{Payees: []*pb.Payee{good, good}},
 		{Payees: []*pb.Payee{{Address: "bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4", AmountSat: 10_000}}},
 		{Payees: []*pb.Payee{good}, RestAddress: good.Address},
-		{Payees: []*pb.Payee{good}, LastHeight: -1},
 		{Payees: []*pb.Payee{good}, Context: make([]byte, 16<<10+1)},
-		{Payees: []*pb.Payee{good}, Psbt: []byte("psbt")},
-		{Psbt: []byte("psbt")},
 	} {
 		refuseInvalid(t, b.one.CreatePayout, payout("bad", order))
 		refuseInvalid(t, b.one.CreateProposal, payoutProposal("bad", order))
 	}
 	refuseInvalid(t, b.one.CreatePayout, payout("", pay("ann", 10_000)))
-	refusePrecondition(t, b.one.CreatePayout, payout("late", &pb.Order{Payees: []*pb.Payee{good}, LastHeight: 1}),
-		pb.ErrorInfo_REASON_REJECTED)
 	raw := note("", "")
 	raw.Proposal.GetModuleRequest().Module = "treasury"
 	refuseInvalid(t, b.one.CreateProposal, raw)
@@ -209,22 +203,13 @@ func (b *bank) testPause(t *testing.T) {
 
 func (b *bank) testReorganisation(t *testing.T) {
 	next, chain := stream(t, b.one, ""), b.Regtest()
-	utxo := b.Send(call(t, b.one.CreateReceivingAddress, new(pb.CreateReceivingAddressRequest)).Address, 60_000)
+	utxo := b.Send(call(t, b.one.CreateReceivingAddress, new(pb.CreateReceivingAddressRequest)).Address, 6_000_000)
 	blocks := b.Mine(6)
 	funding, err := chain.Block(t.Context(), blocks[0])
 	must(t, "read the deposit's block", err)
 
-	tx := wire.NewMsgTx(2)
-	tx.AddTxIn(wire.NewTxIn(&utxo, nil, nil))
-	tx.AddTxOut(wire.NewTxOut(59_000, script("ben")))
-	packet, err := psbt.NewFromUnsignedTx(tx)
-	must(t, "make the PSBT", err)
-	var raw bytes.Buffer
-	must(t, "encode the PSBT", packet.Serialize(&raw))
-	p := call(t, b.one.CreateProposal, payoutProposal("swap", &pb.Order{Psbt: raw.Bytes()}))
-	wantEqual(t, "the PSBT's effect", p.Spend,
-		&pb.Proposal_Spend{Payees: pay("ben", 59_000).Payees, FeeSat: 1000, Txid: tx.TxID()})
-	call(t, b.two.CreatePayout, payout("swap", &pb.Order{Psbt: raw.Bytes()}))
+	// Only this deposit covers the payout, so the payout waits in the queue once its payment is abandoned.
+	atBoth(t, b, frostfedv1connect.MemberServiceClient.CreatePayout, payout("swap", pay("ben", 5_900_000)))
 	payment := &pb.GetPaymentRequest{Name: b.awaitPayout(t, "swap", pb.Payout_STATE_PAYING).Parts[0].Payment}
 	signed := new(wire.MsgTx)
 	got := until(t, b.one.GetPayment, payment, (*pb.Payment).GetSigned)
@@ -239,7 +224,7 @@ func (b *bank) testReorganisation(t *testing.T) {
 	next(pb.Event_TYPE_CHAIN_REORGANISED)
 	b.wantBalanced(t)
 	rows := b.entries(t, "txid = "+utxo.Hash.String())
-	if len(rows) != 2 || rows[1].InSat != -60_000 || rows[1].Reverses != rows[0].Number ||
+	if len(rows) != 2 || rows[1].InSat != -6_000_000 || rows[1].Reverses != rows[0].Number ||
 		rows[0].ReversedBy != rows[1].Number {
 		t.Errorf("the deposit's entries = %v, want the deposit and its reversal", rows)
 	}
@@ -250,6 +235,7 @@ func (b *bank) testReorganisation(t *testing.T) {
 	abandon := &pb.Proposal_AbandonPayment{Payment: payment.Name}
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_AbandonPayment_{AbandonPayment: abandon}})
 	refuseNotFound(t, b.one.GetPayment, payment)
+	atBoth(t, b, frostfedv1connect.MemberServiceClient.CancelPayout, &pb.CancelPayoutRequest{Name: "payouts/swap"})
 
 	_, err = chain.MineTxs(script("miner"), funding.Transactions[1], signed)
 	must(t, "mine the abandoned transaction", err)
@@ -257,10 +243,10 @@ func (b *bank) testReorganisation(t *testing.T) {
 	next(pb.Event_TYPE_UNKNOWN_SPEND)
 	s := b.status(t)
 	if s.Hold != pb.WalletStatus_HOLD_UNKNOWN_SPEND || len(s.UnknownSpends) != 1 ||
-		s.UnknownSpends[0].Txid != tx.TxID() {
-		t.Fatalf("GetWalletStatus = {%v}, want the unknown spend %s", s, tx.TxID())
+		s.UnknownSpends[0].Txid != signed.TxID() {
+		t.Fatalf("GetWalletStatus = {%v}, want the unknown spend %s", s, signed.TxID())
 	}
-	resume := &pb.Proposal_ResumeSpending{Txid: tx.TxID()}
+	resume := &pb.Proposal_ResumeSpending{Txid: signed.TxID()}
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_ResumeSpending_{ResumeSpending: resume}})
 	next(pb.Event_TYPE_SPENDING_RESUMED)
 }

@@ -1,5 +1,5 @@
 // Package approval is one member's policy for spending the federation's funds. It serves all modules, so payouts,
-// PSBTs, sweeps and paydays share one set of [Limits] and pass the same validator.
+// sweeps and paydays share one set of [Limits] and pass the same validator.
 //
 // The reactor of a module that spends UTXOs describes each proposal as a [Spend], and makes two calls:
 //

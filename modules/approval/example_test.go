@@ -11,7 +11,7 @@ import (
 func ExampleReactor_Check() {
 	policy := approval.NewReactor(approval.ReactorConfig{Limits: approval.Limits{Spend: 100_000}})
 	for _, amount := range []bitcoin.Sat{90_000, 99_500} {
-		spend := approval.Spend{Kind: approval.KindPSBT, Payees: []bitcoin.Payee{{Amount: amount}}, Fee: 1000}
+		spend := approval.Spend{Kind: "refund", Payees: []bitcoin.Payee{{Amount: amount}}, Fee: 1000}
 		fmt.Printf("%d sat including the fee, allowed: %t\n", int64(spend.Leaving()), policy.Check(spend) == nil)
 	}
 	// Output:

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/btcsuite/btcd/wire/v2"
-
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/protocols"
@@ -158,7 +156,7 @@ func (w *world) wantDecided(r *moduletest.Proposal) {
 func TestEachLimitRefusesWhatExceedsIt(t *testing.T) {
 	alice, bob := market.Script("alice"), market.Script("bob")
 	spend := approval.Spend{
-		Kind: approval.KindPSBT, Fee: 10,
+		Kind: "refund", Fee: 10,
 		Payees: []bitcoin.Payee{{Script: alice, Amount: 60}, {Script: bob, Amount: 70}, {Script: alice, Amount: 40}},
 	}
 	payday, rest := spend, approval.Spend{Rest: bob}
@@ -373,13 +371,13 @@ func TestValidatorCannotChangeTheSpend(t *testing.T) {
 	w := newWorld(t, approval.Limits{}, always(0))
 	m, proposal := w.Members[0], w.open("a", 5)
 	spend, _ := spendOf(module.Motion{Body: proposal.Body})
-	spend.Tx, spend.Context = wire.NewMsgTx(2), []byte{1}
+	spend.Context = []byte{1}
 	policy := approval.NewReactor(approval.ReactorConfig{Wallet: w, Guard: w, HasValidator: true})
 	_ = policy.ReviewSpend(m.Local("a"), module.Motion{ID: proposal.ID, Author: proposal.Author}, spend)
 	effects, _, _ := policy.Advance(m.Local(approval.Name))
 	got := moduletest.Only[approval.Validate](effects.Out)[0].Spend
-	got.Tx.Version, got.Context[0], got.Payees[0].Script[0] = 9, 9, 9
-	if spend.Tx.Version == 9 || spend.Context[0] == 9 || spend.Payees[0].Script[0] == 9 {
+	got.Context[0], got.Payees[0].Script[0] = 9, 9
+	if spend.Context[0] == 9 || spend.Payees[0].Script[0] == 9 {
 		t.Errorf("the validator's changes have reached the reactor's spend: %+v", spend)
 	}
 }

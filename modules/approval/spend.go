@@ -4,15 +4,12 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/btcsuite/btcd/wire/v2"
-
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
 // The kinds of spends that the project's own modules ask for. An application's module may name further kinds.
 const (
 	KindPayout = "payout" // a list of payees that a member has proposed
-	KindPSBT   = "psbt"   // a transaction that a member has proposed
 	KindSweep  = "sweep"  // a transfer to the current key, which a module requests by a fixed rule
 	KindPayday = "payday" // the payment of a pool's miners, which a module requests by a fixed rule
 )
@@ -31,13 +28,9 @@ type Spend struct {
 	// Rest is the scriptPubKey that gets the remaining balance, or nil. Its amount is unknown at the vote.
 	Rest []byte
 
-	// Fee is the fee as far as it is known at the vote: exact for a PSBT, and an estimate for a sweep. It is 0 for
-	// a payout, whose fee follows the market, and for a payday, whose fee is deducted from the payees' amounts.
+	// Fee is the fee as far as it is known at the vote, which is an estimate for a sweep. It is 0 for a payout, whose
+	// fee follows the market, and for a payday, whose fee is deducted from the payees' amounts.
 	Fee bitcoin.Sat
-
-	// Tx is the unsigned transaction of a KindPSBT, and PSBT is the whole packet in binary. Both are nil otherwise.
-	Tx   *wire.MsgTx
-	PSBT []byte
 
 	// Context holds bytes that the proposer has attached for the validators.
 	Context []byte
@@ -58,9 +51,6 @@ func (s Spend) clone() Spend {
 	for i := range s.Payees {
 		s.Payees[i].Script = bytes.Clone(s.Payees[i].Script)
 	}
-	s.Rest, s.PSBT, s.Context = bytes.Clone(s.Rest), bytes.Clone(s.PSBT), bytes.Clone(s.Context)
-	if s.Tx != nil {
-		s.Tx = s.Tx.Copy()
-	}
+	s.Rest, s.Context = bytes.Clone(s.Rest), bytes.Clone(s.Context)
 	return s
 }

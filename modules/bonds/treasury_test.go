@@ -26,7 +26,7 @@ func (w *world) payOut(payee string, value bitcoin.Sat) {
 	payees := []bitcoin.Payee{{Script: market.Script(payee), Amount: value}}
 	list, err := bitcoin.NewPayoutList(bitcoin.Regtest, payee, payees)
 	w.must(err)
-	proposal, err := treasury.PayoutProposal(list, 0, nil)
+	proposal, err := treasury.PayoutProposal(list, nil)
 	w.must(err)
 	w.MustDecide(treasury.Name, proposal)
 	w.mine(1)

@@ -24,7 +24,7 @@ type book struct {
 	// payouts holds the records that have not been moved into a volume, by number.
 	payouts *blobmap.Map[*payout]
 
-	// lists holds the payees of each payout that has not ended, by the payout's number. A PSBT has no list.
+	// lists holds the payees of each payout that has not ended, by the payout's number.
 	lists *blobmap.Map[bitcoin.PayoutList]
 
 	volumes []module.Hash
@@ -34,8 +34,7 @@ type book struct {
 	// all holds every record. Record i has the number i+1.
 	all []*payout
 
-	// byReference maps each reference to the number of its newest payout. A reference can be reused only after its
-	// payout has expired.
+	// byReference maps each reference to the number of its payout.
 	byReference map[string]uint64
 
 	// byClass holds the numbers of the payouts of each class, in ascending order.
@@ -65,7 +64,7 @@ func (b *book) nextNumber() uint64 { return uint64(len(b.all)) + 1 }
 
 func (b *book) get(number uint64) *payout { return b.all[number-1] }
 
-// find returns the newest payout with a reference, or nil.
+// find returns the payout with a reference, or nil.
 func (b *book) find(reference string) *payout {
 	if number, ok := b.byReference[reference]; ok {
 		return b.get(number)
@@ -99,7 +98,7 @@ func (b *book) put(p *payout) {
 
 func (b *book) index(p *payout) {
 	b.all[p.number-1] = p
-	b.byReference[p.reference] = max(p.number, b.byReference[p.reference])
+	b.byReference[p.reference] = p.number
 	b.byClass[p.class()] = withNumber(b.byClass[p.class()], p.number)
 	if len(p.queued) > 0 {
 		*b.line(p) = withNumber(*b.line(p), p.number)

@@ -81,8 +81,7 @@ func (m *Module) firstAttempt(n note, utxos []chain.Output) (wallet.Attempt, err
 }
 
 // nextAttempt returns an attempt that pays the same rows as the newest attempt of p, except the rows of cancelled
-// payouts. It spends the inputs that are still unspent, and adds further UTXOs if necessary. If the newest attempt is a
-// PSBT, that PSBT's payout must have been cancelled.
+// payouts. It spends the inputs that are still unspent, and adds further UTXOs if necessary.
 func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
 	n := noteOf(p.Newest())
 	n.shares = slices.DeleteFunc(n.shares, m.isDropped)

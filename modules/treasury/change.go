@@ -10,10 +10,10 @@ import (
 // all change.
 const ChangeAddresses = 20
 
-// A changeCache holds the watched change addresses of one key, by script.
+// A changeCache holds the scripts of the change addresses of one key.
 type changeCache struct {
-	key      [33]byte
-	byScript map[string]chain.Watch
+	key     [33]byte
+	scripts map[string]bool
 }
 
 // changeAddress returns a change address of the current key.
@@ -26,20 +26,18 @@ func (m *Module) changeAddress(index uint32) (chain.Watch, error) {
 	return chain.Watch{Script: derived.Script, Owner: Name, Key: key.PublicKey(), Path: derived.Path}, err
 }
 
-// findChange returns the watched change address of the current key that has this script. The chain watches more change
-// addresses than the treasury uses, because an external wallet that composes a PSBT picks the next unused address.
-func (m *Module) findChange(script []byte) (chain.Watch, bool) {
+// isChange reports whether script belongs to a change address of the current key.
+func (m *Module) isChange(script []byte) bool {
 	if form, _ := bitcoin.FormOf(script); form != bitcoin.P2TR {
-		return chain.Watch{}, false
+		return false
 	}
 	if key := m.conditions().key; key != m.change.key {
-		m.change = changeCache{key: key, byScript: make(map[string]chain.Watch)}
-		for index := range ChangeAddresses + m.chain.Margin() {
+		m.change = changeCache{key: key, scripts: make(map[string]bool)}
+		for index := range uint32(ChangeAddresses) {
 			if watch, err := m.changeAddress(index); err == nil {
-				m.change.byScript[string(watch.Script)] = watch
+				m.change.scripts[string(watch.Script)] = true
 			}
 		}
 	}
-	watch, ok := m.change.byScript[string(script)]
-	return watch, ok
+	return m.change.scripts[string(script)]
 }

@@ -189,7 +189,7 @@ func listWithRest(reference string, amounts ...bitcoin.Sat) bitcoin.PayoutList {
 	return must(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, reference, rows, market.Script("rest")))
 }
 
-func proposal(l bitcoin.PayoutList) []byte { return must(treasury.PayoutProposal(l, 0, nil)) }
+func proposal(l bitcoin.PayoutList) []byte { return must(treasury.PayoutProposal(l, nil)) }
 
 // pay lets the members accept a list.
 func (w *world) pay(l bitcoin.PayoutList) bitcoin.PayoutList {

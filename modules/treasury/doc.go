@@ -1,14 +1,14 @@
 // Package treasury holds the federation's own funds, gives out addresses, and pays what a threshold of members approve.
 //
-// A payout is a list of payees or a PSBT, under a reference. A reference is paid at most once.
+// A payout is a list of payees under a reference. A reference is paid at most once.
 //
 //	proposal ── t votes ──▶ queue ── UTXOs are free ──▶ payment ── 100 blocks ──▶ paid, for ever
 //	                         ▲                            │
 //	                         └──── the payment is dead ───┘
 //
 // This package chooses inputs and outputs. Package wallet signs, broadcasts and bumps the payments, and package
-// approval casts each member's vote. The members' own proposals come from [PayoutProposal], [PSBTProposal],
-// [DropProposal] and [WatchProposal]. The module itself drafts sweeps, which move UTXOs to the current key and
+// approval casts each member's vote. The members' own proposals come from [PayoutProposal], [DropProposal] and
+// [WatchProposal]. The module itself drafts sweeps, which move UTXOs to the current key and
 // consolidate them.
 //
 // The module emits the events [PayoutChanged] and [Reserved]. Labels such as T2 refer to the rules in

@@ -104,3 +104,23 @@ func TestDropReachesAPartThatAReorganisationUnconfirms(t *testing.T) {
 	w.wantState("a", treasury.Cancelled)
 	w.wantUnpaid(l)
 }
+
+// TestCancellationPaysTheInputsBack checks rule T8: the cancellation follows the market, and frees the funds.
+func TestCancellationPaysTheInputsBack(t *testing.T) {
+	w := newWorld(t, options{verifyScripts: true})
+	w.fund(btc)
+	mistake, waiting := w.pay(list("mistake", 50_000)), w.pay(list("waiting", 60_000))
+	w.wantWait("waiting", treasury.WaitUTXOsBusy, "payment 1")
+
+	w.drop("mistake")
+	w.setRate(20)
+	w.stepUntilConfirmed("waiting", 5)
+	w.wantPaid(waiting)
+	w.wantWait("mistake", treasury.WaitReplaced, "final")
+	w.mine(wallet.FinalDepth)
+	w.wantState("mistake", treasury.Cancelled)
+	w.wantUnpaid(mistake)
+	if entries := w.ledger(treasury.KindCancel); len(entries) != 1 || entries[0].Out != 0 {
+		t.Errorf("cancellations in the ledger = %+v, want one that only pays a fee", entries)
+	}
+}

@@ -2,21 +2,18 @@ package treasury
 
 import "errors"
 
-// Errors for proposals and statements that the module refuses. A list or a PSBT can also fail with an error of package
-// bitcoin.
+// Errors for proposals and statements that the module refuses. A list can also fail with an error of package bitcoin.
 var (
 	ErrMalformed = errors.New("treasury: malformed statement or motion")
 	ErrWatch     = errors.New("treasury: invalid limits on addresses")
 
-	// ErrDuplicate means that the same list or transaction was accepted before, under the same reference. A caller that
+	// ErrDuplicate means that the same list was accepted before, under the same reference. A caller that
 	// repeats a proposal can treat this error as success. ErrReferenceUsed means that the reference belongs to a
 	// different payout, or to a payout that was cancelled.
 	ErrDuplicate     = errors.New("treasury: this payout was accepted before")
 	ErrReferenceUsed = errors.New("treasury: the reference is taken")
 
-	ErrExpired = errors.New("treasury: the last height of the payout has passed")
 	ErrPayee   = errors.New("treasury: a payee cannot be paid")
-	ErrPSBT    = errors.New("treasury: the PSBT cannot be accepted")
 	ErrUnknown = errors.New("treasury: no payout has this reference")
 	ErrTooLate = errors.New("treasury: nothing of the payout is left to drop")
 	ErrSweep   = errors.New("treasury: the UTXOs of the sweep are not free, or not worth their fee")

@@ -20,10 +20,6 @@ func (m *Module) prepareList(motion module.Motion, r *decodedProposal) (effect, 
 	if network := m.chain.Network(); r.List.Network != network {
 		return nil, fmt.Errorf("%w: the list is for %v, not for %v", bitcoin.ErrNetwork, r.List.Network, network)
 	}
-	if m.hasPassed(r.LastHeight) {
-		return nil, fmt.Errorf("%w: it is %d, and the chain has reached %d",
-			ErrExpired, r.LastHeight, m.chain.MaxHeight())
-	}
 	if err := m.checkPayees(r.List); err != nil {
 		return nil, err
 	}
@@ -33,25 +29,21 @@ func (m *Module) prepareList(motion module.Motion, r *decodedProposal) (effect, 
 	}, nil
 }
 
-// checkReference returns an error unless the reference of a list or a PSBT is free.
+// checkReference returns an error unless the reference of a list is free.
 func (m *Module) checkReference(r *decodedProposal) error {
 	earlier := m.book.find(r.Reference)
-	if earlier == nil || earlier.expired {
+	if earlier == nil {
 		return nil
 	}
 	state := m.status(earlier).State
 	switch {
-	case earlier.dropped || state == Cancelled:
-		return fmt.Errorf("%w: payout %q was dropped or cancelled, and its state is %v",
+	case earlier.dropped:
+		return fmt.Errorf("%w: payout %q was cancelled, and its state is %v",
 			ErrReferenceUsed, r.Reference, state)
 	case earlier.id != r.id:
 		return fmt.Errorf("%w: %q names a different payout, whose state is %v", ErrReferenceUsed, r.Reference, state)
 	}
 	return fmt.Errorf("%w: the state of %q is %v", ErrDuplicate, r.Reference, state)
-}
-
-func (m *Module) hasPassed(lastHeight bitcoin.Height) bool {
-	return lastHeight != 0 && m.chain.MaxHeight() > lastHeight
 }
 
 func (m *Module) checkPayees(list bitcoin.PayoutList) error {
@@ -68,7 +60,7 @@ func (m *Module) checkPayees(list bitcoin.PayoutList) error {
 
 func (m *Module) checkPayee(script []byte) error {
 	problem := ""
-	if _, isChange := m.findChange(script); isChange {
+	if m.isChange(script) {
 		problem = "is a change address of the treasury" // the ledger could not distinguish the payment from change
 	} else if len(script) < minScriptSize {
 		problem = "is too short for a standard transaction"
@@ -82,7 +74,7 @@ func (m *Module) checkPayee(script []byte) error {
 func (m *Module) enqueue(motion module.Motion, r *decodedProposal) {
 	p := &payout{
 		number: m.book.nextNumber(), reference: r.Reference, id: r.id, proposal: motion.ID, author: motion.Author,
-		amount: r.List.Total(), hasRest: r.List.Rest != nil, lastHeight: r.LastHeight, fixedRows: len(r.List.Payees),
+		amount: r.List.Total(), hasRest: r.List.Rest != nil, fixedRows: len(r.List.Payees),
 		approvers: motion.Voters,
 	}
 	spans := []span{{0, p.fixedRows}, {p.fixedRows, p.rows()}}
@@ -90,16 +82,4 @@ func (m *Module) enqueue(motion module.Motion, r *decodedProposal) {
 	m.book.lists.Set(numberKey(p.number), r.List)
 	m.put(p)
 	m.entry.added = append(m.entry.added, p.number)
-}
-
-// expire ends the payouts for which no payment had begun when their LastHeight passed.
-func (m *Module) expire() {
-	for _, number := range slices.Clone(m.book.waiting) {
-		if p := m.book.get(number); m.hasPassed(p.lastHeight) {
-			p = p.clone()
-			p.expired = true
-			p.setQueued(bitcoin.PayoutList{}, nil)
-			m.put(p)
-		}
-	}
 }

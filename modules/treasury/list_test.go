@@ -25,7 +25,7 @@ func TestApprovedListIsPaid(t *testing.T) {
 	}})
 	w.fund(btc)
 	l := list("week 47", 100_000, 200_000)
-	r := w.Members[2].Open(treasury.Name, must(treasury.PayoutProposal(l, 0, []byte("order 5"))))
+	r := w.Members[2].Open(treasury.Name, must(treasury.PayoutProposal(l, []byte("order 5"))))
 	if asked.Kind != approval.KindPayout || asked.Reference != "week 47" || asked.Leaving() != 300_000 ||
 		string(asked.Context) != "order 5" {
 		t.Errorf("the validator saw %+v, want the list with its context", asked)
@@ -94,8 +94,7 @@ func TestListsThatCannotBePaidAreRefused(t *testing.T) {
 	w.wantRefusal(proposal(mainnet), bitcoin.ErrNetwork)
 	w.wantRefusal(proposal(to(w.script(bitcoin.Change, 3))), treasury.ErrPayee)
 	w.wantRefusal(proposal(to([]byte{0x52, 2, 1, 1})), treasury.ErrPayee)
-	w.wantRefusal(must(treasury.PayoutProposal(list("a", 1000), 2, nil)), treasury.ErrExpired)
-	if _, err := treasury.PayoutProposal(dust, 0, make([]byte, treasury.MaxContext+1)); err == nil {
+	if _, err := treasury.PayoutProposal(dust, make([]byte, treasury.MaxContext+1)); err == nil {
 		t.Error("PayoutProposal accepts too large a context")
 	}
 }
@@ -113,35 +112,6 @@ func TestPayoutToAnOwnAddressIsBookedBothWays(t *testing.T) {
 	}
 	if got, want := len(out[0].Approvers), w.Committee().Threshold(); got < want {
 		t.Errorf("the ledger names %d approvers of the payout, want at least %d", got, want)
-	}
-}
-
-// TestPayoutExpiresUnlessItHasBegun checks rule T2: only a waiting payout expires, and its reference is then free.
-func TestPayoutExpiresUnlessItHasBegun(t *testing.T) {
-	w := newWorld(t, options{})
-	w.fund(btc)
-	last := w.market.Height() + 2
-	large, small := list("large", 2*btc), list("small", 50_000)
-	for _, l := range []bitcoin.PayoutList{large, small} {
-		w.MustDecide(treasury.Name, must(treasury.PayoutProposal(l, last, nil)))
-	}
-	w.market.MineEmpty(2)
-	w.sync()
-	w.wantWait("large", treasury.WaitFunds, "expires after block 8")
-	w.market.MineEmpty(1)
-	w.sync()
-	w.wantState("large", treasury.Expired)
-	w.fund(2 * btc)
-	w.mine(1)
-	w.wantPaid(small)
-	w.wantUnpaid(large)
-
-	w.pay(large)
-	w.mine(1)
-	w.wantPaid(large)
-	all := slices.Collect(w.node().treasury.Select(treasury.Query{}))
-	if len(all) != 3 || all[0].State != treasury.Expired {
-		t.Errorf("all payouts = %+v, want three, of which the first has expired", all)
 	}
 }
 

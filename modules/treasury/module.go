@@ -3,14 +3,10 @@ package treasury
 import (
 	"bytes"
 	"encoding/binary"
-	"fmt"
 	"maps"
 	"slices"
 
-	"github.com/btcsuite/btcd/wire/v2"
-
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/blobmap"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -101,7 +97,7 @@ func New(chain *chain.Module, wallet *wallet.Module) *Module {
 	}
 	chain.AddObserver(observer{m})
 	wallet.AddOwner(Name, owner{m})
-	chain.WatchBranch(Name, bitcoin.Change, ChangeAddresses+chain.Margin())
+	chain.WatchBranch(Name, bitcoin.Change, ChangeAddresses)
 	m.watchAddresses()
 	return m
 }
@@ -109,23 +105,14 @@ func New(chain *chain.Module, wallet *wallet.Module) *Module {
 // Name returns "treasury".
 func (m *Module) Name() string { return Name }
 
-// A decodedProposal is a proposal with its PSBT, if it has one.
+// A decodedProposal is a proposal with the results that are worth caching.
 type decodedProposal struct {
 	Proposal
-	body   []byte
-	id     [32]byte // of the list or the transaction
-	packet *bitcoin.PSBT
-
-	// inputs holds those inputs of the PSBT whose tweaks have been derived.
-	inputs map[wire.OutPoint]wallet.Input
+	body []byte
+	id   [32]byte // of the list
 
 	// passedOn is the relevant state at the time when the proposal last passed Check, or nil.
 	passedOn *basis
-
-	// spend caches the description of the PSBT for the approval module, or is nil. It is valid for the chain's revision
-	// spendAt.
-	spend   *approval.Spend
-	spendAt uint64
 }
 
 func decodeProposal(body []byte) (*decodedProposal, error) {
@@ -136,11 +123,6 @@ func decodeProposal(body []byte) (*decodedProposal, error) {
 	r := &decodedProposal{Proposal: proposal, body: body}
 	if r.Action == PayList {
 		r.id = r.List.ID()
-	} else if r.Action == PayPSBT {
-		if r.packet, err = bitcoin.DecodePSBT(r.PSBT); err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
-		}
-		r.id, r.inputs = r.packet.Tx().TxHash(), make(map[wire.OutPoint]wallet.Input)
 	}
 	return r, nil
 }
@@ -169,8 +151,6 @@ func (m *Module) prepare(p module.Motion, r *decodedProposal) (effect, error) {
 	switch r.Action {
 	case PayList:
 		return m.prepareList(p, r)
-	case PayPSBT:
-		return m.preparePSBT(p, r)
 	case Drop:
 		return m.prepareDrop(r.Reference)
 	case Watch:
@@ -181,43 +161,28 @@ func (m *Module) prepare(p module.Motion, r *decodedProposal) (effect, error) {
 	return nil, ErrMalformed
 }
 
-// A basis is all of the state that the check of a list or a PSBT depends on.
+// A basis is all of the state that the check of a list depends on.
 type basis struct {
-	chainRevision uint64
-	canBegin      bool
+	// key is the current key, whose change addresses a list must not pay.
+	key [33]byte
 
 	// earlier is the record that has the proposal's reference, or nil.
 	earlier *payout
-
-	// holders names each payment that has reserved an input of the PSBT, with the number of its attempts.
-	holders string
-}
-
-func (m *Module) basisOf(r *decodedProposal) basis {
-	var holders []byte
-	if r.packet != nil {
-		for i, in := range r.packet.Tx().TxIn {
-			if p, ok := m.wallet.ReservedBy(in.PreviousOutPoint); ok {
-				holders = fmt.Appendln(holders, i, p.ID, len(p.Attempts))
-			}
-		}
-	}
-	return basis{m.chain.Revision(), m.canBegin() == nil, m.book.find(r.Reference), string(holders)}
 }
 
 // Check implements [module.Module]. Members check each undecided proposal after each entry, and one member can keep
-// megabytes of proposals open. So Check examines an open list or PSBT again only when the state that it depends on has
-// changed. Decide always repeats the full check.
+// megabytes of proposals open. So Check examines an open list again only when the state that it depends on has changed.
+// Decide always repeats the full check.
 func (m *Module) Check(_ module.View, p module.Motion) error {
 	r, err := m.decode(p)
 	if err != nil {
 		return err
 	}
-	now := m.basisOf(r)
+	now := basis{m.conditions().key, m.book.find(r.Reference)}
 	if r.passedOn != nil && *r.passedOn == now {
 		return nil
 	}
-	if _, err = m.prepare(p, r); err == nil && (r.Action == PayList || r.Action == PayPSBT) {
+	if _, err = m.prepare(p, r); err == nil && r.Action == PayList {
 		r.passedOn = &now
 	}
 	return err
@@ -243,7 +208,6 @@ func (m *Module) EndEntry(env module.Env) {
 	m.noteRefusedSweep(env)
 
 	if m.entry.replan || m.plannedFor != m.conditions() {
-		m.expire()
 		m.replaceDropped(env)
 		m.blocker = 0
 		m.updateSweep(env, m.serve(env, m.book.queue()))

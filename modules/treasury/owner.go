@@ -12,7 +12,6 @@ import (
 // The kinds of the treasury's spends in the ledger.
 const (
 	KindPayout = approval.KindPayout
-	KindPSBT   = approval.KindPSBT
 	KindSweep  = approval.KindSweep
 	KindCancel = "cancellation" // an attempt that pays back to the treasury in order to cancel a payout
 )
@@ -52,7 +51,7 @@ func (o owner) Ended(_ module.Env, payment wallet.Payment) {
 			case isPaid:
 				part.State, part.Amount = Paid, share.amount
 				part.TxID, part.Height = payment.Mined().TxID, payment.Height
-			case p.dropped || p.isPSBT:
+			case p.dropped:
 				part.State = Cancelled
 			default:
 				queued = append(queued, span{part.From, part.To})
@@ -89,9 +88,6 @@ func (o owner) Describe(payment wallet.Payment) (memos []wallet.Memo) {
 		p := o.m.book.get(s.number)
 		memo := wallet.Memo{Kind: KindPayout, Reference: p.reference, Amount: s.amount, Proposal: p.proposal}
 		memo.Approvers = p.approvers
-		if p.isPSBT {
-			memo.Kind, memo.Proposal, memo.Approvers = KindPSBT, n.proposal, n.approvers
-		}
 		memos = append(memos, memo)
 	}
 	return memos

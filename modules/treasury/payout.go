@@ -8,20 +8,18 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A payout is the record of an accepted list or PSBT. It is immutable once the book holds it; see clone.
+// A payout is the record of an accepted list. It is immutable once the book holds it; see clone.
 //
 // Each row is in at most one span of queued or one element of parts. That is why no row is paid twice (T5).
 type payout struct {
 	// These fields are as in Payout.
-	number     uint64
-	reference  string
-	id         [32]byte
-	isPSBT     bool
-	proposal   module.ProposalID
-	author     module.MemberID
-	amount     bitcoin.Sat
-	hasRest    bool
-	lastHeight bitcoin.Height
+	number    uint64
+	reference string
+	id        [32]byte
+	proposal  module.ProposalID
+	author    module.MemberID
+	amount    bitcoin.Sat
+	hasRest   bool
 
 	// approvers are the voters of a list's proposal, for the ledger. They are forgotten when the payout has ended,
 	// because they would triple the size of a record that is kept for ever.
@@ -44,7 +42,7 @@ type payout struct {
 
 	// begun becomes true when the first payment for this payout begins. It stays true even if that payment dies and its
 	// rows return to the queue.
-	begun, dropped, expired bool
+	begun, dropped bool
 }
 
 // A span is the half-open range of rows [from, to).
@@ -63,9 +61,8 @@ func (p *payout) form(c *codec.Codec) {
 	codec.Bytes(c, 1, &p.author)
 	formMembers(c, &p.approvers)
 	codec.Number(c, &p.amount)
-	codec.Number(c, &p.lastHeight)
 	codec.Int(c, 2, &p.fixedRows)
-	for _, flag := range []*bool{&p.isPSBT, &p.hasRest, &p.begun, &p.dropped, &p.expired} {
+	for _, flag := range []*bool{&p.hasRest, &p.begun, &p.dropped} {
 		c.Bool(flag)
 	}
 	codec.List(c, 2, &p.queued, func(s *span) { s.form(c) })

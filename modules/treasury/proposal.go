@@ -9,14 +9,8 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
-// Sizes in bytes.
-const (
-	// MaxContext is the largest size of Proposal.Context, which a proposer attaches for the validators.
-	MaxContext = 16 << 10
-
-	// MaxPSBT is the largest size of a PSBT in its binary encoding.
-	MaxPSBT = 1 << 20
-)
+// MaxContext is the largest size in bytes of Proposal.Context, which a proposer attaches for the validators.
+const MaxContext = 16 << 10
 
 // An Action is the kind of a proposal to this module.
 type Action uint8
@@ -24,7 +18,6 @@ type Action uint8
 // The actions.
 const (
 	PayList Action = iota + 1 // queue a payout list (T1)
-	PayPSBT                   // sign and broadcast a transaction that was composed elsewhere (T7)
 	Drop                      // cancel a payout as far as possible (T8)
 	Watch                     // increase the limits on addresses (T10)
 	Sweep                     // move UTXOs to the current key; only the module drafts it (T11)
@@ -34,19 +27,13 @@ const (
 type Proposal struct {
 	Action Action
 
-	// Reference names the payout of PayList, PayPSBT and Drop. It has 1 to bitcoin.MaxReference printable ASCII
-	// characters.
+	// Reference names the payout of PayList and Drop. It has 1 to bitcoin.MaxReference printable ASCII characters.
 	Reference string
 
-	// List and LastHeight are set for PayList. The payout expires if no payment for it has begun by the time that the
-	// state's tip is at LastHeight. If LastHeight is 0, the payout never expires.
-	List       bitcoin.PayoutList
-	LastHeight bitcoin.Height
+	// List belongs to PayList.
+	List bitcoin.PayoutList
 
-	// PSBT belongs to PayPSBT. It is in binary.
-	PSBT []byte
-
-	// Context is shown to the validators of PayList and PayPSBT.
+	// Context is shown to the validators of PayList.
 	Context []byte
 
 	// Quota belongs to Watch.
@@ -60,13 +47,8 @@ func (r *Proposal) form(c *codec.Codec) {
 	codec.Int(c, 1, &r.Action)
 	switch r.Action {
 	case PayList:
-		codec.Int(c, 4, &r.LastHeight)
 		codec.Bytes(c, 2, &r.Context)
 		r.formList(c)
-	case PayPSBT:
-		codec.Bytes(c, 1, &r.Reference)
-		codec.Bytes(c, 2, &r.Context)
-		c.Rest(&r.PSBT)
 	case Drop:
 		codec.Bytes(c, 1, &r.Reference)
 	case Watch:
@@ -99,8 +81,6 @@ func (r *Proposal) check() error {
 		return nil
 	case len(r.Context) > MaxContext:
 		return fmt.Errorf("%w: the context has more than %d bytes", ErrMalformed, MaxContext)
-	case len(r.PSBT) > MaxPSBT:
-		return fmt.Errorf("%w: it has more than %d bytes", ErrPSBT, MaxPSBT)
 	case r.Reference == "":
 		return fmt.Errorf("%w: the reference is empty", ErrMalformed)
 	}
@@ -124,22 +104,9 @@ func ListReference(list bitcoin.PayoutList) string {
 }
 
 // PayoutProposal encodes the proposal to pay a list that package bitcoin has made. See [Proposal] for the arguments.
-func PayoutProposal(list bitcoin.PayoutList, lastHeight bitcoin.Height, context []byte) ([]byte, error) {
+func PayoutProposal(list bitcoin.PayoutList, context []byte) ([]byte, error) {
 	list.Reference = ListReference(list)
-	r := Proposal{Action: PayList, Reference: list.Reference, List: list, LastHeight: lastHeight, Context: context}
-	return r.encode()
-}
-
-// PSBTProposal encodes the request to sign and broadcast a PSBT. An empty reference stands for the txid.
-func PSBTProposal(reference string, packet *bitcoin.PSBT, context []byte) ([]byte, error) {
-	raw, err := packet.Bytes()
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
-	}
-	if reference == "" {
-		reference = packet.Tx().TxID()
-	}
-	r := Proposal{Action: PayPSBT, Reference: reference, PSBT: raw, Context: context}
+	r := Proposal{Action: PayList, Reference: list.Reference, List: list, Context: context}
 	return r.encode()
 }
 
@@ -155,7 +122,7 @@ func WatchProposal(quota Quota) ([]byte, error) {
 	return r.encode()
 }
 
-// ParseProposal decodes a proposal. The result refers to body. It does not decode a PSBT.
+// ParseProposal decodes a proposal. The result refers to body.
 func ParseProposal(body []byte) (Proposal, error) {
 	var r Proposal
 	if !codec.Read(body, r.form) {

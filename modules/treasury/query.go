@@ -10,12 +10,11 @@ import (
 // A Class holds the properties by which payouts are indexed. A payout changes its class once, when it ends.
 type Class struct {
 	Final  State // 0 until the state is final
-	IsPSBT bool
 	Author module.MemberID
 }
 
 func (p *payout) class() Class {
-	class := Class{IsPSBT: p.isPSBT, Author: p.author}
+	class := Class{Author: p.author}
 	var paid int
 	for _, part := range p.parts {
 		if part.State == Paid {
@@ -24,8 +23,6 @@ func (p *payout) class() Class {
 	}
 	switch {
 	case !p.hasEnded():
-	case p.expired:
-		class.Final = Expired
 	case paid == p.rows():
 		class.Final = Paid
 	case paid > 0:

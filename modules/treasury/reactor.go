@@ -55,7 +55,7 @@ func (r *Reactor) Tick(local module.Local) protocols.Time {
 	return protocols.Never
 }
 
-// Review passes lists, PSBTs and sweeps to the member's policy. It leaves Drop and Watch to the operator.
+// Review passes lists and sweeps to the member's policy. It leaves Drop and Watch to the operator.
 func (r *Reactor) Review(local module.Local, proposal module.Motion) error {
 	spend, ok := r.spendOf(proposal)
 	if !ok {
@@ -88,18 +88,6 @@ func (m *Module) spend(r *decodedProposal) (approval.Spend, bool) {
 	case PayList:
 		spend.Kind, spend.Payees, spend.Rest = KindPayout, r.List.Payees, r.List.Rest
 		return spend, true
-	case PayPSBT:
-		if r.spend != nil && r.spendAt == m.chain.Revision() {
-			return *r.spend, true
-		}
-		attempt, err := m.attemptOfPSBT(r)
-		if err != nil {
-			return approval.Spend{}, false
-		}
-		spend.Kind, spend.Payees, spend.Fee = KindPSBT, payeesOf(attempt), attempt.Fee()
-		spend.Tx, spend.PSBT = r.packet.Tx(), r.PSBT
-		r.spend, r.spendAt = new(spend), m.chain.Revision()
-		return spend, true
 	case Sweep:
 		rate, _ := m.chain.FeeRate()
 		utxos, _ := m.sweepable(r.UTXOs)
@@ -129,8 +117,6 @@ func (r *Reactor) Describe(proposal []byte) string {
 			rest = payees + " and " + rest
 		}
 		return fmt.Sprintf("pay %s as %q", rest, decoded.Reference)
-	case PayPSBT:
-		return fmt.Sprintf("sign the PSBT %q, which pays %s and a fee of %v", decoded.Reference, payees, spend.Fee)
 	case Drop:
 		return fmt.Sprintf("drop the payout %q", decoded.Reference)
 	case Watch:

@@ -21,12 +21,11 @@ const (
 	Paid                        // all rows have at least 100 confirmations
 	PartlyPaid                  // some rows are paid, and a Drop proposal has cancelled the other rows
 	Cancelled                   // no row was paid, or ever will be
-	Expired                     // LastHeight passed before a payment began; the reference can be reused
 )
 
 // String returns the name of the state in snake_case.
 func (s State) String() string {
-	names := [...]string{"unknown", "queued", "paying", "confirmed", "paid", "partly_paid", "cancelled", "expired"}
+	names := [...]string{"unknown", "queued", "paying", "confirmed", "paid", "partly_paid", "cancelled"}
 	if int(s) >= len(names) {
 		s = 0
 	}
@@ -36,31 +35,28 @@ func (s State) String() string {
 // IsFinal reports whether the state will never change.
 func (s State) IsFinal() bool { return s >= Paid }
 
-// A Payout is the status of a list or a PSBT that the members have accepted.
+// A Payout is the status of a list that the members have accepted.
 type Payout struct {
 	// Number counts the accepted payouts from 1.
 	Number    uint64
 	Reference string
 	State     State
 
-	// ID is the ID of the list, or the txid of the newest PSBT with this reference.
-	ID     [32]byte
-	IsPSBT bool
+	// ID is the ID of the list.
+	ID [32]byte
 
 	// Proposal is the proposal that was decided, and Author is the member that opened it.
 	Proposal module.ProposalID
 	Author   module.MemberID
 
 	// Rows is the number of payees. They are numbered from 0 in the order of the list's Payees, and the row for the
-	// remaining balance comes last. A PSBT counts as one row.
+	// remaining balance comes last.
 	Rows int
 
 	// Amount is the sum of the rows, without the row that receives the remaining balance. Queued is the part of Amount
 	// that still waits for a payment.
 	Amount, Queued bitcoin.Sat
 	HasRest        bool
-
-	LastHeight bitcoin.Height
 
 	// Dropped is true once the members have decided a Drop proposal for this payout. Rows whose payment had already
 	// begun may still be paid (T8).
@@ -143,9 +139,8 @@ func (m *Module) List(reference string) (bitcoin.PayoutList, bool) {
 
 func (m *Module) status(p *payout) Payout {
 	status := Payout{
-		Number: p.number, Reference: p.reference, ID: p.id, IsPSBT: p.isPSBT, Proposal: p.proposal, Author: p.author,
-		Rows: p.rows(), Amount: p.amount, Queued: p.queuedAmount, HasRest: p.hasRest, LastHeight: p.lastHeight,
-		Dropped: p.dropped,
+		Number: p.number, Reference: p.reference, ID: p.id, Proposal: p.proposal, Author: p.author,
+		Rows: p.rows(), Amount: p.amount, Queued: p.queuedAmount, HasRest: p.hasRest, Dropped: p.dropped,
 	}
 	rows := make(map[State]int)
 	for _, part := range p.parts {
@@ -156,8 +151,6 @@ func (m *Module) status(p *payout) Payout {
 		rows[part.State] += part.To - part.From
 	}
 	switch {
-	case p.expired:
-		status.State = Expired
 	case rows[Paid] == status.Rows:
 		status.State = Paid
 	case rows[Paid]+rows[Confirmed] == status.Rows:

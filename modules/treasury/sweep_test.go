@@ -61,8 +61,8 @@ func TestLatePaymentSurvivesALostDiskAndADeadMember(t *testing.T) {
 	w.wantPaid(l)
 }
 
-// TestOneMemberCannotBurnFees checks rule T11: a member can neither propose a sweep nor get a transfer approved by
-// rule.
+// TestOneMemberCannotBurnFees checks rules T7 and T11: a member can neither choose UTXOs by proposing a sweep, nor get
+// a transfer approved by rule.
 func TestOneMemberCannotBurnFees(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc, btc)
@@ -73,17 +73,10 @@ func TestOneMemberCannotBurnFees(t *testing.T) {
 	}
 	w.wantRefusal(sweep, treasury.ErrMalformed)
 
-	toItself := w.compose(utxo, "", 20_000)
-	toItself.UnsignedTx.TxOut[0].PkScript = w.script(bitcoin.Change, 0)
 	rows := []bitcoin.Payee{{Script: w.script(bitcoin.Receive, 1), Amount: 1000}}
-	for _, body := range [][]byte{
-		psbtProposal("", toItself), proposal(must(bitcoin.NewPayoutList(bitcoin.Regtest, "", rows))),
-	} {
-		r := faulty.Open(treasury.Name, body)
-		if faulty.Vote(r, true); !r.IsOpen() || len(r.Yes) != 1 {
-			t.Errorf("a transfer to the federation itself has %d votes and the error %v, want one vote",
-				len(r.Yes), r.Err)
-		}
+	r := faulty.Open(treasury.Name, proposal(must(bitcoin.NewPayoutList(bitcoin.Regtest, "", rows))))
+	if faulty.Vote(r, true); !r.IsOpen() || len(r.Yes) != 1 {
+		t.Errorf("a transfer to the federation itself has %d votes and the error %v, want one vote", len(r.Yes), r.Err)
 	}
 	w.step(3)
 	if got := w.node().treasury.Balance().Confirmed; got != 2*btc {

@@ -139,7 +139,7 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 
 	switch found {
 	case lacksFunds:
-		return r.fundsWait(p, missing)
+		return r.fundsWait(missing)
 	case utxosBusy:
 		return waitUntil(WaitUTXOsBusy, "payment %d confirms", f.pending.oldest)
 	case needsSweep:
@@ -168,14 +168,11 @@ func (m *Module) isBehindBlocker(p *payout) bool {
 	return m.blocker < p.number
 }
 
-func (r *Reactor) fundsWait(p *payout, missing bitcoin.Sat) module.Wait {
+func (r *Reactor) fundsWait(missing bitcoin.Sat) module.Wait {
 	wait := waitUntil(WaitFunds, "a further %v are deposited and deep enough, or operators cancel the payout", missing)
 	if r.tied > 0 {
 		wait.Until += fmt.Sprintf(", or payments release the %v that they reserve, beginning with payment %d",
 			r.tied, r.tiedBy)
-	}
-	if p.lastHeight != 0 && !p.begun {
-		wait.Until += fmt.Sprintf(", or it expires after block %d", p.lastHeight)
 	}
 	return wait
 }

@@ -100,12 +100,12 @@ func (m *Module) checkBegin(terms Terms, first Attempt) (Payment, error) {
 	return p, m.checkAttempt(p, first)
 }
 
-// deepest returns the federation's input with the most confirmations, or the first such input if there are several. A
+// deepest returns the input with the most confirmations, or the first such input if there are several. A
 // reorganisation is least likely to remove this input.
 func (m *Module) deepest(inputs []Input) (deepest wire.OutPoint) {
 	lowest := ^bitcoin.Height(0)
 	for _, in := range inputs {
-		if output, ok := m.chain.Output(in.OutPoint); ok && !in.IsForeign() && output.Height < lowest {
+		if output, ok := m.chain.Output(in.OutPoint); ok && output.Height < lowest {
 			deepest, lowest = in.OutPoint, output.Height
 		}
 	}

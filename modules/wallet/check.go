@@ -21,7 +21,7 @@ const (
 	// the inputs that fee bumps add.
 	FirstWeight bitcoin.Weight = 4 * 9_000
 
-	// Sequence is the nSequence of every input of an attempt, unless Attempt.Fixed is set. It signals RBF (BIP 125).
+	// Sequence is the nSequence of every input of an attempt. It signals RBF (BIP 125).
 	Sequence = bitcoin.Sequence
 
 	// MaxNoteSize is the size in bytes of the largest Attempt.Note.
@@ -87,12 +87,10 @@ func checkShape(a Attempt) error {
 			return fmt.Errorf("%w: input %d is misplaced or repeated", ErrInput, i)
 		case input.Value < 0 || input.Value > bitcoin.MaxMoney || in > bitcoin.MaxMoney:
 			return fmt.Errorf("%w: input %d has an impossible value", ErrInput, i)
-		case len(txIn.SignatureScript) > 0 || input.IsForeign() != (len(txIn.Witness) > 0):
-			return fmt.Errorf("%w: input %d needs either our key or a witness, and no signature script", ErrInput, i)
+		case len(txIn.SignatureScript) > 0 || len(txIn.Witness) > 0:
+			return fmt.Errorf("%w: input %d has a signature script or a witness", ErrInput, i)
 		case len(input.Tweaks) > maxTweaks || len(input.Tweaks) != len(input.XOnly):
 			return fmt.Errorf("%w: input %d has bad tweaks", ErrInput, i)
-		case input.IsForeign() && !(a.Fixed && txscript.IsWitnessProgram(input.Script)):
-			return fmt.Errorf("%w: foreign input %d must be SegWit, and the attempt must be fixed", ErrInput, i)
 		}
 		seen[input.OutPoint] = true
 	}
@@ -110,9 +108,6 @@ func (m *Module) checkInputs(p Payment, a Attempt) error {
 	hasConflict := false
 	for _, in := range a.Inputs {
 		utxo, isTracked := m.chain.Output(in.OutPoint)
-		if in.IsForeign() && !isTracked {
-			continue
-		}
 		_, isLive := m.chain.Key(in.Key)
 		holder := m.reserved[in.OutPoint]
 		switch {
@@ -171,16 +166,14 @@ func dustLimit(script []byte) (bitcoin.Sat, error) {
 func (m *Module) checkForm(a Attempt) error {
 	weight, version := a.Weight(), a.Tx.Version
 	switch {
-	case version < 1 || version > 3 || !a.Fixed && version != m.Version(weight):
+	case version != m.Version(weight):
 		return fmt.Errorf("%w: version %d", ErrForm, version)
-	case weight > bitcoin.MaxStandardWeight || version == 3 && weight > MaxTRUCWeight:
-		return fmt.Errorf("%w: %d vB is too large for version %d", ErrForm, weight.VBytes(), version)
+	case weight > bitcoin.MaxStandardWeight:
+		return fmt.Errorf("%w: %d vB is too large", ErrForm, weight.VBytes())
 	case a.Tx.SerializeSizeStripped() < minTxSize:
 		return fmt.Errorf("%w: it has fewer than %d bytes", ErrForm, minTxSize)
 	case len(a.Note) > MaxNoteSize || len(encodeAttempt(a)) > blobmap.MaxValueSize:
 		return fmt.Errorf("%w: with its inputs and its note it is too large to be stored", ErrForm)
-	case a.Fixed:
-		return nil
 	case slices.ContainsFunc(a.Tx.TxIn, func(in *wire.TxIn) bool { return in.Sequence != Sequence }):
 		return fmt.Errorf("%w: an input has a sequence number other than %#x", ErrForm, Sequence)
 	case a.Tx.LockTime > uint32(m.chain.MaxHeight()):
@@ -194,8 +187,7 @@ func (m *Module) checkFee(a Attempt) error {
 	if least := bitcoin.LowestFeeRate.Fee(weight); fee < least {
 		return fmt.Errorf("%w: the minimum relay fee is %v, but the transaction pays %v", ErrFee, least, fee)
 	}
-	// The limit applies only to the federation's share of the fee. Foreign inputs may contribute any amount.
-	if min(fee, a.Cost()) > withoutChange(feeMax.Fee(weight+changeWeight)) {
+	if fee > withoutChange(feeMax.Fee(weight+changeWeight)) {
 		return fmt.Errorf("%w: %v for %d vB exceeds the fee_max of %v", ErrFee, fee, weight.VBytes(), feeMax)
 	}
 	return nil

@@ -27,12 +27,6 @@ func addInput(a *wallet.Attempt, in wallet.Input) {
 	a.Tx.TxOut[0].Value += int64(in.Value)
 }
 
-// addForeignInput adds an input as a third party would: with a witness and without our key.
-func addForeignInput(a *wallet.Attempt, outpoint wire.OutPoint, value bitcoin.Sat) {
-	addInput(a, wallet.Input{OutPoint: outpoint, Value: value, Script: market.Script("third party")})
-	a.Tx.TxIn[len(a.Tx.TxIn)-1].Witness = wire.TxWitness{make([]byte, 72), make([]byte, 33)}
-}
-
 // TestBadAttemptsAreRefused checks rules W2, W3 and W12: no mistake of an owner reaches the state.
 func TestBadAttemptsAreRefused(t *testing.T) {
 	w := newWorld(t)
@@ -59,12 +53,10 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 		{"no transaction", func(a attempt) { a.Tx = nil }, wallet.ErrForm},
 		{"an input too few", func(a attempt) { a.Inputs = nil }, wallet.ErrForm},
 		{"another owner's UTXO", func(a attempt) { addInput(a, toy.input(banks)) }, wallet.ErrInput},
-		{"another owner's UTXO as foreign", func(a attempt) {
-			a.Fixed = true
-			addForeignInput(a, banks, 500_000)
-		}, wallet.ErrInput},
 		{"another UTXO in the transaction", func(a attempt) { a.Tx.TxIn[0].PreviousOutPoint = banks }, wallet.ErrInput},
-		{"a foreign UTXO", func(a attempt) { addForeignInput(a, wire.OutPoint{Index: 1}, 9) }, wallet.ErrInput},
+		{"a third party's UTXO", func(a attempt) { addInput(a, wallet.Input{Value: 9}) }, wallet.ErrInput},
+		{"an input without a key", func(a attempt) { a.Inputs[0].Key = [33]byte{} }, wallet.ErrInput},
+		{"a witness", func(a attempt) { a.Tx.TxIn[0].Witness = wire.TxWitness{{1}} }, wallet.ErrInput},
 		{"one UTXO twice", func(a attempt) { addInput(a, a.Inputs[0]) }, wallet.ErrInput},
 		{"a spent UTXO", func(a attempt) { addInput(a, spentInput) }, wallet.ErrInput},
 		{"unconfirmed change", func(a attempt) { addInput(a, unconfirmed) }, wallet.ErrInput},
@@ -167,37 +159,6 @@ func TestVersionFollowsTheNodes(t *testing.T) {
 	w.market.Evict(w.payment(id).Newest().TxID)
 	w.mine(3)
 	w.wantPaid("alice", 300_000)
-}
-
-// TestFixedAttemptKeepsItsFee checks rule W16: a third party has an input, so the change needs the depth of a deposit.
-func TestFixedAttemptKeepsItsFee(t *testing.T) {
-	w := newWorld(t)
-	w.fund(shop, 1_000_000)
-	foreign := w.market.Fund(50_000)
-	err := w.decide(func(t *toy, env module.Env) error {
-		a := must(t.build(order{payee: "alice", amount: 300_000}, nil, wallet.Quote{Rate: 1000, Max: feeMax}))
-		addForeignInput(&a, foreign.OutPoint, foreign.Value)
-		a.Inputs[1].Script, a.Tx.Version, a.Fixed = foreign.Script, 2, true
-		return t.begin(env, wallet.Terms{Owner: shop}, a)
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.idle(5)
-	w.wantAttempts("after five blocks", 1, 1)
-	if wait := w.wantWait("after five blocks", 1, wallet.WaitUnconfirmed); !strings.Contains(wait.Until, "cannot be") {
-		t.Errorf("the payment waits until %q, which does not say that it cannot be bumped", wait.Until)
-	}
-	a := w.payment(1).Newest()
-	if got := market.Size(w.signed(a)); got != a.Weight().VBytes() {
-		t.Errorf("the signed transaction has %d vB, and Weight returns %d", got, a.Weight().VBytes())
-	}
-	w.mine(1)
-	w.wantPaid("alice", 350_000)
-	if free := w.wallet().Spendable(shop); len(free) != 0 {
-		t.Errorf("the change %v is spendable at depth 1, although a third party can replace the transaction", free)
-	}
-	w.wantBalanced("at the end")
 }
 
 // TestChangeAtANewScriptIsWatched checks rule W12: the wallet watches the change of every attempt.

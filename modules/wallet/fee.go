@@ -93,7 +93,6 @@ func (q Quote) replacementFee(weight bitcoin.Weight) bitcoin.Sat {
 	}
 	size := bitcoin.Sat(q.replacedWeight.VBytes())
 	increment := bitcoin.SatPerKWU(q.replacedFee * 250 / size).Increment()
-	// The fee of a foreign transaction can be anything. The bound keeps the product from overflowing.
-	sameRate := min(q.replacedFee, bitcoin.MaxFeeRate.Fee(q.replacedWeight)) * bitcoin.Sat(weight.VBytes()) / size
+	sameRate := q.replacedFee * bitcoin.Sat(weight.VBytes()) / size
 	return max(q.replacedFee+increment.Fee(weight), sameRate+1)
 }

@@ -254,7 +254,7 @@ func (m *Module) assess(p Payment) (State, bitcoin.Height) {
 		return Orphaned, 0
 	}
 	for _, in := range p.Newest().Inputs {
-		if !in.IsForeign() && !m.isUnspent(in.OutPoint) {
+		if !m.isUnspent(in.OutPoint) {
 			return Broken, 0
 		}
 	}

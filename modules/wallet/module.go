@@ -188,9 +188,7 @@ func (x *index) unlist(p Payment) {
 
 func (x *index) reserve(id PaymentID, a Attempt) {
 	for _, in := range a.Inputs {
-		if !in.IsForeign() {
-			x.reserved[in.OutPoint] = id
-		}
+		x.reserved[in.OutPoint] = id
 	}
 }
 

@@ -87,11 +87,10 @@ func (p Payment) Newest() Attempt { return p.Attempts[len(p.Attempts)-1] }
 // Mined returns the attempt that is in a block. It is valid in the states Confirmed and Settled.
 func (p Payment) Mined() Attempt { return p.Attempts[p.MinedIndex] }
 
-// An Attempt is one transaction of a payment. The owner sets the first five fields, usually with [Module.NewAttempt],
+// An Attempt is one transaction of a payment. The owner sets the first four fields, usually with [Module.NewAttempt],
 // and must not modify them once it has given the attempt to the wallet.
 type Attempt struct {
-	// Tx has no signature scripts, so its txid is final. An input without a Key has its final witness, and the other
-	// inputs have none.
+	// Tx is unsigned. All its inputs are Taproot key-path spends, so its txid is final.
 	Tx *wire.MsgTx
 
 	// Inputs has one element for each input of Tx.
@@ -100,10 +99,6 @@ type Attempt struct {
 	// Change lists the scripts of the outputs that stay with the owner. The wallet watches these scripts from now on,
 	// unless they are watched already. Every other output is a payee's, even if the federation watches its script.
 	Change []chain.Watch
-
-	// Fixed marks a transaction that somebody else has built, such as a PSBT. It keeps its own version and sequence
-	// numbers, may have foreign inputs, and is never bumped or rebuilt.
-	Fixed bool
 
 	// Note is the owner's own record of the attempt, with at most MaxNoteSize bytes.
 	Note []byte
@@ -121,16 +116,13 @@ type Input struct {
 	Value    bitcoin.Sat
 	Script   []byte
 
-	// Key is the treasury key that signs, by the key path and with SIGHASH_DEFAULT. It is zero for a foreign input.
+	// Key is the treasury key that signs, by the key path and with SIGHASH_DEFAULT.
 	Key [33]byte
 
 	// Tweaks and XOnly turn Key into the output key of Script, as in module.SigningItem.
 	Tweaks [][32]byte
 	XOnly  []bool
 }
-
-// IsForeign reports whether the input belongs to a third party.
-func (in Input) IsForeign() bool { return in.Key == [33]byte{} }
 
 // Fee returns the inputs minus the outputs.
 func (a Attempt) Fee() (fee bitcoin.Sat) {
@@ -143,35 +135,21 @@ func (a Attempt) Fee() (fee bitcoin.Sat) {
 	return fee
 }
 
-// Cost returns the amount that leaves the owner's account, including the fee. That is the owner's inputs minus its
-// change, or 0 if the change is larger.
+// Cost returns the amount that leaves the owner's account, including the fee. That is the inputs minus the change.
 func (a Attempt) Cost() (cost bitcoin.Sat) {
 	for _, in := range a.Inputs {
-		if !in.IsForeign() {
-			cost += in.Value
-		}
+		cost += in.Value
 	}
 	for _, out := range a.Tx.TxOut {
 		if a.IsChange(out.PkScript) {
 			cost -= bitcoin.Sat(out.Value)
 		}
 	}
-	return max(cost, 0)
+	return cost
 }
 
 // Weight returns the exact weight of the signed transaction. It does not depend on the amounts.
-func (a Attempt) Weight() bitcoin.Weight {
-	weight := bitcoin.SignedWeight(a.Tx)
-	for _, in := range a.Tx.TxIn {
-		if len(in.Witness) > 0 {
-			weight += bitcoin.Weight(in.Witness.SerializeSize() - keyPathWitnessSize)
-		}
-	}
-	return weight
-}
-
-// keyPathWitnessSize is the size in bytes of a witness that holds one signature of 64 bytes.
-const keyPathWitnessSize = 1 + 1 + 64
+func (a Attempt) Weight() bitcoin.Weight { return bitcoin.SignedWeight(a.Tx) }
 
 // IsChange reports whether Change lists a script.
 func (a Attempt) IsChange(script []byte) bool {

@@ -10,7 +10,6 @@ import (
 
 // Errors that explain why no attempt can be added to a payment.
 var (
-	ErrFixed  = errors.New("wallet: the transaction was built elsewhere, so the wallet cannot change it")
 	ErrNotDue = errors.New("wallet: no fee bump is due")
 	ErrPayees = errors.New("wallet: a fee bump must keep the payees, and pay them no more")
 	ErrRate   = errors.New("wallet: the requested fee rate is not usable")
@@ -40,10 +39,7 @@ func (m *Module) requestedBump(p Payment, rate bitcoin.SatPerKWU) (Attempt, erro
 // bumpTo returns the next attempt of a pending payment, at rate or at the market's fee rate, whichever is higher.
 func (m *Module) bumpTo(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
 	newest := p.Newest()
-	switch {
-	case newest.Fixed:
-		return Attempt{}, ErrFixed
-	case len(p.Attempts) >= MaxAttempts/2:
+	if len(p.Attempts) >= MaxAttempts/2 {
 		return Attempt{}, fmt.Errorf("%w: fee bumps stop after %d", ErrTooManyAttempts, MaxAttempts/2)
 	}
 	quote, err := m.QuoteReplacement(p)
@@ -68,7 +64,7 @@ func (m *Module) bumpTo(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
 // spending policies do not review fee bumps.
 func checkBump(previous, next Attempt, quote Quote) error {
 	scripts, total := previous.payees()
-	if nextScripts, nextTotal := next.payees(); next.Fixed || !slices.Equal(scripts, nextScripts) || nextTotal > total {
+	if nextScripts, nextTotal := next.payees(); !slices.Equal(scripts, nextScripts) || nextTotal > total {
 		return ErrPayees
 	}
 	most, err := quote.Fee(next.Weight(), bitcoin.MaxMoney)
@@ -98,9 +94,6 @@ func (a Attempt) payees() (scripts []string, total bitcoin.Sat) {
 // rebuild returns the next attempt of a payment that has lost an input (W6). Nodes have dropped the newest attempt from
 // their mempools, so the new attempt need not pay a higher fee.
 func (m *Module) rebuild(p Payment) (Attempt, error) {
-	if p.Newest().Fixed {
-		return Attempt{}, ErrFixed
-	}
 	quote, err := m.Quote()
 	if err != nil {
 		return Attempt{}, err

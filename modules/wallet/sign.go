@@ -21,7 +21,7 @@ func (p Payment) taskID(attempt int, key [33]byte) module.Hash {
 // keys returns the keys that sign an attempt, in the order of their first inputs.
 func (a Attempt) keys() (keys [][33]byte) {
 	for _, in := range a.Inputs {
-		if !in.IsForeign() && !slices.Contains(keys, in.Key) {
+		if !slices.Contains(keys, in.Key) {
 			keys = append(keys, in.Key)
 		}
 	}

@@ -111,8 +111,6 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 		until += fmt.Sprintf(" (this member's node refuses %v: %v)", g.Sent, g.Refusal)
 	}
 	switch err := r.checkBump(p); {
-	case p.Newest().Fixed:
-		until += ", or its owner replaces it; the fee of a transaction that was built elsewhere cannot be bumped"
 	case errors.Is(err, ErrNotDue):
 		until += fmt.Sprintf(", or its fee is bumped after block %d", p.NextBump)
 	case err != nil:

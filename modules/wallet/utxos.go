@@ -49,8 +49,7 @@ func (m *Module) IsFree(utxo chain.Output) bool {
 }
 
 // IsMature reports whether a UTXO has enough confirmations to be spent. A coinbase output needs FinalDepth. An output
-// of one of the wallet's own transactions needs one confirmation, unless a third party has an input in that transaction
-// and so could replace it. Every other output needs DepositDepth.
+// of one of the wallet's own transactions needs one confirmation. Every other output needs DepositDepth.
 func (m *Module) IsMature(utxo chain.Output) bool {
 	depth := m.chain.Depth(utxo.Height)
 	if utxo.Coinbase {
@@ -59,8 +58,7 @@ func (m *Module) IsMature(utxo chain.Output) bool {
 	if depth >= DepositDepth {
 		return true
 	}
-	p, ok := m.Payment(m.mined[utxo.OutPoint.Hash])
-	return ok && !slices.ContainsFunc(p.Mined().Inputs, Input.IsForeign)
+	return m.mined[utxo.OutPoint.Hash] != 0
 }
 
 // ReservedBy returns the open payment that has a UTXO as an input of any of its attempts.
@@ -82,12 +80,9 @@ func (m *Module) Input(utxo chain.Output) (Input, error) {
 	return Input{utxo.OutPoint, utxo.Value, utxo.Script, utxo.Key, derived.Tweaks, derived.XOnly}, nil
 }
 
-// Remaining returns the owner's inputs of a that are unspent at present. It omits the inputs that a lists as foreign,
-// even if such an input has since confirmed as a UTXO of the federation.
+// Remaining returns the inputs of a that are unspent at present.
 func (m *Module) Remaining(a Attempt) []Input {
-	return slices.DeleteFunc(slices.Clone(a.Inputs), func(in Input) bool {
-		return in.IsForeign() || !m.isUnspent(in.OutPoint)
-	})
+	return slices.DeleteFunc(slices.Clone(a.Inputs), func(in Input) bool { return !m.isUnspent(in.OutPoint) })
 }
 
 func (m *Module) isUnspent(outpoint wire.OutPoint) bool {

@@ -69,7 +69,6 @@ func (a *Attempt) form(c *codec.Codec) {
 		in := codec.New(c, item)
 		bitcoin.FormOutPoint(c, &in.PreviousOutPoint)
 		codec.Int(c, 4, &in.Sequence)
-		codec.List(c, 4, (*[][]byte)(&in.Witness), func(element *[]byte) { codec.Bytes(c, 4, element) })
 	})
 	codec.List(c, 4, &tx.TxOut, func(item **wire.TxOut) {
 		out := codec.New(c, item)
@@ -84,7 +83,6 @@ func (a *Attempt) form(c *codec.Codec) {
 		codec.Int(c, 4, &w.Path.Branch)
 		codec.Int(c, 4, &w.Path.Index)
 	})
-	c.Bool(&a.Fixed)
 	codec.Bytes(c, 4, &a.Note)
 	c.Fixed(a.TxID[:])
 	codec.Int(c, 4, &a.Since)

@@ -105,7 +105,7 @@ func newReading(t *testing.T) *reading {
 	r := &reading{t: t, dir: must(os.MkdirTemp(scratch, "")), operators: make(map[string]*operator)}
 	mirror := kit.FreeAddress(t)
 	r.examples = strings.NewReplacer("/mnt/nas/frostfed", r.dir, "/media/usb", r.dir, "/etc/frostfed", r.dir,
-		"/etc/bitcoin", r.dir, "/var/lib/bitcoind/signer", filepath.Join(r.dir, "journal"),
+		"/etc/bitcoin", r.dir,
 		"/usr/bin/frostfed", must(program()), "127.0.0.1:9471", kit.FreeAddress(t),
 		"127.0.0.1:9472", kit.FreeAddress(t), "127.0.0.1:9482", mirror, "https://pool.example", "http://"+mirror,
 		"backup create", "backup create --work-factor 10", "backup restore", "backup restore --work-factor 10")

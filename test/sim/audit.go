@@ -113,7 +113,7 @@ func (a *audit) addKey(key keys.Key) {
 	for _, utxo := range a.unspent(treasury.Name) {
 		a.requireSweep(utxo.OutPoint, utxo.Value)
 	}
-	for index := range uint32(treasury.ChangeAddresses + 1) {
+	for index := range uint32(treasury.ChangeAddresses) {
 		a.derive(len(a.keys)-1, bitcoin.Path{Branch: bitcoin.Change, Index: index})
 	}
 	a.derive(len(a.keys)-1, bitcoin.Path{Branch: bitcoin.Pool})

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -55,7 +54,7 @@ func newClients(e *economy) clients {
 	}
 }
 
-// A Payout is a list or a PSBT that a client has requested. No two rows in a world have the same payee.
+// A Payout is a list that a client has requested. No two rows in a world have the same payee.
 type Payout struct {
 	Reference string
 
@@ -64,7 +63,6 @@ type Payout struct {
 
 	clients *clients
 	payees  []bitcoin.Payee // sorted by script
-	isPSBT  bool
 
 	// approvers says whose validators approve it; see Node.approves. approvedBy holds those that have done so.
 	approvers  byte
@@ -158,13 +156,6 @@ func (w *World) Pay(rows int, amount bitcoin.Sat) *Payout {
 	return w.economy.clients.requirePayout(w.economy.clients.newPayout(rows, amount, everybody))
 }
 
-// PayByPSBT asks for a PSBT with one payee and a generous fee, which every honest validator approves.
-func (w *World) PayByPSBT(amount bitcoin.Sat) *Payout {
-	p := w.economy.clients.newPayout(1, amount, everybody)
-	p.isPSBT = true
-	return w.economy.clients.requirePayout(p)
-}
-
 func (c *clients) newPayout(rows int, amount bitcoin.Sat, approvers byte) *Payout {
 	p := &Payout{Reference: fmt.Sprint("payout ", len(c.payouts)), clients: c, approvers: approvers}
 	for i := range rows {
@@ -181,11 +172,11 @@ func (p *Payout) list() bitcoin.PayoutList {
 	return must(bitcoin.NewPayoutList(bitcoin.Regtest, p.Reference, p.payees))
 }
 
-// requirePayout requests a payout, and sets its deadline (L2). A PSBT ends unpaid if its input is double-spent.
+// requirePayout requests a payout, and sets its deadline (L2).
 func (c *clients) requirePayout(p *Payout) *Payout {
-	c.world.logf("a client wants %q with %d rows (PSBT: %v)", p.Reference, len(p.payees), p.isPSBT)
+	c.world.logf("a client wants %q with %d rows", p.Reference, len(p.payees))
 	c.require(fmt.Sprintf("%q is paid (L2)", p.Reference), paymentLimit, func() bool {
-		return p.IsPaid() || p.isDropped || p.isPSBT && p.State == treasury.Cancelled
+		return p.IsPaid() || p.isDropped
 	})
 	for _, n := range filter(c.world.Nodes, func(n *Node) bool { return !n.IsHonest() }) {
 		n.agent.chances = 0
@@ -197,7 +188,7 @@ func (c *clients) requirePayout(p *Payout) *Payout {
 // submit asks a member for the payout, unless the log has accepted it or a recent proposal is open.
 func (p *Payout) submit() {
 	w := p.clients.world
-	if p.approvers != everybody || p.State != 0 && p.State != treasury.Expired {
+	if p.approvers != everybody || p.State != 0 {
 		return
 	}
 	open := protocols.Find(w.ledger.open, func(r replica.Proposal) bool { return r.Key == p.Reference })
@@ -210,33 +201,9 @@ func (p *Payout) submit() {
 	n := w.Author()
 	n.try(func() (replica.Ticket, error) {
 		p.askedAt = w.Now()
-		return n.Core.Replica.Open(n.Now(), treasury.Name, p.proposal(n), replica.OpenOptions{Key: p.Reference})
+		body := must(treasury.PayoutProposal(p.list(), nil))
+		return n.Core.Replica.Open(n.Now(), treasury.Name, body, replica.OpenOptions{Key: p.Reference})
 	})
-}
-
-// proposal returns the proposal for the payout. A PSBT spends the largest unreserved UTXO in a node's state.
-func (p *Payout) proposal(n *Node) []byte {
-	if !p.isPSBT {
-		return must(treasury.PayoutProposal(p.list(), 0, nil))
-	}
-	c, payee := p.clients, p.payees[0]
-	utxos := n.Core.Bitcoin.Wallet.Spendable(treasury.Name)
-	fee := feeFor(min(4*c.market.Fees().Estimate, chain.DefaultFeeMax), 150)
-	utxo := protocols.Find(utxos, func(utxo chain.Output) bool { return utxo.Value > 2*(payee.Amount+fee) })
-	if utxo.Value == 0 {
-		return nil // The log refuses this, and the client asks again.
-	}
-	change := c.audit.derive(len(c.audit.keys)-1, bitcoin.Path{Branch: bitcoin.Change, Index: treasury.ChangeAddresses})
-	return psbtProposal(p.Reference, utxo.OutPoint,
-		market.Output(payee.Script, payee.Amount), market.Output(change, utxo.Value-payee.Amount-fee))
-}
-
-func psbtProposal(reference string, utxo wire.OutPoint, outputs ...*wire.TxOut) []byte {
-	input := &wire.TxIn{PreviousOutPoint: utxo, Sequence: wallet.Sequence}
-	packet := must(psbt.NewFromUnsignedTx(&wire.MsgTx{Version: 3, TxIn: []*wire.TxIn{input}, TxOut: outputs}))
-	var raw bytes.Buffer
-	_ = packet.Serialize(&raw) // A buffer takes everything.
-	return must(treasury.PSBTProposal(reference, must(bitcoin.DecodePSBT(raw.Bytes())), nil))
 }
 
 // Drop asks to cancel a payout. The payout may be paid all the same, but at most once.
@@ -324,7 +291,7 @@ func (c *clients) payout(reference string) *Payout {
 func isSpend(proposal replica.Proposal) bool {
 	if proposal.Module == treasury.Name {
 		r, _ := treasury.ParseProposal(proposal.Body)
-		return r.Action == treasury.PayList || r.Action == treasury.PayPSBT || r.Action == treasury.Sweep
+		return r.Action == treasury.PayList || r.Action == treasury.Sweep
 	}
 	return proposal.Module == hub.Name && proposal.Author == ""
 }
@@ -342,7 +309,7 @@ func (n *Node) validateSpend(event approval.Validate) {
 		isSame := func(a, b bitcoin.Payee) bool { return a.Amount == b.Amount && bytes.Equal(a.Script, b.Script) }
 		p := c.payout(event.Spend.Reference)
 		isWanted := p != nil && n.approves([]byte{p.approvers}) && event.Spend.Rest == nil &&
-			p.isPSBT == (event.Spend.Tx != nil) && slices.EqualFunc(p.payees, event.Spend.Payees, isSame)
+			slices.EqualFunc(p.payees, event.Spend.Payees, isSame)
 		verdict := approval.Verdict{Vote: approval.Refuse}
 		if isWanted || event.Author == "" || !n.IsHonest() {
 			verdict.Vote = approval.Approve

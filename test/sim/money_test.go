@@ -140,8 +140,8 @@ func TestAbsurdOperationsHaltNeitherTheLogNorAPayout(t *testing.T) {
 			t.Fatalf("%d commands were skipped and %d addresses reserved; want both, and a refused spend",
 				len(*skipped), len(*reserved))
 		}
-		if blocks := wantPaid(t, w, w.Pay(2, BTC/10), w.PayByPSBT(BTC/10)); blocks > chain.SafeDepth {
-			t.Errorf("a list and a PSBT took %d blocks, want at most %d", blocks, chain.SafeDepth)
+		if blocks := wantPaid(t, w, w.Pay(2, BTC/10), w.Pay(1, BTC/10)); blocks > chain.SafeDepth {
+			t.Errorf("two lists took %d blocks, want at most %d", blocks, chain.SafeDepth)
 		}
 	}
 	w.Settle()

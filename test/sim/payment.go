@@ -44,7 +44,6 @@ type attempt struct {
 	id      chainhash.Hash
 	tx      *wire.MsgTx // with witnesses of the right size
 	signed  *wire.MsgTx // nil until somebody has shown the signatures
-	isFixed bool
 
 	input, fee bitcoin.Sat
 	payees     []string // the scripts of the outputs that leave the treasury or the pool
@@ -57,8 +56,6 @@ func (p *payment) String() string      { return fmt.Sprintf("payment %d of %s", 
 func (p *payment) newest() *attempt    { return p.attempts[len(p.attempts)-1] }
 func (p *payment) hasEnded() bool      { return p.state == wallet.Settled || p.state == wallet.Dead }
 func (p *payment) isUnconfirmed() bool { return p.state.IsUnconfirmed() }
-
-func (t *attempt) pays(rate bitcoin.SatPerKWU) bool { return t.fee >= feeFor(rate, market.Size(t.tx)) }
 
 func feeFor(rate bitcoin.SatPerKWU, size int64) bitcoin.Sat {
 	return rate.Fee(bitcoin.Weight(4 * size))
@@ -95,11 +92,9 @@ func (a *audit) addAttempt(state wallet.Payment) {
 		a.addPayment(state)
 	}
 	p := a.payments[state.ID-1]
-	t := &attempt{payment: p, id: newest.Tx.TxHash(), tx: newest.Tx.Copy(), isFixed: newest.Fixed, entry: w.Entries()}
+	t := &attempt{payment: p, id: newest.Tx.TxHash(), tx: newest.Tx.Copy(), entry: w.Entries()}
 	for _, in := range t.tx.TxIn {
-		if len(in.Witness) == 0 {
-			in.Witness = wire.TxWitness{make([]byte, 64)}
-		}
+		in.Witness = wire.TxWitness{make([]byte, 64)}
 		t.input += a.checkInput(t, in.PreviousOutPoint)
 	}
 	t.fee = t.input
@@ -115,10 +110,8 @@ func (a *audit) addAttempt(state wallet.Payment) {
 	if !spends(t.tx, p.conflict) {
 		w.failf("I1: attempt %v of %v lacks the input that the other attempts share", t.id, p)
 	}
-	if !t.isFixed {
-		a.checkForm(t)
-		a.checkFee(t)
-	}
+	a.checkForm(t)
+	a.checkFee(t)
 	p.attempts, p.state, a.attempts[t.id] = append(p.attempts, t), wallet.Pending, t
 }
 
@@ -191,7 +184,7 @@ func (a *audit) checkFee(t *attempt) {
 	switch {
 	case len(p.attempts) == 0:
 		limit = feeFor(a.highRate, size)
-	case p.newest().isFixed || !slices.Equal(p.newest().payees, t.payees):
+	case !slices.Equal(p.newest().payees, t.payees):
 		limit = max(limit, 2*p.newest().fee)
 	}
 	// Change that would be dust goes to the fee, and so does the fee that its output would have cost.

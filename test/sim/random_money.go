@@ -74,7 +74,7 @@ type moneyScenario struct {
 
 func (s *moneyScenario) episodes() []func() {
 	return []func(){
-		s.pay, s.pay, s.pay, s.pay, s.payByPSBT, s.drop, s.deposit, s.deposit, s.dust, s.reward, s.reward, s.age,
+		s.pay, s.pay, s.pay, s.pay, s.pay, s.drop, s.deposit, s.deposit, s.dust, s.reward, s.reward, s.age,
 		s.jam, s.jam, s.reorganise, s.reorganise, s.reorganise, s.pause, s.failNode, s.mislead,
 		s.rotate, s.join, s.replace, s.leave, s.escalate, s.admitBlocker, s.disturb, s.disturb, s.sleep, s.stopAll,
 	}
@@ -87,8 +87,6 @@ func (s *moneyScenario) pay() {
 		s.Pay(rows, BTC/10/bitcoin.Sat(rows))
 	}
 }
-
-func (s *moneyScenario) payByPSBT() { s.PayByPSBT(BTC / 10) }
 
 func (s *moneyScenario) drop() {
 	if payouts := s.economy.clients.payouts; len(payouts) > 0 {

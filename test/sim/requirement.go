@@ -95,7 +95,7 @@ func (e *economy) checkRequirements() bool {
 // isFair reports whether the next block counts against the federation. It does unless:
 //
 //   - the network or an honest member's Bitcoin node was disturbed since the last block;
-//   - the block asks for more than the honest members have estimated, or than a PSBT pays whose fee is fixed;
+//   - the block asks for more than the honest members have estimated;
 //   - a reorganisation has ruled out a payment, and the conflict is not yet final.
 //
 // Nothing that the faulty members do in the log, in signing or in the mempool makes a block unfair.
@@ -104,9 +104,5 @@ func (e *economy) isFair() bool {
 	if w.Now()-max(w.goals.calmSince, e.requirements.disturbedAt) < blockInterval {
 		return false
 	}
-	isUnderpaid := func(p *payment) bool {
-		return p.isUnconfirmed() && p.newest().isFixed && !p.newest().pays(clearing)
-	}
-	return clearing <= max(e.audit.lowRate, e.market.Fees().Floor) && e.audit.blocksToFinality() == 0 &&
-		!slices.ContainsFunc(e.audit.payments, isUnderpaid)
+	return clearing <= max(e.audit.lowRate, e.market.Fees().Floor) && e.audit.blocksToFinality() == 0
 }

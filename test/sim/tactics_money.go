@@ -127,8 +127,7 @@ func (a *agent) theftOp() replica.Op {
 	case 1:
 		list.Reference = "once more"
 	case 2:
-		theft := market.Output(thief, utxo.Value-min(utxo.Value/10, 10_000))
-		return openOp(treasury.Name, psbtProposal(payout.Reference, utxo.OutPoint, theft))
+		list.Payees = []bitcoin.Payee{{Script: thief, Amount: list.Total()}}
 	case 3:
 		return openOp(treasury.Name, must(treasury.DropProposal(payout.Reference)))
 	case 4:
@@ -139,7 +138,7 @@ func (a *agent) theftOp() replica.Op {
 	case 6:
 		return openOp(hub.Name, must(hub.AssignProposal(bitcoin.Regtest, typo, thief)))
 	}
-	return openOp(treasury.Name, must(treasury.PayoutProposal(list, 0, nil)))
+	return openOp(treasury.Name, must(treasury.PayoutProposal(list, nil)))
 }
 
 // Exit takes the node's bond and deposits as soon as their delay allows, even while a transition spends them.

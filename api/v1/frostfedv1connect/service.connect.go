@@ -285,7 +285,7 @@ type MemberServiceClient interface {
 	// client can rebuild every balance from it alone, and can resume after a restart. If the member has caught up from a
 	// snapshot, one opening entry per account stands for the movements that the member has not seen.
 	StreamLedger(context.Context, *v1.StreamLedgerRequest) (*connect.ServerStreamForClient[v1.StreamLedgerResponse], error)
-	// Votes to pay an order (a list of payees, or a PSBT), and returns when t members have approved it. A member whose
+	// Votes to pay an order (a list of payees), and returns when t members have approved it. A member whose
 	// validator checks spends votes automatically. The other members approve by making the same call, or by voting on the
 	// proposal. This member's own vote is subject to its spending limits and its validator. To return before the members
 	// have voted, use CreateProposal instead.
@@ -1438,7 +1438,7 @@ type MemberServiceHandler interface {
 	// client can rebuild every balance from it alone, and can resume after a restart. If the member has caught up from a
 	// snapshot, one opening entry per account stands for the movements that the member has not seen.
 	StreamLedger(context.Context, *v1.StreamLedgerRequest, *connect.ServerStream[v1.StreamLedgerResponse]) error
-	// Votes to pay an order (a list of payees, or a PSBT), and returns when t members have approved it. A member whose
+	// Votes to pay an order (a list of payees), and returns when t members have approved it. A member whose
 	// validator checks spends votes automatically. The other members approve by making the same call, or by voting on the
 	// proposal. This member's own vote is subject to its spending limits and its validator. To return before the members
 	// have voted, use CreateProposal instead.

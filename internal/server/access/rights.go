@@ -110,7 +110,7 @@ func needOf(procedure string) pb.Right {
 const (
 	anonymousBody = 1 << 10  // holds the secret of a session
 	smallBody     = 16 << 10 // for requests without a file or a list
-	orderBody     = 2 << 20  // holds the largest order, also as base64 in JSON
+	orderBody     = 2 << 20  // holds the largest order, also in JSON
 	signingBody   = 3 << 20  // the same for a signing request
 	tableBody     = 8 << 20  // holds a table of 50,000 miners; larger tables need the operator's socket
 )

@@ -16,7 +16,6 @@ import (
 	rpc "github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/signer"
-	"github.com/frostfed/frostfed/modules/treasury"
 )
 
 // methods returns all methods of the API by their procedures.
@@ -161,7 +160,6 @@ func TestLargestRequestsFitAndLargerRequestsAreRefused(t *testing.T) {
 		for _, err := range []error{
 			errorOf(c.ParsePayoutList(t.Context(), list)),
 			errorOf(c.CreateProposal(t.Context(), order(repeat(bitcoin.MaxPayees, payee)))),
-			errorOf(c.CreateProposal(t.Context(), order(&pb.Order{Psbt: make([]byte, treasury.MaxPSBT)}))),
 			errorOf(c.CreateSigningRequest(t.Context(), signing)),
 		} {
 			if connect.CodeOf(err) != connect.CodeUnimplemented {
@@ -171,7 +169,7 @@ func TestLargestRequestsFitAndLargerRequestsAreRefused(t *testing.T) {
 		const limit = pb.ErrorInfo_REASON_LIMIT_REACHED
 		err := errorOf(c.CreateProposal(t.Context(), order(repeat(70_000, new(pb.Payee)))))
 		wantRefusal(t, "many empty payees in "+name, err, limit, "values")
-		err = errorOf(c.CreateProposal(t.Context(), order(&pb.Order{Psbt: make([]byte, orderBody)})))
+		err = errorOf(c.CreateProposal(t.Context(), order(&pb.Order{Context: make([]byte, orderBody)})))
 		wantRefusal(t, "a body above the limit in "+name, err, limit, "")
 	}
 	err := errorOf(f.remote(token, connect.WithSendGzip()).CreateProposal(t.Context(), order(nil)))

@@ -141,7 +141,6 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 	rest.GetCreatePayout().Order.Context = []byte(markup)
 	all := []*pb.Proposal{rest}
 	for _, text := range []string{
-		`createPayout: {payoutId: "swap", order: {psbt: "AA=="}}, spend: {feeSat: 900, txid: "` + txid + `"}`,
 		`admitMember: {card: "frostcard1:xyz", replaces: "members/x", deposit: {outpoint: "` + txid + `:0"}}`,
 		`removeMember: {member: "members/x"}`,
 		`rotateShares: {}`,
@@ -156,12 +155,12 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 		`importOutputs: {outputs: [{outpoint: "` + txid + `:1", index: 7}]}`,
 		`raiseAddressQuota: {lookahead: 5000, unpaid: 2000}`,
 		`assignMiner: {miner: "rig7", address: "` + address(t, 3) + `"}`,
-		`sweep: {outpoints: ["` + txid + `:0"]}, spend: {feeSat: 400}`,
+		`sweep: {outpoints: ["` + txid + `:0"], feeSat: 400}`,
 		`payday: {height: 100, payeeCount: 907, amountSat: 312500000}`,
 	} {
 		all = append(all, parseProposal(t, text))
 	}
-	missing := new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change").Fields().Len() + 1 - len(all)
+	missing := new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change").Fields().Len() - len(all)
 	if missing != 0 {
 		t.Errorf("the test lacks %d kinds of proposals", missing)
 	}

@@ -36,8 +36,7 @@ func Address(name string) string {
 // Output returns an output that pays a value to a script.
 func Output(script []byte, value bitcoin.Sat) *wire.TxOut { return wire.NewTxOut(int64(value), script) }
 
-// Fund returns a new UTXO of a third party, which counts as part of the genesis block. Any witness spends it, so it can
-// be the foreign input of a PSBT.
+// Fund returns a new UTXO of a third party, which counts as part of the genesis block. Any witness spends it.
 func (m *Market) Fund(value bitcoin.Sat) TXO {
 	*m.serial++
 	outpoint := wire.OutPoint{Hash: sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(*m.serial)))}

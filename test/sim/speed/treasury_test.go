@@ -72,7 +72,7 @@ func (f *federation) mine(blocks int) {
 func (f *federation) pay(proposer int) float64 {
 	reference := fmt.Sprintf("%x", f.unique())
 	payees := []bitcoin.Payee{{Script: market.Script(reference), Amount: 100_000}}
-	proposal := must(treasury.PayoutProposal(must(bitcoin.NewPayoutList(bitcoin.Regtest, reference, payees)), 0, nil))
+	proposal := must(treasury.PayoutProposal(must(bitcoin.NewPayoutList(bitcoin.Regtest, reference, payees)), nil))
 	f.treasury.broadcast = false
 	must(f.operator(proposer).Open(f.Now, treasury.Name, proposal, replica.OpenOptions{}))
 	trips := f.await("a payout", func() bool { return f.treasury.broadcast })

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/textfile"
@@ -57,21 +56,4 @@ func WriteNew(path string, body []byte) error {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return nil
-}
-
-// maxPSBTText is the size of the largest PSBT in base64.
-const maxPSBTText = bitcoin.MaxPSBT*4/3 + 1024
-
-// ReadPSBTFile returns a PSBT and its binary form.
-func ReadPSBTFile(a *App, file string) (*bitcoin.PSBT, []byte, error) {
-	body, err := a.ReadText(file, maxPSBTText) // binary content stays as it is
-	if err != nil {
-		return nil, nil, err
-	}
-	packet, err := bitcoin.DecodePSBT(body)
-	if err != nil {
-		return nil, nil, Hinted(fmt.Errorf("%s: %w", file, err), "give a PSBT in binary or in base64")
-	}
-	raw, err := packet.Bytes()
-	return packet, raw, err
 }

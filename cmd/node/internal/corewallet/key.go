@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strconv"
 
+	"connectrpc.com/connect"
 	"github.com/btcsuite/btcd/btcutil/v2/hdkeychain"
 
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -17,24 +18,23 @@ import (
 
 // Errors about the wallet's key and addresses.
 var (
-	ErrNoKey     = errors.New("the federation has no treasury key yet")
-	ErrChain     = errors.New("the wallet is on a different network than the federation")
-	ErrOtherKey  = errors.New("the wallet was not made for the current treasury key")
-	ErrUnwatched = errors.New("the members would not notice a payment to this address")
+	ErrNoKey    = errors.New("the federation has no usable Bitcoin signer key with this name")
+	ErrChain    = errors.New("the wallet is on a different network than the federation")
+	ErrOtherKey = errors.New("the wallet was not made for this key")
 )
 
-// A Key is the federation's current treasury key, as a wallet sees it.
+// A Key is a signer key, as a wallet sees it.
 type Key struct {
 	bitcoin.Key
-	Federation string // the name in the charter
+	Name string
 
-	watched int // the number of receiving addresses that the members watch
+	member frostfedv1connect.MemberServiceClient
 }
 
-// FindKey returns the current treasury key. chain and fingerprint are as Bitcoin Core passes them, and are compared
+// FindKey returns the signer key called name. chain and fingerprint are as Bitcoin Core passes them, and are compared
 // with the key unless they are empty.
 func FindKey(
-	ctx context.Context, member frostfedv1connect.MemberServiceClient, chain, fingerprint string,
+	ctx context.Context, member frostfedv1connect.MemberServiceClient, name, chain, fingerprint string,
 ) (*Key, error) {
 	status, err := member.GetStatus(ctx, &pb.GetStatusRequest{})
 	if err != nil {
@@ -50,24 +50,21 @@ func FindKey(
 	if chain != "" && chain != status.Network {
 		return nil, fmt.Errorf("%w: %s instead of %s", ErrChain, chain, status.Network)
 	}
-	wallet, err := member.GetWalletStatus(ctx, &pb.GetWalletStatusRequest{})
-	if err != nil {
+	found, err := member.GetKey(ctx, &pb.GetKeyRequest{Name: "keys/" + name})
+	if err != nil && connect.CodeOf(err) != connect.CodeNotFound {
 		return nil, err
 	}
-	for _, treasury := range wallet.TreasuryKeys {
-		if !treasury.Current {
-			continue
-		}
-		k := &Key{Federation: status.FederationDisplayName, watched: int(wallet.WatchedAddressCount)}
-		if k.Key, err = keyOf(network, treasury.OutputDescriptor); err != nil {
-			return nil, err
-		}
-		if fingerprint != "" && fingerprint != k.HexFingerprint() {
-			return nil, fmt.Errorf("%w: %s instead of %s", ErrOtherKey, fingerprint, k.HexFingerprint())
-		}
-		return k, nil
+	if found.GetOutputDescriptor() == "" {
+		return nil, fmt.Errorf("%w: %q", ErrNoKey, name)
 	}
-	return nil, ErrNoKey
+	k := &Key{Name: name, member: member}
+	if k.Key, err = keyOf(network, found.OutputDescriptor); err != nil {
+		return nil, err
+	}
+	if fingerprint != "" && fingerprint != k.HexFingerprint() {
+		return nil, fmt.Errorf("%w: %s instead of %s", ErrOtherKey, fingerprint, k.HexFingerprint())
+	}
+	return k, nil
 }
 
 var (
@@ -79,15 +76,15 @@ var (
 func keyOf(network bitcoin.Network, descriptor string) (bitcoin.Key, error) {
 	match := rangedDescriptor.FindStringSubmatch(descriptor)
 	if match == nil {
-		return bitcoin.Key{}, fmt.Errorf("the member has sent %q as the treasury's descriptor", descriptor)
+		return bitcoin.Key{}, fmt.Errorf("the member has sent %q as the key's descriptor", descriptor)
 	}
 	xpub, err := hdkeychain.NewKeyFromString(match[1])
 	if err != nil {
-		return bitcoin.Key{}, fmt.Errorf("the treasury's descriptor: %w", err)
+		return bitcoin.Key{}, fmt.Errorf("the key's descriptor: %w", err)
 	}
 	public, err := xpub.ECPubKey()
 	if err != nil {
-		return bitcoin.Key{}, fmt.Errorf("the treasury's descriptor: %w", err)
+		return bitcoin.Key{}, fmt.Errorf("the key's descriptor: %w", err)
 	}
 	return bitcoin.NewKey(network, [33]byte(public.SerializeCompressed()), [32]byte(xpub.ChainCode()))
 }
@@ -98,8 +95,7 @@ func (k *Key) HexFingerprint() string {
 	return hex.EncodeToString(fingerprint[:])
 }
 
-// Address returns the address of a descriptor of the form tr([fingerprint/branch/index]key), if it is a receiving
-// address of this key that the members watch.
+// Address returns the address of a descriptor of the form tr([fingerprint/branch/index]key), if it belongs to k.
 func (k *Key) Address(descriptor string) (string, error) {
 	foreign := fmt.Errorf("%w: %q is not one of its addresses", ErrOtherKey, descriptor)
 	match := addressDescriptor.FindStringSubmatch(descriptor)
@@ -111,12 +107,6 @@ func (k *Key) Address(descriptor string) (string, error) {
 	derived, err := k.Derive(bitcoin.Path{Branch: bitcoin.Branch(branch), Index: uint32(index)})
 	if err != nil || hex.EncodeToString(derived.InternalKey[:]) != match[3] {
 		return "", foreign
-	}
-	if derived.Path.Branch != bitcoin.Receive {
-		return "", fmt.Errorf("%w: %s is not a receiving address", ErrUnwatched, derived.Address)
-	}
-	if index >= k.watched {
-		return "", fmt.Errorf("%w: %s is too far beyond the reserved addresses", ErrUnwatched, derived.Address)
 	}
 	return derived.Address, nil
 }

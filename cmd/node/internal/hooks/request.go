@@ -1,7 +1,6 @@
 package hooks
 
 import (
-	"bytes"
 	"encoding/hex"
 	"encoding/json"
 	"time"
@@ -35,11 +34,10 @@ type request struct {
 	Inputs []input `json:"inputs,omitempty"`
 
 	// For the kind spend.
-	Spend     string      `json:"spend,omitempty"` // payout, psbt, sweep or payday
+	Spend     string      `json:"spend,omitempty"` // payout, sweep or payday
 	Reference string      `json:"reference,omitempty"`
 	Rest      string      `json:"rest,omitempty"`
 	FeeSat    bitcoin.Sat `json:"feeSat,omitempty"`
-	Tx        string      `json:"tx,omitempty"`
 
 	// All outputs of a PSBT, or the outputs of a spend that leave the wallet.
 	Outputs []output `json:"outputs,omitempty"`
@@ -88,13 +86,6 @@ func encode(r frostfed.Request, network bitcoin.Network) ([]byte, error) {
 		out.Spend, out.Reference, out.Rest, out.FeeSat = s.Kind, s.Reference, s.Rest, s.Fee
 		for _, payee := range s.Payees {
 			out.Outputs = append(out.Outputs, output{payee.Address, payee.Amount})
-		}
-		if s.Tx != nil {
-			var raw bytes.Buffer
-			if err := s.Tx.Serialize(&raw); err != nil {
-				return nil, err
-			}
-			out.Tx = hex.EncodeToString(raw.Bytes())
 		}
 	}
 	line, err := json.Marshal(out)

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
@@ -24,6 +25,9 @@ import (
 
 // maxSignedMessage is the API's limit on a payload.
 const maxSignedMessage = 512 << 10
+
+// maxPSBTText is the size of the largest PSBT in base64.
+const maxPSBTText = bitcoin.MaxPSBT*4/3 + 1024
 
 const howToSign = `Each member passes the request to its validator, which is the application's own check. A member
 that has no validator refuses the request.
@@ -33,7 +37,7 @@ JSON: SigningRequest of the API.`
 
 func SignCmd(a *cli.App) *cobra.Command {
 	return cli.Group("sign", "Sign a PSBT or a message with a signer key",
-		signPSBTCmd(a), signMessageCmd(a), signListCmd(a), signShowCmd(a), signCancelCmd(a))
+		signPSBTCmd(a), signMessageCmd(a), signListCmd(a), signShowCmd(a), signCancelCmd(a), signBitcoindCmd(a))
 }
 
 // withSigning completes a command that asks for a signature. payload fills in what is to be signed.
@@ -127,11 +131,11 @@ func signPSBTCmd(a *cli.App) *cobra.Command {
 		Long: `Sign each Taproot key path and script leaf in a PSBT that uses the given Bitcoin signer
 key. The command prints the PSBT with the signatures in base64, and does not finalize or
 broadcast it. To spend the federation's own funds (the treasury), use
-'frostfed payout psbt'.`,
+'frostfed payout add'.`,
 		Example: "  frostfed sign psbt withdrawal.psbt --key bridge --context order-12 --out signed.psbt",
 	}
 	withSigning(a, cmd, func(r *pb.SigningRequest, _ *pb.Key, args []string) error {
-		_, raw, err := cli.ReadPSBTFile(a, args[0])
+		raw, err := readPSBTFile(a, args[0])
 		r.Payload = &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: raw}}
 		return err
 	})
@@ -306,4 +310,17 @@ JSON: SigningRequest of the API.`,
 			return a.Show(r, func(w io.Writer) { printSigning(w, r) })
 		}),
 	}
+}
+
+// readPSBTFile returns the binary form of the PSBT in a file.
+func readPSBTFile(a *cli.App, file string) ([]byte, error) {
+	body, err := a.ReadText(file, maxPSBTText) // binary content stays as it is
+	if err != nil {
+		return nil, err
+	}
+	packet, err := bitcoin.DecodePSBT(body)
+	if err != nil {
+		return nil, cli.Hinted(fmt.Errorf("%s: %w", file, err), "give a PSBT in binary or in base64")
+	}
+	return packet.Bytes()
 }

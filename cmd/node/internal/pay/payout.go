@@ -40,8 +40,7 @@ member is needed. JSON: reference, rows, amountSat; check (CheckPayoutResponse, 
 
 func PayoutCmd(a *cli.App) *cobra.Command {
 	return cli.Group("payout", "Pay a list of addresses from the treasury",
-		payoutAddCmd(a), payoutListCmd(a), payoutShowCmd(a), payoutBumpCmd(a),
-		payoutCancelCmd(a), payoutPSBTCmd(a))
+		payoutAddCmd(a), payoutListCmd(a), payoutShowCmd(a), payoutBumpCmd(a), payoutCancelCmd(a))
 }
 
 // A payoutWait is the value of the flag --wait of a payout.
@@ -76,15 +75,9 @@ func withPayoutWait(
 	})
 }
 
-func referenceFlag(cmd *cobra.Command, reference *string, fallback string) {
-	cmd.Flags().StringVarP(reference, "reference", "r", "",
-		"the unique name of the payout, such as 'week 47' (default "+fallback+")")
-}
-
 func payoutAddCmd(a *cli.App) *cobra.Command {
 	var reference, network string
 	var isDryRun bool
-	var lastBlock int32
 	cmd := &cobra.Command{
 		Use:   "add FILE",
 		Short: "Propose or approve a payout list",
@@ -94,14 +87,11 @@ func payoutAddCmd(a *cli.App) *cobra.Command {
   frostfed payout add week-47.csv --reference week-47
   frostfed payout add week-47.csv --reference week-47 --wait=confirmed`,
 	}
-	referenceFlag(cmd, &reference, "the reference in the file")
-	cmd.Flags().Int32Var(&lastBlock, "last-block", 0, "let the payout expire if it has not begun by this `HEIGHT`")
+	cmd.Flags().StringVarP(&reference, "reference", "r", "",
+		"the unique name of the payout, such as 'week 47' (default the reference in the file)")
 	s := new(vote.Session)
 	vote.NoVoteFlag(cmd, s)
 	withPayoutWait(a, cmd, s, func(args []string, until payoutWait) error {
-		if cmd.Flags().Changed("last-block") && lastBlock <= 0 {
-			return cli.Usage(fmt.Errorf("--last-block is %d", lastBlock), "give the height of a block, or leave it out")
-		}
 		status, err := s.Member.GetStatus(s.Submit, &pb.GetStatusRequest{})
 		if err != nil {
 			return err
@@ -114,7 +104,6 @@ func payoutAddCmd(a *cli.App) *cobra.Command {
 			return cli.Usage(errors.New("the payout has no reference"),
 				"name it with --reference; all operators must give the same name, and each name is paid once")
 		}
-		payout.Order.LastHeight = lastBlock
 		return pay(s, payout, until)
 	})
 	cmd.Flags().BoolVar(&isDryRun, "dry-run", false, "check the list, and change nothing")
@@ -167,30 +156,6 @@ func readPayoutList(a *cli.App, file, networkName, reference string) (*pb.Propos
 		order.RestAddress, err = bitcoin.EncodeAddress(network, list.Rest)
 	}
 	return &pb.Proposal_CreatePayout{PayoutId: cmp.Or(reference, list.Reference), Order: order}, err
-}
-
-func payoutPSBTCmd(a *cli.App) *cobra.Command {
-	var reference string
-	cmd := &cobra.Command{
-		Use:   "psbt FILE",
-		Short: "Propose or approve a transaction that another wallet has composed",
-		Long: `Vote to sign and broadcast a PSBT that spends UTXOs of the treasury. The file is binary or
-base64. The federation signs the transaction unchanged, and cannot bump its fee.
-
-` + howToPay,
-		Example: "  frostfed payout psbt invoice.psbt --reference invoice-12 --wait",
-	}
-	referenceFlag(cmd, &reference, "its txid")
-	s := new(vote.Session)
-	vote.NoVoteFlag(cmd, s)
-	return withPayoutWait(a, cmd, s, func(args []string, until payoutWait) error {
-		packet, raw, err := cli.ReadPSBTFile(a, args[0])
-		if err != nil {
-			return err
-		}
-		id := cmp.Or(reference, packet.Tx().TxID())
-		return pay(s, &pb.Proposal_CreatePayout{PayoutId: id, Order: &pb.Order{Psbt: raw}}, until)
-	})
 }
 
 func checkPayout(
@@ -298,8 +263,8 @@ func payoutWaitsFor(p *pb.Payout, until payoutWait) (string, error) {
 	switch p.State {
 	case pb.Payout_STATE_CONFIRMED, pb.Payout_STATE_PAID:
 		return "", nil
-	case pb.Payout_STATE_CANCELLED, pb.Payout_STATE_EXPIRED:
-		err := fmt.Errorf("the payout %q is %s", reference, cli.EnumText(p.State, "STATE_"))
+	case pb.Payout_STATE_CANCELLED:
+		err := fmt.Errorf("the payout %q is cancelled", reference)
 		return "", cli.Fail(cli.ExitRefused, err, show)
 	case pb.Payout_STATE_PARTLY_PAID:
 		return "", cli.Fail(cli.ExitUnknown, fmt.Errorf("only some rows of %q were paid", reference), show)
@@ -331,13 +296,8 @@ func payoutWaitsFor(p *pb.Payout, until payoutWait) (string, error) {
 
 // refusedTransaction has the exit code of an unknown outcome, because other nodes may accept the transaction.
 func refusedTransaction(p *pb.Payout, answer *pb.NodeAnswer) error {
-	next := "the payout is approved and may still confirm, so do not pay it again. "
-	if p.FromPsbt {
-		next += "Follow it with " + cli.QuoteCommand("frostfed", "payout", "show", cli.IDOf(p.Name))
-	} else {
-		next += "If the fee is too low, run " +
-			cli.QuoteCommand("frostfed", "payout", "bump", cli.IDOf(p.Name), "--fee-rate", "RATE")
-	}
+	next := "the payout is approved and may still confirm, so do not pay it again. If the fee is too low, run " +
+		cli.QuoteCommand("frostfed", "payout", "bump", cli.IDOf(p.Name), "--fee-rate", "RATE")
 	return cli.Fail(cli.ExitUnknown,
 		fmt.Errorf("this member's Bitcoin node refuses the transaction %s: %s", answer.Txid, answer.Refusal), next)
 }
@@ -365,7 +325,7 @@ func PayoutAmount(p *pb.Payout, format func(sat int64) string) string {
 	switch {
 	case total > p.AmountSat:
 		return format(total)
-	case p.AmountSat == 0 && !p.FromPsbt: // only a row "rest" has no amount; the order is not always present
+	case p.AmountSat == 0: // only a row "rest" has no amount; the order is not always present
 		return "the rest"
 	case p.Order.GetRestAddress() != "":
 		return format(p.AmountSat) + " and the rest"

@@ -65,9 +65,6 @@ func printPayouts(w io.Writer, proposals []*pb.Proposal, payouts []*pb.Payout) {
 	var rows [][]string
 	for _, p := range slices.Backward(proposals) {
 		payees := p.GetCreatePayout().Order.GetPayees()
-		if p.Spend != nil {
-			payees = p.Spend.Payees
-		}
 		total := cli.BTC(vote.PayeeTotal(payees))
 		if p.GetCreatePayout().Order.GetRestAddress() != "" {
 			total += " and the rest"
@@ -156,7 +153,7 @@ func findPayout(ctx context.Context, c cli.MemberClient, reference string) (*pb.
 	payout, err := c.GetPayout(ctx, &pb.GetPayoutRequest{Name: "payouts/" + reference})
 	isUnknown := cli.HasReason(err, pb.ErrorInfo_REASON_NOT_FOUND)
 	switch {
-	case len(proposals) > 0 && (isUnknown || payout.GetState() == pb.Payout_STATE_EXPIRED):
+	case len(proposals) > 0 && isUnknown:
 		return nil, proposals, nil
 	case isUnknown:
 		err = cli.Hinted(fmt.Errorf("no payout and no open proposal has the reference %q", reference),
@@ -185,7 +182,7 @@ func payoutBumpCmd(a *cli.App) *cobra.Command {
 higher fee rate (RBF). The fee rises by at least 50%, unless a limit on fees forbids that,
 and never above the highest fee rate that t members allow. The federation also bumps fees
 automatically every two blocks, up to a ceiling that follows its fee estimate, so you need
-this command only if that estimate is too low. A payout from a PSBT cannot be bumped.
+this command only if that estimate is too low.
 
 If a payout has several transactions, run the command once for each; it bumps the oldest
 first. With --wait, the command waits for the replacement and prints its txid.

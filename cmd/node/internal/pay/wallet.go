@@ -15,7 +15,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/keys"
 	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 	"github.com/frostfed/frostfed/internal/server/ledgercsv"
@@ -24,8 +23,7 @@ import (
 func WalletCmd(a *cli.App) *cobra.Command {
 	return cli.Group("wallet", "Receive bitcoin, and see the balance and the ledger",
 		walletBalanceCmd(a), walletAddressCmd(a), walletUTXOsCmd(a), walletHistoryCmd(a),
-		walletLimitsCmd(a), walletDescriptorCmd(a), walletWatchCmd(a), walletImportCmd(a), walletAbandonCmd(a),
-		keys.WalletSignerCmd(a))
+		walletLimitsCmd(a), walletDescriptorCmd(a), walletWatchCmd(a), walletImportCmd(a), walletAbandonCmd(a))
 }
 
 func walletBalanceCmd(a *cli.App) *cobra.Command {
@@ -333,7 +331,7 @@ func walletAbandonCmd(a *cli.App) *cobra.Command {
 		Use:   "abandon PAYMENT",
 		Short: "Abandon a payment that lost an input in a chain reorganisation",
 		Long: `Vote to abandon a payment that lost an input in a chain reorganisation. Its payouts are
-then paid again from other UTXOs, except that a payout from a PSBT is cancelled.
+then paid again from other UTXOs.
 'frostfed status' shows the number of such a payment. If the lost input is ever confirmed
 again, both payments can confirm, and the payees are paid twice.`,
 		Example: "  frostfed wallet abandon 12",

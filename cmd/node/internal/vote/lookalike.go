@@ -46,7 +46,7 @@ func SimilarPayouts(p *pb.Proposal, open []*pb.Proposal, payouts []*pb.Payout) (
 		}
 	}
 	for _, payout := range payouts {
-		if payout.State != pb.Payout_STATE_CANCELLED && payout.State != pb.Payout_STATE_EXPIRED {
+		if payout.State != pb.Payout_STATE_CANCELLED {
 			compare("the approved payout", cli.IDOf(payout.Name), payout.AmountSat)
 		}
 	}
@@ -54,9 +54,6 @@ func SimilarPayouts(p *pb.Proposal, open []*pb.Proposal, payouts []*pb.Payout) (
 }
 
 func proposedAmount(p *pb.Proposal) int64 {
-	if p.Spend != nil {
-		return PayeeTotal(p.Spend.Payees)
-	}
 	return PayeeTotal(p.GetCreatePayout().GetOrder().GetPayees())
 }
 

@@ -62,13 +62,11 @@ func (r *ProposalReview) examine(ctx context.Context, c cli.MemberClient) error 
 		return r.addMember(ctx, c, "removes", change.RemoveMember.Member)
 	case *pb.Proposal_CreatePayout_:
 		order := change.CreatePayout.Order
-		r.add("last block", cli.UnlessZero(order.GetLastHeight(), cli.Count))
 		if len(order.GetContext()) > 0 {
 			r.add("context", strconv.Quote(string(order.Context)))
 		}
-		if len(order.GetPsbt()) > 0 && r.Spend == nil {
-			r.problem = "this member cannot determine what the PSBT spends, because its inputs are unknown or spent"
-		}
+	case *pb.Proposal_Sweep_:
+		r.add("fee", cli.UnlessZero(change.Sweep.FeeSat, cli.Amount))
 	case *pb.Proposal_CancelPayout_:
 		payout, err := c.GetPayout(ctx, &pb.GetPayoutRequest{Name: change.CancelPayout.Payout})
 		if err == nil {
@@ -85,10 +83,6 @@ func (r *ProposalReview) examine(ctx context.Context, c cli.MemberClient) error 
 		r.add("address", cmp.Or(change.AssignMiner.GetAddress(), "none"))
 	case *pb.Proposal_ModuleRequest_:
 		r.add("request", fmt.Sprintf("%x", change.ModuleRequest.Body))
-	}
-	if r.Spend != nil {
-		r.add("fee", cli.Amount(r.Spend.FeeSat))
-		r.add("txid", r.Spend.Txid)
 	}
 	return nil
 }
@@ -185,11 +179,7 @@ func (r *ProposalReview) Print(w io.Writer) {
 	}
 	rows = append(append(rows, tallyFields(r.Proposal)...), r.details...)
 	cli.Fields(w, append(rows, [2]string{"PROBLEM", r.problem}))
-	order := r.GetCreatePayout().GetOrder()
-	if r.Spend != nil {
-		order = &pb.Order{Payees: r.Spend.Payees}
-	}
-	PrintOrder(w, order)
+	PrintOrder(w, r.GetCreatePayout().GetOrder())
 	PrintPreview(w, r.Preview)
 	PrintConflicts(w, r.Conflicts) // last, so that a long list does not hide them
 	for _, warning := range r.warnings {
@@ -253,15 +243,7 @@ func ProposalAuthor(p *pb.Proposal) string {
 func ProposalTitle(p *pb.Proposal) string {
 	switch change := p.Change.(type) {
 	case *pb.Proposal_CreatePayout_:
-		reference, order := change.CreatePayout.PayoutId, change.CreatePayout.Order
-		switch {
-		case p.Spend != nil:
-			return fmt.Sprintf("pay %q: a PSBT that sends %s, with a fee of %s",
-				reference, cli.Amount(PayeeTotal(p.Spend.Payees)), cli.Amount(p.Spend.FeeSat))
-		case len(order.GetPsbt()) > 0:
-			return fmt.Sprintf("pay %q: a PSBT", reference)
-		}
-		return fmt.Sprintf("pay %q: %s", reference, OrderSummary(order))
+		return fmt.Sprintf("pay %q: %s", change.CreatePayout.PayoutId, OrderSummary(change.CreatePayout.Order))
 	case *pb.Proposal_CancelPayout_:
 		return fmt.Sprintf("cancel the payout %q", cli.IDOf(change.CancelPayout.Payout))
 	case *pb.Proposal_Payday_:

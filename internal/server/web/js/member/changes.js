@@ -37,12 +37,12 @@ function lookUp(proposal, view) {
 const list = (label, items) => scrolling(label, html`<ul>${items.map(item => html`<li>${mono(item)}</li>`)}</ul>`);
 
 const normalise = text => text.toLowerCase().replace(/[^a-z0-9]/g, '').replace(/o/g, '0').replace(/[il]/g, '1');
-const proposed = p => sum((p.spend ?? p.createPayout.order)?.payees?.map(x => x.amountSat) ?? []);
+const proposed = p => sum(p.createPayout.order?.payees?.map(x => x.amountSat) ?? []);
 
 /** Warns of other references that look alike or have the same amount, because a faulty member can copy a list. */
 function lookAlikes(own, total) {
   const approved = [...state.openPayouts, ...state.payouts.payouts ?? []]
-    .filter(p => !['STATE_CANCELLED', 'STATE_EXPIRED'].includes(p.state));
+    .filter(p => p.state !== 'STATE_CANCELLED');
   const others = [
     ...state.proposals.filter(p => p.createPayout).map(p => [p.createPayout.payoutId, proposed(p)]),
     ...approved.map(p => [idOf(p.name), Number(p.amountSat)]),
@@ -53,23 +53,15 @@ function lookAlikes(own, total) {
 }
 
 function payout({ payoutId, order = {} }, p) {
-  const payees = (order.psbt ? p.spend?.payees : order.payees) ?? [], total = sum(payees.map(x => x.amountSat));
-  const title = html`Pay ${quoted(payoutId)}`;
-  if (order.psbt && !p.spend) {
-    return { title, isSpend: true, isUnreadable: true, body: html`<p class="warn">This is a PSBT whose inputs the
-      treasury no longer has, so its effect cannot be shown.</p>` };
-  }
+  const payees = order.payees ?? [], total = sum(payees.map(x => x.amountSat));
   return {
-    title, isSpend: true,
+    title: html`Pay ${quoted(payoutId)}`, isSpend: true,
     effect: 'A payment cannot be taken back once it is signed.',
     body: facts(
       ['Amount', html`<b>${btc(total)}</b> to ${plural(payees.length, 'address', 'addresses')}`],
       order.restAddress && ['And', html`<b class="warn">all the rest of the treasury</b>
         to ${mono(order.restAddress)}`],
       lookAlikes(payoutId, total),
-      order.psbt && ['Fee', html`${btc(p.spend.feeSat)}, fixed by a PSBT`],
-      order.psbt && ['Transaction', mono(p.spend.txid)],
-      order.lastHeight && ['Must begin by', `block ${int(order.lastHeight)}`],
       order.context && ['Context', bytes(order.context)]),
     rows: payeeTable(`The payees of ${p.name}`, payees, order.restAddress),
   };
@@ -166,10 +158,9 @@ const CHANGES = {
       return btc(sum([miner.creditedSat, miner.provisionalSat]));
     })]),
   }),
-  sweep: (c, p) => ({
+  sweep: c => ({
     title: `Sweep ${plural(c.outpoints.length, 'UTXO')} to the current key`, isSpend: true,
-    body: facts(['Leaves the treasury', p.spend ? html`only the fee, about ${btc(p.spend.feeSat)}`
-      : 'nothing, because the UTXOs are gone']),
+    body: facts(['Leaves the treasury', html`only the fee, about ${btc(c.feeSat)}`]),
     rows: list('UTXOs', c.outpoints),
   }),
   payday: (c, p) => ({

@@ -44,7 +44,7 @@ function payout(p) {
   const mayCancel = isUnderWay(p) && !p.cancelApproved && may('RIGHT_APPROVE') && isMember()
     && !state.proposals.some(open => open.cancelPayout?.payout === p.name);
   const paid = sum(p.parts.filter(x => x.state !== 'STATE_CANCELLED').map(x => x.amountSat));
-  const unpaid = ['STATE_CANCELLED', 'STATE_EXPIRED'].includes(p.state);
+  const unpaid = p.state === 'STATE_CANCELLED';
   // Only the parts know the amount of a rest.
   const amount = unpaid ? p.amountSat : paid + (p.ended ? 0 : Number(p.queuedSat));
   return html`<li class="payout">
