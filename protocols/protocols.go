@@ -31,17 +31,18 @@ type Protocol string
 
 // The channels of this version.
 const (
-	Echo       Protocol = "echo/3"       // reliable broadcast; the module keys sends its broadcasts on Module
+	Echo       Protocol = "echo/3"       // reliable broadcast, as in key generation
 	Sign       Protocol = "sign/4"       // signing sessions
-	Federation Protocol = "federation/5" // the hash of each node's roster
+	Federation Protocol = "federation/5" // handshakes, and the hash of each node's roster
 	Overlay    Protocol = "overlay/1"    // frames that members forward to each other
 	Log        Protocol = "log/12"       // agreement on the entries of the log
 	Module     Protocol = "module/1"     // messages between the reactors of one module
 )
 
-// Acknowledged returns the channels whose messages package acked carries: all but Overlay.
+// Acknowledged returns the channels whose messages package acked carries: all but Overlay. The first channel also
+// carries the handshakes of that package, so it is the one on which they never wait behind large messages.
 func Acknowledged() []Protocol {
-	return []Protocol{Echo, Sign, Federation, Log, Module}
+	return []Protocol{Federation, Echo, Sign, Log, Module}
 }
 
 // Record is one durable key-value pair of a machine. A nil Value deletes Key. Keys are relative to the machine; a

@@ -32,12 +32,12 @@ type node struct {
 
 // withStreamIndex prefixes a frame with the index of its stream.
 func withStreamIndex(e protocols.Envelope) []byte {
-	return append([]byte{byte(slices.Index(streams, e.Protocol))}, e.Body...)
+	return append([]byte{byte(slices.Index(protocols.Acknowledged(), e.Protocol))}, e.Body...)
 }
 
 // Step processes a frame that withStreamIndex has prefixed.
 func (n *node) Step(now protocols.Time, from protocols.NodeID, raw []byte) Effects {
-	return n.Machine.Step(now, from, streams[raw[0]], raw[1:])
+	return n.Machine.Step(now, from, protocols.Acknowledged()[raw[0]], raw[1:])
 }
 
 // A streamKey identifies an ordered sequence of messages: one protocol between this process and one incarnation of the

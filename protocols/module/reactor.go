@@ -66,8 +66,8 @@ type Timer interface {
 }
 
 // Effects lists the actions that a [Service] asks its driver to carry out. The driver keeps the records, messages and
-// jobs of different modules apart. An envelope whose protocol is not set is sent on [protocols.Module]. Events are
-// local to this member.
+// jobs of different modules apart. An envelope is sent on [protocols.Module], unless it names [protocols.Echo]; the two
+// channels keep no order between them. Events are local to this member.
 type Effects = protocols.Effects[Event]
 
 // A Service is a Reactor that stores records, exchanges messages with the same reactor at other nodes, or runs slow

@@ -240,7 +240,7 @@ func (b broadcast) encode() []byte { return named(keys.Name, codec.Write(b.form)
 
 func parseBroadcast(p protocols.Protocol, raw []byte) (b broadcast, ok bool) {
 	raw, ok = bytes.CutPrefix(raw, named(keys.Name))
-	ok = ok && (p == protocols.Module || p == protocols.Echo) && codec.Read(raw, b.form)
+	ok = ok && p == protocols.Echo && codec.Read(raw, b.form)
 	return b, ok
 }
 

@@ -124,7 +124,7 @@ func TestDeclaredRestoreCannotConvictAnHonestMember(t *testing.T) {
 		ready.kind = 3
 		for _, to := range receivers {
 			for _, b := range []broadcast{b, echoed, ready} {
-				a.transmit(message{to: to, protocol: protocols.Module, body: b.encode()})
+				a.transmit(message{to: to, protocol: protocols.Echo, body: b.encode()})
 			}
 		}
 		w.Run(2 * Second)

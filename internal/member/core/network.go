@@ -69,7 +69,7 @@ func (c *Core) receive(now protocols.Time, message peers.Received, out *Effects)
 		if c.sessions != nil {
 			c.fromSessions(now, c.sessions.step(now, message.From, message.Body), out)
 		}
-	default:
+	case protocols.Echo, protocols.Module:
 		c.deliver(now, message.From, message.Body, out)
 	}
 }

@@ -125,7 +125,7 @@ func (m *Member) changeDealing(
 		var b broadcast
 		raw, isOfKeys := bytes.CutPrefix(message, sized(keys.Name))
 		switch {
-		case p != protocols.Echo && p != protocols.Module || !isOfKeys || !codec.Read(raw, b.form):
+		case p != protocols.Echo || !isOfKeys || !codec.Read(raw, b.form):
 		case b.kind != kindSend && b.sender == m.id():
 			message[1] = '-' // It would show the true dealing. Receivers ignore the messages of an unknown module.
 		case b.kind == kindSend && strings.HasSuffix(b.topic, "/dealing"):
