@@ -35,7 +35,7 @@ func TestKeyGenerationBroadcastsOnEchosOwnStream(t *testing.T) {
 	makeKey(t, "first", alice, open(t, configs[1], alice))
 
 	// Each message of a broadcast names its topic.
-	want := []protocol.ID{"/frostfed/echo/3"}
+	want := []protocol.ID{"/frostfed/echo/1"}
 	for _, topic := range []string{"/dealing", "/signature"} {
 		if got := recorder.carriersOf(topic); !slices.Equal(got, want) {
 			t.Errorf("the broadcasts of %s travel on %v, want %v", topic, got, want)

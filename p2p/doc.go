@@ -24,7 +24,7 @@
 //
 // # Wire format
 //
-// The protocol ID of a stream is "/frostfed/" followed by the channel, for example /frostfed/echo/3. A frame is a
+// The protocol ID of a stream is "/frostfed/" followed by the channel, for example /frostfed/echo/1. A frame is a
 // 4-byte big-endian length, from 1 to [MaxFrame], followed by that many bytes. heartbeat.go describes the heartbeat.
 //
 // # Access control

@@ -57,5 +57,5 @@ func Example() {
 			break
 		}
 	}
-	// Output: received "hello" on echo/3
+	// Output: received "hello" on echo/1
 }

@@ -12,7 +12,7 @@ import (
 
 // gossipID is the protocol on which members exchange addresses; see package find. A stream carries frames (see doc.go)
 // of one item each, and then ends.
-const gossipID = Prefix + "addresses/2"
+const gossipID = Prefix + "addresses/1"
 
 // sendGossip sends items to a member if it is up. A member that is down receives all items when it reconnects.
 func (h *Host) sendGossip(id peer.ID, items [][]byte) {

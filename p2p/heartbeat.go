@@ -27,7 +27,7 @@ import (
 // A node answers only members, so an answer proves that the peer accepts this node as a member. A connection alone does
 // not prove that.
 const (
-	heartbeatID  = Prefix + "heartbeat/2"
+	heartbeatID  = Prefix + "heartbeat/1"
 	instanceSize = 8
 	pingSize     = instanceSize + 8
 	pongSize     = 8 + 1 + 8

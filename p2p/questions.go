@@ -26,7 +26,7 @@ import (
 // and then both sides close it. This package does not interpret the bodies.
 const (
 	// FoundProtocol is for founders of a federation that does not exist yet; see package founding.
-	FoundProtocol protocols.Protocol = "found/2"
+	FoundProtocol protocols.Protocol = "found/1"
 
 	// HistoryProtocol is for a node that has missed changes of members. Its former peers may no longer list it, and
 	// it does not list the new members, so it cannot catch up over the protocols of members.

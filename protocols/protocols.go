@@ -25,17 +25,17 @@ const Never Time = math.MaxInt64
 // A NodeID is a libp2p peer ID in binary form. It can be compared and sorted as a string.
 type NodeID string
 
-// A Protocol identifies the channel on which a message travels, such as "echo/3". The version is part of the name, so
+// A Protocol identifies the channel on which a message travels, such as "echo/1". The version is part of the name, so
 // that a message never reaches an incompatible version.
 type Protocol string
 
 // The channels of this version.
 const (
-	Echo       Protocol = "echo/3"       // reliable broadcast, as in key generation
-	Sign       Protocol = "sign/4"       // signing sessions
-	Federation Protocol = "federation/5" // handshakes, and the hash of each node's roster
+	Echo       Protocol = "echo/1"       // reliable broadcast, as in key generation
+	Sign       Protocol = "sign/1"       // signing sessions
+	Federation Protocol = "federation/1" // handshakes, and the hash of each node's roster
 	Overlay    Protocol = "overlay/1"    // frames that members forward to each other
-	Log        Protocol = "log/12"       // agreement on the entries of the log
+	Log        Protocol = "log/1"        // agreement on the entries of the log
 	Module     Protocol = "module/1"     // messages between the reactors of one module
 )
 

@@ -20,7 +20,7 @@ func TestWireForm(t *testing.T) {
 		for _, item := range [][]byte{encodeAddrs([]ma.Multiaddr{addr, addr}), encodeRecord("card")} {
 			frames = append(frames, append(binary.BigEndian.AppendUint32(nil, uint32(len(item))), item...))
 		}
-		wireform.Hold(t, frames, "addresses/2")
+		wireform.Hold(t, frames, "addresses/1")
 	})
 	t.Run("kad", func(t *testing.T) { // libp2p's messages under a name of ours
 		var forms [][]byte
