@@ -33,7 +33,7 @@ func walk(t *testing.T, f func(path, source string)) {
 			return err
 		}
 		if d.IsDir() {
-			if slices.Contains([]string{".git", "dist", "lib", "fuzz"}, d.Name()) { // not written by hand here
+			if slices.Contains([]string{".git", "dist", "third_party", "fuzz"}, d.Name()) { // not written by hand here
 				return filepath.SkipDir
 			}
 			return nil

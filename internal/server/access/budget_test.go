@@ -30,6 +30,9 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
+// font is a large file of the pages that is never compressed.
+const font = "/third_party/@fontsource-variable/inter/files/inter-latin-wght-normal.woff2"
+
 // The tests of this file measure the whole process, so the figures include the attacker's side. Those in a synctest
 // bubble run on its clock: the amount of work is the same on every machine, and time.Sleep takes no real time.
 
@@ -147,7 +150,7 @@ func TestMemoryOfAnonymousClients(t *testing.T) {
 	}{
 		{"unfinished headers", "http/1.1", false, []byte("POST / HTTP/1.1\r\n" + manyHeaders.String())},
 		{"unread files", "http/1.1", true,
-			bytes.Repeat([]byte("GET /lib/inter.woff2 HTTP/1.1\r\nHost: localhost\r\n\r\n"), 20)},
+			bytes.Repeat([]byte("GET "+font+" HTTP/1.1\r\nHost: localhost\r\n\r\n"), 20)},
 		{"4 unfinished calls", "h2", false, http2Calls(4, tradePath, false)},
 		{"100 unread refusals", "h2", false, http2Calls(httpd.MaxStreams, "/", false)},
 	} {
@@ -261,7 +264,7 @@ func TestWorkOfOneConnection(t *testing.T) {
 		"refused call": "POST " + rpc.MemberServiceLeaveProcedure + " HTTP/1.1\r\nHost: localhost\r\n\r\n",
 		"wrong secret": "POST " + tradePath + " HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n" +
 			"Content-Length: 2\r\n\r\n{}",
-		"largest file in ranges": "GET /lib/inter.woff2 HTTP/1.1\r\nHost: localhost\r\nRange: bytes=0-0" +
+		"largest file in ranges": "GET " + font + " HTTP/1.1\r\nHost: localhost\r\nRange: bytes=0-0" +
 			strings.Repeat(",0-0", 450) + "\r\n\r\n",
 	} {
 		const count = 200

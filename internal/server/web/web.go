@@ -1,7 +1,7 @@
 // Package web holds the browser pages of a member.
 //
 // The pages are plain files that a browser runs as they are: there is no build step, and no page sends a request to
-// another host. The libraries in lib are stored as their authors publish them, and a test compares their checksums.
+// another host. The libraries in third_party are unmodified files from npm; the script refresh there updates them.
 package web
 
 import (
@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-//go:embed *.html favicon.svg css js all:lib
+//go:embed *.html favicon.svg css js all:third_party/@* third_party/lit-html
 var files embed.FS
 
 // Policy is the content security policy of every page. A page repeats it in a <meta> element, in case a proxy drops

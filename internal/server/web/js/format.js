@@ -1,5 +1,5 @@
 // How both pages show amounts, times and counts.
-import { html, svg } from '../lib/lit-html.js';
+import { html, svg } from '../third_party/lit-html/lit-html.js';
 
 export const int = n => Number(n).toLocaleString('en');
 export const plural = (n, one, many = one + 's') => `${int(n)} ${Number(n) === 1 ? one : many}`;

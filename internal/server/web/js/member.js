@@ -1,5 +1,5 @@
 // The member's page. Each section is a function of the state; see member/state.js.
-import { html, render } from '../lib/lit-html.js';
+import { html, render } from '../third_party/lit-html/lit-html.js';
 import { dateTime, int, plural, sentence } from './format.js';
 import { logIn, may } from './api.js';
 import { isMember, isStale, start, state } from './member/state.js';

@@ -1,5 +1,5 @@
 // The page for miners. It shows only what poolfiles.js has verified, and says what was not checked.
-import { html, render } from '../lib/lit-html.js';
+import { html, render } from '../third_party/lit-html/lit-html.js';
 import { btc, int, plural, short, tick } from './format.js';
 import { Invalid, accountOf, checkAccount, threshold, verifyStatement } from './poolfiles.js';
 

@@ -1,9 +1,9 @@
 // Verifies a pool's public files, as docs/spec/pool-files.md specifies them. Package pool does the same in Go, and a
 // test compares the results. Amounts are numbers of satoshis.
-import * as secp from '../lib/secp256k1.js';
-import * as ed from '../lib/ed25519.js';
-import { sha256, sha512 } from '../lib/hashes/sha2.js';
-import { bech32, bech32m, createBase58check } from '../lib/base.js';
+import * as secp from '../third_party/@noble/secp256k1/index.js';
+import * as ed from '../third_party/@noble/ed25519/index.js';
+import { sha256, sha512 } from '../third_party/@noble/hashes/sha2.js';
+import { bech32, bech32m, createBase58check } from '../third_party/@scure/base/index.js';
 
 // Browsers offer crypto.subtle only over https.
 secp.hashes.sha256 = sha256;

@@ -1,5 +1,5 @@
 // One description for each kind of proposal, with all that an operator needs to review it.
-import { html } from '../../lib/lit-html.js';
+import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, int, plural } from '../format.js';
 import { call, listAll } from '../api.js';
 import { refresh, state } from './state.js';

@@ -1,5 +1,5 @@
 // The one modal dialog. Every change takes a second step in it, which says what will happen and starts on "Close".
-import { html, render } from '../../lib/lit-html.js';
+import { html, render } from '../../third_party/lit-html/lit-html.js';
 import { sentence } from '../format.js';
 import { CallError } from '../api.js';
 import { isStale, refresh } from './state.js';

@@ -1,5 +1,5 @@
 // The members, the routes on which this member reaches them, and the keys.
-import { html } from '../../lib/lit-html.js';
+import { html } from '../../third_party/lit-html/lit-html.js';
 import { pips, short } from '../format.js';
 import { state } from './state.js';
 import { badge, copyButton, enumText, facts, foreign, hex, idOf, mono, quoted, who } from './parts.js';

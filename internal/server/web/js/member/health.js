@@ -1,5 +1,5 @@
 // The headline, the problems, and all that the member is waiting for.
-import { html } from '../../lib/lit-html.js';
+import { html } from '../../third_party/lit-html/lit-html.js';
 import { capital, int, sentence } from '../format.js';
 import { isMember, state } from './state.js';
 import { enumText, foreign, mono, quoted, until } from './parts.js';

@@ -1,5 +1,5 @@
 // The notices about members, and the open proposals. Proposals that wait for the operator come first.
-import { html } from '../../lib/lit-html.js';
+import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, capital, dateTime, pips, plural, sentence } from '../format.js';
 import { call, may } from '../api.js';
 import { isMember, state } from './state.js';

@@ -1,5 +1,5 @@
 // The ledger. The page only shows the member's entries and never derives a movement itself, so change is not income.
-import { html } from '../../lib/lit-html.js';
+import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, capital, dateTime, int, short } from '../format.js';
 import { listAll } from '../api.js';
 import { refresh, state } from './state.js';

@@ -1,5 +1,5 @@
 // The form for a payout list. The member parses and checks the list; the operator then confirms what the member read.
-import { html } from '../../lib/lit-html.js';
+import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, plural, sentence } from '../format.js';
 import { call, may, newRequestId } from '../api.js';
 import { state } from './state.js';

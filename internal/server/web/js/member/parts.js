@@ -1,6 +1,6 @@
 // Small views that several sections share. Text from other members is only ever bound as text, and inside <bdi>, so
 // that it can neither become markup nor reorder the words around it.
-import { html } from '../../lib/lit-html.js';
+import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, capital } from '../format.js';
 
 /** "payouts/week 47" gives "week 47". */

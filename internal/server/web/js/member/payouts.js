@@ -1,5 +1,5 @@
 // The payouts that the members have approved: all that are under way, and the newest finished payouts.
-import { html, nothing } from '../../lib/lit-html.js';
+import { html, nothing } from '../../third_party/lit-html/lit-html.js';
 import { btc, int, plural, short } from '../format.js';
 import { call, may, newRequestId } from '../api.js';
 import { isMember, refresh, state } from './state.js';

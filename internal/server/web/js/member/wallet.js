@@ -1,5 +1,5 @@
 // The balance, receiving addresses, and this member's pause.
-import { html, svg } from '../../lib/lit-html.js';
+import { html, svg } from '../../third_party/lit-html/lit-html.js';
 import { btc, int } from '../format.js';
 import { call, may, newRequestId } from '../api.js';
 import { ADDRESS_PREFIX, isMember, state } from './state.js';
