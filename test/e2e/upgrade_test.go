@@ -7,6 +7,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"reflect"
@@ -27,7 +28,7 @@ import (
 var previousRelease = flag.String("previous", "",
 	"absolute path of the frostfed binary from which the upgrade test starts (default: a build of this tree)")
 
-// These constants describe version 2 of the treasury in internal/member/core/treasuryv2.go.
+// These constants describe version 2 of the treasury in testdata/treasuryv2.go.
 const (
 	belowMinimum  = 5_000 // satoshis; version 2 refuses to pay this amount
 	snapshotTagV2 = "\xff\xff\xff\xfftreasury 2"
@@ -146,14 +147,48 @@ func upgradePrograms(t *testing.T, dir string) (older, newer string) {
 		older = *previousRelease
 	}
 	newer = filepath.Join(dir, "frostfed-newer")
-	build := exec.Command("go", "build", "-tags=treasuryv2", "-ldflags=-s -w", "-o", newer, "../../cmd/node")
+	build := exec.Command("go", "build", "-overlay", overlayV2(t), "-ldflags=-s -w", "-o", newer, "../../cmd/node")
 	if output, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build the newer binary: %v\n%s", err, output)
 	}
-	if err := kit.DependOn([]string{"../../internal/member/core/treasuryv2.go"}); err != nil {
+	return older, newer
+}
+
+// overlayV2 returns the path of a file for go build -overlay, with which package core runs version 2 of the treasury.
+func overlayV2(t *testing.T) string {
+	t.Helper()
+	const core = "../../internal/member/core/"
+	read := func(path string) string {
+		content, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(content)
+	}
+	dir := t.TempDir()
+	write := func(name, content string) string {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	files := map[string]string{core + "treasuryv2.go": write("treasuryv2.go", read("testdata/treasuryv2.go"))}
+	for _, patch := range []struct{ file, from, to string }{
+		{"bitcoin.go", "Module: b.Treasury,", "Module: &treasuryV2{Module: b.Treasury},"},
+		{"versions.go", "new(treasury.Module)", "&treasuryV2{Module: new(treasury.Module)}"},
+	} {
+		source := read(core + patch.file)
+		if n := strings.Count(source, patch.from); n != 1 {
+			t.Fatalf("%s contains %q %d times, want once", patch.file, patch.from, n)
+		}
+		files[core+patch.file] = write(patch.file, strings.Replace(source, patch.from, patch.to, 1))
+	}
+	overlay, err := json.Marshal(map[string]any{"Replace": files})
+	if err != nil {
 		t.Fatal(err)
 	}
-	return older, newer
+	return write("overlay.json", string(overlay))
 }
 
 // An upgradingFederation remembers the payouts that its members have approved.

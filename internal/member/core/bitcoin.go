@@ -121,7 +121,7 @@ func (c *Core) bitcoinModules() ([]module.Instance, error) {
 		{Module: b.Chain, Reactor: b.ChainReactor},
 		{Module: b.Wallet, Reactor: b.WalletReactor},
 		{Module: approval.Module{}, Reactor: b.Approval},
-		{Module: treasuryModule(b.Treasury), Reactor: b.TreasuryReactor},
+		{Module: b.Treasury, Reactor: b.TreasuryReactor},
 	}
 	for _, optional := range []func(*Bitcoin) ([]module.Instance, error){c.bondsModule, c.hubModule} {
 		added, err := optional(b)

@@ -20,7 +20,7 @@ import (
 func CompareVersions(inForce []replica.ModuleVersion) ([]replica.VersionStatus, error) {
 	return replica.CompareVersions(inForce, []module.Module{
 		new(membership.Module), new(keys.Module), signer.Module{}, new(chain.Module), new(wallet.Module),
-		approval.Module{}, treasuryModule(new(treasury.Module)), new(bonds.Module), new(hub.Module),
+		approval.Module{}, new(treasury.Module), new(bonds.Module), new(hub.Module),
 	})
 }
 

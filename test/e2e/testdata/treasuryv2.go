@@ -1,5 +1,3 @@
-//go:build treasuryv2 && !release
-
 package core
 
 import (
@@ -13,10 +11,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// This file is a version 2 of the treasury that exists only for the upgrade test in test/e2e. It is also the worked
-// example of docs/change/releasing.md. A real version 2 would make the same changes inside its module's package.
-
-func treasuryModule(m *treasury.Module) module.Module { return &treasuryV2{Module: m} }
+// This file is a version 2 of the treasury, which the upgrade test adds to package core with go build -overlay. It is
+// also the worked example of docs/change/releasing.md. A real version 2 would make the same changes inside its module's
+// package.
 
 // treasuryV2 runs versions 1 and 2 of the treasury. Version 2 refuses a list that pays a payee less than a minimum, and
 // holds that minimum in its state. Under version 1, every result and every byte equals that of the previous release.
