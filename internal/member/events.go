@@ -71,7 +71,7 @@ func (d *Member) saveEvidence(e *evidence.Evidence) {
 func (d *Member) announce(event module.Event) {
 	notice := noticeOf(event, d.view.name)
 	if notice.Text != "" {
-		d.cfg.Log.Log(context.Background(), notice.Level, notice.Text, "event", notice.Type)
+		d.cfg.Log.Log(context.Background(), notice.Level, notice.Text, "event", notice.logName())
 	}
 	if _, isReleased := event.(replica.Released); !isReleased && !d.core.IsTrusted() {
 		d.feed.skip() // Former members may have forged the entry, with any key or payment (R11).

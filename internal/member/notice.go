@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"strings"
 
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
@@ -21,10 +22,10 @@ import (
 )
 
 // A Notice is an event as the log and the API show it. To show a new event in both, add a case to this file. A
-// new Type also needs its value in event.proto, and a test of package server fails without it.
+// new Type also needs its value in event.proto.
 type Notice struct {
-	// Type names a value of Event.Type in the API, in lower case and without the prefix.
-	Type string
+	// Type is the type of the event in the API. It is unspecified if only the log shows the event.
+	Type pb.Event_Type
 
 	// Level is that of the line in the log. An error needs the operator.
 	Level slog.Level
@@ -38,9 +39,20 @@ type Notice struct {
 	Text string
 }
 
+// logOnly is the type of a notice that the API does not show.
+const logOnly = pb.Event_TYPE_UNSPECIFIED
+
+// logName returns the type as the log spells it, such as "key_usable".
+func (n Notice) logName() string {
+	if n.Type == logOnly {
+		return ""
+	}
+	return strings.ToLower(strings.TrimPrefix(n.Type.String(), "TYPE_"))
+}
+
 // at returns a function that makes notices of a level.
-func at(level slog.Level) func(typ string, subject any, format string, args ...any) Notice {
-	return func(typ string, subject any, format string, args ...any) Notice {
+func at(level slog.Level) func(typ pb.Event_Type, subject any, format string, args ...any) Notice {
+	return func(typ pb.Event_Type, subject any, format string, args ...any) Notice {
 		return Notice{Type: typ, Level: level, Subject: subject, Text: fmt.Sprintf(format, args...)}
 	}
 }
@@ -51,51 +63,54 @@ var detail, info, warning, alarm = at(slog.LevelDebug), at(slog.LevelInfo), at(s
 func noticeOf(event module.Event, name func(module.MemberID) string) Notice {
 	switch e := event.(type) {
 	case replica.Gap:
-		return info("missed", nil, "caught up from a snapshot, which has replaced the entries %d to %d", e.From, e.To-1)
+		return info(pb.Event_TYPE_MISSED, nil,
+			"caught up from a snapshot, which has replaced the entries %d to %d", e.From, e.To-1)
 	case replica.Opened:
-		return detail("proposal_opened", e.ID, "proposal %d to module %s is open", e.ID, e.Module)
+		return detail(pb.Event_TYPE_PROPOSAL_OPENED, e.ID, "proposal %d to module %s is open", e.ID, e.Module)
 	case replica.Ended:
 		if e.Err != nil {
-			return detail("proposal_ended", e.ID, "proposal %d has failed: %v", e.ID, e.Err)
+			return detail(pb.Event_TYPE_PROPOSAL_ENDED, e.ID, "proposal %d has failed: %v", e.ID, e.Err)
 		}
-		return detail("proposal_ended", e.ID, "proposal %d was %s", e.ID, e.Outcome)
+		return detail(pb.Event_TYPE_PROPOSAL_ENDED, e.ID, "proposal %d was %s", e.ID, e.Outcome)
 	case replica.Skipped:
-		return detail("", nil, "the log has skipped %d operations of %s: %v", e.Count, name(e.Author), e.Err)
+		return detail(logOnly, nil, "the log has skipped %d operations of %s: %v", e.Count, name(e.Author), e.Err)
 	case replica.Switched:
 		c := e.Committee
-		return info("committee_changed", nil, "committee %d has taken over: %d of %s",
+		return info(pb.Event_TYPE_COMMITTEE_CHANGED, nil, "committee %d has taken over: %d of %s",
 			c.Number, c.Threshold(), strings.Join(protocols.Map(c.Members, name), ", "))
 	case replica.Upgraded:
-		return info("module_upgraded", nil, "version %d of module %s is in force", e.Version, e.Name)
+		return info(pb.Event_TYPE_MODULE_UPGRADED, nil, "version %d of module %s is in force", e.Version, e.Name)
 	case replica.Released:
-		return info("released", nil, "this member has departed and may be switched off")
+		return info(pb.Event_TYPE_RELEASED, nil, "this member has departed and may be switched off")
 	case replica.Failed:
-		return alarm("problem", nil, "cannot submit to the log: %v", e.Err)
+		return alarm(pb.Event_TYPE_PROBLEM, nil, "cannot submit to the log: %v", e.Err)
 	case agree.Older:
 		if e.Copied {
-			return alarm("problem", nil, "another process has voted as this member, so the member abstains")
+			return alarm(pb.Event_TYPE_PROBLEM, nil, "another process has voted as this member, so the member abstains")
 		}
 		if e.Restored {
-			return info("", nil, "a peer holds a vote from before the restore, so the member abstains for now")
+			return info(logOnly, nil, "a peer holds a vote from before the restore, so the member abstains for now")
 		}
-		return warning("problem", nil, "the database is older than a vote that a peer holds, so the member abstains")
+		return warning(pb.Event_TYPE_PROBLEM, nil,
+			"the database is older than a vote that a peer holds, so the member abstains")
 	case agree.Forked:
-		return alarm("problem", nil, "the log has forked, so more than f members are faulty")
+		return alarm(pb.Event_TYPE_PROBLEM, nil, "the log has forked, so more than f members are faulty")
 	case protocols.Fault:
-		return warning("member_faulty", e.Culprit, "%s has violated the protocol: %s: %s",
+		return warning(pb.Event_TYPE_MEMBER_FAULTY, e.Culprit, "%s has violated the protocol: %s: %s",
 			name(e.Culprit), e.Kind, e.Detail)
 	case *evidence.Evidence:
-		return alarm("", nil, "found a proof of cheating; see evidence/ in the data folder")
+		return alarm(logOnly, nil, "found a proof of cheating; see evidence/ in the data folder")
 	case evidence.Verdict:
-		return warning("evidence_saved", e, "%s %s", name(e.Culprit), e.Summary)
+		return warning(pb.Event_TYPE_EVIDENCE_SAVED, e, "%s %s", name(e.Culprit), e.Summary)
 	case keys.CeremonyStarted:
-		return info("", nil, "generating the key %q in ceremony %d", e.Key.Name, e.Number)
+		return info(logOnly, nil, "generating the key %q in ceremony %d", e.Key.Name, e.Number)
 	case keys.KeyUsable:
-		return info("key_usable", e.Key, "the key %q is usable", e.Key.Name)
+		return info(pb.Event_TYPE_KEY_USABLE, e.Key, "the key %q is usable", e.Key.Name)
 	case keys.KeyRetired:
-		return info("key_retired", e.Key, "the key %q was retired", e.Key.Name)
+		return info(pb.Event_TYPE_KEY_RETIRED, e.Key, "the key %q was retired", e.Key.Name)
 	case signer.Finished:
-		return detail("signing_request_ended", e.Status, "signing request %v is %v", e.Status.ID, e.Status.State)
+		return detail(pb.Event_TYPE_SIGNING_REQUEST_ENDED, e.Status,
+			"signing request %v is %v", e.Status.ID, e.Status.State)
 	}
 	if n := memberNotice(event); n.Text != "" {
 		return n
@@ -106,23 +121,23 @@ func noticeOf(event module.Event, name func(module.MemberID) string) Notice {
 func memberNotice(event module.Event) Notice {
 	switch e := event.(type) {
 	case membership.Admitted:
-		return info("applicant_admitted", e.Card.NodeID(), "%s was admitted", e.Card.Name)
+		return info(pb.Event_TYPE_APPLICANT_ADMITTED, e.Card.NodeID(), "%s was admitted", e.Card.Name)
 	case membership.Dropped:
-		return warning("applicant_dropped", e.Card.NodeID(), "%s was dropped: %v", e.Card.Name, e.Cause)
+		return warning(pb.Event_TYPE_APPLICANT_DROPPED, e.Card.NodeID(), "%s was dropped: %v", e.Card.Name, e.Cause)
 	case membership.Joined:
-		return info("member_joined", e.Card.NodeID(), "%s has become a member", e.Card.Name)
+		return info(pb.Event_TYPE_MEMBER_JOINED, e.Card.NodeID(), "%s has become a member", e.Card.Name)
 	case membership.Departing:
-		return warning("member_departing", e.Card.NodeID(), "%s is departing: %v", e.Card.Name, e.Cause)
+		return warning(pb.Event_TYPE_MEMBER_DEPARTING, e.Card.NodeID(), "%s is departing: %v", e.Card.Name, e.Cause)
 	case membership.DepartureWaiting:
-		return alarm("member_departing", e.Card.NodeID(),
+		return alarm(pb.Event_TYPE_MEMBER_DEPARTING, e.Card.NodeID(),
 			"%s should depart (%v), but too few members would remain; replace or remove it",
 			e.Card.Name, e.Cause)
 	case membership.Departed:
-		return info("member_departed", e.Card.NodeID(), "%s has departed", e.Card.Name)
+		return info(pb.Event_TYPE_MEMBER_DEPARTED, e.Card.NodeID(), "%s has departed", e.Card.Name)
 	case membership.Overdue:
-		return warning("member_overdue", e.Card.NodeID(), "%s is overdue: %v", e.Card.Name, e.Reason)
+		return warning(pb.Event_TYPE_MEMBER_OVERDUE, e.Card.NodeID(), "%s is overdue: %v", e.Card.Name, e.Reason)
 	case membership.ProofRefused:
-		return alarm("member_faulty", e.Sender.NodeID(),
+		return alarm(pb.Event_TYPE_MEMBER_FAULTY, e.Sender.NodeID(),
 			"%s has submitted a false proof of cheating (%v); consider removing it", e.Sender.Name, e.Err)
 	}
 	return Notice{}
@@ -131,60 +146,67 @@ func memberNotice(event module.Event) Notice {
 func moneyNotice(event module.Event, name func(module.MemberID) string) Notice {
 	switch e := event.(type) {
 	case chain.Extended:
-		return detail("blocks_read", nil, "the tip is block %d, %v", e.Height, e.Hash)
+		return detail(pb.Event_TYPE_BLOCKS_READ, nil, "the tip is block %d, %v", e.Height, e.Hash)
 	case chain.Rewound:
-		return warning("chain_reorganised", nil, "a reorganisation has removed the blocks %d to %d", e.Height+1, e.From)
+		return warning(pb.Event_TYPE_CHAIN_REORGANISED, nil,
+			"a reorganisation has removed the blocks %d to %d", e.Height+1, e.From)
 	case chain.ImportEnded:
 		if !e.Found {
-			return info("import_ended", e.Proposal, "%v is spent, or does not pay that address", e.OutPoint)
+			return info(pb.Event_TYPE_IMPORT_ENDED, e.Proposal, "%v is spent, or does not pay that address", e.OutPoint)
 		}
-		return info("import_ended", e.Proposal, "%v has been imported", e.OutPoint)
+		return info(pb.Event_TYPE_IMPORT_ENDED, e.Proposal, "%v has been imported", e.OutPoint)
 	case chain.OutputsIgnored:
-		return warning("outputs_ignored", nil, "ignored %d small payments, %v in total, in block %d during a flood",
-			e.Count, e.Total, e.Height)
+		return warning(pb.Event_TYPE_OUTPUTS_IGNORED, nil,
+			"ignored %d small payments, %v in total, in block %d during a flood", e.Count, e.Total, e.Height)
 	case wallet.Booked:
-		return detail("ledger_changed", nil, "the account %s has the new ledger entry %s", e.Entry.Account, e.Entry.ID)
+		return detail(pb.Event_TYPE_LEDGER_CHANGED, nil,
+			"the account %s has the new ledger entry %s", e.Entry.Account, e.Entry.ID)
 	case wallet.Unbooked:
-		return detail("ledger_changed", nil, "the account %s has reversed the ledger entry %s",
+		return detail(pb.Event_TYPE_LEDGER_CHANGED, nil, "the account %s has reversed the ledger entry %s",
 			e.Entry.Account, e.Entry.ID)
 	case wallet.AttemptAdded:
 		p := e.Payment
-		return info("payment_changed", p.ID, "payment %d of %s has the new transaction %v, with a fee of %v",
+		return info(pb.Event_TYPE_PAYMENT_CHANGED, p.ID,
+			"payment %d of %s has the new transaction %v, with a fee of %v",
 			p.ID, p.Owner, p.Newest().TxID, p.Newest().Fee())
 	case wallet.StateChanged:
-		return info("payment_changed", e.Payment.ID, "payment %d is %v", e.Payment.ID, e.Payment.State)
+		return info(pb.Event_TYPE_PAYMENT_CHANGED, e.Payment.ID, "payment %d is %v", e.Payment.ID, e.Payment.State)
 	case wallet.PauseChanged:
 		if !e.Paused {
-			return info("pause_changed", e.Member, "%s has ended its pause", name(e.Member))
+			return info(pb.Event_TYPE_PAUSE_CHANGED, e.Member, "%s has ended its pause", name(e.Member))
 		}
-		return warning("pause_changed", e.Member, "%s has paused with the reason %q", name(e.Member), e.Reason)
+		return warning(pb.Event_TYPE_PAUSE_CHANGED, e.Member,
+			"%s has paused with the reason %q", name(e.Member), e.Reason)
 	case wallet.UnknownSpendSeen:
-		return alarm("unknown_spend", nil, "the unknown transaction %v has spent UTXOs, so all members pause",
-			e.Spend.TxID)
+		return alarm(pb.Event_TYPE_UNKNOWN_SPEND, nil,
+			"the unknown transaction %v has spent UTXOs, so all members pause", e.Spend.TxID)
 	case wallet.Resumed:
-		return info("spending_resumed", nil, "the operators have resumed spending")
+		return info(pb.Event_TYPE_SPENDING_RESUMED, nil, "the operators have resumed spending")
 	case treasury.Reserved:
-		return detail("address_reserved", e.Address, "%s is reserved", e.Address.Text)
+		return detail(pb.Event_TYPE_ADDRESS_RESERVED, e.Address, "%s is reserved", e.Address.Text)
 	case treasury.PayoutChanged:
-		return detail("payout_changed", e.Payout, "the payout %q is %v", e.Payout.Reference, e.Payout.State)
+		return detail(pb.Event_TYPE_PAYOUT_CHANGED, e.Payout, "the payout %q is %v", e.Payout.Reference, e.Payout.State)
 	case bonds.TransitionBuilt:
-		return detail("bonds_changed", e.Payment, "the bond transition %v was built", e.TxID)
+		return detail(pb.Event_TYPE_BONDS_CHANGED, e.Payment, "the bond transition %v was built", e.TxID)
 	case bonds.TransitionConfirmed:
-		return info("bonds_changed", nil, "the bond transition %v is in block %d", e.TxID, e.Height)
+		return info(pb.Event_TYPE_BONDS_CHANGED, nil, "the bond transition %v is in block %d", e.TxID, e.Height)
 	case bonds.TransitionUnconfirmed:
-		return warning("bonds_changed", nil, "a reorganisation has removed the bond transition %v", e.TxID)
+		return warning(pb.Event_TYPE_BONDS_CHANGED, nil, "a reorganisation has removed the bond transition %v", e.TxID)
 	case bonds.Exited:
-		return warning("bonds_changed", nil, "%s has withdrawn its bond in the transaction %v", e.Bond.Name, e.TxID)
+		return warning(pb.Event_TYPE_BONDS_CHANGED, nil,
+			"%s has withdrawn its bond in the transaction %v", e.Bond.Name, e.TxID)
 	case hub.TableDecided:
-		return info("reward_decided", e.Reward, "the reward %v is divided among %d miners", e.Reward, e.Accounts)
+		return info(pb.Event_TYPE_REWARD_DECIDED, e.Reward,
+			"the reward %v is divided among %d miners", e.Reward, e.Accounts)
 	case hub.AddressCertified:
-		return info("pool_changed", nil, "the pool's blocks should now pay %s", e.Address)
+		return info(pb.Event_TYPE_POOL_CHANGED, nil, "the pool's blocks should now pay %s", e.Address)
 	case hub.Assigned:
-		return info("pool_changed", e, "the address of the miner %q has changed", e.Name)
+		return info(pb.Event_TYPE_POOL_CHANGED, e, "the address of the miner %q has changed", e.Name)
 	case hub.Published:
-		return detail("pool_changed", nil, "this member has published a statement")
+		return detail(pb.Event_TYPE_POOL_CHANGED, nil, "this member has published a statement")
 	case hub.WillExecuted:
-		return warning("will_executed", nil, "the transaction %v executes the last will of %v", e.TxID, e.UTXO)
+		return warning(pb.Event_TYPE_WILL_EXECUTED, nil,
+			"the transaction %v executes the last will of %v", e.TxID, e.UTXO)
 	}
 	return Notice{}
 }

@@ -8,7 +8,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -97,20 +96,13 @@ func TestEveryWaitReasonHasAnEnumValue(t *testing.T) {
 	}
 }
 
-func TestNoticesAndEventTypesMatch(t *testing.T) {
+func TestEveryEventTypeHasANotice(t *testing.T) {
 	source, err := os.ReadFile("../member/notice.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	used := map[pb.Event_Type]bool{pb.Event_TYPE_UNSPECIFIED: true, pb.Event_TYPE_STARTED: true}
-	for _, match := range regexp.MustCompile(`return \w+\("(\w+)", `).FindAllSubmatch(source, -1) {
-		typ := eventOf(member.Notice{Type: string(match[1])}).Type
-		if used[typ] = true; typ == pb.Event_TYPE_UNSPECIFIED {
-			t.Errorf("the notice %q has no value in event.proto", match[1])
-		}
-	}
 	for number, name := range pb.Event_Type_name {
-		if !used[pb.Event_Type(number)] {
+		if pb.Event_Type(number) != pb.Event_TYPE_STARTED && !strings.Contains(string(source), "pb.Event_"+name) {
 			t.Errorf("no notice has the type %s", name)
 		}
 	}

@@ -60,10 +60,10 @@ func (s *service) streamEvents(ctx context.Context, request *pb.StreamEventsRequ
 
 // eventOf converts a notice. It returns nil for the events that the API does not show.
 func eventOf(n member.Notice) *pb.Event {
-	if n.Type == "" {
+	if n.Type == pb.Event_TYPE_UNSPECIFIED {
 		return nil
 	}
-	return newEvent(enumOf[pb.Event_Type]("TYPE_", n.Type), resourceName(n.Subject), n.Text)
+	return newEvent(n.Type, resourceName(n.Subject), n.Text)
 }
 
 // resourceName returns the name of a notice's subject.

@@ -21,7 +21,7 @@ const (
 	machine     = "protocols crypto/... "
 	application = machine + "protocols/module "
 	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/bond pool recovery "
-	member      = pureCore + "bitcoin/chain pool/... p2p/... internal/member/... "
+	member      = pureCore + "api/v1 bitcoin/chain pool/... p2p/... internal/member/... "
 	server      = member + "api/... internal/server/... "
 	everything  = server + ". bitcoin/... frostfedtest rescue verify "
 )
