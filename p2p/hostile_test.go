@@ -432,7 +432,7 @@ func TestFullQueueDrops(t *testing.T) {
 	})
 }
 
-// If the daemon reads no events, backpressure fills the sender's queue, and no buffer in between grows. One member's
+// If the caller reads no events, backpressure fills the sender's queue, and no buffer in between grows. One member's
 // flood does not block another member.
 func TestFloodHoldsBackOnlyTheFlooder(t *testing.T) {
 	virtually(t, func(t *testing.T) {

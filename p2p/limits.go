@@ -35,7 +35,7 @@ const (
 	maxQueueBytes  = 2 << 20
 	maxQueueFrames = 1024
 
-	// maxInbox is the number of events of one member that may wait for the daemon, about 1 MiB at most. While the inbox
+	// maxInbox is the number of events of one member that may wait for the reader, about 1 MiB at most. While the inbox
 	// is full, nothing is read from that member, so the flow control of yamux and TCP slows it down.
 	maxInbox = 16
 

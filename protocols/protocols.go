@@ -1,5 +1,5 @@
 // Package protocols defines the contract between the federation's protocol state machines and their drivers: the
-// daemon, the simulator and tests.
+// member, the simulator and tests.
 //
 // A machine is deterministic. It uses no goroutines, clock, disk, network, logging or hidden randomness. The driver
 // passes inputs to methods such as Step, and carries out the [Effects] that they return. The same state and the same

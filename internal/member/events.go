@@ -21,23 +21,21 @@ func (d *Member) handle(event module.Event) {
 		d.roster.cards, d.roster.isStale = e.Peers, true
 		return
 	case signer.Validate:
-		d.validate(e)
+		d.validations.beginSigning(e)
 		return
 	case signer.ValidationCancelled:
-		d.tickets.interrupt(e.Ticket)
+		d.validations.interrupt(e.Ticket)
 		return
 	case approval.Validate:
-		d.validateSpend(e)
+		d.validations.beginSpend(e)
 		return
 	case approval.ValidationCancelled:
-		d.tickets.interrupt(e.Ticket)
+		d.validations.interrupt(e.Ticket)
 		return
 	case *evidence.Evidence:
 		d.saveEvidence(e)
 	case replica.Confirmed:
-		if e.Ticket == d.probe {
-			d.probe = 0
-		}
+		d.prober.confirm(e.Ticket)
 	case replica.Diverged:
 		d.fail(fmt.Errorf("%w: slot %d: %w", ErrHalted, e.Slot, replica.ErrDiverged))
 	case replica.Halted:

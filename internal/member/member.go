@@ -18,7 +18,6 @@ import (
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/recovery"
 )
 
@@ -116,21 +115,20 @@ type Member struct {
 	feed  feed
 
 	// After runOn, only the loop uses the fields below.
-	network  Network
-	core     *core.Core
-	view     view         // of core, roster and clock
-	batch    core.Effects // what has happened since the last write
-	waiting  []*call      // calls that need more turns
-	ended    []*call      // calls that get their result after the next write
-	roster   roster
-	clock    clock
-	faults   map[faultKey]int
-	tickets  validations
-	workers  map[string]chan struct{} // by the owner of jobs; holds one token for each running job
-	archive  *archive.Archive
-	labels   addressIndex
-	probe    replica.Ticket // the statement of Probe that the log does not show yet, or 0
-	probedAt protocols.Time // when that statement was submitted
+	network     Network
+	core        *core.Core
+	view        view         // of core, roster and clock
+	batch       core.Effects // what has happened since the last write
+	waiting     []*call      // calls that need more turns
+	ended       []*call      // calls that get their result after the next write
+	roster      roster
+	clock       clock
+	faults      map[faultKey]int
+	validations validations
+	workers     map[string]chan struct{} // by the owner of jobs; holds one token for each running job
+	archive     *archive.Archive
+	labels      addressIndex
+	prober      prober
 
 	// isReplaying is true during the first batch, whose events come from entries that an earlier process has applied.
 	isReplaying bool
@@ -153,8 +151,8 @@ func restore(cfg loopConfig) (*Member, error) {
 		roster:  newRoster(),
 		faults:  make(map[faultKey]int),
 		labels:  newAddressIndex(),
-		tickets: make(validations),
 	}
+	d.prober, d.validations = prober{d: d}, validations{d, make(map[any]context.CancelFunc)}
 	d.clock = clock{wall: cfg.Core.Date, now: d.now, peers: make(map[module.MemberID]int64)}
 	cfg.Core.ConfirmedDate = d.clock.confirmedDate
 	var err error

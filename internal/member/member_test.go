@@ -336,7 +336,8 @@ func TestNewcomerShowsNoKeyBeforeTheCommitteeOfItsInvitation(t *testing.T) {
 func TestOnlyAdmittedNodesGetTheHistory(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		for asker, want := range map[int]bool{1: true, 4: false} {
-			history, err := (history{f.nodes[0].Member}).entries(f.context(), f.nodes[asker].card.NodeID(), 0, p2p.MaxAnswer)
+			h := history{f.nodes[0].Member}
+			history, err := h.entries(f.context(), f.nodes[asker].card.NodeID(), 0, p2p.MaxAnswer)
 			if err != nil || (history != nil) != want {
 				t.Errorf("History for node %d = %d bytes, %v; want an answer: %t", asker, len(history), err, want)
 			}
@@ -360,7 +361,9 @@ func TestExpiredRequestInterruptsItsValidators(t *testing.T) {
 		}
 		f.pass()
 		for i, n := range f.nodes[:4] {
-			running, err := query(f.context(), n.Member, func(turn) (int, error) { return len(n.tickets), nil })
+			running, err := query(f.context(), n.Member, func(turn) (int, error) {
+				return len(n.validations.cancels), nil
+			})
 			if err != nil || running > 0 {
 				t.Errorf("node %d has %d running validators (error %v), want none", i, running, err)
 			}

@@ -36,9 +36,23 @@ func findWait(waits []Wait, reasons ...string) (Wait, bool) {
 	return Wait{}, false
 }
 
+// A prober finds out whether the log makes progress, by submitting no-ops. Only the loop uses its state.
+type prober struct {
+	d         *Member
+	pending   replica.Ticket // the no-op that the log does not show yet, or 0
+	submitted protocols.Time // when that no-op was submitted
+}
+
+// confirm notes that the log shows a statement of this member.
+func (p *prober) confirm(ticket replica.Ticket) {
+	if ticket == p.pending {
+		p.pending = 0
+	}
+}
+
 // healthWait returns why this member is not healthy, or the zero value. A member is healthy if it is ready and votes, t
 // members are reachable, and one of its commands was recently committed to the log.
-func (d *Member) healthWait(t turn, waits []Wait) module.Wait {
+func (p *prober) healthWait(t turn, waits []Wait) module.Wait {
 	if wait, isStalled := findWait(waits, stallReasons...); isStalled {
 		return wait.Wait
 	}
@@ -47,7 +61,7 @@ func (d *Member) healthWait(t turn, waits []Wait) module.Wait {
 		return waits[0].Wait
 	case !t.isReady():
 		return module.Wait{Reason: WaitAdmission, Until: "this node is in a committee that has its key"}
-	case !t.hasRecentCommand() || d.probe != 0 && t.now-d.probedAt >= probeTimeout:
+	case !t.hasRecentCommand() || p.pending != 0 && t.now-p.submitted >= probeTimeout:
 		const format = "%d members vote, so that this member's command is committed"
 		return module.Wait{Reason: replica.WaitCommand, Until: fmt.Sprintf(format, t.Replica.Committee().Threshold())}
 	}
@@ -62,16 +76,16 @@ func (t turn) hasRecentCommand() bool {
 // refreshHealth probes the log if the lack of a recently committed command is the only reason why this member is not
 // healthy. An idle log cannot be distinguished from a stalled log without a probe. Probing only on demand means that an
 // idle, unmonitored federation writes nothing.
-func (d *Member) refreshHealth(ctx context.Context) {
-	timeout, _ := query(ctx, d, func(t turn) (protocols.Time, error) { // the caller's next query reports an error
+func (p *prober) refreshHealth(ctx context.Context) {
+	timeout, _ := query(ctx, p.d, func(t turn) (protocols.Time, error) { // the caller's next query reports an error
 		if t.hasRecentCommand() || !t.isReady() {
 			return 0, nil
 		}
 		if _, isStalled := findWait(t.waits(), stallReasons...); isStalled {
 			return 0, nil
 		}
-		if d.probe != 0 {
-			return probeTimeout - (t.now - d.probedAt), nil
+		if p.pending != 0 {
+			return probeTimeout - (t.now - p.submitted), nil
 		}
 		return probeTimeout, nil
 	})
@@ -81,7 +95,7 @@ func (d *Member) refreshHealth(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	_ = d.Probe(ctx) // healthWait reports the result
+	_ = p.probe(ctx) // healthWait reports the result
 }
 
 // Probe returns when a no-op that this member submitted after the call began is committed to the log. A commit proves
@@ -89,25 +103,27 @@ func (d *Member) refreshHealth(ctx context.Context) {
 //
 // Concurrent calls share no-ops, and only one no-op is pending at a time, so a stalled log does not make the queue of
 // unsent commands grow.
-func (d *Member) Probe(ctx context.Context) error {
+func (d *Member) Probe(ctx context.Context) error { return d.prober.probe(ctx) }
+
+func (p *prober) probe(ctx context.Context) error {
 	var earlier, awaited replica.Ticket
 	isFirstTurn := true
-	return d.await(ctx, func(t turn) (done bool, err error) {
+	return p.d.await(ctx, func(t turn) (done bool, err error) {
 		if isFirstTurn {
-			earlier, isFirstTurn = d.probe, false
+			earlier, isFirstTurn = p.pending, false
 		}
 		if c, ok := confirmationOf(t, awaited); ok && c.Err == nil {
 			return true, nil
 		}
-		if !t.Replica.Committee().Has(d.self) {
+		if !t.Replica.Committee().Has(t.self) {
 			return true, ErrNotMember
 		}
-		if d.probe == 0 {
-			d.probe, err = t.Replica.Submit(t.now, membership.Name, membership.ProbeStatement())
-			d.probedAt = t.now
+		if p.pending == 0 {
+			p.pending, err = t.Replica.Submit(t.now, membership.Name, membership.ProbeStatement())
+			p.submitted = t.now
 		}
-		if d.probe != earlier {
-			awaited = d.probe
+		if p.pending != earlier {
+			awaited = p.pending
 		}
 		return false, err
 	})

@@ -72,10 +72,10 @@ type Usage struct {
 
 // Report returns the present report. If the log has been idle, it first tests the log for a few seconds at most.
 func (d *Member) Report(ctx context.Context) (Report, error) {
-	d.refreshHealth(ctx)
+	d.prober.refreshHealth(ctx)
 	return query(ctx, d, func(t turn) (Report, error) {
 		r := Report{Status: t.status(), Directory: t.directory(), Log: t.Replica.Status(t.now), Notices: t.notices()}
-		r.HealthWait, r.Usage = d.healthWait(t, r.Waits), t.usage(d.archive.Receipts())
+		r.HealthWait, r.Usage = d.prober.healthWait(t, r.Waits), t.usage(d.archive.Receipts())
 		if local := t.local(replica.Name); local.LastCommand() != protocols.Never {
 			r.LastCommand = local.Date() - int64(t.now-local.LastCommand())
 		}

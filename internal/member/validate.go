@@ -17,12 +17,17 @@ type Validator func(ctx context.Context, v signer.Validate, proposer string) sig
 // A SpendValidator is like a [Validator], for a spend of the federation's UTXOs. proposer is empty for a draft.
 type SpendValidator func(ctx context.Context, v approval.Validate, proposer string, n bitcoin.Network) approval.Verdict
 
-// validations holds a function that interrupts the validator for each request that has no verdict yet. Each key is a
-// signer.Ticket or an approval.Ticket.
-type validations map[any]context.CancelFunc
+// validations runs the validators beside the loop. Only the loop calls its methods.
+type validations struct {
+	d *Member
 
-func (v validations) interrupt(ticket any) {
-	if cancel := v[ticket]; cancel != nil {
+	// cancels holds a function that interrupts the validator for each request that has no verdict yet. Each key is a
+	// signer.Ticket or an approval.Ticket.
+	cancels map[any]context.CancelFunc
+}
+
+func (vs validations) interrupt(ticket any) {
+	if cancel := vs.cancels[ticket]; cancel != nil {
 		cancel()
 	}
 }
@@ -31,47 +36,47 @@ func (v validations) interrupt(ticket any) {
 // because a reason may be sent to the proposer.
 const panicReason = "this member's validator has panicked"
 
-// validate asks the validator about a request to sign, and gives its verdict to the core.
-func (d *Member) validate(v signer.Validate) {
-	proposer, verdict := d.view.name(v.Request.Proposer), signer.Verdict{Vote: signer.Later, Reason: panicReason}
-	ask := func(ctx context.Context) { verdict = d.cfg.Validator(ctx, v, proposer) }
-	d.runValidator(v.Ticket, v.Request.ID, ask, signer.Name, func(local module.Local) (module.Effects, error) {
-		return d.core.Signer.Verdict(local, v.Ticket, verdict), nil
+// beginSigning asks the validator about a request to sign, and gives its verdict to the core.
+func (vs validations) beginSigning(v signer.Validate) {
+	proposer, verdict := vs.d.view.name(v.Request.Proposer), signer.Verdict{Vote: signer.Later, Reason: panicReason}
+	ask := func(ctx context.Context) { verdict = vs.d.cfg.Validator(ctx, v, proposer) }
+	vs.run(v.Ticket, v.Request.ID, ask, signer.Name, func(local module.Local) (module.Effects, error) {
+		return vs.d.core.Signer.Verdict(local, v.Ticket, verdict), nil
 	})
 }
 
-// validateSpend asks the validator about a spend, and gives its verdict to the core.
-func (d *Member) validateSpend(v approval.Validate) {
-	network, verdict := d.core.Bitcoin.Chain.Network(), approval.Verdict{Vote: approval.Later, Reason: panicReason}
+// beginSpend asks the validator about a spend, and gives its verdict to the core.
+func (vs validations) beginSpend(v approval.Validate) {
+	network, verdict := vs.d.core.Bitcoin.Chain.Network(), approval.Verdict{Vote: approval.Later, Reason: panicReason}
 	var proposer string
 	if v.Author != "" {
-		proposer = d.view.name(v.Author)
+		proposer = vs.d.view.name(v.Author)
 	}
-	ask := func(ctx context.Context) { verdict = d.cfg.SpendValidator(ctx, v, proposer, network) }
-	d.runValidator(v.Ticket, v.Proposal, ask, approval.Name, func(local module.Local) (module.Effects, error) {
-		return d.core.Bitcoin.Approval.Verdict(local, v.Ticket, verdict), nil
+	ask := func(ctx context.Context) { verdict = vs.d.cfg.SpendValidator(ctx, v, proposer, network) }
+	vs.run(v.Ticket, v.Proposal, ask, approval.Name, func(local module.Local) (module.Effects, error) {
+		return vs.d.core.Bitcoin.Approval.Verdict(local, v.Ticket, verdict), nil
 	})
 }
 
-// runValidator calls ask beside the loop, and then has the loop call deliver for the reactor of a module.
+// run calls ask beside the loop, and then has the loop call deliver for the reactor of a module.
 //
 // Nothing waits for the goroutine, so a validator that hangs blocks neither the loop nor Close. The reactors bound the
 // number of unanswered tickets, and therefore the number of goroutines.
-func (d *Member) runValidator(
+func (vs validations) run(
 	ticket, request any, ask func(context.Context),
 	moduleName string, deliver func(module.Local) (module.Effects, error),
 ) {
-	ctx, cancel := context.WithCancel(d.ctx)
-	d.tickets[ticket] = cancel
+	ctx, cancel := context.WithCancel(vs.d.ctx)
+	vs.cancels[ticket] = cancel
 	go func() {
 		defer cancel()
 		defer func() {
 			if value := recover(); value != nil {
-				d.cfg.Log.Error("the validator has panicked",
+				vs.d.cfg.Log.Error("the validator has panicked",
 					"request", request, "panic", value, "stack", string(debug.Stack()))
 			}
-			_ = d.do(d.ctx, func(t turn) error { // fails only if the member has stopped
-				delete(d.tickets, ticket)
+			_ = vs.d.do(vs.d.ctx, func(t turn) error { // fails only if the member has stopped
+				delete(vs.cancels, ticket)
 				effects, err := t.Call(t.now, moduleName, deliver)
 				t.effects.Append(effects)
 				return err

@@ -95,7 +95,7 @@ func (p *page[T]) add(cursor any, item T) bool {
 	return true
 }
 
-// fill offers the items of a list that the daemon returns in pages of its own, and whose cursors are numbers. fetch
+// fill offers the items of a list that the member returns in pages of its own, and whose cursors are numbers. fetch
 // returns a page from a cursor on. convert returns an element as an item, with the cursor from which fetch continues
 // after that element.
 func fill[S any, T proto.Message](

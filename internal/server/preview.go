@@ -39,7 +39,7 @@ func (s *service) previewProposal(ctx context.Context, r roster, given *pb.Propo
 	return out, nil
 }
 
-// previewOf returns the consequences that the change in p does not show by itself, or nil. members is the daemon's
+// previewOf returns the consequences that the change in p does not show by itself, or nil. members is the member's
 // preview of a change of members, or nil.
 func previewOf(p *pb.Proposal, members *member.Preview) *pb.Preview {
 	switch p.Change.(type) {

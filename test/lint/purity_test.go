@@ -17,7 +17,7 @@ import (
 
 const module = "github.com/frostfed/frostfed/"
 
-// The core must be pure, because the simulator tests the daemon's behaviour only if no machine has its own clock,
+// The core must be pure, because the simulator tests the member's behaviour only if no machine has its own clock,
 // goroutine or disk. The table of layers lists the pure folders.
 var (
 	impureImports = []string{

@@ -5,6 +5,6 @@
 //	  ├───── Echo, Module ─── services (reactors with messages of their own, such as key generation)
 //	  └───── Sign ─────────── signing sessions, one set for each committee
 //
-// The daemon and the simulator drive a [Core] in the same way; package drive lists the steps. They call
+// A member and the simulator drive a [Core] in the same way; package drive lists the steps. They call
 // [Core.Tick] after each batch of inputs, and whenever the clock reaches [Core.Deadline].
 package core

@@ -1,4 +1,4 @@
-// Package drive implements the steps for running a protocol state machine. The daemon, the simulator and tests share
+// Package drive implements the steps for running a protocol state machine. A member, the simulator and tests share
 // it.
 //
 //  1. Start the machine from the records on disk, with its Restore.

@@ -59,7 +59,7 @@ type Contents struct {
 	Peers   map[protocols.NodeID][]byte // as given to SavePeer
 }
 
-// Read checks and reads a database that no process has open, and changes nothing. A daemon that starts meanwhile
+// Read checks and reads a database that no process has open, and changes nothing. A member that starts meanwhile
 // waits. The errors are those of Open; an error that matches fs.ErrNotExist means that dir never had a database.
 func Read(dir string) (Contents, error) {
 	path := filepath.Join(dir, File)
