@@ -61,16 +61,16 @@ func FuzzMeetingCode(f *testing.F) {
 func TestCardHoldsOnlyAddressesThatOthersCanDial(t *testing.T) {
 	const public, private, loopback = "/ip4/8.8.8.8/tcp/1", "/ip4/10.9.8.7/tcp/1", "/ip4/127.0.0.1/tcp/1"
 	for _, test := range []struct {
-		network peering.Network
+		network p2p.Peering
 		want    []string
 	}{
-		{peering.Network{Listen: []string{loopback, private, public}}, []string{public, private}},
-		{peering.Network{Proxy: p2p.Proxy{Address: "127.0.0.1:9050"}}, nil},
-		{peering.Network{Listen: []string{loopback}}, []string{loopback}},
-		{peering.Network{Listen: []string{"/ip4/127.0.0.1/tcp/0", "/ip4/0.0.0.0/udp/0/quic-v1"}}, nil},
-		{peering.Network{Listen: []string{private}, Announce: []string{public}}, []string{public}},
+		{p2p.Peering{Listen: []string{loopback, private, public}}, []string{public, private}},
+		{p2p.Peering{Proxy: p2p.Proxy{Address: "127.0.0.1:9050"}}, nil},
+		{p2p.Peering{Listen: []string{loopback}}, []string{loopback}},
+		{p2p.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0", "/ip4/0.0.0.0/udp/0/quic-v1"}}, nil},
+		{p2p.Peering{Listen: []string{private}, Announce: []string{public}}, []string{public}},
 	} {
-		if got, err := test.network.CardAddrs(); err != nil || !slices.Equal(got, test.want) {
+		if got, err := (peering.Network{Peering: test.network}).CardAddrs(); err != nil || !slices.Equal(got, test.want) {
 			t.Errorf("card addresses of %+v = %q, %v; want %q", test.network, got, err, test.want)
 		}
 	}
