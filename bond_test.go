@@ -75,7 +75,7 @@ func TestNewcomerLocksABondAndTheLeaverIsRefunded(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(shortBonds()))
 	newcomer := c.Member(c.Replace("member1"))
-	isRefund := func(r frostfed.Movement) bool { return r.Kind == bonds.KindRefund && r.Reference == "member1" }
+	isRefund := func(r frostfed.LedgerEntry) bool { return r.Kind == bonds.KindRefund && r.Reference == "member1" }
 	if rows := c.History(newcomer); !slices.ContainsFunc(rows, isRefund) {
 		t.Errorf("the newcomer's ledger = %+v, want a refund to member1", rows)
 	}

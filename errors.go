@@ -44,10 +44,10 @@ var (
 // Errors of the methods of [Wallet]. An order can also fail with an error of package bitcoin, such as bitcoin.ErrDust,
 // or with an error of package approval for the limit that it exceeds.
 var (
-	ErrNoBitcoin     = member.ErrNoBitcoin       // the federation was founded without Terms
-	ErrReferenceUsed = treasury.ErrReferenceUsed // the reference belongs to another or a cancelled payout
-	ErrUnknownPayout = member.ErrUnknownPayout   // the members have accepted no payout with that reference
-	ErrAddressQuota  = treasury.ErrQuota         // this member has reached a limit on reserved addresses
+	ErrNoBitcoin     = member.ErrNoBitcoin      // the federation was founded without Terms
+	ErrPayoutIDUsed  = treasury.ErrPayoutIDUsed // the payout ID belongs to another or a cancelled payout
+	ErrUnknownPayout = member.ErrUnknownPayout  // the members have accepted no payout with that ID
+	ErrAddressQuota  = treasury.ErrQuota        // this member has reached a limit on reserved addresses
 )
 
 // Errors about bonds and the pool.

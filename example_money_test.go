@@ -34,7 +34,7 @@ func ExampleWallet() {
 		c.Send(address, 1_000_000)
 		c.Mine(6)
 
-		order := frostfed.Order{Reference: "week 47", Payees: []frostfed.Payee{
+		order := frostfed.Order{PayoutID: "week 47", Payees: []frostfed.Payee{
 			{Address: "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", Amount: 300_000},
 		}}
 		c.Each(func(ctx context.Context, m *frostfed.Member) error {
@@ -46,7 +46,7 @@ func ExampleWallet() {
 
 		rows, err := wallet.History(ctx, 0)
 		for _, row := range rows {
-			fmt.Printf("%s %q: in %v, out %v\n", row.Kind, row.Reference, row.In, row.Out)
+			fmt.Printf("%s %q: in %v, out %v\n", row.Kind, row.Label+row.Reference, row.In, row.Out)
 		}
 		return err
 	}, frostfedtest.WithBitcoin())
@@ -92,11 +92,11 @@ func ExampleWallet_Pay() {
 	var m *frostfed.Member
 	var payees []frostfed.Payee
 
-	_, err := m.Wallet().Pay(ctx, frostfed.Order{Reference: "week 47", Payees: payees})
+	_, err := m.Wallet().Pay(ctx, frostfed.Order{PayoutID: "week 47", Payees: payees})
 	if errors.As(err, new(*frostfed.UnknownOutcomeError)) {
-		log.Fatal("the order may still be accepted; repeat the call with the same reference")
+		log.Fatal("the order may still be accepted; repeat the call with the same payout ID")
 	} else if err != nil {
-		log.Fatal(err) // such as ErrRefused or ErrReferenceUsed
+		log.Fatal(err) // such as ErrRefused or ErrPayoutIDUsed
 	}
 	payout, err := m.Wallet().Await(ctx, "week 47", func(p frostfed.Payout) bool {
 		log.Print(p.State, p.Waits)

@@ -58,7 +58,7 @@ func TestPayNamesTheBadPayee(t *testing.T) {
 		{2000, bitcoin.ErrDuplicatePayee, "payees 1 and 2"},
 	} {
 		payees := []frostfed.Payee{{Address: address, Amount: 1000}, {Address: address, Amount: test.second}}
-		_, err := w.Pay(t.Context(), frostfed.Order{Reference: "week 47", Payees: payees})
+		_, err := w.Pay(t.Context(), frostfed.Order{PayoutID: "week 47", Payees: payees})
 		if !errors.Is(err, test.want) || !strings.Contains(err.Error(), test.text) {
 			t.Errorf("Pay returned %v, want %q with %q", err, test.want, test.text)
 		}

@@ -81,6 +81,7 @@ type Spend struct {
 	// [Config.WalletModules] can add further kinds.
 	Kind string
 
+	// Reference names the spend in the ledger. For a payout, it is the payout ID.
 	Reference string
 
 	// Payees lists all outputs except change.

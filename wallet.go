@@ -1,7 +1,6 @@
 package frostfed
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -29,8 +28,8 @@ func (m *Member) Wallet() Wallet { return Wallet{m.inner} }
 // first call reserves the address in the log. All members can read the label, and [Wallet.History] shows it with each
 // payment. The address keeps working through all changes of members, until operators retire its key.
 func (w Wallet) Address(ctx context.Context, label string) (string, error) {
-	if label == "" || len(label) > treasury.MaxToken {
-		return "", fmt.Errorf("a label has 1 to %d bytes, not %d", treasury.MaxToken, len(label))
+	if label == "" || len(label) > treasury.MaxRequestID {
+		return "", fmt.Errorf("a label has 1 to %d bytes, not %d", treasury.MaxRequestID, len(label))
 	}
 	address, err := w.inner.Wallet().NewAddress(ctx, label, label)
 	return address.Text, err
@@ -49,14 +48,14 @@ type Balance struct {
 // Balance returns the balance at the newest block that the federation has read.
 func (w Wallet) Balance(ctx context.Context) (Balance, error) {
 	b, err := w.inner.Wallet().Balance(ctx)
-	return Balance{b.Height, b.Confirmed, b.Immature, b.Reserved, b.Queued}, err
+	return Balance{b.Height, b.Spendable, b.Immature, b.Reserved, b.Queued}, err
 }
 
 // An Order asks the federation to pay.
 type Order struct {
-	// Reference is the payout's permanent unique name, in 1 to 64 printable ASCII characters. Each reference is paid at
+	// PayoutID is the payout's permanent unique name, in 1 to 64 printable ASCII characters. Each payout ID is paid at
 	// most once.
-	Reference string
+	PayoutID string
 
 	// Payees holds up to 3,225 different addresses. Each gets its exact amount, because the federation pays the fee.
 	Payees []Payee
@@ -81,9 +80,9 @@ type Payee struct {
 // enough. Every other member approves only by calling Pay with an equal order. Config.Limits apply in both cases.
 //
 // It is always safe to repeat the call: if the order was accepted before, Pay returns its status. The error wraps
-// [ErrReferenceUsed] if the reference belongs to a different or a cancelled payout, and [ErrRefused] if the members
+// [ErrPayoutIDUsed] if the payout ID belongs to a different or a cancelled payout, and [ErrRefused] if the members
 // have voted no. An order that exceeds this member's own limits fails at once, but t other members can still pay it.
-// A retry after that error must therefore keep the reference, or the payees may be paid twice.
+// A retry after that error must therefore keep the payout ID, or the payees may be paid twice.
 func (w Wallet) Pay(ctx context.Context, order Order) (Payout, error) {
 	list, err := order.list(w.inner.Charter.Network)
 	if err != nil {
@@ -98,8 +97,8 @@ func (o Order) list(networkName string) (list bitcoin.PayoutList, _ error) {
 	if err != nil {
 		return list, err
 	}
-	if o.Reference == "" {
-		return list, fmt.Errorf("%w: the order has no reference", bitcoin.ErrFormat)
+	if o.PayoutID == "" {
+		return list, fmt.Errorf("%w: the order has no payout ID", bitcoin.ErrFormat)
 	}
 	payees := make([]bitcoin.Payee, len(o.Payees))
 	numbers := make(map[string]int, len(o.Payees)) // by script
@@ -125,13 +124,13 @@ func (o Order) list(networkName string) (list bitcoin.PayoutList, _ error) {
 			return list, fmt.Errorf("the address in Rest: %w", err)
 		}
 	}
-	return bitcoin.NewPayoutListWithRest(network, o.Reference, payees, rest)
+	return bitcoin.NewPayoutListWithRest(network, o.PayoutID, payees, rest)
 }
 
 // A Payout is the status of an order that the members have accepted.
 type Payout struct {
-	Reference string
-	State     PayoutState
+	ID    string
+	State PayoutState
 
 	// TxIDs lists the transactions that pay the order; a large order needs several. Each fee bump changes a txid, so
 	// rely on a txid only when the payout is confirmed.
@@ -150,23 +149,23 @@ const (
 	PayoutPaying     PayoutState = "paying"      // a transaction exists, and some payee is not yet in a block
 	PayoutConfirmed  PayoutState = "confirmed"   // all payees are in blocks
 	PayoutPaid       PayoutState = "paid"        // these blocks have 100 confirmations
-	PayoutPartlyPaid PayoutState = "partly_paid" // operators have dropped the payout after some payees were paid
-	PayoutCancelled  PayoutState = "cancelled"   // operators have dropped the payout, and nobody was paid
+	PayoutPartlyPaid PayoutState = "partly_paid" // operators have cancelled the payout after some payees were paid
+	PayoutCancelled  PayoutState = "cancelled"   // operators have cancelled the payout, and nobody was paid
 )
 
-// Payout returns the status of the payout with the given reference, or [ErrUnknownPayout].
-func (w Wallet) Payout(ctx context.Context, reference string) (Payout, error) {
-	payout, err := w.inner.Payouts().Payout(ctx, reference)
+// Payout returns the status of the payout with the given ID, or [ErrUnknownPayout].
+func (w Wallet) Payout(ctx context.Context, id string) (Payout, error) {
+	payout, err := w.inner.Payouts().Payout(ctx, id)
 	return newPayout(payout), err
 }
 
-// Await waits until the payout with a reference exists and meets a condition, and returns its status. If ctx ends or
+// Await waits until the payout with the given ID exists and meets a condition, and returns its status. If ctx ends or
 // the member stops first, it returns the last status together with the error.
-func (w Wallet) Await(ctx context.Context, reference string, condition func(Payout) bool) (Payout, error) {
+func (w Wallet) Await(ctx context.Context, id string, condition func(Payout) bool) (Payout, error) {
 	var last member.Payout
 	for {
 		var err error
-		last, err = w.inner.Payouts().NextPayout(ctx, reference, last)
+		last, err = w.inner.Payouts().NextPayout(ctx, id, last)
 		if payout := newPayout(last); err != nil || condition(payout) {
 			return payout, err
 		}
@@ -177,7 +176,7 @@ func newPayout(p member.Payout) Payout {
 	if p.Number == 0 {
 		return Payout{}
 	}
-	payout := Payout{Reference: p.Reference, State: PayoutState(p.State.String())}
+	payout := Payout{ID: p.ID, State: PayoutState(p.State.String())}
 	payout.Waits = protocols.Map(p.Waits, newWait)
 	for _, part := range p.Parts {
 		if part.State != treasury.Cancelled && !slices.Contains(payout.TxIDs, part.TxID) {
@@ -202,9 +201,9 @@ func (w Wallet) Unconfirmed(ctx context.Context) ([]*wire.MsgTx, error) {
 	return txs, err
 }
 
-// A Movement is one row of the ledger. Rows are only ever appended: a reorganisation adds a row with the opposite
+// A LedgerEntry is one row of the ledger. Rows are only ever appended: a reorganisation adds a row with the opposite
 // amounts. For each account, In - Out - Fee adds up to the value of its unspent outputs. Change is neither in nor out.
-type Movement struct {
+type LedgerEntry struct {
 	Number  uint64 // counts from 1; other members may number their rows differently
 	Account string // "treasury", "bonds", "hub", or the name of one of Config.WalletModules
 
@@ -220,19 +219,20 @@ type Movement struct {
 	Time   time.Time // of the block; zero if it is not known
 
 	Address   string   // that a deposit has paid
-	Reference string   // of a payout, or the label of that address
+	Label     string   // of that address
+	Reference string   // such as the ID of a payout, or "payday/N"
 	Approvers []string // names of the members that have voted for a spend
 }
 
 // History returns up to 1,000 rows of this member's ledger that follow the row with the given number, oldest first.
-// Begin with 0, and continue with the last [Movement.Number] until the result is empty.
-func (w Wallet) History(ctx context.Context, after uint64) ([]Movement, error) {
+// Begin with 0, and continue with the last [LedgerEntry.Number] until the result is empty.
+func (w Wallet) History(ctx context.Context, after uint64) ([]LedgerEntry, error) {
 	page, err := w.inner.Ledger().Rows(ctx, member.LedgerQuery{LedgerQuery: archive.LedgerQuery{After: after}})
-	return protocols.Map(page.Items, func(r member.LedgerRow) Movement {
-		m := Movement{
+	return protocols.Map(page.Items, func(r member.LedgerRow) LedgerEntry {
+		m := LedgerEntry{
 			Number: r.Number, Account: r.Account, Kind: r.Kind, In: r.In, Out: r.Out, Fee: r.Fee,
 			Reversal: r.IsReversal, TxID: r.TxID, Height: r.Height, Address: r.Address,
-			Reference: cmp.Or(r.Reference, r.Label), Approvers: slices.Clone(r.Names),
+			Reference: r.Reference, Label: r.Label, Approvers: slices.Clone(r.Names),
 		}
 		if r.IsReversal {
 			m.In, m.Out, m.Fee = -m.In, -m.Out, -m.Fee

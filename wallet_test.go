@@ -24,8 +24,8 @@ func addressOf(name string) string {
 	return address
 }
 
-func order(reference string, amount bitcoin.Sat) frostfed.Order {
-	return frostfed.Order{Reference: reference, Payees: []frostfed.Payee{{Address: addressOf("payee"), Amount: amount}}}
+func order(payoutID string, amount bitcoin.Sat) frostfed.Order {
+	return frostfed.Order{PayoutID: payoutID, Payees: []frostfed.Payee{{Address: addressOf("payee"), Amount: amount}}}
 }
 
 // paidBy returns what transactions have paid to an address, according to the chain.
@@ -91,13 +91,13 @@ func TestPayoutIsPaidOnceAndBooked(t *testing.T) {
 		t.Errorf("the same order again = %+v, %v; want the first payout %+v", again, err, payout)
 	}
 	_, err = w.Pay(patient(t), order("week 47", 300_001))
-	wantError(t, "another order with the same reference", err, frostfed.ErrReferenceUsed)
+	wantError(t, "another order with the same payout ID", err, frostfed.ErrPayoutIDUsed)
 
 	rows := c.History(c.Member("member1"))
 	if len(rows) != 2 {
 		t.Fatalf("ledger = %+v, want a deposit and a payout", rows)
 	}
-	if r := rows[0]; r.Kind != "deposit" || r.In != 1_000_000 || r.Address != address || r.Reference != "invoice 7" {
+	if r := rows[0]; r.Kind != "deposit" || r.In != 1_000_000 || r.Address != address || r.Label != "invoice 7" {
 		t.Errorf("first row = %+v, want the deposit to %s with its label", r, address)
 	}
 	if r := rows[1]; r.Kind != "payout" || r.Out != 300_000 || r.Fee <= 0 || r.Reference != "week 47" ||

@@ -8,12 +8,12 @@ import (
 
 // ParseList accepts a file only if all its rows are valid. Each error gives the line, the cause and a remedy.
 func ExampleParseList() {
-	list, err := bitcoin.ParseList(bitcoin.Regtest, "week-47.csv", []byte(`reference,week 47
+	list, err := bitcoin.ParseList(bitcoin.Regtest, "week-47.csv", []byte(`id,week 47
 address,sats
 bcrt1qdc6qh88lkdaf3899gnntk7q293ufq8fl4s6utq,250000
 bcrt1qf063yte5g42v2w7796ace54hu0gkqzkkf9pxha,100000
 `))
-	fmt.Println(list.Reference, len(list.Payees), list.Total(), err)
+	fmt.Println(list.PayoutID, len(list.Payees), list.Total(), err)
 
 	_, err = bitcoin.ParseList(bitcoin.Regtest, "week-48.csv",
 		[]byte("address,sats\nbcrt1qdc6qh88lkdaf3899gnntk7q293ufq8fl4s6utq,100\n"))

@@ -15,8 +15,8 @@ import (
 func FuzzParseList(f *testing.F) {
 	a := testAddress(f, 4)
 	f.Add([]byte("address,sats\n" + a + ",1000\n"))
-	f.Add([]byte("reference,x\naddress,btc,label\n" + a + ",0.1,\"b\"\"c\"\n"))
-	f.Add([]byte(`{"reference":"x","payouts":[{"address":"` + a + `","sats":1000,"label":"b"}]}`))
+	f.Add([]byte("id,x\naddress,btc,label\n" + a + ",0.1,\"b\"\"c\"\n"))
+	f.Add([]byte(`{"id":"x","payouts":[{"address":"` + a + `","sats":1000,"label":"b"}]}`))
 	f.Add([]byte("{\"payouts\":[[[["))
 	f.Add([]byte(a + ", 0.00100000\n"))
 	f.Add([]byte(`{"` + a + `":1.5e-05,"x":{"y":[1]}}`))
@@ -34,7 +34,7 @@ func FuzzParseList(f *testing.F) {
 			return
 		}
 		back, err := DecodePayoutList(l.Encode())
-		if err != nil || back.ID() != l.ID() {
+		if err != nil || back.Hash() != l.Hash() {
 			t.Fatalf("parsed list does not decode: %v", err)
 		}
 	})

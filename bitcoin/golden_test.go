@@ -7,5 +7,5 @@ const (
 		"MWe9yqwELGaTPKpmxXmCArjC9XNBupd59Z2TpVcz9e1"
 	goldenDescriptor = "tr(" + goldenXpub + "/<0;1>/*)#x75xqpes"
 	goldenAddress    = "bcrt1pzvvw5qjjcemgh9vn0wfqsagjttnpe8wtpmkkkpkhr540jwfsdjdsanz6r0"
-	goldenListID     = "bf51284de2b894fd5b098612492454d460cd0e0cecfd782ae6ad389f42ccc217"
+	goldenListHash   = "bf51284de2b894fd5b098612492454d460cd0e0cecfd782ae6ad389f42ccc217"
 )

@@ -15,9 +15,9 @@ import (
 // The limits of a payout list. A standard transaction of 400,000 weight units has room for at most 3,225 P2WPKH
 // outputs, the smallest common type (31 bytes). The other limits bound the memory that a decoder allocates.
 const (
-	MaxPayees    = 3225
-	MaxReference = 64      // bytes
-	MaxListFile  = 1 << 20 // bytes of a CSV or JSON file
+	MaxPayees   = 3225
+	MaxPayoutID = 64      // bytes
+	MaxListFile = 1 << 20 // bytes of a CSV or JSON file
 )
 
 // Errors for an invalid payout list.
@@ -33,37 +33,37 @@ var (
 type Payee struct {
 	Script []byte // a scriptPubKey that DustLimit accepts
 	Amount Sat    // at least the dust limit of the script
-	Label  string // a note for people, which does not affect the list's ID
+	Label  string // a note for people, which does not affect the list's hash
 }
 
 // A PayoutList holds the payees and amounts of one payout. Create it with [ParseList], [NewPayoutList] or
 // [DecodePayoutList], which guarantee that Payees are valid, distinct and sorted by script.
 type PayoutList struct {
 	Network Network
-	// Reference is a name for the list, such as "week 47". A list is paid only once, so paying the same amounts again
-	// requires a new reference.
-	Reference string
-	Payees    []Payee
+	// PayoutID is a name for the list, such as "week 47". A list is paid only once, so paying the same amounts again
+	// requires a new payout ID.
+	PayoutID string
+	Payees   []Payee
 
 	// Rest is the scriptPubKey that receives all funds that remain after Payees and fees are paid, or nil. It must not
 	// also be in Payees. If Rest is set, Payees may be empty.
 	Rest []byte
 }
 
-// PayoutID identifies a payout list.
-type PayoutID [32]byte
+// A ListHash identifies the content of a payout list.
+type ListHash [32]byte
 
-func (id PayoutID) String() string { return hex.EncodeToString(id[:]) }
+func (h ListHash) String() string { return hex.EncodeToString(h[:]) }
 
 // NewPayoutList checks and sorts payees. Errors are ErrAddress, ErrAmount,
 // ErrDust, ErrDuplicatePayee, ErrNoPayees, ErrTooManyPayees and ErrFormat.
-func NewPayoutList(network Network, reference string, payees []Payee) (PayoutList, error) {
-	return NewPayoutListWithRest(network, reference, payees, nil)
+func NewPayoutList(network Network, id string, payees []Payee) (PayoutList, error) {
+	return NewPayoutListWithRest(network, id, payees, nil)
 }
 
 // NewPayoutListWithRest is like [NewPayoutList], but the list also pays all remaining funds to the scriptPubKey rest.
-func NewPayoutListWithRest(network Network, reference string, payees []Payee, rest []byte) (PayoutList, error) {
-	l := PayoutList{Network: network, Reference: reference, Payees: slices.Clone(payees), Rest: slices.Clone(rest)}
+func NewPayoutListWithRest(network Network, id string, payees []Payee, rest []byte) (PayoutList, error) {
+	l := PayoutList{Network: network, PayoutID: id, Payees: slices.Clone(payees), Rest: slices.Clone(rest)}
 	slices.SortFunc(l.Payees, func(a, b Payee) int { return bytes.Compare(a.Script, b.Script) })
 	return l, l.check()
 }
@@ -78,7 +78,7 @@ func (l PayoutList) check() error {
 	case len(l.Payees) > MaxPayees:
 		return fmt.Errorf("%w: %d, at most %d fit into a transaction", ErrTooManyPayees, len(l.Payees), MaxPayees)
 	}
-	if err := CheckReference(l.Reference); err != nil {
+	if err := CheckPayoutID(l.PayoutID); err != nil {
 		return err
 	}
 	for i, p := range l.Payees {
@@ -98,15 +98,15 @@ func (l PayoutList) check() error {
 	return err
 }
 
-// CheckReference returns ErrFormat unless s has at most MaxReference printable ASCII characters.
-func CheckReference(s string) error {
+// CheckPayoutID returns ErrFormat unless s has at most MaxPayoutID printable ASCII characters.
+func CheckPayoutID(s string) error {
 	for _, r := range []byte(s) {
 		if r < ' ' || r > '~' {
-			return fmt.Errorf("%w: the reference may hold only printable ASCII", ErrFormat)
+			return fmt.Errorf("%w: the payout ID may hold only printable ASCII", ErrFormat)
 		}
 	}
-	if len(s) > MaxReference {
-		return fmt.Errorf("%w: the reference is longer than %d characters", ErrFormat, MaxReference)
+	if len(s) > MaxPayoutID {
+		return fmt.Errorf("%w: the payout ID is longer than %d characters", ErrFormat, MaxPayoutID)
 	}
 	return nil
 }
@@ -137,7 +137,7 @@ func (l PayoutList) Total() Sat {
 // Encode returns the canonical encoding of the list, which consists of:
 //
 //   - the version (1) and the network, 1 byte each;
-//   - the reference, with a 1-byte length;
+//   - the payout ID, with a 1-byte length;
 //   - the number of payees, in 2 bytes;
 //   - for each payee in the order of scripts, the amount in 8 bytes and the script with a 1-byte length;
 //   - the script Rest with a 1-byte length, if it is set.
@@ -157,7 +157,7 @@ func DecodePayoutList(data []byte) (PayoutList, error) {
 func (l *PayoutList) form(c *codec.Codec) {
 	c.Const(1)
 	codec.Int(c, 1, &l.Network)
-	codec.Bytes(c, 1, &l.Reference)
+	codec.Bytes(c, 1, &l.PayoutID)
 	codec.List(c, 2, &l.Payees, func(p *Payee) {
 		codec.Int(c, 8, &p.Amount)
 		codec.Bytes(c, 1, &p.Script)
@@ -168,7 +168,7 @@ func (l *PayoutList) form(c *codec.Codec) {
 	}
 }
 
-// ID returns the tagged hash of the list's canonical encoding.
-func (l PayoutList) ID() PayoutID {
-	return PayoutID(*chainhash.TaggedHash([]byte("frostfed/v1/payout list"), l.Encode()))
+// Hash returns the tagged hash of the list's canonical encoding.
+func (l PayoutList) Hash() ListHash {
+	return ListHash(*chainhash.TaggedHash([]byte("frostfed/v1/payout list"), l.Encode()))
 }

@@ -31,11 +31,11 @@ func TestParseListForms(t *testing.T) {
 		"upper case":     "address,sats\n" + a + ",1000\n" + strings.ToUpper(b) + ",150000000\n",
 		"json": `{"payouts":[{"address":"` + a + `","sats":1000},` +
 			`{"sats":150000000,"address":"` + b + `","label":"bob"}]}`,
-		"json, spaced": "\n { \"reference\" : \"\" ,\n" +
+		"json, spaced": "\n { \"id\" : \"\" ,\n" +
 			"\"payouts\" : [ {\"address\":\"" + b + "\",\"sats\":150000000} ,\n" +
 			"{\"address\":\"" + a + "\",\"sats\":1000}]}\n\n",
 	}
-	want := PayoutID{}
+	want := ListHash{}
 	for name, text := range files {
 		t.Run(name, func(t *testing.T) {
 			l, err := ParseList(Regtest, "f", []byte(text))
@@ -45,22 +45,22 @@ func TestParseListForms(t *testing.T) {
 			if l.Total() != 150_001_000 || len(l.Payees) != 2 {
 				t.Errorf("total %v of %d payees, want 150001000 sat of 2", l.Total(), len(l.Payees))
 			}
-			if want == (PayoutID{}) {
-				want = l.ID()
+			if want == (ListHash{}) {
+				want = l.Hash()
 			}
-			if l.ID() != want {
-				t.Errorf("id %v, want %v", l.ID(), want)
+			if l.Hash() != want {
+				t.Errorf("hash %v, want %v", l.Hash(), want)
 			}
 		})
 	}
 	for name, text := range map[string]string{
-		"csv":  "reference,week 47\n" + files["csv in satoshi"],
-		"rows": "reference,week 47,,\n" + files["empty cells"],
-		"json": strings.Replace(files["json"], `{"pay`, `{"reference":"week 47","pay`, 1),
+		"csv":  "id,week 47\n" + files["csv in satoshi"],
+		"rows": "id,week 47,,\n" + files["empty cells"],
+		"json": strings.Replace(files["json"], `{"pay`, `{"id":"week 47","pay`, 1),
 	} {
 		l, err := ParseList(Regtest, "f", []byte(text))
-		if err != nil || l.Reference != "week 47" || l.ID() == want {
-			t.Errorf("%s with a reference = %q, %v; want week 47 and another ID", name, l.Reference, err)
+		if err != nil || l.PayoutID != "week 47" || l.Hash() == want {
+			t.Errorf("%s with a payout ID = %q, %v; want week 47 and another hash", name, l.PayoutID, err)
 		}
 	}
 }
@@ -88,9 +88,9 @@ func TestParseListErrors(t *testing.T) {
 		{"header in another order", "sats,address\n1000," + a, 1, ErrFormat},
 		{"unknown column", "address,sats,memo\n", 1, ErrFormat},
 		{"both amounts", "address,sats,btc\n", 1, ErrFormat},
-		{"two references", "reference,x\nreference,y\n", 2, ErrFormat},
-		{"reference too long", "reference," + strings.Repeat("x", MaxReference+1) + "\n" + csv(), 1, ErrFormat},
-		{"reference not ASCII", "reference,é\n" + csv(), 1, ErrFormat},
+		{"two payout IDs", "id,x\nid,y\n", 2, ErrFormat},
+		{"payout ID too long", "id," + strings.Repeat("x", MaxPayoutID+1) + "\n" + csv(), 1, ErrFormat},
+		{"payout ID not ASCII", "id,é\n" + csv(), 1, ErrFormat},
 		{"row too short", csv(a+",1000", b), 3, ErrFormat},
 		{"row too long", csv(a + ",1000,x"), 2, ErrFormat},
 		{"open quote", csv(a+",1000", `"`+b+",1"), 3, ErrFormat},
@@ -141,7 +141,7 @@ func TestParseListErrors(t *testing.T) {
 		{"json address is a number", js(`{"address":1,"sats":1000}`), 2, ErrFormat},
 		{"json duplicate", js(`{"address":"`+a+`","sats":1000}`, `{"address":"`+a+`","sats":1000}`),
 			3, ErrDuplicatePayee},
-		{"json reference", "{\"reference\":\"\\n\"}", 1, ErrFormat},
+		{"json payout ID", "{\"id\":\"\\n\"}", 1, ErrFormat},
 	}
 	for _, r := range rows {
 		t.Run(r.name, func(t *testing.T) {
@@ -200,13 +200,13 @@ func TestDustLimits(t *testing.T) {
 
 func TestPayoutListRoundTrip(t *testing.T) {
 	l := testList(t, 20, 1000)
-	l.Reference = "week 47"
+	l.PayoutID = "week 47"
 	back, err := DecodePayoutList(l.Encode())
 	if err != nil || !reflect.DeepEqual(l, back) {
 		t.Fatalf("decoded list = %v, %v; want %v", back, err, l)
 	}
-	if got := testList(t, 20, 1000).ID().String(); got != goldenListID {
-		t.Errorf("id %s, want %s", got, goldenListID)
+	if got := testList(t, 20, 1000).Hash().String(); got != goldenListHash {
+		t.Errorf("hash %s, want %s", got, goldenListHash)
 	}
 }
 

@@ -14,15 +14,15 @@ import (
 // csvList reads the rows of a CSV file.
 type csvList struct {
 	*listParser
-	sawReference bool
-	columns      int  // 0 before the header or the first payee
-	cells        int  // cells in the header or first payee row, including empty trailing cells
-	unit         unit // zero if the file has no header
+	sawPayoutID bool
+	columns     int  // 0 before the header or the first payee
+	cells       int  // cells in the header or first payee row, including empty trailing cells
+	unit        unit // zero if the file has no header
 }
 
 func (p *listParser) parseCSV(data []byte) {
 	r := csv.NewReader(bytes.NewReader(data))
-	r.FieldsPerRecord = -1 // the reference row is shorter; rows are checked below
+	r.FieldsPerRecord = -1 // the payout ID row is shorter; rows are checked below
 	c := &csvList{listParser: p}
 	for !p.stopped {
 		row, err := r.Read()
@@ -83,11 +83,11 @@ func (c *csvList) row(line int, row []string) {
 func (c *csvList) preamble(line int, row []string) bool {
 	is := func(i int, name string) bool { return strings.EqualFold(row[i], name) }
 	switch {
-	case len(row) == 2 && is(0, "reference") && !c.sawReference:
-		c.setReference(line, row[1])
-		c.sawReference = true
+	case len(row) == 2 && is(0, "id") && !c.sawPayoutID:
+		c.setPayoutID(line, row[1])
+		c.sawPayoutID = true
 		return true
-	case len(row) == 2 && !is(0, "reference") && (strings.ContainsAny(row[1], "0123456789!") || isRest(row[1])):
+	case len(row) == 2 && !is(0, "id") && (strings.ContainsAny(row[1], "0123456789!") || isRest(row[1])):
 		c.columns = 2
 		return false
 	case (len(row) == 2 || len(row) == 3 && is(2, "label")) && is(0, "address"):

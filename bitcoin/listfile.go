@@ -12,12 +12,12 @@ import (
 // ParseList reads a payout file: JSON if the first character is { or [, else CSV. Name is used in errors only. The
 // error is a *ListError with all problems of the file, up to MaxListProblems.
 //
-// CSV has the header address,UNIT or address,UNIT,label, where UNIT is sats, btc, mbtc or bits. A row reference,TEXT
+// CSV has the header address,UNIT or address,UNIT,label, where UNIT is sats, btc, mbtc or bits. A row id,TEXT
 // may precede it. Without a header, as in Electrum's pay-to-many, every amount must have 8 decimals, and is read as
-// BTC. JSON has one of these forms, in which reference and label are optional:
+// BTC. JSON has one of these forms, in which id and label are optional:
 //
-//	{"reference": "week 47", "payouts": [{"address": "bc1...", "sats": 1000, "label": "alice"}]}
-//	{"reference": "week 47", "bc1...": 0.25}    Bitcoin Core's sendmany, in BTC
+//	{"id": "week 47", "payouts": [{"address": "bc1...", "sats": 1000, "label": "alice"}]}
+//	{"id": "week 47", "bc1...": 0.25}    Bitcoin Core's sendmany, in BTC
 //	[["bc1...", 0.25]]                          Electrum's paytomany command, in BTC
 //
 // An amount in BTC needs a decimal point there, because other programs write satoshi in the same form. Unknown columns
@@ -28,7 +28,7 @@ func ParseList(network Network, name string, data []byte) (PayoutList, error) {
 	p := &listParser{network: network, lines: map[string]int{}}
 	p.parse(data)
 	if len(p.problems) == 0 {
-		list, err := NewPayoutListWithRest(network, p.reference, p.payees, p.rest)
+		list, err := NewPayoutListWithRest(network, p.id, p.payees, p.rest)
 		if err == nil {
 			return list, nil
 		}
@@ -39,16 +39,16 @@ func ParseList(network Network, name string, data []byte) (PayoutList, error) {
 
 // listParser collects the rows and the problems of a file in any format.
 type listParser struct {
-	network   Network
-	reference string
-	payees    []Payee
-	rest      []byte
-	rows      int            // read so far, valid or not
-	lines     map[string]int // maps each script to the line on which it first appears
-	total     Sat
-	problems  []ListProblem
-	stopped   bool // the rest of the file is not read
-	unitless  bool // an amount whose unit is unclear was reported
+	network  Network
+	id       string
+	payees   []Payee
+	rest     []byte
+	rows     int            // read so far, valid or not
+	lines    map[string]int // maps each script to the line on which it first appears
+	total    Sat
+	problems []ListProblem
+	stopped  bool // the rest of the file is not read
+	unitless bool // an amount whose unit is unclear was reported
 }
 
 // fail records a problem if err is not nil.
@@ -92,11 +92,11 @@ func (p *listParser) parse(data []byte) {
 	}
 }
 
-func (p *listParser) setReference(line int, text string) {
-	if err := CheckReference(text); err != nil {
+func (p *listParser) setPayoutID(line int, text string) {
+	if err := CheckPayoutID(text); err != nil {
 		p.fail(line, hint.Add(fmt.Errorf("%w: %s", err, quote(text)), `use a short name such as "week 47"`))
 	}
-	p.reference = text
+	p.id = text
 }
 
 // restAmount is the value that listParser.amount returns for the word "rest", and that listParser.add recognizes.

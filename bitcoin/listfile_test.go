@@ -26,7 +26,7 @@ func problemsOf(t *testing.T, file []byte) []ListProblem {
 }
 
 func TestListsOfOtherWalletsAreTheSameList(t *testing.T) {
-	for reference, files := range map[string][]string{
+	for id, files := range map[string][]string{
 		"": {
 			"<a>, 0.00001500\n<b>, 2.00000000\n",
 			"<a>,0.00001500\r\n\r\n<b>,2.00000000",
@@ -38,17 +38,17 @@ func TestListsOfOtherWalletsAreTheSameList(t *testing.T) {
 			`[["<a>", 0.000015], ["<b>", "2.0"]]`,
 		},
 		"week 47": {
-			"reference,week 47\n<a>, 0.00001500\n<b>, 2.00000000\n",
-			`{"<a>": 0.000015, "reference": "week 47", "<b>": 2.0}`,
+			"id,week 47\n<a>, 0.00001500\n<b>, 2.00000000\n",
+			`{"<a>": 0.000015, "id": "week 47", "<b>": 2.0}`,
 		},
 	} {
-		want, err := NewPayoutList(Regtest, reference,
+		want, err := NewPayoutList(Regtest, id,
 			[]Payee{{Script: testScript(0), Amount: 1500}, {Script: testScript(4), Amount: 200_000_000}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, file := range files {
-			if got, err := ParseList(Regtest, "f", withPayees(t, file)); err != nil || got.ID() != want.ID() {
+			if got, err := ParseList(Regtest, "f", withPayees(t, file)); err != nil || got.Hash() != want.Hash() {
 				t.Errorf("ParseList(%q) = %+v, %v; want %+v", file, got, err, want)
 			}
 		}

@@ -47,9 +47,9 @@ func (j *jsonList) document() {
 		case known[key]:
 			j.scalar()
 			j.bad("repeated key %s", quote(key))
-		case key == "reference":
+		case key == "id":
 			known[key] = true
-			j.setReference(line, j.text(key))
+			j.setPayoutID(line, j.text(key))
 		case key == "payouts" && !sendmany:
 			known[key] = true
 			j.expect('[')

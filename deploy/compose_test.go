@@ -118,7 +118,7 @@ func TestComposeRuns(t *testing.T) {
 	awaitHealth()
 	in("miner", "", "bitcoin-cli", "-chain=regtest", "-rpcconnect=bitcoin", "-datadir=/bitcoin",
 		"generatetoaddress", "101", in("alice", "", "frostfed", "wallet", "address"))
-	const list = "reference,first\naddress,sats\nbcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080,250000\n"
+	const list = "id,first\naddress,sats\nbcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080,250000\n"
 	for _, member := range []string{"bob", "carol", "dave"} {
 		in(member, list, "frostfed", "payout", "add", "-")
 	}

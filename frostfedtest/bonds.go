@@ -58,7 +58,7 @@ func (c *Cluster) confirmTransition() {
 	if !c.hasBonds() {
 		return
 	}
-	isTransition := func(row frostfed.Movement) bool { return row.Kind == bonds.KindTransition }
+	isTransition := func(row frostfed.LedgerEntry) bool { return row.Kind == bonds.KindTransition }
 	for seen := len(c.History(c.oldest())); !slices.ContainsFunc(c.History(c.oldest())[seen:], isTransition); {
 		c.AwaitBroadcast()
 		c.Mine(1)

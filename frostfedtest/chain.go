@@ -218,7 +218,7 @@ func (c *Cluster) Pay(order frostfed.Order) frostfed.Payout {
 		return err
 	})
 	for {
-		payout, err := c.oldest().Wallet().Payout(c.t.Context(), order.Reference)
+		payout, err := c.oldest().Wallet().Payout(c.t.Context(), order.PayoutID)
 		c.check("read the payout", err)
 		if payout.State != frostfed.PayoutQueued && payout.State != frostfed.PayoutPaying {
 			return payout
@@ -229,7 +229,7 @@ func (c *Cluster) Pay(order frostfed.Order) frostfed.Payout {
 }
 
 // History returns the whole ledger of a member.
-func (c *Cluster) History(m *frostfed.Member) (rows []frostfed.Movement) {
+func (c *Cluster) History(m *frostfed.Member) (rows []frostfed.LedgerEntry) {
 	c.t.Helper()
 	for {
 		page, err := m.Wallet().History(c.t.Context(), uint64(len(rows)))

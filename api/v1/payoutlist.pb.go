@@ -72,7 +72,7 @@ type ParsePayoutListResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The parsed order, with its payees and rest_address.
 	Order *Order `protobuf:"bytes,1,opt,name=order,proto3" json:"order,omitempty"`
-	// The reference in the list, or empty if the list has none.
+	// The payout ID in the list, or empty if the list has none.
 	PayoutId string `protobuf:"bytes,2,opt,name=payout_id,json=payoutId,proto3" json:"payout_id,omitempty"`
 	// Up to 50 problems, in the order of the lines.
 	Problems      []*ParsePayoutListResponse_Problem `protobuf:"bytes,3,rep,name=problems,proto3" json:"problems,omitempty"`

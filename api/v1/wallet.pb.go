@@ -196,7 +196,7 @@ type WalletStatus struct {
 	// The fee rate of new payments. It is 0 until t members have sent their fee reports.
 	FeeRateSatPerKvb int64 `protobuf:"varint,3,opt,name=fee_rate_sat_per_kvb,json=feeRateSatPerKvb,proto3" json:"fee_rate_sat_per_kvb,omitempty"`
 	// The highest fee rate that t members allow.
-	MaxFeeRateSatPerKvb int64 `protobuf:"varint,4,opt,name=max_fee_rate_sat_per_kvb,json=maxFeeRateSatPerKvb,proto3" json:"max_fee_rate_sat_per_kvb,omitempty"`
+	FeeMaxSatPerKvb int64 `protobuf:"varint,4,opt,name=fee_max_sat_per_kvb,json=feeMaxSatPerKvb,proto3" json:"fee_max_sat_per_kvb,omitempty"`
 	// Whether enough members relay transactions of version 3 for the wallet to use them.
 	UsesTruc bool `protobuf:"varint,5,opt,name=uses_truc,json=usesTruc,proto3" json:"uses_truc,omitempty"`
 	// This member's Bitcoin node.
@@ -275,9 +275,9 @@ func (x *WalletStatus) GetFeeRateSatPerKvb() int64 {
 	return 0
 }
 
-func (x *WalletStatus) GetMaxFeeRateSatPerKvb() int64 {
+func (x *WalletStatus) GetFeeMaxSatPerKvb() int64 {
 	if x != nil {
-		return x.MaxFeeRateSatPerKvb
+		return x.FeeMaxSatPerKvb
 	}
 	return 0
 }
@@ -1667,14 +1667,14 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\baccounts\x18\a \x03(\v2\x1c.frostfed.v1.Balance.AccountR\baccounts\x1a@\n" +
 	"\aAccount\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1b\n" +
-	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\"\xd0\n" +
+	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\"\xc7\n" +
 	"\n" +
 	"\fWalletStatus\x12\x16\n" +
 	"\x06height\x18\x01 \x01(\x05R\x06height\x12\x1d\n" +
 	"\n" +
 	"block_hash\x18\x02 \x01(\tR\tblockHash\x12.\n" +
-	"\x14fee_rate_sat_per_kvb\x18\x03 \x01(\x03R\x10feeRateSatPerKvb\x125\n" +
-	"\x18max_fee_rate_sat_per_kvb\x18\x04 \x01(\x03R\x13maxFeeRateSatPerKvb\x12\x1b\n" +
+	"\x14fee_rate_sat_per_kvb\x18\x03 \x01(\x03R\x10feeRateSatPerKvb\x12,\n" +
+	"\x13fee_max_sat_per_kvb\x18\x04 \x01(\x03R\x0ffeeMaxSatPerKvb\x12\x1b\n" +
 	"\tuses_truc\x18\x05 \x01(\bR\busesTruc\x122\n" +
 	"\x04node\x18\x06 \x01(\v2\x1e.frostfed.v1.WalletStatus.NodeR\x04node\x122\n" +
 	"\x04hold\x18\a \x01(\x0e2\x1e.frostfed.v1.WalletStatus.HoldR\x04hold\x12)\n" +

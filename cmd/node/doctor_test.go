@@ -70,7 +70,7 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 	t.Log("a payout that waits is reported with its reason")
 	payees := []frostfed.Payee{{Address: "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", Amount: 50_000}}
 	c.Each(func(ctx context.Context, m *frostfed.Member) error {
-		_, err := m.Wallet().Pay(ctx, frostfed.Order{Reference: "unfunded", Payees: payees})
+		_, err := m.Wallet().Pay(ctx, frostfed.Order{PayoutID: "unfunded", Payees: payees})
 		return err
 	})
 	await(cli.ExitOK, "15s", `^warning +wait funds: for payout "unfunded", until`,

@@ -12,10 +12,10 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 )
 
-func TestACopyOfAPayoutUnderAnotherReferenceGetsAWarning(t *testing.T) {
-	propose := func(name, reference string, sat int64) *pb.Proposal {
+func TestACopyOfAPayoutUnderAnotherPayoutIDGetsAWarning(t *testing.T) {
+	propose := func(name, payoutID string, sat int64) *pb.Proposal {
 		order := &pb.Order{Payees: []*pb.Payee{{AmountSat: sat}}}
-		payout := &pb.Proposal_CreatePayout{PayoutId: reference, Order: order}
+		payout := &pb.Proposal_CreatePayout{PayoutId: payoutID, Order: order}
 		return &pb.Proposal{Name: name, Change: &pb.Proposal_CreatePayout_{CreatePayout: payout}}
 	}
 	p := propose("proposals/9", "week 10", 5000)
@@ -29,7 +29,7 @@ func TestACopyOfAPayoutUnderAnotherReferenceGetsAWarning(t *testing.T) {
 	}
 }
 
-func TestARefusalIsUncertainWhileAnyProposalHasTheReference(t *testing.T) {
+func TestARefusalIsUncertainWhileAnyProposalHasThePayoutID(t *testing.T) {
 	check := &pb.CheckPayoutResponse{
 		Refusal: "above the limit", Conflicts: []*pb.OrderConflict{{Other: "proposals/7"}},
 	}

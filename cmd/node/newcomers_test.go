@@ -142,13 +142,13 @@ func TestFiveOperatorsFoundByCodeAndPayBesideBitcoind(t *testing.T) {
 		t.Fatalf("cannot change the limit: %v", err)
 	}
 	erin.awaitOutput("run", `"applied":\["policy.payee_limit"\]`)
-	refused := erin.command(list, "payout", "add", "-", "--reference", "first")
+	refused := erin.command(list, "payout", "add", "-", "--id", "first")
 	if out, _ := refused.CombinedOutput(); refused.ProcessState.ExitCode() != cli.ExitRefused {
 		t.Errorf("payout above the limit: exit code %d, want %d\n%s", refused.ProcessState.ExitCode(),
 			cli.ExitRefused, out)
 	}
 	for _, o := range all[:4] {
-		o.do(list, "payout", "add", "-", "--reference", "first")
+		o.do(list, "payout", "add", "-", "--id", "first")
 	}
 	kit.Eventually(t, "the payout is in the mempool", func(ctx context.Context) error {
 		var txids []string

@@ -44,17 +44,18 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 
 	// The command returns at once, and says what is missing.
 	good := alice.list(25_000_000, 10_000)
-	alice.run("payout add "+good, cli.ExitUsage, "has no reference")
-	alice.run(`payout add --dry-run -r "week 47" `+good, cli.ExitOK, "0.25010000 BTC to 2 addresses", "^estimated fee")
-	add := `payout add -r "week 47" ` + good
+	alice.run("payout add "+good, cli.ExitUsage, "has no payout ID")
+	alice.run(`payout add --dry-run --id "week 47" `+good, cli.ExitOK,
+		"0.25010000 BTC to 2 addresses", "^estimated fee")
+	add := `payout add --id "week 47" ` + good
 	number := alice.proposalOf(alice.run(add, cli.ExitOK, "^state +open", "^yes +member1$", "proposal approve"))
 	alice.run(add, cli.ExitOK, "^proposal +"+number+":")
 	bob.until("status --timeout 1m", "Waiting for your vote").want(t, cli.ExitOK, `pay "week 47": 0.25010000 BTC`)
 	bob.run("payout list", cli.ExitOK, `week 47 +proposal \d+, 1 yes +2 +0.25010000`)
 
-	// A list with a typing error shows the row that differs, and cannot be approved by its reference.
+	// A list with a typing error shows the row that differs, and cannot be approved by its payout ID.
 	dave.until("proposal list", "to vote")
-	typo := dave.run(`payout add -r "week 47" `+dave.list(52_000_000, 10_000), cli.ExitOK,
+	typo := dave.run(`payout add --id "week 47" `+dave.list(52_000_000, 10_000), cli.ExitOK,
 		firstPayee+" +0.52000000 +0.25000000")
 	bob.until("proposal list", "DIFFERS from proposal "+number)
 	shown := bob.run("proposal show "+number, cli.ExitOK, firstPayee+" +0.25000000 +0.52000000", secondPayee)
@@ -78,9 +79,9 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	c.Mine(1)
 	dave.run(`payout show "week 47" --wait=confirmed`, cli.ExitOK, "^state +confirmed", txid)
 
-	// The same list pays nothing more, and another list cannot have the reference.
+	// The same list pays nothing more, and another list cannot have the payout ID.
 	dave.run(add+" --wait=confirmed", cli.ExitOK, txid)
-	taken := dave.run(`payout add -r "week 47" `+dave.list(52_000_000, 10_000), cli.ExitError, "reference is taken")
+	taken := dave.run(`payout add --id "week 47" `+dave.list(52_000_000, 10_000), cli.ExitError, "payout ID is taken")
 	dave.run(dave.hintOf(taken), cli.ExitOK, "week 47 +confirmed")
 
 	// The ledger shows neither the change as income, nor a label as a formula.
@@ -96,7 +97,7 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 		"payout add --dry-run "+good, "proposal list --all", "proposal show "+number)
 
 	// Operators who add a list at the same moment do not split their votes. The list lacks funds, and is cancelled.
-	large := "payout add -r large " + alice.list(500_000_000, 10_000)
+	large := "payout add --id large " + alice.list(500_000_000, 10_000)
 	together(all[:3], large, "the treasury lacks")
 	alice.until("payout show large", "^waits +funds")
 	alice.timesOut("payout show large --wait", "stopped waiting")
@@ -137,7 +138,7 @@ func TestARefusedTransactionFailsTheWaitAndABumpEndsWithTheNewTxid(t *testing.T)
 	all := terminalsOf(t, c)
 	alice, bob := all[0], all[1]
 
-	add := `payout add -r "week 47" ` + alice.list(100_000, 10_000)
+	add := `payout add --id "week 47" ` + alice.list(100_000, 10_000)
 	bob.run(add, cli.ExitOK)
 	failed := alice.run(add+" --wait", cli.ExitUnknown, `refuses the transaction \w+: .*mempool min fee not met`)
 	old := alice.capture(failed.stderr, `refuses the transaction (\w+)`)
@@ -179,36 +180,36 @@ func TestAFailedPayoutIsNeverPaidUnlessTheExitCodeSaysUnknown(t *testing.T) {
 	list := carol.list(100_000, 10_000)
 
 	// A refusal leaves nothing behind that the other members could approve.
-	limited.run("payout add --dry-run -r a "+list, cli.ExitRefused)
-	limited.run(limited.hintOf(limited.run("payout add -r a "+list, cli.ExitRefused)), cli.ExitOK, "0.00050000 BTC")
+	limited.run("payout add --dry-run --id a "+list, cli.ExitRefused)
+	limited.run(limited.hintOf(limited.run("payout add --id a "+list, cli.ExitRefused)), cli.ExitOK, "0.00050000 BTC")
 	limited.run("proposal list --all", cli.ExitOK, "No proposal")
-	validating.run("payout add -r a "+list, cli.ExitRefused, "no such order")
+	validating.run("payout add --id a "+list, cli.ExitRefused, "no such order")
 	validating.run("proposal list", cli.ExitOK, "No proposal")
 
 	// The same refusal is no promise while another member proposes the list.
 	carol.until("proposal list --all", "withdrawn|refused")
 	validating.run("admin pause --reason audit", cli.ExitOK) // so that it does not vote, and the proposal stays open
-	number := carol.proposalOf(carol.run("payout add -r a "+list, cli.ExitOK))
+	number := carol.proposalOf(carol.run("payout add --id a "+list, cli.ExitOK))
 	limited.until("proposal show "+number, "^no +member1")
-	limited.run(limited.hintOf(limited.run("payout add -r a "+list, cli.ExitUnknown)), cli.ExitOK, "^state +open")
+	limited.run(limited.hintOf(limited.run("payout add --id a "+list, cli.ExitUnknown)), cli.ExitOK, "^state +open")
 	objection := limited.run("proposal approve --yes "+number, cli.ExitRefused)
 	limited.run(limited.hintOf(objection)+" --yes", cli.ExitOK, "^yes +.*member1")
 
 	// A pause delays the vote, and the command says so instead of hanging.
 	dave.run("admin pause --reason holiday", cli.ExitOK)
 	dave.run("status --timeout 1m", cli.ExitOK, `^paused +member4: "holiday"`, "^health +ok.*spending is held")
-	dave.run("payout add -r a "+list, cli.ExitOK, "^own vote waits +spending held")
+	dave.run("payout add --id a "+list, cli.ExitOK, "^own vote waits +spending held")
 	dave.run("admin resume", cli.ExitOK)
 	dave.run("payout show a --wait", cli.ExitOK, "has accepted it")
 
 	// Without a quorum the outcome is unknown, and repeating the command is safe.
 	c.Stop("member1")
 	c.Stop("member2")
-	add := "payout add -r b " + list
+	add := "payout add --id b " + list
 	carol.timesOut(add, "safe to repeat the same command")
 	limited.run(add, cli.ExitNotReady, "no daemon runs")
 	limited.run("admin pause", cli.ExitNotReady, "no daemon runs")
 	c.Start("member2")
 	carol.run(add+" --timeout 1m", cli.ExitOK, "^yes +member3$")
-	carol.until("payout list", `\AREFERENCE.*\nb +proposal .*\na +paying.*\n\z`)
+	carol.until("payout list", `\AID.*\nb +proposal .*\na +paying.*\n\z`)
 }

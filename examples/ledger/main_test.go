@@ -37,7 +37,7 @@ func TestBooksCountEachEntryOnceAcrossRestarts(t *testing.T) {
 	catchUp()
 
 	payee := frostfed.Payee{Address: "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", Amount: 250_000}
-	c.Pay(frostfed.Order{Reference: "while the program is down", Payees: []frostfed.Payee{payee}})
+	c.Pay(frostfed.Order{PayoutID: "while the program is down", Payees: []frostfed.Payee{payee}})
 	c.Restart("member1")
 	c.Sync()
 	catchUp()

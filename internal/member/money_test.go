@@ -135,9 +135,9 @@ func (b *bank) fund(amount bitcoin.Sat) (utxo wire.OutPoint) {
 	return utxo
 }
 
-func (b *bank) list(reference string, amount bitcoin.Sat) bitcoin.PayoutList {
+func (b *bank) list(id string, amount bitcoin.Sat) bitcoin.PayoutList {
 	payees := []bitcoin.Payee{{Script: market.Script("payee"), Amount: amount}}
-	list, err := bitcoin.NewPayoutList(bitcoin.Regtest, reference, payees)
+	list, err := bitcoin.NewPayoutList(bitcoin.Regtest, id, payees)
 	b.must(err)
 	return list
 }
@@ -176,13 +176,13 @@ func (b *bank) refusal(moduleName string, proposal []byte) error {
 	return err
 }
 
-func (b *bank) wantPayout(reference string, state treasury.State, payeeHas bitcoin.Sat) Payout {
+func (b *bank) wantPayout(id string, state treasury.State, payeeHas bitcoin.Sat) Payout {
 	b.t.Helper()
-	p, err := b.nodes[1].Payouts().Payout(b.context(), reference)
+	p, err := b.nodes[1].Payouts().Payout(b.context(), id)
 	defer b.lock()()
 	if got := b.market.Balance(market.Script("payee")); err != nil || p.State != state || got != payeeHas {
 		b.t.Fatalf("payout %q = %+v, %v, and the payee has %v; want it %v, and %v",
-			reference, p, err, got, state, payeeHas)
+			id, p, err, got, state, payeeHas)
 	}
 	return p
 }
@@ -228,8 +228,8 @@ func TestMoneyNeedsItsModules(t *testing.T) {
 		_, balanceErr := n.Wallet().Balance(ctx)
 		_, bondsErr := n.Bonds().Status(ctx)
 		_, poolErr := n.Pool().Address(ctx)
-		pauseErr, dropErr := n.Policy().Pause(ctx, ""), n.Payouts().Drop(ctx, "a")
-		got := []error{addressErr, balanceErr, pauseErr, dropErr, bondsErr, poolErr}
+		pauseErr, cancelErr := n.Policy().Pause(ctx, ""), n.Payouts().Cancel(ctx, "a")
+		got := []error{addressErr, balanceErr, pauseErr, cancelErr, bondsErr, poolErr}
 		want := []error{ErrNoBitcoin, ErrNoBitcoin, ErrNoBitcoin, ErrNoBitcoin, ErrNoBonds, ErrNoPool}
 		if !slices.EqualFunc(got, want, errors.Is) {
 			t.Errorf("errors = %v, want %v", got, want)
@@ -329,18 +329,18 @@ func TestPauseSurvivesARestartAndHoldsBackAPayout(t *testing.T) {
 	})
 }
 
-func TestDroppedPayoutIsNeverPaid(t *testing.T) {
+func TestCancelledPayoutIsNeverPaid(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		b.payByAll(b.list("rent", 100_000))
 		b.wantWait(b.nodes[0], treasury.WaitFunds)
-		b.each(b.founders[:3], func(ctx context.Context, n *testNode) error { return n.Payouts().Drop(ctx, "rent") })
-		b.must(b.nodes[3].Payouts().Drop(b.context(), "rent")) // after the decision
+		b.each(b.founders[:3], func(ctx context.Context, n *testNode) error { return n.Payouts().Cancel(ctx, "rent") })
+		b.must(b.nodes[3].Payouts().Cancel(b.context(), "rent")) // after the decision
 		b.fund(1_000_000)
 		b.mine(1)
 		b.wantPayout("rent", treasury.Cancelled, 0)
 		_, err := b.nodes[0].Payouts().Pay(b.context(), b.list("rent", 100_000), nil)
-		if !errors.Is(err, treasury.ErrReferenceUsed) {
-			t.Errorf("Pay after Drop = %v, want ErrReferenceUsed", err)
+		if !errors.Is(err, treasury.ErrPayoutIDUsed) {
+			t.Errorf("Pay after Cancel = %v, want ErrPayoutIDUsed", err)
 		}
 	})
 }

@@ -185,7 +185,7 @@ func moneyNotice(event module.Event, name func(module.MemberID) string) Notice {
 	case treasury.Reserved:
 		return detail(pb.Event_TYPE_ADDRESS_RESERVED, e.Address, "%s is reserved", e.Address.Text)
 	case treasury.PayoutChanged:
-		return detail(pb.Event_TYPE_PAYOUT_CHANGED, e.Payout, "the payout %q is %v", e.Payout.Reference, e.Payout.State)
+		return detail(pb.Event_TYPE_PAYOUT_CHANGED, e.Payout, "the payout %q is %v", e.Payout.ID, e.Payout.State)
 	case bonds.TransitionBuilt:
 		return detail(pb.Event_TYPE_BONDS_CHANGED, e.Payment, "the bond transition %v was built", e.TxID)
 	case bonds.TransitionConfirmed:

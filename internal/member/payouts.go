@@ -21,7 +21,7 @@ type Payouts struct{ d *Member }
 // Payouts returns the payouts. In a federation without bitcoin, their methods return ErrNoBitcoin.
 func (d *Member) Payouts() Payouts { return Payouts{d} }
 
-// ErrUnknownPayout means that the members have accepted no payout with a reference.
+// ErrUnknownPayout means that the members have accepted no payout with the given ID.
 var ErrUnknownPayout = treasury.ErrUnknown
 
 // A Payout is the status of a list that the members have accepted, with what it waits for.
@@ -63,19 +63,19 @@ func (ps Payouts) PayProposal(ctx context.Context, proposal []byte, deadline int
 	if err := ps.d.spend(ctx, proposal, deadline); err != nil {
 		return Payout{}, err
 	}
-	payout, err := ps.Payout(ps.d.ctx, decoded.Reference) // the payout is accepted, even if ctx has ended since
+	payout, err := ps.Payout(ps.d.ctx, decoded.PayoutID) // the payout is accepted, even if ctx has ended since
 	if err != nil {
 		return Payout{}, unknownOutcome(0, err)
 	}
 	return payout, nil
 }
 
-// Payout returns the status of the payout with a reference, or ErrUnknownPayout.
-func (ps Payouts) Payout(ctx context.Context, reference string) (Payout, error) {
+// Payout returns the status of the payout with the given ID, or ErrUnknownPayout.
+func (ps Payouts) Payout(ctx context.Context, id string) (Payout, error) {
 	return queryMoney(ctx, ps.d, func(t turn) (Payout, error) {
-		p, ok := t.Bitcoin.Treasury.Payout(reference)
+		p, ok := t.Bitcoin.Treasury.Payout(id)
 		if !ok {
-			return Payout{}, fmt.Errorf("%w: %q", ErrUnknownPayout, reference)
+			return Payout{}, fmt.Errorf("%w: %q", ErrUnknownPayout, id)
 		}
 		return t.payout(p), nil
 	})
@@ -83,13 +83,13 @@ func (ps Payouts) Payout(ctx context.Context, reference string) (Payout, error) 
 
 // NextPayout returns the status of a payout as soon as it differs from last. If last is the zero value, that is as soon
 // as the members have accepted the payout.
-func (ps Payouts) NextPayout(ctx context.Context, reference string, last Payout) (Payout, error) {
+func (ps Payouts) NextPayout(ctx context.Context, id string, last Payout) (Payout, error) {
 	var next Payout
 	err := ps.d.await(ctx, func(t turn) (bool, error) {
 		if err := t.checkMoney(); err != nil {
 			return false, err
 		}
-		p, ok := t.Bitcoin.Treasury.Payout(reference)
+		p, ok := t.Bitcoin.Treasury.Payout(id)
 		if !ok {
 			return false, nil
 		}
@@ -125,7 +125,7 @@ type Forecast struct {
 	// Hold reports why this member would not vote at once, or is zero.
 	Hold module.Wait
 
-	// Earlier is the payout that holds the proposal's reference, or nil. IsDuplicate is true if it has the same
+	// Earlier is the payout that holds the proposal's payout ID, or nil. IsDuplicate is true if it has the same
 	// content.
 	Earlier     *Payout
 	IsDuplicate bool
@@ -141,7 +141,7 @@ func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, erro
 	return queryMoney(ctx, ps.d, func(t turn) (f Forecast, _ error) {
 		b, local := t.Bitcoin, t.local(treasury.Name)
 		f.Spend, _ = b.Treasury.Spend(proposal) // it fails only if the module refuses the proposal
-		if p, ok := b.Treasury.Payout(decoded.Reference); ok {
+		if p, ok := b.Treasury.Payout(decoded.PayoutID); ok {
 			f.Earlier = new(t.payout(p))
 		}
 		err := b.Treasury.Check(local, module.Motion{Kind: module.Proposal, Body: proposal, Author: t.self})
@@ -164,8 +164,8 @@ func (t turn) payout(p treasury.Payout) Payout {
 		return payout
 	}
 	b := t.Bitcoin
-	payout.Waits = protocols.Map(b.TreasuryReactor.PayoutWaits(t.local(treasury.Name), p.Reference), t.nameWait)
-	if list, ok := b.Treasury.List(p.Reference); ok {
+	payout.Waits = protocols.Map(b.TreasuryReactor.PayoutWaits(t.local(treasury.Name), p.ID), t.nameWait)
+	if list, ok := b.Treasury.List(p.ID); ok {
 		payout.List = &list
 	}
 	for i, part := range p.Parts {
@@ -177,10 +177,10 @@ func (t turn) payout(p treasury.Payout) Payout {
 	return payout
 }
 
-// Drop votes to cancel a payout, and waits for the decision. Rows that are already in a transaction may still be paid,
-// so only the payout's final state shows whether the cancellation worked.
-func (ps Payouts) Drop(ctx context.Context, reference string) error {
-	proposal, err := treasury.DropProposal(reference)
+// Cancel votes to cancel a payout, and waits for the decision. Rows that are already in a transaction may still be
+// paid, so only the payout's final state shows whether the cancellation worked.
+func (ps Payouts) Cancel(ctx context.Context, id string) error {
+	proposal, err := treasury.CancelProposal(id)
 	if err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ func (ps Payouts) Drop(ctx context.Context, reference string) error {
 		if err := t.checkMoney(); err != nil {
 			return nil, err
 		}
-		if p, _ := t.Bitcoin.Treasury.Payout(reference); p.Dropped {
+		if p, _ := t.Bitcoin.Treasury.Payout(id); p.CancelApproved {
 			return nil, nil
 		}
 		return proposal, nil

@@ -24,11 +24,12 @@ type Wallet struct{ d *Member }
 func (d *Member) Wallet() Wallet { return Wallet{d} }
 
 // NewAddress reserves a receiving address, and returns it once the reservation is committed. It first waits until
-// this member is ready. Each token reserves one address for this member, for ever; an empty token stands for a random
-// token. The errors are those of [treasury.ReserveStatement], treasury.ErrQuota and treasury.ErrTokenUsed.
-func (w Wallet) NewAddress(ctx context.Context, token, label string) (treasury.Address, error) {
-	token = cmp.Or(token, rand.Text())
-	statement, err := treasury.ReserveStatement(token, label)
+// this member is ready. Each request ID reserves one address for this member, for ever; an empty request ID stands for
+// a random request ID. The errors are those of [treasury.ReserveStatement], treasury.ErrQuota and
+// treasury.ErrRequestIDUsed.
+func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasury.Address, error) {
+	requestID = cmp.Or(requestID, rand.Text())
+	statement, err := treasury.ReserveStatement(requestID, label)
 	if err != nil {
 		return treasury.Address{}, err
 	}
@@ -38,11 +39,11 @@ func (w Wallet) NewAddress(ctx context.Context, token, label string) (treasury.A
 	var address treasury.Address
 	a := &act{start: func(t turn) (replica.Ticket, error) { return t.Replica.Submit(t.now, treasury.Name, statement) }}
 	err = w.d.perform(ctx, a, func(t turn) (isReserved bool, err error) {
-		if address, isReserved = t.Bitcoin.Treasury.Reservation(w.d.self, token); !isReserved {
+		if address, isReserved = t.Bitcoin.Treasury.Reservation(w.d.self, requestID); !isReserved {
 			return a.step(t)
 		}
 		if address.Label != label {
-			return true, treasury.ErrTokenUsed
+			return true, treasury.ErrRequestIDUsed
 		}
 		return true, nil
 	})

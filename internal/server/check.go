@@ -57,7 +57,7 @@ func (s *service) CheckPayout(ctx context.Context, request *pb.CheckPayoutReques
 	} else if f.Earlier != nil {
 		out.Conflicts = append(out.Conflicts, r.conflictWithPayout(own, *f.Earlier))
 	}
-	rivals := open[own.Reference]
+	rivals := open[own.PayoutID]
 	if i := slices.IndexFunc(rivals, func(o openOrder) bool { return bytes.Equal(o.proposal.Body, body) }); i >= 0 {
 		out.Proposal = proposalName(rivals[i].proposal.ID)
 	}
@@ -81,7 +81,7 @@ func (s *service) openOrders(ctx context.Context) (map[string][]openOrder, error
 		}
 		r, err := treasury.ParseProposal(p.Body)
 		if err == nil && r.Action == treasury.PayList {
-			orders[r.Reference] = append(orders[r.Reference], openOrder{p, r})
+			orders[r.PayoutID] = append(orders[r.PayoutID], openOrder{p, r})
 		}
 	}
 	return orders, err
@@ -103,13 +103,13 @@ func (r roster) appendConflicts(
 
 func (r roster) conflictWithPayout(own treasury.Proposal, p member.Payout) *pb.OrderConflict {
 	c := &pb.OrderConflict{Description: fmt.Sprintf("the payout with this ID is %v", p.State)}
-	if p.List != nil && !p.Dropped {
+	if p.List != nil && !p.CancelApproved {
 		c = r.compareOrders(own, treasury.Proposal{
 			List:    *p.List,
 			Context: own.Context, // the state does not keep the context
 		})
 	}
-	c.Other, c.OtherAuthor = payoutCollection+p.Reference, r.ref(p.Author)
+	c.Other, c.OtherAuthor = payoutCollection+p.ID, r.ref(p.Author)
 	return c
 }
 

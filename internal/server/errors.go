@@ -75,7 +75,7 @@ var classes = []class{
 		member.ErrNoBitcoin, member.ErrNoBonds, member.ErrNoPool,
 	}},
 	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_PAYOUT_ID_USED, "get the payout before you use a new ID", []error{
-		treasury.ErrReferenceUsed, treasury.ErrDuplicate,
+		treasury.ErrPayoutIDUsed, treasury.ErrDuplicate,
 	}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_POLICY, "see GetLimits and this member's validator", []error{
 		approval.ErrPayeeLimit, approval.ErrSpendLimit, approval.ErrDailyLimit, approval.ErrFeeLimit,
@@ -88,7 +88,8 @@ var classes = []class{
 		bonds.ErrDeposit, bonds.ErrDepositKey,
 	}},
 	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_REQUEST_ID_REUSED, "use a new request_id for new content", []error{
-		archive.ErrReused, signer.ErrIdempotency, replica.ErrKeyInUse, replica.ErrAlreadyOpen, treasury.ErrTokenUsed,
+		archive.ErrReused, signer.ErrIdempotency, replica.ErrKeyInUse, replica.ErrAlreadyOpen,
+		treasury.ErrRequestIDUsed,
 	}},
 	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_NAME_TAKEN, "use what exists, or choose another name", []error{
 		keys.ErrExists, membership.ErrNameTaken, membership.ErrKeyTaken,

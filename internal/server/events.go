@@ -84,7 +84,7 @@ func resourceName(subject any) string {
 	case treasury.Address:
 		return addressName(s.Index)
 	case treasury.Payout:
-		return payoutCollection + s.Reference
+		return payoutCollection + s.ID
 	case hub.Assigned:
 		return minerCollection + s.Name
 	case wire.OutPoint:

@@ -21,7 +21,7 @@ func (r roster) encodeMoneyChange(p *pb.Proposal) (moduleName string, body []byt
 	case *pb.Proposal_CancelPayout_:
 		id, err := payoutID(change.CancelPayout.GetPayout())
 		if err == nil {
-			body, err = treasury.DropProposal(id)
+			body, err = treasury.CancelProposal(id)
 		}
 		return treasury.Name, body, err
 	case *pb.Proposal_RaiseAddressQuota:
@@ -119,10 +119,10 @@ func (r roster) setTreasuryChange(p *pb.Proposal, parsed treasury.Proposal) {
 	case treasury.PayList:
 		order := r.order(parsed.List)
 		order.Context = parsed.Context
-		change := &pb.Proposal_CreatePayout{PayoutId: parsed.Reference, Order: order}
+		change := &pb.Proposal_CreatePayout{PayoutId: parsed.PayoutID, Order: order}
 		p.Change = &pb.Proposal_CreatePayout_{CreatePayout: change}
-	case treasury.Drop:
-		change := &pb.Proposal_CancelPayout{Payout: payoutCollection + parsed.Reference}
+	case treasury.Cancel:
+		change := &pb.Proposal_CancelPayout{Payout: payoutCollection + parsed.PayoutID}
 		p.Change = &pb.Proposal_CancelPayout_{CancelPayout: change}
 	case treasury.Watch:
 		p.Change = &pb.Proposal_RaiseAddressQuota{RaiseAddressQuota: newQuota(parsed.Quota)}

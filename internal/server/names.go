@@ -72,7 +72,7 @@ func numberID(collection, name string, bits int) (uint64, error) {
 	return id, nil
 }
 
-// payoutID returns the reference in the name of a payout.
+// payoutID returns the payout ID in the name of a payout.
 func payoutID(name string) (string, error) {
 	id, ok := strings.CutPrefix(name, payoutCollection)
 	if !ok || checkPayoutID(id) != nil {
@@ -82,8 +82,8 @@ func payoutID(name string) (string, error) {
 }
 
 func checkPayoutID(id string) error {
-	if id == "" || bitcoin.CheckReference(id) != nil {
-		return invalid("payout_id must have 1 to %d printable ASCII characters", bitcoin.MaxReference)
+	if id == "" || bitcoin.CheckPayoutID(id) != nil {
+		return invalid("payout_id must have 1 to %d printable ASCII characters", bitcoin.MaxPayoutID)
 	}
 	return nil
 }

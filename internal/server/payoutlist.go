@@ -17,7 +17,7 @@ func (s *service) ParsePayoutList(
 	}
 	list, err := bitcoin.ParseList(r.network, "list", []byte(request.GetText()))
 	if err == nil {
-		return &pb.ParsePayoutListResponse{Order: r.order(list), PayoutId: list.Reference}, nil
+		return &pb.ParsePayoutListResponse{Order: r.order(list), PayoutId: list.PayoutID}, nil
 	}
 	var bad *bitcoin.ListError
 	if !errors.As(err, &bad) {

@@ -148,7 +148,7 @@ func (s *service) CancelPayout(ctx context.Context, request *pb.CancelPayoutRequ
 	if err != nil {
 		return nil, err
 	}
-	if err := s.member.Payouts().Drop(ctx, id); err != nil {
+	if err := s.member.Payouts().Cancel(ctx, id); err != nil {
 		return nil, explainOutcome(err, proposalCollection, "")
 	}
 	out, err := s.payout(ctx, id)
@@ -169,14 +169,14 @@ func (s *service) payout(ctx context.Context, id string) (*pb.Payout, error) {
 
 func (r roster) payout(p member.Payout) *pb.Payout {
 	out := &pb.Payout{
-		Name:           payoutCollection + p.Reference,
+		Name:           payoutCollection + p.ID,
 		State:          payoutState(p.State),
 		Ended:          p.State.IsFinal(),
 		Number:         int64(p.Number),
 		RowCount:       int32(p.Rows),
 		AmountSat:      int64(p.Amount),
 		QueuedSat:      int64(p.Queued),
-		CancelApproved: p.Dropped,
+		CancelApproved: p.CancelApproved,
 		Proposal:       proposalName(p.Proposal),
 		Author:         r.ref(p.Author),
 		Waits:          protocols.Map(p.Waits, func(w member.Wait) *pb.Wait { return r.wait(w.Wait) }),

@@ -34,7 +34,7 @@ func (s *service) GetBalance(ctx context.Context, _ *pb.GetBalanceRequest) (*pb.
 	}
 	out := &pb.Balance{
 		Height:       int32(b.Height),
-		SpendableSat: int64(b.Confirmed),
+		SpendableSat: int64(b.Spendable),
 		ImmatureSat:  int64(b.Immature),
 		ReservedSat:  int64(b.Reserved),
 		ChangeSat:    int64(b.Change),
@@ -56,11 +56,11 @@ func (s *service) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatusRequ
 		return nil, err
 	}
 	return &pb.WalletStatus{
-		Height:              int32(c.Height),
-		BlockHash:           c.Hash.String(),
-		FeeRateSatPerKvb:    perKVB(c.FeeRate),
-		MaxFeeRateSatPerKvb: perKVB(c.FeeMax),
-		UsesTruc:            c.RelaysTRUC,
+		Height:           int32(c.Height),
+		BlockHash:        c.Hash.String(),
+		FeeRateSatPerKvb: perKVB(c.FeeRate),
+		FeeMaxSatPerKvb:  perKVB(c.FeeMax),
+		UsesTruc:         c.RelaysTRUC,
 		Node: &pb.WalletStatus_Node{
 			Failure:          errorText(c.NodeErr),
 			Height:           clamp(c.Node.Height),
@@ -121,8 +121,8 @@ func newQuota(q treasury.Quota) *pb.AddressQuota {
 func (s *service) CreateReceivingAddress(
 	ctx context.Context, request *pb.CreateReceivingAddressRequest,
 ) (*pb.ReceivingAddress, error) {
-	if len(request.GetRequestId()) > treasury.MaxToken {
-		return nil, invalid("request_id must have at most %d bytes", treasury.MaxToken)
+	if len(request.GetRequestId()) > treasury.MaxRequestID {
+		return nil, invalid("request_id must have at most %d bytes", treasury.MaxRequestID)
 	}
 	id, err := requestID(request.GetRequestId())
 	if err != nil {
@@ -167,7 +167,7 @@ func (r roster) receivingAddress(a treasury.Address) *pb.ReceivingAddress {
 		Address:     a.Text,
 		Label:       a.Label,
 		Member:      r.ref(a.Member),
-		RequestId:   a.Token,
+		RequestId:   a.RequestID,
 		TreasuryKey: a.Key[:],
 		Paid:        a.PaidAt != 0,
 		PaidHeight:  int32(a.PaidAt),

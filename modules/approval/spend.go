@@ -19,7 +19,7 @@ const (
 type Spend struct {
 	Kind string
 
-	// Reference is the name under which the spend appears in the ledger. It may be empty.
+	// Reference is the name under which the spend appears in the ledger, such as a payout's ID. It may be empty.
 	Reference string
 
 	// Payees lists the outputs that leave the federation. It excludes change, so a sweep has no payees.

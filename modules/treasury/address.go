@@ -11,8 +11,8 @@ import (
 
 // Sizes in bytes.
 const (
-	MaxToken = 64
-	MaxLabel = 128
+	MaxRequestID = 64
+	MaxLabel     = 128
 )
 
 // An Address is a receiving address that a member has reserved. It never expires (T9).
@@ -25,10 +25,10 @@ type Address struct {
 	// Text is the address in bech32m.
 	Text string
 
-	// Member is the member that reserved the address, and Token is the idempotency key that it used.
-	Member module.MemberID
-	Token  string
-	Label  string
+	// Member is the member that reserved the address, and RequestID is the idempotency key that it used.
+	Member    module.MemberID
+	RequestID string
+	Label     string
 
 	// PaidAt is the height of the first block that pays the address, or 0.
 	PaidAt bitcoin.Height
@@ -39,7 +39,7 @@ func (a *Address) form(c *codec.Codec) {
 	c.Fixed(a.Key[:])
 	codec.Bytes(c, 1, &a.Text)
 	codec.Bytes(c, 1, &a.Member)
-	codec.Bytes(c, 1, &a.Token)
+	codec.Bytes(c, 1, &a.RequestID)
 	codec.Bytes(c, 1, &a.Label)
 	codec.Int(c, 4, &a.PaidAt)
 }
@@ -55,18 +55,18 @@ func decodeAddress(raw []byte) (a Address, err error) {
 type Reserved struct{ Address Address }
 
 // A reservation is the content of the module's only statement.
-type reservation struct{ token, label string }
+type reservation struct{ requestID, label string }
 
 func (r *reservation) form(c *codec.Codec) {
 	c.Const(1)
-	codec.Bytes(c, 1, &r.token)
+	codec.Bytes(c, 1, &r.requestID)
 	codec.Bytes(c, 1, &r.label)
 }
 
 func (r *reservation) check() error {
 	switch {
-	case r.token == "" || len(r.token) > MaxToken:
-		return fmt.Errorf("%w: a token has 1 to %d bytes", ErrMalformed, MaxToken)
+	case r.requestID == "" || len(r.requestID) > MaxRequestID:
+		return fmt.Errorf("%w: a request ID has 1 to %d bytes", ErrMalformed, MaxRequestID)
 	case len(r.label) > MaxLabel || !module.IsPlainText(r.label):
 		return fmt.Errorf("%w: a label is UTF-8 of at most %d bytes, without control characters",
 			ErrMalformed, MaxLabel)
@@ -75,21 +75,21 @@ func (r *reservation) check() error {
 }
 
 // ReserveStatement encodes the statement with which a member reserves an address. Submit it to the log, and then call
-// [Module.Reservation] with the same token.
+// [Module.Reservation] with the same request ID.
 //
-// The token is an idempotency key of 1 to MaxToken bytes: a member's token reserves one address, however often it is
-// submitted. The label may be empty. All members can read both.
-func ReserveStatement(token, label string) ([]byte, error) {
-	r := reservation{token, label}
+// The request ID is an idempotency key of 1 to MaxRequestID bytes: a member's request ID reserves one address, however
+// often it is submitted. The label may be empty. All members can read both.
+func ReserveStatement(requestID, label string) ([]byte, error) {
+	r := reservation{requestID, label}
 	if err := r.check(); err != nil {
 		return nil, err
 	}
 	return codec.Write(r.form), nil
 }
 
-// Reservation returns the address that a member has reserved with a token.
-func (m *Module) Reservation(member module.MemberID, token string) (Address, bool) {
-	index, ok := m.byToken[memberToken{member, token}]
+// Reservation returns the address that a member has reserved with a request ID.
+func (m *Module) Reservation(member module.MemberID, requestID string) (Address, bool) {
+	index, ok := m.byRequestID[memberRequestID{member, requestID}]
 	if !ok {
 		return Address{}, false
 	}

@@ -13,14 +13,14 @@ import (
 	"github.com/frostfed/frostfed/test/sim/moduletest"
 )
 
-// TestConcurrentCallersEachLearnTheirAddress checks rule T9: members may even use the same token in one entry.
+// TestConcurrentCallersEachLearnTheirAddress checks rule T9: members may even use the same request ID in one entry.
 func TestConcurrentCallersEachLearnTheirAddress(t *testing.T) {
 	w := newWorld(t, options{})
-	label := func(m *member, token string) string { return fmt.Sprint("user ", token, " of ", m.Index) }
+	label := func(m *member, requestID string) string { return fmt.Sprint("user ", requestID, " of ", m.Index) }
 	submitAll := func() {
-		for _, token := range []string{"x", "y"} {
+		for _, requestID := range []string{"x", "y"} {
 			for _, m := range w.Members {
-				_ = m.Submit(treasury.Name, must(treasury.ReserveStatement(token, label(m, token))))
+				_ = m.Submit(treasury.Name, must(treasury.ReserveStatement(requestID, label(m, requestID))))
 			}
 		}
 	}
@@ -30,12 +30,12 @@ func TestConcurrentCallersEachLearnTheirAddress(t *testing.T) {
 
 	seen := make(map[string]bool)
 	for _, m := range w.Members {
-		for _, token := range []string{"x", "y"} {
-			a, ok := m.App.treasury.Reservation(m.ID, token)
-			if !ok || seen[a.Text] || a.Label != label(m, token) ||
+		for _, requestID := range []string{"x", "y"} {
+			a, ok := m.App.treasury.Reservation(m.ID, requestID)
+			if !ok || seen[a.Text] || a.Label != label(m, requestID) ||
 				!slices.Equal(scriptOf(a), w.script(bitcoin.Receive, a.Index)) {
-				t.Errorf("member %d has %+v for the token %q, want an address of its own with its label",
-					m.Index, a, token)
+				t.Errorf("member %d has %+v for the request ID %q, want an address of its own with its label",
+					m.Index, a, requestID)
 			}
 			seen[a.Text] = true
 		}
@@ -45,8 +45,8 @@ func TestConcurrentCallersEachLearnTheirAddress(t *testing.T) {
 		t.Errorf("there are %d events and %d addresses after each statement came twice, want 8", len(events), len(all))
 	}
 	err := w.Members[0].Submit(treasury.Name, must(treasury.ReserveStatement("x", "somebody else")))
-	if !errors.Is(err, treasury.ErrTokenUsed) {
-		t.Errorf("the same token with another label: %v, want ErrTokenUsed", err)
+	if !errors.Is(err, treasury.ErrRequestIDUsed) {
+		t.Errorf("the same request ID with another label: %v, want ErrRequestIDUsed", err)
 	}
 }
 

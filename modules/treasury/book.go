@@ -34,8 +34,8 @@ type book struct {
 	// all holds every record. Record i has the number i+1.
 	all []*payout
 
-	// byReference maps each reference to the number of its payout.
-	byReference map[string]uint64
+	// byID maps each payout ID to the number of its payout.
+	byID map[string]uint64
 
 	// byClass holds the numbers of the payouts of each class, in ascending order.
 	byClass map[Class][]uint64
@@ -53,10 +53,10 @@ type book struct {
 
 func newBook() *book {
 	return &book{
-		payouts:     blobmap.New(encodePayout, decodePayout),
-		lists:       blobmap.New(bitcoin.PayoutList.Encode, bitcoin.DecodePayoutList),
-		byReference: make(map[string]uint64),
-		byClass:     make(map[Class][]uint64),
+		payouts: blobmap.New(encodePayout, decodePayout),
+		lists:   blobmap.New(bitcoin.PayoutList.Encode, bitcoin.DecodePayoutList),
+		byID:    make(map[string]uint64),
+		byClass: make(map[Class][]uint64),
 	}
 }
 
@@ -64,9 +64,9 @@ func (b *book) nextNumber() uint64 { return uint64(len(b.all)) + 1 }
 
 func (b *book) get(number uint64) *payout { return b.all[number-1] }
 
-// find returns the payout with a reference, or nil.
-func (b *book) find(reference string) *payout {
-	if number, ok := b.byReference[reference]; ok {
+// find returns the payout with the given ID, or nil.
+func (b *book) find(id string) *payout {
+	if number, ok := b.byID[id]; ok {
 		return b.get(number)
 	}
 	return nil
@@ -98,7 +98,7 @@ func (b *book) put(p *payout) {
 
 func (b *book) index(p *payout) {
 	b.all[p.number-1] = p
-	b.byReference[p.reference] = p.number
+	b.byID[p.id] = p.number
 	b.byClass[p.class()] = withNumber(b.byClass[p.class()], p.number)
 	if len(p.queued) > 0 {
 		*b.line(p) = withNumber(*b.line(p), p.number)

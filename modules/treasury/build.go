@@ -84,7 +84,7 @@ func (m *Module) firstAttempt(n note, utxos []chain.Output) (wallet.Attempt, err
 // payouts. It spends the inputs that are still unspent, and adds further UTXOs if necessary.
 func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
 	n := noteOf(p.Newest())
-	n.shares = slices.DeleteFunc(n.shares, m.isDropped)
+	n.shares = slices.DeleteFunc(n.shares, m.isCancelled)
 	b, err := m.newBuilder(n, m.wallet.Remaining(p.Newest()), quote)
 	if err != nil {
 		return wallet.Attempt{}, err

@@ -53,9 +53,9 @@ func always(vote approval.Vote) func(approval.Validate) approval.Vote {
 // A world is a federation on a market.
 type world struct {
 	*moduletest.Cluster[*node]
-	t      testing.TB
-	market *market.Market
-	tokens int
+	t          testing.TB
+	market     *market.Market
+	requestIDs int
 }
 
 func newWorld(t testing.TB, o options) *world {
@@ -178,15 +178,15 @@ func payees(name string, amounts ...bitcoin.Sat) (list []bitcoin.Payee) {
 	return list
 }
 
-// list returns a list whose payees are named after its reference.
-func list(reference string, amounts ...bitcoin.Sat) bitcoin.PayoutList {
-	return must(bitcoin.NewPayoutList(bitcoin.Regtest, reference, payees(reference, amounts...)))
+// list returns a list whose payees are named after its payout ID.
+func list(id string, amounts ...bitcoin.Sat) bitcoin.PayoutList {
+	return must(bitcoin.NewPayoutList(bitcoin.Regtest, id, payees(id, amounts...)))
 }
 
 // listWithRest is list, with the rest for the payee "rest".
-func listWithRest(reference string, amounts ...bitcoin.Sat) bitcoin.PayoutList {
-	rows := payees(reference, amounts...)
-	return must(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, reference, rows, market.Script("rest")))
+func listWithRest(id string, amounts ...bitcoin.Sat) bitcoin.PayoutList {
+	rows := payees(id, amounts...)
+	return must(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, id, rows, market.Script("rest")))
 }
 
 func proposal(l bitcoin.PayoutList) []byte { return must(treasury.PayoutProposal(l, nil)) }
@@ -198,50 +198,50 @@ func (w *world) pay(l bitcoin.PayoutList) bitcoin.PayoutList {
 	return l
 }
 
-func (w *world) drop(reference string) {
+func (w *world) cancel(id string) {
 	w.t.Helper()
-	w.MustDecide(treasury.Name, must(treasury.DropProposal(reference)))
+	w.MustDecide(treasury.Name, must(treasury.CancelProposal(id)))
 }
 
-func (w *world) payout(reference string) treasury.Payout {
+func (w *world) payout(id string) treasury.Payout {
 	w.t.Helper()
-	p, ok := w.node().treasury.Payout(reference)
+	p, ok := w.node().treasury.Payout(id)
 	if !ok {
-		w.t.Fatalf("there is no payout %q", reference)
+		w.t.Fatalf("there is no payout %q", id)
 	}
 	return p
 }
 
 // payment returns the open payment of a payout's first part.
-func (w *world) payment(reference string) wallet.Payment {
+func (w *world) payment(id string) wallet.Payment {
 	w.t.Helper()
-	p, ok := w.node().wallet.Payment(w.wantState(reference, treasury.Paying, treasury.Confirmed).Parts[0].Payment)
+	p, ok := w.node().wallet.Payment(w.wantState(id, treasury.Paying, treasury.Confirmed).Parts[0].Payment)
 	if !ok {
-		w.t.Fatalf("the first payment of %q has ended", reference)
+		w.t.Fatalf("the first payment of %q has ended", id)
 	}
 	return p
 }
 
-func (w *world) waits(reference string) []module.Wait {
+func (w *world) waits(id string) []module.Wait {
 	m := w.Voters()[0]
-	return m.App.reactor.PayoutWaits(m.Local(treasury.Name), reference)
+	return m.App.reactor.PayoutWaits(m.Local(treasury.Name), id)
 }
 
-func (w *world) wantState(reference string, want ...treasury.State) treasury.Payout {
+func (w *world) wantState(id string, want ...treasury.State) treasury.Payout {
 	w.t.Helper()
-	p := w.payout(reference)
+	p := w.payout(id)
 	if !slices.Contains(want, p.State) {
-		w.t.Fatalf("payout %q is %v, want %v; it waits for %v", reference, p.State, want, w.waits(reference))
+		w.t.Fatalf("payout %q is %v, want %v; it waits for %v", id, p.State, want, w.waits(id))
 	}
 	return p
 }
 
 // wantWait checks the first wait of a payout, and that its text contains some words.
-func (w *world) wantWait(reference, reason, words string) {
+func (w *world) wantWait(id, reason, words string) {
 	w.t.Helper()
-	waits := w.waits(reference)
+	waits := w.waits(id)
 	if len(waits) == 0 || waits[0].Reason != reason || !strings.Contains(waits[0].Until, words) {
-		w.t.Fatalf("payout %q waits for %v, want %s with the words %q", reference, waits, reason, words)
+		w.t.Fatalf("payout %q waits for %v, want %s with the words %q", id, waits, reason, words)
 	}
 }
 
@@ -259,7 +259,7 @@ func (w *world) wantPaid(l bitcoin.PayoutList) {
 	for i, payee := range l.Payees {
 		if got := w.market.Received(payee.Script); len(got) != 1 || got[0].Value != payee.Amount {
 			w.t.Fatalf("row %d of %q has received %v, want %v once; it waits for %v",
-				i, l.Reference, got, payee.Amount, w.waits(l.Reference))
+				i, l.PayoutID, got, payee.Amount, w.waits(l.PayoutID))
 		}
 	}
 }
@@ -268,18 +268,18 @@ func (w *world) wantUnpaid(l bitcoin.PayoutList) {
 	w.t.Helper()
 	for i, payee := range l.Payees {
 		if got := w.market.Received(payee.Script); len(got) > 0 {
-			w.t.Fatalf("row %d of %q has received %v, want nothing", i, l.Reference, got)
+			w.t.Fatalf("row %d of %q has received %v, want nothing", i, l.PayoutID, got)
 		}
 	}
 }
 
 // stepUntilConfirmed mines until a payout is in blocks, and returns the number of blocks.
-func (w *world) stepUntilConfirmed(reference string, limit int) (blocks int) {
+func (w *world) stepUntilConfirmed(id string, limit int) (blocks int) {
 	w.t.Helper()
-	for ; blocks < limit && w.payout(reference).State != treasury.Confirmed; blocks++ {
+	for ; blocks < limit && w.payout(id).State != treasury.Confirmed; blocks++ {
 		w.mine(1)
 	}
-	w.wantState(reference, treasury.Confirmed)
+	w.wantState(id, treasury.Confirmed)
 	return blocks
 }
 
@@ -295,13 +295,13 @@ func (w *world) ledger(kind string) (entries []wallet.Entry) {
 	return entries
 }
 
-// reserve reserves an address with a new token.
+// reserve reserves an address with a new request ID.
 func (w *world) reserve(m *member) (treasury.Address, error) {
 	w.t.Helper()
-	w.tokens++
-	token := fmt.Sprint("token ", w.tokens)
-	err := m.Submit(treasury.Name, must(treasury.ReserveStatement(token, "")))
-	address, _ := m.App.treasury.Reservation(m.ID, token)
+	w.requestIDs++
+	requestID := fmt.Sprint("request ID ", w.requestIDs)
+	err := m.Submit(treasury.Name, must(treasury.ReserveStatement(requestID, "")))
+	address, _ := m.App.treasury.Reservation(m.ID, requestID)
 	return address, err
 }
 

@@ -1,13 +1,13 @@
 // Package treasury holds the federation's own funds, gives out addresses, and pays what a threshold of members approve.
 //
-// A payout is a list of payees under a reference. A reference is paid at most once.
+// A payout is a list of payees under a payout ID. A payout ID is paid at most once.
 //
 //	proposal ── t votes ──▶ queue ── UTXOs are free ──▶ payment ── 100 blocks ──▶ paid, for ever
 //	                         ▲                            │
 //	                         └──── the payment is dead ───┘
 //
 // This package chooses inputs and outputs. Package wallet signs, broadcasts and bumps the payments, and package
-// approval casts each member's vote. The members' own proposals come from [PayoutProposal], [DropProposal] and
+// approval casts each member's vote. The members' own proposals come from [PayoutProposal], [CancelProposal] and
 // [WatchProposal]. The module itself drafts sweeps, which move UTXOs to the current key and
 // consolidate them.
 //

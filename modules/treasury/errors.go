@@ -7,18 +7,18 @@ var (
 	ErrMalformed = errors.New("treasury: malformed statement or motion")
 	ErrWatch     = errors.New("treasury: invalid limits on addresses")
 
-	// ErrDuplicate means that the same list was accepted before, under the same reference. A caller that
-	// repeats a proposal can treat this error as success. ErrReferenceUsed means that the reference belongs to a
+	// ErrDuplicate means that the same list was accepted before, under the same payout ID. A caller that
+	// repeats a proposal can treat this error as success. ErrPayoutIDUsed means that the payout ID belongs to a
 	// different payout, or to a payout that was cancelled.
-	ErrDuplicate     = errors.New("treasury: this payout was accepted before")
-	ErrReferenceUsed = errors.New("treasury: the reference is taken")
+	ErrDuplicate    = errors.New("treasury: this payout was accepted before")
+	ErrPayoutIDUsed = errors.New("treasury: the payout ID is taken")
 
 	ErrPayee   = errors.New("treasury: a payee cannot be paid")
-	ErrUnknown = errors.New("treasury: no payout has this reference")
-	ErrTooLate = errors.New("treasury: nothing of the payout is left to drop")
+	ErrUnknown = errors.New("treasury: no payout has this ID")
+	ErrTooLate = errors.New("treasury: nothing of the payout is left to cancel")
 	ErrSweep   = errors.New("treasury: the UTXOs of the sweep are not free, or not worth their fee")
 
-	ErrNoKey     = errors.New("treasury: the federation has no usable key yet")
-	ErrQuota     = errors.New("treasury: this member cannot reserve more addresses at present")
-	ErrTokenUsed = errors.New("treasury: the token has reserved an address with another label")
+	ErrNoKey         = errors.New("treasury: the federation has no usable key yet")
+	ErrQuota         = errors.New("treasury: this member cannot reserve more addresses at present")
+	ErrRequestIDUsed = errors.New("treasury: the request ID has reserved an address with another label")
 )

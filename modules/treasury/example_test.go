@@ -8,8 +8,8 @@ import (
 )
 
 // A member cancels a payout by putting a proposal into the log. The other members decode it before they vote.
-func ExampleDropProposal() {
-	body, err := treasury.DropProposal("invoice-42")
+func ExampleCancelProposal() {
+	body, err := treasury.CancelProposal("invoice-42")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -17,6 +17,6 @@ func ExampleDropProposal() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(proposal.Action == treasury.Drop, proposal.Reference)
+	fmt.Println(proposal.Action == treasury.Cancel, proposal.PayoutID)
 	// Output: true invoice-42
 }

@@ -22,8 +22,8 @@ func busyWorld(t testing.TB) *world {
 	must(w.reserve(w.Members[0]))
 	w.pay(list("paying", 50_000, 60_000))
 	w.pay(listWithRest("waiting", 9*btc))
-	w.pay(list("dropped", 9*btc))
-	w.drop("dropped")
+	w.pay(list("cancelled", 9*btc))
+	w.cancel("cancelled")
 	w.MustDecide(treasury.Name, must(treasury.WatchProposal(treasury.Quota{Lookahead: margin, Unpaid: 1001})))
 	return w
 }
@@ -90,8 +90,8 @@ func TestMutatedOperationsAreHarmless(t *testing.T) {
 	w.mine(1)
 }
 
-// TestNoRowIsPaidTwiceInRandomHistories checks rules T5 and T12 against the market: payouts, drops, fee changes,
-// reorganisations, changes of key, and old attempts that are mined at random moments.
+// TestNoRowIsPaidTwiceInRandomHistories checks rules T5 and T12 against the market: payouts, cancellations, fee
+// changes, reorganisations, changes of key, and old attempts that are mined at random moments.
 func TestNoRowIsPaidTwiceInRandomHistories(t *testing.T) {
 	seeds := 1
 	if level.AtLeast(level.Long) {
@@ -132,7 +132,7 @@ func (h *history) act() {
 		h.lists = append(h.lists, h.pay(list(fmt.Sprint("list ", len(h.lists)), repeat(1000+amount, rows)...)))
 	case 3:
 		if len(h.lists) > 0 {
-			h.Decide(treasury.Name, must(treasury.DropProposal(h.lists[r.IntN(len(h.lists))].Reference)))
+			h.Decide(treasury.Name, must(treasury.CancelProposal(h.lists[r.IntN(len(h.lists))].PayoutID)))
 		}
 	case 4:
 		h.setRate(1 << r.IntN(6))
@@ -156,11 +156,11 @@ func (h *history) act() {
 
 func (h *history) checkWaits() {
 	for p := range h.node().treasury.Select(treasury.Query{}) {
-		waits := h.waits(p.Reference)
+		waits := h.waits(p.ID)
 		isWaiting := p.State == treasury.Queued || p.State == treasury.Paying
 		lacksReason := slices.ContainsFunc(waits, func(wait module.Wait) bool { return wait.Reason == "" })
 		if isWaiting != (len(waits) > 0) || lacksReason {
-			h.t.Fatalf("payout %q is %v and waits for %v", p.Reference, p.State, waits)
+			h.t.Fatalf("payout %q is %v and waits for %v", p.ID, p.State, waits)
 		}
 	}
 }
@@ -168,9 +168,9 @@ func (h *history) checkWaits() {
 // checkPayees checks that each payout has ended, and that its status says exactly which rows the market has paid.
 func (h *history) checkPayees() {
 	for _, l := range h.lists {
-		p := h.payout(l.Reference)
-		if !p.State.IsFinal() || !p.Dropped && p.State != treasury.Paid {
-			h.t.Fatalf("payout %q is %v at the end, and waits for %v", p.Reference, p.State, h.waits(p.Reference))
+		p := h.payout(l.PayoutID)
+		if !p.State.IsFinal() || !p.CancelApproved && p.State != treasury.Paid {
+			h.t.Fatalf("payout %q is %v at the end, and waits for %v", p.ID, p.State, h.waits(p.ID))
 		}
 		for row := range l.Payees {
 			one := l

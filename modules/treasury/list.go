@@ -14,7 +14,7 @@ const minScriptSize = 5
 
 // prepareList checks a payout list (T1).
 func (m *Module) prepareList(motion module.Motion, r *decodedProposal) (effect, error) {
-	if err := m.checkReference(r); err != nil {
+	if err := m.checkPayoutID(r); err != nil {
 		return nil, err
 	}
 	if network := m.chain.Network(); r.List.Network != network {
@@ -29,21 +29,21 @@ func (m *Module) prepareList(motion module.Motion, r *decodedProposal) (effect, 
 	}, nil
 }
 
-// checkReference returns an error unless the reference of a list is free.
-func (m *Module) checkReference(r *decodedProposal) error {
-	earlier := m.book.find(r.Reference)
+// checkPayoutID returns an error unless the payout ID of a list is free.
+func (m *Module) checkPayoutID(r *decodedProposal) error {
+	earlier := m.book.find(r.PayoutID)
 	if earlier == nil {
 		return nil
 	}
 	state := m.status(earlier).State
 	switch {
-	case earlier.dropped:
+	case earlier.cancelApproved:
 		return fmt.Errorf("%w: payout %q was cancelled, and its state is %v",
-			ErrReferenceUsed, r.Reference, state)
-	case earlier.id != r.id:
-		return fmt.Errorf("%w: %q names a different payout, whose state is %v", ErrReferenceUsed, r.Reference, state)
+			ErrPayoutIDUsed, r.PayoutID, state)
+	case earlier.hash != r.hash:
+		return fmt.Errorf("%w: %q names a different payout, whose state is %v", ErrPayoutIDUsed, r.PayoutID, state)
 	}
-	return fmt.Errorf("%w: the state of %q is %v", ErrDuplicate, r.Reference, state)
+	return fmt.Errorf("%w: the state of %q is %v", ErrDuplicate, r.PayoutID, state)
 }
 
 func (m *Module) checkPayees(list bitcoin.PayoutList) error {
@@ -73,7 +73,7 @@ func (m *Module) checkPayee(script []byte) error {
 
 func (m *Module) enqueue(motion module.Motion, r *decodedProposal) {
 	p := &payout{
-		number: m.book.nextNumber(), reference: r.Reference, id: r.id, proposal: motion.ID, author: motion.Author,
+		number: m.book.nextNumber(), id: r.PayoutID, hash: r.hash, proposal: motion.ID, author: motion.Author,
 		amount: r.List.Total(), hasRest: r.List.Rest != nil, fixedRows: len(r.List.Payees),
 		approvers: motion.Voters,
 	}

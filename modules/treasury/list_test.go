@@ -51,12 +51,12 @@ func TestApprovedListIsPaid(t *testing.T) {
 	}
 	if e := w.ledger(treasury.KindPayout); len(e) != 1 || e[0].Reference != "week 47" || e[0].Out != 300_000 ||
 		e[0].Proposal != r.ID {
-		t.Errorf("ledger = %+v, want one entry with the reference, the amount and the proposal", e)
+		t.Errorf("ledger = %+v, want one entry with the payout ID, the amount and the proposal", e)
 	}
 }
 
-// TestReferenceIsPaidOnce checks rule T1: a repeated proposal says whether it was the same list, in every state.
-func TestReferenceIsPaidOnce(t *testing.T) {
+// TestPayoutIDIsPaidOnce checks rule T1: a repeated proposal says whether it was the same list, in every state.
+func TestPayoutIDIsPaidOnce(t *testing.T) {
 	w := newWorld(t, options{})
 	l := list("a", 50_000)
 	var twin *moduletest.Proposal
@@ -69,7 +69,7 @@ func TestReferenceIsPaidOnce(t *testing.T) {
 	}
 	for _, next := range []func(){func() { w.fund(btc) }, func() { w.mine(1) }, func() { w.mine(100) }, func() {}} {
 		w.wantRefusal(proposal(l), treasury.ErrDuplicate)
-		w.wantRefusal(proposal(list("a", 50_001)), treasury.ErrReferenceUsed)
+		w.wantRefusal(proposal(list("a", 50_001)), treasury.ErrPayoutIDUsed)
 		next()
 	}
 	w.wantState("a", treasury.Paid)
@@ -77,7 +77,7 @@ func TestReferenceIsPaidOnce(t *testing.T) {
 
 	unnamed := list("", 60_000)
 	w.pay(unnamed)
-	w.wantState(treasury.ListReference(unnamed), treasury.Paying)
+	w.wantState(treasury.PayoutID(unnamed), treasury.Paying)
 	w.wantRefusal(proposal(unnamed), treasury.ErrDuplicate)
 }
 
@@ -342,7 +342,7 @@ func TestPaymentIsRebuiltWithoutALostInput(t *testing.T) {
 	}
 }
 
-// TestNothingBeginsAfterAnUnknownSpend checks rule T12: the queue says why it stands still, and can be dropped.
+// TestNothingBeginsAfterAnUnknownSpend checks rule T12: the queue says why it stands still, and can be cancelled.
 func TestNothingBeginsAfterAnUnknownSpend(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc, btc)
@@ -363,7 +363,7 @@ func TestRefusedListIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
 	}
 	for _, l := range []bitcoin.PayoutList{whole, listWithRest("all")} {
 		if r := w.Members[0].Open(treasury.Name, proposal(l)); r.Outcome != replica.Refused {
-			t.Fatalf("list %q has the outcome %q, want a refusal", l.Reference, r.Outcome)
+			t.Fatalf("list %q has the outcome %q, want a refusal", l.PayoutID, r.Outcome)
 		}
 	}
 	w.Members[0].Open(treasury.Name, proposal(half))
@@ -409,7 +409,7 @@ func TestBalanceDividesUpAllUTXOs(t *testing.T) {
 	w.pay(list("paying", 50_000))
 	w.pay(list("waiting", 5*btc))
 	want := treasury.Balance{
-		Confirmed: 1_000_000, Immature: 3_000_000, Reserved: btc, Queued: 5 * btc,
+		Spendable: 1_000_000, Immature: 3_000_000, Reserved: btc, Queued: 5 * btc,
 		Change: btc - 50_000 - w.payment("paying").Newest().Fee(),
 	}
 	if got := w.node().treasury.Balance(); got != want {

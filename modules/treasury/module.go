@@ -24,9 +24,9 @@ type Module struct {
 	state
 	book *book
 
-	// addresses holds the reserved addresses by index. Their indices have no gaps. byToken is an index of it.
-	addresses *blobmap.Map[Address]
-	byToken   map[memberToken]uint32
+	// addresses holds the reserved addresses by index. Their indices have no gaps. byRequestID is an index of it.
+	addresses   *blobmap.Map[Address]
+	byRequestID map[memberRequestID]uint32
 
 	entry entryNotes
 
@@ -88,12 +88,12 @@ type entryNotes struct {
 func New(chain *chain.Module, wallet *wallet.Module) *Module {
 	m := &Module{
 		chain: chain, wallet: wallet,
-		state:     state{quota: Quota{Lookahead: chain.Margin(), Unpaid: DefaultUnpaid}},
-		book:      newBook(),
-		addresses: blobmap.New(encodeAddress, decodeAddress),
-		byToken:   make(map[memberToken]uint32),
-		entry:     entryNotes{changed: make(map[uint64]bool)},
-		decoded:   make(map[module.ProposalID]*decodedProposal),
+		state:       state{quota: Quota{Lookahead: chain.Margin(), Unpaid: DefaultUnpaid}},
+		book:        newBook(),
+		addresses:   blobmap.New(encodeAddress, decodeAddress),
+		byRequestID: make(map[memberRequestID]uint32),
+		entry:       entryNotes{changed: make(map[uint64]bool)},
+		decoded:     make(map[module.ProposalID]*decodedProposal),
 	}
 	chain.AddObserver(observer{m})
 	wallet.AddOwner(Name, owner{m})
@@ -109,7 +109,7 @@ func (m *Module) Name() string { return Name }
 type decodedProposal struct {
 	Proposal
 	body []byte
-	id   [32]byte // of the list
+	hash bitcoin.ListHash
 
 	// passedOn is the relevant state at the time when the proposal last passed Check, or nil.
 	passedOn *basis
@@ -122,7 +122,7 @@ func decodeProposal(body []byte) (*decodedProposal, error) {
 	}
 	r := &decodedProposal{Proposal: proposal, body: body}
 	if r.Action == PayList {
-		r.id = r.List.ID()
+		r.hash = r.List.Hash()
 	}
 	return r, nil
 }
@@ -151,8 +151,8 @@ func (m *Module) prepare(p module.Motion, r *decodedProposal) (effect, error) {
 	switch r.Action {
 	case PayList:
 		return m.prepareList(p, r)
-	case Drop:
-		return m.prepareDrop(r.Reference)
+	case Cancel:
+		return m.prepareCancel(r.PayoutID)
 	case Watch:
 		return m.prepareWatch(r.Quota)
 	case Sweep:
@@ -166,7 +166,7 @@ type basis struct {
 	// key is the current key, whose change addresses a list must not pay.
 	key [33]byte
 
-	// earlier is the record that has the proposal's reference, or nil.
+	// earlier is the record that has the proposal's payout ID, or nil.
 	earlier *payout
 }
 
@@ -178,7 +178,7 @@ func (m *Module) Check(_ module.View, p module.Motion) error {
 	if err != nil {
 		return err
 	}
-	now := basis{m.conditions().key, m.book.find(r.Reference)}
+	now := basis{m.conditions().key, m.book.find(r.PayoutID)}
 	if r.passedOn != nil && *r.passedOn == now {
 		return nil
 	}
@@ -208,7 +208,7 @@ func (m *Module) EndEntry(env module.Env) {
 	m.noteRefusedSweep(env)
 
 	if m.entry.replan || m.plannedFor != m.conditions() {
-		m.replaceDropped(env)
+		m.replaceCancelled(env)
 		m.blocker = 0
 		m.updateSweep(env, m.serve(env, m.book.queue()))
 	} else if len(m.entry.added) > 0 && m.blocker == 0 {

@@ -11,9 +11,9 @@ import (
 
 // The kinds of the treasury's spends in the ledger.
 const (
-	KindPayout = approval.KindPayout
-	KindSweep  = approval.KindSweep
-	KindCancel = "cancellation" // an attempt that pays back to the treasury in order to cancel a payout
+	KindPayout       = approval.KindPayout
+	KindSweep        = approval.KindSweep
+	KindCancellation = "cancellation" // an attempt that pays back to the treasury in order to cancel a payout
 )
 
 // owner implements wallet.Owner. It is a type of its own so that the hooks are not part of the Module's API.
@@ -51,7 +51,7 @@ func (o owner) Ended(_ module.Env, payment wallet.Payment) {
 			case isPaid:
 				part.State, part.Amount = Paid, share.amount
 				part.TxID, part.Height = payment.Mined().TxID, payment.Height
-			case p.dropped:
+			case p.cancelApproved:
 				part.State = Cancelled
 			default:
 				queued = append(queued, span{part.From, part.To})
@@ -82,11 +82,11 @@ func (o owner) Describe(payment wallet.Payment) (memos []wallet.Memo) {
 	case n.isSweep:
 		return []wallet.Memo{{Kind: KindSweep, Proposal: n.proposal, Approvers: n.approvers}}
 	case len(n.shares) == 0:
-		return []wallet.Memo{{Kind: KindCancel}}
+		return []wallet.Memo{{Kind: KindCancellation}}
 	}
 	for _, s := range n.shares {
 		p := o.m.book.get(s.number)
-		memo := wallet.Memo{Kind: KindPayout, Reference: p.reference, Amount: s.amount, Proposal: p.proposal}
+		memo := wallet.Memo{Kind: KindPayout, Reference: p.id, Amount: s.amount, Proposal: p.proposal}
 		memo.Approvers = p.approvers
 		memos = append(memos, memo)
 	}

@@ -13,13 +13,15 @@ import (
 // Each row is in at most one span of queued or one element of parts. That is why no row is paid twice (T5).
 type payout struct {
 	// These fields are as in Payout.
-	number    uint64
-	reference string
-	id        [32]byte
-	proposal  module.ProposalID
-	author    module.MemberID
-	amount    bitcoin.Sat
-	hasRest   bool
+	number   uint64
+	id       string
+	proposal module.ProposalID
+	author   module.MemberID
+	amount   bitcoin.Sat
+	hasRest  bool
+
+	// hash tells a repeated proposal from another list with the same ID.
+	hash bitcoin.ListHash
 
 	// approvers are the voters of a list's proposal, for the ledger. They are forgotten when the payout has ended,
 	// because they would triple the size of a record that is kept for ever.
@@ -42,7 +44,10 @@ type payout struct {
 
 	// begun becomes true when the first payment for this payout begins. It stays true even if that payment dies and its
 	// rows return to the queue.
-	begun, dropped bool
+	begun bool
+
+	// cancelApproved is as in Payout.
+	cancelApproved bool
 }
 
 // A span is the half-open range of rows [from, to).
@@ -55,14 +60,14 @@ func (s *span) form(c *codec.Codec) {
 
 func (p *payout) form(c *codec.Codec) {
 	codec.Number(c, &p.number)
-	codec.Bytes(c, 1, &p.reference)
-	c.Fixed(p.id[:])
+	codec.Bytes(c, 1, &p.id)
+	c.Fixed(p.hash[:])
 	codec.Number(c, &p.proposal)
 	codec.Bytes(c, 1, &p.author)
 	formMembers(c, &p.approvers)
 	codec.Number(c, &p.amount)
 	codec.Int(c, 2, &p.fixedRows)
-	for _, flag := range []*bool{&p.hasRest, &p.begun, &p.dropped} {
+	for _, flag := range []*bool{&p.hasRest, &p.begun, &p.cancelApproved} {
 		c.Bool(flag)
 	}
 	codec.List(c, 2, &p.queued, func(s *span) { s.form(c) })

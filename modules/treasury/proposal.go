@@ -18,7 +18,7 @@ type Action uint8
 // The actions.
 const (
 	PayList Action = iota + 1 // queue a payout list (T1)
-	Drop                      // cancel a payout as far as possible (T8)
+	Cancel                    // cancel a payout as far as possible (T8)
 	Watch                     // increase the limits on addresses (T10)
 	Sweep                     // move UTXOs to the current key; only the module drafts it (T11)
 )
@@ -27,8 +27,8 @@ const (
 type Proposal struct {
 	Action Action
 
-	// Reference names the payout of PayList and Drop. It has 1 to bitcoin.MaxReference printable ASCII characters.
-	Reference string
+	// PayoutID names the payout of PayList and Cancel. It has 1 to bitcoin.MaxPayoutID printable ASCII characters.
+	PayoutID string
 
 	// List belongs to PayList.
 	List bitcoin.PayoutList
@@ -49,8 +49,8 @@ func (r *Proposal) form(c *codec.Codec) {
 	case PayList:
 		codec.Bytes(c, 2, &r.Context)
 		r.formList(c)
-	case Drop:
-		codec.Bytes(c, 1, &r.Reference)
+	case Cancel:
+		codec.Bytes(c, 1, &r.PayoutID)
 	case Watch:
 		r.Quota.form(c)
 	case Sweep:
@@ -68,7 +68,7 @@ func (r *Proposal) formList(c *codec.Codec) {
 	if c.Rest(&raw); c.Reading() {
 		list, err := bitcoin.DecodePayoutList(raw)
 		c.Check(err == nil)
-		r.List, r.Reference = list, list.Reference
+		r.List, r.PayoutID = list, list.PayoutID
 	}
 }
 
@@ -81,10 +81,10 @@ func (r *Proposal) check() error {
 		return nil
 	case len(r.Context) > MaxContext:
 		return fmt.Errorf("%w: the context has more than %d bytes", ErrMalformed, MaxContext)
-	case r.Reference == "":
-		return fmt.Errorf("%w: the reference is empty", ErrMalformed)
+	case r.PayoutID == "":
+		return fmt.Errorf("%w: the payout ID is empty", ErrMalformed)
 	}
-	return bitcoin.CheckReference(r.Reference)
+	return bitcoin.CheckPayoutID(r.PayoutID)
 }
 
 func (r *Proposal) encode() ([]byte, error) {
@@ -94,25 +94,25 @@ func (r *Proposal) encode() ([]byte, error) {
 	return codec.Write(r.form), nil
 }
 
-// ListReference returns the reference under which [PayoutProposal] queues list. That is the list's own reference, or
-// the list's ID in hexadecimal if it has no reference. So even a list without a reference is paid at most once.
-func ListReference(list bitcoin.PayoutList) string {
-	if list.Reference == "" {
-		return list.ID().String()
+// PayoutID returns the ID under which [PayoutProposal] queues list. That is list.PayoutID, or else the list's hash in
+// hexadecimal. So even a list without an ID is paid at most once.
+func PayoutID(list bitcoin.PayoutList) string {
+	if list.PayoutID == "" {
+		return list.Hash().String()
 	}
-	return list.Reference
+	return list.PayoutID
 }
 
 // PayoutProposal encodes the proposal to pay a list that package bitcoin has made. See [Proposal] for the arguments.
 func PayoutProposal(list bitcoin.PayoutList, context []byte) ([]byte, error) {
-	list.Reference = ListReference(list)
-	r := Proposal{Action: PayList, Reference: list.Reference, List: list, Context: context}
+	list.PayoutID = PayoutID(list)
+	r := Proposal{Action: PayList, PayoutID: list.PayoutID, List: list, Context: context}
 	return r.encode()
 }
 
-// DropProposal encodes the proposal to cancel the payout with a reference.
-func DropProposal(reference string) ([]byte, error) {
-	r := Proposal{Action: Drop, Reference: reference}
+// CancelProposal encodes the proposal to cancel the payout with the given ID.
+func CancelProposal(id string) ([]byte, error) {
+	r := Proposal{Action: Cancel, PayoutID: id}
 	return r.encode()
 }
 

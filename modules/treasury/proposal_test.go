@@ -21,7 +21,7 @@ func TestProposalsAreDescribedInOneLine(t *testing.T) {
 	}
 	described(proposal(list("a", 1000, 2000)), `pay 3000 sat to 2 payees as "a"`)
 	described(proposal(listWithRest("a")), "pay ALL THAT IS LEFT to "+market.Address("rest"))
-	described(must(treasury.DropProposal("a")), `drop the payout "a"`)
+	described(must(treasury.CancelProposal("a")), `cancel the payout "a"`)
 	described(must(treasury.WatchProposal(treasury.Quota{Lookahead: 50, Unpaid: 2000})), "50 addresses ahead")
 	w.Rotate()
 	described(w.Drafts(treasury.Name)[0].Body, "sweep 1 UTXO")
@@ -42,6 +42,6 @@ func TestUndecidedListIsCheckedAgainOnlyAfterAChange(t *testing.T) {
 		t.Fatalf("reviewing a list again makes %v allocations, want at most 30, whatever its size", allocations)
 	}
 	if w.pay(list("p", 2*btc)); r.IsOpen() {
-		t.Error("the list is still open after a payout has taken its reference, want it refused")
+		t.Error("the list is still open after a payout has taken its payout ID, want it refused")
 	}
 }

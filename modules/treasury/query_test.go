@@ -14,7 +14,7 @@ func withHistory(count int) *Module {
 	m := &Module{book: newBook()}
 	for i := 1; i <= count; i++ {
 		p := &payout{
-			number: uint64(i), reference: fmt.Sprint(i), author: module.MemberID(fmt.Sprint(i % 5)),
+			number: uint64(i), id: fmt.Sprint(i), author: module.MemberID(fmt.Sprint(i % 5)),
 			fixedRows: 1, queued: []span{{0, 1}},
 		}
 		if m.book.put(p); i > count-10 {

@@ -55,7 +55,7 @@ func (r *Reactor) Tick(local module.Local) protocols.Time {
 	return protocols.Never
 }
 
-// Review passes lists and sweeps to the member's policy. It leaves Drop and Watch to the operator.
+// Review passes lists and sweeps to the member's policy. It leaves Cancel and Watch to the operator.
 func (r *Reactor) Review(local module.Local, proposal module.Motion) error {
 	spend, ok := r.spendOf(proposal)
 	if !ok {
@@ -83,7 +83,7 @@ func (m *Module) Spend(proposal []byte) (approval.Spend, bool) {
 }
 
 func (m *Module) spend(r *decodedProposal) (approval.Spend, bool) {
-	spend := approval.Spend{Reference: r.Reference, Context: r.Context}
+	spend := approval.Spend{Reference: r.PayoutID, Context: r.Context}
 	switch r.Action {
 	case PayList:
 		spend.Kind, spend.Payees, spend.Rest = KindPayout, r.List.Payees, r.List.Rest
@@ -93,7 +93,7 @@ func (m *Module) spend(r *decodedProposal) (approval.Spend, bool) {
 		utxos, _ := m.sweepable(r.UTXOs)
 		spend.Kind, spend.Fee = KindSweep, sweepFee(utxos, rate)
 		return spend, true
-	case Drop, Watch:
+	case Cancel, Watch:
 	}
 	return approval.Spend{}, false
 }
@@ -110,15 +110,15 @@ func (r *Reactor) Describe(proposal []byte) string {
 	switch decoded.Action {
 	case PayList:
 		if spend.Rest == nil {
-			return fmt.Sprintf("pay %s as %q", payees, decoded.Reference)
+			return fmt.Sprintf("pay %s as %q", payees, decoded.PayoutID)
 		}
 		rest := "ALL THAT IS LEFT to " + r.describePayees([]bitcoin.Payee{{Script: spend.Rest}})
 		if len(spend.Payees) > 0 {
 			rest = payees + " and " + rest
 		}
-		return fmt.Sprintf("pay %s as %q", rest, decoded.Reference)
-	case Drop:
-		return fmt.Sprintf("drop the payout %q", decoded.Reference)
+		return fmt.Sprintf("pay %s as %q", rest, decoded.PayoutID)
+	case Cancel:
+		return fmt.Sprintf("cancel the payout %q", decoded.PayoutID)
 	case Watch:
 		return fmt.Sprintf("watch %d addresses ahead, and allow each member %d unpaid addresses",
 			decoded.Quota.Lookahead, decoded.Quota.Unpaid)

@@ -57,9 +57,9 @@ func (m *Module) QuotaUsed(member module.MemberID) (inBlock, unpaid uint32) {
 	return 0, 0
 }
 
-type memberToken struct {
-	member module.MemberID
-	token  string
+type memberRequestID struct {
+	member    module.MemberID
+	requestID string
 }
 
 // An allowance counts a member's addresses against its quotas (T10).
@@ -85,9 +85,9 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 	if err := r.check(); err != nil {
 		return err
 	}
-	if earlier, ok := m.Reservation(from, r.token); ok {
+	if earlier, ok := m.Reservation(from, r.requestID); ok {
 		if earlier.Label != r.label {
-			return ErrTokenUsed
+			return ErrRequestIDUsed
 		}
 		return nil
 	}
@@ -111,9 +111,9 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 	} else {
 		m.allowances = slices.Insert(m.allowances, i, used)
 	}
-	address.Member, address.Token, address.Label = from, r.token, r.label
+	address.Member, address.RequestID, address.Label = from, r.requestID, r.label
 	m.addresses.Set(numberKey(uint64(address.Index)), address)
-	m.byToken[memberToken{from, r.token}] = address.Index
+	m.byRequestID[memberRequestID{from, r.requestID}] = address.Index
 	env.Emit(Reserved{address})
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// payMany lets the members accept payouts of one row in one entry. Their references are "name 0", "name 1" and so on.
+// payMany lets the members accept payouts of one row in one entry. Their payout IDs are "name 0", "name 1" and so on.
 func (w *world) payMany(name string, count int) {
 	w.Together(func() {
 		for i := range count {
@@ -22,8 +22,8 @@ func (w *world) payMany(name string, count int) {
 	})
 }
 
-// TestPaidReferencesAreKeptForEver checks rule T6: neither later payouts nor new members push a reference out.
-func TestPaidReferencesAreKeptForEver(t *testing.T) {
+// TestPaidPayoutIDsAreKeptForEver checks rule T6: neither later payouts nor new members push a payout ID out.
+func TestPaidPayoutIDsAreKeptForEver(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	w.fund(repeat(btc, 10)...)
 	first := w.pay(list("first", 50_000))
@@ -147,10 +147,10 @@ func BenchmarkPayout(b *testing.B) {
 			w.mine(1)
 			count, start := 0, processorTime()
 			for ; b.Loop(); count++ {
-				reference := fmt.Sprint(count)
-				w.pay(list(reference, 10_000))
+				id := fmt.Sprint(count)
+				w.pay(list(id, 10_000))
 				w.mine(1)
-				w.wantState(reference, treasury.Confirmed)
+				w.wantState(id, treasury.Confirmed)
 			}
 			b.ReportMetric(float64((processorTime()-start).Microseconds())/float64(count), "cpu-µs/op")
 			b.ReportMetric(float64(len(w.Snapshot(treasury.Name))), "snapshot-B")

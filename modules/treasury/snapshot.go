@@ -63,9 +63,9 @@ func (m *Module) Load(view module.View) error {
 	if err := m.addresses.Load(view); err != nil {
 		return fmt.Errorf("treasury: addresses: %w", err)
 	}
-	clear(m.byToken)
+	clear(m.byRequestID)
 	for _, address := range m.addresses.All() {
-		m.byToken[memberToken{address.Member, address.Token}] = address.Index
+		m.byRequestID[memberRequestID{address.Member, address.RequestID}] = address.Index
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ const (
 	Paying                      // a transaction exists, and at least one row is unconfirmed
 	Confirmed                   // all rows are confirmed, but some have fewer than 100 confirmations
 	Paid                        // all rows have at least 100 confirmations
-	PartlyPaid                  // some rows are paid, and a Drop proposal has cancelled the other rows
+	PartlyPaid                  // some rows are paid, and the members have cancelled the other rows
 	Cancelled                   // no row was paid, or ever will be
 )
 
@@ -38,12 +38,9 @@ func (s State) IsFinal() bool { return s >= Paid }
 // A Payout is the status of a list that the members have accepted.
 type Payout struct {
 	// Number counts the accepted payouts from 1.
-	Number    uint64
-	Reference string
-	State     State
-
-	// ID is the ID of the list.
-	ID [32]byte
+	Number uint64
+	ID     string
+	State  State
 
 	// Proposal is the proposal that was decided, and Author is the member that opened it.
 	Proposal module.ProposalID
@@ -58,9 +55,9 @@ type Payout struct {
 	Amount, Queued bitcoin.Sat
 	HasRest        bool
 
-	// Dropped is true once the members have decided a Drop proposal for this payout. Rows whose payment had already
-	// begun may still be paid (T8).
-	Dropped bool
+	// CancelApproved is true once the members have decided a Cancel proposal for this payout. Rows whose payment had
+	// already begun may still be paid (T8).
+	CancelApproved bool
 
 	// Parts lists the rows that have left the queue, in the order in which they left.
 	Parts []Part
@@ -91,12 +88,12 @@ type Part struct {
 // bump or a reorganisation.
 type PayoutChanged struct{ Payout Payout }
 
-// A Balance breaks down the value of the treasury's unspent outputs. Confirmed, Immature and Reserved add up to that
+// A Balance breaks down the value of the treasury's unspent outputs. Spendable, Immature and Reserved add up to that
 // value.
 type Balance struct {
-	// Confirmed is the value of the outputs that have enough confirmations to be spent, and that no payment has
+	// Spendable is the value of the outputs that have enough confirmations to be spent, and that no payment has
 	// reserved.
-	Confirmed bitcoin.Sat
+	Spendable bitcoin.Sat
 
 	// Immature is the value of the outputs that have too few confirmations to be spent.
 	Immature bitcoin.Sat
@@ -116,7 +113,7 @@ func (m *Module) Balance() Balance {
 		if _, isReserved := m.wallet.ReservedBy(utxo.OutPoint); isReserved {
 			balance.Reserved += utxo.Value
 		} else if m.wallet.IsMature(utxo) {
-			balance.Confirmed += utxo.Value
+			balance.Spendable += utxo.Value
 		} else {
 			balance.Immature += utxo.Value
 		}
@@ -124,23 +121,23 @@ func (m *Module) Balance() Balance {
 	return balance
 }
 
-// Payout returns the status of the payout with this reference. [Reactor.PayoutWaits] explains any delay.
-func (m *Module) Payout(reference string) (Payout, bool) {
-	if p := m.book.find(reference); p != nil {
+// Payout returns the status of the payout with this ID. [Reactor.PayoutWaits] explains any delay.
+func (m *Module) Payout(id string) (Payout, bool) {
+	if p := m.book.find(id); p != nil {
 		return m.status(p), true
 	}
 	return Payout{}, false
 }
 
 // List returns the list of a payout whose state is not final. The caller must not modify it.
-func (m *Module) List(reference string) (bitcoin.PayoutList, bool) {
-	return m.book.lists.Get(numberKey(m.book.byReference[reference]))
+func (m *Module) List(id string) (bitcoin.PayoutList, bool) {
+	return m.book.lists.Get(numberKey(m.book.byID[id]))
 }
 
 func (m *Module) status(p *payout) Payout {
 	status := Payout{
-		Number: p.number, Reference: p.reference, ID: p.id, Proposal: p.proposal, Author: p.author,
-		Rows: p.rows(), Amount: p.amount, Queued: p.queuedAmount, HasRest: p.hasRest, Dropped: p.dropped,
+		Number: p.number, ID: p.id, Proposal: p.proposal, Author: p.author,
+		Rows: p.rows(), Amount: p.amount, Queued: p.queuedAmount, HasRest: p.hasRest, CancelApproved: p.cancelApproved,
 	}
 	rows := make(map[State]int)
 	for _, part := range p.parts {

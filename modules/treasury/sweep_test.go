@@ -79,7 +79,7 @@ func TestOneMemberCannotBurnFees(t *testing.T) {
 		t.Errorf("a transfer to the federation itself has %d votes and the error %v, want one vote", len(r.Yes), r.Err)
 	}
 	w.step(3)
-	if got := w.node().treasury.Balance().Confirmed; got != 2*btc {
+	if got := w.node().treasury.Balance().Spendable; got != 2*btc {
 		t.Errorf("balance = %v, want all of %v", got, 2*btc)
 	}
 }

@@ -36,7 +36,7 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 	}
 	for _, number := range r.m.book.queue() {
 		p := r.m.book.get(number)
-		add(fmt.Sprintf("payout %q", p.reference), r.queueWait(p))
+		add(fmt.Sprintf("payout %q", p.id), r.queueWait(p))
 	}
 	for i, wait := range waits {
 		if count[wait.Reason] > 1 {
@@ -72,8 +72,8 @@ func (r *Reactor) ProposalWait(local module.Local, proposal module.OpenProposal)
 
 // PayoutWaits explains why a payout is not confirmed yet. It returns one wait for the queued rows, and one wait for
 // each unconfirmed part. The result is empty for a payout that is unknown, Confirmed or final.
-func (r *Reactor) PayoutWaits(local module.Local, reference string) (waits []module.Wait) {
-	p := r.m.book.find(reference)
+func (r *Reactor) PayoutWaits(local module.Local, id string) (waits []module.Wait) {
+	p := r.m.book.find(id)
 	if p == nil {
 		return nil
 	}
@@ -98,7 +98,7 @@ func (r *Reactor) partWait(local module.Local, p *payout, part Part) module.Wait
 	if _, isPaid := findShare(payment.Newest(), p.number, part); !isPaid && payment.State == wallet.Pending {
 		return waitUntil(WaitReplaced, "these rows confirm, or their replacement %v does, which waits until %s",
 			payment.Newest().TxID, wait.Until)
-	} else if isPaid && p.dropped {
+	} else if isPaid && p.cancelApproved {
 		if _, err := r.m.replacement(payment.Payment); err != nil {
 			wait.Until += fmt.Sprintf("; the transaction cannot be cancelled at present: %v", err)
 		}
@@ -130,7 +130,7 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	case found != noObstacle:
 	case r.m.isBehindBlocker(p):
 		return waitUntil(WaitUTXOsBusy, "the older payout %q gets its UTXOs, once payment %d confirms",
-			r.m.book.get(r.m.blocker).reference, f.pending.oldest)
+			r.m.book.get(r.m.blocker).id, f.pending.oldest)
 	case p.isRest(rows):
 		found, missing = f.admitRest(), f.restMissing()
 	default:

@@ -15,12 +15,12 @@ import (
 
 // The kinds of ledger entries that the wallet creates itself. Owners define further kinds in Memo.Kind.
 const (
-	KindDeposit  = "deposit"         // an output that is not change, including an imported output
-	KindMining   = "mining_reward"   // an output of a coinbase
-	KindPayment  = "payment"         // an attempt that its owner does not describe
-	KindUnknown  = "unknown_spend"   // a spend that nobody expected
-	KindWriteOff = "write_off"       // a UTXO that was not worth sweeping when its key was retired
-	KindOpening  = "opening_balance" // see Module.OpeningEntries
+	KindDeposit      = "deposit"         // an output that is not change, including an imported output
+	KindMiningReward = "mining_reward"   // an output of a coinbase
+	KindPayment      = "payment"         // an attempt that its owner does not describe
+	KindUnknown      = "unknown_spend"   // a spend that nobody expected
+	KindWriteOff     = "write_off"       // a UTXO that was not worth sweeping when its key was retired
+	KindOpening      = "opening_balance" // see Module.OpeningEntries
 )
 
 // OutflowBlocks is the number of blocks for which a confirmed payment is part of the Outflow: about a day.
@@ -85,7 +85,7 @@ func (m *Module) OpeningEntries() []Entry {
 func deposit(utxo chain.Output, time int64) Entry {
 	kind := KindDeposit
 	if utxo.Coinbase {
-		kind = KindMining
+		kind = KindMiningReward
 	}
 	return Entry{
 		ID: utxo.OutPoint.String(), TxID: utxo.OutPoint.Hash, Height: utxo.Height, Time: time,

@@ -53,7 +53,7 @@ type Owner interface {
 // A Memo describes the purpose of a transaction, or of a part of it, for the ledger.
 type Memo struct {
 	// Kind is a word in snake_case, such as "payout" or "sweep". Reference is the owner's identifier for the payment,
-	// such as a payout's reference, and may be empty. The ledger keeps the first 255 bytes of each field.
+	// such as a payout's ID, and may be empty. The ledger keeps the first 255 bytes of each field.
 	Kind, Reference string
 
 	// Amount is the amount that the payees of this part receive. The last memo of a transaction is assigned the

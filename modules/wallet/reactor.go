@@ -167,7 +167,7 @@ func (r *Reactor) Describe(proposal []byte) string {
 	case Abandon:
 		return fmt.Sprintf("abandon payment %d; if its lost UTXO returns, its payees can be paid twice", parsed.Payment)
 	case Resume:
-		return fmt.Sprintf("resume spending after the unknown transaction %v; first drop the payouts that it paid",
+		return fmt.Sprintf("resume spending after the unknown transaction %v; first cancel the payouts that it paid",
 			parsed.TxID)
 	case Bump:
 		return fmt.Sprintf("raise the fee rate of payment %d to %v", parsed.Payment, parsed.Rate)

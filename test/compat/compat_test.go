@@ -59,7 +59,7 @@ func TestDataFoldersOfEveryReleaseKeepSigningAndPaying(t *testing.T) {
 			t.Error("the signature is not valid under the release's public key")
 		}
 
-		blocks := confirm(ctx, t, members[0], node, openReference)
+		blocks := confirm(ctx, t, members[0], node, openPayoutID)
 		var wg sync.WaitGroup
 		for _, m := range members {
 			wg.Go(func() {
@@ -165,11 +165,11 @@ func mine(t *testing.T, node *regtest.Chain, count int) []chainhash.Hash {
 // confirm mines whenever the mempool has a transaction of the federation, until a payout is confirmed. It returns the
 // new blocks.
 func confirm(
-	ctx context.Context, t *testing.T, m *frostfed.Member, node *regtest.Chain, reference string,
+	ctx context.Context, t *testing.T, m *frostfed.Member, node *regtest.Chain, payoutID string,
 ) (blocks []chainhash.Hash) {
 	t.Helper()
 	for {
-		payout, err := m.Wallet().Payout(t.Context(), reference)
+		payout, err := m.Wallet().Payout(t.Context(), payoutID)
 		txs, listErr := m.Wallet().Unconfirmed(t.Context())
 		must(t, "read the payout", errors.Join(err, listErr))
 		if payout.State != frostfed.PayoutQueued && payout.State != frostfed.PayoutPaying {
@@ -182,7 +182,7 @@ func confirm(
 		}
 		if !repeat.Pause(ctx, 20*time.Millisecond) {
 			status, _ := m.Status(t.Context()) // It only adds detail.
-			t.Fatalf("payout %q is %s, want it confirmed (waits: %v)", reference, payout.State, status.Waits)
+			t.Fatalf("payout %q is %s, want it confirmed (waits: %v)", payoutID, payout.State, status.Waits)
 		}
 	}
 }

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	passphrase    = "only for tests"
-	keyName       = "orders"
-	openReference = "open at the release"
-	payeeAmount   = 700_000 // in satoshi
+	passphrase   = "only for tests"
+	keyName      = "orders"
+	openPayoutID = "open at the release"
+	payeeAmount  = 700_000 // in satoshi
 
 	// The payees of the confirmed payout, the open payout, and the payout that a later release adds.
 	firstPayee = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
@@ -85,9 +85,9 @@ func wireForms(t *testing.T) map[string]string {
 	return forms
 }
 
-func order(reference, payee string) frostfed.Order {
+func order(payoutID, payee string) frostfed.Order {
 	payees := []frostfed.Payee{{Address: payee, Amount: bitcoin.Sat(payeeAmount)}}
-	return frostfed.Order{Reference: reference, Payees: payees}
+	return frostfed.Order{PayoutID: payoutID, Payees: payees}
 }
 
 func withTimeout(t *testing.T) context.Context {

@@ -84,7 +84,7 @@ func runFederation(t *testing.T, dir string) facts {
 	c.MineReward(map[string]uint64{firstPayee: 1})
 	c.Mine(6)
 	c.Each(func(ctx context.Context, m *frostfed.Member) error {
-		_, err := m.Wallet().Pay(ctx, order(openReference, openPayee))
+		_, err := m.Wallet().Pay(ctx, order(openPayoutID, openPayee))
 		return err
 	})
 	c.AwaitBroadcast()

@@ -40,27 +40,27 @@ func TestPayoutIsPaidOnceWheneverAMemberIsKilled(t *testing.T) {
 	f.launch(payouts)
 	f.Members[3].Kill()
 
-	var references []string
+	var payoutIDs []string
 	for i := range payouts {
-		reference, victim := fmt.Sprint("week-", i), f.Members[i%3]
-		references = append(references, reference)
+		payoutID, victim := fmt.Sprint("week-", i), f.Members[i%3]
+		payoutIDs = append(payoutIDs, payoutID)
 		ctx, cancel := context.WithCancel(t.Context())
 		var callers sync.WaitGroup
 		for _, m := range f.Running() {
-			callers.Go(func() { _ = m.Approve(ctx, reference) }) // Pay repeats the calls
+			callers.Go(func() { _ = m.Approve(ctx, payoutID) }) // Pay repeats the calls
 		}
 		delay := rand.N(150 * time.Millisecond)
-		t.Logf("killing %s %v after the approvals of %s have begun", victim.Name, delay, reference)
+		t.Logf("killing %s %v after the approvals of %s have begun", victim.Name, delay, payoutID)
 		<-time.After(delay)
 		victim.Kill()
 		cancel()
 		callers.Wait()
 		victim.Start()
 		f.AwaitHealth()
-		f.Pay(reference)
+		f.Pay(payoutID)
 	}
 	f.Mine(1)
-	f.WantPaidOnce(references...)
+	f.WantPaidOnce(payoutIDs...)
 }
 
 func TestMemberSignsAgainAfterItsFolderWasRestored(t *testing.T) {

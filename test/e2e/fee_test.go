@@ -16,8 +16,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-func orderFor(reference, address string, amount bitcoin.Sat) frostfed.Order {
-	return frostfed.Order{Reference: reference, Payees: []frostfed.Payee{{Address: address, Amount: amount}}}
+func orderFor(payoutID, address string, amount bitcoin.Sat) frostfed.Order {
+	return frostfed.Order{PayoutID: payoutID, Payees: []frostfed.Payee{{Address: address, Amount: amount}}}
 }
 
 // wantRate checks that a transaction pays between two fee rates in sat/vB.
@@ -157,7 +157,7 @@ func TestFeeForConsolidationLetsSmallUTXOsPayLargeAmountAndTheRest(t *testing.T)
 	if len(w.rows(treasury.KindSweep)) == 0 {
 		t.Errorf("%d sat were paid from UTXOs of %d sat without a sweep", large, small)
 	}
-	w.order(frostfed.Order{Reference: "all", Rest: bob})
+	w.order(frostfed.Order{PayoutID: "all", Rest: bob})
 	w.confirm("all", 2+count/100)
 
 	w.wantReceived(alice, large)
@@ -180,7 +180,7 @@ func TestFederationOnBtcdPays(t *testing.T) {
 	if tx := w.confirm("first", 1)[0]; tx.Version != 2 {
 		t.Errorf("the payout has version %d, want 2", tx.Version)
 	}
-	w.order(frostfed.Order{Reference: "all", Rest: bob})
+	w.order(frostfed.Order{PayoutID: "all", Rest: bob})
 	w.confirm("all", 1)
 
 	w.wantReceived(alice, 1_000_000)

@@ -53,7 +53,7 @@ func TestOperatorsReplaceADeadMemberByThePrintedAdvice(t *testing.T) {
 	f.FundAt(address, 1)
 	list := f.write("large.csv", "address,sats\n"+daemons.Payee("large")+",150000000\n")
 	for _, m := range f.Running() {
-		m.Run("payout", "add", list, "--reference", "large")
+		m.Run("payout", "add", list, "--id", "large")
 	}
 	f.mineUntilConfirmed("large")
 
@@ -99,26 +99,26 @@ func (f *federation) awaitStatus(n int) {
 }
 
 // payByInbox has the first operator add a list. The other operators find it in their inboxes, and approve it.
-func (f *federation) payByInbox(reference string, operators []*daemons.Member) {
+func (f *federation) payByInbox(payoutID string, operators []*daemons.Member) {
 	f.T.Helper()
-	rows := fmt.Sprintf("address,sats\n%s,%d\n", daemons.Payee(reference), daemons.PayeeAmount)
-	list := f.write(reference+".csv", rows)
-	operators[0].Run("payout", "add", list, "--reference", reference)
+	rows := fmt.Sprintf("address,sats\n%s,%d\n", daemons.Payee(payoutID), daemons.PayeeAmount)
+	list := f.write(payoutID+".csv", rows)
+	operators[0].Run("payout", "add", list, "--id", payoutID)
 	for _, m := range operators[1:] {
-		number := m.Await(`^(\d+) .*`+reference, "proposal", "list")[1]
-		m.Await(daemons.Payee(reference), "proposal", "show", number)
+		number := m.Await(`^(\d+) .*`+payoutID, "proposal", "list")[1]
+		m.Await(daemons.Payee(payoutID), "proposal", "show", number)
 		m.Run("proposal", "approve", number, "--yes")
 	}
-	f.mineUntilConfirmed(reference)
-	f.WantPaidOnce(reference)
+	f.mineUntilConfirmed(payoutID)
+	f.WantPaidOnce(payoutID)
 }
 
 // mineUntilConfirmed mines several blocks if a payout waits behind the sweep to a new key.
-func (f *federation) mineUntilConfirmed(reference string) {
+func (f *federation) mineUntilConfirmed(payoutID string) {
 	f.T.Helper()
-	kit.Eventually(f.T, reference+" is confirmed", func(context.Context) error {
+	kit.Eventually(f.T, payoutID+" is confirmed", func(context.Context) error {
 		f.Mine(1)
-		shown := f.Running()[0].Run("payout", "show", reference, "--json")
+		shown := f.Running()[0].Run("payout", "show", payoutID, "--json")
 		if !strings.Contains(shown, "STATE_CONFIRMED") {
 			return errors.New(shown)
 		}

@@ -198,8 +198,8 @@ type upgradingFederation struct {
 }
 
 type approvedOrder struct {
-	reference string
-	amount    int64
+	payoutID string
+	amount   int64
 }
 
 // replace changes a member's binary as the guide describes, after the check has reported the given finding. One payout
@@ -234,23 +234,23 @@ func (f *upgradingFederation) stop(i int) {
 }
 
 // order makes all running members approve a payout. It does not wait for the payment.
-func (f *upgradingFederation) order(reference string, amount int64) error {
+func (f *upgradingFederation) order(payoutID string, amount int64) error {
 	running := f.Running()
 	errs := make([]error, len(running))
 	var callers sync.WaitGroup
 	for i, m := range running {
-		callers.Go(func() { errs[i] = orderAt(f.T.Context(), m, reference, amount) })
+		callers.Go(func() { errs[i] = orderAt(f.T.Context(), m, payoutID, amount) })
 	}
 	callers.Wait()
-	f.orders = append(f.orders, approvedOrder{reference, amount})
+	f.orders = append(f.orders, approvedOrder{payoutID, amount})
 	return errors.Join(errs...)
 }
 
-func orderAt(ctx context.Context, m *daemons.Member, reference string, amount int64) error {
+func orderAt(ctx context.Context, m *daemons.Member, payoutID string, amount int64) error {
 	ctx, cancel := context.WithTimeout(ctx, kit.Patience)
 	defer cancel()
-	order := &pb.Order{Payees: []*pb.Payee{{Address: daemons.Payee(reference), AmountSat: amount}}}
-	_, err := m.API.CreatePayout(ctx, &pb.CreatePayoutRequest{PayoutId: reference, Payout: &pb.Payout{Order: order}})
+	order := &pb.Order{Payees: []*pb.Payee{{Address: daemons.Payee(payoutID), AmountSat: amount}}}
+	_, err := m.API.CreatePayout(ctx, &pb.CreatePayoutRequest{PayoutId: payoutID, Payout: &pb.Payout{Order: order}})
 	return err
 }
 
@@ -258,8 +258,8 @@ func orderAt(ctx context.Context, m *daemons.Member, reference string, amount in
 func (f *upgradingFederation) settle() {
 	f.T.Helper()
 	for _, order := range f.orders {
-		kit.Eventually(f.T, order.reference+" is confirmed", func(ctx context.Context) error {
-			payout, err := f.Running()[0].API.GetPayout(ctx, &pb.GetPayoutRequest{Name: "payouts/" + order.reference})
+		kit.Eventually(f.T, order.payoutID+" is confirmed", func(ctx context.Context) error {
+			payout, err := f.Running()[0].API.GetPayout(ctx, &pb.GetPayoutRequest{Name: "payouts/" + order.payoutID})
 			if err != nil || payout.State == pb.Payout_STATE_CONFIRMED || payout.State == pb.Payout_STATE_PAID {
 				return err
 			}
@@ -314,7 +314,7 @@ func (f *upgradingFederation) audit(oldAddress string) {
 	}
 	received := make(map[string][]int64) // by script
 	for _, order := range f.orders {
-		received[scriptOf(daemons.Payee(order.reference))] = nil
+		received[scriptOf(daemons.Payee(order.payoutID))] = nil
 	}
 	owned, oldScript := make(map[output]int64), scriptOf(oldAddress)
 	for h := range height {
@@ -336,8 +336,8 @@ func (f *upgradingFederation) audit(oldAddress string) {
 		}
 	}
 	for _, order := range f.orders {
-		if got := received[scriptOf(daemons.Payee(order.reference))]; !slices.Equal(got, []int64{order.amount}) {
-			t.Errorf("the chain pays %v sat for %s, want %d once", got, order.reference, order.amount)
+		if got := received[scriptOf(daemons.Payee(order.payoutID))]; !slices.Equal(got, []int64{order.amount}) {
+			t.Errorf("the chain pays %v sat for %s, want %d once", got, order.payoutID, order.amount)
 		}
 	}
 	var onChain int64

@@ -192,12 +192,12 @@ func (w *world) mineUntil(what string, most int, condition func() bool) {
 }
 
 // confirm mines until a payout is confirmed, which must take at most a number of blocks. It returns the transactions.
-func (w *world) confirm(reference string, most int) (txs []*wire.MsgTx) {
+func (w *world) confirm(payoutID string, most int) (txs []*wire.MsgTx) {
 	w.t.Helper()
 	var payout frostfed.Payout
-	w.mineUntil(fmt.Sprintf("payout %q is confirmed", reference), most, func() bool {
+	w.mineUntil(fmt.Sprintf("payout %q is confirmed", payoutID), most, func() bool {
 		var err error
-		payout, err = w.wallet().Payout(w.t.Context(), reference)
+		payout, err = w.wallet().Payout(w.t.Context(), payoutID)
 		w.check("read the payout", err)
 		return payout.State == frostfed.PayoutConfirmed
 	})
@@ -208,9 +208,9 @@ func (w *world) confirm(reference string, most int) (txs []*wire.MsgTx) {
 }
 
 // rows returns the rows of one kind in the oldest running member's ledger.
-func (w *world) rows(kind string) []frostfed.Movement {
+func (w *world) rows(kind string) []frostfed.LedgerEntry {
 	w.t.Helper()
-	return slices.DeleteFunc(w.History(w.Members()[0]), func(row frostfed.Movement) bool { return row.Kind != kind })
+	return slices.DeleteFunc(w.History(w.Members()[0]), func(row frostfed.LedgerEntry) bool { return row.Kind != kind })
 }
 
 // confirmNext mines until the ledger has a further row of a kind, and returns that row's transaction.

@@ -232,8 +232,8 @@ func (a *audit) checkState(n *Node) {
 	}
 	for _, p := range a.clients.payouts {
 		isWaiting := p.State == treasury.Queued || p.State == treasury.Paying
-		if isWaiting && len(b.TreasuryReactor.PayoutWaits(n.local(treasury.Name), p.Reference)) == 0 && !p.isDropped {
-			w.failf("I5: %v shows no reason why the payout %q waits", n, p.Reference)
+		if isWaiting && len(b.TreasuryReactor.PayoutWaits(n.local(treasury.Name), p.ID)) == 0 && !p.isCancelled {
+			w.failf("I5: %v shows no reason why the payout %q waits", n, p.ID)
 		}
 	}
 	a.pool.checkAccounts(n)

@@ -56,7 +56,7 @@ func newClients(e *economy) clients {
 
 // A Payout is a list that a client has requested. No two rows in a world have the same payee.
 type Payout struct {
-	Reference string
+	ID string
 
 	// State is what the log has last said, or 0 before the log has accepted the payout.
 	State treasury.State
@@ -68,8 +68,8 @@ type Payout struct {
 	approvers  byte
 	approvedBy []*Node
 
-	// isDropped is true once the operators have decided to drop the payout.
-	isDropped bool
+	// isCancelled is true once the operators have decided to cancel the payout.
+	isCancelled bool
 
 	askedAt Time
 }
@@ -157,9 +157,9 @@ func (w *World) Pay(rows int, amount bitcoin.Sat) *Payout {
 }
 
 func (c *clients) newPayout(rows int, amount bitcoin.Sat, approvers byte) *Payout {
-	p := &Payout{Reference: fmt.Sprint("payout ", len(c.payouts)), clients: c, approvers: approvers}
+	p := &Payout{ID: fmt.Sprint("payout ", len(c.payouts)), clients: c, approvers: approvers}
 	for i := range rows {
-		script := market.Script(fmt.Sprint(p.Reference, " row ", i))
+		script := market.Script(fmt.Sprint(p.ID, " row ", i))
 		p.payees = append(p.payees, bitcoin.Payee{Script: script, Amount: amount})
 		c.rows[string(script)] = &row{payout: p, amount: amount}
 	}
@@ -169,14 +169,14 @@ func (c *clients) newPayout(rows int, amount bitcoin.Sat, approvers byte) *Payou
 }
 
 func (p *Payout) list() bitcoin.PayoutList {
-	return must(bitcoin.NewPayoutList(bitcoin.Regtest, p.Reference, p.payees))
+	return must(bitcoin.NewPayoutList(bitcoin.Regtest, p.ID, p.payees))
 }
 
 // requirePayout requests a payout, and sets its deadline (L2).
 func (c *clients) requirePayout(p *Payout) *Payout {
-	c.world.logf("a client wants %q with %d rows", p.Reference, len(p.payees))
-	c.require(fmt.Sprintf("%q is paid (L2)", p.Reference), paymentLimit, func() bool {
-		return p.IsPaid() || p.isDropped
+	c.world.logf("a client wants %q with %d rows", p.ID, len(p.payees))
+	c.require(fmt.Sprintf("%q is paid (L2)", p.ID), paymentLimit, func() bool {
+		return p.IsPaid() || p.isCancelled
 	})
 	for _, n := range filter(c.world.Nodes, func(n *Node) bool { return !n.IsHonest() }) {
 		n.agent.chances = 0
@@ -191,7 +191,7 @@ func (p *Payout) submit() {
 	if p.approvers != everybody || p.State != 0 {
 		return
 	}
-	open := protocols.Find(w.ledger.open, func(r replica.Proposal) bool { return r.Key == p.Reference })
+	open := protocols.Find(w.ledger.open, func(r replica.Proposal) bool { return r.Key == p.ID })
 	if n := w.byID[open.Author]; n != nil && n.IsHonest() {
 		if w.Now() > p.askedAt+patience {
 			n.try(func() (replica.Ticket, error) { return n.Core.Replica.Withdraw(n.Now(), open.ID) })
@@ -202,15 +202,15 @@ func (p *Payout) submit() {
 	n.try(func() (replica.Ticket, error) {
 		p.askedAt = w.Now()
 		body := must(treasury.PayoutProposal(p.list(), nil))
-		return n.Core.Replica.Open(n.Now(), treasury.Name, body, replica.OpenOptions{Key: p.Reference})
+		return n.Core.Replica.Open(n.Now(), treasury.Name, body, replica.OpenOptions{Key: p.ID})
 	})
 }
 
-// Drop asks to cancel a payout. The payout may be paid all the same, but at most once.
-func (w *World) Drop(p *Payout) *Proposal {
-	w.logf("the operators want to drop %q", p.Reference)
-	p.isDropped = true
-	return w.Proposal(w.Author(), treasury.Name, must(treasury.DropProposal(p.Reference)))
+// Cancel asks to cancel a payout. The payout may be paid all the same, but at most once.
+func (w *World) Cancel(p *Payout) *Proposal {
+	w.logf("the operators want to cancel %q", p.ID)
+	p.isCancelled = true
+	return w.Proposal(w.Author(), treasury.Name, must(treasury.CancelProposal(p.ID)))
 }
 
 // Pause lets a member's operator pause for some time. That suspends the deadlines of all that a pause may hold up.
@@ -267,11 +267,11 @@ func (c *clients) record(event module.Event) {
 	case replica.Opened:
 		c.openedIn[event.ID] = w.Entries()
 	case treasury.PayoutChanged:
-		if p := c.payout(event.Payout.Reference); p != nil && p.State != event.Payout.State {
+		if p := c.payout(event.Payout.ID); p != nil && p.State != event.Payout.State {
 			p.State = event.Payout.State
-			w.logf("slot %d: %q is %v", w.Entries()-1, p.Reference, p.State)
+			w.logf("slot %d: %q is %v", w.Entries()-1, p.ID, p.State)
 			if p.State == treasury.Paid && !p.IsPaid() || p.State == treasury.Cancelled && p.IsPaid() {
-				w.failf("the state calls %q %v, and the chain shows otherwise", p.Reference, p.State)
+				w.failf("the state calls %q %v, and the chain shows otherwise", p.ID, p.State)
 			}
 		}
 	case wallet.PauseChanged:
@@ -283,8 +283,8 @@ func (c *clients) record(event module.Event) {
 	}
 }
 
-func (c *clients) payout(reference string) *Payout {
-	return protocols.Find(c.payouts, func(p *Payout) bool { return p.Reference == reference })
+func (c *clients) payout(payoutID string) *Payout {
+	return protocols.Find(c.payouts, func(p *Payout) bool { return p.ID == payoutID })
 }
 
 // isSpend reports whether a proposal is for the validators rather than for the operators.

@@ -33,7 +33,7 @@ func wantPaid(t *testing.T, w *World, payouts ...*Payout) (blocks int) {
 	t.Helper()
 	start := w.Market().Height()
 	for _, p := range payouts {
-		w.Until(fmt.Sprintf("%q is paid", p.Reference), Day, p.IsPaid)
+		w.Until(fmt.Sprintf("%q is paid", p.ID), Day, p.IsPaid)
 	}
 	return int(w.Market().Height() - start)
 }

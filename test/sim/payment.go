@@ -163,7 +163,7 @@ func (a *audit) checkPayee(t *attempt, out *wire.TxOut) {
 		isLost := func(in *wire.TxIn) bool { return a.conflictDepth(in.PreviousOutPoint, other.id) >= chain.FinalDepth }
 		if !slices.ContainsFunc(other.tx.TxIn, isShared) && !slices.ContainsFunc(other.tx.TxIn, isLost) {
 			w.failf("I1: the attempts %v and %v pay the same row of %q, and both can confirm",
-				other.id, t.id, r.payout.Reference)
+				other.id, t.id, r.payout.ID)
 		}
 	}
 	r.attempts = append(r.attempts, t)

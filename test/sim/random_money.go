@@ -74,7 +74,7 @@ type moneyScenario struct {
 
 func (s *moneyScenario) episodes() []func() {
 	return []func(){
-		s.pay, s.pay, s.pay, s.pay, s.pay, s.drop, s.deposit, s.deposit, s.dust, s.reward, s.reward, s.age,
+		s.pay, s.pay, s.pay, s.pay, s.pay, s.cancel, s.deposit, s.deposit, s.dust, s.reward, s.reward, s.age,
 		s.jam, s.jam, s.reorganise, s.reorganise, s.reorganise, s.pause, s.failNode, s.mislead,
 		s.rotate, s.join, s.replace, s.leave, s.escalate, s.admitBlocker, s.disturb, s.disturb, s.sleep, s.stopAll,
 	}
@@ -88,9 +88,9 @@ func (s *moneyScenario) pay() {
 	}
 }
 
-func (s *moneyScenario) drop() {
+func (s *moneyScenario) cancel() {
 	if payouts := s.economy.clients.payouts; len(payouts) > 0 {
-		s.Drop(payouts[len(payouts)-1])
+		s.Cancel(payouts[len(payouts)-1])
 	}
 }
 

@@ -123,13 +123,13 @@ func (a *agent) theftOp() replica.Op {
 	list := payout.list()
 	switch w.random.IntN(10) {
 	case 0:
-		list = must(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, list.Reference, list.Payees, thief))
+		list = must(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, list.PayoutID, list.Payees, thief))
 	case 1:
-		list.Reference = "once more"
+		list.PayoutID = "once more"
 	case 2:
 		list.Payees = []bitcoin.Payee{{Script: thief, Amount: list.Total()}}
 	case 3:
-		return openOp(treasury.Name, must(treasury.DropProposal(payout.Reference)))
+		return openOp(treasury.Name, must(treasury.CancelProposal(payout.ID)))
 	case 4:
 		return openOp(wallet.Name, wallet.AbandonProposal(wallet.PaymentID(w.random.IntN(len(e.audit.payments)+1))))
 	case 5:

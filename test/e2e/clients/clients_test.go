@@ -145,7 +145,7 @@ func (r *reader) run(t *testing.T, script string) string {
 }
 
 // wantPaid checks that a client has reported a confirmed payout with its true txid.
-func (r *reader) wantPaid(t *testing.T, reference, output string) {
+func (r *reader) wantPaid(t *testing.T, payoutID, output string) {
 	t.Helper()
 	member := r.cluster.Member("alice")
 	isMined := func(p frostfed.Payout) bool {
@@ -153,10 +153,10 @@ func (r *reader) wantPaid(t *testing.T, reference, output string) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), kit.Patience)
 	defer cancel()
-	payout, err := member.Wallet().Await(ctx, reference, isMined)
+	payout, err := member.Wallet().Await(ctx, payoutID, isMined)
 	if err != nil || len(payout.TxIDs) != 1 || !strings.Contains(output, payout.TxIDs[0].String()) {
 		t.Fatalf("payout %q = %+v (error %v), want one transaction that the client names:\n%s",
-			reference, payout, err, output)
+			payoutID, payout, err, output)
 	}
 }
 

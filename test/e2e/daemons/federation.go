@@ -31,17 +31,17 @@ type Federation struct {
 	blocks []string // the hashes of the blocks that Mine has added since the funding
 }
 
-// Payee returns the address that the payout with the given reference pays. Nobody has its key.
-func Payee(reference string) string {
-	address, err := bitcoin.EncodeAddress(bitcoin.Regtest, payeeScript(reference))
+// Payee returns the address that the payout with the given ID pays. Nobody has its key.
+func Payee(payoutID string) string {
+	address, err := bitcoin.EncodeAddress(bitcoin.Regtest, payeeScript(payoutID))
 	if err != nil {
 		panic(err) // every witness program has an address
 	}
 	return address
 }
 
-func payeeScript(reference string) []byte {
-	hash := sha256.Sum256([]byte(reference))
+func payeeScript(payoutID string) []byte {
+	hash := sha256.Sum256([]byte(payoutID))
 	return append([]byte{0x00, 0x14}, hash[:20]...)
 }
 
@@ -177,15 +177,15 @@ func (f *Federation) Mine(blocks int) {
 	})
 }
 
-// Approve makes one member approve the payout with the given reference. It returns when t members have approved.
-func (m *Member) Approve(ctx context.Context, reference string) error {
-	order := &pb.Order{Payees: []*pb.Payee{{Address: Payee(reference), AmountSat: PayeeAmount}}}
-	_, err := m.API.CreatePayout(ctx, &pb.CreatePayoutRequest{PayoutId: reference, Payout: &pb.Payout{Order: order}})
+// Approve makes one member approve the payout with the given ID. It returns when t members have approved.
+func (m *Member) Approve(ctx context.Context, payoutID string) error {
+	order := &pb.Order{Payees: []*pb.Payee{{Address: Payee(payoutID), AmountSat: PayeeAmount}}}
+	_, err := m.API.CreatePayout(ctx, &pb.CreatePayoutRequest{PayoutId: payoutID, Payout: &pb.Payout{Order: order}})
 	return err
 }
 
 // Pay makes all running members approve a payout, and confirms it.
-func (f *Federation) Pay(reference string) {
+func (f *Federation) Pay(payoutID string) {
 	f.T.Helper()
 	ctx, cancel := context.WithTimeout(f.T.Context(), kit.Patience)
 	defer cancel()
@@ -193,39 +193,39 @@ func (f *Federation) Pay(reference string) {
 	errs := make([]error, len(running))
 	var wg sync.WaitGroup
 	for i, m := range running {
-		wg.Go(func() { errs[i] = m.Approve(ctx, reference) })
+		wg.Go(func() { errs[i] = m.Approve(ctx, payoutID) })
 	}
 	wg.Wait()
 	if err := errors.Join(errs...); err != nil {
-		f.T.Fatalf("approve %s: %v", reference, err)
+		f.T.Fatalf("approve %s: %v", payoutID, err)
 	}
-	f.Confirm(reference)
+	f.Confirm(payoutID)
 }
 
 // Confirm waits until the node has a payout's transaction, and mines it. It then checks that the chain pays the payee
 // exactly once.
-func (f *Federation) Confirm(reference string) {
+func (f *Federation) Confirm(payoutID string) {
 	f.T.Helper()
-	kit.Eventually(f.T, "the Bitcoin node has the transaction of "+reference, func(ctx context.Context) error {
-		payout, err := f.Running()[0].API.GetPayout(ctx, &pb.GetPayoutRequest{Name: "payouts/" + reference})
+	kit.Eventually(f.T, "the Bitcoin node has the transaction of "+payoutID, func(ctx context.Context) error {
+		payout, err := f.Running()[0].API.GetPayout(ctx, &pb.GetPayoutRequest{Name: "payouts/" + payoutID})
 		if err != nil || len(payout.Parts) == 0 {
 			return errors.Join(err, fmt.Errorf("the payout has no transaction: %v", payout))
 		}
 		return f.Node.InMempool(ctx, payout.Parts[0].Txid)
 	})
 	f.Mine(1)
-	f.WantPaidOnce(reference)
+	f.WantPaidOnce(payoutID)
 }
 
-// WantPaidOnce checks that the blocks pay the payee of each reference exactly once.
-func (f *Federation) WantPaidOnce(references ...string) {
+// WantPaidOnce checks that the blocks pay the payee of each payout ID exactly once.
+func (f *Federation) WantPaidOnce(payoutIDs ...string) {
 	f.T.Helper()
-	paid := make([]int64, len(references))
+	paid := make([]int64, len(payoutIDs))
 	for _, hash := range f.blocks {
 		for _, tx := range f.Node.Block(f.T, hash).Transactions {
 			for _, out := range tx.TxOut {
-				isPayee := func(reference string) bool { return bytes.Equal(out.PkScript, payeeScript(reference)) }
-				if i := slices.IndexFunc(references, isPayee); i >= 0 {
+				isPayee := func(payoutID string) bool { return bytes.Equal(out.PkScript, payeeScript(payoutID)) }
+				if i := slices.IndexFunc(payoutIDs, isPayee); i >= 0 {
 					paid[i] += out.Value
 				}
 			}
@@ -233,7 +233,7 @@ func (f *Federation) WantPaidOnce(references ...string) {
 	}
 	for i, got := range paid {
 		if got != PayeeAmount {
-			f.T.Errorf("the chain pays %d sat for %s, want %d", got, references[i], PayeeAmount)
+			f.T.Errorf("the chain pays %d sat for %s, want %d", got, payoutIDs[i], PayeeAmount)
 		}
 	}
 }

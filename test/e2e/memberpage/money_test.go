@@ -30,7 +30,7 @@ func TestOperatorReceivesAndPays(t *testing.T) {
 		lostAnswerProposesOnce,
 		changeIsNotIncome,
 		paidListIsNotPaidAgain,
-		listsWithOneReferenceShowTheirDifference,
+		listsWithOnePayoutIDShowTheirDifference,
 		onlyAnOverrideApprovesBeyondTheLimit,
 		pauseAndResume,
 		downloadIsTheFileOfTheCommand,
@@ -74,9 +74,9 @@ func badListIsNotProposed(p page) {
 	p.AwaitText("Nothing was proposed", "Line 3:", "Line 5:")
 	p.CheckLayout("form-problems")
 	p.fill("textarea", list(p.t, "week 46", 5000))
-	p.fill("#list-reference", "week 45")
+	p.fill("#list-id", "week 45")
 	p.Click("Check the list")
-	p.AwaitText("The list has the reference “week 46”, and the form has “week 45”")
+	p.AwaitText("The list has the payout ID “week 46”, and the form has “week 45”")
 	p.confirm("Close")
 	if open := p.openProposals(); len(open) != 0 {
 		p.t.Fatalf("bad lists have opened proposals: %v", open)
@@ -101,7 +101,7 @@ func lostAnswerProposesOnce(p page) {
 	p.CheckLayout("form-review")
 	p.loseAnswer("CreateProposal")
 	p.Click("Propose and approve")
-	p.AwaitText("The outcome is unknown", "Never send this list under another reference")
+	p.AwaitText("The outcome is unknown", "Never send this list under another payout ID")
 	p.WantNoText("Nothing has changed")
 	p.CheckLayout("form-unknown")
 	p.Click("Try again")
@@ -146,11 +146,11 @@ func paidListIsNotPaidAgain(p page) {
 	p.checkFile(list(p.t, "week 46", 15_000_000, 10_000_001))
 	p.AwaitText("This member refuses the list", "Differs from the accepted payout")
 	p.WantNoText("Propose and approve")
-	p.CheckLayout("form-reference-used")
+	p.CheckLayout("form-id-used")
 	p.confirm("Close")
 }
 
-func listsWithOneReferenceShowTheirDifference(p page) {
+func listsWithOnePayoutIDShowTheirDifference(p page) {
 	honest := p.propose("bob", payout(p.t, "week 47", 2_150_000, 1_412_000, 9_038_000))
 	p.approve(honest, "carol")
 	p.AwaitText("1 proposal waits for you.", "Your approval decides it.")

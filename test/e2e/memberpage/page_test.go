@@ -176,20 +176,20 @@ func address(t *testing.T, i byte) string {
 }
 
 // payout proposes to pay the amounts, each to the address of its index.
-func payout(t *testing.T, reference string, amounts ...int64) *pb.Proposal {
+func payout(t *testing.T, payoutID string, amounts ...int64) *pb.Proposal {
 	t.Helper()
 	order := new(pb.Order)
 	for i, amount := range amounts {
 		order.Payees = append(order.Payees, &pb.Payee{Address: address(t, byte(i)), AmountSat: amount})
 	}
-	create := &pb.Proposal_CreatePayout{PayoutId: reference, Order: order}
+	create := &pb.Proposal_CreatePayout{PayoutId: payoutID, Order: order}
 	return &pb.Proposal{Change: &pb.Proposal_CreatePayout_{CreatePayout: create}}
 }
 
 // list returns the same order as a file.
-func list(t *testing.T, reference string, amounts ...int64) string {
+func list(t *testing.T, payoutID string, amounts ...int64) string {
 	t.Helper()
-	lines := []string{"reference," + reference, "address,sats"}
+	lines := []string{"id," + payoutID, "address,sats"}
 	for i, amount := range amounts {
 		lines = append(lines, fmt.Sprintf("%s,%d", address(t, byte(i)), amount))
 	}

@@ -56,11 +56,11 @@ func (b *chainView) add(tx *wire.MsgTx) {
 // agree with the chain, and that no member holds evidence against another.
 func (s *soak) audit() {
 	b := s.readBlocks()
-	for _, reference := range s.references {
-		script, err := bitcoin.ParseAddress(bitcoin.Regtest, daemons.Payee(reference))
+	for _, payoutID := range s.payoutIDs {
+		script, err := bitcoin.ParseAddress(bitcoin.Regtest, daemons.Payee(payoutID))
 		s.check("parse a payee's address", err)
 		if got := b.paid[string(script)]; got != daemons.PayeeAmount {
-			s.t.Errorf("the chain pays %d sat for %s, want %d", got, reference, daemons.PayeeAmount)
+			s.t.Errorf("the chain pays %d sat for %s, want %d", got, payoutID, daemons.PayeeAmount)
 		}
 		delete(b.paid, string(script))
 	}

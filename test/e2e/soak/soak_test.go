@@ -44,9 +44,9 @@ type soak struct {
 	random       *rand.Rand
 	created      int // members so far
 
-	mu         sync.Mutex
-	approvers  []*daemons.Member // a copy of Members for the goroutine that pays
-	references []string          // of all payouts that a member was asked to approve
+	mu        sync.Mutex
+	approvers []*daemons.Member // a copy of Members for the goroutine that pays
+	payoutIDs []string          // of all payouts that a member was asked to approve
 }
 
 func TestNoMoneyIsLostWhileThingsKeepGoingWrong(t *testing.T) {
@@ -70,7 +70,7 @@ func TestNoMoneyIsLostWhileThingsKeepGoingWrong(t *testing.T) {
 	stopPaying()
 	s.awaitPayouts()
 	stopMining()
-	t.Logf("%d payouts; disturbances: %v", len(s.references), counts)
+	t.Logf("%d payouts; disturbances: %v", len(s.payoutIDs), counts)
 	s.audit()
 }
 
@@ -151,8 +151,8 @@ func (s *soak) repeat(interval time.Duration, f func(context.Context) error) (st
 // them learns that t members have approved.
 func (s *soak) pay(ctx context.Context) error {
 	s.mu.Lock()
-	reference, approvers := fmt.Sprint("payout-", len(s.references)), s.approvers
-	s.references = append(s.references, reference)
+	payoutID, approvers := fmt.Sprint("payout-", len(s.payoutIDs)), s.approvers
+	s.payoutIDs = append(s.payoutIDs, payoutID)
 	s.mu.Unlock()
 
 	ctx, approved := context.WithTimeout(ctx, 2*kit.Patience)
@@ -161,7 +161,7 @@ func (s *soak) pay(ctx context.Context) error {
 	var wg sync.WaitGroup
 	for i, m := range approvers {
 		wg.Go(func() {
-			for errs[i] = m.Approve(ctx, reference); errs[i] != nil; errs[i] = m.Approve(ctx, reference) {
+			for errs[i] = m.Approve(ctx, payoutID); errs[i] != nil; errs[i] = m.Approve(ctx, payoutID) {
 				if !repeat.Pause(ctx, retryInterval) {
 					return
 				}
@@ -173,7 +173,7 @@ func (s *soak) pay(ctx context.Context) error {
 	if slices.Contains(errs, nil) {
 		return nil
 	}
-	return fmt.Errorf("%s was not approved: %w", reference, errors.Join(errs...))
+	return fmt.Errorf("%s was not approved: %w", payoutID, errors.Join(errs...))
 }
 
 // awaitProgress waits until every member has seen a new payout approved. A restored member votes again only then, and
@@ -181,7 +181,7 @@ func (s *soak) pay(ctx context.Context) error {
 func (s *soak) awaitProgress() {
 	s.awaitReplay()
 	s.mu.Lock()
-	next := fmt.Sprint("payouts/payout-", len(s.references))
+	next := fmt.Sprint("payouts/payout-", len(s.payoutIDs))
 	s.mu.Unlock()
 	s.Await(next+" is approved", func(ctx context.Context, m *daemons.Member) error {
 		_, err := m.API.GetPayout(ctx, &pb.GetPayoutRequest{Name: next})

@@ -70,9 +70,9 @@ func (f *federation) mine(blocks int) {
 // pay lets a member ask for a payout, and returns how many round trips later the signed transaction is broadcast. It
 // then confirms the transaction.
 func (f *federation) pay(proposer int) float64 {
-	reference := fmt.Sprintf("%x", f.unique())
-	payees := []bitcoin.Payee{{Script: market.Script(reference), Amount: 100_000}}
-	proposal := must(treasury.PayoutProposal(must(bitcoin.NewPayoutList(bitcoin.Regtest, reference, payees)), nil))
+	payoutID := fmt.Sprintf("%x", f.unique())
+	payees := []bitcoin.Payee{{Script: market.Script(payoutID), Amount: 100_000}}
+	proposal := must(treasury.PayoutProposal(must(bitcoin.NewPayoutList(bitcoin.Regtest, payoutID, payees)), nil))
 	f.treasury.broadcast = false
 	must(f.operator(proposer).Open(f.Now, treasury.Name, proposal, replica.OpenOptions{}))
 	trips := f.await("a payout", func() bool { return f.treasury.broadcast })

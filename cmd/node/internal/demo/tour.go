@@ -149,7 +149,7 @@ func (t *tour) lockOf(name string) (*wire.MsgTx, *wire.OutPoint, error) {
 
 // payroll returns the order that the honest operators expect.
 func payroll() frostfed.Order {
-	return frostfed.Order{Reference: "week 1", Payees: []frostfed.Payee{
+	return frostfed.Order{PayoutID: "week 1", Payees: []frostfed.Payee{
 		{Address: addressOf("ann"), Amount: 300 * milliBTC},
 		{Address: addressOf("ben"), Amount: 200 * milliBTC},
 		{Address: addressOf("cleo"), Amount: 100 * milliBTC},
@@ -178,10 +178,10 @@ func (t *tour) refuse() error {
 }
 
 // rejectConflict does what an operator does with 'frostfed payout add --dry-run' and 'frostfed proposal reject'.
-// It waits for a proposal that has the reference of an order but other payees, and votes against it.
+// It waits for a proposal that has the payout ID of an order but other payees, and votes against it.
 func (t *tour) rejectConflict(name string, order frostfed.Order) error {
 	client := t.Member(name).Client()
-	check := &pb.CheckPayoutRequest{PayoutId: order.Reference, Order: new(pb.Order)}
+	check := &pb.CheckPayoutRequest{PayoutId: order.PayoutID, Order: new(pb.Order)}
 	for _, payee := range order.Payees {
 		row := &pb.Payee{Address: payee.Address, AmountSat: int64(payee.Amount)}
 		check.Order.Payees = append(check.Order.Payees, row)
@@ -192,7 +192,7 @@ func (t *tour) rejectConflict(name string, order frostfed.Order) error {
 			return err
 		}
 		if len(checked.Conflicts) == 0 || checked.Conflicts[0].RowCount == 0 {
-			return fmt.Errorf("%s sees no proposal that differs from %q", name, order.Reference)
+			return fmt.Errorf("%s sees no proposal that differs from %q", name, order.PayoutID)
 		}
 		vote := &pb.VoteProposalRequest{Name: checked.Conflicts[0].Other, Vote: pb.Vote_VOTE_NO}
 		_, err = client.VoteProposal(t.ctx, vote)
@@ -287,7 +287,7 @@ func (t *tour) receiveAgain() error {
 	const amount = 2 * oneBTC
 	output := t.Send(t.address, amount)
 	t.Mine(safeDepth)
-	order := frostfed.Order{Reference: "week 2", Payees: []frostfed.Payee{{Address: addressOf("dan"), Amount: amount}}}
+	order := frostfed.Order{PayoutID: "week 2", Payees: []frostfed.Payee{{Address: addressOf("dan"), Amount: amount}}}
 	if _, err := t.payOrder(order); err != nil {
 		return err
 	}

@@ -125,7 +125,7 @@ func TestPayoutIsPaidWhenProgramsThatStayApproveIt(t *testing.T) {
 	defer cancel()
 
 	// Only one member orders the payout, so the other member's vote can only come from the program.
-	order := frostfed.Order{Reference: "week-1", Payees: []frostfed.Payee{{Address: payee, Amount: 50_000}}}
+	order := frostfed.Order{PayoutID: "week-1", Payees: []frostfed.Payee{{Address: payee, Amount: 50_000}}}
 	if _, err := c.Members()[0].Wallet().Pay(ctx, order); err != nil {
 		t.Fatal(err)
 	}

@@ -28,15 +28,15 @@ returns when this member's Bitcoin node has accepted the transaction, and with -
 when the transaction is in a block.
 
 Exit code 7 means that the payout may still be paid. It is safe to repeat the same command,
-because each reference (the payout's unique name) is paid at most once. After any other error,
+because each payout ID is paid at most once. After any other error,
 this command has paid nothing.
 
-JSON: reference; proposal and payout (Proposal and Payout of the API), each of which may be null.`
+JSON: payoutId; proposal and payout (Proposal and Payout of the API), each of which may be null.`
 
 const howToCheck = `--dry-run changes nothing. It shows the total and the estimated fee, whether the funds and
 this member's limits allow the payout, and how the list differs from other lists with the same
-reference. A refusal has the same exit code as without the flag. With --network, no running
-member is needed. JSON: reference, rows, amountSat; check (CheckPayoutResponse, or null).`
+payout ID. A refusal has the same exit code as without the flag. With --network, no running
+member is needed. JSON: payoutId, rows, amountSat; check (CheckPayoutResponse, or null).`
 
 func PayoutCmd(a *cli.App) *cobra.Command {
 	return cli.Group("payout", "Pay a list of addresses from the treasury",
@@ -76,19 +76,19 @@ func withPayoutWait(
 }
 
 func payoutAddCmd(a *cli.App) *cobra.Command {
-	var reference, network string
+	var id, network string
 	var isDryRun bool
 	cmd := &cobra.Command{
 		Use:   "add FILE",
 		Short: "Propose or approve a payout list",
 		Long: "Vote to pay a list. It is paid once t members have approved it and the treasury has enough\n" +
 			"funds. The federation pays the fee.\n\n" + payoutListFormat + "\n\n" + howToPay + "\n\n" + howToCheck,
-		Example: `  frostfed payout add week-47.csv --reference week-47 --dry-run
-  frostfed payout add week-47.csv --reference week-47
-  frostfed payout add week-47.csv --reference week-47 --wait=confirmed`,
+		Example: `  frostfed payout add week-47.csv --id week-47 --dry-run
+  frostfed payout add week-47.csv --id week-47
+  frostfed payout add week-47.csv --id week-47 --wait=confirmed`,
 	}
-	cmd.Flags().StringVarP(&reference, "reference", "r", "",
-		"the unique name of the payout, such as 'week 47' (default the reference in the file)")
+	cmd.Flags().StringVar(&id, "id", "",
+		"the unique name of the payout, such as 'week 47' (default the payout ID in the file)")
 	s := new(vote.Session)
 	vote.NoVoteFlag(cmd, s)
 	withPayoutWait(a, cmd, s, func(args []string, until payoutWait) error {
@@ -96,13 +96,13 @@ func payoutAddCmd(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		payout, err := readPayoutList(a, args[0], status.Network, reference)
+		payout, err := readPayoutList(a, args[0], status.Network, id)
 		if err != nil {
 			return err
 		}
 		if payout.PayoutId == "" {
-			return cli.Usage(errors.New("the payout has no reference"),
-				"name it with --reference; all operators must give the same name, and each name is paid once")
+			return cli.Usage(errors.New("the payout has no ID"),
+				"name it with --id; all operators must give the same name, and each name is paid once")
 		}
 		return pay(s, payout, until)
 	})
@@ -113,7 +113,7 @@ func payoutAddCmd(a *cli.App) *cobra.Command {
 	add := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if isDryRun { // outside the session, which needs a member
-			return checkList(cmd.Context(), a, args[0], network, reference)
+			return checkList(cmd.Context(), a, args[0], network, id)
 		} else if cmd.Flags().Changed("network") {
 			return cli.Usage(errors.New("--network needs --dry-run"), "a payout uses the federation's network")
 		}
@@ -122,13 +122,13 @@ func payoutAddCmd(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-// readPayoutList returns a list in the form in which the API returns it. Its reference may be empty.
-func readPayoutList(a *cli.App, file, networkName, reference string) (*pb.Proposal_CreatePayout, error) {
+// readPayoutList returns a list in the form in which the API returns it. Its payout ID may be empty.
+func readPayoutList(a *cli.App, file, networkName, id string) (*pb.Proposal_CreatePayout, error) {
 	network, err := bitcoin.ParseNetwork(networkName)
 	if err != nil {
 		return nil, cli.Usage(err, "give mainnet, testnet4, signet or regtest")
 	}
-	if err := bitcoin.CheckReference(reference); err != nil {
+	if err := bitcoin.CheckPayoutID(id); err != nil {
 		return nil, cli.Usage(err, "")
 	}
 	text, err := a.ReadText(file, bitcoin.MaxListFile)
@@ -139,10 +139,10 @@ func readPayoutList(a *cli.App, file, networkName, reference string) (*pb.Propos
 	if err != nil {
 		return nil, err
 	}
-	if reference != "" && list.Reference != "" && reference != list.Reference {
+	if id != "" && list.PayoutID != "" && id != list.PayoutID {
 		return nil,
-			cli.Usage(fmt.Errorf("--reference is %q, and %s has the reference %q", reference, file, list.Reference),
-				"leave out --reference, or correct the file")
+			cli.Usage(fmt.Errorf("--id is %q, and %s has the payout ID %q", id, file, list.PayoutID),
+				"leave out --id, or correct the file")
 	}
 	order := new(pb.Order)
 	for _, payee := range list.Payees {
@@ -155,7 +155,7 @@ func readPayoutList(a *cli.App, file, networkName, reference string) (*pb.Propos
 	if list.Rest != nil {
 		order.RestAddress, err = bitcoin.EncodeAddress(network, list.Rest)
 	}
-	return &pb.Proposal_CreatePayout{PayoutId: cmp.Or(reference, list.Reference), Order: order}, err
+	return &pb.Proposal_CreatePayout{PayoutId: cmp.Or(id, list.PayoutID), Order: order}, err
 }
 
 func checkPayout(
@@ -171,14 +171,14 @@ func PayoutRefusal(a *cli.App, check *pb.CheckPayoutResponse) error {
 	}
 	if id := openProposalOf(check); id != "" {
 		return cli.Fail(cli.ExitUnknown,
-			fmt.Errorf("%s. But the other members can still pay this reference in proposal %s", check.Refusal, id),
+			fmt.Errorf("%s. But the other members can still pay this payout ID in proposal %s", check.Refusal, id),
 			fmt.Sprintf("do not pay it in another way until 'frostfed proposal show %s' shows that it has ended", id))
 	}
 	code := cmp.Or(cli.ExitCodes[check.RefusalInfo.GetReason()], cli.ExitError)
 	return cli.Fail(code, errors.New(check.Refusal), a.HintFor(check.RefusalInfo))
 }
 
-// openProposalOf returns the number of an open proposal with the reference of a checked payout, or "". A proposal that
+// openProposalOf returns the number of an open proposal with the ID of a checked payout, or "". A proposal that
 // differs counts too, because it can pay the same people: the difference may be only its context, or one satoshi.
 func openProposalOf(check *pb.CheckPayoutResponse) string {
 	for _, conflict := range check.GetConflicts() {
@@ -218,7 +218,7 @@ func pay(s *vote.Session, payout *pb.Proposal_CreatePayout, until payoutWait) er
 		case code != cli.ExitUnknown && checkErr != nil:
 			return s.VoteError(&operator.UncertainError{Err: err})
 		case code != cli.ExitUnknown && openProposalOf(again) != "":
-			err = fmt.Errorf("%w, but proposal %s can still pay this reference", err, openProposalOf(again))
+			err = fmt.Errorf("%w, but proposal %s can still pay this payout ID", err, openProposalOf(again))
 			return s.VoteError(&operator.UncertainError{Err: err})
 		}
 		return err
@@ -227,11 +227,11 @@ func pay(s *vote.Session, payout *pb.Proposal_CreatePayout, until payoutWait) er
 }
 
 // showPayout prints a payout after its wait. p is the proposal that this command has voted for, or nil.
-func showPayout(s *vote.Session, reference string, p *pb.Proposal, until payoutWait) error {
+func showPayout(s *vote.Session, id string, p *pb.Proposal, until payoutWait) error {
 	var payout *pb.Payout
 	if p.GetState() != pb.Proposal_STATE_OPEN {
 		read := func() (err error) {
-			payout, err = s.Member.GetPayout(s.Ctx, &pb.GetPayoutRequest{Name: "payouts/" + reference})
+			payout, err = s.Member.GetPayout(s.Ctx, &pb.GetPayoutRequest{Name: "payouts/" + id})
 			return err
 		}
 		if err := read(); err != nil {
@@ -247,7 +247,7 @@ func showPayout(s *vote.Session, reference string, p *pb.Proposal, until payoutW
 			return err
 		}
 	}
-	return s.Show(cli.JSONParts{"reference": reference, "proposal": p, "payout": payout}, func(w io.Writer) {
+	return s.Show(cli.JSONParts{"payoutId": id, "proposal": p, "payout": payout}, func(w io.Writer) {
 		if payout == nil {
 			vote.PrintTally(w, p)
 		} else {
@@ -258,16 +258,16 @@ func showPayout(s *vote.Session, reference string, p *pb.Proposal, until payoutW
 
 // payoutWaitsFor describes what a payout is still waiting for, or returns "". It fails if waiting would not help.
 func payoutWaitsFor(p *pb.Payout, until payoutWait) (string, error) {
-	reference := cli.IDOf(p.Name)
-	show := "see " + cli.QuoteCommand("frostfed", "payout", "show", reference)
+	id := cli.IDOf(p.Name)
+	show := "see " + cli.QuoteCommand("frostfed", "payout", "show", id)
 	switch p.State {
 	case pb.Payout_STATE_CONFIRMED, pb.Payout_STATE_PAID:
 		return "", nil
 	case pb.Payout_STATE_CANCELLED:
-		err := fmt.Errorf("the payout %q is cancelled", reference)
+		err := fmt.Errorf("the payout %q is cancelled", id)
 		return "", cli.Fail(cli.ExitRefused, err, show)
 	case pb.Payout_STATE_PARTLY_PAID:
-		return "", cli.Fail(cli.ExitUnknown, fmt.Errorf("only some rows of %q were paid", reference), show)
+		return "", cli.Fail(cli.ExitUnknown, fmt.Errorf("only some rows of %q were paid", id), show)
 	case pb.Payout_STATE_UNSPECIFIED, pb.Payout_STATE_QUEUED, pb.Payout_STATE_PAYING:
 	}
 	var sentRows int32
@@ -287,7 +287,7 @@ func payoutWaitsFor(p *pb.Payout, until payoutWait) (string, error) {
 	if until == untilSent && sentRows == p.RowCount && !p.CancelApproved {
 		return "", nil
 	}
-	waits := []string{fmt.Sprintf("the payout %q is %s", reference, cli.EnumText(p.State, "STATE_"))}
+	waits := []string{fmt.Sprintf("the payout %q is %s", id, cli.EnumText(p.State, "STATE_"))}
 	for _, wait := range p.Waits {
 		waits = append(waits, cli.WaitText(wait))
 	}
@@ -335,7 +335,7 @@ func PayoutAmount(p *pb.Payout, format func(sat int64) string) string {
 
 func printPayout(w io.Writer, p *pb.Payout) {
 	rows := [][2]string{
-		{"reference", cli.IDOf(p.Name)}, {"state", payoutStateText(p)}, {"amount", PayoutAmount(p, cli.Amount)},
+		{"payout ID", cli.IDOf(p.Name)}, {"state", payoutStateText(p)}, {"amount", PayoutAmount(p, cli.Amount)},
 		{"rows", cli.Count(p.RowCount)}, {"queued", cli.UnlessZero(p.QueuedSat, cli.Amount)},
 		{"proposal", cli.IDOf(p.Proposal) + " from " + p.Author.GetDisplayName()},
 	}
@@ -356,7 +356,7 @@ func printPayout(w io.Writer, p *pb.Payout) {
 }
 
 // checkList prints what adding a payout list would do. With a network, it checks only the file and needs no member.
-func checkList(ctx context.Context, a *cli.App, file, network, reference string) (err error) {
+func checkList(ctx context.Context, a *cli.App, file, network, id string) (err error) {
 	var c cli.MemberClient
 	if network == "" {
 		if c, err = a.Client(); err != nil {
@@ -368,7 +368,7 @@ func checkList(ctx context.Context, a *cli.App, file, network, reference string)
 		}
 		network = status.Network
 	}
-	payout, err := readPayoutList(a, file, network, reference)
+	payout, err := readPayoutList(a, file, network, id)
 	if err != nil {
 		return err
 	}
@@ -380,7 +380,7 @@ func checkList(ctx context.Context, a *cli.App, file, network, reference string)
 		}
 	}
 	result := cli.JSONParts{
-		"reference": payout.PayoutId, "rows": len(payout.Order.Payees),
+		"payoutId": payout.PayoutId, "rows": len(payout.Order.Payees),
 		"amountSat": cli.Count(vote.PayeeTotal(payout.Order.Payees)), "check": check,
 	}
 	if err := a.Show(result, func(w io.Writer) { printCheck(w, payout, check) }); err != nil || check == nil {
@@ -391,7 +391,7 @@ func checkList(ctx context.Context, a *cli.App, file, network, reference string)
 
 func printCheck(w io.Writer, payout *pb.Proposal_CreatePayout, check *pb.CheckPayoutResponse) {
 	rows := [][2]string{
-		{"reference", payout.PayoutId}, {"pays", vote.OrderSummary(payout.Order)},
+		{"payout ID", payout.PayoutId}, {"pays", vote.OrderSummary(payout.Order)},
 		{"estimated fee", cli.UnlessZero(check.GetFeeSat(), cli.Amount)},
 		{"missing funds", cli.UnlessZero(check.GetMissingSat(), cli.Amount)},
 		{"own vote waits", cli.WaitText(check.GetOwnWait())}, {"open proposal", cli.IDOf(check.GetProposal())},

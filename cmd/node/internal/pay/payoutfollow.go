@@ -53,11 +53,11 @@ JSON: payouts (ListPayoutsResponse of the API); proposals.`,
 	return cmd
 }
 
-// payoutProposals returns the open proposals of payouts: all of them, or only the proposals with the given reference.
-func payoutProposals(ctx context.Context, c cli.MemberClient, reference string) ([]*pb.Proposal, error) {
+// payoutProposals returns the open proposals of payouts: all of them, or only the proposals with the given payout ID.
+func payoutProposals(ctx context.Context, c cli.MemberClient, id string) ([]*pb.Proposal, error) {
 	open, err := operator.Open(ctx, c)
 	return slices.DeleteFunc(open, func(p *pb.Proposal) bool {
-		return p.GetCreatePayout() == nil || reference != "" && p.GetCreatePayout().PayoutId != reference
+		return p.GetCreatePayout() == nil || id != "" && p.GetCreatePayout().PayoutId != id
 	}), err
 }
 
@@ -85,21 +85,21 @@ func printPayouts(w io.Writer, proposals []*pb.Proposal, payouts []*pb.Payout) {
 				cli.IDOf(p.Name), payoutStateText(p), cli.Count(p.RowCount), PayoutAmount(p, cli.BTC), block, txid,
 			})
 	}
-	cli.Table(w, "REFERENCE STATE ROWS BTC BLOCK TXID", rows)
+	cli.Table(w, "ID STATE ROWS BTC BLOCK TXID", rows)
 }
 
 func payoutShowCmd(a *cli.App) *cobra.Command {
 	s := new(vote.Session)
 	return withPayoutWait(a, &cobra.Command{
-		Use:   "show REFERENCE",
+		Use:   "show ID",
 		Short: "Show a payout, its transactions, and why it waits",
 		Long: `Show a payout: its state, its transactions, whether this member's Bitcoin node accepted
 them, and what the payout is waiting for. If the members have not approved the payout yet,
-the command shows the proposals that have this reference.
+the command shows the proposals that have this payout ID.
 
 With --wait, the exit code is 7 if this member's Bitcoin node rejects the transaction.
 
-JSON: reference; payout (Payout of the API, or null); proposals.`,
+JSON: payoutId; payout (Payout of the API, or null); proposals.`,
 		Example: "  frostfed payout show week-47\n  frostfed payout show week-47 --wait=confirmed",
 	}, s, func(args []string, until payoutWait) error {
 		var payout *pb.Payout
@@ -129,7 +129,7 @@ JSON: reference; payout (Payout of the API, or null); proposals.`,
 				return err
 			}
 		}
-		return a.Show(cli.JSONParts{"reference": args[0], "payout": payout, "proposals": proposals}, func(w io.Writer) {
+		return a.Show(cli.JSONParts{"payoutId": args[0], "payout": payout, "proposals": proposals}, func(w io.Writer) {
 			if payout != nil {
 				printPayout(w, payout)
 				vote.PrintOrder(w, payout.Order)
@@ -144,29 +144,29 @@ JSON: reference; payout (Payout of the API, or null); proposals.`,
 	})
 }
 
-// findPayout returns the approved payout with the given reference, or else the open proposals with that reference.
-func findPayout(ctx context.Context, c cli.MemberClient, reference string) (*pb.Payout, []*pb.Proposal, error) {
-	proposals, err := payoutProposals(ctx, c, reference) // first, so that an approval in between is not missed
+// findPayout returns the approved payout with the given ID, or else the open proposals with that payout ID.
+func findPayout(ctx context.Context, c cli.MemberClient, id string) (*pb.Payout, []*pb.Proposal, error) {
+	proposals, err := payoutProposals(ctx, c, id) // first, so that an approval in between is not missed
 	if err != nil {
 		return nil, nil, err
 	}
-	payout, err := c.GetPayout(ctx, &pb.GetPayoutRequest{Name: "payouts/" + reference})
+	payout, err := c.GetPayout(ctx, &pb.GetPayoutRequest{Name: "payouts/" + id})
 	isUnknown := cli.HasReason(err, pb.ErrorInfo_REASON_NOT_FOUND)
 	switch {
 	case len(proposals) > 0 && isUnknown:
 		return nil, proposals, nil
 	case isUnknown:
-		err = cli.Hinted(fmt.Errorf("no payout and no open proposal has the reference %q", reference),
+		err = cli.Hinted(fmt.Errorf("no payout and no open proposal has the payout ID %q", id),
 			"see 'frostfed payout list'")
 	}
 	return payout, nil, err
 }
 
 // approvedPayout is findPayout for a command that needs an approved payout.
-func approvedPayout(s *vote.Session, reference string) (*pb.Payout, error) {
-	payout, proposals, err := findPayout(s.Submit, s.Member, reference)
+func approvedPayout(s *vote.Session, id string) (*pb.Payout, error) {
+	payout, proposals, err := findPayout(s.Submit, s.Member, id)
 	if err == nil && payout == nil {
-		err = cli.Hinted(fmt.Errorf("the payout %q is only proposed", reference), "to stop it, run "+
+		err = cli.Hinted(fmt.Errorf("the payout %q is only proposed", id), "to stop it, run "+
 			"'frostfed proposal reject %s', or as its author 'frostfed proposal withdraw %[1]s'",
 			cli.IDOf(proposals[0].Name))
 	}
@@ -176,7 +176,7 @@ func approvedPayout(s *vote.Session, reference string) (*pb.Payout, error) {
 func payoutBumpCmd(a *cli.App) *cobra.Command {
 	var rate float64
 	cmd := &cobra.Command{
-		Use:   "bump REFERENCE --fee-rate RATE",
+		Use:   "bump ID --fee-rate RATE",
 		Short: "Bump the fee of a payout now (RBF)",
 		Long: `Vote to replace the unconfirmed transaction of a payout with a transaction that pays a
 higher fee rate (RBF). The fee rises by at least 50%, unless a limit on fees forbids that,
@@ -247,7 +247,7 @@ func paymentBelow(s *vote.Session, payout *pb.Payout, perKVB int64) (string, err
 
 func payoutCancelCmd(a *cli.App) *cobra.Command {
 	return vote.WithVote(a, &cobra.Command{
-		Use:   "cancel REFERENCE",
+		Use:   "cancel ID",
 		Short: "Cancel an approved payout, as far as that is still possible",
 		Long: `Vote to cancel an approved payout. Payees that are not yet in any transaction will not be
 paid. If a transaction is already signed, the federation tries to replace it, but the

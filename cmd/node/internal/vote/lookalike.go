@@ -13,7 +13,7 @@ import (
 )
 
 // findLookAlikes returns a warning for each open proposal and recent payout that an operator could mistake for an open
-// proposal. The log pays a reference only once, but a faulty member can copy a list under another reference.
+// proposal. The log pays a payout ID only once, but a faulty member can copy a list under another payout ID.
 func findLookAlikes(ctx context.Context, c cli.MemberClient, p *pb.Proposal) ([]string, error) {
 	if p.GetCreatePayout() == nil && p.GetAdmitMember() == nil {
 		return nil, nil
@@ -28,16 +28,16 @@ func findLookAlikes(ctx context.Context, c cli.MemberClient, p *pb.Proposal) ([]
 
 func SimilarPayouts(p *pb.Proposal, open []*pb.Proposal, payouts []*pb.Payout) (warnings []string) {
 	own, total := p.GetCreatePayout().PayoutId, proposedAmount(p)
-	compare := func(other, reference string, sat int64) {
-		likeness := "a similar reference"
+	compare := func(other, id string, sat int64) {
+		likeness := "a similar payout ID"
 		if sat == total && total > 0 {
 			likeness = "the same amount"
-		} else if !looksAlike(reference, own) {
+		} else if !looksAlike(id, own) {
 			return
 		}
-		if reference != own {
+		if id != own {
 			warnings = append(warnings,
-				fmt.Sprintf("%s %q has %s. If you approve this too, BOTH can be paid", other, reference, likeness))
+				fmt.Sprintf("%s %q has %s. If you approve this too, BOTH can be paid", other, id, likeness))
 		}
 	}
 	for _, q := range open {

@@ -82,7 +82,7 @@ func printProposals(w io.Writer, proposals []*pb.Proposal) {
 	cli.Table(w, "NUMBER STATE FROM YES NO YOU PROPOSAL", rows)
 }
 
-// proposalName accepts only a number. A reference would be ambiguous, because two proposals can share it.
+// proposalName accepts only a number. A payout ID would be ambiguous, because two proposals can share it.
 func proposalName(number string) (string, error) {
 	if _, err := strconv.ParseUint(number, 10, 64); err != nil {
 		return "", cli.Usage(fmt.Errorf("%q is not the number of a proposal", number), "see 'frostfed proposal list'")
@@ -95,7 +95,7 @@ func proposalShowCmd(a *cli.App) *cobra.Command {
 		Use:   "show NUMBER",
 		Short: "Show a proposal in full, for review",
 		Long: `Show a proposal in full. For a payout, the command shows every payee, and the differences
-from any other list with the same reference. For an admission, it shows the new member's
+from any other list with the same payout ID. For an admission, it shows the new member's
 card and fingerprint, and checks the new member's deposit with this member's own Bitcoin
 node.
 

@@ -213,7 +213,7 @@ func PrintConflicts(w io.Writer, conflicts []*pb.OrderConflict) {
 		if strings.HasPrefix(conflict.Other, "payouts/") {
 			other = "An approved payout"
 		}
-		fmt.Fprintf(w, "\nWARNING: %s from %s has the same reference, and a reference is paid only once.\n",
+		fmt.Fprintf(w, "\nWARNING: %s from %s has the same payout ID, and a payout ID is paid only once.\n",
 			other, cli.Clean(conflict.OtherAuthor.GetDisplayName()))
 		fmt.Fprintf(w, "The difference: %s\n", cli.Clean(conflict.Description))
 		var rows [][]string

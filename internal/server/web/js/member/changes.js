@@ -39,7 +39,7 @@ const list = (label, items) => scrolling(label, html`<ul>${items.map(item => htm
 const normalise = text => text.toLowerCase().replace(/[^a-z0-9]/g, '').replace(/o/g, '0').replace(/[il]/g, '1');
 const proposed = p => sum(p.createPayout.order?.payees?.map(x => x.amountSat) ?? []);
 
-/** Warns of other references that look alike or have the same amount, because a faulty member can copy a list. */
+/** Warns of other payout IDs that look alike or have the same amount, because a faulty member can copy a list. */
 function lookAlikes(own, total) {
   const approved = [...state.openPayouts, ...state.payouts.payouts ?? []]
     .filter(p => p.state !== 'STATE_CANCELLED');
@@ -49,7 +49,7 @@ function lookAlikes(own, total) {
   ].filter(([id, amount]) => id !== own && (normalise(id) === normalise(own) || total > 0 && amount === total));
   const ids = [...new Set(others.map(([id]) => id))];
   return ids.length > 0 && ['Looks like', html`<b class="warn">${ids.map(id => html`${quoted(id)} `)}</b><br>
-    The amount is the same, or the reference is similar. Both can be paid.`];
+    The amount is the same, or the payout ID is similar. Both can be paid.`];
 }
 
 function payout({ payoutId, order = {} }, p) {

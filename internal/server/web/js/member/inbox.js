@@ -10,7 +10,7 @@ import { describe } from './changes.js';
 export const inbox = () => state.proposals.filter(p => p.awaitsOperator);
 export const notices = () => state.status.notices.filter(n => n.due);
 
-/** Shows the rows in which another order with the same reference differs. */
+/** Shows the rows in which another order with the same payout ID differs. */
 export function conflict(c) {
   const other = c.other.startsWith('payouts/') ? 'the accepted payout' : `proposal ${idOf(c.other)}`;
   const cell = (amount, rest) => rest ? 'the rest' : Number(amount) ? btc(amount, false) : 'nothing';
@@ -20,7 +20,7 @@ export function conflict(c) {
     <td data-column="The other list">${cell(r.otherAmountSat, r.otherRest)}</td></tr>`;
   return html`<div class="note warn-box">
     <h3>Differs from ${other}${c.otherAuthor ? html` by ${who([c.otherAuthor])}` : ''}</h3>
-    <p>${foreign(sentence(c.description))} A reference is paid at most once.</p>
+    <p>${foreign(sentence(c.description))} A payout ID is paid at most once.</p>
     ${rows.length ? scrolling(`Differences from ${other}`, html`<table class="table stacked">
       <thead><tr><th scope="col">Address</th><th scope="col">This list, BTC</th><th scope="col">The other list</th></tr>
       </thead><tbody>${rows.map(row)}</tbody></table>`) : ''}

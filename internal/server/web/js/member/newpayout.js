@@ -8,10 +8,10 @@ import { Attempt, closeButton, show } from './dialog.js';
 import { conflict } from './inbox.js';
 
 const MAX_FILE = 1 << 20; // bitcoin.MaxListFile
-const EXAMPLE = 'reference,week 47\naddress,btc\nbc1q…,0.25';
+const EXAMPLE = 'id,week 47\naddress,btc\nbc1q…,0.25';
 
 /** Asks for a list. draft keeps the input while the operator goes back and forth. */
-export function newPayout(draft = { reference: '', text: '' }) {
+export function newPayout(draft = { payoutId: '', text: '' }) {
   let problems = [], busy = false;
 
   async function read({ target: { files: [file] } }) {
@@ -28,11 +28,11 @@ export function newPayout(draft = { reference: '', text: '' }) {
     redraw();
     try {
       const { order, payoutId: inFile, problems: found = [] } = await call('ParsePayoutList', { text: draft.text });
-      const typed = draft.reference.trim(), payoutId = typed || inFile;
+      const typed = draft.payoutId.trim(), payoutId = typed || inFile;
       problems = found;
-      if (order && !payoutId) problems = [{ description: 'the payout needs a reference' }];
+      if (order && !payoutId) problems = [{ description: 'the payout needs an ID' }];
       if (typed && inFile && typed !== inFile) {
-        problems = [{ description: `the list has the reference “${inFile}”, and the form has “${typed}”` }];
+        problems = [{ description: `the list has the payout ID “${inFile}”, and the form has “${typed}”` }];
       }
       if (!problems.length) {
         const checked = await call('CheckPayout', { payoutId, order });
@@ -46,9 +46,9 @@ export function newPayout(draft = { reference: '', text: '' }) {
   }
 
   const redraw = show('New payout', () => html`
-    <label>Reference <small>The name under which it is paid at most once. The list may contain it instead.</small>
-      <input id="list-reference" autofocus maxlength="64" .value=${draft.reference}
-        @input=${e => draft.reference = e.target.value}></label>
+    <label>Payout ID <small>The name under which it is paid at most once. The list may contain it instead.</small>
+      <input id="list-id" autofocus maxlength="64" .value=${draft.payoutId}
+        @input=${e => draft.payoutId = e.target.value}></label>
     <label>List <small>CSV or JSON. Paste it, or choose a file.</small>
       <textarea id="list-text" rows="7" spellcheck="false" placeholder=${EXAMPLE} .value=${draft.text}
         @input=${e => draft.text = e.target.value}></textarea></label>
@@ -71,7 +71,7 @@ function obstacle(checked) {
     return html`<div class="note bad-box" role="alert"><h3>This member refuses the list</h3>
       <p>${foreign(sentence(checked.refusal))}</p>
       ${checked.proposal || checked.conflicts.some(c => c.other.startsWith('proposals/')) ? html`<p>The other members
-        can still pay this reference. Do not pay it in another way while a proposal has it.</p>` : ''}</div>`;
+        can still pay this payout ID. Do not pay it in another way while a proposal has it.</p>` : ''}</div>`;
   }
   if (open?.ownVote === 'VOTE_YES') {
     return html`<div class="note" role="status"><h3>You have approved this list before</h3>
@@ -108,7 +108,7 @@ function review(draft, createPayout, checked) {
       ${Number(checked.missingSat) ? html`<p class="warn">The treasury lacks ${btc(checked.missingSat)} for this payout
         and all queued payouts together. If the members approve, the payout may wait for funds.</p>` : ''}
       ${checked.ownWait ? html`<p class="warn">This member cannot vote at once. ${until(checked.ownWait)}</p>` : ''}`}
-    ${attempt.view('Trying again is safe. Never send this list under another reference: both could be paid.')}
+    ${attempt.view('Trying again is safe. Never send this list under another payout ID: both could be paid.')}
     <div class="row">
       ${attempt.busy || attempt.uncertain ? '' : html`<button @click=${() => newPayout(draft)}>Back</button>`}
       ${closeButton()}

@@ -9,21 +9,21 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// prepareDrop checks a proposal to cancel a payout (T8).
-func (m *Module) prepareDrop(reference string) (effect, error) {
-	p := m.book.find(reference)
+// prepareCancel checks a proposal to cancel a payout (T8).
+func (m *Module) prepareCancel(id string) (effect, error) {
+	p := m.book.find(id)
 	if p == nil {
-		return nil, fmt.Errorf("%w: %q", ErrUnknown, reference)
+		return nil, fmt.Errorf("%w: %q", ErrUnknown, id)
 	}
-	if p.dropped {
-		return nil, fmt.Errorf("%w: %q was dropped before", ErrTooLate, reference)
+	if p.cancelApproved {
+		return nil, fmt.Errorf("%w: %q was cancelled before", ErrTooLate, id)
 	}
 	if state := m.status(p).State; state != Queued && state != Paying {
-		return nil, fmt.Errorf("%w: the state of %q is %v", ErrTooLate, reference, state)
+		return nil, fmt.Errorf("%w: the state of %q is %v", ErrTooLate, id, state)
 	}
 	return func(module.Env) error {
 		p = p.clone()
-		p.dropped = true
+		p.cancelApproved = true
 		p.setQueued(bitcoin.PayoutList{}, nil)
 		m.put(p)
 		m.entry.replan = true
@@ -31,18 +31,19 @@ func (m *Module) prepareDrop(reference string) (effect, error) {
 	}, nil
 }
 
-func (m *Module) isDropped(s share) bool { return m.book.get(s.number).dropped }
+func (m *Module) isCancelled(s share) bool { return m.book.get(s.number).cancelApproved }
 
-// paysDropped reports whether the newest attempt of p pays rows of a payout that a Drop proposal has cancelled.
-func (m *Module) paysDropped(p wallet.Payment) bool {
-	return slices.ContainsFunc(noteOf(p.Newest()).shares, m.isDropped)
+// paysCancelled reports whether the newest attempt of p pays rows of a cancelled payout.
+func (m *Module) paysCancelled(p wallet.Payment) bool {
+	return slices.ContainsFunc(noteOf(p.Newest()).shares, m.isCancelled)
 }
 
-// replaceDropped replaces each unconfirmed transaction that pays a cancelled payout by an attempt without that payout's
-// rows. If a replacement fails, the payout's status shows why, and the module tries again when the wallet has changed.
-func (m *Module) replaceDropped(env module.Env) {
+// replaceCancelled replaces each unconfirmed transaction that pays a cancelled payout by an attempt without that
+// payout's rows. If a replacement fails, the payout's status shows why, and the module tries again when the wallet has
+// changed.
+func (m *Module) replaceCancelled(env module.Env) {
 	for _, p := range m.wallet.Unconfirmed(Name) {
-		if !m.paysDropped(p) {
+		if !m.paysCancelled(p) {
 			continue
 		}
 		if next, err := m.replacement(p); err == nil && m.wallet.AddAttempt(env, Name, p.ID, next) == nil {

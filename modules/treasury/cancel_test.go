@@ -8,44 +8,44 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 )
 
-// TestDroppedPayoutIsNeverPaid checks rule T8: not even an older proposal with the same list brings it back.
-func TestDroppedPayoutIsNeverPaid(t *testing.T) {
+// TestCancelledPayoutIsNeverPaid checks rule T8: not even an older proposal with the same list brings it back.
+func TestCancelledPayoutIsNeverPaid(t *testing.T) {
 	w := newWorld(t, options{})
 	l := list("a", 50_000)
 	twin := w.Members[1].Open(treasury.Name, proposal(l))
 	w.Members[1].Vote(twin, true)
 	w.Members[2].Vote(twin, true)
 	w.pay(l)
-	w.drop("a")
+	w.cancel("a")
 	w.Members[3].Vote(twin, true)
 	w.fund(btc)
 	w.mine(1)
 	w.wantState("a", treasury.Cancelled)
 	w.wantUnpaid(l)
-	w.wantRefusal(proposal(l), treasury.ErrReferenceUsed)
-	w.wantRefusal(must(treasury.DropProposal("a")), treasury.ErrTooLate)
-	w.wantRefusal(must(treasury.DropProposal("b")), treasury.ErrUnknown)
+	w.wantRefusal(proposal(l), treasury.ErrPayoutIDUsed)
+	w.wantRefusal(must(treasury.CancelProposal("a")), treasury.ErrTooLate)
+	w.wantRefusal(must(treasury.CancelProposal("b")), treasury.ErrUnknown)
 }
 
-// TestDropIsLeftToOperators checks rule T8: a validator that checks payees must not let one member cancel payouts.
-func TestDropIsLeftToOperators(t *testing.T) {
+// TestCancelIsLeftToOperators checks rule T8: a validator that checks payees must not let one member cancel payouts.
+func TestCancelIsLeftToOperators(t *testing.T) {
 	w := newWorld(t, options{validate: always(approval.Approve)})
 	w.pay(list("a", 50_000))
-	if r := w.Members[3].Open(treasury.Name, must(treasury.DropProposal("a"))); !r.IsOpen() || len(r.Yes) > 0 {
-		t.Errorf("Drop has the outcome %q and the votes %v, want no vote without an operator", r.Outcome, r.Yes)
+	if r := w.Members[3].Open(treasury.Name, must(treasury.CancelProposal("a"))); !r.IsOpen() || len(r.Yes) > 0 {
+		t.Errorf("Cancel has the outcome %q and the votes %v, want no vote without an operator", r.Outcome, r.Yes)
 	}
 }
 
-// TestDropRacesAPaymentAndSparesItsOtherPayouts checks rule T8, for both ends of the race.
-func TestDropRacesAPaymentAndSparesItsOtherPayouts(t *testing.T) {
+// TestCancelRacesAPaymentAndSparesItsOtherPayouts checks rule T8, for both ends of the race.
+func TestCancelRacesAPaymentAndSparesItsOtherPayouts(t *testing.T) {
 	for _, originalWins := range []bool{false, true} {
 		w := newWorld(t, options{verifyScripts: true})
-		dropped, kept := w.pay(list("dropped", 50_000)), w.pay(list("kept", 60_000))
+		cancelled, kept := w.pay(list("cancelled", 50_000)), w.pay(list("kept", 60_000))
 		w.fund(btc)
-		w.drop("dropped")
-		w.wantWait("dropped", treasury.WaitReplaced, "")
+		w.cancel("cancelled")
+		w.wantWait("cancelled", treasury.WaitReplaced, "")
 		if originalWins {
-			w.mineTx(w.payment("dropped").Attempts[0].Tx)
+			w.mineTx(w.payment("cancelled").Attempts[0].Tx)
 		}
 		w.mine(1)
 		w.wantPaid(kept)
@@ -53,22 +53,22 @@ func TestDropRacesAPaymentAndSparesItsOtherPayouts(t *testing.T) {
 		w.wantState("kept", treasury.Paid)
 		w.wantPaid(kept)
 		if originalWins {
-			w.wantState("dropped", treasury.Paid)
-			w.wantPaid(dropped)
+			w.wantState("cancelled", treasury.Paid)
+			w.wantPaid(cancelled)
 		} else {
-			w.wantState("dropped", treasury.Cancelled)
-			w.wantUnpaid(dropped)
+			w.wantState("cancelled", treasury.Cancelled)
+			w.wantUnpaid(cancelled)
 		}
 	}
 }
 
-// TestDropOfALargeListPaysOnlyTheConfirmedParts checks rule T8.
-func TestDropOfALargeListPaysOnlyTheConfirmedParts(t *testing.T) {
+// TestCancelOfALargeListPaysOnlyTheConfirmedParts checks rule T8.
+func TestCancelOfALargeListPaysOnlyTheConfirmedParts(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc)
 	l := w.pay(list("a", repeat(10_000, 1000)...))
 	w.mine(1)
-	w.drop("a")
+	w.cancel("a")
 	w.mine(wallet.FinalDepth + 1)
 	p := w.wantState("a", treasury.PartlyPaid)
 	paid, unpaid := l, l
@@ -80,17 +80,17 @@ func TestDropOfALargeListPaysOnlyTheConfirmedParts(t *testing.T) {
 	}
 }
 
-// TestDropReachesAPartThatAReorganisationUnconfirms checks rule T8.
-func TestDropReachesAPartThatAReorganisationUnconfirms(t *testing.T) {
+// TestCancelReachesAPartThatAReorganisationUnconfirms checks rule T8.
+func TestCancelReachesAPartThatAReorganisationUnconfirms(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc)
 	w.pay(list("single", 50_000))
 	w.mine(1)
-	w.wantRefusal(must(treasury.DropProposal("single")), treasury.ErrTooLate)
+	w.wantRefusal(must(treasury.CancelProposal("single")), treasury.ErrTooLate)
 
 	l := w.pay(list("a", repeat(10_000, 700)...))
 	w.mine(1)
-	w.drop("a")
+	w.cancel("a")
 	if err := w.market.Reorg(1); err != nil {
 		t.Fatal(err)
 	}
@@ -112,7 +112,7 @@ func TestCancellationPaysTheInputsBack(t *testing.T) {
 	mistake, waiting := w.pay(list("mistake", 50_000)), w.pay(list("waiting", 60_000))
 	w.wantWait("waiting", treasury.WaitUTXOsBusy, "payment 1")
 
-	w.drop("mistake")
+	w.cancel("mistake")
 	w.setRate(20)
 	w.stepUntilConfirmed("waiting", 5)
 	w.wantPaid(waiting)
@@ -120,7 +120,7 @@ func TestCancellationPaysTheInputsBack(t *testing.T) {
 	w.mine(wallet.FinalDepth)
 	w.wantState("mistake", treasury.Cancelled)
 	w.wantUnpaid(mistake)
-	if entries := w.ledger(treasury.KindCancel); len(entries) != 1 || entries[0].Out != 0 {
+	if entries := w.ledger(treasury.KindCancellation); len(entries) != 1 || entries[0].Out != 0 {
 		t.Errorf("cancellations in the ledger = %+v, want one that only pays a fee", entries)
 	}
 }
