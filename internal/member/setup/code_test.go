@@ -70,7 +70,8 @@ func TestCardHoldsOnlyAddressesThatOthersCanDial(t *testing.T) {
 		{p2p.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0", "/ip4/0.0.0.0/udp/0/quic-v1"}}, nil},
 		{p2p.Peering{Listen: []string{private}, Announce: []string{public}}, []string{public}},
 	} {
-		if got, err := (peering.Network{Peering: test.network}).CardAddrs(); err != nil || !slices.Equal(got, test.want) {
+		got, err := peering.Network{Peering: test.network}.CardAddrs()
+		if err != nil || !slices.Equal(got, test.want) {
 			t.Errorf("card addresses of %+v = %q, %v; want %q", test.network, got, err, test.want)
 		}
 	}
