@@ -44,7 +44,7 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 
 	// The command returns at once, and says what is missing.
 	good := alice.list(25_000_000, 10_000)
-	alice.run("payout add "+good, cli.ExitUsage, "has no payout ID")
+	alice.run("payout add "+good, cli.ExitUsage, "has no ID")
 	alice.run(`payout add --dry-run --id "week 47" `+good, cli.ExitOK,
 		"0.25010000 BTC to 2 addresses", "^estimated fee")
 	add := `payout add --id "week 47" ` + good

@@ -9,7 +9,6 @@ import (
 	"connectrpc.com/connect"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/modules/approval"
@@ -64,7 +63,7 @@ var classes = []class{
 	}},
 	{connect.CodeInvalidArgument, pb.ErrorInfo_REASON_INVALID_ARGUMENT, "correct the request", []error{
 		errInvalid, signer.ErrInvalid, keys.ErrName, keys.ErrSuite, replica.ErrTooLarge, replica.ErrMalformed,
-		treasury.ErrMalformed, treasury.ErrWatch, treasury.ErrPayee, wallet.ErrReason, pool.ErrTable, bitcoin.ErrPSBT,
+		treasury.ErrMalformed, treasury.ErrWatch, treasury.ErrPayee, wallet.ErrReason, pool.ErrTable,
 	}},
 	{connect.CodeNotFound, pb.ErrorInfo_REASON_NOT_FOUND, "list the resources to see what this member has", []error{
 		errNotFound, member.ErrUnknownProposal, signer.ErrUnknownRequest, signer.ErrUnknownKey, keys.ErrUnknown,

@@ -174,7 +174,7 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 		Name: hostile.Name, DisplayName: hostile.DisplayName, Role: pb.Role_ROLE_LEAVING,
 		Causes: []pb.Member_Cause{pb.Member_CAUSE_CHEATED}, Reachability: pb.Member_REACHABILITY_SILENT,
 	}}})
-	p.AwaitText("18 proposals wait for you.", "Pay “"+markup+"”", "all the rest of the treasury", "lacks this version",
+	p.AwaitText("17 proposals wait for you.", "Pay “"+markup+"”", "all the rest of the treasury", "lacks this version",
 		"Not verified")
 	p.WantNoText("The page cannot show this request", "undefined", "NaN")
 	p.CheckLayout("kinds")
@@ -184,7 +184,7 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 		UnknownSpends: []*pb.WalletStatus_UnknownSpend{{Txid: txid, Height: 101}},
 		Pauses:        []*pb.WalletStatus_Pause{{Member: hostile, Reason: markup}},
 	})
-	p.overlay("ListProposals", &pb.ListProposalsResponse{Proposals: all[10:11]})
+	p.overlay("ListProposals", &pb.ListProposalsResponse{Proposals: all[9:10]})
 	p.overlay("GetStatus", &pb.Status{Waits: []*pb.Wait{
 		{Reason: pb.Wait_REASON_BITCOIN_NODE, EndingEvent: "the node answers: " + markup},
 		{Reason: pb.Wait_REASON_DEALINGS, EndingEvent: "3 members deal", Members: []*pb.MemberRef{hostile}},
