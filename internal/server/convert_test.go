@@ -19,6 +19,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
@@ -236,4 +237,12 @@ func FuzzProposal(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestReplacementThatLosesToAMinedAttemptIsNoRefusal(t *testing.T) {
+	b := wallet.Broadcast{Refusal: chain.Rejection("bad-txns-inputs-missingorspent")}
+	b.Accepted[0], b.Sent[0] = 1, 2
+	if got := nodeAnswer(b); got.Refusal != "" || got.Txid != b.Accepted.String() {
+		t.Errorf("nodeAnswer = %v, want the answer to the earlier attempt", got)
+	}
 }

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -205,6 +207,11 @@ func payoutState(s treasury.State) pb.Payout_State {
 
 // nodeAnswer returns nil if the node has not answered.
 func nodeAnswer(b wallet.Broadcast) *pb.NodeAnswer {
+	// The inputs are gone if an earlier attempt is in a block that the federation has not processed yet. That calls for
+	// no action, so only the payment's wait mentions it.
+	if r, ok := errors.AsType[*chain.RejectedError](b.Refusal); ok && r.Kind == chain.RejectMissingInputs {
+		b.Sent, b.Refusal = b.Accepted, nil
+	}
 	if optional(b.Sent) == "" {
 		return nil
 	}

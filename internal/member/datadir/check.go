@@ -29,7 +29,6 @@ func (d Dir) Check() (*membership.Charter, error) {
 		d.CheckWriters(), charterErr, cardErr, invitationErr, seedErr, d.checkWritable(), d.CheckDatabase())
 }
 
-
 // checkWritable checks that the database is private, and that this process can write to it and to the folder.
 func (d Dir) checkWritable() error {
 	database := filepath.Join(d.path(stateDir), store.File)
