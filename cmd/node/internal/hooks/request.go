@@ -34,10 +34,12 @@ type request struct {
 	Inputs []input `json:"inputs,omitempty"`
 
 	// For the kind spend.
-	Spend     string      `json:"spend,omitempty"` // payout, sweep or payday
-	Reference string      `json:"reference,omitempty"`
-	Rest      string      `json:"rest,omitempty"`
-	FeeSat    bitcoin.Sat `json:"feeSat,omitempty"`
+	Spend     string `json:"spend,omitempty"` // payout, sweep or payday
+	Reference string `json:"reference,omitempty"`
+	Rest      string `json:"rest,omitempty"`
+
+	// The fee of a PSBT that states all outputs that it spends, or the estimated fee of a sweep.
+	FeeSat bitcoin.Sat `json:"feeSat,omitempty"`
 
 	// All outputs of a PSBT, or the outputs of a spend that leave the wallet.
 	Outputs []output `json:"outputs,omitempty"`
@@ -69,6 +71,9 @@ func encode(r frostfed.Request, network bitcoin.Network) ([]byte, error) {
 		var err error
 		if out.PSBT, err = r.PSBT.B64Encode(); err != nil {
 			return nil, err
+		}
+		if fee, err := r.PSBT.GetTxFee(); err == nil {
+			out.FeeSat = bitcoin.Sat(fee)
 		}
 		tx := r.PSBT.UnsignedTx
 		for _, slot := range r.Slots {

@@ -146,6 +146,7 @@ func TestGuideShowsTheRequestForAPSBT(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	packet.Inputs[0].WitnessUtxo = &wire.TxOut{Value: 1000}
 	line, err := encode(frostfed.Request{
 		ID: "9c1f", Proposer: "bob", Key: "bridge", Kind: frostfed.KindPSBT, PSBT: packet, Context: []byte("hi"),
 		Slots:    []bitcoin.Slot{{Spent: wire.TxOut{Value: 1000}, Path: []uint32{0, 7}}},
