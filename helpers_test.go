@@ -185,8 +185,13 @@ func awaitProposals(t *testing.T, m *frostfed.Member, text string, count int) []
 
 func vote(t *testing.T, m *frostfed.Member, p *pb.Proposal, vote pb.Vote) {
 	t.Helper()
-	_, err := m.Client().VoteProposal(patient(t), &pb.VoteProposalRequest{Name: p.Name, Vote: vote})
-	must(t, "VoteProposal", err)
+	var err error
+	if vote == pb.Vote_VOTE_YES {
+		_, err = m.Client().Approve(patient(t), &pb.ApproveRequest{Name: p.Name})
+	} else {
+		_, err = m.Client().RejectProposal(patient(t), &pb.RejectProposalRequest{Name: p.Name})
+	}
+	must(t, "voting", err)
 }
 
 // validators gives each member the validator that a function returns for its name.

@@ -178,8 +178,8 @@ func (m *Member) Leave(ctx context.Context) error { return m.inner.Leave(ctx) }
 // members get new shares of all keys, which cannot be combined with the old shares. Rotation does not help if a
 // member's secret seed was stolen, because the seed also decrypts the new shares; replace that member instead.
 //
-// The number comes from [Status.Committee]. Rotate does nothing if that committee has ended or is being replaced. To
-// restart a change that is stuck, propose the rotation through [Member.Client].
+// The number comes from [Status.Committee]. Rotate does nothing if that committee has ended. While a change is running,
+// it votes to restart that change, and also returns when the committee ends.
 func (m *Member) Rotate(ctx context.Context, committee uint32) error {
 	return m.inner.Rotate(ctx, committee)
 }

@@ -32,7 +32,7 @@ const (
 	// Reads the state of the member and of the federation.
 	Right_RIGHT_READ Right = 1
 	// Creates proposals, signing requests and receiving addresses, and withdraws or cancels its own. A caller with this
-	// right never casts this member's vote: skip_vote is always true. The member adds the prefix "token/{name}/" to the
+	// right never casts this member's vote. The member adds the prefix "token/{name}/" to the
 	// request_id of the caller's proposals and signing requests, unless the request_id already has that prefix.
 	Right_RIGHT_PROPOSE Right = 2
 	// Casts this member's votes, subject to the member's spending limits and validator, and pauses spending.
@@ -247,7 +247,7 @@ type AuditEntry struct {
 	CallTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=call_time,json=callTime,proto3" json:"call_time,omitempty"`
 	// The name of a token or a session, or "operator socket".
 	Caller string `protobuf:"bytes,3,opt,name=caller,proto3" json:"caller,omitempty"`
-	// The name of the call, such as "VoteProposal".
+	// The name of the call, such as "Approve".
 	Method string `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`
 	// The fields of the request and the response that identify what the call was about, each as "field=value".
 	Subjects []string `protobuf:"bytes,5,rep,name=subjects,proto3" json:"subjects,omitempty"`

@@ -61,7 +61,7 @@ const (
 	ErrorInfo_REASON_INTERNAL ErrorInfo_Reason = 15
 	// FAILED_PRECONDITION. The federation was founded without bitcoin, bonds or a pool.
 	ErrorInfo_REASON_NOT_IN_CHARTER ErrorInfo_Reason = 16
-	// ALREADY_EXISTS. The payout ID is already in use. CreatePayout returns this only if the ID belongs to a different
+	// ALREADY_EXISTS. The payout ID is already in use. Approve returns this only if the ID belongs to a different
 	// order or to a cancelled payout.
 	ErrorInfo_REASON_PAYOUT_ID_USED ErrorInfo_Reason = 17
 	// FAILED_PRECONDITION. The limits or the validator of this member refuse the spend.

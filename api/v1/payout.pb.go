@@ -10,7 +10,6 @@ import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
-	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -284,8 +283,8 @@ type Payout struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "payouts/{payout ID}".
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The order, which is the only field that CreatePayout reads. In a response it contains only payees and rest_address,
-	// and only until the payout's state is final. ListPayouts omits it.
+	// The order. It contains only payees and rest_address, and only until the payout's state is final.
+	// ListPayouts omits it.
 	Order *Order `protobuf:"bytes,2,opt,name=order,proto3" json:"order,omitempty"`
 	// How far the payout has come.
 	State Payout_State `protobuf:"varint,3,opt,name=state,proto3,enum=frostfed.v1.Payout_State" json:"state,omitempty"`
@@ -719,77 +718,10 @@ func (x *NodeAnswer) GetAcceptedTxid() string {
 	return ""
 }
 
-// The request of CreatePayout.
-type CreatePayoutRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required: a payout with an order.
-	Payout *Payout `protobuf:"bytes,1,opt,name=payout,proto3" json:"payout,omitempty"`
-	// Required: 1 to 64 printable ASCII characters, such as "week 47". It is an idempotency key that all members share.
-	// Once a payout is approved, its ID cannot be used again.
-	PayoutId string `protobuf:"bytes,2,opt,name=payout_id,json=payoutId,proto3" json:"payout_id,omitempty"`
-	// The deadline of the proposal that this call opens; see Proposal.expire_time. The members enforce it even if this
-	// member has stopped. The limit is seven days from now. If it is unset, the proposal has no deadline, but the members
-	// vote against the proposal after seven days.
-	ExpireTime    *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CreatePayoutRequest) Reset() {
-	*x = CreatePayoutRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CreatePayoutRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CreatePayoutRequest) ProtoMessage() {}
-
-func (x *CreatePayoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CreatePayoutRequest.ProtoReflect.Descriptor instead.
-func (*CreatePayoutRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{6}
-}
-
-func (x *CreatePayoutRequest) GetPayout() *Payout {
-	if x != nil {
-		return x.Payout
-	}
-	return nil
-}
-
-func (x *CreatePayoutRequest) GetPayoutId() string {
-	if x != nil {
-		return x.PayoutId
-	}
-	return ""
-}
-
-func (x *CreatePayoutRequest) GetExpireTime() *timestamppb.Timestamp {
-	if x != nil {
-		return x.ExpireTime
-	}
-	return nil
-}
-
 // The request of CheckPayout.
 type CheckPayoutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required: as in CreatePayoutRequest.
+	// Required: as in Proposal.CreatePayout.
 	PayoutId string `protobuf:"bytes,1,opt,name=payout_id,json=payoutId,proto3" json:"payout_id,omitempty"`
 	// Required: the order.
 	Order         *Order `protobuf:"bytes,2,opt,name=order,proto3" json:"order,omitempty"`
@@ -799,7 +731,7 @@ type CheckPayoutRequest struct {
 
 func (x *CheckPayoutRequest) Reset() {
 	*x = CheckPayoutRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -811,7 +743,7 @@ func (x *CheckPayoutRequest) String() string {
 func (*CheckPayoutRequest) ProtoMessage() {}
 
 func (x *CheckPayoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -824,7 +756,7 @@ func (x *CheckPayoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckPayoutRequest.ProtoReflect.Descriptor instead.
 func (*CheckPayoutRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CheckPayoutRequest) GetPayoutId() string {
@@ -842,7 +774,7 @@ func (x *CheckPayoutRequest) GetOrder() *Order {
 }
 
 // The response of CheckPayout. It describes the current state, and does not guarantee the result of a later
-// CreatePayout.
+// Approve.
 type CheckPayoutResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The outputs that the order would pay, sorted by script. Change and the output for rest_address are not included.
@@ -854,14 +786,14 @@ type CheckPayoutResponse struct {
 	// The additional amount that the treasury would need to pay this order after all queued payouts, or 0. An order
 	// that exceeds the available funds can still be approved, and then waits for funds.
 	MissingSat int64 `protobuf:"varint,4,opt,name=missing_sat,json=missingSat,proto3" json:"missing_sat,omitempty"`
-	// Why CreatePayout would fail at this member, or empty. The validator is not asked.
+	// Why Approve would fail at this member, or empty. The validator is not asked.
 	Refusal string `protobuf:"bytes,5,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	// The reason and the hint of that error.
 	RefusalInfo *ErrorInfo `protobuf:"bytes,6,opt,name=refusal_info,json=refusalInfo,proto3" json:"refusal_info,omitempty"`
 	// Why this member would not vote immediately: a pause, a problem with its Bitcoin node, or its daily limit. It is
 	// unset if none of these applies.
 	OwnWait *Wait `protobuf:"bytes,7,opt,name=own_wait,json=ownWait,proto3" json:"own_wait,omitempty"`
-	// The payout, if the members have accepted this same order before. CreatePayout would return it, and pay nothing.
+	// The payout, if the members have accepted this same order before. Approve would return it, and pay nothing.
 	Accepted *Payout `protobuf:"bytes,8,opt,name=accepted,proto3" json:"accepted,omitempty"`
 	// "proposals/{number}" of the oldest open proposal with this same order, or empty.
 	Proposal string `protobuf:"bytes,9,opt,name=proposal,proto3" json:"proposal,omitempty"`
@@ -873,7 +805,7 @@ type CheckPayoutResponse struct {
 
 func (x *CheckPayoutResponse) Reset() {
 	*x = CheckPayoutResponse{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -885,7 +817,7 @@ func (x *CheckPayoutResponse) String() string {
 func (*CheckPayoutResponse) ProtoMessage() {}
 
 func (x *CheckPayoutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -898,7 +830,7 @@ func (x *CheckPayoutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckPayoutResponse.ProtoReflect.Descriptor instead.
 func (*CheckPayoutResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{8}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CheckPayoutResponse) GetPayees() []*Payee {
@@ -982,7 +914,7 @@ type GetPayoutRequest struct {
 
 func (x *GetPayoutRequest) Reset() {
 	*x = GetPayoutRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -994,7 +926,7 @@ func (x *GetPayoutRequest) String() string {
 func (*GetPayoutRequest) ProtoMessage() {}
 
 func (x *GetPayoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1007,7 +939,7 @@ func (x *GetPayoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPayoutRequest.ProtoReflect.Descriptor instead.
 func (*GetPayoutRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{9}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GetPayoutRequest) GetName() string {
@@ -1034,7 +966,7 @@ type ListPayoutsRequest struct {
 
 func (x *ListPayoutsRequest) Reset() {
 	*x = ListPayoutsRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1046,7 +978,7 @@ func (x *ListPayoutsRequest) String() string {
 func (*ListPayoutsRequest) ProtoMessage() {}
 
 func (x *ListPayoutsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1059,7 +991,7 @@ func (x *ListPayoutsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPayoutsRequest.ProtoReflect.Descriptor instead.
 func (*ListPayoutsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListPayoutsRequest) GetPageSize() int32 {
@@ -1103,7 +1035,7 @@ type ListPayoutsResponse struct {
 
 func (x *ListPayoutsResponse) Reset() {
 	*x = ListPayoutsResponse{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1115,7 +1047,7 @@ func (x *ListPayoutsResponse) String() string {
 func (*ListPayoutsResponse) ProtoMessage() {}
 
 func (x *ListPayoutsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1128,7 +1060,7 @@ func (x *ListPayoutsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPayoutsResponse.ProtoReflect.Descriptor instead.
 func (*ListPayoutsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{11}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListPayoutsResponse) GetPayouts() []*Payout {
@@ -1160,7 +1092,7 @@ type WaitPayoutRequest struct {
 
 func (x *WaitPayoutRequest) Reset() {
 	*x = WaitPayoutRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1172,7 +1104,7 @@ func (x *WaitPayoutRequest) String() string {
 func (*WaitPayoutRequest) ProtoMessage() {}
 
 func (x *WaitPayoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1185,7 +1117,7 @@ func (x *WaitPayoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitPayoutRequest.ProtoReflect.Descriptor instead.
 func (*WaitPayoutRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{12}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *WaitPayoutRequest) GetName() string {
@@ -1209,52 +1141,6 @@ func (x *WaitPayoutRequest) GetState() Payout_State {
 	return Payout_STATE_UNSPECIFIED
 }
 
-// The request of CancelPayout.
-type CancelPayoutRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required: "payouts/{payout ID}".
-	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CancelPayoutRequest) Reset() {
-	*x = CancelPayoutRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CancelPayoutRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CancelPayoutRequest) ProtoMessage() {}
-
-func (x *CancelPayoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CancelPayoutRequest.ProtoReflect.Descriptor instead.
-func (*CancelPayoutRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{13}
-}
-
-func (x *CancelPayoutRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
 // The request of GetPayment.
 type GetPaymentRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1266,7 +1152,7 @@ type GetPaymentRequest struct {
 
 func (x *GetPaymentRequest) Reset() {
 	*x = GetPaymentRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1278,7 +1164,7 @@ func (x *GetPaymentRequest) String() string {
 func (*GetPaymentRequest) ProtoMessage() {}
 
 func (x *GetPaymentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1291,7 +1177,7 @@ func (x *GetPaymentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPaymentRequest.ProtoReflect.Descriptor instead.
 func (*GetPaymentRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{14}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetPaymentRequest) GetName() string {
@@ -1316,7 +1202,7 @@ type ListPaymentsRequest struct {
 
 func (x *ListPaymentsRequest) Reset() {
 	*x = ListPaymentsRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1328,7 +1214,7 @@ func (x *ListPaymentsRequest) String() string {
 func (*ListPaymentsRequest) ProtoMessage() {}
 
 func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1341,7 +1227,7 @@ func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsRequest.ProtoReflect.Descriptor instead.
 func (*ListPaymentsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{15}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListPaymentsRequest) GetPageSize() int32 {
@@ -1378,7 +1264,7 @@ type ListPaymentsResponse struct {
 
 func (x *ListPaymentsResponse) Reset() {
 	*x = ListPaymentsResponse{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[16]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1390,7 +1276,7 @@ func (x *ListPaymentsResponse) String() string {
 func (*ListPaymentsResponse) ProtoMessage() {}
 
 func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[16]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1403,7 +1289,7 @@ func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsResponse.ProtoReflect.Descriptor instead.
 func (*ListPaymentsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{16}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListPaymentsResponse) GetPayments() []*Payment {
@@ -1446,7 +1332,7 @@ type Payout_Part struct {
 
 func (x *Payout_Part) Reset() {
 	*x = Payout_Part{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[17]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1458,7 +1344,7 @@ func (x *Payout_Part) String() string {
 func (*Payout_Part) ProtoMessage() {}
 
 func (x *Payout_Part) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[17]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1549,7 +1435,7 @@ type OrderConflict_Row struct {
 
 func (x *OrderConflict_Row) Reset() {
 	*x = OrderConflict_Row{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[18]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1561,7 +1447,7 @@ func (x *OrderConflict_Row) String() string {
 func (*OrderConflict_Row) ProtoMessage() {}
 
 func (x *OrderConflict_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[18]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1629,7 +1515,7 @@ type Payment_Attempt struct {
 
 func (x *Payment_Attempt) Reset() {
 	*x = Payment_Attempt{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[19]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1641,7 +1527,7 @@ func (x *Payment_Attempt) String() string {
 func (*Payment_Attempt) ProtoMessage() {}
 
 func (x *Payment_Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[19]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1689,7 +1575,7 @@ var File_frostfed_v1_payout_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/payout.proto\x12\vfrostfed.v1\x1a\x17frostfed/v1/error.proto\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"p\n" +
+	"\x18frostfed/v1/payout.proto\x12\vfrostfed.v1\x1a\x17frostfed/v1/error.proto\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\"p\n" +
 	"\x05Order\x12*\n" +
 	"\x06payees\x18\x01 \x03(\v2\x12.frostfed.v1.PayeeR\x06payees\x12!\n" +
 	"\frest_address\x18\x02 \x01(\tR\vrestAddress\x12\x18\n" +
@@ -1779,12 +1665,7 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"NodeAnswer\x12\x12\n" +
 	"\x04txid\x18\x01 \x01(\tR\x04txid\x12\x18\n" +
 	"\arefusal\x18\x02 \x01(\tR\arefusal\x12#\n" +
-	"\raccepted_txid\x18\x03 \x01(\tR\facceptedTxid\"\x9c\x01\n" +
-	"\x13CreatePayoutRequest\x12+\n" +
-	"\x06payout\x18\x01 \x01(\v2\x13.frostfed.v1.PayoutR\x06payout\x12\x1b\n" +
-	"\tpayout_id\x18\x02 \x01(\tR\bpayoutId\x12;\n" +
-	"\vexpire_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"expireTime\"[\n" +
+	"\raccepted_txid\x18\x03 \x01(\tR\facceptedTxid\"[\n" +
 	"\x12CheckPayoutRequest\x12\x1b\n" +
 	"\tpayout_id\x18\x01 \x01(\tR\bpayoutId\x12(\n" +
 	"\x05order\x18\x02 \x01(\v2\x12.frostfed.v1.OrderR\x05order\"\xa4\x03\n" +
@@ -1816,9 +1697,7 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x11WaitPayoutRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12/\n" +
-	"\x05state\x18\x03 \x01(\x0e2\x19.frostfed.v1.Payout.StateR\x05state\")\n" +
-	"\x13CancelPayoutRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"'\n" +
+	"\x05state\x18\x03 \x01(\x0e2\x19.frostfed.v1.Payout.StateR\x05state\"'\n" +
 	"\x11GetPaymentRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"i\n" +
 	"\x13ListPaymentsRequest\x12\x1b\n" +
@@ -1843,68 +1722,63 @@ func file_frostfed_v1_payout_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_payout_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_frostfed_v1_payout_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_frostfed_v1_payout_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_frostfed_v1_payout_proto_goTypes = []any{
-	(Payout_State)(0),             // 0: frostfed.v1.Payout.State
-	(Payment_State)(0),            // 1: frostfed.v1.Payment.State
-	(*Order)(nil),                 // 2: frostfed.v1.Order
-	(*Payee)(nil),                 // 3: frostfed.v1.Payee
-	(*Payout)(nil),                // 4: frostfed.v1.Payout
-	(*OrderConflict)(nil),         // 5: frostfed.v1.OrderConflict
-	(*Payment)(nil),               // 6: frostfed.v1.Payment
-	(*NodeAnswer)(nil),            // 7: frostfed.v1.NodeAnswer
-	(*CreatePayoutRequest)(nil),   // 8: frostfed.v1.CreatePayoutRequest
-	(*CheckPayoutRequest)(nil),    // 9: frostfed.v1.CheckPayoutRequest
-	(*CheckPayoutResponse)(nil),   // 10: frostfed.v1.CheckPayoutResponse
-	(*GetPayoutRequest)(nil),      // 11: frostfed.v1.GetPayoutRequest
-	(*ListPayoutsRequest)(nil),    // 12: frostfed.v1.ListPayoutsRequest
-	(*ListPayoutsResponse)(nil),   // 13: frostfed.v1.ListPayoutsResponse
-	(*WaitPayoutRequest)(nil),     // 14: frostfed.v1.WaitPayoutRequest
-	(*CancelPayoutRequest)(nil),   // 15: frostfed.v1.CancelPayoutRequest
-	(*GetPaymentRequest)(nil),     // 16: frostfed.v1.GetPaymentRequest
-	(*ListPaymentsRequest)(nil),   // 17: frostfed.v1.ListPaymentsRequest
-	(*ListPaymentsResponse)(nil),  // 18: frostfed.v1.ListPaymentsResponse
-	(*Payout_Part)(nil),           // 19: frostfed.v1.Payout.Part
-	(*OrderConflict_Row)(nil),     // 20: frostfed.v1.OrderConflict.Row
-	(*Payment_Attempt)(nil),       // 21: frostfed.v1.Payment.Attempt
-	(*MemberRef)(nil),             // 22: frostfed.v1.MemberRef
-	(*Wait)(nil),                  // 23: frostfed.v1.Wait
-	(*timestamppb.Timestamp)(nil), // 24: google.protobuf.Timestamp
-	(*ErrorInfo)(nil),             // 25: frostfed.v1.ErrorInfo
-	(*durationpb.Duration)(nil),   // 26: google.protobuf.Duration
+	(Payout_State)(0),            // 0: frostfed.v1.Payout.State
+	(Payment_State)(0),           // 1: frostfed.v1.Payment.State
+	(*Order)(nil),                // 2: frostfed.v1.Order
+	(*Payee)(nil),                // 3: frostfed.v1.Payee
+	(*Payout)(nil),               // 4: frostfed.v1.Payout
+	(*OrderConflict)(nil),        // 5: frostfed.v1.OrderConflict
+	(*Payment)(nil),              // 6: frostfed.v1.Payment
+	(*NodeAnswer)(nil),           // 7: frostfed.v1.NodeAnswer
+	(*CheckPayoutRequest)(nil),   // 8: frostfed.v1.CheckPayoutRequest
+	(*CheckPayoutResponse)(nil),  // 9: frostfed.v1.CheckPayoutResponse
+	(*GetPayoutRequest)(nil),     // 10: frostfed.v1.GetPayoutRequest
+	(*ListPayoutsRequest)(nil),   // 11: frostfed.v1.ListPayoutsRequest
+	(*ListPayoutsResponse)(nil),  // 12: frostfed.v1.ListPayoutsResponse
+	(*WaitPayoutRequest)(nil),    // 13: frostfed.v1.WaitPayoutRequest
+	(*GetPaymentRequest)(nil),    // 14: frostfed.v1.GetPaymentRequest
+	(*ListPaymentsRequest)(nil),  // 15: frostfed.v1.ListPaymentsRequest
+	(*ListPaymentsResponse)(nil), // 16: frostfed.v1.ListPaymentsResponse
+	(*Payout_Part)(nil),          // 17: frostfed.v1.Payout.Part
+	(*OrderConflict_Row)(nil),    // 18: frostfed.v1.OrderConflict.Row
+	(*Payment_Attempt)(nil),      // 19: frostfed.v1.Payment.Attempt
+	(*MemberRef)(nil),            // 20: frostfed.v1.MemberRef
+	(*Wait)(nil),                 // 21: frostfed.v1.Wait
+	(*ErrorInfo)(nil),            // 22: frostfed.v1.ErrorInfo
+	(*durationpb.Duration)(nil),  // 23: google.protobuf.Duration
 }
 var file_frostfed_v1_payout_proto_depIdxs = []int32{
 	3,  // 0: frostfed.v1.Order.payees:type_name -> frostfed.v1.Payee
 	2,  // 1: frostfed.v1.Payout.order:type_name -> frostfed.v1.Order
 	0,  // 2: frostfed.v1.Payout.state:type_name -> frostfed.v1.Payout.State
-	22, // 3: frostfed.v1.Payout.author:type_name -> frostfed.v1.MemberRef
-	19, // 4: frostfed.v1.Payout.parts:type_name -> frostfed.v1.Payout.Part
-	23, // 5: frostfed.v1.Payout.waits:type_name -> frostfed.v1.Wait
-	22, // 6: frostfed.v1.OrderConflict.other_author:type_name -> frostfed.v1.MemberRef
-	20, // 7: frostfed.v1.OrderConflict.rows:type_name -> frostfed.v1.OrderConflict.Row
+	20, // 3: frostfed.v1.Payout.author:type_name -> frostfed.v1.MemberRef
+	17, // 4: frostfed.v1.Payout.parts:type_name -> frostfed.v1.Payout.Part
+	21, // 5: frostfed.v1.Payout.waits:type_name -> frostfed.v1.Wait
+	20, // 6: frostfed.v1.OrderConflict.other_author:type_name -> frostfed.v1.MemberRef
+	18, // 7: frostfed.v1.OrderConflict.rows:type_name -> frostfed.v1.OrderConflict.Row
 	1,  // 8: frostfed.v1.Payment.state:type_name -> frostfed.v1.Payment.State
-	21, // 9: frostfed.v1.Payment.attempts:type_name -> frostfed.v1.Payment.Attempt
+	19, // 9: frostfed.v1.Payment.attempts:type_name -> frostfed.v1.Payment.Attempt
 	7,  // 10: frostfed.v1.Payment.node_answer:type_name -> frostfed.v1.NodeAnswer
-	23, // 11: frostfed.v1.Payment.wait:type_name -> frostfed.v1.Wait
-	4,  // 12: frostfed.v1.CreatePayoutRequest.payout:type_name -> frostfed.v1.Payout
-	24, // 13: frostfed.v1.CreatePayoutRequest.expire_time:type_name -> google.protobuf.Timestamp
-	2,  // 14: frostfed.v1.CheckPayoutRequest.order:type_name -> frostfed.v1.Order
-	3,  // 15: frostfed.v1.CheckPayoutResponse.payees:type_name -> frostfed.v1.Payee
-	25, // 16: frostfed.v1.CheckPayoutResponse.refusal_info:type_name -> frostfed.v1.ErrorInfo
-	23, // 17: frostfed.v1.CheckPayoutResponse.own_wait:type_name -> frostfed.v1.Wait
-	4,  // 18: frostfed.v1.CheckPayoutResponse.accepted:type_name -> frostfed.v1.Payout
-	5,  // 19: frostfed.v1.CheckPayoutResponse.conflicts:type_name -> frostfed.v1.OrderConflict
-	4,  // 20: frostfed.v1.ListPayoutsResponse.payouts:type_name -> frostfed.v1.Payout
-	26, // 21: frostfed.v1.WaitPayoutRequest.timeout:type_name -> google.protobuf.Duration
-	0,  // 22: frostfed.v1.WaitPayoutRequest.state:type_name -> frostfed.v1.Payout.State
-	6,  // 23: frostfed.v1.ListPaymentsResponse.payments:type_name -> frostfed.v1.Payment
-	0,  // 24: frostfed.v1.Payout.Part.state:type_name -> frostfed.v1.Payout.State
-	7,  // 25: frostfed.v1.Payout.Part.node_answer:type_name -> frostfed.v1.NodeAnswer
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	21, // 11: frostfed.v1.Payment.wait:type_name -> frostfed.v1.Wait
+	2,  // 12: frostfed.v1.CheckPayoutRequest.order:type_name -> frostfed.v1.Order
+	3,  // 13: frostfed.v1.CheckPayoutResponse.payees:type_name -> frostfed.v1.Payee
+	22, // 14: frostfed.v1.CheckPayoutResponse.refusal_info:type_name -> frostfed.v1.ErrorInfo
+	21, // 15: frostfed.v1.CheckPayoutResponse.own_wait:type_name -> frostfed.v1.Wait
+	4,  // 16: frostfed.v1.CheckPayoutResponse.accepted:type_name -> frostfed.v1.Payout
+	5,  // 17: frostfed.v1.CheckPayoutResponse.conflicts:type_name -> frostfed.v1.OrderConflict
+	4,  // 18: frostfed.v1.ListPayoutsResponse.payouts:type_name -> frostfed.v1.Payout
+	23, // 19: frostfed.v1.WaitPayoutRequest.timeout:type_name -> google.protobuf.Duration
+	0,  // 20: frostfed.v1.WaitPayoutRequest.state:type_name -> frostfed.v1.Payout.State
+	6,  // 21: frostfed.v1.ListPaymentsResponse.payments:type_name -> frostfed.v1.Payment
+	0,  // 22: frostfed.v1.Payout.Part.state:type_name -> frostfed.v1.Payout.State
+	7,  // 23: frostfed.v1.Payout.Part.node_answer:type_name -> frostfed.v1.NodeAnswer
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_payout_proto_init() }
@@ -1921,7 +1795,7 @@ func file_frostfed_v1_payout_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_payout_proto_rawDesc), len(file_frostfed_v1_payout_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   20,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

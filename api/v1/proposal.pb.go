@@ -92,7 +92,7 @@ const (
 	Proposal_STATE_REFUSED Proposal_State = 3
 	// Its author has withdrawn it.
 	Proposal_STATE_WITHDRAWN Proposal_State = 4
-	// Its author has left the committee.
+	// Its author has left the committee, and no member that has approved it could take it over.
 	Proposal_STATE_ORPHANED Proposal_State = 5
 	// t members have voted yes, but the module could no longer accept the change; see failure.
 	Proposal_STATE_FAILED Proposal_State = 6
@@ -155,7 +155,7 @@ func (Proposal_State) EnumDescriptor() ([]byte, []int) {
 // A change that the members vote on in the log. It takes effect when t members have voted yes, if the module still
 // accepts it.
 //
-// CreateProposal reads expire_time and the change, and ignores all other fields. The change is unset in a response if
+// A call reads only expire_time and the change, and ignores all other fields. The change is unset in a response if
 // it is malformed, if the state is STATE_UNKNOWN, or if the proposal has ended and the change is larger than 4 KiB.
 type Proposal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -184,13 +184,14 @@ type Proposal struct {
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
 	// The deadline. After it, each member automatically votes no, even if it had voted yes. The proposal can still be
 	// approved until those no votes are committed to the log. The default and the maximum are seven days from now.
+	// Changes that are given different deadlines, or one and none, are different proposals.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	// When this member saw the proposal end.
 	EndTime *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
 	// For an open proposal: why this member has not voted. It is unset if the member has voted, or is about to.
 	OwnWait *Wait `protobuf:"bytes,14,opt,name=own_wait,json=ownWait,proto3" json:"own_wait,omitempty"`
-	// Whether the proposal is open, and this member will not vote for it unless its operator calls VoteProposal. It is
-	// also true while a module of the application postpones its own vote on a request that is not a spend. The filter
+	// Whether the proposal is open, and this member will not vote for it unless its operator calls Approve. It is
+	// also true while a module of the application postpones its own vote on a proposal that is not a spend. The filter
 	// "awaits_operator = true" lists the operator's inbox.
 	AwaitsOperator bool `protobuf:"varint,15,opt,name=awaits_operator,json=awaitsOperator,proto3" json:"awaits_operator,omitempty"`
 	// This member's vote in the log, or VOTE_UNSPECIFIED if it has not voted.
@@ -212,7 +213,7 @@ type Proposal struct {
 	//	*Proposal_CreateKey_
 	//	*Proposal_RetireKey_
 	//	*Proposal_UpgradeModule_
-	//	*Proposal_ModuleRequest_
+	//	*Proposal_ModuleProposal_
 	//	*Proposal_CreatePayout_
 	//	*Proposal_CancelPayout_
 	//	*Proposal_ResumeSpending_
@@ -452,10 +453,10 @@ func (x *Proposal) GetUpgradeModule() *Proposal_UpgradeModule {
 	return nil
 }
 
-func (x *Proposal) GetModuleRequest() *Proposal_ModuleRequest {
+func (x *Proposal) GetModuleProposal() *Proposal_ModuleProposal {
 	if x != nil {
-		if x, ok := x.Change.(*Proposal_ModuleRequest_); ok {
-			return x.ModuleRequest
+		if x, ok := x.Change.(*Proposal_ModuleProposal_); ok {
+			return x.ModuleProposal
 		}
 	}
 	return nil
@@ -585,9 +586,9 @@ type Proposal_UpgradeModule_ struct {
 	UpgradeModule *Proposal_UpgradeModule `protobuf:"bytes,25,opt,name=upgrade_module,json=upgradeModule,proto3,oneof"`
 }
 
-type Proposal_ModuleRequest_ struct {
+type Proposal_ModuleProposal_ struct {
 	// Ask a module of the application.
-	ModuleRequest *Proposal_ModuleRequest `protobuf:"bytes,26,opt,name=module_request,json=moduleRequest,proto3,oneof"`
+	ModuleProposal *Proposal_ModuleProposal `protobuf:"bytes,26,opt,name=module_proposal,json=moduleProposal,proto3,oneof"`
 }
 
 type Proposal_CreatePayout_ struct {
@@ -652,7 +653,7 @@ func (*Proposal_RetireKey_) isProposal_Change() {}
 
 func (*Proposal_UpgradeModule_) isProposal_Change() {}
 
-func (*Proposal_ModuleRequest_) isProposal_Change() {}
+func (*Proposal_ModuleProposal_) isProposal_Change() {}
 
 func (*Proposal_CreatePayout_) isProposal_Change() {}
 
@@ -674,6 +675,80 @@ func (*Proposal_Payday_) isProposal_Change() {}
 
 func (*Proposal_BumpFee_) isProposal_Change() {}
 
+// The request of Approve. It has either a proposal or a name.
+type ApproveRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The change to approve. A new proposal to one of the application's modules gets this member's yes vote at once. If
+	// the member's spending limits must apply to it, call CreateProposal first.
+	Proposal *Proposal `protobuf:"bytes,1,opt,name=proposal,proto3" json:"proposal,omitempty"`
+	// "proposals/{number}" of the proposal to approve.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Votes yes on a spend immediately, regardless of this member's spending limits, pause, validator and earlier vote.
+	OverridePolicy bool `protobuf:"varint,3,opt,name=override_policy,json=overridePolicy,proto3" json:"override_policy,omitempty"`
+	// Waits for the members' decision, and fails unless the change has taken effect.
+	Wait          bool `protobuf:"varint,4,opt,name=wait,proto3" json:"wait,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ApproveRequest) Reset() {
+	*x = ApproveRequest{}
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ApproveRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ApproveRequest) ProtoMessage() {}
+
+func (x *ApproveRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ApproveRequest.ProtoReflect.Descriptor instead.
+func (*ApproveRequest) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ApproveRequest) GetProposal() *Proposal {
+	if x != nil {
+		return x.Proposal
+	}
+	return nil
+}
+
+func (x *ApproveRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ApproveRequest) GetOverridePolicy() bool {
+	if x != nil {
+		return x.OverridePolicy
+	}
+	return false
+}
+
+func (x *ApproveRequest) GetWait() bool {
+	if x != nil {
+		return x.Wait
+	}
+	return false
+}
+
 // The request of CreateProposal.
 type CreateProposalRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -682,11 +757,11 @@ type CreateProposalRequest struct {
 	// An idempotency key of up to 128 bytes, such as a UUID. This member remembers it for seven days after the proposal
 	// has ended. If it is empty, the member generates a key.
 	RequestId string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// If true, creating the proposal does not cast this member's vote; the module's policy or a later VoteProposal call
-	// casts it. By default the author votes yes. For a spend, it votes as soon as its spending limits, its pause and its
-	// validator allow.
-	SkipVote bool `protobuf:"varint,3,opt,name=skip_vote,json=skipVote,proto3" json:"skip_vote,omitempty"`
-	// If true, the call creates nothing. Its result has only the change and the preview.
+	// If true, the call creates nothing if the same change is open or decided. It then returns what Approve would, and
+	// does not remember request_id.
+	Reuse bool `protobuf:"varint,3,opt,name=reuse,proto3" json:"reuse,omitempty"`
+	// If true, the call creates nothing. Its result has only the change and the preview, or only STATE_APPROVED if the
+	// members have decided the change before.
 	PreviewOnly   bool `protobuf:"varint,4,opt,name=preview_only,json=previewOnly,proto3" json:"preview_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -694,7 +769,7 @@ type CreateProposalRequest struct {
 
 func (x *CreateProposalRequest) Reset() {
 	*x = CreateProposalRequest{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[1]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -706,7 +781,7 @@ func (x *CreateProposalRequest) String() string {
 func (*CreateProposalRequest) ProtoMessage() {}
 
 func (x *CreateProposalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[1]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -719,7 +794,7 @@ func (x *CreateProposalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateProposalRequest.ProtoReflect.Descriptor instead.
 func (*CreateProposalRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{1}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *CreateProposalRequest) GetProposal() *Proposal {
@@ -736,9 +811,9 @@ func (x *CreateProposalRequest) GetRequestId() string {
 	return ""
 }
 
-func (x *CreateProposalRequest) GetSkipVote() bool {
+func (x *CreateProposalRequest) GetReuse() bool {
 	if x != nil {
-		return x.SkipVote
+		return x.Reuse
 	}
 	return false
 }
@@ -761,7 +836,7 @@ type GetProposalRequest struct {
 
 func (x *GetProposalRequest) Reset() {
 	*x = GetProposalRequest{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[2]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -773,7 +848,7 @@ func (x *GetProposalRequest) String() string {
 func (*GetProposalRequest) ProtoMessage() {}
 
 func (x *GetProposalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[2]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -786,7 +861,7 @@ func (x *GetProposalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetProposalRequest.ProtoReflect.Descriptor instead.
 func (*GetProposalRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{2}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *GetProposalRequest) GetName() string {
@@ -813,7 +888,7 @@ type ListProposalsRequest struct {
 
 func (x *ListProposalsRequest) Reset() {
 	*x = ListProposalsRequest{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[3]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -825,7 +900,7 @@ func (x *ListProposalsRequest) String() string {
 func (*ListProposalsRequest) ProtoMessage() {}
 
 func (x *ListProposalsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[3]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -838,7 +913,7 @@ func (x *ListProposalsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProposalsRequest.ProtoReflect.Descriptor instead.
 func (*ListProposalsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{3}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListProposalsRequest) GetPageSize() int32 {
@@ -882,7 +957,7 @@ type ListProposalsResponse struct {
 
 func (x *ListProposalsResponse) Reset() {
 	*x = ListProposalsResponse{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[4]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -894,7 +969,7 @@ func (x *ListProposalsResponse) String() string {
 func (*ListProposalsResponse) ProtoMessage() {}
 
 func (x *ListProposalsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[4]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -907,7 +982,7 @@ func (x *ListProposalsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProposalsResponse.ProtoReflect.Descriptor instead.
 func (*ListProposalsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{4}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListProposalsResponse) GetProposals() []*Proposal {
@@ -924,35 +999,30 @@ func (x *ListProposalsResponse) GetNextPageToken() string {
 	return ""
 }
 
-// The request of VoteProposal.
-type VoteProposalRequest struct {
+// The request of RejectProposal.
+type RejectProposalRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: "proposals/{number}".
-	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Required: the vote.
-	Vote Vote `protobuf:"varint,2,opt,name=vote,proto3,enum=frostfed.v1.Vote" json:"vote,omitempty"`
-	// Votes yes on a spend immediately, regardless of this member's spending limits, pause and validator. Without this
-	// flag, a yes vote on a spend is delayed until those checks allow it, and the call fails if this member has voted no.
-	OverridePolicy bool `protobuf:"varint,3,opt,name=override_policy,json=overridePolicy,proto3" json:"override_policy,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
-func (x *VoteProposalRequest) Reset() {
-	*x = VoteProposalRequest{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[5]
+func (x *RejectProposalRequest) Reset() {
+	*x = RejectProposalRequest{}
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *VoteProposalRequest) String() string {
+func (x *RejectProposalRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*VoteProposalRequest) ProtoMessage() {}
+func (*RejectProposalRequest) ProtoMessage() {}
 
-func (x *VoteProposalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[5]
+func (x *RejectProposalRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -963,30 +1033,16 @@ func (x *VoteProposalRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use VoteProposalRequest.ProtoReflect.Descriptor instead.
-func (*VoteProposalRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{5}
+// Deprecated: Use RejectProposalRequest.ProtoReflect.Descriptor instead.
+func (*RejectProposalRequest) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{6}
 }
 
-func (x *VoteProposalRequest) GetName() string {
+func (x *RejectProposalRequest) GetName() string {
 	if x != nil {
 		return x.Name
 	}
 	return ""
-}
-
-func (x *VoteProposalRequest) GetVote() Vote {
-	if x != nil {
-		return x.Vote
-	}
-	return Vote_VOTE_UNSPECIFIED
-}
-
-func (x *VoteProposalRequest) GetOverridePolicy() bool {
-	if x != nil {
-		return x.OverridePolicy
-	}
-	return false
 }
 
 // The request of WithdrawProposal.
@@ -1000,7 +1056,7 @@ type WithdrawProposalRequest struct {
 
 func (x *WithdrawProposalRequest) Reset() {
 	*x = WithdrawProposalRequest{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[6]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1012,7 +1068,7 @@ func (x *WithdrawProposalRequest) String() string {
 func (*WithdrawProposalRequest) ProtoMessage() {}
 
 func (x *WithdrawProposalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[6]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1025,7 +1081,7 @@ func (x *WithdrawProposalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawProposalRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawProposalRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{6}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *WithdrawProposalRequest) GetName() string {
@@ -1048,7 +1104,7 @@ type WaitProposalRequest struct {
 
 func (x *WaitProposalRequest) Reset() {
 	*x = WaitProposalRequest{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[7]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1060,7 +1116,7 @@ func (x *WaitProposalRequest) String() string {
 func (*WaitProposalRequest) ProtoMessage() {}
 
 func (x *WaitProposalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[7]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1073,7 +1129,7 @@ func (x *WaitProposalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitProposalRequest.ProtoReflect.Descriptor instead.
 func (*WaitProposalRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *WaitProposalRequest) GetName() string {
@@ -1099,6 +1155,7 @@ type Proposal_AdmitMember struct {
 	Replaces string `protobuf:"bytes,2,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	// With bonds: the deposit that the newcomer has paid, as VerifyDeposit returns it. Without it, the newcomer pays
 	// after its admission.
+	// CreateProposal with preview_only completes a deposit that has only an outpoint.
 	Deposit       *Deposit `protobuf:"bytes,3,opt,name=deposit,proto3" json:"deposit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1106,7 +1163,7 @@ type Proposal_AdmitMember struct {
 
 func (x *Proposal_AdmitMember) Reset() {
 	*x = Proposal_AdmitMember{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[8]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1175,7 @@ func (x *Proposal_AdmitMember) String() string {
 func (*Proposal_AdmitMember) ProtoMessage() {}
 
 func (x *Proposal_AdmitMember) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[8]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1171,7 +1228,7 @@ type Proposal_RemoveMember struct {
 
 func (x *Proposal_RemoveMember) Reset() {
 	*x = Proposal_RemoveMember{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[9]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1183,7 +1240,7 @@ func (x *Proposal_RemoveMember) String() string {
 func (*Proposal_RemoveMember) ProtoMessage() {}
 
 func (x *Proposal_RemoveMember) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[9]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1222,14 +1279,16 @@ func (x *Proposal_RemoveMember) GetFine() bool {
 
 // Gives the same members new shares of all keys.
 type Proposal_RotateShares struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required: the number of the current committee. The proposal lapses when that committee ends.
+	Committee     int64 `protobuf:"varint,1,opt,name=committee,proto3" json:"committee,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Proposal_RotateShares) Reset() {
 	*x = Proposal_RotateShares{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[10]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1241,7 +1300,7 @@ func (x *Proposal_RotateShares) String() string {
 func (*Proposal_RotateShares) ProtoMessage() {}
 
 func (x *Proposal_RotateShares) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[10]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1255,6 +1314,13 @@ func (x *Proposal_RotateShares) ProtoReflect() protoreflect.Message {
 // Deprecated: Use Proposal_RotateShares.ProtoReflect.Descriptor instead.
 func (*Proposal_RotateShares) Descriptor() ([]byte, []int) {
 	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 2}
+}
+
+func (x *Proposal_RotateShares) GetCommittee() int64 {
+	if x != nil {
+		return x.Committee
+	}
+	return 0
 }
 
 // Makes a signer key.
@@ -1271,7 +1337,7 @@ type Proposal_CreateKey struct {
 
 func (x *Proposal_CreateKey) Reset() {
 	*x = Proposal_CreateKey{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[11]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1283,7 +1349,7 @@ func (x *Proposal_CreateKey) String() string {
 func (*Proposal_CreateKey) ProtoMessage() {}
 
 func (x *Proposal_CreateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[11]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1324,7 +1390,7 @@ type Proposal_RetireKey struct {
 
 func (x *Proposal_RetireKey) Reset() {
 	*x = Proposal_RetireKey{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[12]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1336,7 +1402,7 @@ func (x *Proposal_RetireKey) String() string {
 func (*Proposal_RetireKey) ProtoMessage() {}
 
 func (x *Proposal_RetireKey) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[12]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1373,7 +1439,7 @@ type Proposal_UpgradeModule struct {
 
 func (x *Proposal_UpgradeModule) Reset() {
 	*x = Proposal_UpgradeModule{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[13]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1385,7 +1451,7 @@ func (x *Proposal_UpgradeModule) String() string {
 func (*Proposal_UpgradeModule) ProtoMessage() {}
 
 func (x *Proposal_UpgradeModule) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[13]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1415,32 +1481,32 @@ func (x *Proposal_UpgradeModule) GetVersion() int64 {
 	return 0
 }
 
-// A request to one of the application's own modules.
-type Proposal_ModuleRequest struct {
+// A proposal to one of the application's own modules.
+type Proposal_ModuleProposal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: the module's name.
 	Module string `protobuf:"bytes,1,opt,name=module,proto3" json:"module,omitempty"`
-	// The request in the module's own encoding.
+	// The proposal in the module's own encoding.
 	Body          []byte `protobuf:"bytes,2,opt,name=body,proto3" json:"body,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Proposal_ModuleRequest) Reset() {
-	*x = Proposal_ModuleRequest{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[14]
+func (x *Proposal_ModuleProposal) Reset() {
+	*x = Proposal_ModuleProposal{}
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Proposal_ModuleRequest) String() string {
+func (x *Proposal_ModuleProposal) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Proposal_ModuleRequest) ProtoMessage() {}
+func (*Proposal_ModuleProposal) ProtoMessage() {}
 
-func (x *Proposal_ModuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[14]
+func (x *Proposal_ModuleProposal) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1451,19 +1517,19 @@ func (x *Proposal_ModuleRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Proposal_ModuleRequest.ProtoReflect.Descriptor instead.
-func (*Proposal_ModuleRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use Proposal_ModuleProposal.ProtoReflect.Descriptor instead.
+func (*Proposal_ModuleProposal) Descriptor() ([]byte, []int) {
 	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 6}
 }
 
-func (x *Proposal_ModuleRequest) GetModule() string {
+func (x *Proposal_ModuleProposal) GetModule() string {
 	if x != nil {
 		return x.Module
 	}
 	return ""
 }
 
-func (x *Proposal_ModuleRequest) GetBody() []byte {
+func (x *Proposal_ModuleProposal) GetBody() []byte {
 	if x != nil {
 		return x.Body
 	}
@@ -1473,7 +1539,8 @@ func (x *Proposal_ModuleRequest) GetBody() []byte {
 // Pays an order. This counts as a spend, so each member's spending limits and validator apply.
 type Proposal_CreatePayout struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required: as in CreatePayoutRequest.
+	// Required: 1 to 64 printable ASCII characters, such as "week 47". It is an idempotency key that all members
+	// share. Once a payout is approved, its ID cannot be used again.
 	PayoutId string `protobuf:"bytes,1,opt,name=payout_id,json=payoutId,proto3" json:"payout_id,omitempty"`
 	// Required: the order.
 	Order         *Order `protobuf:"bytes,2,opt,name=order,proto3" json:"order,omitempty"`
@@ -1483,7 +1550,7 @@ type Proposal_CreatePayout struct {
 
 func (x *Proposal_CreatePayout) Reset() {
 	*x = Proposal_CreatePayout{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[15]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1495,7 +1562,7 @@ func (x *Proposal_CreatePayout) String() string {
 func (*Proposal_CreatePayout) ProtoMessage() {}
 
 func (x *Proposal_CreatePayout) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[15]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1536,7 +1603,7 @@ type Proposal_CancelPayout struct {
 
 func (x *Proposal_CancelPayout) Reset() {
 	*x = Proposal_CancelPayout{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[16]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1548,7 +1615,7 @@ func (x *Proposal_CancelPayout) String() string {
 func (*Proposal_CancelPayout) ProtoMessage() {}
 
 func (x *Proposal_CancelPayout) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[16]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1582,7 +1649,7 @@ type Proposal_ResumeSpending struct {
 
 func (x *Proposal_ResumeSpending) Reset() {
 	*x = Proposal_ResumeSpending{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[17]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1594,7 +1661,7 @@ func (x *Proposal_ResumeSpending) String() string {
 func (*Proposal_ResumeSpending) ProtoMessage() {}
 
 func (x *Proposal_ResumeSpending) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[17]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1629,7 +1696,7 @@ type Proposal_AbandonPayment struct {
 
 func (x *Proposal_AbandonPayment) Reset() {
 	*x = Proposal_AbandonPayment{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[18]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1641,7 +1708,7 @@ func (x *Proposal_AbandonPayment) String() string {
 func (*Proposal_AbandonPayment) ProtoMessage() {}
 
 func (x *Proposal_AbandonPayment) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[18]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1679,7 +1746,7 @@ type Proposal_BumpFee struct {
 
 func (x *Proposal_BumpFee) Reset() {
 	*x = Proposal_BumpFee{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[19]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1691,7 +1758,7 @@ func (x *Proposal_BumpFee) String() string {
 func (*Proposal_BumpFee) ProtoMessage() {}
 
 func (x *Proposal_BumpFee) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[19]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1733,7 +1800,7 @@ type Proposal_ImportOutputs struct {
 
 func (x *Proposal_ImportOutputs) Reset() {
 	*x = Proposal_ImportOutputs{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[20]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1745,7 +1812,7 @@ func (x *Proposal_ImportOutputs) String() string {
 func (*Proposal_ImportOutputs) ProtoMessage() {}
 
 func (x *Proposal_ImportOutputs) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[20]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1782,7 +1849,7 @@ type Proposal_Sweep struct {
 
 func (x *Proposal_Sweep) Reset() {
 	*x = Proposal_Sweep{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[21]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1794,7 +1861,7 @@ func (x *Proposal_Sweep) String() string {
 func (*Proposal_Sweep) ProtoMessage() {}
 
 func (x *Proposal_Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[21]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1839,7 +1906,7 @@ type Proposal_Payday struct {
 
 func (x *Proposal_Payday) Reset() {
 	*x = Proposal_Payday{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[22]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1851,7 +1918,7 @@ func (x *Proposal_Payday) String() string {
 func (*Proposal_Payday) ProtoMessage() {}
 
 func (x *Proposal_Payday) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[22]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1905,7 +1972,7 @@ type Proposal_ImportOutputs_Output struct {
 
 func (x *Proposal_ImportOutputs_Output) Reset() {
 	*x = Proposal_ImportOutputs_Output{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1917,7 +1984,7 @@ func (x *Proposal_ImportOutputs_Output) String() string {
 func (*Proposal_ImportOutputs_Output) ProtoMessage() {}
 
 func (x *Proposal_ImportOutputs_Output) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1965,7 +2032,7 @@ var File_frostfed_v1_proposal_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\n" +
-	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/pool.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x9c\x1a\n" +
+	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/pool.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xbe\x1a\n" +
 	"\bProposal\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Proposal.StateR\x05state\x12\x16\n" +
@@ -1998,8 +2065,8 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"create_key\x18\x17 \x01(\v2\x1f.frostfed.v1.Proposal.CreateKeyH\x00R\tcreateKey\x12@\n" +
 	"\n" +
 	"retire_key\x18\x18 \x01(\v2\x1f.frostfed.v1.Proposal.RetireKeyH\x00R\tretireKey\x12L\n" +
-	"\x0eupgrade_module\x18\x19 \x01(\v2#.frostfed.v1.Proposal.UpgradeModuleH\x00R\rupgradeModule\x12L\n" +
-	"\x0emodule_request\x18\x1a \x01(\v2#.frostfed.v1.Proposal.ModuleRequestH\x00R\rmoduleRequest\x12I\n" +
+	"\x0eupgrade_module\x18\x19 \x01(\v2#.frostfed.v1.Proposal.UpgradeModuleH\x00R\rupgradeModule\x12O\n" +
+	"\x0fmodule_proposal\x18\x1a \x01(\v2$.frostfed.v1.Proposal.ModuleProposalH\x00R\x0emoduleProposal\x12I\n" +
 	"\rcreate_payout\x18\x1b \x01(\v2\".frostfed.v1.Proposal.CreatePayoutH\x00R\fcreatePayout\x12I\n" +
 	"\rcancel_payout\x18\x1c \x01(\v2\".frostfed.v1.Proposal.CancelPayoutH\x00R\fcancelPayout\x12O\n" +
 	"\x0fresume_spending\x18\x1d \x01(\v2$.frostfed.v1.Proposal.ResumeSpendingH\x00R\x0eresumeSpending\x12O\n" +
@@ -2017,8 +2084,9 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\fRemoveMember\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12'\n" +
 	"\x0fremaining_count\x18\x02 \x01(\x05R\x0eremainingCount\x12\x12\n" +
-	"\x04fine\x18\x03 \x01(\bR\x04fine\x1a\x0e\n" +
-	"\fRotateShares\x1aL\n" +
+	"\x04fine\x18\x03 \x01(\bR\x04fine\x1a,\n" +
+	"\fRotateShares\x12\x1c\n" +
+	"\tcommittee\x18\x01 \x01(\x03R\tcommittee\x1aL\n" +
 	"\tCreateKey\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12(\n" +
 	"\x05suite\x18\x02 \x01(\x0e2\x12.frostfed.v1.SuiteR\x05suite\x1a\x1d\n" +
@@ -2026,8 +2094,8 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x1aA\n" +
 	"\rUpgradeModule\x12\x16\n" +
 	"\x06module\x18\x01 \x01(\tR\x06module\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x03R\aversion\x1a;\n" +
-	"\rModuleRequest\x12\x16\n" +
+	"\aversion\x18\x02 \x01(\x03R\aversion\x1a<\n" +
+	"\x0eModuleProposal\x12\x16\n" +
 	"\x06module\x18\x01 \x01(\tR\x06module\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\fR\x04body\x1aU\n" +
 	"\fCreatePayout\x12\x1b\n" +
@@ -2068,12 +2136,17 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\x0eSTATE_ORPHANED\x10\x05\x12\x10\n" +
 	"\fSTATE_FAILED\x10\x06\x12\x11\n" +
 	"\rSTATE_UNKNOWN\x10\aB\b\n" +
-	"\x06change\"\xa9\x01\n" +
+	"\x06change\"\x94\x01\n" +
+	"\x0eApproveRequest\x121\n" +
+	"\bproposal\x18\x01 \x01(\v2\x15.frostfed.v1.ProposalR\bproposal\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12'\n" +
+	"\x0foverride_policy\x18\x03 \x01(\bR\x0eoverridePolicy\x12\x12\n" +
+	"\x04wait\x18\x04 \x01(\bR\x04wait\"\xa2\x01\n" +
 	"\x15CreateProposalRequest\x121\n" +
 	"\bproposal\x18\x01 \x01(\v2\x15.frostfed.v1.ProposalR\bproposal\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tR\trequestId\x12\x1b\n" +
-	"\tskip_vote\x18\x03 \x01(\bR\bskipVote\x12!\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\x12\x14\n" +
+	"\x05reuse\x18\x03 \x01(\bR\x05reuse\x12!\n" +
 	"\fpreview_only\x18\x04 \x01(\bR\vpreviewOnly\"(\n" +
 	"\x12GetProposalRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x8d\x01\n" +
@@ -2085,11 +2158,9 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\fnewest_first\x18\x04 \x01(\bR\vnewestFirst\"t\n" +
 	"\x15ListProposalsResponse\x123\n" +
 	"\tproposals\x18\x01 \x03(\v2\x15.frostfed.v1.ProposalR\tproposals\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"y\n" +
-	"\x13VoteProposalRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
-	"\x04vote\x18\x02 \x01(\x0e2\x11.frostfed.v1.VoteR\x04vote\x12'\n" +
-	"\x0foverride_policy\x18\x03 \x01(\bR\x0eoverridePolicy\"-\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"+\n" +
+	"\x15RejectProposalRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"-\n" +
 	"\x17WithdrawProposalRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"^\n" +
 	"\x13WaitProposalRequest\x12\x12\n" +
@@ -2113,84 +2184,85 @@ func file_frostfed_v1_proposal_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_proposal_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_frostfed_v1_proposal_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_frostfed_v1_proposal_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_frostfed_v1_proposal_proto_goTypes = []any{
 	(Vote)(0),                             // 0: frostfed.v1.Vote
 	(Proposal_State)(0),                   // 1: frostfed.v1.Proposal.State
 	(*Proposal)(nil),                      // 2: frostfed.v1.Proposal
-	(*CreateProposalRequest)(nil),         // 3: frostfed.v1.CreateProposalRequest
-	(*GetProposalRequest)(nil),            // 4: frostfed.v1.GetProposalRequest
-	(*ListProposalsRequest)(nil),          // 5: frostfed.v1.ListProposalsRequest
-	(*ListProposalsResponse)(nil),         // 6: frostfed.v1.ListProposalsResponse
-	(*VoteProposalRequest)(nil),           // 7: frostfed.v1.VoteProposalRequest
-	(*WithdrawProposalRequest)(nil),       // 8: frostfed.v1.WithdrawProposalRequest
-	(*WaitProposalRequest)(nil),           // 9: frostfed.v1.WaitProposalRequest
-	(*Proposal_AdmitMember)(nil),          // 10: frostfed.v1.Proposal.AdmitMember
-	(*Proposal_RemoveMember)(nil),         // 11: frostfed.v1.Proposal.RemoveMember
-	(*Proposal_RotateShares)(nil),         // 12: frostfed.v1.Proposal.RotateShares
-	(*Proposal_CreateKey)(nil),            // 13: frostfed.v1.Proposal.CreateKey
-	(*Proposal_RetireKey)(nil),            // 14: frostfed.v1.Proposal.RetireKey
-	(*Proposal_UpgradeModule)(nil),        // 15: frostfed.v1.Proposal.UpgradeModule
-	(*Proposal_ModuleRequest)(nil),        // 16: frostfed.v1.Proposal.ModuleRequest
-	(*Proposal_CreatePayout)(nil),         // 17: frostfed.v1.Proposal.CreatePayout
-	(*Proposal_CancelPayout)(nil),         // 18: frostfed.v1.Proposal.CancelPayout
-	(*Proposal_ResumeSpending)(nil),       // 19: frostfed.v1.Proposal.ResumeSpending
-	(*Proposal_AbandonPayment)(nil),       // 20: frostfed.v1.Proposal.AbandonPayment
-	(*Proposal_BumpFee)(nil),              // 21: frostfed.v1.Proposal.BumpFee
-	(*Proposal_ImportOutputs)(nil),        // 22: frostfed.v1.Proposal.ImportOutputs
-	(*Proposal_Sweep)(nil),                // 23: frostfed.v1.Proposal.Sweep
-	(*Proposal_Payday)(nil),               // 24: frostfed.v1.Proposal.Payday
-	(*Proposal_ImportOutputs_Output)(nil), // 25: frostfed.v1.Proposal.ImportOutputs.Output
-	(*MemberRef)(nil),                     // 26: frostfed.v1.MemberRef
-	(*Wait)(nil),                          // 27: frostfed.v1.Wait
-	(*timestamppb.Timestamp)(nil),         // 28: google.protobuf.Timestamp
-	(*OrderConflict)(nil),                 // 29: frostfed.v1.OrderConflict
-	(*Preview)(nil),                       // 30: frostfed.v1.Preview
-	(*AddressQuota)(nil),                  // 31: frostfed.v1.AddressQuota
-	(*Assignment)(nil),                    // 32: frostfed.v1.Assignment
-	(*durationpb.Duration)(nil),           // 33: google.protobuf.Duration
-	(*Deposit)(nil),                       // 34: frostfed.v1.Deposit
-	(Suite)(0),                            // 35: frostfed.v1.Suite
-	(*Order)(nil),                         // 36: frostfed.v1.Order
+	(*ApproveRequest)(nil),                // 3: frostfed.v1.ApproveRequest
+	(*CreateProposalRequest)(nil),         // 4: frostfed.v1.CreateProposalRequest
+	(*GetProposalRequest)(nil),            // 5: frostfed.v1.GetProposalRequest
+	(*ListProposalsRequest)(nil),          // 6: frostfed.v1.ListProposalsRequest
+	(*ListProposalsResponse)(nil),         // 7: frostfed.v1.ListProposalsResponse
+	(*RejectProposalRequest)(nil),         // 8: frostfed.v1.RejectProposalRequest
+	(*WithdrawProposalRequest)(nil),       // 9: frostfed.v1.WithdrawProposalRequest
+	(*WaitProposalRequest)(nil),           // 10: frostfed.v1.WaitProposalRequest
+	(*Proposal_AdmitMember)(nil),          // 11: frostfed.v1.Proposal.AdmitMember
+	(*Proposal_RemoveMember)(nil),         // 12: frostfed.v1.Proposal.RemoveMember
+	(*Proposal_RotateShares)(nil),         // 13: frostfed.v1.Proposal.RotateShares
+	(*Proposal_CreateKey)(nil),            // 14: frostfed.v1.Proposal.CreateKey
+	(*Proposal_RetireKey)(nil),            // 15: frostfed.v1.Proposal.RetireKey
+	(*Proposal_UpgradeModule)(nil),        // 16: frostfed.v1.Proposal.UpgradeModule
+	(*Proposal_ModuleProposal)(nil),       // 17: frostfed.v1.Proposal.ModuleProposal
+	(*Proposal_CreatePayout)(nil),         // 18: frostfed.v1.Proposal.CreatePayout
+	(*Proposal_CancelPayout)(nil),         // 19: frostfed.v1.Proposal.CancelPayout
+	(*Proposal_ResumeSpending)(nil),       // 20: frostfed.v1.Proposal.ResumeSpending
+	(*Proposal_AbandonPayment)(nil),       // 21: frostfed.v1.Proposal.AbandonPayment
+	(*Proposal_BumpFee)(nil),              // 22: frostfed.v1.Proposal.BumpFee
+	(*Proposal_ImportOutputs)(nil),        // 23: frostfed.v1.Proposal.ImportOutputs
+	(*Proposal_Sweep)(nil),                // 24: frostfed.v1.Proposal.Sweep
+	(*Proposal_Payday)(nil),               // 25: frostfed.v1.Proposal.Payday
+	(*Proposal_ImportOutputs_Output)(nil), // 26: frostfed.v1.Proposal.ImportOutputs.Output
+	(*MemberRef)(nil),                     // 27: frostfed.v1.MemberRef
+	(*Wait)(nil),                          // 28: frostfed.v1.Wait
+	(*timestamppb.Timestamp)(nil),         // 29: google.protobuf.Timestamp
+	(*OrderConflict)(nil),                 // 30: frostfed.v1.OrderConflict
+	(*Preview)(nil),                       // 31: frostfed.v1.Preview
+	(*AddressQuota)(nil),                  // 32: frostfed.v1.AddressQuota
+	(*Assignment)(nil),                    // 33: frostfed.v1.Assignment
+	(*durationpb.Duration)(nil),           // 34: google.protobuf.Duration
+	(*Deposit)(nil),                       // 35: frostfed.v1.Deposit
+	(Suite)(0),                            // 36: frostfed.v1.Suite
+	(*Order)(nil),                         // 37: frostfed.v1.Order
 }
 var file_frostfed_v1_proposal_proto_depIdxs = []int32{
 	1,  // 0: frostfed.v1.Proposal.state:type_name -> frostfed.v1.Proposal.State
-	26, // 1: frostfed.v1.Proposal.author:type_name -> frostfed.v1.MemberRef
-	26, // 2: frostfed.v1.Proposal.yes_voters:type_name -> frostfed.v1.MemberRef
-	26, // 3: frostfed.v1.Proposal.no_voters:type_name -> frostfed.v1.MemberRef
-	27, // 4: frostfed.v1.Proposal.wait:type_name -> frostfed.v1.Wait
-	28, // 5: frostfed.v1.Proposal.create_time:type_name -> google.protobuf.Timestamp
-	28, // 6: frostfed.v1.Proposal.expire_time:type_name -> google.protobuf.Timestamp
-	28, // 7: frostfed.v1.Proposal.end_time:type_name -> google.protobuf.Timestamp
-	27, // 8: frostfed.v1.Proposal.own_wait:type_name -> frostfed.v1.Wait
+	27, // 1: frostfed.v1.Proposal.author:type_name -> frostfed.v1.MemberRef
+	27, // 2: frostfed.v1.Proposal.yes_voters:type_name -> frostfed.v1.MemberRef
+	27, // 3: frostfed.v1.Proposal.no_voters:type_name -> frostfed.v1.MemberRef
+	28, // 4: frostfed.v1.Proposal.wait:type_name -> frostfed.v1.Wait
+	29, // 5: frostfed.v1.Proposal.create_time:type_name -> google.protobuf.Timestamp
+	29, // 6: frostfed.v1.Proposal.expire_time:type_name -> google.protobuf.Timestamp
+	29, // 7: frostfed.v1.Proposal.end_time:type_name -> google.protobuf.Timestamp
+	28, // 8: frostfed.v1.Proposal.own_wait:type_name -> frostfed.v1.Wait
 	0,  // 9: frostfed.v1.Proposal.own_vote:type_name -> frostfed.v1.Vote
-	29, // 10: frostfed.v1.Proposal.conflicts:type_name -> frostfed.v1.OrderConflict
-	30, // 11: frostfed.v1.Proposal.preview:type_name -> frostfed.v1.Preview
-	10, // 12: frostfed.v1.Proposal.admit_member:type_name -> frostfed.v1.Proposal.AdmitMember
-	11, // 13: frostfed.v1.Proposal.remove_member:type_name -> frostfed.v1.Proposal.RemoveMember
-	12, // 14: frostfed.v1.Proposal.rotate_shares:type_name -> frostfed.v1.Proposal.RotateShares
-	13, // 15: frostfed.v1.Proposal.create_key:type_name -> frostfed.v1.Proposal.CreateKey
-	14, // 16: frostfed.v1.Proposal.retire_key:type_name -> frostfed.v1.Proposal.RetireKey
-	15, // 17: frostfed.v1.Proposal.upgrade_module:type_name -> frostfed.v1.Proposal.UpgradeModule
-	16, // 18: frostfed.v1.Proposal.module_request:type_name -> frostfed.v1.Proposal.ModuleRequest
-	17, // 19: frostfed.v1.Proposal.create_payout:type_name -> frostfed.v1.Proposal.CreatePayout
-	18, // 20: frostfed.v1.Proposal.cancel_payout:type_name -> frostfed.v1.Proposal.CancelPayout
-	19, // 21: frostfed.v1.Proposal.resume_spending:type_name -> frostfed.v1.Proposal.ResumeSpending
-	20, // 22: frostfed.v1.Proposal.abandon_payment:type_name -> frostfed.v1.Proposal.AbandonPayment
-	22, // 23: frostfed.v1.Proposal.import_outputs:type_name -> frostfed.v1.Proposal.ImportOutputs
-	31, // 24: frostfed.v1.Proposal.raise_address_quota:type_name -> frostfed.v1.AddressQuota
-	32, // 25: frostfed.v1.Proposal.assign_miner:type_name -> frostfed.v1.Assignment
-	23, // 26: frostfed.v1.Proposal.sweep:type_name -> frostfed.v1.Proposal.Sweep
-	24, // 27: frostfed.v1.Proposal.payday:type_name -> frostfed.v1.Proposal.Payday
-	21, // 28: frostfed.v1.Proposal.bump_fee:type_name -> frostfed.v1.Proposal.BumpFee
-	2,  // 29: frostfed.v1.CreateProposalRequest.proposal:type_name -> frostfed.v1.Proposal
-	2,  // 30: frostfed.v1.ListProposalsResponse.proposals:type_name -> frostfed.v1.Proposal
-	0,  // 31: frostfed.v1.VoteProposalRequest.vote:type_name -> frostfed.v1.Vote
-	33, // 32: frostfed.v1.WaitProposalRequest.timeout:type_name -> google.protobuf.Duration
-	34, // 33: frostfed.v1.Proposal.AdmitMember.deposit:type_name -> frostfed.v1.Deposit
-	35, // 34: frostfed.v1.Proposal.CreateKey.suite:type_name -> frostfed.v1.Suite
-	36, // 35: frostfed.v1.Proposal.CreatePayout.order:type_name -> frostfed.v1.Order
-	25, // 36: frostfed.v1.Proposal.ImportOutputs.outputs:type_name -> frostfed.v1.Proposal.ImportOutputs.Output
+	30, // 10: frostfed.v1.Proposal.conflicts:type_name -> frostfed.v1.OrderConflict
+	31, // 11: frostfed.v1.Proposal.preview:type_name -> frostfed.v1.Preview
+	11, // 12: frostfed.v1.Proposal.admit_member:type_name -> frostfed.v1.Proposal.AdmitMember
+	12, // 13: frostfed.v1.Proposal.remove_member:type_name -> frostfed.v1.Proposal.RemoveMember
+	13, // 14: frostfed.v1.Proposal.rotate_shares:type_name -> frostfed.v1.Proposal.RotateShares
+	14, // 15: frostfed.v1.Proposal.create_key:type_name -> frostfed.v1.Proposal.CreateKey
+	15, // 16: frostfed.v1.Proposal.retire_key:type_name -> frostfed.v1.Proposal.RetireKey
+	16, // 17: frostfed.v1.Proposal.upgrade_module:type_name -> frostfed.v1.Proposal.UpgradeModule
+	17, // 18: frostfed.v1.Proposal.module_proposal:type_name -> frostfed.v1.Proposal.ModuleProposal
+	18, // 19: frostfed.v1.Proposal.create_payout:type_name -> frostfed.v1.Proposal.CreatePayout
+	19, // 20: frostfed.v1.Proposal.cancel_payout:type_name -> frostfed.v1.Proposal.CancelPayout
+	20, // 21: frostfed.v1.Proposal.resume_spending:type_name -> frostfed.v1.Proposal.ResumeSpending
+	21, // 22: frostfed.v1.Proposal.abandon_payment:type_name -> frostfed.v1.Proposal.AbandonPayment
+	23, // 23: frostfed.v1.Proposal.import_outputs:type_name -> frostfed.v1.Proposal.ImportOutputs
+	32, // 24: frostfed.v1.Proposal.raise_address_quota:type_name -> frostfed.v1.AddressQuota
+	33, // 25: frostfed.v1.Proposal.assign_miner:type_name -> frostfed.v1.Assignment
+	24, // 26: frostfed.v1.Proposal.sweep:type_name -> frostfed.v1.Proposal.Sweep
+	25, // 27: frostfed.v1.Proposal.payday:type_name -> frostfed.v1.Proposal.Payday
+	22, // 28: frostfed.v1.Proposal.bump_fee:type_name -> frostfed.v1.Proposal.BumpFee
+	2,  // 29: frostfed.v1.ApproveRequest.proposal:type_name -> frostfed.v1.Proposal
+	2,  // 30: frostfed.v1.CreateProposalRequest.proposal:type_name -> frostfed.v1.Proposal
+	2,  // 31: frostfed.v1.ListProposalsResponse.proposals:type_name -> frostfed.v1.Proposal
+	34, // 32: frostfed.v1.WaitProposalRequest.timeout:type_name -> google.protobuf.Duration
+	35, // 33: frostfed.v1.Proposal.AdmitMember.deposit:type_name -> frostfed.v1.Deposit
+	36, // 34: frostfed.v1.Proposal.CreateKey.suite:type_name -> frostfed.v1.Suite
+	37, // 35: frostfed.v1.Proposal.CreatePayout.order:type_name -> frostfed.v1.Order
+	26, // 36: frostfed.v1.Proposal.ImportOutputs.outputs:type_name -> frostfed.v1.Proposal.ImportOutputs.Output
 	37, // [37:37] is the sub-list for method output_type
 	37, // [37:37] is the sub-list for method input_type
 	37, // [37:37] is the sub-list for extension type_name
@@ -2217,7 +2289,7 @@ func file_frostfed_v1_proposal_proto_init() {
 		(*Proposal_CreateKey_)(nil),
 		(*Proposal_RetireKey_)(nil),
 		(*Proposal_UpgradeModule_)(nil),
-		(*Proposal_ModuleRequest_)(nil),
+		(*Proposal_ModuleProposal_)(nil),
 		(*Proposal_CreatePayout_)(nil),
 		(*Proposal_CancelPayout_)(nil),
 		(*Proposal_ResumeSpending_)(nil),
@@ -2235,7 +2307,7 @@ func file_frostfed_v1_proposal_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_proposal_proto_rawDesc), len(file_frostfed_v1_proposal_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

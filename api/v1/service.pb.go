@@ -24,7 +24,7 @@ var File_frostfed_v1_service_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\n" +
-	"\x19frostfed/v1/service.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x17frostfed/v1/event.proto\x1a\x1afrostfed/v1/evidence.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/ledger.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x1cfrostfed/v1/payoutlist.proto\x1a\x16frostfed/v1/pool.proto\x1a\x1afrostfed/v1/proposal.proto\x1a\x19frostfed/v1/signing.proto\x1a\x18frostfed/v1/status.proto\x1a\x18frostfed/v1/wallet.proto2\xcb&\n" +
+	"\x19frostfed/v1/service.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x17frostfed/v1/event.proto\x1a\x1afrostfed/v1/evidence.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/ledger.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x1cfrostfed/v1/payoutlist.proto\x1a\x16frostfed/v1/pool.proto\x1a\x1afrostfed/v1/proposal.proto\x1a\x19frostfed/v1/signing.proto\x1a\x18frostfed/v1/status.proto\x1a\x18frostfed/v1/wallet.proto2\xfb%\n" +
 	"\rMemberService\x12D\n" +
 	"\tGetStatus\x12\x1d.frostfed.v1.GetStatusRequest\x1a\x13.frostfed.v1.Status\"\x03\x90\x02\x01\x12U\n" +
 	"\vCheckHealth\x12\x1f.frostfed.v1.CheckHealthRequest\x1a .frostfed.v1.CheckHealthResponse\"\x03\x90\x02\x02\x12D\n" +
@@ -33,11 +33,12 @@ const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\x0eListCommittees\x12\".frostfed.v1.ListCommitteesRequest\x1a#.frostfed.v1.ListCommitteesResponse\"\x03\x90\x02\x01\x12P\n" +
 	"\rGetInvitation\x12!.frostfed.v1.GetInvitationRequest\x1a\x17.frostfed.v1.Invitation\"\x03\x90\x02\x01\x12C\n" +
 	"\x05Leave\x12\x19.frostfed.v1.LeaveRequest\x1a\x1a.frostfed.v1.LeaveResponse\"\x03\x90\x02\x02\x12C\n" +
-	"\x05Vouch\x12\x19.frostfed.v1.VouchRequest\x1a\x1a.frostfed.v1.VouchResponse\"\x03\x90\x02\x02\x12K\n" +
+	"\x05Vouch\x12\x19.frostfed.v1.VouchRequest\x1a\x1a.frostfed.v1.VouchResponse\"\x03\x90\x02\x02\x12B\n" +
+	"\aApprove\x12\x1b.frostfed.v1.ApproveRequest\x1a\x15.frostfed.v1.Proposal\"\x03\x90\x02\x02\x12K\n" +
 	"\x0eCreateProposal\x12\".frostfed.v1.CreateProposalRequest\x1a\x15.frostfed.v1.Proposal\x12J\n" +
 	"\vGetProposal\x12\x1f.frostfed.v1.GetProposalRequest\x1a\x15.frostfed.v1.Proposal\"\x03\x90\x02\x01\x12[\n" +
-	"\rListProposals\x12!.frostfed.v1.ListProposalsRequest\x1a\".frostfed.v1.ListProposalsResponse\"\x03\x90\x02\x01\x12L\n" +
-	"\fVoteProposal\x12 .frostfed.v1.VoteProposalRequest\x1a\x15.frostfed.v1.Proposal\"\x03\x90\x02\x02\x12T\n" +
+	"\rListProposals\x12!.frostfed.v1.ListProposalsRequest\x1a\".frostfed.v1.ListProposalsResponse\"\x03\x90\x02\x01\x12P\n" +
+	"\x0eRejectProposal\x12\".frostfed.v1.RejectProposalRequest\x1a\x15.frostfed.v1.Proposal\"\x03\x90\x02\x02\x12T\n" +
 	"\x10WithdrawProposal\x12$.frostfed.v1.WithdrawProposalRequest\x1a\x15.frostfed.v1.Proposal\"\x03\x90\x02\x02\x12L\n" +
 	"\fWaitProposal\x12 .frostfed.v1.WaitProposalRequest\x1a\x15.frostfed.v1.Proposal\"\x03\x90\x02\x01\x12;\n" +
 	"\x06GetKey\x12\x1a.frostfed.v1.GetKeyRequest\x1a\x10.frostfed.v1.Key\"\x03\x90\x02\x01\x12L\n" +
@@ -58,15 +59,13 @@ const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\x16ListReceivingAddresses\x12*.frostfed.v1.ListReceivingAddressesRequest\x1a+.frostfed.v1.ListReceivingAddressesResponse\"\x03\x90\x02\x01\x12O\n" +
 	"\tListUtxos\x12\x1d.frostfed.v1.ListUtxosRequest\x1a\x1e.frostfed.v1.ListUtxosResponse\"\x03\x90\x02\x01\x12g\n" +
 	"\x11ListLedgerEntries\x12%.frostfed.v1.ListLedgerEntriesRequest\x1a&.frostfed.v1.ListLedgerEntriesResponse\"\x03\x90\x02\x01\x12Z\n" +
-	"\fStreamLedger\x12 .frostfed.v1.StreamLedgerRequest\x1a!.frostfed.v1.StreamLedgerResponse\"\x03\x90\x02\x010\x01\x12J\n" +
-	"\fCreatePayout\x12 .frostfed.v1.CreatePayoutRequest\x1a\x13.frostfed.v1.Payout\"\x03\x90\x02\x02\x12a\n" +
+	"\fStreamLedger\x12 .frostfed.v1.StreamLedgerRequest\x1a!.frostfed.v1.StreamLedgerResponse\"\x03\x90\x02\x010\x01\x12a\n" +
 	"\x0fParsePayoutList\x12#.frostfed.v1.ParsePayoutListRequest\x1a$.frostfed.v1.ParsePayoutListResponse\"\x03\x90\x02\x01\x12U\n" +
 	"\vCheckPayout\x12\x1f.frostfed.v1.CheckPayoutRequest\x1a .frostfed.v1.CheckPayoutResponse\"\x03\x90\x02\x01\x12D\n" +
 	"\tGetPayout\x12\x1d.frostfed.v1.GetPayoutRequest\x1a\x13.frostfed.v1.Payout\"\x03\x90\x02\x01\x12U\n" +
 	"\vListPayouts\x12\x1f.frostfed.v1.ListPayoutsRequest\x1a .frostfed.v1.ListPayoutsResponse\"\x03\x90\x02\x01\x12F\n" +
 	"\n" +
-	"WaitPayout\x12\x1e.frostfed.v1.WaitPayoutRequest\x1a\x13.frostfed.v1.Payout\"\x03\x90\x02\x01\x12J\n" +
-	"\fCancelPayout\x12 .frostfed.v1.CancelPayoutRequest\x1a\x13.frostfed.v1.Payout\"\x03\x90\x02\x02\x12G\n" +
+	"WaitPayout\x12\x1e.frostfed.v1.WaitPayoutRequest\x1a\x13.frostfed.v1.Payout\"\x03\x90\x02\x01\x12G\n" +
 	"\n" +
 	"GetPayment\x12\x1e.frostfed.v1.GetPaymentRequest\x1a\x14.frostfed.v1.Payment\"\x03\x90\x02\x01\x12X\n" +
 	"\fListPayments\x12 .frostfed.v1.ListPaymentsRequest\x1a!.frostfed.v1.ListPaymentsResponse\"\x03\x90\x02\x01\x12D\n" +
@@ -97,104 +96,103 @@ var file_frostfed_v1_service_proto_goTypes = []any{
 	(*GetInvitationRequest)(nil),           // 5: frostfed.v1.GetInvitationRequest
 	(*LeaveRequest)(nil),                   // 6: frostfed.v1.LeaveRequest
 	(*VouchRequest)(nil),                   // 7: frostfed.v1.VouchRequest
-	(*CreateProposalRequest)(nil),          // 8: frostfed.v1.CreateProposalRequest
-	(*GetProposalRequest)(nil),             // 9: frostfed.v1.GetProposalRequest
-	(*ListProposalsRequest)(nil),           // 10: frostfed.v1.ListProposalsRequest
-	(*VoteProposalRequest)(nil),            // 11: frostfed.v1.VoteProposalRequest
-	(*WithdrawProposalRequest)(nil),        // 12: frostfed.v1.WithdrawProposalRequest
-	(*WaitProposalRequest)(nil),            // 13: frostfed.v1.WaitProposalRequest
-	(*GetKeyRequest)(nil),                  // 14: frostfed.v1.GetKeyRequest
-	(*ListKeysRequest)(nil),                // 15: frostfed.v1.ListKeysRequest
-	(*ListAddressesRequest)(nil),           // 16: frostfed.v1.ListAddressesRequest
-	(*CreateSigningRequestRequest)(nil),    // 17: frostfed.v1.CreateSigningRequestRequest
-	(*GetSigningRequestRequest)(nil),       // 18: frostfed.v1.GetSigningRequestRequest
-	(*ListSigningRequestsRequest)(nil),     // 19: frostfed.v1.ListSigningRequestsRequest
-	(*CancelSigningRequestRequest)(nil),    // 20: frostfed.v1.CancelSigningRequestRequest
-	(*WaitSigningRequestRequest)(nil),      // 21: frostfed.v1.WaitSigningRequestRequest
-	(*GetEvidenceRequest)(nil),             // 22: frostfed.v1.GetEvidenceRequest
-	(*ListEvidenceRequest)(nil),            // 23: frostfed.v1.ListEvidenceRequest
-	(*StreamEventsRequest)(nil),            // 24: frostfed.v1.StreamEventsRequest
-	(*GetBalanceRequest)(nil),              // 25: frostfed.v1.GetBalanceRequest
-	(*GetWalletStatusRequest)(nil),         // 26: frostfed.v1.GetWalletStatusRequest
-	(*CreateReceivingAddressRequest)(nil),  // 27: frostfed.v1.CreateReceivingAddressRequest
-	(*ListReceivingAddressesRequest)(nil),  // 28: frostfed.v1.ListReceivingAddressesRequest
-	(*ListUtxosRequest)(nil),               // 29: frostfed.v1.ListUtxosRequest
-	(*ListLedgerEntriesRequest)(nil),       // 30: frostfed.v1.ListLedgerEntriesRequest
-	(*StreamLedgerRequest)(nil),            // 31: frostfed.v1.StreamLedgerRequest
-	(*CreatePayoutRequest)(nil),            // 32: frostfed.v1.CreatePayoutRequest
+	(*ApproveRequest)(nil),                 // 8: frostfed.v1.ApproveRequest
+	(*CreateProposalRequest)(nil),          // 9: frostfed.v1.CreateProposalRequest
+	(*GetProposalRequest)(nil),             // 10: frostfed.v1.GetProposalRequest
+	(*ListProposalsRequest)(nil),           // 11: frostfed.v1.ListProposalsRequest
+	(*RejectProposalRequest)(nil),          // 12: frostfed.v1.RejectProposalRequest
+	(*WithdrawProposalRequest)(nil),        // 13: frostfed.v1.WithdrawProposalRequest
+	(*WaitProposalRequest)(nil),            // 14: frostfed.v1.WaitProposalRequest
+	(*GetKeyRequest)(nil),                  // 15: frostfed.v1.GetKeyRequest
+	(*ListKeysRequest)(nil),                // 16: frostfed.v1.ListKeysRequest
+	(*ListAddressesRequest)(nil),           // 17: frostfed.v1.ListAddressesRequest
+	(*CreateSigningRequestRequest)(nil),    // 18: frostfed.v1.CreateSigningRequestRequest
+	(*GetSigningRequestRequest)(nil),       // 19: frostfed.v1.GetSigningRequestRequest
+	(*ListSigningRequestsRequest)(nil),     // 20: frostfed.v1.ListSigningRequestsRequest
+	(*CancelSigningRequestRequest)(nil),    // 21: frostfed.v1.CancelSigningRequestRequest
+	(*WaitSigningRequestRequest)(nil),      // 22: frostfed.v1.WaitSigningRequestRequest
+	(*GetEvidenceRequest)(nil),             // 23: frostfed.v1.GetEvidenceRequest
+	(*ListEvidenceRequest)(nil),            // 24: frostfed.v1.ListEvidenceRequest
+	(*StreamEventsRequest)(nil),            // 25: frostfed.v1.StreamEventsRequest
+	(*GetBalanceRequest)(nil),              // 26: frostfed.v1.GetBalanceRequest
+	(*GetWalletStatusRequest)(nil),         // 27: frostfed.v1.GetWalletStatusRequest
+	(*CreateReceivingAddressRequest)(nil),  // 28: frostfed.v1.CreateReceivingAddressRequest
+	(*ListReceivingAddressesRequest)(nil),  // 29: frostfed.v1.ListReceivingAddressesRequest
+	(*ListUtxosRequest)(nil),               // 30: frostfed.v1.ListUtxosRequest
+	(*ListLedgerEntriesRequest)(nil),       // 31: frostfed.v1.ListLedgerEntriesRequest
+	(*StreamLedgerRequest)(nil),            // 32: frostfed.v1.StreamLedgerRequest
 	(*ParsePayoutListRequest)(nil),         // 33: frostfed.v1.ParsePayoutListRequest
 	(*CheckPayoutRequest)(nil),             // 34: frostfed.v1.CheckPayoutRequest
 	(*GetPayoutRequest)(nil),               // 35: frostfed.v1.GetPayoutRequest
 	(*ListPayoutsRequest)(nil),             // 36: frostfed.v1.ListPayoutsRequest
 	(*WaitPayoutRequest)(nil),              // 37: frostfed.v1.WaitPayoutRequest
-	(*CancelPayoutRequest)(nil),            // 38: frostfed.v1.CancelPayoutRequest
-	(*GetPaymentRequest)(nil),              // 39: frostfed.v1.GetPaymentRequest
-	(*ListPaymentsRequest)(nil),            // 40: frostfed.v1.ListPaymentsRequest
-	(*GetLimitsRequest)(nil),               // 41: frostfed.v1.GetLimitsRequest
-	(*PauseSpendingRequest)(nil),           // 42: frostfed.v1.PauseSpendingRequest
-	(*UnpauseSpendingRequest)(nil),         // 43: frostfed.v1.UnpauseSpendingRequest
-	(*GetBondStatusRequest)(nil),           // 44: frostfed.v1.GetBondStatusRequest
-	(*ListBondsRequest)(nil),               // 45: frostfed.v1.ListBondsRequest
-	(*GetDepositAddressRequest)(nil),       // 46: frostfed.v1.GetDepositAddressRequest
-	(*VerifyDepositRequest)(nil),           // 47: frostfed.v1.VerifyDepositRequest
-	(*GetTransitionRequest)(nil),           // 48: frostfed.v1.GetTransitionRequest
-	(*ListTransitionsRequest)(nil),         // 49: frostfed.v1.ListTransitionsRequest
-	(*GetExitDataRequest)(nil),             // 50: frostfed.v1.GetExitDataRequest
-	(*GetPoolRequest)(nil),                 // 51: frostfed.v1.GetPoolRequest
-	(*GetMinerRequest)(nil),                // 52: frostfed.v1.GetMinerRequest
-	(*ListPoolUtxosRequest)(nil),           // 53: frostfed.v1.ListPoolUtxosRequest
-	(*ListRewardsRequest)(nil),             // 54: frostfed.v1.ListRewardsRequest
-	(*ListTableRowsRequest)(nil),           // 55: frostfed.v1.ListTableRowsRequest
-	(*CorrectRewardRequest)(nil),           // 56: frostfed.v1.CorrectRewardRequest
-	(*WithdrawCorrectionRequest)(nil),      // 57: frostfed.v1.WithdrawCorrectionRequest
-	(*Status)(nil),                         // 58: frostfed.v1.Status
-	(*CheckHealthResponse)(nil),            // 59: frostfed.v1.CheckHealthResponse
-	(*Member)(nil),                         // 60: frostfed.v1.Member
-	(*ListMembersResponse)(nil),            // 61: frostfed.v1.ListMembersResponse
-	(*ListCommitteesResponse)(nil),         // 62: frostfed.v1.ListCommitteesResponse
-	(*Invitation)(nil),                     // 63: frostfed.v1.Invitation
-	(*LeaveResponse)(nil),                  // 64: frostfed.v1.LeaveResponse
-	(*VouchResponse)(nil),                  // 65: frostfed.v1.VouchResponse
-	(*Proposal)(nil),                       // 66: frostfed.v1.Proposal
-	(*ListProposalsResponse)(nil),          // 67: frostfed.v1.ListProposalsResponse
-	(*Key)(nil),                            // 68: frostfed.v1.Key
-	(*ListKeysResponse)(nil),               // 69: frostfed.v1.ListKeysResponse
-	(*ListAddressesResponse)(nil),          // 70: frostfed.v1.ListAddressesResponse
-	(*SigningRequest)(nil),                 // 71: frostfed.v1.SigningRequest
-	(*ListSigningRequestsResponse)(nil),    // 72: frostfed.v1.ListSigningRequestsResponse
-	(*Evidence)(nil),                       // 73: frostfed.v1.Evidence
-	(*ListEvidenceResponse)(nil),           // 74: frostfed.v1.ListEvidenceResponse
-	(*Event)(nil),                          // 75: frostfed.v1.Event
-	(*Balance)(nil),                        // 76: frostfed.v1.Balance
-	(*WalletStatus)(nil),                   // 77: frostfed.v1.WalletStatus
-	(*ReceivingAddress)(nil),               // 78: frostfed.v1.ReceivingAddress
-	(*ListReceivingAddressesResponse)(nil), // 79: frostfed.v1.ListReceivingAddressesResponse
-	(*ListUtxosResponse)(nil),              // 80: frostfed.v1.ListUtxosResponse
-	(*ListLedgerEntriesResponse)(nil),      // 81: frostfed.v1.ListLedgerEntriesResponse
-	(*StreamLedgerResponse)(nil),           // 82: frostfed.v1.StreamLedgerResponse
-	(*Payout)(nil),                         // 83: frostfed.v1.Payout
-	(*ParsePayoutListResponse)(nil),        // 84: frostfed.v1.ParsePayoutListResponse
-	(*CheckPayoutResponse)(nil),            // 85: frostfed.v1.CheckPayoutResponse
-	(*ListPayoutsResponse)(nil),            // 86: frostfed.v1.ListPayoutsResponse
-	(*Payment)(nil),                        // 87: frostfed.v1.Payment
-	(*ListPaymentsResponse)(nil),           // 88: frostfed.v1.ListPaymentsResponse
-	(*Limits)(nil),                         // 89: frostfed.v1.Limits
-	(*PauseSpendingResponse)(nil),          // 90: frostfed.v1.PauseSpendingResponse
-	(*UnpauseSpendingResponse)(nil),        // 91: frostfed.v1.UnpauseSpendingResponse
-	(*BondStatus)(nil),                     // 92: frostfed.v1.BondStatus
-	(*ListBondsResponse)(nil),              // 93: frostfed.v1.ListBondsResponse
-	(*DepositAddress)(nil),                 // 94: frostfed.v1.DepositAddress
-	(*Deposit)(nil),                        // 95: frostfed.v1.Deposit
-	(*Transition)(nil),                     // 96: frostfed.v1.Transition
-	(*ListTransitionsResponse)(nil),        // 97: frostfed.v1.ListTransitionsResponse
-	(*ExitData)(nil),                       // 98: frostfed.v1.ExitData
-	(*Pool)(nil),                           // 99: frostfed.v1.Pool
-	(*Miner)(nil),                          // 100: frostfed.v1.Miner
-	(*ListPoolUtxosResponse)(nil),          // 101: frostfed.v1.ListPoolUtxosResponse
-	(*ListRewardsResponse)(nil),            // 102: frostfed.v1.ListRewardsResponse
-	(*ListTableRowsResponse)(nil),          // 103: frostfed.v1.ListTableRowsResponse
-	(*Reward)(nil),                         // 104: frostfed.v1.Reward
-	(*WithdrawCorrectionResponse)(nil),     // 105: frostfed.v1.WithdrawCorrectionResponse
+	(*GetPaymentRequest)(nil),              // 38: frostfed.v1.GetPaymentRequest
+	(*ListPaymentsRequest)(nil),            // 39: frostfed.v1.ListPaymentsRequest
+	(*GetLimitsRequest)(nil),               // 40: frostfed.v1.GetLimitsRequest
+	(*PauseSpendingRequest)(nil),           // 41: frostfed.v1.PauseSpendingRequest
+	(*UnpauseSpendingRequest)(nil),         // 42: frostfed.v1.UnpauseSpendingRequest
+	(*GetBondStatusRequest)(nil),           // 43: frostfed.v1.GetBondStatusRequest
+	(*ListBondsRequest)(nil),               // 44: frostfed.v1.ListBondsRequest
+	(*GetDepositAddressRequest)(nil),       // 45: frostfed.v1.GetDepositAddressRequest
+	(*VerifyDepositRequest)(nil),           // 46: frostfed.v1.VerifyDepositRequest
+	(*GetTransitionRequest)(nil),           // 47: frostfed.v1.GetTransitionRequest
+	(*ListTransitionsRequest)(nil),         // 48: frostfed.v1.ListTransitionsRequest
+	(*GetExitDataRequest)(nil),             // 49: frostfed.v1.GetExitDataRequest
+	(*GetPoolRequest)(nil),                 // 50: frostfed.v1.GetPoolRequest
+	(*GetMinerRequest)(nil),                // 51: frostfed.v1.GetMinerRequest
+	(*ListPoolUtxosRequest)(nil),           // 52: frostfed.v1.ListPoolUtxosRequest
+	(*ListRewardsRequest)(nil),             // 53: frostfed.v1.ListRewardsRequest
+	(*ListTableRowsRequest)(nil),           // 54: frostfed.v1.ListTableRowsRequest
+	(*CorrectRewardRequest)(nil),           // 55: frostfed.v1.CorrectRewardRequest
+	(*WithdrawCorrectionRequest)(nil),      // 56: frostfed.v1.WithdrawCorrectionRequest
+	(*Status)(nil),                         // 57: frostfed.v1.Status
+	(*CheckHealthResponse)(nil),            // 58: frostfed.v1.CheckHealthResponse
+	(*Member)(nil),                         // 59: frostfed.v1.Member
+	(*ListMembersResponse)(nil),            // 60: frostfed.v1.ListMembersResponse
+	(*ListCommitteesResponse)(nil),         // 61: frostfed.v1.ListCommitteesResponse
+	(*Invitation)(nil),                     // 62: frostfed.v1.Invitation
+	(*LeaveResponse)(nil),                  // 63: frostfed.v1.LeaveResponse
+	(*VouchResponse)(nil),                  // 64: frostfed.v1.VouchResponse
+	(*Proposal)(nil),                       // 65: frostfed.v1.Proposal
+	(*ListProposalsResponse)(nil),          // 66: frostfed.v1.ListProposalsResponse
+	(*Key)(nil),                            // 67: frostfed.v1.Key
+	(*ListKeysResponse)(nil),               // 68: frostfed.v1.ListKeysResponse
+	(*ListAddressesResponse)(nil),          // 69: frostfed.v1.ListAddressesResponse
+	(*SigningRequest)(nil),                 // 70: frostfed.v1.SigningRequest
+	(*ListSigningRequestsResponse)(nil),    // 71: frostfed.v1.ListSigningRequestsResponse
+	(*Evidence)(nil),                       // 72: frostfed.v1.Evidence
+	(*ListEvidenceResponse)(nil),           // 73: frostfed.v1.ListEvidenceResponse
+	(*Event)(nil),                          // 74: frostfed.v1.Event
+	(*Balance)(nil),                        // 75: frostfed.v1.Balance
+	(*WalletStatus)(nil),                   // 76: frostfed.v1.WalletStatus
+	(*ReceivingAddress)(nil),               // 77: frostfed.v1.ReceivingAddress
+	(*ListReceivingAddressesResponse)(nil), // 78: frostfed.v1.ListReceivingAddressesResponse
+	(*ListUtxosResponse)(nil),              // 79: frostfed.v1.ListUtxosResponse
+	(*ListLedgerEntriesResponse)(nil),      // 80: frostfed.v1.ListLedgerEntriesResponse
+	(*StreamLedgerResponse)(nil),           // 81: frostfed.v1.StreamLedgerResponse
+	(*ParsePayoutListResponse)(nil),        // 82: frostfed.v1.ParsePayoutListResponse
+	(*CheckPayoutResponse)(nil),            // 83: frostfed.v1.CheckPayoutResponse
+	(*Payout)(nil),                         // 84: frostfed.v1.Payout
+	(*ListPayoutsResponse)(nil),            // 85: frostfed.v1.ListPayoutsResponse
+	(*Payment)(nil),                        // 86: frostfed.v1.Payment
+	(*ListPaymentsResponse)(nil),           // 87: frostfed.v1.ListPaymentsResponse
+	(*Limits)(nil),                         // 88: frostfed.v1.Limits
+	(*PauseSpendingResponse)(nil),          // 89: frostfed.v1.PauseSpendingResponse
+	(*UnpauseSpendingResponse)(nil),        // 90: frostfed.v1.UnpauseSpendingResponse
+	(*BondStatus)(nil),                     // 91: frostfed.v1.BondStatus
+	(*ListBondsResponse)(nil),              // 92: frostfed.v1.ListBondsResponse
+	(*DepositAddress)(nil),                 // 93: frostfed.v1.DepositAddress
+	(*Deposit)(nil),                        // 94: frostfed.v1.Deposit
+	(*Transition)(nil),                     // 95: frostfed.v1.Transition
+	(*ListTransitionsResponse)(nil),        // 96: frostfed.v1.ListTransitionsResponse
+	(*ExitData)(nil),                       // 97: frostfed.v1.ExitData
+	(*Pool)(nil),                           // 98: frostfed.v1.Pool
+	(*Miner)(nil),                          // 99: frostfed.v1.Miner
+	(*ListPoolUtxosResponse)(nil),          // 100: frostfed.v1.ListPoolUtxosResponse
+	(*ListRewardsResponse)(nil),            // 101: frostfed.v1.ListRewardsResponse
+	(*ListTableRowsResponse)(nil),          // 102: frostfed.v1.ListTableRowsResponse
+	(*Reward)(nil),                         // 103: frostfed.v1.Reward
+	(*WithdrawCorrectionResponse)(nil),     // 104: frostfed.v1.WithdrawCorrectionResponse
 }
 var file_frostfed_v1_service_proto_depIdxs = []int32{
 	0,   // 0: frostfed.v1.MemberService.GetStatus:input_type -> frostfed.v1.GetStatusRequest
@@ -205,116 +203,114 @@ var file_frostfed_v1_service_proto_depIdxs = []int32{
 	5,   // 5: frostfed.v1.MemberService.GetInvitation:input_type -> frostfed.v1.GetInvitationRequest
 	6,   // 6: frostfed.v1.MemberService.Leave:input_type -> frostfed.v1.LeaveRequest
 	7,   // 7: frostfed.v1.MemberService.Vouch:input_type -> frostfed.v1.VouchRequest
-	8,   // 8: frostfed.v1.MemberService.CreateProposal:input_type -> frostfed.v1.CreateProposalRequest
-	9,   // 9: frostfed.v1.MemberService.GetProposal:input_type -> frostfed.v1.GetProposalRequest
-	10,  // 10: frostfed.v1.MemberService.ListProposals:input_type -> frostfed.v1.ListProposalsRequest
-	11,  // 11: frostfed.v1.MemberService.VoteProposal:input_type -> frostfed.v1.VoteProposalRequest
-	12,  // 12: frostfed.v1.MemberService.WithdrawProposal:input_type -> frostfed.v1.WithdrawProposalRequest
-	13,  // 13: frostfed.v1.MemberService.WaitProposal:input_type -> frostfed.v1.WaitProposalRequest
-	14,  // 14: frostfed.v1.MemberService.GetKey:input_type -> frostfed.v1.GetKeyRequest
-	15,  // 15: frostfed.v1.MemberService.ListKeys:input_type -> frostfed.v1.ListKeysRequest
-	16,  // 16: frostfed.v1.MemberService.ListAddresses:input_type -> frostfed.v1.ListAddressesRequest
-	17,  // 17: frostfed.v1.MemberService.CreateSigningRequest:input_type -> frostfed.v1.CreateSigningRequestRequest
-	18,  // 18: frostfed.v1.MemberService.GetSigningRequest:input_type -> frostfed.v1.GetSigningRequestRequest
-	19,  // 19: frostfed.v1.MemberService.ListSigningRequests:input_type -> frostfed.v1.ListSigningRequestsRequest
-	20,  // 20: frostfed.v1.MemberService.CancelSigningRequest:input_type -> frostfed.v1.CancelSigningRequestRequest
-	21,  // 21: frostfed.v1.MemberService.WaitSigningRequest:input_type -> frostfed.v1.WaitSigningRequestRequest
-	22,  // 22: frostfed.v1.MemberService.GetEvidence:input_type -> frostfed.v1.GetEvidenceRequest
-	23,  // 23: frostfed.v1.MemberService.ListEvidence:input_type -> frostfed.v1.ListEvidenceRequest
-	24,  // 24: frostfed.v1.MemberService.StreamEvents:input_type -> frostfed.v1.StreamEventsRequest
-	25,  // 25: frostfed.v1.MemberService.GetBalance:input_type -> frostfed.v1.GetBalanceRequest
-	26,  // 26: frostfed.v1.MemberService.GetWalletStatus:input_type -> frostfed.v1.GetWalletStatusRequest
-	27,  // 27: frostfed.v1.MemberService.CreateReceivingAddress:input_type -> frostfed.v1.CreateReceivingAddressRequest
-	28,  // 28: frostfed.v1.MemberService.ListReceivingAddresses:input_type -> frostfed.v1.ListReceivingAddressesRequest
-	29,  // 29: frostfed.v1.MemberService.ListUtxos:input_type -> frostfed.v1.ListUtxosRequest
-	30,  // 30: frostfed.v1.MemberService.ListLedgerEntries:input_type -> frostfed.v1.ListLedgerEntriesRequest
-	31,  // 31: frostfed.v1.MemberService.StreamLedger:input_type -> frostfed.v1.StreamLedgerRequest
-	32,  // 32: frostfed.v1.MemberService.CreatePayout:input_type -> frostfed.v1.CreatePayoutRequest
+	8,   // 8: frostfed.v1.MemberService.Approve:input_type -> frostfed.v1.ApproveRequest
+	9,   // 9: frostfed.v1.MemberService.CreateProposal:input_type -> frostfed.v1.CreateProposalRequest
+	10,  // 10: frostfed.v1.MemberService.GetProposal:input_type -> frostfed.v1.GetProposalRequest
+	11,  // 11: frostfed.v1.MemberService.ListProposals:input_type -> frostfed.v1.ListProposalsRequest
+	12,  // 12: frostfed.v1.MemberService.RejectProposal:input_type -> frostfed.v1.RejectProposalRequest
+	13,  // 13: frostfed.v1.MemberService.WithdrawProposal:input_type -> frostfed.v1.WithdrawProposalRequest
+	14,  // 14: frostfed.v1.MemberService.WaitProposal:input_type -> frostfed.v1.WaitProposalRequest
+	15,  // 15: frostfed.v1.MemberService.GetKey:input_type -> frostfed.v1.GetKeyRequest
+	16,  // 16: frostfed.v1.MemberService.ListKeys:input_type -> frostfed.v1.ListKeysRequest
+	17,  // 17: frostfed.v1.MemberService.ListAddresses:input_type -> frostfed.v1.ListAddressesRequest
+	18,  // 18: frostfed.v1.MemberService.CreateSigningRequest:input_type -> frostfed.v1.CreateSigningRequestRequest
+	19,  // 19: frostfed.v1.MemberService.GetSigningRequest:input_type -> frostfed.v1.GetSigningRequestRequest
+	20,  // 20: frostfed.v1.MemberService.ListSigningRequests:input_type -> frostfed.v1.ListSigningRequestsRequest
+	21,  // 21: frostfed.v1.MemberService.CancelSigningRequest:input_type -> frostfed.v1.CancelSigningRequestRequest
+	22,  // 22: frostfed.v1.MemberService.WaitSigningRequest:input_type -> frostfed.v1.WaitSigningRequestRequest
+	23,  // 23: frostfed.v1.MemberService.GetEvidence:input_type -> frostfed.v1.GetEvidenceRequest
+	24,  // 24: frostfed.v1.MemberService.ListEvidence:input_type -> frostfed.v1.ListEvidenceRequest
+	25,  // 25: frostfed.v1.MemberService.StreamEvents:input_type -> frostfed.v1.StreamEventsRequest
+	26,  // 26: frostfed.v1.MemberService.GetBalance:input_type -> frostfed.v1.GetBalanceRequest
+	27,  // 27: frostfed.v1.MemberService.GetWalletStatus:input_type -> frostfed.v1.GetWalletStatusRequest
+	28,  // 28: frostfed.v1.MemberService.CreateReceivingAddress:input_type -> frostfed.v1.CreateReceivingAddressRequest
+	29,  // 29: frostfed.v1.MemberService.ListReceivingAddresses:input_type -> frostfed.v1.ListReceivingAddressesRequest
+	30,  // 30: frostfed.v1.MemberService.ListUtxos:input_type -> frostfed.v1.ListUtxosRequest
+	31,  // 31: frostfed.v1.MemberService.ListLedgerEntries:input_type -> frostfed.v1.ListLedgerEntriesRequest
+	32,  // 32: frostfed.v1.MemberService.StreamLedger:input_type -> frostfed.v1.StreamLedgerRequest
 	33,  // 33: frostfed.v1.MemberService.ParsePayoutList:input_type -> frostfed.v1.ParsePayoutListRequest
 	34,  // 34: frostfed.v1.MemberService.CheckPayout:input_type -> frostfed.v1.CheckPayoutRequest
 	35,  // 35: frostfed.v1.MemberService.GetPayout:input_type -> frostfed.v1.GetPayoutRequest
 	36,  // 36: frostfed.v1.MemberService.ListPayouts:input_type -> frostfed.v1.ListPayoutsRequest
 	37,  // 37: frostfed.v1.MemberService.WaitPayout:input_type -> frostfed.v1.WaitPayoutRequest
-	38,  // 38: frostfed.v1.MemberService.CancelPayout:input_type -> frostfed.v1.CancelPayoutRequest
-	39,  // 39: frostfed.v1.MemberService.GetPayment:input_type -> frostfed.v1.GetPaymentRequest
-	40,  // 40: frostfed.v1.MemberService.ListPayments:input_type -> frostfed.v1.ListPaymentsRequest
-	41,  // 41: frostfed.v1.MemberService.GetLimits:input_type -> frostfed.v1.GetLimitsRequest
-	42,  // 42: frostfed.v1.MemberService.PauseSpending:input_type -> frostfed.v1.PauseSpendingRequest
-	43,  // 43: frostfed.v1.MemberService.UnpauseSpending:input_type -> frostfed.v1.UnpauseSpendingRequest
-	44,  // 44: frostfed.v1.MemberService.GetBondStatus:input_type -> frostfed.v1.GetBondStatusRequest
-	45,  // 45: frostfed.v1.MemberService.ListBonds:input_type -> frostfed.v1.ListBondsRequest
-	46,  // 46: frostfed.v1.MemberService.GetDepositAddress:input_type -> frostfed.v1.GetDepositAddressRequest
-	47,  // 47: frostfed.v1.MemberService.VerifyDeposit:input_type -> frostfed.v1.VerifyDepositRequest
-	48,  // 48: frostfed.v1.MemberService.GetTransition:input_type -> frostfed.v1.GetTransitionRequest
-	49,  // 49: frostfed.v1.MemberService.ListTransitions:input_type -> frostfed.v1.ListTransitionsRequest
-	50,  // 50: frostfed.v1.MemberService.GetExitData:input_type -> frostfed.v1.GetExitDataRequest
-	51,  // 51: frostfed.v1.MemberService.GetPool:input_type -> frostfed.v1.GetPoolRequest
-	52,  // 52: frostfed.v1.MemberService.GetMiner:input_type -> frostfed.v1.GetMinerRequest
-	53,  // 53: frostfed.v1.MemberService.ListPoolUtxos:input_type -> frostfed.v1.ListPoolUtxosRequest
-	54,  // 54: frostfed.v1.MemberService.ListRewards:input_type -> frostfed.v1.ListRewardsRequest
-	55,  // 55: frostfed.v1.MemberService.ListTableRows:input_type -> frostfed.v1.ListTableRowsRequest
-	56,  // 56: frostfed.v1.MemberService.CorrectReward:input_type -> frostfed.v1.CorrectRewardRequest
-	57,  // 57: frostfed.v1.MemberService.WithdrawCorrection:input_type -> frostfed.v1.WithdrawCorrectionRequest
-	58,  // 58: frostfed.v1.MemberService.GetStatus:output_type -> frostfed.v1.Status
-	59,  // 59: frostfed.v1.MemberService.CheckHealth:output_type -> frostfed.v1.CheckHealthResponse
-	60,  // 60: frostfed.v1.MemberService.GetMember:output_type -> frostfed.v1.Member
-	61,  // 61: frostfed.v1.MemberService.ListMembers:output_type -> frostfed.v1.ListMembersResponse
-	62,  // 62: frostfed.v1.MemberService.ListCommittees:output_type -> frostfed.v1.ListCommitteesResponse
-	63,  // 63: frostfed.v1.MemberService.GetInvitation:output_type -> frostfed.v1.Invitation
-	64,  // 64: frostfed.v1.MemberService.Leave:output_type -> frostfed.v1.LeaveResponse
-	65,  // 65: frostfed.v1.MemberService.Vouch:output_type -> frostfed.v1.VouchResponse
-	66,  // 66: frostfed.v1.MemberService.CreateProposal:output_type -> frostfed.v1.Proposal
-	66,  // 67: frostfed.v1.MemberService.GetProposal:output_type -> frostfed.v1.Proposal
-	67,  // 68: frostfed.v1.MemberService.ListProposals:output_type -> frostfed.v1.ListProposalsResponse
-	66,  // 69: frostfed.v1.MemberService.VoteProposal:output_type -> frostfed.v1.Proposal
-	66,  // 70: frostfed.v1.MemberService.WithdrawProposal:output_type -> frostfed.v1.Proposal
-	66,  // 71: frostfed.v1.MemberService.WaitProposal:output_type -> frostfed.v1.Proposal
-	68,  // 72: frostfed.v1.MemberService.GetKey:output_type -> frostfed.v1.Key
-	69,  // 73: frostfed.v1.MemberService.ListKeys:output_type -> frostfed.v1.ListKeysResponse
-	70,  // 74: frostfed.v1.MemberService.ListAddresses:output_type -> frostfed.v1.ListAddressesResponse
-	71,  // 75: frostfed.v1.MemberService.CreateSigningRequest:output_type -> frostfed.v1.SigningRequest
-	71,  // 76: frostfed.v1.MemberService.GetSigningRequest:output_type -> frostfed.v1.SigningRequest
-	72,  // 77: frostfed.v1.MemberService.ListSigningRequests:output_type -> frostfed.v1.ListSigningRequestsResponse
-	71,  // 78: frostfed.v1.MemberService.CancelSigningRequest:output_type -> frostfed.v1.SigningRequest
-	71,  // 79: frostfed.v1.MemberService.WaitSigningRequest:output_type -> frostfed.v1.SigningRequest
-	73,  // 80: frostfed.v1.MemberService.GetEvidence:output_type -> frostfed.v1.Evidence
-	74,  // 81: frostfed.v1.MemberService.ListEvidence:output_type -> frostfed.v1.ListEvidenceResponse
-	75,  // 82: frostfed.v1.MemberService.StreamEvents:output_type -> frostfed.v1.Event
-	76,  // 83: frostfed.v1.MemberService.GetBalance:output_type -> frostfed.v1.Balance
-	77,  // 84: frostfed.v1.MemberService.GetWalletStatus:output_type -> frostfed.v1.WalletStatus
-	78,  // 85: frostfed.v1.MemberService.CreateReceivingAddress:output_type -> frostfed.v1.ReceivingAddress
-	79,  // 86: frostfed.v1.MemberService.ListReceivingAddresses:output_type -> frostfed.v1.ListReceivingAddressesResponse
-	80,  // 87: frostfed.v1.MemberService.ListUtxos:output_type -> frostfed.v1.ListUtxosResponse
-	81,  // 88: frostfed.v1.MemberService.ListLedgerEntries:output_type -> frostfed.v1.ListLedgerEntriesResponse
-	82,  // 89: frostfed.v1.MemberService.StreamLedger:output_type -> frostfed.v1.StreamLedgerResponse
-	83,  // 90: frostfed.v1.MemberService.CreatePayout:output_type -> frostfed.v1.Payout
-	84,  // 91: frostfed.v1.MemberService.ParsePayoutList:output_type -> frostfed.v1.ParsePayoutListResponse
-	85,  // 92: frostfed.v1.MemberService.CheckPayout:output_type -> frostfed.v1.CheckPayoutResponse
-	83,  // 93: frostfed.v1.MemberService.GetPayout:output_type -> frostfed.v1.Payout
-	86,  // 94: frostfed.v1.MemberService.ListPayouts:output_type -> frostfed.v1.ListPayoutsResponse
-	83,  // 95: frostfed.v1.MemberService.WaitPayout:output_type -> frostfed.v1.Payout
-	83,  // 96: frostfed.v1.MemberService.CancelPayout:output_type -> frostfed.v1.Payout
-	87,  // 97: frostfed.v1.MemberService.GetPayment:output_type -> frostfed.v1.Payment
-	88,  // 98: frostfed.v1.MemberService.ListPayments:output_type -> frostfed.v1.ListPaymentsResponse
-	89,  // 99: frostfed.v1.MemberService.GetLimits:output_type -> frostfed.v1.Limits
-	90,  // 100: frostfed.v1.MemberService.PauseSpending:output_type -> frostfed.v1.PauseSpendingResponse
-	91,  // 101: frostfed.v1.MemberService.UnpauseSpending:output_type -> frostfed.v1.UnpauseSpendingResponse
-	92,  // 102: frostfed.v1.MemberService.GetBondStatus:output_type -> frostfed.v1.BondStatus
-	93,  // 103: frostfed.v1.MemberService.ListBonds:output_type -> frostfed.v1.ListBondsResponse
-	94,  // 104: frostfed.v1.MemberService.GetDepositAddress:output_type -> frostfed.v1.DepositAddress
-	95,  // 105: frostfed.v1.MemberService.VerifyDeposit:output_type -> frostfed.v1.Deposit
-	96,  // 106: frostfed.v1.MemberService.GetTransition:output_type -> frostfed.v1.Transition
-	97,  // 107: frostfed.v1.MemberService.ListTransitions:output_type -> frostfed.v1.ListTransitionsResponse
-	98,  // 108: frostfed.v1.MemberService.GetExitData:output_type -> frostfed.v1.ExitData
-	99,  // 109: frostfed.v1.MemberService.GetPool:output_type -> frostfed.v1.Pool
-	100, // 110: frostfed.v1.MemberService.GetMiner:output_type -> frostfed.v1.Miner
-	101, // 111: frostfed.v1.MemberService.ListPoolUtxos:output_type -> frostfed.v1.ListPoolUtxosResponse
-	102, // 112: frostfed.v1.MemberService.ListRewards:output_type -> frostfed.v1.ListRewardsResponse
-	103, // 113: frostfed.v1.MemberService.ListTableRows:output_type -> frostfed.v1.ListTableRowsResponse
-	104, // 114: frostfed.v1.MemberService.CorrectReward:output_type -> frostfed.v1.Reward
-	105, // 115: frostfed.v1.MemberService.WithdrawCorrection:output_type -> frostfed.v1.WithdrawCorrectionResponse
-	58,  // [58:116] is the sub-list for method output_type
-	0,   // [0:58] is the sub-list for method input_type
+	38,  // 38: frostfed.v1.MemberService.GetPayment:input_type -> frostfed.v1.GetPaymentRequest
+	39,  // 39: frostfed.v1.MemberService.ListPayments:input_type -> frostfed.v1.ListPaymentsRequest
+	40,  // 40: frostfed.v1.MemberService.GetLimits:input_type -> frostfed.v1.GetLimitsRequest
+	41,  // 41: frostfed.v1.MemberService.PauseSpending:input_type -> frostfed.v1.PauseSpendingRequest
+	42,  // 42: frostfed.v1.MemberService.UnpauseSpending:input_type -> frostfed.v1.UnpauseSpendingRequest
+	43,  // 43: frostfed.v1.MemberService.GetBondStatus:input_type -> frostfed.v1.GetBondStatusRequest
+	44,  // 44: frostfed.v1.MemberService.ListBonds:input_type -> frostfed.v1.ListBondsRequest
+	45,  // 45: frostfed.v1.MemberService.GetDepositAddress:input_type -> frostfed.v1.GetDepositAddressRequest
+	46,  // 46: frostfed.v1.MemberService.VerifyDeposit:input_type -> frostfed.v1.VerifyDepositRequest
+	47,  // 47: frostfed.v1.MemberService.GetTransition:input_type -> frostfed.v1.GetTransitionRequest
+	48,  // 48: frostfed.v1.MemberService.ListTransitions:input_type -> frostfed.v1.ListTransitionsRequest
+	49,  // 49: frostfed.v1.MemberService.GetExitData:input_type -> frostfed.v1.GetExitDataRequest
+	50,  // 50: frostfed.v1.MemberService.GetPool:input_type -> frostfed.v1.GetPoolRequest
+	51,  // 51: frostfed.v1.MemberService.GetMiner:input_type -> frostfed.v1.GetMinerRequest
+	52,  // 52: frostfed.v1.MemberService.ListPoolUtxos:input_type -> frostfed.v1.ListPoolUtxosRequest
+	53,  // 53: frostfed.v1.MemberService.ListRewards:input_type -> frostfed.v1.ListRewardsRequest
+	54,  // 54: frostfed.v1.MemberService.ListTableRows:input_type -> frostfed.v1.ListTableRowsRequest
+	55,  // 55: frostfed.v1.MemberService.CorrectReward:input_type -> frostfed.v1.CorrectRewardRequest
+	56,  // 56: frostfed.v1.MemberService.WithdrawCorrection:input_type -> frostfed.v1.WithdrawCorrectionRequest
+	57,  // 57: frostfed.v1.MemberService.GetStatus:output_type -> frostfed.v1.Status
+	58,  // 58: frostfed.v1.MemberService.CheckHealth:output_type -> frostfed.v1.CheckHealthResponse
+	59,  // 59: frostfed.v1.MemberService.GetMember:output_type -> frostfed.v1.Member
+	60,  // 60: frostfed.v1.MemberService.ListMembers:output_type -> frostfed.v1.ListMembersResponse
+	61,  // 61: frostfed.v1.MemberService.ListCommittees:output_type -> frostfed.v1.ListCommitteesResponse
+	62,  // 62: frostfed.v1.MemberService.GetInvitation:output_type -> frostfed.v1.Invitation
+	63,  // 63: frostfed.v1.MemberService.Leave:output_type -> frostfed.v1.LeaveResponse
+	64,  // 64: frostfed.v1.MemberService.Vouch:output_type -> frostfed.v1.VouchResponse
+	65,  // 65: frostfed.v1.MemberService.Approve:output_type -> frostfed.v1.Proposal
+	65,  // 66: frostfed.v1.MemberService.CreateProposal:output_type -> frostfed.v1.Proposal
+	65,  // 67: frostfed.v1.MemberService.GetProposal:output_type -> frostfed.v1.Proposal
+	66,  // 68: frostfed.v1.MemberService.ListProposals:output_type -> frostfed.v1.ListProposalsResponse
+	65,  // 69: frostfed.v1.MemberService.RejectProposal:output_type -> frostfed.v1.Proposal
+	65,  // 70: frostfed.v1.MemberService.WithdrawProposal:output_type -> frostfed.v1.Proposal
+	65,  // 71: frostfed.v1.MemberService.WaitProposal:output_type -> frostfed.v1.Proposal
+	67,  // 72: frostfed.v1.MemberService.GetKey:output_type -> frostfed.v1.Key
+	68,  // 73: frostfed.v1.MemberService.ListKeys:output_type -> frostfed.v1.ListKeysResponse
+	69,  // 74: frostfed.v1.MemberService.ListAddresses:output_type -> frostfed.v1.ListAddressesResponse
+	70,  // 75: frostfed.v1.MemberService.CreateSigningRequest:output_type -> frostfed.v1.SigningRequest
+	70,  // 76: frostfed.v1.MemberService.GetSigningRequest:output_type -> frostfed.v1.SigningRequest
+	71,  // 77: frostfed.v1.MemberService.ListSigningRequests:output_type -> frostfed.v1.ListSigningRequestsResponse
+	70,  // 78: frostfed.v1.MemberService.CancelSigningRequest:output_type -> frostfed.v1.SigningRequest
+	70,  // 79: frostfed.v1.MemberService.WaitSigningRequest:output_type -> frostfed.v1.SigningRequest
+	72,  // 80: frostfed.v1.MemberService.GetEvidence:output_type -> frostfed.v1.Evidence
+	73,  // 81: frostfed.v1.MemberService.ListEvidence:output_type -> frostfed.v1.ListEvidenceResponse
+	74,  // 82: frostfed.v1.MemberService.StreamEvents:output_type -> frostfed.v1.Event
+	75,  // 83: frostfed.v1.MemberService.GetBalance:output_type -> frostfed.v1.Balance
+	76,  // 84: frostfed.v1.MemberService.GetWalletStatus:output_type -> frostfed.v1.WalletStatus
+	77,  // 85: frostfed.v1.MemberService.CreateReceivingAddress:output_type -> frostfed.v1.ReceivingAddress
+	78,  // 86: frostfed.v1.MemberService.ListReceivingAddresses:output_type -> frostfed.v1.ListReceivingAddressesResponse
+	79,  // 87: frostfed.v1.MemberService.ListUtxos:output_type -> frostfed.v1.ListUtxosResponse
+	80,  // 88: frostfed.v1.MemberService.ListLedgerEntries:output_type -> frostfed.v1.ListLedgerEntriesResponse
+	81,  // 89: frostfed.v1.MemberService.StreamLedger:output_type -> frostfed.v1.StreamLedgerResponse
+	82,  // 90: frostfed.v1.MemberService.ParsePayoutList:output_type -> frostfed.v1.ParsePayoutListResponse
+	83,  // 91: frostfed.v1.MemberService.CheckPayout:output_type -> frostfed.v1.CheckPayoutResponse
+	84,  // 92: frostfed.v1.MemberService.GetPayout:output_type -> frostfed.v1.Payout
+	85,  // 93: frostfed.v1.MemberService.ListPayouts:output_type -> frostfed.v1.ListPayoutsResponse
+	84,  // 94: frostfed.v1.MemberService.WaitPayout:output_type -> frostfed.v1.Payout
+	86,  // 95: frostfed.v1.MemberService.GetPayment:output_type -> frostfed.v1.Payment
+	87,  // 96: frostfed.v1.MemberService.ListPayments:output_type -> frostfed.v1.ListPaymentsResponse
+	88,  // 97: frostfed.v1.MemberService.GetLimits:output_type -> frostfed.v1.Limits
+	89,  // 98: frostfed.v1.MemberService.PauseSpending:output_type -> frostfed.v1.PauseSpendingResponse
+	90,  // 99: frostfed.v1.MemberService.UnpauseSpending:output_type -> frostfed.v1.UnpauseSpendingResponse
+	91,  // 100: frostfed.v1.MemberService.GetBondStatus:output_type -> frostfed.v1.BondStatus
+	92,  // 101: frostfed.v1.MemberService.ListBonds:output_type -> frostfed.v1.ListBondsResponse
+	93,  // 102: frostfed.v1.MemberService.GetDepositAddress:output_type -> frostfed.v1.DepositAddress
+	94,  // 103: frostfed.v1.MemberService.VerifyDeposit:output_type -> frostfed.v1.Deposit
+	95,  // 104: frostfed.v1.MemberService.GetTransition:output_type -> frostfed.v1.Transition
+	96,  // 105: frostfed.v1.MemberService.ListTransitions:output_type -> frostfed.v1.ListTransitionsResponse
+	97,  // 106: frostfed.v1.MemberService.GetExitData:output_type -> frostfed.v1.ExitData
+	98,  // 107: frostfed.v1.MemberService.GetPool:output_type -> frostfed.v1.Pool
+	99,  // 108: frostfed.v1.MemberService.GetMiner:output_type -> frostfed.v1.Miner
+	100, // 109: frostfed.v1.MemberService.ListPoolUtxos:output_type -> frostfed.v1.ListPoolUtxosResponse
+	101, // 110: frostfed.v1.MemberService.ListRewards:output_type -> frostfed.v1.ListRewardsResponse
+	102, // 111: frostfed.v1.MemberService.ListTableRows:output_type -> frostfed.v1.ListTableRowsResponse
+	103, // 112: frostfed.v1.MemberService.CorrectReward:output_type -> frostfed.v1.Reward
+	104, // 113: frostfed.v1.MemberService.WithdrawCorrection:output_type -> frostfed.v1.WithdrawCorrectionResponse
+	57,  // [57:114] is the sub-list for method output_type
+	0,   // [0:57] is the sub-list for method input_type
 	0,   // [0:0] is the sub-list for extension type_name
 	0,   // [0:0] is the sub-list for extension extendee
 	0,   // [0:0] is the sub-list for field type_name

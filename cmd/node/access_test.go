@@ -49,7 +49,7 @@ func TestTokensAndSessions(t *testing.T) {
 		checkProposeRight(t, c, shop, other)
 		execute(t, dir, "", "admin", "audit", "--caller", "shop").want(t, cli.ExitOK,
 			`shop +127.0.0.1 +CreateProposal +ok +change=create_payout name=proposals/\d+ payout_id=week-1`,
-			`shop .* VoteProposal +permission_denied`)
+			`shop .* Approve +permission_denied`)
 	})
 
 	t.Run("the hints lead to a remote call", func(t *testing.T) {
@@ -120,7 +120,6 @@ func checkProposeRight(t *testing.T, c *frostfedtest.Cluster, shop, other *clien
 	address, err := shop.CreateReceivingAddress(ctx, new(pb.CreateReceivingAddressRequest))
 	must(address, err)
 	order := &pb.Order{Payees: []*pb.Payee{{Address: "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", AmountSat: 5000}}}
-	refused(shop.CreatePayout(ctx, &pb.CreatePayoutRequest{PayoutId: "week-1", Payout: &pb.Payout{Order: order}}))
 
 	for id, proposal := range map[string]*pb.Proposal{
 		"pay": {Change: &pb.Proposal_CreatePayout_{
@@ -130,6 +129,7 @@ func checkProposeRight(t *testing.T, c *frostfedtest.Cluster, shop, other *clien
 			CreateKey: &pb.Proposal_CreateKey{KeyId: "k", Suite: pb.Suite_SUITE_BITCOIN},
 		}},
 	} {
+		refused(shop.Approve(ctx, &pb.ApproveRequest{Proposal: proposal}))
 		p, err := shop.CreateProposal(ctx, &pb.CreateProposalRequest{Proposal: proposal, RequestId: id})
 		must(p, err)
 		for _, repeated := range []string{id, p.RequestId} {
@@ -138,12 +138,8 @@ func checkProposeRight(t *testing.T, c *frostfedtest.Cluster, shop, other *clien
 				t.Errorf("repeating with the request_id %q gives %v, %v; want %s", repeated, again, err, p.Name)
 			}
 		}
-		vote := &pb.VoteProposalRequest{Name: p.Name, Vote: pb.Vote_VOTE_YES}
-		refused(shop.VoteProposal(ctx, vote))
-		kit.Eventually(t, "member2 votes", func(ctx context.Context) error {
-			_, err := c.Member("member2").Client().VoteProposal(ctx, vote)
-			return err
-		})
+		vote := &pb.ApproveRequest{Name: p.Name}
+		refused(shop.Approve(ctx, vote))
 		c.Mine(1) // by now member1 has sent any vote of its own
 		withdraw := &pb.WithdrawProposalRequest{Name: p.Name}
 		refused(other.WithdrawProposal(ctx, withdraw))

@@ -109,21 +109,14 @@ func TestAdmissionThatForgetsToReplaceADeadMemberIsRepaired(t *testing.T) {
 	together(voters, replace, "erin is a member")
 }
 
-func TestAccompliceCollectsTheVotesForARemovalOnlyOnce(t *testing.T) {
+func TestAccompliceCannotWithdrawTheVotesForARemoval(t *testing.T) {
 	all := terminalsOf(t, newCluster(t, 3))
 	alice, mallory := all[0], all[1]
 	const remove = "member remove member3 --weaken --yes"
-	bait := func() string {
-		number := mallory.proposalOf(mallory.run(remove+" --no-vote", cli.ExitOK))
-		alice.until("proposal show "+number, "^state +open")
-		return number
-	}
-	first := bait()
-	alice.run(remove, cli.ExitOK, "^proposal +"+first+":")
-	mallory.run("proposal withdraw "+first, cli.ExitOK)
-	if second := bait(); alice.proposalOf(alice.run(remove, cli.ExitOK)) == second {
-		t.Error("the command votes for another proposal of the member that has withdrawn the first")
-	}
+	bait := mallory.proposalOf(mallory.run(remove+" --no-vote", cli.ExitOK))
+	alice.run(remove, cli.ExitOK, "^proposal +"+bait+":")
+	reject := mallory.hintOf(mallory.run("proposal withdraw "+bait, cli.ExitError, "another member has approved"))
+	mallory.run(reject, cli.ExitOK, "^state +open", "^yes +member1$")
 }
 
 func TestCommandAndLibraryVoteForTheSameFine(t *testing.T) {

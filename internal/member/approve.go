@@ -5,135 +5,246 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"time"
 
+	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// A change returns the proposal that would bring a change about, or nil if the state shows that it has been decided.
-type change func(t turn) (proposal []byte, err error)
+// promptVote is how long [Member.Approve] waits for the policy's vote on a spend. A validator may take days.
+const promptVote = 3 * time.Second
 
-// approve votes for a change until it has been decided.
+// A Change is the content of a proposal. Approvals of equal changes add up.
+type Change struct {
+	Module   string
+	Body     []byte
+	Deadline int64 // see replica.OpenOptions
+}
+
+// hasContent reports whether p proposes c, possibly with another deadline.
+func (c Change) hasContent(p replica.Proposal) bool {
+	return p.Module == c.Module && bytes.Equal(p.Body, c.Body)
+}
+
+// isDecided reports whether the state already shows c.
+func (t turn) isDecided(c Change) bool {
+	return t.IsTrusted() && errors.Is(t.Replica.Check(c.Module, c.Body), module.ErrDecided)
+}
+
+// An Approval is an operator's consent to a change, or to the proposal with a number.
+type Approval struct {
+	Change
+	Proposal module.ProposalID // if it is not 0, Change must be empty
+
+	// Override votes for a spend at once. Otherwise the member votes when its limits, its pause, its node and its
+	// validator allow that, and a change that exceeds a limit by itself is refused.
+	Override bool
+
+	// Wait makes the call wait for the members' decision, and fail unless the change has taken effect.
+	Wait bool
+}
+
+// Approve puts an approval into the log, and returns the proposal that holds it. The result is 0 if the members have
+// decided the change without this approval. The call is safe to repeat.
 //
-// Members that approve at the same moment each open a proposal with the same content. All of them see these proposals
-// in the order of the log, and vote only for the oldest. So the votes are not split, and the change is decided once.
-func (d *Member) approve(ctx context.Context, moduleName string, c change) error {
-	a := &approving{self: d.self, module: moduleName, change: c}
+// The log gathers the approvals of equal changes in one proposal, which no member can withdraw from under the others
+// (R4). So nothing depends on this call, or on this process, once the approval is committed.
+func (d *Member) Approve(ctx context.Context, given Approval) (module.ProposalID, error) {
+	a := &approving{Approval: given, d: d}
 	var isOver bool
 	var result error
 	err := d.await(ctx, func(t turn) (bool, error) {
 		isOver, result = a.step(t)
-		if isOver = isOver || result != nil; isOver {
-			d.detach(a.withdrawDuplicate)
-		}
+		isOver = isOver || result != nil
 		return isOver, nil
 	})
 	switch {
-	case isOver:
-		return result
-	case a.hasActed:
-		id := cmp.Or(a.backed, a.own)
-		return unknownOutcome(id, d.explainVotes(id, err))
+	case !isOver && a.hasActed:
+		return 0, unknownOutcome(a.backed, d.explainVotes(a.backed, err))
+	case !isOver:
+		return 0, err
+	case result == nil && !a.Wait:
+		if p, isAgainst := d.awaitOwnVote(ctx, a.backed); isAgainst {
+			return 0, a.giveUp(ctx, p)
+		}
+	}
+	return a.backed, result
+}
+
+// decide approves a change and waits for the decision.
+func (d *Member) decide(ctx context.Context, moduleName string, body []byte) error {
+	_, err := d.Approve(ctx, Approval{Change: Change{Module: moduleName, Body: body}, Wait: true})
+	return err
+}
+
+// awaitOwnVote gives this member's policy a moment to vote on a proposal, so that the operator sees its answer.
+func (d *Member) awaitOwnVote(ctx context.Context, id module.ProposalID) (p Proposal, isAgainst bool) {
+	limit := promptVote
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2) // leaves time to report the success
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	_ = d.await(ctx, func(t turn) (bool, error) { // the approval stands in any case
+		stored, ok := d.archive.Get(id)
+		if !ok {
+			return true, nil
+		}
+		p = t.review(stored)
+		isSelf := func(n archive.Node) bool { return n.ID == t.self }
+		isAgainst = p.Outcome != replica.Approved && slices.ContainsFunc(p.No, isSelf)
+		isHeld := p.OwnWait.Reason == approval.WaitHeld || p.OwnWait.Reason == approval.WaitDailyLimit
+		return isHeld || !slices.Contains(p.Wait.Members, t.self), nil
+	})
+	return p, isAgainst
+}
+
+// An approving is the progress of one call of Approve.
+type approving struct {
+	Approval
+	d *Member
+
+	ticket    replica.Ticket    // of the approval; 0 until it has been sent
+	backed    module.ProposalID // the proposal that holds the approval; 0 until the log shows it
+	objection error             // why this member's policy has voted against that proposal, or nil
+	hasActed  bool              // whether the approval may be in the log
+}
+
+func (a *approving) step(t turn) (done bool, err error) {
+	if a.ticket == 0 {
+		return a.send(t)
+	}
+	if len(t.events) == 0 {
+		return false, nil
+	}
+	confirmed, isConfirmed := confirmationOf(t, a.ticket)
+	if isConfirmed && confirmed.Err == nil {
+		a.backed = confirmed.Proposal
+	}
+	if a.backed != 0 && !a.Wait {
+		return true, nil
+	}
+	for _, event := range t.events {
+		switch e := event.(type) {
+		case replica.Objected:
+			if e.Proposal == a.backed {
+				a.objection = e.Err
+			}
+		case replica.Ended:
+			if a.Proposal == 0 && a.hasContent(e.Proposal) && outcomeOf(e) == nil {
+				a.backed = e.ID
+				return true, nil
+			}
+		}
+	}
+	switch ended, hasEnded := endOf(t, a.backed); {
+	case a.Proposal == 0 && t.isDecided(a.Change):
+		a.backed = 0
+		return true, nil
+	case errors.Is(confirmed.Err, replica.ErrNotOpen):
+		return a.send(t) // reports how the proposal has ended
+	case errors.Is(confirmed.Err, replica.ErrResultUnknown):
+		if done, err = a.send(t); err != nil { // a second approval adds nothing to the first
+			err = unknownOutcome(a.Proposal, err)
+		}
+		return done, err
+	case confirmed.Err != nil:
+		return true, confirmed.Err
+	case hasEnded:
+		return true, a.outcome(t, ended)
+	case a.backed != 0 && !t.local(a.Module).IsOpen(a.backed): // a snapshot has skipped the end
+		return true, unknownOutcome(a.backed, replica.ErrResultUnknown)
+	}
+	return false, nil
+}
+
+// send hands the approval to the log, unless the members have decided already.
+func (a *approving) send(t turn) (done bool, err error) {
+	if a.Proposal != 0 {
+		done, err = a.sendByNumber(t)
+	} else if done = t.isDecided(a.Change); !done {
+		err = a.sendChange(t)
+	}
+	a.hasActed = a.hasActed || a.ticket != 0
+	return done, t.withClocks(err)
+}
+
+func (a *approving) sendByNumber(t turn) (done bool, err error) {
+	p, err := a.d.proposal(a.Proposal)
+	switch {
+	case err != nil:
+		return true, err
+	case p.Outcome == replica.Approved && p.Failure == "":
+		a.backed = p.ID
+		return true, nil
+	case p.Outcome != archive.Open:
+		return true, fmt.Errorf("proposal %d has ended: %w", p.ID, replica.ErrNotOpen)
+	}
+	a.Change = Change{Module: p.Module, Body: p.Body}
+	a.ticket, err = t.Replica.Back(t.now, p.ID, a.support(t.review(p).IsSpend))
+	return false, err
+}
+
+func (a *approving) sendChange(t turn) (err error) {
+	spends := t.Bitcoin != nil && isSpend(a.Module, a.Body)
+	if !spends && t.Bitcoin != nil {
+		// A spend of one of the application's modules is only recognised while it waits for the policy.
+		_, spends = t.Bitcoin.Approval.Wait(t.Replica.Find(a.Module, a.Body, a.Deadline))
+	}
+	options := replica.OpenOptions{Deadline: a.Deadline, Support: a.support(spends)}
+	if options.Support == replica.Back && a.Module == treasury.Name && t.Replica.Check(a.Module, a.Body) == nil {
+		if err := t.checkLimits(a.Body); err != nil {
+			return err
+		}
+	}
+	a.ticket, err = t.Replica.Open(t.now, a.Module, a.Body, options)
+	return err
+}
+
+func (a *approving) support(isSpend bool) replica.Support {
+	if isSpend && !a.Override {
+		return replica.Back
+	}
+	return replica.BackAndVote
+}
+
+// outcome returns the result of a call whose proposal has ended. A failure is certain only if no other proposal has
+// the same content: a caller that is told of a failed payout may pay it in another way.
+func (a *approving) outcome(t turn, ended replica.Ended) error {
+	err := outcomeOf(ended)
+	if err == nil {
+		return nil
+	}
+	open := t.Replica.Proposals()
+	if i := slices.IndexFunc(open, a.hasContent); i >= 0 {
+		return unknownOutcome(open[i].ID, fmt.Errorf("it has the content of proposal %d, which has failed", ended.ID))
+	}
+	if a.objection != nil {
+		return fmt.Errorf("%w; this member's reason: %w", err, a.objection)
 	}
 	return err
 }
 
-// An approving is the progress of one call of approve.
-type approving struct {
-	self   module.MemberID
-	module string
-	change change
-
-	pending   *act              // the opening or the vote that the log does not show yet, or nil
-	backed    module.ProposalID // the open proposal that this call votes for, or 0
-	own       module.ProposalID // the proposal that this call has opened, or 0
-	isOpening bool              // whether pending opens a proposal
-	hasActed  bool              // whether this member's vote may be in the log
-
-	// wantsOwn is true after a proposal that this call backed was withdrawn. The call then opens a proposal of its own,
-	// because a faulty member could keep opening and withdrawing proposals.
-	wantsOwn bool
-}
-
-func (a *approving) step(t turn) (done bool, err error) {
-	pendingErr := a.followPending(t)
-	proposal, err := a.change(t)
-	if proposal == nil || err != nil {
-		return true, err
+// giveUp returns the result of a call whose proposal p this member's own policy has refused. It withdraws a proposal
+// that the approval has opened, because the refusal is certain only if the other members have nothing to approve.
+func (a *approving) giveUp(ctx context.Context, p Proposal) error {
+	objection := fmt.Errorf("%w: %s", ErrObjection, cmp.Or(p.Objection, "it has rejected the proposal"))
+	if a.Proposal != 0 {
+		return objection
 	}
-	if pendingErr != nil {
-		return true, pendingErr
+	if p.Author.ID == a.d.self && p.RequestID == "" {
+		_ = a.d.Withdraw(ctx, p.ID) // the state shows the result
 	}
-	if ended, ok := endOf(t, cmp.Or(a.backed, a.own)); ok {
-		if err := outcomeOf(ended); !errors.Is(err, ErrAbandoned) || ended.Author == a.self {
-			return true, err
-		}
-		a.backed, a.wantsOwn = 0, a.own == 0
-	}
-	if a.pending != nil {
-		return false, nil
-	}
-
-	open := t.Replica.Proposals()
-	oldest := slices.IndexFunc(open, func(r replica.Proposal) bool {
-		return r.Module == a.module && bytes.Equal(r.Body, proposal)
+	isCertain, _ := query(ctx, a.d, func(t turn) (bool, error) {
+		return !t.isDecided(a.Change) && !slices.ContainsFunc(t.Replica.Proposals(), a.hasContent), nil
 	})
-	switch {
-	case oldest < 0 || a.wantsOwn:
-		a.backed, a.wantsOwn, a.isOpening = 0, false, true
-		return false, a.begin(t, func(t turn) (replica.Ticket, error) {
-			return t.Replica.Open(t.now, a.module, proposal, replica.OpenOptions{Approve: true})
-		})
-	case open[oldest].ID == a.backed:
-		return false, nil
+	if !isCertain {
+		return unknownOutcome(p.ID, fmt.Errorf("the other members can approve it, although %w", objection))
 	}
-	a.backed, a.isOpening = open[oldest].ID, false
-	if slices.Contains(open[oldest].Yes, a.self) {
-		a.hasActed = true
-		return false, nil
-	}
-	return false, a.begin(t, func(t turn) (replica.Ticket, error) { return t.Replica.Vote(t.now, a.backed, true) })
-}
-
-func (a *approving) begin(t turn, start func(turn) (replica.Ticket, error)) error {
-	pending := &act{start: start}
-	if _, err := pending.step(t); err != nil {
-		return err
-	}
-	a.pending, a.hasActed = pending, true
-	return nil
-}
-
-// followPending notes the end of the pending act. It returns an error only if another attempt would not help.
-func (a *approving) followPending(t turn) error {
-	if a.pending == nil {
-		return nil
-	}
-	done, err := a.pending.step(t)
-	if !done {
-		return nil
-	}
-	if a.isOpening && err == nil {
-		a.own = a.pending.proposal
-	}
-	a.pending = nil
-	switch {
-	case errors.Is(err, replica.ErrResultUnknown):
-		a.backed = 0 // the state shows whether the act must be repeated
-	case errors.Is(err, replica.ErrAlreadyOpen), errors.Is(err, replica.ErrNotOpen):
-	default:
-		return err
-	}
-	return nil
-}
-
-// withdrawDuplicate withdraws this call's own proposal if it is still open, so that no operator is asked to vote on it.
-// It reports false as long as the proposal has not appeared in the log.
-func (a *approving) withdrawDuplicate(t turn) (done bool) {
-	_ = a.followPending(t) // if the log has skipped the opening, there is nothing to withdraw
-	if a.own != 0 {
-		_, _ = t.Replica.Withdraw(t.now, a.own) // fails if the proposal has ended
-	}
-	return a.pending == nil || a.own != 0
+	return objection
 }

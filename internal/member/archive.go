@@ -18,34 +18,22 @@ var ErrUnknownProposal = errors.New("unknown proposal")
 // An Opening is a call that opens a proposal at most once, however often it is repeated.
 type Opening struct {
 	RequestID string // of 1 to archive.MaxRequestID bytes
-	Module    string
-	Body      []byte
+	Change           // a repeated call cannot alter its deadline
 
-	// Deadline and Approve are those of replica.OpenOptions. A repeated call cannot change them.
-	//
-	// For a spend, Approve casts no vote, so that this member's limits and validator apply. Each call then gives the
-	// approval of [Policy.ApproveSpend], and does not wait for the vote.
-	Deadline int64
-	Approve  bool
-
-	// Lifetime, in milliseconds, sets the deadline by the member's date if Deadline is 0. Zero sets none.
-	Lifetime int64
+	// ReuseOpen lets an open proposal with the same change stand for the proposal that the call would open.
+	ReuseOpen bool
 }
 
 // OpenOnce opens a proposal, and returns it once it is committed. If the request ID has opened a proposal before, even
-// in an earlier process, OpenOnce returns that proposal.
+// in an earlier process, OpenOnce returns that proposal. It gives no approval; see [Member.Approve].
 func (d *Member) OpenOnce(ctx context.Context, o Opening) (archive.Proposal, error) {
 	var proposal archive.Proposal
 	var receipt archive.Receipt
 	var stepErr error
-	backsSpend := o.Approve && d.core.Bitcoin != nil && isSpend(o.Module, o.Body)
 	err := d.await(ctx, func(t turn) (bool, error) {
-		receipt, stepErr = d.advanceOpening(t, o, backsSpend, receipt.Ticket)
+		receipt, stepErr = d.advanceOpening(t, o, receipt.Ticket)
 		if stepErr == nil && receipt.Proposal != 0 {
 			proposal, stepErr = d.proposal(receipt.Proposal)
-		}
-		if backsSpend && d.archive.IsOpen(proposal.ID) {
-			_ = t.approveSpend(proposal.ID) // it fails only if the replica has stopped, which stops the member too
 		}
 		return receipt.Proposal != 0, stepErr
 	})
@@ -56,7 +44,7 @@ func (d *Member) OpenOnce(ctx context.Context, o Opening) (archive.Proposal, err
 }
 
 // advanceOpening is one turn of OpenOnce. awaited is the ticket that the receipt had after the previous turn.
-func (d *Member) advanceOpening(t turn, o Opening, backsSpend bool, awaited replica.Ticket) (archive.Receipt, error) {
+func (d *Member) advanceOpening(t turn, o Opening, awaited replica.Ticket) (archive.Receipt, error) {
 	if c, ok := confirmationOf(t, awaited); ok && c.Err != nil && !errors.Is(c.Err, replica.ErrResultUnknown) {
 		return archive.Receipt{}, c.Err
 	}
@@ -75,15 +63,10 @@ func (d *Member) advanceOpening(t turn, o Opening, backsSpend bool, awaited repl
 		}
 		return receipt, nil
 	}
-	if backsSpend {
-		if err := t.checkLimits(o.Body); err != nil {
-			return receipt, err
-		}
+	if id := t.Replica.Find(o.Module, o.Body, o.Deadline); id != 0 && o.ReuseOpen {
+		return archive.Receipt{Proposal: id}, nil
 	}
-	if o.Deadline == 0 && o.Lifetime != 0 {
-		o.Deadline = t.clock.date() + o.Lifetime
-	}
-	options := replica.OpenOptions{Deadline: o.Deadline, Approve: o.Approve && !backsSpend, Key: receipt.Key()}
+	options := replica.OpenOptions{Deadline: o.Deadline, Key: receipt.Key()}
 	ticket, err := t.Replica.Open(t.now, o.Module, o.Body, options)
 	if err != nil {
 		return receipt, t.withClocks(err)

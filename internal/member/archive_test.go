@@ -8,7 +8,6 @@ import (
 
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
@@ -16,7 +15,7 @@ func TestRepeatedOpeningFindsAProposalThatEndedWhileItsAuthorWasAway(t *testing.
 	inFederation(t, func(t *testing.T, f *federation) {
 		f.pass()
 		author := f.nodes[3]
-		opening := Opening{RequestID: "id", Module: membership.Name, Body: membership.RotateProposal()}
+		opening := Opening{RequestID: "id", Change: rotation}
 		author.set(func() { author.isCut = true })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -25,7 +24,7 @@ func TestRepeatedOpeningFindsAProposalThatEndedWhileItsAuthorWasAway(t *testing.
 		}
 		author.stopLoop()
 		f.pass()
-		f.each(f.nodes[:2], func(ctx context.Context, n *testNode) error { return n.Vote(ctx, 1, false) })
+		f.each(f.nodes[:2], func(ctx context.Context, n *testNode) error { return n.Reject(ctx, 1) })
 
 		f.start(3, nil)
 		time.AfterFunc(time.Second, func() { author.set(func() { author.isCut = false }) })

@@ -74,22 +74,28 @@ func (bs Bonds) DepositAddress(ctx context.Context, card *membership.Card) (Depo
 // AdmitWithDeposit is [Member.Admit] for a node that has paid its deposit. This member's own Bitcoin node must show the
 // output as unspent and bond.Confirmations deep. Otherwise the error wraps bonds.ErrDeposit.
 func (bs Bonds) AdmitWithDeposit(ctx context.Context, card *membership.Card, replaces string, at wire.OutPoint) error {
-	if !bs.d.hasBonds() {
-		return ErrNoBonds
+	deposit, err := bs.DepositToAdmit(ctx, card, at)
+	if err != nil {
+		return err
 	}
-	// A failed look-up does not matter if the node has been admitted, because a transition then spends the deposit.
-	utxo, lookUpErr := bs.lookUp(ctx, at)
-	var proposal []byte
-	return bs.d.admit(ctx, card, replaces, func(t turn, replaced module.MemberID) ([]byte, error) {
-		if proposal != nil || lookUpErr != nil {
-			return proposal, lookUpErr
+	return bs.d.admit(ctx, card, replaces, deposit)
+}
+
+// DepositToAdmit is [Bonds.VerifyDeposit] for an approval that may come after the decision. It returns nil if the node
+// has been admitted and lacks no deposit, because a transition may then have spent the output.
+func (bs Bonds) DepositToAdmit(ctx context.Context, card *membership.Card, at wire.OutPoint) (*bond.Deposit, error) {
+	deposit, err := bs.VerifyDeposit(ctx, card, at)
+	return queryBonds(ctx, bs.d, func(t turn, _ *bonds.Module) (*bond.Deposit, error) {
+		if _, isAdmitted := t.activeNode(card.NodeID()); !isAdmitted {
+			return &deposit, err
 		}
-		deposit, err := t.Bitcoin.Bonds.MatchDeposit(card, at, utxo)
-		if err != nil {
-			return nil, err
+		waits := t.waits()
+		missing, _ := findWait(waits, bonds.WaitDeposit)
+		_, isImporting := findWait(waits, chain.WaitImport)
+		if !isImporting && slices.Contains(missing.Members, card.NodeID()) {
+			return nil, fmt.Errorf("%s is %w, and without this deposit", card.Name, membership.ErrAdmitted)
 		}
-		proposal = bonds.AdmitProposal(card, replaced, deposit)
-		return proposal, nil
+		return nil, nil
 	})
 }
 

@@ -74,13 +74,6 @@ func (d *Member) await(ctx context.Context, step func(t turn) (done bool, err er
 	}
 }
 
-// detach has the loop run step after each later batch, until step is done. Nobody waits for it. Only the loop calls
-// detach.
-func (d *Member) detach(step func(t turn) (done bool)) {
-	c := &call{step: func(t turn) (bool, error) { return step(t), nil }, result: make(chan error, 1)}
-	d.waiting = append(d.waiting, c)
-}
-
 // do has the loop run f once.
 func (d *Member) do(ctx context.Context, f func(t turn) error) error {
 	return d.await(ctx, func(t turn) (bool, error) { return true, f(t) })

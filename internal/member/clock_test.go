@@ -13,7 +13,6 @@ import (
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -101,10 +100,7 @@ func TestVoteOutlastsAJumpUnlessOthersConfirmIt(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		n := f.nodes[3]
 		f.setClock(n, -8*days)
-		p, err := n.OpenOnce(f.context(), Opening{
-			RequestID: "id", Module: membership.Name, Body: membership.RotateProposal(),
-			Approve: true, Lifetime: 7 * days,
-		})
+		id, err := n.Approve(f.context(), Approval{Change: rotation})
 		f.must(err)
 		wantYes := func(when string) {
 			f.must(n.Probe(f.context()))
@@ -116,8 +112,8 @@ func TestVoteOutlastsAJumpUnlessOthersConfirmIt(t *testing.T) {
 		}
 		f.setClock(n, 8*days)
 		wantYes("after a jump")
-		if err := n.Vote(f.context(), p.ID, true); !strings.Contains(fmt.Sprint(err), "8 days ahead") {
-			t.Errorf("Vote = %v, want an error that names the clock", err)
+		if err := n.approveNumber(f.context(), id); !strings.Contains(fmt.Sprint(err), "8 days ahead") {
+			t.Errorf("Approve = %v, want an error that names the clock", err)
 		}
 		n.stopLoop()
 		f.start(3, nil)
@@ -128,7 +124,7 @@ func TestVoteOutlastsAJumpUnlessOthersConfirmIt(t *testing.T) {
 			f.setClock(n, 8*days)
 		}
 		// The others' votes can end the proposal before this member has changed its own.
-		f.must(n.AwaitProposal(f.context(), p.ID))
+		f.must(n.AwaitProposal(f.context(), id))
 		all, err := n.allProposals(f.context())
 		if f.must(err); all[0].Outcome != replica.Refused {
 			t.Errorf("proposal after all clocks have jumped = %+v, want it refused", all[0])

@@ -9,11 +9,14 @@ import (
 
 // Errors of operations.
 var (
-	// ErrRefused means that so many members have refused a request that it can never be approved.
+	// ErrRefused means that so many members have refused a proposal or a request to sign that it cannot succeed.
 	ErrRefused = errors.New("the members have refused the request")
 
-	// ErrAbandoned means that a request has ended without a decision, for example at its deadline.
+	// ErrAbandoned means that a proposal or a request to sign has ended without a decision.
 	ErrAbandoned = errors.New("the request has ended without a result")
+
+	// ErrObjection means that this member has voted against a spend, which only an override changes.
+	ErrObjection = errors.New("this member has voted no")
 
 	// ErrNotMember means that this node is not in the committee.
 	ErrNotMember = replica.ErrNotMember
@@ -28,8 +31,8 @@ var (
 // An UnknownOutcomeError reports that an operation has begun, and that this member cannot tell whether it has taken
 // effect or still will.
 type UnknownOutcomeError struct {
-	// Request is the ID of the request: a decimal number for a request in the log, and a hash in hexadecimal for a
-	// request to sign. It is empty if the log has not given the request a number, and for a statement.
+	// Request is the number of a proposal, or the hexadecimal ID of a request to sign. It is empty if the log has not
+	// given the proposal a number, and for a statement.
 	Request string
 
 	// Err reports why the operation stopped waiting.

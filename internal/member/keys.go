@@ -2,7 +2,9 @@ package member
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -45,23 +47,28 @@ func (d *Member) Key(ctx context.Context, name string, suite *keys.Suite) (keys.
 	if err := d.Ready(ctx); err != nil {
 		return keys.Key{}, err
 	}
-	var order keys.Order
-	err := d.approve(ctx, keys.Name, func(t turn) (_ []byte, err error) {
-		var isDecided bool
-		switch order, isDecided = t.orderNamed(name); {
-		case !isDecided && suite == nil:
-			return keys.NewKeyProposal(name, keys.Bitcoin), nil
-		case !isDecided:
-			return keys.NewKeyProposal(name, *suite), nil
-		case suite != nil && order.Suite != *suite:
-			return nil, fmt.Errorf("%w: the key %q exists with another suite", ErrSuite, name)
-		}
-		return nil, nil
-	})
+	wanted := keys.Bitcoin
+	if suite != nil {
+		wanted = *suite
+	}
+	change := Change{Module: keys.Name, Body: keys.NewKeyProposal(name, wanted)}
+	id, err := d.Approve(ctx, Approval{Change: change, Wait: true})
+	if errors.Is(err, keys.ErrExists) || errors.Is(err, ErrRefused) { // a key of another suite may have the name
+		refusal := err
+		err = d.do(ctx, func(t turn) error {
+			switch order, ok := t.orderNamed(name); {
+			case !ok:
+				return refusal
+			case suite != nil && order.Suite != wanted:
+				return fmt.Errorf("%w: the key %q exists with another suite", ErrSuite, name)
+			}
+			return nil
+		})
+	}
 	if err != nil {
 		return keys.Key{}, err
 	}
-	return d.awaitKey(ctx, name, order.Proposal)
+	return d.awaitKey(ctx, name, id)
 }
 
 // awaitKey waits until a key that the members have decided to make is usable.
@@ -69,7 +76,8 @@ func (d *Member) awaitKey(ctx context.Context, name string, proposal module.Prop
 	var key keys.Key
 	var isRetired bool
 	err := d.await(ctx, func(t turn) (bool, error) {
-		_, isDecided := t.orderNamed(name)
+		order, isDecided := t.orderNamed(name)
+		proposal = cmp.Or(order.Proposal, proposal)
 		key, _ = t.Keys.Key(name)
 		isRetired = !isDecided
 		return key.Usable || isRetired, nil
@@ -97,12 +105,17 @@ func (t turn) orderNamed(name string) (keys.Order, bool) {
 
 // Retire approves retiring a key, and waits for the decision. It does not touch a later key with the same name.
 func (d *Member) Retire(ctx context.Context, key keys.Key) error {
-	return d.approve(ctx, keys.Name, func(t turn) ([]byte, error) {
-		if live, ok := t.Keys.Key(key.Name); !ok || !bytes.Equal(live.Public, key.Public) {
-			return nil, nil
-		}
-		return keys.RetireProposal(key.Name), nil
+	isLive, err := query(ctx, d, func(t turn) (bool, error) {
+		live, ok := t.Keys.Key(key.Name)
+		return ok && bytes.Equal(live.Public, key.Public), nil
 	})
+	if !isLive {
+		return err
+	}
+	if err := d.decide(ctx, keys.Name, keys.RetireProposal(key.Name)); !errors.Is(err, keys.ErrUnknown) {
+		return err
+	}
+	return nil // the other members have retired it meanwhile
 }
 
 // RetireTreasury is Retire for the treasury key of a past committee. It first waits until this member is ready and a

@@ -193,7 +193,8 @@ func (f *federation) each(nodes []*testNode, call func(ctx context.Context, n *t
 // open has a node open a proposal without its vote, and returns the proposal's number.
 func (f *federation) open(n *testNode, moduleName string, proposal []byte) module.ProposalID {
 	f.t.Helper()
-	p, err := n.OpenOnce(f.context(), Opening{RequestID: rand.Text(), Module: moduleName, Body: proposal})
+	change := Change{Module: moduleName, Body: proposal}
+	p, err := n.OpenOnce(f.context(), Opening{RequestID: rand.Text(), Change: change})
 	f.must(err)
 	return p.ID
 }
@@ -236,7 +237,7 @@ func TestMemberStopsOnlyWhenAnHonestMemberSeesItsCopy(t *testing.T) {
 	})
 }
 
-func TestLateDuplicateOfAnApprovalIsWithdrawn(t *testing.T) {
+func TestLateApprovalLeavesNoDuplicate(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		rotate := func(ctx context.Context, n *testNode) error { return n.Rotate(ctx, 1) }
 		f.pass()
@@ -262,26 +263,6 @@ func TestLateDuplicateOfAnApprovalIsWithdrawn(t *testing.T) {
 		proposals = slices.DeleteFunc(proposals, func(p archive.Proposal) bool { return p.Outcome != archive.Open })
 		if status.Committee.Number != 2 || len(proposals) > 0 {
 			t.Errorf("committee %d with proposals %+v, want committee 2 and none", status.Committee.Number, proposals)
-		}
-	})
-}
-
-func TestApprovalOutlastsAProposalThatIsWithdrawn(t *testing.T) {
-	inFederation(t, func(t *testing.T, f *federation) {
-		ctx, faulty := f.context(), f.nodes[3]
-		id := f.open(faulty, membership.Name, membership.RotateProposal())
-		f.pass()
-		results := make(chan error, 3)
-		rotate := func(i int) { results <- f.nodes[i].Rotate(ctx, 1) }
-		go rotate(0)
-		go rotate(1)
-		f.pass()
-		f.must(faulty.Withdraw(ctx, id))
-		go rotate(2)
-		for range 3 {
-			if err := <-results; err != nil {
-				t.Errorf("Rotate = %v, want the change to be decided", err)
-			}
 		}
 	})
 }

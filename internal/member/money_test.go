@@ -166,13 +166,14 @@ func (b *bank) decide(moduleName string, proposal []byte) {
 	b.t.Helper()
 	id := b.open(b.nodes[0], moduleName, proposal)
 	b.settle()
-	b.each(b.founders[:3], func(ctx context.Context, n *testNode) error { return n.Vote(ctx, id, true) })
+	b.each(b.founders[:3], func(ctx context.Context, n *testNode) error { return n.approveNumber(ctx, id) })
 	b.settle()
 }
 
 // refusal returns the error with which a member refuses to open a proposal.
 func (b *bank) refusal(moduleName string, proposal []byte) error {
-	_, err := b.nodes[0].OpenOnce(b.context(), Opening{RequestID: "refused", Module: moduleName, Body: proposal})
+	change := Change{Module: moduleName, Body: proposal}
+	_, err := b.nodes[0].OpenOnce(b.context(), Opening{RequestID: "refused", Change: change})
 	return err
 }
 
@@ -228,8 +229,8 @@ func TestMoneyNeedsItsModules(t *testing.T) {
 		_, balanceErr := n.Wallet().Balance(ctx)
 		_, bondsErr := n.Bonds().Status(ctx)
 		_, poolErr := n.Pool().Address(ctx)
-		pauseErr, cancelErr := n.Policy().Pause(ctx, ""), n.Payouts().Cancel(ctx, "a")
-		got := []error{addressErr, balanceErr, pauseErr, cancelErr, bondsErr, poolErr}
+		pauseErr, unpauseErr := n.Policy().Pause(ctx, ""), n.Policy().Unpause(ctx)
+		got := []error{addressErr, balanceErr, pauseErr, unpauseErr, bondsErr, poolErr}
 		want := []error{ErrNoBitcoin, ErrNoBitcoin, ErrNoBitcoin, ErrNoBitcoin, ErrNoBonds, ErrNoPool}
 		if !slices.EqualFunc(got, want, errors.Is) {
 			t.Errorf("errors = %v, want %v", got, want)
@@ -283,27 +284,6 @@ func TestPayOverridesNoLimit(t *testing.T) {
 	})
 }
 
-func TestPayOutlastsAFaultyMembersEqualProposal(t *testing.T) {
-	inBank(t, nil, nil, func(t *testing.T, b *bank) {
-		faulty, list := b.nodes[3], b.list("rent", 100_000)
-		proposal, err := treasury.PayoutProposal(list, nil)
-		b.must(err)
-		id := b.open(faulty, treasury.Name, proposal)
-		result := b.startPay(b.nodes[0], list)
-		b.must(faulty.Withdraw(b.context(), id))
-		b.settle()
-
-		open := b.openProposals()
-		if len(open) != 1 || open[0].Author.Name != "node0" {
-			t.Fatalf("open proposals after the withdrawal = %+v, want a proposal of node0", open)
-		}
-		b.each(b.founders[1:3], func(ctx context.Context, n *testNode) error {
-			return n.Policy().ApproveSpend(ctx, open[0].ID)
-		})
-		b.must(<-result)
-	})
-}
-
 func TestPauseSurvivesARestartAndHoldsBackAPayout(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		b.fund(1_000_000)
@@ -333,12 +313,16 @@ func TestCancelledPayoutIsNeverPaid(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		b.payByAll(b.list("rent", 100_000))
 		b.wantWait(b.nodes[0], treasury.WaitFunds)
-		b.each(b.founders[:3], func(ctx context.Context, n *testNode) error { return n.Payouts().Cancel(ctx, "rent") })
-		b.must(b.nodes[3].Payouts().Cancel(b.context(), "rent")) // after the decision
+		cancel, err := treasury.CancelProposal("rent")
+		b.must(err)
+		b.each(b.founders[:3], func(ctx context.Context, n *testNode) error {
+			return n.decide(ctx, treasury.Name, cancel)
+		})
+		b.must(b.nodes[3].decide(b.context(), treasury.Name, cancel)) // after the decision
 		b.fund(1_000_000)
 		b.mine(1)
 		b.wantPayout("rent", treasury.Cancelled, 0)
-		_, err := b.nodes[0].Payouts().Pay(b.context(), b.list("rent", 100_000), nil)
+		_, err = b.nodes[0].Payouts().Pay(b.context(), b.list("rent", 100_000), nil)
 		if !errors.Is(err, treasury.ErrPayoutIDUsed) {
 			t.Errorf("Pay after Cancel = %v, want ErrPayoutIDUsed", err)
 		}

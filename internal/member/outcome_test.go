@@ -55,25 +55,26 @@ func TestMembersEnforceADeadlineWhileTheAuthorIsOff(t *testing.T) {
 		b.must(err)
 		author, result := b.nodes[3], make(chan error, 1)
 		ctx, deadline := b.context(), time.Now().Add(time.Minute).UnixMilli()
+		pay := Approval{Change: Change{treasury.Name, proposal, deadline}, Wait: true}
 		go func() {
-			_, err := author.Payouts().PayProposal(ctx, proposal, deadline)
+			_, err := author.Approve(ctx, pay)
 			result <- err
 		}()
 		b.settle()
 		id := b.openProposals()[0].ID
-		b.must(b.nodes[0].Policy().ApproveSpend(b.context(), id)) // one more vote would pay
+		b.must(b.nodes[0].approveNumber(b.context(), id)) // one more vote would pay
 
 		author.stopLoop()
 		if err := <-result; !errors.As(err, new(*UnknownOutcomeError)) {
 			t.Fatalf("Pay at a member that stops = %v, want an unknown outcome, because the proposal lives on", err)
 		}
 		b.pass()
-		if err := b.nodes[1].Policy().ApproveSpend(b.context(), id); err == nil {
+		if err := b.nodes[1].approveNumber(b.context(), id); err == nil {
 			t.Error("an approval after the deadline has succeeded, want an error")
 		}
 		b.start(3, nil)
 		b.pass()
-		if _, err := author.Payouts().PayProposal(b.context(), proposal, deadline); !errors.Is(err, replica.ErrExpired) {
+		if _, err := author.Approve(b.context(), pay); !errors.Is(err, replica.ErrExpired) {
 			t.Errorf("the repeated call = %v, want %v", err, replica.ErrExpired)
 		}
 		b.wantNothingPaid()

@@ -40,30 +40,20 @@ type Payout struct {
 // member is ready. Members that give the same arguments approve the same proposal. A list that was accepted before is
 // not paid again, and Pay returns its status. See [treasury.Proposal] for the arguments.
 //
-// The approval overrides nothing; see [Policy.ApproveSpend]. A list that exceeds this member's limits fails at once,
+// The approval overrides nothing; see [Approval]. A list that exceeds this member's limits fails at once,
 // with an error of package approval.
 func (ps Payouts) Pay(ctx context.Context, list bitcoin.PayoutList, forValidators []byte) (Payout, error) {
 	proposal, err := treasury.PayoutProposal(list, forValidators)
 	if err != nil {
 		return Payout{}, err
 	}
-	return ps.PayProposal(ctx, proposal, 0)
-}
-
-// PayProposal is [Payouts.Pay] for the result of [treasury.PayoutProposal]. A proposal that the call opens has the
-// deadline, which is in Unix milliseconds, or 0.
-func (ps Payouts) PayProposal(ctx context.Context, proposal []byte, deadline int64) (Payout, error) {
-	decoded, err := treasury.ParseProposal(proposal)
-	if err != nil {
-		return Payout{}, err
-	}
 	if err := ps.d.readyForMoney(ctx); err != nil {
 		return Payout{}, err
 	}
-	if err := ps.d.spend(ctx, proposal, deadline); err != nil {
+	if err := ps.d.decide(ctx, treasury.Name, proposal); err != nil {
 		return Payout{}, err
 	}
-	payout, err := ps.Payout(ps.d.ctx, decoded.PayoutID) // the payout is accepted, even if ctx has ended since
+	payout, err := ps.Payout(ps.d.ctx, list.PayoutID) // the payout is accepted, even if ctx has ended since
 	if err != nil {
 		return Payout{}, unknownOutcome(0, err)
 	}
@@ -119,7 +109,7 @@ type Forecast struct {
 	// Missing is the amount that the treasury lacks for a list.
 	Missing bitcoin.Sat
 
-	// Refusal is the error with which [Payouts.PayProposal] would fail at once, or nil.
+	// Refusal is the error with which [Payouts.Pay] would fail at once, or nil.
 	Refusal error
 
 	// Hold reports why this member would not vote at once, or is zero.
@@ -131,7 +121,7 @@ type Forecast struct {
 	IsDuplicate bool
 }
 
-// Forecast is a dry run of [Payouts.PayProposal]: it makes the same checks on an encoded payout proposal, and changes
+// Forecast is a dry run of [Payouts.Pay]: it makes the same checks on an encoded payout proposal, and changes
 // nothing. It does not ask the validator.
 func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, error) {
 	decoded, err := treasury.ParseProposal(proposal)
@@ -175,22 +165,4 @@ func (t turn) payout(p treasury.Payout) Payout {
 		}
 	}
 	return payout
-}
-
-// Cancel votes to cancel a payout, and waits for the decision. Rows that are already in a transaction may still be
-// paid, so only the payout's final state shows whether the cancellation worked.
-func (ps Payouts) Cancel(ctx context.Context, id string) error {
-	proposal, err := treasury.CancelProposal(id)
-	if err != nil {
-		return err
-	}
-	return ps.d.approve(ctx, treasury.Name, func(t turn) ([]byte, error) {
-		if err := t.checkMoney(); err != nil {
-			return nil, err
-		}
-		if p, _ := t.Bitcoin.Treasury.Payout(id); p.CancelApproved {
-			return nil, nil
-		}
-		return proposal, nil
-	})
 }

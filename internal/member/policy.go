@@ -2,15 +2,11 @@ package member
 
 import (
 	"context"
-	"fmt"
-	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // A Policy has the operations that decide which spends this member votes for and signs.
@@ -46,43 +42,6 @@ func (pol Policy) SetLimits(ctx context.Context, limits Limits) error {
 	})
 	if isSet {
 		return nil // the limits need no write, so it does not matter that ctx has ended since
-	}
-	return err
-}
-
-// ApproveSpend is the operator's approval of an open proposal that spends UTXOs, and returns once the log holds this
-// member's vote. Unlike [Member.Vote] it overrides nothing: the member votes yes when its limits, its pause, its node
-// and its validator allow that. The error wraps ErrRefused if the member has voted no.
-func (pol Policy) ApproveSpend(ctx context.Context, id module.ProposalID) error {
-	var hasActed bool
-	var stepErr error
-	step := func(t turn) (bool, error) {
-		if err := t.checkMoney(); err != nil {
-			return false, err
-		}
-		p, err := pol.d.proposal(id)
-		isSelf := func(n archive.Node) bool { return n.ID == t.self }
-		switch {
-		case err != nil || slices.ContainsFunc(p.Yes, isSelf) || p.Outcome == replica.Approved:
-			return true, err
-		case slices.ContainsFunc(p.No, isSelf):
-			return true, fmt.Errorf("%w: this member has voted against proposal %d", ErrRefused, id)
-		case p.Outcome != archive.Open:
-			return true, replica.ErrNotOpen
-		case !t.Replica.Committee().Has(t.self):
-			return true, ErrNotMember
-		case hasActed:
-			return false, nil
-		}
-		hasActed = true
-		return false, t.approveSpend(id)
-	}
-	err := pol.d.await(ctx, func(t turn) (done bool, _ error) {
-		done, stepErr = step(t)
-		return done, stepErr
-	})
-	if err != nil && stepErr == nil && hasActed {
-		return unknownOutcome(id, pol.d.explainVotes(id, err))
 	}
 	return err
 }

@@ -21,13 +21,17 @@ type Preview struct {
 	HasBonds   bool
 }
 
-// Preview returns the preview of a proposal to the membership module that has not been opened.
-func (d *Member) Preview(ctx context.Context, proposal []byte) (*Preview, error) {
+// Preview returns the preview of a change of members, and nil for any other change. The error is that of the module's
+// Check, so it matches [module.ErrDecided] if there is nothing left to approve.
+func (d *Member) Preview(ctx context.Context, c Change) (*Preview, error) {
 	return query(ctx, d, func(t turn) (*Preview, error) {
-		if !t.Replica.Committee().Has(t.self) {
+		if !t.Replica.Committee().Has(t.self) && !t.isDecided(c) {
 			return nil, ErrNotMember
 		}
-		p := t.preview(0, proposal)
+		if err := t.Replica.Check(c.Module, c.Body); err != nil || c.Module != membership.Name {
+			return nil, err
+		}
+		p := t.preview(0, c.Body)
 		return p, p.Err
 	})
 }

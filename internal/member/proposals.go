@@ -34,16 +34,13 @@ func (d *Member) Propose(ctx context.Context, moduleName string, proposal []byte
 	})
 }
 
-// Vote casts or changes this member's vote on a proposal, and returns once the vote is committed.
-func (d *Member) Vote(ctx context.Context, id module.ProposalID, yes bool) error {
-	a := &act{proposal: id, start: func(t turn) (replica.Ticket, error) {
-		ticket, err := t.Replica.Vote(t.now, id, yes)
-		return ticket, t.withClocks(err)
-	}}
+// Reject votes against a proposal, which takes back an earlier approval. It returns once the vote is committed.
+func (d *Member) Reject(ctx context.Context, id module.ProposalID) error {
+	a := &act{proposal: id, start: func(t turn) (replica.Ticket, error) { return t.Replica.Vote(t.now, id, false) }}
 	return d.perform(ctx, a, a.step)
 }
 
-// Withdraw ends a proposal of this member, and returns once the withdrawal is committed.
+// Withdraw ends a proposal of this member that no other member has approved. It returns once that is committed.
 func (d *Member) Withdraw(ctx context.Context, id module.ProposalID) error {
 	a := &act{proposal: id, start: func(t turn) (replica.Ticket, error) { return t.Replica.Withdraw(t.now, id) }}
 	return d.perform(ctx, a, a.step)

@@ -58,7 +58,7 @@ func (t turn) review(stored archive.Proposal) Proposal {
 	if !slices.Contains(p.Wait.Members, t.self) || p.Objection != "" {
 		return p
 	}
-	p.AwaitsOperator = !p.IsSpend || t.Bitcoin.Approval.NeedsOperator(p.ID, p.Author.ID)
+	p.AwaitsOperator = !p.IsSpend || !p.IsBacked && t.Bitcoin.Approval.NeedsOperator(p.ID, p.Author.ID)
 	if p.AwaitsOperator && p.OwnWait.Reason == "" {
 		p.OwnWait = module.Wait{
 			Reason: approval.WaitOperator, Until: "the operator approves", Members: []module.MemberID{t.self},

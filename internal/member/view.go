@@ -105,12 +105,6 @@ func (v view) activeNode(id module.MemberID) (membership.Node, bool) {
 	return membership.Node{}, false
 }
 
-// isStaying reports whether a node is an applicant, or a member that is not departing.
-func (v view) isStaying(id module.MemberID) bool {
-	n, ok := v.activeNode(id)
-	return ok && !n.Departing
-}
-
 // nodeNamed returns the member or applicant with a name. Nodes that have just left count too, so that an approval which
 // comes after the decision still succeeds.
 func (v view) nodeNamed(name string) (membership.Node, error) {

@@ -128,8 +128,8 @@ func (s *shop) testConflict(t *testing.T) {
 	same := pay("ann", 10_000).Payees[0]
 	mine := &pb.Order{Payees: append(pay("ben", 20_000).Payees, same)}
 	theirs := &pb.Order{Payees: append(pay("ben", 21_000).Payees, same), Context: []byte("v2")}
-	first := call(t, s.one.CreateProposal, payoutProposal("week 1", mine))
-	second := call(t, s.two.CreateProposal, payoutProposal("week 1", theirs))
+	first := call(t, s.one.Approve, payoutProposal("week 1", mine))
+	second := call(t, s.two.Approve, payoutProposal("week 1", theirs))
 	s.catchUp(t, "member1")
 	wantInbox(t, s.one, second)
 
@@ -167,7 +167,7 @@ func (s *shop) testConflict(t *testing.T) {
 
 func (s *shop) testRefusal(t *testing.T) {
 	s.isRefusing.Store(true)
-	atBoth(t, &s.bank, frostfedv1connect.MemberServiceClient.CreatePayout, payout("cheap", pay("ann", 50_000)))
+	atBoth(t, &s.bank, frostfedv1connect.MemberServiceClient.Approve, payout("cheap", pay("ann", 50_000)))
 	refused := until(t, s.one.GetPayout, &pb.GetPayoutRequest{Name: "payouts/cheap"}, func(p *pb.Payout) bool {
 		return len(p.Parts) == 1 && p.Parts[0].NodeAnswer != nil
 	})
@@ -180,7 +180,7 @@ func (s *shop) testRefusal(t *testing.T) {
 	s.isRefusing.Store(false)
 	bump := &pb.Proposal_BumpFee{Payment: part.Payment}
 	change := &pb.Proposal{Change: &pb.Proposal_BumpFee_{BumpFee: bump}}
-	refuseInvalid(t, s.one.CreateProposal, &pb.CreateProposalRequest{Proposal: change}) // 0 is no default
+	refuseInvalid(t, s.one.Approve, &pb.ApproveRequest{Proposal: change}) // 0 is no default
 	bump.FeeRateSatPerKvb = 30_000
 	s.approve(t, change)
 	txid := s.AwaitBroadcast()[0].TxID()
@@ -200,7 +200,7 @@ func (s *shop) testOwnAddresses(t *testing.T) {
 		a := call(t, s.one.CreateReceivingAddress, invoice(id))
 		order.Payees = append(order.Payees, &pb.Payee{Address: a.Address, AmountSat: 25_000})
 	}
-	atBoth(t, &s.bank, frostfedv1connect.MemberServiceClient.CreatePayout, payout("twins", order))
+	atBoth(t, &s.bank, frostfedv1connect.MemberServiceClient.Approve, payout("twins", order))
 	txid := s.AwaitBroadcast()[0].TxID()
 	s.Mine(1)
 	var in, out int64
@@ -220,7 +220,7 @@ func (s *shop) testOwnAddresses(t *testing.T) {
 // testReorganisations removes blocks that hold a deposit and a payout, at several depths.
 func (s *shop) testReorganisations(t *testing.T) {
 	s.Send(call(t, s.one.CreateReceivingAddress, new(pb.CreateReceivingAddressRequest)).Address, 70_000)
-	atBoth(t, &s.bank, frostfedv1connect.MemberServiceClient.CreatePayout, payout("shaky", pay("ann", 40_000)))
+	atBoth(t, &s.bank, frostfedv1connect.MemberServiceClient.Approve, payout("shaky", pay("ann", 40_000)))
 	s.AwaitBroadcast()
 	first := s.Mine(1)[0]
 	block, err := s.Regtest().Block(t.Context(), first)
@@ -263,13 +263,14 @@ func (s *shop) testRestart(t *testing.T) {
 	s.one = s.Restart("member1").Client()
 	s.catchUp(t, "member1")
 	wantEqual(t, "the repeated reservation", call(t, s.one.CreateReceivingAddress, invoice("first")), reserved)
-	wantEqual(t, "the repeated payout", call(t, s.one.CreatePayout, payout("cheap", pay("ann", 50_000))), paid)
+	wantEqual(t, "the repeated payout", call(t, s.one.Approve, payout("cheap", pay("ann", 50_000))), decided)
+	wantEqual(t, "the payout", call(t, s.one.GetPayout, &pb.GetPayoutRequest{Name: paid.Name}), paid)
 }
 
 func (s *shop) testLists(t *testing.T) {
-	atBoth(t, &s.bank, frostfedv1connect.MemberServiceClient.CreatePayout, payout("unfunded", pay("ann", 3_000_000)))
-	cancel := &pb.CancelPayoutRequest{Name: "payouts/unfunded"}
-	atBoth(t, &s.bank, frostfedv1connect.MemberServiceClient.CancelPayout, cancel)
+	atBoth(t, &s.bank, frostfedv1connect.MemberServiceClient.Approve, payout("unfunded", pay("ann", 3_000_000)))
+	cancel := cancellation("payouts/unfunded")
+	atBoth(t, &s.bank, frostfedv1connect.MemberServiceClient.Approve, cancel)
 	for filter, want := range map[string]string{
 		"":                        "unfunded, shaky, twins, cheap, week 1",
 		"ended = false":           "shaky, twins, cheap, week 1",

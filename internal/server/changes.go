@@ -38,7 +38,11 @@ func (r roster) encodeChange(p *pb.Proposal) (moduleName string, body []byte, er
 		body, err = encodeRemoval(change.RemoveMember)
 		return membership.Name, body, err
 	case *pb.Proposal_RotateShares_:
-		return membership.Name, membership.RotateProposal(), nil
+		committee := change.RotateShares.GetCommittee()
+		if committee < 0 || committee == 0 && r.committee.Number > 0 || committee > math.MaxUint32 {
+			return "", nil, invalid("committee must be the number of the current committee")
+		}
+		return membership.Name, membership.RotateProposal(uint32(committee)), nil
 	case *pb.Proposal_CreateKey_:
 		suite, err := suiteOf(change.CreateKey.GetSuite())
 		return keys.Name, keys.NewKeyProposal(change.CreateKey.GetKeyId(), suite), err
@@ -51,11 +55,11 @@ func (r roster) encodeChange(p *pb.Proposal) (moduleName string, body []byte, er
 			return "", nil, invalid("%d is not a version", version)
 		}
 		return replica.Name, replica.UpgradeProposal(replica.ModuleVersion{Name: name, Version: uint32(version)}), nil
-	case *pb.Proposal_ModuleRequest_:
-		if name := change.ModuleRequest.GetModule(); name == "" || slices.Contains(builtinModules, name) {
-			return "", nil, invalid("module_request must name a module of the application")
+	case *pb.Proposal_ModuleProposal_:
+		if name := change.ModuleProposal.GetModule(); name == "" || slices.Contains(builtinModules, name) {
+			return "", nil, invalid("module_proposal must name a module of the application")
 		}
-		return change.ModuleRequest.GetModule(), change.ModuleRequest.GetBody(), nil
+		return change.ModuleProposal.GetModule(), change.ModuleProposal.GetBody(), nil
 	}
 	if p.GetChange() == nil {
 		return "", nil, invalid("the proposal has no change")
@@ -110,7 +114,7 @@ func parseCard(text string) (*membership.Card, error) {
 	return card, nil
 }
 
-// setChange is the inverse of encodeChange. It leaves the change unset if a faulty member has sent a malformed proposal.
+// setChange is the inverse of encodeChange. It leaves the change unset if the proposal is malformed.
 func (r roster) setChange(p *pb.Proposal, moduleName string, body []byte) {
 	switch moduleName {
 	case membership.Name:
@@ -129,8 +133,8 @@ func (r roster) setChange(p *pb.Proposal, moduleName string, body []byte) {
 	case chain.Name, wallet.Name, treasury.Name, hub.Name:
 		r.setMoneyChange(p, moduleName, body)
 	default:
-		parsed := &pb.Proposal_ModuleRequest{Module: moduleName, Body: body}
-		p.Change = &pb.Proposal_ModuleRequest_{ModuleRequest: parsed}
+		parsed := &pb.Proposal_ModuleProposal{Module: moduleName, Body: body}
+		p.Change = &pb.Proposal_ModuleProposal_{ModuleProposal: parsed}
 	}
 }
 
@@ -150,7 +154,7 @@ func setMembershipChange(p *pb.Proposal, r membership.Proposal) {
 			Member: memberName(r.Remove), RemainingCount: int32(r.Remaining), Fine: r.Fine,
 		}}
 	default:
-		p.Change = &pb.Proposal_RotateShares_{RotateShares: new(pb.Proposal_RotateShares)}
+		p.Change = &pb.Proposal_RotateShares_{RotateShares: &pb.Proposal_RotateShares{Committee: int64(r.Committee)}}
 	}
 }
 

@@ -68,7 +68,7 @@ func (s *service) CheckPayout(ctx context.Context, request *pb.CheckPayoutReques
 // An openOrder is an open proposal of a payout.
 type openOrder struct {
 	proposal archive.Proposal
-	request  treasury.Proposal
+	content  treasury.Proposal
 }
 
 // openOrders returns the open orders by their payout IDs, oldest first.
@@ -93,7 +93,7 @@ func (r roster) appendConflicts(
 ) []*pb.OrderConflict {
 	for _, rival := range rivals {
 		if len(conflicts) < maxConflicts && !bytes.Equal(rival.proposal.Body, body) {
-			c := r.compareOrders(own, rival.request)
+			c := r.compareOrders(own, rival.content)
 			c.Other, c.OtherAuthor = proposalName(rival.proposal.ID), archivedRef(rival.proposal.Author)
 			conflicts = append(conflicts, c)
 		}

@@ -184,11 +184,11 @@ func TestChangesSurviveTheirEncoding(t *testing.T) {
 	r := roster{network: bitcoin.Regtest}
 	for _, text := range []string{
 		`{"removeMember": {"member": ` + member + `, "remainingCount": 4, "fine": true}}`,
-		`{"rotateShares": {}}`,
+		`{"rotateShares": {"committee": 2}}`,
 		`{"createKey": {"keyId": "a", "suite": "SUITE_P256"}}`,
 		`{"retireKey": {"key": "keys/a/b"}}`,
 		`{"upgradeModule": {"module": "keys", "version": 2}}`,
-		`{"moduleRequest": {"module": "notes", "body": "aGk="}}`,
+		`{"moduleProposal": {"module": "notes", "body": "aGk="}}`,
 		`{"admitMember": {"card": "` + newCard(t).String() + `", "replaces": ` + member + `}}`,
 	} {
 		want, got := new(pb.Proposal), new(pb.Proposal)

@@ -30,7 +30,6 @@ var (
 	errInvalid  = errors.New("invalid argument")
 	errNotFound = errors.New("not found")
 	errWrongKey = errors.New("wrong key")
-	errVotedNo  = errors.New("only override_policy changes this member's vote against a spend")
 	errInternal = errors.New("internal error")
 )
 
@@ -78,7 +77,7 @@ var classes = []class{
 	}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_POLICY, "see GetLimits and this member's validator", []error{
 		approval.ErrPayeeLimit, approval.ErrSpendLimit, approval.ErrDailyLimit, approval.ErrFeeLimit,
-		approval.ErrNotAllowed, approval.ErrValidator, errVotedNo,
+		approval.ErrNotAllowed, approval.ErrValidator, member.ErrObjection,
 	}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_NOT_APPROVED, "agree with the other operators first", []error{
 		member.ErrRefused, member.ErrAbandoned, member.ErrOtherTable,
@@ -98,6 +97,10 @@ var classes = []class{
 	}},
 	{connect.CodePermissionDenied, pb.ErrorInfo_REASON_NOT_AUTHOR, "call the member that created it", []error{
 		replica.ErrNotAuthor, signer.ErrNotProposer,
+	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED, "reject it instead", []error{replica.ErrBacked}},
+	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_NAME_TAKEN, "remove that node, then admit it again", []error{
+		membership.ErrAdmitted,
 	}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_ENDED, "get the proposal to see its outcome", []error{
 		replica.ErrNotOpen, replica.ErrExpired,

@@ -83,9 +83,9 @@ func failIf(p module.Motion, prefix string) error {
 
 // note returns the request to propose a note.
 func note(text, requestID string) *pb.CreateProposalRequest {
-	request := &pb.Proposal_ModuleRequest{Module: "notes", Body: []byte(text)}
+	request := &pb.Proposal_ModuleProposal{Module: "notes", Body: []byte(text)}
 	return &pb.CreateProposalRequest{
-		RequestId: requestID, Proposal: &pb.Proposal{Change: &pb.Proposal_ModuleRequest_{ModuleRequest: request}},
+		RequestId: requestID, Proposal: &pb.Proposal{Change: &pb.Proposal_ModuleProposal_{ModuleProposal: request}},
 	}
 }
 
@@ -156,7 +156,11 @@ func (f federation) vote(t *testing.T, p *pb.Proposal, vote pb.Vote, names ...st
 	t.Helper()
 	for _, name := range names {
 		f.catchUp(t, name)
-		call(t, f.client(name).VoteProposal, &pb.VoteProposalRequest{Name: p.Name, Vote: vote})
+		if vote == pb.Vote_VOTE_YES {
+			call(t, f.client(name).Approve, &pb.ApproveRequest{Name: p.Name})
+		} else {
+			call(t, f.client(name).RejectProposal, &pb.RejectProposalRequest{Name: p.Name})
+		}
 	}
 }
 
@@ -173,9 +177,9 @@ func (f federation) awaitState(t *testing.T, p *pb.Proposal, want pb.Proposal_St
 // decide has member1 propose a change and member2 and member3 vote yes. The proposal must show the same change.
 func (f federation) decide(t *testing.T, change *pb.Proposal) {
 	t.Helper()
-	p := call(t, f.client("member1").CreateProposal, &pb.CreateProposalRequest{Proposal: change})
+	p := call(t, f.client("member1").Approve, &pb.ApproveRequest{Proposal: change})
 	if got := (&pb.Proposal{Change: p.Change}); !proto.Equal(got, change) || p.Description == "" {
-		t.Errorf("CreateProposal = {%v}, want the change {%v} and a description", p, change)
+		t.Errorf("Approve = {%v}, want the change {%v} and a description", p, change)
 	}
 	f.vote(t, p, pb.Vote_VOTE_YES, "member2", "member3")
 	f.awaitState(t, p, pb.Proposal_STATE_APPROVED)

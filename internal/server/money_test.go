@@ -92,13 +92,22 @@ func pay(name string, amount int64) *pb.Order {
 	return &pb.Order{Payees: []*pb.Payee{{Address: address(name), AmountSat: amount}}}
 }
 
-func payout(id string, order *pb.Order) *pb.CreatePayoutRequest {
-	return &pb.CreatePayoutRequest{PayoutId: id, Payout: &pb.Payout{Order: order}}
+// decided is the answer to an approval that comes after the decision.
+var decided = &pb.Proposal{State: pb.Proposal_STATE_APPROVED}
+
+func cancellation(name string) *pb.ApproveRequest {
+	change := &pb.Proposal_CancelPayout_{CancelPayout: &pb.Proposal_CancelPayout{Payout: name}}
+	return &pb.ApproveRequest{Proposal: &pb.Proposal{Change: change}, Wait: true}
 }
 
-func payoutProposal(id string, order *pb.Order) *pb.CreateProposalRequest {
+// payout is payoutProposal for a call that waits for the decision.
+func payout(id string, order *pb.Order) *pb.ApproveRequest {
+	return &pb.ApproveRequest{Proposal: payoutProposal(id, order).Proposal, Wait: true}
+}
+
+func payoutProposal(id string, order *pb.Order) *pb.ApproveRequest {
 	change := &pb.Proposal_CreatePayout_{CreatePayout: &pb.Proposal_CreatePayout{PayoutId: id, Order: order}}
-	return &pb.CreateProposalRequest{Proposal: &pb.Proposal{Change: change}, RequestId: id}
+	return &pb.ApproveRequest{Proposal: &pb.Proposal{Change: change}}
 }
 
 // until repeats a call until its response meets a condition.
@@ -155,7 +164,7 @@ func atBoth[Q, R any](
 // approve has member1 propose a change, and member2 vote yes. The proposal must show the same change.
 func (b *bank) approve(t *testing.T, change *pb.Proposal) *pb.Proposal {
 	t.Helper()
-	p := call(t, b.one.CreateProposal, &pb.CreateProposalRequest{Proposal: change})
+	p := call(t, b.one.Approve, &pb.ApproveRequest{Proposal: change})
 	wantEqual(t, "the proposal's change", &pb.Proposal{Change: p.Change}, change)
 	b.vote(t, p, pb.Vote_VOTE_YES, "member2")
 	b.awaitState(t, p, pb.Proposal_STATE_APPROVED)
@@ -250,8 +259,7 @@ func TestCallsForMoneyNeedItInTheCharter(t *testing.T) {
 	c := frostfedtest.NewCluster(t, 2).Member("member1").Client()
 	const reason = pb.ErrorInfo_REASON_NOT_IN_CHARTER
 	refusePrecondition(t, c.GetBalance, new(pb.GetBalanceRequest), reason)
-	refusePrecondition(t, c.CreatePayout, payout("a", pay("ann", 10_000)), reason)
-	refusePrecondition(t, c.CreateProposal, payoutProposal("a", pay("ann", 10_000)), reason)
+	refusePrecondition(t, c.Approve, payout("a", pay("ann", 10_000)), reason)
 	refusePrecondition(t, c.PauseSpending, new(pb.PauseSpendingRequest), reason)
 	refusePrecondition(t, c.ListLedgerEntries, new(pb.ListLedgerEntriesRequest), reason)
 	refusePrecondition(t, c.GetDepositAddress, new(pb.GetDepositAddressRequest), reason)

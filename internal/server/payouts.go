@@ -18,29 +18,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-func (s *service) CreatePayout(ctx context.Context, request *pb.CreatePayoutRequest) (*pb.Payout, error) {
-	r, err := s.moneyRoster(ctx) // first, because no error may follow the change
-	if err != nil {
-		return nil, err
-	}
-	body, err := r.encodeOrder(request.GetPayoutId(), request.GetPayout().GetOrder())
-	if err != nil {
-		return nil, err
-	}
-	// Without an expire_time the request has no deadline, so that other members' calls can rely on it. The members
-	// still vote no after a week.
-	deadline, err := proposalDeadline(request.GetExpireTime())
-	if err != nil {
-		return nil, err
-	}
-	p, err := s.member.Payouts().PayProposal(ctx, body, deadline)
-	if err != nil {
-		return nil, explainOutcome(err, proposalCollection, "")
-	}
-	return r.payout(p), nil
-}
-
-// encodeOrder returns the request to the treasury that pays an order.
+// encodeOrder returns the proposal to the treasury that pays an order.
 func (r roster) encodeOrder(id string, o *pb.Order) ([]byte, error) {
 	if err := checkPayoutID(id); err != nil {
 		return nil, err
@@ -143,18 +121,6 @@ func (s *service) WaitPayout(ctx context.Context, request *pb.WaitPayoutRequest)
 		return nil, err
 	}
 	return s.payout(ctx, id)
-}
-
-func (s *service) CancelPayout(ctx context.Context, request *pb.CancelPayoutRequest) (*pb.Payout, error) {
-	id, err := payoutID(request.GetName())
-	if err != nil {
-		return nil, err
-	}
-	if err := s.member.Payouts().Cancel(ctx, id); err != nil {
-		return nil, explainOutcome(err, proposalCollection, "")
-	}
-	out, err := s.payout(ctx, id)
-	return out, explainOutcome(afterChange(err, 0), "", "")
 }
 
 func (s *service) payout(ctx context.Context, id string) (*pb.Payout, error) {

@@ -25,18 +25,42 @@ func (s *service) previewProposal(ctx context.Context, r roster, given *pb.Propo
 		stays := func(id module.MemberID) bool { return memberName(id) != remove.Member }
 		remove.RemainingCount = int32(protocols.Count(r.staying, stays))
 	}
-	moduleName, body, err := r.encodeChange(out)
+	if err := s.completeDeposit(ctx, out.GetAdmitMember()); err != nil {
+		return nil, err
+	}
+	change, err := r.change(out)
 	if err != nil {
 		return nil, err
 	}
-	var members *member.Preview
-	if moduleName == membership.Name {
-		if members, err = s.member.Preview(ctx, body); err != nil {
-			return nil, err
-		}
+	members, err := s.member.Preview(ctx, change)
+	if errors.Is(err, module.ErrDecided) {
+		return decidedBefore(), nil
+	}
+	if err != nil {
+		return nil, err
 	}
 	out.Preview = previewOf(out, members)
 	return out, nil
+}
+
+// completeDeposit looks up the deposit of admit if it has only an outpoint. admit may be nil.
+func (s *service) completeDeposit(ctx context.Context, admit *pb.Proposal_AdmitMember) error {
+	if admit.GetDeposit() == nil || len(admit.Deposit.TreasuryKey) > 0 {
+		return nil
+	}
+	card, err := parseCard(admit.Card)
+	if err != nil {
+		return err
+	}
+	at, err := parseOutPoint(admit.Deposit.Outpoint)
+	if err != nil {
+		return err
+	}
+	deposit, err := s.member.Bonds().DepositToAdmit(ctx, card, at)
+	if admit.Deposit = nil; deposit != nil {
+		admit.Deposit = newDeposit(*deposit)
+	}
+	return err
 }
 
 // previewOf returns the consequences that the change in p does not show by itself, or nil. members is the member's

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,15 +21,52 @@ import (
 
 const (
 	// proposalLifetime is the default and the longest time until a proposal's deadline. A later deadline would be a
-	// false promise, because members vote no on any request after a week (R4).
+	// false promise, because members vote no on any proposal after a week (R4).
 	proposalLifetime = 7 * 24 * time.Hour
 
 	// clockTolerance is how far the caller's clock may be ahead when it asks for the longest lifetime.
 	clockTolerance = time.Minute
 )
 
+func (s *service) Approve(ctx context.Context, request *pb.ApproveRequest) (*pb.Proposal, error) {
+	a := member.Approval{Override: request.GetOverridePolicy(), Wait: request.GetWait()}
+	r, err := s.roster(ctx)
+	switch {
+	case err != nil:
+	case request.GetName() == "":
+		a.Change, err = r.change(request.GetProposal())
+	case request.GetProposal() == nil:
+		a.Proposal, err = proposalID(request.GetName())
+	default:
+		err = invalid("give either a proposal or a name")
+	}
+	if err != nil {
+		return nil, err
+	}
+	id, err := s.member.Approve(ctx, a)
+	if err != nil {
+		return nil, explainOutcome(err, proposalCollection, "")
+	}
+	if id == 0 {
+		return decidedBefore(), nil
+	}
+	out, err := s.proposal(ctx, id)
+	return out, explainOutcome(afterChange(err, id), proposalCollection, "")
+}
+
+// decidedBefore returns the answer for a change that the state already shows.
+func decidedBefore() *pb.Proposal { return &pb.Proposal{State: pb.Proposal_STATE_APPROVED} }
+
+// change converts the fields of p that a caller sets.
+func (r roster) change(p *pb.Proposal) (c member.Change, err error) {
+	if c.Module, c.Body, err = r.encodeChange(p); err == nil {
+		c.Deadline, err = proposalDeadline(p.GetExpireTime())
+	}
+	return c, err
+}
+
 func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposalRequest) (*pb.Proposal, error) {
-	o := member.Opening{Approve: !request.GetSkipVote(), Lifetime: proposalLifetime.Milliseconds()}
+	o := member.Opening{ReuseOpen: request.GetReuse()}
 	var err error
 	if o.RequestID, err = requestID(request.GetRequestId()); err != nil {
 		return nil, err
@@ -40,14 +78,14 @@ func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposal
 	if request.GetPreviewOnly() {
 		return s.previewProposal(ctx, r, request.GetProposal())
 	}
-	if o.Module, o.Body, err = r.encodeChange(request.GetProposal()); err != nil {
-		return nil, err
-	}
-	if o.Deadline, err = proposalDeadline(request.GetProposal().GetExpireTime()); err != nil {
+	if o.Change, err = r.change(request.GetProposal()); err != nil {
 		return nil, err
 	}
 
 	p, err := s.member.OpenOnce(ctx, o)
+	if o.ReuseOpen && errors.Is(err, module.ErrDecided) {
+		return decidedBefore(), nil
+	}
 	if errors.Is(err, replica.ErrExpired) {
 		return nil, invalid("expire_time: %v", err)
 	}
@@ -106,35 +144,9 @@ func (s *service) ListProposals(
 	return &pb.ListProposalsResponse{Proposals: p.items, NextPageToken: p.next}, s.addConflicts(ctx, r, p.items...)
 }
 
-func (s *service) VoteProposal(ctx context.Context, request *pb.VoteProposalRequest) (*pb.Proposal, error) {
-	yes := request.GetVote() == pb.Vote_VOTE_YES
-	if !yes && request.GetVote() != pb.Vote_VOTE_NO {
-		return nil, invalid("vote must be VOTE_YES or VOTE_NO")
-	}
-	vote := func(id module.ProposalID) error {
-		if yes && !request.GetOverridePolicy() {
-			return s.voteYes(ctx, id)
-		}
-		return s.member.Vote(ctx, id, yes)
-	}
-	return s.answer(ctx, request.GetName(), vote, func(p *pb.Proposal) bool { return p.OwnVote == request.GetVote() })
-}
-
-// voteYes votes for a proposal. It leaves the vote on a spend to this member's limits, pause and validator.
-func (s *service) voteYes(ctx context.Context, id module.ProposalID) error {
-	p, err := s.member.Proposal(ctx, id)
-	switch {
-	case err != nil:
-		return err
-	case p.Outcome != archive.Open:
-		return replica.ErrNotOpen
-	case !p.IsSpend:
-		return s.member.Vote(ctx, id, true)
-	}
-	if err = s.member.Policy().ApproveSpend(ctx, id); errors.Is(err, member.ErrRefused) {
-		return errVotedNo
-	}
-	return err
+func (s *service) RejectProposal(ctx context.Context, request *pb.RejectProposalRequest) (*pb.Proposal, error) {
+	reject := func(id module.ProposalID) error { return s.member.Reject(ctx, id) }
+	return s.answer(ctx, request.GetName(), reject, func(p *pb.Proposal) bool { return p.OwnVote == pb.Vote_VOTE_NO })
 }
 
 func (s *service) WithdrawProposal(ctx context.Context, request *pb.WithdrawProposalRequest) (*pb.Proposal, error) {
@@ -207,7 +219,7 @@ func (s *service) addConflicts(ctx context.Context, r roster, proposals ...*pb.P
 		rivals := open[p.GetCreatePayout().GetPayoutId()]
 		i := slices.IndexFunc(rivals, func(o openOrder) bool { return proposalName(o.proposal.ID) == p.Name })
 		if i >= 0 {
-			p.Conflicts = r.appendConflicts(nil, rivals[i].request, rivals[i].proposal.Body, rivals)
+			p.Conflicts = r.appendConflicts(nil, rivals[i].content, rivals[i].proposal.Body, rivals)
 		}
 	}
 	return err
@@ -225,7 +237,7 @@ func (r roster) proposal(p member.Proposal, self module.MemberID) *pb.Proposal {
 		Failure:        p.Failure,
 		RequestId:      p.RequestID,
 		CreateTime:     timestamp(p.Created),
-		ExpireTime:     timestamp(p.Deadline),
+		ExpireTime:     timestamp(cmp.Or(p.Deadline, p.Created+proposalLifetime.Milliseconds())),
 		EndTime:        timestamp(p.Ended),
 		Wait:           r.wait(p.Wait),
 		OwnWait:        r.wait(p.OwnWait),

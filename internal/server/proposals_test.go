@@ -21,9 +21,12 @@ func testVotes(t *testing.T, f federation) {
 	next := stream(t, c, "type = TYPE_PROPOSAL_ENDED")
 
 	p := call(t, c.CreateProposal, note("manual \xff\x1b", ""))
+	again := &pb.CreateProposalRequest{Proposal: &pb.Proposal{Change: p.Change}, Reuse: true}
+	wantEqual(t, "CreateProposal with reuse", call(t, c.CreateProposal, again), p)
+	p = call(t, c.Approve, &pb.ApproveRequest{Proposal: again.Proposal})
 	if p.State != pb.Proposal_STATE_OPEN || displayNames(p.YesVoters) != "member1" || p.RequestId == "" ||
 		p.Wait.Reason != pb.Wait_REASON_VOTES || displayNames(p.Wait.Members) != "member2 member3 member4" {
-		t.Errorf("CreateProposal = {%v}, want a request ID, the author's yes and a wait for the other members", p)
+		t.Errorf("Approve = {%v}, want a request ID, the author's yes and a wait for the other members", p)
 	}
 	if want := "manual \ufffd\ufffd"; p.Description != want {
 		t.Errorf("description = %q, want %q", p.Description, want)
@@ -47,22 +50,22 @@ func testVotes(t *testing.T, f federation) {
 		t.Errorf("event = {%v}, want the end of %s", e, p.Name)
 	}
 
-	// After the end, only a repetition succeeds.
+	// After the end, only a repetition or an approval succeeds.
 	f.vote(t, p, pb.Vote_VOTE_NO, "member4")
-	late := &pb.VoteProposalRequest{Name: p.Name, Vote: pb.Vote_VOTE_YES}
-	refuse(t, other.VoteProposal, late, connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_ENDED)
+	call(t, other.Approve, &pb.ApproveRequest{Name: p.Name})
+	refusePrecondition(t, c.RejectProposal, &pb.RejectProposalRequest{Name: p.Name}, pb.ErrorInfo_REASON_ENDED)
 	refuse(t, c.WithdrawProposal, withdraw, connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_ENDED)
-	refuseInvalid(t, c.VoteProposal, &pb.VoteProposalRequest{Name: p.Name})
-	refuseNotFound(t, c.VoteProposal, &pb.VoteProposalRequest{Name: "proposals/9999", Vote: pb.Vote_VOTE_NO})
+	refuseInvalid(t, c.Approve, &pb.ApproveRequest{Name: p.Name, Proposal: again.Proposal})
+	refuseNotFound(t, c.RejectProposal, &pb.RejectProposalRequest{Name: "proposals/9999"})
 
 	request := note("manual", "")
-	request.SkipVote = true
 	withdraw.Name = call(t, c.CreateProposal, request).Name
 	for range 2 {
 		if p := call(t, c.WithdrawProposal, withdraw); p.State != pb.Proposal_STATE_WITHDRAWN || len(p.YesVoters) > 0 {
 			t.Errorf("WithdrawProposal = {%v}, want STATE_WITHDRAWN without votes", p)
 		}
 	}
+	refusePrecondition(t, c.Approve, &pb.ApproveRequest{Name: withdraw.Name}, pb.ErrorInfo_REASON_ENDED)
 
 	p = f.awaitState(t, call(t, c.CreateProposal, note("failing", "")), pb.Proposal_STATE_FAILED)
 	if p.Failure != "the note is failing" {
@@ -99,7 +102,7 @@ func testRefusedProposals(t *testing.T, f federation) {
 		{Change: change, ExpireTime: timestamppb.New(time.Now().Add(-time.Hour))},
 		{Change: change, ExpireTime: timestamppb.New(time.Now().Add(8 * 24 * time.Hour))},
 		{Change: &pb.Proposal_AdmitMember_{AdmitMember: &pb.Proposal_AdmitMember{Card: "no card"}}},
-		{Change: &pb.Proposal_ModuleRequest_{ModuleRequest: &pb.Proposal_ModuleRequest{Module: "keys"}}},
+		{Change: &pb.Proposal_ModuleProposal_{ModuleProposal: &pb.Proposal_ModuleProposal{Module: "keys"}}},
 		newKey("Capital", pb.Suite_SUITE_BITCOIN),
 		newKey("nosuite", pb.Suite_SUITE_UNSPECIFIED),
 	} {

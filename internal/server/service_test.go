@@ -202,7 +202,7 @@ func testOutage(t *testing.T, f federation) {
 	f.awaitState(t, call(t, c.CreateProposal, note("once", "outage")), pb.Proposal_STATE_APPROVED)
 	f.catchUp(t, "member1")
 	all := call(t, c.ListProposals, &pb.ListProposalsRequest{PageSize: 500}).Proposals
-	isOnce := func(p *pb.Proposal) bool { return string(p.GetModuleRequest().GetBody()) == "once" }
+	isOnce := func(p *pb.Proposal) bool { return string(p.GetModuleProposal().GetBody()) == "once" }
 	if n := protocols.Count(all, isOnce); n != 1 {
 		t.Errorf("the repeated call has left %d proposals, want 1", n)
 	}

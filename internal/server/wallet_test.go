@@ -76,18 +76,18 @@ func (b *bank) testBadOrders(t *testing.T) {
 		{Payees: []*pb.Payee{good}, RestAddress: good.Address},
 		{Payees: []*pb.Payee{good}, Context: make([]byte, 16<<10+1)},
 	} {
-		refuseInvalid(t, b.one.CreatePayout, payout("bad", order))
-		refuseInvalid(t, b.one.CreateProposal, payoutProposal("bad", order))
+		refuseInvalid(t, b.one.Approve, payout("bad", order))
+		refuseInvalid(t, b.one.CreateProposal, &pb.CreateProposalRequest{Proposal: payout("bad", order).Proposal})
 	}
-	refuseInvalid(t, b.one.CreatePayout, payout("", pay("ann", 10_000)))
+	refuseInvalid(t, b.one.Approve, payout("", pay("ann", 10_000)))
 	raw := note("", "")
-	raw.Proposal.GetModuleRequest().Module = "treasury"
+	raw.Proposal.GetModuleProposal().Module = "treasury"
 	refuseInvalid(t, b.one.CreateProposal, raw)
 	refuseInvalid(t, b.one.CreateProposal,
 		&pb.CreateProposalRequest{Proposal: &pb.Proposal{Change: &pb.Proposal_Sweep_{Sweep: new(pb.Proposal_Sweep)}}})
 	refuseNotFound(t, b.one.GetPayout, &pb.GetPayoutRequest{Name: "payouts/bad"})
 	refuseNotFound(t, b.one.WaitPayout, &pb.WaitPayoutRequest{Name: "payouts/bad", Timeout: durationpb.New(0)})
-	refuseNotFound(t, b.one.CancelPayout, &pb.CancelPayoutRequest{Name: "payouts/bad"})
+	refuseNotFound(t, b.one.Approve, cancellation("payouts/bad"))
 	refuseNotFound(t, b.one.GetPayment, &pb.GetPaymentRequest{Name: "payments/999"})
 	wantEqual(t, "the proposals", call(t, b.one.ListProposals, new(pb.ListProposalsRequest)), before)
 }
@@ -95,15 +95,15 @@ func (b *bank) testBadOrders(t *testing.T) {
 func (b *bank) testPayout(t *testing.T) {
 	next := stream(t, b.one, `resource = "payouts/week 47"`)
 	request := payout("week 47", pay("ann", 100_000))
-	unanswered(t, b.one.CreatePayout, request)
+	unanswered(t, b.one.Approve, request)
 	open := until(t, b.two.ListProposals, &pb.ListProposalsRequest{Filter: "state = STATE_OPEN AND module = treasury"},
 		func(r *pb.ListProposalsResponse) bool {
 			return len(r.Proposals) == 1 && r.Proposals[0].OwnWait.GetReason() == pb.Wait_REASON_OPERATOR
 		}).Proposals[0]
-	wantEqual(t, "the order at member2", open.GetCreatePayout().GetOrder(), request.Payout.Order)
-	atBoth(t, b, frostfedv1connect.MemberServiceClient.CreatePayout, request)
+	wantEqual(t, "the order at member2", open.GetCreatePayout().GetOrder(), request.Proposal.GetCreatePayout().Order)
+	atBoth(t, b, frostfedv1connect.MemberServiceClient.Approve, request)
 	next(pb.Event_TYPE_PAYOUT_CHANGED)
-	refuse(t, b.one.CreatePayout, payout("week 47", pay("ann", 100_001)),
+	refuse(t, b.one.Approve, payout("week 47", pay("ann", 100_001)),
 		connect.CodeAlreadyExists, pb.ErrorInfo_REASON_PAYOUT_ID_USED)
 
 	txid := b.AwaitBroadcast()[0].TxID()
@@ -111,7 +111,7 @@ func (b *bank) testPayout(t *testing.T) {
 		return p.Parts[0].NodeAnswer != nil
 	})
 	wantEqual(t, "the node's answer", p.Parts[0].NodeAnswer, &pb.NodeAnswer{Txid: txid, AcceptedTxid: txid})
-	wantEqual(t, "the payout's order", p.Order, request.Payout.Order)
+	wantEqual(t, "the payout's order", p.Order, request.Proposal.GetCreatePayout().Order)
 	if p.Parts[0].Txid != txid || len(p.Waits) != 1 || p.Waits[0].Reason != pb.Wait_REASON_UNCONFIRMED {
 		t.Errorf("GetPayout = {%v}, want it to wait for the confirmation of %s", p, txid)
 	}
@@ -126,7 +126,7 @@ func (b *bank) testPayout(t *testing.T) {
 
 	b.Mine(1)
 	p = b.awaitPayout(t, "week 47", pb.Payout_STATE_CONFIRMED)
-	wantEqual(t, "the repeated payout", call(t, b.one.CreatePayout, request), p)
+	wantEqual(t, "the repeated payout", call(t, b.one.Approve, request), decided)
 	got := b.entries(t, `reference = "week 47" AND account = treasury`)
 	if len(got) != 1 || got[0].OutSat != 100_000 || got[0].FeeSat != fee || got[0].Txid != txid ||
 		got[0].Proposal != p.Proposal || displayNames(got[0].Approvers) != "member1 member2" {
@@ -150,24 +150,23 @@ func (b *bank) testLimits(t *testing.T) {
 		&pb.Limits{PayeeSat: 50_000, AllowedAddresses: []string{address("ann")}, DailyUsedSat: got.DailyUsedSat})
 
 	large := pay("ann", 50_001)
-	refusePrecondition(t, b.two.CreatePayout, payout("large", large), pb.ErrorInfo_REASON_POLICY)
-	refusePrecondition(t, b.two.CreateProposal, payoutProposal("large", pay("ben", 1000)), pb.ErrorInfo_REASON_POLICY)
-	refusePrecondition(t, b.one.CreatePayout, payout("large", large), pb.ErrorInfo_REASON_NOT_APPROVED)
+	refusePrecondition(t, b.two.Approve, payout("large", large), pb.ErrorInfo_REASON_POLICY)
+	refusePrecondition(t, b.two.Approve, payoutProposal("large", pay("ben", 1000)), pb.ErrorInfo_REASON_POLICY)
+	refusePrecondition(t, b.one.Approve, payout("large", large), pb.ErrorInfo_REASON_NOT_APPROVED)
 
 	// The daily limit lets a spend wait. The treasury cannot pay this one, so it stays in the queue.
 	must(t, "SetLimits", setLimits(frostfed.Limits{Daily: 1e8}))
-	p := call(t, b.two.CreateProposal, payoutProposal("huge", pay("ann", 1e8)))
-	unanswered(t, b.two.VoteProposal, &pb.VoteProposalRequest{Name: p.Name, Vote: pb.Vote_VOTE_YES})
-	p = call(t, b.two.GetProposal, &pb.GetProposalRequest{Name: p.Name})
+	p := call(t, b.two.Approve, payoutProposal("huge", pay("ann", 1e8)))
+	p = call(t, b.two.Approve, &pb.ApproveRequest{Name: p.Name})
 	if len(p.YesVoters) > 0 || p.OwnWait.GetReason() != pb.Wait_REASON_DAILY_LIMIT {
 		t.Fatalf("the proposal = {%v}, want its author to wait for its daily limit", p)
 	}
-	call(t, b.two.VoteProposal, &pb.VoteProposalRequest{Name: p.Name, Vote: pb.Vote_VOTE_YES, OverridePolicy: true})
+	call(t, b.two.Approve, &pb.ApproveRequest{Name: p.Name, OverridePolicy: true})
 	b.vote(t, p, pb.Vote_VOTE_YES, "member1")
 	if got := b.awaitPayout(t, "huge", pb.Payout_STATE_QUEUED); got.Waits[0].Reason != pb.Wait_REASON_FUNDS {
 		t.Errorf("the payout = {%v}, want it to wait for funds", got)
 	}
-	atBoth(t, b, frostfedv1connect.MemberServiceClient.CancelPayout, &pb.CancelPayoutRequest{Name: "payouts/huge"})
+	atBoth(t, b, frostfedv1connect.MemberServiceClient.Approve, cancellation("payouts/huge"))
 	b.awaitPayout(t, "huge", pb.Payout_STATE_CANCELLED)
 	must(t, "SetLimits", setLimits(frostfed.Limits{}))
 
@@ -187,10 +186,10 @@ func (b *bank) testPause(t *testing.T) {
 	if s := b.status(t); s.Hold != pb.WalletStatus_HOLD_PAUSED || len(s.Pauses) != 1 || s.Pauses[0].Reason != "audit" {
 		t.Errorf("GetWalletStatus = {%v}, want the pause", s)
 	}
-	p := call(t, b.one.CreateProposal, payoutProposal("held", pay("ann", 1e8)))
+	p := call(t, b.one.Approve, payoutProposal("held", pay("ann", 1e8)))
 	b.vote(t, p, pb.Vote_VOTE_YES, "member2")
 	b.catchUp(t, "member1")
-	p = call(t, b.one.CreateProposal, payoutProposal("held", pay("ann", 1e8)))
+	p = call(t, b.one.Approve, payoutProposal("held", pay("ann", 1e8)))
 	if displayNames(p.YesVoters) != "member2" || p.OwnWait.GetReason() != pb.Wait_REASON_SPENDING_HELD {
 		t.Errorf("the proposal = {%v}, want only the vote of member2", p)
 	}
@@ -209,7 +208,7 @@ func (b *bank) testReorganisation(t *testing.T) {
 	must(t, "read the deposit's block", err)
 
 	// Only this deposit covers the payout, so the payout waits in the queue once its payment is abandoned.
-	atBoth(t, b, frostfedv1connect.MemberServiceClient.CreatePayout, payout("swap", pay("ben", 5_900_000)))
+	atBoth(t, b, frostfedv1connect.MemberServiceClient.Approve, payout("swap", pay("ben", 5_900_000)))
 	payment := &pb.GetPaymentRequest{Name: b.awaitPayout(t, "swap", pb.Payout_STATE_PAYING).Parts[0].Payment}
 	signed := new(wire.MsgTx)
 	got := until(t, b.one.GetPayment, payment, (*pb.Payment).GetSigned)
@@ -235,7 +234,7 @@ func (b *bank) testReorganisation(t *testing.T) {
 	abandon := &pb.Proposal_AbandonPayment{Payment: payment.Name}
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_AbandonPayment_{AbandonPayment: abandon}})
 	refuseNotFound(t, b.one.GetPayment, payment)
-	atBoth(t, b, frostfedv1connect.MemberServiceClient.CancelPayout, &pb.CancelPayoutRequest{Name: "payouts/swap"})
+	atBoth(t, b, frostfedv1connect.MemberServiceClient.Approve, cancellation("payouts/swap"))
 
 	_, err = chain.MineTxs(script("miner"), funding.Transactions[1], signed)
 	must(t, "mine the abandoned transaction", err)
@@ -284,7 +283,7 @@ func (b *bank) testImport(t *testing.T) {
 func (b *bank) testRest(t *testing.T) {
 	all := b.balance(t).SpendableSat
 	order := &pb.Order{Payees: pay("ann", 10_000).Payees, RestAddress: address("cold")}
-	atBoth(t, b, frostfedv1connect.MemberServiceClient.CreatePayout, payout("all", order))
+	atBoth(t, b, frostfedv1connect.MemberServiceClient.Approve, payout("all", order))
 	b.awaitPayout(t, "all", pb.Payout_STATE_PAYING)
 	p := call(t, b.one.GetPayout, &pb.GetPayoutRequest{Name: "payouts/all"})
 	for ; p.State == pb.Payout_STATE_PAYING; p = call(t, b.one.GetPayout, &pb.GetPayoutRequest{Name: p.Name}) {

@@ -58,7 +58,7 @@ type Reactor struct {
 	// reviews holds the spends that this member has seen, in ascending order of ID, until they have ended.
 	reviews []*review
 
-	// operatorApproved holds the open proposals that the operator has approved in this process.
+	// operatorApproved holds the open proposals that this member backs, as CountVotes last saw them in the log.
 	operatorApproved map[module.ProposalID]bool
 
 	// promised is the sum of review.promised.
@@ -120,11 +120,6 @@ func (r *Reactor) SetLimits(limits Limits) error {
 	return nil
 }
 
-// Approve records the operator's approval of an open proposal. A member without a validator needs this approval before
-// it votes yes (V4). Limits, pauses and the validator still apply, whereas a direct vote of the operator overrides
-// them. The approval is not stored, so it is lost in a restart.
-func (r *Reactor) Approve(id module.ProposalID) { r.operatorApproved[id], r.changed = true, true }
-
 // Check returns an error if the spend exceeds a limit by itself, regardless of other spends. Check changes nothing, so
 // a member can test its own proposal before it opens the proposal.
 func (r *Reactor) Check(spend Spend) error { return r.cfg.Limits.check(r.cfg.Network, spend) }
@@ -141,9 +136,12 @@ func (r *Reactor) Used() bitcoin.Sat {
 // CountVotes brings the daily limit up to date with this member's votes in the log, which include its operator's votes
 // and those of earlier processes (V3). Each reactor that calls ReviewSpend must call this from its Tick, with its own
 // local. spendOf describes one of that module's open proposals, and returns false if the proposal is not a spend.
+//
+// CountVotes also reads the operator's approvals from the log. A member without a validator needs one to vote yes (V4).
 func (r *Reactor) CountVotes(local module.Local, spendOf func(module.Motion) (Spend, bool)) {
 	for _, proposal := range local.Proposals() {
 		yes, no := slices.Contains(proposal.Yes, local.Self()), slices.Contains(proposal.No, local.Self())
+		r.operatorApproved[proposal.ID] = slices.Contains(proposal.Backers, local.Self())
 		v := r.find(proposal.ID)
 		if v == nil && yes {
 			if spend, ok := spendOf(proposal.Motion); ok {
@@ -217,7 +215,7 @@ func (r *Reactor) Hold(local module.Local, spend Spend) module.Wait {
 	return module.Wait{}
 }
 
-// NeedsOperator reports whether this member's vote for a proposal still depends on a call of [Reactor.Approve] (V4).
+// NeedsOperator reports whether this member's vote for a proposal still depends on its operator's approval (V4).
 // author is empty for a draft, which is a proposal that a module has opened.
 func (r *Reactor) NeedsOperator(id module.ProposalID, author module.MemberID) bool {
 	return !r.cfg.HasValidator && author != "" && !r.operatorApproved[id]

@@ -387,8 +387,10 @@ func TestOperatorsApprovalOverridesNoLimit(t *testing.T) {
 	w := newWorld(t, approval.Limits{Daily: 1000}, nil)
 	first, second := w.open("a", 700), w.open("b", 301)
 	for _, m := range w.Members {
-		m.App.Approve(first.ID)
-		m.App.Approve(second.ID)
+		m.Back(first)
+	}
+	for _, m := range w.Members {
+		m.Back(second)
 	}
 	w.Settle()
 	w.wantDecided(first)

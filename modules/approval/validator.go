@@ -94,7 +94,8 @@ func (r *Reactor) ask(now protocols.Time, fx *module.Effects) protocols.Time {
 			asking[v.author]++
 			r.lastTicket++
 			q.ticket, r.tickets[r.lastTicket] = r.lastTicket, v
-			fx.Out = append(fx.Out, Validate{Ticket: q.ticket, Proposal: v.id, Author: v.author, Spend: v.spend.clone()})
+			event := Validate{Ticket: q.ticket, Proposal: v.id, Author: v.author, Spend: v.spend.clone()}
+			fx.Out = append(fx.Out, event)
 		}
 	}
 	return deadline

@@ -60,7 +60,8 @@ func TestFounderThatNeverPaysIsRemovedOrReplaced(t *testing.T) {
 		want := 3
 		if isReplaced {
 			replacement := w.NewNode()
-			w.MustDecide(membership.Name, bonds.AdmitProposal(replacement.Card, w.Members[3].ID, w.deposit(replacement)))
+			w.MustDecide(membership.Name,
+				bonds.AdmitProposal(replacement.Card, w.Members[3].ID, w.deposit(replacement)))
 			want++
 		} else {
 			w.Remove(w.Members[3])

@@ -111,6 +111,9 @@ func (m *Module) prepareImport(p module.Motion) (action, error) {
 			return nil, fmt.Errorf("%w: %x%v", ErrUnknown, i.Key, i.Path)
 		}
 	}
+	if !slices.ContainsFunc(imports, m.isMissed) {
+		return nil, module.ErrDecided
+	}
 	return func(module.Env) {
 		for _, i := range imports {
 			owner := findBranch(m.branches, i.Path.Branch).owner
@@ -118,6 +121,14 @@ func (m *Module) prepareImport(p module.Motion) (action, error) {
 			m.beginImport(pendingImport{proposal: p.ID, outPoint: i.OutPoint, watch: w})
 		}
 	}, nil
+}
+
+// isMissed reports whether the output of i is neither tracked nor being looked up.
+func (m *Module) isMissed(i Import) bool {
+	_, isTracked := m.Output(i.OutPoint)
+	return !isTracked && !slices.ContainsFunc(m.imports, func(p pendingImport) bool {
+		return p.outPoint == i.OutPoint && p.watch.Key == i.Key && p.watch.Path == i.Path
+	})
 }
 
 // prepareFound checks the answer to an import. The answer must describe the output as of the state's tip, so that the

@@ -48,10 +48,15 @@ func (m *Module) Assignments() (list []Assignment) {
 }
 
 func (m *Module) checkAssign(a Assignment) error {
-	if _, exists := m.assignments.Get(a.Name); !exists && len(a.Script) > 0 && m.assignments.Len() >= MaxAssignments {
+	old, exists := m.assignments.Get(a.Name)
+	if !exists && len(a.Script) > 0 && m.assignments.Len() >= MaxAssignments {
 		return fmt.Errorf("%w: %d names have an assigned address; remove an assignment first", ErrLimit, MaxAssignments)
 	}
-	return a.validate(m.chain.Network())
+	err := a.validate(m.chain.Network())
+	if err == nil && bytes.Equal(old.Script, a.Script) {
+		return module.ErrDecided
+	}
+	return err
 }
 
 func (m *Module) decideAssign(env module.Env, a Assignment) error {

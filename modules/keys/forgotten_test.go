@@ -37,6 +37,6 @@ func TestRestoredMembersEchoOnlyInLaterCeremonies(t *testing.T) {
 	if _, exists := c.node(0).state.Key("k"); exists || !slices.ContainsFunc(waits, isAdvice) {
 		t.Fatalf("the key exists: %t, waits: %v; want no key, and the advice to rotate", exists, waits)
 	}
-	c.decide(membership.Name, membership.RotateProposal())
+	c.decide(membership.Name, membership.RotateProposal(c.witness().replica.Committee().Number))
 	c.waitUsable("k")
 }

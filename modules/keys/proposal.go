@@ -124,6 +124,9 @@ func (m *Module) checkNewKey(name string, suite Suite) error {
 	switch {
 	case suite != Bitcoin && !suite.Valid():
 		return ErrSuite
+	case slices.ContainsFunc(m.keys, func(k Key) bool { return k.Name == name && k.Suite == suite }),
+		slices.ContainsFunc(m.queue, func(o Order) bool { return o.Name == name && o.Suite == suite }):
+		return module.Decided(ErrExists)
 	case m.indexOfName(name) >= 0 || slices.ContainsFunc(m.queue, func(o Order) bool { return o.Name == name }):
 		return ErrExists
 	case m.countSignerKeys() >= MaxKeys:

@@ -94,7 +94,7 @@ func TestOldRetireProposalSparesANewKeyOfThatName(t *testing.T) {
 func TestRetiredKeyIsNotInherited(t *testing.T) {
 	c := found(t, 2)
 	retired, kept := c.newKey("a", Bitcoin), c.newKey("b", Bitcoin)
-	c.decide(membership.Name, membership.RotateProposal())
+	c.decide(membership.Name, membership.RotateProposal(c.witness().replica.Committee().Number))
 	c.waitUsable("treasury/2")
 
 	n := c.witness()
@@ -110,7 +110,7 @@ func TestRetiredKeyIsNotInherited(t *testing.T) {
 	}
 	c.mustSign(kept)
 
-	c.decide(membership.Name, membership.RotateProposal())
+	c.decide(membership.Name, membership.RotateProposal(c.witness().replica.Committee().Number))
 	c.waitUsable("treasury/3")
 	c.mustSign(kept)
 	if got := eventsOf[CeremonyStarted](n.member); got[len(got)-1].Inherited != 3 {

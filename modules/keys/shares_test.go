@@ -20,7 +20,7 @@ func TestSharesFollowFromSeedAndSnapshot(t *testing.T) {
 	c.keepEntries = 4
 	c.startAll()
 	inherited := c.waitUsable("treasury/1")
-	c.decide(membership.Name, membership.RotateProposal())
+	c.decide(membership.Name, membership.RotateProposal(c.witness().replica.Committee().Number))
 	c.waitUsable("treasury/2")
 	generated := c.newKey("ssh", rfc9591.Ed25519)
 
@@ -68,7 +68,7 @@ func TestNoSecretLeavesTheReactor(t *testing.T) {
 	}
 	c.startAll()
 	collect(c.waitUsable("treasury/1"))
-	c.decide(membership.Name, membership.RotateProposal())
+	c.decide(membership.Name, membership.RotateProposal(c.witness().replica.Committee().Number))
 	collect(c.waitUsable("treasury/2"))
 	for i, secret := range secrets {
 		if bytes.Contains(public, secret) {
@@ -91,7 +91,7 @@ func TestShareIsAFreshCopyForTheCurrentCommittee(t *testing.T) {
 	c.mustSign(bitcoinKey)
 	c.mustSign(suiteKey)
 
-	c.decide(membership.Name, membership.RotateProposal())
+	c.decide(membership.Name, membership.RotateProposal(c.witness().replica.Committee().Number))
 	c.waitUsable("treasury/2")
 	if after, _ := c.witness().reactor.Share(bitcoinKey.Public); after.ID == bitcoinShare.ID {
 		t.Errorf("ID of a share after a switch = %x, want a new one", after.ID)

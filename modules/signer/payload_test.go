@@ -171,6 +171,7 @@ func TestRawHashCanSpendFunds(t *testing.T) {
 
 // TestInvalidRequestChangesNothing checks rules G2, G5 and G12: Request returns an error and has no effects.
 func TestInvalidRequestChangesNothing(t *testing.T) {
+	longKey := string(make([]byte, 300))
 	c := newCluster(t, 2, 3)
 	n, hash := c.nodes[0], make([]byte, 32)
 	unusable := n.keys["app"]
@@ -189,7 +190,7 @@ func TestInvalidRequestChangesNothing(t *testing.T) {
 		"past deadline":   {RequestParams{Key: "app", Payload: raw, Deadline: n.Date()}, ErrInvalid},
 		"far deadline":    {RequestParams{Key: "app", Payload: raw, Deadline: n.Date() + MaxLifetime + 1}, ErrInvalid},
 		"long context":    {RequestParams{Key: "app", Payload: raw, Context: make([]byte, MaxContext+1)}, ErrInvalid},
-		"long key":        {RequestParams{Key: "app", Payload: raw, IdempotencyKey: string(make([]byte, 300))}, ErrInvalid},
+		"long key":        {RequestParams{Key: "app", Payload: raw, IdempotencyKey: longKey}, ErrInvalid},
 		"no kind":         {withPayload(Payload{Data: hash}), ErrInvalid},
 		"short hash":      {withPayload(Payload{Kind: BIP340, Data: hash[1:]}), ErrInvalid},
 		"long message":    {withPayload(Payload{Kind: BIP322, Data: make([]byte, MaxPayload+1)}), ErrInvalid},

@@ -16,7 +16,7 @@ func (m *Module) prepareCancel(id string) (effect, error) {
 		return nil, fmt.Errorf("%w: %q", ErrUnknown, id)
 	}
 	if p.cancelApproved {
-		return nil, fmt.Errorf("%w: %q was cancelled before", ErrTooLate, id)
+		return nil, module.Decided(fmt.Errorf("%w: %q was cancelled before", ErrTooLate, id))
 	}
 	if state := m.status(p).State; state != Queued && state != Paying {
 		return nil, fmt.Errorf("%w: the state of %q is %v", ErrTooLate, id, state)

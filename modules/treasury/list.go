@@ -43,7 +43,7 @@ func (m *Module) checkPayoutID(r *decodedProposal) error {
 	case earlier.hash != r.hash:
 		return fmt.Errorf("%w: %q names a different payout, whose state is %v", ErrPayoutIDUsed, r.PayoutID, state)
 	}
-	return fmt.Errorf("%w: the state of %q is %v", ErrDuplicate, r.PayoutID, state)
+	return module.Decided(fmt.Errorf("%w: the state of %q is %v", ErrDuplicate, r.PayoutID, state))
 }
 
 func (m *Module) checkPayees(list bitcoin.PayoutList) error {

@@ -150,8 +150,12 @@ func (m *Module) nextAddress() (Address, error) {
 // prepareWatch checks a proposal to increase the limits on addresses (T10).
 func (m *Module) prepareWatch(quota Quota) (effect, error) {
 	if quota == m.quota || quota.Lookahead < m.quota.Lookahead || quota.Unpaid < m.quota.Unpaid {
-		return nil, fmt.Errorf("%w: the lookahead is %d and the limit of unpaid addresses is %d; both can only rise",
+		err := fmt.Errorf("%w: the lookahead is %d and the limit of unpaid addresses is %d; both can only rise",
 			ErrWatch, m.quota.Lookahead, m.quota.Unpaid)
+		if quota.Lookahead <= m.quota.Lookahead && quota.Unpaid <= m.quota.Unpaid {
+			err = module.Decided(err)
+		}
+		return nil, err
 	}
 	return func(module.Env) error {
 		m.quota = quota

@@ -74,7 +74,8 @@ func TestLedgerNamesTheApprovers(t *testing.T) {
 	w.mine(1)
 	entry, want := w.ledger()[1], []module.MemberID{w.Members[0].ID, w.Members[1].ID, w.Members[3].ID}
 	if entry.Proposal != proposal.ID || !slices.Equal(entry.Approvers, want) {
-		t.Errorf("the entry names proposal %d and %q, want %d and %q", entry.Proposal, entry.Approvers, proposal.ID, want)
+		t.Errorf("the entry names proposal %d and %q, want %d and %q",
+			entry.Proposal, entry.Approvers, proposal.ID, want)
 	}
 	if block := w.market.BlockAt(entry.Height); entry.Time != block.Header.Timestamp.Unix() {
 		t.Errorf("the entry has the time %d, want that of its block", entry.Time)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // Errors that explain why no attempt can be added to a payment.
@@ -31,7 +32,7 @@ func (m *Module) requestedBump(p Payment, rate bitcoin.SatPerKWU) (Attempt, erro
 	case rate > m.chain.FeeMax():
 		return Attempt{}, fmt.Errorf("%w: %v is above fee_max, which is %v", ErrRate, rate, m.chain.FeeMax())
 	case rate.Fee(newest.Weight()) <= newest.Fee():
-		return Attempt{}, fmt.Errorf("%w: the transaction already pays %v or more", ErrRate, rate)
+		return Attempt{}, module.Decided(fmt.Errorf("%w: the transaction already pays %v or more", ErrRate, rate))
 	}
 	return m.bumpTo(p, rate)
 }

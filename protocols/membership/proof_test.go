@@ -120,7 +120,7 @@ func TestNodeGetsOneFalseProofVerified(t *testing.T) {
 	valid, forged := b.proofAgainst(0), b.proofAgainst(0)
 	forged.evidence[len(forged.evidence)-1] ^= 1
 	b.apply(2, forged.encode())
-	b.decide(rotate())
+	b.decide(b.rotate())
 	b.complete()
 
 	b.m.verify = func(module.MemberID, []byte, []byte) bool {

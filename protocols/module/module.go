@@ -43,6 +43,17 @@ type Module interface {
 // (R3).
 var ErrForged = errors.New("invalid signature or proof")
 
+// ErrDecided matches the error of [Module.Check] for a proposal whose change the state already shows. An approval that
+// comes after the decision then succeeds, and opens no second proposal (R4).
+var ErrDecided = errors.New("the members have already decided this change")
+
+// Decided returns an error that reads like err, and matches both err and [ErrDecided].
+func Decided(err error) error { return decidedError{err} }
+
+type decidedError struct{ error }
+
+func (e decidedError) Unwrap() []error { return []error{e.error, ErrDecided} }
+
 // A Motion is something that members vote on.
 type Motion struct {
 	Kind Kind
@@ -51,8 +62,8 @@ type Motion struct {
 	// ID is the number of a proposal. It is 0 for a finding, and while a proposal is being opened.
 	ID ProposalID
 
-	// Author is the member that opened a proposal. It is empty for a finding, and for a proposal that a module has
-	// opened with [Env.Draft].
+	// Author is the member that opened a proposal, or that took it over when that member departed. It is empty for a
+	// finding, and for a proposal that a module has opened with [Env.Draft].
 	Author MemberID
 
 	// Voters holds the members that have approved a proposal, in the order of the committee. It is set only for Decide,

@@ -56,6 +56,9 @@ type Local interface {
 type OpenProposal struct {
 	Motion
 	Yes, No []MemberID // in the order of the committee
+
+	// Backers holds the members whose operators have approved the proposal. Their votes may still be missing.
+	Backers []MemberID
 }
 
 // A Timer is a Reactor whose answers depend on time.

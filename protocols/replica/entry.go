@@ -126,6 +126,7 @@ const (
 	OpWithdraw  OpKind = 5 // the body is the number of a proposal
 	OpRelay     OpKind = 6 // the body is a guest's signed statement
 	OpPart      OpKind = 7 // the body is one part of a large proposal, which a later OpOpen completes
+	OpBack      OpKind = 8 // the body is the number of a proposal
 )
 
 func newOp(kind OpKind, form func(*codec.Codec)) Op {
@@ -171,10 +172,10 @@ func (o *opening) form(c *codec.Codec) {
 	codec.Bytes(c, 1, &o.module)
 	codec.Bytes(c, 1, &o.Key)
 	codec.Int(c, 8, &o.Deadline)
-	c.Bool(&o.Approve)
+	codec.Int(c, 1, &o.Support)
 	codec.Int(c, 1, &o.parts)
 	c.Rest(&o.tail)
-	c.Check(len(o.Key) <= MaxKeySize && o.Deadline >= 0 && len(o.tail) <= chunkSize)
+	c.Check(len(o.Key) <= MaxKeySize && o.Deadline >= 0 && o.Support <= BackAndVote && len(o.tail) <= chunkSize)
 }
 
 // A part is the body of OpPart.

@@ -56,7 +56,7 @@ type Applied struct {
 	Events int         // number of events directly before this one that belong to the entry
 }
 
-// Confirmed reports the result of an operator's call of Open, Vote, Withdraw or Submit. There is exactly one such event
+// Confirmed reports the result of an operator's call, such as Open or Vote. There is exactly one such event
 // for each ticket, unless the process ends first (R6). It follows the events of the entry that contains the call's
 // operation.
 type Confirmed struct {

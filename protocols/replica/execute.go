@@ -122,7 +122,7 @@ func (x *execution) applyOp(author module.MemberID, op Op) (module.ProposalID, e
 		if codec.Read(body, o.form) {
 			return x.open(author, o)
 		}
-	case OpYes, OpNo, OpWithdraw:
+	case OpYes, OpNo, OpBack, OpWithdraw:
 		if id, ok := op.proposal(); ok {
 			return id, x.state.proposals.answer(author, op.Kind, id)
 		}
@@ -161,7 +161,8 @@ func (x *execution) decideFinding(blob []byte) error {
 	return m.Decide(x.env(m), module.Motion{Kind: module.Finding, Body: finding})
 }
 
-// open numbers a member's proposal (R4). If the author has it open already, open returns that number with the error.
+// open numbers a member's proposal, or gives the member's support to an equal proposal (R4). If the proposal conflicts
+// with another of its author, open returns that number with the error.
 func (x *execution) open(author module.MemberID, o opening) (module.ProposalID, error) {
 	proposals := &x.state.proposals
 	body, err := proposals.takeParts(author, o.parts)
@@ -169,7 +170,12 @@ func (x *execution) open(author module.MemberID, o opening) (module.ProposalID, 
 		return 0, err
 	}
 	body.extend(o.tail)
-	r := &proposal{module: o.module, author: author, key: o.Key, deadline: o.Deadline, body: body}
+	equal := proposals.findEqual(o.module, body, o.Deadline)
+	if equal != nil && o.Support != 0 {
+		equal.support(author, o.Support)
+		return equal.id, nil
+	}
+	r := &proposal{module: o.module, author: author, key: o.Key, deadline: o.Deadline, body: body, isCopy: equal != nil}
 	if rival, err := proposals.admits(r); err != nil {
 		return rival, err
 	}
@@ -177,9 +183,7 @@ func (x *execution) open(author module.MemberID, o opening) (module.ProposalID, 
 		return 0, err
 	}
 	proposals.add(r)
-	if o.Approve {
-		r.votes[author] = OpYes
-	}
+	r.support(author, o.Support)
 	x.emit(Opened{r.export(x.state.committee)})
 	return r.id, nil
 }

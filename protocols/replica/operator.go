@@ -13,13 +13,25 @@ const (
 	maxQueuedBytes = 4 * MaxOpenBytes
 )
 
-// A Ticket identifies one call of Open, Vote, Withdraw or Submit within this process. Such a call is called an act.
-// Tickets start at 1. Each act that has a ticket ends with a [Confirmed] event.
+// A Ticket identifies one call of Open, Back, Vote, Withdraw or Submit within this process. Such a call is called an
+// act. Tickets start at 1. Each act that has a ticket ends with a [Confirmed] event.
 //
 // Acts enter the log in the order of the calls. They are held in memory only, so that restoring an old disk cannot
 // repeat them (R6). If the process ends before the event, the result is unknown. Every act is refused with ErrBehind
 // until the state is trusted (R11).
 type Ticket uint64
+
+// A Support is the way in which an operator approves a proposal. The values are part of the wire format.
+type Support uint8
+
+const (
+	// Back records the approval in the log, and leaves the vote to this member's policy. No other member can withdraw
+	// a proposal that this member backs, so the approval lasts although the operator has gone (R4).
+	Back Support = iota + 1
+
+	// BackAndVote also votes yes, whatever the policy says.
+	BackAndVote
+)
 
 // OpenOptions are the optional parts of a proposal.
 type OpenOptions struct {
@@ -27,9 +39,10 @@ type OpenOptions struct {
 	// votes no, even if it had voted yes. The proposal can still be approved until these votes are in the log.
 	Deadline int64
 
-	// Approve adds the operator's yes vote. Without it, this member's policy reviews the proposal like any other
-	// proposal.
-	Approve bool
+	// Support is the operator's approval, or 0. An approval goes to the open proposal with the same content and
+	// deadline, whoever its author is, and opens a proposal only if there is none. The log makes that choice, so
+	// approvals that overlap in time meet in one proposal.
+	Support Support
 
 	// Key is an idempotency key of at most MaxKeySize arbitrary bytes, or empty. The proposal carries it, so a caller
 	// that has lost its ticket can recognize the proposal. One author's open proposals have distinct keys.
@@ -48,31 +61,64 @@ func (r *Replica) Open(now protocols.Time, name string, proposal []byte, options
 	if options.Deadline < 0 || options.Deadline > 0 && options.Deadline <= max(r.cfg.Date(), r.cfg.ConfirmedDate()) {
 		return 0, ErrExpired
 	}
-	motion := module.Motion{Kind: module.Proposal, Body: proposal, Author: r.cfg.Self}
-	if err := r.state.check(name, motion); err != nil {
+	if err := r.Check(name, proposal); err != nil {
 		return 0, err
 	}
+	if options.Support != 0 {
+		p := r.state.proposals.findEqual(name, newChunked(proposal), options.Deadline)
+		if p != nil && r.reviewer.isLate(p) {
+			return 0, ErrExpired
+		}
+	}
 	return r.act(now, openOps(name, proposal, options)...)
+}
+
+// Check returns the error with which a module would refuse a new proposal of this member, or ErrUnknownModule.
+func (r *Replica) Check(name string, proposal []byte) error {
+	return r.state.check(name, module.Motion{Kind: module.Proposal, Body: proposal, Author: r.cfg.Self})
+}
+
+// Find returns the open proposal to which [Replica.Open] would add the operator's support, or 0.
+func (r *Replica) Find(name string, proposal []byte, deadline int64) module.ProposalID {
+	if p := r.state.proposals.findEqual(name, newChunked(proposal), deadline); p != nil && r.isTrusted {
+		return p.id
+	}
+	return 0
+}
+
+// Back gives an open proposal the operator's support. It returns the errors of a yes [Replica.Vote].
+func (r *Replica) Back(now protocols.Time, id module.ProposalID, support Support) (Ticket, error) {
+	if support == BackAndVote {
+		return r.answer(now, id, OpBack, OpYes)
+	}
+	return r.answer(now, id, OpBack)
 }
 
 // Vote casts or changes this member's vote on a proposal, whatever its policy says. It returns ErrNotMember,
 // ErrNotOpen, ErrExpired for a yes after the proposal's time, ErrBusy, or the reason why this replica has stopped.
 func (r *Replica) Vote(now protocols.Time, id module.ProposalID, yes bool) (Ticket, error) {
+	if yes {
+		return r.answer(now, id, OpYes)
+	}
+	return r.answer(now, id, OpNo)
+}
+
+func (r *Replica) answer(now protocols.Time, id module.ProposalID, kinds ...OpKind) (Ticket, error) {
 	if err := r.checkMember(); err != nil {
 		return 0, err
 	}
 	switch p := r.state.proposals.find(id); {
 	case p == nil:
 		return 0, ErrNotOpen
-	case !yes:
-		return r.act(now, proposalOp(OpNo, id))
-	case r.reviewer.isLate(p):
+	case kinds[0] != OpNo && r.reviewer.isLate(p):
 		return 0, ErrExpired
 	}
-	return r.act(now, proposalOp(OpYes, id))
+	return r.act(now, protocols.Map(kinds, func(kind OpKind) Op { return proposalOp(kind, id) })...)
 }
 
 // Withdraw ends a proposal that this member has opened. It can still be approved until the log shows the withdrawal.
+// The log skips the withdrawal with ErrBacked if another member backs the proposal.
+//
 // Withdraw returns ErrNotMember, ErrNotOpen, ErrNotAuthor, ErrBusy, or the reason why this replica has stopped.
 func (r *Replica) Withdraw(now protocols.Time, id module.ProposalID) (Ticket, error) {
 	if err := r.checkMember(); err != nil {
@@ -143,7 +189,7 @@ type operator struct {
 	lastTicket Ticket
 }
 
-// A step is one operation of an act. Only a large proposal has several.
+// A step is one operation of an act.
 type step struct {
 	op     Op
 	ticket Ticket

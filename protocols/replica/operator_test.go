@@ -40,7 +40,7 @@ func TestOperatorLearnsWhyActWasSkipped(t *testing.T) {
 	}
 	for _, tt := range tests {
 		if got := c.confirmed(0, tt.ticket); got.Proposal != tt.id || !errors.Is(got.Err, tt.err) {
-			t.Errorf("%s: result = proposal %d, %v, want proposal %d, %v", tt.name, got.Proposal, got.Err, tt.id, tt.err)
+			t.Errorf("%s: result = proposal %d, %v, want %d, %v", tt.name, got.Proposal, got.Err, tt.id, tt.err)
 		}
 	}
 }

@@ -18,7 +18,7 @@ const (
 // MaxKeySize is the size in bytes of the longest idempotency key.
 const MaxKeySize = 32
 
-// A Proposal is a proposal with the votes that the log has applied.
+// A Proposal is a change that the members vote on, with the votes that the log has applied.
 type Proposal struct {
 	ID       module.ProposalID
 	Module   string
@@ -28,6 +28,7 @@ type Proposal struct {
 	Deadline int64           // see OpenOptions
 
 	Yes, No []module.MemberID // in the order of the committee
+	Backers []module.MemberID // see Back; in the order of their approvals
 }
 
 // An Outcome is the way in which a proposal has ended.
@@ -38,12 +39,12 @@ const (
 	Approved  Outcome = "approved"  // t members voted yes
 	Refused   Outcome = "refused"   // n-t+1 members voted no
 	Withdrawn Outcome = "withdrawn" // its author took it back
-	Orphaned  Outcome = "orphaned"  // its author has left the committee
+	Orphaned  Outcome = "orphaned"  // its author has left the committee, and no backer has taken it over
 )
 
 const stillOpen = ""
 
-// A proposal is an open proposal with its votes. Only votes and the two flags change while it is open.
+// A proposal is the state's record of an open Proposal, with its votes. Its content and its deadline never change.
 type proposal struct {
 	id       module.ProposalID
 	module   string          // is in force
@@ -52,8 +53,15 @@ type proposal struct {
 	deadline int64
 	body     chunked
 
+	// isCopy is true if approvals of this content went to another proposal when this one was opened.
+	isCopy bool
+
 	// votes holds OpYes or OpNo for each member that has voted. Every key is in the committee.
 	votes map[module.MemberID]OpKind
+
+	// backers holds the members whose operators have approved, and that have not voted no since. All are in the
+	// committee.
+	backers []module.MemberID
 
 	// Both flags are false between entries, because the proposal is then removed.
 	isWithdrawn bool
@@ -64,6 +72,16 @@ func (r *proposal) isDraft() bool { return r.author == "" }
 
 func (r *proposal) motion() module.Motion {
 	return module.Motion{Kind: module.Proposal, Body: slices.Clip(r.body.data), ID: r.id, Author: r.author}
+}
+
+// support records the approval of a member's operator. It does nothing for the zero Support.
+func (r *proposal) support(from module.MemberID, s Support) {
+	if s != 0 && !slices.Contains(r.backers, from) {
+		r.backers = append(r.backers, from)
+	}
+	if s == BackAndVote {
+		r.votes[from] = OpYes
+	}
 }
 
 // voters returns the members that have cast a vote, in the order of the committee. Vote 0 stands for none.
@@ -77,10 +95,15 @@ func (r *proposal) voters(committee module.Committee, vote OpKind) []module.Memb
 	return ids
 }
 
+// cloneBackers returns nil if there are no backers, as voters does.
+func (r *proposal) cloneBackers() []module.MemberID {
+	return append([]module.MemberID(nil), r.backers...)
+}
+
 func (r *proposal) export(committee module.Committee) Proposal {
 	return Proposal{
 		ID: r.id, Module: r.module, Author: r.author, Body: slices.Clip(r.body.data), Key: r.key, Deadline: r.deadline,
-		Yes: r.voters(committee, OpYes), No: r.voters(committee, OpNo),
+		Yes: r.voters(committee, OpYes), No: r.voters(committee, OpNo), Backers: r.cloneBackers(),
 	}
 }
 
@@ -112,6 +135,8 @@ func (r *proposal) form(c *codec.Codec, committee module.Committee) {
 	codec.Bytes(c, 1, &r.key)
 	codec.Int(c, 8, &r.deadline)
 	r.body.form(c)
+	c.Bool(&r.isCopy)
+	codec.List(c, 1, &r.backers, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
 	if c.Reading() {
 		r.votes = make(map[module.MemberID]OpKind)
 	}
@@ -129,7 +154,7 @@ type proposalTable struct {
 	// open is in ascending order of ID. Between entries, the outcome of every proposal is stillOpen.
 	open []*proposal
 
-	// byAuthor is an index of open. Each member is within its quota, and has no proposal twice.
+	// byAuthor is an index of open. Each member is within its quota.
 	byAuthor map[module.MemberID][]*proposal
 
 	// parts holds the beginning of the large proposal that a member is sending. Every key is in the committee, and
@@ -154,6 +179,20 @@ func (t *proposalTable) find(id module.ProposalID) *proposal {
 	return t.open[i]
 }
 
+// findEqual returns the open proposal that gathers the approvals of the given content and deadline, or nil.
+//
+// A faulty member must not be able to steer approvals into one proposal after another that is about to expire. So the
+// deadline counts, and a copy, which may have aged in reserve, never takes the place of its original.
+func (t *proposalTable) findEqual(name string, body chunked, deadline int64) *proposal {
+	for _, r := range t.open {
+		if r.module == name && r.deadline == deadline && slices.Equal(r.body.hashes, body.hashes) &&
+			!r.isWithdrawn && !r.isDraft() && !r.isCopy {
+			return r
+		}
+	}
+	return nil
+}
+
 // fits reports whether one more proposal of a size is within an author's quota.
 func (t *proposalTable) fits(author module.MemberID, size int) bool {
 	for _, r := range t.byAuthor[author] {
@@ -168,6 +207,7 @@ func (t *proposalTable) admits(r *proposal) (module.ProposalID, error) {
 	for _, other := range t.byAuthor[r.author] {
 		switch {
 		case other.isWithdrawn || other.key != r.key:
+		case r.key == "" && !r.isCopy: // it is needed to gather approvals
 		case other.module == r.module && slices.Equal(other.body.hashes, r.body.hashes):
 			return other.id, ErrAlreadyOpen
 		case r.key != "":
@@ -217,15 +257,22 @@ func (t *proposalTable) addPart(author module.MemberID, p part) error {
 	return nil
 }
 
-// answer executes a vote or a withdrawal.
+// answer executes a vote, a backing or a withdrawal.
 func (t *proposalTable) answer(from module.MemberID, kind OpKind, id module.ProposalID) error {
 	switch r := t.find(id); {
 	case r == nil:
 		return ErrNotOpen
-	case kind != OpWithdraw:
+	case kind == OpBack:
+		r.support(from, Back)
+	case kind == OpYes:
 		r.votes[from] = kind
+	case kind == OpNo:
+		r.votes[from] = kind
+		r.backers = slices.DeleteFunc(r.backers, func(id module.MemberID) bool { return id == from })
 	case from != r.author:
 		return ErrNotAuthor
+	case slices.ContainsFunc(r.backers, func(id module.MemberID) bool { return id != from }):
+		return ErrBacked
 	default:
 		r.isWithdrawn = true
 	}
@@ -266,11 +313,19 @@ func (t *proposalTable) dropEnded() {
 	}
 }
 
-// forgetDeparted removes the votes and the parts of everybody outside the committee (M6).
+// forgetDeparted removes the votes and the parts of everybody outside the committee (M6). A proposal of such an
+// author passes to its first backer that has room for it, so that leaving erases no approvals either.
 func (t *proposalTable) forgetDeparted(committee module.Committee) {
 	maps.DeleteFunc(t.parts, func(id module.MemberID, _ *chunked) bool { return !committee.Has(id) })
 	for _, r := range t.open {
 		maps.DeleteFunc(r.votes, func(id module.MemberID, _ OpKind) bool { return !committee.Has(id) })
+		r.backers = slices.DeleteFunc(r.backers, func(id module.MemberID) bool { return !committee.Has(id) })
+		for _, heir := range r.backers {
+			if !r.isDraft() && !committee.Has(r.author) && t.fits(heir, len(r.body.data)) {
+				r.author, r.key = heir, ""
+				t.byAuthor[heir] = append(t.byAuthor[heir], r)
+			}
+		}
 	}
 }
 

@@ -131,12 +131,13 @@ func TestDraftIsVotedOnLikeAnyProposal(t *testing.T) {
 func TestEventsDescribeProposal(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
-	options := OpenOptions{Deadline: startDate + int64(hour), Approve: true, Key: "order 17"}
+	options := OpenOptions{Deadline: startDate + int64(hour), Support: BackAndVote, Key: "order 17"}
 	id := c.confirmed(1, c.must(c.Nodes[1].M.Open(c.Now, vaultName, []byte("body"), options))).Proposal
 	want := Proposal{
 		ID: 1, Module: vaultName, Author: idOf(1), Body: []byte("body"), Key: options.Key, Deadline: options.Deadline,
 		Yes: []module.MemberID{idOf(1)},
 	}
+	want.Backers = want.Yes
 	if got := eventsOf[Opened](c.members[1].events); !reflect.DeepEqual(got, []Opened{{want}}) {
 		t.Errorf("Opened = %+v, want %+v", got, want)
 	}
@@ -148,7 +149,8 @@ func TestEventsDescribeProposal(t *testing.T) {
 	}
 	proposal := module.Motion{Kind: module.Proposal, Body: want.Body, ID: id, Author: want.Author}
 	own, other := c.Nodes[2].M.Local(c.Now, vaultName).Proposals(), c.Nodes[2].M.Local(c.Now, payoutName).Proposals()
-	if !reflect.DeepEqual(own, []module.OpenProposal{{Motion: proposal, Yes: want.Yes, No: want.No}}) || other != nil {
+	visible := module.OpenProposal{Motion: proposal, Yes: want.Yes, No: want.No, Backers: want.Backers}
+	if !reflect.DeepEqual(own, []module.OpenProposal{visible}) || other != nil {
 		t.Errorf("proposals that the vault and another module see = %+v and %+v, want only the first", own, other)
 	}
 	if got, want := c.wantWait(2, WaitVotes).Members, c.founders.Members[2:]; !slices.Equal(got, want) {
@@ -174,7 +176,7 @@ func TestEventsDescribeProposal(t *testing.T) {
 func TestDeadlineTurnsVotesIntoNo(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
-	options := OpenOptions{Deadline: startDate + int64(c.Now+minute), Approve: true}
+	options := OpenOptions{Deadline: startDate + int64(c.Now+minute), Support: BackAndVote}
 	id := c.confirmed(0, c.must(c.Nodes[0].M.Open(c.Now, vaultName, nil, options))).Proposal
 	c.vote(id, true, 1)
 	c.Run(protocols.Time(options.Deadline-startDate) - c.Now - 1)

@@ -169,7 +169,8 @@ func (l local) Proposals() []module.OpenProposal {
 	for _, r := range l.state.proposals.open {
 		if r.module == l.name {
 			yes, no := r.voters(l.Committee(), OpYes), r.voters(l.Committee(), OpNo)
-			proposals = append(proposals, module.OpenProposal{Motion: r.motion(), Yes: yes, No: no})
+			p := module.OpenProposal{Motion: r.motion(), Yes: yes, No: no, Backers: r.cloneBackers()}
+			proposals = append(proposals, p)
 		}
 	}
 	return proposals

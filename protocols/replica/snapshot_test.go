@@ -15,7 +15,8 @@ import (
 // busyEntries returns entries that use all parts of the state: proposals with votes, a draft, a proposal in parts,
 // blobs, announcements, and a switch.
 func busyEntries(tb testing.TB) []opsByAuthor {
-	large := openOps(vaultName, filler("large", 2*chunkSize+5), OpenOptions{Key: "key", Deadline: 7, Approve: true})
+	large := openOps(vaultName, filler("large", 2*chunkSize+5),
+		OpenOptions{Key: "key", Deadline: 7, Support: BackAndVote})
 	announce := announcement{{vaultName, 1, 2}}
 	yes := func(id module.ProposalID) []Op { return []Op{proposalOp(OpYes, id)} }
 	ack := []Op{statementOp(rosterName, rosterMessage{op: opAck, occasion: 1}.encode())}

@@ -250,7 +250,7 @@ func orderAt(ctx context.Context, m *daemons.Member, payoutID string, amount int
 	ctx, cancel := context.WithTimeout(ctx, kit.Patience)
 	defer cancel()
 	order := &pb.Order{Payees: []*pb.Payee{{Address: daemons.Payee(payoutID), AmountSat: amount}}}
-	_, err := m.API.CreatePayout(ctx, &pb.CreatePayoutRequest{PayoutId: payoutID, Payout: &pb.Payout{Order: order}})
+	_, err := m.API.Approve(ctx, daemons.PayoutApproval(payoutID, order))
 	return err
 }
 

@@ -173,7 +173,7 @@ func (w *World) Upgrade(lag Time) {
 		}
 		if proposal == nil || proposal.IsDone() || proposal.isLost() {
 			next := replica.ModuleVersion{Name: boardName, Version: version}
-			proposal = w.Proposal(w.Author(), replica.Name, replica.UpgradeProposal(next))
+			proposal = w.Propose(w.Author(), replica.Name, replica.UpgradeProposal(next))
 		}
 		w.After(Minute, stepIn)
 	}
@@ -183,5 +183,5 @@ func (w *World) Upgrade(lag Time) {
 
 // Post opens a notice of some size that every honest policy approves.
 func (w *World) Post(author *Node, size int) *Proposal {
-	return w.Proposal(author, boardName, append([]byte{everybody}, w.randomBytes(size)...))
+	return w.Propose(author, boardName, append([]byte{everybody}, w.randomBytes(size)...))
 }

@@ -210,7 +210,7 @@ func (p *Payout) submit() {
 func (w *World) Cancel(p *Payout) *Proposal {
 	w.logf("the operators want to cancel %q", p.ID)
 	p.isCancelled = true
-	return w.Proposal(w.Author(), treasury.Name, must(treasury.CancelProposal(p.ID)))
+	return w.Propose(w.Author(), treasury.Name, must(treasury.CancelProposal(p.ID)))
 }
 
 // Pause lets a member's operator pause for some time. That suspends the deadlines of all that a pause may hold up.
@@ -255,7 +255,7 @@ func (c *clients) tend() {
 	for _, p := range c.audit.payments {
 		last := c.abandoning[p]
 		if p.state == wallet.Orphaned && p.conflictDepth() >= chain.FinalDepth && (last == nil || last.IsDone()) {
-			c.abandoning[p] = c.world.Proposal(c.world.Author(), wallet.Name, wallet.AbandonProposal(p.id))
+			c.abandoning[p] = c.world.Propose(c.world.Author(), wallet.Name, wallet.AbandonProposal(p.id))
 		}
 	}
 }

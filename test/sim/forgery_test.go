@@ -60,7 +60,7 @@ func TestRestoredFounderGivesFormerMembersNoShareOfALaterKey(t *testing.T) {
 			proposalOp(replica.OpYes, w.ledger.lastProposal), proposalOp(replica.OpYes, w.ledger.lastProposal+1),
 		}})
 	}
-	forged.commands[0].Ops = []replica.Op{openOp(membership.Name, membership.RotateProposal())}
+	forged.commands[0].Ops = []replica.Op{openOp(membership.Name, membership.RotateProposal(w.ledger.committee.Number))}
 	proof := make([]byte, noCertificate)
 	proof[4] = 0b1110
 	v := vote{kind: precommit, round: round{slot: slot}}.proposing(forged.encode())

@@ -88,7 +88,7 @@ func wantOnlyAnAlert(t *testing.T, witness, victim *Node, timeout Time) {
 	t.Helper()
 	w := witness.world
 	alerts := collect[membership.Overdue](w, witness)
-	rotation := w.Proposal(witness, membership.Name, membership.RotateProposal())
+	rotation := w.Propose(witness, membership.Name, membership.RotateProposal(w.ledger.committee.Number))
 	w.Run(Minute)
 	w.addFaultyVotes(rotation)
 	w.Until("the victim looks stalled", 4*timeout, func() bool {

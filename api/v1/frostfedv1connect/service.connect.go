@@ -53,6 +53,8 @@ const (
 	MemberServiceLeaveProcedure = "/frostfed.v1.MemberService/Leave"
 	// MemberServiceVouchProcedure is the fully-qualified name of the MemberService's Vouch RPC.
 	MemberServiceVouchProcedure = "/frostfed.v1.MemberService/Vouch"
+	// MemberServiceApproveProcedure is the fully-qualified name of the MemberService's Approve RPC.
+	MemberServiceApproveProcedure = "/frostfed.v1.MemberService/Approve"
 	// MemberServiceCreateProposalProcedure is the fully-qualified name of the MemberService's
 	// CreateProposal RPC.
 	MemberServiceCreateProposalProcedure = "/frostfed.v1.MemberService/CreateProposal"
@@ -62,9 +64,9 @@ const (
 	// MemberServiceListProposalsProcedure is the fully-qualified name of the MemberService's
 	// ListProposals RPC.
 	MemberServiceListProposalsProcedure = "/frostfed.v1.MemberService/ListProposals"
-	// MemberServiceVoteProposalProcedure is the fully-qualified name of the MemberService's
-	// VoteProposal RPC.
-	MemberServiceVoteProposalProcedure = "/frostfed.v1.MemberService/VoteProposal"
+	// MemberServiceRejectProposalProcedure is the fully-qualified name of the MemberService's
+	// RejectProposal RPC.
+	MemberServiceRejectProposalProcedure = "/frostfed.v1.MemberService/RejectProposal"
 	// MemberServiceWithdrawProposalProcedure is the fully-qualified name of the MemberService's
 	// WithdrawProposal RPC.
 	MemberServiceWithdrawProposalProcedure = "/frostfed.v1.MemberService/WithdrawProposal"
@@ -122,9 +124,6 @@ const (
 	// MemberServiceStreamLedgerProcedure is the fully-qualified name of the MemberService's
 	// StreamLedger RPC.
 	MemberServiceStreamLedgerProcedure = "/frostfed.v1.MemberService/StreamLedger"
-	// MemberServiceCreatePayoutProcedure is the fully-qualified name of the MemberService's
-	// CreatePayout RPC.
-	MemberServiceCreatePayoutProcedure = "/frostfed.v1.MemberService/CreatePayout"
 	// MemberServiceParsePayoutListProcedure is the fully-qualified name of the MemberService's
 	// ParsePayoutList RPC.
 	MemberServiceParsePayoutListProcedure = "/frostfed.v1.MemberService/ParsePayoutList"
@@ -139,9 +138,6 @@ const (
 	// MemberServiceWaitPayoutProcedure is the fully-qualified name of the MemberService's WaitPayout
 	// RPC.
 	MemberServiceWaitPayoutProcedure = "/frostfed.v1.MemberService/WaitPayout"
-	// MemberServiceCancelPayoutProcedure is the fully-qualified name of the MemberService's
-	// CancelPayout RPC.
-	MemberServiceCancelPayoutProcedure = "/frostfed.v1.MemberService/CancelPayout"
 	// MemberServiceGetPaymentProcedure is the fully-qualified name of the MemberService's GetPayment
 	// RPC.
 	MemberServiceGetPaymentProcedure = "/frostfed.v1.MemberService/GetPayment"
@@ -226,18 +222,24 @@ type MemberServiceClient interface {
 	// other copy is running. The member may cast a vote that conflicts with an earlier vote of which it has no record, so
 	// it counts as one of the f faulty members that the federation tolerates.
 	Vouch(context.Context, *v1.VouchRequest) (*v1.VouchResponse, error)
-	// Proposes a change, and returns when the proposal is committed to the log. The other members then vote on this
-	// proposal; they should not create their own.
+	// Gives the operator's approval to a change or to a proposal, and returns the proposal when the approval is committed
+	// to the log. Approvals of the same change meet in one proposal, which the first of them opens, and which no other
+	// member can withdraw. If the members have decided the change before, the result has STATE_APPROVED and no name.
+	//
+	// The member votes for a spend as soon as its limits, its pause and its validator allow, even after a restart.
+	// Proposal.own_wait describes a delay. Without wait, the call fails if the member promptly votes no.
+	Approve(context.Context, *v1.ApproveRequest) (*v1.Proposal, error)
+	// Proposes a change without approving it, and returns when the proposal is committed to the log.
 	CreateProposal(context.Context, *v1.CreateProposalRequest) (*v1.Proposal, error)
 	// Returns a proposal that is open, or that has ended and has not been pruned yet.
 	GetProposal(context.Context, *v1.GetProposalRequest) (*v1.Proposal, error)
 	// Lists proposals, oldest first.
 	ListProposals(context.Context, *v1.ListProposalsRequest) (*v1.ListProposalsResponse, error)
-	// Casts or changes this member's vote, and returns when the vote is committed to the log. Without override_policy, a
-	// yes vote on a spend is subject to this member's limits, pause and validator, and cannot replace a no vote. If the
-	// proposal has already ended, the call succeeds only if this member's vote was counted and equals the requested vote.
-	VoteProposal(context.Context, *v1.VoteProposalRequest) (*v1.Proposal, error)
-	// Withdraws a proposal that this member created, and returns when the withdrawal is committed to the log.
+	// Votes no, which takes back an earlier approval, and returns when the vote is committed to the log. If the proposal
+	// has already ended, the call succeeds only if this member's no vote was counted.
+	RejectProposal(context.Context, *v1.RejectProposalRequest) (*v1.Proposal, error)
+	// Withdraws a proposal that this member created, and returns when the withdrawal is committed to the log. It fails
+	// if another member's operator has approved the proposal.
 	WithdrawProposal(context.Context, *v1.WithdrawProposalRequest) (*v1.Proposal, error)
 	// Waits until a proposal has ended, and returns it. If the timeout expires first, the call returns the open proposal.
 	WaitProposal(context.Context, *v1.WaitProposalRequest) (*v1.Proposal, error)
@@ -285,15 +287,10 @@ type MemberServiceClient interface {
 	// client can rebuild every balance from it alone, and can resume after a restart. If the member has caught up from a
 	// snapshot, one opening entry per account stands for the movements that the member has not seen.
 	StreamLedger(context.Context, *v1.StreamLedgerRequest) (*connect.ServerStreamForClient[v1.StreamLedgerResponse], error)
-	// Votes to pay an order (a list of payees), and returns when t members have approved it. A member whose
-	// validator checks spends votes automatically. The other members approve by making the same call, or by voting on the
-	// proposal. This member's own vote is subject to its spending limits and its validator. To return before the members
-	// have voted, use CreateProposal instead.
-	CreatePayout(context.Context, *v1.CreatePayoutRequest) (*v1.Payout, error)
 	// Parses the text of a payout file into an order, so that clients need no parser of their own. If the list is
 	// invalid, the call still succeeds and returns the problems in its response.
 	ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error)
-	// Reports what CreatePayout would do with an order, and changes nothing. It does not ask the validator. A refusal is
+	// Reports what Approve would do with an order, and changes nothing. It does not ask the validator. A refusal is
 	// a part of the response, but a malformed order fails the call.
 	CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error)
 	// Returns a payout that the members have approved. Before the approval, a payout exists only as a proposal.
@@ -303,9 +300,6 @@ type MemberServiceClient interface {
 	// Waits until a payout has reached or passed the requested state, or has ended, and returns it. If the timeout
 	// expires first, the call returns the payout in its current state.
 	WaitPayout(context.Context, *v1.WaitPayoutRequest) (*v1.Payout, error)
-	// Votes to cancel a payout, and returns when t members have approved the cancellation. Payees that are already in a
-	// transaction may still be paid, so only the payout's final state shows whether the cancellation worked.
-	CancelPayout(context.Context, *v1.CancelPayoutRequest) (*v1.Payout, error)
 	// Returns a payment, with its newest signed transaction if this member has one. A payment is available until its
 	// outcome has 100 confirmations.
 	GetPayment(context.Context, *v1.GetPaymentRequest) (*v1.Payment, error)
@@ -424,6 +418,13 @@ func NewMemberServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithIdempotency(connect.IdempotencyIdempotent),
 			connect.WithClientOptions(opts...),
 		),
+		approve: connect.NewClient[v1.ApproveRequest, v1.Proposal](
+			httpClient,
+			baseURL+MemberServiceApproveProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("Approve")),
+			connect.WithIdempotency(connect.IdempotencyIdempotent),
+			connect.WithClientOptions(opts...),
+		),
 		createProposal: connect.NewClient[v1.CreateProposalRequest, v1.Proposal](
 			httpClient,
 			baseURL+MemberServiceCreateProposalProcedure,
@@ -444,10 +445,10 @@ func NewMemberServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
-		voteProposal: connect.NewClient[v1.VoteProposalRequest, v1.Proposal](
+		rejectProposal: connect.NewClient[v1.RejectProposalRequest, v1.Proposal](
 			httpClient,
-			baseURL+MemberServiceVoteProposalProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("VoteProposal")),
+			baseURL+MemberServiceRejectProposalProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("RejectProposal")),
 			connect.WithIdempotency(connect.IdempotencyIdempotent),
 			connect.WithClientOptions(opts...),
 		),
@@ -589,13 +590,6 @@ func NewMemberServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
-		createPayout: connect.NewClient[v1.CreatePayoutRequest, v1.Payout](
-			httpClient,
-			baseURL+MemberServiceCreatePayoutProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("CreatePayout")),
-			connect.WithIdempotency(connect.IdempotencyIdempotent),
-			connect.WithClientOptions(opts...),
-		),
 		parsePayoutList: connect.NewClient[v1.ParsePayoutListRequest, v1.ParsePayoutListResponse](
 			httpClient,
 			baseURL+MemberServiceParsePayoutListProcedure,
@@ -629,13 +623,6 @@ func NewMemberServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			baseURL+MemberServiceWaitPayoutProcedure,
 			connect.WithSchema(memberServiceMethods.ByName("WaitPayout")),
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		cancelPayout: connect.NewClient[v1.CancelPayoutRequest, v1.Payout](
-			httpClient,
-			baseURL+MemberServiceCancelPayoutProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("CancelPayout")),
-			connect.WithIdempotency(connect.IdempotencyIdempotent),
 			connect.WithClientOptions(opts...),
 		),
 		getPayment: connect.NewClient[v1.GetPaymentRequest, v1.Payment](
@@ -784,10 +771,11 @@ type memberServiceClient struct {
 	getInvitation          *connect.Client[v1.GetInvitationRequest, v1.Invitation]
 	leave                  *connect.Client[v1.LeaveRequest, v1.LeaveResponse]
 	vouch                  *connect.Client[v1.VouchRequest, v1.VouchResponse]
+	approve                *connect.Client[v1.ApproveRequest, v1.Proposal]
 	createProposal         *connect.Client[v1.CreateProposalRequest, v1.Proposal]
 	getProposal            *connect.Client[v1.GetProposalRequest, v1.Proposal]
 	listProposals          *connect.Client[v1.ListProposalsRequest, v1.ListProposalsResponse]
-	voteProposal           *connect.Client[v1.VoteProposalRequest, v1.Proposal]
+	rejectProposal         *connect.Client[v1.RejectProposalRequest, v1.Proposal]
 	withdrawProposal       *connect.Client[v1.WithdrawProposalRequest, v1.Proposal]
 	waitProposal           *connect.Client[v1.WaitProposalRequest, v1.Proposal]
 	getKey                 *connect.Client[v1.GetKeyRequest, v1.Key]
@@ -808,13 +796,11 @@ type memberServiceClient struct {
 	listUtxos              *connect.Client[v1.ListUtxosRequest, v1.ListUtxosResponse]
 	listLedgerEntries      *connect.Client[v1.ListLedgerEntriesRequest, v1.ListLedgerEntriesResponse]
 	streamLedger           *connect.Client[v1.StreamLedgerRequest, v1.StreamLedgerResponse]
-	createPayout           *connect.Client[v1.CreatePayoutRequest, v1.Payout]
 	parsePayoutList        *connect.Client[v1.ParsePayoutListRequest, v1.ParsePayoutListResponse]
 	checkPayout            *connect.Client[v1.CheckPayoutRequest, v1.CheckPayoutResponse]
 	getPayout              *connect.Client[v1.GetPayoutRequest, v1.Payout]
 	listPayouts            *connect.Client[v1.ListPayoutsRequest, v1.ListPayoutsResponse]
 	waitPayout             *connect.Client[v1.WaitPayoutRequest, v1.Payout]
-	cancelPayout           *connect.Client[v1.CancelPayoutRequest, v1.Payout]
 	getPayment             *connect.Client[v1.GetPaymentRequest, v1.Payment]
 	listPayments           *connect.Client[v1.ListPaymentsRequest, v1.ListPaymentsResponse]
 	getLimits              *connect.Client[v1.GetLimitsRequest, v1.Limits]
@@ -908,6 +894,15 @@ func (c *memberServiceClient) Vouch(ctx context.Context, req *v1.VouchRequest) (
 	return nil, err
 }
 
+// Approve calls frostfed.v1.MemberService.Approve.
+func (c *memberServiceClient) Approve(ctx context.Context, req *v1.ApproveRequest) (*v1.Proposal, error) {
+	response, err := c.approve.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // CreateProposal calls frostfed.v1.MemberService.CreateProposal.
 func (c *memberServiceClient) CreateProposal(ctx context.Context, req *v1.CreateProposalRequest) (*v1.Proposal, error) {
 	response, err := c.createProposal.CallUnary(ctx, connect.NewRequest(req))
@@ -935,9 +930,9 @@ func (c *memberServiceClient) ListProposals(ctx context.Context, req *v1.ListPro
 	return nil, err
 }
 
-// VoteProposal calls frostfed.v1.MemberService.VoteProposal.
-func (c *memberServiceClient) VoteProposal(ctx context.Context, req *v1.VoteProposalRequest) (*v1.Proposal, error) {
-	response, err := c.voteProposal.CallUnary(ctx, connect.NewRequest(req))
+// RejectProposal calls frostfed.v1.MemberService.RejectProposal.
+func (c *memberServiceClient) RejectProposal(ctx context.Context, req *v1.RejectProposalRequest) (*v1.Proposal, error) {
+	response, err := c.rejectProposal.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -1116,15 +1111,6 @@ func (c *memberServiceClient) StreamLedger(ctx context.Context, req *v1.StreamLe
 	return c.streamLedger.CallServerStream(ctx, connect.NewRequest(req))
 }
 
-// CreatePayout calls frostfed.v1.MemberService.CreatePayout.
-func (c *memberServiceClient) CreatePayout(ctx context.Context, req *v1.CreatePayoutRequest) (*v1.Payout, error) {
-	response, err := c.createPayout.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
 // ParsePayoutList calls frostfed.v1.MemberService.ParsePayoutList.
 func (c *memberServiceClient) ParsePayoutList(ctx context.Context, req *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error) {
 	response, err := c.parsePayoutList.CallUnary(ctx, connect.NewRequest(req))
@@ -1164,15 +1150,6 @@ func (c *memberServiceClient) ListPayouts(ctx context.Context, req *v1.ListPayou
 // WaitPayout calls frostfed.v1.MemberService.WaitPayout.
 func (c *memberServiceClient) WaitPayout(ctx context.Context, req *v1.WaitPayoutRequest) (*v1.Payout, error) {
 	response, err := c.waitPayout.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// CancelPayout calls frostfed.v1.MemberService.CancelPayout.
-func (c *memberServiceClient) CancelPayout(ctx context.Context, req *v1.CancelPayoutRequest) (*v1.Payout, error) {
-	response, err := c.cancelPayout.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -1379,18 +1356,24 @@ type MemberServiceHandler interface {
 	// other copy is running. The member may cast a vote that conflicts with an earlier vote of which it has no record, so
 	// it counts as one of the f faulty members that the federation tolerates.
 	Vouch(context.Context, *v1.VouchRequest) (*v1.VouchResponse, error)
-	// Proposes a change, and returns when the proposal is committed to the log. The other members then vote on this
-	// proposal; they should not create their own.
+	// Gives the operator's approval to a change or to a proposal, and returns the proposal when the approval is committed
+	// to the log. Approvals of the same change meet in one proposal, which the first of them opens, and which no other
+	// member can withdraw. If the members have decided the change before, the result has STATE_APPROVED and no name.
+	//
+	// The member votes for a spend as soon as its limits, its pause and its validator allow, even after a restart.
+	// Proposal.own_wait describes a delay. Without wait, the call fails if the member promptly votes no.
+	Approve(context.Context, *v1.ApproveRequest) (*v1.Proposal, error)
+	// Proposes a change without approving it, and returns when the proposal is committed to the log.
 	CreateProposal(context.Context, *v1.CreateProposalRequest) (*v1.Proposal, error)
 	// Returns a proposal that is open, or that has ended and has not been pruned yet.
 	GetProposal(context.Context, *v1.GetProposalRequest) (*v1.Proposal, error)
 	// Lists proposals, oldest first.
 	ListProposals(context.Context, *v1.ListProposalsRequest) (*v1.ListProposalsResponse, error)
-	// Casts or changes this member's vote, and returns when the vote is committed to the log. Without override_policy, a
-	// yes vote on a spend is subject to this member's limits, pause and validator, and cannot replace a no vote. If the
-	// proposal has already ended, the call succeeds only if this member's vote was counted and equals the requested vote.
-	VoteProposal(context.Context, *v1.VoteProposalRequest) (*v1.Proposal, error)
-	// Withdraws a proposal that this member created, and returns when the withdrawal is committed to the log.
+	// Votes no, which takes back an earlier approval, and returns when the vote is committed to the log. If the proposal
+	// has already ended, the call succeeds only if this member's no vote was counted.
+	RejectProposal(context.Context, *v1.RejectProposalRequest) (*v1.Proposal, error)
+	// Withdraws a proposal that this member created, and returns when the withdrawal is committed to the log. It fails
+	// if another member's operator has approved the proposal.
 	WithdrawProposal(context.Context, *v1.WithdrawProposalRequest) (*v1.Proposal, error)
 	// Waits until a proposal has ended, and returns it. If the timeout expires first, the call returns the open proposal.
 	WaitProposal(context.Context, *v1.WaitProposalRequest) (*v1.Proposal, error)
@@ -1438,15 +1421,10 @@ type MemberServiceHandler interface {
 	// client can rebuild every balance from it alone, and can resume after a restart. If the member has caught up from a
 	// snapshot, one opening entry per account stands for the movements that the member has not seen.
 	StreamLedger(context.Context, *v1.StreamLedgerRequest, *connect.ServerStream[v1.StreamLedgerResponse]) error
-	// Votes to pay an order (a list of payees), and returns when t members have approved it. A member whose
-	// validator checks spends votes automatically. The other members approve by making the same call, or by voting on the
-	// proposal. This member's own vote is subject to its spending limits and its validator. To return before the members
-	// have voted, use CreateProposal instead.
-	CreatePayout(context.Context, *v1.CreatePayoutRequest) (*v1.Payout, error)
 	// Parses the text of a payout file into an order, so that clients need no parser of their own. If the list is
 	// invalid, the call still succeeds and returns the problems in its response.
 	ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error)
-	// Reports what CreatePayout would do with an order, and changes nothing. It does not ask the validator. A refusal is
+	// Reports what Approve would do with an order, and changes nothing. It does not ask the validator. A refusal is
 	// a part of the response, but a malformed order fails the call.
 	CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error)
 	// Returns a payout that the members have approved. Before the approval, a payout exists only as a proposal.
@@ -1456,9 +1434,6 @@ type MemberServiceHandler interface {
 	// Waits until a payout has reached or passed the requested state, or has ended, and returns it. If the timeout
 	// expires first, the call returns the payout in its current state.
 	WaitPayout(context.Context, *v1.WaitPayoutRequest) (*v1.Payout, error)
-	// Votes to cancel a payout, and returns when t members have approved the cancellation. Payees that are already in a
-	// transaction may still be paid, so only the payout's final state shows whether the cancellation worked.
-	CancelPayout(context.Context, *v1.CancelPayoutRequest) (*v1.Payout, error)
 	// Returns a payment, with its newest signed transaction if this member has one. A payment is available until its
 	// outcome has 100 confirmations.
 	GetPayment(context.Context, *v1.GetPaymentRequest) (*v1.Payment, error)
@@ -1573,6 +1548,13 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 		connect.WithIdempotency(connect.IdempotencyIdempotent),
 		connect.WithHandlerOptions(opts...),
 	)
+	memberServiceApproveHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceApproveProcedure,
+		svc.Approve,
+		connect.WithSchema(memberServiceMethods.ByName("Approve")),
+		connect.WithIdempotency(connect.IdempotencyIdempotent),
+		connect.WithHandlerOptions(opts...),
+	)
 	memberServiceCreateProposalHandler := connect.NewUnaryHandlerSimple(
 		MemberServiceCreateProposalProcedure,
 		svc.CreateProposal,
@@ -1593,10 +1575,10 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
-	memberServiceVoteProposalHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceVoteProposalProcedure,
-		svc.VoteProposal,
-		connect.WithSchema(memberServiceMethods.ByName("VoteProposal")),
+	memberServiceRejectProposalHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceRejectProposalProcedure,
+		svc.RejectProposal,
+		connect.WithSchema(memberServiceMethods.ByName("RejectProposal")),
 		connect.WithIdempotency(connect.IdempotencyIdempotent),
 		connect.WithHandlerOptions(opts...),
 	)
@@ -1738,13 +1720,6 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
-	memberServiceCreatePayoutHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceCreatePayoutProcedure,
-		svc.CreatePayout,
-		connect.WithSchema(memberServiceMethods.ByName("CreatePayout")),
-		connect.WithIdempotency(connect.IdempotencyIdempotent),
-		connect.WithHandlerOptions(opts...),
-	)
 	memberServiceParsePayoutListHandler := connect.NewUnaryHandlerSimple(
 		MemberServiceParsePayoutListProcedure,
 		svc.ParsePayoutList,
@@ -1778,13 +1753,6 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 		svc.WaitPayout,
 		connect.WithSchema(memberServiceMethods.ByName("WaitPayout")),
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceCancelPayoutHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceCancelPayoutProcedure,
-		svc.CancelPayout,
-		connect.WithSchema(memberServiceMethods.ByName("CancelPayout")),
-		connect.WithIdempotency(connect.IdempotencyIdempotent),
 		connect.WithHandlerOptions(opts...),
 	)
 	memberServiceGetPaymentHandler := connect.NewUnaryHandlerSimple(
@@ -1938,14 +1906,16 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 			memberServiceLeaveHandler.ServeHTTP(w, r)
 		case MemberServiceVouchProcedure:
 			memberServiceVouchHandler.ServeHTTP(w, r)
+		case MemberServiceApproveProcedure:
+			memberServiceApproveHandler.ServeHTTP(w, r)
 		case MemberServiceCreateProposalProcedure:
 			memberServiceCreateProposalHandler.ServeHTTP(w, r)
 		case MemberServiceGetProposalProcedure:
 			memberServiceGetProposalHandler.ServeHTTP(w, r)
 		case MemberServiceListProposalsProcedure:
 			memberServiceListProposalsHandler.ServeHTTP(w, r)
-		case MemberServiceVoteProposalProcedure:
-			memberServiceVoteProposalHandler.ServeHTTP(w, r)
+		case MemberServiceRejectProposalProcedure:
+			memberServiceRejectProposalHandler.ServeHTTP(w, r)
 		case MemberServiceWithdrawProposalProcedure:
 			memberServiceWithdrawProposalHandler.ServeHTTP(w, r)
 		case MemberServiceWaitProposalProcedure:
@@ -1986,8 +1956,6 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 			memberServiceListLedgerEntriesHandler.ServeHTTP(w, r)
 		case MemberServiceStreamLedgerProcedure:
 			memberServiceStreamLedgerHandler.ServeHTTP(w, r)
-		case MemberServiceCreatePayoutProcedure:
-			memberServiceCreatePayoutHandler.ServeHTTP(w, r)
 		case MemberServiceParsePayoutListProcedure:
 			memberServiceParsePayoutListHandler.ServeHTTP(w, r)
 		case MemberServiceCheckPayoutProcedure:
@@ -1998,8 +1966,6 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 			memberServiceListPayoutsHandler.ServeHTTP(w, r)
 		case MemberServiceWaitPayoutProcedure:
 			memberServiceWaitPayoutHandler.ServeHTTP(w, r)
-		case MemberServiceCancelPayoutProcedure:
-			memberServiceCancelPayoutHandler.ServeHTTP(w, r)
 		case MemberServiceGetPaymentProcedure:
 			memberServiceGetPaymentHandler.ServeHTTP(w, r)
 		case MemberServiceListPaymentsProcedure:
@@ -2079,6 +2045,10 @@ func (UnimplementedMemberServiceHandler) Vouch(context.Context, *v1.VouchRequest
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.Vouch is not implemented"))
 }
 
+func (UnimplementedMemberServiceHandler) Approve(context.Context, *v1.ApproveRequest) (*v1.Proposal, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.Approve is not implemented"))
+}
+
 func (UnimplementedMemberServiceHandler) CreateProposal(context.Context, *v1.CreateProposalRequest) (*v1.Proposal, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.CreateProposal is not implemented"))
 }
@@ -2091,8 +2061,8 @@ func (UnimplementedMemberServiceHandler) ListProposals(context.Context, *v1.List
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ListProposals is not implemented"))
 }
 
-func (UnimplementedMemberServiceHandler) VoteProposal(context.Context, *v1.VoteProposalRequest) (*v1.Proposal, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.VoteProposal is not implemented"))
+func (UnimplementedMemberServiceHandler) RejectProposal(context.Context, *v1.RejectProposalRequest) (*v1.Proposal, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.RejectProposal is not implemented"))
 }
 
 func (UnimplementedMemberServiceHandler) WithdrawProposal(context.Context, *v1.WithdrawProposalRequest) (*v1.Proposal, error) {
@@ -2175,10 +2145,6 @@ func (UnimplementedMemberServiceHandler) StreamLedger(context.Context, *v1.Strea
 	return connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.StreamLedger is not implemented"))
 }
 
-func (UnimplementedMemberServiceHandler) CreatePayout(context.Context, *v1.CreatePayoutRequest) (*v1.Payout, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.CreatePayout is not implemented"))
-}
-
 func (UnimplementedMemberServiceHandler) ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ParsePayoutList is not implemented"))
 }
@@ -2197,10 +2163,6 @@ func (UnimplementedMemberServiceHandler) ListPayouts(context.Context, *v1.ListPa
 
 func (UnimplementedMemberServiceHandler) WaitPayout(context.Context, *v1.WaitPayoutRequest) (*v1.Payout, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.WaitPayout is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) CancelPayout(context.Context, *v1.CancelPayoutRequest) (*v1.Payout, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.CancelPayout is not implemented"))
 }
 
 func (UnimplementedMemberServiceHandler) GetPayment(context.Context, *v1.GetPaymentRequest) (*v1.Payment, error) {

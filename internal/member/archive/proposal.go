@@ -46,6 +46,9 @@ type Proposal struct {
 	Yes, No []Node
 	Outcome replica.Outcome
 
+	// IsBacked reports whether the log holds the approval of this member's operator. It is not stored.
+	IsBacked bool
+
 	// Failure reports why the module refused an approved proposal.
 	Failure string
 
@@ -152,6 +155,10 @@ func following[N ~uint64](sorted []N, last N, isDownwards bool) iter.Seq2[int, N
 // fill sets the body and the votes. The archive does not store them while the replicated state does.
 func (a *Archive) fill(p *Proposal, r replica.Proposal) {
 	p.Body, p.HasBody = r.Body, true
+	p.IsBacked = slices.Contains(r.Backers, a.cfg.Self)
+	if r.Author != p.Author.ID { // a backer has taken over
+		p.Author = a.node(r.Author)
+	}
 	p.Yes, p.No = protocols.Map(r.Yes, a.node), protocols.Map(r.No, a.node)
 }
 

@@ -147,7 +147,7 @@ func TestOneKeySignsAfterFoundingSwitchAndRestart(t *testing.T) {
 	}
 	f.wantSignature(key, "after the founding")
 
-	f.approve(membership.Name, membership.RotateProposal())
+	f.approve(membership.Name, membership.RotateProposal(1))
 	if got := f.Nodes[0].M.Replica.Committee().Number; got != 2 {
 		t.Fatalf("committee after the rotation = %d, want 2", got)
 	}

@@ -22,8 +22,8 @@ import (
 // holds a secret stays out of the audit log.
 var subjectFields = []protoreflect.Name{
 	"address", "daily_sat", "fee_sat", "key", "key_id", "label", "member", "module", "name", "override_policy",
-	"payee_sat", "payment", "payout", "payout_id", "reason", "replaces", "request_id", "right", "skip_vote",
-	"spend_sat", "txid", "vote",
+	"payee_sat", "payment", "payout", "payout_id", "reason", "replaces", "request_id", "right",
+	"spend_sat", "txid",
 }
 
 // wrapperFields are the messages that are searched for subjects, in addition to the case of a oneof.

@@ -20,7 +20,7 @@ func TestAuditLogRecordsTheTokenOfEachCall(t *testing.T) {
 	var during []*pb.AuditEntry
 	f.fake.onVote = func() { during, _ = f.audit.store.list("voter", fromNewest, 1) }
 	voter, reader := f.token("voter", approve), f.remote(f.token("reader", read))
-	f.post(f.apiURL+rpc.MemberServiceVoteProposalProcedure, `{"name": "proposals/7 a=b\n", "vote": "VOTE_NO"}`,
+	f.post(f.apiURL+rpc.MemberServiceApproveProcedure, `{"name": "proposals/7 a=b\n"}`,
 		"Authorization", "Bearer "+voter, "X-Forwarded-For", "192.0.2.1")
 	wantOK(t, "reading", status(t, reader))
 	wantRefusal(t, "leaving", errorOf(reader.Leave(t.Context(), new(pb.LeaveRequest))), rightMissing, "admin")
@@ -46,7 +46,7 @@ func TestAuditLogRecordsTheTokenOfEachCall(t *testing.T) {
 	}
 	want := []string{
 		"reader: Leave : permission_denied",
-		`voter: VoteProposal name="proposals/7 a=b?" vote=VOTE_NO: ok`,
+		`voter: Approve name="proposals/7 a=b?": ok`,
 		"operator socket: CreateToken name=reader right=RIGHT_READ: ok",
 		"operator socket: CreateToken name=voter right=RIGHT_APPROVE: ok",
 	}
@@ -62,10 +62,10 @@ func TestWithoutAnAuditLogOnlyTheOperatorMakesChanges(t *testing.T) {
 	f := start(t)
 	voter := f.remote(f.token("voter", approve))
 	wantOK(t, "closing the database", f.audit.store.db.Close())
-	vote := new(pb.VoteProposalRequest)
-	err := errorOf(voter.VoteProposal(t.Context(), vote))
+	vote := new(pb.ApproveRequest)
+	err := errorOf(voter.Approve(t.Context(), vote))
 	wantRefusal(t, "a token's vote", err, pb.ErrorInfo_REASON_INTERNAL, "audit log")
-	wantOK(t, "the operator's vote", errorOf(f.operator.VoteProposal(t.Context(), vote)))
+	wantOK(t, "the operator's vote", errorOf(f.operator.Approve(t.Context(), vote)))
 }
 
 func TestFloodErasesOnlyTheFloodersEntries(t *testing.T) {

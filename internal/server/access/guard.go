@@ -90,7 +90,7 @@ func (g guard) restrict(ctx context.Context, c caller, request any) error {
 	}
 	switch r := request.(type) {
 	case *pb.CreateProposalRequest:
-		r.SkipVote, r.RequestId = true, c.ownID(r.RequestId)
+		r.RequestId = c.ownID(r.RequestId)
 	case *pb.CreateSigningRequestRequest:
 		r.RequestId = c.ownID(r.RequestId)
 	case *pb.WithdrawProposalRequest:

@@ -41,7 +41,7 @@ func (m *fakeMember) CheckHealth(context.Context, *pb.CheckHealthRequest) (*pb.C
 	return &pb.CheckHealthResponse{Healthy: true}, nil
 }
 
-func (m *fakeMember) VoteProposal(_ context.Context, r *pb.VoteProposalRequest) (*pb.Proposal, error) {
+func (m *fakeMember) Approve(_ context.Context, r *pb.ApproveRequest) (*pb.Proposal, error) {
 	if m.onVote != nil {
 		m.onVote()
 	}

@@ -78,11 +78,10 @@ var needs = map[string]pb.Right{
 	rpc.MemberServiceCreateSigningRequestProcedure:   propose, // this member's validator is asked like all others
 	rpc.MemberServiceWithdrawProposalProcedure:       propose,
 
-	rpc.MemberServiceCancelPayoutProcedure:       approve,
+	rpc.MemberServiceApproveProcedure:            approve,
 	rpc.MemberServiceCorrectRewardProcedure:      approve,
-	rpc.MemberServiceCreatePayoutProcedure:       approve, // it is the operator's approval, not only a proposal
 	rpc.MemberServicePauseSpendingProcedure:      approve,
-	rpc.MemberServiceVoteProposalProcedure:       approve,
+	rpc.MemberServiceRejectProposalProcedure:     approve,
 	rpc.MemberServiceWithdrawCorrectionProcedure: approve,
 
 	rpc.AdminServiceListAuditEntriesProcedure: admin,
@@ -117,9 +116,9 @@ const (
 
 // largeBodies lists the methods for which smallBody is too small.
 var largeBodies = map[string]int64{
+	rpc.MemberServiceApproveProcedure:              orderBody,
 	rpc.MemberServiceCheckPayoutProcedure:          orderBody,
 	rpc.MemberServiceCorrectRewardProcedure:        tableBody,
-	rpc.MemberServiceCreatePayoutProcedure:         orderBody,
 	rpc.MemberServiceCreateProposalProcedure:       orderBody,
 	rpc.MemberServiceCreateSigningRequestProcedure: signingBody,
 	rpc.MemberServiceParsePayoutListProcedure:      orderBody,

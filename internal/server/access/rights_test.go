@@ -79,10 +79,10 @@ func TestProposeReachesNoMethodThatVotes(t *testing.T) {
 
 func TestOverridesAndSigningKeysNeedTheirOwnRights(t *testing.T) {
 	f := start(t)
-	override := &pb.VoteProposalRequest{Name: "proposals/1", Vote: pb.Vote_VOTE_YES, OverridePolicy: true}
-	err := errorOf(f.remote(f.token("approver", approve)).VoteProposal(t.Context(), override))
+	override := &pb.ApproveRequest{Name: "proposals/1", OverridePolicy: true}
+	err := errorOf(f.remote(f.token("approver", approve)).Approve(t.Context(), override))
 	wantRefusal(t, "override_policy with approve", err, rightMissing, "override_policy needs the right admin")
-	err = errorOf(f.remote(f.token("root", admin)).VoteProposal(t.Context(), override))
+	err = errorOf(f.remote(f.token("root", admin)).Approve(t.Context(), override))
 	wantOK(t, "override_policy with admin", err)
 
 	releases := f.remote(f.token("releases", propose, "keys/releases"))
@@ -98,7 +98,7 @@ func TestOverridesAndSigningKeysNeedTheirOwnRights(t *testing.T) {
 
 func TestATokenLowersTheRightOfTheSocket(t *testing.T) {
 	f := start(t)
-	vote := func(c *client.Client) error { return errorOf(c.VoteProposal(t.Context(), new(pb.VoteProposalRequest))) }
+	vote := func(c *client.Client) error { return errorOf(c.Approve(t.Context(), new(pb.ApproveRequest))) }
 	wantOK(t, "a vote on the operator's socket", vote(f.operator))
 	socket := f.cfg.path(client.SocketName)
 	lowered := f.dial(client.Target{Address: socket, Token: f.token("shop", propose)})

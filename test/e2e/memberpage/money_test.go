@@ -99,7 +99,7 @@ func lostAnswerProposesOnce(p page) {
 	p.checkFile(list(p.t, "week 46", 15_000_000, 10_000_000))
 	p.AwaitText("Pay “week 46”?", "0.25000000 BTC to 2 addresses", address(p.t, 1))
 	p.CheckLayout("form-review")
-	p.loseAnswer("CreateProposal")
+	p.loseAnswer("Approve")
 	p.Click("Propose and approve")
 	p.AwaitText("The outcome is unknown", "Never send this list under another payout ID")
 	p.WantNoText("Nothing has changed")

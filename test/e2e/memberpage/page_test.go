@@ -77,8 +77,8 @@ func (p page) check(action string, err error) {
 // propose opens a proposal at a member, which votes for it.
 func (p page) propose(member string, proposal *pb.Proposal) string {
 	p.t.Helper()
-	request := &pb.CreateProposalRequest{Proposal: proposal}
-	created, err := p.cluster.Member(member).Client().CreateProposal(p.t.Context(), request)
+	request := &pb.ApproveRequest{Proposal: proposal}
+	created, err := p.cluster.Member(member).Client().Approve(p.t.Context(), request)
 	p.check("propose at "+member, err)
 	return created.Name
 }
@@ -88,8 +88,8 @@ func (p page) approve(proposal string, members ...string) {
 	p.t.Helper()
 	for _, member := range members {
 		kit.Eventually(p.t, member+" approves "+proposal, func(ctx context.Context) error {
-			request := &pb.VoteProposalRequest{Name: proposal, Vote: pb.Vote_VOTE_YES}
-			_, err := p.cluster.Member(member).Client().VoteProposal(ctx, request)
+			request := &pb.ApproveRequest{Name: proposal}
+			_, err := p.cluster.Member(member).Client().Approve(ctx, request)
 			return err
 		})
 	}

@@ -147,7 +147,7 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 		`createKey: {keyId: "ssh", suite: "SUITE_ED25519"}`,
 		`retireKey: {key: "keys/ssh"}`,
 		`upgradeModule: {module: "wallet", version: 99}`,
-		`moduleRequest: {module: "bridge", body: "AAEC"}, description: "mint 5"`,
+		`moduleProposal: {module: "bridge", body: "AAEC"}, description: "mint 5"`,
 		`cancelPayout: {payout: "payouts/week 3"}`,
 		`resumeSpending: {txid: "` + txid + `"}`,
 		`abandonPayment: {payment: "payments/4"}`,

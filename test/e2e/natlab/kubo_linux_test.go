@@ -131,11 +131,11 @@ func (f *federation) payMany(reference string) {
 	}
 	ctx, cancel := context.WithTimeout(f.T.Context(), kit.Patience)
 	defer cancel()
-	request := &pb.CreatePayoutRequest{PayoutId: reference, Payout: &pb.Payout{Order: order}}
+	request := daemons.PayoutApproval(reference, order)
 	errs := make([]error, len(f.Members))
 	var approvals sync.WaitGroup
 	for i, m := range f.Members {
-		approvals.Go(func() { _, errs[i] = m.API.CreatePayout(ctx, request) })
+		approvals.Go(func() { _, errs[i] = m.API.Approve(ctx, request) })
 	}
 	approvals.Wait()
 	f.must(errors.Join(errs...))

@@ -183,7 +183,7 @@ func (f *federation) open(proposals ...*pb.Proposal) []ballot {
 	for i, p := range proposals {
 		voter := func(j int) *daemons.Member { return f.Members[(i+j)%t] }
 		wg.Go(func() {
-			p, err := voter(1).API.CreateProposal(ctx, &pb.CreateProposalRequest{Proposal: p})
+			p, err := voter(1).API.Approve(ctx, &pb.ApproveRequest{Proposal: p})
 			ballots[i], errs[i*t] = ballot{p, voter(0)}, err
 			for j := 2; j < t && err == nil; j++ {
 				wg.Go(func() { errs[i*t+j] = vote(ctx, voter(j), p) })
@@ -203,7 +203,7 @@ func vote(ctx context.Context, m *daemons.Member, p *pb.Proposal) error {
 			break
 		}
 	}
-	_, err := m.API.VoteProposal(ctx, &pb.VoteProposalRequest{Name: p.Name, Vote: pb.Vote_VOTE_YES})
+	_, err := m.API.Approve(ctx, &pb.ApproveRequest{Name: p.Name})
 	return err
 }
 

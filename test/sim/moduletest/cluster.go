@@ -245,7 +245,7 @@ func (c *Cluster[T]) Remove(m *Member[T]) {
 // Rotate gives the same members a new committee, with a fresh treasury key.
 func (c *Cluster[T]) Rotate() {
 	c.t.Helper()
-	c.MustDecide(membership.Name, membership.RotateProposal())
+	c.MustDecide(membership.Name, membership.RotateProposal(c.Committee().Number))
 }
 
 // Only returns the events of one type, in their order.

@@ -25,6 +25,7 @@ const (
 const (
 	opYes = opKind(opKinds) + iota
 	opNo
+	opBack
 	opWithdraw
 )
 
@@ -58,8 +59,13 @@ type proposal struct {
 	module.Motion
 	module      string
 	votes       map[module.MemberID]bool
+	backers     []module.MemberID // never modified in place
 	isWithdrawn bool
 	hasEnded    bool
+}
+
+func (r *proposal) otherBackers(self module.MemberID) []module.MemberID {
+	return slices.DeleteFunc(slices.Clone(r.backers), func(id module.MemberID) bool { return id == self })
 }
 
 // A logState is the part of the replicated state that belongs to no module.
@@ -90,7 +96,7 @@ func (s *logState) find(id module.ProposalID) *proposal {
 }
 
 func (s *logState) export(r *proposal) replica.Proposal {
-	exported := replica.Proposal{ID: r.ID, Module: r.module, Author: r.Author, Body: r.Body}
+	exported := replica.Proposal{ID: r.ID, Module: r.module, Author: r.Author, Body: r.Body, Backers: r.backers}
 	for _, id := range s.committee.Members {
 		switch isYes, hasVoted := r.votes[id]; {
 		case isYes:
@@ -258,10 +264,16 @@ func (x *execution) answer(o op) error {
 		return replica.ErrNotOpen
 	case !x.committee.Has(o.from):
 		return replica.ErrNotMember
-	case o.kind != opWithdraw:
-		r.votes[o.from] = o.kind == opYes
+	case o.kind == opBack:
+		r.backers = append(r.otherBackers(o.from), o.from)
+	case o.kind == opYes:
+		r.votes[o.from] = true
+	case o.kind == opNo:
+		r.votes[o.from], r.backers = false, r.otherBackers(o.from)
 	case o.from != r.Author:
 		return replica.ErrNotAuthor
+	case len(r.otherBackers(o.from)) > 0:
+		return replica.ErrBacked
 	default:
 		r.isWithdrawn = true
 	}

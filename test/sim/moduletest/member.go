@@ -262,7 +262,8 @@ func (l local[T]) Proposals() (proposals []module.OpenProposal) {
 	for _, r := range l.state.proposals {
 		if r.module == l.owner.Name() {
 			votes := l.state.export(r)
-			proposals = append(proposals, module.OpenProposal{Motion: r.Motion, Yes: votes.Yes, No: votes.No})
+			p := module.OpenProposal{Motion: r.Motion, Yes: votes.Yes, No: votes.No, Backers: votes.Backers}
+			proposals = append(proposals, p)
 		}
 	}
 	return proposals

@@ -9,8 +9,6 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 )
 
-const PolicyHint = "check the spend against 'frostfed wallet limits', and against this member's validator"
-
 // ReasonHints maps the API's error reasons to hints. They replace the API's own hints, which refer to API calls instead
 // of commands.
 var ReasonHints = map[pb.ErrorInfo_Reason]string{
@@ -23,7 +21,7 @@ var ReasonHints = map[pb.ErrorInfo_Reason]string{
 	pb.ErrorInfo_REASON_STOPPED:         "start the member with 'frostfed run'",
 	pb.ErrorInfo_REASON_TIMEOUT:         "'frostfed status' shows what this member waits for",
 	pb.ErrorInfo_REASON_PAYOUT_ID_USED:  "'frostfed payout list' shows that payout; a further payment needs a new name",
-	pb.ErrorInfo_REASON_POLICY:          PolicyHint,
+	pb.ErrorInfo_REASON_POLICY:          "check the spend against 'frostfed wallet limits' and the validator",
 	pb.ErrorInfo_REASON_NOT_APPROVED:    "'frostfed proposal list --all' shows the votes",
 	pb.ErrorInfo_REASON_BAD_DEPOSIT:     "see 'frostfed member bonds --deposit', or wait until it is 6 blocks deep",
 	pb.ErrorInfo_REASON_BITCOIN_NODE:    "'frostfed doctor' checks this member's Bitcoin node",

@@ -194,8 +194,8 @@ func (t *tour) rejectConflict(name string, order frostfed.Order) error {
 		if len(checked.Conflicts) == 0 || checked.Conflicts[0].RowCount == 0 {
 			return fmt.Errorf("%s sees no proposal that differs from %q", name, order.PayoutID)
 		}
-		vote := &pb.VoteProposalRequest{Name: checked.Conflicts[0].Other, Vote: pb.Vote_VOTE_NO}
-		_, err = client.VoteProposal(t.ctx, vote)
+		vote := &pb.RejectProposalRequest{Name: checked.Conflicts[0].Other}
+		_, err = client.RejectProposal(t.ctx, vote)
 		return err
 	})
 }

@@ -42,13 +42,10 @@ needs every member, so it waits for an absent member until t members replace or 
 			return cli.Usage(fmt.Errorf("%q is not a suite", suiteName), "choose "+suites)
 		}
 		req := &pb.GetKeyRequest{Name: "keys/" + args[0]}
-		var p *pb.Proposal
-		if key, err := s.Member.GetKey(s.Submit, req); err != nil || key.Suite != suite ||
-			key.Kind != pb.Key_KIND_SIGNER {
-			create := &pb.Proposal_CreateKey{KeyId: args[0], Suite: suite}
-			if p, err = s.Decide(&pb.Proposal{Change: &pb.Proposal_CreateKey_{CreateKey: create}}); err != nil {
-				return err
-			}
+		create := &pb.Proposal_CreateKey{KeyId: args[0], Suite: suite}
+		p, err := s.Decide(&pb.Proposal{Change: &pb.Proposal_CreateKey_{CreateKey: create}})
+		if err != nil {
+			return err
 		}
 		done := "The key can sign; see " + cli.QuoteCommand("frostfed", "key", "show", args[0]) + "."
 		return s.ShowEffect(p, done, func() (string, error) {
@@ -149,15 +146,16 @@ func keyRotateCmd(a *cli.App) *cobra.Command {
 		Long: `Vote to refresh the members' shares of all keys. New shares cannot be combined with old
 shares. All public keys and addresses stay valid. A refresh does not help if a member's
 secret seed was stolen, because the seed also decrypts the new shares; replace that member
-instead. If you run the command after the rotation was approved, it proposes another
-rotation.`,
+instead. While new shares are being dealt, the command votes to restart that. Afterwards it
+proposes another rotation.`,
 		Example: "  frostfed key rotate --wait",
 	}, "the members have their new shares", func(s *vote.Session, _ []string) error {
 		before, err := s.Member.GetStatus(s.Submit, &pb.GetStatusRequest{})
 		if err != nil {
 			return err
 		}
-		p, err := s.Decide(&pb.Proposal{Change: &pb.Proposal_RotateShares_{RotateShares: &pb.Proposal_RotateShares{}}})
+		rotate := &pb.Proposal_RotateShares{Committee: before.Committee.GetNumber()}
+		p, err := s.Decide(&pb.Proposal{Change: &pb.Proposal_RotateShares_{RotateShares: rotate}})
 		if err != nil {
 			return err
 		}

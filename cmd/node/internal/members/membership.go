@@ -2,9 +2,9 @@ package members
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -156,17 +156,28 @@ All of the federation's addresses and public keys stay valid.`,
 		}
 		fmt.Fprintf(a.Err, "The card of %s has the fingerprint %s.\n", card.Name, cli.CardFingerprint(card))
 		req := &pb.GetMemberRequest{Name: "members/" + peer.ID(card.NodeID()).String()}
-		var p *pb.Proposal
-		if m, err := s.Member.GetMember(s.Submit, req); err != nil || m.Role == pb.Role_ROLE_DEPARTED {
-			admit, err := admission(s, card, deposit, replace)
+		admit := &pb.Proposal_AdmitMember{Card: card.String()}
+		if replace != "" {
+			old, err := findMember(s.Submit, s.Member, replace)
 			if err != nil {
 				return err
 			}
-			change := &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}}
-			if p, err = s.PreviewAndDecide(change, c, "Vote to admit "+card.Name+"?"); err != nil {
-				return err
+			admit.Replaces = old.Name
+		}
+		if deposit != "" {
+			admit.Deposit = &pb.Deposit{Outpoint: deposit}
+		}
+		change := &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}}
+		p, err := s.PreviewAndDecide(change, c, "Vote to admit "+card.Name+"?")
+		if cli.HasReason(err, pb.ErrorInfo_REASON_NAME_TAKEN) {
+			advice := "give the card of a newcomer whose name is not in 'frostfed member list'"
+			if m, _ := s.Member.GetMember(s.Ctx, req); m.GetRole() == pb.Role_ROLE_APPLICANT {
+				advice = "cancel that admission with 'frostfed member remove " + cli.IDOf(m.Name) +
+					"', then repeat this command"
 			}
-		} else if err := checkAdmitted(s, m, deposit, replace); err != nil {
+			return cli.Hinted(errors.New(cli.PlainError(err)), "%s", advice)
+		}
+		if err != nil {
 			return err
 		}
 		return s.ShowEffect(p, card.Name+" is a member.", func() (string, error) {
@@ -181,57 +192,6 @@ All of the federation's addresses and public keys stay valid.`,
 			return "", nil
 		})
 	})
-}
-
-// checkAdmitted returns an error if the flags ask for more than the admission of m, which is decided, has achieved.
-func checkAdmitted(s *vote.Session, m *pb.Member, deposit, replace string) error {
-	advice := fmt.Sprintf("cancel that admission with 'frostfed member remove %s', then repeat this command",
-		cli.IDOf(m.Name))
-	if m.Role != pb.Role_ROLE_APPLICANT {
-		advice = "give the card of a newcomer"
-	}
-	if replace != "" {
-		old, err := findMember(s.Submit, s.Member, replace)
-		if err != nil {
-			return err
-		}
-		if old.Role == pb.Role_ROLE_MEMBER && old.Name != m.Replaces.GetName() {
-			return cli.Hinted(fmt.Errorf("%s is admitted already, and not in place of %s", m.DisplayName,
-				old.DisplayName),
-				"%s", advice)
-		}
-	}
-	if deposit == "" {
-		return nil
-	}
-	status, err := s.Member.GetStatus(s.Submit, &pb.GetStatusRequest{})
-	isImport := func(w *pb.Wait) bool { return w.Reason == pb.Wait_REASON_IMPORT }
-	isMissing := func(w *pb.Wait) bool {
-		return w.Reason == pb.Wait_REASON_DEPOSIT_MISSING && slices.Contains(cli.DisplayNames(w.Members), m.DisplayName)
-	}
-	if slices.ContainsFunc(status.GetWaits(), isMissing) && !slices.ContainsFunc(status.GetWaits(), isImport) {
-		return cli.Hinted(fmt.Errorf("%s is admitted already, and without this deposit", m.DisplayName), "%s", advice)
-	}
-	return err
-}
-
-// admission builds the proposal to admit a card. The outpoint deposit and the member name replace may be empty.
-func admission(
-	s *vote.Session, card *membership.Card, deposit, replace string,
-) (_ *pb.Proposal_AdmitMember, err error) {
-	admit := &pb.Proposal_AdmitMember{Card: card.String()}
-	if replace != "" {
-		old, err := findMember(s.Submit, s.Member, replace)
-		if err != nil {
-			return nil, err
-		}
-		admit.Replaces = old.Name
-	}
-	if deposit != "" {
-		req := &pb.VerifyDepositRequest{Card: admit.Card, Outpoint: deposit}
-		admit.Deposit, err = s.Member.VerifyDeposit(s.Submit, req)
-	}
-	return admit, err
 }
 
 func memberRemoveCmd(a *cli.App) *cobra.Command {
@@ -254,13 +214,11 @@ shows its consequences. To keep the threshold, use 'frostfed member admit --repl
 		if err != nil {
 			return err
 		}
-		var p *pb.Proposal
-		if m.Role != pb.Role_ROLE_DEPARTED && m.Role != pb.Role_ROLE_LEAVING {
-			remove := &pb.Proposal_RemoveMember{Member: m.Name, Fine: fine}
-			change := &pb.Proposal{Change: &pb.Proposal_RemoveMember_{RemoveMember: remove}}
-			if p, err = s.PreviewAndDecide(change, c, "Vote to remove "+m.DisplayName+"?"); err != nil {
-				return err
-			}
+		remove := &pb.Proposal_RemoveMember{Member: m.Name, Fine: fine}
+		change := &pb.Proposal{Change: &pb.Proposal_RemoveMember_{RemoveMember: remove}}
+		p, err := s.PreviewAndDecide(change, c, "Vote to remove "+m.DisplayName+"?")
+		if err != nil {
+			return err
 		}
 		return s.ShowEffect(p, m.DisplayName+" has departed.", func() (string, error) {
 			now, err := s.Member.GetMember(s.Ctx, &pb.GetMemberRequest{Name: m.Name})

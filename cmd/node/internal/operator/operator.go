@@ -1,5 +1,5 @@
 // Package operator holds the steps of an operator that take several calls of a member's API: reading all pages of a
-// list, waiting for a state, and backing a change that other operators may have proposed already.
+// list, and waiting for a state.
 package operator
 
 import (

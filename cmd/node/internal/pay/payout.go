@@ -199,9 +199,6 @@ func pay(s *vote.Session, payout *pb.Proposal_CreatePayout, until payoutWait) er
 	if err := PayoutRefusal(s.App, check); err != nil {
 		return err
 	}
-	if check.Accepted != nil {
-		return showPayout(s, payout.PayoutId, nil, until)
-	}
 	if check.MissingSat > 0 {
 		fmt.Fprintf(s.Err, "frostfed: note: the treasury lacks %s for this payout and all queued payouts together.\n"+
 			"Each payout waits until the funds cover it, so this payout may wait. Do not pay it in another way.\n",

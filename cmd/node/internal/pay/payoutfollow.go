@@ -259,12 +259,10 @@ the payout's state is "cancelled".`,
 		if err != nil {
 			return err
 		}
-		var p *pb.Proposal
-		if !payout.CancelApproved {
-			cancel := &pb.Proposal_CancelPayout{Payout: payout.Name}
-			if p, err = s.Decide(&pb.Proposal{Change: &pb.Proposal_CancelPayout_{CancelPayout: cancel}}); err != nil {
-				return err
-			}
+		cancel := &pb.Proposal_CancelPayout{Payout: payout.Name}
+		p, err := s.Decide(&pb.Proposal{Change: &pb.Proposal_CancelPayout_{CancelPayout: cancel}})
+		if err != nil {
+			return err
 		}
 		s.Wait = false // the final state can take 100 blocks
 		return showPayout(s, args[0], p, "")

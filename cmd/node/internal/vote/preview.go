@@ -34,7 +34,7 @@ func confirmVote(a *cli.App, preview *pb.Preview, c Consent, question string) er
 // question.
 func (s *Session) PreviewAndDecide(change *pb.Proposal, c Consent, question string) (*pb.Proposal, error) {
 	p, err := s.Member.CreateProposal(s.Submit, &pb.CreateProposalRequest{Proposal: change, PreviewOnly: true})
-	if err != nil {
+	if err != nil || p.State == pb.Proposal_STATE_APPROVED {
 		return nil, err
 	}
 	PrintPreview(s.Err, p.Preview)
@@ -48,7 +48,7 @@ func (s *Session) PreviewAndDecide(change *pb.Proposal, c Consent, question stri
 	defer cancel()
 	later := *s
 	later.Submit = submit
-	return later.Decide(&pb.Proposal{Change: p.Change}) // the preview fills in remaining_count
+	return later.Decide(&pb.Proposal{Change: p.Change}) // the preview completes the change
 }
 
 // PrintPreview prints nothing for nil.

@@ -131,8 +131,7 @@ to vote for a proposal that this member cannot decode or check, unless --overrid
 
 A vote for a spend is still subject to this member's spending limits, its pause and its
 validator (the application's own check). If one of these only delays the vote, the command
-reports that, and the member votes as soon as it is allowed to. A restart of the daemon
-discards such a delayed vote.
+reports that, and the member votes as soon as it is allowed to, even after a restart.
 
 JSON: Proposal of the API.`,
 		Example: "  frostfed proposal approve 7\n  frostfed proposal approve 7 --yes",
@@ -164,19 +163,13 @@ JSON: Proposal of the API.`,
 		fmt.Fprintln(a.Err)
 		ctx, cancel := s.AfterPrompt()
 		defer cancel()
-		var p *pb.Proposal
-		if override {
-			vote := &pb.VoteProposalRequest{Name: r.Name, Vote: pb.Vote_VOTE_YES, OverridePolicy: true}
-			p, err = s.Member.VoteProposal(ctx, vote)
-			err = operator.IfSent(err)
-		} else {
-			p, err = operator.Approve(ctx, s.Member, r.Name)
-		}
-		if errors.Is(err, operator.ErrObjection) {
+		p, err := s.Member.Approve(ctx, &pb.ApproveRequest{Name: r.Name, OverridePolicy: override})
+		if cli.HasReason(err, pb.ErrorInfo_REASON_POLICY) {
+			err = errors.New(cli.PlainError(err))
 			return cli.Fail(cli.ExitRefused, err, fmt.Sprintf("the other members can still approve it. To overrule "+
 				"this member's vote, run 'frostfed proposal approve %s --override'", args[0]))
 		}
-		return s.showVote(p, err)
+		return s.showVote(p, operator.IfSent(err))
 	})
 }
 
@@ -208,7 +201,7 @@ JSON: Proposal of the API.`,
 		if err != nil {
 			return err
 		}
-		p, err := s.Member.VoteProposal(s.Submit, &pb.VoteProposalRequest{Name: name, Vote: pb.Vote_VOTE_NO})
+		p, err := s.Member.RejectProposal(s.Submit, &pb.RejectProposalRequest{Name: name})
 		return s.showVote(p, operator.IfSent(err))
 	})
 }
@@ -218,8 +211,9 @@ func proposalWithdrawCmd(a *cli.App) *cobra.Command {
 	return WithSession(a, &cobra.Command{
 		Use:   "withdraw NUMBER",
 		Short: "Withdraw a proposal that this member created",
-		Long: `Withdraw an open proposal that this member created, regardless of how many votes it has.
-If the command succeeds, the proposal never takes effect.
+		Long: `Withdraw an open proposal that this member created. If the command succeeds, the proposal
+never takes effect. It fails once another member's operator has approved the proposal;
+reject the proposal then.
 
 JSON: Proposal of the API.`,
 		Example: "  frostfed proposal withdraw 7",
@@ -229,8 +223,8 @@ JSON: Proposal of the API.`,
 			return err
 		}
 		p, err := s.Member.WithdrawProposal(s.Submit, &pb.WithdrawProposalRequest{Name: name})
-		if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_AUTHOR) {
-			return cli.Hinted(fmt.Errorf("proposal %s is not from this member", args[0]),
+		if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_AUTHOR) || cli.HasReason(err, pb.ErrorInfo_REASON_REJECTED) {
+			return cli.Hinted(errors.New(cli.PlainError(err)),
 				"vote against it with 'frostfed proposal reject %s'", args[0])
 		}
 		return s.showVote(p, operator.IfSent(err))

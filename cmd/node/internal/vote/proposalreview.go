@@ -81,8 +81,8 @@ func (r *ProposalReview) examine(ctx context.Context, c cli.MemberClient) error 
 	case *pb.Proposal_AssignMiner:
 		r.add("miner", change.AssignMiner.GetMiner())
 		r.add("address", cmp.Or(change.AssignMiner.GetAddress(), "none"))
-	case *pb.Proposal_ModuleRequest_:
-		r.add("request", fmt.Sprintf("%x", change.ModuleRequest.Body))
+	case *pb.Proposal_ModuleProposal_:
+		r.add("request", fmt.Sprintf("%x", change.ModuleProposal.Body))
 	}
 	return nil
 }

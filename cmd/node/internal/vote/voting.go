@@ -80,17 +80,21 @@ func NoVoteFlag(cmd *cobra.Command, s *Session) {
 	cmd.Flags().BoolVar(&s.noVote, "no-vote", false, "only propose, and do not cast this member's vote yet")
 }
 
-// Decide votes for a change, and with --wait waits for the decision. The result is open or approved.
+// Decide votes for a change, and with --wait waits for the decision. The result is open or approved, or nil if the
+// members had decided the change before.
 func (s *Session) Decide(change *pb.Proposal) (p *pb.Proposal, err error) {
 	if s.noVote {
-		p, _, err = operator.Propose(s.Submit, s.Member, change)
+		p, err = s.Member.CreateProposal(s.Submit, &pb.CreateProposalRequest{Proposal: change, Reuse: true})
 	} else {
-		p, err = operator.Back(s.Submit, s.Member, change)
+		p, err = s.Member.Approve(s.Submit, &pb.ApproveRequest{Proposal: change})
 	}
 	if err != nil {
-		return nil, s.VoteError(err)
+		return nil, s.VoteError(operator.IfSent(err))
 	}
 	name := p.Name
+	if name == "" {
+		return nil, nil
+	}
 	err = s.Await(func() (string, error) {
 		if p, err = s.Member.GetProposal(s.Ctx, &pb.GetProposalRequest{Name: name}); err != nil {
 			return "", err
@@ -118,6 +122,9 @@ func (s *Session) DecideAndShow(change *pb.Proposal) error {
 // ShowDecision prints a proposal that this member has voted for, and a line about its effect. p is nil if the members
 // had decided the same change before.
 func (s *Session) ShowDecision(p *pb.Proposal, effect string) error {
+	if p == nil && effect == "" {
+		effect = "The members have decided this before."
+	}
 	return s.Show(cli.JSONParts{"proposal": p, "effect": effect}, func(w io.Writer) {
 		if p != nil {
 			PrintTally(w, p)
@@ -194,13 +201,10 @@ func (s *Session) Await(waitsFor func() (string, error)) error {
 
 // VoteError gives an error of package operator its exit code and its hint.
 func (s *Session) VoteError(err error) error {
-	switch {
-	case errors.As(err, new(*operator.UncertainError)):
+	if errors.As(err, new(*operator.UncertainError)) {
 		return cli.Fail(cli.ExitUnknown, errors.New(cli.PlainError(err)),
 			"this may still take effect, and it is safe to "+
 				"repeat the same command. 'frostfed status' shows what this member waits for")
-	case errors.Is(err, operator.ErrObjection):
-		return cli.Fail(cli.ExitRefused, err, cli.PolicyHint)
 	}
 	return err
 }

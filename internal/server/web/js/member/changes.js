@@ -110,7 +110,7 @@ const CHANGES = {
         : html`<span class="bad">lacks this version</span>`]),
     };
   },
-  moduleRequest: (c, p) => ({
+  moduleProposal: (c, p) => ({
     title: html`A request to the module ${quoted(c.module)}`,
     body: facts(p.description && ['Description', foreign(p.description)], ['Request', bytes(c.body ?? '')]),
   }),

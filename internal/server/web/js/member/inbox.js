@@ -56,7 +56,7 @@ function approve(p, d, overridePolicy) {
       ${d.effect ? html`<p class="soft">${d.effect}</p>` : ''}
       ${held ? html`<p class="warn">This member cannot vote at once. ${until(p.ownWait)}</p>` : ''}
       ${overridePolicy ? html`<p class="warn">This vote bypasses your limits, pause and validator.</p>` : ''}`,
-    change: () => call('VoteProposal', { name: p.name, vote: 'VOTE_YES', overridePolicy }),
+    change: () => call('Approve', { name: p.name, overridePolicy }),
   });
 }
 
@@ -64,12 +64,12 @@ const reject = (p, d) => confirm({
   title: html`Reject: ${d.title}`, verb: 'Reject', style: 'danger',
   body: html`<p class="soft">The other members can still approve proposal ${idOf(p.name)} if
     ${state.status.committee.threshold} of them agree.</p>`,
-  change: () => call('VoteProposal', { name: p.name, vote: 'VOTE_NO' }),
+  change: () => call('RejectProposal', { name: p.name }),
 });
 
 const withdraw = (p, d) => confirm({
   title: html`Withdraw: ${d.title}`, verb: 'Withdraw', style: 'danger',
-  body: html`<p class="soft">This ends proposal ${idOf(p.name)}, unless the members approve it first.</p>`,
+  body: html`<p class="soft">This ends proposal ${idOf(p.name)}, unless another operator has approved it.</p>`,
   change: () => call('WithdrawProposal', { name: p.name }),
 });
 

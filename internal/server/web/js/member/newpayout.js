@@ -85,13 +85,14 @@ function review(draft, createPayout, checked) {
   const verb = checked.proposal ? 'Approve' : votes ? 'Propose and approve' : 'Propose';
 
   async function send() {
-    const proposal = checked.proposal ? await call('VoteProposal', { name: checked.proposal, vote: 'VOTE_YES' })
-      : await call('CreateProposal', { proposal: { createPayout }, requestId });
+    const proposal = votes ? await call('Approve', { proposal: { createPayout } })
+      : await call('CreateProposal', { proposal: { createPayout }, requestId, reuse: true });
     const outcome = proposal.state === 'STATE_OPEN'
       ? `is open, and is paid once ${state.status.committee.threshold} members have approved it`
       : `has ended as “${enumText(proposal.state)}”`;
     show(html`Payout ${quoted(payoutId)}`, () => html`
-      <p role="status">Proposal ${idOf(proposal.name)} ${outcome}. ${foreign(proposal.failure ?? '')}</p>
+      <p role="status">${proposal.name ? `Proposal ${idOf(proposal.name)}` : 'An earlier proposal'} ${outcome}.
+        ${foreign(proposal.failure ?? '')}</p>
       <div class="row">${closeButton()}</div>`);
   }
 

@@ -1,7 +1,7 @@
 // The payouts that the members have approved: all that are under way, and the newest finished payouts.
 import { html, nothing } from '../../third_party/lit-html/lit-html.js';
 import { btc, int, plural, short } from '../format.js';
-import { call, may, newRequestId } from '../api.js';
+import { call, may } from '../api.js';
 import { isMember, refresh, state } from './state.js';
 import { badge, enumText, foreign, idOf, moreButton, quoted, sum, until } from './parts.js';
 import { confirm } from './dialog.js';
@@ -31,12 +31,11 @@ function part(x) {
 }
 
 function cancel(p) {
-  const requestId = newRequestId();
   confirm({
     title: html`Cancel ${quoted(idOf(p.name))}?`, verb: 'Propose to cancel', style: 'danger',
     body: html`<p class="soft">${state.status.committee.threshold} members must approve. Payees that are already in a
       transaction may still be paid, so do not pay them again before the payout has ended.</p>`,
-    change: () => call('CreateProposal', { proposal: { cancelPayout: { payout: p.name } }, requestId }),
+    change: () => call('Approve', { proposal: { cancelPayout: { payout: p.name } } }),
   });
 }
 

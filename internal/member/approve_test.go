@@ -1,0 +1,78 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+var rotation = Change{Module: membership.Name, Body: membership.RotateProposal(1)}
+
+func (n *testNode) approveNumber(ctx context.Context, id module.ProposalID) error {
+	_, err := n.Approve(ctx, Approval{Proposal: id})
+	return err
+}
+
+// approveAt has nodes approve a change at the same moment. None of them waits for the decision.
+func (f *federation) approveAt(nodes []*testNode, c Change) {
+	f.t.Helper()
+	f.each(nodes, func(ctx context.Context, n *testNode) error {
+		_, err := n.Approve(ctx, Approval{Change: c})
+		return err
+	})
+}
+
+func (b *bank) rent() Change {
+	body, err := treasury.PayoutProposal(b.list("rent", 100_000), nil)
+	b.must(err)
+	return Change{Module: treasury.Name, Body: body}
+}
+
+func TestApprovalsThatOverlapAddUp(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		b.approveAt(b.nodes[:3], b.rent())
+		b.settle()
+		b.wantPayout("rent", treasury.Queued, 0)
+		b.approveAt(b.founders, b.rent()) // three repetitions and a late approval
+		if all, err := b.nodes[0].allProposals(b.context()); err != nil || len(all) != 1 {
+			t.Errorf("proposals = %+v, %v; want one", all, err)
+		}
+	})
+}
+
+// The pauses delay the votes, so only the approvals are in the log when the callers go and a member restarts.
+func TestApprovalsOutlastAWithdrawalAndARestart(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		faulty, early := b.nodes[0], b.founders[2:]
+		b.each(early, func(ctx context.Context, n *testNode) error { return n.Policy().Pause(ctx, "audit") })
+		id := b.open(faulty, treasury.Name, b.rent().Body)
+		b.settle()
+		b.must(early[0].approveNumber(b.context(), id))
+		b.approveAt(early[1:], b.rent())
+		if err := faulty.Withdraw(b.context(), id); !errors.Is(err, replica.ErrBacked) {
+			t.Fatalf("Withdraw = %v, want %v", err, replica.ErrBacked)
+		}
+		b.nodes[3].stopLoop()
+		b.start(3, nil)
+		b.each(early, func(ctx context.Context, n *testNode) error { return n.Policy().Unpause(ctx) })
+		b.must(<-b.startPay(b.nodes[1], b.list("rent", 100_000)))
+	})
+}
+
+func TestRotateRestartsARunningChange(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		f.nodes[3].stopLoop() // so that the change cannot finish
+		for range 2 {
+			f.each(f.nodes[:3], func(ctx context.Context, n *testNode) error { return n.Rotate(ctx, 1) })
+		}
+		all, err := f.nodes[0].allProposals(f.context())
+		if err != nil || len(all) != 2 || all[1].Outcome != replica.Approved || all[1].Failure != "" {
+			t.Errorf("proposals = %+v, %v; want two approved rotations", all, err)
+		}
+	})
+}
