@@ -54,22 +54,22 @@ type Approval struct {
 //
 // The log gathers the approvals of equal changes in one proposal, which no member can withdraw from under the others
 // (R4). So nothing depends on this call, or on this process, once the approval is committed.
-func (d *Member) Approve(ctx context.Context, given Approval) (module.ProposalID, error) {
-	a := &approving{Approval: given, d: d}
+func (m *Member) Approve(ctx context.Context, given Approval) (module.ProposalID, error) {
+	a := &approving{Approval: given, m: m}
 	var isOver bool
 	var result error
-	err := d.await(ctx, func(t turn) (bool, error) {
+	err := m.await(ctx, func(t turn) (bool, error) {
 		isOver, result = a.step(t)
 		isOver = isOver || result != nil
 		return isOver, nil
 	})
 	switch {
 	case !isOver && a.hasActed:
-		return 0, unknownOutcome(a.backed, d.explainVotes(a.backed, err))
+		return 0, unknownOutcome(a.backed, m.explainVotes(a.backed, err))
 	case !isOver:
 		return 0, err
 	case result == nil && !a.Wait:
-		if p, isAgainst := d.awaitOwnVote(ctx, a.backed); isAgainst {
+		if p, isAgainst := m.awaitOwnVote(ctx, a.backed); isAgainst {
 			return 0, a.giveUp(ctx, p)
 		}
 	}
@@ -77,21 +77,21 @@ func (d *Member) Approve(ctx context.Context, given Approval) (module.ProposalID
 }
 
 // decide approves a change and waits for the decision.
-func (d *Member) decide(ctx context.Context, moduleName string, body []byte) error {
-	_, err := d.Approve(ctx, Approval{Change: Change{Module: moduleName, Body: body}, Wait: true})
+func (m *Member) decide(ctx context.Context, moduleName string, body []byte) error {
+	_, err := m.Approve(ctx, Approval{Change: Change{Module: moduleName, Body: body}, Wait: true})
 	return err
 }
 
 // awaitOwnVote gives this member's policy a moment to vote on a proposal, so that the operator sees its answer.
-func (d *Member) awaitOwnVote(ctx context.Context, id module.ProposalID) (p Proposal, isAgainst bool) {
+func (m *Member) awaitOwnVote(ctx context.Context, id module.ProposalID) (p Proposal, isAgainst bool) {
 	limit := promptVote
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(deadline)/2) // leaves time to report the success
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	_ = d.await(ctx, func(t turn) (bool, error) { // the approval stands in any case
-		stored, ok := d.archive.Get(id)
+	_ = m.await(ctx, func(t turn) (bool, error) { // the approval stands in any case
+		stored, ok := m.archive.Get(id)
 		if !ok {
 			return true, nil
 		}
@@ -107,7 +107,7 @@ func (d *Member) awaitOwnVote(ctx context.Context, id module.ProposalID) (p Prop
 // An approving is the progress of one call of Approve.
 type approving struct {
 	Approval
-	d *Member
+	m *Member
 
 	ticket    replica.Ticket    // of the approval; 0 until it has been sent
 	backed    module.ProposalID // the proposal that holds the approval; 0 until the log shows it
@@ -175,7 +175,7 @@ func (a *approving) send(t turn) (done bool, err error) {
 }
 
 func (a *approving) sendByNumber(t turn) (done bool, err error) {
-	p, err := a.d.proposal(a.Proposal)
+	p, err := a.m.proposal(a.Proposal)
 	switch {
 	case err != nil:
 		return true, err
@@ -237,10 +237,10 @@ func (a *approving) giveUp(ctx context.Context, p Proposal) error {
 	if a.Proposal != 0 {
 		return objection
 	}
-	if p.Author.ID == a.d.self && p.RequestID == "" {
-		_ = a.d.Withdraw(ctx, p.ID) // the state shows the result
+	if p.Author.ID == a.m.self && p.RequestID == "" {
+		_ = a.m.Withdraw(ctx, p.ID) // the state shows the result
 	}
-	isCertain, _ := query(ctx, a.d, func(t turn) (bool, error) {
+	isCertain, _ := query(ctx, a.m, func(t turn) (bool, error) {
 		return !t.isDecided(a.Change) && !slices.ContainsFunc(t.Replica.Proposals(), a.hasContent), nil
 	})
 	if !isCertain {

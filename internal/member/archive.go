@@ -26,14 +26,14 @@ type Opening struct {
 
 // OpenOnce opens a proposal, and returns it once it is committed. If the request ID has opened a proposal before, even
 // in an earlier process, OpenOnce returns that proposal. It gives no approval; see [Member.Approve].
-func (d *Member) OpenOnce(ctx context.Context, o Opening) (archive.Proposal, error) {
+func (m *Member) OpenOnce(ctx context.Context, o Opening) (archive.Proposal, error) {
 	var proposal archive.Proposal
 	var receipt archive.Receipt
 	var stepErr error
-	err := d.await(ctx, func(t turn) (bool, error) {
-		receipt, stepErr = d.advanceOpening(t, o, receipt.Ticket)
+	err := m.await(ctx, func(t turn) (bool, error) {
+		receipt, stepErr = m.advanceOpening(t, o, receipt.Ticket)
 		if stepErr == nil && receipt.Proposal != 0 {
-			proposal, stepErr = d.proposal(receipt.Proposal)
+			proposal, stepErr = m.proposal(receipt.Proposal)
 		}
 		return receipt.Proposal != 0, stepErr
 	})
@@ -44,11 +44,11 @@ func (d *Member) OpenOnce(ctx context.Context, o Opening) (archive.Proposal, err
 }
 
 // advanceOpening is one turn of OpenOnce. awaited is the ticket that the receipt had after the previous turn.
-func (d *Member) advanceOpening(t turn, o Opening, awaited replica.Ticket) (archive.Receipt, error) {
+func (m *Member) advanceOpening(t turn, o Opening, awaited replica.Ticket) (archive.Receipt, error) {
 	if c, ok := confirmationOf(t, awaited); ok && c.Err != nil && !errors.Is(c.Err, replica.ErrResultUnknown) {
 		return archive.Receipt{}, c.Err
 	}
-	receipt, err := d.archive.Receipt(o.RequestID, o.Module, o.Body)
+	receipt, err := m.archive.Receipt(o.RequestID, o.Module, o.Body)
 	switch {
 	case err != nil || receipt.Proposal != 0 || receipt.Ticket != 0:
 		return receipt, err
@@ -58,7 +58,7 @@ func (d *Member) advanceOpening(t turn, o Opening, awaited replica.Ticket) (arch
 		// An earlier process has signed a command with this proposal. That command may be in a log entry that this
 		// member has not seen, or may still be committed. Both cases are ruled out once a command of this process is
 		// committed (R6).
-		if !t.newestCommittee().Has(d.self) {
+		if !t.newestCommittee().Has(m.self) {
 			return receipt, unknownOutcome(0, ErrNotMember)
 		}
 		return receipt, nil
@@ -71,8 +71,8 @@ func (d *Member) advanceOpening(t turn, o Opening, awaited replica.Ticket) (arch
 	if err != nil {
 		return receipt, t.withClocks(err)
 	}
-	t.effects.Persist = append(t.effects.Persist, d.archive.Send(receipt, ticket))
-	return d.archive.Receipt(o.RequestID, o.Module, o.Body)
+	t.effects.Persist = append(t.effects.Persist, m.archive.Send(receipt, ticket))
+	return m.archive.Receipt(o.RequestID, o.Module, o.Body)
 }
 
 // confirmationOf returns the event for the end of an act, if it is among the events of a turn.
@@ -86,9 +86,9 @@ func confirmationOf(t turn, ticket replica.Ticket) (replica.Confirmed, bool) {
 }
 
 // Proposal returns a proposal that is open or still kept, or else ErrUnverified or ErrUnknownProposal.
-func (d *Member) Proposal(ctx context.Context, id module.ProposalID) (Proposal, error) {
-	return query(ctx, d, func(t turn) (Proposal, error) {
-		p, err := d.proposal(id)
+func (m *Member) Proposal(ctx context.Context, id module.ProposalID) (Proposal, error) {
+	return query(ctx, m, func(t turn) (Proposal, error) {
+		p, err := m.proposal(id)
 		if err != nil {
 			return Proposal{}, err
 		}
@@ -97,35 +97,35 @@ func (d *Member) Proposal(ctx context.Context, id module.ProposalID) (Proposal, 
 }
 
 // Proposals returns a page of the proposals that are open or still kept. It is empty until the state is trusted (R11).
-func (d *Member) Proposals(ctx context.Context, q archive.ProposalQuery, limit int) (Page[Proposal], error) {
-	return query(ctx, d, func(t turn) (Page[Proposal], error) {
+func (m *Member) Proposals(ctx context.Context, q archive.ProposalQuery, limit int) (Page[Proposal], error) {
+	return query(ctx, m, func(t turn) (Page[Proposal], error) {
 		if !t.IsTrusted() {
 			return Page[Proposal]{}, nil
 		}
-		return pageOf(d.archive.Proposals(q), limit, t.review), nil
+		return pageOf(m.archive.Proposals(q), limit, t.review), nil
 	})
 }
 
 // OpenProposals returns all open proposals, oldest first. Unlike [Member.Proposals] it decodes none of them.
-func (d *Member) OpenProposals(ctx context.Context) ([]archive.Proposal, error) {
-	return query(ctx, d, func(t turn) ([]archive.Proposal, error) {
+func (m *Member) OpenProposals(ctx context.Context) ([]archive.Proposal, error) {
+	return query(ctx, m, func(t turn) ([]archive.Proposal, error) {
 		if !t.IsTrusted() {
 			return nil, nil
 		}
-		return slices.Collect(d.archive.Proposals(archive.ProposalQuery{OpenOnly: true})), nil
+		return slices.Collect(m.archive.Proposals(archive.ProposalQuery{OpenOnly: true})), nil
 	})
 }
 
 // AwaitProposal returns when a proposal is no longer open.
-func (d *Member) AwaitProposal(ctx context.Context, id module.ProposalID) error {
-	return d.await(ctx, func(turn) (bool, error) { return !d.archive.IsOpen(id), nil })
+func (m *Member) AwaitProposal(ctx context.Context, id module.ProposalID) error {
+	return m.await(ctx, func(turn) (bool, error) { return !m.archive.IsOpen(id), nil })
 }
 
-func (d *Member) proposal(id module.ProposalID) (archive.Proposal, error) {
-	if !d.core.IsTrusted() {
+func (m *Member) proposal(id module.ProposalID) (archive.Proposal, error) {
+	if !m.core.IsTrusted() {
 		return archive.Proposal{}, ErrUnverified
 	}
-	p, ok := d.archive.Get(id)
+	p, ok := m.archive.Get(id)
 	if !ok {
 		return p, fmt.Errorf("%w: %d", ErrUnknownProposal, id)
 	}

@@ -22,19 +22,19 @@ import (
 var ErrNoBonds = bonds.ErrNoBonds
 
 // Bonds has the operations on the members' bonds.
-type Bonds struct{ d *Member }
+type Bonds struct{ m *Member }
 
 // Bonds returns the bonds. In a federation without bonds, their methods return ErrNoBonds.
-func (d *Member) Bonds() Bonds { return Bonds{d} }
+func (m *Member) Bonds() Bonds { return Bonds{m} }
 
-func (d *Member) hasBonds() bool { return d.core.Bitcoin != nil && d.core.Bitcoin.Bonds != nil }
+func (m *Member) hasBonds() bool { return m.core.Bitcoin != nil && m.core.Bitcoin.Bonds != nil }
 
 // queryBonds is query for a function that needs the module bonds.
-func queryBonds[T any](ctx context.Context, d *Member, f func(t turn, m *bonds.Module) (T, error)) (T, error) {
-	if !d.hasBonds() {
+func queryBonds[T any](ctx context.Context, m *Member, f func(t turn, m *bonds.Module) (T, error)) (T, error) {
+	if !m.hasBonds() {
 		return *new(T), ErrNoBonds
 	}
-	return queryMoney(ctx, d, func(t turn) (T, error) { return f(t, t.Bitcoin.Bonds) })
+	return queryMoney(ctx, m, func(t turn) (T, error) { return f(t, t.Bitcoin.Bonds) })
 }
 
 // A Deposit describes the payment that a node must make for its bond.
@@ -48,13 +48,13 @@ type Deposit struct {
 // DepositAddress returns where the owner of a card pays its deposit. A founder waits until the founding is complete. A
 // newcomer that cannot follow the log yet goes by its invitation.
 func (bs Bonds) DepositAddress(ctx context.Context, card *membership.Card) (Deposit, error) {
-	if !bs.d.hasBonds() {
+	if !bs.m.hasBonds() {
 		return Deposit{}, ErrNoBonds
 	}
 	var deposit Deposit
-	err := bs.d.await(ctx, func(t turn) (done bool, err error) {
+	err := bs.m.await(ctx, func(t turn) (done bool, err error) {
 		_, hasKey := t.Bitcoin.Chain.CurrentKey()
-		switch invitation := bs.d.cfg.Core.Invitation; {
+		switch invitation := bs.m.cfg.Core.Invitation; {
 		case hasKey && t.IsTrusted():
 			deposit.Output, err = t.Bitcoin.Bonds.DepositAddress(card)
 		case invitation != nil:
@@ -66,7 +66,7 @@ func (bs Bonds) DepositAddress(ctx context.Context, card *membership.Card) (Depo
 		return true, err
 	})
 	if err != nil {
-		return Deposit{}, bs.d.explain(err)
+		return Deposit{}, bs.m.explain(err)
 	}
 	return deposit, nil
 }
@@ -78,14 +78,14 @@ func (bs Bonds) AdmitWithDeposit(ctx context.Context, card *membership.Card, rep
 	if err != nil {
 		return err
 	}
-	return bs.d.admit(ctx, card, replaces, deposit)
+	return bs.m.admit(ctx, card, replaces, deposit)
 }
 
 // DepositToAdmit is [Bonds.VerifyDeposit] for an approval that may come after the decision. It returns nil if the node
 // has been admitted and lacks no deposit, because a transition may then have spent the output.
 func (bs Bonds) DepositToAdmit(ctx context.Context, card *membership.Card, at wire.OutPoint) (*bond.Deposit, error) {
 	deposit, err := bs.VerifyDeposit(ctx, card, at)
-	return queryBonds(ctx, bs.d, func(t turn, _ *bonds.Module) (*bond.Deposit, error) {
+	return queryBonds(ctx, bs.m, func(t turn, _ *bonds.Module) (*bond.Deposit, error) {
 		if _, isAdmitted := t.activeNode(card.NodeID()); !isAdmitted {
 			return &deposit, err
 		}
@@ -101,21 +101,21 @@ func (bs Bonds) DepositToAdmit(ctx context.Context, card *membership.Card, at wi
 
 // VerifyDeposit returns the deposit that an admission can name, under the conditions of [Bonds.AdmitWithDeposit].
 func (bs Bonds) VerifyDeposit(ctx context.Context, card *membership.Card, at wire.OutPoint) (bond.Deposit, error) {
-	if !bs.d.hasBonds() {
+	if !bs.m.hasBonds() {
 		return bond.Deposit{}, ErrNoBonds
 	}
 	utxo, err := bs.lookUp(ctx, at)
 	if err != nil {
 		return bond.Deposit{}, err
 	}
-	return queryBonds(ctx, bs.d, func(_ turn, m *bonds.Module) (bond.Deposit, error) {
+	return queryBonds(ctx, bs.m, func(_ turn, m *bonds.Module) (bond.Deposit, error) {
 		return m.MatchDeposit(card, at, utxo)
 	})
 }
 
 // lookUp returns the output of a deposit, if this member's Bitcoin node shows it as unspent and deep enough.
 func (bs Bonds) lookUp(ctx context.Context, at wire.OutPoint) (chain.UTXO, error) {
-	return callNode(ctx, bs.d, func(node chain.Node) (chain.UTXO, error) { return lookUpDeposit(node, at) })
+	return callNode(ctx, bs.m, func(node chain.Node) (chain.UTXO, error) { return lookUpDeposit(node, at) })
 }
 
 func lookUpDeposit(node chain.Node, at wire.OutPoint) (chain.UTXO, error) {
@@ -139,12 +139,12 @@ func lookUpDeposit(node chain.Node, at wire.OutPoint) (chain.UTXO, error) {
 var ErrBitcoinNode = errors.New("the Bitcoin node has failed")
 
 // callNode runs a function that calls this member's Bitcoin node, outside the loop. It stops waiting when ctx ends.
-func callNode[T any](ctx context.Context, d *Member, f func(chain.Node) (T, error)) (T, error) {
+func callNode[T any](ctx context.Context, m *Member, f func(chain.Node) (T, error)) (T, error) {
 	var result T
 	done := make(chan error, 1)
 	go func() {
 		var err error
-		result, err = f(d.cfg.Core.Bitcoin.Node)
+		result, err = f(m.cfg.Core.Bitcoin.Node)
 		done <- err
 	}()
 	select {
@@ -169,7 +169,7 @@ type BondStatus struct {
 
 // Status returns the present state of the bonds.
 func (bs Bonds) Status(ctx context.Context) (BondStatus, error) {
-	return queryBonds(ctx, bs.d, func(_ turn, m *bonds.Module) (BondStatus, error) {
+	return queryBonds(ctx, bs.m, func(_ turn, m *bonds.Module) (BondStatus, error) {
 		s := BondStatus{Params: m.Params(), Reserve: m.Reserve(), Nodes: m.Bonds(), Transitions: len(m.History())}
 		return s, nil
 	})
@@ -177,7 +177,7 @@ func (bs Bonds) Status(ctx context.Context) (BondStatus, error) {
 
 // Transitions returns the transitions that are bond.Confirmations deep, from a number on. The first has the number 0.
 func (bs Bonds) Transitions(ctx context.Context, from uint32, limit int) (Page[bonds.Transition], error) {
-	return queryBonds(ctx, bs.d, func(_ turn, m *bonds.Module) (Page[bonds.Transition], error) {
+	return queryBonds(ctx, bs.m, func(_ turn, m *bonds.Module) (Page[bonds.Transition], error) {
 		history := m.History()
 		later := slices.Values(history[min(uint64(from), uint64(len(history))):])
 		return pageOf(later, limit, func(t bonds.Transition) bonds.Transition { return t }), nil
@@ -197,7 +197,7 @@ func (bs Bonds) ProvenTransition(ctx context.Context, number uint32) (bonds.Tran
 	if len(page.Items) == 0 {
 		return bonds.Transition{}, nil, fmt.Errorf("%w: %d", ErrUnknownTransition, number)
 	}
-	proof, err := callNode(ctx, bs.d, func(node chain.Node) (*bond.Proof, error) {
+	proof, err := callNode(ctx, bs.m, func(node chain.Node) (*bond.Proof, error) {
 		proof, err := page.Items[0].Prove(node)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrBitcoinNode, err)
@@ -209,23 +209,23 @@ func (bs Bonds) ProvenTransition(ctx context.Context, number uint32) (bonds.Tran
 
 // Claims returns the outputs that the owner of a bond key can spend alone, now or later; see [bonds.Module.Claims].
 func (bs Bonds) Claims(ctx context.Context, bondKey [32]byte) ([]bond.UTXO, error) {
-	return queryBonds(ctx, bs.d, func(_ turn, m *bonds.Module) ([]bond.UTXO, error) { return m.Claims(bondKey), nil })
+	return queryBonds(ctx, bs.m, func(_ turn, m *bonds.Module) ([]bond.UTXO, error) { return m.Claims(bondKey), nil })
 }
 
 // saveClaims stores this member's claims if the events of a batch may have changed them. It runs before the batch's
 // messages leave, so this member signs no transition that its file lacks.
-func (d *Member) saveClaims(events []module.Event) error {
-	if !d.hasBonds() || d.cfg.SaveClaims == nil {
+func (m *Member) saveClaims(events []module.Event) error {
+	if !m.hasBonds() || m.cfg.SaveClaims == nil {
 		return nil
 	}
-	d.claimsAreStale = d.claimsAreStale || d.isReplaying || slices.ContainsFunc(events, changesClaims)
-	if !d.claimsAreStale || !d.core.IsTrusted() {
+	m.claimsAreStale = m.claimsAreStale || m.isReplaying || slices.ContainsFunc(events, changesClaims)
+	if !m.claimsAreStale || !m.core.IsTrusted() {
 		return nil
 	}
-	d.claimsAreStale = false
-	height, _ := d.core.Bitcoin.Chain.Tip()
-	bondKey := d.cfg.Core.Keys.Bond.Public()
-	return d.cfg.SaveClaims(height, d.core.Bitcoin.Bonds.Claims([32]byte(bondKey[1:])))
+	m.claimsAreStale = false
+	height, _ := m.core.Bitcoin.Chain.Tip()
+	bondKey := m.cfg.Core.Keys.Bond.Public()
+	return m.cfg.SaveClaims(height, m.core.Bitcoin.Bonds.Claims([32]byte(bondKey[1:])))
 }
 
 func changesClaims(event module.Event) bool {

@@ -50,7 +50,7 @@ func (c *call) runTurn(t turn) bool {
 
 // await has the loop run step until it is done or fails. If ctx ends or the member stops first, await returns that
 // reason. Once await has returned, step does not run, so the caller can read what step has written.
-func (d *Member) await(ctx context.Context, step func(t turn) (done bool, err error)) error {
+func (m *Member) await(ctx context.Context, step func(t turn) (done bool, err error)) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (d *Member) await(ctx context.Context, step func(t turn) (done bool, err er
 		defer c.mu.Unlock()
 		c.abandoned = true
 	}()
-	for calls := d.calls; ; {
+	for calls := m.calls; ; {
 		select {
 		case calls <- c:
 			calls = nil
@@ -68,21 +68,21 @@ func (d *Member) await(ctx context.Context, step func(t turn) (done bool, err er
 			return err
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-d.ctx.Done():
-			return context.Cause(d.ctx)
+		case <-m.ctx.Done():
+			return context.Cause(m.ctx)
 		}
 	}
 }
 
 // do has the loop run f once.
-func (d *Member) do(ctx context.Context, f func(t turn) error) error {
-	return d.await(ctx, func(t turn) (bool, error) { return true, f(t) })
+func (m *Member) do(ctx context.Context, f func(t turn) error) error {
+	return m.await(ctx, func(t turn) (bool, error) { return true, f(t) })
 }
 
 // query has the loop run f once, and returns its result.
-func query[T any](ctx context.Context, d *Member, f func(t turn) (T, error)) (T, error) {
+func query[T any](ctx context.Context, m *Member, f func(t turn) (T, error)) (T, error) {
 	var result T
-	err := d.do(ctx, func(t turn) (err error) {
+	err := m.do(ctx, func(t turn) (err error) {
 		result, err = f(t)
 		return err
 	})
@@ -94,8 +94,8 @@ func query[T any](ctx context.Context, d *Member, f func(t turn) (T, error)) (T,
 
 // View runs read while no entry is being applied, so that read can look at the state of any module. The event loop is
 // paused meanwhile, so read must be quick. It must change nothing, and must not call the member.
-func (d *Member) View(ctx context.Context, read func(now protocols.Time, c *core.Core)) error {
-	return d.do(ctx, func(t turn) error {
+func (m *Member) View(ctx context.Context, read func(now protocols.Time, c *core.Core)) error {
+	return m.do(ctx, func(t turn) error {
 		read(t.now, t.Core)
 		return nil
 	})
@@ -103,6 +103,6 @@ func (d *Member) View(ctx context.Context, read func(now protocols.Time, c *core
 
 // ViewUntil runs read as View does, and again after each batch, until read returns true. Unlike View, it first
 // waits until the state is trusted (R11).
-func (d *Member) ViewUntil(ctx context.Context, read func() (done bool)) error {
-	return d.await(ctx, func(t turn) (bool, error) { return t.IsTrusted() && read(), nil })
+func (m *Member) ViewUntil(ctx context.Context, read func() (done bool)) error {
+	return m.await(ctx, func(t turn) (bool, error) { return t.IsTrusted() && read(), nil })
 }

@@ -150,9 +150,9 @@ func correction(by int64) string {
 }
 
 // confirmClock tries to confirm the wall clock, and tells the replica if the confirmed date has jumped.
-func (d *Member) confirmClock() {
-	if d.clock.confirm(d.view.newestCommittee()) {
-		d.core.Replica.Refresh(d.now())
+func (m *Member) confirmClock() {
+	if m.clock.confirm(m.view.newestCommittee()) {
+		m.core.Replica.Refresh(m.now())
 	}
 }
 

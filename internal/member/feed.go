@@ -29,14 +29,14 @@ type Event struct {
 
 // Subscribe returns the events that happen from now on. The channel is closed when ctx ends or the member stops. The
 // member never waits for a subscriber.
-func (d *Member) Subscribe(ctx context.Context) <-chan Event {
-	events := d.feed.subscribe()
+func (m *Member) Subscribe(ctx context.Context) <-chan Event {
+	events := m.feed.subscribe()
 	go func() {
 		select {
 		case <-ctx.Done():
-		case <-d.ctx.Done():
+		case <-m.ctx.Done():
 		}
-		d.feed.unsubscribe(events)
+		m.feed.unsubscribe(events)
 	}()
 	return events
 }

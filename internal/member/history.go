@@ -30,12 +30,12 @@ const (
 )
 
 // history runs that protocol for a member.
-type history struct{ d *Member }
+type history struct{ m *Member }
 
 // wanted returns the number of the newest committee that this node knows, and whether the node should ask for
 // later committees. That is so while it reaches too few members to follow the log.
 func (h history) wanted(ctx context.Context) (committee uint32, wanted bool, err error) {
-	err = h.d.do(ctx, func(t turn) error {
+	err = h.m.do(ctx, func(t turn) error {
 		newest, reachable := t.newestCommittee(), t.reachable()
 		count := protocols.Count(newest.Members, func(id module.MemberID) bool { return reachable[id] })
 		committee, wanted = newest.Number, count < newest.Threshold() && t.role() != RoleDeparted
@@ -48,7 +48,7 @@ func (h history) wanted(ctx context.Context) (committee uint32, wanted bool, err
 // are no such entries. It also returns nil to a node that has never been admitted, because the entries reveal all
 // members.
 func (h history) entries(ctx context.Context, asker module.MemberID, from uint32, maxSize int) ([]byte, error) {
-	return query(ctx, h.d, func(t turn) ([]byte, error) {
+	return query(ctx, h.m, func(t turn) ([]byte, error) {
 		wasMember := slices.ContainsFunc(t.Replica.Committees(), func(c module.Committee) bool { return c.Has(asker) })
 		if !wasMember && t.Membership.Card(asker) == nil {
 			return nil, nil
@@ -59,7 +59,7 @@ func (h history) entries(ctx context.Context, asker module.MemberID, from uint32
 
 // learn takes what entries has returned at a peer. Entries without a valid certificate are ignored.
 func (h history) learn(ctx context.Context, entries []byte) error {
-	return h.d.do(ctx, func(t turn) error {
+	return h.m.do(ctx, func(t turn) error {
 		t.effects.Append(t.LearnSuccessions(t.now, entries))
 		return nil
 	})
@@ -76,10 +76,10 @@ func (h history) answer(ctx context.Context, from protocols.NodeID, question []b
 // follow asks a random peer for newer committees whenever this node reaches too few members. The peers are seed
 // nodes, former members, and members that have dialed this node. It returns when the member stops.
 func (h history) follow() {
-	ctx := h.d.ctx
+	ctx := h.m.ctx
 	for repeat.Pause(ctx, historyInterval) {
 		committee, wanted, err := h.wanted(ctx)
-		if peers := h.d.Host.Answerers(p2p.HistoryProtocol); err == nil && wanted && len(peers) > 0 {
+		if peers := h.m.Host.Answerers(p2p.HistoryProtocol); err == nil && wanted && len(peers) > 0 {
 			h.ask(ctx, peers[rand.N(len(peers))], committee)
 		}
 	}
@@ -89,7 +89,7 @@ func (h history) follow() {
 func (h history) ask(ctx context.Context, peer protocols.NodeID, committee uint32) {
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
-	answer, err := h.d.Host.Ask(ctx, peer, nil, p2p.HistoryProtocol, binary.BigEndian.AppendUint32(nil, committee))
+	answer, err := h.m.Host.Ask(ctx, peer, nil, p2p.HistoryProtocol, binary.BigEndian.AppendUint32(nil, committee))
 	if err == nil {
 		_ = h.learn(ctx, answer)
 	}
@@ -97,8 +97,8 @@ func (h history) ask(ctx context.Context, peer protocols.NodeID, committee uint3
 
 // checkHistory returns an error if the log contradicts this member's invitation. A threshold of former members can sign
 // a false history that begins in their own time.
-func (d *Member) checkHistory() error {
-	invited, committees := d.view.invited, d.core.Replica.Committees()
+func (m *Member) checkHistory() error {
+	invited, committees := m.view.invited, m.core.Replica.Committees()
 	if int(invited.Number) < len(committees) && committees[invited.Number].ID != invited.ID {
 		return fmt.Errorf("%w: committee %d in the peers' log differs from the invitation", ErrHalted, invited.Number)
 	}

@@ -13,16 +13,16 @@ import (
 
 // Invite returns an invitation that names the current committee, with the addresses at which this member listens and at
 // which it has reached other members.
-func (d *Member) Invite(ctx context.Context) (*membership.Invitation, error) {
-	status, err := d.Status(ctx)
+func (m *Member) Invite(ctx context.Context) (*membership.Invitation, error) {
+	status, err := m.Status(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if status.Role != RoleMember && status.Role != RoleLeaving {
 		return nil, ErrNotMember
 	}
-	addrs := d.Host.Addrs()
-	for _, p := range d.Host.Peers() {
+	addrs := m.Host.Addrs()
+	for _, p := range m.Host.Peers() {
 		if p.Up && p.Direct && !p.Inbound && status.Committee.Has(p.ID) {
 			addrs = append(addrs, p.Addr+"/p2p/"+peer.ID(p.ID).String())
 		}
@@ -30,7 +30,7 @@ func (d *Member) Invite(ctx context.Context) (*membership.Invitation, error) {
 	addrs = slices.DeleteFunc(addrs, func(addr string) bool { return len(addr) > membership.MaxInvitationAddrSize })
 	cards := protocols.Map(status.Members, func(p Peer) *membership.Card { return p.Card })
 	addrs = addrs[:min(len(addrs), membership.MaxInvitationAddrs)]
-	invitation, err := membership.NewInvitation(d.Charter, status.Committee.Number, cards, addrs)
+	invitation, err := membership.NewInvitation(m.Charter, status.Committee.Number, cards, addrs)
 	if err != nil {
 		return nil, err
 	}
@@ -38,7 +38,7 @@ func (d *Member) Invite(ctx context.Context) (*membership.Invitation, error) {
 		return invitation, nil // There is no key yet, and its ceremony may be waiting for the invited node.
 	}
 	// With bonds, the invitation names the key under which the newcomer pays its deposit.
-	deposit, err := d.Bonds().DepositAddress(ctx, d.Card)
+	deposit, err := m.Bonds().DepositAddress(ctx, m.Card)
 	if errors.Is(err, ErrNoBonds) {
 		return invitation, nil
 	} else if err != nil {

@@ -15,8 +15,8 @@ import (
 
 // Keys returns the live keys, oldest first. On a new member the list is empty until the member has verified the
 // federation's history.
-func (d *Member) Keys(ctx context.Context) ([]keys.Key, error) {
-	return query(ctx, d, func(t turn) ([]keys.Key, error) {
+func (m *Member) Keys(ctx context.Context) ([]keys.Key, error) {
+	return query(ctx, m, func(t turn) ([]keys.Key, error) {
 		if !t.IsTrusted() {
 			return nil, nil
 		}
@@ -25,8 +25,8 @@ func (d *Member) Keys(ctx context.Context) ([]keys.Key, error) {
 }
 
 // DecidedKeys is [Member.Keys], followed by a key without a public key for each key that will be made.
-func (d *Member) DecidedKeys(ctx context.Context) ([]keys.Key, error) {
-	return query(ctx, d, func(t turn) ([]keys.Key, error) {
+func (m *Member) DecidedKeys(ctx context.Context) ([]keys.Key, error) {
+	return query(ctx, m, func(t turn) ([]keys.Key, error) {
 		if t.role() == RoleOutsider {
 			return nil, nil
 		}
@@ -40,11 +40,11 @@ func (d *Member) DecidedKeys(ctx context.Context) ([]keys.Key, error) {
 
 // Key returns the signer key with a name once it is usable. If there is no such key, Key approves making it. A nil
 // suite accepts any key that exists, and asks for a Bitcoin key otherwise. Key first waits until this member is ready.
-func (d *Member) Key(ctx context.Context, name string, suite *keys.Suite) (keys.Key, error) {
+func (m *Member) Key(ctx context.Context, name string, suite *keys.Suite) (keys.Key, error) {
 	if err := keys.CheckName(name); err != nil {
 		return keys.Key{}, err
 	}
-	if err := d.Ready(ctx); err != nil {
+	if err := m.Ready(ctx); err != nil {
 		return keys.Key{}, err
 	}
 	wanted := keys.Bitcoin
@@ -52,10 +52,10 @@ func (d *Member) Key(ctx context.Context, name string, suite *keys.Suite) (keys.
 		wanted = *suite
 	}
 	change := Change{Module: keys.Name, Body: keys.NewKeyProposal(name, wanted)}
-	id, err := d.Approve(ctx, Approval{Change: change, Wait: true})
+	id, err := m.Approve(ctx, Approval{Change: change, Wait: true})
 	if errors.Is(err, keys.ErrExists) || errors.Is(err, ErrRefused) { // a key of another suite may have the name
 		refusal := err
-		err = d.do(ctx, func(t turn) error {
+		err = m.do(ctx, func(t turn) error {
 			switch order, ok := t.orderNamed(name); {
 			case !ok:
 				return refusal
@@ -68,14 +68,14 @@ func (d *Member) Key(ctx context.Context, name string, suite *keys.Suite) (keys.
 	if err != nil {
 		return keys.Key{}, err
 	}
-	return d.awaitKey(ctx, name, id)
+	return m.awaitKey(ctx, name, id)
 }
 
 // awaitKey waits until a key that the members have decided to make is usable.
-func (d *Member) awaitKey(ctx context.Context, name string, proposal module.ProposalID) (keys.Key, error) {
+func (m *Member) awaitKey(ctx context.Context, name string, proposal module.ProposalID) (keys.Key, error) {
 	var key keys.Key
 	var isRetired bool
-	err := d.await(ctx, func(t turn) (bool, error) {
+	err := m.await(ctx, func(t turn) (bool, error) {
 		order, isDecided := t.orderNamed(name)
 		proposal = cmp.Or(order.Proposal, proposal)
 		key, _ = t.Keys.Key(name)
@@ -86,7 +86,7 @@ func (d *Member) awaitKey(ctx context.Context, name string, proposal module.Prop
 	case isRetired:
 		return keys.Key{}, fmt.Errorf("%w: %q has been retired", signer.ErrUnknownKey, name)
 	case err != nil:
-		return keys.Key{}, unknownOutcome(proposal, d.explain(err))
+		return keys.Key{}, unknownOutcome(proposal, m.explain(err))
 	}
 	return key, nil
 }
@@ -104,15 +104,15 @@ func (t turn) orderNamed(name string) (keys.Order, bool) {
 }
 
 // Retire approves retiring a key, and waits for the decision. It does not touch a later key with the same name.
-func (d *Member) Retire(ctx context.Context, key keys.Key) error {
-	isLive, err := query(ctx, d, func(t turn) (bool, error) {
+func (m *Member) Retire(ctx context.Context, key keys.Key) error {
+	isLive, err := query(ctx, m, func(t turn) (bool, error) {
 		live, ok := t.Keys.Key(key.Name)
 		return ok && bytes.Equal(live.Public, key.Public), nil
 	})
 	if !isLive {
 		return err
 	}
-	if err := d.decide(ctx, keys.Name, keys.RetireProposal(key.Name)); !errors.Is(err, keys.ErrUnknown) {
+	if err := m.decide(ctx, keys.Name, keys.RetireProposal(key.Name)); !errors.Is(err, keys.ErrUnknown) {
 		return err
 	}
 	return nil // the other members have retired it meanwhile
@@ -120,13 +120,13 @@ func (d *Member) Retire(ctx context.Context, key keys.Key) error {
 
 // RetireTreasury is Retire for the treasury key of a past committee. It first waits until this member is ready and a
 // later treasury key is usable.
-func (d *Member) RetireTreasury(ctx context.Context, committee uint32) error {
-	if err := d.Ready(ctx); err != nil {
+func (m *Member) RetireTreasury(ctx context.Context, committee uint32) error {
+	if err := m.Ready(ctx); err != nil {
 		return err
 	}
 	var key keys.Key // stays zero if the key has been retired already
 	name := fmt.Sprint(keys.TreasuryPrefix, committee)
-	err := d.await(ctx, func(t turn) (bool, error) {
+	err := m.await(ctx, func(t turn) (bool, error) {
 		if committee == 0 || committee >= t.Replica.Committee().Number {
 			return true, fmt.Errorf("%w: %q is not the key of a past committee", signer.ErrUnknownKey, name)
 		}
@@ -137,5 +137,5 @@ func (d *Member) RetireTreasury(ctx context.Context, committee uint32) error {
 	if err != nil {
 		return err
 	}
-	return d.Retire(ctx, key)
+	return m.Retire(ctx, key)
 }

@@ -10,10 +10,10 @@ import (
 )
 
 // A Ledger reads this member's record of all movements of money.
-type Ledger struct{ d *Member }
+type Ledger struct{ m *Member }
 
 // Ledger returns the ledger. In a federation without bitcoin, its methods return ErrNoBitcoin.
-func (d *Member) Ledger() Ledger { return Ledger{d} }
+func (m *Member) Ledger() Ledger { return Ledger{m} }
 
 // A LedgerQuery selects a page of the ledger.
 type LedgerQuery struct {
@@ -34,15 +34,15 @@ type LedgerRow struct {
 
 // Rows returns a page of the ledger.
 func (l Ledger) Rows(ctx context.Context, q LedgerQuery) (Page[LedgerRow], error) {
-	return queryMoney(ctx, l.d, func(t turn) (Page[LedgerRow], error) {
-		network, index := t.Bitcoin.Chain.Network(), &l.d.labels
+	return queryMoney(ctx, l.m, func(t turn) (Page[LedgerRow], error) {
+		network, index := t.Bitcoin.Chain.Network(), &l.m.labels
 		index.update(t)
 		if q.Address != "" || q.Label != "" {
 			if q.Scripts = index.scripts(network, q.Address, q.Label); len(q.Scripts) == 0 {
 				return Page[LedgerRow]{}, nil
 			}
 		}
-		rows, more := l.d.archive.Ledger(q.LedgerQuery)
+		rows, more := l.m.archive.Ledger(q.LedgerQuery)
 		return Page[LedgerRow]{More: more, Items: protocols.Map(rows, func(row archive.Row) LedgerRow {
 			address, _ := bitcoin.EncodeAddress(network, row.Script) // a spend has no script
 			return LedgerRow{Row: row, Address: address, Label: index.labels[address]}
@@ -52,8 +52,8 @@ func (l Ledger) Rows(ctx context.Context, q LedgerQuery) (Page[LedgerRow], error
 
 // Await returns when the ledger has a row after the row with a number.
 func (l Ledger) Await(ctx context.Context, after uint64) error {
-	return l.d.await(ctx, func(t turn) (bool, error) {
-		rows, _ := l.d.archive.Ledger(archive.LedgerQuery{After: after, Limit: 1})
+	return l.m.await(ctx, func(t turn) (bool, error) {
+		rows, _ := l.m.archive.Ledger(archive.LedgerQuery{After: after, Limit: 1})
 		return len(rows) > 0, t.checkMoney()
 	})
 }

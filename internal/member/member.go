@@ -142,7 +142,7 @@ type Member struct {
 
 // restore rebuilds a member from its records. The member does nothing until runOn is called.
 func restore(cfg loopConfig) (*Member, error) {
-	d := &Member{
+	m := &Member{
 		cfg:     cfg,
 		self:    selfOf(cfg.Core),
 		start:   time.Now(),
@@ -152,114 +152,114 @@ func restore(cfg loopConfig) (*Member, error) {
 		faults:  make(map[faultKey]int),
 		labels:  newAddressIndex(),
 	}
-	d.prober, d.validations = prober{d: d}, validations{d, make(map[any]context.CancelFunc)}
-	d.clock = clock{wall: cfg.Core.Date, now: d.now, peers: make(map[module.MemberID]int64)}
-	cfg.Core.ConfirmedDate = d.clock.confirmedDate
+	m.prober, m.validations = prober{m: m}, validations{m, make(map[any]context.CancelFunc)}
+	m.clock = clock{wall: cfg.Core.Date, now: m.now, peers: make(map[module.MemberID]int64)}
+	cfg.Core.ConfirmedDate = m.clock.confirmedDate
 	var err error
-	if d.core, d.batch, err = core.New(d.now(), cfg.Core, cfg.Records); err != nil {
+	if m.core, m.batch, err = core.New(m.now(), cfg.Core, cfg.Records); err != nil {
 		return nil, err
 	}
-	d.view = view{
-		Core: d.core, self: d.self, ownName: cfg.Name, roster: &d.roster, clock: &d.clock, invited: cfg.Core.Recent(),
+	m.view = view{
+		Core: m.core, self: m.self, ownName: cfg.Name, roster: &m.roster, clock: &m.clock, invited: cfg.Core.Recent(),
 	}
-	memory := archive.Config{Self: d.self, Log: d.core.Replica, Name: d.view.name, ConfirmedDate: d.clock.confirmedDate}
-	if b := d.core.Bitcoin; b != nil {
+	memory := archive.Config{Self: m.self, Log: m.core.Replica, Name: m.view.name, ConfirmedDate: m.clock.confirmedDate}
+	if b := m.core.Bitcoin; b != nil {
 		memory.OpeningEntries = b.Wallet.OpeningEntries
 	}
-	if d.archive, err = archive.Restore(memory, cfg.Records); err != nil {
+	if m.archive, err = archive.Restore(memory, cfg.Records); err != nil {
 		return nil, err
 	}
-	d.cfg.Records = nil
-	d.batch.Append(d.core.Tick(d.now())) // applies the stored entries
-	d.ctx, d.stop = context.WithCancelCause(context.Background())
-	return d, nil
+	m.cfg.Records = nil
+	m.batch.Append(m.core.Tick(m.now())) // applies the stored entries
+	m.ctx, m.stop = context.WithCancelCause(context.Background())
+	return m, nil
 }
 
 // runOn starts the loop on a network, and returns once the first batch is on disk. Even after an error, the caller must
 // call stopLoop before it closes the network.
-func (d *Member) runOn(network Network) error {
-	d.network, d.isReplaying = network, true
-	if d.finishBatch(); d.Err() != nil {
-		return d.Err()
+func (m *Member) runOn(network Network) error {
+	m.network, m.isReplaying = network, true
+	if m.finishBatch(); m.Err() != nil {
+		return m.Err()
 	}
-	d.isReplaying = false
-	d.wg.Go(d.loop)
-	d.wg.Go(d.watchDisk)
+	m.isReplaying = false
+	m.wg.Go(m.loop)
+	m.wg.Go(m.watchDisk)
 	return nil
 }
 
 // stopLoop stops the member and waits for it. It does not wait for the validator.
-func (d *Member) stopLoop() {
-	d.stop(ErrClosed)
-	d.wg.Wait()
+func (m *Member) stopLoop() {
+	m.stop(ErrClosed)
+	m.wg.Wait()
 }
 
 // Done is closed when the member stops, by Close or by itself.
-func (d *Member) Done() <-chan struct{} { return d.ctx.Done() }
+func (m *Member) Done() <-chan struct{} { return m.ctx.Done() }
 
 // Err returns why the member has stopped, and nil while it runs.
-func (d *Member) Err() error { return context.Cause(d.ctx) }
+func (m *Member) Err() error { return context.Cause(m.ctx) }
 
 // fail stops the member.
-func (d *Member) fail(reason error) {
-	d.cfg.Log.Error("the member stops", "err", reason)
-	d.stop(reason)
+func (m *Member) fail(reason error) {
+	m.cfg.Log.Error("the member stops", "err", reason)
+	m.stop(reason)
 }
 
 // now returns the core's time: milliseconds since the start, beginning at 1.
-func (d *Member) now() protocols.Time { return protocols.Time(time.Since(d.start).Milliseconds()) + 1 }
+func (m *Member) now() protocols.Time { return protocols.Time(time.Since(m.start).Milliseconds()) + 1 }
 
 // loop is the only goroutine that uses the core.
-func (d *Member) loop() {
+func (m *Member) loop() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		select {
-		case c := <-d.calls:
-			d.begin(c)
-		case event := <-d.network.Events():
-			d.receive(event)
-		case <-d.cfg.NewTips:
-			d.wakeChain()
+		case c := <-m.calls:
+			m.begin(c)
+		case event := <-m.network.Events():
+			m.receive(event)
+		case <-m.cfg.NewTips:
+			m.wakeChain()
 		case <-timer.C:
-		case <-d.ctx.Done():
+		case <-m.ctx.Done():
 		}
-		if d.drain(); d.Err() != nil {
+		if m.drain(); m.Err() != nil {
 			return // a stopped member must send nothing more, especially if it has a running copy
 		}
-		if d.finishBatch(); d.Err() != nil {
+		if m.finishBatch(); m.Err() != nil {
 			return
 		}
-		timer.Reset(d.idleTime())
+		timer.Reset(m.idleTime())
 	}
 }
 
 // finishBatch lets the core act on the inputs of the batch, and carries out the effects. It may stop the member.
-func (d *Member) finishBatch() {
-	d.confirmClock()
-	d.batch.Append(d.core.Tick(d.now()))
-	if err := d.checkHistory(); err != nil {
-		d.fail(err)
+func (m *Member) finishBatch() {
+	m.confirmClock()
+	m.batch.Append(m.core.Tick(m.now()))
+	if err := m.checkHistory(); err != nil {
+		m.fail(err)
 		return
 	}
-	events, err := d.settle()
+	events, err := m.settle()
 	if err != nil {
-		d.fail(fmt.Errorf("%w: %w", ErrDisk, err))
+		m.fail(fmt.Errorf("%w: %w", ErrDisk, err))
 	}
-	if d.Err() == nil {
-		d.updateLinks()
-		d.resume(events)
+	if m.Err() == nil {
+		m.updateLinks()
+		m.resume(events)
 	}
 }
 
 // drain takes the inputs that are already waiting, so that they share one write.
-func (d *Member) drain() {
+func (m *Member) drain() {
 	for range maxBatch {
 		select {
-		case c := <-d.calls:
-			d.begin(c)
-		case event := <-d.network.Events():
-			d.receive(event)
+		case c := <-m.calls:
+			m.begin(c)
+		case event := <-m.network.Events():
+			m.receive(event)
 		default:
 			return
 		}
@@ -267,81 +267,81 @@ func (d *Member) drain() {
 }
 
 // begin gives a call its first turn.
-func (d *Member) begin(c *call) {
-	d.confirmClock() // the wall clock may have been corrected while the loop was idle
-	d.run(c, turn{view: d.view, now: d.now(), effects: &d.batch})
+func (m *Member) begin(c *call) {
+	m.confirmClock() // the wall clock may have been corrected while the loop was idle
+	m.run(c, turn{view: m.view, now: m.now(), effects: &m.batch})
 }
 
 // resume gives each waiting call a turn.
-func (d *Member) resume(events []module.Event) {
-	t := turn{view: d.view, now: d.now(), events: events, effects: &d.batch}
-	calls := d.waiting
-	d.waiting = nil
+func (m *Member) resume(events []module.Event) {
+	t := turn{view: m.view, now: m.now(), events: events, effects: &m.batch}
+	calls := m.waiting
+	m.waiting = nil
 	for _, c := range calls {
-		d.run(c, t)
+		m.run(c, t)
 	}
 }
 
 // run gives a call one turn.
-func (d *Member) run(c *call, t turn) {
+func (m *Member) run(c *call, t turn) {
 	if c.runTurn(t) {
-		d.ended = append(d.ended, c)
+		m.ended = append(m.ended, c)
 	} else {
-		d.waiting = append(d.waiting, c)
+		m.waiting = append(m.waiting, c)
 	}
 }
 
 // settle makes the batch durable, and only then lets it take effect. It returns the events of the batch.
-func (d *Member) settle() ([]module.Event, error) {
-	batch := d.batch
-	d.batch = core.Effects{}
-	batch.Persist = append(batch.Persist, d.archive.Observe(d.clock.date(), batch.Out)...)
-	if err := errors.Join(d.saveClaims(batch.Out), d.saveRecovery()); err != nil {
+func (m *Member) settle() ([]module.Event, error) {
+	batch := m.batch
+	m.batch = core.Effects{}
+	batch.Persist = append(batch.Persist, m.archive.Observe(m.clock.date(), batch.Out)...)
+	if err := errors.Join(m.saveClaims(batch.Out), m.saveRecovery()); err != nil {
 		return nil, err
 	}
 	err := drive.Driver[module.Event]{
-		Commit: d.cfg.Store.Write,
-		Send:   func(m protocols.Envelope) { d.network.Send(m.To, m.Protocol, m.Body) }, // the core sends again
-		Fault:  d.noteFault,
-		Work:   d.startJob,
-		Out:    d.handle,
+		Commit: m.cfg.Store.Write,
+		Send:   func(e protocols.Envelope) { m.network.Send(e.To, e.Protocol, e.Body) }, // the core sends again
+		Fault:  m.noteFault,
+		Work:   m.startJob,
+		Out:    m.handle,
 	}.Do(batch)
 	if err != nil {
 		return nil, err
 	}
-	for _, c := range d.ended {
+	for _, c := range m.ended {
 		c.result <- c.err
 	}
-	d.ended = nil
+	m.ended = nil
 	return batch.Out, nil
 }
 
 // idleTime returns how long the loop may wait for an input.
-func (d *Member) idleTime() time.Duration {
-	b := &d.batch
-	if len(d.ended)+len(b.Persist)+len(b.Send)+len(b.Work)+len(b.Out)+len(b.Faults) > 0 {
+func (m *Member) idleTime() time.Duration {
+	b := &m.batch
+	if len(m.ended)+len(b.Persist)+len(b.Send)+len(b.Work)+len(b.Out)+len(b.Faults) > 0 {
 		return 0
 	}
 	const hour = protocols.Time(time.Hour / time.Millisecond)
-	return time.Duration(min(d.core.Deadline()-d.now(), hour)) * time.Millisecond
+	return time.Duration(min(m.core.Deadline()-m.now(), hour)) * time.Millisecond
 }
 
 // startJob runs a slow computation beside the loop, and gives the result to the core.
-func (d *Member) startJob(job protocols.Job) {
-	owner := d.core.JobOwner(job.ID)
-	if d.workers[owner] == nil {
-		d.workers[owner] = make(chan struct{}, maxWorkers)
+func (m *Member) startJob(job protocols.Job) {
+	owner := m.core.JobOwner(job.ID)
+	if m.workers[owner] == nil {
+		m.workers[owner] = make(chan struct{}, maxWorkers)
 	}
-	workers := d.workers[owner]
-	d.wg.Go(func() {
+	workers := m.workers[owner]
+	m.wg.Go(func() {
 		select {
 		case workers <- struct{}{}:
-		case <-d.ctx.Done():
+		case <-m.ctx.Done():
 			return
 		}
 		result := job.Run()
 		<-workers
-		_ = d.do(d.ctx, func(t turn) error { // fails only if the member has stopped
+		_ = m.do(m.ctx, func(t turn) error { // fails only if the member has stopped
 			t.effects.Append(t.Done(t.now, job.ID, result))
 			return nil
 		})
@@ -349,17 +349,17 @@ func (d *Member) startJob(job protocols.Job) {
 }
 
 // watchDisk stops the member soon after its database has failed or disappeared, even if nothing is being written.
-func (d *Member) watchDisk() {
+func (m *Member) watchDisk() {
 	ticker := time.NewTicker(syncInterval)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ticker.C:
-			if err := d.cfg.Store.Sync(); err != nil {
-				d.fail(fmt.Errorf("%w: %w", ErrDisk, err))
+			if err := m.cfg.Store.Sync(); err != nil {
+				m.fail(fmt.Errorf("%w: %w", ErrDisk, err))
 				return
 			}
-		case <-d.ctx.Done():
+		case <-m.ctx.Done():
 			return
 		}
 	}

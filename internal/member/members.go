@@ -11,13 +11,13 @@ import (
 
 // Admit votes to admit the node that a card describes, and waits for the decision. If replaces is not empty, the
 // applicant takes the place of the member with that name.
-func (d *Member) Admit(ctx context.Context, card *membership.Card, replaces string) error {
-	return d.admit(ctx, card, replaces, nil)
+func (m *Member) Admit(ctx context.Context, card *membership.Card, replaces string) error {
+	return m.admit(ctx, card, replaces, nil)
 }
 
 // admit is Admit with an optional deposit.
-func (d *Member) admit(ctx context.Context, card *membership.Card, replaces string, deposit *bond.Deposit) error {
-	replaced, err := query(ctx, d, func(t turn) (membership.Node, error) {
+func (m *Member) admit(ctx context.Context, card *membership.Card, replaces string, deposit *bond.Deposit) error {
+	replaced, err := query(ctx, m, func(t turn) (membership.Node, error) {
 		if replaces == "" {
 			return membership.Node{}, nil
 		}
@@ -27,15 +27,15 @@ func (d *Member) admit(ctx context.Context, card *membership.Card, replaces stri
 		return err
 	}
 	if deposit != nil {
-		return d.decide(ctx, membership.Name, bonds.AdmitProposal(card, replaced.ID, *deposit))
+		return m.decide(ctx, membership.Name, bonds.AdmitProposal(card, replaced.ID, *deposit))
 	}
-	return d.decide(ctx, membership.Name, membership.AdmitProposal(card, replaced.ID))
+	return m.decide(ctx, membership.Name, membership.AdmitProposal(card, replaced.ID))
 }
 
 // Remove approves the removal of a member or an applicant, and waits for the decision. If fine is true, the member
 // pays the fine for silence.
-func (d *Member) Remove(ctx context.Context, name string, fine bool) error {
-	proposal, err := query(ctx, d, func(t turn) ([]byte, error) {
+func (m *Member) Remove(ctx context.Context, name string, fine bool) error {
+	proposal, err := query(ctx, m, func(t turn) ([]byte, error) {
 		n, err := t.nodeNamed(name)
 		if fine {
 			return membership.RemoveProposalWithFine(n.ID, t.Membership.Remaining(n.ID)), err
@@ -45,22 +45,22 @@ func (d *Member) Remove(ctx context.Context, name string, fine bool) error {
 	if err != nil {
 		return err
 	}
-	return d.decide(ctx, membership.Name, proposal)
+	return m.decide(ctx, membership.Name, proposal)
 }
 
 // Rotate approves a reconfiguration that ends the given committee, and waits for the decision.
-func (d *Member) Rotate(ctx context.Context, committee uint32) error {
-	return d.decide(ctx, membership.Name, membership.RotateProposal(committee))
+func (m *Member) Rotate(ctx context.Context, committee uint32) error {
+	return m.decide(ctx, membership.Name, membership.RotateProposal(committee))
 }
 
 // Leave announces that this member or applicant leaves, and returns once the announcement is committed.
-func (d *Member) Leave(ctx context.Context) error {
+func (m *Member) Leave(ctx context.Context) error {
 	a := &act{start: func(t turn) (replica.Ticket, error) {
-		statement, err := t.Membership.LeaveStatement(d.self)
+		statement, err := t.Membership.LeaveStatement(m.self)
 		if err != nil {
 			return 0, ErrNotMember
 		}
 		return t.Replica.Submit(t.now, membership.Name, statement)
 	}}
-	return d.perform(ctx, a, a.step)
+	return m.perform(ctx, a, a.step)
 }

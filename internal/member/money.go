@@ -36,8 +36,8 @@ func (t turn) checkMoney() error {
 }
 
 // queryMoney is query for a function that needs t.Bitcoin.
-func queryMoney[T any](ctx context.Context, d *Member, f func(t turn) (T, error)) (T, error) {
-	return query(ctx, d, func(t turn) (T, error) {
+func queryMoney[T any](ctx context.Context, m *Member, f func(t turn) (T, error)) (T, error) {
+	return query(ctx, m, func(t turn) (T, error) {
 		if err := t.checkMoney(); err != nil {
 			return *new(T), err
 		}
@@ -46,11 +46,11 @@ func queryMoney[T any](ctx context.Context, d *Member, f func(t turn) (T, error)
 }
 
 // readyForMoney is [Member.Ready], but fails at once in a federation without bitcoin.
-func (d *Member) readyForMoney(ctx context.Context) error {
-	if d.core.Bitcoin == nil { // the field never changes, so any goroutine may read it
+func (m *Member) readyForMoney(ctx context.Context) error {
+	if m.core.Bitcoin == nil { // the field never changes, so any goroutine may read it
 		return ErrNoBitcoin
 	}
-	return d.Ready(ctx)
+	return m.Ready(ctx)
 }
 
 // callReactor gives an input to the reactor of a module, and has all reactors asked again.
@@ -64,13 +64,13 @@ func (t turn) callReactor(moduleName string, input func() error) error {
 }
 
 // wakeChain notifies the chain module's reactor that this member's Bitcoin node has a new tip.
-func (d *Member) wakeChain() {
+func (m *Member) wakeChain() {
 	// The call fails only if the replica has stopped, which stops the member too.
-	effects, _ := d.core.Call(d.now(), chain.Name, func(module.Local) (module.Effects, error) {
-		d.core.Bitcoin.ChainReactor.Wake()
+	effects, _ := m.core.Call(m.now(), chain.Name, func(module.Local) (module.Effects, error) {
+		m.core.Bitcoin.ChainReactor.Wake()
 		return module.Effects{}, nil
 	})
-	d.batch.Append(effects)
+	m.batch.Append(effects)
 }
 
 // A Page is a part of a list.

@@ -185,10 +185,10 @@ func isUnusable(addr string) bool {
 
 // Close stops the loop, then the network, and then releases the database. It does not wait for the validator. Later
 // calls return the same result.
-func (d *Member) Close() error {
-	d.disconnect()
-	d.stopLoop()
-	return d.releaseOnce()
+func (m *Member) Close() error {
+	m.disconnect()
+	m.stopLoop()
+	return m.releaseOnce()
 }
 
 func (r *resources) release() (err error) {

@@ -16,10 +16,10 @@ import (
 )
 
 // Payouts has the operations on the treasury's payouts.
-type Payouts struct{ d *Member }
+type Payouts struct{ m *Member }
 
 // Payouts returns the payouts. In a federation without bitcoin, their methods return ErrNoBitcoin.
-func (d *Member) Payouts() Payouts { return Payouts{d} }
+func (m *Member) Payouts() Payouts { return Payouts{m} }
 
 // ErrUnknownPayout means that the members have accepted no payout with the given ID.
 var ErrUnknownPayout = treasury.ErrUnknown
@@ -47,13 +47,13 @@ func (ps Payouts) Pay(ctx context.Context, list bitcoin.PayoutList, forValidator
 	if err != nil {
 		return Payout{}, err
 	}
-	if err := ps.d.readyForMoney(ctx); err != nil {
+	if err := ps.m.readyForMoney(ctx); err != nil {
 		return Payout{}, err
 	}
-	if err := ps.d.decide(ctx, treasury.Name, proposal); err != nil {
+	if err := ps.m.decide(ctx, treasury.Name, proposal); err != nil {
 		return Payout{}, err
 	}
-	payout, err := ps.Payout(ps.d.ctx, list.PayoutID) // the payout is accepted, even if ctx has ended since
+	payout, err := ps.Payout(ps.m.ctx, list.PayoutID) // the payout is accepted, even if ctx has ended since
 	if err != nil {
 		return Payout{}, unknownOutcome(0, err)
 	}
@@ -62,7 +62,7 @@ func (ps Payouts) Pay(ctx context.Context, list bitcoin.PayoutList, forValidator
 
 // Payout returns the status of the payout with the given ID, or ErrUnknownPayout.
 func (ps Payouts) Payout(ctx context.Context, id string) (Payout, error) {
-	return queryMoney(ctx, ps.d, func(t turn) (Payout, error) {
+	return queryMoney(ctx, ps.m, func(t turn) (Payout, error) {
 		p, ok := t.Bitcoin.Treasury.Payout(id)
 		if !ok {
 			return Payout{}, fmt.Errorf("%w: %q", ErrUnknownPayout, id)
@@ -75,7 +75,7 @@ func (ps Payouts) Payout(ctx context.Context, id string) (Payout, error) {
 // as the members have accepted the payout.
 func (ps Payouts) NextPayout(ctx context.Context, id string, last Payout) (Payout, error) {
 	var next Payout
-	err := ps.d.await(ctx, func(t turn) (bool, error) {
+	err := ps.m.await(ctx, func(t turn) (bool, error) {
 		if err := t.checkMoney(); err != nil {
 			return false, err
 		}
@@ -89,14 +89,14 @@ func (ps Payouts) NextPayout(ctx context.Context, id string, last Payout) (Payou
 	if errors.Is(err, context.DeadlineExceeded) && len(last.Waits) > 0 {
 		return last, withWaits(err, last.Waits)
 	} else if err != nil {
-		return last, ps.d.explain(err)
+		return last, ps.m.explain(err)
 	}
 	return next, nil
 }
 
 // List returns a page of payouts.
 func (ps Payouts) List(ctx context.Context, q treasury.Query, limit int) (Page[Payout], error) {
-	return queryMoney(ctx, ps.d, func(t turn) (Page[Payout], error) {
+	return queryMoney(ctx, ps.m, func(t turn) (Page[Payout], error) {
 		return pageOf(t.Bitcoin.Treasury.Select(q), limit, t.payout), nil
 	})
 }
@@ -128,7 +128,7 @@ func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, erro
 	if err != nil {
 		return Forecast{}, err
 	}
-	return queryMoney(ctx, ps.d, func(t turn) (f Forecast, _ error) {
+	return queryMoney(ctx, ps.m, func(t turn) (f Forecast, _ error) {
 		b, local := t.Bitcoin, t.local(treasury.Name)
 		f.Spend, _ = b.Treasury.Spend(proposal) // it fails only if the module refuses the proposal
 		if p, ok := b.Treasury.Payout(decoded.PayoutID); ok {

@@ -45,9 +45,9 @@ func selfOf(cfg core.Config) module.MemberID {
 
 // firstPeers returns the nodes that the network should know from its start, so that it loads their stored addresses.
 // It must be called before runOn.
-func (d *Member) firstPeers() []*membership.Card {
+func (m *Member) firstPeers() []*membership.Card {
 	var cards []*membership.Card
-	for _, event := range d.batch.Out {
+	for _, event := range m.batch.Out {
 		if changed, ok := event.(core.RosterChanged); ok {
 			cards = changed.Peers
 		}
@@ -59,82 +59,82 @@ func (d *Member) firstPeers() []*membership.Card {
 //
 // A node that has missed changes of members can know of a newer committee than its state shows; see history.go. It
 // then links to that committee too, although it has no cards of its members, so that it can fetch the log from them.
-func (d *Member) updateLinks() {
+func (m *Member) updateLinks() {
 	var successors module.Committee
-	if newest := d.view.newestCommittee(); newest.Number > d.core.Replica.Committee().Number {
+	if newest := m.view.newestCommittee(); newest.Number > m.core.Replica.Committee().Number {
 		successors = newest
 	}
-	if !d.roster.isStale && successors.ID == d.roster.successors {
+	if !m.roster.isStale && successors.ID == m.roster.successors {
 		return
 	}
-	d.roster.isStale, d.roster.successors = false, successors.ID
+	m.roster.isStale, m.roster.successors = false, successors.ID
 
-	if d.cfg.NewRoster != nil {
-		d.cfg.NewRoster(d.roster.cards)
+	if m.cfg.NewRoster != nil {
+		m.cfg.NewRoster(m.roster.cards)
 	}
 	var members []p2p.Member
 	for _, id := range successors.Members {
-		if d.roster.card(id) == nil {
+		if m.roster.card(id) == nil {
 			members = append(members, p2p.Member{ID: id})
 		}
 	}
-	for _, card := range d.roster.cards {
+	for _, card := range m.roster.cards {
 		members = append(members, p2p.Member{ID: card.NodeID(), Addrs: card.Addrs})
 	}
 	if len(members) > maxLinks {
-		d.cfg.Log.Warn("too many peers; leaving out former members", "peers", len(members), "limit", maxLinks)
+		m.cfg.Log.Warn("too many peers; leaving out former members", "peers", len(members), "limit", maxLinks)
 		members = members[:maxLinks]
 	}
-	if err := d.network.SetMembers(members); err != nil {
-		d.cfg.Log.Error("cannot connect to the new members", "err", err)
+	if err := m.network.SetMembers(members); err != nil {
+		m.cfg.Log.Error("cannot connect to the new members", "err", err)
 		return
 	}
 	// The network reports nothing more about a node that it has dropped.
-	for id := range d.roster.up {
-		if !slices.ContainsFunc(members, func(m p2p.Member) bool { return m.ID == id }) {
-			d.receive(p2p.PeerDown{ID: id})
+	for id := range m.roster.up {
+		if !slices.ContainsFunc(members, func(p p2p.Member) bool { return p.ID == id }) {
+			m.receive(p2p.PeerDown{ID: id})
 		}
 	}
 }
 
 // receive gives an event of the network to the core.
-func (d *Member) receive(event p2p.Event) {
+func (m *Member) receive(event p2p.Event) {
 	switch event := event.(type) {
 	case p2p.Frame:
-		d.confirmClock() // the frame may carry a deadline
-		d.batch.Append(d.core.Step(d.now(), event.From, event.Protocol, event.Body))
+		m.confirmClock() // the frame may carry a deadline
+		m.batch.Append(m.core.Step(m.now(), event.From, event.Protocol, event.Body))
 	case p2p.PeerUp:
-		d.roster.up[event.ID] = true
-		d.batch.Append(d.core.LinkUp(d.now(), event.ID))
+		m.roster.up[event.ID] = true
+		m.batch.Append(m.core.LinkUp(m.now(), event.ID))
 	case p2p.PeerDown:
-		delete(d.roster.up, event.ID)
-		delete(d.clock.peers, event.ID)
-		d.batch.Append(d.core.LinkDown(d.now(), event.ID))
+		delete(m.roster.up, event.ID)
+		delete(m.clock.peers, event.ID)
+		m.batch.Append(m.core.LinkDown(m.now(), event.ID))
 	case p2p.PeerClock:
-		if d.roster.up[event.ID] { // updateLinks may have dropped the peer
-			d.clock.peers[event.ID] = event.Date - event.At.Sub(d.start).Milliseconds()
+		if m.roster.up[event.ID] { // updateLinks may have dropped the peer
+			m.clock.peers[event.ID] = event.Date - event.At.Sub(m.start).Milliseconds()
 		}
 	case p2p.PeerFault:
-		d.batch.Faults = append(d.batch.Faults, event.Fault)
+		m.batch.Faults = append(m.batch.Faults, event.Fault)
 	case p2p.IdentityInUse:
-		d.noteWitness(event.Witness)
+		m.noteWitness(event.Witness)
 	}
 }
 
 // noteWitness stops the member once an honest member must be among those that see a copy of this member.
-func (d *Member) noteWitness(id module.MemberID) {
-	if !d.roster.witnesses[id] { // a faulty member can repeat the report at will
-		d.cfg.Log.Warn("a peer reports that another running process uses this member's identity",
-			"peer", d.view.name(id))
+func (m *Member) noteWitness(id module.MemberID) {
+	if !m.roster.witnesses[id] { // a faulty member can repeat the report at will
+		m.cfg.Log.Warn("a peer reports that another running process uses this member's identity",
+			"peer", m.view.name(id))
 	}
-	d.roster.witnesses[id] = true
-	committee := d.view.newestCommittee() // not that of the state, whose members may have left long ago
-	if d.view.invited.Number > committee.Number {
-		committee = d.view.invited
+	m.roster.witnesses[id] = true
+	committee := m.view.newestCommittee() // not that of the state, whose members may have left long ago
+	if m.view.invited.Number > committee.Number {
+		committee = m.view.invited
 	}
-	isWitness := func(id module.MemberID) bool { return d.roster.witnesses[id] }
+	isWitness := func(id module.MemberID) bool { return m.roster.witnesses[id] }
 	if protocols.Count(committee.Members, isWitness) > committee.MaxFaulty() {
-		d.fail(ErrCloned)
+		m.fail(ErrCloned)
 	}
 }
 
@@ -147,21 +147,21 @@ type faultKey struct {
 }
 
 // noteFault counts a fault. Only the first of each kind and culprit is reported, so a peer cannot flood the log.
-func (d *Member) noteFault(fault protocols.Fault) {
+func (m *Member) noteFault(fault protocols.Fault) {
 	key := faultKey{fault.Culprit, fault.Kind}
-	if d.faults[key] == 0 && len(d.faults) == maxFaultKeys {
+	if m.faults[key] == 0 && len(m.faults) == maxFaultKeys {
 		return
 	}
-	if d.faults[key]++; d.faults[key] == 1 {
-		d.announce(fault)
+	if m.faults[key]++; m.faults[key] == 1 {
+		m.announce(fault)
 	}
 }
 
 // Vouch records that the operator has made sure that no other process runs with this member's identity, and accepts
 // that a lost disk may have cast votes. A member that has abstained for these reasons then votes again.
-func (d *Member) Vouch(ctx context.Context) error {
+func (m *Member) Vouch(ctx context.Context) error {
 	var hasVouched bool
-	err := d.do(ctx, func(t turn) error {
+	err := m.do(ctx, func(t turn) error {
 		effects, err := t.Vouch(t.now)
 		t.effects.Append(effects)
 		hasVouched = err == nil

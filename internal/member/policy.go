@@ -10,10 +10,10 @@ import (
 )
 
 // A Policy has the operations that decide which spends this member votes for and signs.
-type Policy struct{ d *Member }
+type Policy struct{ m *Member }
 
 // Policy returns the policy. In a federation without bitcoin, its methods return ErrNoBitcoin.
-func (d *Member) Policy() Policy { return Policy{d} }
+func (m *Member) Policy() Policy { return Policy{m} }
 
 // LimitUsage holds this member's limits, and what counts against its daily limit at present.
 type LimitUsage struct {
@@ -23,7 +23,7 @@ type LimitUsage struct {
 
 // Limits returns the limits in force.
 func (pol Policy) Limits(ctx context.Context) (LimitUsage, error) {
-	return queryMoney(ctx, pol.d, func(t turn) (LimitUsage, error) {
+	return queryMoney(ctx, pol.m, func(t turn) (LimitUsage, error) {
 		return LimitUsage{Limits: t.Bitcoin.Approval.Limits(), Used: t.Bitcoin.Approval.Used()}, nil
 	})
 }
@@ -31,7 +31,7 @@ func (pol Policy) Limits(ctx context.Context) (LimitUsage, error) {
 // SetLimits replaces this member's limits until it stops. They apply to the spends on which it has not voted yet.
 func (pol Policy) SetLimits(ctx context.Context, limits Limits) error {
 	var isSet bool
-	_, err := queryMoney(ctx, pol.d, func(t turn) (bool, error) {
+	_, err := queryMoney(ctx, pol.m, func(t turn) (bool, error) {
 		parsed, err := limits.parse(t.Bitcoin.Chain.Network())
 		if err != nil {
 			return false, err
@@ -67,7 +67,7 @@ func (pol Policy) setPause(
 	ctx context.Context, order func(*wallet.Reactor) error, isShown func(p wallet.Pause, isPaused bool) bool,
 ) error {
 	var isOrdered bool
-	err := pol.d.await(ctx, func(t turn) (bool, error) {
+	err := pol.m.await(ctx, func(t turn) (bool, error) {
 		if err := t.checkMoney(); err != nil {
 			return false, err
 		}
@@ -83,7 +83,7 @@ func (pol Policy) setPause(
 		return isShown(t.pauseOf(t.self)), nil
 	})
 	if err != nil && isOrdered {
-		return unknownOutcome(0, pol.d.explain(err))
+		return unknownOutcome(0, pol.m.explain(err))
 	}
 	return err
 }

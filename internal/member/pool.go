@@ -27,34 +27,34 @@ var (
 )
 
 // A Pool has the operations on the mining pool.
-type Pool struct{ d *Member }
+type Pool struct{ m *Member }
 
 // Pool returns the pool. In a federation without a pool, its methods return ErrNoPool.
-func (d *Member) Pool() Pool { return Pool{d} }
+func (m *Member) Pool() Pool { return Pool{m} }
 
-func (d *Member) hasPool() bool { return d.core.Bitcoin != nil && d.core.Bitcoin.Hub != nil }
+func (m *Member) hasPool() bool { return m.core.Bitcoin != nil && m.core.Bitcoin.Hub != nil }
 
 // queryPool is query for a function that needs the module hub.
-func queryPool[T any](ctx context.Context, d *Member, f func(t turn, m *hub.Module) (T, error)) (T, error) {
-	if !d.hasPool() {
+func queryPool[T any](ctx context.Context, m *Member, f func(t turn, m *hub.Module) (T, error)) (T, error) {
+	if !m.hasPool() {
 		return *new(T), ErrNoPool
 	}
-	return queryMoney(ctx, d, func(t turn) (T, error) { return f(t, t.Bitcoin.Hub) })
+	return queryMoney(ctx, m, func(t turn) (T, error) { return f(t, t.Bitcoin.Hub) })
 }
 
 // Address returns the address that the pool's blocks should pay. It waits until the founders have endorsed the
 // first address, and until a newcomer has verified the federation's history.
 func (pl Pool) Address(ctx context.Context) (string, error) {
-	if !pl.d.hasPool() {
+	if !pl.m.hasPool() {
 		return "", ErrNoPool
 	}
 	var address string
-	err := pl.d.await(ctx, func(t turn) (ok bool, _ error) {
+	err := pl.m.await(ctx, func(t turn) (ok bool, _ error) {
 		address, ok = t.Bitcoin.Hub.Address()
 		return ok && t.IsTrusted(), nil
 	})
 	if err != nil {
-		return "", pl.d.explain(err)
+		return "", pl.m.explain(err)
 	}
 	return address, nil
 }
@@ -78,7 +78,7 @@ type PoolStatus struct {
 
 // Status returns the present state of the pool.
 func (pl Pool) Status(ctx context.Context) (PoolStatus, error) {
-	return queryPool(ctx, pl.d, func(t turn, m *hub.Module) (PoolStatus, error) {
+	return queryPool(ctx, pl.m, func(t turn, m *hub.Module) (PoolStatus, error) {
 		p := PoolStatus{Params: m.Params(), NextPayday: m.NextPayday(), Assignments: m.Assignments()}
 		p.Address, _ = m.Address()
 		p.Statement, _ = t.Bitcoin.HubReactor.Statement()
@@ -99,7 +99,7 @@ type Reward struct {
 
 // Rewards returns the rewards whose tables can still change, ordered by outpoint.
 func (pl Pool) Rewards(ctx context.Context) ([]Reward, error) {
-	return queryPool(ctx, pl.d, func(t turn, m *hub.Module) ([]Reward, error) {
+	return queryPool(ctx, pl.m, func(t turn, m *hub.Module) ([]Reward, error) {
 		return protocols.Map(m.Rewards(), func(r hub.Reward) Reward {
 			return Reward{Reward: r, Problem: t.Bitcoin.HubReactor.Problem(r.OutPoint)}
 		}), nil
@@ -108,13 +108,13 @@ func (pl Pool) Rewards(ctx context.Context) ([]Reward, error) {
 
 // UTXOs returns all UTXOs of the pool, ordered by outpoint.
 func (pl Pool) UTXOs(ctx context.Context) ([]hub.UTXO, error) {
-	return queryPool(ctx, pl.d, func(_ turn, m *hub.Module) ([]hub.UTXO, error) { return m.UTXOs(), nil })
+	return queryPool(ctx, pl.m, func(_ turn, m *hub.Module) ([]hub.UTXO, error) { return m.UTXOs(), nil })
 }
 
 // TableOf returns who owns the first UTXO of the pool that matches, or ErrUnknownUTXO. The table is empty if the UTXO
 // is undecided.
 func (pl Pool) TableOf(ctx context.Context, matches func(hub.UTXO) bool) (pool.Table, error) {
-	return queryPool(ctx, pl.d, func(_ turn, m *hub.Module) (pool.Table, error) {
+	return queryPool(ctx, pl.m, func(_ turn, m *hub.Module) (pool.Table, error) {
 		utxos := m.UTXOs()
 		if i := slices.IndexFunc(utxos, matches); i >= 0 {
 			return m.Table(utxos[i].OutPoint), nil
@@ -125,12 +125,12 @@ func (pl Pool) TableOf(ctx context.Context, matches func(hub.UTXO) bool) (pool.T
 
 // PaydayPayees returns the payees of the draft or of a recent payday, with their balances before fees.
 func (pl Pool) PaydayPayees(ctx context.Context, proposal module.ProposalID) (pool.Table, error) {
-	return queryPool(ctx, pl.d, func(_ turn, m *hub.Module) (pool.Table, error) { return m.Payees(proposal), nil })
+	return queryPool(ctx, pl.m, func(_ turn, m *hub.Module) (pool.Table, error) { return m.Payees(proposal), nil })
 }
 
 // Account returns the balance of a miner, which is named by its address or by whatever name it gives the pool.
 func (pl Pool) Account(ctx context.Context, miner string) (hub.Balance, error) {
-	return queryPool(ctx, pl.d, func(t turn, m *hub.Module) (hub.Balance, error) {
+	return queryPool(ctx, pl.m, func(t turn, m *hub.Module) (hub.Balance, error) {
 		return m.Balance(pool.ParseAccount(t.Bitcoin.Chain.Network(), miner)), nil
 	})
 }
@@ -140,10 +140,10 @@ func (pl Pool) Account(ctx context.Context, miner string) (hub.Balance, error) {
 //
 // After an unknown outcome the vote stands until [Pool.WithdrawCorrection] is called or this process ends.
 func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Table) error {
-	if !pl.d.hasPool() {
+	if !pl.m.hasPool() {
 		return ErrNoPool
 	}
-	if err := pl.d.Ready(ctx); err != nil {
+	if err := pl.m.Ready(ctx); err != nil {
 		return err
 	}
 	var hasVoted bool
@@ -174,12 +174,12 @@ func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Tab
 		hasVoted, revision = err == nil, rewards[i].Revision
 		return false, err
 	}
-	err := pl.d.await(ctx, func(t turn) (done bool, _ error) {
+	err := pl.m.await(ctx, func(t turn) (done bool, _ error) {
 		done, stepErr = step(t)
 		return done, stepErr
 	})
 	if err != nil && stepErr == nil && hasVoted {
-		return unknownOutcome(0, pl.d.explain(err))
+		return unknownOutcome(0, pl.m.explain(err))
 	}
 	return err
 }
@@ -188,7 +188,7 @@ func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Tab
 // be decided until this member's next command is committed.
 func (pl Pool) WithdrawCorrection(ctx context.Context, reward wire.OutPoint) error {
 	var isWithdrawn bool
-	_, err := queryPool(ctx, pl.d, func(t turn, _ *hub.Module) (struct{}, error) {
+	_, err := queryPool(ctx, pl.m, func(t turn, _ *hub.Module) (struct{}, error) {
 		return struct{}{}, t.callReactor(hub.Name, func() error {
 			t.Bitcoin.HubReactor.WithdrawCorrection(reward)
 			isWithdrawn = true

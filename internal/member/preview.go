@@ -23,8 +23,8 @@ type Preview struct {
 
 // Preview returns the preview of a change of members, and nil for any other change. The error is that of the module's
 // Check, so it matches [module.ErrDecided] if there is nothing left to approve.
-func (d *Member) Preview(ctx context.Context, c Change) (*Preview, error) {
-	return query(ctx, d, func(t turn) (*Preview, error) {
+func (m *Member) Preview(ctx context.Context, c Change) (*Preview, error) {
+	return query(ctx, m, func(t turn) (*Preview, error) {
 		if !t.Replica.Committee().Has(t.self) && !t.isDecided(c) {
 			return nil, ErrNotMember
 		}
@@ -37,8 +37,8 @@ func (d *Member) Preview(ctx context.Context, c Change) (*Preview, error) {
 }
 
 // PreviewLeave returns the preview of [Member.Leave].
-func (d *Member) PreviewLeave(ctx context.Context) (*Preview, error) {
-	return query(ctx, d, func(t turn) (*Preview, error) {
+func (m *Member) PreviewLeave(ctx context.Context) (*Preview, error) {
+	return query(ctx, m, func(t turn) (*Preview, error) {
 		if _, ok := t.activeNode(t.self); !ok {
 			return nil, ErrNotMember
 		}

@@ -38,7 +38,7 @@ func findWait(waits []Wait, reasons ...string) (Wait, bool) {
 
 // A prober finds out whether the log makes progress, by submitting no-ops. Only the loop uses its state.
 type prober struct {
-	d         *Member
+	m         *Member
 	pending   replica.Ticket // the no-op that the log does not show yet, or 0
 	submitted protocols.Time // when that no-op was submitted
 }
@@ -77,7 +77,7 @@ func (t turn) hasRecentCommand() bool {
 // healthy. An idle log cannot be distinguished from a stalled log without a probe. Probing only on demand means that an
 // idle, unmonitored federation writes nothing.
 func (p *prober) refreshHealth(ctx context.Context) {
-	timeout, _ := query(ctx, p.d, func(t turn) (protocols.Time, error) { // the caller's next query reports an error
+	timeout, _ := query(ctx, p.m, func(t turn) (protocols.Time, error) { // the caller's next query reports an error
 		if t.hasRecentCommand() || !t.isReady() {
 			return 0, nil
 		}
@@ -103,12 +103,12 @@ func (p *prober) refreshHealth(ctx context.Context) {
 //
 // Concurrent calls share no-ops, and only one no-op is pending at a time, so a stalled log does not make the queue of
 // unsent commands grow.
-func (d *Member) Probe(ctx context.Context) error { return d.prober.probe(ctx) }
+func (m *Member) Probe(ctx context.Context) error { return m.prober.probe(ctx) }
 
 func (p *prober) probe(ctx context.Context) error {
 	var earlier, awaited replica.Ticket
 	isFirstTurn := true
-	return p.d.await(ctx, func(t turn) (done bool, err error) {
+	return p.m.await(ctx, func(t turn) (done bool, err error) {
 		if isFirstTurn {
 			earlier, isFirstTurn = p.pending, false
 		}

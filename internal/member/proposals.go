@@ -14,13 +14,13 @@ import (
 )
 
 // Propose opens a proposal and waits until it has ended. It returns nil if the proposal has taken effect.
-func (d *Member) Propose(ctx context.Context, moduleName string, proposal []byte) error {
+func (m *Member) Propose(ctx context.Context, moduleName string, proposal []byte) error {
 	proposal = bytes.Clone(proposal)
 	a := &act{start: func(t turn) (replica.Ticket, error) {
 		// The key distinguishes this proposal from an open proposal of this member with the same content.
 		return t.Replica.Open(t.now, moduleName, proposal, replica.OpenOptions{Key: rand.Text()})
 	}}
-	return d.perform(ctx, a, func(t turn) (bool, error) {
+	return m.perform(ctx, a, func(t turn) (bool, error) {
 		if done, err := a.step(t); !done || err != nil {
 			return false, err
 		}
@@ -35,21 +35,21 @@ func (d *Member) Propose(ctx context.Context, moduleName string, proposal []byte
 }
 
 // Reject votes against a proposal, which takes back an earlier approval. It returns once the vote is committed.
-func (d *Member) Reject(ctx context.Context, id module.ProposalID) error {
+func (m *Member) Reject(ctx context.Context, id module.ProposalID) error {
 	a := &act{proposal: id, start: func(t turn) (replica.Ticket, error) { return t.Replica.Vote(t.now, id, false) }}
-	return d.perform(ctx, a, a.step)
+	return m.perform(ctx, a, a.step)
 }
 
 // Withdraw ends a proposal of this member that no other member has approved. It returns once that is committed.
-func (d *Member) Withdraw(ctx context.Context, id module.ProposalID) error {
+func (m *Member) Withdraw(ctx context.Context, id module.ProposalID) error {
 	a := &act{proposal: id, start: func(t turn) (replica.Ticket, error) { return t.Replica.Withdraw(t.now, id) }}
-	return d.perform(ctx, a, a.step)
+	return m.perform(ctx, a, a.step)
 }
 
 // Submit makes a statement, and returns the result of the module's Apply once the statement is committed.
-func (d *Member) Submit(ctx context.Context, moduleName string, statement []byte) error {
+func (m *Member) Submit(ctx context.Context, moduleName string, statement []byte) error {
 	a := &act{start: func(t turn) (replica.Ticket, error) { return t.Replica.Submit(t.now, moduleName, statement) }}
-	return d.perform(ctx, a, a.step)
+	return m.perform(ctx, a, a.step)
 }
 
 // An act is one call of the operator that must enter the log: an opening, a vote, a withdrawal or a statement (R6).
@@ -80,9 +80,9 @@ func (a *act) step(t turn) (done bool, err error) {
 
 // perform is await for a step that carries out an act. If the wait is cut short after the act has started, the outcome
 // is unknown.
-func (d *Member) perform(ctx context.Context, a *act, step func(t turn) (done bool, err error)) error {
+func (m *Member) perform(ctx context.Context, a *act, step func(t turn) (done bool, err error)) error {
 	var stepErr error
-	err := d.await(ctx, func(t turn) (done bool, _ error) {
+	err := m.await(ctx, func(t turn) (done bool, _ error) {
 		done, stepErr = step(t)
 		return done, stepErr
 	})
@@ -90,7 +90,7 @@ func (d *Member) perform(ctx context.Context, a *act, step func(t turn) (done bo
 	case stepErr != nil:
 		return stepErr
 	case err != nil && a.ticket != 0:
-		return unknownOutcome(a.proposal, d.explain(err))
+		return unknownOutcome(a.proposal, m.explain(err))
 	}
 	return err
 }

@@ -28,8 +28,8 @@ type Directory struct {
 }
 
 // Directory returns the present directory.
-func (d *Member) Directory(ctx context.Context) (Directory, error) {
-	return query(ctx, d, func(t turn) (Directory, error) { return t.directory(), nil })
+func (m *Member) Directory(ctx context.Context) (Directory, error) {
+	return query(ctx, m, func(t turn) (Directory, error) { return t.directory(), nil })
 }
 
 func (t turn) directory() Directory {
@@ -71,11 +71,11 @@ type Usage struct {
 }
 
 // Report returns the present report. If the log has been idle, it first tests the log for a few seconds at most.
-func (d *Member) Report(ctx context.Context) (Report, error) {
-	d.prober.refreshHealth(ctx)
-	return query(ctx, d, func(t turn) (Report, error) {
+func (m *Member) Report(ctx context.Context) (Report, error) {
+	m.prober.refreshHealth(ctx)
+	return query(ctx, m, func(t turn) (Report, error) {
 		r := Report{Status: t.status(), Directory: t.directory(), Log: t.Replica.Status(t.now), Notices: t.notices()}
-		r.HealthWait, r.Usage = d.prober.healthWait(t, r.Waits), t.usage(d.archive.Receipts())
+		r.HealthWait, r.Usage = m.prober.healthWait(t, r.Waits), t.usage(m.archive.Receipts())
 		if local := t.local(replica.Name); local.LastCommand() != protocols.Never {
 			r.LastCommand = local.Date() - int64(t.now-local.LastCommand())
 		}
@@ -145,10 +145,10 @@ type Nodes struct {
 }
 
 // Nodes returns the members, the applicants and the nodes that have left recently.
-func (d *Member) Nodes(ctx context.Context) (Nodes, error) {
-	return query(ctx, d, func(t turn) (Nodes, error) {
-		m := t.Membership
-		return Nodes{t.directory(), m.Members(), m.Applicants(), m.Former(), t.Peers.Status()}, nil
+func (m *Member) Nodes(ctx context.Context) (Nodes, error) {
+	return query(ctx, m, func(t turn) (Nodes, error) {
+		ms := t.Membership
+		return Nodes{t.directory(), ms.Members(), ms.Applicants(), ms.Former(), t.Peers.Status()}, nil
 	})
 }
 
@@ -159,21 +159,21 @@ type PastCommittee struct {
 }
 
 // Committees returns all committees up to that of the state, oldest first.
-func (d *Member) Committees(ctx context.Context) ([]PastCommittee, error) {
-	return query(ctx, d, func(t turn) ([]PastCommittee, error) {
+func (m *Member) Committees(ctx context.Context) ([]PastCommittee, error) {
+	return query(ctx, m, func(t turn) ([]PastCommittee, error) {
 		if !t.IsTrusted() {
 			return nil, ErrUnverified
 		}
 		// The state has forgotten the cards of former members, so their names come from the charter and the archive.
 		names := make(map[module.MemberID]string)
-		for _, card := range d.cfg.Core.Charter.Founders {
+		for _, card := range m.cfg.Core.Charter.Founders {
 			names[card.NodeID()] = card.Name
 		}
 		current := t.Replica.Committee().Number
 		committees := slices.Clone(t.Replica.Committees())
 		committees = slices.DeleteFunc(committees, func(c module.Committee) bool { return c.Number > current })
 		return protocols.Map(committees, func(c module.Committee) PastCommittee {
-			seen, _ := d.archive.Committee(c.Number)
+			seen, _ := m.archive.Committee(c.Number)
 			for _, n := range seen.Members {
 				names[n.ID] = n.Name
 			}

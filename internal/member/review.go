@@ -90,17 +90,17 @@ func (t turn) votesWait(p Proposal) module.Wait {
 
 // explainVotes is explain for a call that has waited for the votes on one proposal. It leaves out the waits that do not
 // concern this proposal.
-func (d *Member) explainVotes(id module.ProposalID, err error) error {
+func (m *Member) explainVotes(id module.ProposalID, err error) error {
 	if !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
-	waits, _ := query(d.ctx, d, func(t turn) ([]Wait, error) { // none if the member stops
+	waits, _ := query(m.ctx, m, func(t turn) ([]Wait, error) { // none if the member stops
 		all := t.waits()
 		if wait, isStalled := findWait(all, stallReasons...); isStalled {
 			return []Wait{wait}, nil
 		}
-		stored, _ := d.archive.Get(id)
-		if !d.archive.IsOpen(id) {
+		stored, _ := m.archive.Get(id)
+		if !m.archive.IsOpen(id) {
 			if wait, ok := findWait(all, replica.WaitCommand, replica.WaitBudget, replica.WaitEntries); ok {
 				return []Wait{wait}, nil
 			}

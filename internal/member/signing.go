@@ -21,10 +21,10 @@ func (t turn) callSigner(f func(module.Local) (module.Effects, error)) error {
 // RequestSigning opens a request to sign, and returns without waiting for the members. Unless public is nil, the
 // key must have that public key: the name of a retired key can be used again. The errors are those of
 // [signer.Reactor.Propose].
-func (d *Member) RequestSigning(ctx context.Context, public []byte, p signer.RequestParams) (signer.Status, error) {
+func (m *Member) RequestSigning(ctx context.Context, public []byte, p signer.RequestParams) (signer.Status, error) {
 	var status signer.Status
 	p.PublicKey = public
-	err := d.do(ctx, func(t turn) error {
+	err := m.do(ctx, func(t turn) error {
 		return t.callSigner(func(local module.Local) (effects module.Effects, err error) {
 			status, effects, err = t.Signer.Request(local, p)
 			return effects, t.withClocks(err)
@@ -40,11 +40,11 @@ func (d *Member) RequestSigning(ctx context.Context, public []byte, p signer.Req
 }
 
 // AwaitSigning returns the status of a request of this member once the request has ended.
-func (d *Member) AwaitSigning(ctx context.Context, id module.Hash) (signer.Status, error) {
+func (m *Member) AwaitSigning(ctx context.Context, id module.Hash) (signer.Status, error) {
 	var status signer.Status
-	err := d.await(ctx, func(t turn) (done bool, err error) {
+	err := m.await(ctx, func(t turn) (done bool, err error) {
 		if status.State == 0 {
-			if status, err = t.Signer.Get(t.local(signer.Name), id); err == nil && status.Proposer != d.self {
+			if status, err = t.Signer.Get(t.local(signer.Name), id); err == nil && status.Proposer != m.self {
 				err = signer.ErrNotProposer
 			}
 		}
@@ -61,9 +61,9 @@ func (d *Member) AwaitSigning(ctx context.Context, id module.Hash) (signer.Statu
 }
 
 // CancelSigning ends an open request of this member. A signature may exist all the same.
-func (d *Member) CancelSigning(ctx context.Context, id module.Hash) (signer.Status, error) {
+func (m *Member) CancelSigning(ctx context.Context, id module.Hash) (signer.Status, error) {
 	var status signer.Status
-	err := d.do(ctx, func(t turn) error {
+	err := m.do(ctx, func(t turn) error {
 		return t.callSigner(func(local module.Local) (effects module.Effects, err error) {
 			status, effects, err = t.Signer.Cancel(local, id)
 			return effects, err
@@ -76,8 +76,8 @@ func (d *Member) CancelSigning(ctx context.Context, id module.Hash) (signer.Stat
 }
 
 // Signing returns the status of a request to sign.
-func (d *Member) Signing(ctx context.Context, id module.Hash) (signer.Status, error) {
-	return query(ctx, d, func(t turn) (signer.Status, error) {
+func (m *Member) Signing(ctx context.Context, id module.Hash) (signer.Status, error) {
+	return query(ctx, m, func(t turn) (signer.Status, error) {
 		status, err := t.Signer.Get(t.local(signer.Name), id)
 		return t.nameClocks(status), err
 	})
@@ -94,8 +94,8 @@ func (v view) nameClocks(status signer.Status) signer.Status {
 }
 
 // Signings returns a page of requests to sign, and the cursor of the next page; see [signer.Reactor.List].
-func (d *Member) Signings(ctx context.Context, q signer.Query) (page []signer.Status, next uint64, err error) {
-	err = d.do(ctx, func(t turn) error {
+func (m *Member) Signings(ctx context.Context, q signer.Query) (page []signer.Status, next uint64, err error) {
+	err = m.do(ctx, func(t turn) error {
 		page, next = t.Signer.List(t.local(signer.Name), q)
 		return nil
 	})
@@ -106,22 +106,22 @@ func (d *Member) Signings(ctx context.Context, q signer.Query) (page []signer.St
 //
 // If ctx ends first, a request with an idempotency key stays open, so that a later call can get its result. Any other
 // request is cancelled. Members may have signed in both cases, so the error is an [*UnknownOutcomeError].
-func (d *Member) Sign(ctx context.Context, public []byte, p signer.RequestParams) ([]byte, error) {
-	status, err := d.RequestSigning(ctx, public, p)
+func (m *Member) Sign(ctx context.Context, public []byte, p signer.RequestParams) ([]byte, error) {
+	status, err := m.RequestSigning(ctx, public, p)
 	if status.State == 0 {
 		return nil, err
 	}
 	id := status.ID
 	if err == nil {
-		status, err = d.AwaitSigning(ctx, id)
+		status, err = m.AwaitSigning(ctx, id)
 	}
 	if err != nil {
 		if unknown := new(UnknownOutcomeError); errors.As(err, &unknown) {
 			err = unknown.Err
 		}
-		err = d.explain(err) // before the cancellation ends the request's waits
+		err = m.explain(err) // before the cancellation ends the request's waits
 		if p.IdempotencyKey == "" {
-			_, _ = d.CancelSigning(d.ctx, id) // if the member has stopped, the request ends at its deadline
+			_, _ = m.CancelSigning(m.ctx, id) // if the member has stopped, the request ends at its deadline
 		}
 		return nil, &UnknownOutcomeError{Request: id.String(), Err: err}
 	}
@@ -130,17 +130,17 @@ func (d *Member) Sign(ctx context.Context, public []byte, p signer.RequestParams
 	case signer.Signed:
 		return status.Result, nil
 	case signer.Refused:
-		return nil, fmt.Errorf("%w: %s%s", ErrRefused, status.Reason, d.objections(status))
+		return nil, fmt.Errorf("%w: %s%s", ErrRefused, status.Reason, m.objections(status))
 	case signer.Open, signer.Expired, signer.Cancelled, signer.Failed:
 	}
 	// Members that had approved may have signed without this member learning of it.
-	err = fmt.Errorf("%w: %s%s", ErrAbandoned, status.Reason, d.objections(status))
+	err = fmt.Errorf("%w: %s%s", ErrAbandoned, status.Reason, m.objections(status))
 	return nil, &UnknownOutcomeError{Request: id.String(), Err: err}
 }
 
 // objections lists the reasons of the members that have not approved a request, each after a semicolon.
-func (d *Member) objections(status signer.Status) string {
-	text, _ := query(d.ctx, d, func(t turn) (string, error) { // the error of Sign is complete without them
+func (m *Member) objections(status signer.Status) string {
+	text, _ := query(m.ctx, m, func(t turn) (string, error) { // the error of Sign is complete without them
 		var text strings.Builder
 		for _, v := range status.Verdicts {
 			if v.Vote != signer.Approve {

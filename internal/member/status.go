@@ -68,12 +68,12 @@ type Wait struct {
 }
 
 // Status returns the present status.
-func (d *Member) Status(ctx context.Context) (Status, error) { return d.NextStatus(ctx, Status{}) }
+func (m *Member) Status(ctx context.Context) (Status, error) { return m.NextStatus(ctx, Status{}) }
 
 // NextStatus returns the status as soon as it differs from last.
-func (d *Member) NextStatus(ctx context.Context, last Status) (Status, error) {
+func (m *Member) NextStatus(ctx context.Context, last Status) (Status, error) {
 	var status Status
-	err := d.await(ctx, func(t turn) (bool, error) {
+	err := m.await(ctx, func(t turn) (bool, error) {
 		status = t.status()
 		return !reflect.DeepEqual(status, last), nil
 	})
@@ -81,9 +81,9 @@ func (d *Member) NextStatus(ctx context.Context, last Status) (Status, error) {
 }
 
 // Ready waits until this member is ready. If the wait is cut short, the error reports what the member was waiting for.
-func (d *Member) Ready(ctx context.Context) error {
+func (m *Member) Ready(ctx context.Context) error {
 	var waits []Wait
-	err := d.await(ctx, func(t turn) (bool, error) {
+	err := m.await(ctx, func(t turn) (bool, error) {
 		if t.isReady() {
 			return true, nil
 		}
@@ -100,11 +100,11 @@ func (d *Member) Ready(ctx context.Context) error {
 }
 
 // explain adds the member's present waits to the error of a call whose time has run out.
-func (d *Member) explain(err error) error {
+func (m *Member) explain(err error) error {
 	if !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
-	waits, _ := query(d.ctx, d, func(t turn) ([]Wait, error) { return t.waits(), nil }) // none if the member stops
+	waits, _ := query(m.ctx, m, func(t turn) ([]Wait, error) { return t.waits(), nil }) // none if the member stops
 	return withWaits(err, waits)
 }
 

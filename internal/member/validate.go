@@ -19,7 +19,7 @@ type SpendValidator func(ctx context.Context, v approval.Validate, proposer stri
 
 // validations runs the validators beside the loop. Only the loop calls its methods.
 type validations struct {
-	d *Member
+	m *Member
 
 	// cancels holds a function that interrupts the validator for each request that has no verdict yet. Each key is a
 	// signer.Ticket or an approval.Ticket.
@@ -38,23 +38,23 @@ const panicReason = "this member's validator has panicked"
 
 // beginSigning asks the validator about a request to sign, and gives its verdict to the core.
 func (vs validations) beginSigning(v signer.Validate) {
-	proposer, verdict := vs.d.view.name(v.Request.Proposer), signer.Verdict{Vote: signer.Later, Reason: panicReason}
-	ask := func(ctx context.Context) { verdict = vs.d.cfg.Validator(ctx, v, proposer) }
+	proposer, verdict := vs.m.view.name(v.Request.Proposer), signer.Verdict{Vote: signer.Later, Reason: panicReason}
+	ask := func(ctx context.Context) { verdict = vs.m.cfg.Validator(ctx, v, proposer) }
 	vs.run(v.Ticket, v.Request.ID, ask, signer.Name, func(local module.Local) (module.Effects, error) {
-		return vs.d.core.Signer.Verdict(local, v.Ticket, verdict), nil
+		return vs.m.core.Signer.Verdict(local, v.Ticket, verdict), nil
 	})
 }
 
 // beginSpend asks the validator about a spend, and gives its verdict to the core.
 func (vs validations) beginSpend(v approval.Validate) {
-	network, verdict := vs.d.core.Bitcoin.Chain.Network(), approval.Verdict{Vote: approval.Later, Reason: panicReason}
+	network, verdict := vs.m.core.Bitcoin.Chain.Network(), approval.Verdict{Vote: approval.Later, Reason: panicReason}
 	var proposer string
 	if v.Author != "" {
-		proposer = vs.d.view.name(v.Author)
+		proposer = vs.m.view.name(v.Author)
 	}
-	ask := func(ctx context.Context) { verdict = vs.d.cfg.SpendValidator(ctx, v, proposer, network) }
+	ask := func(ctx context.Context) { verdict = vs.m.cfg.SpendValidator(ctx, v, proposer, network) }
 	vs.run(v.Ticket, v.Proposal, ask, approval.Name, func(local module.Local) (module.Effects, error) {
-		return vs.d.core.Bitcoin.Approval.Verdict(local, v.Ticket, verdict), nil
+		return vs.m.core.Bitcoin.Approval.Verdict(local, v.Ticket, verdict), nil
 	})
 }
 
@@ -66,16 +66,16 @@ func (vs validations) run(
 	ticket, request any, ask func(context.Context),
 	moduleName string, deliver func(module.Local) (module.Effects, error),
 ) {
-	ctx, cancel := context.WithCancel(vs.d.ctx)
+	ctx, cancel := context.WithCancel(vs.m.ctx)
 	vs.cancels[ticket] = cancel
 	go func() {
 		defer cancel()
 		defer func() {
 			if value := recover(); value != nil {
-				vs.d.cfg.Log.Error("the validator has panicked",
+				vs.m.cfg.Log.Error("the validator has panicked",
 					"request", request, "panic", value, "stack", string(debug.Stack()))
 			}
-			_ = vs.d.do(vs.d.ctx, func(t turn) error { // fails only if the member has stopped
+			_ = vs.m.do(vs.m.ctx, func(t turn) error { // fails only if the member has stopped
 				delete(vs.cancels, ticket)
 				effects, err := t.Call(t.now, moduleName, deliver)
 				t.effects.Append(effects)

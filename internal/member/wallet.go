@@ -18,10 +18,10 @@ import (
 )
 
 // A Wallet has the operations on the federation's addresses, UTXOs and payments.
-type Wallet struct{ d *Member }
+type Wallet struct{ m *Member }
 
 // Wallet returns the wallet. In a federation without bitcoin, its methods return ErrNoBitcoin.
-func (d *Member) Wallet() Wallet { return Wallet{d} }
+func (m *Member) Wallet() Wallet { return Wallet{m} }
 
 // NewAddress reserves a receiving address, and returns it once the reservation is committed. It first waits until
 // this member is ready. Each request ID reserves one address for this member, for ever; an empty request ID stands for
@@ -33,13 +33,13 @@ func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasu
 	if err != nil {
 		return treasury.Address{}, err
 	}
-	if err := w.d.readyForMoney(ctx); err != nil {
+	if err := w.m.readyForMoney(ctx); err != nil {
 		return treasury.Address{}, err
 	}
 	var address treasury.Address
 	a := &act{start: func(t turn) (replica.Ticket, error) { return t.Replica.Submit(t.now, treasury.Name, statement) }}
-	err = w.d.perform(ctx, a, func(t turn) (isReserved bool, err error) {
-		if address, isReserved = t.Bitcoin.Treasury.Reservation(w.d.self, requestID); !isReserved {
+	err = w.m.perform(ctx, a, func(t turn) (isReserved bool, err error) {
+		if address, isReserved = t.Bitcoin.Treasury.Reservation(w.m.self, requestID); !isReserved {
 			return a.step(t)
 		}
 		if address.Label != label {
@@ -55,7 +55,7 @@ func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasu
 
 // Addresses returns the reserved addresses of all members from an index on, in ascending order.
 func (w Wallet) Addresses(ctx context.Context, from uint32, limit int) (Page[treasury.Address], error) {
-	return queryMoney(ctx, w.d, func(t turn) (Page[treasury.Address], error) {
+	return queryMoney(ctx, w.m, func(t turn) (Page[treasury.Address], error) {
 		same := func(a treasury.Address) treasury.Address { return a }
 		return pageOf(t.Bitcoin.Treasury.Addresses(from), limit, same), nil
 	})
@@ -74,7 +74,7 @@ type Balance struct {
 
 // Balance returns the balances at the state's tip.
 func (w Wallet) Balance(ctx context.Context) (Balance, error) {
-	return queryMoney(ctx, w.d, func(t turn) (Balance, error) {
+	return queryMoney(ctx, w.m, func(t turn) (Balance, error) {
 		b := Balance{Balance: t.Bitcoin.Treasury.Balance(), Accounts: make(map[string]bitcoin.Sat)}
 		b.Height, _ = t.Bitcoin.Chain.Tip()
 		for _, entry := range t.Bitcoin.Wallet.OpeningEntries() {
@@ -96,7 +96,7 @@ type UTXO struct {
 // UTXOs returns the unspent outputs of an account that follow an outpoint, ordered by outpoint. The zero outpoint
 // selects the first page.
 func (w Wallet) UTXOs(ctx context.Context, account string, after wire.OutPoint, limit int) (Page[UTXO], error) {
-	return queryMoney(ctx, w.d, func(t turn) (Page[UTXO], error) {
+	return queryMoney(ctx, w.m, func(t turn) (Page[UTXO], error) {
 		later := func(yield func(chain.Output) bool) {
 			for output := range t.Bitcoin.Chain.Unspent(account) {
 				if bitcoin.CompareOutPoints(output.OutPoint, after) > 0 && !yield(output) {
@@ -121,7 +121,7 @@ type Payment struct {
 
 // Payment returns a payment that has not ended, or wallet.ErrUnknownPayment.
 func (w Wallet) Payment(ctx context.Context, id wallet.PaymentID) (Payment, error) {
-	return queryMoney(ctx, w.d, func(t turn) (Payment, error) {
+	return queryMoney(ctx, w.m, func(t turn) (Payment, error) {
 		if p := t.payment(id); p.ID != 0 {
 			return p, nil
 		}
@@ -131,7 +131,7 @@ func (w Wallet) Payment(ctx context.Context, id wallet.PaymentID) (Payment, erro
 
 // UnconfirmedPayments returns the payments of all modules that no block has decided, oldest first.
 func (w Wallet) UnconfirmedPayments(ctx context.Context) ([]Payment, error) {
-	return queryMoney(ctx, w.d, func(t turn) ([]Payment, error) {
+	return queryMoney(ctx, w.m, func(t turn) ([]Payment, error) {
 		withStatus := func(p wallet.Payment) Payment { return t.payment(p.ID) }
 		return protocols.Map(t.Bitcoin.Wallet.Unconfirmed(""), withStatus), nil
 	})
@@ -182,7 +182,7 @@ type ChainStatus struct {
 
 // ChainStatus returns the present status of the chain and the wallet.
 func (w Wallet) ChainStatus(ctx context.Context) (ChainStatus, error) {
-	return queryMoney(ctx, w.d, func(t turn) (ChainStatus, error) {
+	return queryMoney(ctx, w.m, func(t turn) (ChainStatus, error) {
 		b := t.Bitcoin
 		s := ChainStatus{
 			FeeMax: b.Chain.FeeMax(), RelaysTRUC: b.Chain.RelaysTRUC(),
