@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -15,7 +17,6 @@ import (
 	"github.com/frostfed/frostfed/api/page"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operate"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 )
@@ -165,15 +166,19 @@ func checkProposeRight(t *testing.T, c *frostfedtest.Cluster, shop, other *clien
 
 // checkBrowse checks what a browser gets as its argument.
 func checkBrowse(t *testing.T, dir string) {
-	browser := filepath.Join(t.TempDir(), "browser")
+	browser := filepath.Join(t.TempDir(), "xdg-open")
+	if runtime.GOOS == "darwin" {
+		browser = filepath.Join(t.TempDir(), "open")
+	}
 	if err := os.WriteFile(browser, []byte("#!/bin/sh\necho \"$@\" > \"$0.args\"\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	a := &cli.App{Folder: dir, Err: t.Output()}
-	if err := operate.Browse(a, browser, "http://127.0.0.1:1/#t=SECRET"); err != nil {
-		t.Fatal(err)
+	t.Setenv("PATH", filepath.Dir(browser))
+	t.Setenv("DISPLAY", ":0")
+	if code := run(t.Context(), []string{"open", "--dir", dir}, os.Getenv, nil, t.Output(), t.Output()); code != 0 {
+		t.Fatalf("frostfed open: exit code %d, want 0", code)
 	}
-	file := filepath.Join(dir, operate.OpenFile)
+	file := filepath.Join(dir, "open.html")
 	kit.Eventually(t, "the browser starts", func(context.Context) error {
 		if args, _ := os.ReadFile(browser + ".args"); string(args) != file+"\n" {
 			return fmt.Errorf("its arguments are %q, want only %s", args, file)
@@ -182,7 +187,7 @@ func checkBrowse(t *testing.T, dir string) {
 	})
 	page, _ := os.ReadFile(file)
 	info, err := os.Stat(file)
-	if err != nil || info.Mode().Perm() != 0o600 || !strings.Contains(string(page), "SECRET") {
+	if err != nil || info.Mode().Perm() != 0o600 || !regexp.MustCompile(`/#t=\w{26}"`).Match(page) {
 		t.Errorf("%s is %v, %v and holds %q; want a private file with the address", file, info, err, page)
 	}
 }

@@ -79,6 +79,7 @@ names are in lowerCamelCase, amounts are in satoshi, 64-bit numbers are strings,
 // command with which the compose file founds its federation.
 var (
 	named = regexp.MustCompile("(?m)`frostfed ([^`|<>#;&\\n]+)[^`\\n]*`|" +
+		`REASON_\w+: +"frostfed ([^"]+)"|` +
 		"(?:'|^ExecStart=/usr/bin/|^ExecReload=/usr/bin/|^ *[a-z,]*\\$ (?:sudo )?(?:\\./)?|^  )" +
 		"frostfed ([^`'|<>#;&\\n]+)")
 	founded = regexp.MustCompile(`(?m)^    command: >-\n((?:      .*\n)+)`)
@@ -94,7 +95,7 @@ func TestNamedCommands(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if len(args) > 0 && c.HasSubCommands() && args[0][0] >= 'a' { // else it is a flag, or a placeholder
+		if len(args) > 0 && c.Use == c.Name() && args[0][0] >= 'a' { // else it is a flag, or a placeholder
 			return fmt.Errorf("%s has no command %s", c.CommandPath(), args[0])
 		}
 		err = c.ParseFlags(args)
@@ -105,7 +106,7 @@ func TestNamedCommands(t *testing.T) {
 		}
 		return err
 	}
-	for _, bad := range []string{"nothing", "pool nothing", "status --nothing"} {
+	for _, bad := range []string{"nothing", "pool nothing", "admin config nothing", "status --nothing"} {
 		if fits(bad) == nil {
 			t.Errorf("frostfed %s is accepted, want an error", bad)
 		}

@@ -3,10 +3,15 @@ package main
 import (
 	"bytes"
 	"context"
+	"net/http"
+	"net/http/httptest"
+	"path"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
@@ -50,4 +55,22 @@ func (o outcome) want(t *testing.T, code int, patterns ...string) outcome {
 		}
 	}
 	return o
+}
+
+// responses maps methods of the API to fixed responses, for states that are hard to reach in a real federation. Any
+// other method has an empty response.
+type responses map[string]proto.Message
+
+// execute runs a command line against a server of the responses.
+func (r responses) execute(t *testing.T, stdin, line string) outcome {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		body, err := proto.Marshal(r[path.Base(req.URL.Path)])
+		if err != nil {
+			t.Error(err)
+		}
+		w.Header().Set("Content-Type", "application/proto")
+		_, _ = w.Write(body) // the command reports a broken connection
+	}))
+	defer server.Close()
+	return execute(t, "", stdin, append(strings.Fields(line), "--api", server.URL)...)
 }

@@ -40,7 +40,8 @@ func TestLocalnetFoundsOnceAndLeavesNothingAfterAnError(t *testing.T) {
 	if card, err := datadir.Dir(bob).Card(); err != nil || !slices.Equal(card.Addrs, []string{"/dns4/bob/tcp/9470"}) {
 		t.Errorf("bob's card = %+v (error %v), want his host name on it", card, err)
 	}
-	passphrase, err := cli.ReadPhraseFile(filepath.Join(bob, "passphrase"))
+	flags := cli.PhraseFlags{File: filepath.Join(bob, "passphrase"), FD: -1}
+	passphrase, err := (&cli.App{Env: os.Getenv}).Passphrase(t.Context(), flags, false)
 	if err == nil {
 		_, err = datadir.Dir(bob).Keys(passphrase)
 	}

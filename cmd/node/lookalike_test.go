@@ -1,29 +1,31 @@
 package main
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/members"
-	"github.com/frostfed/frostfed/cmd/node/internal/pay"
-	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 )
 
 func TestACopyOfAPayoutUnderAnotherPayoutIDGetsAWarning(t *testing.T) {
 	propose := func(name, payoutID string, sat int64) *pb.Proposal {
 		order := &pb.Order{Payees: []*pb.Payee{{AmountSat: sat}}}
 		payout := &pb.Proposal_CreatePayout{PayoutId: payoutID, Order: order}
-		return &pb.Proposal{Name: name, Change: &pb.Proposal_CreatePayout_{CreatePayout: payout}}
+		change := &pb.Proposal_CreatePayout_{CreatePayout: payout}
+		return &pb.Proposal{Name: name, State: pb.Proposal_STATE_OPEN, Change: change}
 	}
 	p := propose("proposals/9", "week 10", 5000)
 	open := []*pb.Proposal{p, propose("proposals/7", "Week  1O ", 5001), propose("proposals/8", "week 11", 6000), {}}
-	got := vote.SimilarPayouts(p, open, []*pb.Payout{
+	payouts := []*pb.Payout{
 		{Name: "payouts/wages", AmountSat: 5000, State: pb.Payout_STATE_PAID},
 		{Name: "payouts/week-10", AmountSat: 5000, State: pb.Payout_STATE_CANCELLED},
-	})
+	}
+	o := responses{
+		"GetProposal": p, "ListProposals": &pb.ListProposalsResponse{Proposals: open},
+		"ListPayouts": &pb.ListPayoutsResponse{Payouts: payouts},
+	}.execute(t, "", "proposal show 9").want(t, cli.ExitOK)
+	got := strings.Split(o.stdout, "WARNING: ")[1:]
 	if len(got) != 2 || !strings.Contains(got[0], "proposal 7") || !strings.Contains(got[1], `"wages" has the same`) {
 		t.Errorf("the warnings are %q, want one about proposal 7 and one about wages", got)
 	}
@@ -33,9 +35,9 @@ func TestARefusalIsUncertainWhileAnyProposalHasThePayoutID(t *testing.T) {
 	check := &pb.CheckPayoutResponse{
 		Refusal: "above the limit", Conflicts: []*pb.OrderConflict{{Other: "proposals/7"}},
 	}
-	f := new(cli.Failure)
-	if err := pay.PayoutRefusal(new(cli.App), check); !errors.As(err, &f) || f.Code != cli.ExitUnknown {
-		t.Errorf("the refusal is %v with the exit code %d, want %d", err, f.Code, cli.ExitUnknown)
+	member := responses{"GetStatus": &pb.Status{Network: "regtest"}, "CheckPayout": check}
+	for _, line := range []string{"payout add - --id a", "payout add - --id a --dry-run"} {
+		member.execute(t, "address,sats\n"+rescueAddress+",5000\n", line).want(t, cli.ExitUnknown, "in proposal 7")
 	}
 }
 
@@ -44,16 +46,15 @@ func TestANameThatTwoNodesHaveHadNeedsThePeerID(t *testing.T) {
 		{Name: "members/old", DisplayName: "dave", Role: pb.Role_ROLE_DEPARTED},
 		{Name: "members/new", DisplayName: "dave", Role: pb.Role_ROLE_APPLICANT},
 	}
-	if m, err := members.PickMember(nodes, "dave"); err == nil {
-		t.Errorf("the name gives %v, want an error", m)
-	}
-	if m, err := members.PickMember(nodes, "new"); m != nodes[1] {
-		t.Errorf("the peer ID gives %v, %v; want the applicant", m, err)
-	}
+	member := responses{"ListMembers": &pb.ListMembersResponse{Members: nodes}}
+	member.execute(t, "", "member remove dave").want(t, cli.ExitError, "several nodes are called")
+	member.execute(t, "", "member remove new").want(t, cli.ExitError, "Vote to remove dave", "not confirmed")
 }
 
 func TestTheReviewOfASmallBumpShowsThatTheFeeRisesByHalf(t *testing.T) {
-	if got := vote.BumpedFee(&pb.Payment_Attempt{FeeSat: 10_000, Weight: 4000}, 10_004); got != 15_000 {
-		t.Errorf("the new fee is %d, want 15000", got)
-	}
+	bump := &pb.Proposal_BumpFee{FeeRateSatPerKvb: 10_004}
+	responses{
+		"GetProposal": &pb.Proposal{Change: &pb.Proposal_BumpFee_{BumpFee: bump}},
+		"GetPayment":  &pb.Payment{Attempts: []*pb.Payment_Attempt{{FeeSat: 10_000, Weight: 4000}}},
+	}.execute(t, "", "proposal show 1").want(t, cli.ExitOK, `^new fee +about 0\.00015000 BTC`)
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/members"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/modules/bonds"
 )
@@ -63,12 +62,17 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 
 	check(os.Remove(filepath.Join(cfg.Dir, "claims.bin")))
 	exit("--fee-rate", "2").want(t, cli.ExitError, "--claims")
-	claims := filepath.Join(folder, members.ClaimsFile)
+	claims := filepath.Join(folder, "exit.claims")
 	exit("--fee-rate", "2", "--claims", claims).want(t, cli.ExitOK, "^state +ready", "nothing was sent")
 	mine(1)
 	verify().want(t, cli.ExitOK, `^member1 .* expired`)
 
-	var sent struct{ Exits []members.ExitResult }
+	var sent struct {
+		Exits []struct {
+			State     string
+			AmountSat int64
+		}
+	}
 	out := exit("--fee-rate", "2", "--claims", claims, "--send", "--json").want(t, cli.ExitOK).stdout
 	check(json.Unmarshal([]byte(out), &sent))
 	if x := sent.Exits; len(x) != 1 || x[0].State != "sent" || x[0].AmountSat < 999_000 {

@@ -11,10 +11,8 @@ import (
 
 	dht "github.com/libp2p/go-libp2p-kad-dht"
 
-	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
-	"github.com/frostfed/frostfed/cmd/node/internal/operate"
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/p2p"
 )
@@ -78,25 +76,5 @@ func TestFoundersMeetThroughAnIPFSNodeOnlyWithConsent(t *testing.T) {
 	}
 	if file, err := config.Load(bob); err != nil || file.PublicNetwork != config.Yes {
 		t.Errorf("public_network = %q, %v after the founding; want it saved as yes", file.PublicNetwork, err)
-	}
-}
-
-func TestStatusShortensLongLines(t *testing.T) {
-	o := operate.Overview{Status: &pb.Status{Waits: []*pb.Wait{{Reason: pb.Wait_REASON_QUORUM}}}}
-	for i := range 128 {
-		name := fmt.Sprint("a-member-with-a-long-name-", i)
-		o.Members = append(o.Members, &pb.Member{DisplayName: name, Role: pb.Role_ROLE_MEMBER})
-		o.Status.Waits[0].Members = append(o.Status.Waits[0].Members, &pb.MemberRef{DisplayName: name})
-	}
-	o.Members[127].Reachability = pb.Member_REACHABILITY_UNREACHABLE
-	var text strings.Builder
-	o.Print(&text, strings.Repeat("x", 1800))
-	for line := range strings.Lines(text.String()) {
-		if len(line) > operate.MaxStatusText+20 {
-			t.Errorf("status printed a line of %d characters: %s", len(line), line)
-		}
-	}
-	if !strings.Contains(text.String(), "127 (unreachable)") {
-		t.Errorf("status hides the one member that is unreachable:\n%s", text.String())
 	}
 }

@@ -224,7 +224,9 @@ func TestForgedRecoveryFileIsNoticedAndCannotLockABackup(t *testing.T) {
 	w.run("", "descriptors --own @recovery.json").want(t, cli.ExitOK, `^checksum +\w{32}`)
 	w.run("", "plan @plans --scan @scan.json --signers alice,bob --fee-rate 10 --to "+rescueAddress).want(t, cli.ExitOK)
 
-	file, err := rescuecmd.ParseRecoveryFile(w.path("recovery.json"))
+	own, err := os.ReadFile(w.path("recovery.json"))
+	w.must(err)
+	file, err := recovery.Parse(own)
 	w.must(err)
 	w.must(os.Rename(w.path("recovery.json"), w.path("own.json")))
 	file.Serial, file.Keys[0].Branches = file.Serial+1, nil

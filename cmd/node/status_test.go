@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -10,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operate"
 )
 
 func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
@@ -67,21 +68,26 @@ func TestEventsAreFollowedUntilAnInterrupt(t *testing.T) {
 	}
 }
 
-// TestHintsNameCommandsThatExist checks only that a hint names an existing command. It covers the hints that no
-// other test follows by running that command.
-func TestHintsNameCommandsThatExist(t *testing.T) {
-	term := terminal{t, t.TempDir()}
-	var lines []string
-	for _, hint := range cli.ReasonHints {
-		if strings.Contains(hint, "'frostfed ") {
-			lines = append(lines, term.capture(hint, `'frostfed ([^']+)'`))
+func TestStatusShortensLongLines(t *testing.T) {
+	status := &pb.Status{Waits: []*pb.Wait{{Reason: pb.Wait_REASON_QUORUM}}}
+	var members []*pb.Member
+	for i := range 128 {
+		name := fmt.Sprint("a-member-with-a-long-name-", i)
+		members = append(members, &pb.Member{DisplayName: name, Role: pb.Role_ROLE_MEMBER})
+		status.Waits[0].Members = append(status.Waits[0].Members, &pb.MemberRef{DisplayName: name})
+	}
+	members[127].Reachability = pb.Member_REACHABILITY_UNREACHABLE
+	status.HealthWait = &pb.Wait{EndingEvent: strings.Repeat("x", 1800)}
+	text := responses{
+		"CheckHealth": &pb.CheckHealthResponse{Status: status},
+		"ListMembers": &pb.ListMembersResponse{Members: members},
+	}.execute(t, "", "status").want(t, cli.ExitNotReady).stdout
+	for line := range strings.Lines(text) {
+		if len(line) > 220 {
+			t.Errorf("status printed a line of %d characters: %s", len(line), line)
 		}
 	}
-	for _, hint := range operate.WaitHints {
-		lines = append(lines, strings.TrimPrefix(hint, "frostfed "))
-	}
-	for _, line := range lines {
-		path, _, _ := strings.Cut(line, " --")
-		term.exec("", line+" --help").want(t, cli.ExitOK, "^  frostfed "+path)
+	if !strings.Contains(text, "127 (unreachable)") {
+		t.Errorf("status hides the one member that is unreachable:\n%s", text)
 	}
 }

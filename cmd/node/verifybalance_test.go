@@ -12,7 +12,6 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	poolcmd "github.com/frostfed/frostfed/cmd/node/internal/pool"
 	"github.com/frostfed/frostfed/internal/server/poolsite"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/test/testutil/kit"
@@ -50,11 +49,11 @@ func TestVerifyBalanceReportsWhatItVerifiedAndWhatItDidNot(t *testing.T) {
 		`^threshold +0.00003100 BTC at 1 sat/vB`, `^payout +below the threshold`, `^without a will +0.00000400 BTC`)
 	verifyBalance(t, f, "typo").want(t, cli.ExitOK, `^payout +none, unless`, `^without a will +0.00005000 BTC`)
 
-	var view poolcmd.BalanceView
+	var view struct{ Height, UncoveredSat, ThresholdSat, UndecidedSat int64 }
 	if err := json.Unmarshal([]byte(verifyBalance(t, f, benTheMiner, "--json").stdout), &view); err != nil {
 		t.Fatal(err)
 	}
-	if view.Height != 1234 || view.Uncovered != 400 || view.Threshold != 3100 || view.Undecided != 50_000_000 {
+	if view.Height != 1234 || view.UncoveredSat != 400 || view.ThresholdSat != 3100 || view.UndecidedSat != 50_000_000 {
 		t.Errorf("JSON = %+v, want the figures of the text", view)
 	}
 }

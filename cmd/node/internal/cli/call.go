@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 )
 
+// MemberClient calls the member's MemberService.
 type MemberClient = frostfedv1connect.MemberServiceClient
 
 // Client returns a client of the member that the global flags name.
@@ -41,6 +42,7 @@ func Ask[Req, Res any](cmd *cobra.Command, a *App, m Method[Req, Res], req *Req,
 	return a.Show(res, func(w io.Writer) { human(w, res) })
 }
 
+// RunFunc is the action of a command.
 type RunFunc = func(*cobra.Command, []string) error
 
 // WithClient returns the action of a command that needs a client of the member. A command that waits for the replicated
@@ -55,6 +57,7 @@ func (a *App) WithClient(work func(ctx context.Context, c MemberClient, args []s
 	}
 }
 
+// AdminClient calls the member's AdminService.
 type AdminClient = frostfedv1connect.AdminServiceClient
 
 // CallAdmin calls a method of the member's AdminService.
@@ -68,6 +71,7 @@ func CallAdmin[Req, Res any](
 	return m(c, ctx, req)
 }
 
+// HasReason reports whether err is an error of the API with the given reason.
 func HasReason(err error, reason pb.ErrorInfo_Reason) bool {
 	return client.ErrorInfo(err).GetReason() == reason
 }
@@ -78,6 +82,7 @@ func IDOf(name string) string {
 	return id
 }
 
+// ListMembers returns the members, the applicants, and the nodes that have left recently.
 func ListMembers(ctx context.Context, c MemberClient) ([]*pb.Member, error) {
 	res, err := operator.All(ctx, c.ListMembers, &pb.ListMembersRequest{})
 	members := res.GetMembers()

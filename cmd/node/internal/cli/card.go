@@ -7,6 +7,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
+// ReadCharterFile reads and verifies the charter in a file.
 func ReadCharterFile(a *App, path string) (*membership.Charter, error) {
 	text, err := a.ReadText(path, MaxSetupFile)
 	if err != nil {
@@ -22,6 +23,7 @@ func ReadCharterFile(a *App, path string) (*membership.Charter, error) {
 // MaxSetupFile bounds a card, a charter or an invitation.
 const MaxSetupFile = 1 << 20
 
+// ReadCardFile reads and verifies the card in a file.
 func ReadCardFile(a *App, path string) (*membership.Card, error) {
 	text, err := a.ReadText(path, MaxSetupFile)
 	if err != nil {
@@ -34,6 +36,7 @@ func ReadCardFile(a *App, path string) (*membership.Card, error) {
 	return card, nil
 }
 
+// FingerprintLine gives the fingerprint of an invitation, which its sender and its receiver compare.
 func FingerprintLine(invitation *membership.Invitation) string {
 	return fmt.Sprintf("Committee %d has the fingerprint %s.", invitation.Number, invitation.Fingerprint())
 }

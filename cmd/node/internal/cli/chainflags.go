@@ -17,6 +17,7 @@ import (
 // ChainFlags name the Bitcoin node of a command that works without a daemon.
 type ChainFlags struct{ config.Chain }
 
+// Add adds the flags to cmd.
 func (c *ChainFlags) Add(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&c.URL, "chain-url", "", "JSON-RPC of the Bitcoin node (default that of config.toml, or Core's port)")
@@ -70,6 +71,7 @@ func SyncedChain(ctx context.Context, a *App, network string, flags ChainFlags) 
 	return backend, done, nil
 }
 
+// AddNetworkFlag adds --network, with fallback as its default.
 func AddNetworkFlag(cmd *cobra.Command, network *string, fallback string) {
 	cmd.Flags().StringVar(network, "network", fallback, "Bitcoin network: mainnet, testnet4, signet or regtest")
 	complete := cobra.FixedCompletions(membership.Networks, cobra.ShellCompDirectiveNoFileComp)

@@ -127,6 +127,7 @@ func arguments(use string) cobra.PositionalArgs {
 	}
 }
 
+// Require marks flags of cmd as required.
 func Require(cmd *cobra.Command, flags ...string) {
 	for _, flag := range flags {
 		_ = cmd.MarkFlagRequired(flag) // fails only for a flag that does not exist

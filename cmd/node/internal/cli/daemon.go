@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/process"
 )
 
+// AddLogFormatFlag adds --log-format, whose value is for [AsDaemon].
 func AddLogFormatFlag(cmd *cobra.Command, format *string) {
 	cmd.Flags().StringVar(format, "log-format", "", "text or json (default text on a terminal, otherwise json)")
 }

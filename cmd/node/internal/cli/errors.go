@@ -60,6 +60,7 @@ func Usage(err error, hint string, args ...any) error {
 	return &Failure{ExitUsage, err, fmt.Sprintf(hint, args...)}
 }
 
+// NotReady returns an error after which the same command may succeed later.
 func NotReady(err error, hint string, args ...any) error {
 	return &Failure{ExitNotReady, err, fmt.Sprintf(hint, args...)}
 }

@@ -12,10 +12,12 @@ import (
 // AttemptSize returns the size of a transaction in vB.
 func AttemptSize(a *pb.Payment_Attempt) int64 { return bitcoin.Weight(a.Weight).VBytes() }
 
+// AttemptFee describes the fee of a payment's transaction.
 func AttemptFee(a *pb.Payment_Attempt) string {
 	return Amount(a.FeeSat) + ", " + FeeRateText(a.FeeSat*1000/max(1, AttemptSize(a)))
 }
 
+// FeeRateText formats a fee rate in sat/vB.
 func FeeRateText(perKVB int64) string {
 	return strconv.FormatFloat(float64(perKVB)/1000, 'f', -1, 64) + " sat/vB"
 }

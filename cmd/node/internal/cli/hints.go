@@ -9,9 +9,9 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 )
 
-// ReasonHints maps the API's error reasons to hints. They replace the API's own hints, which refer to API calls instead
+// reasonHints maps the API's error reasons to hints. They replace the API's own hints, which refer to API calls instead
 // of commands.
-var ReasonHints = map[pb.ErrorInfo_Reason]string{
+var reasonHints = map[pb.ErrorInfo_Reason]string{
 	pb.ErrorInfo_REASON_OUTCOME_UNKNOWN: "this may still take effect; see 'frostfed status', and repeat the command",
 	pb.ErrorInfo_REASON_NOT_MEMBER:      "'frostfed status' shows this node's role, and what it waits for",
 	pb.ErrorInfo_REASON_ENDED:           "'frostfed proposal list --all' shows how it has ended",
@@ -45,7 +45,7 @@ func (a *App) HintFor(info *pb.ErrorInfo) string {
 		slices.Contains(listedNouns, noun):
 		return "see " + QuoteCommand("frostfed", noun, "list")
 	}
-	return cmp.Or(ReasonHints[info.GetReason()], info.GetHint())
+	return cmp.Or(reasonHints[info.GetReason()], info.GetHint())
 }
 
 // QuoteCommand returns a command for a hint. Words with spaces or other special characters are quoted for a shell.

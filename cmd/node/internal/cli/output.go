@@ -97,7 +97,7 @@ func Table(w io.Writer, header string, rows [][]string) {
 	t.Flush() // w is memory
 }
 
-// TableBelow is table after a blank line; nothing without rows.
+// TableBelow is Table after a blank line; nothing without rows.
 func TableBelow(w io.Writer, header string, rows [][]string) {
 	if len(rows) > 0 {
 		fmt.Fprintln(w)
@@ -133,6 +133,7 @@ func EnumText(value fmt.Stringer, prefix string) string {
 	return strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(value.String(), prefix)), "_", " ")
 }
 
+// When formats t in local time, and returns "" for nil.
 func When(t *timestamppb.Timestamp) string {
 	if t == nil {
 		return ""
@@ -151,11 +152,13 @@ func UnlessZero[N int32 | int64 | uint32](n N, text func(N) string) string {
 	return text(n)
 }
 
+// Count formats n in decimal.
 func Count[N int | int32 | int64 | uint32](n N) string { return strconv.FormatInt(int64(n), 10) }
 
 // JSONParts is a JSON object whose values may be messages of the API, or lists of proposals. A nil message is null.
 type JSONParts map[string]any
 
+// MarshalJSON encodes messages as the API does.
 func (parts JSONParts) MarshalJSON() ([]byte, error) {
 	object := make(map[string]any, len(parts))
 	for key, part := range parts {

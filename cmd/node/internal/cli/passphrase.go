@@ -23,6 +23,7 @@ type PhraseFlags struct {
 	FD   int
 }
 
+// Add adds the flags to cmd.
 func (p *PhraseFlags) Add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&p.File, "passphrase-file", "",
 		"file whose first line is the passphrase (also $FROSTFED_PASSPHRASE_FILE)")
@@ -44,7 +45,7 @@ func (a *App) Passphrase(ctx context.Context, p PhraseFlags, fresh bool) ([]byte
 		return phrase, err
 	}
 	if file := a.PhraseFile(p); file != "" {
-		return Interruptible(ctx, func() ([]byte, error) { return ReadPhraseFile(file) }) // it may be a pipe
+		return Interruptible(ctx, func() ([]byte, error) { return readPhraseFile(file) }) // it may be a pipe
 	}
 	return a.AskPassphrase(ctx, fresh)
 }
@@ -54,7 +55,7 @@ func (a *App) PhraseFile(p PhraseFlags) string {
 	return cmp.Or(p.File, a.Env("FROSTFED_PASSPHRASE_FILE"))
 }
 
-func ReadPhraseFile(path string) ([]byte, error) {
+func readPhraseFile(path string) ([]byte, error) {
 	if err := filemode.CheckPrivate(path); err != nil {
 		return nil, fmt.Errorf("read passphrase: %w", err)
 	}
@@ -66,6 +67,7 @@ func ReadPhraseFile(path string) ([]byte, error) {
 	return keystore.ReadPassphrase(f)
 }
 
+// AskPassphrase is [App.Passphrase] for the terminal alone.
 func (a *App) AskPassphrase(ctx context.Context, fresh bool) ([]byte, error) {
 	fd, isTerminal := TerminalOf(a.In)
 	if !isTerminal {
@@ -121,11 +123,13 @@ func ReadPassword(ctx context.Context, fd int) ([]byte, error) {
 // the maximum, starting the daemon takes minutes.
 const minWorkFactor, maxWorkFactor = keystore.WorkFast, 22
 
+// AddWorkFactorFlag adds --work-factor, the cost of decrypting the seed.
 func AddWorkFactorFlag(cmd *cobra.Command, workFactor *int) {
 	cmd.Flags().IntVar(workFactor, "work-factor", keystore.WorkDefault,
 		"scrypt cost of the seed file, as a power of two; use less only in tests")
 }
 
+// CheckWorkFactor returns a usage error if n is out of bounds.
 func CheckWorkFactor(n int) error {
 	if n < minWorkFactor || n > maxWorkFactor {
 		return Usage(fmt.Errorf("--work-factor %d is not between %d and %d", n, minWorkFactor, maxWorkFactor),

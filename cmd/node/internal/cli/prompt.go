@@ -83,6 +83,7 @@ func (a *App) AskToConfirm(yes bool, question string) error {
 	return Hinted(errors.New("not confirmed, so nothing was done"), "answer y, or give --yes")
 }
 
+// AddYesFlag adds --yes, whose value is for [App.AskToConfirm].
 func AddYesFlag(cmd *cobra.Command, yes *bool) {
 	cmd.Flags().BoolVarP(yes, "yes", "y", false, "do not ask for confirmation")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
+// PrintNotices writes the notices that ask the operator to act.
 func PrintNotices(w io.Writer, notices []*pb.Notice) {
 	for _, n := range notices {
 		fmt.Fprintf(w, "\nNOTICE: %s\n", Clean(n.Text))
@@ -26,6 +27,7 @@ func RefNames(members []*pb.MemberRef) string {
 	return strings.Join(slices.Sorted(slices.Values(DisplayNames(members))), ", ")
 }
 
+// DisplayNames returns the names of members, in the same order.
 func DisplayNames(members []*pb.MemberRef) []string {
 	return protocols.Map(members, (*pb.MemberRef).GetDisplayName)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 )
 
+// KeyCmd returns the command 'frostfed key'.
 func KeyCmd(a *cli.App) *cobra.Command {
 	return cli.Group("key", "Make and manage threshold keys",
 		keyNewCmd(a), keyListCmd(a), keyShowCmd(a), keyRotateCmd(a), keyRetireCmd(a))

@@ -35,6 +35,7 @@ The command waits for the result and prints it; the exit code is 4 if the valida
 
 JSON: SigningRequest of the API.`
 
+// SignCmd returns the command 'frostfed sign'.
 func SignCmd(a *cli.App) *cobra.Command {
 	return cli.Group("sign", "Sign a PSBT or a message with a signer key",
 		signPSBTCmd(a), signMessageCmd(a), signListCmd(a), signShowCmd(a), signCancelCmd(a), signBitcoindCmd(a))

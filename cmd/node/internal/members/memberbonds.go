@@ -145,8 +145,8 @@ func (v bondsView) print(w io.Writer) {
 	cli.TableBelow(w, "TRANSITION BLOCK COMMITTEE BONDS TXID", rows)
 }
 
-// ClaimsFile is the name of the exported file for "member exit --claims".
-const ClaimsFile = "exit.claims"
+// claimsFile is the name of the exported file for "member exit --claims".
+const claimsFile = "exit.claims"
 
 func exportBonds(ctx context.Context, a *cli.App, c cli.MemberClient, v bondsView, folder string) error {
 	// The API exposes the charter only as a part of an invitation.
@@ -186,7 +186,7 @@ func exportBonds(ctx context.Context, a *cli.App, c cli.MemberClient, v bondsVie
 	if err := files.Write(folder); err != nil {
 		return cli.Hinted(err, "choose another folder")
 	}
-	if err := durable.Replace(filepath.Join(folder, ClaimsFile), bond.EncodeUTXOs(claims), 0o644); err != nil {
+	if err := durable.Replace(filepath.Join(folder, claimsFile), bond.EncodeUTXOs(claims), 0o644); err != nil {
 		return err
 	}
 	id := files.Charter.ID().String()

@@ -144,7 +144,7 @@ func exitOrder(a *cli.App, f exitFlags, networkName string) (frostfed.ExitOrder,
 	return order, nil
 }
 
-type ExitResult struct {
+type exitResult struct {
 	OutPoint  string `json:"outpoint"`
 	AmountSat int64  `json:"amountSat"` // after the fee
 	ValidFrom uint32 `json:"validFromHeight"`
@@ -154,8 +154,8 @@ type ExitResult struct {
 	Tx        string `json:"tx"` // signed, in hexadecimal
 }
 
-func newExitResult(exit frostfed.ExitTx, isSent bool) ExitResult {
-	r := ExitResult{ValidFrom: uint32(exit.ValidFrom), State: "ready"}
+func newExitResult(exit frostfed.ExitTx, isSent bool) exitResult {
+	r := exitResult{ValidFrom: uint32(exit.ValidFrom), State: "ready"}
 	switch {
 	case exit.Tx == nil:
 		r.State = "dust"
@@ -181,7 +181,7 @@ func newExitResult(exit frostfed.ExitTx, isSent bool) ExitResult {
 // showExits prints the result of an exit. With send, it returns an error unless all outputs that can pay their fees
 // were sent.
 func showExits(a *cli.App, exits []frostfed.ExitTx, send bool) error {
-	var results []ExitResult
+	var results []exitResult
 	states := make(map[string]int)
 	for _, exit := range exits {
 		r := newExitResult(exit, send)

@@ -24,13 +24,13 @@ func findMember(ctx context.Context, c cli.MemberClient, name string) (*pb.Membe
 	if err != nil {
 		return nil, err
 	}
-	return PickMember(members, name)
+	return pickMember(members, name)
 }
 
-// PickMember returns the member with the given name or peer ID. It refuses a name that a new member has reused after
+// pickMember returns the member with the given name or peer ID. It refuses a name that a new member has reused after
 // the earlier member with that name departed. Without this refusal, an operator who repeats a command about the old
 // member would vote against the new member.
-func PickMember(members []*pb.Member, name string) (*pb.Member, error) {
+func pickMember(members []*pb.Member, name string) (*pb.Member, error) {
 	var found *pb.Member
 	for _, m := range members {
 		if cli.IDOf(m.Name) == name {

@@ -24,6 +24,7 @@ type backupCommands struct {
 	recoveryFile string
 }
 
+// BackupCmd returns the command 'frostfed backup'.
 func BackupCmd(a *cli.App) *cobra.Command {
 	b := &backupCommands{App: a}
 	return cli.Group("backup", "Make, check and restore this member's backup", b.createCmd(), b.checkCmd(),

@@ -23,6 +23,7 @@ type doctorResult struct {
 	Warnings int  `json:"warnings"`
 }
 
+// DoctorCmd returns the command 'frostfed doctor'.
 func DoctorCmd(a *cli.App) *cobra.Command {
 	o := doctor.Options{Getenv: a.Env}
 	var isPreflight bool

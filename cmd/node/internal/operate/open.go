@@ -18,9 +18,10 @@ import (
 	"github.com/frostfed/frostfed/internal/base/durable"
 )
 
-// OpenFile is the file in the data folder that leads a browser to the page.
-const OpenFile = "open.html"
+// openFile is the file in the data folder that leads a browser to the page.
+const openFile = "open.html"
 
+// OpenCmd returns the command 'frostfed open'.
 func OpenCmd(a *cli.App) *cobra.Command {
 	var printsOnly bool
 	var publicURL, right string
@@ -68,7 +69,7 @@ JSON: CreateSessionResponse of the API.`,
 			}
 			address := res.PageUrl + "#t=" + res.Secret // a browser sends no fragment to any server
 			if browser != "" {
-				return Browse(a, browser, address)
+				return browse(a, browser, address)
 			}
 			return a.Show(res, func(w io.Writer) { fmt.Fprintln(w, address) })
 		},
@@ -96,15 +97,15 @@ func findBrowser(a *cli.App) (string, error) {
 	return exec.LookPath("xdg-open")
 }
 
-// Browse opens an address that holds a secret. It passes the address in a private file, because all users of a machine
+// browse opens an address that holds a secret. It passes the address in a private file, because all users of a machine
 // can read the arguments of a process.
-func Browse(a *cli.App, browser, address string) error {
+func browse(a *cli.App, browser, address string) error {
 	dir, err := a.Dir()
 	if err != nil {
 		return err
 	}
 	const redirect = `<!doctype html><meta http-equiv="refresh" content="0; url=%s">` + "\n"
-	file := filepath.Join(dir, OpenFile)
+	file := filepath.Join(dir, openFile)
 	if err := durable.Replace(file, fmt.Appendf(nil, redirect, html.EscapeString(address)), 0o600); err != nil {
 		return err
 	}

@@ -29,6 +29,7 @@ type relayFlags struct {
 	certificate               p2p.Certificate
 }
 
+// RelayCmd returns the command 'frostfed relay'.
 func RelayCmd(a *cli.App) *cobra.Command {
 	var f relayFlags
 	cmd := &cobra.Command{

@@ -20,6 +20,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member/store"
 )
 
+// RunCmd returns the command 'frostfed run'.
 func RunCmd(a *cli.App) *cobra.Command {
 	var flags cli.PhraseFlags
 	var logFormat string

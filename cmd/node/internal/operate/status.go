@@ -18,15 +18,16 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 )
 
-// An Overview is all that the command status shows. wallet and balance are nil in a federation without bitcoin.
-type Overview struct {
-	Status  *pb.Status
-	Members []*pb.Member
+// An overview is all that the command status shows. wallet and balance are nil in a federation without bitcoin.
+type overview struct {
+	status  *pb.Status
+	members []*pb.Member
 	inbox   []*pb.Proposal
 	wallet  *pb.WalletStatus
 	balance *pb.Balance
 }
 
+// StatusCmd returns the command 'frostfed status'.
 func StatusCmd(a *cli.App) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
@@ -49,7 +50,7 @@ JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of t
 			if err != nil {
 				return err
 			}
-			o := Overview{Status: health.Status}
+			o := overview{status: health.Status}
 			if err := o.read(ctx, c); err != nil {
 				return err
 			}
@@ -60,10 +61,10 @@ JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of t
 				verdict += ", but its spending is held"
 			}
 			result := cli.JSONParts{
-				"healthy": health.Healthy, "status": o.Status, "wallet": o.wallet, "balance": o.balance,
+				"healthy": health.Healthy, "status": o.status, "wallet": o.wallet, "balance": o.balance,
 				"inbox": o.inbox,
 			}
-			if err := a.Show(result, func(w io.Writer) { o.Print(w, verdict) }); err != nil || health.Healthy {
+			if err := a.Show(result, func(w io.Writer) { o.print(w, verdict) }); err != nil || health.Healthy {
 				return err
 			}
 			return cli.NotReady(errors.New("this member is not healthy: "+unhealthyReason(health, timeout)),
@@ -98,8 +99,8 @@ func unhealthyHint(status *pb.Status) string {
 	return "'frostfed member list' shows who answers, and 'frostfed doctor' looks for local causes"
 }
 
-func (o *Overview) read(ctx context.Context, c cli.MemberClient) (err error) {
-	if o.Members, err = cli.ListMembers(ctx, c); err != nil {
+func (o *overview) read(ctx context.Context, c cli.MemberClient) (err error) {
+	if o.members, err = cli.ListMembers(ctx, c); err != nil {
 		return err
 	}
 	inbox, err := operator.All(ctx, c.ListProposals, &pb.ListProposalsRequest{Filter: "awaits_operator = true"})
@@ -110,23 +111,23 @@ func (o *Overview) read(ctx context.Context, c cli.MemberClient) (err error) {
 	if o.wallet, err = c.GetWalletStatus(ctx, &pb.GetWalletStatusRequest{}); err == nil {
 		o.balance, err = c.GetBalance(ctx, &pb.GetBalanceRequest{})
 	}
-	if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_IN_CHARTER) || err != nil && !o.Status.Ready {
+	if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_IN_CHARTER) || err != nil && !o.status.Ready {
 		return nil // a newcomer has no balance yet
 	}
 	return err
 }
 
-// MaxStatusText bounds each text of the overview, in characters. Lists of members and the errors of other programs can
+// maxStatusText bounds each text of the overview, in characters. Lists of members and the errors of other programs can
 // be far longer, and other commands show them in full.
-const MaxStatusText = 200
+const maxStatusText = 200
 
-// shorten cuts a text that exceeds MaxStatusText at a space, if it has any, and says how much is left out.
+// shorten cuts a text that exceeds maxStatusText at a space, if it has any, and says how much is left out.
 func shorten(text string) string {
 	runes := []rune(text)
-	if len(runes) <= MaxStatusText {
+	if len(runes) <= maxStatusText {
 		return text
 	}
-	kept := string(runes[:MaxStatusText-40])
+	kept := string(runes[:maxStatusText-40])
 	if i := strings.LastIndexByte(kept, ' '); i > 0 {
 		kept = kept[:i]
 	}
@@ -141,8 +142,8 @@ func networkLine(p *pb.Peering) string {
 	return fmt.Sprintf("known DHT servers: %d; relays with a reservation: %d", p.DhtServerCount, len(p.Relays))
 }
 
-func (o *Overview) Print(w io.Writer, verdict string) {
-	s, committee := o.Status, o.Status.Committee
+func (o *overview) print(w io.Writer, verdict string) {
+	s, committee := o.status, o.status.Committee
 	rows := [][2]string{
 		{"health", verdict},
 		{"federation", fmt.Sprintf("%s on %s, ID %s", s.FederationDisplayName, s.Network, cli.Short(s.FederationId))},
@@ -185,14 +186,14 @@ func (o *Overview) Print(w io.Writer, verdict string) {
 	}
 	for _, wait := range s.Waits {
 		fmt.Fprintf(w, "  %s\n", shorten(cli.Clean(cli.WaitText(wait))))
-		if next := WaitHints[wait.Reason]; next != "" {
+		if next := waitHints[wait.Reason]; next != "" {
 			fmt.Fprintf(w, "    see '%s'\n", next)
 		}
 	}
 }
 
-// WaitHints names the command that helps with a wait, if the operator can do something about it.
-var WaitHints = map[pb.Wait_Reason]string{
+// waitHints names the command that helps with a wait, if the operator can do something about it.
+var waitHints = map[pb.Wait_Reason]string{
 	pb.Wait_REASON_QUORUM:          "frostfed member list",
 	pb.Wait_REASON_NOT_VOTING:      "frostfed admin vouch --help",
 	pb.Wait_REASON_BITCOIN_NODE:    "frostfed doctor",
@@ -210,9 +211,9 @@ var WaitHints = map[pb.Wait_Reason]string{
 
 // memberLine names the members and applicants, and says what is unusual about each. If the line would be shortened, the
 // unusual nodes come first.
-func (o *Overview) memberLine() string {
+func (o *overview) memberLine() string {
 	var names, usual, unusual []string
-	for _, m := range o.Members {
+	for _, m := range o.members {
 		if m.Role == pb.Role_ROLE_DEPARTED {
 			continue
 		}
@@ -230,13 +231,13 @@ func (o *Overview) memberLine() string {
 			unusual = append(unusual, name)
 		}
 	}
-	if line := strings.Join(names, ", "); len(line) <= MaxStatusText {
+	if line := strings.Join(names, ", "); len(line) <= maxStatusText {
 		return line
 	}
 	return strings.Join(append(unusual, usual...), ", ")
 }
 
-func (o *Overview) walletFields() [][2]string {
+func (o *overview) walletFields() [][2]string {
 	node := fmt.Sprintf("own node at %d", o.wallet.Node.GetHeight())
 	if failure := o.wallet.Node.GetFailure(); failure != "" {
 		node = "own node: " + failure

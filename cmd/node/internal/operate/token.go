@@ -70,8 +70,8 @@ JSON: CreateTokenResponse of the API.`,
 func parseRight(text string) (pb.Right, error) {
 	right := pb.Right(pb.Right_value["RIGHT_"+strings.ToUpper(text)])
 	if right == pb.Right_RIGHT_UNSPECIFIED {
-		return 0,
-			cli.Usage(fmt.Errorf("--right %q is not a right", text), "give --right read, propose, approve or admin")
+		err := fmt.Errorf("--right %q is not a right", text)
+		return 0, cli.Usage(err, "give --right read, propose, approve or admin")
 	}
 	return right, nil
 }
@@ -85,8 +85,8 @@ func parseTokenLifetime(text string) (*durationpb.Duration, error) {
 		lifetime = time.Duration(n) * 24 * time.Hour
 	}
 	if err != nil || lifetime < time.Second {
-		return nil,
-			cli.Usage(fmt.Errorf("--expires %q is not a time from now", text), "give, for example, --expires 30d")
+		err := fmt.Errorf("--expires %q is not a time from now", text)
+		return nil, cli.Usage(err, "give, for example, --expires 30d")
 	}
 	return durationpb.New(lifetime), nil
 }

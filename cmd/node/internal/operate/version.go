@@ -41,6 +41,7 @@ func buildVersion() versionResult {
 	return v
 }
 
+// VersionCmd returns the command 'frostfed version'.
 func VersionCmd(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",

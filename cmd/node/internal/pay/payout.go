@@ -38,6 +38,7 @@ this member's limits allow the payout, and how the list differs from other lists
 payout ID. A refusal has the same exit code as without the flag. With --network, no running
 member is needed. JSON: payoutId, rows, amountSat; check (CheckPayoutResponse, or null).`
 
+// PayoutCmd returns the command 'frostfed payout'.
 func PayoutCmd(a *cli.App) *cobra.Command {
 	return cli.Group("payout", "Pay a list of addresses from the treasury",
 		payoutAddCmd(a), payoutListCmd(a), payoutShowCmd(a), payoutBumpCmd(a), payoutCancelCmd(a))
@@ -140,9 +141,8 @@ func readPayoutList(a *cli.App, file, networkName, id string) (*pb.Proposal_Crea
 		return nil, err
 	}
 	if id != "" && list.PayoutID != "" && id != list.PayoutID {
-		return nil,
-			cli.Usage(fmt.Errorf("--id is %q, and %s has the payout ID %q", id, file, list.PayoutID),
-				"leave out --id, or correct the file")
+		err := fmt.Errorf("--id is %q, and %s has the payout ID %q", id, file, list.PayoutID)
+		return nil, cli.Usage(err, "leave out --id, or correct the file")
 	}
 	order := new(pb.Order)
 	for _, payee := range list.Payees {
@@ -164,8 +164,8 @@ func checkPayout(
 	return c.CheckPayout(ctx, &pb.CheckPayoutRequest{PayoutId: p.PayoutId, Order: p.Order})
 }
 
-// PayoutRefusal returns the error that adding the payout would have, or nil.
-func PayoutRefusal(a *cli.App, check *pb.CheckPayoutResponse) error {
+// payoutRefusal returns the error that adding the payout would have, or nil.
+func payoutRefusal(a *cli.App, check *pb.CheckPayoutResponse) error {
 	if check.Refusal == "" || check.Accepted != nil {
 		return nil
 	}
@@ -196,7 +196,7 @@ func pay(s *vote.Session, payout *pb.Proposal_CreatePayout, until payoutWait) er
 		return err
 	}
 	vote.PrintConflicts(s.Err, check.Conflicts)
-	if err := PayoutRefusal(s.App, check); err != nil {
+	if err := payoutRefusal(s.App, check); err != nil {
 		return err
 	}
 	if check.MissingSat > 0 {
@@ -313,8 +313,8 @@ func payoutStateText(p *pb.Payout) string {
 	return state
 }
 
-// PayoutAmount formats the amount of a payout. The amount of a row "rest" is known only once a transaction pays it.
-func PayoutAmount(p *pb.Payout, format func(sat int64) string) string {
+// payoutAmount formats the amount of a payout. The amount of a row "rest" is known only once a transaction pays it.
+func payoutAmount(p *pb.Payout, format func(sat int64) string) string {
 	total := p.QueuedSat
 	for _, part := range p.Parts {
 		total += part.AmountSat
@@ -332,7 +332,7 @@ func PayoutAmount(p *pb.Payout, format func(sat int64) string) string {
 
 func printPayout(w io.Writer, p *pb.Payout) {
 	rows := [][2]string{
-		{"payout ID", cli.IDOf(p.Name)}, {"state", payoutStateText(p)}, {"amount", PayoutAmount(p, cli.Amount)},
+		{"payout ID", cli.IDOf(p.Name)}, {"state", payoutStateText(p)}, {"amount", payoutAmount(p, cli.Amount)},
 		{"rows", cli.Count(p.RowCount)}, {"queued", cli.UnlessZero(p.QueuedSat, cli.Amount)},
 		{"proposal", cli.IDOf(p.Proposal) + " from " + p.Author.GetDisplayName()},
 	}
@@ -383,7 +383,7 @@ func checkList(ctx context.Context, a *cli.App, file, network, id string) (err e
 	if err := a.Show(result, func(w io.Writer) { printCheck(w, payout, check) }); err != nil || check == nil {
 		return err
 	}
-	return PayoutRefusal(a, check)
+	return payoutRefusal(a, check)
 }
 
 func printCheck(w io.Writer, payout *pb.Proposal_CreatePayout, check *pb.CheckPayoutResponse) {

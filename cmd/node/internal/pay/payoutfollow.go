@@ -80,10 +80,9 @@ func printPayouts(w io.Writer, proposals []*pb.Proposal, payouts []*pb.Payout) {
 		if len(p.Parts) > 1 {
 			txid += fmt.Sprintf(" and %d more", len(p.Parts)-1)
 		}
-		rows = append(rows,
-			[]string{
-				cli.IDOf(p.Name), payoutStateText(p), cli.Count(p.RowCount), PayoutAmount(p, cli.BTC), block, txid,
-			})
+		rows = append(rows, []string{
+			cli.IDOf(p.Name), payoutStateText(p), cli.Count(p.RowCount), payoutAmount(p, cli.BTC), block, txid,
+		})
 	}
 	cli.Table(w, "ID STATE ROWS BTC BLOCK TXID", rows)
 }
@@ -123,9 +122,9 @@ JSON: payoutId; payout (Payout of the API, or null); proposals.`,
 		if err != nil {
 			return err
 		}
-		reviews := make([]*vote.ProposalReview, len(proposals))
+		reviews := make([]*vote.Review, len(proposals))
 		for i, p := range proposals {
-			if reviews[i], err = vote.ReviewProposal(s.Ctx, s.Member, cli.IDOf(p.Name)); err != nil {
+			if reviews[i], err = vote.NewReview(s.Ctx, s.Member, cli.IDOf(p.Name)); err != nil {
 				return err
 			}
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/frostfed/frostfed/internal/server/ledgercsv"
 )
 
+// WalletCmd returns the command 'frostfed wallet'.
 func WalletCmd(a *cli.App) *cobra.Command {
 	return cli.Group("wallet", "Receive bitcoin, and see the balance and the ledger",
 		walletBalanceCmd(a), walletAddressCmd(a), walletUTXOsCmd(a), walletHistoryCmd(a),
@@ -45,6 +46,7 @@ JSON: Balance of the API.`,
 	}
 }
 
+// BalanceFields returns a balance as rows for [cli.Fields].
 func BalanceFields(b *pb.Balance) [][2]string {
 	noted := func(sat int64, note string) string {
 		return cli.UnlessZero(sat, func(sat int64) string { return cli.Amount(sat) + note })

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/pool"
 )
 
+// Cmd returns the command 'frostfed pool'.
 func Cmd(a *cli.App) *cobra.Command {
 	return cli.Group("pool", "Credit and pay the miners of a mining pool",
 		poolStatusCmd(a), poolAddressCmd(a), poolMinerCmd(a),

@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/pool/keeper"
 )
 
+// VerifyBalanceCmd returns the command 'frostfed verify balance'.
 func VerifyBalanceCmd(a *cli.App) *cobra.Command {
 	var files poolFiles
 	var node cli.ChainFlags
@@ -78,8 +79,8 @@ be read. The output ends with the things that were not checked.`,
 	return cmd
 }
 
-// A BalanceView is the output of 'verify balance'. Amounts are in satoshi.
-type BalanceView struct {
+// A balanceView is the output of 'verify balance'. Amounts are in satoshi.
+type balanceView struct {
 	Miner       string    `json:"miner"`
 	PoolAddress string    `json:"poolAddress"`
 	Height      int64     `json:"height"`
@@ -117,9 +118,9 @@ type balanceUTXO struct {
 }
 
 // newBalanceView describes a report. The position is nil without a node.
-func newBalanceView(r *pool.Report, position *keeper.Position) BalanceView {
+func newBalanceView(r *pool.Report, position *keeper.Position) balanceView {
 	s := r.Statement
-	v := BalanceView{
+	v := balanceView{
 		Miner: r.Account.Text(r.Network), PoolAddress: signerAddress(&r.Verified),
 		Height: int64(s.Height), Block: s.Block.String(), BlockTime: time.Unix(s.Time, 0).UTC(),
 		BlockCheck:  pool.NotChecked.String(),
@@ -178,7 +179,7 @@ func showBalance(a *cli.App, r *pool.Report, position *keeper.Position) error {
 	return nil
 }
 
-func (v BalanceView) print(w io.Writer) {
+func (v balanceView) print(w io.Writer) {
 	age := "by your clock its time is in the future"
 	if since := time.Since(v.BlockTime); since >= 48*time.Hour {
 		age = fmt.Sprintf("%d days old, although the members sign a statement each day", since/(24*time.Hour))
@@ -223,7 +224,7 @@ func (v BalanceView) print(w io.Writer) {
 }
 
 // outlook says whether the waiting balance qualifies for a payday. It names no time, because the files promise none.
-func (v BalanceView) outlook() string {
+func (v balanceView) outlook() string {
 	switch waiting := v.Provisional + v.Credited; {
 	case v.Threshold == 0:
 		return "none, unless the operators assign an address: this name is not an address on the pool's network"

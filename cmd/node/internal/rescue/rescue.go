@@ -26,6 +26,7 @@ type rescuer struct {
 	seedOnly                 bool
 }
 
+// Cmd returns the command 'frostfed rescue'.
 func Cmd(a *cli.App) *cobra.Command {
 	cmd := cli.Group("rescue", "Move all funds without any daemon, from backups",
 		rescueDescriptorsCmd(a),
@@ -69,14 +70,14 @@ func (r *rescuer) addBackupFlags(cmd *cobra.Command, usage string) {
 
 // federation reads the recovery file.
 func (r *rescuer) federation() (*rescue.Federation, error) {
-	file, err := ParseRecoveryFile(r.recoveryFile)
+	file, err := parseRecoveryFile(r.recoveryFile)
 	if err != nil {
 		return nil, err
 	}
 	return rescue.Open(file)
 }
 
-func ParseRecoveryFile(path string) (*recovery.File, error) {
+func parseRecoveryFile(path string) (*recovery.File, error) {
 	text, err := durable.Read(path, recovery.MaxSize)
 	if err != nil {
 		return nil, fmt.Errorf("read the recovery file: %w", err)

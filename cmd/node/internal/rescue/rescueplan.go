@@ -48,7 +48,7 @@ check it.`,
 			return err
 		}
 		if own != "" {
-			older, err := ParseRecoveryFile(own)
+			older, err := parseRecoveryFile(own)
 			if err != nil {
 				return err
 			}

@@ -134,6 +134,7 @@ func tolerance(n int) string {
 	return text
 }
 
+// CharterCmd returns the command 'frostfed admin charter'.
 func CharterCmd(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "charter [FILE]",
@@ -163,6 +164,7 @@ JSON: federation, name, network, founders, threshold, birthday, bonds, pool.`,
 	}
 }
 
+// CardCmd returns the command 'frostfed admin card'.
 func CardCmd(a *cli.App) *cobra.Command {
 	var phrase cli.PhraseFlags
 	cmd := &cobra.Command{

@@ -39,6 +39,7 @@ type foundFlags struct {
 	phrase  cli.PhraseFlags
 }
 
+// FoundCmd returns the command 'frostfed found'.
 func FoundCmd(a *cli.App) *cobra.Command {
 	var f foundFlags
 	cmd := &cobra.Command{

@@ -79,8 +79,8 @@ func changedFlags(cmd *cobra.Command, names ...[]string) []string {
 func (t *termFlags) terms(cmd *cobra.Command, network string) (terms *frostfed.Terms, err error) {
 	hasBonds := cmd.Flags().Changed("bonds")
 	if given := changedFlags(cmd, bitcoinFlagNames); t.noBitcoin && len(given) > 0 {
-		return nil,
-			cli.Usage(fmt.Errorf("--%s needs a federation that holds bitcoin", given[0]), "leave --no-bitcoin out")
+		err := fmt.Errorf("--%s needs a federation that holds bitcoin", given[0])
+		return nil, cli.Usage(err, "leave --no-bitcoin out")
 	}
 	if given := changedFlags(cmd, bondFlagNames); !hasBonds && len(given) > 0 {
 		return nil, cli.Usage(fmt.Errorf("--%s is about bonds", given[0]), "give --bonds too")

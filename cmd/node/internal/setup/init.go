@@ -34,6 +34,7 @@ type initFlags struct {
 	phrase                  cli.PhraseFlags
 }
 
+// InitCmd returns the command 'frostfed init'.
 func InitCmd(a *cli.App) *cobra.Command {
 	var f initFlags
 	cmd := &cobra.Command{

@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
+// JoinCmd returns the command 'frostfed join'.
 func JoinCmd(a *cli.App) *cobra.Command {
 	var phrase cli.PhraseFlags
 	var isRestored, yes bool

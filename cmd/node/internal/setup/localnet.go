@@ -22,6 +22,7 @@ import (
 
 var hostName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$`)
 
+// LocalnetCmd returns the command 'frostfed localnet'.
 func LocalnetCmd(a *cli.App) *cobra.Command {
 	f := initFlags{port: peering.DefaultPort}
 	var timeout time.Duration

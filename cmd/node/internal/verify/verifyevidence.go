@@ -33,8 +33,8 @@ func federationOf(a *cli.App, f federationFlags) (id [32]byte, charter *membersh
 	case f.id != "":
 		raw, err := hex.DecodeString(f.id)
 		if err != nil || len(raw) != len(id) {
-			return id, nil,
-				cli.Usage(fmt.Errorf("--federation %q is not an ID", f.id), "give all 64 hexadecimal digits")
+			err := fmt.Errorf("--federation %q is not an ID", f.id)
+			return id, nil, cli.Usage(err, "give all 64 hexadecimal digits")
 		}
 		return [32]byte(raw), nil, nil
 	case f.charter != "":

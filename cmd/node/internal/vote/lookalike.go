@@ -23,10 +23,10 @@ func findLookAlikes(ctx context.Context, c cli.MemberClient, p *pb.Proposal) ([]
 		return similarNewcomers(p, open), err
 	}
 	recent, err := c.ListPayouts(ctx, &pb.ListPayoutsRequest{NewestFirst: true, PageSize: cli.RecentPayouts})
-	return SimilarPayouts(p, open, recent.GetPayouts()), err
+	return similarPayouts(p, open, recent.GetPayouts()), err
 }
 
-func SimilarPayouts(p *pb.Proposal, open []*pb.Proposal, payouts []*pb.Payout) (warnings []string) {
+func similarPayouts(p *pb.Proposal, open []*pb.Proposal, payouts []*pb.Payout) (warnings []string) {
 	own, total := p.GetCreatePayout().PayoutId, proposedAmount(p)
 	compare := func(other, id string, sat int64) {
 		likeness := "a similar payout ID"

@@ -17,6 +17,7 @@ type Consent struct {
 	Weaken bool // --weaken
 }
 
+// AddWeakenFlag adds --weaken, without which no command votes for a weaker federation.
 func AddWeakenFlag(cmd *cobra.Command, weaken *bool) {
 	cmd.Flags().BoolVar(weaken, "weaken", false, "accept a lower threshold, or that fewer faults are tolerated")
 }
@@ -30,7 +31,7 @@ func confirmVote(a *cli.App, preview *pb.Preview, c Consent, question string) er
 	return a.AskToConfirm(c.Yes, question)
 }
 
-// PreviewAndDecide is decide for a change that cannot be undone. It first shows the consequences, and asks the
+// PreviewAndDecide is Decide for a change that cannot be undone. It first shows the consequences, and asks the
 // question.
 func (s *Session) PreviewAndDecide(change *pb.Proposal, c Consent, question string) (*pb.Proposal, error) {
 	p, err := s.Member.CreateProposal(s.Submit, &pb.CreateProposalRequest{Proposal: change, PreviewOnly: true})

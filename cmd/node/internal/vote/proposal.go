@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 )
 
+// ProposalCmd returns the command 'frostfed proposal'.
 func ProposalCmd(a *cli.App) *cobra.Command {
 	return cli.Group("proposal", "Your inbox: review what other members propose, and vote",
 		proposalListCmd(a), proposalShowCmd(a), proposalApproveCmd(a), proposalRejectCmd(a),
@@ -103,7 +104,7 @@ JSON: proposal (Proposal of the API); problem (a reason not to approve the propo
 warnings (about other payouts or new members that look similar).`,
 		Example: "  frostfed proposal show 7",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
-			r, err := ReviewProposal(ctx, c, args[0])
+			r, err := NewReview(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
@@ -142,7 +143,7 @@ JSON: Proposal of the API.`,
 		"vote yes regardless of this member's checks, limits, pause and validator")
 	s := new(Session)
 	return WithSession(a, cmd, s, func(args []string) error {
-		r, err := ReviewProposal(s.Submit, s.Member, args[0])
+		r, err := NewReview(s.Submit, s.Member, args[0])
 		if err != nil {
 			return err
 		}

@@ -17,8 +17,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
-// A ProposalReview is a proposal with all that this member has found out about it.
-type ProposalReview struct {
+// A Review is a proposal with all that this member has found out about it.
+type Review struct {
 	*pb.Proposal
 	details [][2]string
 
@@ -29,7 +29,8 @@ type ProposalReview struct {
 	warnings []string
 }
 
-func ReviewProposal(ctx context.Context, c cli.MemberClient, number string) (*ProposalReview, error) {
+// NewReview examines the proposal with the given number.
+func NewReview(ctx context.Context, c cli.MemberClient, number string) (*Review, error) {
 	name, err := proposalName(number)
 	if err != nil {
 		return nil, err
@@ -38,7 +39,7 @@ func ReviewProposal(ctx context.Context, c cli.MemberClient, number string) (*Pr
 	if err != nil {
 		return nil, err
 	}
-	r := &ProposalReview{Proposal: p}
+	r := &Review{Proposal: p}
 	err = r.examine(ctx, c)
 	if p.State != pb.Proposal_STATE_OPEN {
 		r.problem = ""
@@ -48,11 +49,11 @@ func ReviewProposal(ctx context.Context, c cli.MemberClient, number string) (*Pr
 	return r, err
 }
 
-func (r *ProposalReview) add(name, value string) {
+func (r *Review) add(name, value string) {
 	r.details = append(r.details, [2]string{name, value})
 }
 
-func (r *ProposalReview) examine(ctx context.Context, c cli.MemberClient) error {
+func (r *Review) examine(ctx context.Context, c cli.MemberClient) error {
 	switch change := r.Change.(type) {
 	case nil:
 		r.problem = "this member cannot read the content of the proposal"
@@ -87,7 +88,7 @@ func (r *ProposalReview) examine(ctx context.Context, c cli.MemberClient) error 
 	return nil
 }
 
-func (r *ProposalReview) examineAdmission(
+func (r *Review) examineAdmission(
 	ctx context.Context, c cli.MemberClient, admit *pb.Proposal_AdmitMember,
 ) error {
 	card, err := membership.ParseCard(admit.Card)
@@ -124,7 +125,7 @@ func (r *ProposalReview) examineAdmission(
 	return nil
 }
 
-func (r *ProposalReview) examineBump(ctx context.Context, c cli.MemberClient, bump *pb.Proposal_BumpFee) error {
+func (r *Review) examineBump(ctx context.Context, c cli.MemberClient, bump *pb.Proposal_BumpFee) error {
 	payment, err := c.GetPayment(ctx, &pb.GetPaymentRequest{Name: bump.Payment})
 	if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_FOUND) {
 		r.problem = "the payment has ended"
@@ -135,7 +136,7 @@ func (r *ProposalReview) examineBump(ctx context.Context, c cli.MemberClient, bu
 	newest := payment.Attempts[len(payment.Attempts)-1]
 	r.add("transaction", newest.Txid+" of the account "+payment.Account)
 	r.add("present fee", cli.AttemptFee(newest))
-	r.add("new fee", "about "+cli.Amount(BumpedFee(newest, bump.FeeRateSatPerKvb))+", or more if fee rates have risen")
+	r.add("new fee", "about "+cli.Amount(bumpedFee(newest, bump.FeeRateSatPerKvb))+", or more if fee rates have risen")
 	paying, err := operator.All(ctx, c.ListPayouts, &pb.ListPayoutsRequest{Filter: "state = STATE_PAYING"})
 	for _, payout := range paying.GetPayouts() {
 		if slices.ContainsFunc(payout.Parts, func(part *pb.Payout_Part) bool { return part.Payment == bump.Payment }) {
@@ -145,14 +146,14 @@ func (r *ProposalReview) examineBump(ctx context.Context, c cli.MemberClient, bu
 	return err
 }
 
-// BumpedFee estimates the fee after a bump. A bump raises the fee by at least 50%, even if the requested rate is only
+// bumpedFee estimates the fee after a bump. A bump raises the fee by at least 50%, even if the requested rate is only
 // slightly higher than the old rate.
-func BumpedFee(newest *pb.Payment_Attempt, perKVB int64) int64 {
+func bumpedFee(newest *pb.Payment_Attempt, perKVB int64) int64 {
 	return max(perKVB*cli.AttemptSize(newest)/1000, newest.FeeSat+newest.FeeSat/2)
 }
 
 // addMember adds a member by its name on the card, and by its peer ID.
-func (r *ProposalReview) addMember(ctx context.Context, c cli.MemberClient, label, name string) error {
+func (r *Review) addMember(ctx context.Context, c cli.MemberClient, label, name string) error {
 	m, err := c.GetMember(ctx, &pb.GetMemberRequest{Name: name})
 	if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_FOUND) {
 		m, err = &pb.Member{DisplayName: "an unknown node"}, nil
@@ -169,7 +170,8 @@ func cardFields(card *membership.Card) [][2]string {
 	}
 }
 
-func (r *ProposalReview) Print(w io.Writer) {
+// Print writes all that an operator should read before voting.
+func (r *Review) Print(w io.Writer) {
 	rows := [][2]string{
 		{"proposal", cli.IDOf(r.Name) + ": " + ProposalTitle(r.Proposal)}, {"from", ProposalAuthor(r.Proposal)},
 		{"created", cli.When(r.CreateTime)},
@@ -187,6 +189,7 @@ func (r *ProposalReview) Print(w io.Writer) {
 	}
 }
 
+// PrintOrder writes the payees of an order as a table, and nothing for nil.
 func PrintOrder(w io.Writer, order *pb.Order) {
 	var rows [][]string
 	for _, payee := range order.GetPayees() {
@@ -201,6 +204,7 @@ func PrintOrder(w io.Writer, order *pb.Order) {
 	cli.TableBelow(w, "ADDRESS BTC", rows)
 }
 
+// PrintConflicts warns of other orders with the same ID, and shows the rows that differ.
 func PrintConflicts(w io.Writer, conflicts []*pb.OrderConflict) {
 	cell := func(sat int64, isRest bool) string {
 		if isRest {
@@ -228,6 +232,7 @@ func PrintConflicts(w io.Writer, conflicts []*pb.OrderConflict) {
 	}
 }
 
+// PayeeTotal returns the sum of the payees' amounts.
 func PayeeTotal(payees []*pb.Payee) (sat int64) {
 	for _, payee := range payees {
 		sat += payee.AmountSat
@@ -235,6 +240,7 @@ func PayeeTotal(payees []*pb.Payee) (sat int64) {
 	return sat
 }
 
+// ProposalAuthor names the member or the module that has made a proposal.
 func ProposalAuthor(p *pb.Proposal) string {
 	return cmp.Or(p.Author.GetDisplayName(), "the module "+p.Module)
 }
@@ -252,6 +258,7 @@ func ProposalTitle(p *pb.Proposal) string {
 	return cmp.Or(p.Description, "a request to the module "+p.Module)
 }
 
+// OrderSummary describes an order in one line.
 func OrderSummary(order *pb.Order) string {
 	text := fmt.Sprintf("%s to %d addresses", cli.Amount(PayeeTotal(order.GetPayees())), len(order.GetPayees()))
 	if len(order.GetPayees()) == 1 {

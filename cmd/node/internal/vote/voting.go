@@ -29,7 +29,7 @@ type Session struct {
 	*cli.App
 	Member cli.MemberClient
 
-	// Ctx ends with --timeout. submit is for the calls that need the log, and ends after logTimeout by default.
+	// Ctx ends with --timeout. Submit is for the calls that need the log, and ends after logTimeout by default.
 	Ctx, Submit context.Context
 
 	Wait   bool // --wait
@@ -76,6 +76,7 @@ func WithVote(
 	return WithSession(a, cmd, s, func(args []string) error { return work(s, args) })
 }
 
+// NoVoteFlag adds --no-vote, with which s only proposes.
 func NoVoteFlag(cmd *cobra.Command, s *Session) {
 	cmd.Flags().BoolVar(&s.noVote, "no-vote", false, "only propose, and do not cast this member's vote yet")
 }
@@ -110,7 +111,7 @@ func (s *Session) Decide(change *pb.Proposal) (p *pb.Proposal, err error) {
 	return p, decisionError(p)
 }
 
-// DecideAndShow is decide for a change that is complete when it is approved.
+// DecideAndShow is Decide for a change that is complete when it is approved.
 func (s *Session) DecideAndShow(change *pb.Proposal) error {
 	p, err := s.Decide(change)
 	if err != nil {
@@ -135,7 +136,7 @@ func (s *Session) ShowDecision(p *pb.Proposal, effect string) error {
 	})
 }
 
-// ShowEffect is ShowDecision after a wait for the effect of an approved proposal. waitsFor is as in await.
+// ShowEffect is ShowDecision after a wait for the effect of an approved proposal. waitsFor is as in Await.
 func (s *Session) ShowEffect(p *pb.Proposal, done string, waitsFor func() (string, error)) error {
 	if p.GetState() == pb.Proposal_STATE_OPEN {
 		return s.ShowDecision(p, "")
@@ -227,6 +228,7 @@ func decisionError(p *pb.Proposal) error {
 	return cli.Fail(code, err, fmt.Sprintf("see 'frostfed proposal show %s' before you repeat the command", id))
 }
 
+// VotesNeeded describes the votes on an open proposal in one line.
 func VotesNeeded(p *pb.Proposal) string {
 	return fmt.Sprintf("proposal %s has %d yes and %d no, and waits until %s; no vote yet from %s", cli.IDOf(p.Name),
 		len(p.YesVoters), len(p.NoVoters), p.Wait.GetEndingEvent(), cli.RefNames(p.Wait.GetMembers()))
@@ -261,7 +263,7 @@ func tallyFields(p *pb.Proposal) [][2]string {
 	}
 }
 
-// AfterPrompt is like s.submit, and does not count the time that the operator took to answer.
+// AfterPrompt is like s.Submit, and does not count the time that the operator took to answer.
 func (s *Session) AfterPrompt() (context.Context, context.CancelFunc) {
 	if _, hasTimeout := s.Ctx.Deadline(); hasTimeout {
 		return context.WithCancel(s.Ctx)
@@ -269,6 +271,7 @@ func (s *Session) AfterPrompt() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(s.Ctx, logTimeout)
 }
 
+// RequestIDFlag adds --request-id. result names what the command creates.
 func RequestIDFlag(cmd *cobra.Command, id *string, result string) {
 	cmd.Flags().StringVar(id, "request-id", "", "an idempotency key: the same `ID` gives the same "+result)
 }
