@@ -11,7 +11,6 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 )
 
 // MemberClient calls the member's MemberService.
@@ -84,7 +83,7 @@ func IDOf(name string) string {
 
 // ListMembers returns the members, the applicants, and the nodes that have left recently.
 func ListMembers(ctx context.Context, c MemberClient) ([]*pb.Member, error) {
-	res, err := operator.All(ctx, c.ListMembers, &pb.ListMembersRequest{})
+	res, err := AllPages(ctx, c.ListMembers, &pb.ListMembersRequest{})
 	members := res.GetMembers()
 	slices.SortStableFunc(members, func(m, n *pb.Member) int { return strings.Compare(m.DisplayName, n.DisplayName) })
 	return members, err

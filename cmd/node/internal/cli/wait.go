@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -37,9 +36,18 @@ func WaitText(w *pb.Wait) string {
 	if w == nil {
 		return ""
 	}
-	event := operator.Until(w)
+	event := Until(w)
 	if len(w.Members) > 0 && !strings.HasSuffix(event, ": "+strings.Join(DisplayNames(w.Members), ", ")) {
 		event += " (" + RefNames(w.Members) + ")"
 	}
 	return cmp.Or(w.ModuleReason, EnumText(w.Reason, "REASON_")) + ": " + event
+}
+
+// Until describes the end of a wait, as in "until a block comes" or "for payment 1, until a block takes it".
+func Until(w *pb.Wait) string {
+	subject, event, ok := strings.Cut(w.EndingEvent, ": ")
+	if ok && (strings.HasPrefix(subject, "for ") || strings.HasPrefix(subject, "request ")) {
+		return subject + ", until " + event
+	}
+	return "until " + w.EndingEvent
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 )
 
 // A remedy says how serious some reasons for waiting are, and what an operator can do about them.
@@ -104,7 +104,7 @@ func remedyFor(reason pb.Wait_Reason) remedy {
 // rateWaits returns one finding for each wait.
 func rateWaits(waits []*pb.Wait) (checks []Check) {
 	for _, w := range waits {
-		seen := operator.Until(w)
+		seen := cli.Until(w)
 		if who := names(w.Members); who != "" && !strings.HasSuffix(seen, who) {
 			seen += " (" + who + ")"
 		}

@@ -14,7 +14,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 )
 
@@ -70,7 +69,7 @@ keys sign any request that the validators of t members approve.
 JSON: ListKeysResponse of the API.`,
 		Example: "  frostfed key list",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
-			res, err := operator.All(ctx, c.ListKeys, &pb.ListKeysRequest{})
+			res, err := cli.AllPages(ctx, c.ListKeys, &pb.ListKeysRequest{})
 			if err != nil {
 				return err
 			}

@@ -19,7 +19,6 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 )
 
@@ -73,7 +72,7 @@ func withSigning(a *cli.App, cmd *cobra.Command, payload func(*pb.SigningRequest
 		r, err = s.Member.CreateSigningRequest(s.Submit,
 			&pb.CreateSigningRequestRequest{SigningRequest: r, RequestId: requestID})
 		if err != nil {
-			return s.RepeatWith(requestID, operator.IfSent(err))
+			return s.RepeatWith(requestID, vote.IfSent(err))
 		}
 		if noWait {
 			return a.Show(r, func(w io.Writer) { printSigning(w, r) })
@@ -201,7 +200,7 @@ keeps its own requests for 24 hours after they end.
 JSON: ListSigningRequestsResponse of the API.`,
 		Example: "  frostfed sign list",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
-			res, err := operator.All(ctx, c.ListSigningRequests, &pb.ListSigningRequestsRequest{})
+			res, err := cli.AllPages(ctx, c.ListSigningRequests, &pb.ListSigningRequestsRequest{})
 			if err != nil {
 				return err
 			}
@@ -238,7 +237,7 @@ func findSigning(ctx context.Context, c cli.MemberClient, id string) (*pb.Signin
 	if len(id) == 64 {
 		return c.GetSigningRequest(ctx, &pb.GetSigningRequestRequest{Name: name})
 	}
-	res, err := operator.All(ctx, c.ListSigningRequests, &pb.ListSigningRequestsRequest{})
+	res, err := cli.AllPages(ctx, c.ListSigningRequests, &pb.ListSigningRequestsRequest{})
 	if err != nil {
 		return nil, err
 	}

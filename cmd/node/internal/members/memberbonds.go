@@ -12,7 +12,6 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/verify"
@@ -102,10 +101,10 @@ func viewBonds(ctx context.Context, c cli.MemberClient) (v bondsView, err error)
 	if v.status, err = c.GetBondStatus(ctx, &pb.GetBondStatusRequest{}); err != nil {
 		return v, err
 	}
-	if v.bonds, err = operator.All(ctx, c.ListBonds, &pb.ListBondsRequest{}); err != nil {
+	if v.bonds, err = cli.AllPages(ctx, c.ListBonds, &pb.ListBondsRequest{}); err != nil {
 		return v, err
 	}
-	v.transitions, err = operator.All(ctx, c.ListTransitions, &pb.ListTransitionsRequest{})
+	v.transitions, err = cli.AllPages(ctx, c.ListTransitions, &pb.ListTransitionsRequest{})
 	return v, err
 }
 

@@ -11,7 +11,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 )
 
 func memberEvidenceCmd(a *cli.App) *cobra.Command {
@@ -31,7 +30,7 @@ JSON: ListEvidenceResponse of the API, or Evidence.`,
 				return cli.Usage(errors.New("--out needs the ID of a proof"),
 					"'frostfed member evidence' lists the IDs")
 			}
-			all, err := operator.All(ctx, c.ListEvidence, &pb.ListEvidenceRequest{})
+			all, err := cli.AllPages(ctx, c.ListEvidence, &pb.ListEvidenceRequest{})
 			if err != nil {
 				return err
 			}

@@ -13,7 +13,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -265,7 +264,7 @@ JSON: effect; proposal (always null).`,
 			ctx, cancel := s.AfterPrompt()
 			defer cancel()
 			if _, err := s.Member.Leave(ctx, &pb.LeaveRequest{Name: status.Self.GetName()}); err != nil {
-				return s.VoteError(operator.IfSent(err))
+				return s.VoteError(vote.IfSent(err))
 			}
 		}
 		return s.ShowEffect(nil, self+" has departed, and may be switched off.", func() (string, error) {
@@ -295,7 +294,7 @@ starts a new committee.
 JSON: ListCommitteesResponse of the API.`,
 		Example: "  frostfed member history",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
-			res, err := operator.All(ctx, c.ListCommittees, &pb.ListCommitteesRequest{})
+			res, err := cli.AllPages(ctx, c.ListCommittees, &pb.ListCommitteesRequest{})
 			if err != nil {
 				return err
 			}

@@ -8,7 +8,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 )
 
@@ -30,7 +29,7 @@ JSON: effect; proposal (always null).`,
 	s := new(vote.Session)
 	return vote.WithSession(a, cmd, s, func([]string) error {
 		if _, err := s.Member.PauseSpending(s.Submit, &pb.PauseSpendingRequest{Reason: reason}); err != nil {
-			return s.VoteError(operator.IfSent(err))
+			return s.VoteError(vote.IfSent(err))
 		}
 		return s.ShowDecision(nil, "This member approves and signs no spends until 'frostfed admin resume'.")
 	})
@@ -60,7 +59,7 @@ JSON: proposal (Proposal of the API, or null); effect.`,
 			return s.DecideAndShow(&pb.Proposal{Change: &pb.Proposal_ResumeSpending_{ResumeSpending: resume}})
 		}
 		if _, err := s.Member.UnpauseSpending(s.Submit, &pb.UnpauseSpendingRequest{}); err != nil {
-			return s.VoteError(operator.IfSent(err))
+			return s.VoteError(vote.IfSent(err))
 		}
 		effect := "This member's pause has ended."
 		status, _ := s.Member.GetWalletStatus(s.Submit, &pb.GetWalletStatusRequest{}) // only for the note
@@ -104,7 +103,7 @@ JSON: effect; proposal (always null).`,
 		ctx, cancel := s.AfterPrompt()
 		defer cancel()
 		if _, err := s.Member.Vouch(ctx, &pb.VouchRequest{Name: status.Self.GetName()}); err != nil {
-			return s.VoteError(operator.IfSent(err))
+			return s.VoteError(vote.IfSent(err))
 		}
 		return s.ShowDecision(nil, "You have vouched for "+self+". 'frostfed status' shows whether it votes.")
 	})

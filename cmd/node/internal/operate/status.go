@@ -13,7 +13,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 	"github.com/frostfed/frostfed/cmd/node/internal/pay"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 )
@@ -103,7 +102,7 @@ func (o *overview) read(ctx context.Context, c cli.MemberClient) (err error) {
 	if o.members, err = cli.ListMembers(ctx, c); err != nil {
 		return err
 	}
-	inbox, err := operator.All(ctx, c.ListProposals, &pb.ListProposalsRequest{Filter: "awaits_operator = true"})
+	inbox, err := cli.AllPages(ctx, c.ListProposals, &pb.ListProposalsRequest{Filter: "awaits_operator = true"})
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,6 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 )
 
@@ -213,10 +212,10 @@ func pay(s *vote.Session, payout *pb.Proposal_CreatePayout, until payoutWait) er
 		case again.GetAccepted() != nil:
 			return showPayout(s, payout.PayoutId, nil, until)
 		case code != cli.ExitUnknown && checkErr != nil:
-			return s.VoteError(&operator.UncertainError{Err: err})
+			return s.VoteError(&vote.UncertainError{Err: err})
 		case code != cli.ExitUnknown && openProposalOf(again) != "":
 			err = fmt.Errorf("%w, but proposal %s can still pay this payout ID", err, openProposalOf(again))
-			return s.VoteError(&operator.UncertainError{Err: err})
+			return s.VoteError(&vote.UncertainError{Err: err})
 		}
 		return err
 	}
@@ -232,7 +231,7 @@ func showPayout(s *vote.Session, id string, p *pb.Proposal, until payoutWait) er
 			return err
 		}
 		if err := read(); err != nil {
-			return s.VoteError(&operator.UncertainError{Err: err})
+			return s.VoteError(&vote.UncertainError{Err: err})
 		}
 		err := s.Await(func() (string, error) {
 			if err := read(); err != nil {

@@ -11,7 +11,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 )
 
@@ -34,7 +33,7 @@ JSON: payouts (ListPayoutsResponse of the API); proposals.`,
 			}
 			var res *pb.ListPayoutsResponse
 			if req := (&pb.ListPayoutsRequest{NewestFirst: true, PageSize: cli.RecentPayouts}); all {
-				res, err = operator.All(ctx, c.ListPayouts, req)
+				res, err = cli.AllPages(ctx, c.ListPayouts, req)
 			} else {
 				res, err = c.ListPayouts(ctx, req)
 			}
@@ -55,7 +54,7 @@ JSON: payouts (ListPayoutsResponse of the API); proposals.`,
 
 // payoutProposals returns the open proposals of payouts: all of them, or only the proposals with the given payout ID.
 func payoutProposals(ctx context.Context, c cli.MemberClient, id string) ([]*pb.Proposal, error) {
-	open, err := operator.Open(ctx, c)
+	open, err := vote.OpenProposals(ctx, c)
 	return slices.DeleteFunc(open, func(p *pb.Proposal) bool {
 		return p.GetCreatePayout() == nil || id != "" && p.GetCreatePayout().PayoutId != id
 	}), err

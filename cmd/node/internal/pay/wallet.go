@@ -15,7 +15,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 	"github.com/frostfed/frostfed/internal/server/ledgercsv"
 )
@@ -97,14 +96,14 @@ JSON: ReceivingAddress of the API, or with --list ListReceivingAddressesResponse
 			ReceivingAddress: &pb.ReceivingAddress{Label: label}, RequestId: requestID,
 		})
 		if err != nil {
-			return s.RepeatWith(requestID, operator.IfSent(err))
+			return s.RepeatWith(requestID, vote.IfSent(err))
 		}
 		return a.Show(address, func(w io.Writer) { fmt.Fprintln(w, address.Address) })
 	})
 }
 
 func listAddresses(ctx context.Context, a *cli.App, c cli.MemberClient) error {
-	res, err := operator.All(ctx, c.ListReceivingAddresses, &pb.ListReceivingAddressesRequest{})
+	res, err := cli.AllPages(ctx, c.ListReceivingAddresses, &pb.ListReceivingAddressesRequest{})
 	if err != nil {
 		return err
 	}
@@ -129,7 +128,7 @@ column PAYMENT shows that payment.
 JSON: ListUtxosResponse of the API.`,
 		Example: "  frostfed wallet utxos\n  frostfed wallet utxos --account bonds",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
-			res, err := operator.All(ctx, c.ListUtxos, &pb.ListUtxosRequest{Account: account})
+			res, err := cli.AllPages(ctx, c.ListUtxos, &pb.ListUtxosRequest{Account: account})
 			if err != nil {
 				return err
 			}
@@ -169,7 +168,7 @@ JSON: ListLedgerEntriesResponse of the API.`,
 			if account != "" {
 				req.Filter = "account = " + strconv.Quote(account)
 			}
-			res, err := operator.All(ctx, c.ListLedgerEntries, req)
+			res, err := cli.AllPages(ctx, c.ListLedgerEntries, req)
 			if err != nil {
 				return err
 			}

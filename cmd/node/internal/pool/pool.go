@@ -11,7 +11,6 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 	"github.com/frostfed/frostfed/pool"
 )
@@ -40,7 +39,7 @@ can still correct the division. A "carry" UTXO holds balances that wait for a la
 JSON: Pool of the API, or with --utxos ListPoolUtxosResponse, which has the amounts.`,
 		Example: "  frostfed pool status",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
-			utxos, err := operator.All(ctx, c.ListPoolUtxos, &pb.ListPoolUtxosRequest{})
+			utxos, err := cli.AllPages(ctx, c.ListPoolUtxos, &pb.ListPoolUtxosRequest{})
 			if err != nil {
 				return err
 			}

@@ -14,12 +14,11 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 )
 
 // poolRewards returns all rewards whose tables can still change, oldest first.
 func poolRewards(ctx context.Context, c cli.MemberClient) (*pb.ListRewardsResponse, error) {
-	all, err := operator.All(ctx, c.ListRewards, &pb.ListRewardsRequest{})
+	all, err := cli.AllPages(ctx, c.ListRewards, &pb.ListRewardsRequest{})
 	slices.SortStableFunc(all.GetRewards(), func(x, y *pb.Reward) int { return cmp.Compare(x.Height, y.Height) })
 	return all, err
 }

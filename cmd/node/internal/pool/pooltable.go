@@ -16,7 +16,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 	"github.com/frostfed/frostfed/pool"
 )
 
@@ -53,7 +52,7 @@ func showTable(ctx context.Context, a *cli.App, c cli.MemberClient, id string, f
 			request.Parent = r.Name
 		}
 	}
-	all, err := operator.All(ctx, c.ListTableRows, request)
+	all, err := cli.AllPages(ctx, c.ListTableRows, request)
 	if err != nil {
 		return err
 	}

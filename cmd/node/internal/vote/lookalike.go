@@ -8,7 +8,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -18,7 +17,7 @@ func findLookAlikes(ctx context.Context, c cli.MemberClient, p *pb.Proposal) ([]
 	if p.GetCreatePayout() == nil && p.GetAdmitMember() == nil {
 		return nil, nil
 	}
-	open, err := operator.Open(ctx, c) // first, so that an approval in between is not missed
+	open, err := OpenProposals(ctx, c) // first, so that an approval in between is not missed
 	if err != nil || p.GetAdmitMember() != nil {
 		return similarNewcomers(p, open), err
 	}

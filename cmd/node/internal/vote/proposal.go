@@ -12,7 +12,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 )
 
 // ProposalCmd returns the command 'frostfed proposal'.
@@ -38,7 +37,7 @@ JSON: ListProposalsResponse of the API.`,
 			if all {
 				req.Filter = ""
 			}
-			res, err := operator.All(ctx, c.ListProposals, req)
+			res, err := cli.AllPages(ctx, c.ListProposals, req)
 			if err != nil {
 				return err
 			}
@@ -170,7 +169,7 @@ JSON: Proposal of the API.`,
 			return cli.Fail(cli.ExitRefused, err, fmt.Sprintf("the other members can still approve it. To overrule "+
 				"this member's vote, run 'frostfed proposal approve %s --override'", args[0]))
 		}
-		return s.showVote(p, operator.IfSent(err))
+		return s.showVote(p, IfSent(err))
 	})
 }
 
@@ -203,7 +202,7 @@ JSON: Proposal of the API.`,
 			return err
 		}
 		p, err := s.Member.RejectProposal(s.Submit, &pb.RejectProposalRequest{Name: name})
-		return s.showVote(p, operator.IfSent(err))
+		return s.showVote(p, IfSent(err))
 	})
 }
 
@@ -228,6 +227,12 @@ JSON: Proposal of the API.`,
 			return cli.Hinted(errors.New(cli.PlainError(err)),
 				"vote against it with 'frostfed proposal reject %s'", args[0])
 		}
-		return s.showVote(p, operator.IfSent(err))
+		return s.showVote(p, IfSent(err))
 	})
+}
+
+// OpenProposals returns the open proposals, oldest first.
+func OpenProposals(ctx context.Context, c cli.MemberClient) ([]*pb.Proposal, error) {
+	res, err := cli.AllPages(ctx, c.ListProposals, &pb.ListProposalsRequest{Filter: "state = STATE_OPEN"})
+	return res.GetProposals(), err
 }

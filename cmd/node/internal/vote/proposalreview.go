@@ -13,7 +13,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -137,7 +136,7 @@ func (r *Review) examineBump(ctx context.Context, c cli.MemberClient, bump *pb.P
 	r.add("transaction", newest.Txid+" of the account "+payment.Account)
 	r.add("present fee", cli.AttemptFee(newest))
 	r.add("new fee", "about "+cli.Amount(bumpedFee(newest, bump.FeeRateSatPerKvb))+", or more if fee rates have risen")
-	paying, err := operator.All(ctx, c.ListPayouts, &pb.ListPayoutsRequest{Filter: "state = STATE_PAYING"})
+	paying, err := cli.AllPages(ctx, c.ListPayouts, &pb.ListPayoutsRequest{Filter: "state = STATE_PAYING"})
 	for _, payout := range paying.GetPayouts() {
 		if slices.ContainsFunc(payout.Parts, func(part *pb.Payout_Part) bool { return part.Payment == bump.Payment }) {
 			r.add("pays", fmt.Sprintf("%q, %s", cli.IDOf(payout.Name), cli.Amount(payout.AmountSat)))

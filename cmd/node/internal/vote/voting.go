@@ -13,7 +13,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+	"github.com/frostfed/frostfed/internal/base/repeat"
 )
 
 // logTimeout is how long a command waits for its proposal or vote to be committed, unless --timeout is given.
@@ -90,7 +90,7 @@ func (s *Session) Decide(change *pb.Proposal) (p *pb.Proposal, err error) {
 		p, err = s.Member.Approve(s.Submit, &pb.ApproveRequest{Proposal: change})
 	}
 	if err != nil {
-		return nil, s.VoteError(operator.IfSent(err))
+		return nil, s.VoteError(IfSent(err))
 	}
 	name := p.Name
 	if name == "" {
@@ -147,7 +147,7 @@ func (s *Session) ShowEffect(p *pb.Proposal, done string, waitsFor func() (strin
 	}
 	if !s.Wait {
 		if pending, err := waitsFor(); err != nil {
-			return s.VoteError(&operator.UncertainError{Err: err})
+			return s.VoteError(&UncertainError{Err: err})
 		} else if pending != "" {
 			done = pending
 		}
@@ -183,7 +183,7 @@ func (s *Session) Await(waitsFor func() (string, error)) error {
 	if !s.Wait {
 		return nil
 	}
-	err := operator.Poll(s.Ctx, func() (bool, error) {
+	err := poll(s.Ctx, func() (bool, error) {
 		pending, err := waitsFor()
 		if pending != "" && pending != s.progress {
 			fmt.Fprintf(s.Err, "frostfed: %s\n", cli.Clean(pending))
@@ -197,12 +197,12 @@ func (s *Session) Await(waitsFor func() (string, error)) error {
 	case s.Ctx.Err() != nil || cli.HasReason(err, pb.ErrorInfo_REASON_TIMEOUT):
 		err = errors.New(strings.TrimSuffix("stopped waiting: "+s.progress, ": "))
 	}
-	return s.VoteError(&operator.UncertainError{Err: err})
+	return s.VoteError(&UncertainError{Err: err})
 }
 
-// VoteError gives an error of package operator its exit code and its hint.
+// VoteError gives an [UncertainError] its exit code and its hint.
 func (s *Session) VoteError(err error) error {
-	if errors.As(err, new(*operator.UncertainError)) {
+	if errors.As(err, new(*UncertainError)) {
 		return cli.Fail(cli.ExitUnknown, errors.New(cli.PlainError(err)),
 			"this may still take effect, and it is safe to "+
 				"repeat the same command. 'frostfed status' shows what this member waits for")
@@ -283,4 +283,16 @@ func (s *Session) RepeatWith(requestID string, err error) error {
 		f.Hint = "this may still take effect. Repeat the command with " + cli.QuoteCommand("--request-id", requestID)
 	}
 	return err
+}
+
+// poll calls check until it is done, it fails, or ctx ends. The pauses grow from 20 ms to half a second.
+func poll(ctx context.Context, check func() (done bool, err error)) error {
+	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
+		if done, err := check(); done || err != nil {
+			return err
+		}
+		if !repeat.Pause(ctx, pause) {
+			return ctx.Err()
+		}
+	}
 }

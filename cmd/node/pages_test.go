@@ -1,4 +1,4 @@
-package operator_test
+package main
 
 import (
 	"context"
@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/cmd/node/internal/operator"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 )
 
 func TestAllFollowsEveryPage(t *testing.T) {
@@ -22,12 +22,12 @@ func TestAllFollowsEveryPage(t *testing.T) {
 		}
 		return pages[req.PageToken], nil
 	}
-	res, err := operator.All(t.Context(), list, &pb.ListKeysRequest{Filter: "kept"})
+	res, err := cli.AllPages(t.Context(), list, &pb.ListKeysRequest{Filter: "kept"})
 	var names []string
 	for _, key := range res.GetKeys() {
 		names = append(names, key.Name)
 	}
 	if want := []string{"a", "b", "c"}; err != nil || !slices.Equal(names, want) || res.NextPageToken != "" {
-		t.Errorf("All = %v, %v; want the keys %v and no token", res, err, want)
+		t.Errorf("AllPages = %v, %v; want the keys %v and no token", res, err, want)
 	}
 }

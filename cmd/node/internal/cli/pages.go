@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// pageSize is the largest page that the API serves.
+const pageSize = 500
+
+// AllPages calls a List method for one page after another, and returns one response with the items of all pages.
+func AllPages[Req, Res proto.Message](ctx context.Context, list func(context.Context, Req) (Res, error), req Req) (
+	all Res, err error,
+) {
+	req = proto.CloneOf(req)
+	setField(req, "page_size", protoreflect.ValueOfInt32(pageSize))
+	for isFirst := true; ; isFirst = false {
+		page, err := list(ctx, req)
+		if err != nil {
+			return page, err
+		}
+		next := page.ProtoReflect().Get(fieldOf(page, "next_page_token"))
+		page.ProtoReflect().Clear(fieldOf(page, "next_page_token"))
+		if isFirst {
+			all = page
+		} else {
+			proto.Merge(all, page)
+		}
+		if next.String() == "" {
+			return all, nil
+		}
+		setField(req, "page_token", next)
+	}
+}
+
+func fieldOf(m proto.Message, name protoreflect.Name) protoreflect.FieldDescriptor {
+	return m.ProtoReflect().Descriptor().Fields().ByName(name)
+}
+
+func setField(m proto.Message, name protoreflect.Name, value protoreflect.Value) {
+	m.ProtoReflect().Set(fieldOf(m, name), value)
+}
