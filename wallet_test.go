@@ -245,7 +245,7 @@ func TestFirstAddressIsSweptAfterAChangeOfMembers(t *testing.T) {
 	c.AwaitBroadcast()
 	c.Mine(1)
 	rows := c.History(newcomer)
-	if len(rows) != 2 || rows[0].Reference != "first" || rows[1].Kind != "sweep" || rows[1].Out != 0 {
+	if len(rows) != 2 || rows[0].Label != "first" || rows[1].Kind != "sweep" || rows[1].Out != 0 {
 		t.Fatalf("the newcomer's ledger = %+v, want the deposit and a sweep", rows)
 	}
 	wantBalance(t, c, "after the sweep", 1_000_000-rows[1].Fee)
