@@ -31,7 +31,7 @@ var (
 // Errors of the methods of [Member] and [Key].
 var (
 	ErrRefused       = member.ErrRefused       // too many members or validators have refused
-	ErrAbandoned     = member.ErrAbandoned     // the request has expired, or was withdrawn
+	ErrAbandoned     = member.ErrAbandoned     // the proposal or signing request has expired, or was withdrawn
 	ErrNotMember     = member.ErrNotMember     // this node is not in the committee
 	ErrUnknownMember = member.ErrUnknownMember // no member has that name
 	ErrUnknownKey    = signer.ErrUnknownKey    // the key has been retired

@@ -40,7 +40,7 @@ func TestInterruptEndsThePassphrasePromptAndRestoresTheEcho(t *testing.T) {
 	}
 	interrupt()
 	if err := <-done; !errors.Is(err, context.Canceled) {
-		t.Errorf("readPassword = %v, want context.Canceled", err)
+		t.Errorf("ReadPassword = %v, want context.Canceled", err)
 	}
 	if !echoes() {
 		t.Error("the terminal is left without echo")
@@ -59,7 +59,7 @@ func TestPromptAcceptsAnInvitationLongerThanTheTerminalsLineBuffer(t *testing.T)
 	defer shown.Close()
 	a := &cli.App{In: terminal, Err: shown}
 	if got, err := a.PromptLongLine(t.Context(), "Invitation: "); got != want || err != nil {
-		t.Errorf("promptLongLine = %d characters, %v; want all %d", len(got), err, len(want))
+		t.Errorf("PromptLongLine = %d characters, %v; want all %d", len(got), err, len(want))
 	}
 }
 

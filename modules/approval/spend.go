@@ -10,8 +10,8 @@ import (
 // The kinds of spends that the project's own modules ask for. An application's module may name further kinds.
 const (
 	KindPayout = "payout" // a list of payees that a member has proposed
-	KindSweep  = "sweep"  // a transfer to the current key, which a module requests by a fixed rule
-	KindPayday = "payday" // the payment of a pool's miners, which a module requests by a fixed rule
+	KindSweep  = "sweep"  // a transfer to the current key, which a module proposes by a fixed rule
+	KindPayday = "payday" // the payment of a pool's miners, which a module proposes by a fixed rule
 )
 
 // A Spend describes the funds that a proposal would take out of the federation. All amounts are at least 0, and add up

@@ -156,7 +156,7 @@ func (m *Module) Payees(proposal module.ProposalID) pool.Table {
 	return m.tables.get(p.payees)
 }
 
-// NextPayday returns the lowest height at which the module requests the next payday. A payday also needs a spendable
+// NextPayday returns the lowest height at which the module proposes the next payday. A payday also needs a spendable
 // UTXO whose owners are decided.
 func (m *Module) NextPayday() bitcoin.Height { return m.nextPayday }
 

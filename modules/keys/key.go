@@ -23,7 +23,7 @@ const (
 	// new treasury key.
 	Treasury Kind = iota + 1
 
-	// Signer keys sign what the members' validators approve, outside the log. They are made on proposal.
+	// Signer keys sign what the members' validators approve, outside the log. Each is made by a vote.
 	Signer
 )
 
@@ -63,7 +63,7 @@ type Key struct {
 	Record   module.Hash
 	Position int
 
-	// proposal is the proposal that the key was made for, and 0 for a treasury key.
+	// proposal identifies the proposal that the key was made for, and 0 for a treasury key.
 	proposal module.ProposalID
 }
 
@@ -123,7 +123,7 @@ type Order struct {
 	Name  string
 	Suite Suite
 
-	// Proposal is the proposal that was decided, and 0 for a treasury key.
+	// Proposal identifies the proposal that was decided, and 0 for a treasury key.
 	Proposal module.ProposalID
 }
 

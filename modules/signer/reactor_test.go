@@ -657,11 +657,11 @@ func TestEveryOpenRequestReportsItsWait(t *testing.T) {
 	}
 }
 
-// TestLogAcceptsNothingForTheSigner checks rule G1: statements and requests for this module are refused.
+// TestLogAcceptsNothingForTheSigner checks rule G1: statements and proposals for this module are refused.
 func TestLogAcceptsNothingForTheSigner(t *testing.T) {
 	var m Module
-	request := module.Motion{Kind: module.Proposal}
-	if m.Apply(nil, "member", nil) == nil || m.Check(nil, request) == nil || m.Decide(nil, request) == nil {
+	motion := module.Motion{Kind: module.Proposal}
+	if m.Apply(nil, "member", nil) == nil || m.Check(nil, motion) == nil || m.Decide(nil, motion) == nil {
 		t.Error("the module accepted an operation, want an error")
 	}
 	if m.Restore(m.Snapshot()) != nil || m.Restore([]byte{1}) == nil {

@@ -23,7 +23,7 @@ type note struct {
 	change uint32
 	split  bool
 
-	// proposal is the proposal that was decided for a sweep, and 0 otherwise.
+	// proposal identifies the proposal that was decided for a sweep, and 0 otherwise.
 	proposal module.ProposalID
 
 	// approvers are the voters of that proposal.

@@ -42,7 +42,7 @@ type Payout struct {
 	ID     string
 	State  State
 
-	// Proposal is the proposal that was decided, and Author is the member that opened it.
+	// Proposal identifies the proposal that was decided, and Author is the member that opened it.
 	Proposal module.ProposalID
 	Author   module.MemberID
 

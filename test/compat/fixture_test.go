@@ -36,7 +36,7 @@ type facts struct {
 	Ledger     []row
 }
 
-// A row is one movement of the ledger. Amounts are in satoshi.
+// A row is one entry of the ledger. Amounts are in satoshi.
 type row struct {
 	TxID         string
 	In, Out, Fee int64
@@ -61,10 +61,10 @@ func eachRelease(t *testing.T, test func(t *testing.T, dir string, want facts)) 
 // ledger returns a member's ledger, which fits on one page.
 func ledger(ctx context.Context, t *testing.T, m *frostfed.Member) (rows []row) {
 	t.Helper()
-	movements, err := m.Wallet().History(ctx, 0)
+	entries, err := m.Wallet().History(ctx, 0)
 	must(t, "read the ledger", err)
-	for _, m := range movements {
-		rows = append(rows, row{m.TxID.String(), int64(m.In), int64(m.Out), int64(m.Fee)})
+	for _, e := range entries {
+		rows = append(rows, row{e.TxID.String(), int64(e.In), int64(e.Out), int64(e.Fee)})
 	}
 	return rows
 }

@@ -172,7 +172,7 @@ func (p *Payout) list() bitcoin.PayoutList {
 	return must(bitcoin.NewPayoutList(bitcoin.Regtest, p.ID, p.payees))
 }
 
-// requirePayout requests a payout, and sets its deadline (L2).
+// requirePayout proposes a payout, and sets its deadline (L2).
 func (c *clients) requirePayout(p *Payout) *Payout {
 	c.world.logf("a client wants %q with %d rows", p.ID, len(p.payees))
 	c.require(fmt.Sprintf("%q is paid (L2)", p.ID), paymentLimit, func() bool {

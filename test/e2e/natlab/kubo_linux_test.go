@@ -123,15 +123,15 @@ func (f *federation) relayOf(from, to string, relays []*kubo) (relay *kubo) {
 }
 
 // payMany is Pay for a list of 500 payees. Every member proposes the list at once.
-func (f *federation) payMany(reference string) {
+func (f *federation) payMany(payoutID string) {
 	f.T.Helper()
-	order := &pb.Order{Payees: []*pb.Payee{{Address: daemons.Payee(reference), AmountSat: daemons.PayeeAmount}}}
+	order := &pb.Order{Payees: []*pb.Payee{{Address: daemons.Payee(payoutID), AmountSat: daemons.PayeeAmount}}}
 	for i := range 500 {
 		order.Payees = append(order.Payees, &pb.Payee{Address: daemons.Payee(fmt.Sprint(i)), AmountSat: 10_000})
 	}
 	ctx, cancel := context.WithTimeout(f.T.Context(), kit.Patience)
 	defer cancel()
-	request := daemons.PayoutApproval(reference, order)
+	request := daemons.PayoutApproval(payoutID, order)
 	errs := make([]error, len(f.Members))
 	var approvals sync.WaitGroup
 	for i, m := range f.Members {
@@ -139,7 +139,7 @@ func (f *federation) payMany(reference string) {
 	}
 	approvals.Wait()
 	f.must(errors.Join(errs...))
-	f.Confirm(reference)
+	f.Confirm(payoutID)
 }
 
 // No member can be dialed. No hole can be punched to carol, dave or erin, so every quorum needs the relays. Erin's

@@ -54,7 +54,7 @@ type outcome struct {
 	refused map[module.ProposalID]error
 }
 
-// A proposal is an open proposal.
+// A proposal holds what the log knows of an open proposal.
 type proposal struct {
 	module.Motion
 	module      string

@@ -45,7 +45,7 @@ func Ask[Req, Res any](cmd *cobra.Command, a *App, m Method[Req, Res], req *Req,
 type RunFunc = func(*cobra.Command, []string) error
 
 // WithClient returns the action of a command that needs a client of the member. A command that waits for the replicated
-// log uses WithSession instead.
+// log uses vote.WithSession instead.
 func (a *App) WithClient(work func(ctx context.Context, c MemberClient, args []string) error) RunFunc {
 	return func(cmd *cobra.Command, args []string) error {
 		c, err := a.Client()

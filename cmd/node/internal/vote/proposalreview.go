@@ -82,7 +82,7 @@ func (r *Review) examine(ctx context.Context, c cli.MemberClient) error {
 		r.add("miner", change.AssignMiner.GetMiner())
 		r.add("address", cmp.Or(change.AssignMiner.GetAddress(), "none"))
 	case *pb.Proposal_ModuleProposal_:
-		r.add("request", fmt.Sprintf("%x", change.ModuleProposal.Body))
+		r.add("body", fmt.Sprintf("%x", change.ModuleProposal.Body))
 	}
 	return nil
 }
@@ -254,7 +254,7 @@ func ProposalTitle(p *pb.Proposal) string {
 	case *pb.Proposal_Payday_:
 		return fmt.Sprintf("payday: %s to %d miners", cli.Amount(change.Payday.AmountSat), change.Payday.PayeeCount)
 	}
-	return cmp.Or(p.Description, "a request to the module "+p.Module)
+	return cmp.Or(p.Description, "a proposal to the module "+p.Module)
 }
 
 // OrderSummary describes an order in one line.

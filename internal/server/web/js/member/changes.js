@@ -74,7 +74,7 @@ const CHANGES = {
     title: c.replaces ? html`Replace ${member(c.replaces)} with a new member` : 'Admit a new member',
     effect: 'The newcomer gets a share of every key, and a vote.',
     body: html`${facts(
-      p.description && ['Request', foreign(p.description)],
+      p.description && ['Description', foreign(p.description)],
       ['Card', mono(c.card)],
       c.deposit && ['Deposit', html`${mono(c.deposit.outpoint)}<br>${lookUp(p, async () => {
         await call('VerifyDeposit', { card: c.card, outpoint: c.deposit.outpoint });
@@ -111,8 +111,8 @@ const CHANGES = {
     };
   },
   moduleProposal: (c, p) => ({
-    title: html`A request to the module ${quoted(c.module)}`,
-    body: facts(p.description && ['Description', foreign(p.description)], ['Request', bytes(c.body ?? '')]),
+    title: html`A proposal to the module ${quoted(c.module)}`,
+    body: facts(p.description && ['Description', foreign(p.description)], ['Body', bytes(c.body ?? '')]),
   }),
   cancelPayout: c => {
     const target = state.openPayouts.find(p => p.name === c.payout);
@@ -180,9 +180,9 @@ export function describe(proposal) {
   const kind = Object.keys(CHANGES).find(field => proposal[field]);
   if (kind) return CHANGES[kind](proposal[kind], proposal);
   return {
-    title: html`A request to the module ${quoted(proposal.module)}`, isUnreadable: true,
+    title: html`A proposal to the module ${quoted(proposal.module)}`, isUnreadable: true,
     body: html`<p>${foreign(proposal.description ?? '')}</p>
-      <p class="warn">The page cannot show this request. See
+      <p class="warn">The page cannot show this proposal. See
         <code>frostfed proposal show ${idOf(proposal.name)}</code>.</p>`,
   };
 }
