@@ -49,7 +49,7 @@ func VerifyBIP322(script, message []byte, signature string) error {
 		return fmt.Errorf("%w: only Taproot key paths and P2WPKH are supported", ErrBIP322)
 	}
 	if !signsAll {
-		return fmt.Errorf("%w: %w", ErrBIP322, ErrSighashType)
+		return fmt.Errorf("%w: sighash type is neither SIGHASH_DEFAULT nor SIGHASH_ALL", ErrBIP322)
 	}
 	tx, spent := bip322ToSign(script, message)
 	tx.TxIn[0].Witness = witness

@@ -14,11 +14,8 @@ import (
 // wallets add about 200 bytes to each input, or the whole previous transaction.
 const MaxPSBT = 4 << 20
 
-// Errors for an invalid or unsupported PSBT.
-var (
-	ErrPSBT        = errors.New("bad PSBT")
-	ErrSighashType = errors.New("sighash type is neither SIGHASH_DEFAULT nor SIGHASH_ALL")
-)
+// ErrPSBT means that a PSBT is invalid or unsupported.
+var ErrPSBT = errors.New("bad PSBT")
 
 // A PSBT is a decoded partially signed Bitcoin transaction of version 0 (BIP 174) or version 2 (BIP 370), with the
 // Taproot fields of BIP 371. Its content is untrusted: decoding checks only that it is well-formed.

@@ -207,7 +207,7 @@ func (m *Module) Outflow() (total bitcoin.Sat) {
 	}
 	for _, p := range m.Unconfirmed("") {
 		if !p.Exempt {
-			total += slices.Max(protocols.Map(p.Attempts, Attempt.Cost))
+			total += slices.Max(protocols.Map(p.Attempts, Attempt.cost))
 		}
 	}
 	return total

@@ -135,8 +135,8 @@ func (a Attempt) Fee() (fee bitcoin.Sat) {
 	return fee
 }
 
-// Cost returns the amount that leaves the owner's account, including the fee. That is the inputs minus the change.
-func (a Attempt) Cost() (cost bitcoin.Sat) {
+// cost returns the amount that leaves the owner's account, including the fee. That is the inputs minus the change.
+func (a Attempt) cost() (cost bitcoin.Sat) {
 	for _, in := range a.Inputs {
 		cost += in.Value
 	}

@@ -41,12 +41,12 @@ func Ask[Req, Res any](cmd *cobra.Command, a *App, m Method[Req, Res], req *Req,
 	return a.Show(res, func(w io.Writer) { human(w, res) })
 }
 
-// RunFunc is the action of a command.
-type RunFunc = func(*cobra.Command, []string) error
+// runFunc is the action of a command.
+type runFunc = func(*cobra.Command, []string) error
 
 // WithClient returns the action of a command that needs a client of the member. A command that waits for the replicated
 // log uses vote.WithSession instead.
-func (a *App) WithClient(work func(ctx context.Context, c MemberClient, args []string) error) RunFunc {
+func (a *App) WithClient(work func(ctx context.Context, c MemberClient, args []string) error) runFunc {
 	return func(cmd *cobra.Command, args []string) error {
 		c, err := a.Client()
 		if err != nil {

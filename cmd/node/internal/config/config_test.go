@@ -215,7 +215,7 @@ func TestReferenceListsAllSettings(t *testing.T) {
 	for i, s := range mainnet.Settings() {
 		if section, _, ok := strings.Cut(s.Key, "."); ok && section != current {
 			current = section
-			fmt.Fprintf(&table, "| **`[%s]`** | | %s |\n", section, Sections[section])
+			fmt.Fprintf(&table, "| **`[%s]`** | | %s |\n", section, sectionHelp[section])
 		}
 		standard, doc := "`"+s.Text()+"`", s.Doc
 		switch other := regtest.Settings()[i].Text(); {

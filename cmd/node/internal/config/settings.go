@@ -30,8 +30,8 @@ func setting[T any](key string, field *T, standard T, doc ...string) Setting {
 func (s Setting) env(name string) Setting { s.Env = name; return s }
 func (s Setting) reloadable() Setting     { s.Reloadable = true; return s }
 
-// Sections describes the sections of the file.
-var Sections = map[string]string{
+// sectionHelp describes the sections of the file.
+var sectionHelp = map[string]string{
 	"proxy":     "A SOCKS5 proxy, such as Tor, that hides this member's address. See docs/run/network.md.",
 	"websocket": "For listening on a /tls/ws address, such as /ip4/0.0.0.0/tcp/443/tls/ws.",
 	"api":       "Further listeners for the API. The socket api.sock in the data folder always has all rights.",

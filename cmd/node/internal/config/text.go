@@ -157,7 +157,7 @@ func (f File) Text() []byte {
 		key := s.Key
 		if section, name, ok := strings.Cut(s.Key, "."); ok {
 			if section != current {
-				fmt.Fprintf(&b, "\n%s[%s]\n", comment(Sections[section]), section)
+				fmt.Fprintf(&b, "\n%s[%s]\n", comment(sectionHelp[section]), section)
 			}
 			current, key = section, name
 		}
