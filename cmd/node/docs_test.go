@@ -43,7 +43,7 @@ func renderReference() []byte {
 	var b bytes.Buffer
 	b.WriteString(strings.ReplaceAll(referenceHead, "~", "`"))
 	walk(rootCmd(new(cli.App)), func(c *cobra.Command) {
-		if !c.HasSubCommands() || c.Name() == "demo" { // demo also runs without a verb
+		if !c.HasAvailableSubCommands() || c.Name() == "demo" { // demo also runs without a verb
 			fmt.Fprintf(&b, "| `%s` | %s |\n", strings.TrimPrefix(c.CommandPath(), "frostfed "), c.Short)
 		}
 	})
