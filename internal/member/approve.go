@@ -50,7 +50,7 @@ type Approval struct {
 }
 
 // Approve puts an approval into the log, and returns the proposal that holds it. The result is 0 if the members have
-// decided the change without this approval. The call is safe to repeat.
+// decided the change without this approval. The call is safe to repeat if the module reports [module.ErrDecided].
 //
 // The log gathers the approvals of equal changes in one proposal, which no member can withdraw from under the others
 // (R4). So nothing depends on this call, or on this process, once the approval is committed.
@@ -136,23 +136,20 @@ func (a *approving) step(t turn) (done bool, err error) {
 				a.objection = e.Err
 			}
 		case replica.Ended:
-			if a.Proposal == 0 && a.hasContent(e.Proposal) && outcomeOf(e) == nil {
+			if a.hasContent(e.Proposal) && outcomeOf(e) == nil {
 				a.backed = e.ID
 				return true, nil
 			}
 		}
 	}
 	switch ended, hasEnded := endOf(t, a.backed); {
-	case a.Proposal == 0 && t.isDecided(a.Change):
+	case t.isDecided(a.Change):
 		a.backed = 0
 		return true, nil
 	case errors.Is(confirmed.Err, replica.ErrNotOpen):
 		return a.send(t) // reports how the proposal has ended
 	case errors.Is(confirmed.Err, replica.ErrResultUnknown):
-		if done, err = a.send(t); err != nil { // a second approval adds nothing to the first
-			err = unknownOutcome(a.Proposal, err)
-		}
-		return done, err
+		return true, unknownOutcome(a.Proposal, confirmed.Err)
 	case confirmed.Err != nil:
 		return true, confirmed.Err
 	case hasEnded:
@@ -171,7 +168,16 @@ func (a *approving) send(t turn) (done bool, err error) {
 		err = a.sendChange(t)
 	}
 	a.hasActed = a.hasActed || a.ticket != 0
-	return done, t.withClocks(err)
+	if err = t.withClocks(err); err == nil || t.Replica.Check(a.Module, a.Body) != nil {
+		return done, err
+	}
+	// This may be the repetition of a call whose approval still counts. Expiry, too, ends a proposal only by votes.
+	for _, p := range t.Replica.Proposals() {
+		if a.hasContent(p) && (slices.Contains(p.Backers, t.self) || errors.Is(err, replica.ErrExpired)) {
+			return true, unknownOutcome(p.ID, err)
+		}
+	}
+	return true, err
 }
 
 func (a *approving) sendByNumber(t turn) (done bool, err error) {
@@ -181,6 +187,8 @@ func (a *approving) sendByNumber(t turn) (done bool, err error) {
 		return true, err
 	case p.Outcome == replica.Approved && p.Failure == "":
 		a.backed = p.ID
+		return true, nil
+	case p.HasBody && t.isDecided(Change{Module: p.Module, Body: p.Body}): // by another proposal
 		return true, nil
 	case p.Outcome != archive.Open:
 		return true, fmt.Errorf("proposal %d has ended: %w", p.ID, replica.ErrNotOpen)

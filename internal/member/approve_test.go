@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
+	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -73,6 +75,67 @@ func TestRotateRestartsARunningChange(t *testing.T) {
 		all, err := f.nodes[0].allProposals(f.context())
 		if err != nil || len(all) != 2 || all[1].Outcome != replica.Approved || all[1].Failure != "" {
 			t.Errorf("proposals = %+v, %v; want two approved rotations", all, err)
+		}
+	})
+}
+
+// A caller that is told of a failed payout may pay it in another way.
+func TestApprovalByNumberSucceedsIfADuplicateIsPaid(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		ctx, faulty, bait := b.context(), b.nodes[0], b.rent()
+		bait.Deadline = time.Now().Add(time.Hour).UnixMilli()
+		p, err := faulty.OpenOnce(ctx, Opening{RequestID: "bait", Change: bait})
+		b.must(err)
+		b.settle()
+		result := make(chan error, 1)
+		go func() {
+			_, err := b.nodes[3].Approve(ctx, Approval{Proposal: p.ID, Wait: true})
+			result <- err
+		}()
+		b.settle()
+		b.approveAt(b.nodes[:3], b.rent())
+		b.settle()
+		b.wantPayout("rent", treasury.Queued, 0)
+		if err := errors.Join(<-result, b.nodes[3].approveNumber(ctx, p.ID)); err != nil {
+			t.Errorf("Approve and its repetition = %v, want success", err)
+		}
+	})
+}
+
+func TestRepeatedApprovalReportsNoFailureWhileItsVoteCounts(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		n, rent := b.nodes[0], b.rent()
+		rent.Deadline = time.Now().Add(30 * time.Second).UnixMilli()
+		b.approveAt(b.nodes[:2], rent)
+		repeat := func(reason error) {
+			_, err := n.Approve(b.context(), Approval{Change: rent})
+			if !errors.Is(err, reason) || !errors.As(err, new(*UnknownOutcomeError)) {
+				t.Errorf("Approve = %v, want an unknown outcome with the reason %q", err, reason)
+			}
+		}
+		b.must(n.Policy().SetLimits(b.context(), Limits{Payee: 1000}))
+		repeat(approval.ErrPayeeLimit)
+		b.must(n.Policy().SetLimits(b.context(), Limits{}))
+
+		for _, other := range b.founders[1:] { // n cannot tell whether they have gone on without it
+			other.stopLoop()
+		}
+		b.pass()
+		repeat(replica.ErrExpired)
+	})
+}
+
+// The skipped entries may have decided the change, and an application's module may accept it a second time.
+func TestApprovalIsNotSentAgainAfterASnapshot(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		a := &approving{Approval: Approval{Change: rotation}, m: f.nodes[0].Member, ticket: 99}
+		err := a.m.do(f.context(), func(t turn) error {
+			t.events = []module.Event{replica.Confirmed{Ticket: a.ticket, Err: replica.ErrResultUnknown}}
+			_, err := a.step(t)
+			return err
+		})
+		if !errors.As(err, new(*UnknownOutcomeError)) || a.ticket != 99 {
+			t.Errorf("step = %v with ticket %d, want an unknown outcome and no new ticket", err, a.ticket)
 		}
 	})
 }

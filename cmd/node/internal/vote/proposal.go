@@ -181,6 +181,10 @@ func (s *Session) showVote(p *pb.Proposal, err error) error {
 		return decisionError(p)
 	}
 	return s.Show(p, func(w io.Writer) {
+		if p.Name == "" {
+			fmt.Fprintln(w, "The members have decided this in another proposal.")
+			return
+		}
 		cli.Fields(w, append([][2]string{{"proposal", cli.IDOf(p.Name) + ": " + ProposalTitle(p)}}, tallyFields(p)...))
 	})
 }
