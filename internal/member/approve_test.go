@@ -139,3 +139,16 @@ func TestApprovalIsNotSentAgainAfterASnapshot(t *testing.T) {
 		}
 	})
 }
+
+func TestRefusedApprovalDoesNotBlockAWithdrawal(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		author, strict := b.nodes[0], b.nodes[1]
+		b.must(strict.Policy().SetLimits(b.context(), Limits{Payee: 1000}))
+		id := b.open(author, treasury.Name, b.rent().Body)
+		b.settle()
+		if err := strict.approveNumber(b.context(), id); !errors.Is(err, ErrObjection) {
+			t.Fatalf("Approve = %v, want %v", err, ErrObjection)
+		}
+		b.must(author.Withdraw(b.context(), id))
+	})
+}

@@ -89,7 +89,7 @@ func (r *Replica) Find(name string, proposal []byte, deadline int64) module.Prop
 // Back gives an open proposal the operator's support. It returns the errors of a yes [Replica.Vote].
 func (r *Replica) Back(now protocols.Time, id module.ProposalID, support Support) (Ticket, error) {
 	if support == BackAndVote {
-		return r.answer(now, id, OpBack, OpYes)
+		return r.answer(now, id, OpYes, OpBack) // in this order, because the vote may replace a no
 	}
 	return r.answer(now, id, OpBack)
 }

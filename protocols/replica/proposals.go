@@ -74,13 +74,14 @@ func (r *proposal) motion() module.Motion {
 	return module.Motion{Kind: module.Proposal, Body: slices.Clip(r.body.data), ID: r.id, Author: r.author}
 }
 
-// support records the approval of a member's operator. It does nothing for the zero Support.
+// support records the approval of a member's operator. It does nothing for the zero Support. Nor does Back after a no
+// vote, because the member's policy never votes twice.
 func (r *proposal) support(from module.MemberID, s Support) {
-	if s != 0 && !slices.Contains(r.backers, from) {
-		r.backers = append(r.backers, from)
-	}
 	if s == BackAndVote {
 		r.votes[from] = OpYes
+	}
+	if s != 0 && r.votes[from] != OpNo && !slices.Contains(r.backers, from) {
+		r.backers = append(r.backers, from)
 	}
 }
 
