@@ -201,8 +201,8 @@ func (a *approving) sendByNumber(t turn) (done bool, err error) {
 func (a *approving) sendChange(t turn) (err error) {
 	spends := t.Bitcoin != nil && isSpend(a.Module, a.Body)
 	if !spends && t.Bitcoin != nil {
-		// A spend of one of the application's modules is only recognised while it waits for the policy.
-		_, spends = t.Bitcoin.Approval.Wait(t.Replica.Find(a.Module, a.Body, a.Deadline))
+		// A spend of one of the application's modules is only recognised once it is open.
+		spends = t.Bitcoin.Approval.IsSpend(t.Replica.Find(a.Module, a.Body, a.Deadline))
 	}
 	options := replica.OpenOptions{Deadline: a.Deadline, Support: a.support(spends)}
 	if options.Support == replica.Back && a.Module == treasury.Name && t.Replica.Check(a.Module, a.Body) == nil {

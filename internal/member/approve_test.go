@@ -6,11 +6,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/sim/market"
 )
 
 var rotation = Change{Module: membership.Name, Body: membership.RotateProposal(1)}
@@ -150,5 +154,53 @@ func TestRefusedApprovalDoesNotBlockAWithdrawal(t *testing.T) {
 			t.Fatalf("Approve = %v, want %v", err, ErrObjection)
 		}
 		b.must(author.Withdraw(b.context(), id))
+	})
+}
+
+// A grants is an application's module whose proposals each spend 100,000 sat.
+type grants struct {
+	approval.Module
+	policy *approval.Reactor
+}
+
+func (grants) Name() string                                         { return "grants" }
+func (grants) Check(module.View, module.Motion) error               { return nil }
+func (grants) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
+
+func (grants) spendOf(module.Motion) (approval.Spend, bool) {
+	return approval.Spend{Payees: []bitcoin.Payee{{Script: market.Script("payee"), Amount: 100_000}}}, true
+}
+
+func (g grants) Tick(local module.Local) protocols.Time {
+	g.policy.CountVotes(local, g.spendOf)
+	return protocols.Never
+}
+
+func (g grants) Review(local module.Local, p module.Motion) error {
+	spend, _ := g.spendOf(p)
+	return g.policy.ReviewSpend(local, p, spend)
+}
+
+// Overriding a limit needs a higher right than approving.
+func TestApprovalOverridesNoLimitOnASpendOfTheApplication(t *testing.T) {
+	inBank(t, []membership.ModuleSpec{{Name: "grants", Version: 1}}, func(cfg *loopConfig) {
+		if cfg.Name == "node3" {
+			cfg.Core.Bitcoin.Limits.Payee = 1000
+		}
+		cfg.Core.Bitcoin.Modules = func(b *core.Bitcoin) []module.Instance {
+			g := grants{policy: b.Approval}
+			return []module.Instance{{Module: g, Reactor: g}}
+		}
+	}, func(t *testing.T, b *bank) {
+		grant := Change{Module: "grants", Body: []byte("grant")}
+		id := b.open(b.nodes[0], grant.Module, grant.Body)
+		for _, a := range []Approval{{Proposal: id}, {Change: grant}} {
+			b.settle()
+			if _, err := b.nodes[3].Approve(b.context(), a); !errors.Is(err, ErrObjection) {
+				t.Errorf("Approve(%+v) = %v, want %v", a, err, ErrObjection)
+			}
+			b.nodes[3].stopLoop() // the next process knows of the refusal only from the log
+			b.start(3, nil)
+		}
 	})
 }

@@ -20,8 +20,7 @@ import (
 type Proposal struct {
 	archive.Proposal
 
-	// IsSpend is true for a proposal that is subject to this member's limits and validator. A spend of one of the
-	// application's modules is only recognised while it waits for them.
+	// IsSpend is true for a proposal that is subject to this member's limits and validator.
 	IsSpend bool
 
 	// SweepFee is the estimated fee of a sweep, and 0 for all other proposals.
@@ -44,12 +43,12 @@ func (t turn) review(stored archive.Proposal) Proposal {
 		return p
 	}
 	if b := t.Bitcoin; b != nil {
-		p.OwnWait, p.IsSpend = b.Approval.Wait(p.ID)
+		p.OwnWait, _ = b.Approval.Wait(p.ID)
 		if p.Module == treasury.Name {
-			spend, ok := b.Treasury.Spend(p.Body)
-			p.SweepFee, p.IsSpend = spend.Fee, p.IsSpend || ok
+			spend, _ := b.Treasury.Spend(p.Body)
+			p.SweepFee = spend.Fee
 		}
-		p.IsSpend = p.IsSpend || isSpend(p.Module, p.Body)
+		p.IsSpend = b.Approval.IsSpend(p.ID) || isSpend(p.Module, p.Body)
 	}
 	if p.Module == membership.Name {
 		p.Preview = t.preview(p.ID, p.Body)

@@ -143,7 +143,7 @@ func (r *Reactor) CountVotes(local module.Local, spendOf func(module.Motion) (Sp
 		yes, no := slices.Contains(proposal.Yes, local.Self()), slices.Contains(proposal.No, local.Self())
 		r.operatorApproved[proposal.ID] = slices.Contains(proposal.Backers, local.Self())
 		v := r.find(proposal.ID)
-		if v == nil && yes {
+		if v == nil {
 			if spend, ok := spendOf(proposal.Motion); ok {
 				v = r.add(proposal.Motion, spend)
 			}
@@ -316,6 +316,9 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 	}
 	return waits
 }
+
+// IsSpend reports whether a module has described an open proposal as a spend, whatever this member's vote is.
+func (r *Reactor) IsSpend(id module.ProposalID) bool { return r.find(id) != nil }
 
 // Wait returns why this member has not voted on a spend. It returns false if the member has voted, or has not reviewed
 // the proposal.
