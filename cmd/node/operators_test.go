@@ -10,8 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // A terminal is the shell of one member's operator.
@@ -133,4 +137,23 @@ func together(terminals []terminal, line string, patterns ...string) {
 		term.t.Helper()
 		outcomes[i].want(term.t, cli.ExitOK, patterns...)
 	}
+}
+
+func TestWaitSucceedsIfAnotherProposalMakesTheChange(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 4)
+	alice, waited := terminalsOf(t, c)[0], make(chan outcome, 1)
+	go func() { waited <- alice.exec("", "key new shop --wait --timeout 1m") }()
+	alice.until("proposal list", "shop")
+	key := &pb.Proposal_CreateKey{KeyId: "shop", Suite: pb.Suite_SUITE_BITCOIN}
+	duplicate := &pb.Proposal{
+		Change:     &pb.Proposal_CreateKey_{CreateKey: key},
+		ExpireTime: timestamppb.New(time.Now().Add(time.Hour)),
+	}
+	for _, name := range c.Names()[1:] {
+		if _, err := c.Member(name).Client().Approve(t.Context(), &pb.ApproveRequest{Proposal: duplicate}); err != nil {
+			t.Error(err)
+		}
+	}
+	(<-waited).want(t, cli.ExitOK, "The key can sign")
 }

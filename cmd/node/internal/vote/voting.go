@@ -108,7 +108,14 @@ func (s *Session) Decide(change *pb.Proposal) (p *pb.Proposal, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return p, decisionError(p)
+	if err = decisionError(p); err != nil {
+		// The members also refuse a proposal because another one has made the same change.
+		now, _ := s.Member.CreateProposal(s.Ctx, &pb.CreateProposalRequest{Proposal: change, PreviewOnly: true})
+		if now.GetState() == pb.Proposal_STATE_APPROVED {
+			return nil, nil
+		}
+	}
+	return p, err
 }
 
 // DecideAndShow is Decide for a change that is complete when it is approved.
