@@ -265,7 +265,9 @@ func (x *execution) answer(o op) error {
 	case !x.committee.Has(o.from):
 		return replica.ErrNotMember
 	case o.kind == opBack:
-		r.backers = append(r.otherBackers(o.from), o.from)
+		if yes, hasVoted := r.votes[o.from]; yes || !hasVoted {
+			r.backers = append(r.otherBackers(o.from), o.from)
+		}
 	case o.kind == opYes:
 		r.votes[o.from] = true
 	case o.kind == opNo:
