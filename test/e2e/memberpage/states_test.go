@@ -176,7 +176,7 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 	}}})
 	p.AwaitText("17 proposals wait for you.", "Pay “"+markup+"”", "all the rest of the treasury", "lacks this version",
 		"Not verified")
-	p.WantNoText("The page cannot show this request", "undefined", "NaN")
+	p.WantNoText("The page cannot show this proposal", "undefined", "NaN")
 	p.CheckLayout("kinds")
 
 	p.overlay("GetWalletStatus", &pb.WalletStatus{

@@ -56,8 +56,8 @@ func TestEveryWaitAndLimitOfTheAPIHasItsOwnNextStep(t *testing.T) {
 }
 
 func TestAWaitNamesItsSubjectBeforeItsEnd(t *testing.T) {
-	wait := &pb.Wait{Reason: pb.Wait_REASON_VOTES, EndingEvent: "for request 8: 4 members vote yes"}
-	if got, want := rateWaits([]*pb.Wait{wait})[0].Seen, "for request 8, until 4 members vote yes"; got != want {
+	wait := &pb.Wait{Reason: pb.Wait_REASON_VOTES, EndingEvent: "for proposal 8: 4 members vote yes"}
+	if got, want := rateWaits([]*pb.Wait{wait})[0].Seen, "for proposal 8, until 4 members vote yes"; got != want {
 		t.Errorf("the finding is %q, want %q", got, want)
 	}
 }
