@@ -46,7 +46,7 @@ func WaitText(w *pb.Wait) string {
 // Until describes the end of a wait, as in "until a block comes" or "for payment 1, until a block takes it".
 func Until(w *pb.Wait) string {
 	subject, event, ok := strings.Cut(w.EndingEvent, ": ")
-	if ok && (strings.HasPrefix(subject, "for ") || strings.HasPrefix(subject, "request ")) {
+	if ok && (strings.HasPrefix(subject, "for ") || strings.HasPrefix(subject, "proposal ")) {
 		return subject + ", until " + event
 	}
 	return "until " + w.EndingEvent

@@ -56,9 +56,11 @@ func TestEveryWaitAndLimitOfTheAPIHasItsOwnNextStep(t *testing.T) {
 }
 
 func TestAWaitNamesItsSubjectBeforeItsEnd(t *testing.T) {
-	wait := &pb.Wait{Reason: pb.Wait_REASON_VOTES, EndingEvent: "for proposal 8: 4 members vote yes"}
-	if got, want := rateWaits([]*pb.Wait{wait})[0].Seen, "for proposal 8, until 4 members vote yes"; got != want {
-		t.Errorf("the finding is %q, want %q", got, want)
+	for _, subject := range []string{"for proposal 8", "proposal 8"} {
+		wait := &pb.Wait{Reason: pb.Wait_REASON_VOTES, EndingEvent: subject + ": 4 members vote yes"}
+		if got, want := rateWaits([]*pb.Wait{wait})[0].Seen, subject+", until 4 members vote yes"; got != want {
+			t.Errorf("the finding is %q, want %q", got, want)
+		}
 	}
 }
 
