@@ -101,6 +101,7 @@ func TestAllProblemsOfAListAreReported(t *testing.T) {
 		`{"<a>": 0.30000000000000004}`:                 {{1, ErrAmount}},
 		`{"<a>": 1.5e-08, "<b>": -0.1}`:                {{1, ErrAmount}, {1, ErrAmount}},
 		`{"<a>": 0.1, "payouts": []}`:                  {{1, ErrFormat}},
+		`{"reference": "week 47", "payouts": []}`:      {{1, ErrFormat}},
 		`{"payouts": [], "<a>": 0.1}`:                  {{1, ErrFormat}},
 		"[[\"<a>\"],\n[\"<b>\", 0.1, 1],\n[1, 0.1]]":   {{1, ErrFormat}, {2, ErrFormat}, {3, ErrFormat}},
 		`{"payouts": [{"address": "<a>", "address": "<b>", "sats": 1000},

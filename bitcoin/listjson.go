@@ -10,6 +10,9 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
+// minAddressLength is the length of the shortest address (BIP 173).
+const minAddressLength = 14
+
 // A jsonList parses a JSON payout file token by token. json.Unmarshal is unsuitable: it keeps only the last of several
 // equal keys, ignores the case of keys, and reports no line numbers. After a syntax error the parser is stopped, and
 // all methods return immediately.
@@ -55,8 +58,11 @@ func (j *jsonList) document() {
 			j.expect('[')
 			j.elements(j.payout)
 		default:
-			amount, ok := numberText(j.scalar())
-			if !ok || known["payouts"] {
+			value := j.scalar()
+			amount, ok := numberText(value)
+			// A field such as "note": "week 47" must not make the whole file count as a sendmany.
+			_, isText := value.(string)
+			if !ok || isText && len(key) < minAddressLength || known["payouts"] {
 				j.bad("unknown key %s, or an address without an amount", quote(key))
 				return
 			}
