@@ -221,7 +221,7 @@ func TestRemovedCommandsAndFlagsAreUnknown(t *testing.T) {
 	}
 	for _, command := range []string{
 		"dev find", "dev lab", "dev localnet", "payout check", "wallet addresses", "member deposit",
-		"pool utxos", "pool table", "pool reward",
+		"pool utxos", "pool table", "pool reward", "payout psbt", "wallet signer",
 		"admin config check", "admin config show", "admin config default", "admin upgrade check",
 	} {
 		for _, line := range []string{command, command + " 1", command + " --help", "help " + command} {

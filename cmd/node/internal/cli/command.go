@@ -37,6 +37,13 @@ func (a *App) Execute(ctx context.Context, root *cobra.Command, args []string) i
 			help(c, args)
 		}
 	})
+	// Cobra parses the flags first, and would blame a flag for the mistyped command before it.
+	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		if c.HasSubCommands() {
+			return cmp.Or(knownCommand(c, c.Flags().Args()), err)
+		}
+		return err
+	})
 	root.InitDefaultHelpCmd()
 	helpCmd, _, _ := root.Find([]string{"help"}) // it exists now
 	helpCmd.Args = func(_ *cobra.Command, args []string) error {
@@ -99,10 +106,8 @@ func knownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	if cmd.SuggestionsMinimumDistance <= 0 {
-		cmd.SuggestionsMinimumDistance = 2
-	}
-	hint := ""
+	cmd.SuggestionsMinimumDistance = min(2, len(args[0])/2) // two edits turn a short word into an unrelated word
+	hint := fmt.Sprintf("run '%s --help'", cmd.CommandPath())
 	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
 		hint = fmt.Sprintf("did you mean '%s %s'?", cmd.CommandPath(), near[0])
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -127,7 +128,7 @@ func showReport(a *cli.App, report doctor.Report) error {
 	case len(problems) == 1:
 		return cli.Hinted(fmt.Errorf("there is a problem: %s", problems[0].Title()), "%s", problems[0].Action)
 	}
-	titles := strings.Join(protocols.Map(problems, doctor.Check.Title), ", ")
+	titles := strings.Join(slices.Compact(protocols.Map(problems, doctor.Check.Title)), ", ")
 	return cli.Hinted(fmt.Errorf("there are %d problems: %s", len(problems), titles),
 		"begin with the first problem, which may cause the later problems")
 }
