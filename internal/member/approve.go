@@ -252,7 +252,8 @@ func (a *approving) giveUp(ctx context.Context, p Proposal) error {
 		return !t.isDecided(a.Change) && !slices.ContainsFunc(t.Replica.Proposals(), a.hasContent), nil
 	})
 	if !isCertain {
-		return unknownOutcome(p.ID, fmt.Errorf("the other members can approve it, although %w", objection))
+		return unknownOutcome(p.ID, fmt.Errorf(
+			"the other members can approve it, although %w; only an override changes that vote", objection))
 	}
 	return objection
 }

@@ -3,6 +3,7 @@ package member
 import (
 	"errors"
 	"fmt"
+	"strconv"
 
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -42,6 +43,9 @@ type UnknownOutcomeError struct {
 func (e *UnknownOutcomeError) Error() string {
 	if e.Request == "" {
 		return fmt.Sprintf("the outcome is unknown: %v", e.Err)
+	}
+	if _, err := strconv.ParseUint(e.Request, 10, 64); err == nil { // the ID of a request to sign is too long for that
+		return fmt.Sprintf("the outcome of proposal %s is unknown: %v", e.Request, e.Err)
 	}
 	return fmt.Sprintf("the outcome of request %s is unknown: %v", e.Request, e.Err)
 }

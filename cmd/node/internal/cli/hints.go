@@ -20,7 +20,7 @@ var reasonHints = map[pb.ErrorInfo_Reason]string{
 	pb.ErrorInfo_REASON_LIMIT_REACHED:   "'frostfed status' shows the limits that are nearly used up; try again later",
 	pb.ErrorInfo_REASON_STOPPED:         "start the member with 'frostfed run'",
 	pb.ErrorInfo_REASON_TIMEOUT:         "'frostfed status' shows what this member waits for",
-	pb.ErrorInfo_REASON_PAYOUT_ID_USED:  "'frostfed payout list' shows that payout; a further payment needs a new name",
+	pb.ErrorInfo_REASON_PAYOUT_ID_USED:  "'frostfed payout list' shows that payout; a further payment needs a new ID",
 	pb.ErrorInfo_REASON_POLICY:          "check the spend against 'frostfed wallet limits' and the validator",
 	pb.ErrorInfo_REASON_NOT_APPROVED:    "'frostfed proposal list --all' shows the votes",
 	pb.ErrorInfo_REASON_BAD_DEPOSIT:     "see 'frostfed member bonds --deposit', or wait until it is 6 blocks deep",

@@ -27,8 +27,8 @@ returns when this member's Bitcoin node has accepted the transaction, and with -
 when the transaction is in a block.
 
 Exit code 7 means that the payout may still be paid. It is safe to repeat the same command,
-because each payout ID is paid at most once. After any other error,
-this command has paid nothing.
+because each payout ID is paid at most once. After any other error, this command has paid
+nothing.
 
 JSON: payoutId; proposal and payout (Proposal and Payout of the API), each of which may be null.`
 
@@ -102,7 +102,7 @@ func payoutAddCmd(a *cli.App) *cobra.Command {
 		}
 		if payout.PayoutId == "" {
 			return cli.Usage(errors.New("the payout has no ID"),
-				"name it with --id; all operators must give the same name, and each name is paid once")
+				"name it with --id; all operators must give the same ID, and each ID is paid once")
 		}
 		return pay(s, payout, until)
 	})

@@ -196,7 +196,8 @@ func proposalRejectCmd(a *cli.App) *cobra.Command {
 		Short: "Vote against a proposal",
 		Long: `Vote against a proposal. While the proposal is open, this also replaces an earlier yes
 vote of yours. The proposal is refused once so many members have voted no that it can no
-longer get t yes votes. Until then, the other members can still approve it.
+longer get t yes votes. Until then, the other members can still approve it. To change
+your vote on a spend afterwards, you need 'frostfed proposal approve --override'.
 
 JSON: Proposal of the API.`,
 		Example: "  frostfed proposal reject 7",
