@@ -25,15 +25,19 @@ var columnUnits = map[string]unit{
 	"btc": unitBTC, "mbtc": {"mBTC", 5}, "bits": {"bits", 2}, "sats": unitSat, "sat": unitSat,
 }
 
-// parse converts a decimal number in the unit u to satoshi, without floating-point arithmetic. The number may have at
-// most u.decimals decimal places. Errors wrap ErrAmount.
+// parse converts a decimal number in the unit u to satoshi, without floating-point arithmetic. The number must be a
+// whole number of satoshi. Errors wrap ErrAmount.
 func (u unit) parse(s string) (Sat, error) {
 	if strings.HasSuffix(s, "!") {
 		err := fmt.Errorf("%w: %s is Electrum's sign for all that is left", ErrAmount, quote(s))
 		return 0, hint.Add(err, `write the amount, or the word "rest" if you mean to empty the wallet`)
 	}
-	whole, decimals, dot := strings.Cut(s, ".")
-	if whole == "" || dot && decimals == "" || len(decimals) > u.decimals || !isDigits(whole+decimals) {
+	whole, decimals, _ := strings.Cut(withoutExponent(s), ".")
+	// Surplus zeros change nothing, except that "600.000" means 600,000 in many countries.
+	if len(decimals) > u.decimals && len(decimals) != 3 {
+		decimals = strings.TrimRight(decimals, "0")
+	}
+	if whole == "" || strings.HasSuffix(s, ".") || len(decimals) > u.decimals || !isDigits(whole+decimals) {
 		if u.decimals == 0 {
 			return 0, fmt.Errorf("%w: %s is not a positive whole number of %s", ErrAmount, quote(s), u.name)
 		}
@@ -54,13 +58,14 @@ func (u unit) parse(s string) (Sat, error) {
 
 func isDigits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
-// withoutExponent rewrites a small number as JSON encoders print it, such as 1.5e-05, to 0.000015. It returns other
-// texts unchanged.
+// withoutExponent rewrites a small number as programs print it, such as 1.5e-05, to 0.000015. It returns other
+// texts unchanged. That includes positive exponents, with which spreadsheets print large numbers after rounding them.
 func withoutExponent(s string) string {
 	mantissa, exponent, _ := strings.Cut(strings.ToLower(s), "e-")
-	whole, decimals, _ := strings.Cut(mantissa, ".")
+	whole, decimals, dot := strings.Cut(mantissa, ".")
 	shift, err := strconv.Atoi(exponent)
-	if err != nil || shift < 1 || shift > unitBTC.decimals || len(whole) != 1 || !isDigits(whole+decimals) {
+	if err != nil || shift < 1 || shift > unitBTC.decimals ||
+		len(whole) != 1 || !isDigits(whole) || dot && !isDigits(decimals) {
 		return s
 	}
 	return "0." + strings.Repeat("0", shift-1) + whole + decimals

@@ -108,7 +108,9 @@ func (c *csvList) rowAmount(line int, text string) Sat {
 	if c.unit != (unit{}) {
 		return c.amount(line, c.unit, text)
 	}
-	if whole, decimals, _ := strings.Cut(text, "."); isDigits(whole+decimals) && len(decimals) < unitBTC.decimals {
+	plain := withoutExponent(text)
+	whole, decimals, _ := strings.Cut(plain, ".")
+	if isDigits(whole+decimals) && (len(decimals) != unitBTC.decimals || plain != text) {
 		err := fmt.Errorf("%w: the list names no unit, and %s could be BTC or a smaller unit", ErrAmount, quote(text))
 		c.failUnit(line, hint.Add(err, `put one of the lines "address,btc", "address,mbtc", "address,bits" or `+
 			`"address,sats" above the payees; Electrum counts in the unit that it shows, by default mBTC`))

@@ -127,3 +127,28 @@ func TestProblemsOfAListAreBounded(t *testing.T) {
 		t.Errorf("2000 bad rows give %.200v..., want at most 32 KiB with %q", err, want)
 	}
 }
+
+func TestExactAmountsAreReadInEveryFormat(t *testing.T) {
+	parse := func(file string) (PayoutList, error) {
+		return ParseList(Regtest, "f", []byte(strings.ReplaceAll(file, "<a>", testAddress(t, 4))))
+	}
+	want := noError(parse("address,sats\n<a>,5000"))
+	for _, file := range []string{
+		"address,btc\n<a>,5e-05", "address,btc\n<a>,5.000000E-05", "address,btc\n<a>,0.000050000000",
+		"address,mbtc\n<a>,5e-2", "address,sats\n<a>,5000.0", `{"<a>": 0.000050000000}`,
+		`{"payouts": [{"address": "<a>", "sats": 5000.0}]}`,
+	} {
+		if got, err := parse(file); err != nil || got.Hash() != want.Hash() {
+			t.Errorf("%q: error %v, want a payment of 5000 sat", file, err)
+		}
+	}
+	for _, file := range []string{
+		"address,btc\n<a>,5.0001e-05", "address,btc\n<a>,0.000050000001", "address,btc\n<a>,5.e-05",
+		"address,sats\n<a>,600.000", "address,bits\n<a>,12.500", // the point may separate thousands
+		"<a>,5e-05", "<a>,5.0000e-05", "<a>,0.000050000000", // the unit is unknown
+	} {
+		if _, err := parse(file); !errors.Is(err, ErrAmount) {
+			t.Errorf("%q: error %v, want %v", file, err, ErrAmount)
+		}
+	}
+}

@@ -125,7 +125,7 @@ func (j *jsonList) btc(text string) Sat {
 			`if it is in satoshi, use CSV with the header "address,sats"`))
 		return 0
 	}
-	return j.amount(j.line(), unitBTC, withoutExponent(text))
+	return j.amount(j.line(), unitBTC, text)
 }
 
 func (j *jsonList) sats() Sat {
