@@ -108,7 +108,8 @@ func (k *Key) Sign(ctx context.Context, message []byte, opts ...SignOption) ([]b
 	return k.sign(ctx, signer.Payload{Kind: kind, Data: message}, opts)
 }
 
-// SignMessage signs a message for [Key.Address] of an index, and returns the "simple" signature of BIP 322 in base64.
+// SignMessage signs a message for [Key.Address] of an index, and returns the "simple" signature of BIP 322, version
+// 2.0.0. For an older verifier, remove its prefix [bitcoin.BIP322Prefix].
 func (k *Key) SignMessage(ctx context.Context, index uint32, message []byte, opts ...SignOption) (string, error) {
 	path := []uint32{uint32(bitcoin.Receive), index}
 	signature, err := k.sign(ctx, signer.Payload{Kind: signer.BIP322, Data: message, Path: path}, opts)

@@ -5,14 +5,24 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
+// BIP322Prefix begins a "simple" signature in version 2.0.0 of BIP 322, which this package follows. The drafts before
+// version 1.0.0 had no prefix, so remove it for a verifier of that time.
+const BIP322Prefix = "smp"
+
+// maxBIP322Script is the size of the largest P2WSH script that nodes relay.
+const maxBIP322Script = 3600
+
 // ErrBIP322 is wrapped by the errors of VerifyBIP322.
 var ErrBIP322 = errors.New("invalid BIP 322 signature")
+
+var errSighashType = errors.New("sighash type is neither SIGHASH_DEFAULT nor SIGHASH_ALL")
 
 // BIP322Sighash returns the hash that a Taproot output key signs, with SIGHASH_DEFAULT, to sign a message for its
 // address. script is the scriptPubKey of that address.
@@ -25,31 +35,25 @@ func BIP322Sighash(script, message []byte) ([32]byte, error) {
 	return hashes[0], nil
 }
 
-// EncodeBIP322 returns the "simple" signature of BIP 322 for a signature of BIP322Sighash: the witness, in base64.
+// EncodeBIP322 returns the "simple" signature of BIP 322 for a signature of BIP322Sighash: [BIP322Prefix], and the
+// witness in base64.
 func EncodeBIP322(signature [64]byte) string {
-	return base64.StdEncoding.EncodeToString(append([]byte{1, 64}, signature[:]...))
+	return BIP322Prefix + base64.StdEncoding.EncodeToString(append([]byte{1, 64}, signature[:]...))
 }
 
-// VerifyBIP322 checks a "simple" signature of BIP 322. script is the scriptPubKey of the address; see ParseAddress.
-// It supports Taproot key paths and P2WPKH, and returns an error for any other kind of signature.
+// VerifyBIP322 checks a "simple" signature of BIP 322, with or without its prefix. script is the scriptPubKey of the
+// address; see ParseAddress. It supports Taproot key paths, P2WPKH and P2WSH multisig, and returns an error for any
+// other kind of signature.
 func VerifyBIP322(script, message []byte, signature string) error {
-	witness, ok := parseWitness(signature)
+	if strings.HasPrefix(signature, "ful") || strings.HasPrefix(signature, "pof") {
+		return fmt.Errorf("%w: the variant %q is not supported, only %q", ErrBIP322, signature[:3], BIP322Prefix)
+	}
+	witness, ok := parseWitness(strings.TrimPrefix(signature, BIP322Prefix))
 	if !ok {
-		return fmt.Errorf("%w: not a witness of one or two elements in base64", ErrBIP322)
+		return fmt.Errorf("%w: not a witness in base64", ErrBIP322)
 	}
-	sig := witness[0]
-	explicitAll := bytes.HasSuffix(sig, []byte{byte(txscript.SigHashAll)})
-	var signsAll bool
-	switch {
-	case txscript.IsPayToTaproot(script) && len(witness) == 1:
-		signsAll = len(sig) == 64 || explicitAll
-	case txscript.IsPayToWitnessPubKeyHash(script):
-		signsAll = explicitAll
-	default:
-		return fmt.Errorf("%w: only Taproot key paths and P2WPKH are supported", ErrBIP322)
-	}
-	if !signsAll {
-		return fmt.Errorf("%w: sighash type is neither SIGHASH_DEFAULT nor SIGHASH_ALL", ErrBIP322)
+	if err := checkSignsAll(script, witness); err != nil {
+		return fmt.Errorf("%w: %w", ErrBIP322, err)
 	}
 	tx, spent := bip322ToSign(script, message)
 	tx.TxIn[0].Witness = witness
@@ -59,15 +63,39 @@ func VerifyBIP322(script, message []byte, signature string) error {
 	return nil
 }
 
-// parseWitness decodes a witness of one or two elements from base64.
+// checkSignsAll returns an error unless each signature in a witness covers the whole transaction. The script engine
+// does not check that, so only scripts whose signatures have known positions are supported.
+func checkSignsAll(script []byte, witness wire.TxWitness) error {
+	signatures, last := witness[:1], len(witness)-1
+	switch {
+	case txscript.IsPayToTaproot(script) && last == 0:
+		if len(witness[0]) == 64 {
+			return nil // SIGHASH_DEFAULT
+		}
+	case txscript.IsPayToWitnessPubKeyHash(script):
+	case txscript.IsPayToWitnessScriptHash(script) && last > 1 &&
+		txscript.GetScriptClass(witness[last]) == txscript.MultiSigTy:
+		signatures = witness[1:last]
+	default:
+		return errors.New("only Taproot key paths, P2WPKH and P2WSH multisig are supported")
+	}
+	for _, signature := range signatures {
+		if !bytes.HasSuffix(signature, []byte{byte(txscript.SigHashAll)}) {
+			return errSighashType
+		}
+	}
+	return nil
+}
+
+// parseWitness decodes a witness of at least one element from base64.
 func parseWitness(text string) (witness wire.TxWitness, ok bool) {
 	raw, err := base64.StdEncoding.Strict().DecodeString(text)
-	if err != nil || len(raw) == 0 || raw[0] < 1 || raw[0] > 2 {
+	if err != nil || len(raw) == 0 || raw[0] < 1 || raw[0] > txscript.MaxPubKeysPerMultiSig+2 {
 		return nil, false
 	}
 	r := bytes.NewReader(raw[1:])
 	for range raw[0] {
-		element, err := wire.ReadVarBytes(r, 0, txscript.MaxScriptElementSize, "witness element")
+		element, err := wire.ReadVarBytes(r, 0, maxBIP322Script, "witness element")
 		if err != nil {
 			return nil, false
 		}

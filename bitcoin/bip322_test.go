@@ -1,8 +1,12 @@
 package bitcoin
 
 import (
+	"crypto/sha256"
 	"encoding/base64"
 	"errors"
+	"os"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
@@ -47,6 +51,42 @@ func TestBIP322VectorsVerifyOnlyForTheirAddressAndMessage(t *testing.T) {
 	}
 }
 
+func TestBIP322VectorsWithAndWithoutPrefix(t *testing.T) {
+	cases := make(map[string]int)
+	for line := range strings.Lines(string(noError(os.ReadFile("testdata/bip322.txt")))) {
+		if strings.HasPrefix(line, "#") {
+			continue
+		}
+		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
+		section, script, message := f[0], noError(ParseAddress(Mainnet, f[1])), []byte(f[2])
+		cases[section]++
+		for _, signature := range []string{f[3], strings.TrimPrefix(f[3], "smp")} {
+			if err := VerifyBIP322(script, message, signature); (err == nil) != (section == "simple") {
+				t.Errorf("signature %.20s of the section %q: error %v", signature, section, err)
+			}
+		}
+	}
+	if cases["simple"] != 10 || cases["error"] != 36 {
+		t.Errorf("ran the cases %v, want 10 simple signatures and 36 errors", cases)
+	}
+}
+
+func TestBIP322MultisigMustSignAll(t *testing.T) {
+	multisig := slices.Concat([]byte{txscript.OP_1, txscript.OP_DATA_33}, rootPublic.SerializeCompressed(),
+		[]byte{txscript.OP_1, txscript.OP_CHECKMULTISIG})
+	hash := sha256.Sum256(multisig)
+	script := append([]byte{txscript.OP_0, txscript.OP_DATA_32}, hash[:]...)
+	tx, spent := bip322ToSign(script, nil)
+	shared := txscript.NewTxSigHashes(tx, fetcher(tx, []*wire.TxOut{spent}))
+	for hashType, want := range map[txscript.SigHashType]error{1: nil, 2: errSighashType, 0x81: errSighashType} {
+		sig := noError(txscript.RawTxInWitnessSignature(tx, shared, 0, 0, multisig, hashType, rootSecret))
+		witness := slices.Concat([]byte{3, 0, byte(len(sig))}, sig, []byte{byte(len(multisig))}, multisig)
+		if err := VerifyBIP322(script, nil, base64.StdEncoding.EncodeToString(witness)); !errors.Is(err, want) {
+			t.Errorf("sighash type %#x: error %v, want %v", hashType, err, want)
+		}
+	}
+}
+
 func TestBIP322RefusesWeakSignatures(t *testing.T) {
 	script := noError(noError(testRoot().Derive(nil)).Taproot(nil)).Script()
 	message, secret := []byte("a message"), txscript.TweakTaprootPrivKey(*rootSecret, nil)
@@ -55,6 +95,10 @@ func TestBIP322RefusesWeakSignatures(t *testing.T) {
 	if err := VerifyBIP322(script, message, valid); err != nil {
 		t.Fatalf("VerifyBIP322 of our own signature = %v, want nil", err)
 	}
+	bare, ok := strings.CutPrefix(valid, "smp")
+	if !ok {
+		t.Errorf("our own signature is %s, want the prefix smp", valid)
+	}
 
 	tx, spent := bip322ToSign(script, message)
 	shared := txscript.NewTxSigHashes(tx, fetcher(tx, []*wire.TxOut{spent}))
@@ -62,10 +106,12 @@ func TestBIP322RefusesWeakSignatures(t *testing.T) {
 	encode := base64.StdEncoding.EncodeToString
 	for name, signature := range map[string]string{
 		"SIGHASH_NONE":   encode(append([]byte{1, 65}, none...)),
-		"trailing byte":  encode(append(noError(base64.StdEncoding.DecodeString(valid)), 0)),
+		"trailing byte":  encode(append(noError(base64.StdEncoding.DecodeString(bare)), 0)),
 		"empty witness":  encode([]byte{0}),
 		"empty element":  encode([]byte{1, 0}),
 		"invalid base64": "?",
+		"two prefixes":   "smp" + valid,
+		"other variant":  "ful" + bare,
 	} {
 		if err := VerifyBIP322(script, message, signature); !errors.Is(err, ErrBIP322) {
 			t.Errorf("%s: error %v, want %v", name, err, ErrBIP322)

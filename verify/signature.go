@@ -50,7 +50,8 @@ func bip340(publicKey, message, signature []byte) error {
 	return nil
 }
 
-// Message checks the "simple" signature of BIP 322, in base64, for a Taproot address of any network.
+// Message checks the "simple" signature of BIP 322, with or without its prefix "smp", for an address of any network.
+// It supports Taproot key paths, P2WPKH and P2WSH multisig.
 func Message(address string, message []byte, signature string) error {
 	for _, network := range []bitcoin.Network{bitcoin.Mainnet, bitcoin.Signet, bitcoin.Regtest} {
 		script, ok := bitcoin.DefinedScript(network, address) // signet and the testnets share their addresses

@@ -851,7 +851,8 @@ func (x *SigningRequest_Bip340) GetMerkleRoot() []byte {
 	return nil
 }
 
-// A message for a Taproot address. The result is the "simple" signature of BIP 322, as text in base64.
+// A message for a Taproot address. The result is the "simple" signature of BIP 322, version 2.0.0: the text "smp"
+// followed by base64. Remove that prefix for an older verifier.
 type SigningRequest_Bip322 struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The message.

@@ -72,7 +72,9 @@ func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 	shown := alice.run("key show bridge --addresses 4", cli.ExitOK).stdout
 	script, err := bitcoin.ParseAddress(bitcoin.Regtest, alice.capture(shown, `^address 3 +(\w+)`))
 	check(err)
-	proof := alice.run("sign message reserves --key bridge --index 3", cli.ExitOK).stdout
+	proof := alice.run("sign message reserves --key bridge --index 3", cli.ExitOK, "^smpAU").stdout
+	check(bitcoin.VerifyBIP322(script, []byte("reserves"), strings.TrimSpace(proof)))
+	proof = alice.run("sign message reserves --key bridge --index 3 --no-prefix", cli.ExitOK, "^AU").stdout
 	check(bitcoin.VerifyBIP322(script, []byte("reserves"), strings.TrimSpace(proof)))
 
 	hash := strings.Repeat("ab", 32)

@@ -22,7 +22,7 @@ const (
 	BIP340 Kind = iota + 1
 
 	// BIP322 asks a Bitcoin key to sign a message for the Taproot address whose internal key is at Path. The result is
-	// a "simple" signature in base64.
+	// a "simple" signature: "smp" and base64.
 	BIP322
 
 	// PSBT asks a Bitcoin key to sign each input of a PSBT that refers to this key; see [bitcoin.PSBT.Slots]. The PSBT

@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -40,8 +41,12 @@ func SignCmd(a *cli.App) *cobra.Command {
 		signPSBTCmd(a), signMessageCmd(a), signListCmd(a), signShowCmd(a), signCancelCmd(a), signBitcoindCmd(a))
 }
 
-// withSigning completes a command that asks for a signature. payload fills in what is to be signed.
-func withSigning(a *cli.App, cmd *cobra.Command, payload func(*pb.SigningRequest, *pb.Key, []string) error) {
+// withSigning completes a command that asks for a signature. payload fills in what is to be signed, and review may
+// change or refuse the signed request before it is printed.
+func withSigning(
+	a *cli.App, cmd *cobra.Command, review func(*pb.SigningRequest) error,
+	payload func(*pb.SigningRequest, *pb.Key, []string) error,
+) {
 	var keyName, validatorContext, requestID, out string
 	var noWait bool
 	f := cmd.Flags()
@@ -79,6 +84,9 @@ func withSigning(a *cli.App, cmd *cobra.Command, payload func(*pb.SigningRequest
 		}
 		if r, err = awaitSignature(s, r.Name); err != nil {
 			return s.RepeatWith(requestID, err)
+		}
+		if err := review(r); err != nil {
+			return err
 		}
 		if out != "" {
 			if err := cli.WriteNew(out, []byte(signingResult(r)+"\n")); err != nil {
@@ -134,7 +142,8 @@ broadcast it. To spend the federation's own funds (the treasury), use
 'frostfed payout add'.`,
 		Example: "  frostfed sign psbt withdrawal.psbt --key bridge --context order-12 --out signed.psbt",
 	}
-	withSigning(a, cmd, func(r *pb.SigningRequest, _ *pb.Key, args []string) error {
+	review := func(*pb.SigningRequest) error { return nil }
+	withSigning(a, cmd, review, func(r *pb.SigningRequest, _ *pb.Key, args []string) error {
 		raw, err := readPSBTFile(a, args[0])
 		r.Payload = &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: raw}}
 		return err
@@ -144,14 +153,14 @@ broadcast it. To spend the federation's own funds (the treasury), use
 
 func signMessageCmd(a *cli.App) *cobra.Command {
 	var file string
-	var isHash bool
+	var isHash, noPrefix bool
 	var index uint32
 	cmd := &cobra.Command{
 		Use:   "message [TEXT] --key NAME",
 		Short: "Sign a message",
 		Long: `Sign a text, or the content of a file. A key of an RFC 9591 ciphersuite signs the message
 unchanged, and the signature is printed in hex. A Bitcoin key makes a BIP 322 signature
-for one of its addresses, which is printed in base64. With --hash, a Bitcoin key signs 32
+(version 2.0.0) for one of its addresses. With --hash, a Bitcoin key signs 32
 raw bytes (BIP 340), for example for Nostr.`,
 		Example: `  frostfed sign message --file release.txt --key releases --out release.sig
   frostfed sign message reserves-2027 --key bridge --index 3`,
@@ -160,7 +169,14 @@ raw bytes (BIP 340), for example for Nostr.`,
 	cmd.Flags().BoolVar(&isHash, "hash", false, "the message is 32 bytes in hex, which a Bitcoin key signs as they are")
 	cmd.Flags().Uint32Var(&index, "index", 0, "the `INDEX` of the address for which a Bitcoin key signs")
 	cmd.MarkFlagsMutuallyExclusive("hash", "index")
-	withSigning(a, cmd, func(r *pb.SigningRequest, key *pb.Key, args []string) (err error) {
+	cmd.Flags().BoolVar(&noPrefix, "no-prefix", false, `print a BIP 322 signature without "smp", for older verifiers`)
+	review := func(r *pb.SigningRequest) error {
+		if noPrefix && r.GetBip322() != nil {
+			r.Result = bytes.TrimPrefix(r.Result, []byte(bitcoin.BIP322Prefix))
+		}
+		return nil
+	}
+	withSigning(a, cmd, review, func(r *pb.SigningRequest, key *pb.Key, args []string) (err error) {
 		if (file == "") == (len(args) == 0) {
 			return cli.Usage(errors.New("give either a text or --file"), "")
 		}

@@ -24,10 +24,10 @@ func verifySignatureCmd(a *cli.App) *cobra.Command {
 		Long: `Check a signature from 'frostfed sign message', without a daemon. The exit code is 0
 only if the signature is valid.
 
-With --address, SIGNATURE is a BIP 322 "simple" signature in base64. With --public-key,
-SIGNATURE is in hex and covers the unchanged message. It is then verified as in BIP 340
-for the suite bitcoin, where the message must have 32 bytes, and as in RFC 9591 for all
-other suites.
+With --address, SIGNATURE is a BIP 322 "simple" signature, with or without its prefix "smp".
+With --public-key, SIGNATURE is in hex and covers the unchanged message. It is then verified
+as in BIP 340 for the suite bitcoin, where the message must have 32 bytes, and as in
+RFC 9591 for all other suites.
 
 JSON: valid.`,
 		Example: `  frostfed verify signature AUHd69Pr... --address bc1p... --text "reserves of week 47"
