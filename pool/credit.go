@@ -83,7 +83,7 @@ func (e *MismatchError) Error() string {
 // The error is a [*MismatchError] if the direct payments contradict the weights, and otherwise wraps [ErrShares]. The
 // check proves nothing about the split among the miners that the coinbase does not pay directly.
 func (r Reward) Credit(shares Shares) (Table, error) {
-	if int(r.Index) >= len(r.Outputs) || !bitcoin.Sat(r.Outputs[r.Index].Value).Valid() {
+	if int64(r.Index) >= int64(len(r.Outputs)) || !bitcoin.Sat(r.Outputs[r.Index].Value).Valid() {
 		return nil, fmt.Errorf("%w: output %d of the coinbase is missing or has no value", ErrShares, r.Index)
 	}
 	if r.Cut.BasisPoints > 10_000 || r.Cut.BasisPoints > 0 && !ScriptAccount(r.Cut.Script).Valid() {

@@ -99,7 +99,7 @@ func (h history) ask(ctx context.Context, peer protocols.NodeID, committee uint3
 // a false history that begins in their own time.
 func (m *Member) checkHistory() error {
 	invited, committees := m.view.invited, m.core.Replica.Committees()
-	if int(invited.Number) < len(committees) && committees[invited.Number].ID != invited.ID {
+	if uint64(invited.Number) < uint64(len(committees)) && committees[invited.Number].ID != invited.ID {
 		return fmt.Errorf("%w: committee %d in the peers' log differs from the invitation", ErrHalted, invited.Number)
 	}
 	return nil

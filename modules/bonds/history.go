@@ -57,7 +57,7 @@ func (m *Module) lastAtDepth(depth int) *record {
 // bondAt returns the bond that a transition in the chain has created at an outpoint.
 func (m *Module) bondAt(at wire.OutPoint) (bond.Bond, bool) {
 	for _, r := range m.history.All() {
-		if r.TxID == at.Hash && at.Index > 0 && int(at.Index) <= len(r.Descriptor.Bonds) {
+		if r.TxID == at.Hash && at.Index > 0 && int64(at.Index) <= int64(len(r.Descriptor.Bonds)) {
 			return r.Descriptor.Bonds[at.Index-1], true
 		}
 	}

@@ -126,7 +126,7 @@ func (b *filteredBlock) form(c *codec.Codec) {
 			codec.Number(c, &o.index)
 			formValue(c, &o.value)
 			codec.Number(c, &o.watch)
-			c.Check(int(o.watch) < len(b.watches))
+			c.Check(uint64(o.watch) < uint64(len(b.watches)))
 		})
 	})
 }

@@ -108,7 +108,7 @@ func readRecord(r *bufio.Reader) (recordKind, []byte, error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	if len(body) < int(size)+recordTrailer {
+	if int64(len(body)) < int64(size)+recordTrailer {
 		return 0, nil, errTorn
 	}
 	payload := body[:size]

@@ -64,7 +64,7 @@ func (b blocks) add(tx *wire.MsgTx) {
 
 // value returns the value of an output, or 0 if no block holds it.
 func (b blocks) value(output wire.OutPoint) bitcoin.Sat {
-	if tx := b.txs[output.Hash]; tx != nil && int(output.Index) < len(tx.TxOut) {
+	if tx := b.txs[output.Hash]; tx != nil && int64(output.Index) < int64(len(tx.TxOut)) {
 		return bitcoin.Sat(tx.TxOut[output.Index].Value)
 	}
 	return 0
