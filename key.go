@@ -118,17 +118,15 @@ func (k *Key) SignMessage(ctx context.Context, index uint32, message []byte, opt
 
 // SignPSBT returns a copy of the packet with this key's signatures added. It finalizes and broadcasts nothing.
 //
-// It signs each key path and each script leaf that uses the key itself, or a key derived from it that the input's
-// TAP_BIP32_DERIVATION names (BIP 371). Inputs of other owners are left alone. It is an error if no input is signed.
+// It signs each key path and each script leaf that uses the key itself, a key to which the input's BIP 32
+// derivations lead, or the key of one of the first 100 receiving or change addresses. Other inputs are left alone. It
+// is an error if no input is signed. A PSBT of more than 512 KiB loses previous transactions, also in the result.
 func (k *Key) SignPSBT(ctx context.Context, packet *psbt.Packet, opts ...SignOption) (*psbt.Packet, error) {
-	if packet == nil || packet.UnsignedTx == nil {
-		return nil, fmt.Errorf("%w: the PSBT has no transaction", ErrInvalid)
-	}
-	var unsigned bytes.Buffer
-	if err := packet.Serialize(&unsigned); err != nil {
+	unsigned, err := bitcoin.EncodePSBT(packet)
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	signed, err := k.sign(ctx, signer.Payload{Kind: signer.PSBT, Data: unsigned.Bytes()}, opts)
+	signed, err := k.sign(ctx, signer.Payload{Kind: signer.PSBT, Data: unsigned}, opts)
 	if err != nil {
 		return nil, err
 	}

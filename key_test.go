@@ -117,6 +117,8 @@ func TestKeys(t *testing.T) {
 
 	t.Run("bad input is refused", func(t *testing.T) {
 		foreign, _ := newSpend(t, hash("another key 3"))
+		broken, _ := newSpend(t, key.PublicKey())
+		broken.UnsignedTx.TxOut[0] = nil
 		large, past := frostfed.WithContext(make([]byte, 1<<20)), frostfed.WithDeadline(time.Time{})
 		errorOf := func(_ any, err error) error { return err }
 		for what, test := range map[string]struct{ got, want error }{
@@ -124,6 +126,7 @@ func TestKeys(t *testing.T) {
 			"a large context":    {errorOf(key.Sign(ctx, hash(""), large)), frostfed.ErrInvalid},
 			"a past deadline":    {errorOf(key.Sign(ctx, hash(""), past)), frostfed.ErrInvalid},
 			"no PSBT":            {errorOf(key.SignPSBT(ctx, nil)), frostfed.ErrInvalid},
+			"a nil output":       {errorOf(key.SignPSBT(ctx, broken)), frostfed.ErrInvalid},
 			"a foreign PSBT":     {errorOf(key.SignPSBT(ctx, foreign)), frostfed.ErrInvalid},
 			"a hardened index":   {errorOf(key.SignMessage(ctx, 1<<31, nil)), frostfed.ErrInvalid},
 			"an Ed25519 PSBT":    {errorOf(edKey.SignPSBT(ctx, foreign)), frostfed.ErrSuite},

@@ -5,8 +5,10 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
@@ -28,25 +30,18 @@ func DecodePSBT(data []byte) (*PSBT, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !bytes.HasPrefix(data, psbtMagic) {
+		return nil, fmt.Errorf("%w: it does not begin with the magic bytes %q", ErrPSBT, psbtMagic)
+	}
 	if hasTooManyFields(data) {
 		return nil, fmt.Errorf("%w: %w", ErrPSBT, errPSBTFields)
 	}
+	var packet *psbt.Packet
 	if data, err = psbtVersion0(data); err == nil {
-		err = checkPSBTCounts(data)
+		packet, err = readPacket(data)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
-	}
-	r := bytes.NewReader(data)
-	packet, err := psbt.NewFromRawBytes(r, false)
-	if err == nil {
-		err = notVersion0(packet)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
-	}
-	if r.Len() != 0 {
-		return nil, fmt.Errorf("%w: %d bytes after its end", ErrPSBT, r.Len())
 	}
 	if packet.UnsignedTx.SerializeSizeStripped() > MaxTxSize {
 		return nil, fmt.Errorf("%w: %d bytes, nodes relay at most %d",
@@ -76,10 +71,69 @@ func binaryPSBT(data []byte) ([]byte, error) {
 }
 
 // Bytes returns the PSBT in the binary format of version 0.
-func (p *PSBT) Bytes() ([]byte, error) {
+func (p *PSBT) Bytes() ([]byte, error) { return EncodePSBT(p.packet) }
+
+// EncodePSBT returns a packet in the binary format of version 0. Errors wrap ErrPSBT.
+func EncodePSBT(packet *psbt.Packet) (data []byte, err error) {
+	if packet == nil || packet.UnsignedTx == nil {
+		return nil, fmt.Errorf("%w: it has no transaction", ErrPSBT)
+	}
+	if tx := packet.UnsignedTx; len(packet.Inputs) != len(tx.TxIn) || len(packet.Outputs) != len(tx.TxOut) {
+		return nil, fmt.Errorf("%w: it describes %d inputs and %d outputs, but its transaction has %d and %d",
+			ErrPSBT, len(packet.Inputs), len(packet.Outputs), len(tx.TxIn), len(tx.TxOut))
+	}
+	defer func() {
+		if cause := recover(); cause != nil { // btcd checks none of a packet's many pointers
+			err = fmt.Errorf("%w: one of its lists has an incomplete element: %v", ErrPSBT, cause)
+		}
+	}()
 	var b bytes.Buffer
-	err := p.packet.Serialize(&b)
-	return b.Bytes(), err
+	if err := packet.Serialize(&b); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
+	}
+	return b.Bytes(), nil
+}
+
+// Shrink is like Bytes, but returns at most limit bytes. If necessary, it replaces previous transactions with the
+// outputs that are spent: first for all Taproot inputs, and then for the others, whose owners may need them. No [Slot]
+// changes, because a Taproot signature commits to the spent outputs themselves. Errors wrap ErrPSBT.
+func (p *PSBT) Shrink(limit int) ([]byte, error) {
+	if err := p.checkParents(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
+	}
+	small := *p.packet
+	small.Inputs = slices.Clone(small.Inputs)
+	data, err := EncodePSBT(&small)
+	for _, all := range []bool{false, true} {
+		if err != nil || len(data) <= limit {
+			break
+		}
+		for i := range small.Inputs {
+			if spent := p.Spent(i); spent != nil && (all || txscript.IsPayToTaproot(spent.PkScript)) {
+				small.Inputs[i].WitnessUtxo, small.Inputs[i].NonWitnessUtxo = spent, nil
+			}
+		}
+		data, err = EncodePSBT(&small)
+	}
+	if len(data) > limit {
+		return nil, fmt.Errorf("%w: %d bytes without its previous transactions, at most %d are allowed",
+			ErrPSBT, len(data), limit)
+	}
+	return data, err
+}
+
+// checkParents returns an error if a previous transaction does not contain the output that we would sign for. Without
+// this check, a validator that reads that transaction would approve a different amount or script.
+func (p *PSBT) checkParents() error {
+	for i, in := range p.packet.Inputs {
+		if in.NonWitnessUtxo == nil {
+			continue
+		}
+		if out := p.parentOutput(i); out == nil || in.WitnessUtxo != nil && !equalOutputs(out, in.WitnessUtxo) {
+			return fmt.Errorf("input %d contradicts its previous transaction", i)
+		}
+	}
+	return nil
 }
 
 // Tx returns the unsigned transaction, which the caller must not modify.
@@ -87,12 +141,19 @@ func (p *PSBT) Tx() *wire.MsgTx { return p.packet.UnsignedTx }
 
 // Spent returns the output that an input spends according to the PSBT, or nil if the PSBT does not contain that output.
 func (p *PSBT) Spent(input int) *wire.TxOut {
-	in, op := p.packet.Inputs[input], p.Tx().TxIn[input].PreviousOutPoint
-	tx := in.NonWitnessUtxo
-	if in.WitnessUtxo == nil && tx != nil && int(op.Index) < len(tx.TxOut) && tx.TxHash() == op.Hash {
-		return tx.TxOut[op.Index]
+	if spent := p.packet.Inputs[input].WitnessUtxo; spent != nil {
+		return spent
 	}
-	return in.WitnessUtxo
+	return p.parentOutput(input)
+}
+
+// parentOutput returns the spent output from an input's previous transaction, or nil if that is missing or wrong.
+func (p *PSBT) parentOutput(input int) *wire.TxOut {
+	tx, op := p.packet.Inputs[input].NonWitnessUtxo, p.Tx().TxIn[input].PreviousOutPoint
+	if tx == nil || int64(op.Index) >= int64(len(tx.TxOut)) || tx.TxHash() != op.Hash {
+		return nil
+	}
+	return tx.TxOut[op.Index]
 }
 
 func equalOutputs(a, b *wire.TxOut) bool {
@@ -106,10 +167,11 @@ func (p *PSBT) Extract() (*wire.MsgTx, error) {
 	var signatures [][64]byte
 	var prevouts []*wire.TxOut
 	for i, in := range p.packet.Inputs {
-		if in.WitnessUtxo == nil {
+		spent := p.Spent(i)
+		if spent == nil {
 			return nil, fmt.Errorf("%w: input %d lacks the output that it spends", ErrPSBT, i)
 		}
-		prevouts = append(prevouts, in.WitnessUtxo)
+		prevouts = append(prevouts, spent)
 		sig := in.TaprootKeySpendSig
 		if w := in.FinalScriptWitness; len(w) == 66 && w[0] == 1 && w[1] == 64 {
 			sig = w[2:] // one element of 64 bytes

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/txscript/v2"
@@ -124,16 +125,16 @@ func (m psbtMap) write(b *bytes.Buffer) {
 	b.WriteByte(0)
 }
 
-// psbtVersion0 converts a PSBT of version 2 to version 0, which is the only version that btcd decodes. If the first
-// field is an unsigned transaction, the PSBT already has version 0 and is returned unchanged.
+// psbtVersion0 converts a PSBT of version 2 to version 0, which is the only version that btcd decodes. A PSBT with an
+// unsigned transaction already has version 0, and is returned unchanged.
 func psbtVersion0(data []byte) ([]byte, error) {
-	if !bytes.HasPrefix(data, psbtMagic) || bytes.HasPrefix(data[len(psbtMagic):], []byte{1, globalUnsignedTx}) {
-		return data, nil
-	}
 	r := bytes.NewReader(data[len(psbtMagic):])
 	global, err := readPSBTMap(r, data)
 	if err != nil {
 		return nil, err
+	}
+	if slices.ContainsFunc(global, isUnsignedTx) {
+		return data, nil
 	}
 	version, err := global.need(globalVersion, 4)
 	if err == nil && binary.LittleEndian.Uint32(version) != 2 {
@@ -147,11 +148,7 @@ func psbtVersion0(data []byte) ([]byte, error) {
 	inputs, err3 := global.needCount(globalInputs)
 	outputs, err4 := global.needCount(globalOutputs)
 	_, err5 := global.take(globalModifiable, 1) // irrelevant, because signing makes the transaction final
-	old, err6 := global.take(globalUnsignedTx, anySize)
-	if old != nil {
-		err6 = errors.New("it has version 2, but contains the unsigned transaction of version 0")
-	}
-	if err := errors.Join(err1, err2, err3, err4, err5, err6); err != nil {
+	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
 		return nil, err
 	}
 	tx := wire.NewMsgTx(int32(binary.LittleEndian.Uint32(txVersion)))

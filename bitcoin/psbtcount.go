@@ -3,6 +3,7 @@ package bitcoin
 import (
 	"bytes"
 	"errors"
+	"fmt"
 
 	"github.com/btcsuite/btcd/wire/v2"
 )
@@ -13,15 +14,16 @@ import (
 var errPSBTCount = errors.New("a transaction in it ends too early")
 
 // checkPSBTCounts returns an error if a transaction in a PSBT of version 0 has fewer elements than it announces, or
-// if the maps of its inputs are cut off.
-func checkPSBTCounts(data []byte) error {
+// if the maps of its inputs are cut off. Otherwise it returns the number of inputs.
+func checkPSBTCounts(data []byte) (int, error) {
 	const txKey = "\x00" // the unsigned transaction in the global map, and the previous transaction in an input's map
 	r := bytes.NewReader(bytes.TrimPrefix(data, psbtMagic))
-	for i, inputs := uint64(0), uint64(0); i <= inputs; i++ {
+	var inputs uint64
+	for i := uint64(0); i <= inputs; i++ {
 		isGlobal := i == 0
 		m, err := readPSBTMap(r, data)
 		if err != nil {
-			return err
+			return 0, err
 		}
 		for _, field := range m {
 			if string(field[0]) != txKey {
@@ -32,11 +34,11 @@ func checkPSBTCounts(data []byte) error {
 				inputs = max(inputs, n)
 			}
 			if s.isShort {
-				return errPSBTCount
+				return 0, fmt.Errorf("%v: %w", psbtPlace{int(i), int(inputs)}, errPSBTCount)
 			}
 		}
 	}
-	return nil
+	return int(inputs), nil
 }
 
 // A txScanner walks through an encoded transaction without decoding it.

@@ -1,8 +1,6 @@
 package bitcoin
 
 import (
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,8 +18,8 @@ const MaxPSBTSignatures = 2048
 // each of its signatures, because it is hashed and copied for each signature.
 const maxSignedLeafBytes = 1 << 20
 
-// ErrNothingToSign is returned by [PSBT.Slots] if no input refers to the key.
-var ErrNothingToSign = errors.New("no input of the PSBT names this key")
+// ErrNothingToSign is returned by [PSBT.Slots] if no input is found to use the key.
+var ErrNothingToSign = errors.New("no input of the PSBT is left for this key to sign")
 
 // A Slot describes one signature that a [Root] can add to a PSBT.
 type Slot struct {
@@ -47,15 +45,15 @@ type Slot struct {
 // Packet returns the PSBT itself, not a copy.
 func (p *PSBT) Packet() *psbt.Packet { return p.packet }
 
-// Slots returns the signatures that root can add, in the order of the inputs. It follows BIP 371:
+// Slots returns the signatures that root can add, in the order of the inputs.
 //
-//   - Our keys are the root, and each key whose TAP_BIP32_DERIVATION starts at the root's fingerprint.
-//   - The key path is signed if TAP_INTERNAL_KEY is our key and, with TAP_MERKLE_ROOT if there is one, gives the spent
-//     output.
+//   - Our keys are the root and the keys to which an input's derivations lead. If these sign nothing in the input,
+//     the keys of the first 100 receiving and change addresses are tried.
+//   - The key path is signed if one of our keys, with TAP_MERKLE_ROOT if there is one, gives the spent output.
 //   - Each TAP_LEAF_SCRIPT is signed by each of our keys that the script pushes. The signature is valid if there is no
 //     annex, and no OP_CODESEPARATOR is executed before it is checked.
 //
-// Inputs that are finalized or name none of our keys are left alone. Errors wrap ErrNothingToSign or ErrPSBT. A wrong
+// Inputs that are finalized or use none of our keys are left alone. Errors wrap ErrNothingToSign or ErrPSBT. A wrong
 // derivation or leaf of ours is an error, and so is an input with our internal key that gets no signature.
 func (p *PSBT) Slots(root Root) ([]Slot, error) {
 	f, err := newSlotFinder(p, root)
@@ -67,8 +65,12 @@ func (p *PSBT) Slots(root Root) ([]Slot, error) {
 			return nil, fmt.Errorf("%w: input %d: %w", ErrPSBT, i, err)
 		}
 	}
+	if len(f.slots) == 0 && f.incomplete != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNothingToSign, f.incomplete)
+	}
 	if len(f.slots) == 0 {
-		return nil, ErrNothingToSign
+		return nil, fmt.Errorf("%w: each is finalized, has another owner, or needs its BIP 32 derivation "+
+			"because it is not among the first %d addresses", ErrNothingToSign, searchedAddresses)
 	}
 	return f.slots, nil
 }
@@ -102,39 +104,36 @@ func (p *PSBT) WithSignatures(slots []Slot, signatures [][]byte) ([]byte, error)
 
 // A slotFinder collects the slots of one PSBT.
 type slotFinder struct {
-	psbt     *PSBT
-	root     Root
-	prevouts *txscript.MultiPrevOutFetcher // holds an empty output for each spent output that the PSBT lacks
-	complete bool                          // the PSBT has the spent output of every input
-	shared   *txscript.TxSigHashes
+	psbt       *PSBT
+	keys       keyFinder
+	prevouts   *txscript.MultiPrevOutFetcher // holds an empty output for each spent output that the PSBT lacks
+	incomplete error                         // names such an input, if there is one
+	shared     *txscript.TxSigHashes
 
-	derivations int // computed so far
-	leafBytes   int // of all slots so far
-	slots       []Slot
-}
-
-// An ownKey is a key of ours that an input may use.
-type ownKey struct {
-	TweakedKey
-	path []uint32
+	leafBytes int // of all slots so far
+	slots     []Slot
 }
 
 func newSlotFinder(p *PSBT, root Root) (*slotFinder, error) {
-	f := &slotFinder{psbt: p, root: root, prevouts: txscript.NewMultiPrevOutFetcher(nil), complete: true}
+	if err := p.checkParents(); err != nil {
+		return nil, err
+	}
+	f := &slotFinder{psbt: p, keys: keyFinder{root: root}, prevouts: txscript.NewMultiPrevOutFetcher(nil)}
+	spent := make([]*wire.TxOut, len(p.Tx().TxIn))
 	for i, in := range p.Tx().TxIn {
-		spent, outpoint := p.Spent(i), in.PreviousOutPoint
-		// If the PSBT includes the previous transaction, that transaction must contain the output that we sign for.
-		// Without this check, a validator that reads it would approve a different amount or script.
-		if parent := p.packet.Inputs[i].NonWitnessUtxo; parent != nil {
-			exists := parent.TxHash() == outpoint.Hash && uint64(outpoint.Index) < uint64(len(parent.TxOut))
-			if !exists || !equalOutputs(parent.TxOut[outpoint.Index], spent) {
-				return nil, fmt.Errorf("input %d contradicts its previous transaction", i)
-			}
+		if spent[i] = p.Spent(i); spent[i] == nil {
+			spent[i] = new(wire.TxOut)
+			f.incomplete = fmt.Errorf("input %d lacks the output that it spends, which utxoupdatepsbt can add", i)
 		}
-		if spent == nil {
-			spent, f.complete = new(wire.TxOut), false
-		}
-		f.prevouts.AddPrevOut(outpoint, spent)
+		f.prevouts.AddPrevOut(in.PreviousOutPoint, spent[i])
+	}
+	// Validators add up these amounts, so the sums must not overflow.
+	value := func(o *wire.TxOut) Sat { return Sat(o.Value) }
+	if _, err := sum(spent, value); err != nil {
+		return nil, errors.New("the amounts of its inputs are negative or exceed 21 million BTC")
+	}
+	if _, err := sum(p.Tx().TxOut, value); err != nil {
+		return nil, errors.New("the amounts of its outputs are negative or exceed 21 million BTC")
 	}
 	f.shared = txscript.NewTxSigHashes(p.Tx(), f.prevouts)
 	return f, nil
@@ -145,22 +144,37 @@ func (f *slotFinder) addInput(i int) error {
 	if in.FinalScriptWitness != nil || in.FinalScriptSig != nil {
 		return nil
 	}
-	keys, err := f.ownKeys(in)
+	keys, err := f.keys.named(in)
 	if err != nil {
 		return err
 	}
 	before := len(f.slots)
-	script := f.spent(i).PkScript
+	if err := f.addPaths(i, keys); err != nil || len(f.slots) > before {
+		return err
+	}
+	if keys, err = f.keys.search(in, f.spent(i).PkScript); err != nil {
+		return err
+	}
+	return f.addPaths(i, keys)
+}
+
+// addPaths adds a slot for the key path and for each leaf of input i that one of the candidates can sign.
+func (f *slotFinder) addPaths(i int, candidates []ownKey) error {
+	in, script, before := &f.psbt.packet.Inputs[i], f.spent(i).PkScript, len(f.slots)
+	keys := make(keySet)
+	for _, key := range candidates {
+		keys.add(key)
+	}
 	internal, ownInternal := keys[string(in.TaprootInternalKey)]
 	if ownInternal {
-		output, err := internal.Taproot(in.TaprootMerkleRoot)
-		if err != nil {
-			return err
+		candidates = []ownKey{internal}
+	}
+	if output, ok := outputKey(script, candidates, in.TaprootMerkleRoot); ok {
+		if !ownInternal && in.TaprootInternalKey != nil { // a validator could take the input for another owner's
+			return errors.New("the spent output is ours, but the internal key is not")
 		}
-		if bytes.Equal(output.Script(), script) {
-			if err := f.add(i, ownKey{output, internal.path}, nil); err != nil {
-				return err
-			}
+		if err := f.add(i, output, nil); err != nil {
+			return err
 		}
 	}
 	seen := make(map[string]bool) // a tree may hold one script twice, and one signature serves both leaves
@@ -190,30 +204,6 @@ func (f *slotFinder) spent(i int) *wire.TxOut {
 	return f.prevouts.FetchPrevOutput(f.psbt.Tx().TxIn[i].PreviousOutPoint)
 }
 
-// ownKeys returns the root and the keys that an input derives from it, by their x-only encoding.
-func (f *slotFinder) ownKeys(in *psbt.PInput) (map[string]ownKey, error) {
-	root := TweakedKey{point: f.root.node.point}
-	public, fingerprint := root.PublicKey(), f.root.Fingerprint()
-	keys := map[string]ownKey{string(public[:]): {TweakedKey: root}}
-	for _, d := range in.TaprootBip32Derivation {
-		if d.MasterKeyFingerprint != binary.LittleEndian.Uint32(fingerprint[:]) {
-			continue
-		}
-		if f.derivations++; f.derivations > MaxPSBTSignatures {
-			return nil, fmt.Errorf("more than %d derivations name this key", MaxPSBTSignatures)
-		}
-		key, err := f.root.Derive(d.Bip32Path)
-		if err != nil {
-			return nil, err
-		}
-		if derived := key.PublicKey(); !bytes.Equal(derived[:], d.XOnlyPubKey) {
-			return nil, errors.New("a derivation from our key does not give the key that it names")
-		}
-		keys[string(d.XOnlyPubKey)] = ownKey{key, d.Bip32Path}
-	}
-	return keys, nil
-}
-
 // add computes the sighash of one slot. leaf is nil for the key path.
 func (f *slotFinder) add(i int, key ownKey, leaf []byte) error {
 	tx, hashType := f.psbt.Tx(), f.psbt.packet.Inputs[i].SighashType
@@ -223,8 +213,8 @@ func (f *slotFinder) add(i int, key ownKey, leaf []byte) error {
 	if f.leafBytes += len(leaf); f.leafBytes > maxSignedLeafBytes {
 		return fmt.Errorf("the leaves of all signatures have more than %d bytes together", maxSignedLeafBytes)
 	}
-	if !f.complete && hashType&txscript.SigHashAnyOneCanPay == 0 {
-		return errors.New("its signature covers the spent outputs of all inputs, and the PSBT lacks one")
+	if f.incomplete != nil && hashType&txscript.SigHashAnyOneCanPay == 0 {
+		return fmt.Errorf("its signature covers the spent outputs of all inputs, and %w", f.incomplete)
 	}
 	var hash []byte
 	var err error
@@ -245,7 +235,7 @@ func (f *slotFinder) add(i int, key ownKey, leaf []byte) error {
 }
 
 // pushedKeys returns the keys that a script pushes, each once, in the order of the script.
-func pushedKeys(script []byte, keys map[string]ownKey) (pushed []ownKey) {
+func pushedKeys(script []byte, keys keySet) (pushed []ownKey) {
 	seen := make(map[string]bool)
 	for tokens := txscript.MakeScriptTokenizer(0, script); tokens.Next(); {
 		data := string(tokens.Data())

@@ -158,7 +158,9 @@ func TestEveryPathThatNamesTheKeyIsSigned(t *testing.T) {
 	unconfirmed := taprootInput(rootPublic)
 	unconfirmed.NonWitnessUtxo = &wire.MsgTx{TxIn: []*wire.TxIn{{}}, TxOut: []*wire.TxOut{unconfirmed.WitnessUtxo}}
 	unconfirmed.WitnessUtxo = nil
+	// The foreign input is finalized, which spares each case the search among our addresses.
 	foreign := taprootInput(otherPublic)
+	foreign.FinalScriptWitness = []byte{0}
 	for name, test := range map[string]struct {
 		input      psbt.PInput
 		signatures int

@@ -917,11 +917,12 @@ func (x *SigningRequest_Bip322) GetMerkleRoot() []byte {
 	return nil
 }
 
-// A PSBT in which a Bitcoin key signs each Taproot key path and script leaf that lists the key (BIP 371). The result
+// A PSBT in which a Bitcoin key signs each Taproot key path and script leaf that uses the key (BIP 371). The result
 // is a binary PSBT of version 0 with the signatures added. Nothing is finalized or broadcast.
 type SigningRequest_Psbt struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required: a PSBT of version 0 or 2.
+	// Required: a PSBT of version 0 or 2. Beyond the first 100 receiving and change addresses, an input is signed only
+	// if it has its BIP 32 derivation. A PSBT of more than 512 KiB loses previous transactions, also in the result.
 	Psbt          []byte `protobuf:"bytes,1,opt,name=psbt,proto3" json:"psbt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -104,6 +104,13 @@ func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 	if len(signed.Packet().Inputs[0].TaprootKeySpendSig) == 0 {
 		t.Errorf("the PSBT has no signature for its key path")
 	}
+	packet.UnsignedTx.AddTxIn(&wire.TxIn{})
+	packet.Inputs = append(packet.Inputs, psbt.PInput{WitnessUtxo: wire.NewTxOut(1, []byte{txscript.OP_TRUE})})
+	text, err = packet.B64Encode()
+	check(err)
+	partly := "sign psbt --key bridge " + alice.file(text)
+	alice.run(alice.hintOf(alice.run(partly, cli.ExitError, "input 1 has no signature")), cli.ExitOK, "^result +cHNi")
+	alice.run(partly+" --partial", cli.ExitOK, "^cHNi")
 
 	refusal := alice.run("sign message hello --key releases --context bad", cli.ExitRefused)
 	alice.run(alice.hintOf(refusal), cli.ExitOK, "refuse +.*no such order")

@@ -25,7 +25,7 @@ const (
 	// a "simple" signature: "smp" and base64.
 	BIP322
 
-	// PSBT asks a Bitcoin key to sign each input of a PSBT that refers to this key; see [bitcoin.PSBT.Slots]. The PSBT
+	// PSBT asks a Bitcoin key to sign each input of a PSBT that uses this key; see [bitcoin.PSBT.Slots]. The PSBT
 	// is of version 0 or 2, in binary or base64. The result is a binary PSBT of version 0 with the signatures added.
 	PSBT
 
@@ -50,7 +50,8 @@ func enumName[T ~uint8](names []string, value T) string {
 type Payload struct {
 	Kind Kind
 
-	// Data is the message or the PSBT, of at most MaxPayload bytes.
+	// Data is the message or the PSBT, of at most MaxPayload bytes. [Reactor.Request] shrinks a larger PSBT; see
+	// [bitcoin.PSBT.Shrink].
 	Data []byte
 
 	// Path is an unhardened BIP 32 path of at most bitcoin.MaxDepth steps, for BIP340 and BIP322. If it is empty, the
@@ -74,6 +75,18 @@ func (p Payload) Packet() (*psbt.Packet, error) {
 		return nil, err
 	}
 	return decoded.Packet(), nil
+}
+
+// shrink makes a PSBT that is too large fit into MaxPayload bytes (G12).
+func (p *Payload) shrink() error {
+	if p.Kind != PSBT || len(p.Data) <= MaxPayload {
+		return nil
+	}
+	decoded, err := bitcoin.DecodePSBT(p.Data)
+	if err == nil {
+		p.Data, err = decoded.Shrink(MaxPayload)
+	}
+	return err
 }
 
 // check returns an error if the payload is too large or has fields that do not fit its kind.

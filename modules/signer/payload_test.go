@@ -116,6 +116,40 @@ func TestPSBTComesBackSigned(t *testing.T) {
 	}
 }
 
+// TestLargePreviousTransactionIsLeftOut checks rules G9 and G12: the validators see the same amounts without it.
+func TestLargePreviousTransactionIsLeftOut(t *testing.T) {
+	c := newCluster(t, 2, 2)
+	data, spent := keyPathPSBT(1)
+	packet := must(Payload{Kind: PSBT, Data: data}.Packet())
+	parent := &wire.MsgTx{TxIn: []*wire.TxIn{{SignatureScript: make([]byte, MaxPayload)}}, TxOut: spent}
+	packet.UnsignedTx.TxIn[0].PreviousOutPoint.Hash = parent.TxHash()
+	packet.Inputs[0] = psbt.PInput{NonWitnessUtxo: parent}
+	params := func() RequestParams {
+		payload := Payload{Kind: PSBT, Data: []byte(must(packet.B64Encode()))}
+		return RequestParams{Key: "app", Payload: payload, IdempotencyKey: "once"}
+	}
+	c.nodes[1].validator = func(v Validate) (Verdict, bool) {
+		if fee, err := must(v.Request.Payload.Packet()).GetTxFee(); fee != 100 {
+			t.Errorf("the validator saw the fee %d, %v; want 100", fee, err)
+		}
+		return Verdict{Vote: Approve}, true
+	}
+	n := c.nodes[0]
+	id := n.propose(params())
+	c.run(4 * hop)
+	tx := must(must(bitcoin.DecodePSBT(n.wantState(id, Signed).Result)).Extract())
+	if err := bitcoin.Verify(tx, spent); err != nil {
+		t.Errorf("the script engine refuses the signed transaction: %v", err)
+	}
+	if again := n.propose(params()); again != id {
+		t.Errorf("a retry opened request %v, want %v", again, id)
+	}
+	packet.Inputs[0].WitnessUtxo = wire.NewTxOut(901, spent[0].PkScript)
+	if _, _, err := n.reactor.Request(n, params()); !errors.Is(err, bitcoin.ErrPSBT) {
+		t.Errorf("an amount that the previous transaction contradicts: error %v, want %v", err, bitcoin.ErrPSBT)
+	}
+}
+
 // TestValidatorSeesWhatWillBeSigned checks rules G3 and G13: the validator gets the proposer, the context, the kind,
 // the PSBT and its slots, and changing them does not change what is signed.
 func TestValidatorSeesWhatWillBeSigned(t *testing.T) {

@@ -78,7 +78,10 @@ func newOwnRequest() *ownRequest {
 //
 // Errors wrap ErrInvalid, ErrIdempotency, ErrNotMember, ErrUnknownKey, ErrTreasuryKey or ErrLimit.
 func (r *Reactor) Request(local module.Local, p RequestParams) (status Status, fx module.Effects, err error) {
-	if err := p.check(); err != nil {
+	if err = p.Payload.shrink(); err == nil {
+		err = p.check()
+	}
+	if err != nil {
 		return status, fx, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	if key, ok := r.cfg.Keys.Key(p.Key); ok && p.PublicKey == nil {

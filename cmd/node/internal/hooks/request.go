@@ -3,7 +3,10 @@ package hooks
 import (
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 	"time"
+
+	"github.com/btcsuite/btcd/txscript/v2"
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
@@ -38,7 +41,7 @@ type request struct {
 	Reference string `json:"reference,omitempty"`
 	Rest      string `json:"rest,omitempty"`
 
-	// The fee of a PSBT that states all outputs that it spends, or the estimated fee of a sweep.
+	// The fee of a PSBT if all signatures commit to it, or the estimated fee of a sweep.
 	FeeSat bitcoin.Sat `json:"feeSat,omitempty"`
 
 	// All outputs of a PSBT, or the outputs of a spend that leave the wallet.
@@ -72,7 +75,8 @@ func encode(r frostfed.Request, network bitcoin.Network) ([]byte, error) {
 		if out.PSBT, err = r.PSBT.B64Encode(); err != nil {
 			return nil, err
 		}
-		if fee, err := r.PSBT.GetTxFee(); err == nil {
+		leavesFeeOpen := func(s bitcoin.Slot) bool { return s.SighashType > txscript.SigHashAll }
+		if fee, err := r.PSBT.GetTxFee(); err == nil && !slices.ContainsFunc(r.Slots, leavesFeeOpen) {
 			out.FeeSat = bitcoin.Sat(fee)
 		}
 		tx := r.PSBT.UnsignedTx

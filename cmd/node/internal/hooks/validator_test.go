@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed"
@@ -158,6 +159,21 @@ func TestGuideShowsTheRequestForAPSBT(t *testing.T) {
 	block := docblock.Read(t, "../../../../docs/run/integrating.md", "request")
 	if !strings.Contains(strings.Join(strings.Fields(block), ""), strings.TrimSpace(string(line))) {
 		t.Errorf("the guide shows\n%s\nwant\n%s", block, line)
+	}
+}
+
+func TestFeeIsShownOnlyIfAllSignaturesCommitToIt(t *testing.T) {
+	packet, err := psbt.New([]*wire.OutPoint{{}}, []*wire.TxOut{{Value: 900}}, 2, 0, []uint32{0})
+	if err != nil {
+		t.Fatal(err)
+	}
+	packet.Inputs[0].WitnessUtxo = &wire.TxOut{Value: 1000}
+	for hashType, want := range map[txscript.SigHashType]bool{0: true, 1: true, 2: false, 3: false, 0x81: false} {
+		slots := []bitcoin.Slot{{}, {SighashType: hashType}}
+		line, err := encode(frostfed.Request{PSBT: packet, Slots: slots}, bitcoin.Regtest)
+		if err != nil || strings.Contains(string(line), "feeSat") != want {
+			t.Errorf("sighash type %#x: encode = %s, %v; want a fee: %v", hashType, line, err, want)
+		}
 	}
 }
 

@@ -139,16 +139,45 @@ func signPSBTCmd(a *cli.App) *cobra.Command {
 		Long: `Sign each Taproot key path and script leaf in a PSBT that uses the given Bitcoin signer
 key. The command prints the PSBT with the signatures in base64, and does not finalize or
 broadcast it. To spend the federation's own funds (the treasury), use
-'frostfed payout add'.`,
+'frostfed payout add'.
+
+Each input must state the output that it spends. Beyond the first 100 receiving and change
+addresses, it also needs its BIP 32 derivation. If an input is left without any signature,
+the command fails unless you give --partial.`,
 		Example: "  frostfed sign psbt withdrawal.psbt --key bridge --context order-12 --out signed.psbt",
 	}
-	review := func(*pb.SigningRequest) error { return nil }
+	var partial bool
+	cmd.Flags().BoolVar(&partial, "partial", false, "accept that some inputs are left for other owners to sign")
+	review := func(r *pb.SigningRequest) error {
+		if partial {
+			return nil
+		}
+		return checkInputsSigned(r)
+	}
 	withSigning(a, cmd, review, func(r *pb.SigningRequest, _ *pb.Key, args []string) error {
 		raw, err := readPSBTFile(a, args[0])
 		r.Payload = &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: raw}}
 		return err
 	})
 	return cmd
+}
+
+// checkInputsSigned returns an error if the resulting PSBT has an input that nobody has signed. Only the user knows
+// whether such an input has another owner, or is the key's and lacks its derivation.
+func checkInputsSigned(r *pb.SigningRequest) error {
+	signed, err := bitcoin.DecodePSBT(r.Result)
+	if err != nil {
+		return err
+	}
+	for i, in := range signed.Packet().Inputs {
+		isFinal := in.FinalScriptSig != nil || in.FinalScriptWitness != nil
+		if !isFinal && len(in.TaprootKeySpendSig)+len(in.TaprootScriptSpendSig)+len(in.PartialSigs) == 0 {
+			return cli.Hinted(fmt.Errorf("the PSBT is partly signed: input %d has no signature", i),
+				"add the BIP 32 derivation of that input, or give --partial if it has another owner; "+
+					"'frostfed sign show %s' prints the result", cli.Short(cli.IDOf(r.Name)))
+		}
+	}
+	return nil
 }
 
 func signMessageCmd(a *cli.App) *cobra.Command {

@@ -1,0 +1,165 @@
+package bitcoin
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+)
+
+// bareInput returns an input that spends the address at a path, and has no field but the spent output.
+func bareInput(path ...uint32) psbt.PInput {
+	child, _ := derivation(path...)
+	return psbt.PInput{WitnessUtxo: taprootInput(child).WitnessUtxo}
+}
+
+// TestOwnInputsAreFoundByTheirScripts checks rule G12 with the script engine.
+func TestOwnInputsAreFoundByTheirScripts(t *testing.T) {
+	near, _ := derivation(0, 3)
+	noInternalKey, electrum, otherOrigin := bareInput(7, 7, 7), bareInput(0, 5000), bareInput(1, 5000)
+	_, noInternalKey.TaprootBip32Derivation = derivation(7, 7, 7)
+	far, path := derivation(0, 5000)
+	electrum.Bip32Derivation = []*psbt.Bip32Derivation{{
+		PubKey: far.SerializeCompressed(), MasterKeyFingerprint: path[0].MasterKeyFingerprint,
+		Bip32Path: path[0].Bip32Path,
+	}}
+	_, path = derivation(1, 5000)
+	path[0].MasterKeyFingerprint, path[0].Bip32Path = 0, []uint32{hardened + 86, hardened, hardened, 1, 5000}
+	otherOrigin.TaprootBip32Derivation = path
+	inputs := []psbt.PInput{
+		taprootInput(rootPublic), bareInput(), bareInput(0, 0), bareInput(1, 99), noInternalKey, electrum, otherOrigin,
+		taprootInput(near, checkSig(otherPublic)), taprootInput(otherPublic, checkSig(near)),
+	}
+	foreign := len(inputs)
+	inputs = append(inputs, taprootInput(otherPublic, checkSig(otherPublic)))
+	inputs[foreign].TaprootBip32Derivation = path
+	signed := signPSBT(t, encodePSBT(inputs...))
+	if got := len(spends(signed.packet.Inputs[foreign])); got != 0 {
+		t.Errorf("another owner's input has %d signatures, want none", got)
+	}
+	var spent []*wire.TxOut
+	for _, in := range inputs {
+		spent = append(spent, in.WitnessUtxo)
+	}
+	for i, in := range signed.packet.Inputs[:foreign] {
+		if witnesses := spends(in); len(witnesses) != 1 {
+			t.Errorf("input %d has %d signatures, want 1", i, len(witnesses))
+		} else if err := runInput(signed, i, witnesses[0], spent...); err != nil {
+			t.Errorf("input %d: %v", i, err)
+		}
+	}
+}
+
+// editedPSBT returns a PSBT with one input of the root. edit gets the global map, the input and the two outputs.
+func editedPSBT(edit func([]psbtMap)) []byte {
+	data := encodePSBT(taprootInput(rootPublic))
+	var maps []psbtMap
+	for r := bytes.NewReader(data[len(psbtMagic):]); r.Len() > 0; {
+		maps = append(maps, noError(readPSBTMap(r, data)))
+	}
+	edit(maps)
+	b := bytes.NewBuffer(slices.Clone(psbtMagic))
+	for _, m := range maps {
+		m.write(b)
+	}
+	return b.Bytes()
+}
+
+func withField(place int, key, value []byte) []byte {
+	return editedPSBT(func(maps []psbtMap) { maps[place] = append(psbtMap{{key, value}}, maps[place]...) })
+}
+
+func TestFieldsOfOthersArePassedOnUnchanged(t *testing.T) {
+	want := noError(noError(DecodePSBT(encodePSBT(taprootInput(rootPublic)))).Slots(testRoot()))[0].Sighash
+	wide := []byte{0xfd, 3, 1} // the type 0x103, whose low byte is that of an input's sighash type
+	for name, test := range map[string]struct {
+		place int
+		key   []byte
+	}{
+		"odd xpub":            {0, append([]byte{1}, make([]byte, 78)...)},
+		"global wide type":    {0, wide},
+		"wide type in input":  {1, wide},
+		"wide type in output": {3, wide},
+	} {
+		t.Run(name, func(t *testing.T) {
+			data := withField(test.place, test.key, le32(2))
+			if _, err := DecodePSBT(data); err != nil {
+				t.Fatal(err)
+			}
+			signed := signPSBT(t, data)
+			if !bytes.Contains(noError(signed.Bytes()), slices.Concat(test.key, []byte{4}, le32(2))) {
+				t.Error("the signed PSBT lacks the field")
+			}
+			if got := noError(signed.Slots(testRoot()))[0].Sighash; got != want {
+				t.Errorf("sighash = %x, want %x as without the field", got, want)
+			}
+		})
+	}
+}
+
+func TestSpentScriptsOfAnySizeAreReadExactly(t *testing.T) {
+	for _, size := range []int{0, 252, 253} {
+		want := wire.NewTxOut(5, make([]byte, size))
+		p, err := DecodePSBT(encodePSBT(psbt.PInput{WitnessUtxo: want}))
+		if err != nil || !equalOutputs(p.Spent(0), want) {
+			t.Errorf("a script of %d bytes: error %v, want the same output", size, err)
+		}
+	}
+}
+
+func TestErrorNamesWhatIsOddInAPSBT(t *testing.T) {
+	ours := taprootInput(rootPublic)
+	parent := &wire.MsgTx{TxIn: []*wire.TxIn{{}}, TxOut: []*wire.TxOut{ours.WitnessUtxo}}
+	hugeIndex := mustPacket(t, encodePSBT(psbt.PInput{NonWitnessUtxo: parent}))
+	hugeIndex.UnsignedTx.TxIn[0].PreviousOutPoint.Index = 1 << 31 // negative as an int of 32 bits
+	negativeOutput := mustPacket(t, encodePSBT(ours))
+	negativeOutput.UnsignedTx.TxOut[1].Value = -1
+	falseKey := bareInput()
+	falseKey.TaprootInternalKey = taprootInput(otherPublic).TaprootInternalKey
+	negativeInput := psbt.PInput{WitnessUtxo: wire.NewTxOut(-1, []byte{1})}
+	for want, data := range map[string][]byte{
+		"input 0 lacks the output that it spends": encodePSBT(psbt.PInput{}),
+		"input 1 lacks the output that it spends": encodePSBT(ours, psbt.PInput{}),
+		"needs its BIP 32 derivation":             encodePSBT(bareInput(0, 100)),
+		"input 0 contradicts":                     mustSerialize(t, hugeIndex),
+		"amounts of its inputs":                   encodePSBT(ours, negativeInput),
+		"amounts of its outputs":                  mustSerialize(t, negativeOutput),
+		"input 0: field 0x13":                     withField(1, []byte{0x13}, []byte{1}),
+		"output 1: field 0x5":                     withField(3, []byte{5}, []byte{1}),
+		"input 0: field 0x1 is not an output":     editedPSBT(func(m []psbtMap) { m[1][0][1][8]-- }),
+		"global map: field 0x0 is repeated":       editedPSBT(func(m []psbtMap) { m[0] = append(m[0], m[0][0]) }),
+		"the internal key is not":                 encodePSBT(falseKey),
+		"magic bytes":                             []byte("AgAAAAE="),
+	} {
+		p, err := DecodePSBT(data)
+		if err == nil {
+			_, err = p.Slots(testRoot())
+		}
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("error %v, want %q in it", err, want)
+		}
+	}
+}
+
+func TestShrinkKeepsThePreviousTransactionsOfLegacyInputsLongest(t *testing.T) {
+	withParent := func(out *wire.TxOut) psbt.PInput {
+		large := []*wire.TxIn{{SignatureScript: make([]byte, 1000)}}
+		return psbt.PInput{NonWitnessUtxo: &wire.MsgTx{TxIn: large, TxOut: []*wire.TxOut{out}}}
+	}
+	p := noError(DecodePSBT(encodePSBT(withParent(bareInput().WitnessUtxo), withParent(wire.NewTxOut(7, []byte{1})))))
+	sighash := noError(p.Slots(testRoot()))[0].Sighash
+	for limit, want := range map[int][2]bool{3000: {true, true}, 2000: {false, true}, 1000: {}} {
+		small := noError(DecodePSBT(noError(p.Shrink(limit))))
+		in := small.packet.Inputs
+		got := [2]bool{in[0].NonWitnessUtxo != nil, in[1].NonWitnessUtxo != nil}
+		if got != want || noError(small.Slots(testRoot()))[0].Sighash != sighash {
+			t.Errorf("Shrink(%d) keeps the previous transactions %v, want %v and the same sighash", limit, got, want)
+		}
+	}
+	if _, err := p.Shrink(100); err == nil {
+		t.Error("Shrink(100) succeeded, want an error")
+	}
+}
