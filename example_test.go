@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 
 	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -219,6 +220,17 @@ func ExampleMember_Propose() {
 		log.Fatal(err)
 	}
 	if err := m.Propose(ctx, "registry", []byte("alice=alice.example")); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func ExampleMember_Client_addModule() {
+	var ctx context.Context
+	var m *frostfed.Member
+
+	add := &pb.Proposal_UpgradeModule_{UpgradeModule: &pb.Proposal_UpgradeModule{Module: "registry", Version: 1}}
+	_, err := m.Client().Approve(ctx, &pb.ApproveRequest{Proposal: &pb.Proposal{Change: add}, Wait: true})
+	if err != nil {
 		log.Fatal(err)
 	}
 }

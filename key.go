@@ -67,6 +67,10 @@ func (k *Key) PublicKey() []byte {
 	return bytes.Clone(k.key.Public)
 }
 
+// GroupKey returns the key as a module names it in a signing task. It is the compressed point of 33 bytes for a Bitcoin
+// key, and equals [Key.PublicKey] otherwise.
+func (k *Key) GroupKey() []byte { return bytes.Clone(k.key.Public) }
+
 // Address returns the Taproot address at the path /0/index, as in BIP 86. The index must be below 2^31.
 func (k *Key) Address(index uint32) (string, error) {
 	root, err := k.root()
@@ -99,7 +103,7 @@ func (k *Key) root() (bitcoin.Key, error) {
 }
 
 // Sign signs a message as it is, and returns a signature that verifies under [Key.PublicKey]. For a Bitcoin key the
-// message must have 32 bytes.
+// message must have 32 bytes, and [WithPath] and [WithTaproot] select a derived key instead.
 func (k *Key) Sign(ctx context.Context, message []byte, opts ...SignOption) ([]byte, error) {
 	kind := signer.RFC9591
 	if k.Suite() == Bitcoin {
@@ -150,6 +154,18 @@ type SignOption struct{ apply func(*signer.RequestParams) }
 // WithContext passes up to 64 KiB to the validators as [Request.Context], for example the number of an order.
 func WithContext(data []byte) SignOption {
 	return SignOption{func(p *signer.RequestParams) { p.Context = data }}
+}
+
+// WithPath makes [Key.Sign] or [Key.SignMessage] use the child of a Bitcoin key at an unhardened BIP 32 path of up to 8
+// steps. The path starts at the xpub of [Key.Descriptor], and replaces the path /0/index of SignMessage.
+func WithPath(path ...uint32) SignOption {
+	return SignOption{func(p *signer.RequestParams) { p.Payload.Path = path }}
+}
+
+// WithTaproot makes [Key.Sign] or [Key.SignMessage] sign for the Taproot output that has the Bitcoin key, or its child,
+// as internal key. merkleRoot is the 32-byte root of the output's script tree, or nil for an output without scripts.
+func WithTaproot(merkleRoot []byte) SignOption {
+	return SignOption{func(p *signer.RequestParams) { p.Payload.Taproot, p.Payload.MerkleRoot = true, merkleRoot }}
 }
 
 // WithDeadline sets the time from which no honest member signs the request. The default is in ten minutes, and the

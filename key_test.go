@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/btcsuite/btcd/btcec/v2"
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/txscript/v2"
@@ -101,6 +102,22 @@ func TestKeys(t *testing.T) {
 		}
 	})
 
+	t.Run("a path and a tweak select the key that signs", func(t *testing.T) {
+		address, err := key.Address(5)
+		must(t, "Address", err)
+		script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
+		must(t, "parse the address", err)
+		signAndVerify(t, key, script[2:], "child", frostfed.WithPath(0, 5), frostfed.WithTaproot(nil))
+
+		internal, err := btcec.ParsePubKey(key.GroupKey())
+		must(t, "parse the group key", err)
+		script, err = txscript.PayToTaprootScript(txscript.ComputeTaprootOutputKey(internal, hash("tree")))
+		must(t, "make the script", err)
+		signature, err := key.SignMessage(ctx, 0, nil, frostfed.WithPath(), frostfed.WithTaproot(hash("tree")))
+		must(t, "SignMessage", err)
+		must(t, "verify", bitcoin.VerifyBIP322(script, nil, signature))
+	})
+
 	t.Run("an Ed25519 key signs a certificate", func(t *testing.T) {
 		signer, err := edKey.Signer(ctx)
 		must(t, "Signer", err)
@@ -129,6 +146,7 @@ func TestKeys(t *testing.T) {
 			"a nil output":       {errorOf(key.SignPSBT(ctx, broken)), frostfed.ErrInvalid},
 			"a foreign PSBT":     {errorOf(key.SignPSBT(ctx, foreign)), frostfed.ErrInvalid},
 			"a hardened index":   {errorOf(key.SignMessage(ctx, 1<<31, nil)), frostfed.ErrInvalid},
+			"an Ed25519 path":    {errorOf(edKey.Sign(ctx, nil, frostfed.WithPath(1))), frostfed.ErrInvalid},
 			"an Ed25519 PSBT":    {errorOf(edKey.SignPSBT(ctx, foreign)), frostfed.ErrSuite},
 			"an Ed25519 address": {errorOf(edKey.Address(0)), frostfed.ErrSuite},
 			"a Bitcoin Signer":   {errorOf(key.Signer(ctx)), frostfed.ErrSuite},

@@ -2,15 +2,21 @@ package frostfed_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
+	"time"
+
+	"connectrpc.com/connect"
 
 	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -114,6 +120,37 @@ func TestApplicationsModuleIsReplicated(t *testing.T) {
 	wantUnknown(t, "Submit that makes the module panic", m.Submit(ctx, "diary", []byte("!")), frostfed.ErrHalted)
 	<-m.Done()
 	wantError(t, "Err", m.Err(), frostfed.ErrHalted)
+}
+
+// TestModuleIsAddedToARunningFederation follows the steps of the guide.
+func TestModuleIsAddedToARunningFederation(t *testing.T) {
+	t.Parallel()
+	var isDeployed bool
+	diaries := make(map[string]*diary)
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+		if isDeployed {
+			diaries[name] = new(diary)
+			cfg.Modules = []module.Instance{{Module: diaries[name], Reactor: diaries[name]}}
+		}
+	}))
+	isDeployed = true
+	for _, name := range c.Names() {
+		c.Stop(name)
+		c.Start(name)
+	}
+	c.Each(func(ctx context.Context, m *frostfed.Member) error {
+		add := &pb.Proposal_UpgradeModule_{UpgradeModule: &pb.Proposal_UpgradeModule{Module: "diary", Version: 1}}
+		for {
+			_, err := m.Client().Approve(ctx, &pb.ApproveRequest{Proposal: &pb.Proposal{Change: add}, Wait: true})
+			if connect.CodeOf(err) != connect.CodeFailedPrecondition || !repeat.Pause(ctx, 20*time.Millisecond) {
+				return err
+			}
+		}
+	})
+	ctx := patient(t)
+	must(t, "Submit", c.Member("member1").Submit(ctx, "diary", []byte("a")))
+	isWritten := func() bool { return string(diaries["member2"].text) == "a" }
+	must(t, "ViewUntil", c.Member("member2").ViewUntil(ctx, isWritten))
 }
 
 func TestProofOfCheatingIsSavedOnceInTheDataFolder(t *testing.T) {
