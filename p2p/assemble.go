@@ -97,7 +97,7 @@ func (a *assembled) start(sw *swarm.Swarm, up transport.Upgrader, opts *basichos
 		return fmt.Errorf("start libp2p: %w", err)
 	}
 	a.circuits = &reach.CircuitUpgrader{Upgrader: up}
-	if err := circuit.AddTransport(a.BasicHost, a.circuits); err != nil {
+	if err := circuit.AddTransport(circuitHost{a.BasicHost}, a.circuits); err != nil {
 		return fmt.Errorf("start libp2p: %w", err)
 	}
 	a.BasicHost.Start()

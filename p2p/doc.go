@@ -51,7 +51,8 @@
 //   - Limits on connections, streams and memory. Under libp2p's default resource manager, any peer can exhaust the
 //     limits and lock members out. Put the members on its allow list. Each member needs about 16 streams.
 //   - Refusing expensive identities, such as large RSA keys, and refusing to dial private addresses from the DHT.
-//   - NAT traversal: port mapping, AutoNAT, relays and hole punching.
+//   - NAT traversal: port mapping, AutoNAT, relays and hole punching. By default libp2p waits a minute for a silent
+//     relay before it tries another; see DialTimeout in its package circuitv2/client.
 //
 // # Not guaranteed
 //

@@ -231,7 +231,10 @@ func (h *Host) start(ctx context.Context, cfg Config, addrs addresses) error {
 	}
 
 	// Listen is called once per address, because libp2p reports an error only if all addresses of a call fail.
-	for _, a := range addrs.listen {
+	for i, a := range addrs.listen {
+		if slices.ContainsFunc(addrs.listen[:i], a.Equal) {
+			continue // libp2p panics at a repeated QUIC address
+		}
 		if err := h.host.Network().Listen(a); err != nil {
 			return fmt.Errorf("listen on %s: %w", a, err)
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -317,5 +318,20 @@ func TestFirstSeedIsDialedByTCP(t *testing.T) {
 	eventually(t, "the seed is connected", func() bool { return alice.paths.Direct(seed.self) != nil })
 	if at := alice.paths.Direct(seed.self).RemoteMultiaddr(); !strings.Contains(at.String(), "/tcp/") {
 		t.Errorf("connected at %v", at)
+	}
+}
+
+func TestRepeatedListenAddressCountsOnce(t *testing.T) {
+	const addr = "/ip4/127.0.0.1/udp/0/quic-v1"
+	cfg := config(t, "alice", nil)
+	cfg.QUIC, cfg.Listen = true, []string{addr, addr + "/"}
+	if got := start(t, cfg).Addrs(); len(got) != 1 {
+		t.Errorf("addresses = %q, want one", got)
+	}
+}
+
+func TestOtherHostsKeepTheirTimeoutForRelays(t *testing.T) {
+	if client.DialTimeout != time.Minute {
+		t.Errorf("libp2p's global DialTimeout = %v, want its default of a minute", client.DialTimeout)
 	}
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
 	ma "github.com/multiformats/go-multiaddr"
 	"golang.org/x/time/rate"
 
@@ -30,9 +29,6 @@ const (
 // enoughFaults is the number of broken circuits or slow heartbeats after which a relay is avoided. Circuits also end
 // for harmless reasons, such as the restart of a member.
 const enoughFaults = 3
-
-// libp2p dials one circuit to a peer at a time, and by default waits a minute for a relay that does not answer.
-func init() { client.DialTimeout = 4 * time.Second }
 
 // A circuit leads to a member through a relay.
 type circuit struct{ relay, member peer.ID }

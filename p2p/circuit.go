@@ -1,0 +1,41 @@
+package p2p
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+)
+
+// circuitTimeout is how long a relay may take to open a circuit. libp2p dials one circuit to a peer at a time, and by
+// default waits a minute for a relay that does not answer.
+const circuitTimeout = 4 * time.Second
+
+// A circuitHost makes libp2p's circuit transport use circuitTimeout. That transport's own setting is a global variable,
+// which would also change the application's other hosts.
+type circuitHost struct{ host.Host }
+
+// NewStream implements host.Host.
+func (h circuitHost) NewStream(ctx context.Context, relay peer.ID, ids ...protocol.ID) (network.Stream, error) {
+	s, err := h.Host.NewStream(ctx, relay, ids...)
+	if err != nil {
+		return nil, err
+	}
+	return &circuitStream{Stream: s}, nil
+}
+
+// A circuitStream asks a relay for a circuit, and then carries it.
+type circuitStream struct {
+	network.Stream
+	first sync.Once
+}
+
+// SetDeadline replaces the first deadline, which is that of the relay's answer.
+func (s *circuitStream) SetDeadline(deadline time.Time) error {
+	s.first.Do(func() { deadline = time.Now().Add(circuitTimeout) })
+	return s.Stream.SetDeadline(deadline)
+}
