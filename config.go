@@ -2,6 +2,7 @@ package frostfed
 
 import (
 	"log/slog"
+	"path/filepath"
 
 	"github.com/libp2p/go-libp2p/core/host"
 
@@ -15,7 +16,7 @@ import (
 )
 
 // Config describes one member. Give the same Config to [Init], [Found] or [Join], and [Open]. Only Dir and Passphrase
-// are required.
+// are required. A later change of the Config or of the working directory does not affect a running member.
 type Config struct {
 	// Dir is the member's data folder. Only one process can use it at a time. Never run a copy of it beside the
 	// original; see [ErrCloned].
@@ -93,6 +94,19 @@ type Proxy = p2p.Proxy
 
 // Certificate names the PEM files of a TLS certificate and its key. They are read again when they have been renewed.
 type Certificate = p2p.Certificate
+
+// resolvePaths makes all paths absolute, because the program may change its working directory later. The paths in API
+// are relative to Dir.
+func (c *Config) resolvePaths() (err error) {
+	for _, path := range []*string{
+		&c.Dir, &c.RecoveryCopy, &c.Pool.Folder, &c.Proxy.PasswordFile, &c.Certificate.CertFile, &c.Certificate.KeyFile,
+	} {
+		if err == nil && *path != "" && !filepath.IsAbs(*path) {
+			*path, err = filepath.Abs(*path)
+		}
+	}
+	return err
+}
 
 func (c Config) member() member.Config {
 	cfg := member.Config{

@@ -28,6 +28,9 @@ type Member struct {
 // Open starts the member in cfg.Dir, which [Found] or [Join] has prepared. It returns once the member listens, without
 // waiting for other members. ctx limits only the start: the member runs until [Member.Close].
 func Open(ctx context.Context, cfg Config) (*Member, error) {
+	if err := cfg.resolvePaths(); err != nil {
+		return nil, err
+	}
 	if err := cfg.access().Check(); err != nil {
 		return nil, hint.Inline(err)
 	}
@@ -66,7 +69,8 @@ func (m *Member) Client() frostfedv1connect.MemberServiceClient { return m.api.C
 // Done is closed when the member has stopped, by Close or by itself. The caller must still call Close.
 func (m *Member) Done() <-chan struct{} { return m.inner.Done() }
 
-// Err returns nil while the member runs. Afterwards it wraps [ErrClosed], [ErrDisk], [ErrCloned] or [ErrHalted].
+// Err returns nil while the member runs. Afterwards it wraps [ErrClosed], [ErrDisk], [ErrCloned] or [ErrHalted],
+// or it reports a panic or a blocked [Member.View].
 func (m *Member) Err() error { return m.inner.Err() }
 
 // Addrs returns the multiaddrs at which the member listens, for use as Config.Seeds.

@@ -1,11 +1,6 @@
 package frostfed
 
-import (
-	"context"
-
-	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/protocols"
-)
+import "context"
 
 // Propose opens a proposal to one of [Config.Modules], and waits for the decision. It casts no vote: at every member,
 // including this member, the module's reactor or the operator answers. Each call is a proposal of its own.
@@ -23,7 +18,8 @@ func (m *Member) Submit(ctx context.Context, moduleName string, statement []byte
 }
 
 // View calls read while the member's event loop is paused, so that read can look at the state of [Config.Modules].
-// Another member may be a moment ahead or behind. read must be quick, and must not call the member.
+// Another member may be a moment ahead or behind. read must be quick, and must not call the member: after a minute the
+// member stops. read runs in the caller's goroutine, so a panic in it reaches the caller and leaves the member running.
 //
 // After [Join] or [Rejoin], View waits until the member has verified the history, which former members could forge.
 func (m *Member) View(ctx context.Context, read func()) error {
@@ -39,9 +35,4 @@ func (m *Member) ViewUntil(ctx context.Context, read func() (done bool)) error {
 // Update is like [Member.View], but change may also give new input to the reactors of [Config.Modules]. The member then
 // polls the reactors again for their statements and votes. change must not modify the state of a module.
 // Update does not wait for a verified history, so use View to read the state.
-func (m *Member) Update(ctx context.Context, change func()) error {
-	return m.inner.View(ctx, func(now protocols.Time, c *core.Core) {
-		change()
-		c.Replica.Refresh(now)
-	})
-}
+func (m *Member) Update(ctx context.Context, change func()) error { return m.inner.Update(ctx, change) }

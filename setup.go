@@ -76,6 +76,9 @@ func Found(ctx context.Context, cfg Config, how Founding) error {
 	if how == nil {
 		return errors.New("Found needs a Founding, such as ByCards or NewCode")
 	}
+	if err := cfg.resolvePaths(); err != nil {
+		return err
+	}
 	return hint.Inline(how.found(ctx, cfg.member()))
 }
 

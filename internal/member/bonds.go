@@ -10,6 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/base/logging"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -143,9 +144,10 @@ func callNode[T any](ctx context.Context, m *Member, f func(chain.Node) (T, erro
 	var result T
 	done := make(chan error, 1)
 	go func() {
-		var err error
-		result, err = f(m.cfg.Core.Bitcoin.Node)
-		done <- err
+		done <- logging.Catch(m.cfg.Log, "the Bitcoin backend", func() (err error) {
+			result, err = f(m.cfg.Core.Bitcoin.Node)
+			return err
+		})
 	}()
 	select {
 	case err := <-done:

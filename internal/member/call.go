@@ -91,18 +91,3 @@ func query[T any](ctx context.Context, m *Member, f func(t turn) (T, error)) (T,
 	}
 	return result, nil
 }
-
-// View runs read while no entry is being applied, so that read can look at the state of any module. The event loop is
-// paused meanwhile, so read must be quick. It must change nothing, and must not call the member.
-func (m *Member) View(ctx context.Context, read func(now protocols.Time, c *core.Core)) error {
-	return m.do(ctx, func(t turn) error {
-		read(t.now, t.Core)
-		return nil
-	})
-}
-
-// ViewUntil runs read as View does, and again after each batch, until read returns true. Unlike View, it first
-// waits until the state is trusted (R11).
-func (m *Member) ViewUntil(ctx context.Context, read func() (done bool)) error {
-	return m.await(ctx, func(t turn) (bool, error) { return t.IsTrusted() && read(), nil })
-}

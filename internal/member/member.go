@@ -10,6 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/base/logging"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/drive"
@@ -179,11 +180,11 @@ func restore(cfg loopConfig) (*Member, error) {
 // call stopLoop before it closes the network.
 func (m *Member) runOn(network Network) error {
 	m.network, m.isReplaying = network, true
-	if m.finishBatch(); m.Err() != nil {
+	if m.guard("the event loop", m.finishBatch); m.Err() != nil {
 		return m.Err()
 	}
 	m.isReplaying = false
-	m.wg.Go(m.loop)
+	m.wg.Go(func() { m.guard("the event loop", m.loop) })
 	m.wg.Go(m.watchDisk)
 	return nil
 }
@@ -204,6 +205,13 @@ func (m *Member) Err() error { return context.Cause(m.ctx) }
 func (m *Member) fail(reason error) {
 	m.cfg.Log.Error("the member stops", "err", reason)
 	m.stop(reason)
+}
+
+// guard calls f. A panic may leave the core half changed, so it stops the member, but not the program around it.
+func (m *Member) guard(what string, f func()) {
+	if err := logging.Catch(m.cfg.Log, what, func() error { f(); return nil }); err != nil {
+		m.fail(err)
+	}
 }
 
 // now returns the core's time: milliseconds since the start, beginning at 1.
@@ -254,7 +262,7 @@ func (m *Member) finishBatch() {
 
 // drain takes the inputs that are already waiting, so that they share one write.
 func (m *Member) drain() {
-	for range maxBatch {
+	for i := 0; i < maxBatch && m.Err() == nil; i++ {
 		select {
 		case c := <-m.calls:
 			m.begin(c)
@@ -284,6 +292,9 @@ func (m *Member) resume(events []module.Event) {
 
 // run gives a call one turn.
 func (m *Member) run(c *call, t turn) {
+	if m.Err() != nil {
+		return // a function of the application may still be using the modules; see callBack
+	}
 	if c.runTurn(t) {
 		m.ended = append(m.ended, c)
 	} else {
@@ -339,7 +350,8 @@ func (m *Member) startJob(job protocols.Job) {
 		case <-m.ctx.Done():
 			return
 		}
-		result := job.Run()
+		var result any
+		m.guard(fmt.Sprintf("job %q", job.ID), func() { result = job.Run() })
 		<-workers
 		_ = m.do(m.ctx, func(t turn) error { // fails only if the member has stopped
 			t.effects.Append(t.Done(t.now, job.ID, result))

@@ -356,8 +356,9 @@ func TestPayoutReservesItsUTXOUntilItConfirms(t *testing.T) {
 func TestAddressBeyondTheMarginIsImportedOrWatched(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		var key bitcoin.Key
-		b.must(b.nodes[0].View(b.context(), func(_ protocols.Time, c *core.Core) {
-			key, _ = c.Bitcoin.Chain.CurrentKey()
+		b.must(b.nodes[0].do(b.context(), func(t turn) error {
+			key, _ = t.Bitcoin.Chain.CurrentKey()
+			return nil
 		}))
 		pay := func(index uint32) chain.Import {
 			i := chain.Import{Key: key.PublicKey(), Path: bitcoin.Path{Branch: bitcoin.Receive, Index: index}}

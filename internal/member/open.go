@@ -81,7 +81,11 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 	r.Recovery = recoveryfile.NewWriter(string(cfg.Dir), cfg.RecoveryCopy, cfg.Log)
 	lifetime, disconnect := context.WithCancel(context.Background())
 	r.disconnect, r.releaseOnce = disconnect, sync.OnceValue(r.release)
-	m, err := r.newMember(lifetime, cfg, keys, invitation)
+	var m *Member
+	err = logging.Catch(cfg.Log, "the start of the modules", func() (err error) { // a panic would keep the lock
+		m, err = r.newMember(lifetime, cfg, keys, invitation)
+		return err
+	})
 	if err != nil {
 		disconnect()
 		return nil, errors.Join(err, r.release())

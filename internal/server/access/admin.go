@@ -12,6 +12,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	rpc "github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/logging"
 )
 
 const (
@@ -118,8 +119,12 @@ func (s adminService) Reload(ctx context.Context, _ *pb.ReloadRequest) (*pb.Relo
 	if s.cfg.Reload == nil {
 		return nil, errUnsupported("reload its configuration")
 	}
-	// The hook's own calls to the member are the program's, not the caller's.
-	applied, needsRestart, err := s.cfg.Reload(context.WithValue(ctx, callerKey{}, nil))
+	var applied, needsRestart []string
+	err := logging.Catch(s.cfg.Log, "API.Reload", func() (err error) {
+		// The hook's own calls to the member are the program's, not the caller's.
+		applied, needsRestart, err = s.cfg.Reload(context.WithValue(ctx, callerKey{}, nil))
+		return err
+	})
 	if err != nil {
 		return nil, rejected(err, "correct the configuration, and reload again")
 	}
@@ -130,7 +135,9 @@ func (s adminService) Stop(context.Context, *pb.StopRequest) (*pb.StopResponse, 
 	if s.cfg.Stop == nil {
 		return nil, errUnsupported("stop on request")
 	}
-	go s.cfg.Stop() // it may call Close, which waits for this call
+	go func() { // the hook may call Close, which waits for this call
+		_ = logging.Catch(s.cfg.Log, "API.Stop", func() error { s.cfg.Stop(); return nil }) // the error is logged
+	}()
 	return new(pb.StopResponse), nil
 }
 

@@ -17,6 +17,7 @@ import (
 	"net/http"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -112,6 +113,7 @@ type Server struct {
 // New returns a server without listeners. The caller must call Close.
 func New(cfg Config) *Server {
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
+	cfg.Hosts = slices.Clone(cfg.Hosts)
 	s := &Server{cfg: cfg, limits: httpd.NewMetrics(), expiry: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "frostfed_tls_expiry_timestamp_seconds",
 		Help: "Unix time at which the TLS certificate of a listener expires.",

@@ -162,3 +162,23 @@ func TestMemberWithoutAPageOpensNoSession(t *testing.T) {
 		t.Errorf("CreateSession = %v with the listener %q, want an error and no listener", err, s.page)
 	}
 }
+
+func TestHooksMayPanic(t *testing.T) {
+	stopped := make(chan struct{})
+	f := start(t, func(c *Config) {
+		c.Reload = func(context.Context) ([]string, []string, error) { panic("a bug") }
+		c.Stop = func() { defer close(stopped); panic("a bug") }
+	})
+	wantOK(t, "Stop", errorOf(f.operator.Stop(t.Context(), new(pb.StopRequest))))
+	<-stopped
+	err := errorOf(f.operator.Reload(t.Context(), new(pb.ReloadRequest)))
+	wantRefusal(t, "Reload", err, pb.ErrorInfo_REASON_REJECTED, "API.Reload has panicked: a bug")
+}
+
+func TestServerCopiesItsHosts(t *testing.T) {
+	hosts := []string{"member.example.org"}
+	f := start(t, func(c *Config) { c.Hosts = hosts })
+	if clear(hosts); f.cfg.Hosts[0] == "" {
+		t.Error("the caller has changed the hosts of a running server")
+	}
+}

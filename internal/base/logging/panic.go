@@ -1,0 +1,19 @@
+package logging
+
+import (
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+)
+
+// Catch calls f and returns its error. If f panics, Catch logs the stack and returns an error that begins with what.
+// A program cannot recover a panic in a library's goroutine, so the library must.
+func Catch(log *slog.Logger, what string, f func() error) (err error) {
+	defer func() {
+		if value := recover(); value != nil {
+			err = fmt.Errorf("%s has panicked: %v", what, value)
+			log.Error("recovered from a panic", "err", err, "stack", string(debug.Stack()))
+		}
+	}()
+	return f()
+}
