@@ -42,8 +42,8 @@ func TestCompose(t *testing.T) {
 	read("compose/prometheus.yml", &prometheus)
 
 	founded := strings.Fields(compose.Services["founding"].Command.(string))
-	folder := founded[2]
-	founded = founded[3:slices.IndexFunc(founded, func(s string) bool { return strings.HasPrefix(s, "--") })]
+	folder := founded[1]
+	founded = founded[2:slices.IndexFunc(founded, func(s string) bool { return strings.HasPrefix(s, "--") })]
 	var members, targets []string
 	for name, s := range compose.Services {
 		for _, v := range s.Volumes {
