@@ -71,6 +71,7 @@ func (c *Core) receive(now protocols.Time, message peers.Received, out *Effects)
 		}
 	case protocols.Echo, protocols.Module:
 		c.deliver(now, message.From, message.Body, out)
+	case protocols.Federation, protocols.Overlay: // Peers handles these itself.
 	}
 }
 

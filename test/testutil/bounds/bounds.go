@@ -61,7 +61,8 @@ func HTTPTable() string {
 		"internal/server/access: TestMemoryOfAnonymousClients")
 	row("memory for unread responses, in each queue", fair, mib(httpd.MaxUnread),
 		"internal/server/httpd: TestUnreadResponsesAreBounded")
-	row("time for TLS handshakes and HTTP/2 frames", one, "2 × "+all, "internal/server/access: TestWorkOfAnonymousClients")
+	row("time for TLS handshakes and HTTP/2 frames", one, "2 × "+all,
+		"internal/server/access: TestWorkOfAnonymousClients")
 	row("time for handlers, in each queue", one, all, "internal/server/httpd: TestPacedWorkKeepsToItsFractionOfTheTime")
 	each := fmt.Sprintf("%d ms each", HTTPConnectionWork.Milliseconds())
 	row("other time for a connection", each, each, "internal/server/access: TestWorkOfOneConnection")
