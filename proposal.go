@@ -34,5 +34,5 @@ func (m *Member) ViewUntil(ctx context.Context, read func() (done bool)) error {
 
 // Update is like [Member.View], but change may also give new input to the reactors of [Config.Modules]. The member then
 // polls the reactors again for their statements and votes. change must not modify the state of a module.
-// Update does not wait for a verified history, so use View to read the state.
+// Update does not wait for a verified history, so use View to read the state. A panic in change stops the member.
 func (m *Member) Update(ctx context.Context, change func()) error { return m.inner.Update(ctx, change) }

@@ -19,9 +19,19 @@ func (m *Member) ViewUntil(ctx context.Context, read func() (done bool)) error {
 	return m.callBack(ctx, read, func(t turn, read func() bool) bool { return t.IsTrusted() && read() })
 }
 
-// Update calls change while the loop is paused, and then consults the reactors again.
+// Update calls change while the loop is paused, and then consults the reactors again. If change panics, the member
+// stops, because a reactor that is half changed must not vote.
 func (m *Member) Update(ctx context.Context, change func()) error {
-	return m.callBack(ctx, func() bool { change(); return true }, func(t turn, change func() bool) bool {
+	changeOrStop := func() (hasReturned bool) {
+		defer func() {
+			if !hasReturned {
+				m.fail(errors.New("the function given to Update has panicked"))
+			}
+		}()
+		change()
+		return true
+	}
+	return m.callBack(ctx, changeOrStop, func(t turn, change func() bool) bool {
 		t.Replica.Refresh(t.now) // takes effect after this turn
 		return change()
 	})

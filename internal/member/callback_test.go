@@ -58,6 +58,11 @@ func TestPanicStopsOnlyTheMember(t *testing.T) {
 		})
 		<-f.nodes[1].Done()
 		wantStopped(t, f.nodes[1], "a bug in a backend")
+
+		var wg sync.WaitGroup
+		wg.Go(func() { _ = f.nodes[2].Update(f.context(), runtime.Goexit) })
+		wg.Wait()
+		wantStopped(t, f.nodes[2], "Update")
 	})
 }
 
