@@ -76,7 +76,7 @@ func encode(r frostfed.Request, network bitcoin.Network) ([]byte, error) {
 			return nil, err
 		}
 		leavesFeeOpen := func(s bitcoin.Slot) bool { return s.SighashType > txscript.SigHashAll }
-		if fee, err := r.PSBT.GetTxFee(); err == nil && !slices.ContainsFunc(r.Slots, leavesFeeOpen) {
+		if fee, err := r.PSBT.GetTxFee(); err == nil && fee > 0 && !slices.ContainsFunc(r.Slots, leavesFeeOpen) {
 			out.FeeSat = bitcoin.Sat(fee)
 		}
 		tx := r.PSBT.UnsignedTx
