@@ -20,10 +20,13 @@ func (t turn) callSigner(f func(module.Local) (module.Effects, error)) error {
 
 // RequestSigning opens a request to sign, and returns without waiting for the members. Unless public is nil, the
 // key must have that public key: the name of a retired key can be used again. The errors are those of
-// [signer.Reactor.Propose].
+// [signer.Reactor.Request].
 func (m *Member) RequestSigning(ctx context.Context, public []byte, p signer.RequestParams) (signer.Status, error) {
 	var status signer.Status
 	p.PublicKey = public
+	if err := p.Payload.Shrink(); err != nil {
+		return status, fmt.Errorf("%w: %w", signer.ErrInvalid, err)
+	}
 	err := m.do(ctx, func(t turn) error {
 		return t.callSigner(func(local module.Local) (effects module.Effects, err error) {
 			status, effects, err = t.Signer.Request(local, p)

@@ -77,8 +77,9 @@ func (p Payload) Packet() (*psbt.Packet, error) {
 	return decoded.Packet(), nil
 }
 
-// shrink makes a PSBT that is too large fit into MaxPayload bytes (G12).
-func (p *Payload) shrink() error {
+// Shrink makes a PSBT that is too large fit into MaxPayload bytes (G12). That can be slow, so a driver calls it outside
+// its event loop, which leaves nothing to shrink for [Reactor.Request].
+func (p *Payload) Shrink() error {
 	if p.Kind != PSBT || len(p.Data) <= MaxPayload {
 		return nil
 	}

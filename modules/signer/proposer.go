@@ -78,7 +78,7 @@ func newOwnRequest() *ownRequest {
 //
 // Errors wrap ErrInvalid, ErrIdempotency, ErrNotMember, ErrUnknownKey, ErrTreasuryKey or ErrLimit.
 func (r *Reactor) Request(local module.Local, p RequestParams) (status Status, fx module.Effects, err error) {
-	if err = p.Payload.shrink(); err == nil {
+	if err = p.Payload.Shrink(); err == nil {
 		err = p.check()
 	}
 	if err != nil {
