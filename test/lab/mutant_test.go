@@ -116,7 +116,7 @@ func TestMutants(t *testing.T) {
 				"			if !both {\n				g[a] = append(g[a], l)\n			} else {\n"}}},
 		{"overlay: nothing floods", "test/lab", "FalseLinks", []mutant.Patch{
 			{"protocols/overlay/machine.go", "	case try >= 2 ||", "	case len(p.routes) == 0 && try >= 2 ||"}}},
-		{"overlay: answers do not flood", "test/lab", "BroadcastOver", []mutant.Patch{
+		{"overlay: answers do not flood", "protocols/overlay", "RepliesGetPast", []mutant.Patch{
 			{"protocols/overlay/forward.go", "p.floodedAt = now", "_ = p"}}},
 	}
 	var all []mutant.Mutant
