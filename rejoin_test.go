@@ -1,6 +1,7 @@
 package frostfed_test
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"testing"
@@ -62,7 +63,7 @@ func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 4)
-	c.Key("earlier")
+	earlier := c.Key("earlier")
 	for _, name := range c.Names() {
 		c.Stop(name)
 	}
@@ -76,5 +77,8 @@ func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 	for _, name := range c.Names()[:3] {
 		must(t, "Vouch", c.Member(name).Vouch(patient(t)))
 	}
+	c.Settle()
+	// This decision ends the restore of t members. They must not echo in a ceremony that begins before that (K2).
+	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Retire(ctx, earlier) })
 	c.Key("later")
 }
