@@ -35,7 +35,7 @@ var (
 	ErrNotMember     = member.ErrNotMember     // this node is not in the committee
 	ErrUnknownMember = member.ErrUnknownMember // no member has that name
 	ErrUnknownKey    = signer.ErrUnknownKey    // the key has been retired
-	ErrSuite         = member.ErrSuite         // the key's suite does not allow this
+	ErrSuite         = member.ErrSuite         // the key's suite or options do not allow this
 	ErrInvalid       = signer.ErrInvalid       // the request to sign is malformed or too large
 	ErrLimit         = signer.ErrLimit         // this member has too many requests to sign; try again later
 	ErrIdempotency   = signer.ErrIdempotency   // the idempotency key belongs to a different request

@@ -150,6 +150,7 @@ func TestKeys(t *testing.T) {
 			"an Ed25519 PSBT":    {errorOf(edKey.SignPSBT(ctx, foreign)), frostfed.ErrSuite},
 			"an Ed25519 address": {errorOf(edKey.Address(0)), frostfed.ErrSuite},
 			"a Bitcoin Signer":   {errorOf(key.Signer(ctx)), frostfed.ErrSuite},
+			"another threshold":  {errorOf(m.Key(ctx, "bridge", frostfed.WithMajority())), frostfed.ErrSuite},
 			"another suite":      {errorOf(m.Key(ctx, "ca", frostfed.WithSuite(frostfed.P256))), frostfed.ErrSuite},
 		} {
 			wantError(t, what, test.got, test.want)

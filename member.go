@@ -81,14 +81,19 @@ func (m *Member) Addrs() []string { return m.inner.Host.Addrs() }
 // member is offline it waits until t members [Member.Replace] or [Member.Remove] it. [Status.Waits] names that member,
 // and so does the error after a deadline.
 //
-// A name has 1 to 64 lower-case letters, digits and the characters "._-/". The suite of a new key is [Bitcoin] unless
-// [WithSuite] sets another. A federation holds up to 64 signer keys.
+// A name has 1 to 64 lower-case letters, digits and the characters "._-/". A federation holds up to 64 signer keys.
+//
+// Without options, Key accepts any key that has the name. Otherwise the options must describe the key completely, or
+// the error wraps [ErrSuite]. A key's suite and options never change.
 func (m *Member) Key(ctx context.Context, name string, opts ...KeyOption) (*Key, error) {
-	var suite *keys.Suite
-	for _, opt := range opts {
-		suite = new(keys.Suite(opt.suite))
+	var spec *member.KeySpec
+	if len(opts) > 0 {
+		spec = new(member.KeySpec)
 	}
-	key, err := m.inner.Key(ctx, name, suite)
+	for _, opt := range opts {
+		opt.apply(spec)
+	}
+	key, err := m.inner.Key(ctx, name, spec)
 	if err != nil {
 		return nil, err
 	}
@@ -96,10 +101,19 @@ func (m *Member) Key(ctx context.Context, name string, opts ...KeyOption) (*Key,
 }
 
 // A KeyOption changes what [Member.Key] asks for.
-type KeyOption struct{ suite Suite }
+type KeyOption struct{ apply func(*member.KeySpec) }
 
-// WithSuite sets the suite of a new key. If a key with that name has another suite, the error wraps [ErrSuite].
-func WithSuite(suite Suite) KeyOption { return KeyOption{suite} }
+// WithSuite sets the suite of a key. The default is [Bitcoin].
+func WithSuite(suite Suite) KeyOption {
+	return KeyOption{func(s *member.KeySpec) { s.Suite = keys.Suite(suite) }}
+}
+
+// WithMajority lets more than half of the members sign with a key, such as 3 of 5 or 4 of 7. The default is two thirds:
+// 4 of 5, or 5 of 7. Making or retiring the key, and changing the members, still take two thirds.
+func WithMajority() KeyOption { return KeyOption{func(s *member.KeySpec) { s.Majority = true }} }
+
+// WithOnce makes a key sign at most one payload for each reference.
+func WithOnce() KeyOption { return KeyOption{func(s *member.KeySpec) { s.Once = true }} }
 
 // Keys returns the keys that can sign, oldest first.
 func (m *Member) Keys(ctx context.Context) ([]*Key, error) {

@@ -206,6 +206,10 @@ type Key struct {
 	Kind Key_Kind `protobuf:"varint,2,opt,name=kind,proto3,enum=frostfed.v1.Key_Kind" json:"kind,omitempty"`
 	// The signature scheme.
 	Suite Suite `protobuf:"varint,3,opt,name=suite,proto3,enum=frostfed.v1.Suite" json:"suite,omitempty"`
+	// Whether the key's threshold t is more than half of the members, such as 3 of 5, instead of two thirds.
+	Majority bool `protobuf:"varint,8,opt,name=majority,proto3" json:"majority,omitempty"`
+	// Whether the key signs at most one payload for each reference.
+	Once bool `protobuf:"varint,9,opt,name=once,proto3" json:"once,omitempty"`
 	// The progress of the key's generation. The fields below are set only in STATE_USABLE.
 	State Key_State `protobuf:"varint,4,opt,name=state,proto3,enum=frostfed.v1.Key_State" json:"state,omitempty"`
 	// The 32 bytes of BIP 340 for SUITE_BITCOIN, and otherwise the encoding of RFC 9591.
@@ -268,6 +272,20 @@ func (x *Key) GetSuite() Suite {
 		return x.Suite
 	}
 	return Suite_SUITE_UNSPECIFIED
+}
+
+func (x *Key) GetMajority() bool {
+	if x != nil {
+		return x.Majority
+	}
+	return false
+}
+
+func (x *Key) GetOnce() bool {
+	if x != nil {
+		return x.Once
+	}
+	return false
 }
 
 func (x *Key) GetState() Key_State {
@@ -668,11 +686,13 @@ var File_frostfed_v1_key_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_key_proto_rawDesc = "" +
 	"\n" +
-	"\x15frostfed/v1/key.proto\x12\vfrostfed.v1\"\xae\x03\n" +
+	"\x15frostfed/v1/key.proto\x12\vfrostfed.v1\"\xde\x03\n" +
 	"\x03Key\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.frostfed.v1.Key.KindR\x04kind\x12(\n" +
-	"\x05suite\x18\x03 \x01(\x0e2\x12.frostfed.v1.SuiteR\x05suite\x12,\n" +
+	"\x05suite\x18\x03 \x01(\x0e2\x12.frostfed.v1.SuiteR\x05suite\x12\x1a\n" +
+	"\bmajority\x18\b \x01(\bR\bmajority\x12\x12\n" +
+	"\x04once\x18\t \x01(\bR\x04once\x12,\n" +
 	"\x05state\x18\x04 \x01(\x0e2\x16.frostfed.v1.Key.StateR\x05state\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x05 \x01(\fR\tpublicKey\x12+\n" +

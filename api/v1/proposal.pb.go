@@ -1330,7 +1330,11 @@ type Proposal_CreateKey struct {
 	// and must not begin with "treasury/".
 	KeyId string `protobuf:"bytes,1,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
 	// Required: the signature scheme.
-	Suite         Suite `protobuf:"varint,2,opt,name=suite,proto3,enum=frostfed.v1.Suite" json:"suite,omitempty"`
+	Suite Suite `protobuf:"varint,2,opt,name=suite,proto3,enum=frostfed.v1.Suite" json:"suite,omitempty"`
+	// As in Key.
+	Majority bool `protobuf:"varint,3,opt,name=majority,proto3" json:"majority,omitempty"`
+	// As in Key.
+	Once          bool `protobuf:"varint,4,opt,name=once,proto3" json:"once,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1377,6 +1381,20 @@ func (x *Proposal_CreateKey) GetSuite() Suite {
 		return x.Suite
 	}
 	return Suite_SUITE_UNSPECIFIED
+}
+
+func (x *Proposal_CreateKey) GetMajority() bool {
+	if x != nil {
+		return x.Majority
+	}
+	return false
+}
+
+func (x *Proposal_CreateKey) GetOnce() bool {
+	if x != nil {
+		return x.Once
+	}
+	return false
 }
 
 // Stops using a key. The key is no longer reshared to later committees, so move its UTXOs first.
@@ -2032,7 +2050,7 @@ var File_frostfed_v1_proposal_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\n" +
-	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/pool.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xbe\x1a\n" +
+	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/pool.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xee\x1a\n" +
 	"\bProposal\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Proposal.StateR\x05state\x12\x16\n" +
@@ -2086,10 +2104,12 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\x0fremaining_count\x18\x02 \x01(\x05R\x0eremainingCount\x12\x12\n" +
 	"\x04fine\x18\x03 \x01(\bR\x04fine\x1a,\n" +
 	"\fRotateShares\x12\x1c\n" +
-	"\tcommittee\x18\x01 \x01(\x03R\tcommittee\x1aL\n" +
+	"\tcommittee\x18\x01 \x01(\x03R\tcommittee\x1a|\n" +
 	"\tCreateKey\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12(\n" +
-	"\x05suite\x18\x02 \x01(\x0e2\x12.frostfed.v1.SuiteR\x05suite\x1a\x1d\n" +
+	"\x05suite\x18\x02 \x01(\x0e2\x12.frostfed.v1.SuiteR\x05suite\x12\x1a\n" +
+	"\bmajority\x18\x03 \x01(\bR\bmajority\x12\x12\n" +
+	"\x04once\x18\x04 \x01(\bR\x04once\x1a\x1d\n" +
 	"\tRetireKey\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x1aA\n" +
 	"\rUpgradeModule\x12\x16\n" +

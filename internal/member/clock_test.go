@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -145,7 +144,7 @@ func TestSigningWithAWrongClock(t *testing.T) {
 	}
 	inFederationWith(t, nil, approve, func(t *testing.T, f *federation) {
 		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
-			_, err := n.Key(ctx, "key", new(keys.Bitcoin))
+			_, err := n.Key(ctx, "key", nil)
 			return err
 		})
 		n := f.nodes[3]

@@ -22,8 +22,8 @@ var (
 	// ErrNotMember means that this node is not in the committee.
 	ErrNotMember = replica.ErrNotMember
 
-	// ErrSuite means that a key has another suite than the operation needs.
-	ErrSuite = errors.New("wrong suite")
+	// ErrSuite means that a key has another suite or other options than the operation needs.
+	ErrSuite = errors.New("wrong suite or options")
 
 	// ErrUnknownMember means that no member or applicant has a name.
 	ErrUnknownMember = errors.New("no member has this name")

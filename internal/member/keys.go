@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
@@ -32,35 +31,38 @@ func (m *Member) DecidedKeys(ctx context.Context) ([]keys.Key, error) {
 		}
 		all := t.Keys.Keys()
 		for _, order := range t.Keys.Queued() {
-			all = append(all, keys.Key{Name: order.Name, Kind: keys.Signer, Suite: order.Suite})
+			all = append(all, keys.Key{Name: order.Name, Kind: keys.Signer, Suite: order.Suite, Options: order.Options})
 		}
 		return all, nil
 	})
 }
 
+// A KeySpec is what the caller of [Member.Key] asks for. The zero value is a Bitcoin key without options.
+type KeySpec struct {
+	Suite keys.Suite
+	keys.Options
+}
+
 // Key returns the signer key with a name once it is usable. If there is no such key, Key approves making it. A nil
-// suite accepts any key that exists, and asks for a Bitcoin key otherwise. Key first waits until this member is ready.
-func (m *Member) Key(ctx context.Context, name string, suite *keys.Suite) (keys.Key, error) {
+// spec accepts any key that exists, and asks for the zero value otherwise. Key first waits until this member is ready.
+func (m *Member) Key(ctx context.Context, name string, spec *KeySpec) (keys.Key, error) {
 	if err := keys.CheckName(name); err != nil {
 		return keys.Key{}, err
 	}
 	if err := m.Ready(ctx); err != nil {
 		return keys.Key{}, err
 	}
-	wanted := keys.Bitcoin
-	if suite != nil {
-		wanted = *suite
-	}
-	change := Change{Module: keys.Name, Body: keys.NewKeyProposal(name, wanted)}
+	wanted := *cmp.Or(spec, new(KeySpec))
+	change := Change{Module: keys.Name, Body: keys.NewKeyProposal(name, wanted.Suite, wanted.Options)}
 	id, err := m.Approve(ctx, Approval{Change: change, Wait: true})
-	if errors.Is(err, keys.ErrExists) || errors.Is(err, ErrRefused) { // a key of another suite may have the name
+	if errors.Is(err, keys.ErrExists) || errors.Is(err, ErrRefused) { // a different key may have the name
 		refusal := err
 		err = m.do(ctx, func(t turn) error {
-			switch order, ok := t.orderNamed(name); {
+			switch order, ok := t.Keys.Decided(name); {
 			case !ok:
 				return refusal
-			case suite != nil && order.Suite != wanted:
-				return fmt.Errorf("%w: the key %q exists with another suite", ErrSuite, name)
+			case spec != nil && wanted != KeySpec{order.Suite, order.Options}:
+				return fmt.Errorf("%w: the name belongs to %s", ErrSuite, order.Describe())
 			}
 			return nil
 		})
@@ -76,7 +78,7 @@ func (m *Member) awaitKey(ctx context.Context, name string, proposal module.Prop
 	var key keys.Key
 	var isRetired bool
 	err := m.await(ctx, func(t turn) (bool, error) {
-		order, isDecided := t.orderNamed(name)
+		order, isDecided := t.Keys.Decided(name)
 		proposal = cmp.Or(order.Proposal, proposal)
 		key, _ = t.Keys.Key(name)
 		isRetired = !isDecided
@@ -89,18 +91,6 @@ func (m *Member) awaitKey(ctx context.Context, name string, proposal module.Prop
 		return keys.Key{}, unknownOutcome(proposal, m.explain(err))
 	}
 	return key, nil
-}
-
-// orderNamed describes a key that exists or will be made. For a key that exists, the proposal is 0.
-func (t turn) orderNamed(name string) (keys.Order, bool) {
-	if key, ok := t.Keys.Key(name); ok {
-		return keys.Order{Name: name, Suite: key.Suite}, true
-	}
-	queued := t.Keys.Queued()
-	if i := slices.IndexFunc(queued, func(o keys.Order) bool { return o.Name == name }); i >= 0 {
-		return queued[i], true
-	}
-	return keys.Order{}, false
 }
 
 // Retire approves retiring a key, and waits for the decision. It does not touch a later key with the same name.

@@ -18,7 +18,6 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -329,7 +328,7 @@ func TestOnlyAdmittedNodesGetTheHistory(t *testing.T) {
 func TestExpiredRequestInterruptsItsValidators(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
-			_, err := n.Key(ctx, "key", new(keys.Bitcoin))
+			_, err := n.Key(ctx, "key", nil)
 			return err
 		})
 		_, err := f.nodes[0].Sign(f.context(), nil, signer.RequestParams{

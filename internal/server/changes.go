@@ -45,7 +45,8 @@ func (r roster) encodeChange(p *pb.Proposal) (moduleName string, body []byte, er
 		return membership.Name, membership.RotateProposal(uint32(committee)), nil
 	case *pb.Proposal_CreateKey_:
 		suite, err := suiteOf(change.CreateKey.GetSuite())
-		return keys.Name, keys.NewKeyProposal(change.CreateKey.GetKeyId(), suite), err
+		options := keys.Options{Majority: change.CreateKey.GetMajority(), Once: change.CreateKey.GetOnce()}
+		return keys.Name, keys.NewKeyProposal(change.CreateKey.GetKeyId(), suite, options), err
 	case *pb.Proposal_RetireKey_:
 		id, err := keyID(change.RetireKey.GetKey())
 		return keys.Name, keys.RetireProposal(id), err
@@ -161,7 +162,9 @@ func setMembershipChange(p *pb.Proposal, r membership.Proposal) {
 func setKeyChange(p *pb.Proposal, r keys.Proposal) {
 	switch r.Action {
 	case keys.NewKey:
-		p.Change = &pb.Proposal_CreateKey_{CreateKey: &pb.Proposal_CreateKey{KeyId: r.Name, Suite: suites[r.Suite]}}
+		p.Change = &pb.Proposal_CreateKey_{CreateKey: &pb.Proposal_CreateKey{
+			KeyId: r.Name, Suite: suites[r.Suite], Majority: r.Majority, Once: r.Once,
+		}}
 	case keys.Retire:
 		p.Change = &pb.Proposal_RetireKey_{RetireKey: &pb.Proposal_RetireKey{Key: keyCollection + r.Name}}
 	}

@@ -113,6 +113,7 @@ func (s *service) key(ctx context.Context, name string) (keys.Key, error) {
 func (s *service) newKey(key keys.Key) *pb.Key {
 	out := &pb.Key{
 		Name: keyCollection + key.Name, Kind: enumOf[pb.Key_Kind]("KIND_", key.Kind.String()), Suite: suites[key.Suite],
+		Majority: key.Majority, Once: key.Once,
 	}
 	switch {
 	case key.Public == nil:

@@ -81,7 +81,7 @@ func (c *ceremony) generationParams(view module.View) dkg.Params {
 	return dkg.Params{
 		Ceremony:     c.context(view).ID(),
 		Suite:        c.order.Suite,
-		Threshold:    protocols.Threshold(len(c.participants)),
+		Threshold:    c.order.Threshold(len(c.participants)),
 		Participants: c.participants,
 	}
 }
@@ -92,7 +92,7 @@ func (m *Module) startReconfiguration(env module.Env, change membership.Reconfig
 	m.start(env, &ceremony{
 		order:           Order{Name: fmt.Sprint(TreasuryPrefix, env.Committee().Number+1), Suite: Bitcoin},
 		reconfiguration: change.Number,
-		sessions:        planSessions(m.keys),
+		sessions:        planSessions(m.keys, len(env.Committee().Members)),
 	}, change.Target)
 }
 
@@ -143,6 +143,7 @@ func (m *Module) finish(env module.Env) {
 		Name:      c.order.Name,
 		Kind:      Signer,
 		Suite:     c.order.Suite,
+		Options:   c.order.Options,
 		Public:    c.public,
 		Committee: committee.Number,
 		Record:    c.record,

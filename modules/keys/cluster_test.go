@@ -256,7 +256,7 @@ func (c *cluster) decide(name string, body []byte) {
 // newKey makes a signer key.
 func (c *cluster) newKey(name string, suite Suite) Key {
 	c.Helper()
-	c.decide(Name, NewKeyProposal(name, suite))
+	c.decide(Name, NewKeyProposal(name, suite, Options{}))
 	return c.waitUsable(name)
 }
 
@@ -360,7 +360,7 @@ func (c *cluster) mustSign(key Key) {
 	committee := c.witness().replica.Committee()
 	signers := slices.DeleteFunc(c.running(), func(n *node) bool { return !committee.Has(n.id) })
 	message := module.Sum("test message", key.Public)
-	signature := c.signWith(key.Public, message[:], signers[len(signers)-committee.Threshold():])
+	signature := c.signWith(key.Public, message[:], signers[len(signers)-key.Threshold(len(committee.Members)):])
 	if !key.verify(message[:], signature) {
 		c.Fatalf("the signature of committee %d is invalid under key %q", committee.Number, key.Name)
 	}

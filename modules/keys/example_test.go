@@ -13,7 +13,7 @@ func ExampleNewKeyProposal() {
 	if err := keys.CheckName(name); err != nil {
 		log.Fatal(err)
 	}
-	proposal, err := keys.ParseProposal(keys.NewKeyProposal(name, keys.Bitcoin))
+	proposal, err := keys.ParseProposal(keys.NewKeyProposal(name, keys.Bitcoin, keys.Options{}))
 	if err != nil {
 		log.Fatal(err)
 	}

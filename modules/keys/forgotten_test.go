@@ -24,7 +24,7 @@ func TestKeyGenerationEndsWithOneRestoredMember(t *testing.T) {
 func TestRestoredMembersEchoOnlyInLaterCeremonies(t *testing.T) {
 	c := found(t, 4)
 	c.members[0].isRestored, c.members[1].isRestored = true, true
-	c.decide(Name, NewKeyProposal("k", Bitcoin))
+	c.decide(Name, NewKeyProposal("k", Bitcoin, Options{}))
 	c.Run(5 * second)
 	c.members[0].isRestored, c.members[1].isRestored = false, false
 	for range 2 { // The second process finds the bound that the first has stored.

@@ -26,7 +26,7 @@ func playCeremony(tb testing.TB) (moves []move) {
 	play(move{from: 3, body: s.badDealing(0, 3, 4).encode()})
 	for index := range 2 {
 		for dealer := range 3 {
-			if session, _ := s.session(index); !session.needsDealings(s.committee) {
+			if session, _ := s.session(index); !session.needsDealings() {
 				play(move{from: 4, body: s.respond(index, 4).complaint})
 			}
 			play(move{from: dealer, body: s.dealing(index, dealer).encode()})
@@ -37,7 +37,7 @@ func playCeremony(tb testing.TB) (moves []move) {
 		}
 	}
 	play(move{body: s.keyRecords[3].encode()})
-	play(move{kind: module.Proposal, body: NewKeyProposal("bridge", Bitcoin)})
+	play(move{kind: module.Proposal, body: NewKeyProposal("bridge", Bitcoin, Options{})})
 	play(move{})
 	play(move{body: s.keyProof.encode()})
 	play(move{kind: module.Proposal, body: RetireProposal("treasury/1")})

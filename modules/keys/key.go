@@ -2,10 +2,12 @@ package keys
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -35,6 +37,28 @@ func (k Kind) String() string {
 	return "signer"
 }
 
+// Options are chosen when a signer key is made, and never change (K10). A treasury key has the zero value.
+type Options struct {
+	// Majority lowers the key's threshold from two thirds of the committee to more than half.
+	Majority bool
+
+	// Once makes the key sign at most one payload for each reference.
+	Once bool
+}
+
+// Threshold returns how many members of a committee of n sign with the key.
+func (o Options) Threshold(n int) int {
+	if o.Majority {
+		return n/2 + 1
+	}
+	return protocols.Threshold(n)
+}
+
+func (o *Options) form(c *codec.Codec) {
+	c.Bool(&o.Majority)
+	c.Bool(&o.Once)
+}
+
 // TreasuryPrefix begins the name of every treasury key. The number of the committee that made the key follows.
 const TreasuryPrefix = "treasury/"
 
@@ -44,6 +68,7 @@ type Key struct {
 	Name  string
 	Kind  Kind
 	Suite Suite
+	Options
 
 	// Public is the public key in the encoding of its suite. For a Bitcoin key that is a compressed point of 33 bytes.
 	Public []byte
@@ -71,6 +96,7 @@ func (k *Key) form(c *codec.Codec) {
 	codec.Bytes(c, 1, &k.Name)
 	codec.Int(c, 1, &k.Kind)
 	codec.Int(c, 1, &k.Suite)
+	k.Options.form(c)
 	codec.Bytes(c, 1, &k.Public)
 	c.Fixed(k.ChainCode[:], k.Record[:])
 	codec.Int(c, 4, &k.Committee)
@@ -122,6 +148,7 @@ func (m *Module) Queued() []Order { return slices.Clone(m.queue) }
 type Order struct {
 	Name  string
 	Suite Suite
+	Options
 
 	// Proposal identifies the proposal that was decided, and 0 for a treasury key.
 	Proposal module.ProposalID
@@ -130,7 +157,33 @@ type Order struct {
 func (o *Order) form(c *codec.Codec) {
 	codec.Bytes(c, 1, &o.Name)
 	codec.Int(c, 1, &o.Suite)
+	o.Options.form(c)
 	codec.Int(c, 8, &o.Proposal)
+}
+
+// Describe names the key with its suite and options, for people.
+func (o Order) Describe() string {
+	text := fmt.Sprintf("the %s signer key %q", suiteName(o.Suite), o.Name)
+	switch {
+	case o.Majority && o.Once:
+		text += ", with which a majority signs, once for each reference"
+	case o.Majority:
+		text += ", with which a majority signs"
+	case o.Once:
+		text += ", which signs once for each reference"
+	}
+	return text
+}
+
+// Decided returns the order for the live or queued key with that name. For a live key, its Proposal is 0.
+func (m *Module) Decided(name string) (Order, bool) {
+	if i := m.indexOfName(name); i >= 0 {
+		return Order{Name: name, Suite: m.keys[i].Suite, Options: m.keys[i].Options}, true
+	}
+	if i := slices.IndexFunc(m.queue, func(o Order) bool { return o.Name == name }); i >= 0 {
+		return m.queue[i], true
+	}
+	return Order{}, false
 }
 
 // indexOfName returns the index of a live key, or -1.

@@ -126,13 +126,13 @@ func (m *Module) Apply(env module.Env, from module.MemberID, raw []byte) error {
 }
 
 // Check returns an error if a motion cannot take effect now.
-func (m *Module) Check(view module.View, p module.Motion) error {
+func (m *Module) Check(_ module.View, p module.Motion) error {
 	err := ErrMalformed
 	switch p.Kind {
 	case module.Proposal:
 		_, err = m.checkProposal(p)
 	case module.Finding:
-		_, _, err = m.checkTranscript(view, p.Body)
+		_, _, err = m.checkTranscript(p.Body)
 	}
 	return err
 }

@@ -41,7 +41,7 @@ func (r *Reactor) advancePart(local module.Local, s *session, p *part, out *modu
 	switch {
 	case s.isComplete():
 		p.dealing, p.response = nil, nil
-	case s.needsDealings(committee):
+	case s.needsDealings():
 		if p.dealing == nil && r.state.owesDealing(committee, s, local.Self()) {
 			return r.startDealing(local, s, p, out)
 		}

@@ -3,7 +3,6 @@ package keys
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
@@ -43,9 +42,10 @@ const (
 
 // A Proposal is the content of a proposal to this module.
 type Proposal struct {
-	Action Action
-	Name   string
-	Suite  Suite // only for NewKey
+	Action  Action
+	Name    string
+	Suite   Suite // only for NewKey
+	Options       // only for NewKey
 }
 
 func (r *Proposal) form(c *codec.Codec) {
@@ -53,15 +53,21 @@ func (r *Proposal) form(c *codec.Codec) {
 	c.Check(r.Action == NewKey || r.Action == Retire)
 	if r.Action == NewKey {
 		codec.Int(c, 1, &r.Suite)
+		r.Options.form(c)
 	}
 	name := []byte(r.Name)
 	c.Rest(&name)
 	r.Name = string(name)
 }
 
+// order returns what a NewKey proposal with the number id asks for.
+func (r *Proposal) order(id module.ProposalID) Order {
+	return Order{Name: r.Name, Suite: r.Suite, Options: r.Options, Proposal: id}
+}
+
 // NewKeyProposal encodes the proposal to make a signer key. See [CheckName] for valid names.
-func NewKeyProposal(name string, suite Suite) []byte {
-	return codec.Write((&Proposal{Action: NewKey, Name: name, Suite: suite}).form)
+func NewKeyProposal(name string, suite Suite, options Options) []byte {
+	return codec.Write((&Proposal{Action: NewKey, Name: name, Suite: suite, Options: options}).form)
 }
 
 // RetireProposal encodes the proposal to retire a key.
@@ -112,23 +118,22 @@ func (m *Module) checkProposal(p module.Motion) (Proposal, error) {
 	case err != nil:
 		return r, err
 	case r.Action == NewKey:
-		return r, m.checkNewKey(r.Name, r.Suite)
+		return r, m.checkNewKey(r)
 	}
 	return r, m.checkRetire(r.Name, p.ID)
 }
 
-func (m *Module) checkNewKey(name string, suite Suite) error {
-	if err := CheckName(name); err != nil {
+func (m *Module) checkNewKey(r Proposal) error {
+	if err := CheckName(r.Name); err != nil {
 		return err
 	}
-	switch {
-	case suite != Bitcoin && !suite.Valid():
+	switch decided, exists := m.Decided(r.Name); {
+	case r.Suite != Bitcoin && !r.Suite.Valid():
 		return ErrSuite
-	case slices.ContainsFunc(m.keys, func(k Key) bool { return k.Name == name && k.Suite == suite }),
-		slices.ContainsFunc(m.queue, func(o Order) bool { return o.Name == name && o.Suite == suite }):
+	case exists && decided.Suite == r.Suite && decided.Options == r.Options:
 		return module.Decided(ErrExists)
-	case m.indexOfName(name) >= 0 || slices.ContainsFunc(m.queue, func(o Order) bool { return o.Name == name }):
-		return ErrExists
+	case exists:
+		return fmt.Errorf("%w: %s", ErrExists, decided.Describe())
 	case m.countSignerKeys() >= MaxKeys:
 		return fmt.Errorf("%w: the limit is %d, so retire a key first", ErrLimit, MaxKeys)
 	}
@@ -172,7 +177,7 @@ func (m *Module) decideProposal(env module.Env, p module.Motion) error {
 	}
 	switch r.Action {
 	case NewKey:
-		m.queue = append(m.queue, Order{Name: r.Name, Suite: r.Suite, Proposal: p.ID})
+		m.queue = append(m.queue, r.order(p.ID))
 	case Retire:
 		i := m.indexOfName(r.Name)
 		env.Emit(KeyRetired{Key: m.keys[i]})

@@ -25,20 +25,34 @@ func steadyStage(tb testing.TB) *stage {
 func TestNewKeyMakesOnlySignerKeysWithPlainNames(t *testing.T) {
 	s := newStage(t)
 	for _, name := range []string{"a", "7", "treasury", "ca/root-2.pem_", strings.Repeat("x", MaxName)} {
-		s.want(fmt.Sprintf("NewKey(%q)", name), s.proposal(9, NewKeyProposal(name, Bitcoin)), nil)
+		s.want(fmt.Sprintf("NewKey(%q)", name), s.proposal(9, NewKeyProposal(name, Bitcoin, Options{})), nil)
 	}
 	bad := []string{"", "treasury/", "treasury/9", "Ssh", "a b", "a\nb", "ѕsh", "-a", strings.Repeat("x", 256+1)}
 	for _, name := range bad {
-		s.want(fmt.Sprintf("NewKey(%q)", name), s.proposal(9, NewKeyProposal(name, Bitcoin)), ErrName)
+		s.want(fmt.Sprintf("NewKey(%q)", name), s.proposal(9, NewKeyProposal(name, Bitcoin, Options{})), ErrName)
 	}
-	s.want("NewKey in suite 9", s.proposal(9, NewKeyProposal("b", 9)), ErrSuite)
-	s.want("NewKey for a live name", s.proposal(9, NewKeyProposal("ssh", Bitcoin)), ErrExists)
-	s.want("NewKey for a queued name", s.proposal(9, NewKeyProposal("a", rfc9591.P256)), ErrExists)
-	s.want("NewKey as a finding", s.find(NewKeyProposal("b", Bitcoin)), ErrMalformed)
+	s.want("NewKey in suite 9", s.proposal(9, NewKeyProposal("b", 9, Options{})), ErrSuite)
+	s.want("NewKey for a live name", s.proposal(9, NewKeyProposal("ssh", Bitcoin, Options{})), ErrExists)
+	s.want("NewKey for a queued name", s.proposal(9, NewKeyProposal("a", rfc9591.P256, Options{})), ErrExists)
+	s.want("NewKey as a finding", s.find(NewKeyProposal("b", Bitcoin, Options{})), ErrMalformed)
 
 	kinds := protocols.Map(s.state.Keys(), func(key Key) string { return key.Name + ": " + key.Kind.String() })
 	if want := []string{"treasury/1: treasury", "ssh: signer"}; !slices.Equal(kinds, want) {
 		t.Errorf("keys = %q, want %q", kinds, want)
+	}
+}
+
+// TestOtherOptionsAreAnotherKey checks rule K10: asking for them is an error, and not a repeated approval.
+func TestOtherOptionsAreAnotherKey(t *testing.T) {
+	s := newStage(t)
+	s.want("NewKey", s.proposal(9, NewKeyProposal("queued", rfc9591.Ed25519, Options{})), nil)
+	for _, name := range []string{"ssh", "queued"} {
+		for _, options := range []Options{{}, {Majority: true}, {Once: true}} {
+			err := s.proposal(10, NewKeyProposal(name, rfc9591.Ed25519, options))
+			if !errors.Is(err, ErrExists) || errors.Is(err, module.ErrDecided) != (options == Options{}) {
+				t.Errorf("NewKey(%q, %+v) = %v, want ErrExists, decided only for equal options", name, options, err)
+			}
+		}
 	}
 }
 
@@ -49,11 +63,11 @@ func TestOnlySignerKeysCountTowardsTheLimit(t *testing.T) {
 		s.state.keys = append(s.state.keys, Key{Name: fmt.Sprint(TreasuryPrefix, committee), Kind: Treasury})
 	}
 	for i := 1; i < MaxKeys; i++ { // The key "ssh" is the first.
-		s.want("NewKey below the limit", s.proposal(9, NewKeyProposal(fmt.Sprint("key", i), Bitcoin)), nil)
+		s.want("NewKey below the limit", s.proposal(9, NewKeyProposal(fmt.Sprint("key", i), Bitcoin, Options{})), nil)
 	}
-	s.want("NewKey at the limit", s.proposal(9, NewKeyProposal("more", Bitcoin)), ErrLimit)
+	s.want("NewKey at the limit", s.proposal(9, NewKeyProposal("more", Bitcoin, Options{})), ErrLimit)
 	s.want("Retire", s.proposal(9, RetireProposal("ssh")), nil)
-	s.want("NewKey after Retire", s.proposal(9, NewKeyProposal("more", Bitcoin)), nil)
+	s.want("NewKey after Retire", s.proposal(9, NewKeyProposal("more", Bitcoin, Options{})), nil)
 }
 
 type userFunc func(Key) error
@@ -123,10 +137,12 @@ func TestRetiredKeyIsNotInherited(t *testing.T) {
 
 func TestDescribeShowsNameAndSuite(t *testing.T) {
 	var r Reactor
+	ed := func(options Options) []byte { return NewKeyProposal("b", rfc9591.Ed25519, options) }
 	for want, proposal := range map[string][]byte{
-		`make the bitcoin signer key "a"`:                                  NewKeyProposal("a", Bitcoin),
-		`make the ed25519 signer key "b"`:                                  NewKeyProposal("b", rfc9591.Ed25519),
-		`retire the key "c", which later committees will be unable to use`: RetireProposal("c"),
+		`make the bitcoin signer key "a"`:                                      NewKeyProposal("a", Bitcoin, Options{}),
+		`make the ed25519 signer key "b", with which a majority signs`:         ed(Options{Majority: true}),
+		`make the ed25519 signer key "b", which signs once for each reference`: ed(Options{Once: true}),
+		`retire the key "c", which later committees will be unable to use`:     RetireProposal("c"),
 	} {
 		if got := r.Describe(proposal); got != want {
 			t.Errorf("Describe = %q, want %q", got, want)

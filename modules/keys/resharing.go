@@ -20,7 +20,7 @@ func (m *Module) applyDealing(env module.Env, s *session, from module.MemberID, 
 	switch {
 	case dealer < 0 || slices.Contains(m.convicted, from):
 		return ErrSender
-	case !s.needsDealings(committee) || s.dealingOf(dealer) != nil:
+	case !s.needsDealings() || s.dealingOf(dealer) != nil:
 		return nil
 	}
 	params, err := m.sessionParams(env, s)
@@ -42,7 +42,7 @@ func (m *Module) applyDealing(env module.Env, s *session, from module.MemberID, 
 //
 // The module does not compute the transcript, because that takes seconds in a large committee. Each voter has computed
 // it in a job, and each receiver computes it again before it acknowledges.
-func (m *Module) checkTranscript(view module.View, raw []byte) (*session, transcriptFinding, error) {
+func (m *Module) checkTranscript(raw []byte) (*session, transcriptFinding, error) {
 	var f transcriptFinding
 	if !codec.Read(raw, f.form) {
 		return nil, f, ErrMalformed
@@ -51,14 +51,14 @@ func (m *Module) checkTranscript(view module.View, raw []byte) (*session, transc
 	switch {
 	case err != nil:
 		return nil, f, err
-	case len(s.dealings) != view.Committee().Threshold() || s.transcript != none || f.basis != s.basis():
+	case len(s.dealings) != s.threshold || s.transcript != none || f.basis != s.basis():
 		return nil, f, ErrStale
 	}
 	return s, f, nil
 }
 
 func (m *Module) decideTranscript(env module.Env, raw []byte) error {
-	s, f, err := m.checkTranscript(env, raw)
+	s, f, err := m.checkTranscript(raw)
 	if err != nil {
 		return err
 	}
@@ -154,6 +154,6 @@ func (s *session) complete(env module.Env, acks []ack) error {
 	if r.data, err = s.parsedTranscript.Record(signatures); err != nil {
 		return fmt.Errorf("%w: %w", errRecord, err)
 	}
-	*s = session{keys: s.keys, record: env.PutBlob(r.encode())}
+	*s = session{keys: s.keys, threshold: s.threshold, record: env.PutBlob(r.encode())}
 	return nil
 }

@@ -17,11 +17,14 @@ const tagBasis = "frostfed/v1/keys/dealings"
 // command: with 128 members, a dealing has 216 KiB.
 const keysPerSession = 32
 
-// A session reshares some keys of one suite. It collects t dealings, then their transcript, and then the
-// acknowledgements of all participants. The record replaces these three.
+// A session reshares some keys of one suite and one kind of threshold. It collects t dealings, then their transcript,
+// and then the acknowledgements of all participants. The record replaces these three.
 type session struct {
 	// keys holds indices into the live keys. No key is made or retired during a reconfiguration, so they stay valid.
 	keys []int
+
+	// threshold is t, the threshold of these keys in the current committee.
+	threshold int
 
 	// dealings holds at most t dealings, in log order. Their dealers are distinct, and no dealer is convicted.
 	dealings []*dealing
@@ -58,6 +61,7 @@ type ack struct {
 
 func (s *session) form(c *codec.Codec) {
 	codec.List(c, 1, &s.keys, func(i *int) { codec.Int(c, 4, i) })
+	codec.Int(c, 1, &s.threshold)
 	codec.List(c, 1, &s.dealings, func(item **dealing) {
 		d := codec.New(c, item)
 		codec.Int(c, 1, &d.dealer)
@@ -70,15 +74,19 @@ func (s *session) form(c *codec.Codec) {
 	c.Fixed(s.transcript[:], s.record[:])
 }
 
-// planSessions puts each key, oldest first, into the first session of its suite that has room (K3).
-func planSessions(keys []Key) []*session {
+// planSessions puts each key, oldest first, into the first session of its suite and kind of threshold that has room
+// (K3, K10). The current committee has n members.
+func planSessions(keys []Key, n int) []*session {
 	var sessions []*session
 	for i, key := range keys {
-		hasRoom := func(s *session) bool { return keys[s.keys[0]].Suite == key.Suite && len(s.keys) < keysPerSession }
+		hasRoom := func(s *session) bool {
+			first := keys[s.keys[0]]
+			return first.Suite == key.Suite && first.Majority == key.Majority && len(s.keys) < keysPerSession
+		}
 		if s := protocols.Find(sessions, hasRoom); s != nil {
 			s.keys = append(s.keys, i)
 		} else {
-			sessions = append(sessions, &session{keys: []int{i}})
+			sessions = append(sessions, &session{keys: []int{i}, threshold: key.Threshold(n)})
 		}
 	}
 	return sessions
@@ -87,9 +95,7 @@ func planSessions(keys []Key) []*session {
 func (s *session) isComplete() bool { return s.record != none }
 
 // needsDealings reports whether the session is incomplete and has fewer than t dealings.
-func (s *session) needsDealings(committee module.Committee) bool {
-	return !s.isComplete() && len(s.dealings) < committee.Threshold()
-}
+func (s *session) needsDealings() bool { return !s.isComplete() && len(s.dealings) < s.threshold }
 
 // dealingOf returns the dealing of a member of the committee, or nil.
 func (s *session) dealingOf(dealer int) *dealing {
@@ -122,7 +128,7 @@ func (m *Module) session(ceremony uint64, index int) (*session, error) {
 // so.
 func (m *Module) owesDealing(committee module.Committee, s *session, id module.MemberID) bool {
 	dealer := slices.Index(committee.Members, id)
-	return dealer >= 0 && s.needsDealings(committee) && s.dealingOf(dealer) == nil && !slices.Contains(m.convicted, id)
+	return dealer >= 0 && s.needsDealings() && s.dealingOf(dealer) == nil && !slices.Contains(m.convicted, id)
 }
 
 // sessionParams returns the public parameters of a session of the running ceremony.
@@ -130,13 +136,13 @@ func (m *Module) sessionParams(view module.View, s *session) (*reshare.Session, 
 	if s.params != nil {
 		return s.params, nil
 	}
-	c, committee := m.running, view.Committee()
+	c, first := m.running, m.keys[s.keys[0]]
 	params := reshare.Params{
-		Suite:        m.keys[s.keys[0]].Suite,
-		Federation:   committee.Federation,
+		Suite:        first.Suite,
+		Federation:   view.Committee().Federation,
 		Ceremony:     uint32(c.number),
-		OldThreshold: committee.Threshold(),
-		NewThreshold: protocols.Threshold(len(c.participants)),
+		OldThreshold: s.threshold,
+		NewThreshold: first.Threshold(len(c.participants)),
 		Receivers:    protocols.Map(c.participants, func(p dkg.Member) [33]byte { return p.HostKey }),
 	}
 	for _, i := range s.keys {

@@ -51,7 +51,7 @@ func (h *holding) share(key Key) (sign.Share, error) {
 	secret := h.secrets[key.Position]
 	if key.Suite == Bitcoin {
 		return sign.BitcoinShare{
-			T:         h.committee.Threshold(),
+			T:         key.Threshold(len(h.committee.Members)),
 			ThreshPK:  [33]byte(key.Public),
 			PubShares: protocols.Map(h.keys[key.Position].PublicShares, func(b []byte) [33]byte { return [33]byte(b) }),
 			SecShare:  bytes.Clone(secret),
@@ -93,17 +93,18 @@ func (r *Reactor) advanceShares(local module.Local, out *module.Effects) {
 			if err != nil {
 				return nil, err
 			}
-			return newHolding(rec, key.Suite, committee, self, hostSecret)
+			return newHolding(rec, key, committee, self, hostSecret)
 		})
 	}
 }
 
-// newHolding computes a member's shares from a record. It is slow.
-func newHolding(r record, suite Suite, committee module.Committee, self int, secret func() [32]byte) (*holding, error) {
+// newHolding computes a member's shares from r, the record of key. All keys of a record have the same suite and
+// threshold. It is slow.
+func newHolding(r record, key Key, committee module.Committee, self int, secret func() [32]byte) (*holding, error) {
 	h := &holding{committee: committee, self: self, keys: r.keys}
-	if suite != Bitcoin {
-		for _, key := range r.keys {
-			public, err := key.RFC9591(suite, committee.Threshold())
+	if key.Suite != Bitcoin {
+		for _, shared := range r.keys {
+			public, err := shared.RFC9591(key.Suite, key.Threshold(len(committee.Members)))
 			if err != nil {
 				return nil, err
 			}

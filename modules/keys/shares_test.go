@@ -26,7 +26,7 @@ func TestSharesFollowFromSeedAndSnapshot(t *testing.T) {
 
 	c.stop(3)
 	for range 6 { // These proposals only move the log on.
-		c.open(c.node(0), Name, NewKeyProposal(fmt.Sprint("filler", c.Now), Bitcoin))
+		c.open(c.node(0), Name, NewKeyProposal(fmt.Sprint("filler", c.Now), Bitcoin, Options{}))
 	}
 	c.Nodes[3].Disk = make(drive.Disk)
 	c.start(3)

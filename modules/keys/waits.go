@@ -91,11 +91,11 @@ func (r *Reactor) ceremonyWaits(committee module.Committee) (waits []module.Wait
 // sessionWait returns what an incomplete session is waiting for.
 func (m *Module) sessionWait(committee module.Committee, s *session) module.Wait {
 	switch {
-	case s.needsDealings(committee):
+	case s.needsDealings():
 		dealers := slices.DeleteFunc(slices.Clone(committee.Members), func(id module.MemberID) bool {
 			return !m.owesDealing(committee, s, id)
 		})
-		until := fmt.Sprintf("%d members have dealt", committee.Threshold())
+		until := fmt.Sprintf("%d members have dealt", s.threshold)
 		return module.Wait{Reason: WaitDealings, Until: until, Members: dealers}
 	case s.transcript == none:
 		until := fmt.Sprintf("%d members have voted for the transcript", committee.Threshold())

@@ -199,14 +199,14 @@ func (o *ownRequest) handleAnswer(from module.MemberID, m message) {
 func (r *Reactor) advanceOwn(local module.Local, fx *module.Effects, e *entry) {
 	committee := local.Committee()
 	refusals := len(e.own.voters(committee, Refuse))
-	switch _, hasKey := r.key(&e.Request); {
+	switch key, hasKey := r.key(&e.Request); {
 	case dateOf(local) >= e.Deadline:
 		r.finish(local, fx, e, Expired, "the deadline has passed")
 	case !committee.Has(local.Self()):
 		r.finish(local, fx, e, Failed, ErrNotMember.Error())
 	case !hasKey:
 		r.finish(local, fx, e, Failed, "the key has been retired")
-	case refusals > len(committee.Members)-committee.Threshold():
+	case refusals > len(committee.Members)-key.Threshold(len(committee.Members)):
 		reason := fmt.Sprintf("%d of %d members refused", refusals, len(committee.Members))
 		if e.own.isDeadlineRefused(committee) {
 			reason += ", because the deadline is out of range by their clocks; check this member's clock"

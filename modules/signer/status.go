@@ -162,7 +162,8 @@ func (r *Reactor) status(local module.Local, e *entry) Status {
 // wait returns what an open request is waiting for.
 func (r *Reactor) wait(local module.Local, e *entry) module.Wait {
 	if e.own != nil {
-		return e.own.wait(local.Committee())
+		key, _ := r.key(&e.Request) // without its key, the request is about to end
+		return e.own.wait(local.Committee(), key.Threshold(len(local.Committee().Members)))
 	}
 	if obstacle := r.obstacle(local, e); obstacle.Reason != "" {
 		return obstacle
@@ -180,8 +181,8 @@ func (r *Reactor) wait(local module.Local, e *entry) module.Wait {
 	return module.Wait{Reason: WaitQueue, Until: "the proposer's requests are decoded and a validation is free"}
 }
 
-func (o *ownRequest) wait(committee module.Committee) module.Wait {
-	t := committee.Threshold()
+// wait returns what the request is waiting for, if its key has the threshold t.
+func (o *ownRequest) wait(committee module.Committee, t int) module.Wait {
 	if approvers := o.voters(committee, Approve); len(approvers) >= t {
 		return module.Wait{Reason: WaitSignatures, Until: fmt.Sprintf("%d members sign", t), Members: approvers}
 	}

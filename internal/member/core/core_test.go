@@ -140,7 +140,7 @@ func (f *federation) wantSignature(key keys.Key, text string) {
 func TestOneKeySignsAfterFoundingSwitchAndRestart(t *testing.T) {
 	f := newFederation(t, 4)
 	f.Run(30_000)
-	f.approve(keys.Name, keys.NewKeyProposal("k", keys.Bitcoin))
+	f.approve(keys.Name, keys.NewKeyProposal("k", keys.Bitcoin, keys.Options{}))
 	key, ok := f.Nodes[0].M.Keys.Key("k")
 	if !ok {
 		t.Fatalf("the approved key does not exist; waits: %v", f.Nodes[0].M.Waits(f.Now))
@@ -202,7 +202,7 @@ func TestNewcomerTrustsNoStateThatOnlyFormerCommitteesHaveCertified(t *testing.T
 func TestServiceGetsTheMessagesThatArrivedBeforeItRan(t *testing.T) {
 	f := newFederation(t, 2)
 	f.Run(30_000)
-	f.approve(keys.Name, keys.NewKeyProposal("k", keys.Bitcoin))
+	f.approve(keys.Name, keys.NewKeyProposal("k", keys.Bitcoin, keys.Options{}))
 	key, _ := f.Nodes[0].M.Keys.Key("k")
 	f.Stop(1)
 	clear(f.Nodes[1].Disk)
@@ -216,7 +216,7 @@ func TestRemovedApplicantReadsItsRemovalAndNothingLater(t *testing.T) {
 	f.Run(30_000)
 	f.approve(membership.Name, membership.AdmitProposal(f.newcomer, ""))
 	f.approve(membership.Name, membership.RemoveProposal(f.newcomer.NodeID(), 2))
-	f.approve(keys.Name, keys.NewKeyProposal("later", keys.Bitcoin))
+	f.approve(keys.Name, keys.NewKeyProposal("later", keys.Bitcoin, keys.Options{}))
 	f.Join(f.newcomer.NodeID())
 	f.Start(2)
 	f.Do(0, f.Nodes[0].M.LinkUp(f.Now, f.newcomer.NodeID()))

@@ -137,7 +137,7 @@ func start(tb testing.TB, disks []drive.Disk, seed uint64, tuning core.Tuning, t
 func (f *federation) found() {
 	f.await("the founding", func() bool { return f.Nodes[0].M.Replica.Committee().Number == 1 })
 	f.Run(10 * second)
-	proposal := keys.NewKeyProposal(keyName, keys.Bitcoin)
+	proposal := keys.NewKeyProposal(keyName, keys.Bitcoin, keys.Options{})
 	must(f.operator(0).Open(f.Now, keys.Name, proposal, replica.OpenOptions{}))
 	f.Run(10 * second)
 	f.vote(f.opened[0], f.living()...)

@@ -127,7 +127,8 @@ func TestKeyGenerationTakesThreeRoundTrips(t *testing.T) {
 	forPublishedSizes(t, func(t *testing.T, n int) {
 		f := newFederation(t, n, 1, core.Tuning{})
 		f.opened = nil
-		must(f.operator(0).Open(f.Now, keys.Name, keys.NewKeyProposal("second", keys.Bitcoin), replica.OpenOptions{}))
+		second := keys.NewKeyProposal("second", keys.Bitcoin, keys.Options{})
+		must(f.operator(0).Open(f.Now, keys.Name, second, replica.OpenOptions{}))
 		f.rest()
 		f.vote(f.opened[0], f.living()...)
 		var isDealing bool

@@ -26,23 +26,27 @@ func KeyCmd(a *cli.App) *cobra.Command {
 func keyNewCmd(a *cli.App) *cobra.Command {
 	const suites = "bitcoin, ed25519, ristretto255, p256 or secp256k1"
 	var suiteName string
+	var majority, once bool
 	cmd := &cobra.Command{
 		Use:   "new NAME",
 		Short: "Vote to make a signer key",
 		Long: `Vote to create a signer key: a threshold key that signs any request that t members approve
 through their validators (the application's own checks); see 'frostfed sign'. A signer key
 is independent of the treasury key, which holds the federation's funds. Generating a key
-needs every member, so it waits for an absent member until t members replace or remove it.`,
-		Example: "  frostfed key new bridge --wait\n  frostfed key new releases --suite ed25519",
+needs every member, so it waits for an absent member until t members replace or remove it.
+All voters must give the same suite and options, which never change.`,
+		Example: "  frostfed key new bridge --wait\n  frostfed key new releases --suite ed25519 --majority",
 	}
 	cmd.Flags().StringVar(&suiteName, "suite", "bitcoin", "the signature scheme: "+suites)
+	cmd.Flags().BoolVar(&majority, "majority", false, "let a majority sign, such as 3 of 5, instead of two thirds")
+	cmd.Flags().BoolVar(&once, "once", false, "sign at most one payload for each reference")
 	return vote.WithVote(a, cmd, "the key can sign", func(s *vote.Session, args []string) error {
 		suite := pb.Suite(pb.Suite_value["SUITE_"+strings.ToUpper(suiteName)])
 		if suite == pb.Suite_SUITE_UNSPECIFIED {
 			return cli.Usage(fmt.Errorf("%q is not a suite", suiteName), "choose "+suites)
 		}
 		req := &pb.GetKeyRequest{Name: "keys/" + args[0]}
-		create := &pb.Proposal_CreateKey{KeyId: args[0], Suite: suite}
+		create := &pb.Proposal_CreateKey{KeyId: args[0], Suite: suite, Majority: majority, Once: once}
 		p, err := s.Decide(&pb.Proposal{Change: &pb.Proposal_CreateKey_{CreateKey: create}})
 		if err != nil {
 			return err
@@ -77,11 +81,10 @@ JSON: ListKeysResponse of the API.`,
 			for _, k := range res.Keys {
 				rows = append(rows, []string{
 					cli.IDOf(k.Name), cli.EnumText(k.Kind, "KIND_"), cli.EnumText(k.Suite, "SUITE_"),
-					cli.EnumText(k.State, "STATE_"),
-					hex.EncodeToString(k.PublicKey),
+					optionsText(k), cli.EnumText(k.State, "STATE_"), hex.EncodeToString(k.PublicKey),
 				})
 			}
-			return a.Show(res, func(w io.Writer) { cli.Table(w, "NAME KIND SUITE STATE KEY", rows) })
+			return a.Show(res, func(w io.Writer) { cli.Table(w, "NAME KIND SUITE SIGNING STATE KEY", rows) })
 		}),
 	}
 }
@@ -121,10 +124,22 @@ JSON: key and addresses (Key and ListAddressesResponse of the API).`,
 	return cmd
 }
 
+// optionsText returns the key's threshold and whether it signs once, without spaces.
+func optionsText(key *pb.Key) string {
+	text := "two-thirds"
+	if key.Majority {
+		text = "majority"
+	}
+	if key.Once {
+		text += ",once"
+	}
+	return text
+}
+
 func printKey(w io.Writer, key *pb.Key, addresses []*pb.Address) {
 	rows := [][2]string{
 		{"name", cli.IDOf(key.Name)}, {"kind", cli.EnumText(key.Kind, "KIND_")},
-		{"suite", cli.EnumText(key.Suite, "SUITE_")},
+		{"suite", cli.EnumText(key.Suite, "SUITE_")}, {"signing", optionsText(key)},
 		{"state", cli.EnumText(key.State, "STATE_")}, {"public key", hex.EncodeToString(key.PublicKey)},
 		{"first committee", cli.UnlessZero(key.FirstCommittee, cli.Count)}, {"descriptor", key.OutputDescriptor},
 	}
