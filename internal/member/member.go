@@ -58,6 +58,9 @@ type Store interface {
 
 	// Sync returns once all earlier records are on disk.
 	Sync() error
+
+	// Seek implements [protocols.Shelf] for the records that have been written.
+	Seek(from string) (protocols.Record, error)
 }
 
 // A Network carries frames to and from peers. *p2p.Host implements it.
@@ -71,7 +74,7 @@ type Network interface {
 // Only the validators, NewTips, SaveClaims and Recovery may be nil.
 type loopConfig struct {
 	Core    core.Config
-	Records []protocols.Record // all that Store holds
+	Records []protocols.Record // all that Store holds, apart from its shelf
 	Store   Store
 	Log     *slog.Logger
 
@@ -155,7 +158,7 @@ func restore(cfg loopConfig) (*Member, error) {
 	}
 	m.prober, m.validations = prober{m: m}, validations{m, make(map[any]context.CancelFunc)}
 	m.clock = clock{wall: cfg.Core.Date, now: m.now, peers: make(map[module.MemberID]int64)}
-	cfg.Core.ConfirmedDate = m.clock.confirmedDate
+	cfg.Core.ConfirmedDate, cfg.Core.Shelf = m.clock.confirmedDate, m.seek
 	var err error
 	if m.core, m.batch, err = core.New(m.now(), cfg.Core, cfg.Records); err != nil {
 		return nil, err
@@ -325,6 +328,11 @@ func (m *Member) settle() ([]module.Event, error) {
 	}
 	m.ended = nil
 	return batch.Out, nil
+}
+
+// seek implements [protocols.Shelf] for the loop. After an error the next write fails, which stops the member.
+func (m *Member) seek(from string) (protocols.Record, error) {
+	return protocols.Shelf(m.cfg.Store.Seek).After(m.batch.Persist)(from)
 }
 
 // idleTime returns how long the loop may wait for an input.

@@ -114,7 +114,6 @@ func (t turn) usage(receipts int) (usage []Usage) {
 	add("proposal_request_ids", receipts, archive.MaxReceipts)
 	add("open_signing_requests", signing.Open, signer.MaxOpen)
 	add("open_signing_bytes", signing.OpenBytes, signer.MaxOpenBytes)
-	add("stored_signing_bytes", signing.StoredBytes, signing.MaxStoredBytes)
 	if t.checkMoney() != nil {
 		return usage
 	}

@@ -98,9 +98,9 @@ func (v view) nameClocks(status signer.Status) signer.Status {
 
 // Signings returns a page of requests to sign, and the cursor of the next page; see [signer.Reactor.List].
 func (m *Member) Signings(ctx context.Context, q signer.Query) (page []signer.Status, next uint64, err error) {
-	err = m.do(ctx, func(t turn) error {
-		page, next = t.Signer.List(t.local(signer.Name), q)
-		return nil
+	err = m.do(ctx, func(t turn) (err error) {
+		page, next, err = t.Signer.List(t.local(signer.Name), q)
+		return err
 	})
 	return page, next, err
 }

@@ -5,11 +5,11 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
@@ -49,7 +49,7 @@ type node struct {
 	skew         int64 // of its wall clock and its confirmed date
 	jump         int64 // of its wall clock alone
 	unconfirmed  bool  // it has no confirmed date
-	disk         map[string][]byte
+	disk         drive.Disk
 	down         bool
 
 	// validator returns false to hang; the ticket is then in hanging.
@@ -98,7 +98,7 @@ func newCluster(tb testing.TB, members, nodes int) *cluster {
 			cluster: c, id: module.MemberID(fmt.Sprintf("member %02d", i)), disk: make(map[string][]byte),
 			keys: testKeys(), validator: always(Approve, ""),
 		}
-		n.cfg = Config{Keys: n, HasValidator: true}
+		n.cfg = Config{Keys: n, HasValidator: true, Shelf: n.disk.Seek}
 		c.nodes = append(c.nodes, n)
 	}
 	for _, n := range c.nodes {
@@ -127,10 +127,7 @@ func setValidators(validator func(Validate) (Verdict, bool), nodes ...*node) {
 
 // boot starts a new process from the disk.
 func (n *node) startProcess() {
-	var records []protocols.Record
-	for _, key := range slices.Sorted(maps.Keys(n.disk)) {
-		records = append(records, protocols.Record{Key: key, Value: n.disk[key]})
-	}
+	records := n.disk.Records()
 	n.reactor, n.hanging, n.down = NewReactor(n.cfg), nil, false
 	if err := n.reactor.Start(records); err != nil {
 		n.cluster.Fatalf("starting %s: %v", n.id, err)

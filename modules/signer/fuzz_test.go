@@ -12,7 +12,7 @@ import (
 // wantConsistent recounts what each proposer uses at a node.
 func (n *node) wantConsistent() {
 	r, want := n.reactor, NewReactor(n.cfg)
-	for _, e := range r.all {
+	for _, e := range r.open {
 		if e.review != nil {
 			want.charge(e.Proposer, quotaUse{open: 1, bytes: e.size()})
 		}
@@ -20,9 +20,9 @@ func (n *node) wantConsistent() {
 	for _, e := range r.tickets {
 		want.charge(e.Proposer, quotaUse{validations: 1})
 	}
-	if !maps.Equal(r.quotas, want.quotas) || len(r.byID) != len(r.all) {
+	if !maps.Equal(r.quotas, want.quotas) || len(r.byID) != len(r.open) {
 		n.cluster.Fatalf("%s has quotas %+v and %d of %d entries by ID, want %+v and all",
-			n.id, r.quotas, len(r.byID), len(r.all), want.quotas)
+			n.id, r.quotas, len(r.byID), len(r.open), want.quotas)
 	}
 }
 
@@ -112,7 +112,7 @@ func FuzzStart(f *testing.F) {
 	id := c.nodes[0].propose(hashRequest("a"))
 	f.Add(c.nodes[0].disk[id.String()])
 	c.run(4 * hop)
-	f.Add(c.nodes[0].disk[id.String()])
+	f.Add(c.nodes[0].disk[shelfRequest+digits(1)])
 	f.Fuzz(func(t *testing.T, value []byte) {
 		c := newCluster(t, 2, 2)
 		n := c.nodes[0]
@@ -120,7 +120,7 @@ func FuzzStart(f *testing.F) {
 		if n.reactor.Start([]protocols.Record{{Key: id.String(), Value: value}}) == nil {
 			n.settle()
 			c.run(second)
-			n.reactor.List(n, Query{})
+			_, _, _ = n.reactor.List(n, Query{})
 			n.wantConsistent()
 		}
 		if err := (Module{}).Restore(value); (err == nil) != (len(value) == 0) {

@@ -42,10 +42,6 @@ const (
 	MaxValidations = 32
 )
 
-// DefaultMaxStoredBytes bounds the requests that a proposer keeps unless Config says otherwise. It is enough for about
-// 300,000 signatures of single messages.
-const DefaultMaxStoredBytes = 256 << 20
-
 // Errors of the methods of [Reactor]. A method that returns an error has changed nothing.
 var (
 	ErrNotMember      = errors.New("this node is not a member of the committee")

@@ -29,6 +29,24 @@ type RequestParams struct {
 	// IdempotencyKey, unless it is empty, makes a repeated request return the first request instead of opening a
 	// second one (G9). It has at most MaxIdempotencyKey bytes, and is not sent to other members.
 	IdempotencyKey string
+
+	prepared *preparation // set by Prepare
+}
+
+// A preparation is the result of newPlan for the key with a public key.
+type preparation struct {
+	public []byte
+	plan   *plan
+	err    error
+}
+
+// Prepare decodes the payload for a key, which can take seconds for a PSBT. A driver calls it outside its event loop,
+// after [Payload.Shrink], so that [Reactor.Request] is quick. The payload must not change afterwards.
+func (p *RequestParams) Prepare(key keys.Key) {
+	if key.Usable && p.check() == nil {
+		plan, err := newPlan(key, p.Payload.clone())
+		p.prepared = &preparation{key.Public, plan, err}
+	}
 }
 
 // Finished reports that a request of this member has ended. The effects that contain this event also persist the
@@ -44,9 +62,6 @@ type ownRequest struct {
 	// created and finished are in Unix milliseconds. finished is 0 while the request is open.
 	created, finished int64
 
-	// keptFrom is the confirmed date from which Retention counts. finish sets it, or prune if there was none yet.
-	keptFrom int64
-
 	// verdicts holds the latest verdict of each node. While the request is open it may include nodes that are not
 	// members in this member's state; they do not count.
 	verdicts map[module.MemberID]Verdict
@@ -57,12 +72,12 @@ type ownRequest struct {
 	offered   map[module.MemberID][][]byte
 	verifying bool
 
-	// signatures and result are set if the state is Signed.
-	signatures [][]byte
-	result     []byte
+	// result is set if the state is Signed.
+	result []byte
 
-	// stored is the number of bytes that the request counts towards Config.MaxStoredBytes. Only the store sets it.
-	stored int
+	// isHashed is true if the payload's data and the context are only their hashes. The store sets it when it reads a
+	// request that has ended without a signature (G10).
+	isHashed bool
 }
 
 func newOwnRequest() *ownRequest {
@@ -73,8 +88,7 @@ func newOwnRequest() *ownRequest {
 
 // Request opens a request and sends it to all members. A [Finished] event follows when it ends.
 //
-// If the idempotency key is known and key, payload and context are the same, Request returns the status of the first
-// request, which may have ended already. That request keeps its deadline.
+// If p repeats a request (see [Reactor.Repeated]), Request returns its status instead. That request keeps its deadline.
 //
 // Errors wrap ErrInvalid, ErrIdempotency, ErrNotMember, ErrUnknownKey, ErrTreasuryKey or ErrLimit.
 func (r *Reactor) Request(local module.Local, p RequestParams) (status Status, fx module.Effects, err error) {
@@ -87,12 +101,8 @@ func (r *Reactor) Request(local module.Local, p RequestParams) (status Status, f
 	if key, ok := r.cfg.Keys.Key(p.Key); ok && p.PublicKey == nil {
 		p.PublicKey = key.Public
 	}
-	if e := r.store.byIdempotencyKey[p.IdempotencyKey]; e != nil {
-		isSameKey := e.Key == p.Key && (p.PublicKey == nil || bytes.Equal(e.PublicKey, p.PublicKey))
-		if !isSameKey || !e.Payload.equal(&p.Payload) || !bytes.Equal(e.Context, p.Context) {
-			return status, fx, fmt.Errorf("%w: %v", ErrIdempotency, e.ID)
-		}
-		return r.status(local, e), fx, nil
+	if status, err = r.Repeated(local, p); err != nil || status.State != 0 {
+		return status, fx, err
 	}
 	e, err := r.newEntry(local, p)
 	if err != nil {
@@ -102,6 +112,37 @@ func (r *Reactor) Request(local module.Local, p RequestParams) (status Status, f
 	r.store.save(&fx, e)
 	send(&fx, message{typ: msgRequest, request: e.Request}, otherMembers(local)...)
 	return r.status(local, e), fx, nil
+}
+
+// Repeated returns the request that stands for p because it has the same idempotency key (G9). The status is zero if
+// there is none, or if that request was refused or has expired. The error wraps ErrIdempotency if the contents differ.
+func (r *Reactor) Repeated(local module.Local, p RequestParams) (Status, error) {
+	if key, ok := r.cfg.Keys.Key(p.Key); ok && p.PublicKey == nil {
+		p.PublicKey = key.Public
+	}
+	e, err := r.store.withIdempotencyKey(p.IdempotencyKey)
+	switch {
+	case e == nil:
+		return Status{}, err
+	case !e.isRepeatedBy(p):
+		return Status{}, fmt.Errorf("%w: %v", ErrIdempotency, e.ID)
+	case e.own.state == Refused || e.own.state == Expired:
+		return Status{}, nil
+	}
+	status := r.status(local, e)
+	if e.own.isHashed {
+		status.Payload, status.Context = p.Payload.clone(), bytes.Clone(p.Context)
+	}
+	return status, nil
+}
+
+// isRepeatedBy reports whether p has the content of a request of this member.
+func (e *entry) isRepeatedBy(p RequestParams) bool {
+	if e.own.isHashed {
+		p.Payload.Data, p.Context = sum(p.Payload.Data), sum(p.Context)
+	}
+	isSameKey := e.Key == p.Key && (p.PublicKey == nil || bytes.Equal(e.PublicKey, p.PublicKey))
+	return isSameKey && p.Payload.check() == nil && e.Payload.equal(&p.Payload) && bytes.Equal(e.Context, p.Context)
 }
 
 func (p *RequestParams) check() error {
@@ -134,15 +175,15 @@ func (r *Reactor) newEntry(local module.Local, p RequestParams) (*entry, error) 
 	request := Request{
 		Proposer: local.Self(), Key: key.Name, PublicKey: key.Public, Payload: p.Payload, Context: p.Context,
 		Deadline: deadline, serial: r.position + 1,
-	}.clone()
+	}
 	if err := r.checkQuota(&request); err != nil {
 		return nil, err
 	}
-	if r.store.bytes >= r.cfg.MaxStoredBytes {
-		return nil, fmt.Errorf("%w: stored requests take %d bytes, and each is kept for %d s after it has ended",
-			ErrLimit, r.store.bytes, Retention/second)
+	request = request.clone()
+	if p.prepared == nil || !bytes.Equal(p.prepared.public, key.Public) {
+		p.Prepare(key)
 	}
-	plan, err := newPlan(key, request.Payload)
+	plan, err := p.prepared.plan, p.prepared.err
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
@@ -157,10 +198,10 @@ func (r *Reactor) newEntry(local module.Local, p RequestParams) (*entry, error) 
 //
 // Errors are ErrUnknownRequest and ErrNotProposer.
 func (r *Reactor) Cancel(local module.Local, id module.Hash) (status Status, fx module.Effects, err error) {
-	e := r.byID[id]
+	e, err := r.find(id)
 	switch {
-	case e == nil:
-		return status, fx, ErrUnknownRequest
+	case err != nil:
+		return status, fx, err
 	case e.own == nil:
 		return status, fx, ErrNotProposer
 	case e.own.state == Open:
@@ -267,7 +308,7 @@ func (r *Reactor) finishSigned(local module.Local, fx *module.Effects, e *entry,
 		r.finish(local, fx, e, Failed, "the signed PSBT cannot be encoded")
 		return
 	}
-	e.own.signatures, e.own.result = signatures, result
+	e.own.result = result
 	r.finish(local, fx, e, Signed, "")
 }
 
@@ -275,10 +316,9 @@ func (r *Reactor) finishSigned(local module.Local, fx *module.Effects, e *entry,
 func (r *Reactor) finish(local module.Local, fx *module.Effects, e *entry, state State, reason string) {
 	own, committee := e.own, local.Committee()
 	own.state, own.reason, own.finished, own.offered = state, reason, dateOf(local), nil
-	own.keptFrom = local.ConfirmedDate()
 	maps.DeleteFunc(own.verdicts, func(id module.MemberID, _ Verdict) bool { return !committee.Has(id) })
-	r.closeEntry(fx, e)
-	r.store.save(fx, e)
+	r.remove(fx, e)
+	r.store.shelve(fx, e, local.ConfirmedDate())
 	send(fx, message{typ: msgEnd, id: e.ID}, otherMembers(local)...)
 	fx.Out = append(fx.Out, Finished{r.status(local, e)})
 }

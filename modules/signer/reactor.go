@@ -26,8 +26,8 @@ type Config struct {
 	// (G3).
 	HasValidator bool
 
-	// MaxStoredBytes bounds this member's own requests, open and finished. Zero means DefaultMaxStoredBytes.
-	MaxStoredBytes int
+	// Shelf reads this member's finished requests (G10). If it is nil, none of them is ever found.
+	Shelf protocols.Shelf
 }
 
 // A Reactor is one member's part in all requests: it proposes its own, and reviews and signs those of every member.
@@ -37,10 +37,9 @@ type Config struct {
 type Reactor struct {
 	cfg Config
 
-	// byID, all and open hold the same entries, except that open omits the finished requests. The slices are sorted by
-	// position. Only add, closeEntry and remove change them.
-	byID      map[module.Hash]*entry
-	all, open []*entry
+	// byID and open hold the open requests. The slice is sorted by position. Only add and remove change them.
+	byID map[module.Hash]*entry
+	open []*entry
 
 	// position is the highest position of any entry so far.
 	position uint64
@@ -73,7 +72,7 @@ type entry struct {
 	// review is this member's part as validator and signer. It is nil once the request has ended.
 	review *review
 
-	// own is nil unless this member is the proposer. Other members delete the entry when the request ends.
+	// own is nil unless this member is the proposer.
 	own *ownRequest
 }
 
@@ -86,14 +85,13 @@ type quotaUse struct {
 
 // NewReactor returns a reactor without requests. Call Start before any other method.
 func NewReactor(cfg Config) *Reactor {
-	cfg.MaxStoredBytes = cmp.Or(cfg.MaxStoredBytes, DefaultMaxStoredBytes)
 	return &Reactor{
 		cfg:     cfg,
 		byID:    make(map[module.Hash]*entry),
 		quotas:  make(map[module.MemberID]quotaUse),
 		tickets: make(map[Ticket]*entry),
 		jobs:    make(map[string]func(module.Local, *module.Effects, any)),
-		store:   store{byIdempotencyKey: make(map[string]*entry)},
+		store:   store{shelf: cfg.Shelf, byIdempotencyKey: make(map[string]*entry)},
 	}
 }
 
@@ -155,6 +153,7 @@ func (r *Reactor) handleMessage(local module.Local, fx *module.Effects, in modul
 // Advance implements [module.Service].
 func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, deadline protocols.Time) {
 	deadline = protocols.Never
+	r.store.prune(local.ConfirmedDate(), &fx) // first, because the shelf does not show the effects of this call
 	for _, e := range slices.Clone(r.open) {
 		if dateOf(local) < e.Deadline {
 			r.advanceReview(local, &fx, e)
@@ -172,7 +171,7 @@ func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, 
 		r.announced = committee.ID
 		r.announce(&fx, otherMembers(local)...)
 	}
-	return fx, false, min(deadline, r.prune(local, &fx))
+	return fx, false, min(deadline, r.store.deadline(local))
 }
 
 // dateOf returns the date by which requests begin and end (G5). The wall clock stands in until a date is confirmed, or
@@ -196,41 +195,26 @@ func (r *Reactor) key(request *Request) (keys.Key, bool) {
 	return key, ok && key.Usable && bytes.Equal(key.Public, request.PublicKey)
 }
 
-// add stores an entry whose position is higher than all others. The entry is open if it has a review.
+// add stores an open request whose position is higher than all others.
 func (r *Reactor) add(e *entry) {
 	r.position = e.position
-	r.byID[e.ID], r.all = e, append(r.all, e)
-	if e.review != nil {
-		r.open = append(r.open, e)
-		r.charge(e.Proposer, quotaUse{open: 1, bytes: e.size()})
-	}
+	r.byID[e.ID], r.open = e, append(r.open, e)
+	r.charge(e.Proposer, quotaUse{open: 1, bytes: e.size()})
 }
 
-// closeEntry ends this member's part in reviewing and signing an open request.
-func (r *Reactor) closeEntry(fx *module.Effects, e *entry) {
+// remove forgets an open request, which ends this member's part in reviewing and signing it.
+func (r *Reactor) remove(fx *module.Effects, e *entry) {
 	if e.review.ticket != 0 {
 		fx.Out = append(fx.Out, ValidationCancelled{e.review.ticket})
 	}
 	e.review, r.open = nil, without(r.open, e)
 	r.charge(e.Proposer, quotaUse{open: -1, bytes: -e.size()})
-}
-
-// remove forgets an entry.
-func (r *Reactor) remove(fx *module.Effects, e *entry) {
-	if e.review != nil {
-		r.closeEntry(fx, e)
-	}
 	delete(r.byID, e.ID)
-	r.all = without(r.all, e)
 }
 
 // without removes an entry from a slice that holds it and is sorted by position.
 func without(entries []*entry, e *entry) []*entry {
 	i := search(entries, e.position)
-	if i == 0 { // the usual case, which must not copy a long history
-		entries[0] = nil
-		return entries[1:]
-	}
 	return slices.Delete(entries, i, i+1)
 }
 

@@ -567,32 +567,24 @@ func TestIdempotencyKeySurvivesRestarts(t *testing.T) {
 	}
 }
 
-// TestResultsAreKeptForTheWholeRetention checks rule G10: a full store refuses new requests, and forgets a request and
-// its idempotency key only when the retention is over.
+// TestResultsAreKeptForTheWholeRetention checks rule G10: a member forgets a request and its idempotency key only when
+// the retention is over.
 func TestResultsAreKeptForTheWholeRetention(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	n, params := c.nodes[0], hashRequest("a")
 	params.IdempotencyKey = "order 17"
-	n.cfg.MaxStoredBytes = 1
-	n.restart()
 	id := n.propose(params)
 	c.run(4 * hop)
 	result := n.wantState(id, Signed).Result
 	n.restart()
 	c.run(Retention - 1)
-	if _, _, err := n.reactor.Request(n, hashRequest("b")); !errors.Is(err, ErrLimit) {
-		t.Errorf("request to a full store: error %v, want %v", err, ErrLimit)
-	}
-	if waits := n.reactor.Waits(n); len(waits) != 1 || waits[0].Reason != WaitLimit {
-		t.Errorf("waits = %+v, want %s", waits, WaitLimit)
-	}
 	if got := n.wantState(id, Signed).Result; !bytes.Equal(got, result) {
 		t.Errorf("result just before the end of the retention = %x, want %x", got, result)
 	}
 	c.run(1)
 	n.wantUnknown(id)
-	if stored := n.reactor.Usage(n).StoredBytes; stored != 0 || len(n.disk) != 0 {
-		t.Errorf("after the retention %d bytes and %d records are stored, want none", stored, len(n.disk))
+	if len(n.disk) != 1 {
+		t.Errorf("after the retention %d records are stored, want only the serial number", len(n.disk))
 	}
 	n.wantState(n.propose(params), Open)
 }
@@ -623,7 +615,8 @@ func TestListReturnsEachRequestOnce(t *testing.T) {
 			n.restart()
 			c.run(hop)
 			var page []Status
-			if page, query.Cursor = n.reactor.List(n, query); query.PageSize > 0 && len(page) > query.PageSize {
+			page, query.Cursor, _ = n.reactor.List(n, query)
+			if query.PageSize > 0 && len(page) > query.PageSize {
 				t.Errorf("query %+v: a page of %d requests", test.query, len(page))
 			}
 			got = append(got, protocols.Map(page, func(s Status) module.Hash { return s.ID })...)

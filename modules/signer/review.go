@@ -237,12 +237,8 @@ func (r *Reactor) Signed(local module.Local, task module.Hash, signatures [][]by
 
 // Signatures implements [module.Signer].
 func (r *Reactor) Signatures(task module.Hash) [][]byte {
-	switch e := r.byID[task]; {
-	case e == nil:
-		return nil
-	case e.own != nil:
-		return e.own.signatures
-	default:
+	if e := r.byID[task]; e != nil {
 		return e.review.signatures
 	}
+	return nil
 }

@@ -48,7 +48,8 @@ const (
 )
 
 // A Status is a copy of this member's data about a request. A member keeps its own requests until Retention has
-// passed after their end, and the requests of other members while they are open.
+// passed after their end, and the requests of other members while they are open. Once a request has ended without
+// a signature, Get and List return it without Payload.Data and Context (G10).
 type Status struct {
 	Request
 	State State
@@ -80,9 +81,9 @@ type MemberVerdict struct {
 
 // Get returns the status of a request, or ErrUnknownRequest.
 func (r *Reactor) Get(local module.Local, id module.Hash) (Status, error) {
-	e := r.byID[id]
-	if e == nil {
-		return Status{}, ErrUnknownRequest
+	e, err := r.find(id)
+	if err != nil {
+		return Status{}, err
 	}
 	return r.status(local, e), nil
 }
@@ -93,6 +94,11 @@ const (
 
 	// maxPageBytes ends a page early once its payloads, contexts and results are this large.
 	maxPageBytes = 2 << 20
+
+	// maxSkippedBytes ends a page early once its filters have skipped this much, because the driver's event loop waits
+	// for the disk meanwhile. Each request counts with at least minSkippedBytes.
+	maxSkippedBytes = 16 << 20
+	minSkippedBytes = 2 << 10
 )
 
 // A Query selects a page of requests. A filter with the zero value matches every request.
@@ -118,23 +124,34 @@ func (q Query) matches(e *entry) bool {
 }
 
 // List returns a page of requests in the order of their arrival, and the cursor of the next page, which is 0 after the
-// last page. A page of large requests can be shorter than the query allows.
-func (r *Reactor) List(local module.Local, q Query) (page []Status, next uint64) {
+// last page. Any page can be shorter than the query allows, or even empty.
+func (r *Reactor) List(local module.Local, q Query) (page []Status, next uint64, err error) {
 	if q.PageSize <= 0 || q.PageSize > MaxPageSize {
 		q.PageSize = MaxPageSize
 	}
-	size := 0
-	for _, e := range r.all[search(r.all, q.Cursor):] {
-		if !q.matches(e) {
-			continue
-		}
-		if len(page) == q.PageSize || size >= maxPageBytes {
-			return page, e.position
-		}
-		status := r.status(local, e)
-		page, size = append(page, status), size+e.size()+len(status.Result)
+	var finished *entry // the next one on the shelf
+	if q.State != Open && (q.Proposer == "" || q.Proposer == local.Self()) {
+		finished, err = r.store.next(q.Cursor)
 	}
-	return page, 0
+	open, size, skipped := r.open[search(r.open, q.Cursor):], 0, 0
+	for err == nil && (finished != nil || len(open) > 0) {
+		e := finished
+		if e == nil || len(open) > 0 && open[0].position < e.position {
+			e, open = open[0], open[1:]
+		} else {
+			finished, err = r.store.next(e.position + 1)
+		}
+		switch {
+		case !q.matches(e) && skipped < maxSkippedBytes:
+			skipped += max(e.size(), minSkippedBytes)
+		case len(page) == q.PageSize || size >= maxPageBytes || skipped >= maxSkippedBytes:
+			return page, e.position, err
+		default:
+			status := r.status(local, e)
+			page, size = append(page, status), size+e.size()+len(status.Result)
+		}
+	}
+	return page, 0, err
 }
 
 func (r *Reactor) status(local module.Local, e *entry) Status {
@@ -148,6 +165,9 @@ func (r *Reactor) status(local module.Local, e *entry) Status {
 			s.Verdicts = []MemberVerdict{{local.Self(), e.review.verdict}}
 		}
 		return s
+	}
+	if own.isHashed {
+		s.Payload.Data, s.Context = nil, nil
 	}
 	s.State, s.Reason, s.Result = own.state, own.reason, bytes.Clone(own.result)
 	s.IdempotencyKey, s.Created, s.Finished = own.idempotencyKey, own.created, own.finished
@@ -203,10 +223,7 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 		slices.Sort(members)
 		waits[i].Members = slices.Compact(members)
 	}
-	switch usage := r.Usage(local); {
-	case usage.StoredBytes >= usage.MaxStoredBytes:
-		waits = append(waits, module.Wait{Reason: WaitLimit, Until: "the retention of finished requests is over"})
-	case usage.Open >= MaxOpen:
+	if r.quotas[local.Self()].open >= MaxOpen {
 		waits = append(waits, module.Wait{Reason: WaitLimit, Until: "an open request of this member ends"})
 	}
 	return waits
@@ -217,8 +234,6 @@ type Usage struct {
 	// Open and OpenBytes cover this member's own requests. Their limits are MaxOpen and MaxOpenBytes.
 	Open, OpenBytes int
 
-	StoredBytes, MaxStoredBytes int
-
 	// Incoming counts the open requests of other members, and Validations the unanswered Validate events.
 	Incoming, Validations int
 }
@@ -227,7 +242,7 @@ type Usage struct {
 func (r *Reactor) Usage(local module.Local) Usage {
 	own := r.quotas[local.Self()]
 	return Usage{
-		Open: own.open, OpenBytes: own.bytes, StoredBytes: r.store.bytes, MaxStoredBytes: r.cfg.MaxStoredBytes,
+		Open: own.open, OpenBytes: own.bytes,
 		Incoming: protocols.Count(r.open, func(e *entry) bool { return e.own == nil }), Validations: len(r.tickets),
 	}
 }

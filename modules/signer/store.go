@@ -2,97 +2,200 @@ package signer
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-const (
-	recordVersion = 1
+const recordVersion = 1
 
-	// entryOverhead is roughly the memory that an entry takes beyond the bytes of its record.
-	entryOverhead = 512
+// The keys of records. An open request has its ID as its key. Numbers have 16 hexadecimal digits, so that keys sort
+// like them.
+const (
+	// keySerial holds the highest serial number so far.
+	keySerial = "serial"
+
+	// A finished request has one shelved record of each of these kinds. The comments give the rest of the key. The
+	// driver reserves the shelved keys that begin with the length of a module's name and that name.
+	shelf            = protocols.ShelfPrefix + "6/" + Name + "/"
+	shelfRequest     = shelf + "r/" // serial number; the value is the request
+	shelfID          = shelf + "i/" // ID; the value is the serial number
+	shelfIdempotency = shelf + "k/" // hash of the key, if any, and inverted serial number; the value is as before
+	shelfDate        = shelf + "d/" // confirmed date of the end or 0, "/", serial number; the value lists the other keys
 )
 
-// A store keeps track of this member's own requests, each of which has one record.
+// maxPruned is how many requests one call of prune handles, so that a day's requests cannot stall the driver.
+const maxPruned = 256
+
+// A store keeps this member's own requests on its disk. The finished ones are shelved, and take no memory (G10).
 type store struct {
-	// byIdempotencyKey has no element for the empty key.
+	shelf protocols.Shelf
+
+	// byIdempotencyKey holds the open requests. It has no element for the empty key.
 	byIdempotencyKey map[string]*entry
 
-	// finished holds the requests that have ended, in the order of keptFrom. Those without keptFrom are in undated.
-	finished, undated []*entry
-
-	// bytes is the sum of ownRequest.stored.
-	bytes int
+	// pruneAt is the confirmed date from which prune has work to do: 0 at the start, and math.MaxInt64 while the shelf
+	// is empty.
+	pruneAt int64
 }
 
-// save persists a request that was just opened or has just ended. The write is never deferred, so a crash cannot undo a
-// state that the application or another member has already seen.
+func digits(number uint64) string { return fmt.Sprintf("%016x", number) }
+
+func sum(data []byte) []byte {
+	hash := sha256.Sum256(data)
+	return hash[:]
+}
+
+func idempotencyPrefix(key string) string {
+	return fmt.Sprintf("%s%x", shelfIdempotency, sum([]byte(key)))
+}
+
+// write adds a record that is not deferred, so a crash cannot undo a state that the application or another member has
+// already seen.
+func write(fx *module.Effects, key string, value []byte) {
+	fx.Persist = append(fx.Persist, protocols.Record{Key: key, Value: value})
+}
+
+// save persists a request that was just opened.
 func (s *store) save(fx *module.Effects, e *entry) {
-	value := codec.Write(e.formRecord)
-	fx.Persist = append(fx.Persist, protocols.Record{Key: e.ID.String(), Value: value})
-	s.index(e, len(value))
+	write(fx, e.ID.String(), codec.Write(e.formRecord))
+	write(fx, keySerial, binary.BigEndian.AppendUint64(nil, e.serial))
+	s.index(e)
 }
 
-func (s *store) index(e *entry, recordSize int) {
-	s.bytes += recordSize + entryOverhead - e.own.stored
-	e.own.stored = recordSize + entryOverhead
+func (s *store) index(e *entry) {
 	if e.own.idempotencyKey != "" {
 		s.byIdempotencyKey[e.own.idempotencyKey] = e
 	}
-	if e.own.keptFrom != 0 {
-		s.finished = append(s.finished, e)
-	} else if e.own.state != Open {
-		s.undated = append(s.undated, e)
-	}
 }
 
-// prune forgets the finished requests whose retention is over (G10), and returns when it must be called again.
-func (r *Reactor) prune(local module.Local, fx *module.Effects) protocols.Time {
-	s, date := &r.store, local.ConfirmedDate()
-	if date == 0 {
+// shelve persists a request that has just ended. date is the confirmed date, or 0 if there is none yet.
+func (s *store) shelve(fx *module.Effects, e *entry, date int64) {
+	kept, serial := *e, digits(e.serial)
+	if e.own.state != Signed {
+		kept.Payload.Data, kept.Context = sum(e.Payload.Data), sum(e.Context)
+	}
+	keys := []string{shelfRequest + serial, shelfID + e.ID.String()}
+	if key := e.own.idempotencyKey; key != "" {
+		keys = append(keys, idempotencyPrefix(key)+digits(^e.serial)) // The newest attempt sorts first.
+		delete(s.byIdempotencyKey, key)
+	}
+	write(fx, e.ID.String(), nil)
+	write(fx, keys[0], codec.Write(kept.formRecord))
+	for _, key := range keys[1:] {
+		write(fx, key, []byte(serial))
+	}
+	write(fx, shelfDate+digits(uint64(date))+"/"+serial, []byte(strings.Join(keys, " ")))
+	s.pruneAt = min(s.pruneAt, date+Retention)
+}
+
+// find returns an open or finished request, or else ErrUnknownRequest or the error of the shelf.
+func (r *Reactor) find(id module.Hash) (*entry, error) {
+	if e := r.byID[id]; e != nil {
+		return e, nil
+	}
+	e, err := r.store.lookUp(shelfID + id.String())
+	if e == nil && err == nil {
+		err = ErrUnknownRequest
+	}
+	return e, err
+}
+
+// withIdempotencyKey returns the newest request with an idempotency key, or nil.
+func (s *store) withIdempotencyKey(key string) (*entry, error) {
+	if e := s.byIdempotencyKey[key]; e != nil || key == "" {
+		return e, nil
+	}
+	return s.lookUp(idempotencyPrefix(key))
+}
+
+// lookUp returns the finished request whose serial number is in the first record with a prefix, or nil.
+func (s *store) lookUp(prefix string) (*entry, error) {
+	index, err := s.shelf.First(prefix, "")
+	if index.Value == nil {
+		return nil, err
+	}
+	return s.read(shelfRequest+string(index.Value), "")
+}
+
+// next returns the first finished request that has at least this position, or nil.
+func (s *store) next(position uint64) (*entry, error) { return s.read(shelfRequest, digits(position)) }
+
+func (s *store) read(prefix, from string) (*entry, error) {
+	record, err := s.shelf.First(prefix, from)
+	if record.Value == nil {
+		return nil, err
+	}
+	return parseRecord(record)
+}
+
+// prune deletes the finished requests whose retention is over at a confirmed date (G10), and starts the retention of
+// those that have ended before there was such a date.
+func (s *store) prune(date int64, fx *module.Effects) {
+	if date == 0 || date < s.pruneAt {
+		return
+	}
+	from, pruneAt := "", int64(math.MaxInt64)
+	for range maxPruned {
+		record, _ := s.shelf.First(shelfDate, from) // The driver stops after an error.
+		if record.Value == nil {
+			s.pruneAt = pruneAt
+			return
+		}
+		from = strings.TrimPrefix(record.Key, shelfDate)
+		text, serial, _ := strings.Cut(from, "/")
+		switch ended, _ := strconv.ParseInt(text, 16, 64); {
+		case ended == 0:
+			write(fx, record.Key, nil)
+			write(fx, shelfDate+digits(uint64(date))+"/"+serial, record.Value)
+			pruneAt = date + Retention
+		case date < ended+Retention:
+			s.pruneAt = max(ended+Retention, date+second) // so that deletions share a write
+			return
+		default:
+			for _, key := range append(strings.Fields(string(record.Value)), record.Key) {
+				fx.Persist = append(fx.Persist, protocols.Record{Key: key, Deferred: true})
+			}
+		}
+		from += "\x00"
+	}
+	s.pruneAt = date + 1
+}
+
+// deadline returns when prune must be called next.
+func (s *store) deadline(local module.Local) protocols.Time {
+	if local.ConfirmedDate() == 0 || s.pruneAt == math.MaxInt64 {
 		return protocols.Never
 	}
-	for _, e := range s.undated {
-		e.own.keptFrom = date
-		s.save(fx, e)
-	}
-	s.undated = nil
-	for len(s.finished) > 0 {
-		e := s.finished[0]
-		if until := e.own.keptFrom + Retention; date < until {
-			return clockAt(local, until)
-		}
-		s.finished[0], s.finished = nil, s.finished[1:]
-		s.bytes -= e.own.stored
-		delete(s.byIdempotencyKey, e.own.idempotencyKey)
-		r.remove(fx, e)
-		fx.Persist = append(fx.Persist, protocols.Record{Key: e.ID.String(), Deferred: true})
-	}
-	return protocols.Never
+	return clockAt(local, s.pruneAt)
 }
 
-// Start implements [module.Service]. It loads this member's own requests.
+// Start implements [module.Service]. It loads this member's open requests.
 func (r *Reactor) Start(records []protocols.Record) error {
-	entries := make([]*entry, len(records))
-	sizes := make(map[*entry]int, len(records))
-	for i, record := range records {
-		e := &entry{own: newOwnRequest()}
-		if err := codec.Parse(record.Value, e.formRecord); err != nil {
-			return fmt.Errorf("signer: record %q: %w", record.Key, err)
+	var entries []*entry
+	var serial uint64
+	for _, record := range records {
+		if record.Key == keySerial && len(record.Value) == 8 {
+			serial = binary.BigEndian.Uint64(record.Value)
+			continue
 		}
-		if record.Key != e.ID.String() {
-			return fmt.Errorf("signer: record %q holds request %v", record.Key, e.ID)
+		e, err := parseRecord(record)
+		if err != nil {
+			return err
 		}
-		e.position = e.serial
-		if e.own.state == Open {
-			e.review = new(review)
+		if record.Key != e.ID.String() || e.own.state != Open {
+			return fmt.Errorf("signer: record %q holds request %v, which is %v", record.Key, e.ID, e.own.state)
 		}
-		entries[i], sizes[e] = e, len(record.Value)
+		e.review, entries = new(review), append(entries, e)
 	}
 	slices.SortFunc(entries, func(a, b *entry) int { return cmp.Compare(a.position, b.position) })
 	for _, e := range entries {
@@ -100,12 +203,19 @@ func (r *Reactor) Start(records []protocols.Record) error {
 			return fmt.Errorf("signer: request %v has the serial number of another request", e.ID)
 		}
 		r.add(e)
-		r.store.index(e, sizes[e])
+		r.store.index(e)
 	}
-	slices.SortStableFunc(r.store.finished, func(a, b *entry) int {
-		return cmp.Compare(a.own.keptFrom, b.own.keptFrom)
-	})
+	r.position = max(r.position, serial)
 	return nil
+}
+
+func parseRecord(record protocols.Record) (*entry, error) {
+	e := &entry{own: newOwnRequest()}
+	if err := codec.Parse(record.Value, e.formRecord); err != nil {
+		return nil, fmt.Errorf("signer: record %q: %w", record.Key, err)
+	}
+	e.position, e.own.isHashed = e.serial, e.own.state != Open && e.own.state != Signed
+	return e, nil
 }
 
 // formRecord is the record of one of this member's own requests.
@@ -116,9 +226,9 @@ func (e *entry) formRecord(c *codec.Codec) {
 	codec.Bytes(c, 1, &e.Proposer)
 	e.form(c)
 	codec.Bytes(c, 1, &own.idempotencyKey)
-	codec.Int(c, 8, &own.created, &own.finished, &own.keptFrom)
+	codec.Int(c, 8, &own.created, &own.finished)
 	codec.Int(c, 1, &own.state)
-	c.Check(own.state >= Open && own.state <= Failed && (own.state != Open || own.keptFrom == 0))
+	c.Check(own.state >= Open && own.state <= Failed)
 	codec.Bytes(c, 1, &own.reason)
 	voters := slices.Sorted(maps.Keys(own.verdicts))
 	codec.List(c, 1, &voters, func(id *module.MemberID) {
@@ -127,6 +237,5 @@ func (e *entry) formRecord(c *codec.Codec) {
 		verdict.form(c)
 		own.verdicts[*id] = verdict
 	})
-	formSignatures(c, &own.signatures)
 	codec.Bytes(c, 4, &own.result)
 }

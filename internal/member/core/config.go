@@ -29,6 +29,9 @@ type Config struct {
 	// HasValidator reports whether the driver answers signer.Validate events.
 	HasValidator bool
 
+	// Shelf reads the shelved records. If it is nil, the signer finds no finished request.
+	Shelf protocols.Shelf
+
 	// Rand is a cryptographically secure source of randomness that never fails.
 	Rand io.Reader
 

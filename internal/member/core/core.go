@@ -150,7 +150,7 @@ func (c *Core) builtinModules() []module.Instance {
 		IsSynced: func() bool { return c.Bitcoin == nil || c.Bitcoin.ChainReactor.Ready() == nil },
 		Timeouts: c.cfg.Tuning.Timeouts,
 	})
-	c.Signer = signer.NewReactor(signer.Config{Keys: c.Keys, HasValidator: c.cfg.HasValidator})
+	c.Signer = signer.NewReactor(signer.Config{Keys: c.Keys, HasValidator: c.cfg.HasValidator, Shelf: c.cfg.Shelf})
 
 	return []module.Instance{
 		{Module: c.Membership, Reactor: c.MembershipReactor},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -25,6 +26,9 @@ type reactor struct {
 	prefix string
 	header []byte
 
+	// shelfPrefix begins the keys of the module's shelved records, which are stored as they are.
+	shelfPrefix string
+
 	// running is true from the first Tick at which the module is in force (U1). The reactor gets no input
 	// before that.
 	running bool
@@ -41,6 +45,8 @@ func newReactor(instance module.Instance, log *replica.Replica) *reactor {
 		missed: make(map[module.MemberID]bool),
 		prefix: fmt.Sprintf("%s%d/%s/", reactorPrefix, len(name), name),
 		header: append([]byte{byte(len(name))}, name...),
+
+		shelfPrefix: fmt.Sprintf("%s%d/%s/", protocols.ShelfPrefix, len(name), name),
 	}
 	r.service, _ = instance.Reactor.(module.Service)
 	r.signer, _ = instance.Reactor.(module.Signer)
@@ -126,7 +132,12 @@ func (c *Core) advanceReactors(now protocols.Time, out *Effects) {
 
 // fromReactor routes the effects of a module's reactor.
 func (c *Core) fromReactor(now protocols.Time, r *reactor, fx module.Effects, out *Effects) {
-	persist(r.prefix, fx.Persist, out)
+	for _, record := range fx.Persist {
+		if !strings.HasPrefix(record.Key, r.shelfPrefix) {
+			record.Key = r.prefix + record.Key
+		}
+		out.Persist = append(out.Persist, record)
+	}
 	for _, message := range fx.Send {
 		if message.Protocol != protocols.Echo {
 			message.Protocol = protocols.Module

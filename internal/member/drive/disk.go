@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -24,13 +25,26 @@ func (d Disk) Commit(records []protocols.Record) error {
 	return nil
 }
 
-// Records returns copies of the records in the order of their keys, as a store does.
+// Records returns copies of the records that are not shelved, in the order of their keys, as a store does.
 func (d Disk) Records() []protocols.Record {
 	records := make([]protocols.Record, 0, len(d))
 	for _, key := range slices.Sorted(maps.Keys(d)) {
-		records = append(records, protocols.Record{Key: key, Value: bytes.Clone(d[key])})
+		if !strings.HasPrefix(key, protocols.ShelfPrefix) {
+			records = append(records, protocols.Record{Key: key, Value: bytes.Clone(d[key])})
+		}
 	}
 	return records
+}
+
+// Seek implements [protocols.Shelf].
+func (d Disk) Seek(from string) (protocols.Record, error) {
+	var first string
+	for key := range d {
+		if key >= from && strings.HasPrefix(key, protocols.ShelfPrefix) && (first == "" || key < first) {
+			first = key
+		}
+	}
+	return protocols.Record{Key: first, Value: bytes.Clone(d[first])}, nil
 }
 
 // Shuffled returns copies of the records in a random order, on which no machine may depend.

@@ -4,13 +4,15 @@ import (
 	"bytes"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Load returns all records in the order of their keys.
+// Load returns all records that are not shelved, in the order of their keys.
 func (s *Store) Load() (records []protocols.Record, err error) {
 	err = s.view(func(tx *bolt.Tx) error {
 		records, err = load(tx, bucketRecords)
@@ -21,6 +23,36 @@ func (s *Store) Load() (records []protocols.Record, err error) {
 	}
 	return records, nil
 }
+
+// Seek implements [protocols.Shelf]. It waits for a commit only if a deferred write has changed the shelf.
+func (s *Store) Seek(from string) (record protocols.Record, err error) {
+	s.fileMu.Lock()
+	defer s.fileMu.Unlock()
+	s.mu.Lock()
+	mustFlush := s.err != nil || slices.ContainsFunc(s.pending, func(e entry) bool { return isShelved(e.key) })
+	s.mu.Unlock()
+	if mustFlush {
+		if err := s.flush(); err != nil {
+			return record, fmt.Errorf("write to the database: %w", err)
+		}
+	}
+	err = s.file.view(func(tx *bolt.Tx) error {
+		key, stored := tx.Bucket([]byte(bucketRecords)).Cursor().Seek([]byte(max(from, protocols.ShelfPrefix)))
+		if !isShelved(string(key)) {
+			return nil
+		}
+		value, err := verify(bucketRecords, string(key), stored)
+		record = protocols.Record{Key: string(key), Value: bytes.Clone(value)}
+		return err
+	})
+	if err != nil {
+		s.fail(err)
+		return protocols.Record{}, fmt.Errorf("read from the database: %w", err)
+	}
+	return record, nil
+}
+
+func isShelved(key string) bool { return strings.HasPrefix(key, protocols.ShelfPrefix) }
 
 // LoadPeers returns what SavePeer stored.
 func (s *Store) LoadPeers() (peers map[protocols.NodeID][]byte, err error) {
@@ -36,6 +68,9 @@ func (s *Store) LoadPeers() (peers map[protocols.NodeID][]byte, err error) {
 
 func load(tx *bolt.Tx, bucket string) (records []protocols.Record, err error) {
 	err = tx.Bucket([]byte(bucket)).ForEach(func(key, stored []byte) error {
+		if isShelved(string(key)) {
+			return nil
+		}
 		value, err := verify(bucket, string(key), stored)
 		records = append(records, protocols.Record{Key: string(key), Value: bytes.Clone(value)})
 		return err
@@ -52,7 +87,7 @@ func loadPeers(tx *bolt.Tx) (map[protocols.NodeID][]byte, error) {
 	return peers, err
 }
 
-// Contents is all that a database holds.
+// Contents is all that a database holds, apart from the shelved records.
 type Contents struct {
 	Owner   []byte                      // as given to Open
 	Records []protocols.Record          // in the order of their keys

@@ -1,0 +1,86 @@
+package signer
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// TestFinishedRequestsUseNoMemoryAndNoQuota checks rule G10: they are on the disk only, without their content unless
+// they were signed, and all of them go when the retention is over.
+func TestFinishedRequestsUseNoMemoryAndNoQuota(t *testing.T) {
+	const count = maxPruned + 10
+	c := newCluster(t, 2, 2)
+	setValidators(always(Refuse, "no"), c.nodes...)
+	n, params := c.nodes[0], hashRequest("a")
+	params.Context = make([]byte, 2*MaxOpenBytes/count)
+	for i := range count {
+		params.IdempotencyKey = fmt.Sprint(i)
+		if status := n.wantState(n.propose(params), Refused); status.Context != nil || status.Payload.Data != nil {
+			t.Fatal("a refused request still shows content")
+		}
+	}
+	r, size := n.reactor, 0
+	for _, value := range n.disk {
+		size += len(value)
+	}
+	held, loaded := len(r.byID)+len(r.open)+len(r.quotas)+len(r.store.byIdempotencyKey), len(n.disk.Records())
+	if held != 0 || loaded != 1 || size > count<<10 {
+		t.Errorf("%d in memory, %d records to load, %d bytes; want 0, 1 and 1 KiB a request", held, loaded, size)
+	}
+	if c.run(Retention + second); len(n.disk) != 1 {
+		t.Errorf("%d records after the retention, want only the serial number", len(n.disk))
+	}
+}
+
+// TestRetryAfterAnEnd checks rule G9: only a refusal or an expiry lets a retry open a new request, whose idempotency
+// key outlasts the retention of the first.
+func TestRetryAfterAnEnd(t *testing.T) {
+	for _, state := range []State{Expired, Refused, Cancelled} {
+		c := newCluster(t, 2, 2)
+		n, params := c.nodes[0], hashRequest("a")
+		params.IdempotencyKey = "order 17"
+		if n.validator = hang; state == Refused {
+			n.validator = always(Refuse, "no")
+		}
+		first := n.propose(params)
+		if state == Cancelled {
+			n.cancel(first)
+		}
+		c.run(hour)
+		n.validator = always(Approve, "")
+		n.restart()
+
+		other := params
+		other.Payload = hashRequest("b").Payload
+		if _, _, err := n.reactor.Request(n, other); !errors.Is(err, ErrIdempotency) {
+			t.Errorf("%v: retry with another payload = %v, want %v", state, err, ErrIdempotency)
+		}
+		retry := n.propose(params)
+		c.run(second)
+		n.wantState(first, state)
+		if state == Cancelled {
+			n.wantState(retry, Cancelled)
+			continue
+		}
+		n.wantSignature(n.propose(params))
+		c.run(Retention - minute)
+		n.wantUnknown(first)
+		if again := n.propose(params); again != retry {
+			t.Errorf("%v: a retry of the signed request has opened another", state)
+		}
+	}
+}
+
+// TestPageEndsAfterSkippingMuch checks rule G11: a filter cannot make one call read the whole disk.
+func TestPageEndsAfterSkippingMuch(t *testing.T) {
+	n := newCluster(t, 2, 2).nodes[0]
+	n.cancel(n.propose(hashRequest("a")))
+	stored := must(n.disk.Seek(shelfRequest))
+	n.reactor.store.shelf = func(string) (protocols.Record, error) { return stored, nil } // has no end
+	if page, next, err := n.reactor.List(n, Query{State: Signed}); len(page) != 0 || next == 0 || err != nil {
+		t.Errorf("List = %d requests, cursor %d, %v; want an empty page with a cursor", len(page), next, err)
+	}
+}

@@ -1,0 +1,49 @@
+package protocols
+
+import (
+	"bytes"
+	"strings"
+)
+
+// ShelfPrefix begins the key of a shelved [Record]. Such a record is written like any other, but a store does not load
+// it at the start, so it takes no memory. Its owner reads it through a [Shelf].
+const ShelfPrefix = "~shelf/"
+
+// A Shelf returns the shelved record with the lowest key that is not below from, or the zero Record if there is none.
+// Keys include ShelfPrefix, and the caller owns the value. A Shelf reflects the effects of all earlier calls of the
+// machine, even if they are not on disk yet. After an error the driver stops.
+type Shelf func(from string) (Record, error)
+
+// First returns the first record whose key has a prefix, and is not below prefix+from. Its Value is nil if there is
+// none. A nil Shelf is empty.
+func (s Shelf) First(prefix, from string) (Record, error) {
+	if s == nil {
+		return Record{}, nil
+	}
+	record, err := s(prefix + from)
+	if err != nil || !strings.HasPrefix(record.Key, prefix) {
+		return Record{}, err
+	}
+	return record, nil
+}
+
+// After returns the shelf as it will be once a batch of records has been written.
+func (s Shelf) After(batch []Record) Shelf {
+	return func(from string) (Record, error) {
+		for {
+			first, err := s(from)
+			if err != nil {
+				return Record{}, err
+			}
+			for _, r := range batch {
+				if r.Key >= from && strings.HasPrefix(r.Key, ShelfPrefix) && (first.Key == "" || r.Key <= first.Key) {
+					first = r
+				}
+			}
+			if first.Key == "" || first.Value != nil {
+				return Record{Key: first.Key, Value: bytes.Clone(first.Value)}, nil
+			}
+			from = first.Key + "\x00" // The batch deletes this record.
+		}
+	}
+}
