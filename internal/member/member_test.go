@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -50,7 +50,7 @@ type testNode struct {
 	diskErr error // what the next write that must be durable returns
 	broken  bool  // a write has failed
 	leaked  int   // frames that were sent after that
-	disk    map[string][]byte
+	disk    drive.Disk
 }
 
 func (n *testNode) Write(records []protocols.Record) error {
@@ -66,6 +66,12 @@ func (n *testNode) Write(records []protocols.Record) error {
 		}
 	}
 	return nil
+}
+
+func (n *testNode) Seek(from string) (protocols.Record, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.disk.Seek(from)
 }
 
 func (n *testNode) Sync() error                   { return nil }
@@ -133,10 +139,7 @@ func inFederationWith(
 // start runs a node from its disk, and links it to the nodes before it.
 func (f *federation) start(i int, invitation *membership.Invitation) {
 	n := f.nodes[i]
-	var records []protocols.Record
-	for _, key := range slices.Sorted(maps.Keys(n.disk)) {
-		records = append(records, protocols.Record{Key: key, Value: n.disk[key]})
-	}
+	records := n.disk.Records()
 	cfg := loopConfig{
 		Core: core.Config{
 			Charter: f.charter, Keys: n.keys, Invitation: invitation, HasValidator: true,
