@@ -2,69 +2,41 @@ package pool
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/crypto/memberkey"
 )
 
-// An AccountID identifies a miner. It is the byte 0 and an output script, or the byte 1 and a name that is not an
-// address. An account with a name keeps its credit, but cannot be paid until [Table.Assign] gives it an address.
+// An AccountID identifies a miner. It holds the bytes of the output script at which the miner is paid.
 type AccountID string
 
-const (
-	scriptPrefix = "\x00"
-	namePrefix   = "\x01"
+// NoAccount stands for a login without an address. No table has a row for it.
+const NoAccount AccountID = ""
 
-	// MaxNameSize is the size in bytes of the longest name in an [AccountID].
-	MaxNameSize = 128
-
-	tagLongName = "frostfed/v1/pool/long name"
-)
-
-// ParseAccount returns the account for a miner's user name. Everything from the first dot on is a worker suffix, as in
-// "ADDRESS.rig1", and is removed. The remainder is treated as an address if it is valid on the network, and otherwise
-// as a name. A name with more than [MaxNameSize] bytes is replaced by its prefix and its hash.
-func ParseAccount(network bitcoin.Network, name string) AccountID {
-	name, _, _ = strings.Cut(name, ".")
-	if len(name) > MaxNameSize {
-		hash := Hash(memberkey.Hash(tagLongName, []byte(name)))
-		return AccountID(namePrefix + name[:MaxNameSize-2*len(hash)] + hash.String())
+// ParseAccount returns the account for the login under which a miner works, or [NoAccount]. The address is the first
+// run of ASCII letters and digits, so "ADDRESS.rig1", "ADDRESS_rig2" and " ADDRESS " name one account.
+func ParseAccount(network bitcoin.Network, login string) AccountID {
+	isSeparator := func(r rune) bool { return (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z') }
+	address := strings.TrimLeftFunc(login, isSeparator)
+	if end := strings.IndexFunc(address, isSeparator); end >= 0 {
+		address = address[:end]
 	}
-	if script, ok := bitcoin.DefinedScript(network, name); ok {
+	if script, ok := bitcoin.DefinedScript(network, address); ok {
 		return ScriptAccount(script)
 	}
-	return AccountID(namePrefix + name)
+	return NoAccount
 }
 
 // ScriptAccount returns the account of an output script, which must be one that [bitcoin.TypeOf] accepts.
-func ScriptAccount(script []byte) AccountID { return AccountID(scriptPrefix + string(script)) }
+func ScriptAccount(script []byte) AccountID { return AccountID(script) }
 
-// NameAccount returns the account whose [AccountID.Name] is exactly this name. For the name under which a miner works,
-// use [ParseAccount].
-func NameAccount(name string) AccountID { return AccountID(namePrefix + name) }
+// Script returns the account's output script.
+func (id AccountID) Script() []byte { return []byte(id) }
 
-// Script returns the account's output script, or nil if the account has only a name.
-func (id AccountID) Script() []byte {
-	if script, ok := strings.CutPrefix(string(id), scriptPrefix); ok {
-		return []byte(script)
-	}
-	return nil
-}
-
-// Name returns the name of an account that has no address. The name comes from a miner and may hold any bytes.
-func (id AccountID) Name() (name string, ok bool) {
-	if name, ok := strings.CutPrefix(string(id), namePrefix); ok {
-		return name, true
-	}
-	return "", false
-}
-
-// Text returns the account's address, or its name in quotes. The result is safe to print.
+// Text returns the account's address. The result is safe to print.
 func (id AccountID) Text(network bitcoin.Network) string {
-	if name, ok := id.Name(); ok {
-		return strconv.QuoteToASCII(name)
+	if id == NoAccount {
+		return "no address"
 	}
 	if address, err := bitcoin.EncodeAddress(network, id.Script()); err == nil {
 		return address
@@ -72,14 +44,9 @@ func (id AccountID) Text(network bitcoin.Network) string {
 	return fmt.Sprintf("script %x", id.Script())
 }
 
-// Valid reports whether the ID holds a short enough name or a script of a standard form. It does not check that a
-// Taproot key is on the curve: [ParseAccount] has done that, and it is too slow to repeat for every row of a table.
-func (id AccountID) Valid() bool {
-	if name, ok := id.Name(); ok {
-		return len(name) <= MaxNameSize
-	}
-	return id.dustLimit() > 0
-}
+// Valid reports whether the ID holds a script of a standard form. It does not check that a Taproot key is on the curve:
+// [ParseAccount] has done that, and it is too slow to repeat for every row of a table.
+func (id AccountID) Valid() bool { return id.dustLimit() > 0 }
 
 // dustLimit returns the smallest output that nodes relay to the account, or 0 if it has no standard script.
 func (id AccountID) dustLimit() bitcoin.Sat {
@@ -87,8 +54,8 @@ func (id AccountID) dustLimit() bitcoin.Sat {
 	return form.Dust()
 }
 
-// outputSize returns the size in virtual bytes of an output to an account that has a script.
-func (id AccountID) outputSize() int64 { return int64(8 + 1 + len(id) - len(scriptPrefix)) }
+// outputSize returns the size in virtual bytes of an output to the account.
+func (id AccountID) outputSize() int64 { return int64(8 + 1 + len(id)) }
 
 // An Account is one row of a [Table]. It holds one miner's share of one UTXO.
 type Account struct {
@@ -99,9 +66,8 @@ type Account struct {
 	Credited bitcoin.Height
 }
 
-// Payable reports whether the account has an address and a balance of at least 1.5 times that address's dust limit. The
-// margin covers the highest fee that a payday or a will can charge, so a fee bump never turns a payee's output into
-// dust.
+// Payable reports whether the balance is at least 1.5 times the dust limit of the account's address. The margin covers
+// the highest fee that a payday or a will can charge, so a fee bump never turns a payee's output into dust.
 func (a Account) Payable() bool {
 	dust := a.ID.dustLimit()
 	return dust > 0 && 2*a.Amount >= 3*dust

@@ -29,7 +29,7 @@ type Query struct {
 	// Federation is the federation's ID. It must come from another source than the mirror.
 	Federation Hash
 
-	// Miner is the miner's address, or the user name under which it mines.
+	// Miner is the login under which the miner works; see [ParseAccount].
 	Miner string
 
 	// KnownKey is the signer of a statement that an earlier check verified, or zero. It protects against former

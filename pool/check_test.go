@@ -12,11 +12,7 @@ import (
 
 func checkMiner(t *testing.T, f *federation, id AccountID, node Node) *Report {
 	t.Helper()
-	name, named := id.Name()
-	if !named {
-		name = address(id) + ".rig"
-	}
-	report, err := Check(f.files, Query{Federation: f.id, Miner: name, Node: node})
+	report, err := Check(f.files, Query{Federation: f.id, Miner: address(id) + ".rig", Node: node})
 	if err != nil {
 		t.Fatalf("Check: %v", err)
 	}
@@ -31,7 +27,7 @@ func totalsOf(r *Report) totals {
 
 func TestCheckAddsUpAMinersUTXOsAndShowsWhatIsUndecided(t *testing.T) {
 	f := newFederation()
-	reward := utxoOf(1, Join(tableOf(450, each(50_000)), Table{{named("typo"), 700, 1}}))
+	reward := utxoOf(1, Join(tableOf(450, each(50_000)), Table{{tiny, 400, 1}}))
 	carry := utxoOf(2, tableOf(3, func(i int) bitcoin.Sat { return []bitcoin.Sat{300, 1e6, 1e6}[i] }))
 	page, expected, undecided := utxoOf(3, tableOf(2, each(20_000))), utxoOf(4, tableOf(2, each(9000))), utxoOf(5, nil)
 	undecided.Value = 777
@@ -39,10 +35,11 @@ func TestCheckAddsUpAMinersUTXOsAndShowsWhatIsUndecided(t *testing.T) {
 		f.add(t, expected, Page, 0), f.add(t, undecided, Undecided, 9))
 	node := newLedger(10, reward, carry, page, undecided)
 	for id, want := range map[AccountID]totals{
-		miner(0):      {50_000, 300, 20_000, 300, 777},
-		miner(449):    {50_000, 0, 0, 0, 777},
-		miner(450):    {0, 0, 0, 0, 777},
-		named("typo"): {700, 0, 0, 700, 777},
+		miner(0):   {50_000, 300, 20_000, 300, 777},
+		miner(449): {50_000, 0, 0, 0, 777},
+		miner(450): {0, 0, 0, 0, 777},
+		tiny:       {400, 0, 0, 400, 777},
+		NoAccount:  {0, 0, 0, 0, 777},
 	} {
 		if report := checkMiner(t, f, id, node); totalsOf(report) != want || report.Err() != nil {
 			t.Errorf("%s: totals %+v (%v), want %+v", address(id), totalsOf(report), report.Err(), want)

@@ -13,8 +13,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-// Shares holds a pool node's report of the miners' work for one block. The miners' names have the format that
-// [ParseAccount] reads.
+// Shares holds a pool node's report of the miners' work for one block. The keys of Weights and Credits are logins,
+// which [ParseAccount] reads.
 type Shares struct {
 	// Weights holds the work of each miner in the block's window. Only ratios count. The sum must be below 2^63.
 	Weights map[string]uint64
@@ -42,6 +42,11 @@ type Reward struct {
 
 	// Cut is the federation's own fee. The zero value takes nothing.
 	Cut Cut
+
+	// MinCredit is the smallest part of the reward that opens an account. Without it, each satoshi of work would buy a
+	// row that never expires. IsOpen reports whether an account exists already, and may be nil if none does.
+	MinCredit bitcoin.Sat
+	IsOpen    func(AccountID) bool
 }
 
 // A Cut is the part of each reward that the federation takes for its costs. It is credited like a miner's part.
@@ -78,7 +83,8 @@ func (e *MismatchError) Error() string {
 //
 // Each miner is due its share by weight of the whole coinbase, less the pool's fees. What the coinbase pays a miner
 // directly is subtracted; if the miner is then due less than the dust limit, it counts as paid in full. The
-// federation's output, less its cut, is divided in proportion to what each miner is still due.
+// federation's output, less its cut, is divided in proportion to what each miner is still due. The parts of logins
+// without an address, and the parts that are too small to open an account, go to the other miners of the table.
 //
 // The error is a [*MismatchError] if the direct payments contradict the weights, and otherwise wraps [ErrShares]. The
 // check proves nothing about the split among the miners that the coinbase does not pay directly.
@@ -92,7 +98,7 @@ func (r Reward) Credit(shares Shares) (Table, error) {
 	if shares.Credits != nil {
 		return r.creditAsTold(shares.Credits)
 	}
-	ids, weights, err := parseWeights(r.Network, shares.Weights)
+	ids, weights, junk, err := parseWeights(r.Network, shares.Weights)
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +106,7 @@ func (r Reward) Credit(shares Shares) (Table, error) {
 	if err := r.subtractFees(&coinbase, shares.Fees); err != nil {
 		return nil, err
 	}
-	due := apportion(coinbase.total-coinbase.fees, weights)
+	due := apportion(coinbase.total-coinbase.fees, append(weights, junk))
 	missing := make([]uint64, len(ids))
 	for i, id := range ids {
 		paid := coinbase.direct[id]
@@ -120,11 +126,11 @@ func (r Reward) Credit(shares Shares) (Table, error) {
 }
 
 func (r Reward) creditAsTold(credits map[string]uint64) (Table, error) {
-	ids, amounts, err := parseWeights(r.Network, credits)
+	ids, amounts, junk, err := parseWeights(r.Network, credits)
 	if err != nil {
 		return nil, err
 	}
-	var sum uint64
+	sum := junk
 	for _, amount := range amounts {
 		sum += amount
 	}
@@ -141,6 +147,13 @@ func (r Reward) divide(ids []AccountID, weights []uint64) Table {
 	value := bitcoin.Sat(r.Outputs[r.Index].Value)
 	points := bitcoin.Sat(r.Cut.BasisPoints)
 	cut := value/10_000*points + value%10_000*points/10_000 // The plain product could overflow.
+	weights = slices.Clone(weights)
+	largest := slices.Index(weights, slices.Max(weights)) // It always stays, so that the reward has an owner.
+	for i, amount := range apportion(value-cut, weights) {
+		if amount < r.MinCredit && i != largest && (r.IsOpen == nil || !r.IsOpen(ids[i])) {
+			weights[i] = 0
+		}
+	}
 	table := make(Table, 0, len(ids))
 	for i, amount := range apportion(value-cut, weights) {
 		table = table.add(Account{ids[i], amount, r.Height})
@@ -148,27 +161,34 @@ func (r Reward) divide(ids []AccountID, weights []uint64) Table {
 	return Join(table, Table{{ScriptAccount(r.Cut.Script), cut, r.Height}})
 }
 
-// parseWeights returns the distinct accounts in order, each with the sum of its workers' weights.
-func parseWeights(network bitcoin.Network, byName map[string]uint64) ([]AccountID, []uint64, error) {
+// parseWeights returns the distinct accounts in order, each with the sum of its workers' weights. junk is the
+// weight of the logins without an address.
+func parseWeights(
+	network bitcoin.Network, byLogin map[string]uint64,
+) (ids []AccountID, weights []uint64, junk uint64, err error) {
 	// A table serves to sort and add up, with weights in the place of amounts.
-	rows := make([]Account, 0, len(byName))
+	rows := make([]Account, 0, len(byLogin))
 	var total uint64
-	for name, weight := range byName {
+	for login, weight := range byLogin {
 		if weight > math.MaxInt64-total {
-			return nil, nil, fmt.Errorf("%w: the weights add up to 2^63 or more", ErrShares)
+			return nil, nil, 0, fmt.Errorf("%w: the weights add up to 2^63 or more", ErrShares)
 		}
 		total += weight
-		rows = append(rows, Account{ID: ParseAccount(network, name), Amount: bitcoin.Sat(weight)})
+		if id := ParseAccount(network, login); id != NoAccount {
+			rows = append(rows, Account{ID: id, Amount: bitcoin.Sat(weight)})
+		} else {
+			junk += weight
+		}
 	}
-	if total == 0 {
-		return nil, nil, fmt.Errorf("%w: no miner has any weight", ErrShares)
+	if total == junk {
+		return nil, nil, 0, fmt.Errorf("%w: no login with a %v address has any weight", ErrShares, network)
 	}
 	table := NewTable(rows)
-	ids, weights := make([]AccountID, len(table)), make([]uint64, len(table))
+	ids, weights = make([]AccountID, len(table)), make([]uint64, len(table))
 	for i, a := range table {
 		ids[i], weights[i] = a.ID, uint64(a.Amount)
 	}
-	return ids, weights, nil
+	return ids, weights, junk, nil
 }
 
 // A coinbase holds the outputs of a coinbase transaction, grouped by recipient.

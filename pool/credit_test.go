@@ -100,15 +100,25 @@ func TestApportionIsExactAndBreaksTiesByOrder(t *testing.T) {
 	}
 }
 
-func TestWorkersAndTyposDoNotGiveTheirCreditToOtherMiners(t *testing.T) {
-	weights := map[string]uint64{address(miner(0)): 2, "bcrt1qtypo.rig1": 1, "bcrt1qtypo.rig2": 1}
-	for i := 1; i < 9; i++ {
-		weights[address(miner(i))+".rig1"], weights[address(miner(i))+".rig2"] = 1, 1
+// TestLoginWithoutAnAddressCountsOnlyInTheCheck checks rules P2 and P3.
+func TestLoginWithoutAnAddressCountsOnlyInTheCheck(t *testing.T) {
+	weights := map[string]uint64{
+		address(miner(2)) + " ": 4, "bcrt1qtypo.rig1": 1, "": 1,
+		address(miner(0)): 2, address(miner(1)) + ".rig1": 1, address(miner(1)) + "_rig2": 1,
 	}
-	got := must(rewardOf(50e8).Credit(Shares{Weights: weights}))
-	want := Join(tableOf(9, each(5e8)), Table{{named("bcrt1qtypo"), 5e8, 1}})
-	if !slices.Equal(got, want) || got.WithoutAddress() != 5e8 {
-		t.Errorf("ten miners with equal work are credited %v, want 5 BTC each", got)
+	got, err := rewardOf(6e8, Account{ID: miner(2), Amount: 4e8}).Credit(Shares{Weights: weights})
+	if want := tableOf(2, each(3e8)); err != nil || !slices.Equal(got, want) {
+		t.Errorf("Credit = %v, %v; want %v", got, err, want)
+	}
+}
+
+// TestRewardBelowTheMinimumCreditHasAnOwner checks rule P7.
+func TestRewardBelowTheMinimumCreditHasAnOwner(t *testing.T) {
+	r := rewardOf(330)
+	r.MinCredit = 1000
+	got := must(r.Credit(Shares{Credits: map[string]uint64{address(miner(0)): 20, address(miner(1)): 10, "typo": 300}}))
+	if want := tableOf(1, each(330)); !slices.Equal(got, want) {
+		t.Errorf("Credit = %v, want %v", got, want)
 	}
 }
 
@@ -148,10 +158,11 @@ func TestCutAndCreditsThatThePoolComputed(t *testing.T) {
 }
 
 func TestUnusableSharesAreRefused(t *testing.T) {
-	one := map[string]uint64{"a": 1}
+	one := map[string]uint64{address(miner(0)): 1}
 	for name, shares := range map[string]Shares{
 		"no weights":             {},
-		"weights of 0":           {Weights: map[string]uint64{"a": 0}},
+		"weights of 0":           {Weights: map[string]uint64{address(miner(0)): 0}},
+		"no address":             {Weights: map[string]uint64{"a": 1}},
 		"weights that overflow":  {Weights: map[string]uint64{"a": math.MaxInt64, "b": 1}},
 		"a fee that is not paid": {Weights: one, Fees: map[string]bitcoin.Sat{address(miner(0)): 1}},
 		"a negative fee":         {Weights: one, Fees: map[string]bitcoin.Sat{address(miner(0)): -1}},

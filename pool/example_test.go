@@ -22,15 +22,16 @@ func ExampleReward_Credit() {
 		Outputs: []*wire.TxOut{wire.NewTxOut(312_500_000, script)},
 		Index:   0, // the federation's output
 	}
-	table, err := reward.Credit(pool.Shares{Weights: map[string]uint64{"alice": 3, "bob": 1}})
+	const alice, bob = "mipcBbFg9gMiCh81Kj8tqqdgoZub1ZJRfn", "2MzQwSSnBHWHqSAqtTVQ6v47XtaisrJa1Vc"
+	table, err := reward.Credit(pool.Shares{Weights: map[string]uint64{alice + ".rig1": 3, bob: 1}})
 	if err != nil {
 		log.Fatal(err)
 	}
-	for _, miner := range []string{"alice", "bob"} {
+	for _, miner := range []string{alice, bob} {
 		account := table.Find(pool.ParseAccount(bitcoin.Regtest, miner))
-		fmt.Printf("%s: %d sat\n", miner, account.Amount)
+		fmt.Printf("%.4s: %d sat\n", miner, account.Amount)
 	}
 	// Output:
-	// alice: 234375000 sat
-	// bob: 78125000 sat
+	// mipc: 234375000 sat
+	// 2MzQ: 78125000 sat
 }

@@ -48,7 +48,7 @@ func due(t *testing.T, k *Keeper, l *ledger, satPerVByte int64) []*wire.MsgTx {
 
 func TestOneKeeperPaysEveryPayableAccountAfterAllMembersAreGone(t *testing.T) {
 	f, store := newFederation(), folder{}
-	reward := utxoOf(1, Join(tableOf(450, each(50_000)), Table{{named("typo"), 9000, 1}}))
+	reward := utxoOf(1, Join(tableOf(450, each(50_000)), Table{{tiny, 400, 1}}))
 	f.state(10, f.add(t, reward, Provisional, 10))
 	mustPoll(t, must(NewKeeper(f.id, store)), f.files)
 
@@ -62,8 +62,8 @@ func TestOneKeeperPaysEveryPayableAccountAfterAllMembersAreGone(t *testing.T) {
 			t.Fatalf("miner %d has %d sat one block after the trunk, want 50,000 less a small fee", i, got)
 		}
 	}
-	if got := balances.Find(ScriptAccount(poolKey.script())).Amount; got != 9000 {
-		t.Errorf("the pool keeps %d sat, want the 9000 of the account without an address", got)
+	if got := balances.Find(ScriptAccount(poolKey.script())).Amount; got != 400 {
+		t.Errorf("the pool keeps %d sat, want the 400 that are not payable", got)
 	}
 }
 
@@ -169,7 +169,7 @@ func TestKeeperPaysAPageThatConfirmsAfterTheMembersAreGone(t *testing.T) {
 }
 
 func TestKeeperBeginsOnlyTheCorrectedWillButFinishesEither(t *testing.T) {
-	wrong := utxoOf(1, Table{{miner(0), 50_000, 1}, {named("typo"), 50_000, 1}})
+	wrong := utxoOf(1, Table{{miner(0), 99_600, 1}, {tiny, 400, 1}})
 	right := utxoOf(1, tableOf(2, each(50_000)))
 	f, k, l, _ := keeping(t, wrong, Provisional)
 	l.tip += 200

@@ -50,7 +50,8 @@ func miner(i int) AccountID {
 
 func address(id AccountID) string { return id.Text(bitcoin.Regtest) }
 
-func named(name string) AccountID { return AccountID(namePrefix + name) }
+// tiny is a P2WSH account that sorts after all P2WPKH accounts. Tests give it less than the 495 sat that are payable.
+var tiny = miner(1_000_001)
 
 // tableOf returns the table in which miner i, for i below n, owns amount(i).
 func tableOf(n int, amount func(i int) bitcoin.Sat) Table {
@@ -63,15 +64,12 @@ func tableOf(n int, amount func(i int) bitcoin.Sat) Table {
 
 func each(amount bitcoin.Sat) func(int) bitcoin.Sat { return func(int) bitcoin.Sat { return amount } }
 
-// randomTable returns up to n accounts of all sizes from one satoshi on, a few of them without an address.
+// randomTable returns up to n accounts of all sizes from one satoshi on.
 func randomTable(random *rand.Rand, n int) Table {
 	accounts := make([]Account, 1+random.IntN(n))
 	scale := 9 + random.IntN(18)
 	for i := range accounts {
 		accounts[i] = Account{miner(random.IntN(2 * n)), 1 + bitcoin.Sat(random.Int64N(2<<random.IntN(scale))), 1}
-		if random.IntN(20) == 0 {
-			accounts[i].ID = named(fmt.Sprint("typo", random.IntN(5)))
-		}
 	}
 	return NewTable(accounts)
 }

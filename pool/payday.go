@@ -31,8 +31,7 @@ var (
 	ErrOverhead = errors.New("the transactions' overhead would exceed 1 % of the total paid")
 )
 
-// PlanPayday chooses the payees among the owners of 1 to [MaxPaydayInputs] UTXOs. Apply [Table.Assign] to the tables
-// first.
+// PlanPayday chooses the payees among the owners of 1 to [MaxPaydayInputs] UTXOs.
 //
 // An account is paid if it is payable and its own output costs at most 1 % of its balance at the fee rate, or 10 % if
 // it has had no credit for terms.IdleAfter blocks at this height. The largest of these accounts are paid, up to
@@ -60,7 +59,7 @@ func PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.Height, te
 }
 
 // Threshold returns the smallest balance that [PlanPayday] pays to an account at a fee rate, while the account is not
-// idle. It returns false for an account without an address, which no payday pays.
+// idle. It returns false for [NoAccount].
 func Threshold(id AccountID, rate bitcoin.SatPerKWU) (bitcoin.Sat, bool) {
 	dust := id.dustLimit()
 	if dust == 0 {

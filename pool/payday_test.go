@@ -231,12 +231,12 @@ func TestPaydayToTheLargestOutputsTakesUnderHalfAPercentOfADaysBlocks(t *testing
 func TestLargestPaydayFitsATRUCTransaction(t *testing.T) {
 	inputs := []UTXO{utxoOf(0, tableOf(MaxPaydayPayees+1, func(i int) bitcoin.Sat { return bitcoin.Sat(9000 + i) }))}
 	for len(inputs) < MaxPaydayInputs {
-		inputs = append(inputs, utxoOf(len(inputs), Table{{named("typo"), 1000, 1}}))
+		inputs = append(inputs, utxoOf(len(inputs), Table{{tiny, 10, 1}}))
 	}
 	p := plan(t, 1, inputs...)
 	pay(t, p.FanOut(poolKey.script()), 10_000)
 	if len(p.Carry) != 2 || p.Carry[0].ID != miner(0) || p.Pages[0].Find(miner(MaxPaydayPayees)).Amount == 0 {
-		t.Errorf("the carry is %v, want the smallest miner and the name, and the largest miner on page 0", p.Carry)
+		t.Errorf("the carry is %v, want the smallest miner and tiny, and the largest miner on page 0", p.Carry)
 	}
 }
 
@@ -251,7 +251,6 @@ func TestPaydayThreshold(t *testing.T) {
 		{Account{miner(0), 620, 4001}, false},
 		{Account{miner(0), 620, 4000}, true},
 		{Account{miner(0), 619, 4000}, false},
-		{Account{named("typo"), 1e8, 1}, false},
 	} {
 		inputs := []UTXO{utxoOf(1, NewTable([]Account{rich, c.account}))}
 		p := must(PlanPayday(inputs, bitcoin.PerVByte(2), 5000, testTerms))
@@ -333,7 +332,7 @@ func TestTheThresholdIsTheSmallestBalanceThatAPaydayPays(t *testing.T) {
 			}
 		}
 	}
-	if threshold, ok := Threshold(named("typo"), bitcoin.MinFeeRate); ok {
-		t.Errorf("a name has the threshold %d, want none", threshold)
+	if threshold, ok := Threshold(NoAccount, bitcoin.MinFeeRate); ok {
+		t.Errorf("NoAccount has the threshold %d, want none", threshold)
 	}
 }

@@ -140,7 +140,7 @@ func PayPage(page UTXO) (*Payment, error) {
 	for i, a := range page.Table {
 		// At worst a payee pays 1 % for its output, the budget's share of its amount, and one satoshi of rounding.
 		if dust := a.ID.dustLimit(); dust == 0 || a.Amount-percent(pageBudget+1, a.Amount)-1 < dust {
-			return nil, fmt.Errorf("%w: row %d of the page has no address or too small an amount", ErrTable, i+1)
+			return nil, fmt.Errorf("%w: row %d of the page has too small an amount", ErrTable, i+1)
 		}
 		p.outputs = append(p.outputs, Output{OutputPayee, page.Table[i : i+1 : i+1]})
 	}

@@ -45,6 +45,9 @@ type Statement struct {
 	Block  chainhash.Hash
 	Time   int64
 
+	// MinCredit is the smallest part of a reward that opens an account; see [Reward.MinCredit].
+	MinCredit bitcoin.Sat
+
 	// Entries is sorted by [bitcoin.CompareOutPoints], and has each outpoint once.
 	Entries []Entry
 
@@ -150,6 +153,7 @@ func (s *Statement) signedForm(c *codec.Codec) {
 	codec.Int(c, 4, &s.Height)
 	c.Fixed(s.Block[:])
 	codec.Int(c, 8, &s.Time)
+	codec.Int(c, 8, &s.MinCredit)
 	codec.List(c, 4, &s.Entries, func(e *Entry) { e.form(c) })
 }
 

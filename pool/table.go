@@ -81,36 +81,12 @@ func (t Table) Sum() (sum bitcoin.Sat) {
 	return sum
 }
 
-// WithoutAddress returns the sum of the accounts that have a name instead of an address.
-func (t Table) WithoutAddress() (sum bitcoin.Sat) {
-	for _, a := range t {
-		if _, named := a.ID.Name(); named {
-			sum += a.Amount
-		}
-	}
-	return sum
-}
-
 // Find returns the account with the given ID. Its amount is 0 if the table has no such account.
 func (t Table) Find(id AccountID) Account {
 	if i, ok := slices.BinarySearchFunc(t, Account{ID: id}, byID); ok {
 		return t[i]
 	}
 	return Account{ID: id}
-}
-
-// Assign returns the table in which names are replaced by addresses. The function address is called for each account
-// that has a name, and returns its output script or nil. Accounts that already have an address never change.
-func (t Table) Assign(address func(name AccountID) []byte) Table {
-	// All names sort after all scripts.
-	first, _ := slices.BinarySearchFunc(t, Account{ID: namePrefix}, byID)
-	named := slices.Clone(t[first:])
-	for i, a := range named {
-		if script := address(a.ID); script != nil {
-			named[i].ID = ScriptAccount(script)
-		}
-	}
-	return Join(t[:first], NewTable(named))
 }
 
 // Validate returns an error that wraps [ErrTable] unless the table is sorted, its accounts are valid and distinct, and
@@ -120,7 +96,7 @@ func (t Table) Validate() error {
 	for i, a := range t {
 		switch {
 		case !a.ID.Valid():
-			return fmt.Errorf("%w: row %d has neither a standard script nor a name", ErrTable, i+1)
+			return fmt.Errorf("%w: row %d has no standard script", ErrTable, i+1)
 		case i > 0 && a.ID <= t[i-1].ID:
 			return fmt.Errorf("%w: row %d is repeated or out of order", ErrTable, i+1)
 		case a.Amount <= 0 || a.Amount > bitcoin.MaxMoney-sum:

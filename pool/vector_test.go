@@ -15,9 +15,9 @@ func TestVectorOfTheSpecification(t *testing.T) {
 	repeat := func(b string, n int) string { return strings.Repeat(b, n) }
 	table := Table{
 		{ScriptAccount([]byte("\x00\x14" + repeat("\x11", 20))), 100_000, 7},
-		{named("typo"), 1000, 7},
+		{ScriptAccount([]byte("\x00\x14" + repeat("\x33", 20))), 400, 7},
 	}
-	u := UTXO{wire.OutPoint{Hash: [32]byte{1}, Index: 2}, 101_000, []byte("\x51\x20" + repeat("\x22", 32)), table}
+	u := UTXO{wire.OutPoint{Hash: [32]byte{1}, Index: 2}, 100_400, []byte("\x51\x20" + repeat("\x22", 32)), table}
 	will := must(NewWill(u, DefaultTerms()))
 	index, _ := TableFiles(table, will)
 	s := Statement{Federation: Hash{3}, Signer: [32]byte{4}, Number: 5, Height: 8, Block: [32]byte{6}, Time: 9}

@@ -84,7 +84,7 @@ func TestTrunkPaysAtMostOnePercentAndLeavesTheCarryAlone(t *testing.T) {
 		{101_240, 329, 1000 + 329, 2}, // The rest is dust.
 		{12_764, 1, 124 + 1, 2},
 	} {
-		u := utxoOf(1, Table{{miner(0), c.payable, 1}, {named("typo"), c.rest, 1}})
+		u := utxoOf(1, Table{{miner(0), c.payable, 1}, {tiny, c.rest, 1}})
 		will := must(NewWill(u, testTerms))
 		auditWill(t, will, u)
 		trunk := will.Transaction(0)
@@ -95,7 +95,7 @@ func TestTrunkPaysAtMostOnePercentAndLeavesTheCarryAlone(t *testing.T) {
 			t.Errorf("%+v: the carry has %d sat, want all of the rest", c, trunk.UTXO(1).Value)
 		}
 	}
-	for _, table := range []Table{{{miner(0), 12_763, 1}}, {{named("typo"), 1e8, 1}}, tableOf(1000, each(440))} {
+	for _, table := range []Table{{{miner(0), 12_763, 1}}, tableOf(1000, each(440))} {
 		if _, err := NewWill(utxoOf(1, table), testTerms); !errors.Is(err, ErrNoWill) {
 			t.Errorf("the will of %d accounts with %d sat: %v, want ErrNoWill", len(table), table.Sum(), err)
 		}

@@ -79,7 +79,7 @@ func (x PoolUtxo_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PoolUtxo_State.Descriptor instead.
 func (PoolUtxo_State) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{3, 0}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{2, 0}
 }
 
 // Why a member has no table for a reward.
@@ -152,7 +152,7 @@ func (x Reward_Problem) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Reward_Problem.Descriptor instead.
 func (Reward_Problem) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{4, 0}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{3, 0}
 }
 
 // The mining pool as a whole.
@@ -178,8 +178,8 @@ type Pool struct {
 	CutBasisPoints int32 `protobuf:"varint,8,opt,name=cut_basis_points,json=cutBasisPoints,proto3" json:"cut_basis_points,omitempty"`
 	// The address that receives the federation's fee, or empty.
 	CutAddress string `protobuf:"bytes,9,opt,name=cut_address,json=cutAddress,proto3" json:"cut_address,omitempty"`
-	// The names that have an assigned address, in ascending order.
-	Assignments   []*Assignment `protobuf:"bytes,10,rep,name=assignments,proto3" json:"assignments,omitempty"`
+	// The smallest part of a reward that opens an account. A smaller part goes to the other miners.
+	MinCreditSat  int64 `protobuf:"varint,10,opt,name=min_credit_sat,json=minCreditSat,proto3" json:"min_credit_sat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -277,72 +277,17 @@ func (x *Pool) GetCutAddress() string {
 	return ""
 }
 
-func (x *Pool) GetAssignments() []*Assignment {
+func (x *Pool) GetMinCreditSat() int64 {
 	if x != nil {
-		return x.Assignments
+		return x.MinCreditSat
 	}
-	return nil
-}
-
-// A payout address for a miner whose user name is not a Bitcoin address. It applies to paydays that are proposed later.
-type Assignment struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required: the name. A worker suffix after a full stop is ignored.
-	Miner string `protobuf:"bytes,1,opt,name=miner,proto3" json:"miner,omitempty"`
-	// The address. An empty address removes the assignment.
-	Address       string `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Assignment) Reset() {
-	*x = Assignment{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[1]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Assignment) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Assignment) ProtoMessage() {}
-
-func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[1]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
-func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{1}
-}
-
-func (x *Assignment) GetMiner() string {
-	if x != nil {
-		return x.Miner
-	}
-	return ""
-}
-
-func (x *Assignment) GetAddress() string {
-	if x != nil {
-		return x.Address
-	}
-	return ""
+	return 0
 }
 
 // The part of the pool's UTXOs that one miner owns. Fees that are still to be paid are not subtracted.
 type Miner struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "miners/{address or name}".
+	// "miners/{login}".
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The miner's part of rewards whose division the operators can still correct.
 	ProvisionalSat int64 `protobuf:"varint,2,opt,name=provisional_sat,json=provisionalSat,proto3" json:"provisional_sat,omitempty"`
@@ -358,7 +303,7 @@ type Miner struct {
 
 func (x *Miner) Reset() {
 	*x = Miner{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[2]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -370,7 +315,7 @@ func (x *Miner) String() string {
 func (*Miner) ProtoMessage() {}
 
 func (x *Miner) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[2]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -383,7 +328,7 @@ func (x *Miner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Miner.ProtoReflect.Descriptor instead.
 func (*Miner) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{2}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Miner) GetName() string {
@@ -445,7 +390,7 @@ type PoolUtxo struct {
 
 func (x *PoolUtxo) Reset() {
 	*x = PoolUtxo{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[3]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -457,7 +402,7 @@ func (x *PoolUtxo) String() string {
 func (*PoolUtxo) ProtoMessage() {}
 
 func (x *PoolUtxo) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[3]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -470,7 +415,7 @@ func (x *PoolUtxo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolUtxo.ProtoReflect.Descriptor instead.
 func (*PoolUtxo) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{3}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PoolUtxo) GetName() string {
@@ -522,7 +467,7 @@ func (x *PoolUtxo) GetPayment() string {
 	return ""
 }
 
-// A payment to the pool. Its table, which divides it among miners, can be decided, replaced or removed until a payday
+// A coinbase output. Its table, which divides it among miners, can be decided, replaced or removed until a payday
 // that spends the reward is approved.
 type Reward struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -532,8 +477,7 @@ type Reward struct {
 	ValueSat int64 `protobuf:"varint,2,opt,name=value_sat,json=valueSat,proto3" json:"value_sat,omitempty"`
 	// Its block.
 	Height int32 `protobuf:"varint,3,opt,name=height,proto3" json:"height,omitempty"`
-	// The block whose coinbase made the payment. It is empty for any other payment, and for all but the four largest
-	// outputs that one coinbase pays to the pool.
+	// The block whose coinbase made the payment. It is empty for an imported output.
 	BlockHash string `protobuf:"bytes,4,opt,name=block_hash,json=blockHash,proto3" json:"block_hash,omitempty"`
 	// Whether the reward has a table.
 	Decided bool `protobuf:"varint,5,opt,name=decided,proto3" json:"decided,omitempty"`
@@ -551,7 +495,7 @@ type Reward struct {
 
 func (x *Reward) Reset() {
 	*x = Reward{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[4]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -563,7 +507,7 @@ func (x *Reward) String() string {
 func (*Reward) ProtoMessage() {}
 
 func (x *Reward) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[4]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -576,7 +520,7 @@ func (x *Reward) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reward.ProtoReflect.Descriptor instead.
 func (*Reward) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{4}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Reward) GetName() string {
@@ -645,24 +589,19 @@ func (x *Reward) GetOwnProblem() string {
 // The amount that one miner owns of one UTXO.
 type TableRow struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The miner's address, or its user name if the name is not an address.
+	// Required: the miner's address. A request may give a login, such as ADDRESS.rig1.
 	Miner string `protobuf:"bytes,1,opt,name=miner,proto3" json:"miner,omitempty"`
-	// The raw bytes of the field miner, because a user name may contain any bytes. If account_id is set in a request,
-	// miner is ignored.
-	AccountId []byte `protobuf:"bytes,2,opt,name=account_id,json=accountId,proto3" json:"account_id,omitempty"`
 	// Required: the amount, at least 1.
-	AmountSat int64 `protobuf:"varint,3,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
-	// Output only: whether miner is an address. A name is not paid until an address is assigned to it.
-	HasAddress bool `protobuf:"varint,4,opt,name=has_address,json=hasAddress,proto3" json:"has_address,omitempty"`
+	AmountSat int64 `protobuf:"varint,2,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
 	// Output only: the last block that earned the miner a part of the amount.
-	CreditedHeight int32 `protobuf:"varint,5,opt,name=credited_height,json=creditedHeight,proto3" json:"credited_height,omitempty"`
+	CreditedHeight int32 `protobuf:"varint,3,opt,name=credited_height,json=creditedHeight,proto3" json:"credited_height,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *TableRow) Reset() {
 	*x = TableRow{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[5]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -674,7 +613,7 @@ func (x *TableRow) String() string {
 func (*TableRow) ProtoMessage() {}
 
 func (x *TableRow) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[5]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -687,7 +626,7 @@ func (x *TableRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableRow.ProtoReflect.Descriptor instead.
 func (*TableRow) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{5}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *TableRow) GetMiner() string {
@@ -697,25 +636,11 @@ func (x *TableRow) GetMiner() string {
 	return ""
 }
 
-func (x *TableRow) GetAccountId() []byte {
-	if x != nil {
-		return x.AccountId
-	}
-	return nil
-}
-
 func (x *TableRow) GetAmountSat() int64 {
 	if x != nil {
 		return x.AmountSat
 	}
 	return 0
-}
-
-func (x *TableRow) GetHasAddress() bool {
-	if x != nil {
-		return x.HasAddress
-	}
-	return false
 }
 
 func (x *TableRow) GetCreditedHeight() int32 {
@@ -734,7 +659,7 @@ type GetPoolRequest struct {
 
 func (x *GetPoolRequest) Reset() {
 	*x = GetPoolRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[6]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -746,7 +671,7 @@ func (x *GetPoolRequest) String() string {
 func (*GetPoolRequest) ProtoMessage() {}
 
 func (x *GetPoolRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[6]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -759,13 +684,13 @@ func (x *GetPoolRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPoolRequest.ProtoReflect.Descriptor instead.
 func (*GetPoolRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{6}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{5}
 }
 
 // The request of GetMiner.
 type GetMinerRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required: "miners/{address or name}".
+	// Required: "miners/{login}". The first run of letters and digits in the login must be an address.
 	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -773,7 +698,7 @@ type GetMinerRequest struct {
 
 func (x *GetMinerRequest) Reset() {
 	*x = GetMinerRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[7]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -785,7 +710,7 @@ func (x *GetMinerRequest) String() string {
 func (*GetMinerRequest) ProtoMessage() {}
 
 func (x *GetMinerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[7]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -798,7 +723,7 @@ func (x *GetMinerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMinerRequest.ProtoReflect.Descriptor instead.
 func (*GetMinerRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GetMinerRequest) GetName() string {
@@ -823,7 +748,7 @@ type ListPoolUtxosRequest struct {
 
 func (x *ListPoolUtxosRequest) Reset() {
 	*x = ListPoolUtxosRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[8]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -835,7 +760,7 @@ func (x *ListPoolUtxosRequest) String() string {
 func (*ListPoolUtxosRequest) ProtoMessage() {}
 
 func (x *ListPoolUtxosRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[8]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -848,7 +773,7 @@ func (x *ListPoolUtxosRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPoolUtxosRequest.ProtoReflect.Descriptor instead.
 func (*ListPoolUtxosRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{8}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListPoolUtxosRequest) GetPageSize() int32 {
@@ -885,7 +810,7 @@ type ListPoolUtxosResponse struct {
 
 func (x *ListPoolUtxosResponse) Reset() {
 	*x = ListPoolUtxosResponse{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[9]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -897,7 +822,7 @@ func (x *ListPoolUtxosResponse) String() string {
 func (*ListPoolUtxosResponse) ProtoMessage() {}
 
 func (x *ListPoolUtxosResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[9]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -910,7 +835,7 @@ func (x *ListPoolUtxosResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPoolUtxosResponse.ProtoReflect.Descriptor instead.
 func (*ListPoolUtxosResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{9}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListPoolUtxosResponse) GetPoolUtxos() []*PoolUtxo {
@@ -942,7 +867,7 @@ type ListRewardsRequest struct {
 
 func (x *ListRewardsRequest) Reset() {
 	*x = ListRewardsRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[10]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -954,7 +879,7 @@ func (x *ListRewardsRequest) String() string {
 func (*ListRewardsRequest) ProtoMessage() {}
 
 func (x *ListRewardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[10]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -967,7 +892,7 @@ func (x *ListRewardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRewardsRequest.ProtoReflect.Descriptor instead.
 func (*ListRewardsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListRewardsRequest) GetPageSize() int32 {
@@ -1004,7 +929,7 @@ type ListRewardsResponse struct {
 
 func (x *ListRewardsResponse) Reset() {
 	*x = ListRewardsResponse{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[11]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1016,7 +941,7 @@ func (x *ListRewardsResponse) String() string {
 func (*ListRewardsResponse) ProtoMessage() {}
 
 func (x *ListRewardsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[11]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1029,7 +954,7 @@ func (x *ListRewardsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRewardsResponse.ProtoReflect.Descriptor instead.
 func (*ListRewardsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{11}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListRewardsResponse) GetRewards() []*Reward {
@@ -1053,7 +978,7 @@ type ListTableRowsRequest struct {
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// A filter expression over the fields miner and has_address.
+	// A filter expression over the field miner.
 	Filter string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	// Required: the name of a UTXO of the pool, of a reward, or of the proposal of an open or recent payday.
 	Parent string `protobuf:"bytes,4,opt,name=parent,proto3" json:"parent,omitempty"`
@@ -1066,7 +991,7 @@ type ListTableRowsRequest struct {
 
 func (x *ListTableRowsRequest) Reset() {
 	*x = ListTableRowsRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[12]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1078,7 +1003,7 @@ func (x *ListTableRowsRequest) String() string {
 func (*ListTableRowsRequest) ProtoMessage() {}
 
 func (x *ListTableRowsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[12]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1091,7 +1016,7 @@ func (x *ListTableRowsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTableRowsRequest.ProtoReflect.Descriptor instead.
 func (*ListTableRowsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{12}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListTableRowsRequest) GetPageSize() int32 {
@@ -1142,7 +1067,7 @@ type ListTableRowsResponse struct {
 
 func (x *ListTableRowsResponse) Reset() {
 	*x = ListTableRowsResponse{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[13]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1154,7 +1079,7 @@ func (x *ListTableRowsResponse) String() string {
 func (*ListTableRowsResponse) ProtoMessage() {}
 
 func (x *ListTableRowsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[13]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1167,7 +1092,7 @@ func (x *ListTableRowsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTableRowsResponse.ProtoReflect.Descriptor instead.
 func (*ListTableRowsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{13}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListTableRowsResponse) GetTableRows() []*TableRow {
@@ -1199,7 +1124,7 @@ type CorrectRewardRequest struct {
 
 func (x *CorrectRewardRequest) Reset() {
 	*x = CorrectRewardRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[14]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1211,7 +1136,7 @@ func (x *CorrectRewardRequest) String() string {
 func (*CorrectRewardRequest) ProtoMessage() {}
 
 func (x *CorrectRewardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[14]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1224,7 +1149,7 @@ func (x *CorrectRewardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorrectRewardRequest.ProtoReflect.Descriptor instead.
 func (*CorrectRewardRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{14}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CorrectRewardRequest) GetName() string {
@@ -1259,7 +1184,7 @@ type WithdrawCorrectionRequest struct {
 
 func (x *WithdrawCorrectionRequest) Reset() {
 	*x = WithdrawCorrectionRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[15]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1271,7 +1196,7 @@ func (x *WithdrawCorrectionRequest) String() string {
 func (*WithdrawCorrectionRequest) ProtoMessage() {}
 
 func (x *WithdrawCorrectionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[15]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1284,7 +1209,7 @@ func (x *WithdrawCorrectionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawCorrectionRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawCorrectionRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{15}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WithdrawCorrectionRequest) GetName() string {
@@ -1303,7 +1228,7 @@ type WithdrawCorrectionResponse struct {
 
 func (x *WithdrawCorrectionResponse) Reset() {
 	*x = WithdrawCorrectionResponse{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[16]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1315,7 +1240,7 @@ func (x *WithdrawCorrectionResponse) String() string {
 func (*WithdrawCorrectionResponse) ProtoMessage() {}
 
 func (x *WithdrawCorrectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[16]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1328,7 +1253,7 @@ func (x *WithdrawCorrectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawCorrectionResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawCorrectionResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{16}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{15}
 }
 
 // One member's report on how the reward should be divided. The report is information for operators, and does not
@@ -1347,7 +1272,7 @@ type Reward_Report struct {
 
 func (x *Reward_Report) Reset() {
 	*x = Reward_Report{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[17]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1359,7 +1284,7 @@ func (x *Reward_Report) String() string {
 func (*Reward_Report) ProtoMessage() {}
 
 func (x *Reward_Report) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[17]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1372,7 +1297,7 @@ func (x *Reward_Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reward_Report.ProtoReflect.Descriptor instead.
 func (*Reward_Report) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{4, 0}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{3, 0}
 }
 
 func (x *Reward_Report) GetMember() *MemberRef {
@@ -1400,7 +1325,7 @@ var File_frostfed_v1_pool_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v1/pool.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\x98\x03\n" +
+	"\x16frostfed/v1/pool.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\x83\x03\n" +
 	"\x04Pool\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12,\n" +
 	"\x12next_payday_height\x18\x02 \x01(\x05R\x10nextPaydayHeight\x12'\n" +
@@ -1411,13 +1336,9 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\x11will_delay_blocks\x18\a \x01(\x05R\x0fwillDelayBlocks\x12(\n" +
 	"\x10cut_basis_points\x18\b \x01(\x05R\x0ecutBasisPoints\x12\x1f\n" +
 	"\vcut_address\x18\t \x01(\tR\n" +
-	"cutAddress\x129\n" +
-	"\vassignments\x18\n" +
-	" \x03(\v2\x17.frostfed.v1.AssignmentR\vassignments\"<\n" +
-	"\n" +
-	"Assignment\x12\x14\n" +
-	"\x05miner\x18\x01 \x01(\tR\x05miner\x12\x18\n" +
-	"\aaddress\x18\x02 \x01(\tR\aaddress\"\xb0\x01\n" +
+	"cutAddress\x12$\n" +
+	"\x0emin_credit_sat\x18\n" +
+	" \x01(\x03R\fminCreditSat\"\xb0\x01\n" +
 	"\x05Miner\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12'\n" +
 	"\x0fprovisional_sat\x18\x02 \x01(\x03R\x0eprovisionalSat\x12!\n" +
@@ -1463,16 +1384,12 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\x10PROBLEM_NO_BLOCK\x10\x04\x12\x17\n" +
 	"\x13PROBLEM_BAD_WEIGHTS\x10\x05\x12\x14\n" +
 	"\x10PROBLEM_MISMATCH\x10\x06\x12\x15\n" +
-	"\x11PROBLEM_TOO_LARGE\x10\a\"\xa8\x01\n" +
+	"\x11PROBLEM_TOO_LARGE\x10\a\"h\n" +
 	"\bTableRow\x12\x14\n" +
 	"\x05miner\x18\x01 \x01(\tR\x05miner\x12\x1d\n" +
 	"\n" +
-	"account_id\x18\x02 \x01(\fR\taccountId\x12\x1d\n" +
-	"\n" +
-	"amount_sat\x18\x03 \x01(\x03R\tamountSat\x12\x1f\n" +
-	"\vhas_address\x18\x04 \x01(\bR\n" +
-	"hasAddress\x12'\n" +
-	"\x0fcredited_height\x18\x05 \x01(\x05R\x0ecreditedHeight\"\x10\n" +
+	"amount_sat\x18\x02 \x01(\x03R\tamountSat\x12'\n" +
+	"\x0fcredited_height\x18\x03 \x01(\x05R\x0ecreditedHeight\"\x10\n" +
 	"\x0eGetPoolRequest\"%\n" +
 	"\x0fGetMinerRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"j\n" +
@@ -1528,45 +1445,43 @@ func file_frostfed_v1_pool_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_pool_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_frostfed_v1_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_frostfed_v1_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_frostfed_v1_pool_proto_goTypes = []any{
 	(PoolUtxo_State)(0),                // 0: frostfed.v1.PoolUtxo.State
 	(Reward_Problem)(0),                // 1: frostfed.v1.Reward.Problem
 	(*Pool)(nil),                       // 2: frostfed.v1.Pool
-	(*Assignment)(nil),                 // 3: frostfed.v1.Assignment
-	(*Miner)(nil),                      // 4: frostfed.v1.Miner
-	(*PoolUtxo)(nil),                   // 5: frostfed.v1.PoolUtxo
-	(*Reward)(nil),                     // 6: frostfed.v1.Reward
-	(*TableRow)(nil),                   // 7: frostfed.v1.TableRow
-	(*GetPoolRequest)(nil),             // 8: frostfed.v1.GetPoolRequest
-	(*GetMinerRequest)(nil),            // 9: frostfed.v1.GetMinerRequest
-	(*ListPoolUtxosRequest)(nil),       // 10: frostfed.v1.ListPoolUtxosRequest
-	(*ListPoolUtxosResponse)(nil),      // 11: frostfed.v1.ListPoolUtxosResponse
-	(*ListRewardsRequest)(nil),         // 12: frostfed.v1.ListRewardsRequest
-	(*ListRewardsResponse)(nil),        // 13: frostfed.v1.ListRewardsResponse
-	(*ListTableRowsRequest)(nil),       // 14: frostfed.v1.ListTableRowsRequest
-	(*ListTableRowsResponse)(nil),      // 15: frostfed.v1.ListTableRowsResponse
-	(*CorrectRewardRequest)(nil),       // 16: frostfed.v1.CorrectRewardRequest
-	(*WithdrawCorrectionRequest)(nil),  // 17: frostfed.v1.WithdrawCorrectionRequest
-	(*WithdrawCorrectionResponse)(nil), // 18: frostfed.v1.WithdrawCorrectionResponse
-	(*Reward_Report)(nil),              // 19: frostfed.v1.Reward.Report
-	(*MemberRef)(nil),                  // 20: frostfed.v1.MemberRef
+	(*Miner)(nil),                      // 3: frostfed.v1.Miner
+	(*PoolUtxo)(nil),                   // 4: frostfed.v1.PoolUtxo
+	(*Reward)(nil),                     // 5: frostfed.v1.Reward
+	(*TableRow)(nil),                   // 6: frostfed.v1.TableRow
+	(*GetPoolRequest)(nil),             // 7: frostfed.v1.GetPoolRequest
+	(*GetMinerRequest)(nil),            // 8: frostfed.v1.GetMinerRequest
+	(*ListPoolUtxosRequest)(nil),       // 9: frostfed.v1.ListPoolUtxosRequest
+	(*ListPoolUtxosResponse)(nil),      // 10: frostfed.v1.ListPoolUtxosResponse
+	(*ListRewardsRequest)(nil),         // 11: frostfed.v1.ListRewardsRequest
+	(*ListRewardsResponse)(nil),        // 12: frostfed.v1.ListRewardsResponse
+	(*ListTableRowsRequest)(nil),       // 13: frostfed.v1.ListTableRowsRequest
+	(*ListTableRowsResponse)(nil),      // 14: frostfed.v1.ListTableRowsResponse
+	(*CorrectRewardRequest)(nil),       // 15: frostfed.v1.CorrectRewardRequest
+	(*WithdrawCorrectionRequest)(nil),  // 16: frostfed.v1.WithdrawCorrectionRequest
+	(*WithdrawCorrectionResponse)(nil), // 17: frostfed.v1.WithdrawCorrectionResponse
+	(*Reward_Report)(nil),              // 18: frostfed.v1.Reward.Report
+	(*MemberRef)(nil),                  // 19: frostfed.v1.MemberRef
 }
 var file_frostfed_v1_pool_proto_depIdxs = []int32{
-	3,  // 0: frostfed.v1.Pool.assignments:type_name -> frostfed.v1.Assignment
-	0,  // 1: frostfed.v1.PoolUtxo.state:type_name -> frostfed.v1.PoolUtxo.State
-	19, // 2: frostfed.v1.Reward.reports:type_name -> frostfed.v1.Reward.Report
-	5,  // 3: frostfed.v1.ListPoolUtxosResponse.pool_utxos:type_name -> frostfed.v1.PoolUtxo
-	6,  // 4: frostfed.v1.ListRewardsResponse.rewards:type_name -> frostfed.v1.Reward
-	7,  // 5: frostfed.v1.ListTableRowsResponse.table_rows:type_name -> frostfed.v1.TableRow
-	7,  // 6: frostfed.v1.CorrectRewardRequest.table_rows:type_name -> frostfed.v1.TableRow
-	20, // 7: frostfed.v1.Reward.Report.member:type_name -> frostfed.v1.MemberRef
-	1,  // 8: frostfed.v1.Reward.Report.problem:type_name -> frostfed.v1.Reward.Problem
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	0,  // 0: frostfed.v1.PoolUtxo.state:type_name -> frostfed.v1.PoolUtxo.State
+	18, // 1: frostfed.v1.Reward.reports:type_name -> frostfed.v1.Reward.Report
+	4,  // 2: frostfed.v1.ListPoolUtxosResponse.pool_utxos:type_name -> frostfed.v1.PoolUtxo
+	5,  // 3: frostfed.v1.ListRewardsResponse.rewards:type_name -> frostfed.v1.Reward
+	6,  // 4: frostfed.v1.ListTableRowsResponse.table_rows:type_name -> frostfed.v1.TableRow
+	6,  // 5: frostfed.v1.CorrectRewardRequest.table_rows:type_name -> frostfed.v1.TableRow
+	19, // 6: frostfed.v1.Reward.Report.member:type_name -> frostfed.v1.MemberRef
+	1,  // 7: frostfed.v1.Reward.Report.problem:type_name -> frostfed.v1.Reward.Problem
+	8,  // [8:8] is the sub-list for method output_type
+	8,  // [8:8] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_pool_proto_init() }
@@ -1581,7 +1496,7 @@ func file_frostfed_v1_pool_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_pool_proto_rawDesc), len(file_frostfed_v1_pool_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   18,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -220,7 +220,6 @@ type Proposal struct {
 	//	*Proposal_AbandonPayment_
 	//	*Proposal_ImportOutputs_
 	//	*Proposal_RaiseAddressQuota
-	//	*Proposal_AssignMiner
 	//	*Proposal_Sweep_
 	//	*Proposal_Payday_
 	//	*Proposal_BumpFee_
@@ -516,15 +515,6 @@ func (x *Proposal) GetRaiseAddressQuota() *AddressQuota {
 	return nil
 }
 
-func (x *Proposal) GetAssignMiner() *Assignment {
-	if x != nil {
-		if x, ok := x.Change.(*Proposal_AssignMiner); ok {
-			return x.AssignMiner
-		}
-	}
-	return nil
-}
-
 func (x *Proposal) GetSweep() *Proposal_Sweep {
 	if x != nil {
 		if x, ok := x.Change.(*Proposal_Sweep_); ok {
@@ -621,11 +611,6 @@ type Proposal_RaiseAddressQuota struct {
 	RaiseAddressQuota *AddressQuota `protobuf:"bytes,32,opt,name=raise_address_quota,json=raiseAddressQuota,proto3,oneof"`
 }
 
-type Proposal_AssignMiner struct {
-	// Assign a payout address to a miner's user name.
-	AssignMiner *Assignment `protobuf:"bytes,33,opt,name=assign_miner,json=assignMiner,proto3,oneof"`
-}
-
 type Proposal_Sweep_ struct {
 	// Output only: a sweep.
 	Sweep *Proposal_Sweep `protobuf:"bytes,34,opt,name=sweep,proto3,oneof"`
@@ -666,8 +651,6 @@ func (*Proposal_AbandonPayment_) isProposal_Change() {}
 func (*Proposal_ImportOutputs_) isProposal_Change() {}
 
 func (*Proposal_RaiseAddressQuota) isProposal_Change() {}
-
-func (*Proposal_AssignMiner) isProposal_Change() {}
 
 func (*Proposal_Sweep_) isProposal_Change() {}
 
@@ -2050,7 +2033,7 @@ var File_frostfed_v1_proposal_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\n" +
-	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/pool.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xee\x1a\n" +
+	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb0\x1a\n" +
 	"\bProposal\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Proposal.StateR\x05state\x12\x16\n" +
@@ -2090,8 +2073,7 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\x0fresume_spending\x18\x1d \x01(\v2$.frostfed.v1.Proposal.ResumeSpendingH\x00R\x0eresumeSpending\x12O\n" +
 	"\x0fabandon_payment\x18\x1e \x01(\v2$.frostfed.v1.Proposal.AbandonPaymentH\x00R\x0eabandonPayment\x12L\n" +
 	"\x0eimport_outputs\x18\x1f \x01(\v2#.frostfed.v1.Proposal.ImportOutputsH\x00R\rimportOutputs\x12K\n" +
-	"\x13raise_address_quota\x18  \x01(\v2\x19.frostfed.v1.AddressQuotaH\x00R\x11raiseAddressQuota\x12<\n" +
-	"\fassign_miner\x18! \x01(\v2\x17.frostfed.v1.AssignmentH\x00R\vassignMiner\x123\n" +
+	"\x13raise_address_quota\x18  \x01(\v2\x19.frostfed.v1.AddressQuotaH\x00R\x11raiseAddressQuota\x123\n" +
 	"\x05sweep\x18\" \x01(\v2\x1b.frostfed.v1.Proposal.SweepH\x00R\x05sweep\x126\n" +
 	"\x06payday\x18# \x01(\v2\x1c.frostfed.v1.Proposal.PaydayH\x00R\x06payday\x12:\n" +
 	"\bbump_fee\x18$ \x01(\v2\x1d.frostfed.v1.Proposal.BumpFeeH\x00R\abumpFee\x1am\n" +
@@ -2239,11 +2221,10 @@ var file_frostfed_v1_proposal_proto_goTypes = []any{
 	(*OrderConflict)(nil),                 // 30: frostfed.v1.OrderConflict
 	(*Preview)(nil),                       // 31: frostfed.v1.Preview
 	(*AddressQuota)(nil),                  // 32: frostfed.v1.AddressQuota
-	(*Assignment)(nil),                    // 33: frostfed.v1.Assignment
-	(*durationpb.Duration)(nil),           // 34: google.protobuf.Duration
-	(*Deposit)(nil),                       // 35: frostfed.v1.Deposit
-	(Suite)(0),                            // 36: frostfed.v1.Suite
-	(*Order)(nil),                         // 37: frostfed.v1.Order
+	(*durationpb.Duration)(nil),           // 33: google.protobuf.Duration
+	(*Deposit)(nil),                       // 34: frostfed.v1.Deposit
+	(Suite)(0),                            // 35: frostfed.v1.Suite
+	(*Order)(nil),                         // 36: frostfed.v1.Order
 }
 var file_frostfed_v1_proposal_proto_depIdxs = []int32{
 	1,  // 0: frostfed.v1.Proposal.state:type_name -> frostfed.v1.Proposal.State
@@ -2271,23 +2252,22 @@ var file_frostfed_v1_proposal_proto_depIdxs = []int32{
 	21, // 22: frostfed.v1.Proposal.abandon_payment:type_name -> frostfed.v1.Proposal.AbandonPayment
 	23, // 23: frostfed.v1.Proposal.import_outputs:type_name -> frostfed.v1.Proposal.ImportOutputs
 	32, // 24: frostfed.v1.Proposal.raise_address_quota:type_name -> frostfed.v1.AddressQuota
-	33, // 25: frostfed.v1.Proposal.assign_miner:type_name -> frostfed.v1.Assignment
-	24, // 26: frostfed.v1.Proposal.sweep:type_name -> frostfed.v1.Proposal.Sweep
-	25, // 27: frostfed.v1.Proposal.payday:type_name -> frostfed.v1.Proposal.Payday
-	22, // 28: frostfed.v1.Proposal.bump_fee:type_name -> frostfed.v1.Proposal.BumpFee
-	2,  // 29: frostfed.v1.ApproveRequest.proposal:type_name -> frostfed.v1.Proposal
-	2,  // 30: frostfed.v1.CreateProposalRequest.proposal:type_name -> frostfed.v1.Proposal
-	2,  // 31: frostfed.v1.ListProposalsResponse.proposals:type_name -> frostfed.v1.Proposal
-	34, // 32: frostfed.v1.WaitProposalRequest.timeout:type_name -> google.protobuf.Duration
-	35, // 33: frostfed.v1.Proposal.AdmitMember.deposit:type_name -> frostfed.v1.Deposit
-	36, // 34: frostfed.v1.Proposal.CreateKey.suite:type_name -> frostfed.v1.Suite
-	37, // 35: frostfed.v1.Proposal.CreatePayout.order:type_name -> frostfed.v1.Order
-	26, // 36: frostfed.v1.Proposal.ImportOutputs.outputs:type_name -> frostfed.v1.Proposal.ImportOutputs.Output
-	37, // [37:37] is the sub-list for method output_type
-	37, // [37:37] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	24, // 25: frostfed.v1.Proposal.sweep:type_name -> frostfed.v1.Proposal.Sweep
+	25, // 26: frostfed.v1.Proposal.payday:type_name -> frostfed.v1.Proposal.Payday
+	22, // 27: frostfed.v1.Proposal.bump_fee:type_name -> frostfed.v1.Proposal.BumpFee
+	2,  // 28: frostfed.v1.ApproveRequest.proposal:type_name -> frostfed.v1.Proposal
+	2,  // 29: frostfed.v1.CreateProposalRequest.proposal:type_name -> frostfed.v1.Proposal
+	2,  // 30: frostfed.v1.ListProposalsResponse.proposals:type_name -> frostfed.v1.Proposal
+	33, // 31: frostfed.v1.WaitProposalRequest.timeout:type_name -> google.protobuf.Duration
+	34, // 32: frostfed.v1.Proposal.AdmitMember.deposit:type_name -> frostfed.v1.Deposit
+	35, // 33: frostfed.v1.Proposal.CreateKey.suite:type_name -> frostfed.v1.Suite
+	36, // 34: frostfed.v1.Proposal.CreatePayout.order:type_name -> frostfed.v1.Order
+	26, // 35: frostfed.v1.Proposal.ImportOutputs.outputs:type_name -> frostfed.v1.Proposal.ImportOutputs.Output
+	36, // [36:36] is the sub-list for method output_type
+	36, // [36:36] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_proposal_proto_init() }
@@ -2299,7 +2279,6 @@ func file_frostfed_v1_proposal_proto_init() {
 	file_frostfed_v1_key_proto_init()
 	file_frostfed_v1_member_proto_init()
 	file_frostfed_v1_payout_proto_init()
-	file_frostfed_v1_pool_proto_init()
 	file_frostfed_v1_wait_proto_init()
 	file_frostfed_v1_wallet_proto_init()
 	file_frostfed_v1_proposal_proto_msgTypes[0].OneofWrappers = []any{
@@ -2316,7 +2295,6 @@ func file_frostfed_v1_proposal_proto_init() {
 		(*Proposal_AbandonPayment_)(nil),
 		(*Proposal_ImportOutputs_)(nil),
 		(*Proposal_RaiseAddressQuota)(nil),
-		(*Proposal_AssignMiner)(nil),
 		(*Proposal_Sweep_)(nil),
 		(*Proposal_Payday_)(nil),
 		(*Proposal_BumpFee_)(nil),

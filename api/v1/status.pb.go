@@ -54,8 +54,6 @@ const (
 	Usage_BOUND_ADDRESSES_PER_BLOCK Usage_Bound = 11
 	// With a daily limit: the satoshis that count against Limits.daily_sat.
 	Usage_BOUND_DAILY_SAT Usage_Bound = 12
-	// With a pool: the names of miners that have an assigned address.
-	Usage_BOUND_MINER_ASSIGNMENTS Usage_Bound = 13
 )
 
 // Enum value maps for Usage_Bound.
@@ -74,7 +72,6 @@ var (
 		10: "BOUND_UNPAID_ADDRESSES",
 		11: "BOUND_ADDRESSES_PER_BLOCK",
 		12: "BOUND_DAILY_SAT",
-		13: "BOUND_MINER_ASSIGNMENTS",
 	}
 	Usage_Bound_value = map[string]int32{
 		"BOUND_UNSPECIFIED":           0,
@@ -90,7 +87,6 @@ var (
 		"BOUND_UNPAID_ADDRESSES":      10,
 		"BOUND_ADDRESSES_PER_BLOCK":   11,
 		"BOUND_DAILY_SAT":             12,
-		"BOUND_MINER_ASSIGNMENTS":     13,
 	}
 )
 
@@ -1342,11 +1338,11 @@ const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\x06module\x18\x01 \x01(\tR\x06module\x12\x18\n" +
 	"\acurrent\x18\x02 \x01(\x03R\acurrent\x12\x16\n" +
 	"\x06oldest\x18\x03 \x01(\x03R\x06oldest\x12\x16\n" +
-	"\x06newest\x18\x04 \x01(\x03R\x06newest\"\xea\x03\n" +
+	"\x06newest\x18\x04 \x01(\x03R\x06newest\"\xcd\x03\n" +
 	"\x05Usage\x12.\n" +
 	"\x05bound\x18\x01 \x01(\x0e2\x18.frostfed.v1.Usage.BoundR\x05bound\x12\x12\n" +
 	"\x04used\x18\x02 \x01(\x03R\x04used\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\x03R\x05limit\"\x86\x03\n" +
+	"\x05limit\x18\x03 \x01(\x03R\x05limit\"\xe9\x02\n" +
 	"\x05Bound\x12\x15\n" +
 	"\x11BOUND_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rBOUND_MEMBERS\x10\x01\x12\x0e\n" +
@@ -1362,8 +1358,7 @@ const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\x16BOUND_UNPAID_ADDRESSES\x10\n" +
 	"\x12\x1d\n" +
 	"\x19BOUND_ADDRESSES_PER_BLOCK\x10\v\x12\x13\n" +
-	"\x0fBOUND_DAILY_SAT\x10\f\x12\x1b\n" +
-	"\x17BOUND_MINER_ASSIGNMENTS\x10\r\"\x12\n" +
+	"\x0fBOUND_DAILY_SAT\x10\f\"\x12\n" +
 	"\x10GetStatusRequest\"I\n" +
 	"\x12CheckHealthRequest\x123\n" +
 	"\atimeout\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"\x91\x01\n" +

@@ -44,17 +44,17 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 	files := []string{"--mirror", filepath.Join(one, "public"), "--federation", status.Federation}
 	address := strings.TrimSpace(awaitPool(t, one, "^bcrt1p", "pool", "address").stdout)
 
-	const hostile = "=cmd\x1b\xff"
-	block := c.MineReward(map[string]uint64{annTheMiner + ".rig1": 3, "ben": 1, hostile: 1}).String()
+	cay := pooltest.Miner("cay")
+	block := c.MineReward(map[string]uint64{annTheMiner + ".rig1": 3, cay + "_rig2": 2, "=cmd\x1b\xff": 1}).String()
 	awaitPool(t, one, `^provisional +30.00000000 BTC`, "pool", "miner", annTheMiner)
 	awaitPool(t, "", "^"+address+"$", append([]string{"pool", "address"}, files...)...)
 	execute(t, one, "", "pool", "rewards").want(t, cli.ExitOK, ` 50.00000000 +provisional `)
 	owners := execute(t, one, "", "pool", "rewards", "--table", block).want(t, cli.ExitOK,
-		`^miner,sat$`, `^ben,1000000000$`, `^"""=cmd\\x1b\\xff""",1000000000$`).stdout
+		`^miner,sat$`, "^"+cay+",2000000000$").stdout
 
 	// A correction needs both operators, and the first operator need not wait for the second.
-	owners = strings.Replace(owners, "ben,", benTheMiner+",", 1)
-	execute(t, one, "miner,sat\nben,1\n", "pool", "correct", block, "-").want(t, cli.ExitError, "1")
+	owners = strings.Replace(owners, cay, benTheMiner, 1)
+	execute(t, one, "miner,sat\nben,1\n", "pool", "correct", block, "-").want(t, cli.ExitError, "earns nothing")
 	execute(t, one, "ben,1\n", "pool", "correct", block, "-").want(t, cli.ExitError, `write the header "miner,sat"`)
 	execute(t, one, "", "pool", "correct", block).want(t, cli.ExitUsage, "exactly one of")
 	execute(t, one, "", "pool", "rewards", "999").want(t, cli.ExitError, "see 'frostfed pool rewards'")
@@ -68,23 +68,16 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 		return nil
 	})
 	execute(t, two, owners, "pool", "correct", block, "-").want(t, cli.ExitOK, `^revision +2$`)
-	execute(t, two, "", "pool", "rewards", "--table", block).want(t, cli.ExitOK, `^"""=cmd\\x1b\\xff""",1000000000$`)
+	execute(t, two, "", "pool", "rewards", "--table", block).want(t, cli.ExitOK, "^"+benTheMiner+",2000000000$")
 
-	donation := c.Send(address, 100_000).String()
-	c.Mine(1)
-	awaitPool(t, one, `^undecided +0.00100000 BTC; see 'frostfed pool rewards'`, "pool", "status")
-	execute(t, one, "", "pool", "status", "--utxos").want(t, cli.ExitOK, donation+` .* undecided`)
-	execute(t, one, "", "pool", "rewards", "--table", donation).want(t, cli.ExitNotReady, "no table yet")
-	execute(t, one, "", "pool", "rewards", donation).
-		want(t, cli.ExitOK, "not a coinbase", "frostfed pool correct "+donation)
-	awaitPool(t, "", `^provisional +10.00000000 BTC(.*\n)+undecided +0.00100000 BTC.*\nwithout a will +0.00000000`,
+	unknown := c.MineReward(nil).String()
+	awaitPool(t, one, `^undecided +50.00000000 BTC; see 'frostfed pool rewards'`, "pool", "status")
+	execute(t, one, "", "pool", "status", "--utxos").want(t, cli.ExitOK, ` 50.00000000 +undecided`)
+	execute(t, one, "", "pool", "rewards", "--table", unknown).want(t, cli.ExitNotReady, "no table yet")
+	execute(t, one, "", "pool", "rewards", unknown).
+		want(t, cli.ExitOK, "ask their pool nodes again", `frostfed pool correct \w+:0`)
+	awaitPool(t, "", `^provisional +20.00000000 BTC(.*\n)+undecided +50.00000000 BTC.*\nwithout a will +0.00000000`,
 		append([]string{"verify", "balance", benTheMiner}, files...)...)
-
-	execute(t, one, "", "pool", "assign", "ben").want(t, cli.ExitUsage, "either an address or --remove")
-	execute(t, one, "", "pool", "assign", "ben", benTheMiner).want(t, cli.ExitOK)
-	awaitPool(t, two, "ben", "proposal", "list")
-	execute(t, two, "", "pool", "assign", "ben", benTheMiner, "--wait").want(t, cli.ExitOK, "Paydays now pay ben")
-	awaitPool(t, one, "^ben +"+benTheMiner, "pool", "status")
 }
 
 func TestAKeeperServesItsCopyWhileItsNodeIsDown(t *testing.T) {

@@ -30,12 +30,12 @@ func verifyBalance(t *testing.T, f *pooltest.Federation, miner string, flags ...
 func TestVerifyBalanceReportsWhatItVerifiedAndWhatItDidNot(t *testing.T) {
 	t.Parallel()
 	f := pooltest.New(t)
-	reward := f.UTXO(map[string]bitcoin.Sat{annTheMiner: 1_000_000, benTheMiner: 400, "typo": 5000})
+	reward := f.UTXO(map[string]bitcoin.Sat{annTheMiner: 1_000_000, benTheMiner: 400})
 	expected := f.Add(f.UTXO(map[string]bitcoin.Sat{annTheMiner: 1_000_000}), pool.Page)
 	expected.Height = 0
 	f.Publish(f.Add(reward, pool.Provisional), expected,
 		f.Add(f.UTXO(map[string]bitcoin.Sat{annTheMiner: 70_000}), pool.Carry),
-		f.Add(f.UTXO(map[string]bitcoin.Sat{"nobody": 50_000_000}), pool.Undecided))
+		f.Add(f.UTXO(map[string]bitcoin.Sat{benTheMiner: 50_000_000}), pool.Undecided))
 	mirror := httptest.NewServer(poolsite.Handler(f.Folder))
 	defer mirror.Close()
 
@@ -47,7 +47,7 @@ func TestVerifyBalanceReportsWhatItVerifiedAndWhatItDidNot(t *testing.T) {
 		`^Not checked:\n +- that the UTXOs and the block exist`)
 	verifyBalance(t, f, benTheMiner).want(t, cli.ExitOK,
 		`^threshold +0.00003100 BTC at 1 sat/vB`, `^payout +below the threshold`, `^without a will +0.00000400 BTC`)
-	verifyBalance(t, f, "typo").want(t, cli.ExitOK, `^payout +none, unless`, `^without a will +0.00005000 BTC`)
+	verifyBalance(t, f, "typo").want(t, cli.ExitOK, `^payout +none: the login`, `^provisional +0.00000000 BTC`)
 
 	var view struct{ Height, UncoveredSat, ThresholdSat, UndecidedSat int64 }
 	if err := json.Unmarshal([]byte(verifyBalance(t, f, benTheMiner, "--json").stdout), &view); err != nil {

@@ -88,7 +88,7 @@ func TestTheFederationCreditsTheMinersThatTheCoinbaseLeavesOut(t *testing.T) {
 	c.Mine(1) // Members that have asked too early ask again with the next block.
 
 	kit.Eventually(t, "the miners are credited", func(ctx context.Context) error {
-		for miner, want := range map[string]int64{ann: 0, ben: 12 * btc, cay: 8 * btc, "typo": 4 * btc} {
+		for miner, want := range map[string]int64{ann: 0, ben: 24 * btc * 3 / 5, cay: 24 * btc * 2 / 5} {
 			got, err := client.New(dir).GetMiner(ctx, &pb.GetMinerRequest{Name: "miners/" + miner})
 			if err != nil {
 				return err

@@ -1,7 +1,6 @@
 package member
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -490,7 +489,7 @@ func TestOutsiderVerifiesTheProofOfTheFirstTransition(t *testing.T) {
 		})
 }
 
-func TestOperatorsGiveARewardItsTableAndANameItsAddress(t *testing.T) {
+func TestOperatorsGiveARewardItsTable(t *testing.T) {
 	inBank(t, []membership.ModuleSpec{{Name: hub.Name, Version: 1, Params: hub.DefaultParams().Encode()}}, nil,
 		func(t *testing.T, b *bank) {
 			address, err := b.nodes[0].Pool().Address(b.context())
@@ -501,7 +500,7 @@ func TestOperatorsGiveARewardItsTableAndANameItsAddress(t *testing.T) {
 				t.Fatalf("Rewards = %+v, %v; want one reward without a table", rewards, err)
 			}
 			allTo := func(miner string) pool.Table {
-				return pool.NewTable([]pool.Account{{ID: pool.ParseAccount(bitcoin.Regtest, miner), Amount: 1_000_000}})
+				return pool.NewTable([]pool.Account{{ID: pool.ScriptAccount(market.Script(miner)), Amount: 1_000_000}})
 			}
 			reward, ctx, outvoted := rewards[0].OutPoint, b.context(), make(chan error)
 			go func() { outvoted <- b.nodes[3].Pool().Correct(ctx, reward, allTo("mallory")) }()
@@ -513,18 +512,9 @@ func TestOperatorsGiveARewardItsTableAndANameItsAddress(t *testing.T) {
 				t.Errorf("Correct with another table = %v, want ErrOtherTable", err)
 			}
 			b.must(b.nodes[3].Pool().Correct(ctx, reward, allTo("ann"))) // after the decision
-			balance, err := b.nodes[3].Pool().Account(ctx, "ann.rig1")
+			balance, err := b.nodes[3].Pool().Account(ctx, allTo("ann")[0].ID)
 			if err != nil || balance.Provisional != 1_000_000 {
 				t.Errorf("Account = %+v, %v; want the whole reward", balance, err)
-			}
-
-			assign, err := hub.AssignProposal(bitcoin.Regtest, "ann.rig1", market.Script("ann"))
-			b.must(err)
-			b.decide(hub.Name, assign)
-			status, err := b.nodes[0].Pool().Status(ctx)
-			if err != nil || len(status.Assignments) != 1 ||
-				!bytes.Equal(status.Assignments[0].Script, market.Script("ann")) {
-				t.Errorf("Pool = %+v, %v; want the address of ann", status, err)
 			}
 		})
 }

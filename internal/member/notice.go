@@ -32,7 +32,7 @@ type Notice struct {
 
 	// Subject is the resource that the event is about, or nil. Its type identifies the collection: module.ProposalID,
 	// module.MemberID, wallet.PaymentID, keys.Key, signer.Status, evidence.Verdict, treasury.Address, treasury.Payout,
-	// hub.Assigned for a miner, or wire.OutPoint for a reward.
+	// or wire.OutPoint for a reward.
 	Subject any
 
 	// Text is one line for people. Other members may have chosen parts of it.
@@ -200,8 +200,6 @@ func moneyNotice(event module.Event, name func(module.MemberID) string) Notice {
 			"the reward %v is divided among %d miners", e.Reward, e.Accounts)
 	case hub.AddressCertified:
 		return info(pb.Event_TYPE_POOL_CHANGED, nil, "the pool's blocks should now pay %s", e.Address)
-	case hub.Assigned:
-		return info(pb.Event_TYPE_POOL_CHANGED, e, "the address of the miner %q has changed", e.Name)
 	case hub.Published:
 		return detail(pb.Event_TYPE_POOL_CHANGED, nil, "this member has published a statement")
 	case hub.WillExecuted:

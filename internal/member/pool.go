@@ -72,14 +72,12 @@ type PoolStatus struct {
 
 	// Statement is the newest statement that this process has published, or nil. The caller must not modify it.
 	Statement *pool.Statement
-
-	Assignments []hub.Assignment
 }
 
 // Status returns the present state of the pool.
 func (pl Pool) Status(ctx context.Context) (PoolStatus, error) {
 	return queryPool(ctx, pl.m, func(t turn, m *hub.Module) (PoolStatus, error) {
-		p := PoolStatus{Params: m.Params(), NextPayday: m.NextPayday(), Assignments: m.Assignments()}
+		p := PoolStatus{Params: m.Params(), NextPayday: m.NextPayday()}
 		p.Address, _ = m.Address()
 		p.Statement, _ = t.Bitcoin.HubReactor.Statement()
 		if draft, ok := m.Draft(); ok {
@@ -89,7 +87,7 @@ func (pl Pool) Status(ctx context.Context) (PoolStatus, error) {
 	})
 }
 
-// A Reward is a payment to the pool whose table can still change.
+// A Reward is a coinbase output whose table can still change.
 type Reward struct {
 	hub.Reward
 
@@ -128,11 +126,9 @@ func (pl Pool) PaydayPayees(ctx context.Context, proposal module.ProposalID) (po
 	return queryPool(ctx, pl.m, func(_ turn, m *hub.Module) (pool.Table, error) { return m.Payees(proposal), nil })
 }
 
-// Account returns the balance of a miner, which is named by its address or by whatever name it gives the pool.
-func (pl Pool) Account(ctx context.Context, miner string) (hub.Balance, error) {
-	return queryPool(ctx, pl.m, func(t turn, m *hub.Module) (hub.Balance, error) {
-		return m.Balance(pool.ParseAccount(t.Bitcoin.Chain.Network(), miner)), nil
-	})
+// Account returns the balance of a miner.
+func (pl Pool) Account(ctx context.Context, id pool.AccountID) (hub.Balance, error) {
+	return queryPool(ctx, pl.m, func(_ turn, m *hub.Module) (hub.Balance, error) { return m.Balance(id), nil })
 }
 
 // Correct votes for a table as the next revision of a reward, and waits until t members have given the same table; see

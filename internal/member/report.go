@@ -7,7 +7,6 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member/archive"
-	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -129,9 +128,6 @@ func (t turn) usage(receipts int) (usage []Usage) {
 	add("addresses_per_block", int(inBlock), int(b.Treasury.Quota().PerBlock(t.Replica.Committee())))
 	if daily := b.Approval.Limits().Daily; daily > 0 {
 		usage = append(usage, Usage{"daily_sat", int64(b.Approval.Used()), int64(daily)})
-	}
-	if b.Hub != nil {
-		add("miner_assignments", len(b.Hub.Assignments()), hub.MaxAssignments)
 	}
 	return usage
 }

@@ -297,7 +297,7 @@ func (s *shop) testLists(t *testing.T) {
 		used[u.Bound] = u.Used
 	}
 	_, hasUnknown := used[pb.Usage_BOUND_UNSPECIFIED]
-	if hasUnknown || len(used) != len(pb.Usage_Bound_name)-2 || used[pb.Usage_BOUND_DAILY_SAT] < 170_000 {
-		t.Errorf("usage = %v, want all bounds but that of a pool, and the payouts in the daily limit", used)
+	if hasUnknown || len(used) != len(pb.Usage_Bound_name)-1 || used[pb.Usage_BOUND_DAILY_SAT] < 170_000 {
+		t.Errorf("usage = %v, want all bounds, and the payouts in the daily limit", used)
 	}
 }

@@ -221,8 +221,6 @@ func FuzzProposal(f *testing.F) {
 	f.Add(replica.UpgradeProposal(replica.ModuleVersion{Name: "\xff"}), int64(math.MinInt64))
 	f.Add(membership.RemoveProposal("\xff", 2), int64(1))
 	f.Add(wallet.AbandonProposal(0), int64(1))
-	assignment, _ := hub.AssignProposal(bitcoin.Regtest, "\xff", nil) // the name is no address
-	f.Add(assignment, int64(1))
 	r := roster{network: bitcoin.Regtest}
 	f.Fuzz(func(t *testing.T, body []byte, deadline int64) {
 		for _, name := range append(builtinModules, "notes") {

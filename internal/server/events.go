@@ -10,7 +10,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/modules/treasury"
@@ -85,8 +84,6 @@ func resourceName(subject any) string {
 		return addressName(s.Index)
 	case treasury.Payout:
 		return payoutCollection + s.ID
-	case hub.Assigned:
-		return minerCollection + s.Name
 	case wire.OutPoint:
 		return rewardName(s)
 	}

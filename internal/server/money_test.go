@@ -46,7 +46,7 @@ func TestMoney(t *testing.T) {
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(bonds.DefaultParams(bondAmount)),
 		frostfedtest.WithPool(terms), frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
 			cfg.Pool.Shares = func(context.Context, chainhash.Hash) (pool.Shares, error) {
-				return pool.Shares{Weights: map[string]uint64{address("ann"): 3, "ben.rig1": 1}}, nil
+				return pool.Shares{Weights: map[string]uint64{address("ann"): 3, address("ben") + ".rig1": 1}}, nil
 			}
 		}))
 	b := &bank{federation: federation{c}, sums: make(map[string]int64)}

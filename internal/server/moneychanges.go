@@ -45,9 +45,6 @@ func (r roster) encodeMoneyChange(p *pb.Proposal) (moduleName string, body []byt
 	case *pb.Proposal_ImportOutputs_:
 		body, err = encodeImports(change.ImportOutputs.GetOutputs())
 		return chain.Name, body, err
-	case *pb.Proposal_AssignMiner:
-		body, err = r.encodeAssignment(change.AssignMiner)
-		return hub.Name, body, err
 	}
 	return "", nil, invalid("only the federation itself proposes sweeps and paydays")
 }
@@ -72,19 +69,6 @@ func encodeImports(outputs []*pb.Proposal_ImportOutputs_Output) (_ []byte, err e
 	return chain.ImportProposal(imports), nil
 }
 
-func (r roster) encodeAssignment(a *pb.Assignment) (body []byte, err error) {
-	var script []byte
-	if a.GetAddress() != "" {
-		if script, err = r.parseAddress("address", a.Address); err != nil {
-			return nil, err
-		}
-	}
-	if body, err = hub.AssignProposal(r.network, a.GetMiner(), script); err != nil {
-		return nil, invalid("assign_miner: %v", err)
-	}
-	return body, nil
-}
-
 // setMoneyChange is setChange for the modules for money.
 func (r roster) setMoneyChange(p *pb.Proposal, moduleName string, body []byte) {
 	switch moduleName {
@@ -102,10 +86,7 @@ func (r roster) setMoneyChange(p *pb.Proposal, moduleName string, body []byte) {
 			p.Change = &pb.Proposal_ImportOutputs_{ImportOutputs: change}
 		}
 	case hub.Name:
-		parsed, _ := hub.ParseProposal(body) // a malformed proposal has neither field
-		if parsed.Assign != nil {
-			p.Change = &pb.Proposal_AssignMiner{AssignMiner: r.assignment(*parsed.Assign)}
-		}
+		parsed, _ := hub.ParseProposal(body) // a malformed proposal has no payday
 		if d := parsed.Payday; d != nil {
 			p.Change = &pb.Proposal_Payday_{Payday: &pb.Proposal_Payday{
 				Height: clamp(d.Height), PayeeCount: int32(d.Payees), AmountSat: int64(d.Amount),

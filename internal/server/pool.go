@@ -34,7 +34,7 @@ func (s *service) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.Pool, 
 		WillDelayBlocks:  int32(p.Params.Terms.WillDelay),
 		CutBasisPoints:   int32(p.Params.Cut.BasisPoints),
 		CutAddress:       r.address(p.Params.Cut.Script),
-		Assignments:      protocols.Map(p.Assignments, r.assignment),
+		MinCreditSat:     int64(p.Params.MinCredit),
 	}
 	if p.Draft != nil {
 		out.PaydayProposal = proposalName(p.Draft.Proposal)
@@ -45,16 +45,29 @@ func (s *service) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.Pool, 
 	return out, nil
 }
 
-func (r roster) assignment(a hub.Assignment) *pb.Assignment {
-	return &pb.Assignment{Miner: a.Name, Address: r.address(a.Script)}
+// account returns the account of a login.
+func (r roster) account(login string) (pool.AccountID, error) {
+	id := pool.ParseAccount(r.network, login)
+	if id == pool.NoAccount {
+		return id, invalid("the login %+.100q does not begin with a %v address, so it earns nothing", login, r.network)
+	}
+	return id, nil
 }
 
 func (s *service) GetMiner(ctx context.Context, request *pb.GetMinerRequest) (*pb.Miner, error) {
 	miner, ok := strings.CutPrefix(request.GetName(), minerCollection)
 	if !ok {
-		return nil, badName(request.GetName(), minerCollection+"{address or name}")
+		return nil, badName(request.GetName(), minerCollection+"{login}")
 	}
-	b, err := s.member.Pool().Account(ctx, miner)
+	r, err := s.moneyRoster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	id, err := r.account(miner)
+	if err != nil {
+		return nil, err
+	}
+	b, err := s.member.Pool().Account(ctx, id)
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +188,7 @@ func (s *service) ListTableRows(
 		return nil, err
 	}
 	// The tokens are bound to the table, so that no listing mixes two revisions.
-	p, err := newPage[*pb.TableRow](request, table.ID().String(), "miner", "has_address")
+	p, err := newPage[*pb.TableRow](request, table.ID().String(), "miner")
 	if err != nil {
 		return nil, err
 	}
@@ -225,17 +238,7 @@ func (s *service) mismatchedTable(ctx context.Context, name string) (pool.Table,
 }
 
 func (r roster) tableRow(a pool.Account) *pb.TableRow {
-	miner, isName := a.ID.Name()
-	if !isName {
-		miner = r.address(a.ID.Script())
-	}
-	return &pb.TableRow{
-		Miner:          miner,
-		AccountId:      []byte(a.ID),
-		AmountSat:      int64(a.Amount),
-		HasAddress:     !isName,
-		CreditedHeight: int32(a.Credited),
-	}
+	return &pb.TableRow{Miner: r.address(a.ID.Script()), AmountSat: int64(a.Amount), CreditedHeight: int32(a.Credited)}
 }
 
 func (s *service) CorrectReward(ctx context.Context, request *pb.CorrectRewardRequest) (*pb.Reward, error) {
@@ -265,12 +268,13 @@ func (r roster) parseTable(rows []*pb.TableRow) (pool.Table, error) {
 	accounts := make([]pool.Account, len(rows))
 	room := bitcoin.MaxMoney // so that adding up the rows of one miner cannot overflow
 	for i, row := range rows {
-		a := pool.Account{ID: pool.AccountID(row.GetAccountId()), Amount: bitcoin.Sat(row.GetAmountSat())}
-		if a.ID == "" && row.GetMiner() != "" {
-			a.ID = pool.ParseAccount(r.network, row.Miner)
+		id, err := r.account(row.GetMiner())
+		if err != nil {
+			return nil, err
 		}
-		if !a.ID.Valid() || a.Amount < 1 || a.Amount > room {
-			return nil, invalid("table_rows[%d] needs a miner and a valid amount", i)
+		a := pool.Account{ID: id, Amount: bitcoin.Sat(row.GetAmountSat())}
+		if a.Amount < 1 || a.Amount > room {
+			return nil, invalid("table_rows[%d] needs a valid amount", i)
 		}
 		accounts[i], room = a, room-a.Amount
 	}

@@ -27,15 +27,16 @@ func (b *bank) testPool(t *testing.T) {
 	if reward.Decided || reward.OwnProblem == "" || reward.Reports[1].Problem != pb.Reward_PROBLEM_MISMATCH {
 		t.Fatalf("the reward = {%v}, want a mismatch", reward)
 	}
-	ben := &pb.GetMinerRequest{Name: "miners/ben.rig2"}
+	ben := &pb.GetMinerRequest{Name: "miners/" + address("ben") + "_rig2"}
+	refuseInvalid(t, b.one.GetMiner, &pb.GetMinerRequest{Name: "miners/ben"})
 	wantEqual(t, "ben", call(t, b.one.GetMiner, ben), &pb.Miner{Name: ben.Name, UndecidedSat: 40_000_000})
 
 	correct := func(rows ...*pb.TableRow) *pb.CorrectRewardRequest {
 		return &pb.CorrectRewardRequest{Name: reward.Name, TableRows: rows}
 	}
 	refuseInvalid(t, b.one.CorrectReward, correct())
-	refuseInvalid(t, b.one.CorrectReward, correct(&pb.TableRow{Miner: "ben", AmountSat: 1}))
-	refuseInvalid(t, b.one.CorrectReward, correct(&pb.TableRow{AmountSat: 40_000_000}))
+	refuseInvalid(t, b.one.CorrectReward, correct(&pb.TableRow{Miner: address("ben"), AmountSat: 1}))
+	refuseInvalid(t, b.one.CorrectReward, correct(&pb.TableRow{Miner: "ben", AmountSat: 40_000_000}))
 	refuseNotFound(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: "rewards/" + wire.OutPoint{}.String()})
 	weighed := call(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: reward.Name, Mismatched: true}).TableRows
 	atBoth(t, b, frostfedv1connect.MemberServiceClient.CorrectReward, correct(weighed...))
@@ -55,9 +56,9 @@ func (b *bank) testPool(t *testing.T) {
 		t.Fatalf("the reward = {%v}, want its first table", got)
 	}
 	atBoth(t, b, frostfedv1connect.MemberServiceClient.CorrectReward, correct(
-		&pb.TableRow{Miner: "ben.rig1", AmountSat: 5_000_000},
+		&pb.TableRow{Miner: address("ben") + ".rig1", AmountSat: 5_000_000},
 		&pb.TableRow{Miner: address("ann"), AmountSat: 25_000_000},
-		&pb.TableRow{Miner: "ben.rig2", AmountSat: 10_000_000},
+		&pb.TableRow{Miner: address("ben") + " ", AmountSat: 10_000_000},
 	))
 	wantEqual(t, "ben", call(t, b.one.GetMiner, ben), &pb.Miner{Name: ben.Name, ProvisionalSat: 15_000_000})
 	refuseInvalid(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: reward.Name, PageToken: first.NextPageToken})
@@ -65,21 +66,16 @@ func (b *bank) testPool(t *testing.T) {
 	if len(utxos) != 1 || utxos[0].Reward != reward.Name {
 		t.Fatalf("ListPoolUtxos = %v, want the UTXO of %s", utxos, reward.Name)
 	}
-	named := call(t, b.one.ListTableRows,
-		&pb.ListTableRowsRequest{Parent: utxos[0].Name, Filter: "has_address = false"})
-	if rows := named.TableRows; len(rows) != 1 || rows[0].Miner != "ben" {
-		t.Errorf("the rows without an address = %v, want ben", rows)
+	if rows := call(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: utxos[0].Name}).TableRows; len(rows) != 2 {
+		t.Errorf("the rows of the UTXO = %v, want ann and ben", rows)
 	}
 
-	assignment := &pb.Assignment{Miner: "ben", Address: address("ben")}
-	b.approve(t, &pb.Proposal{Change: &pb.Proposal_AssignMiner{AssignMiner: assignment}})
 	call(t, b.one.PauseSpending, new(pb.PauseSpendingRequest)) // so that the payday stays open
 	b.Mine(100)
 	b.AwaitBroadcast() // A corrected reward is renewed first, which voids any draft until then.
 	b.Mine(1)
 	amount := 40_000_000 - b.entries(t, "kind = KIND_RENEWAL")[0].FeeSat
 	pooled = until(t, b.one.GetPool, new(pb.GetPoolRequest), func(p *pb.Pool) bool { return p.PaydayProposal != "" })
-	wantEqual(t, "the assignment", pooled.Assignments[0], assignment)
 	draft := call(t, b.one.GetProposal, &pb.GetProposalRequest{Name: pooled.PaydayProposal})
 	payees := call(t, b.one.ListTableRows,
 		&pb.ListTableRowsRequest{Parent: draft.Name, Filter: "miner = " + address("ben")})

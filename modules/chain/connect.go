@@ -121,6 +121,7 @@ func (m *Module) connect(env module.Env, filtered *filteredBlock) *Block {
 				tx.Creates = append(tx.Creates, output)
 			}
 		}
+		m.divert(&tx)
 		if len(tx.Spends)+len(tx.Creates) > 0 {
 			block.Txs = append(block.Txs, tx)
 		}

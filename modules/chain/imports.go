@@ -158,10 +158,12 @@ func (m *Module) prepareFound(f finding) (action, error) {
 		if !m.track(record{Output: output}) {
 			return
 		}
+		tx := Tx{ID: output.OutPoint.Hash, Coinbase: output.Coinbase, Creates: []Output{output}}
+		m.divert(&tx)
 		m.revision++
 		m.changeFilter()
 		for _, observer := range m.observers {
-			observer.Imported(env, output)
+			observer.Imported(env, tx.Creates[0])
 		}
 	}, nil
 }

@@ -41,6 +41,8 @@ type Module struct {
 	observers []Observer
 	isExempt  func(tx Tx, output wire.OutPoint) bool // see ExemptFromMinimum
 
+	restrictions []restriction // see Restrict
+
 	state
 
 	// outputs holds the tracked outputs by outputKey. Only putOutput and dropOutput change it.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -12,25 +13,41 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// maxAutomatic is the largest number of outputs of one coinbase for which members query their pool nodes. Without this
-// limit, any miner could make them repeat thousands of queries with every block.
-const maxAutomatic = 4
+// maxRewards is the largest number of rewards in one coinbase. Without this limit, any miner could add thousands of
+// entries to the statement, and make the members repeat as many queries with every block.
+const maxRewards = 4
+
+// claims returns the outputs of tx that belong to the miners: the rewards in a coinbase, and the outputs that a payment
+// of the pool or a will keeps for them (P1).
+func (m *Module) claims(tx chain.Tx) (claimed []wire.OutPoint) {
+	if len(tx.Spends) == 1 && tx.Spends[0].Owner == Name && !m.isAttempt(tx) {
+		r, _ := m.record(tx.Spends[0].OutPoint)
+		m.recognise(r, tx.ID) // The outputs of a will get their records only now.
+	}
+	outputs := slices.DeleteFunc(slices.Clone(tx.Creates), func(o chain.Output) bool { return o.Owner != Name })
+	slices.SortStableFunc(outputs, func(a, b chain.Output) int { return cmp.Compare(b.Value, a.Value) })
+	for i, output := range outputs {
+		if _, known := m.record(output.OutPoint); known || tx.Coinbase && i < maxRewards {
+			claimed = append(claimed, output.OutPoint)
+		}
+	}
+	return claimed
+}
+
+// isAttempt reports whether tx belongs to the payment that has reserved its first input.
+func (m *Module) isAttempt(tx chain.Tx) bool {
+	p, _ := m.wallet.ReservedBy(tx.Spends[0].OutPoint)
+	return slices.ContainsFunc(p.Attempts, func(a wallet.Attempt) bool { return a.TxID == tx.ID })
+}
 
 // An observer adapts the module to chain.Observer.
 type observer struct{ *Module }
 
-// Connected records the block's payments to the pool. The wallet has processed the block first, so the outputs of the
-// federation's own transactions and of last wills already have records.
+// Connected records the block's rewards.
 func (m observer) Connected(_ module.Env, b *chain.Block) {
 	for _, tx := range b.Txs {
-		outputs := slices.DeleteFunc(slices.Clone(tx.Creates), func(o chain.Output) bool { return o.Owner != Name })
-		slices.SortStableFunc(outputs, func(a, b chain.Output) int { return cmp.Compare(b.Value, a.Value) })
-		for i, output := range outputs {
-			var block chainhash.Hash
-			if tx.Coinbase && i < maxAutomatic {
-				block = b.Hash
-			}
-			m.receive(output, block)
+		for _, output := range tx.Creates {
+			m.receive(output, b.Hash)
 		}
 	}
 	m.changed = true
@@ -49,7 +66,8 @@ func (m observer) Disconnected(_ module.Env, b *chain.Block) {
 	m.changed = true
 }
 
-// Imported records a payment from an earlier block. Only operators can decide which miners own such a payment.
+// Imported records a reward from an earlier block. Only operators can give it a table, because the state lacks the
+// block's hash.
 func (m observer) Imported(_ module.Env, output chain.Output) { m.receive(output, chainhash.Hash{}) }
 
 func (m observer) Forgotten(module.Env, []chain.Output) { m.changed = true }

@@ -155,7 +155,22 @@ func (r *Reactor) newQuestion(w reward) question {
 	return question{cfg: r.cfg, reward: w, terms: pool.Reward{
 		Network: r.state.chain.Network(), Height: w.height, Index: w.outPoint.Index,
 		Hub: protocols.Map(r.state.keys, poolKey.script), Cut: r.state.params.Cut,
+		MinCredit: r.state.params.MinCredit, IsOpen: r.state.openAccounts(),
 	}}
+}
+
+// openAccounts returns a function that reports whether an account has a row in any table that the state holds now (P7).
+// A job may call it. Members that ask at different entries can disagree, and all ask again after the next block.
+func (m *Module) openAccounts() func(pool.AccountID) bool {
+	var runs []pool.Table
+	for _, r := range m.records.All() {
+		runs = append(runs, m.tables.runs(r.table)...)
+	}
+	return func(id pool.AccountID) bool {
+		return slices.ContainsFunc(runs, func(rows pool.Table) bool {
+			return rows[0].ID <= id && id <= rows[len(rows)-1].ID && rows.Find(id).Amount > 0
+		})
+	}
 }
 
 // ask computes the table from the pool node's weights, and checks it against the block's own coinbase (P2, P3).

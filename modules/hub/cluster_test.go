@@ -151,6 +151,7 @@ func newWorld(t testing.TB, s setup) *world {
 		site, a := w.site(base.Index), new(app)
 		a.chain = chain.New(base.Keys, bitcoin.Regtest, chain.Params{BirthdayHash: genesis})
 		a.wallet = wallet.New(base.Keys, a.chain)
+		a.chain.WatchBranch("treasury", bitcoin.Receive, 1)
 		a.hub = hub.New(base.Charter, base.Keys, a.chain, a.wallet, s.params)
 		reader := chain.NewReactor(a.chain, chain.ReactorConfig{Node: site.node, Poll: protocols.Never})
 		a.payer = wallet.NewReactor(a.wallet, wallet.ReactorConfig{Chain: reader, Node: site.node})
@@ -455,10 +456,8 @@ func (w *world) checkAccounts() map[pool.AccountID]bitcoin.Sat {
 		}
 	}
 	for id := range lost {
-		if script := id.Script(); script != nil {
-			for _, utxo := range w.market.Received(script) {
-				lost[id] -= utxo.Value
-			}
+		for _, utxo := range w.market.Received(id.Script()) {
+			lost[id] -= utxo.Value
 		}
 	}
 	var held, booked bitcoin.Sat

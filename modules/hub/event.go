@@ -23,16 +23,8 @@ type TableDecided struct {
 	// Accounts is the number of rows. It is 0 if the table was removed.
 	Accounts int
 
-	// Value is the value of the reward. WithoutAddress is the part of it that belongs to miners whose account names are
-	// not addresses.
-	WithoutAddress, Value bitcoin.Sat
-}
-
-// Assigned reports that operators have assigned an address to a miner's account name. An empty script removes the
-// assignment.
-type Assigned struct {
-	Name   string
-	Script []byte
+	// Value is the value of the reward.
+	Value bitcoin.Sat
 }
 
 // PaydayDrafted reports that the module has opened the proposal for a payday, which members now review.

@@ -62,7 +62,7 @@ func (m *Module) Encodings() (all [][]byte) {
 
 // IsCanonical reports whether each decoder that accepts some bytes encodes its result to the same bytes.
 func IsCanonical(data []byte) bool {
-	for _, value := range []message{new(record), new(reward), new(payday), new(Assignment), new(note)} {
+	for _, value := range []message{new(record), new(reward), new(payday), new(note)} {
 		if codec.Read(data, value.form) && !bytes.Equal(encode(value), data) {
 			return false
 		}

@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
 )
 
@@ -16,7 +14,7 @@ import (
 // are well formed in it.
 func newBusyWorld(t testing.TB) (*world, []moduletest.Op) {
 	w := newWorld(t, setup{})
-	provisional := w.reward(btc, weights{"alice": 3, "Typo": 1})
+	provisional := w.reward(btc, weights{"alice": 3, "tiny": 1})
 	undecided, _ := w.mineReward(btc)
 	w.pause(0, 1)
 	w.skip(100)
@@ -24,10 +22,9 @@ func newBusyWorld(t testing.TB) (*world, []moduletest.Op) {
 		{Kind: moduletest.Statement, Body: hub.ReportStatement(undecided, module.Hash{1})},
 		{Kind: moduletest.Statement, Body: hub.CertificateStatement(1)},
 		{Kind: moduletest.Decision, Body: w.Drafts(hub.Name)[0].Body},
-		{Kind: moduletest.Decision, Body: must(hub.AssignProposal(bitcoin.Regtest, "Typo", market.Script("bob")))},
 		{Kind: moduletest.Finding, Body: hub.Credits(provisional, 1, weights{"bob": 1e8}.table())[0]},
 		{Kind: moduletest.Finding, Body: hub.RenewalFinding(provisional)},
-		{Kind: moduletest.Finding, Body: hub.Credits(undecided, 0, weights{"bob": 1e8 - 1, "Typo": 1}.table())[0]},
+		{Kind: moduletest.Finding, Body: hub.Credits(undecided, 0, weights{"bob": 1e8 - 1, "tiny": 1}.table())[0]},
 	}
 }
 

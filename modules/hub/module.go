@@ -39,11 +39,10 @@ type Module struct {
 
 	state
 
-	records     *blobmap.Map[record]     // by keyOf its outpoint
-	rewards     *blobmap.Map[reward]     // by keyOf its outpoint
-	paydays     *blobmap.Map[payday]     // by paydayKey
-	assignments *blobmap.Map[Assignment] // by name
-	tables      tableStore
+	records *blobmap.Map[record] // by keyOf its outpoint
+	rewards *blobmap.Map[reward] // by keyOf its outpoint
+	paydays *blobmap.Map[payday] // by paydayKey
+	tables  tableStore
 
 	// splits is the cache of [Module.split]. It is no part of the state, and no result depends on it.
 	splits map[module.ProposalID]*pool.Payday
@@ -103,12 +102,13 @@ func New(charter Charter, keys Keys, chain *chain.Module, wallet *wallet.Module,
 	m := &Module{
 		params: params, charter: charter.Bytes(), founders: charter.Committee(), chain: chain, wallet: wallet,
 		records: blobmap.WithForm((*record).form), rewards: blobmap.WithForm((*reward).form),
-		paydays: blobmap.WithForm((*payday).form), assignments: blobmap.WithForm((*Assignment).form),
-		tables: tableStore{blobmap.New(chunk.encode, decodeChunk)},
-		splits: make(map[module.ProposalID]*pool.Payday),
+		paydays: blobmap.WithForm((*payday).form),
+		tables:  tableStore{blobmap.New(chunk.encode, decodeChunk)},
+		splits:  make(map[module.ProposalID]*pool.Payday),
 	}
 	keys.AddUser(m)
 	chain.WatchBranch(Name, poolPath.Branch, 1)
+	chain.Restrict(Name, m.claims)
 	chain.AddObserver(observer{m})
 	wallet.AddOwner(Name, owner{m})
 	return m
@@ -140,7 +140,7 @@ func decodeMotion(p module.Motion) message {
 		if p.Kind == module.Finding {
 			return body
 		}
-	case *assignProposal, *paydayDraft:
+	case *paydayDraft:
 		if p.Kind == module.Proposal {
 			return body
 		}
@@ -156,23 +156,19 @@ func (m *Module) Check(_ module.View, p module.Motion) error {
 		_, err = m.checkCredit(body)
 	case *renewal:
 		_, err = m.checkRenewal(body.utxo)
-	case *assignProposal:
-		err = m.checkAssign(body.Assignment)
 	case *paydayDraft:
 		_, _, err = m.checkPayday(p)
 	}
 	return err
 }
 
-// Decide stores a chunk of a table, begins a renewal or a payday, or assigns an address to a name.
+// Decide stores a chunk of a table, or begins a renewal or a payday.
 func (m *Module) Decide(env module.Env, p module.Motion) error {
 	switch body := decodeMotion(p).(type) {
 	case *credit:
 		return m.decideCredit(env, body)
 	case *renewal:
 		return m.decideRenewal(env, body.utxo)
-	case *assignProposal:
-		return m.decideAssign(env, body.Assignment)
 	case *paydayDraft:
 		return m.decidePayday(env, p)
 	}
@@ -217,10 +213,10 @@ type blobMap interface {
 	Load(view module.View) error
 }
 
-const numMaps = 5
+const numMaps = 4
 
 func (m *Module) maps() [numMaps]blobMap {
-	return [...]blobMap{m.records, m.rewards, m.paydays, m.assignments, m.tables}
+	return [...]blobMap{m.records, m.rewards, m.paydays, m.tables}
 }
 
 // Store writes what has changed in this entry into blobs.

@@ -22,22 +22,27 @@ type Params struct {
 
 	// Cut is the part of each reward that the federation takes for its costs. The zero value takes nothing.
 	Cut pool.Cut
+
+	// MinCredit is the smallest part of a reward that opens an account (P7).
+	MinCredit bitcoin.Sat
 }
 
 // DefaultParams returns the settings for mainnet: a payday each day, a renewal after two weeks, and last wills whose
 // time locks end after four weeks.
 func DefaultParams() Params {
-	return Params{PaydayEvery: 144, RenewAfter: 2016, Terms: pool.DefaultTerms()}
+	return Params{PaydayEvery: 144, RenewAfter: 2016, Terms: pool.DefaultTerms(), MinCredit: 100}
 }
 
 // Validate returns an error if a period is 0, if the time lock of a last will would end before the UTXO is renewed, or
-// if Cut is invalid.
+// if Cut or MinCredit is invalid.
 func (p Params) Validate() error {
 	switch {
 	case p.PaydayEvery == 0 || p.RenewAfter == 0:
 		return errors.New("hub: the periods of paydays and renewals must be at least one block")
 	case p.RenewAfter >= p.Terms.WillDelay:
 		return fmt.Errorf("hub: wills open after %d blocks, so renewals must come earlier", p.Terms.WillDelay)
+	case p.MinCredit < 0 || p.MinCredit > bitcoin.MaxMoney:
+		return fmt.Errorf("hub: the minimum credit of %d sat is impossible", p.MinCredit)
 	case p.Cut.BasisPoints > 10_000:
 		return errors.New("hub: the federation's cut is above 100 %")
 	}
@@ -64,5 +69,6 @@ func DecodeParams(raw []byte) (Params, error) {
 func (p *Params) form(c *codec.Codec) {
 	codec.Int(c, 2, &p.PaydayEvery, &p.RenewAfter, &p.Terms.WillDelay, &p.Terms.RungDelay, &p.Cut.BasisPoints)
 	codec.Int(c, 4, &p.Terms.IdleAfter)
+	codec.Int(c, 8, &p.MinCredit)
 	codec.Bytes(c, 1, &p.Cut.Script)
 }

@@ -31,9 +31,6 @@ type payday struct {
 	inputs []wire.OutPoint
 	tables []module.Hash
 
-	// assignments holds the assignments at the time of the draft.
-	assignments []Assignment
-
 	// payment is the wallet's payment of the fan-out transaction, and approvers are the members that voted for the
 	// payday. Both are zero until the payday is decided.
 	payment   wallet.PaymentID
@@ -45,7 +42,6 @@ func (p *payday) form(c *codec.Codec) {
 	p.paydayDraft.form(c)
 	formOutPoints(c, &p.inputs)
 	formHashes(c, &p.tables)
-	codec.List(c, 2, &p.assignments, func(a *Assignment) { a.form(c) })
 	codec.Int(c, 8, &p.payment)
 	codec.List(c, 1, &p.approvers, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
 }
@@ -87,10 +83,9 @@ func (m *Module) draftPayday(env module.Env) {
 	if len(p.inputs) == 0 {
 		return
 	}
-	p.assignments = m.Assignments()
 	m.nextPayday, m.skipped = now+bitcoin.Height(m.params.PaydayEvery), notSkipped
 	rate, _ := m.chain.FeeRate()
-	plan, err := pool.PlanPayday(m.assignedUTXOs(p, p.inputs), rate, now, m.params.Terms)
+	plan, err := pool.PlanPayday(m.draftedUTXOs(p, p.inputs), rate, now, m.params.Terms)
 	if err != nil {
 		if m.skipped = skipNoPayees; errors.Is(err, pool.ErrOverhead) {
 			m.skipped = skipOverhead
@@ -133,12 +128,12 @@ func (m *Module) checkInputs(p payday) error {
 	return nil
 }
 
-// assignedUTXOs returns some inputs of a payday with their tables, after the payday's assignments.
-func (m *Module) assignedUTXOs(p payday, inputs []wire.OutPoint) []pool.UTXO {
+// draftedUTXOs returns some inputs of a payday with the tables that they had when it was drafted.
+func (m *Module) draftedUTXOs(p payday, inputs []wire.OutPoint) []pool.UTXO {
 	utxos := make([]pool.UTXO, len(inputs))
 	for i, op := range inputs {
 		r, _ := m.record(op)
-		utxos[i] = r.withTable(assign(m.tables.get(p.tables[slices.Index(p.inputs, op)]), p.assignments))
+		utxos[i] = r.withTable(m.tables.get(p.tables[slices.Index(p.inputs, op)]))
 	}
 	return utxos
 }
@@ -150,7 +145,7 @@ func (m *Module) split(p payday, inputs []wire.OutPoint) (*pool.Payday, error) {
 	if plan := m.splits[p.proposal]; plan != nil && slices.EqualFunc(plan.Inputs, inputs, isSame) {
 		return plan, nil
 	}
-	plan, err := pool.RebuildPayday(m.assignedUTXOs(p, inputs), m.tables.get(p.payees))
+	plan, err := pool.RebuildPayday(m.draftedUTXOs(p, inputs), m.tables.get(p.payees))
 	if err == nil {
 		m.splits[p.proposal] = plan
 	}

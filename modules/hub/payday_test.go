@@ -165,10 +165,10 @@ func TestValidatorSeesThePaydaysRowsAndCanRefuse(t *testing.T) {
 			})
 		}
 	}
-	w.reward(btc, weights{"alice": 1, "Typo": 1})
+	w.reward(btc, weights{"alice": 1e8 - 400, "tiny": 400})
 	w.skip(99)
 	w.mine(2)
-	if seen.Kind != approval.KindPayday || len(seen.Payees) != 1 || seen.Payees[0].Amount != btc/2 ||
+	if seen.Kind != approval.KindPayday || len(seen.Payees) != 1 || seen.Payees[0].Amount != btc-400 ||
 		!slices.Equal(seen.Payees[0].Script, market.Script("alice")) {
 		t.Fatalf("the validator saw %+v, want a payday with alice's row", seen)
 	}
@@ -177,7 +177,7 @@ func TestValidatorSeesThePaydaysRowsAndCanRefuse(t *testing.T) {
 	vote = approval.Approve
 	w.skip(18)
 	w.mine(2)
-	w.wantPaid("alice", btc/2, 1)
+	w.wantPaid("alice", btc-400, 1)
 	booked := moduletest.Only[wallet.Booked](w.Events)
 	last, proposal := booked[len(booked)-1].Entry, moduletest.Only[hub.PaydayDecided](w.Events)[0].Payday.Proposal
 	if last.Kind != hub.KindPage || last.Reference != fmt.Sprint("payday/", proposal) || len(last.Approvers) < 3 {
@@ -362,7 +362,7 @@ func TestSmallRewardsCannotStopPaydays(t *testing.T) {
 	tiny := market.Output(w.script(), 1000)
 	for range pool.MaxPaydayInputs/4 + 1 {
 		_, block := w.mineReward(1000, tiny, tiny, tiny)
-		w.setShares(block, weights{"Mallory": 1}.shares())
+		w.setShares(block, equalMiners(100).shares())
 	}
 	w.reward(btc, weights{"alice": 1})
 	w.skip(99)
@@ -373,7 +373,7 @@ func TestSmallRewardsCannotStopPaydays(t *testing.T) {
 // TestDustDoesNotHoldBackTheOnlyPayee checks rule P8.
 func TestDustDoesNotHoldBackTheOnlyPayee(t *testing.T) {
 	w := newWorld(t, setup{})
-	w.reward(btc, weights{"alice": 1e8 - 1, "Mallory": 1})
+	w.reward(btc, weights{"alice": 1e8 - 1, "mallory": 1})
 	w.skip(99)
 	w.mine(2)
 	w.wantPaid("alice", btc, 1)

@@ -214,7 +214,7 @@ func (r *Reactor) Tick(local module.Local) protocols.Time {
 	return protocols.Never
 }
 
-// Review checks a payday against this member's limits and validator (P9). It leaves an assignment to the operator.
+// Review checks a payday against this member's limits and validator (P9).
 func (r *Reactor) Review(local module.Local, proposal module.Motion) error {
 	if spend, ok := r.spendOfDraft(proposal); ok {
 		return r.cfg.Approval.ReviewSpend(local, proposal, spend)
@@ -239,15 +239,8 @@ func (r *Reactor) spendOfDraft(proposal module.Motion) (approval.Spend, bool) {
 
 // Describe returns one line about a proposal.
 func (r *Reactor) Describe(proposal []byte) string {
-	switch body := decode(proposal).(type) {
-	case *paydayDraft:
+	if body, ok := decode(proposal).(*paydayDraft); ok {
 		return fmt.Sprintf("pay %v to %d miners, as drafted at block %d", body.amount, body.count, body.height)
-	case *assignProposal:
-		if len(body.Script) == 0 {
-			return fmt.Sprintf("remove the assigned address of the miner %+q", body.Name)
-		}
-		address := pool.ScriptAccount(body.Script).Text(r.state.chain.Network())
-		return fmt.Sprintf("pay the credit of the miner %+q to %s", body.Name, address)
 	}
 	return ErrMalformed.Error()
 }

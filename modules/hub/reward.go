@@ -18,14 +18,14 @@ import (
 // MaxRevisions is the number of tables that can be decided for one reward.
 const MaxRevisions = 255
 
-// A reward is a payment to the pool whose table of owners can still change. It exists until a payday spends its funds.
+// A reward is a coinbase output whose table of owners can still change. It exists until a payday spends its funds.
 // It is identified by the outpoint of the original payment, even after renewals.
 type reward struct {
 	outPoint wire.OutPoint
 	value    bitcoin.Sat
 	height   bitcoin.Height
 
-	// block is the block whose coinbase made the payment. It is zero if only operators can give a table.
+	// block is the block whose coinbase made the payment. It is zero for an imported reward.
 	block chainhash.Hash
 
 	// outputs holds the first output and the outputs of its renewals, as long as they have records. At most one of them
@@ -49,8 +49,8 @@ type upload struct {
 	next  module.Hash    // the ID of the first chunk that is missing
 	last  pool.AccountID // the last account so far
 
-	accounts            int
-	sum, withoutAddress bitcoin.Sat
+	accounts int
+	sum      bitcoin.Sat
 }
 
 // A Problem is the reason why a member cannot compute the table of owners for a reward.
@@ -88,7 +88,7 @@ type Report struct {
 
 func (w *reward) form(c *codec.Codec) {
 	bitcoin.FormOutPoint(c, &w.outPoint)
-	codec.Int(c, 8, &w.value, &w.upload.sum, &w.upload.withoutAddress)
+	codec.Int(c, 8, &w.value, &w.upload.sum)
 	codec.Int(c, 4, &w.height)
 	c.Fixed(w.block[:], w.table[:], w.upload.table[:], w.upload.next[:])
 	formOutPoints(c, &w.outputs)
@@ -109,7 +109,7 @@ func (m *Module) reward(op wire.OutPoint) (reward, bool) { return m.rewards.Get(
 func (m *Module) putReward(w reward) { m.rewards.Set(keyOf(w.outPoint), w) }
 
 // receive records output as a reward without a table, unless the output already has a record (P1). block is the hash of
-// the block whose coinbase created the output, and zero for any other output.
+// the block whose coinbase created the output, or zero for an import.
 func (m *Module) receive(output chain.Output, block chainhash.Hash) {
 	op := output.OutPoint
 	if output.Owner != Name {
@@ -122,7 +122,7 @@ func (m *Module) receive(output chain.Output, block chainhash.Hash) {
 			state: pool.Undecided, reward: op,
 		})
 	}
-	if w, ok := m.reward(op); ok { // After a reorganisation the same payment can be in another block.
+	if w, ok := m.reward(op); ok { // After a reorganisation the same coinbase can be in another block.
 		w.height, w.block = output.Height, block
 		m.putReward(w)
 	}
@@ -204,7 +204,6 @@ func (m *Module) checkCredit(f *credit) (step, error) {
 	}
 	u.next, u.last = c.next, c.rows[len(c.rows)-1].ID
 	u.accounts += len(c.rows)
-	u.withoutAddress += c.rows.WithoutAddress()
 	return step{w, id, c}, nil
 }
 
@@ -219,7 +218,7 @@ func (m *Module) decideCredit(env module.Env, f *credit) error {
 	}
 	w := s.reward
 	if u := w.upload; u.next == noTable {
-		env.Emit(TableDecided{w.outPoint, w.revision, u.accounts, u.withoutAddress, w.value})
+		env.Emit(TableDecided{w.outPoint, w.revision, u.accounts, w.value})
 		w.revision, w.table, w.upload, w.reports = w.revision+1, u.table, upload{}, nil
 		for _, op := range w.outputs {
 			m.replaceTable(op, w)

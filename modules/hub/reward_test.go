@@ -17,58 +17,69 @@ import (
 	"github.com/frostfed/frostfed/test/sim/moduletest"
 )
 
-// TestDonationCannotDisplaceCreditedMiners checks rule P1: a payment that is no coinbase stays undecided, whatever one
-// member says about it, and takes no part in a payday.
-func TestDonationCannotDisplaceCreditedMiners(t *testing.T) {
+// wantTreasury fails unless the treasury has a number of UTXOs, all of which the wallet can sign for.
+func (w *world) wantTreasury(want int) {
+	w.t.Helper()
+	app := w.Members[0].App
+	utxos := slices.Collect(app.chain.Unspent("treasury"))
+	if len(utxos) != want {
+		w.t.Fatalf("the treasury has %d UTXOs, want %d", len(utxos), want)
+	}
+	for _, utxo := range utxos {
+		must(app.wallet.Input(utxo))
+	}
+}
+
+// TestStrangersPaymentsAreTheTreasurys checks rule P1: they add nothing to the hub's state or to a miner's download.
+func TestStrangersPaymentsAreTheTreasurys(t *testing.T) {
 	w := newWorld(t, setup{})
-	w.reward(btc, weights{"alice": 99_999, "tiny": 1})
-	donation := w.market.Pay(w.script(), 1_000_000)
+	w.reward(btc, weights{"alice": 1})
+	items := w.hub().Items()
+	w.market.PayMany(slices.Repeat([]*wire.TxOut{market.Output(w.script(), 100_000)}, 20)...)
 	w.mine(1)
-	_, block := w.market.Tip()
-	w.setShares(block, weights{"mallory": 1}.shares())
-	w.correct(donation, weights{"mallory": 1_000_000}.table(), 3)
-
-	w.skip(98)
-	w.mine(2)
-	w.wantState(donation, pool.Undecided)
-	w.wantUnpaid("mallory")
-	w.wantPaid("alice", 99_999_000, 1)
-	w.wantBalance("tiny", hub.Balance{Credited: 1000, Undecided: 1_000_000})
+	w.wantTreasury(20)
+	if entries := len(w.check(0, "alice").UTXOs); entries != 1 || w.hub().Items() != items {
+		t.Fatalf("the statement has %d entries and the state %d items, want 1 and %d", entries, w.hub().Items(), items)
+	}
+	w.reorg(1)
+	w.wantTreasury(0)
 	w.wantExactAccounts()
+}
 
-	w.credited[donation] = weights{"bob": 1_000_000}.table()
-	w.correct(donation, w.credited[donation], 0, 1, 2)
-	w.skip(20)
+// TestMiningToThePoolsAddressPaysTheTreasury checks rule P1: a payee's output does not return to the pool.
+func TestMiningToThePoolsAddressPaysTheTreasury(t *testing.T) {
+	w := newWorld(t, setup{})
+	address, _ := w.hub().Address()
+	w.reward(btc, weights{strings.ToUpper(address): 1})
+	w.skip(99)
 	w.mine(2)
-	w.wantPaid("bob", 1_000_000, 1)
-	w.wantExactAccounts()
+	w.wantTreasury(1)
+	w.wantIdle()
 }
 
 // TestCoinbaseWithManyOutputsCausesFewQueries checks rule P1.
 func TestCoinbaseWithManyOutputsCausesFewQueries(t *testing.T) {
 	w := newWorld(t, setup{})
-	dust := slices.Repeat([]*wire.TxOut{market.Output(w.script(), 330)}, 50)
+	dust := slices.Repeat([]*wire.TxOut{market.Output(w.script(), 100_000)}, 50)
 	coinbase := w.market.MineReward(append(dust, market.Output(w.script(), btc))...)
 	_, block := w.market.Tip()
 	w.setShares(block, weights{"alice": 1}.shares())
 	w.sync()
 	w.wantState(wire.OutPoint{Hash: coinbase.TxHash(), Index: 50}, pool.Provisional)
+	w.wantTreasury(47)
 	if got := w.sites[0].questions; got != 4 {
 		t.Fatalf("the pool node was asked %d times, want 4", got)
 	}
 }
 
-// TestWorkersAreAddedUpAndNamesKeepTheirCredit checks rule P2.
-func TestWorkersAreAddedUpAndNamesKeepTheirCredit(t *testing.T) {
+// TestWorkersAreAddedUpAndJunkLoginsEarnNothing checks rule P2.
+func TestWorkersAreAddedUpAndJunkLoginsEarnNothing(t *testing.T) {
 	params := testParams
 	params.Cut = pool.Cut{BasisPoints: 100, Script: market.Script("federation")}
 	w := newWorld(t, setup{params: params})
-	w.reward(btc, weights{"alice.rig1": 3, "alice.rig2": 3, "bob": 1, "Typo.rig": 3})
-	for name, want := range (weights{"alice": 59_400_000, "bob": 9_900_000, "Typo": 29_700_000, "federation": 1e6}) {
+	w.reward(btc, weights{"alice.rig1": 3, "alice.rig2": 3, "bob": 4, "Typo.rig": 3})
+	for name, want := range (weights{"alice": 59_400_000, "bob": 39_600_000, "Typo": 0, "federation": 1e6}) {
 		w.wantBalance(name, hub.Balance{Provisional: bitcoin.Sat(want)})
-	}
-	if got := moduletest.Only[hub.TableDecided](w.Events); len(got) != 1 || got[0].WithoutAddress != 29_700_000 {
-		t.Fatalf("events = %+v, want one that shows 29,700,000 sat without an address", got)
 	}
 }
 
@@ -111,12 +122,12 @@ func TestForgedCoinbaseGetsNoVote(t *testing.T) {
 	}
 }
 
-// longNames returns a table of one bitcoin that needs three chunks. All its rows carry the mark.
-func longNames(mark string) pool.Table {
-	accounts := make([]pool.Account, 6250)
+// largeTable returns a table of one bitcoin that needs three chunks. All its rows carry the mark.
+func largeTable(mark string) pool.Table {
+	accounts := make([]pool.Account, 20_000)
 	for i := range accounts {
-		name := fmt.Sprintf("%06d%s%s", i, mark, strings.Repeat("x", 121))
-		accounts[i] = pool.Account{ID: pool.ParseAccount(bitcoin.Regtest, name), Amount: 16_000}
+		script := fmt.Appendf([]byte{0, 32}, "%031d%s", i, mark)
+		accounts[i] = pool.Account{ID: pool.ScriptAccount(script), Amount: 5000}
 	}
 	return pool.NewTable(accounts)
 }
@@ -127,8 +138,8 @@ func TestChunksOfDifferentTablesCannotBeMixed(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, _ := w.mineReward(btc)
 	w.read()
-	want := longNames("b")
-	a, b := hub.Credits(op, 0, longNames("a")), hub.Credits(op, 0, want)
+	want := largeTable("b")
+	a, b := hub.Credits(op, 0, largeTable("a")), hub.Credits(op, 0, want)
 	if len(a) != 3 {
 		t.Fatalf("the table has %d chunks, want 3", len(a))
 	}
@@ -175,10 +186,9 @@ func TestLargeTableArrivesDespiteAFaultyMemberAndARestart(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, block := w.mineReward(btc)
 	w.read()
-	want, shares := longNames("a"), pool.Shares{Weights: make(map[string]uint64)}
+	want, shares := largeTable("a"), pool.Shares{Weights: make(map[string]uint64)}
 	for i, a := range want {
-		name, _ := a.ID.Name()
-		shares.Weights[name], want[i].Credited = 1, w.market.Height()
+		shares.Weights[a.ID.Text(bitcoin.Regtest)], want[i].Credited = 1, w.market.Height()
 	}
 	if err := w.Find(hub.Name, hub.Credits(op, 0, want)[0]); err != nil {
 		t.Fatal(err)
@@ -326,31 +336,21 @@ func TestCorrectionSurvivesAReorganisedRenewal(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestAssignedNameIsPaidFromTheNextPayday checks rule P7: a name delays nobody, and only operators give it an address.
-func TestAssignedNameIsPaidFromTheNextPayday(t *testing.T) {
-	w := newWorld(t, setup{})
-	op := w.reward(btc, weights{"alice": 3, "Typo": 1})
-	w.skip(99)
-	w.mine(2)
-	w.wantPaid("alice", 75e6, 1)
-	w.wantBalance("Typo", hub.Balance{Credited: 25e6})
-
-	proposal := w.Members[0].Open(hub.Name, must(hub.AssignProposal(bitcoin.Regtest, "Typo.rig", market.Script("bob"))))
-	if !proposal.IsOpen() {
-		t.Fatalf("the proposal ended as %q with %v, want it to wait for the operators", proposal.Outcome, proposal.Err)
+// TestOnlyTheMinimumCreditOpensAnAccount checks rule P7: crumbs of work buy no rows, and an open account loses nothing.
+func TestOnlyTheMinimumCreditOpensAnAccount(t *testing.T) {
+	params := testParams
+	params.MinCredit = 100
+	w := newWorld(t, setup{params: params})
+	w.reward(btc, weights{"alice": 1e8 - 199, "bob": 100, "carol": 99})
+	crumbs := equalMiners(1000)
+	crumbs["alice"], crumbs["bob"], crumbs["carol"] = 1e8-1100, 1, 99
+	if table := w.hub().Table(w.reward(btc, crumbs)); len(table) != 2 {
+		t.Fatalf("the table has %d rows, want those of alice and bob", len(table))
 	}
-	w.Approve(proposal)
-	w.skip(20)
-	w.wantBalance("Typo", hub.Balance{InFlight: 25e6})
-	w.MustDecide(hub.Name, must(hub.AssignProposal(bitcoin.Regtest, "Typo", market.Script("mallory"))))
-	w.Members[0].Restart()
-	w.mine(2)
-	w.wantPaid("bob", 25e6, 1)
-	w.credited[op] = weights{"alice": 75e6, "bob": 25e6}.table()
-	w.wantExactAccounts()
-
-	if _, err := hub.AssignProposal(bitcoin.Regtest, market.Address("alice"), market.Script("mallory")); err == nil {
-		t.Fatal("an address was assigned to another address")
+	w.wantBalance("bob", hub.Balance{Provisional: 101})
+	w.wantBalance("carol", hub.Balance{})
+	if got := w.check(0, "carol").Statement.MinCredit; got != 100 {
+		t.Errorf("the statement publishes a minimum credit of %d sat, want 100", got)
 	}
 }
 
@@ -370,15 +370,18 @@ func TestOrphanedRewardIsOwedToNobody(t *testing.T) {
 	}
 }
 
-// TestTableReturnsWithItsPayment checks rule P17.
-func TestTableReturnsWithItsPayment(t *testing.T) {
+// TestTableReturnsWithItsBlock checks rule P17.
+func TestTableReturnsWithItsBlock(t *testing.T) {
 	w := newWorld(t, setup{})
-	donation := w.market.Pay(w.script(), 1_000_000)
-	w.mine(1)
-	w.correct(donation, weights{"alice": 1_000_000}.table(), 0, 1, 2)
+	w.reward(1_000_000, weights{"alice": 1})
+	original := w.market.Fork()
+	for _, site := range w.sites {
+		clear(site.shares)
+	}
 	w.reorg(1)
 	w.wantBalance("alice", hub.Balance{})
-	w.mine(1)
+	*w.market = *original
+	w.skip(2)
 	w.wantBalance("alice", hub.Balance{Provisional: 1_000_000})
 }
 

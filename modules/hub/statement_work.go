@@ -75,7 +75,7 @@ func (r *Reactor) draftStatement() (*pool.Statement, []module.SigningTask, error
 	signer := m.keys[m.certified()-1]
 	s := &pool.Statement{
 		Federation: m.federation(), Signer: signer.output,
-		Number: h.number, Height: h.height, Block: h.block, Time: h.time,
+		Number: h.number, Height: h.height, Block: h.block, Time: h.time, MinCredit: m.params.MinCredit,
 	}
 	for _, l := range r.listing {
 		entry := pool.Entry{OutPoint: l.outPoint, Value: l.value, Script: l.script, Height: l.height, State: l.state}

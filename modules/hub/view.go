@@ -45,14 +45,14 @@ func (m *Module) Table(op wire.OutPoint) pool.Table {
 	return m.tables.get(r.table)
 }
 
-// A Reward is a payment to the pool whose table of owners can still be decided, replaced or removed.
+// A Reward is a coinbase output whose table of owners can still be decided, replaced or removed.
 type Reward struct {
 	// OutPoint, Value and Height are those of the payment, even if its money has been renewed since.
 	OutPoint wire.OutPoint
 	Value    bitcoin.Sat
 	Height   bitcoin.Height
 
-	// Block is the block whose coinbase made the payment. It is zero if only operators can give a table.
+	// Block is the block whose coinbase made the payment. It is zero for an imported reward.
 	Block chainhash.Hash
 
 	// Revision is the number of tables that have been decided. Table identifies the newest, and is zero while the
@@ -121,9 +121,6 @@ func (m *Module) isPayee(id pool.AccountID, op wire.OutPoint) bool {
 		return false
 	}
 	p, _ := m.payday(noteOf(payment.Newest()).payday)
-	if script := assignedScript(p.assignments, id); script != nil {
-		id = pool.ScriptAccount(script)
-	}
 	return m.tables.find(p.payees, id).Amount > 0
 }
 

@@ -250,7 +250,7 @@ func TestOneKeeperPaysEveryoneWhenMembersVanishAtAnyStep(t *testing.T) {
 	first := w.reward(btc, weights{"mallory": 1})
 	w.credited[first] = weights{"alice": 1e8 - 30_000, "small": 30_000}.table()
 	w.correct(first, w.credited[first], 0, 1, 2)
-	w.reward(btc, weights{"bob": 2, "carol": 1, "Typo": 1})
+	w.reward(btc, weights{"bob": 6e7, "carol": 4e7 - 400, "tiny": 400})
 	k, steps := w.newKeeper(), 0
 	k.poll()
 	w.afterStep = func() {
@@ -327,8 +327,11 @@ func TestReturningMembersSendNoWill(t *testing.T) {
 func TestMembersFinishAWillThatAKeeperHasBegun(t *testing.T) {
 	w := newWorld(t, setup{})
 	miners := equalMiners(249)
-	miners["Typo"] = 1
-	w.reward(btc, miners)
+	for name := range miners {
+		miners[name] = 1000
+	}
+	miners["tiny"] = 1
+	w.reward(249*btc/250+400, miners)
 	k := w.newKeeper()
 	k.poll()
 	w.stopAll()
@@ -348,7 +351,7 @@ func TestMembersFinishAWillThatAKeeperHasBegun(t *testing.T) {
 	for name := range equalMiners(249) {
 		w.wantPaid(name, btc/250, 1)
 	}
-	w.wantBalance("Typo", hub.Balance{Credited: btc / 250})
+	w.wantBalance("tiny", hub.Balance{Credited: 400})
 	w.wantNoUnknownSpend()
 	w.checkAccounts()
 }
@@ -388,7 +391,7 @@ func TestWillOfAReplacedTableIsRecognised(t *testing.T) {
 		keeperSent int
 		paid       string
 	}{
-		{"other trunk", weights{"bob": 5e7, "Typo": 5e7}, 1, "alice"},
+		{"other trunk", weights{"bob": 1e8 - 400, "tiny": 400}, 1, "alice"},
 		{"same trunk", weights{"bob": 1e8}, 1, "bob"},
 		{"same trunk and the old rung", weights{"bob": 1e8}, 2, "alice"},
 	} {
@@ -512,8 +515,9 @@ func TestLateTableGetsNoWillThatIsAlreadyOpen(t *testing.T) {
 // TestFanOutWithoutPayeesBecomesACarry checks rule P12: a will takes the input that held the only payee.
 func TestFanOutWithoutPayeesBecomesACarry(t *testing.T) {
 	w := newWorld(t, setup{})
-	w.reward(btc, weights{"Typo": 1})
-	taken := w.reward(btc, weights{"bob": 1})
+	const value = 500 * 400
+	w.reward(value, equalMiners(500))
+	taken := w.reward(value-1, weights{"bob": 1})
 	k := w.newKeeper()
 	k.poll()
 	trunk := k.trunkOf(taken)
@@ -524,7 +528,7 @@ func TestFanOutWithoutPayeesBecomesACarry(t *testing.T) {
 	}
 	w.sync()
 	w.mine(6)
-	w.wantPaid("bob", btc, 1)
+	w.wantPaid("bob", value, 2)
 	if utxos := w.hub().UTXOs(); len(utxos) != 1 || utxos[0].State != pool.Carry || utxos[0].Payment != 0 {
 		t.Fatalf("UTXOs = %+v, want one free carry", utxos)
 	}

@@ -2,13 +2,11 @@ package hub
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -28,7 +26,6 @@ const (
 	opCertify                 // statement
 	opCredit                  // finding
 	opRenew                   // finding
-	opAssign                  // proposal
 	opPayday                  // draft
 )
 
@@ -54,8 +51,6 @@ func decode(raw []byte) message {
 		m = new(credit)
 	case opRenew:
 		m = new(renewal)
-	case opAssign:
-		m = new(assignProposal)
 	case opPayday:
 		m = new(paydayDraft)
 	}
@@ -129,43 +124,15 @@ func (f *renewal) form(c *codec.Codec) {
 	bitcoin.FormOutPoint(c, &f.utxo)
 }
 
-// An assignProposal asks to give an address to a name (P7).
-type assignProposal struct{ Assignment }
-
-func (r *assignProposal) form(c *codec.Codec) {
-	c.Const(opAssign)
-	r.Assignment.form(c)
-}
-
-// AssignProposal encodes the only proposal that members can open. It asks to pay the balance of the account name, which
-// is not an address, to script from the next payday on. name may have a worker suffix. An empty script removes the
-// assignment.
-func AssignProposal(network bitcoin.Network, name string, script []byte) ([]byte, error) {
-	name, isName := pool.ParseAccount(network, name).Name()
-	if !isName {
-		return nil, fmt.Errorf("%w: an address cannot be assigned to another address", ErrMalformed)
-	}
-	proposal := &assignProposal{Assignment{Name: name, Script: script}}
-	if err := proposal.validate(network); err != nil {
-		return nil, err
-	}
-	return encode(proposal), nil
-}
-
-// A Proposal is the content of a proposal to this module. Exactly one field is set.
+// A Proposal is the content of a proposal to this module.
 type Proposal struct {
-	Assign *Assignment
-
 	// Payday is set for a payday. Its fields Proposal and Inputs are zero, because only the state holds them.
 	Payday *Payday
 }
 
 // ParseProposal decodes a proposal, or returns [ErrMalformed]. It does not check the proposal against the state.
 func ParseProposal(body []byte) (Proposal, error) {
-	switch m := decode(body).(type) {
-	case *assignProposal:
-		return Proposal{Assign: &m.Assignment}, nil
-	case *paydayDraft:
+	if m, ok := decode(body).(*paydayDraft); ok {
 		return Proposal{Payday: &Payday{Height: m.height, Payees: m.count, Amount: m.amount}}, nil
 	}
 	return Proposal{}, ErrMalformed

@@ -44,7 +44,7 @@ const (
 	largeMiners, largeShare = 210, 23_800_000 // two pages
 	smallMiners, smallShare = 100, 4000
 	dustShare               = 100
-	unpayableShare          = 50*100_000_000 - largeMiners*largeShare - smallMiners*smallShare - dustShare
+	restShare               = 50*100_000_000 - largeMiners*largeShare - smallMiners*smallShare - dustShare
 )
 
 // A keeperDrill is a pool of daemons, with one keeper that has a Bitcoin node.
@@ -124,7 +124,9 @@ func newKeeperDrill(t *testing.T) *keeperDrill {
 	d.members = &daemons.Federation{T: t, Node: d.node}
 	d.mine(1, freeScript)
 
-	weights := map[string]bitcoin.Sat{unpayable: unpayableShare, addressOf(witnessScript([]byte("dust"))): dustShare}
+	weights := map[string]bitcoin.Sat{
+		addressOf(witnessScript([]byte("rest"))): restShare, addressOf(witnessScript([]byte("dust"))): dustShare,
+	}
 	for i := range largeMiners + smallMiners {
 		script, share := minerScript(i), bitcoin.Sat(largeShare)
 		if i >= largeMiners {

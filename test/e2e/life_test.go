@@ -23,7 +23,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// unpayable is a miner whose name is no address. It keeps its credit, and neither a payday nor a will pays it.
+// unpayable is a login without an address. Its part of each reward goes to the other miners.
 const unpayable = "typo"
 
 // A life is a scenario that follows one federation with bonds and a pool from its founding to its end.
@@ -279,12 +279,12 @@ func (l *life) end() {
 	}
 
 	reserve := bitcoin.Sat(l.output(l.newestState(history[len(history)-1].OutPoint())).Value)
-	left, credit := -balance.Spendable-balance.Immature-balance.Reserved-reserve, balanceOf(reports[unpayable])
+	left := -balance.Spendable - balance.Immature - balance.Reserved - reserve
 	for _, value := range l.utxos() {
 		left += value
 	}
-	if left > credit || left < credit*99/100 {
-		l.t.Errorf("%d sat are left beside the treasury and the fee reserve, want the unpayable %d", left, credit)
+	if left != 0 {
+		l.t.Errorf("%d sat are left beside the treasury and the fee reserve, want none", left)
 	}
 }
 

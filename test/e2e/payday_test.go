@@ -55,8 +55,9 @@ func (p *miners) findBlock() bitcoin.Height {
 		total += weight
 	}
 	for miner, weight := range p.weights {
-		p.earned[miner] += bitcoin.Sat(uint64(reward) * weight / total)
+		p.earned[miner] += bitcoin.Sat(uint64(reward) * weight / (total - p.weights[unpayable]))
 	}
+	delete(p.earned, unpayable)
 	p.rewards = append(p.rewards, reward)
 	p.reports()
 	return p.height()

@@ -26,8 +26,8 @@ const (
 	// publishDelay is how long wills are public before members sign. The keeper copies them after half of that time.
 	publishDelay = 4 * Second
 
-	// typo is the name of a miner that is no address. Its credit stays in the carry for ever.
-	typo = "a typo"
+	// smallestPayout is a balance below which no payday pays an active miner.
+	smallestPayout = 3000
 
 	// largeUTXO is a value from which a UTXO of the pool has a will and is worth renewing in every market.
 	largeUTXO = BTC / 10
@@ -67,7 +67,7 @@ type reward struct {
 }
 
 // MineReward mines a block whose coinbase pays a pool address of the federation, which may be that of an older key. The
-// reward belongs to two regular miners, a tiny miner, a name that is no address, and a miner that has no other credit.
+// reward belongs to two regular miners, a tiny miner, and a miner that has no other credit.
 // It returns the script of that last miner.
 func (w *World) MineReward() []byte {
 	p := w.economy.pool
@@ -77,7 +77,6 @@ func (w *World) MineReward() []byte {
 		market.Address("alice") + ".rig": uint64(BTC) + w.random.Uint64N(1000),
 		market.Address("bob"):            uint64(BTC) / 2,
 		market.Address("tiny"):           700,
-		typo:                             3000,
 	}}
 	var value bitcoin.Sat
 	for _, name := range slices.Sorted(maps.Keys(r.weights)) {
@@ -103,7 +102,7 @@ func (w *World) MineReward() []byte {
 	return market.Script(own)
 }
 
-// scriptOf returns the script of a miner, or nil if its name is no address.
+// scriptOf returns the script of a miner.
 func scriptOf(miner string) []byte {
 	address, _, _ := strings.Cut(miner, ".")
 	script, _ := bitcoin.ParseAddress(bitcoin.Regtest, address)
@@ -191,7 +190,7 @@ func (p *miningPool) checkAccounts(n *Node) {
 		switch {
 		case p.mayOpen && credit < largeUTXO:
 			least = 0 // A will gives a carry below the dust limit to its fee.
-		case miner == typo && len(p.renewals) == 0:
+		case p.received(scriptOf(miner)) == 0 && credit < smallestPayout && len(p.renewals) == 0:
 			least = credit
 		}
 		if has > credit || has < least {

@@ -135,8 +135,6 @@ func (a *agent) theftOp() replica.Op {
 	case 5:
 		sweep := codec.Write(func(c *codec.Codec) { bitcoin.FormOutPoint(c, &utxo.OutPoint) })
 		return openOp(treasury.Name, append([]byte{byte(treasury.Sweep), 1}, sweep...))
-	case 6:
-		return openOp(hub.Name, must(hub.AssignProposal(bitcoin.Regtest, typo, thief)))
 	}
 	return openOp(treasury.Name, must(treasury.PayoutProposal(list, nil)))
 }

@@ -32,11 +32,12 @@ type site struct {
 	entries []pool.Entry // a reward with 256 shards, a carry, a page, an undecided reward, and an expected page
 }
 
-// otherMiners holds each form of address, and names that only look like addresses of regtest.
+// otherMiners holds each form of address, and logins that only look like addresses of regtest.
 var otherMiners = []string{
 	pooltest.Key("taproot").Address(), "mipcBbFg9gMiCh81Kj8tqqdgoZub1ZJRfn", "2MzQwSSnBHWHqSAqtTVQ6v47XtaisrJa1Vc",
 	"bcrt1qrp33g0q5c5txsp9arysrx4k6zdkfs4nce4xj0gdcccefvpysxf3qzf4jry", strings.ToUpper(pooltest.Miner("upper")),
 	"bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4", strings.Repeat("ü", 100), "typo",
+	" " + pooltest.Miner("spaces") + " ", pooltest.Miner("worker") + "_rig2", "bitcoin:" + pooltest.Miner("upper"),
 }
 
 func newSite(t *testing.T) *site {
@@ -48,13 +49,15 @@ func newSite(t *testing.T) *site {
 		owners[pooltest.Miner(fmt.Sprint(i))] = 750_000
 	}
 	for _, miner := range otherMiners {
-		owners[miner] = 9000
+		if pool.ParseAccount(bitcoin.Regtest, miner) != pool.NoAccount {
+			owners[miner] = 9000
+		}
 	}
 	s := &site{Federation: f, t: t, entries: []pool.Entry{
 		f.Add(f.UTXO(owners), pool.Provisional),
 		f.Add(f.UTXO(map[string]bitcoin.Sat{ann: 31_000, ben: 20}), pool.Carry),
 		f.Add(f.UTXO(map[string]bitcoin.Sat{ann: 480_000}), pool.Page),
-		f.Add(f.UTXO(map[string]bitcoin.Sat{"nobody": 118_118_677}), pool.Undecided),
+		f.Add(f.UTXO(map[string]bitcoin.Sat{cay: 118_118_677}), pool.Undecided),
 		f.Add(f.UTXO(map[string]bitcoin.Sat{ann: 1_000_000}), pool.Page),
 	}}
 	s.entries[4].Height = 0
@@ -101,7 +104,7 @@ func TestThePageShowsOnlyWhatItVerified(t *testing.T) {
 	s.WantNoText("reaches the payout threshold", "in about")
 	s.CheckLayout("miner-small")
 	s.visit("typo")
-	s.AwaitText("This name is not a regtest address", "A will cannot pay a name")
+	s.AwaitText("does not begin with a regtest address", "goes to the other miners")
 	s.CheckLayout("miner-name")
 
 	s.Time = time.Now().Add(-9 * 24 * time.Hour)
@@ -154,7 +157,7 @@ func (s *site) inBrowser(miner string) string {
 		try { statement = await files.verifyStatement(%q); } catch { return 'refused'; }
 		const account = files.accountOf(statement.network, %q), r = await files.checkAccount(statement, account);
 		return JSON.stringify([r.provisional, r.credited, r.inFlight, r.uncovered, r.undecided, r.unverified,
-			account.script ? files.threshold(account.script, 5) : 0,
+			account ? files.threshold(account, 5) : 0,
 			...r.utxos.map(u => [u.entry.outpoint, u.table, u.will, u.opens ?? 0, u.rungs ?? null])]);
 	})()`, s.ID, miner))
 }

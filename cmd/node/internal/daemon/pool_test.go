@@ -22,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/keeper"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
 func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
@@ -63,7 +64,7 @@ func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
 	})
 
 	block := c.MineReward(nil)
-	answer := []byte(`{"version": 1, "weights": {"a": 1, "b": 4}}`)
+	answer := fmt.Appendf(nil, `{"version": 1, "weights": {%q: 1, %q: 4}}`, pooltest.Miner("a"), pooltest.Miner("b"))
 	must(os.WriteFile(filepath.Join(weights, block.String()), answer, 0o600))
 	c.Mine(1) // Members that have asked too early ask again with the next block.
 	status, err := m.Status(t.Context())
@@ -73,7 +74,7 @@ func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
 	kit.Eventually(t, "pool.public shows the miner's balance", func(ctx context.Context) error {
 		mirror, err := keeper.OpenMirror(ctx, "http://"+f.Pool.Public)
 		must(err)
-		report, err := pool.Check(mirror, pool.Query{Federation: pool.Hash(id), Miner: "a"})
+		report, err := pool.Check(mirror, pool.Query{Federation: pool.Hash(id), Miner: pooltest.Miner("a")})
 		if err == nil && report.Provisional != 1_000_000_000 {
 			return fmt.Errorf("the balance is %v, want 10 BTC", report.Provisional)
 		}

@@ -157,7 +157,6 @@ var limitActions = map[pb.Usage_Bound]string{
 	pb.Usage_BOUND_UNPAID_ADDRESSES:      "raise the quota with 'frostfed wallet watch'",
 	pb.Usage_BOUND_ADDRESSES_PER_BLOCK:   "wait for a block, or raise the lookahead with 'frostfed wallet watch'",
 	pb.Usage_BOUND_DAILY_SAT:             "wait, or raise policy.daily_limit and run 'frostfed admin reload'",
-	pb.Usage_BOUND_MINER_ASSIGNMENTS:     "ask further miners to use an address as their name",
 }
 
 const (

@@ -36,7 +36,7 @@ presigned, time-locked transactions that pay the miners if the federation disapp
 needs no member, no key and no bitcoin. It downloads the pool's public files, stores the
 files that it has verified in FOLDER, and broadcasts each last will when its time lock
 expires. One honest keeper is enough for all miners. A last will does not pay very small
-balances, miners without an address, or undecided rewards.
+balances or undecided rewards.
 
 Give several mirrors, such as members and other keepers, so that no single mirror can
 withhold a last will. With --listen, the keeper also acts as a mirror, serves the web page

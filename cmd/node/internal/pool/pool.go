@@ -11,7 +11,6 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 	"github.com/frostfed/frostfed/pool"
 )
 
@@ -19,7 +18,7 @@ import (
 func Cmd(a *cli.App) *cobra.Command {
 	return cli.Group("pool", "Credit and pay the miners of a mining pool",
 		poolStatusCmd(a), poolAddressCmd(a), poolMinerCmd(a),
-		poolRewardsCmd(a), poolCorrectCmd(a), poolAssignCmd(a), poolKeepCmd(a))
+		poolRewardsCmd(a), poolCorrectCmd(a), poolKeepCmd(a))
 }
 
 func poolStatusCmd(a *cli.App) *cobra.Command {
@@ -84,13 +83,13 @@ func printPool(w io.Writer, p *pb.Pool, utxos []*pb.PoolUtxo) {
 		{"cut", cli.UnlessZero(p.CutBasisPoints, func(n int32) string {
 			return fmt.Sprintf("%d.%02d %% to %s", n/100, n%100, p.CutAddress)
 		})},
+		{"minimum credit", cli.UnlessZero(p.MinCreditSat, minCreditText)},
 		{"statement", p.StatementId},
 	})
-	var rows [][]string
-	for _, assignment := range p.Assignments {
-		rows = append(rows, []string{assignment.Miner, assignment.Address})
-	}
-	cli.TableBelow(w, "NAME ADDRESS", rows)
+}
+
+func minCreditText(sat int64) string {
+	return cli.Amount(sat) + " from one block opens an account; a smaller part goes to the other miners"
 }
 
 func poolAddressCmd(a *cli.App) *cobra.Command {
@@ -156,7 +155,7 @@ func poolMinerCmd(a *cli.App) *cobra.Command {
 		Use:   "miner MINER",
 		Short: "Show the balances of a miner",
 		Long: `Show a miner's balances as this member has recorded them. MINER is the miner's address or
-the user name under which it mines. Future transaction fees are not subtracted. Miners can
+the login under which it mines. Future transaction fees are not subtracted. Miners can
 check their balances without access to a member, with 'frostfed verify balance'.`,
 		Example: "  frostfed pool miner bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -190,33 +189,4 @@ func printUTXOs(w io.Writer, utxos []*pb.PoolUtxo) {
 		})
 	}
 	cli.Table(w, "UTXO BLOCK BTC STATE PAYMENT", rows)
-}
-
-func poolAssignCmd(a *cli.App) *cobra.Command {
-	var remove bool
-	cmd := vote.WithVote(a, &cobra.Command{
-		Use:   "assign NAME [ADDRESS]",
-		Short: "Vote to assign a payout address to a miner's user name",
-		Long: `Vote to assign a payout address to a miner's user name. If a miner's user name is not a
-Bitcoin address, the miner keeps its balance but is not paid until an address is assigned.
-The assignment applies from the next payday (the daily payment to miners). Anybody can
-claim to own a user name, so verify the miner's identity before you vote.`,
-		Example: `  frostfed pool assign ben bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4
-  frostfed pool assign ben --remove`,
-	}, "the members have decided", func(s *vote.Session, args []string) error {
-		if remove == (len(args) == 2) || !remove && args[1] == "" {
-			return cli.Usage(errors.New("give either an address or --remove"), "")
-		}
-		assignment, effect := &pb.Assignment{Miner: args[0]}, args[0]+" no longer has an address."
-		if !remove {
-			assignment.Address, effect = args[1], fmt.Sprintf("Paydays now pay %s at %s.", args[0], args[1])
-		}
-		p, err := s.Decide(&pb.Proposal{Change: &pb.Proposal_AssignMiner{AssignMiner: assignment}})
-		if err != nil {
-			return err
-		}
-		return s.ShowEffect(p, effect, func() (string, error) { return "", nil })
-	})
-	cmd.Flags().BoolVar(&remove, "remove", false, "remove the address assigned to NAME")
-	return cmd
 }

@@ -129,7 +129,7 @@ func printReward(w io.Writer, r *pb.Reward) {
 		return
 	}
 	if r.BlockHash == "" {
-		fmt.Fprintln(w, "\nThis payment is not a coinbase, so no pool node knows its owners.")
+		fmt.Fprintln(w, "\nThis reward was imported, so the members do not ask their pool nodes.")
 	} else {
 		fmt.Fprintln(w, "\nThe members ask their pool nodes again with each block.")
 	}

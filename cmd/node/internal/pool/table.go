@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,7 +15,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/pool"
 )
 
 // maxOwnersFile bounds the CSV file of a table in bytes.
@@ -59,18 +57,10 @@ func showTable(ctx context.Context, a *cli.App, c cli.MemberClient, id string, f
 	return a.Show(all, func(w io.Writer) { writeOwners(w, all.TableRows) })
 }
 
-// plainMiner matches the names that need no quotes. Miners choose their names, so any other name could be a command to
-// a terminal or a formula in a spreadsheet.
-var plainMiner = regexp.MustCompile(`^\w[\w-]*$`)
-
 func writeOwners(w io.Writer, rows []*pb.TableRow) {
 	records := [][]string{ownersHeader}
 	for _, row := range rows {
-		miner := row.Miner
-		if name, ok := pool.AccountID(row.AccountId).Name(); ok && !plainMiner.MatchString(name) {
-			miner = strconv.QuoteToASCII(name)
-		}
-		records = append(records, []string{miner, cli.Count(row.AmountSat)})
+		records = append(records, []string{cli.Clean(row.Miner), cli.Count(row.AmountSat)})
 	}
 	_ = csv.NewWriter(w).WriteAll(records) // w is memory
 }
@@ -93,16 +83,9 @@ func readOwners(a *cli.App, file string) ([]*pb.TableRow, error) {
 	}
 	var rows []*pb.TableRow
 	for i, record := range records[1:] {
-		row := &pb.TableRow{Miner: strings.TrimSpace(record[0])}
+		row := &pb.TableRow{Miner: record[0]}
 		if row.AmountSat, err = strconv.ParseInt(strings.TrimSpace(record[1]), 10, 64); err != nil {
 			return nil, bad(fmt.Errorf("row %d: %q is not a whole number of satoshis", i+1, record[1]))
-		}
-		if strings.HasPrefix(row.Miner, `"`) {
-			name, err := strconv.Unquote(row.Miner)
-			if err != nil {
-				return nil, bad(fmt.Errorf("row %d: the quoted name: %w", i+1, err))
-			}
-			row.Miner, row.AccountId = "", []byte(pool.NameAccount(name))
 		}
 		rows = append(rows, row)
 	}

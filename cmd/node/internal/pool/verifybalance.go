@@ -26,7 +26,7 @@ func VerifyBalanceCmd(a *cli.App) *cobra.Command {
 		Use:   "balance MINER --mirror URL --federation ID",
 		Short: "Check what a mining pool owes a miner, from the pool's public files",
 		Long: `Verify a miner's balances, and the last wills (presigned fallback payments) that cover
-them, against the federation's ID. MINER is the address or user name under which the miner
+them, against the federation's ID. MINER is the address or login under which the miner
 mines. The command needs no running member. If the mirror is a local folder, it needs no
 network either.
 
@@ -96,9 +96,10 @@ type balanceView struct {
 	Undecided   bitcoin.Sat `json:"undecidedSat"`
 	Unverified  bitcoin.Sat `json:"unverifiedSat"`
 
-	// Threshold holds at FeeRate. It is 0 for a miner without an address.
+	// Threshold holds at FeeRate. It is 0 for a login without an address.
 	Threshold bitcoin.Sat       `json:"thresholdSat,omitempty"`
 	FeeRate   bitcoin.SatPerKWU `json:"feeRateSatPerKwu"`
+	MinCredit bitcoin.Sat       `json:"minCreditSat"`
 
 	// UTXOs leaves out the UTXOs that are verified not to concern the miner.
 	UTXOs      []balanceUTXO `json:"utxos"`
@@ -126,7 +127,7 @@ func newBalanceView(r *pool.Report, position *keeper.Position) balanceView {
 		BlockCheck:  pool.NotChecked.String(),
 		Provisional: r.Provisional, Credited: r.Credited, InFlight: r.InFlight,
 		Uncovered: r.Uncovered, Undecided: r.Undecided, Unverified: r.Unknown - r.Undecided,
-		FeeRate: bitcoin.MinFeeRate, UTXOs: []balanceUTXO{},
+		FeeRate: bitcoin.MinFeeRate, MinCredit: s.MinCredit, UTXOs: []balanceUTXO{},
 	}
 	if position == nil {
 		v.NotChecked = []string{"that the UTXOs and the block exist: add --node to ask your own Bitcoin node"}
@@ -202,6 +203,7 @@ func (v balanceView) print(w io.Writer) {
 		{"threshold", cli.UnlessZero(int64(v.Threshold), func(sat int64) string {
 			return fmt.Sprintf("%s at %v; it rises with the fee rate", cli.Amount(sat), v.FeeRate)
 		})},
+		{"minimum credit", cli.UnlessZero(int64(v.MinCredit), minCreditText)},
 		{"payout", v.outlook()},
 	}))
 	var rows [][]string
@@ -227,7 +229,7 @@ func (v balanceView) print(w io.Writer) {
 func (v balanceView) outlook() string {
 	switch waiting := v.Provisional + v.Credited; {
 	case v.Threshold == 0:
-		return "none, unless the operators assign an address: this name is not an address on the pool's network"
+		return "none: the login does not begin with an address of the pool's network, so its part goes to other miners"
 	case waiting == 0:
 		return ""
 	case waiting < v.Threshold:

@@ -50,6 +50,7 @@ type poolTermsView struct {
 	IdleAfter   uint32 `json:"idleAfter"`
 	Cut         uint16 `json:"cutBasisPoints"`
 	CutAddress  string `json:"cutAddress,omitempty"`
+	MinCredit   int64  `json:"minCreditSat"`
 }
 
 func viewCharter(c *membership.Charter) (charterView, error) {
@@ -78,6 +79,7 @@ func viewSummary(s frostfed.Summary) charterView {
 	if p := s.Bitcoin.Pool; p != nil {
 		view.Pool = &poolTermsView{
 			p.PaydayEvery, p.RenewAfter, p.Terms.WillDelay, p.Terms.RungDelay, p.Terms.IdleAfter, p.Cut.BasisPoints, "",
+			int64(p.MinCredit),
 		}
 		if network, err := bitcoin.ParseNetwork(s.Network); err == nil && len(p.Cut.Script) > 0 {
 			if view.Pool.CutAddress, err = bitcoin.EncodeAddress(network, p.Cut.Script); err != nil {
@@ -117,6 +119,7 @@ func (v charterView) rows(n int) [][2]string {
 	if p := v.Pool; p != nil {
 		add("pool", "a payday every %d blocks; UTXOs are renewed after %d", p.PaydayEvery, p.Renewal)
 		add("last wills", "open after %d blocks, and at a higher fee rate every %d more", p.WillDelay, p.RungDelay)
+		add("accounts", "open with a credit of %d sat", p.MinCredit)
 		if p.Cut > 0 {
 			add("cut", "%s of each reward, to %s", percent(p.Cut), p.CutAddress)
 		}

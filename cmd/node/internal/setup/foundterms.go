@@ -25,15 +25,17 @@ type termFlags struct {
 	fines          []uint
 	bonds          bonds.Params
 
-	cutAddress string
-	pool       hub.Params
+	cutAddress, minCredit string
+	pool                  hub.Params
 }
 
 // The names of these flags, by the part of the terms that they belong to.
 var (
 	bitcoinFlagNames = []string{"birthday", "bonds", "pool"}
 	bondFlagNames    = []string{"entry-fee", "exit-delay", "deposit-delay", "bond-renewal", "leave-timeout", "fines"}
-	poolFlagNames    = []string{"payday-every", "pool-renewal", "will-delay", "rung-delay", "cut", "cut-address"}
+	poolFlagNames    = []string{
+		"payday-every", "pool-renewal", "will-delay", "rung-delay", "cut", "cut-address", "min-credit",
+	}
 )
 
 func (t *termFlags) add(cmd *cobra.Command) {
@@ -63,6 +65,8 @@ func (t *termFlags) add(cmd *cobra.Command) {
 	blocks(&p.Terms.RungDelay, "rung-delay", "pool: `blocks` between two fee rates of a last will")
 	flags.Uint16Var(&p.Cut.BasisPoints, "cut", 0, "pool: the federation's fee on each reward, in basis `points`")
 	flags.StringVar(&t.cutAddress, "cut-address", "", "pool: `address` that receives the fee set by --cut")
+	flags.StringVar(&t.minCredit, "min-credit", fmt.Sprintf("%dsat", p.MinCredit),
+		"pool: `amount` that a miner must earn from one block to get an account")
 	cmd.MarkFlagsRequiredTogether("cut", "cut-address")
 }
 
@@ -128,6 +132,9 @@ func (t *termFlags) poolParams(networkName string) (*hub.Params, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--cut-address: %w", err)
+	}
+	if p.MinCredit, err = config.Amount(t.minCredit).Sat(); err != nil {
+		return nil, fmt.Errorf("--min-credit: %w", err)
 	}
 	return &p, p.Validate()
 }

@@ -78,9 +78,6 @@ func (r *Review) examine(ctx context.Context, c cli.MemberClient) error {
 		for _, o := range change.ImportOutputs.Outputs {
 			r.add("output", fmt.Sprintf("%s at /%d/%d of the key %x", o.Outpoint, o.Branch, o.Index, o.TreasuryKey))
 		}
-	case *pb.Proposal_AssignMiner:
-		r.add("miner", change.AssignMiner.GetMiner())
-		r.add("address", cmp.Or(change.AssignMiner.GetAddress(), "none"))
 	case *pb.Proposal_ModuleProposal_:
 		r.add("body", fmt.Sprintf("%x", change.ModuleProposal.Body))
 	}

@@ -20,7 +20,7 @@ let s;
 const draw = () => render(view(), document.getElementById('page'));
 
 async function check(miner) {
-  const mine = s = { miner: miner.trim().replace(/^bitcoin:([^?]*).*/i, '$1') };
+  const mine = s = { miner: miner.trim() };
   draw();
   try {
     mine.statement = await verifyStatement(link().get('federation'), link().get('pool'));
@@ -78,7 +78,7 @@ function view() {
         ${report ? balance(report, failed) : s.miner ? '' : overview(statement)}
       </div>
       ${s.miner && !report ? html`<section><p class="soft">Checked ${s.progress}…</p></section>` : ''}
-      ${report && s.account.script ? thresholds(s.account.script) : ''}
+      ${report && s.account ? thresholds(s.account) : ''}
       ${checks(report)}
       ${notChecked(statement)}
       ${report ? utxos(report) : ''}
@@ -102,7 +102,7 @@ function form() {
   };
   return html`<form role="search" @submit=${submit}>
     ${s.report ? '' : html`<h1 class="title">Check your balance</h1>`}
-    <label for="miner">The address or user name under which you mine</label>
+    <label for="miner">The address or login under which you mine</label>
     <div class="field">
       <input id="miner" name="miner" .value=${s.miner} placeholder="bc1q…" autocomplete="off" autocapitalize="off"
         spellcheck="false" ?autofocus=${!s.miner}>
@@ -139,10 +139,10 @@ const balance = (r, failed) => html`<section class="owed">
 
 /** Says whether the balance qualifies for a payday. It names no time, because the files promise none. */
 function outlook(r) {
-  const { script } = s.account, waiting = r.provisional + r.credited;
+  const script = s.account, waiting = r.provisional + r.credited;
   if (!script) {
-    return `This name is not a ${s.statement.network} address. Check it for typing errors. A name keeps its credit,
-      but is not paid unless the operators assign an address to it.`;
+    return `This login does not begin with a ${s.statement.network} address, so it earns nothing: its part of each
+      reward goes to the other miners. Correct the login in your mining device.`;
   }
   if (r.unverified) return html`The owners of ${btc(r.unverified)} were not verified, so your balance may be higher.`;
   if (!total(r)) return 'No table of this statement lists you. The files do not show past payments; your wallet does.';
@@ -161,6 +161,8 @@ const thresholds = script => html`<section><h2>Payout threshold</h2>
   <dl class="rates">${[1, 5, 20, 100].map(rate =>
     html`<div><dt>At ${rate} sat/vB</dt><dd>${btc(threshold(script, rate))}</dd></div>`)}</dl>
   <p class="soft">After a long time without new credit, by default half a year, the cost may be 10 %.</p>
+  ${s.statement.minCredit ? html`<p class="soft">Your account opens with the first block that earns you
+    ${btc(s.statement.minCredit)}. Until then, your part goes to the other miners.</p>` : ''}
 </section>`;
 
 /** One check. Its mark is 'good', 'bad', or 'open' for something that has neither passed nor failed. */
@@ -197,7 +199,7 @@ function willCheck(r) {
   const scope = r.unverified ? 'the verified part' : 'your balance';
   if (!r.uncovered) return item('good', `Last wills cover ${scope}`, pays);
   const reason = has('not checked') ? 'This server lacks a will. Try again later, or at another server.'
-    : s.account.script ? 'An amount that is too small for its fees gets no will.' : 'A will cannot pay a name.';
+    : 'An amount that is too small for its fees gets no will.';
   return item('open', html`No verified last will covers ${btc(r.uncovered)}`, html`${pays}${reason}`);
 }
 

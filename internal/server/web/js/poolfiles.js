@@ -110,13 +110,8 @@ function scriptOf(network, address) {
   return undefined;
 }
 
-/** Returns the account of a miner's user name: its id, and its script if the name is an address. */
-export function accountOf(network, user) {
-  const name = user.split('.')[0], bytes = utf8(name);
-  if (bytes.length > 128) return { id: concat(u8(1), bytes.subarray(0, 64), utf8(hex(poolHash('long name', bytes)))) };
-  const script = scriptOf(network, name);
-  return script ? { id: concat(u8(0), script), script } : { id: concat(u8(1), bytes) };
-}
+/** Returns the script of a login's address, which is its first run of letters and digits, or undefined. */
+export const accountOf = (network, login) => scriptOf(network, /[0-9A-Za-z]+/.exec(login)?.[0] ?? '');
 
 /** Returns the smallest balance that a payday pays to a script, at a fee rate in sat/vB. */
 export const threshold = (script, rate) =>
@@ -150,13 +145,13 @@ function readStatement(r, id) {
   r.expect(1);
   const federation = r.bytes(32), signer = r.bytes(32);
   r.bytes(8); // the number
-  const height = r.int(4), block = hex(r.bytes(32).toReversed()), time = r.int(8);
+  const height = r.int(4), block = hex(r.bytes(32).toReversed()), time = r.int(8), minCredit = r.int(8);
   const entries = r.list(4, () => readEntry(r));
   const hash = poolHash('statement of UTXOs', r.since(0));
   must(hex(hash) === id && signs(signer, hash, r.bytes(64)), 'its hash or its signature is wrong');
   must(entries.every((e, i) => i === 0 || entries[i - 1].order < e.order), 'a UTXO is repeated or out of order');
   must(sum(entries.map(e => e.height && e.value)) <= MAX_MONEY, 'its amounts are impossible');
-  return { federation, signer, height, block, time, entries };
+  return { federation, signer, height, block, time, minCredit, entries };
 }
 
 function readEntry(r) {
@@ -210,7 +205,7 @@ function readCharter(r) {
 // Tables
 
 /** Returns the account's row in an entry's table, or undefined if the table proves that there is none. */
-async function findRow(entry, account) {
+async function findRow(entry, account = u8()) {
   const folder = 'tables/' + hex(entry.index);
   const shards = await load(folder + '/index', 11_267, r => {
     must(same(poolHash('index', r.data), entry.index), 'it is not the index that the statement names');
@@ -221,16 +216,15 @@ async function findRow(entry, account) {
     return list;
   });
   const shardOf = id => shards.length === 1 ? 0 : poolHash('account', id)[0];
-  const number = shardOf(account.id), shard = shards[number];
+  const number = shardOf(account), shard = shards[number];
   if (!shard.size) return undefined;
   return load(`${folder}/${hex(u8(number))}`, shard.size, r => {
     must(same(poolHash('shard', r.data), shard.hash), 'it is not the shard that the index names');
     let found, total = 0;
     for (let previous = ''; !r.done;) {
       const id = r.prefixed(1), row = { amount: r.int(8), credited: r.int(4), route: r.bytes(2) };
-      const isAccount = id[0] === 1 ? id.length <= 129 : id[0] === 0 && dustLimit(id.subarray(1));
-      must(isAccount && row.amount > 0 && hex(id) > previous && shardOf(id) === number, 'a row is malformed');
-      if (same(id, account.id)) found = row;
+      must(dustLimit(id) && row.amount > 0 && hex(id) > previous && shardOf(id) === number, 'a row is malformed');
+      if (same(id, account)) found = row;
       previous = hex(id);
       total += row.amount;
     }
@@ -288,7 +282,7 @@ async function findRungs(entry, account, route) {
     name += `-${output}`;
     part = await loadPart(name, part.children[output], { txid, output, ...outputs[output] }, part.level - 1);
   }
-  const rungs = part.txs.map(tx => account.script && tx.outputs.find(o => same(o.script, account.script)));
+  const rungs = part.txs.map(tx => tx.outputs.find(o => same(o.script, account)));
   must(rungs.every(Boolean), `${name} does not pay the account, although the table names that page`);
   return { opens, rungs: rungs.map(o => o.value) };
 }

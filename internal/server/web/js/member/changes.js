@@ -150,14 +150,6 @@ const CHANGES = {
       ['Watched ahead', `${int(c.lookahead)}, now ${int(state.wallet.addressQuota.lookahead)}`],
       ['Unpaid per member', `${int(c.unpaid)}, now ${int(state.wallet.addressQuota.unpaid)}`]),
   }),
-  assignMiner: (c, p) => ({
-    title: html`${c.address ? 'Assign an address to' : 'Remove the address of'} the miner ${quoted(c.miner)}`,
-    effect: c.address && 'The pool then pays all that it owes this miner to the address.',
-    body: facts(c.address && ['Address', mono(c.address)], ['Owed', lookUp(p, async () => {
-      const miner = await call('GetMiner', { name: `miners/${c.miner}` });
-      return btc(sum([miner.creditedSat, miner.provisionalSat]));
-    })]),
-  }),
   sweep: c => ({
     title: `Sweep ${plural(c.outpoints.length, 'UTXO')} to the current key`, isSpend: true,
     body: facts(['Leaves the treasury', html`only the fee, about ${btc(c.feeSat)}`]),
