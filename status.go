@@ -58,7 +58,7 @@ type Peer struct {
 	ID        peer.ID
 	Connected bool // whether messages reach it, directly or through other members
 	Departing bool // whether it departs at the next change of members
-	Paused    bool // whether it has paused voting for and signing spends
+	Paused    bool // whether it has paused; see [Member.Pause]
 }
 
 // A Wait explains why something has not happened yet.

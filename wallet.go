@@ -21,7 +21,7 @@ import (
 type Wallet struct{ inner *member.Member }
 
 // Wallet returns the federation's wallet. Use [Member.Client] for the operations that Wallet has no methods for, such
-// as UTXOs, pauses and the cancellation of payouts.
+// as UTXOs and the cancellation of payouts.
 func (m *Member) Wallet() Wallet { return Wallet{m.inner} }
 
 // Address returns this member's receiving address for a label of 1 to 64 bytes, such as the number of an invoice. The

@@ -35,7 +35,7 @@ const (
 	// right never casts this member's vote. The member adds the prefix "token/{name}/" to the
 	// request_id of the caller's proposals and signing requests, unless the request_id already has that prefix.
 	Right_RIGHT_PROPOSE Right = 2
-	// Casts this member's votes, subject to the member's spending limits and validator, and pauses spending.
+	// Casts this member's votes, subject to the member's spending limits and validator, and pauses the member.
 	Right_RIGHT_APPROVE Right = 3
 	// Everything else, including overriding the policy and leaving, but not creating tokens and sessions.
 	Right_RIGHT_ADMIN Right = 4

@@ -24,7 +24,7 @@ var File_frostfed_v1_service_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\n" +
-	"\x19frostfed/v1/service.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x17frostfed/v1/event.proto\x1a\x1afrostfed/v1/evidence.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/ledger.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x1cfrostfed/v1/payoutlist.proto\x1a\x16frostfed/v1/pool.proto\x1a\x1afrostfed/v1/proposal.proto\x1a\x19frostfed/v1/signing.proto\x1a\x18frostfed/v1/status.proto\x1a\x18frostfed/v1/wallet.proto2\xfb%\n" +
+	"\x19frostfed/v1/service.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x17frostfed/v1/event.proto\x1a\x1afrostfed/v1/evidence.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/ledger.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x1cfrostfed/v1/payoutlist.proto\x1a\x16frostfed/v1/pool.proto\x1a\x1afrostfed/v1/proposal.proto\x1a\x19frostfed/v1/signing.proto\x1a\x18frostfed/v1/status.proto\x1a\x18frostfed/v1/wallet.proto2\xc8%\n" +
 	"\rMemberService\x12D\n" +
 	"\tGetStatus\x12\x1d.frostfed.v1.GetStatusRequest\x1a\x13.frostfed.v1.Status\"\x03\x90\x02\x01\x12U\n" +
 	"\vCheckHealth\x12\x1f.frostfed.v1.CheckHealthRequest\x1a .frostfed.v1.CheckHealthResponse\"\x03\x90\x02\x02\x12D\n" +
@@ -69,9 +69,9 @@ const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\n" +
 	"GetPayment\x12\x1e.frostfed.v1.GetPaymentRequest\x1a\x14.frostfed.v1.Payment\"\x03\x90\x02\x01\x12X\n" +
 	"\fListPayments\x12 .frostfed.v1.ListPaymentsRequest\x1a!.frostfed.v1.ListPaymentsResponse\"\x03\x90\x02\x01\x12D\n" +
-	"\tGetLimits\x12\x1d.frostfed.v1.GetLimitsRequest\x1a\x13.frostfed.v1.Limits\"\x03\x90\x02\x01\x12[\n" +
-	"\rPauseSpending\x12!.frostfed.v1.PauseSpendingRequest\x1a\".frostfed.v1.PauseSpendingResponse\"\x03\x90\x02\x02\x12a\n" +
-	"\x0fUnpauseSpending\x12#.frostfed.v1.UnpauseSpendingRequest\x1a$.frostfed.v1.UnpauseSpendingResponse\"\x03\x90\x02\x02\x12P\n" +
+	"\tGetLimits\x12\x1d.frostfed.v1.GetLimitsRequest\x1a\x13.frostfed.v1.Limits\"\x03\x90\x02\x01\x12C\n" +
+	"\x05Pause\x12\x19.frostfed.v1.PauseRequest\x1a\x1a.frostfed.v1.PauseResponse\"\x03\x90\x02\x02\x12F\n" +
+	"\x06Resume\x12\x1a.frostfed.v1.ResumeRequest\x1a\x1b.frostfed.v1.ResumeResponse\"\x03\x90\x02\x02\x12P\n" +
 	"\rGetBondStatus\x12!.frostfed.v1.GetBondStatusRequest\x1a\x17.frostfed.v1.BondStatus\"\x03\x90\x02\x01\x12O\n" +
 	"\tListBonds\x12\x1d.frostfed.v1.ListBondsRequest\x1a\x1e.frostfed.v1.ListBondsResponse\"\x03\x90\x02\x01\x12\\\n" +
 	"\x11GetDepositAddress\x12%.frostfed.v1.GetDepositAddressRequest\x1a\x1b.frostfed.v1.DepositAddress\"\x03\x90\x02\x01\x12M\n" +
@@ -129,8 +129,8 @@ var file_frostfed_v1_service_proto_goTypes = []any{
 	(*GetPaymentRequest)(nil),              // 38: frostfed.v1.GetPaymentRequest
 	(*ListPaymentsRequest)(nil),            // 39: frostfed.v1.ListPaymentsRequest
 	(*GetLimitsRequest)(nil),               // 40: frostfed.v1.GetLimitsRequest
-	(*PauseSpendingRequest)(nil),           // 41: frostfed.v1.PauseSpendingRequest
-	(*UnpauseSpendingRequest)(nil),         // 42: frostfed.v1.UnpauseSpendingRequest
+	(*PauseRequest)(nil),                   // 41: frostfed.v1.PauseRequest
+	(*ResumeRequest)(nil),                  // 42: frostfed.v1.ResumeRequest
 	(*GetBondStatusRequest)(nil),           // 43: frostfed.v1.GetBondStatusRequest
 	(*ListBondsRequest)(nil),               // 44: frostfed.v1.ListBondsRequest
 	(*GetDepositAddressRequest)(nil),       // 45: frostfed.v1.GetDepositAddressRequest
@@ -177,8 +177,8 @@ var file_frostfed_v1_service_proto_goTypes = []any{
 	(*Payment)(nil),                        // 86: frostfed.v1.Payment
 	(*ListPaymentsResponse)(nil),           // 87: frostfed.v1.ListPaymentsResponse
 	(*Limits)(nil),                         // 88: frostfed.v1.Limits
-	(*PauseSpendingResponse)(nil),          // 89: frostfed.v1.PauseSpendingResponse
-	(*UnpauseSpendingResponse)(nil),        // 90: frostfed.v1.UnpauseSpendingResponse
+	(*PauseResponse)(nil),                  // 89: frostfed.v1.PauseResponse
+	(*ResumeResponse)(nil),                 // 90: frostfed.v1.ResumeResponse
 	(*BondStatus)(nil),                     // 91: frostfed.v1.BondStatus
 	(*ListBondsResponse)(nil),              // 92: frostfed.v1.ListBondsResponse
 	(*DepositAddress)(nil),                 // 93: frostfed.v1.DepositAddress
@@ -236,8 +236,8 @@ var file_frostfed_v1_service_proto_depIdxs = []int32{
 	38,  // 38: frostfed.v1.MemberService.GetPayment:input_type -> frostfed.v1.GetPaymentRequest
 	39,  // 39: frostfed.v1.MemberService.ListPayments:input_type -> frostfed.v1.ListPaymentsRequest
 	40,  // 40: frostfed.v1.MemberService.GetLimits:input_type -> frostfed.v1.GetLimitsRequest
-	41,  // 41: frostfed.v1.MemberService.PauseSpending:input_type -> frostfed.v1.PauseSpendingRequest
-	42,  // 42: frostfed.v1.MemberService.UnpauseSpending:input_type -> frostfed.v1.UnpauseSpendingRequest
+	41,  // 41: frostfed.v1.MemberService.Pause:input_type -> frostfed.v1.PauseRequest
+	42,  // 42: frostfed.v1.MemberService.Resume:input_type -> frostfed.v1.ResumeRequest
 	43,  // 43: frostfed.v1.MemberService.GetBondStatus:input_type -> frostfed.v1.GetBondStatusRequest
 	44,  // 44: frostfed.v1.MemberService.ListBonds:input_type -> frostfed.v1.ListBondsRequest
 	45,  // 45: frostfed.v1.MemberService.GetDepositAddress:input_type -> frostfed.v1.GetDepositAddressRequest
@@ -293,8 +293,8 @@ var file_frostfed_v1_service_proto_depIdxs = []int32{
 	86,  // 95: frostfed.v1.MemberService.GetPayment:output_type -> frostfed.v1.Payment
 	87,  // 96: frostfed.v1.MemberService.ListPayments:output_type -> frostfed.v1.ListPaymentsResponse
 	88,  // 97: frostfed.v1.MemberService.GetLimits:output_type -> frostfed.v1.Limits
-	89,  // 98: frostfed.v1.MemberService.PauseSpending:output_type -> frostfed.v1.PauseSpendingResponse
-	90,  // 99: frostfed.v1.MemberService.UnpauseSpending:output_type -> frostfed.v1.UnpauseSpendingResponse
+	89,  // 98: frostfed.v1.MemberService.Pause:output_type -> frostfed.v1.PauseResponse
+	90,  // 99: frostfed.v1.MemberService.Resume:output_type -> frostfed.v1.ResumeResponse
 	91,  // 100: frostfed.v1.MemberService.GetBondStatus:output_type -> frostfed.v1.BondStatus
 	92,  // 101: frostfed.v1.MemberService.ListBonds:output_type -> frostfed.v1.ListBondsResponse
 	93,  // 102: frostfed.v1.MemberService.GetDepositAddress:output_type -> frostfed.v1.DepositAddress

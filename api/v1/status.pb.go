@@ -152,6 +152,8 @@ type Status struct {
 	HealthWait *Wait `protobuf:"bytes,14,opt,name=health_wait,json=healthWait,proto3" json:"health_wait,omitempty"`
 	// This member's recovery file.
 	Recovery *Recovery `protobuf:"bytes,20,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	// The members that have paused. The pause of another member shows once the log has it.
+	Pauses []*Status_Pause `protobuf:"bytes,19,rep,name=pauses,proto3" json:"pauses,omitempty"`
 	// How this node finds the other nodes, and how they reach it.
 	Peering *Peering `protobuf:"bytes,21,opt,name=peering,proto3" json:"peering,omitempty"`
 	// The members that the operators may have to replace or remove.
@@ -291,6 +293,13 @@ func (x *Status) GetHealthWait() *Wait {
 func (x *Status) GetRecovery() *Recovery {
 	if x != nil {
 		return x.Recovery
+	}
+	return nil
+}
+
+func (x *Status) GetPauses() []*Status_Pause {
+	if x != nil {
+		return x.Pauses
 	}
 	return nil
 }
@@ -1213,6 +1222,218 @@ func (x *ListCommitteesResponse) GetNextPageToken() string {
 	return ""
 }
 
+// The request of Pause.
+type PauseRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Up to 200 bytes of printable text, which all members can read.
+	Reason        string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PauseRequest) Reset() {
+	*x = PauseRequest{}
+	mi := &file_frostfed_v1_status_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PauseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PauseRequest) ProtoMessage() {}
+
+func (x *PauseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_status_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
+func (*PauseRequest) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *PauseRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// The response of Pause.
+type PauseResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PauseResponse) Reset() {
+	*x = PauseResponse{}
+	mi := &file_frostfed_v1_status_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PauseResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PauseResponse) ProtoMessage() {}
+
+func (x *PauseResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_status_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PauseResponse.ProtoReflect.Descriptor instead.
+func (*PauseResponse) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{15}
+}
+
+// The request of Resume.
+type ResumeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResumeRequest) Reset() {
+	*x = ResumeRequest{}
+	mi := &file_frostfed_v1_status_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResumeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResumeRequest) ProtoMessage() {}
+
+func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_status_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
+func (*ResumeRequest) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{16}
+}
+
+// The response of Resume.
+type ResumeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResumeResponse) Reset() {
+	*x = ResumeResponse{}
+	mi := &file_frostfed_v1_status_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResumeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResumeResponse) ProtoMessage() {}
+
+func (x *ResumeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_status_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResumeResponse.ProtoReflect.Descriptor instead.
+func (*ResumeResponse) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{17}
+}
+
+// The pause of one member; see the method Pause.
+type Status_Pause struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The member.
+	Member *MemberRef `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
+	// Its operator's reason.
+	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Status_Pause) Reset() {
+	*x = Status_Pause{}
+	mi := &file_frostfed_v1_status_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Status_Pause) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Status_Pause) ProtoMessage() {}
+
+func (x *Status_Pause) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_status_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Status_Pause.ProtoReflect.Descriptor instead.
+func (*Status_Pause) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{0, 0}
+}
+
+func (x *Status_Pause) GetMember() *MemberRef {
+	if x != nil {
+		return x.Member
+	}
+	return nil
+}
+
+func (x *Status_Pause) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // Something that operators can do.
 type Notice_Step struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1226,7 +1447,7 @@ type Notice_Step struct {
 
 func (x *Notice_Step) Reset() {
 	*x = Notice_Step{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[14]
+	mi := &file_frostfed_v1_status_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1238,7 +1459,7 @@ func (x *Notice_Step) String() string {
 func (*Notice_Step) ProtoMessage() {}
 
 func (x *Notice_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[14]
+	mi := &file_frostfed_v1_status_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1272,7 +1493,7 @@ var File_frostfed_v1_status_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/status.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd4\x05\n" +
+	"\x18frostfed/v1/status.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd8\x06\n" +
 	"\x06Status\x12#\n" +
 	"\rfederation_id\x18\x01 \x01(\tR\ffederationId\x126\n" +
 	"\x17federation_display_name\x18\x02 \x01(\tR\x15federationDisplayName\x12\x18\n" +
@@ -1290,9 +1511,13 @@ const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\ahealthy\x18\r \x01(\bR\ahealthy\x122\n" +
 	"\vhealth_wait\x18\x0e \x01(\v2\x11.frostfed.v1.WaitR\n" +
 	"healthWait\x121\n" +
-	"\brecovery\x18\x14 \x01(\v2\x15.frostfed.v1.RecoveryR\brecovery\x12.\n" +
+	"\brecovery\x18\x14 \x01(\v2\x15.frostfed.v1.RecoveryR\brecovery\x121\n" +
+	"\x06pauses\x18\x13 \x03(\v2\x19.frostfed.v1.Status.PauseR\x06pauses\x12.\n" +
 	"\apeering\x18\x15 \x01(\v2\x14.frostfed.v1.PeeringR\apeering\x12-\n" +
-	"\anotices\x18\x1e \x03(\v2\x13.frostfed.v1.NoticeR\anotices\"\xc4\x01\n" +
+	"\anotices\x18\x1e \x03(\v2\x13.frostfed.v1.NoticeR\anotices\x1aO\n" +
+	"\x05Pause\x12.\n" +
+	"\x06member\x18\x01 \x01(\v2\x16.frostfed.v1.MemberRefR\x06member\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xc4\x01\n" +
 	"\x06Notice\x12.\n" +
 	"\x06member\x18\x01 \x01(\v2\x16.frostfed.v1.MemberRefR\x06member\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12.\n" +
@@ -1375,7 +1600,12 @@ const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\n" +
 	"committees\x18\x01 \x03(\v2\x16.frostfed.v1.CommitteeR\n" +
 	"committees\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageTokenB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"&\n" +
+	"\fPauseRequest\x12\x16\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\"\x0f\n" +
+	"\rPauseResponse\"\x0f\n" +
+	"\rResumeRequest\"\x10\n" +
+	"\x0eResumeResponseB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
 
 var (
 	file_frostfed_v1_status_proto_rawDescOnce sync.Once
@@ -1390,7 +1620,7 @@ func file_frostfed_v1_status_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_status_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_frostfed_v1_status_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_frostfed_v1_status_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_frostfed_v1_status_proto_goTypes = []any{
 	(Usage_Bound)(0),               // 0: frostfed.v1.Usage.Bound
 	(*Status)(nil),                 // 1: frostfed.v1.Status
@@ -1407,44 +1637,51 @@ var file_frostfed_v1_status_proto_goTypes = []any{
 	(*CheckHealthResponse)(nil),    // 12: frostfed.v1.CheckHealthResponse
 	(*ListCommitteesRequest)(nil),  // 13: frostfed.v1.ListCommitteesRequest
 	(*ListCommitteesResponse)(nil), // 14: frostfed.v1.ListCommitteesResponse
-	(*Notice_Step)(nil),            // 15: frostfed.v1.Notice.Step
-	(*MemberRef)(nil),              // 16: frostfed.v1.MemberRef
-	(Role)(0),                      // 17: frostfed.v1.Role
-	(*Wait)(nil),                   // 18: frostfed.v1.Wait
-	(*timestamppb.Timestamp)(nil),  // 19: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),    // 20: google.protobuf.Duration
+	(*PauseRequest)(nil),           // 15: frostfed.v1.PauseRequest
+	(*PauseResponse)(nil),          // 16: frostfed.v1.PauseResponse
+	(*ResumeRequest)(nil),          // 17: frostfed.v1.ResumeRequest
+	(*ResumeResponse)(nil),         // 18: frostfed.v1.ResumeResponse
+	(*Status_Pause)(nil),           // 19: frostfed.v1.Status.Pause
+	(*Notice_Step)(nil),            // 20: frostfed.v1.Notice.Step
+	(*MemberRef)(nil),              // 21: frostfed.v1.MemberRef
+	(Role)(0),                      // 22: frostfed.v1.Role
+	(*Wait)(nil),                   // 23: frostfed.v1.Wait
+	(*timestamppb.Timestamp)(nil),  // 24: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),    // 25: google.protobuf.Duration
 }
 var file_frostfed_v1_status_proto_depIdxs = []int32{
-	16, // 0: frostfed.v1.Status.self:type_name -> frostfed.v1.MemberRef
-	17, // 1: frostfed.v1.Status.role:type_name -> frostfed.v1.Role
+	21, // 0: frostfed.v1.Status.self:type_name -> frostfed.v1.MemberRef
+	22, // 1: frostfed.v1.Status.role:type_name -> frostfed.v1.Role
 	5,  // 2: frostfed.v1.Status.committee:type_name -> frostfed.v1.Committee
 	6,  // 3: frostfed.v1.Status.log:type_name -> frostfed.v1.Log
-	18, // 4: frostfed.v1.Status.waits:type_name -> frostfed.v1.Wait
+	23, // 4: frostfed.v1.Status.waits:type_name -> frostfed.v1.Wait
 	8,  // 5: frostfed.v1.Status.modules:type_name -> frostfed.v1.ModuleVersion
 	9,  // 6: frostfed.v1.Status.usage:type_name -> frostfed.v1.Usage
-	18, // 7: frostfed.v1.Status.health_wait:type_name -> frostfed.v1.Wait
+	23, // 7: frostfed.v1.Status.health_wait:type_name -> frostfed.v1.Wait
 	7,  // 8: frostfed.v1.Status.recovery:type_name -> frostfed.v1.Recovery
-	3,  // 9: frostfed.v1.Status.peering:type_name -> frostfed.v1.Peering
-	2,  // 10: frostfed.v1.Status.notices:type_name -> frostfed.v1.Notice
-	16, // 11: frostfed.v1.Notice.member:type_name -> frostfed.v1.MemberRef
-	15, // 12: frostfed.v1.Notice.steps:type_name -> frostfed.v1.Notice.Step
-	4,  // 13: frostfed.v1.Peering.seeds:type_name -> frostfed.v1.Seed
-	16, // 14: frostfed.v1.Committee.members:type_name -> frostfed.v1.MemberRef
-	16, // 15: frostfed.v1.Committee.next_members:type_name -> frostfed.v1.MemberRef
-	16, // 16: frostfed.v1.Committee.joined_members:type_name -> frostfed.v1.MemberRef
-	16, // 17: frostfed.v1.Committee.departed_members:type_name -> frostfed.v1.MemberRef
-	19, // 18: frostfed.v1.Committee.start_time:type_name -> google.protobuf.Timestamp
-	19, // 19: frostfed.v1.Log.last_command_time:type_name -> google.protobuf.Timestamp
-	0,  // 20: frostfed.v1.Usage.bound:type_name -> frostfed.v1.Usage.Bound
-	20, // 21: frostfed.v1.CheckHealthRequest.timeout:type_name -> google.protobuf.Duration
-	20, // 22: frostfed.v1.CheckHealthResponse.latency:type_name -> google.protobuf.Duration
-	1,  // 23: frostfed.v1.CheckHealthResponse.status:type_name -> frostfed.v1.Status
-	5,  // 24: frostfed.v1.ListCommitteesResponse.committees:type_name -> frostfed.v1.Committee
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	19, // 9: frostfed.v1.Status.pauses:type_name -> frostfed.v1.Status.Pause
+	3,  // 10: frostfed.v1.Status.peering:type_name -> frostfed.v1.Peering
+	2,  // 11: frostfed.v1.Status.notices:type_name -> frostfed.v1.Notice
+	21, // 12: frostfed.v1.Notice.member:type_name -> frostfed.v1.MemberRef
+	20, // 13: frostfed.v1.Notice.steps:type_name -> frostfed.v1.Notice.Step
+	4,  // 14: frostfed.v1.Peering.seeds:type_name -> frostfed.v1.Seed
+	21, // 15: frostfed.v1.Committee.members:type_name -> frostfed.v1.MemberRef
+	21, // 16: frostfed.v1.Committee.next_members:type_name -> frostfed.v1.MemberRef
+	21, // 17: frostfed.v1.Committee.joined_members:type_name -> frostfed.v1.MemberRef
+	21, // 18: frostfed.v1.Committee.departed_members:type_name -> frostfed.v1.MemberRef
+	24, // 19: frostfed.v1.Committee.start_time:type_name -> google.protobuf.Timestamp
+	24, // 20: frostfed.v1.Log.last_command_time:type_name -> google.protobuf.Timestamp
+	0,  // 21: frostfed.v1.Usage.bound:type_name -> frostfed.v1.Usage.Bound
+	25, // 22: frostfed.v1.CheckHealthRequest.timeout:type_name -> google.protobuf.Duration
+	25, // 23: frostfed.v1.CheckHealthResponse.latency:type_name -> google.protobuf.Duration
+	1,  // 24: frostfed.v1.CheckHealthResponse.status:type_name -> frostfed.v1.Status
+	5,  // 25: frostfed.v1.ListCommitteesResponse.committees:type_name -> frostfed.v1.Committee
+	21, // 26: frostfed.v1.Status.Pause.member:type_name -> frostfed.v1.MemberRef
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_status_proto_init() }
@@ -1460,7 +1697,7 @@ func file_frostfed_v1_status_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_status_proto_rawDesc), len(file_frostfed_v1_status_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   15,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

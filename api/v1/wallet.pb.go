@@ -30,7 +30,7 @@ const (
 	WalletStatus_HOLD_UNSPECIFIED WalletStatus_Hold = 0
 	// Nothing blocks spending.
 	WalletStatus_HOLD_NONE WalletStatus_Hold = 1
-	// This member's operator has paused. UnpauseSpending ends that.
+	// This member's operator has paused. Resume ends that.
 	WalletStatus_HOLD_PAUSED WalletStatus_Hold = 2
 	// All members pause after an unknown spend. A proposal with resume_spending ends that.
 	WalletStatus_HOLD_UNKNOWN_SPEND WalletStatus_Hold = 3
@@ -205,8 +205,6 @@ type WalletStatus struct {
 	Hold WalletStatus_Hold `protobuf:"varint,7,opt,name=hold,proto3,enum=frostfed.v1.WalletStatus_Hold" json:"hold,omitempty"`
 	// The details of a hold, as human-readable text.
 	HoldDescription string `protobuf:"bytes,8,opt,name=hold_description,json=holdDescription,proto3" json:"hold_description,omitempty"`
-	// The members that have paused.
-	Pauses []*WalletStatus_Pause `protobuf:"bytes,9,rep,name=pauses,proto3" json:"pauses,omitempty"`
 	// The newest unknown spends since spending was last resumed, oldest first.
 	UnknownSpends []*WalletStatus_UnknownSpend `protobuf:"bytes,10,rep,name=unknown_spends,json=unknownSpends,proto3" json:"unknown_spends,omitempty"`
 	// The limits on receiving addresses.
@@ -308,13 +306,6 @@ func (x *WalletStatus) GetHoldDescription() string {
 		return x.HoldDescription
 	}
 	return ""
-}
-
-func (x *WalletStatus) GetPauses() []*WalletStatus_Pause {
-	if x != nil {
-		return x.Pauses
-	}
-	return nil
 }
 
 func (x *WalletStatus) GetUnknownSpends() []*WalletStatus_UnknownSpend {
@@ -849,163 +840,6 @@ func (*GetLimitsRequest) Descriptor() ([]byte, []int) {
 	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{8}
 }
 
-// The request of PauseSpending.
-type PauseSpendingRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Up to 200 bytes of printable text, which all members can read.
-	Reason        string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *PauseSpendingRequest) Reset() {
-	*x = PauseSpendingRequest{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[9]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *PauseSpendingRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*PauseSpendingRequest) ProtoMessage() {}
-
-func (x *PauseSpendingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[9]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use PauseSpendingRequest.ProtoReflect.Descriptor instead.
-func (*PauseSpendingRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{9}
-}
-
-func (x *PauseSpendingRequest) GetReason() string {
-	if x != nil {
-		return x.Reason
-	}
-	return ""
-}
-
-// The response of PauseSpending.
-type PauseSpendingResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *PauseSpendingResponse) Reset() {
-	*x = PauseSpendingResponse{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[10]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *PauseSpendingResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*PauseSpendingResponse) ProtoMessage() {}
-
-func (x *PauseSpendingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[10]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use PauseSpendingResponse.ProtoReflect.Descriptor instead.
-func (*PauseSpendingResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{10}
-}
-
-// The request of UnpauseSpending.
-type UnpauseSpendingRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *UnpauseSpendingRequest) Reset() {
-	*x = UnpauseSpendingRequest{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[11]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *UnpauseSpendingRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*UnpauseSpendingRequest) ProtoMessage() {}
-
-func (x *UnpauseSpendingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[11]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use UnpauseSpendingRequest.ProtoReflect.Descriptor instead.
-func (*UnpauseSpendingRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{11}
-}
-
-// The response of UnpauseSpending.
-type UnpauseSpendingResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *UnpauseSpendingResponse) Reset() {
-	*x = UnpauseSpendingResponse{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[12]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *UnpauseSpendingResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*UnpauseSpendingResponse) ProtoMessage() {}
-
-func (x *UnpauseSpendingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[12]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use UnpauseSpendingResponse.ProtoReflect.Descriptor instead.
-func (*UnpauseSpendingResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{12}
-}
-
 // The request of CreateReceivingAddress.
 type CreateReceivingAddressRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1020,7 +854,7 @@ type CreateReceivingAddressRequest struct {
 
 func (x *CreateReceivingAddressRequest) Reset() {
 	*x = CreateReceivingAddressRequest{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[13]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1032,7 +866,7 @@ func (x *CreateReceivingAddressRequest) String() string {
 func (*CreateReceivingAddressRequest) ProtoMessage() {}
 
 func (x *CreateReceivingAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[13]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1045,7 +879,7 @@ func (x *CreateReceivingAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateReceivingAddressRequest.ProtoReflect.Descriptor instead.
 func (*CreateReceivingAddressRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{13}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CreateReceivingAddressRequest) GetReceivingAddress() *ReceivingAddress {
@@ -1077,7 +911,7 @@ type ListReceivingAddressesRequest struct {
 
 func (x *ListReceivingAddressesRequest) Reset() {
 	*x = ListReceivingAddressesRequest{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[14]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1089,7 +923,7 @@ func (x *ListReceivingAddressesRequest) String() string {
 func (*ListReceivingAddressesRequest) ProtoMessage() {}
 
 func (x *ListReceivingAddressesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[14]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1102,7 +936,7 @@ func (x *ListReceivingAddressesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReceivingAddressesRequest.ProtoReflect.Descriptor instead.
 func (*ListReceivingAddressesRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{14}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListReceivingAddressesRequest) GetPageSize() int32 {
@@ -1139,7 +973,7 @@ type ListReceivingAddressesResponse struct {
 
 func (x *ListReceivingAddressesResponse) Reset() {
 	*x = ListReceivingAddressesResponse{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[15]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1151,7 +985,7 @@ func (x *ListReceivingAddressesResponse) String() string {
 func (*ListReceivingAddressesResponse) ProtoMessage() {}
 
 func (x *ListReceivingAddressesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[15]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1164,7 +998,7 @@ func (x *ListReceivingAddressesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReceivingAddressesResponse.ProtoReflect.Descriptor instead.
 func (*ListReceivingAddressesResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{15}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListReceivingAddressesResponse) GetReceivingAddresses() []*ReceivingAddress {
@@ -1198,7 +1032,7 @@ type ListUtxosRequest struct {
 
 func (x *ListUtxosRequest) Reset() {
 	*x = ListUtxosRequest{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[16]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1210,7 +1044,7 @@ func (x *ListUtxosRequest) String() string {
 func (*ListUtxosRequest) ProtoMessage() {}
 
 func (x *ListUtxosRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[16]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1223,7 +1057,7 @@ func (x *ListUtxosRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUtxosRequest.ProtoReflect.Descriptor instead.
 func (*ListUtxosRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{16}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListUtxosRequest) GetPageSize() int32 {
@@ -1267,7 +1101,7 @@ type ListUtxosResponse struct {
 
 func (x *ListUtxosResponse) Reset() {
 	*x = ListUtxosResponse{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[17]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1279,7 +1113,7 @@ func (x *ListUtxosResponse) String() string {
 func (*ListUtxosResponse) ProtoMessage() {}
 
 func (x *ListUtxosResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[17]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1292,7 +1126,7 @@ func (x *ListUtxosResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUtxosResponse.ProtoReflect.Descriptor instead.
 func (*ListUtxosResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{17}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListUtxosResponse) GetUtxos() []*Utxo {
@@ -1322,7 +1156,7 @@ type Balance_Account struct {
 
 func (x *Balance_Account) Reset() {
 	*x = Balance_Account{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[18]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1334,7 +1168,7 @@ func (x *Balance_Account) String() string {
 func (*Balance_Account) ProtoMessage() {}
 
 func (x *Balance_Account) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[18]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1387,7 +1221,7 @@ type WalletStatus_Node struct {
 
 func (x *WalletStatus_Node) Reset() {
 	*x = WalletStatus_Node{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[19]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1399,7 +1233,7 @@ func (x *WalletStatus_Node) String() string {
 func (*WalletStatus_Node) ProtoMessage() {}
 
 func (x *WalletStatus_Node) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[19]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1464,62 +1298,6 @@ func (x *WalletStatus_Node) GetFeeRateSatPerKvb() int64 {
 	return 0
 }
 
-// A member's announcement that it neither votes for spends nor signs them. The member still signs bond transitions
-// and the renewals of a pool's UTXOs.
-type WalletStatus_Pause struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The member.
-	Member *MemberRef `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
-	// Its operator's reason.
-	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *WalletStatus_Pause) Reset() {
-	*x = WalletStatus_Pause{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[20]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *WalletStatus_Pause) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*WalletStatus_Pause) ProtoMessage() {}
-
-func (x *WalletStatus_Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[20]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use WalletStatus_Pause.ProtoReflect.Descriptor instead.
-func (*WalletStatus_Pause) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{1, 1}
-}
-
-func (x *WalletStatus_Pause) GetMember() *MemberRef {
-	if x != nil {
-		return x.Member
-	}
-	return nil
-}
-
-func (x *WalletStatus_Pause) GetReason() string {
-	if x != nil {
-		return x.Reason
-	}
-	return ""
-}
-
 // A transaction that has spent the federation's UTXOs, but is neither a payment nor another expected spend, such as a
 // bond exit or a last will.
 type WalletStatus_UnknownSpend struct {
@@ -1534,7 +1312,7 @@ type WalletStatus_UnknownSpend struct {
 
 func (x *WalletStatus_UnknownSpend) Reset() {
 	*x = WalletStatus_UnknownSpend{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[21]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1546,7 +1324,7 @@ func (x *WalletStatus_UnknownSpend) String() string {
 func (*WalletStatus_UnknownSpend) ProtoMessage() {}
 
 func (x *WalletStatus_UnknownSpend) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[21]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1559,7 +1337,7 @@ func (x *WalletStatus_UnknownSpend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WalletStatus_UnknownSpend.ProtoReflect.Descriptor instead.
 func (*WalletStatus_UnknownSpend) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{1, 2}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{1, 1}
 }
 
 func (x *WalletStatus_UnknownSpend) GetTxid() string {
@@ -1594,7 +1372,7 @@ type WalletStatus_TreasuryKey struct {
 
 func (x *WalletStatus_TreasuryKey) Reset() {
 	*x = WalletStatus_TreasuryKey{}
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[22]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1606,7 +1384,7 @@ func (x *WalletStatus_TreasuryKey) String() string {
 func (*WalletStatus_TreasuryKey) ProtoMessage() {}
 
 func (x *WalletStatus_TreasuryKey) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_wallet_proto_msgTypes[22]
+	mi := &file_frostfed_v1_wallet_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1619,7 +1397,7 @@ func (x *WalletStatus_TreasuryKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WalletStatus_TreasuryKey.ProtoReflect.Descriptor instead.
 func (*WalletStatus_TreasuryKey) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{1, 3}
+	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{1, 2}
 }
 
 func (x *WalletStatus_TreasuryKey) GetPublicKey() []byte {
@@ -1667,8 +1445,7 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\baccounts\x18\a \x03(\v2\x1c.frostfed.v1.Balance.AccountR\baccounts\x1a@\n" +
 	"\aAccount\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1b\n" +
-	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\"\xc7\n" +
-	"\n" +
+	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\"\xbd\t\n" +
 	"\fWalletStatus\x12\x16\n" +
 	"\x06height\x18\x01 \x01(\x05R\x06height\x12\x1d\n" +
 	"\n" +
@@ -1678,8 +1455,7 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\tuses_truc\x18\x05 \x01(\bR\busesTruc\x122\n" +
 	"\x04node\x18\x06 \x01(\v2\x1e.frostfed.v1.WalletStatus.NodeR\x04node\x122\n" +
 	"\x04hold\x18\a \x01(\x0e2\x1e.frostfed.v1.WalletStatus.HoldR\x04hold\x12)\n" +
-	"\x10hold_description\x18\b \x01(\tR\x0fholdDescription\x127\n" +
-	"\x06pauses\x18\t \x03(\v2\x1f.frostfed.v1.WalletStatus.PauseR\x06pauses\x12M\n" +
+	"\x10hold_description\x18\b \x01(\tR\x0fholdDescription\x12M\n" +
 	"\x0eunknown_spends\x18\n" +
 	" \x03(\v2&.frostfed.v1.WalletStatus.UnknownSpendR\runknownSpends\x12>\n" +
 	"\raddress_quota\x18\v \x01(\v2\x19.frostfed.v1.AddressQuotaR\faddressQuota\x12J\n" +
@@ -1695,10 +1471,7 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\bprogress\x18\x05 \x01(\tR\bprogress\x12\x1f\n" +
 	"\vrelays_truc\x18\x06 \x01(\bR\n" +
 	"relaysTruc\x12.\n" +
-	"\x14fee_rate_sat_per_kvb\x18\a \x01(\x03R\x10feeRateSatPerKvb\x1aO\n" +
-	"\x05Pause\x12.\n" +
-	"\x06member\x18\x01 \x01(\v2\x16.frostfed.v1.MemberRefR\x06member\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\x1a:\n" +
+	"\x14fee_rate_sat_per_kvb\x18\a \x01(\x03R\x10feeRateSatPerKvb\x1a:\n" +
 	"\fUnknownSpend\x12\x12\n" +
 	"\x04txid\x18\x01 \x01(\tR\x04txid\x12\x16\n" +
 	"\x06height\x18\x02 \x01(\x05R\x06height\x1a\xad\x01\n" +
@@ -1749,12 +1522,7 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	" \x01(\tR\apayment\"\x13\n" +
 	"\x11GetBalanceRequest\"\x18\n" +
 	"\x16GetWalletStatusRequest\"\x12\n" +
-	"\x10GetLimitsRequest\".\n" +
-	"\x14PauseSpendingRequest\x12\x16\n" +
-	"\x06reason\x18\x01 \x01(\tR\x06reason\"\x17\n" +
-	"\x15PauseSpendingResponse\"\x18\n" +
-	"\x16UnpauseSpendingRequest\"\x19\n" +
-	"\x17UnpauseSpendingResponse\"\x8a\x01\n" +
+	"\x10GetLimitsRequest\"\x8a\x01\n" +
 	"\x1dCreateReceivingAddressRequest\x12J\n" +
 	"\x11receiving_address\x18\x01 \x01(\v2\x1d.frostfed.v1.ReceivingAddressR\x10receivingAddress\x12\x1d\n" +
 	"\n" +
@@ -1790,7 +1558,7 @@ func file_frostfed_v1_wallet_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_wallet_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_frostfed_v1_wallet_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_frostfed_v1_wallet_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_frostfed_v1_wallet_proto_goTypes = []any{
 	(WalletStatus_Hold)(0),                 // 0: frostfed.v1.WalletStatus.Hold
 	(*Balance)(nil),                        // 1: frostfed.v1.Balance
@@ -1802,40 +1570,33 @@ var file_frostfed_v1_wallet_proto_goTypes = []any{
 	(*GetBalanceRequest)(nil),              // 7: frostfed.v1.GetBalanceRequest
 	(*GetWalletStatusRequest)(nil),         // 8: frostfed.v1.GetWalletStatusRequest
 	(*GetLimitsRequest)(nil),               // 9: frostfed.v1.GetLimitsRequest
-	(*PauseSpendingRequest)(nil),           // 10: frostfed.v1.PauseSpendingRequest
-	(*PauseSpendingResponse)(nil),          // 11: frostfed.v1.PauseSpendingResponse
-	(*UnpauseSpendingRequest)(nil),         // 12: frostfed.v1.UnpauseSpendingRequest
-	(*UnpauseSpendingResponse)(nil),        // 13: frostfed.v1.UnpauseSpendingResponse
-	(*CreateReceivingAddressRequest)(nil),  // 14: frostfed.v1.CreateReceivingAddressRequest
-	(*ListReceivingAddressesRequest)(nil),  // 15: frostfed.v1.ListReceivingAddressesRequest
-	(*ListReceivingAddressesResponse)(nil), // 16: frostfed.v1.ListReceivingAddressesResponse
-	(*ListUtxosRequest)(nil),               // 17: frostfed.v1.ListUtxosRequest
-	(*ListUtxosResponse)(nil),              // 18: frostfed.v1.ListUtxosResponse
-	(*Balance_Account)(nil),                // 19: frostfed.v1.Balance.Account
-	(*WalletStatus_Node)(nil),              // 20: frostfed.v1.WalletStatus.Node
-	(*WalletStatus_Pause)(nil),             // 21: frostfed.v1.WalletStatus.Pause
-	(*WalletStatus_UnknownSpend)(nil),      // 22: frostfed.v1.WalletStatus.UnknownSpend
-	(*WalletStatus_TreasuryKey)(nil),       // 23: frostfed.v1.WalletStatus.TreasuryKey
-	(*MemberRef)(nil),                      // 24: frostfed.v1.MemberRef
+	(*CreateReceivingAddressRequest)(nil),  // 10: frostfed.v1.CreateReceivingAddressRequest
+	(*ListReceivingAddressesRequest)(nil),  // 11: frostfed.v1.ListReceivingAddressesRequest
+	(*ListReceivingAddressesResponse)(nil), // 12: frostfed.v1.ListReceivingAddressesResponse
+	(*ListUtxosRequest)(nil),               // 13: frostfed.v1.ListUtxosRequest
+	(*ListUtxosResponse)(nil),              // 14: frostfed.v1.ListUtxosResponse
+	(*Balance_Account)(nil),                // 15: frostfed.v1.Balance.Account
+	(*WalletStatus_Node)(nil),              // 16: frostfed.v1.WalletStatus.Node
+	(*WalletStatus_UnknownSpend)(nil),      // 17: frostfed.v1.WalletStatus.UnknownSpend
+	(*WalletStatus_TreasuryKey)(nil),       // 18: frostfed.v1.WalletStatus.TreasuryKey
+	(*MemberRef)(nil),                      // 19: frostfed.v1.MemberRef
 }
 var file_frostfed_v1_wallet_proto_depIdxs = []int32{
-	19, // 0: frostfed.v1.Balance.accounts:type_name -> frostfed.v1.Balance.Account
-	20, // 1: frostfed.v1.WalletStatus.node:type_name -> frostfed.v1.WalletStatus.Node
+	15, // 0: frostfed.v1.Balance.accounts:type_name -> frostfed.v1.Balance.Account
+	16, // 1: frostfed.v1.WalletStatus.node:type_name -> frostfed.v1.WalletStatus.Node
 	0,  // 2: frostfed.v1.WalletStatus.hold:type_name -> frostfed.v1.WalletStatus.Hold
-	21, // 3: frostfed.v1.WalletStatus.pauses:type_name -> frostfed.v1.WalletStatus.Pause
-	22, // 4: frostfed.v1.WalletStatus.unknown_spends:type_name -> frostfed.v1.WalletStatus.UnknownSpend
-	3,  // 5: frostfed.v1.WalletStatus.address_quota:type_name -> frostfed.v1.AddressQuota
-	23, // 6: frostfed.v1.WalletStatus.treasury_keys:type_name -> frostfed.v1.WalletStatus.TreasuryKey
-	24, // 7: frostfed.v1.ReceivingAddress.member:type_name -> frostfed.v1.MemberRef
-	5,  // 8: frostfed.v1.CreateReceivingAddressRequest.receiving_address:type_name -> frostfed.v1.ReceivingAddress
-	5,  // 9: frostfed.v1.ListReceivingAddressesResponse.receiving_addresses:type_name -> frostfed.v1.ReceivingAddress
-	6,  // 10: frostfed.v1.ListUtxosResponse.utxos:type_name -> frostfed.v1.Utxo
-	24, // 11: frostfed.v1.WalletStatus.Pause.member:type_name -> frostfed.v1.MemberRef
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	17, // 3: frostfed.v1.WalletStatus.unknown_spends:type_name -> frostfed.v1.WalletStatus.UnknownSpend
+	3,  // 4: frostfed.v1.WalletStatus.address_quota:type_name -> frostfed.v1.AddressQuota
+	18, // 5: frostfed.v1.WalletStatus.treasury_keys:type_name -> frostfed.v1.WalletStatus.TreasuryKey
+	19, // 6: frostfed.v1.ReceivingAddress.member:type_name -> frostfed.v1.MemberRef
+	5,  // 7: frostfed.v1.CreateReceivingAddressRequest.receiving_address:type_name -> frostfed.v1.ReceivingAddress
+	5,  // 8: frostfed.v1.ListReceivingAddressesResponse.receiving_addresses:type_name -> frostfed.v1.ReceivingAddress
+	6,  // 9: frostfed.v1.ListUtxosResponse.utxos:type_name -> frostfed.v1.Utxo
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_wallet_proto_init() }
@@ -1850,7 +1611,7 @@ func file_frostfed_v1_wallet_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_wallet_proto_rawDesc), len(file_frostfed_v1_wallet_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   23,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -55,7 +55,7 @@ func TestApprovalsThatOverlapAddUp(t *testing.T) {
 func TestApprovalsOutlastAWithdrawalAndARestart(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		faulty, early := b.nodes[0], b.founders[2:]
-		b.each(early, func(ctx context.Context, n *testNode) error { return n.Policy().Pause(ctx, "audit") })
+		b.each(early, func(ctx context.Context, n *testNode) error { return n.Pause(ctx, "audit") })
 		id := b.open(faulty, treasury.Name, b.rent().Body)
 		b.settle()
 		b.must(early[0].approveNumber(b.context(), id))
@@ -65,7 +65,7 @@ func TestApprovalsOutlastAWithdrawalAndARestart(t *testing.T) {
 		}
 		b.nodes[3].stopLoop()
 		b.start(3, nil)
-		b.each(early, func(ctx context.Context, n *testNode) error { return n.Policy().Unpause(ctx) })
+		b.each(early, func(ctx context.Context, n *testNode) error { return n.Resume(ctx) })
 		b.must(<-b.startPay(b.nodes[1], b.list("rent", 100_000)))
 	})
 }

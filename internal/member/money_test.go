@@ -228,9 +228,8 @@ func TestMoneyNeedsItsModules(t *testing.T) {
 		_, balanceErr := n.Wallet().Balance(ctx)
 		_, bondsErr := n.Bonds().Status(ctx)
 		_, poolErr := n.Pool().Address(ctx)
-		pauseErr, unpauseErr := n.Policy().Pause(ctx, ""), n.Policy().Unpause(ctx)
-		got := []error{addressErr, balanceErr, pauseErr, unpauseErr, bondsErr, poolErr}
-		want := []error{ErrNoBitcoin, ErrNoBitcoin, ErrNoBitcoin, ErrNoBitcoin, ErrNoBonds, ErrNoPool}
+		got := []error{addressErr, balanceErr, bondsErr, poolErr}
+		want := []error{ErrNoBitcoin, ErrNoBitcoin, ErrNoBonds, ErrNoPool}
 		if !slices.EqualFunc(got, want, errors.Is) {
 			t.Errorf("errors = %v, want %v", got, want)
 		}
@@ -286,7 +285,7 @@ func TestPayOverridesNoLimit(t *testing.T) {
 func TestPauseSurvivesARestartAndHoldsBackAPayout(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		b.fund(1_000_000)
-		b.each(b.founders[2:], func(ctx context.Context, n *testNode) error { return n.Policy().Pause(ctx, "audit") })
+		b.each(b.founders[2:], func(ctx context.Context, n *testNode) error { return n.Pause(ctx, "audit") })
 		b.nodes[3].stopLoop()
 		b.start(3, nil)
 		var results []<-chan error
@@ -299,7 +298,7 @@ func TestPauseSurvivesARestartAndHoldsBackAPayout(t *testing.T) {
 			t.Errorf("Status shows %d paused members and the error %v, want 2", paused, err)
 		}
 
-		b.must(b.nodes[3].Policy().Unpause(b.context()))
+		b.must(b.nodes[3].Resume(b.context()))
 		for _, result := range results {
 			b.must(<-result)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/pause"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -171,12 +172,11 @@ func moneyNotice(event module.Event, name func(module.MemberID) string) Notice {
 			p.ID, p.Owner, p.Newest().TxID, p.Newest().Fee())
 	case wallet.StateChanged:
 		return info(pb.Event_TYPE_PAYMENT_CHANGED, e.Payment.ID, "payment %d is %v", e.Payment.ID, e.Payment.State)
-	case wallet.PauseChanged:
+	case pause.Changed:
 		if !e.Paused {
 			return info(pb.Event_TYPE_PAUSE_CHANGED, e.Member, "%s has ended its pause", name(e.Member))
 		}
-		return warning(pb.Event_TYPE_PAUSE_CHANGED, e.Member,
-			"%s has paused with the reason %q", name(e.Member), e.Reason)
+		return warning(pb.Event_TYPE_PAUSE_CHANGED, e.Member, "%s", pause.Describe(name(e.Member), e.Reason))
 	case wallet.UnknownSpendSeen:
 		return alarm(pb.Event_TYPE_UNKNOWN_SPEND, nil,
 			"the unknown transaction %v has spent UTXOs, so all members pause", e.Spend.TxID)

@@ -84,7 +84,7 @@ func TestMembersEnforceADeadlineWhileTheAuthorIsOff(t *testing.T) {
 func TestTimedOutPayNamesTheMissingVotesInOneShortLine(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		b.payByAll(b.list("unfunded", 100_000)) // its wait does not concern the call
-		b.must(b.nodes[2].Policy().Pause(b.context(), "audit"))
+		b.must(b.nodes[2].Pause(b.context(), "audit"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		_, err := b.nodes[0].Payouts().Pay(ctx, b.list("rent", 100_000), nil)

@@ -80,9 +80,9 @@ func (t turn) votesWait(p Proposal) module.Wait {
 			continue
 		}
 		wait.Members = append(wait.Members, id)
-		if pause, isPaused := t.pauseOf(id); isPaused && p.IsSpend {
-			wait.Until += "; " + t.Bitcoin.WalletReactor.DescribePause(pause)
-		}
+	}
+	if p.IsSpend {
+		return t.withPauses(wait)
 	}
 	return wait
 }

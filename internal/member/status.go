@@ -57,8 +57,9 @@ type Status struct {
 // A Peer is a member or an applicant.
 type Peer struct {
 	membership.Node
-	Connected bool // directly or through other members; true for this node itself
-	Paused    bool // whether the state shows that it votes for no spend and signs none
+	Connected   bool // directly or through other members; true for this node itself
+	Paused      bool // see pause.Reactor.Of
+	PauseReason string
 }
 
 // A Wait is a wait with the names of its members.
@@ -126,8 +127,8 @@ func (w Wait) text() string {
 func (t turn) status() Status {
 	reachable := t.reachable()
 	newPeer := func(n membership.Node) Peer {
-		_, isPaused := t.pauseOf(n.ID)
-		return Peer{Node: n, Connected: reachable[n.ID], Paused: isPaused}
+		reason, isPaused := t.Pauses.Of(n.ID)
+		return Peer{Node: n, Connected: reachable[n.ID], Paused: isPaused, PauseReason: reason}
 	}
 	reconfiguration, _ := t.Membership.Reconfiguration()
 	s := Status{

@@ -165,7 +165,6 @@ type ChainStatus struct {
 	// is not paused as well.
 	IsBehind bool
 
-	Pauses        []wallet.Pause
 	UnknownSpends []wallet.UnknownSpend
 
 	// Watched is the number of receiving addresses that the members watch under each key.
@@ -186,8 +185,8 @@ func (w Wallet) ChainStatus(ctx context.Context) (ChainStatus, error) {
 		b := t.Bitcoin
 		s := ChainStatus{
 			FeeMax: b.Chain.FeeMax(), RelaysTRUC: b.Chain.RelaysTRUC(),
-			Held:   b.WalletReactor.MaySpend(t.local(wallet.Name)),
-			Pauses: b.Wallet.Pauses(), UnknownSpends: b.Wallet.UnknownSpends(), Quota: b.Treasury.Quota(),
+			Held:          b.WalletReactor.MaySpend(t.local(wallet.Name)),
+			UnknownSpends: b.Wallet.UnknownSpends(), Quota: b.Treasury.Quota(),
 			Watched: b.Chain.Watched(bitcoin.Receive), Extents: b.Chain.Extents(),
 		}
 		for _, public := range b.Chain.TreasuryKeys() {

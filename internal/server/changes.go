@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/pause"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -23,7 +24,7 @@ import (
 
 // builtinModules are the modules whose proposals have messages of their own, or that take no proposals.
 var builtinModules = []string{
-	replica.Name, membership.Name, keys.Name, signer.Name,
+	replica.Name, membership.Name, keys.Name, pause.Name, signer.Name,
 	chain.Name, wallet.Name, approval.Name, treasury.Name, bonds.Name, hub.Name,
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/pause"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -62,7 +63,7 @@ var classes = []class{
 	}},
 	{connect.CodeInvalidArgument, pb.ErrorInfo_REASON_INVALID_ARGUMENT, "correct the request", []error{
 		errInvalid, signer.ErrInvalid, keys.ErrName, keys.ErrSuite, replica.ErrTooLarge, replica.ErrMalformed,
-		treasury.ErrMalformed, treasury.ErrWatch, treasury.ErrPayee, wallet.ErrReason, pool.ErrTable,
+		treasury.ErrMalformed, treasury.ErrWatch, treasury.ErrPayee, pause.ErrReason, pool.ErrTable,
 	}},
 	{connect.CodeNotFound, pb.ErrorInfo_REASON_NOT_FOUND, "list the resources to see what this member has", []error{
 		errNotFound, member.ErrUnknownProposal, signer.ErrUnknownRequest, signer.ErrUnknownKey, keys.ErrUnknown,

@@ -260,7 +260,6 @@ func TestCallsForMoneyNeedItInTheCharter(t *testing.T) {
 	const reason = pb.ErrorInfo_REASON_NOT_IN_CHARTER
 	refusePrecondition(t, c.GetBalance, new(pb.GetBalanceRequest), reason)
 	refusePrecondition(t, c.Approve, payout("a", pay("ann", 10_000)), reason)
-	refusePrecondition(t, c.PauseSpending, new(pb.PauseSpendingRequest), reason)
 	refusePrecondition(t, c.ListLedgerEntries, new(pb.ListLedgerEntriesRequest), reason)
 	refusePrecondition(t, c.GetDepositAddress, new(pb.GetDepositAddressRequest), reason)
 	refusePrecondition(t, c.GetMiner, &pb.GetMinerRequest{Name: "miners/ben"}, reason)

@@ -70,7 +70,7 @@ func (b *bank) testPool(t *testing.T) {
 		t.Errorf("the rows of the UTXO = %v, want ann and ben", rows)
 	}
 
-	call(t, b.one.PauseSpending, new(pb.PauseSpendingRequest)) // so that the payday stays open
+	call(t, b.one.Pause, new(pb.PauseRequest)) // so that the payday stays open
 	b.Mine(100)
 	b.AwaitBroadcast() // A corrected reward is renewed first, which voids any draft until then.
 	b.Mine(1)
@@ -82,7 +82,7 @@ func (b *bank) testPool(t *testing.T) {
 	if d := draft.GetPayday(); d.GetPayeeCount() != 2 || d.GetAmountSat() != amount || len(payees.TableRows) != 1 {
 		t.Errorf("the payday = {%v} with the rows {%v}, want it to pay ann and ben", draft, payees)
 	}
-	call(t, b.one.UnpauseSpending, new(pb.UnpauseSpendingRequest))
+	call(t, b.one.Resume, new(pb.ResumeRequest))
 	for len(b.entries(t, "kind = KIND_PAYDAY")) == 0 {
 		b.AwaitBroadcast()
 		b.Mine(1)

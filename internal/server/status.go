@@ -37,6 +37,7 @@ func (s *service) GetStatus(ctx context.Context, _ *pb.GetStatusRequest) (*pb.St
 		Healthy:               report.HealthWait.Reason == "",
 		HealthWait:            r.wait(report.HealthWait),
 		Notices:               protocols.Map(report.Notices, r.notice),
+		Pauses:                r.pauses(report.Members),
 		Peering:               s.peering(),
 		Recovery:              newRecovery(s.member.Recovery.Status()),
 	}, nil

@@ -47,10 +47,6 @@ func (s *service) GetBalance(ctx context.Context, _ *pb.GetBalanceRequest) (*pb.
 }
 
 func (s *service) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatusRequest) (*pb.WalletStatus, error) {
-	r, err := s.moneyRoster(ctx)
-	if err != nil {
-		return nil, err
-	}
 	c, err := s.member.Wallet().ChainStatus(ctx)
 	if err != nil {
 		return nil, err
@@ -73,9 +69,6 @@ func (s *service) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatusRequ
 		Hold:            holdOf(c.Held),
 		HoldDescription: errorText(c.Held),
 		ChainBehind:     c.IsBehind,
-		Pauses: protocols.Map(c.Pauses, func(p wallet.Pause) *pb.WalletStatus_Pause {
-			return &pb.WalletStatus_Pause{Member: r.ref(p.Member), Reason: p.Reason}
-		}),
 		UnknownSpends: protocols.Map(c.UnknownSpends, func(u wallet.UnknownSpend) *pb.WalletStatus_UnknownSpend {
 			return &pb.WalletStatus_UnknownSpend{Txid: u.TxID.String(), Height: int32(u.Height)}
 		}),
@@ -236,16 +229,4 @@ func (s *service) GetLimits(ctx context.Context, _ *pb.GetLimitsRequest) (*pb.Li
 		AllowedAddresses: protocols.Map(l.Allowed, r.address),
 		DailyUsedSat:     int64(l.Used),
 	}, nil
-}
-
-func (s *service) PauseSpending(
-	ctx context.Context, request *pb.PauseSpendingRequest,
-) (*pb.PauseSpendingResponse, error) {
-	return new(pb.PauseSpendingResponse), explainOutcome(s.member.Policy().Pause(ctx, request.GetReason()), "", "")
-}
-
-func (s *service) UnpauseSpending(
-	ctx context.Context, _ *pb.UnpauseSpendingRequest,
-) (*pb.UnpauseSpendingResponse, error) {
-	return new(pb.UnpauseSpendingResponse), explainOutcome(s.member.Policy().Unpause(ctx), "", "")
 }

@@ -180,10 +180,13 @@ func (b *bank) testLimits(t *testing.T) {
 
 func (b *bank) testPause(t *testing.T) {
 	next := stream(t, b.one, "type = TYPE_PAUSE_CHANGED")
-	refuseInvalid(t, b.one.PauseSpending, &pb.PauseSpendingRequest{Reason: strings.Repeat("x", 201)})
-	call(t, b.one.PauseSpending, &pb.PauseSpendingRequest{Reason: "audit"})
+	refuseInvalid(t, b.one.Pause, &pb.PauseRequest{Reason: strings.Repeat("x", 201)})
+	call(t, b.one.Pause, &pb.PauseRequest{Reason: "audit"})
 	next(pb.Event_TYPE_PAUSE_CHANGED)
-	if s := b.status(t); s.Hold != pb.WalletStatus_HOLD_PAUSED || len(s.Pauses) != 1 || s.Pauses[0].Reason != "audit" {
+	if p := call(t, b.one.GetStatus, new(pb.GetStatusRequest)).Pauses; len(p) != 1 || p[0].Reason != "audit" {
+		t.Errorf("GetStatus has the pauses %v, want this member's", p)
+	}
+	if s := b.status(t); s.Hold != pb.WalletStatus_HOLD_PAUSED {
 		t.Errorf("GetWalletStatus = {%v}, want the pause", s)
 	}
 	p := call(t, b.one.Approve, payoutProposal("held", pay("ann", 1e8)))
@@ -193,7 +196,7 @@ func (b *bank) testPause(t *testing.T) {
 	if displayNames(p.YesVoters) != "member2" || p.OwnWait.GetReason() != pb.Wait_REASON_SPENDING_HELD {
 		t.Errorf("the proposal = {%v}, want only the vote of member2", p)
 	}
-	call(t, b.one.UnpauseSpending, new(pb.UnpauseSpendingRequest))
+	call(t, b.one.Resume, new(pb.ResumeRequest))
 	b.awaitState(t, p, pb.Proposal_STATE_APPROVED)
 	cancel := &pb.Proposal_CancelPayout{Payout: "payouts/held"}
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_CancelPayout_{CancelPayout: cancel}})

@@ -69,7 +69,9 @@ func newWorld(t testing.TB, founders int, change ...func(*bonds.Params)) *world 
 		a := &app{chain: chain.New(base.Keys, bitcoin.Regtest, chain.Params{BirthdayHash: genesis, Margin: 1})}
 		a.watcher = chain.NewReactor(a.chain, chain.ReactorConfig{Node: w.node, Poll: protocols.Never})
 		a.wallet = wallet.New(base.Keys, a.chain)
-		a.signer = wallet.NewReactor(a.wallet, wallet.ReactorConfig{Chain: a.watcher, Node: w.node})
+		a.signer = wallet.NewReactor(a.wallet, wallet.ReactorConfig{
+			Chain: a.watcher, Node: w.node, Pauses: base.Pauses,
+		})
 		a.treasury = treasury.New(a.chain, a.wallet)
 		a.bonds = bonds.New(base.Charter, base.Membership, base.Keys, a.chain, a.wallet, w.params)
 		reactor := bonds.NewReactor(a.bonds, bonds.ReactorConfig{Chain: a.watcher, Host: &base.Secrets.Host})

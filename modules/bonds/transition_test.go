@@ -26,7 +26,7 @@ func TestRenewalNeedsNoOperatorAndNoCeremony(t *testing.T) {
 	w := newBonded(t, 4)
 	w.Unchecked = false
 	for _, m := range w.Members {
-		w.must(m.App.signer.Pause("strike"))
+		m.Pause("strike")
 	}
 	due := w.app().bonds.Reserve().RenewalHeight
 	w.mine(int(due - w.market.Height() - 1))

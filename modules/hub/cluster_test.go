@@ -154,7 +154,9 @@ func newWorld(t testing.TB, s setup) *world {
 		a.chain.WatchBranch("treasury", bitcoin.Receive, 1)
 		a.hub = hub.New(base.Charter, base.Keys, a.chain, a.wallet, s.params)
 		reader := chain.NewReactor(a.chain, chain.ReactorConfig{Node: site.node, Poll: protocols.Never})
-		a.payer = wallet.NewReactor(a.wallet, wallet.ReactorConfig{Chain: reader, Node: site.node})
+		a.payer = wallet.NewReactor(a.wallet, wallet.ReactorConfig{
+			Chain: reader, Node: site.node, Pauses: base.Pauses,
+		})
 		a.approval = approval.NewReactor(approval.ReactorConfig{
 			Network: bitcoin.Regtest, Wallet: a.wallet, Guard: a.payer, Limits: s.limits, HasValidator: s.hasValidator,
 		})
@@ -319,16 +321,14 @@ func (w *world) correct(reward wire.OutPoint, table pool.Table, members ...int) 
 
 func (w *world) pause(members ...int) {
 	for _, i := range members {
-		if err := w.Members[i].App.payer.Pause("test"); err != nil {
-			w.t.Fatal(err)
-		}
+		w.Members[i].Pause("test")
 	}
 	w.Settle()
 }
 
 func (w *world) unpause() {
 	for _, m := range w.Running() {
-		m.App.payer.Unpause()
+		m.Resume()
 	}
 	w.Settle()
 }

@@ -22,6 +22,9 @@ type Keys interface {
 type Config struct {
 	Keys Keys
 
+	// PauseOf is pause.Reactor.Of. It may be nil.
+	PauseOf func(module.MemberID) (reason string, isPaused bool)
+
 	// HasValidator is true if the driver answers Validate events. If it is false, this member refuses every request
 	// (G3).
 	HasValidator bool

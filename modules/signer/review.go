@@ -85,6 +85,11 @@ func (r *Reactor) checkQuota(request *Request) error {
 // obstacle returns what keeps this member from validating and signing a request in the present state of the log. The
 // reason is empty if nothing does.
 func (r *Reactor) obstacle(local module.Local, e *entry) module.Wait {
+	if r.cfg.PauseOf != nil {
+		if reason, isPaused := r.cfg.PauseOf(local.Self()); isPaused {
+			return module.Wait{Reason: WaitPaused, Until: fmt.Sprintf("the operator ends the pause %q", reason)}
+		}
+	}
 	committee := local.Committee()
 	switch _, hasKey := r.key(&e.Request); {
 	case !committee.Has(local.Self()) || !committee.Has(e.Proposer):

@@ -38,6 +38,7 @@ func (s State) String() string {
 const (
 	WaitMembership = "signer_membership" // this member's log does not show the proposer or this node as a member
 	WaitKey        = "signer_key"        // this member's log does not show the key as usable
+	WaitPaused     = "signer_paused"     // this member is paused (G17)
 	WaitQueue      = "signer_queue"      // the payload is being decoded, or the proposer has MaxValidations running
 	WaitValidator  = "signer_validator"  // this member's validator is running
 	WaitRetry      = "signer_retry"      // this member's validator said Later

@@ -67,7 +67,9 @@ func newWorld(t testing.TB, o options) *world {
 		n.wallet = wallet.New(base.Keys, n.chain)
 		n.treasury = treasury.New(n.chain, n.wallet)
 		n.chainReactor = chain.NewReactor(n.chain, chain.ReactorConfig{Node: source, Poll: protocols.Never})
-		n.walletReactor = wallet.NewReactor(n.wallet, wallet.ReactorConfig{Chain: n.chainReactor, Node: source})
+		n.walletReactor = wallet.NewReactor(n.wallet, wallet.ReactorConfig{
+			Chain: n.chainReactor, Node: source, Pauses: base.Pauses,
+		})
 		n.policy = approval.NewReactor(approval.ReactorConfig{
 			Network: bitcoin.Regtest, Wallet: n.wallet, Guard: n.walletReactor,
 			Limits: o.limits, HasValidator: o.validate != nil,

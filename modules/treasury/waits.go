@@ -58,9 +58,9 @@ func (r *Reactor) ProposalWait(local module.Local, proposal module.OpenProposal)
 	}
 	details := []string{fmt.Sprintf("%d members vote yes; %d have voted yes and %d no",
 		committee.Threshold(), len(proposal.Yes), len(proposal.No))}
-	for _, pause := range r.m.wallet.Pauses() {
-		if slices.Contains(wait.Members, pause.Member) {
-			details = append(details, r.cfg.Wallet.DescribePause(pause))
+	for _, member := range wait.Members {
+		if clause, isPaused := r.cfg.Wallet.DescribePause(member); isPaused {
+			details = append(details, clause)
 		}
 	}
 	if own, ok := r.cfg.Approval.Wait(proposal.ID); ok {

@@ -237,7 +237,9 @@ func newWorldWith(t testing.TB, cfg moduletest.Config, verifyScripts bool) *worl
 		own := chain.ReactorConfig{Node: node, FeeMax: feeMax, Poll: protocols.Never}
 		a.chainReactor = chain.NewReactor(a.chain, own)
 		a.wallet = wallet.New(base.Keys, a.chain)
-		a.reactor = wallet.NewReactor(a.wallet, wallet.ReactorConfig{Chain: a.chainReactor, Node: node})
+		a.reactor = wallet.NewReactor(a.wallet, wallet.ReactorConfig{
+			Chain: a.chainReactor, Node: node, Pauses: base.Pauses,
+		})
 		a.shop = &toy{shop, bitcoin.Change, a.chain, a.wallet, &w.script}
 		a.bank = &toy{bank, bitcoin.Pool, a.chain, a.wallet, &w.script}
 		a.wallet.AddOwner(shop, a.shop)
@@ -366,9 +368,7 @@ func (w *world) status(m *member, id wallet.PaymentID) wallet.Status {
 
 func (w *world) pause(members ...*member) {
 	for _, m := range members {
-		if err := m.App.reactor.Pause("audit"); err != nil {
-			w.t.Fatal(err)
-		}
+		m.Pause("audit")
 	}
 	w.Settle()
 }

@@ -1,7 +1,5 @@
 package wallet
 
-import "github.com/frostfed/frostfed/protocols/module"
-
 // AttemptAdded is emitted when a payment begins, and for each further attempt. The attempt is Payment.Newest().
 type AttemptAdded struct{ Payment Payment }
 
@@ -14,13 +12,6 @@ type Booked struct{ Entry Entry }
 // Unbooked is emitted when a reorganisation removes a ledger entry. An entry with the same ID can be booked again
 // later.
 type Unbooked struct{ Entry Entry }
-
-// PauseChanged is emitted when a member pauses, changes its reason, or ends its pause.
-type PauseChanged struct {
-	Member module.MemberID
-	Paused bool
-	Reason string
-}
 
 // UnknownSpendSeen is emitted when a transaction that the state does not know has spent UTXOs. All members pause.
 type UnknownSpendSeen struct{ Spend UnknownSpend }

@@ -29,7 +29,6 @@ func newBusyWorld(t testing.TB) *world {
 
 func validOps(w *world) []moduletest.Op {
 	return []moduletest.Op{
-		{Kind: moduletest.Statement, Body: []byte{1, 1, 'x'}},
 		{Kind: moduletest.Finding, Body: wallet.BumpFinding(2, 1)},
 		{Kind: moduletest.Decision, Body: wallet.AbandonProposal(3)},
 		{Kind: moduletest.Decision, Body: wallet.ResumeProposal(w.wallet().UnknownSpends()[0].TxID)},

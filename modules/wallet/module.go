@@ -43,7 +43,6 @@ type Module struct {
 
 var _ interface {
 	module.Module
-	module.Switcher
 	module.BlobCache
 	keys.User
 } = (*Module)(nil)
@@ -58,9 +57,6 @@ type state struct {
 
 	// rate and feeMax are the chain's values at the end of the last entry.
 	rate, feeMax bitcoin.SatPerKWU
-
-	// pauses holds the paused members of the committee, sorted by ID.
-	pauses []Pause
 
 	// unknown holds the newest unknown spends. Only Resume empties it.
 	unknown []UnknownSpend
@@ -111,6 +107,9 @@ func New(keys Keys, chain *chain.Module) *Module {
 
 // Name returns "wallet".
 func (m *Module) Name() string { return Name }
+
+// Apply implements [module.Module]. The wallet has no statements.
+func (m *Module) Apply(module.Env, module.MemberID, []byte) error { return ErrMalformed }
 
 // Payment returns a payment that has not ended.
 func (m *Module) Payment(id PaymentID) (Payment, bool) {

@@ -8,6 +8,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/modules/pause"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -34,8 +35,9 @@ type Node interface {
 
 // ReactorConfig configures a [Reactor].
 type ReactorConfig struct {
-	Chain ChainReactor
-	Node  Node
+	Chain  ChainReactor
+	Node   Node
+	Pauses *pause.Reactor
 
 	// Name returns the name of a member for the text of a wait, or "". It may be nil.
 	Name func(module.MemberID) string
@@ -50,16 +52,10 @@ func (r *Reactor) SetHold(owner string, hold Hold) { r.holds[owner] = hold }
 
 // A Reactor is one member's part in all payments: it signs, broadcasts and votes for fee bumps. It implements
 // [module.Service], [module.Signer], [module.Describer] and [module.Waiter].
-//
-// After Pause and Unpause, the driver must call Advance and Signing.
 type Reactor struct {
 	module *Module
 	cfg    ReactorConfig
 	holds  map[string]Hold
-
-	// ordered is the operator's last call of Pause or Unpause in this process, or nil. It is never stored, so that
-	// restoring an old disk cannot end a pause. reported is the value of ordered at the last Advance.
-	ordered, reported *pauseStatement
 
 	// progress holds this member's signing and broadcast state for each unconfirmed payment. Advance removes all other
 	// payments, and prunedAt is the module's revision when it last did so.
@@ -130,14 +126,10 @@ func (r *Reactor) progressOf(p Payment) *progress {
 	return g
 }
 
-// Desired returns the statement that pauses or unpauses this member, if the state does not reflect the operator's last
-// order. It also returns the fee bumps that this member votes for.
+// Desired returns the fee bumps that this member votes for.
 func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
-	if r.ordered != nil && *r.ordered != r.module.pauseOf(local.Self()) {
-		statements = append(statements, codec.Write(r.ordered.form))
-	}
 	if !r.cfg.Chain.AtTip() {
-		return statements, nil
+		return nil, nil
 	}
 	for _, p := range r.module.Unconfirmed("") {
 		if len(findings) < maxBumpFindings && r.progressOf(p).isSigned() && r.maySign(local, p) == nil &&
@@ -145,7 +137,7 @@ func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
 			findings = append(findings, codec.Write((&bumpFinding{p.ID, len(p.Attempts)}).form))
 		}
 	}
-	return statements, findings
+	return nil, findings
 }
 
 // checkBump returns why the state would refuse a fee bump. It asks the owner only once for each revision.
@@ -203,6 +195,5 @@ func (r *Reactor) Advance(module.Local) (fx module.Effects, changed bool, deadli
 	unconfirmed := r.module.Unconfirmed("")
 	r.startHashing(&fx, unconfirmed)
 	r.startBroadcast(&fx, unconfirmed)
-	changed, r.reported = r.ordered != r.reported, r.ordered
-	return fx, changed, protocols.Never
+	return fx, false, protocols.Never
 }

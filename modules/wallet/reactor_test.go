@@ -8,7 +8,6 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
-	"github.com/frostfed/frostfed/test/sim/moduletest"
 )
 
 // TestEveryMemberSignsWithEveryKey checks rule W4: no member's policy has seen the decision, a faulty member does not
@@ -117,37 +116,20 @@ func TestPausedMembersStopAllButExemptPayments(t *testing.T) {
 		t.Errorf("the wait is %+v, want the two members and their reason", wait)
 	}
 
-	w.Members[2].App.reactor.Unpause()
+	w.Members[2].Resume()
 	w.Settle()
 	w.mine(1)
 	w.wantPaid("bob", 100_000)
-	w.Admit()
-	w.Remove(w.Members[3])
-	if pauses := w.wallet().Pauses(); len(pauses) != 0 {
-		t.Errorf("after the paused member has departed the pauses are %v, want none", pauses)
-	}
 }
 
 // TestPauseActsBeforeTheLogHasIt checks rule W11.
 func TestPauseActsBeforeTheLogHasIt(t *testing.T) {
 	w := newWorld(t)
 	m := w.Members[1]
-	if err := m.App.reactor.Pause("\x1b[2J"); !errors.Is(err, wallet.ErrReason) {
-		t.Errorf("pausing with an escape sequence as the reason: %v, want %v", err, wallet.ErrReason)
-	}
-	if err := m.Submit(wallet.Name, []byte{1, 1, '\n'}); !errors.Is(err, wallet.ErrMalformed) {
-		t.Errorf("a statement with a line break as the reason: %v, want %v", err, wallet.ErrMalformed)
-	}
 	m.Muted = true
 	w.pause(m)
 	if err := m.App.reactor.MaySpend(m.Local(wallet.Name)); !errors.Is(err, wallet.ErrPaused) {
 		t.Errorf("MaySpend of a paused member that cannot reach the log: %v, want %v", err, wallet.ErrPaused)
-	}
-	m.Muted = false
-	w.Settle()
-	want := wallet.PauseChanged{Member: m.ID, Paused: true, Reason: "audit"}
-	if got := moduletest.Only[wallet.PauseChanged](w.Events); len(got) != 1 || got[0] != want {
-		t.Errorf("the events are %v, want %v", got, want)
 	}
 }
 
@@ -160,7 +142,7 @@ func TestUnknownSpendPausesEverybody(t *testing.T) {
 	id := w.pay("alice", 300_000)
 	first := w.market.Spend(banks[:1], market.Output(market.Script("thief"), 9_000))
 	w.force(first)
-	w.Members[2].App.reactor.Unpause()
+	w.Members[2].Resume()
 	w.reorg(1)
 	w.wantWait("after the theft was reorganised away", id, wallet.WaitUnknownSpend)
 	if len(w.Signatures) != 0 {
@@ -185,21 +167,4 @@ func TestUnknownSpendPausesEverybody(t *testing.T) {
 	w.force(w.signed(w.payment(id).Newest()))
 	w.wantPaid("alice", 300_000)
 	w.wantBalanced("at the end")
-}
-
-// TestPauseReasonDoesNotDependOnTheGoRelease checks rule W11. Members whose releases have different Unicode tables
-// would disagree about a character that only the newer table has, and their states would diverge.
-func TestPauseReasonDoesNotDependOnTheGoRelease(t *testing.T) {
-	w := newWorld(t)
-	for reason, want := range map[string]error{
-		"\U0001FAE9": nil, // assigned in Unicode 16
-		"\U00040000": nil, // not assigned
-		"\u009b2J":   wallet.ErrMalformed,
-		"\u202e":     wallet.ErrMalformed,
-	} {
-		statement := append([]byte{1, byte(len(reason))}, reason...)
-		if err := w.Members[3].Submit(wallet.Name, statement); !errors.Is(err, want) {
-			t.Errorf("pausing with the reason %+q: %v, want %v", reason, err, want)
-		}
-	}
 }

@@ -96,22 +96,29 @@ func (r *Reactor) held(local module.Local, p Payment) error {
 	return nil
 }
 
-// Signed stores the signatures of a signing task, and broadcasts the attempt if it is complete.
-func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) (fx module.Effects) {
-	unconfirmed := r.module.Unconfirmed("")
-	for _, p := range unconfirmed {
-		g := r.progressOf(p)
-		if slices.ContainsFunc(g.tasks, func(t module.SigningTask) bool { return t.ID == task }) {
-			tip, _ := r.module.chain.Tip()
-			fx.Persist = r.signatures.add(signatureRecord{p.ID, task, signatures}, tip)
-			g.signed = r.newestSigned(p)
-			if g.isSigned() {
-				g.tasks = nil
-				g.resend()
-			}
+// PaymentOf returns the payment that a task of Signing belongs to.
+func (r *Reactor) PaymentOf(task module.Hash) (Payment, bool) {
+	for _, p := range r.module.Unconfirmed("") {
+		if slices.ContainsFunc(r.progressOf(p).tasks, func(t module.SigningTask) bool { return t.ID == task }) {
+			return p, true
 		}
 	}
-	r.startBroadcast(&fx, unconfirmed)
+	return Payment{}, false
+}
+
+// Signed stores the signatures of a signing task, and broadcasts the attempt if it is complete.
+func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) (fx module.Effects) {
+	if p, ok := r.PaymentOf(task); ok {
+		g := r.progressOf(p)
+		tip, _ := r.module.chain.Tip()
+		fx.Persist = r.signatures.add(signatureRecord{p.ID, task, signatures}, tip)
+		g.signed = r.newestSigned(p)
+		if g.isSigned() {
+			g.tasks = nil
+			g.resend()
+		}
+	}
+	r.startBroadcast(&fx, r.module.Unconfirmed(""))
 	return fx
 }
 

@@ -1,7 +1,6 @@
 package wallet
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 
@@ -50,7 +49,7 @@ func (r *Reactor) Status(local module.Local, id PaymentID) (Status, bool) {
 func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 	count := make(map[string]int)
 	if err := r.module.checkUnknownSpends(); err != nil {
-		waits = append(waits, r.refusalWait(err))
+		waits = append(waits, r.refusalWait(local, err))
 	}
 	for _, p := range r.module.Unconfirmed("") {
 		wait := r.wait(local, p)
@@ -99,12 +98,13 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 	g, refusal := r.progressOf(p), r.maySign(local, p)
 	if !g.isSigned() {
 		if refusal != nil {
-			return r.refusalWait(refusal)
+			return r.refusalWait(local, refusal)
 		}
 		if err := r.held(local, p); err != nil {
 			return module.Wait{Reason: WaitSignature, Until: "its owner lets this member sign: " + err.Error()}
 		}
-		return r.membersWait(WaitSignature, fmt.Sprintf("%d members sign", local.Committee().Threshold()), p.Exempt)
+		until := fmt.Sprintf("%d members sign", local.Committee().Threshold())
+		return r.membersWait(local, WaitSignature, until, p.Exempt)
 	}
 	until := "its transaction confirms"
 	if g.Refusal != nil {
@@ -116,46 +116,36 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 	case err != nil:
 		return module.Wait{Reason: WaitAtLimit, Until: until + ", or this limit rises: " + err.Error()}
 	case refusal != nil:
-		return r.refusalWait(refusal)
+		return r.refusalWait(local, refusal)
 	case !r.cfg.Chain.AtTip():
-		return r.refusalWait(ErrChainBehind)
+		return r.refusalWait(local, ErrChainBehind)
 	default:
 		until += fmt.Sprintf(", or %d members vote for the fee bump", local.Committee().Threshold())
-		return r.membersWait(WaitUnconfirmed, until, p.Exempt)
+		return r.membersWait(local, WaitUnconfirmed, until, p.Exempt)
 	}
 	return module.Wait{Reason: WaitUnconfirmed, Until: until}
 }
 
 // refusalWait explains an error of MaySpend.
-func (r *Reactor) refusalWait(err error) module.Wait {
+func (r *Reactor) refusalWait(local module.Local, err error) module.Wait {
 	switch {
 	case errors.Is(err, ErrUnknownSpend):
 		return module.Wait{Reason: WaitUnknownSpend, Until: "operators decide to resume: " + err.Error()}
 	case errors.Is(err, ErrPaused):
-		return r.membersWait(WaitSignature, "this member ends its pause, or enough other members sign", false)
+		return r.membersWait(local, WaitSignature, "this member ends its pause, or enough other members sign", false)
 	}
 	return module.Wait{Reason: WaitChainBehind, Until: "the state has read the blocks: " + err.Error()}
 }
 
 // membersWait returns a wait with the given reason and text. Unless isExempt is set, the wait also lists the paused
 // members and their reasons.
-func (r *Reactor) membersWait(reason, until string, isExempt bool) module.Wait {
+func (r *Reactor) membersWait(local module.Local, reason, until string, isExempt bool) module.Wait {
 	wait := module.Wait{Reason: reason, Until: until}
-	if isExempt || len(r.module.pauses) == 0 {
-		return wait
-	}
-	for _, pause := range r.module.pauses {
-		wait.Members = append(wait.Members, pause.Member)
-		wait.Until += "; " + r.DescribePause(pause)
+	for _, id := range local.Committee().Members {
+		if clause, isPaused := r.DescribePause(id); isPaused && !isExempt {
+			wait.Members = append(wait.Members, id)
+			wait.Until += "; " + clause
+		}
 	}
 	return wait
-}
-
-// DescribePause returns a clause that names the paused member and its reason.
-func (r *Reactor) DescribePause(p Pause) string {
-	var name string
-	if r.cfg.Name != nil {
-		name = r.cfg.Name(p.Member)
-	}
-	return fmt.Sprintf("%s has paused with the reason %q", cmp.Or(name, "a member"), p.Reason)
 }

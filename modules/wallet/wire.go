@@ -23,10 +23,6 @@ func (s *snapshot) form(c *codec.Codec) {
 	codec.Int(c, 8, &s.lastID)
 	codec.Int(c, 8, &s.revision, &s.rebuiltAt)
 	codec.Int(c, 8, &s.rate, &s.feeMax)
-	codec.List(c, 1, &s.pauses, func(p *Pause) {
-		codec.Bytes(c, 1, &p.Member)
-		codec.Bytes(c, 1, &p.Reason)
-	})
 	codec.List(c, 1, &s.unknown, func(spend *UnknownSpend) {
 		c.Fixed(spend.TxID[:])
 		codec.Int(c, 4, &spend.Height)

@@ -49,10 +49,12 @@ var layers = map[string]layer{
 	"protocols/membership": {pure: true, imports: application + "protocols/evidence protocols/membership"},
 
 	"modules/blobmap": {pure: true, imports: application},
+	"modules/pause":   {pure: true, imports: application},
 	"modules/keys": {pure: true, imports: application +
 		"bitcoin protocols/echo protocols/evidence protocols/frost/... protocols/membership"},
-	"modules/chain":    {pure: true, imports: application + "modules/blobmap modules/keys bitcoin"},
-	"modules/wallet":   {pure: true, imports: application + "modules/blobmap modules/chain modules/keys bitcoin"},
+	"modules/chain": {pure: true, imports: application + "modules/blobmap modules/keys bitcoin"},
+	"modules/wallet": {pure: true, imports: application +
+		"modules/blobmap modules/chain modules/keys modules/pause bitcoin"},
 	"modules/approval": {pure: true, imports: application + "bitcoin"},
 	"modules/treasury": {pure: true, imports: application +
 		"modules/approval modules/blobmap modules/chain modules/wallet bitcoin"},

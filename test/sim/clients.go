@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/pause"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
@@ -42,6 +43,9 @@ type clients struct {
 	pausing  []*Node
 	pausedIn map[*Node]int
 
+	// resumed holds the members whose last order was to resume. That order acts before the log shows it.
+	resumed map[*Node]bool
+
 	// abandoning holds the operators' newest proposal to abandon each payment.
 	abandoning map[*payment]*Proposal
 }
@@ -50,6 +54,7 @@ func newClients(e *economy) clients {
 	return clients{
 		economy: e, rows: make(map[string]*row), approvals: make(map[module.ProposalID][]*Node),
 		openedIn: make(map[module.ProposalID]int), pausedIn: make(map[*Node]int),
+		resumed:    make(map[*Node]bool),
 		abandoning: make(map[*payment]*Proposal),
 	}
 }
@@ -222,19 +227,20 @@ func (w *World) Pause(n *Node, d Time) {
 	w.logf("%v pauses for %v", n, duration(d))
 	c.pausing = append(c.pausing, n)
 	var order func()
+	delete(c.resumed, n)
 	order = func() {
 		isDue, isShown := w.Now() < end, c.pausedIn[n] > 0
-		if n.isGone || w.ledger.hasLeft(n) || w.Now() >= end+2*retryDelay && !isShown {
+		if n.isGone || w.ledger.hasLeft(n) || w.Now() >= end+2*retryDelay && c.resumed[n] && !isShown {
 			c.pausing = filter(c.pausing, func(other *Node) bool { return other != n })
 			return
 		}
-		n.call(wallet.Name, func(module.Local) module.Effects {
-			if reactor := n.Core.Bitcoin.WalletReactor; !isDue {
-				reactor.Unpause()
-			} else if !isShown {
-				_ = reactor.Pause("a drill") // The reason is valid.
+		n.call(pause.Name, func(local module.Local) (fx module.Effects) {
+			if _, isPaused := n.Core.Pauses.Of(n.ID); isDue && !isPaused {
+				fx, _ = n.Core.Pauses.Pause(local, "a drill") // The reason is valid.
+			} else if !isDue && (isPaused || !c.resumed[n]) {
+				fx, c.resumed[n] = n.Core.Pauses.Resume(local), true
 			}
-			return module.Effects{}
+			return fx
 		})
 		w.After(retryDelay, order)
 	}
@@ -243,7 +249,7 @@ func (w *World) Pause(n *Node, d Time) {
 
 // wasPaused reports whether an honest member has been paused without a break since before an entry.
 func (c *clients) wasPaused(n *Node, entry int) bool {
-	return n.IsHonest() && c.pausedIn[n] > 0 && c.pausedIn[n] < entry
+	return n.IsHonest() && !c.resumed[n] && c.pausedIn[n] > 0 && c.pausedIn[n] < entry
 }
 
 // tend does what clients and operators do between two blocks. Operators abandon a payment once a double spend of its
@@ -274,7 +280,7 @@ func (c *clients) record(event module.Event) {
 				w.failf("the state calls %q %v, and the chain shows otherwise", p.ID, p.State)
 			}
 		}
-	case wallet.PauseChanged:
+	case pause.Changed:
 		n := w.byID[event.Member]
 		delete(c.pausedIn, n)
 		if event.Paused {

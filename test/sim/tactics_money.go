@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/pause"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -92,8 +94,8 @@ var GrabAddresses = Tactic{Name: "grab addresses", command: func(a *agent, cmd *
 		reservation := must(treasury.ReserveStatement(fmt.Sprintf("%x", w.randomBytes(8)), ""))
 		cmd.Ops = append(cmd.Ops, statementOp(treasury.Name, reservation))
 	}
-	isPausedWithoutReason := []byte{byte(w.random.IntN(2)), 0}
-	cmd.Ops = append(cmd.Ops, statementOp(wallet.Name, isPausedWithoutReason))
+	isPausedWithoutReason := append(binary.BigEndian.AppendUint64(nil, uint64(w.Now())), byte(w.random.IntN(2)), 0)
+	cmd.Ops = append(cmd.Ops, statementOp(pause.Name, isPausedWithoutReason))
 }}
 
 // Embezzle opens well-formed proposals that no honest member or only some honest members approve, and repeats proposals

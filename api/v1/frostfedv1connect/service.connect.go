@@ -146,12 +146,10 @@ const (
 	MemberServiceListPaymentsProcedure = "/frostfed.v1.MemberService/ListPayments"
 	// MemberServiceGetLimitsProcedure is the fully-qualified name of the MemberService's GetLimits RPC.
 	MemberServiceGetLimitsProcedure = "/frostfed.v1.MemberService/GetLimits"
-	// MemberServicePauseSpendingProcedure is the fully-qualified name of the MemberService's
-	// PauseSpending RPC.
-	MemberServicePauseSpendingProcedure = "/frostfed.v1.MemberService/PauseSpending"
-	// MemberServiceUnpauseSpendingProcedure is the fully-qualified name of the MemberService's
-	// UnpauseSpending RPC.
-	MemberServiceUnpauseSpendingProcedure = "/frostfed.v1.MemberService/UnpauseSpending"
+	// MemberServicePauseProcedure is the fully-qualified name of the MemberService's Pause RPC.
+	MemberServicePauseProcedure = "/frostfed.v1.MemberService/Pause"
+	// MemberServiceResumeProcedure is the fully-qualified name of the MemberService's Resume RPC.
+	MemberServiceResumeProcedure = "/frostfed.v1.MemberService/Resume"
 	// MemberServiceGetBondStatusProcedure is the fully-qualified name of the MemberService's
 	// GetBondStatus RPC.
 	MemberServiceGetBondStatusProcedure = "/frostfed.v1.MemberService/GetBondStatus"
@@ -271,7 +269,7 @@ type MemberServiceClient interface {
 	StreamEvents(context.Context, *v1.StreamEventsRequest) (*connect.ServerStreamForClient[v1.Event], error)
 	// Returns the balances of the treasury and of all other accounts.
 	GetBalance(context.Context, *v1.GetBalanceRequest) (*v1.Balance, error)
-	// Returns the federation's chain tip and fee rate, the state of this member's Bitcoin node, and any pauses of
+	// Returns the federation's chain tip and fee rate, the state of this member's Bitcoin node, and what holds up
 	// spending.
 	GetWalletStatus(context.Context, *v1.GetWalletStatusRequest) (*v1.WalletStatus, error)
 	// Reserves a receiving address of the treasury, and returns when the reservation is committed to the log. It needs no
@@ -307,12 +305,12 @@ type MemberServiceClient interface {
 	ListPayments(context.Context, *v1.ListPaymentsRequest) (*v1.ListPaymentsResponse, error)
 	// Returns this member's spending limits.
 	GetLimits(context.Context, *v1.GetLimitsRequest) (*v1.Limits, error)
-	// Immediately stops this member from voting for spends and from signing them. Bond transitions and renewals of the
-	// pool's UTXOs continue. The call returns when the pause is committed to the log, after which the pause survives a
-	// restart. If the call fails with REASON_OUTCOME_UNKNOWN, the member stays paused at least until its process stops.
-	PauseSpending(context.Context, *v1.PauseSpendingRequest) (*v1.PauseSpendingResponse, error)
-	// Ends this member's pause, and returns when that change is committed to the log.
-	UnpauseSpending(context.Context, *v1.UnpauseSpendingRequest) (*v1.UnpauseSpendingResponse, error)
+	// Stops this member from signing with any key, and from voting for spends. Only the proofs of new keys, bond
+	// transitions, and a pool's renewals and public files continue. The call needs no other member, and returns when the
+	// pause is on this member's disk.
+	Pause(context.Context, *v1.PauseRequest) (*v1.PauseResponse, error)
+	// Ends this member's pause, and returns when that is on its disk.
+	Resume(context.Context, *v1.ResumeRequest) (*v1.ResumeResponse, error)
 	// Returns the terms of the bonds, and their fee reserve.
 	GetBondStatus(context.Context, *v1.GetBondStatusRequest) (*v1.BondStatus, error)
 	// Lists the bonds, ordered by the resource name of the owner ("members/{peer ID}").
@@ -646,17 +644,17 @@ func NewMemberServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
-		pauseSpending: connect.NewClient[v1.PauseSpendingRequest, v1.PauseSpendingResponse](
+		pause: connect.NewClient[v1.PauseRequest, v1.PauseResponse](
 			httpClient,
-			baseURL+MemberServicePauseSpendingProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("PauseSpending")),
+			baseURL+MemberServicePauseProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("Pause")),
 			connect.WithIdempotency(connect.IdempotencyIdempotent),
 			connect.WithClientOptions(opts...),
 		),
-		unpauseSpending: connect.NewClient[v1.UnpauseSpendingRequest, v1.UnpauseSpendingResponse](
+		resume: connect.NewClient[v1.ResumeRequest, v1.ResumeResponse](
 			httpClient,
-			baseURL+MemberServiceUnpauseSpendingProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("UnpauseSpending")),
+			baseURL+MemberServiceResumeProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("Resume")),
 			connect.WithIdempotency(connect.IdempotencyIdempotent),
 			connect.WithClientOptions(opts...),
 		),
@@ -804,8 +802,8 @@ type memberServiceClient struct {
 	getPayment             *connect.Client[v1.GetPaymentRequest, v1.Payment]
 	listPayments           *connect.Client[v1.ListPaymentsRequest, v1.ListPaymentsResponse]
 	getLimits              *connect.Client[v1.GetLimitsRequest, v1.Limits]
-	pauseSpending          *connect.Client[v1.PauseSpendingRequest, v1.PauseSpendingResponse]
-	unpauseSpending        *connect.Client[v1.UnpauseSpendingRequest, v1.UnpauseSpendingResponse]
+	pause                  *connect.Client[v1.PauseRequest, v1.PauseResponse]
+	resume                 *connect.Client[v1.ResumeRequest, v1.ResumeResponse]
 	getBondStatus          *connect.Client[v1.GetBondStatusRequest, v1.BondStatus]
 	listBonds              *connect.Client[v1.ListBondsRequest, v1.ListBondsResponse]
 	getDepositAddress      *connect.Client[v1.GetDepositAddressRequest, v1.DepositAddress]
@@ -1183,18 +1181,18 @@ func (c *memberServiceClient) GetLimits(ctx context.Context, req *v1.GetLimitsRe
 	return nil, err
 }
 
-// PauseSpending calls frostfed.v1.MemberService.PauseSpending.
-func (c *memberServiceClient) PauseSpending(ctx context.Context, req *v1.PauseSpendingRequest) (*v1.PauseSpendingResponse, error) {
-	response, err := c.pauseSpending.CallUnary(ctx, connect.NewRequest(req))
+// Pause calls frostfed.v1.MemberService.Pause.
+func (c *memberServiceClient) Pause(ctx context.Context, req *v1.PauseRequest) (*v1.PauseResponse, error) {
+	response, err := c.pause.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
 	return nil, err
 }
 
-// UnpauseSpending calls frostfed.v1.MemberService.UnpauseSpending.
-func (c *memberServiceClient) UnpauseSpending(ctx context.Context, req *v1.UnpauseSpendingRequest) (*v1.UnpauseSpendingResponse, error) {
-	response, err := c.unpauseSpending.CallUnary(ctx, connect.NewRequest(req))
+// Resume calls frostfed.v1.MemberService.Resume.
+func (c *memberServiceClient) Resume(ctx context.Context, req *v1.ResumeRequest) (*v1.ResumeResponse, error) {
+	response, err := c.resume.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -1405,7 +1403,7 @@ type MemberServiceHandler interface {
 	StreamEvents(context.Context, *v1.StreamEventsRequest, *connect.ServerStream[v1.Event]) error
 	// Returns the balances of the treasury and of all other accounts.
 	GetBalance(context.Context, *v1.GetBalanceRequest) (*v1.Balance, error)
-	// Returns the federation's chain tip and fee rate, the state of this member's Bitcoin node, and any pauses of
+	// Returns the federation's chain tip and fee rate, the state of this member's Bitcoin node, and what holds up
 	// spending.
 	GetWalletStatus(context.Context, *v1.GetWalletStatusRequest) (*v1.WalletStatus, error)
 	// Reserves a receiving address of the treasury, and returns when the reservation is committed to the log. It needs no
@@ -1441,12 +1439,12 @@ type MemberServiceHandler interface {
 	ListPayments(context.Context, *v1.ListPaymentsRequest) (*v1.ListPaymentsResponse, error)
 	// Returns this member's spending limits.
 	GetLimits(context.Context, *v1.GetLimitsRequest) (*v1.Limits, error)
-	// Immediately stops this member from voting for spends and from signing them. Bond transitions and renewals of the
-	// pool's UTXOs continue. The call returns when the pause is committed to the log, after which the pause survives a
-	// restart. If the call fails with REASON_OUTCOME_UNKNOWN, the member stays paused at least until its process stops.
-	PauseSpending(context.Context, *v1.PauseSpendingRequest) (*v1.PauseSpendingResponse, error)
-	// Ends this member's pause, and returns when that change is committed to the log.
-	UnpauseSpending(context.Context, *v1.UnpauseSpendingRequest) (*v1.UnpauseSpendingResponse, error)
+	// Stops this member from signing with any key, and from voting for spends. Only the proofs of new keys, bond
+	// transitions, and a pool's renewals and public files continue. The call needs no other member, and returns when the
+	// pause is on this member's disk.
+	Pause(context.Context, *v1.PauseRequest) (*v1.PauseResponse, error)
+	// Ends this member's pause, and returns when that is on its disk.
+	Resume(context.Context, *v1.ResumeRequest) (*v1.ResumeResponse, error)
 	// Returns the terms of the bonds, and their fee reserve.
 	GetBondStatus(context.Context, *v1.GetBondStatusRequest) (*v1.BondStatus, error)
 	// Lists the bonds, ordered by the resource name of the owner ("members/{peer ID}").
@@ -1776,17 +1774,17 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
-	memberServicePauseSpendingHandler := connect.NewUnaryHandlerSimple(
-		MemberServicePauseSpendingProcedure,
-		svc.PauseSpending,
-		connect.WithSchema(memberServiceMethods.ByName("PauseSpending")),
+	memberServicePauseHandler := connect.NewUnaryHandlerSimple(
+		MemberServicePauseProcedure,
+		svc.Pause,
+		connect.WithSchema(memberServiceMethods.ByName("Pause")),
 		connect.WithIdempotency(connect.IdempotencyIdempotent),
 		connect.WithHandlerOptions(opts...),
 	)
-	memberServiceUnpauseSpendingHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceUnpauseSpendingProcedure,
-		svc.UnpauseSpending,
-		connect.WithSchema(memberServiceMethods.ByName("UnpauseSpending")),
+	memberServiceResumeHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceResumeProcedure,
+		svc.Resume,
+		connect.WithSchema(memberServiceMethods.ByName("Resume")),
 		connect.WithIdempotency(connect.IdempotencyIdempotent),
 		connect.WithHandlerOptions(opts...),
 	)
@@ -1972,10 +1970,10 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 			memberServiceListPaymentsHandler.ServeHTTP(w, r)
 		case MemberServiceGetLimitsProcedure:
 			memberServiceGetLimitsHandler.ServeHTTP(w, r)
-		case MemberServicePauseSpendingProcedure:
-			memberServicePauseSpendingHandler.ServeHTTP(w, r)
-		case MemberServiceUnpauseSpendingProcedure:
-			memberServiceUnpauseSpendingHandler.ServeHTTP(w, r)
+		case MemberServicePauseProcedure:
+			memberServicePauseHandler.ServeHTTP(w, r)
+		case MemberServiceResumeProcedure:
+			memberServiceResumeHandler.ServeHTTP(w, r)
 		case MemberServiceGetBondStatusProcedure:
 			memberServiceGetBondStatusHandler.ServeHTTP(w, r)
 		case MemberServiceListBondsProcedure:
@@ -2177,12 +2175,12 @@ func (UnimplementedMemberServiceHandler) GetLimits(context.Context, *v1.GetLimit
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.GetLimits is not implemented"))
 }
 
-func (UnimplementedMemberServiceHandler) PauseSpending(context.Context, *v1.PauseSpendingRequest) (*v1.PauseSpendingResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.PauseSpending is not implemented"))
+func (UnimplementedMemberServiceHandler) Pause(context.Context, *v1.PauseRequest) (*v1.PauseResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.Pause is not implemented"))
 }
 
-func (UnimplementedMemberServiceHandler) UnpauseSpending(context.Context, *v1.UnpauseSpendingRequest) (*v1.UnpauseSpendingResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.UnpauseSpending is not implemented"))
+func (UnimplementedMemberServiceHandler) Resume(context.Context, *v1.ResumeRequest) (*v1.ResumeResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.Resume is not implemented"))
 }
 
 func (UnimplementedMemberServiceHandler) GetBondStatus(context.Context, *v1.GetBondStatusRequest) (*v1.BondStatus, error) {

@@ -108,7 +108,7 @@ func (c *Core) bitcoinModules() ([]module.Instance, error) {
 	b.ChainReactor = chain.NewReactor(b.Chain, chain.ReactorConfig{Node: cfg.Node, FeeMax: cfg.FeeMax, Poll: cfg.Poll})
 	b.Wallet = wallet.New(c.Keys, b.Chain)
 	b.WalletReactor = wallet.NewReactor(b.Wallet, wallet.ReactorConfig{
-		Chain: b.ChainReactor, Node: cfg.Node, Name: c.memberName,
+		Chain: b.ChainReactor, Node: cfg.Node, Pauses: c.Pauses, Name: c.memberName,
 	})
 	b.Approval = approval.NewReactor(approval.ReactorConfig{
 		Network: network, Wallet: b.Wallet, Guard: b.WalletReactor, Limits: cfg.Limits, HasValidator: cfg.HasValidator,

@@ -5,6 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/pause"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -76,6 +77,7 @@ func BuiltinModules() []membership.ModuleSpec {
 	return []membership.ModuleSpec{
 		{Name: membership.Name, Version: 1},
 		{Name: keys.Name, Version: 1},
+		{Name: pause.Name, Version: 1},
 		{Name: signer.Name, Version: 1},
 	}
 }

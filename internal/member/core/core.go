@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/pause"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
@@ -42,6 +43,7 @@ type Core struct {
 	Membership        *membership.Module
 	MembershipReactor *membership.Reactor
 	Keys              *keys.Module
+	Pauses            *pause.Reactor
 	Signer            *signer.Reactor
 	Bitcoin           *Bitcoin // nil if the federation holds no bitcoin
 
@@ -150,11 +152,16 @@ func (c *Core) builtinModules() []module.Instance {
 		IsSynced: func() bool { return c.Bitcoin == nil || c.Bitcoin.ChainReactor.Ready() == nil },
 		Timeouts: c.cfg.Tuning.Timeouts,
 	})
-	c.Signer = signer.NewReactor(signer.Config{Keys: c.Keys, HasValidator: c.cfg.HasValidator, Shelf: c.cfg.Shelf})
+	pauses := pause.New()
+	c.Pauses = pause.NewReactor(pauses, c.self)
+	c.Signer = signer.NewReactor(signer.Config{
+		Keys: c.Keys, PauseOf: c.Pauses.Of, HasValidator: c.cfg.HasValidator, Shelf: c.cfg.Shelf,
+	})
 
 	return []module.Instance{
 		{Module: c.Membership, Reactor: c.MembershipReactor},
 		{Module: c.Keys, Reactor: c.keysReactor},
+		{Module: pauses, Reactor: c.Pauses},
 		{Module: signer.Module{}, Reactor: c.Signer},
 	}
 }

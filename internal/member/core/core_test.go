@@ -45,7 +45,7 @@ func must[T any](value T, err error) T {
 }
 
 // newFederation starts founders whose validators approve everything. One more node is prepared and not started.
-func newFederation(t testing.TB, n int) *federation {
+func newFederation(t testing.TB, n int, modules ...func(i int) module.Instance) *federation {
 	random := rand.NewChaCha8([32]byte{})
 	var secrets []*memberkey.Keys
 	var cards []*membership.Card
@@ -54,13 +54,20 @@ func newFederation(t testing.TB, n int) *federation {
 		aux := func() [32]byte { return [32]byte{} }
 		cards = append(cards, must(membership.NewCard(secrets[i], fmt.Sprint("m", i), 0, nil, aux)))
 	}
-	charter := must(membership.NewCharter("test", "regtest", cards[:n], core.BuiltinModules()))
+	specs := core.BuiltinModules()
+	for _, instance := range modules {
+		specs = append(specs, membership.ModuleSpec{Name: instance(0).Module.Name(), Version: 1})
+	}
+	charter := must(membership.NewCharter("test", "regtest", cards[:n], specs))
 
 	ids := protocols.Map(cards, (*membership.Card).NodeID)
 	f := &federation{World: drivetest.New[*member, module.Event](t, 1, ids[:n]...), charter: charter}
 	f.Restore = func(i int, records []protocols.Record) (*member, core.Effects) {
 		date := func() int64 { return int64(f.Now) }
 		cfg := core.Config{Charter: charter, Keys: secrets[i], HasValidator: true, Rand: random, Date: date}
+		for _, instance := range modules {
+			cfg.Modules = append(cfg.Modules, instance(i))
+		}
 		if f.invitation != nil && len(records) == 0 {
 			cfg.Invitation, cfg.Restored = f.invitation, i < n
 		}

@@ -30,6 +30,7 @@ type sessions struct {
 	committee module.Committee
 	machine   *sign.Machine
 	share     func(public []byte) (sign.Key, bool)
+	isHeld    func(*reactor, module.SigningTask) bool
 
 	keyIDs map[string][32]byte   // by public key: the keys that were added to machine
 	tasks  map[module.Hash]*task // the signing tasks that reactors listed at the last update
@@ -49,12 +50,15 @@ type task struct {
 
 type signEffects = protocols.Effects[sign.Event]
 
-// update starts the signing tasks that are new, and cancels the tasks that are no longer listed.
+// update starts the signing tasks that are new, and cancels the tasks that are no longer listed or are held.
 func (s *sessions) update(now protocols.Time, signers []*reactor) (fx signEffects) {
 	previous := s.tasks
 	s.tasks = make(map[module.Hash]*task)
 	for _, r := range signers {
 		for _, wanted := range r.signer.Signing(r.local(now)) {
+			if s.isHeld(r, wanted) {
+				continue
+			}
 			t := previous[wanted.ID]
 			if t == nil {
 				t = &task{owner: r}
@@ -180,7 +184,7 @@ func (c *Core) openSessions(now protocols.Time, committee module.Committee, out 
 		panic("core: the log has installed an invalid committee: " + err.Error())
 	}
 	c.sessions = &sessions{
-		committee: committee, machine: machine, share: c.keysReactor.Share,
+		committee: committee, machine: machine, share: c.keysReactor.Share, isHeld: c.isHeld,
 		keyIDs: make(map[string][32]byte), resent: make(map[module.MemberID]bool),
 	}
 	for _, id := range committee.Members {

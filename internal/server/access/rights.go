@@ -80,7 +80,7 @@ var needs = map[string]pb.Right{
 
 	rpc.MemberServiceApproveProcedure:            approve,
 	rpc.MemberServiceCorrectRewardProcedure:      approve,
-	rpc.MemberServicePauseSpendingProcedure:      approve,
+	rpc.MemberServicePauseProcedure:              approve,
 	rpc.MemberServiceRejectProposalProcedure:     approve,
 	rpc.MemberServiceWithdrawCorrectionProcedure: approve,
 
@@ -91,7 +91,7 @@ var needs = map[string]pb.Right{
 	rpc.AdminServiceStopProcedure:             admin,
 	rpc.MemberServiceLeaveProcedure:           admin,
 	rpc.MemberServiceVouchProcedure:           admin,
-	rpc.MemberServiceUnpauseSpendingProcedure: admin, // a pause is also the answer to a stolen token
+	rpc.MemberServiceResumeProcedure:          admin, // a pause is also the answer to a stolen token
 
 	rpc.AdminServiceCreateSessionProcedure: issue,
 	rpc.AdminServiceCreateTokenProcedure:   issue,

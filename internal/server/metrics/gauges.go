@@ -47,7 +47,7 @@ var (
 	lag        = gauge("chain_lag_blocks", "The node's tip minus the federation's; negative if the node is behind.")
 	feeRate    = gauge("fee_rate_sat_per_kvb", "The fee rate of new payments.")
 	hold       = gauge("spending_held", "1 while spending is held: paused, unknown_spend or chain_behind.", "hold")
-	paused     = gauge("paused_members", "Members whose operators have paused spending.")
+	paused     = gauge("paused_members", "Members whose operators have paused them.")
 	treasury   = gauge("treasury_sat", "The treasury's funds: spendable, immature or reserved.", "state")
 	queued     = gauge("queued_payouts_sat", "Accepted payouts that no transaction pays yet.")
 	balance    = gauge("balance_sat", "The value of the UTXOs of an account.", "account")
@@ -122,6 +122,7 @@ func (s *sample) collectStatus(ch chan<- prometheus.Metric) {
 		set(ch, used, u.Used, label(u.Bound, "BOUND_"))
 		set(ch, limit, u.Limit, label(u.Bound, "BOUND_"))
 	}
+	set(ch, paused, len(status.Pauses))
 	set(ch, recoverySerial, status.Recovery.GetSerial())
 	setFlag(ch, recoveryStale, status.Recovery.GetCopyFailure() != "")
 	set(ch, applied, status.Log.GetAppliedCount())
@@ -158,7 +159,6 @@ func (s *sample) collectWallet(ch chan<- prometheus.Metric) {
 			setFlag(ch, hold, h == s.wallet.Hold, label(h, "HOLD_"))
 		}
 	}
-	set(ch, paused, len(s.wallet.Pauses))
 
 	set(ch, treasury, s.balance.GetSpendableSat(), "spendable")
 	set(ch, treasury, s.balance.GetImmatureSat(), "immature")

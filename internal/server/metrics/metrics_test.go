@@ -107,7 +107,7 @@ func TestMetricsShowTheFederation(t *testing.T) {
 	}
 
 	// Without a quorum the federation falls behind the chain. A pause must not hide that.
-	if _, err := m.Client().PauseSpending(t.Context(), new(pb.PauseSpendingRequest)); err != nil {
+	if _, err := m.Client().Pause(t.Context(), new(pb.PauseRequest)); err != nil {
 		t.Fatal(err)
 	}
 	c.Stop("member2")

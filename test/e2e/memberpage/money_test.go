@@ -207,14 +207,14 @@ func onlyAnOverrideApprovesBeyondTheLimit(p page) {
 }
 
 func pauseAndResume(p page) {
-	p.Click("Pause spending")
+	p.Click("Pause signing")
 	p.fill("input", "checking the books")
 	p.CheckLayout("pause")
 	p.confirm("Pause")
-	p.AwaitText("Spending is paused.", "You have paused spending “checking the books”")
+	p.AwaitText("This member is paused.", "You have paused signing “checking the books”")
 	p.WantNoText("Healthy.")
 	p.CheckLayout("paused")
-	p.Click("Resume spending")
+	p.Click("Resume signing")
 	p.confirm("Resume")
 	p.AwaitText("Healthy.")
 }
@@ -249,6 +249,6 @@ func readOnlySessionOffersNoChange(p page) {
 	p.propose("bob", payout(p.t, "week 48", 2_000_000))
 	p.logIn("alice", pb.Right_RIGHT_READ)
 	p.AwaitText("Read-only", "Pay “week 48”", "Download CSV")
-	p.WantNoText("Review and approve", "Reject", "New payout", "New address", "Pause spending")
+	p.WantNoText("Review and approve", "Reject", "New payout", "New address", "Pause signing")
 	p.CheckLayout("read-only")
 }

@@ -105,7 +105,7 @@ func TestOperatorAdmitsANewcomer(t *testing.T) {
 
 	p.logIn("frank", pb.Right_RIGHT_ADMIN)
 	p.AwaitText("Admitted, but not a member yet.")
-	p.WantNoText("New payout", "Pause spending")
+	p.WantNoText("New payout", "Pause signing")
 	p.CheckLayout("applicant")
 }
 
@@ -181,13 +181,12 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 	p.overlay("GetWalletStatus", &pb.WalletStatus{
 		Hold:          pb.WalletStatus_HOLD_UNKNOWN_SPEND,
 		UnknownSpends: []*pb.WalletStatus_UnknownSpend{{Txid: txid, Height: 101}},
-		Pauses:        []*pb.WalletStatus_Pause{{Member: hostile, Reason: markup}},
 	})
 	p.overlay("ListProposals", &pb.ListProposalsResponse{Proposals: all[9:10]})
 	p.overlay("GetStatus", &pb.Status{Waits: []*pb.Wait{
 		{Reason: pb.Wait_REASON_BITCOIN_NODE, EndingEvent: "the node answers: " + markup},
 		{Reason: pb.Wait_REASON_DEALINGS, EndingEvent: "3 members deal", Members: []*pb.MemberRef{hostile}},
-	}})
+	}, Pauses: []*pb.Status_Pause{{Member: hostile, Reason: markup}}})
 	p.overlay("ListLedgerEntries", &pb.ListLedgerEntriesResponse{LedgerEntries: []*pb.LedgerEntry{
 		{Account: "treasury", Kind: pb.LedgerEntry_KIND_UNKNOWN_SPEND, OutSat: 2_100_000_000_000_000, Txid: txid},
 		{Account: "hub", Kind: pb.LedgerEntry_KIND_MINING_REWARD, InSat: -312_500_000, Reversal: true, Txid: txid},

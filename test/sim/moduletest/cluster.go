@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/pause"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -60,6 +61,7 @@ type Base struct {
 
 	Membership *membership.Module
 	Keys       *Keys
+	Pauses     *pause.Reactor
 }
 
 // A Build function returns new instances of the modules under test, in the order of the log, together with anything
@@ -167,6 +169,8 @@ func (c *Cluster[T]) addMember() *Member[T] {
 func (c *Cluster[T]) newState(base *Base) (T, *state) {
 	base.Membership = membership.New(c.Charter, protocols.VerifyIdentity)
 	base.Keys = &Keys{members: base.Membership}
+	pauses := pause.New()
+	base.Pauses = pause.NewReactor(pauses, base.ID)
 	watchdog := membership.NewReactor(base.Membership, membership.ReactorConfig{
 		Owing: func() []module.MemberID { return nil }, Timeouts: c.cfg.Timeouts,
 	})
@@ -177,6 +181,7 @@ func (c *Cluster[T]) newState(base *Base) (T, *state) {
 		instances: append([]module.Instance{
 			{Module: base.Membership, Reactor: watchdog},
 			{Module: keysModule{base.Keys}, Reactor: keysReactor{base.Keys, &c.Holds}},
+			{Module: pauses, Reactor: base.Pauses},
 		}, instances...),
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/frostfed/frostfed/modules/pause"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -174,3 +175,12 @@ func (c *Cluster[T]) track(events []module.Event) {
 		c.proposals[r.ID].Proposal = c.saved.export(r)
 	}
 }
+
+// Pause pauses the member, with a valid reason. The cluster does not filter signing tasks, so the pause stops only the
+// reactors that ask Base.Pauses.
+func (m *Member[T]) Pause(reason string) {
+	m.route(pause.Name, must(m.Pauses.Pause(m.Local(pause.Name), reason)))
+}
+
+// Resume ends the member's pause. Like Pause, it reaches the log at the next Settle.
+func (m *Member[T]) Resume() { m.route(pause.Name, m.Pauses.Resume(m.Local(pause.Name))) }

@@ -96,20 +96,21 @@ func (e *exam) checkLog(ctx context.Context) []Check {
 		round(health.Latency.AsDuration()), health.Status.GetLog().GetAppliedCount())}
 }
 
-// checkSpending reports whether the daemon can use its Bitcoin node, and which members have paused spending.
+// checkSpending reports whether the daemon can use its Bitcoin node, and which members have paused.
 func (e *exam) checkSpending(ctx context.Context) (checks []Check) {
 	const name = "spending"
+	for _, p := range e.status.Pauses {
+		seen, action := fmt.Sprintf("its operator has paused it: %q", p.Reason), "ask that operator why"
+		if p.Member.GetName() == e.status.Self.GetName() {
+			action = "'frostfed admin resume' ends the pause"
+		}
+		checks = append(checks, warning("pause", seen, action).about(p.Member.GetDisplayName()))
+	}
 	w, err := e.Member.GetWalletStatus(ctx, &pb.GetWalletStatusRequest{})
 	if client.ErrorInfo(err).GetReason() == pb.ErrorInfo_REASON_NOT_IN_CHARTER {
-		return nil
+		return checks
 	} else if err != nil {
 		return failed(name, err, readLog)
-	}
-	for _, p := range w.Pauses {
-		if p.Member.GetName() != e.status.Self.GetName() {
-			seen := fmt.Sprintf("its operator has paused spending: %q", p.Reason)
-			checks = append(checks, warning("pause", seen, "ask that operator why").about(p.Member.GetDisplayName()))
-		}
 	}
 	switch {
 	case w.Hold == pb.WalletStatus_HOLD_UNKNOWN_SPEND:
@@ -117,7 +118,7 @@ func (e *exam) checkSpending(ctx context.Context) (checks []Check) {
 	case w.Node.GetFailure() != "":
 		return append(checks, problem(name, "the daemon cannot use its Bitcoin node: "+w.Node.Failure, checkNode))
 	case w.Hold == pb.WalletStatus_HOLD_PAUSED:
-		return append(checks, warning(name, w.HoldDescription, "'frostfed admin resume' ends the pause"))
+		return checks
 	case w.Hold != pb.WalletStatus_HOLD_NONE:
 		return append(checks, warning(name, w.HoldDescription, "wait until the node and the federation reach the tip"))
 	}

@@ -15,12 +15,12 @@ func pauseCmd(a *cli.App) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "pause",
-		Short: "Stop this member from approving and signing spends",
-		Long: `Immediately stop this member from voting for spends and from signing them. The member
-keeps running and still takes part in consensus. The pause survives a restart, and lasts
-until you run 'frostfed admin resume'. The federation can still spend as long as at least
-t members have not paused. A pause does not stop bond transitions or a pool's renewals,
-and transactions that are already signed can still confirm.
+		Short: "Stop this member from signing, and from approving spends",
+		Long: `Immediately stop this member from signing with any key, and from voting for spends. The
+member keeps running and still takes part in consensus. The pause needs no other member,
+survives a restart, and lasts until you run 'frostfed admin resume'. A key can still sign
+as long as its threshold of members have not paused. A pause does not stop bond transitions
+or a pool's renewals, and transactions that are already signed can still confirm.
 
 JSON: effect; proposal (always null).`,
 		Example: "  frostfed admin pause --reason audit",
@@ -28,10 +28,10 @@ JSON: effect; proposal (always null).`,
 	cmd.Flags().StringVar(&reason, "reason", "", "a note, which all members can read")
 	s := new(vote.Session)
 	return vote.WithSession(a, cmd, s, func([]string) error {
-		if _, err := s.Member.PauseSpending(s.Submit, &pb.PauseSpendingRequest{Reason: reason}); err != nil {
+		if _, err := s.Member.Pause(s.Submit, &pb.PauseRequest{Reason: reason}); err != nil {
 			return s.VoteError(vote.IfSent(err))
 		}
-		return s.ShowDecision(nil, "This member approves and signs no spends until 'frostfed admin resume'.")
+		return s.ShowDecision(nil, "This member is paused until 'frostfed admin resume'.")
 	})
 }
 
@@ -58,7 +58,7 @@ JSON: proposal (Proposal of the API, or null); effect.`,
 			resume := &pb.Proposal_ResumeSpending{Txid: strings.ToLower(txid)}
 			return s.DecideAndShow(&pb.Proposal{Change: &pb.Proposal_ResumeSpending_{ResumeSpending: resume}})
 		}
-		if _, err := s.Member.UnpauseSpending(s.Submit, &pb.UnpauseSpendingRequest{}); err != nil {
+		if _, err := s.Member.Resume(s.Submit, &pb.ResumeRequest{}); err != nil {
 			return s.VoteError(vote.IfSent(err))
 		}
 		effect := "This member's pause has ended."

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -56,6 +57,8 @@ JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of t
 			verdict := "ok: the log moves, and this member votes"
 			if !health.Healthy {
 				verdict = "NOT OK: " + unhealthyReason(health, timeout)
+			} else if slices.ContainsFunc(o.status.Pauses, o.isOwn) {
+				verdict += ", but it is paused"
 			} else if o.wallet.GetHoldDescription() != "" {
 				verdict += ", but its spending is held"
 			}
@@ -72,6 +75,10 @@ JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of t
 	}
 	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Second, "how long to wait for the no-op to be committed")
 	return cmd
+}
+
+func (o *overview) isOwn(p *pb.Status_Pause) bool {
+	return p.Member.GetName() == o.status.Self.GetName()
 }
 
 func unhealthyReason(health *pb.CheckHealthResponse, timeout time.Duration) string {
@@ -155,6 +162,9 @@ func (o *overview) print(w io.Writer, verdict string) {
 		{"log", fmt.Sprintf("%d entries, state %s", s.Log.GetAppliedCount(), cli.Short(s.Log.GetStateHash()))},
 		{"version", versionsLine(s)},
 		{"recovery file", recoveryLine(s.Recovery)},
+	}
+	for _, pause := range s.Pauses {
+		rows = append(rows, [2]string{"paused", fmt.Sprintf("%s: %q", pause.Member.GetDisplayName(), pause.Reason)})
 	}
 	if o.balance != nil {
 		rows = append(append(rows, o.walletFields()...), pay.BalanceFields(o.balance)...)
@@ -247,9 +257,6 @@ func (o *overview) walletFields() [][2]string {
 		{"chain", fmt.Sprintf("block %d; %s", o.wallet.Height, node)},
 		{"fee rate", cli.UnlessZero(o.wallet.FeeRateSatPerKvb, cli.FeeRateText)},
 		{"spending held", o.wallet.HoldDescription},
-	}
-	for _, pause := range o.wallet.Pauses {
-		rows = append(rows, [2]string{"paused", fmt.Sprintf("%s: %q", pause.Member.GetDisplayName(), pause.Reason)})
 	}
 	for _, spend := range o.wallet.UnknownSpends {
 		rows = append(rows, [2]string{"unknown spend", fmt.Sprintf("%s in block %d", spend.Txid, spend.Height)})

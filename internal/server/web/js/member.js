@@ -8,7 +8,7 @@ import { problems, staleAdvice, verdict, waits } from './member/health.js';
 import { inbox, notices, proposals } from './member/inbox.js';
 import { payouts } from './member/payouts.js';
 import { ledger } from './member/ledger.js';
-import { balance, receive, spending } from './member/wallet.js';
+import { balance, receive, signing } from './member/wallet.js';
 import { keys, members } from './member/federation.js';
 
 const alone = (title, body) => html`<main class="alone"><h1>${title}</h1>${body}</main>`;
@@ -46,7 +46,7 @@ function overview() {
     <main class="grid">
       <div class="now">${headline()}<div ?inert=${stale}>${problems()}${proposals()}${waits()}</div></div>
       <div class="books" ?inert=${stale}>${payouts()}${ledger()}</div>
-      <div class="side" ?inert=${stale}>${balance()}${receive()}${members()}${spending()}${keys()}</div>
+      <div class="side" ?inert=${stale}>${balance()}${receive()}${members()}${signing()}${keys()}</div>
     </main>`;
 }
 

@@ -1,7 +1,7 @@
 // The headline, the problems, and all that the member is waiting for.
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { capital, int, sentence } from '../format.js';
-import { isMember, state } from './state.js';
+import { isMember, isPaused, state } from './state.js';
 import { enumText, foreign, mono, quoted, until } from './parts.js';
 
 /** The waits that need an operator, with their titles and next steps. */
@@ -41,6 +41,7 @@ export function verdict() {
   const spare = committee.reachableCount - committee.threshold;
   const voting = `Consensus works: at least ${committee.threshold} of ${committee.members.length} members are voting.`;
   const margin = spare > 0 ? '' : ' If one more member goes offline, the federation halts.';
+  if (isPaused()) return { tone: 'warn', text: 'This member is paused.', why: voting + margin };
   if (state.wallet && state.wallet.hold !== 'HOLD_NONE') {
     const text = state.wallet.hold === 'HOLD_CHAIN_BEHIND' ? 'Catching up with the chain.' : 'Spending is paused.';
     return { tone: 'warn', text, why: voting + margin };
@@ -56,7 +57,7 @@ const unknownSpends = spends => note('bad', 'An unknown transaction has spent th
   <ul>${spends.map(s => html`<li>${mono(s.txid)} in block ${int(s.height)}</li>`)}</ul>`);
 
 const pause = ({ member, reason }) => note('warn',
-  member.name === state.status.self.name ? 'You have paused spending' : html`${foreign(member.displayName)} has paused`,
+  member.name === state.status.self.name ? 'You have paused signing' : html`${foreign(member.displayName)} has paused`,
   html`<p>${reason ? quoted(reason) : 'No reason was given.'}</p>`);
 
 function problem(wait) {
@@ -68,7 +69,7 @@ const limit = usage => note('warn', `A limit is reached: ${enumText(usage.bound)
   html`<p>${int(usage.used)} of ${int(usage.limit)} are in use.</p>`);
 
 export function problems() {
-  const { waits = [], usage = [] } = state.status, { unknownSpends: spends = [], pauses = [] } = state.wallet ?? {};
+  const { waits = [], usage = [], pauses = [] } = state.status, { unknownSpends: spends = [] } = state.wallet ?? {};
   const notes = [
     ...(spends.length ? [unknownSpends(spends)] : []),
     ...waits.filter(w => PROBLEMS[w.reason]).map(problem),

@@ -2,7 +2,7 @@
 import { html, svg } from '../../third_party/lit-html/lit-html.js';
 import { btc, int } from '../format.js';
 import { call, may, newRequestId } from '../api.js';
-import { ADDRESS_PREFIX, isMember, state } from './state.js';
+import { ADDRESS_PREFIX, isMember, isPaused, state } from './state.js';
 import { copyButton, foreign, idOf, mono, quoted, sum } from './parts.js';
 import { Attempt, closeButton, confirm, show } from './dialog.js';
 
@@ -77,38 +77,36 @@ export function receive() {
 function pause() {
   let reason = '';
   confirm({
-    title: 'Pause spending?', verb: 'Pause', change: () => call('PauseSpending', { reason }),
-    body: html`<p class="soft">This member then votes for no spend and signs none, also after a restart. The other
-        members can still spend if ${state.status.committee.threshold} of them agree. Signed transactions can still
-        confirm.</p>
+    title: 'Pause signing?', verb: 'Pause', change: () => call('Pause', { reason }),
+    body: html`<p class="soft">This member then signs no payment and no request, and votes for no spend, also after a
+        restart. The other members can still sign if enough of them agree. Signed transactions can still confirm.</p>
       <label>Reason <small>Optional. All members can read it.</small>
         <input maxlength="200" @input=${e => reason = e.target.value}></label>`,
   });
 }
 
 const resume = () => confirm({
-  title: 'Resume spending?', verb: 'Resume', change: () => call('UnpauseSpending'),
-  body: html`<p class="soft">This member then votes for spends and signs them again, including the spends that were
+  title: 'Resume signing?', verb: 'Resume', change: () => call('Resume'),
+  body: html`<p class="soft">This member then signs and votes again, also for the spends and requests that were
     proposed during the pause.</p>`,
 });
 
-export function spending() {
+export function signing() {
   const w = state.wallet;
-  if (!w || !isMember()) return '';
-  const paused = w.hold === 'HOLD_PAUSED' || w.pauses.some(p => p.member.name === state.status.self.name);
-  const rate = Number(w.feeRateSatPerKvb) / 1000;
-  const button = paused ? may('RIGHT_ADMIN') && html`<button @click=${resume}>Resume spending…</button>`
-    : may('RIGHT_APPROVE') && html`<button @click=${pause}>Pause spending…</button>`;
+  if (!isMember()) return '';
+  const paused = isPaused(), rate = Number(w?.feeRateSatPerKvb) / 1000;
+  const hold = paused ? 'paused' : w && w.hold !== 'HOLD_NONE' && 'holds back spends';
+  const button = paused ? may('RIGHT_ADMIN') && html`<button @click=${resume}>Resume signing…</button>`
+    : may('RIGHT_APPROVE') && html`<button @click=${pause}>Pause signing…</button>`;
   return html`<section class="spending" aria-labelledby="spending-title">
-    <div class="head"><h2 id="spending-title">Spending</h2></div>
+    <div class="head"><h2 id="spending-title">Signing</h2></div>
     <dl class="sums">
       <dt>This member</dt>
-      <dd>${w.hold === 'HOLD_NONE' ? 'signs spends' : html`<span class="warn">${paused ? 'paused' : 'on hold'}</span>`}
-      </dd>
-      <dt>Fee rate</dt><dd>${rate ? `${rate} sat/vB` : 'not agreed yet'}</dd>
+      <dd>${hold ? html`<span class="warn">${hold}</span>` : 'signs'}</dd>
+      ${!w ? '' : html`<dt>Fee rate</dt><dd>${rate ? `${rate} sat/vB` : 'not agreed yet'}</dd>
       <dt>Bitcoin node</dt>
       <dd>${w.node?.failure ? html`<span class="bad">fails</span>`
-        : w.node?.synced ? `block ${int(w.node.height)}` : foreign(w.node?.progress || 'syncing')}</dd>
+        : w.node?.synced ? `block ${int(w.node.height)}` : foreign(w.node?.progress || 'syncing')}</dd>`}
     </dl>
     ${button ? html`<div class="row">${button}</div>` : ''}</section>`;
 }
