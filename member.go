@@ -131,10 +131,9 @@ func (m *Member) Keys(ctx context.Context) ([]*Key, error) {
 // move its funds first. The key's name can then be used again.
 func (m *Member) Retire(ctx context.Context, key *Key) error { return m.inner.Retire(ctx, key.key) }
 
-// RetireTreasury is [Member.Retire] for the treasury key of the past committee with the given number. Every committee
-// generates a treasury key for the federation's own funds, and each such key makes later changes of members a little
-// slower. A federation that only uses [Member.Key] loses nothing by retiring them. A federation that holds bitcoin no
-// longer notices payments to that committee's addresses.
+// RetireTreasury votes to retire the treasury key of the past committee with the given number, and waits for the
+// decision. Former members who have kept their shares of that key can then neither pause nor delay the federation's
+// payments. Its addresses are no longer offered, but payments to them are still booked and moved to the current key.
 //
 // The error wraps [ErrUnknownKey] unless the number is at least 1 and below [Status.Committee].
 func (m *Member) RetireTreasury(ctx context.Context, committee uint32) error {

@@ -11,5 +11,5 @@ import (
 type PoolConfig = member.PoolConfig
 
 // PoolAddress returns the address that the pool's coinbases should pay, or [ErrNoPool]. It waits until the founding is
-// complete. Each change of members brings a new address, and older addresses work until operators retire their keys.
+// complete. Each change of members brings a new address, and older addresses keep working.
 func (m *Member) PoolAddress(ctx context.Context) (string, error) { return m.inner.Pool().Address(ctx) }

@@ -24,14 +24,15 @@ type Wallet struct{ inner *member.Member }
 // as UTXOs and the cancellation of payouts.
 func (m *Member) Wallet() Wallet { return Wallet{m.inner} }
 
-// Address returns this member's receiving address for a label of 1 to 64 bytes, such as the number of an invoice. The
+// Address returns the receiving address for a label of 1 to 128 bytes, such as the number of an invoice. The
 // first call reserves the address in the log. All members can read the label, and [Wallet.History] shows it with each
-// payment. The address keeps working through all changes of members, until operators retire its key.
+// payment. All members return the same address until operators retire its key, and then a new address. The members
+// watch every address for ever.
 func (w Wallet) Address(ctx context.Context, label string) (string, error) {
-	if label == "" || len(label) > treasury.MaxRequestID {
-		return "", fmt.Errorf("a label has 1 to %d bytes, not %d", treasury.MaxRequestID, len(label))
+	if label == "" || len(label) > treasury.MaxLabel {
+		return "", fmt.Errorf("a label has 1 to %d bytes, not %d", treasury.MaxLabel, len(label))
 	}
-	address, err := w.inner.Wallet().NewAddress(ctx, label, label)
+	address, err := w.inner.Wallet().NewAddress(ctx, "", label)
 	return address.Text, err
 }
 

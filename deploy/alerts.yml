@@ -43,6 +43,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has seen a spend that the members never approved"
+      - alert: FrostfedRetiredKeyUsed
+        expr: increase(frostfed_events_total{type="retired_key_used"}[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has seen a payment to a retired key, or a theft from it"
       - alert: FrostfedNoBlocks
         expr: changes(frostfed_chain_height[10m]) == 0
         for: 3h

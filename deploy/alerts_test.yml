@@ -47,7 +47,13 @@ tests:
     input_series:
       - {series: 'frostfed_events_total{instance="a", type="evidence_saved"}', values: '0x10 1x100'}
       - {series: 'frostfed_events_total{instance="a", type="blocks_read"}', values: '0+1x100'}
+      - {series: 'frostfed_events_total{instance="a", type="retired_key_used"}', values: '0x10 1x100'}
     alert_rule_test:
+      - eval_time: 20m
+        alertname: FrostfedRetiredKeyUsed
+        exp_alerts:
+          - exp_labels: {severity: warning, type: retired_key_used, instance: a}
+            exp_annotations: {summary: 'a has seen a payment to a retired key, or a theft from it'}
       - eval_time: 20m
         alertname: FrostfedFault
         exp_alerts:

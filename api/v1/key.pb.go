@@ -152,6 +152,8 @@ const (
 	Key_STATE_PROVING Key_State = 2
 	// The key can sign.
 	Key_STATE_USABLE Key_State = 3
+	// A retired treasury key. It only signs to move its funds away.
+	Key_STATE_RETIRED Key_State = 4
 )
 
 // Enum value maps for Key_State.
@@ -161,12 +163,14 @@ var (
 		1: "STATE_GENERATING",
 		2: "STATE_PROVING",
 		3: "STATE_USABLE",
+		4: "STATE_RETIRED",
 	}
 	Key_State_value = map[string]int32{
 		"STATE_UNSPECIFIED": 0,
 		"STATE_GENERATING":  1,
 		"STATE_PROVING":     2,
 		"STATE_USABLE":      3,
+		"STATE_RETIRED":     4,
 	}
 )
 
@@ -210,7 +214,7 @@ type Key struct {
 	Majority bool `protobuf:"varint,8,opt,name=majority,proto3" json:"majority,omitempty"`
 	// Whether the key signs at most one payload for each reference.
 	Once bool `protobuf:"varint,9,opt,name=once,proto3" json:"once,omitempty"`
-	// The progress of the key's generation. The fields below are set only in STATE_USABLE.
+	// The progress of the key's generation. The fields below are set from STATE_USABLE on.
 	State Key_State `protobuf:"varint,4,opt,name=state,proto3,enum=frostfed.v1.Key_State" json:"state,omitempty"`
 	// The 32 bytes of BIP 340 for SUITE_BITCOIN, and otherwise the encoding of RFC 9591.
 	PublicKey []byte `protobuf:"bytes,5,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
@@ -686,7 +690,7 @@ var File_frostfed_v1_key_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_key_proto_rawDesc = "" +
 	"\n" +
-	"\x15frostfed/v1/key.proto\x12\vfrostfed.v1\"\xde\x03\n" +
+	"\x15frostfed/v1/key.proto\x12\vfrostfed.v1\"\xf1\x03\n" +
 	"\x03Key\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.frostfed.v1.Key.KindR\x04kind\x12(\n" +
@@ -701,12 +705,13 @@ const file_frostfed_v1_key_proto_rawDesc = "" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rKIND_TREASURY\x10\x01\x12\x0f\n" +
-	"\vKIND_SIGNER\x10\x02\"Y\n" +
+	"\vKIND_SIGNER\x10\x02\"l\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10STATE_GENERATING\x10\x01\x12\x11\n" +
 	"\rSTATE_PROVING\x10\x02\x12\x10\n" +
-	"\fSTATE_USABLE\x10\x03\"i\n" +
+	"\fSTATE_USABLE\x10\x03\x12\x11\n" +
+	"\rSTATE_RETIRED\x10\x04\"i\n" +
 	"\aAddress\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x16\n" +
 	"\x06change\x18\x02 \x01(\bR\x06change\x12\x14\n" +

@@ -48,8 +48,6 @@ const (
 	// A spend of the federation's UTXOs that is neither a payment nor another expected spend, such as a bond exit or a
 	// last will.
 	LedgerEntry_KIND_UNKNOWN_SPEND LedgerEntry_Kind = 9
-	// A UTXO that was not worth sweeping when its key was retired.
-	LedgerEntry_KIND_WRITE_OFF LedgerEntry_Kind = 10
 	// The fee of a bond transition.
 	LedgerEntry_KIND_BOND_TRANSITION LedgerEntry_Kind = 11
 	// A bond that was paid back to its owner.
@@ -80,7 +78,6 @@ var (
 		7:  "KIND_CANCELLATION",
 		8:  "KIND_PAYMENT",
 		9:  "KIND_UNKNOWN_SPEND",
-		10: "KIND_WRITE_OFF",
 		11: "KIND_BOND_TRANSITION",
 		12: "KIND_BOND_REFUND",
 		13: "KIND_BOND_EXIT",
@@ -100,7 +97,6 @@ var (
 		"KIND_CANCELLATION":    7,
 		"KIND_PAYMENT":         8,
 		"KIND_UNKNOWN_SPEND":   9,
-		"KIND_WRITE_OFF":       10,
 		"KIND_BOND_TRANSITION": 11,
 		"KIND_BOND_REFUND":     12,
 		"KIND_BOND_EXIT":       13,
@@ -594,7 +590,7 @@ var File_frostfed_v1_ledger_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/ledger.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xcf\a\n" +
+	"\x18frostfed/v1/ledger.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xbb\a\n" +
 	"\vLedgerEntry\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x03R\x06number\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x121\n" +
@@ -618,7 +614,7 @@ const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\breversal\x18\x11 \x01(\bR\breversal\x12\x1a\n" +
 	"\breverses\x18\x12 \x01(\x03R\breverses\x12\x1f\n" +
 	"\vreversed_by\x18\x13 \x01(\x03R\n" +
-	"reversedBy\"\xf6\x02\n" +
+	"reversedBy\"\xe2\x02\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vKIND_MODULE\x10\x01\x12\x18\n" +
@@ -630,9 +626,7 @@ const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"KIND_SWEEP\x10\x06\x12\x15\n" +
 	"\x11KIND_CANCELLATION\x10\a\x12\x10\n" +
 	"\fKIND_PAYMENT\x10\b\x12\x16\n" +
-	"\x12KIND_UNKNOWN_SPEND\x10\t\x12\x12\n" +
-	"\x0eKIND_WRITE_OFF\x10\n" +
-	"\x12\x18\n" +
+	"\x12KIND_UNKNOWN_SPEND\x10\t\x12\x18\n" +
 	"\x14KIND_BOND_TRANSITION\x10\v\x12\x14\n" +
 	"\x10KIND_BOND_REFUND\x10\f\x12\x12\n" +
 	"\x0eKIND_BOND_EXIT\x10\r\x12\x17\n" +

@@ -1380,7 +1380,8 @@ func (x *Proposal_CreateKey) GetOnce() bool {
 	return false
 }
 
-// Stops using a key. The key is no longer reshared to later committees, so move its UTXOs first.
+// Stops using a key. A signer key is no longer reshared to later committees, so move its UTXOs first. An old treasury
+// key is still reshared and watched, but its addresses are not offered, and unknown spends from it pause nobody.
 type Proposal_RetireKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: "keys/{key ID}".

@@ -209,7 +209,7 @@ type WalletStatus struct {
 	UnknownSpends []*WalletStatus_UnknownSpend `protobuf:"bytes,10,rep,name=unknown_spends,json=unknownSpends,proto3" json:"unknown_spends,omitempty"`
 	// The limits on receiving addresses.
 	AddressQuota *AddressQuota `protobuf:"bytes,11,opt,name=address_quota,json=addressQuota,proto3" json:"address_quota,omitempty"`
-	// The treasury keys that are usable and not retired, oldest first.
+	// The usable treasury keys, retired or not, oldest first.
 	TreasuryKeys []*WalletStatus_TreasuryKey `protobuf:"bytes,12,rep,name=treasury_keys,json=treasuryKeys,proto3" json:"treasury_keys,omitempty"`
 	// The members notice payments to the addresses /0/0 to /0/(this number - 1) of the current treasury key. An older key
 	// keeps the range that it had when it was replaced. A proposal with raise_address_quota extends the range, and a
@@ -349,7 +349,7 @@ type AddressQuota struct {
 	// After each block, at least this many addresses are watched beyond the reserved addresses. Each of n members can
 	// reserve lookahead/n addresses between two blocks, and at least one address.
 	Lookahead int32 `protobuf:"varint,1,opt,name=lookahead,proto3" json:"lookahead,omitempty"`
-	// The largest number of reserved but still unpaid addresses that one member may have.
+	// The largest number of reserved but still unpaid addresses that one member may have at the current key.
 	Unpaid        int32 `protobuf:"varint,2,opt,name=unpaid,proto3" json:"unpaid,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -492,10 +492,10 @@ func (x *Limits) GetDailyUsedSat() int64 {
 	return 0
 }
 
-// An address of the treasury. It keeps working through all changes of members, until operators retire its key.
+// An address of the treasury. It keeps working through all changes of members.
 type ReceivingAddress struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "receivingAddresses/{index}". The index is the same at all members, and the address has the path /0/index.
+	// "receivingAddresses/{number}". The number is the same at all members.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The address in bech32m.
 	Address string `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
@@ -511,7 +511,11 @@ type ReceivingAddress struct {
 	// neither do payments below the tracked minimum, which is 330 sat except during a dust flood.
 	Paid bool `protobuf:"varint,7,opt,name=paid,proto3" json:"paid,omitempty"`
 	// The height of the first block that contains such a payment, or 0.
-	PaidHeight    int32 `protobuf:"varint,8,opt,name=paid_height,json=paidHeight,proto3" json:"paid_height,omitempty"`
+	PaidHeight int32 `protobuf:"varint,8,opt,name=paid_height,json=paidHeight,proto3" json:"paid_height,omitempty"`
+	// The derivation path from treasury_key.
+	Path string `protobuf:"bytes,9,opt,name=path,proto3" json:"path,omitempty"`
+	// Whether that key is retired. Do not give the address out any more: former members may take what it receives.
+	Retired       bool `protobuf:"varint,10,opt,name=retired,proto3" json:"retired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -600,6 +604,20 @@ func (x *ReceivingAddress) GetPaidHeight() int32 {
 		return x.PaidHeight
 	}
 	return 0
+}
+
+func (x *ReceivingAddress) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ReceivingAddress) GetRetired() bool {
+	if x != nil {
+		return x.Retired
+	}
+	return false
 }
 
 // An unspent output of the federation in a block that the federation has read.
@@ -846,7 +864,8 @@ type CreateReceivingAddressRequest struct {
 	// Only its label is read.
 	ReceivingAddress *ReceivingAddress `protobuf:"bytes,1,opt,name=receiving_address,json=receivingAddress,proto3" json:"receiving_address,omitempty"`
 	// An idempotency key of up to 64 bytes, such as the number of an invoice. The log keeps it for ever, and all members
-	// can read it. If it is empty, the member generates a key.
+	// can read it. The same label and request_id give the same address at all members, until its key is retired. If both
+	// are empty, the member generates a request_id.
 	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1496,7 +1515,7 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\tdaily_sat\x18\x03 \x01(\x03R\bdailySat\x12\x17\n" +
 	"\afee_sat\x18\x04 \x01(\x03R\x06feeSat\x12+\n" +
 	"\x11allowed_addresses\x18\x05 \x03(\tR\x10allowedAddresses\x12$\n" +
-	"\x0edaily_used_sat\x18\x06 \x01(\x03R\fdailyUsedSat\"\xfd\x01\n" +
+	"\x0edaily_used_sat\x18\x06 \x01(\x03R\fdailyUsedSat\"\xab\x02\n" +
 	"\x10ReceivingAddress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
@@ -1507,7 +1526,10 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\ftreasury_key\x18\x06 \x01(\fR\vtreasuryKey\x12\x12\n" +
 	"\x04paid\x18\a \x01(\bR\x04paid\x12\x1f\n" +
 	"\vpaid_height\x18\b \x01(\x05R\n" +
-	"paidHeight\"\x9c\x02\n" +
+	"paidHeight\x12\x12\n" +
+	"\x04path\x18\t \x01(\tR\x04path\x12\x18\n" +
+	"\aretired\x18\n" +
+	" \x01(\bR\aretired\"\x9c\x02\n" +
 	"\x04Utxo\x12\x1a\n" +
 	"\boutpoint\x18\x01 \x01(\tR\boutpoint\x12\x1b\n" +
 	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\x12\x18\n" +

@@ -120,7 +120,7 @@ func TestFirstBackupOpensTheSharesOfLaterCommitteesAndOfRetiredKeys(t *testing.T
 		return nil
 	})
 	s.run(t.TempDir(), "check", "--recovery", foreignCopy).want(t, cli.ExitOK, "committee 3",
-		"^key +treasury/3: the share opens", "^key +late: the share opens", "^retired key +treasury/1: the share opens")
+		"^key +treasury/3: the share opens", "^key +late: the share opens", "^key +treasury/1: the share opens")
 }
 
 func TestRestoredMemberRejoinsAbstainsAndThenSignsAgain(t *testing.T) {

@@ -36,7 +36,7 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 
 	address := alice.run("wallet address --label =shop --request-id invoice", cli.ExitOK, `^bcrt1p\w+\n\z`).stdout
 	alice.run("wallet address --label =shop --request-id invoice", cli.ExitOK, address)
-	alice.run("wallet address --label other --request-id invoice", cli.ExitError, "hint: give a new --request-id")
+	bob.run("wallet address --label other", cli.ExitOK, alice.run("wallet address --label other", cli.ExitOK).stdout)
 	c.Send(strings.TrimSpace(address), 100_000_000)
 	c.Mine(6)
 	bob.until("status --timeout 1m", `^spendable +1.00000000 BTC`).want(t, cli.ExitOK, "Nothing waits for your vote")

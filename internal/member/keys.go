@@ -97,7 +97,7 @@ func (m *Member) awaitKey(ctx context.Context, name string, proposal module.Prop
 func (m *Member) Retire(ctx context.Context, key keys.Key) error {
 	isLive, err := query(ctx, m, func(t turn) (bool, error) {
 		live, ok := t.Keys.Key(key.Name)
-		return ok && bytes.Equal(live.Public, key.Public), nil
+		return ok && !live.Retired && bytes.Equal(live.Public, key.Public), nil
 	})
 	if !isLive {
 		return err
@@ -114,7 +114,7 @@ func (m *Member) RetireTreasury(ctx context.Context, committee uint32) error {
 	if err := m.Ready(ctx); err != nil {
 		return err
 	}
-	var key keys.Key // stays zero if the key has been retired already
+	var key keys.Key
 	name := fmt.Sprint(keys.TreasuryPrefix, committee)
 	err := m.await(ctx, func(t turn) (bool, error) {
 		if committee == 0 || committee >= t.Replica.Committee().Number {

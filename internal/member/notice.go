@@ -180,6 +180,13 @@ func moneyNotice(event module.Event, name func(module.MemberID) string) Notice {
 	case wallet.UnknownSpendSeen:
 		return alarm(pb.Event_TYPE_UNKNOWN_SPEND, nil,
 			"the unknown transaction %v has spent UTXOs, so all members pause", e.Spend.TxID)
+	case chain.RetiredKeyPaid:
+		return alarm(pb.Event_TYPE_RETIRED_KEY_USED, nil,
+			"retired keys have received %v, including %v for the account %s; give the payer a current address",
+			e.Total, e.Largest.OutPoint, e.Largest.Owner)
+	case wallet.RetiredKeySpent:
+		return alarm(pb.Event_TYPE_RETIRED_KEY_USED, nil,
+			"the unknown transaction %v has spent from a retired key; the ledger shows the loss", e.Spend.TxID)
 	case wallet.Resumed:
 		return info(pb.Event_TYPE_SPENDING_RESUMED, nil, "the operators have resumed spending")
 	case treasury.Reserved:

@@ -1,7 +1,6 @@
 package member
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -24,11 +23,12 @@ type Wallet struct{ m *Member }
 func (m *Member) Wallet() Wallet { return Wallet{m} }
 
 // NewAddress reserves a receiving address, and returns it once the reservation is committed. It first waits until
-// this member is ready. Each request ID reserves one address for this member, for ever; an empty request ID stands for
-// a random request ID. The errors are those of [treasury.ReserveStatement], treasury.ErrQuota and
-// treasury.ErrRequestIDUsed.
+// this member is ready. A request ID and a label give one address at all members until its key is retired. If both are
+// empty, the address is new. The errors are those of [treasury.ReserveStatement], and treasury.ErrQuota.
 func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasury.Address, error) {
-	requestID = cmp.Or(requestID, rand.Text())
+	if requestID == "" && label == "" {
+		requestID = rand.Text()
+	}
 	statement, err := treasury.ReserveStatement(requestID, label)
 	if err != nil {
 		return treasury.Address{}, err
@@ -39,11 +39,8 @@ func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasu
 	var address treasury.Address
 	a := &act{start: func(t turn) (replica.Ticket, error) { return t.Replica.Submit(t.now, treasury.Name, statement) }}
 	err = w.m.perform(ctx, a, func(t turn) (isReserved bool, err error) {
-		if address, isReserved = t.Bitcoin.Treasury.Reservation(w.m.self, requestID); !isReserved {
+		if address, isReserved = t.Bitcoin.Treasury.Reservation(requestID, label); !isReserved {
 			return a.step(t)
-		}
-		if address.Label != label {
-			return true, treasury.ErrRequestIDUsed
 		}
 		return true, nil
 	})
@@ -53,7 +50,7 @@ func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasu
 	return address, nil
 }
 
-// Addresses returns the reserved addresses of all members from an index on, in ascending order.
+// Addresses returns the reserved addresses of all members from a number on, in ascending order.
 func (w Wallet) Addresses(ctx context.Context, from uint32, limit int) (Page[treasury.Address], error) {
 	return queryMoney(ctx, w.m, func(t turn) (Page[treasury.Address], error) {
 		same := func(a treasury.Address) treasury.Address { return a }
@@ -167,7 +164,7 @@ type ChainStatus struct {
 
 	UnknownSpends []wallet.UnknownSpend
 
-	// Watched is the number of receiving addresses that the members watch under each key.
+	// Watched is the number of receiving addresses that the members watch under the current key.
 	Quota   treasury.Quota
 	Watched uint32
 

@@ -88,7 +88,6 @@ var classes = []class{
 	}},
 	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_REQUEST_ID_REUSED, "use a new request_id for new content", []error{
 		archive.ErrReused, signer.ErrIdempotency, replica.ErrKeyInUse, replica.ErrAlreadyOpen,
-		treasury.ErrRequestIDUsed,
 	}},
 	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_NAME_TAKEN, "use what exists, or choose another name", []error{
 		keys.ErrExists, membership.ErrNameTaken, membership.ErrKeyTaken,

@@ -81,7 +81,7 @@ func resourceName(subject any) string {
 	case evidence.Verdict:
 		return evidenceCollection + s.ID.String()
 	case treasury.Address:
-		return addressName(s.Index)
+		return addressName(s.Number)
 	case treasury.Payout:
 		return payoutCollection + s.ID
 	case wire.OutPoint:

@@ -125,6 +125,9 @@ func (s *service) newKey(key keys.Key) *pb.Key {
 		if key.Suite == keys.Bitcoin {
 			out.PublicKey = key.Public[1:]
 		}
+		if key.Retired {
+			out.State = pb.Key_STATE_RETIRED
+		}
 	}
 	if root, err := s.root(key); err == nil {
 		out.OutputDescriptor = root.Descriptor()

@@ -10,6 +10,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -72,6 +73,10 @@ func previewOf(p *pb.Proposal, members *member.Preview) *pb.Preview {
 			return membersPreview(members)
 		}
 	case *pb.Proposal_RetireKey_:
+		if strings.HasPrefix(p.GetRetireKey().GetKey(), keyCollection+keys.TreasuryPrefix) {
+			return warningOnly("A theft from this key will no longer pause the members. Payments to it are still " +
+				"booked and moved, but raise an alert, so give payers and pool software a current address.")
+		}
 		return warningOnly("Later committees cannot sign with this key. Move its funds first, and treat any later " +
 			"payment to its addresses as lost.")
 	case *pb.Proposal_AbandonPayment_:

@@ -121,11 +121,15 @@ func (s *service) CreateReceivingAddress(
 	if err != nil {
 		return nil, err
 	}
+	label := request.GetReceivingAddress().GetLabel()
+	if label != "" {
+		id = request.GetRequestId() // the label alone names an address
+	}
 	r, err := s.moneyRoster(ctx) // first, because no error may follow the change
 	if err != nil {
 		return nil, err
 	}
-	address, err := s.member.Wallet().NewAddress(ctx, id, request.GetReceivingAddress().GetLabel())
+	address, err := s.member.Wallet().NewAddress(ctx, id, label)
 	if err != nil {
 		return nil, explainOutcome(err, addressCollection, id)
 	}
@@ -147,16 +151,18 @@ func (s *service) ListReceivingAddresses(
 		return s.member.Wallet().Addresses(ctx, uint32(from), limit)
 	}
 	err = fill(p, fetch, func(a treasury.Address) (*pb.ReceivingAddress, uint64) {
-		return r.receivingAddress(a), uint64(a.Index) + 1
+		return r.receivingAddress(a), uint64(a.Number) + 1
 	})
 	return &pb.ListReceivingAddressesResponse{ReceivingAddresses: p.items, NextPageToken: p.next}, err
 }
 
-func addressName(index uint32) string { return fmt.Sprintf("%s%d", addressCollection, index) }
+func addressName(number uint32) string { return fmt.Sprintf("%s%d", addressCollection, number) }
 
 func (r roster) receivingAddress(a treasury.Address) *pb.ReceivingAddress {
 	return &pb.ReceivingAddress{
-		Name:        addressName(a.Index),
+		Name:        addressName(a.Number),
+		Path:        bitcoin.Path{Branch: bitcoin.Receive, Index: a.Index}.String(),
+		Retired:     a.Retired,
 		Address:     a.Text,
 		Label:       a.Label,
 		Member:      r.ref(a.Member),

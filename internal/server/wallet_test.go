@@ -27,11 +27,10 @@ func (b *bank) testAddresses(t *testing.T) {
 	if e := next(pb.Event_TYPE_ADDRESS_RESERVED); e.Resource != a.Name {
 		t.Errorf("event = {%v}, want the resource %s", e, a.Name)
 	}
-	refuse(t, b.one.CreateReceivingAddress, reserve("invoice 1", "dave"),
-		connect.CodeAlreadyExists, pb.ErrorInfo_REASON_REQUEST_ID_REUSED)
 	refuseInvalid(t, b.one.CreateReceivingAddress, reserve(strings.Repeat("x", 65), ""))
 	refuseInvalid(t, b.one.CreateReceivingAddress, reserve("", strings.Repeat("x", 129)))
-	other := call(t, b.two.CreateReceivingAddress, reserve("invoice 1", ""))
+	other := call(t, b.two.CreateReceivingAddress, reserve("", "dave"))
+	wantEqual(t, "the same label at another member", call(t, b.one.CreateReceivingAddress, reserve("", "dave")), other)
 	wantEqual(t, "the address at member2", call(t, b.two.ListReceivingAddresses,
 		&pb.ListReceivingAddressesRequest{Filter: "address = " + a.Address}),
 		&pb.ListReceivingAddressesResponse{ReceivingAddresses: []*pb.ReceivingAddress{a}})

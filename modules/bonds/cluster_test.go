@@ -68,7 +68,7 @@ func newWorld(t testing.TB, founders int, change ...func(*bonds.Params)) *world 
 	w.Cluster = moduletest.New(t, cfg, func(base *moduletest.Base) (*app, []module.Instance) {
 		a := &app{chain: chain.New(base.Keys, bitcoin.Regtest, chain.Params{BirthdayHash: genesis, Margin: 1})}
 		a.watcher = chain.NewReactor(a.chain, chain.ReactorConfig{Node: w.node, Poll: protocols.Never})
-		a.wallet = wallet.New(base.Keys, a.chain)
+		a.wallet = wallet.New(a.chain)
 		a.signer = wallet.NewReactor(a.wallet, wallet.ReactorConfig{
 			Chain: a.watcher, Node: w.node, Pauses: base.Pauses,
 		})

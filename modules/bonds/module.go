@@ -30,7 +30,6 @@ type Membership interface {
 // Keys is what this module needs of [keys.Module].
 type Keys interface {
 	Treasury() (keys.Key, bool)
-	AddUser(user keys.User)
 }
 
 // Module is the replicated state of the bonds. It must come after the wallet in the list of modules.
@@ -61,7 +60,6 @@ type Module struct {
 var _ interface {
 	module.Module
 	module.BlobCache
-	keys.User
 } = (*Module)(nil)
 
 // state is the part of a Module that a snapshot holds directly.
@@ -106,7 +104,6 @@ func New(charter *membership.Charter, members Membership, keys Keys, chain *chai
 		m.accounts = append(m.accounts, &account{holder: holderOf(card)})
 	}
 	members.SetGate(escrow{m})
-	keys.AddUser(m)
 	chain.WatchBranch(Name, bond.DonationPath.Branch, bond.DonationPath.Index+1)
 	wallet.AddOwner(Name, owner{m})
 	return m
@@ -153,16 +150,6 @@ func (m *Module) EndEntry(module.Env) {
 	m.followKey()
 	m.scan()
 	m.closeAccounts()
-}
-
-// InUse vetoes the retirement of the key that holds the state output, however small the fee reserve in that output is.
-// In addition, the wallet module vetoes while an open transition uses the key, and the chain module vetoes while the
-// key has a UTXO worth sweeping.
-func (m *Module) InUse(key keys.Key) error {
-	if last := m.last(); last != nil && string(key.Public) == string(last.Descriptor.Key[:]) {
-		return fmt.Errorf("it holds the bonds of transition %d", last.Descriptor.Number)
-	}
-	return nil
 }
 
 // Store writes what has changed in this entry into blobs.

@@ -15,7 +15,6 @@ import (
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
 )
@@ -222,21 +221,12 @@ func TestTheftPausesEverybody(t *testing.T) {
 	}
 }
 
-// TestKeyOfTheStateOutputIsNotRetired checks rule B2: the key that holds the state output stays live, and older keys
-// can go once nothing depends on them.
-func TestKeyOfTheStateOutputIsNotRetired(t *testing.T) {
+// TestBondsMoveOnFromARetiredKey checks rule W21: the key is retired while it still holds the bonds.
+func TestBondsMoveOnFromARetiredKey(t *testing.T) {
 	w := newBonded(t, 4, func(p *bonds.Params) { p.Renewal, p.Delay = 200, 300 })
-	first, _ := w.Members[0].Keys.Treasury()
-	if w.app().bonds.InUse(first) == nil {
-		t.Errorf("the key of the state output is not in use")
-	}
 	w.Rotate()
-	w.mine(99)
-	if err := w.Members[0].Check(keys.Name, module.Proposal, keys.RetireProposal(first.Name)); err == nil {
-		t.Errorf("the first key can be retired while a reorganisation can give it the bonds again")
-	}
-	w.mine(2)
-	w.MustDecide(keys.Name, keys.RetireProposal(first.Name))
+	w.MustDecide(keys.Name, keys.RetireProposal("treasury/1"))
+	w.mine(6)
 	w.Rotate()
 	w.mine(6)
 	w.verify(3)

@@ -23,13 +23,11 @@ const (
 
 // fakeKeys stands for the keys module.
 type fakeKeys struct {
-	live  []keys.Key
-	made  byte
-	users []keys.User
+	live []keys.Key
+	made byte
 }
 
-func (k *fakeKeys) Keys() []keys.Key       { return k.live }
-func (k *fakeKeys) AddUser(user keys.User) { k.users = append(k.users, user) }
+func (k *fakeKeys) Keys() []keys.Key { return k.live }
 
 // add makes a usable treasury key.
 func (k *fakeKeys) add() keys.Key {
@@ -97,8 +95,7 @@ func (l *ledger) Disconnected(_ module.Env, b *Block) {
 	}
 }
 
-func (l *ledger) Imported(_ module.Env, output Output)     { l.move(nil, []Output{output}) }
-func (l *ledger) Forgotten(_ module.Env, outputs []Output) { l.move(outputs, nil) }
+func (l *ledger) Imported(_ module.Env, output Output) { l.move(nil, []Output{output}) }
 
 func (l *ledger) move(remove, add []Output) {
 	for _, o := range remove {
@@ -327,8 +324,8 @@ func (c *cluster) wantBalance(want bitcoin.Sat) {
 	for output := range c.Unspent(owner) {
 		got += output.Value
 	}
-	if got != want {
-		c.t.Fatalf("balance at block %d = %v, want %v", c.tip().height, got, want)
+	if got != want || c.Balance(owner) != want {
+		c.t.Fatalf("UTXOs at block %d = %v, balance = %v, want %v", c.tip().height, got, c.Balance(owner), want)
 	}
 }
 

@@ -70,6 +70,7 @@ func (m *Module) extend(env module.Env, blocks []filteredBlock) {
 	filter := m.filter
 	for i := 0; i < len(blocks) && m.filter == filter; i++ {
 		block := m.connect(env, &blocks[i])
+		m.reportRetired(env, block)
 		for _, observer := range m.observers {
 			observer.Connected(env, block)
 		}

@@ -28,6 +28,13 @@ type OutputsIgnored struct {
 	Total  bitcoin.Sat
 }
 
+// RetiredKeyPaid reports the payments to retired keys in one block. They are tracked like all others, but former
+// members may take them first (C10).
+type RetiredKeyPaid struct {
+	Total   bitcoin.Sat
+	Largest Output
+}
+
 // ImportEnded reports the result of the import of one output, which the members have looked up in their nodes (C4).
 type ImportEnded struct {
 	OutPoint wire.OutPoint

@@ -98,7 +98,7 @@ func (f *filter) deriveAddresses() error {
 // match returns the Watch that covers script. A watched branch takes precedence over WatchScript (C3).
 func (f *filter) match(script []byte) (Watch, bool) {
 	if a, ok := f.book.addresses[string(script)]; ok {
-		// The book also holds the addresses of retired keys.
+		// The book outlives a restored snapshot, so only the state decides what is watched.
 		if i := slices.IndexFunc(f.keys, func(key watchedKey) bool { return key.public == a.key }); i >= 0 {
 			if b := findBranch(f.keys[i].branches, a.path.Branch); a.path.Index < b.count {
 				return Watch{Script: script, Owner: b.owner, Key: a.key, Path: a.path}, true

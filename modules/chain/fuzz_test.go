@@ -82,7 +82,6 @@ func FuzzRestore(f *testing.F) {
 	c := busyCluster(f)
 	f.Add(c.Snapshot())
 	f.Fuzz(func(t *testing.T, snapshot []byte) {
-		c.keys.users = nil
 		m := c.newModule()
 		before := m.Snapshot()
 		if m.Restore(snapshot) != nil {

@@ -1,7 +1,6 @@
 package chain
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -10,14 +9,13 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// SweepFactor determines which UTXOs are worth sweeping: their value is at least this many times the fee for spending
-// them.
-const SweepFactor = 10
-
 // A watchedKey is a usable treasury key with its watched addresses.
 type watchedKey struct {
 	public    [33]byte
 	chainCode [32]byte
+
+	// isRetired is a copy of keys.Key.Retired.
+	isRetired bool
 
 	// branches is replaced and never modified, so jobs can share it.
 	branches []branch
@@ -28,6 +26,7 @@ type watchedKey struct {
 
 func (k *watchedKey) form(c *codec.Codec) {
 	c.Fixed(k.public[:], k.chainCode[:])
+	c.Bool(&k.isRetired)
 	codec.List(c, 1, &k.branches, func(b *branch) { b.form(c) })
 }
 
@@ -41,8 +40,8 @@ func (s *state) watchedKey(public [33]byte) *watchedKey {
 	return nil
 }
 
-// Key returns the BIP 32 root of the treasury key with this public key. It returns false unless the key is usable and
-// has not been retired. Jobs may use the result.
+// Key returns the BIP 32 root of the treasury key with this public key. It returns false unless the key is usable.
+// Jobs may use the result.
 func (m *Module) Key(public [33]byte) (bitcoin.Key, bool) {
 	key := m.watchedKey(public)
 	if key == nil {
@@ -67,7 +66,7 @@ func (m *Module) CurrentKey() (bitcoin.Key, bool) {
 	return m.Key(m.treasury[len(m.treasury)-1].public)
 }
 
-// TreasuryKeys returns the public keys of the live and usable treasury keys, oldest first.
+// TreasuryKeys returns the public keys of the usable treasury keys, retired or not, oldest first.
 func (m *Module) TreasuryKeys() [][33]byte {
 	publics := make([][33]byte, len(m.treasury))
 	for i, key := range m.treasury {
@@ -76,82 +75,49 @@ func (m *Module) TreasuryKeys() [][33]byte {
 	return publics
 }
 
-// followKeys updates m.treasury to the usable treasury keys of the keys module.
-func (m *Module) followKeys(env module.Env) {
-	var live []*watchedKey
+// IsRetired reports whether operators have retired a treasury key. Former members may spend its UTXOs at any time, so a
+// new payment must not combine them with the UTXOs of another key (C10).
+func (m *Module) IsRetired(public [33]byte) bool {
+	key := m.watchedKey(public)
+	return key != nil && key.isRetired
+}
+
+// followKeys updates m.treasury to the usable treasury keys of the keys module. They can become usable out of order.
+func (m *Module) followKeys() {
+	i := 0
 	for _, key := range m.keys.Keys() {
 		if key.Kind != keys.Treasury || !key.Usable {
 			continue
 		}
-		watched := m.watchedKey([33]byte(key.Public))
-		if watched == nil {
-			watched = &watchedKey{public: [33]byte(key.Public), chainCode: key.ChainCode}
-			watched.branches = slices.Clone(m.branches)
+		if public := [33]byte(key.Public); i == len(m.treasury) || m.treasury[i].public != public {
+			added := &watchedKey{public: public, chainCode: key.ChainCode, branches: m.branches}
+			m.treasury = slices.Insert(m.treasury, i, added)
+			m.revision++
+			m.changeFilter()
 		}
-		live = append(live, watched)
-	}
-	if slices.Equal(live, m.treasury) {
-		return
-	}
-	before := m.treasury
-	m.treasury = live
-	m.revision++
-	m.changeFilter()
-	for _, key := range before {
-		if !slices.Contains(live, key) {
-			m.forget(env, key.public)
+		if m.treasury[i].isRetired != key.Retired {
+			m.treasury[i].isRetired = key.Retired
+			m.revision++
 		}
+		i++
 	}
 }
 
-// forget drops the scripts, imports and outputs of a retired key (C10).
-func (m *Module) forget(env module.Env, public [33]byte) {
-	for script, w := range m.scripts.All() {
-		if w.Key == public {
-			m.scripts.Delete(script)
+// reportRetired emits RetiredKeyPaid if a third party pays a retired key in block (C10).
+func (m *Module) reportRetired(env module.Env, block *Block) {
+	var paid RetiredKeyPaid
+	for _, tx := range block.Txs {
+		for _, output := range tx.Creates {
+			if len(tx.Spends) > 0 || !m.IsRetired(output.Key) {
+				continue
+			}
+			paid.Total += output.Value
+			if output.Value > paid.Largest.Value {
+				paid.Largest = output
+			}
 		}
 	}
-	for _, p := range slices.Clone(m.imports) {
-		if p.watch.Key == public {
-			m.endImport(env, p, false)
-		}
+	if paid.Total > 0 {
+		env.Emit(paid)
 	}
-	var unspent []Output
-	for key, r := range m.outputs.All() {
-		if r.Key != public {
-			continue
-		}
-		m.dropOutput(key)
-		if !r.IsSpent() {
-			unspent = append(unspent, r.Output)
-		}
-	}
-	if len(unspent) > 0 {
-		for _, observer := range m.observers {
-			observer.Forgotten(env, unspent)
-		}
-	}
-}
-
-// InUse vetoes the retirement of a key that has a UTXO worth sweeping. It also vetoes while a reorganisation can undo
-// the spend of any output of the key (C10).
-func (m *Module) InUse(key keys.Key) error {
-	if key.Kind != keys.Treasury {
-		return nil
-	}
-	rate, ok := m.FeeRate()
-	if !ok {
-		rate = bitcoin.MinFeeRate
-	}
-	public, worthSweeping := [33]byte(key.Public), SweepFactor*bitcoin.InputFee(rate)
-	for _, r := range m.outputs.All() {
-		switch {
-		case r.Key != public:
-		case r.SpentAt > m.headers[0].height:
-			return fmt.Errorf("the spend of its output %v is not yet %d blocks deep", r.OutPoint, FinalDepth)
-		case !r.IsSpent() && r.Value >= worthSweeping:
-			return fmt.Errorf("its output %v holds %v", r.OutPoint, r.Value)
-		}
-	}
-	return nil
 }

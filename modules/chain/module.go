@@ -28,9 +28,6 @@ var (
 type Keys interface {
 	// Keys returns the live keys, oldest first.
 	Keys() []keys.Key
-
-	// AddUser lets a module veto the retirement of keys.
-	AddUser(user keys.User)
 }
 
 // Module is the replicated view of Bitcoin. It must come after the keys in the list of modules.
@@ -48,8 +45,8 @@ type Module struct {
 	// outputs holds the tracked outputs by outputKey. Only putOutput and dropOutput change it.
 	outputs *blobmap.Map[record]
 
-	// unspent indexes the unspent elements of outputs, by ownerKey and outputKey. It is derived from outputs.
-	unspent *blobmap.Map[Output]
+	// unspent indexes the unspent elements of outputs. It follows from outputs.
+	unspent index
 
 	// scripts holds the watches that WatchScript has added, by script.
 	scripts *blobmap.Map[Watch]
@@ -62,7 +59,6 @@ var _ interface {
 	module.Module
 	module.Switcher
 	module.BlobCache
-	keys.User
 } = (*Module)(nil)
 
 // state is the part of a Module that a snapshot holds directly.
@@ -82,8 +78,7 @@ type state struct {
 	// again.
 	filter uint64
 
-	// branches holds the address ranges that are watched for the current key and for future keys, in the order of the
-	// calls to WatchBranch.
+	// branches holds the address ranges with which each new key begins, in the order of the calls to WatchBranch.
 	branches []branch
 
 	// outliers holds, for each branch, 1 more than the highest index of an address that WatchScript has added. It
@@ -152,7 +147,6 @@ func New(keys Keys, network bitcoin.Network, params Params) *Module {
 	}
 	m.headers = []header{{height: params.Birthday, hash: params.BirthdayHash}}
 	m.maxHeight = params.Birthday
-	keys.AddUser(m)
 	return m
 }
 
@@ -229,8 +223,8 @@ func (m *Module) prepare(view module.View, p module.Motion) (action, error) {
 	return m.prepareRewind(f.fork)
 }
 
-// EndEntry begins to watch a new treasury key, and forgets a retired key.
-func (m *Module) EndEntry(env module.Env) { m.followKeys(env) }
+// EndEntry begins to watch a new treasury key, and notes that a key is retired.
+func (m *Module) EndEntry(module.Env) { m.followKeys() }
 
 // Blobs returns the blobs that hold the outputs, the watched scripts and the parts of a large block.
 func (m *Module) Blobs() []module.Hash {
@@ -254,7 +248,7 @@ func (m *Module) Load(view module.View) error {
 		if r.IsSpent() {
 			m.spent[r.SpentAt] = append(m.spent[r.SpentAt], key)
 		} else {
-			m.unspent.Set(ownerKey(r.Owner)+key, r.Output)
+			m.unspent.add(r.Output)
 		}
 	}
 	return nil

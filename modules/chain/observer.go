@@ -29,7 +29,7 @@ type Tx struct {
 	Spends, Creates []Output
 }
 
-// An Observer is a module that follows the tracked outputs. These four calls report every change of the UTXO set.
+// An Observer is a module that follows the tracked outputs. These three calls report every change of the UTXO set.
 //
 // The state already shows the change when a method is called. The method may call [Module.WatchScript] and the like,
 // which take effect with the next block. It must not modify its arguments. The Env belongs to this module, so the
@@ -40,14 +40,11 @@ type Observer interface {
 	Connected(env module.Env, b *Block)
 
 	// Disconnected is called for each block that a reorganisation removes, newest first. The block also lists the
-	// outputs that were imported from it, and no longer lists outputs that were forgotten.
+	// outputs that were imported from it.
 	Disconnected(env module.Env, b *Block)
 
 	// Imported is called for a UTXO of an earlier block that the state has begun to track (C4).
 	Imported(env module.Env, output Output)
-
-	// Forgotten is called with the UTXOs that the state has dropped because their key was retired (C10).
-	Forgotten(env module.Env, outputs []Output)
 }
 
 // AddObserver adds an observer. Observers are called in the order in which they were added, and in the reverse order

@@ -2,14 +2,12 @@ package chain
 
 import (
 	"encoding/binary"
-	"iter"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/modules/blobmap"
 )
 
 // An Output is a confirmed output that the state tracks. It stays in the state until its spend is FinalDepth deep.
@@ -73,39 +71,23 @@ func (m *Module) Output(op wire.OutPoint) (Output, bool) {
 	return r.Output, ok
 }
 
-// putOutput adds or changes the output with a key. Its owner never changes.
+// putOutput adds or changes the output with a key.
 func (m *Module) putOutput(key string, r record) {
+	m.unindex(key)
 	m.outputs.Set(key, r)
-	if r.IsSpent() {
-		m.unspent.Delete(ownerKey(r.Owner) + key)
-	} else {
-		m.unspent.Set(ownerKey(r.Owner)+key, r.Output)
+	if !r.IsSpent() {
+		m.unspent.add(r.Output)
 	}
 }
 
 func (m *Module) dropOutput(key string) {
-	if r, ok := m.outputs.Get(key); ok {
-		m.outputs.Delete(key)
-		m.unspent.Delete(ownerKey(r.Owner) + key)
-	}
+	m.unindex(key)
+	m.outputs.Delete(key)
 }
 
-// ownerKey returns the prefix of an owner's keys in Module.unspent. The prefix is a hash of the owner's name, because
-// the name alone can be as long as the longest key.
-func ownerKey(owner string) string { return string(chainhash.HashB([]byte(owner))) }
-
-// newIndex returns an ordered map that is never stored.
-func newIndex() *blobmap.Map[Output] { return blobmap.New(func(Output) []byte { return nil }, nil) }
-
-// Unspent returns the UTXOs of one module, ordered by outpoint. There can be many thousands, so callers should use it
-// only when [Module.Revision] or their own state has changed.
-func (m *Module) Unspent(owner string) iter.Seq[Output] {
-	return func(yield func(Output) bool) {
-		for _, output := range m.unspent.Prefix(ownerKey(owner)) {
-			if !yield(output) {
-				return
-			}
-		}
+func (m *Module) unindex(key string) {
+	if r, ok := m.outputs.Get(key); ok && !r.IsSpent() {
+		m.unspent.remove(r.Output)
 	}
 }
 

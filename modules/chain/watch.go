@@ -70,32 +70,58 @@ func (m *Module) Margin() uint32 { return m.params.Margin }
 //
 // Widening a range invalidates the members' votes for the next block. So call this method only in a constructor, in an
 // [Observer] or after a decision. If one member's statement could cause a call, that member could stall the chain. The
-// same holds for WatchScript and UnwatchScript.
+// same holds for ExtendBranch, WatchScript and UnwatchScript.
 func (m *Module) WatchBranch(owner string, number bitcoin.Branch, count uint32) {
-	i := slices.IndexFunc(m.branches, func(b branch) bool { return b.number == number })
-	switch {
-	case i < 0:
-		m.branches = append(m.branches, branch{number: number, owner: owner, count: count})
-	case count > m.branches[i].count:
-		m.branches[i].count = count
-	default:
-		return
-	}
-	if len(m.treasury) > 0 {
-		m.treasury[len(m.treasury)-1].branches = slices.Clone(m.branches)
-		m.changeFilter()
-	}
+	m.branches = widened(m.branches, branch{number: number, owner: owner, count: count})
+	m.ExtendBranch(number, count)
 }
 
-// Watched returns the number of addresses that are watched on a branch of the current key and of future keys.
-func (m *Module) Watched(number bitcoin.Branch) uint32 { return findBranch(m.branches, number).count }
+// ExtendBranch widens a range of WatchBranch for the current key alone. So the addresses that one key has given out
+// cost later keys nothing.
+func (m *Module) ExtendBranch(number bitcoin.Branch, count uint32) {
+	b := findBranch(m.branches, number)
+	if len(m.treasury) == 0 || b.owner == "" || count <= m.Watched(number) {
+		return
+	}
+	b.count = count
+	current := m.treasury[len(m.treasury)-1]
+	current.branches = widened(current.branches, b)
+	m.changeFilter()
+}
+
+// widened returns a copy of branches that covers the range b.
+func widened(branches []branch, b branch) []branch {
+	branches = slices.Clone(branches)
+	i := slices.IndexFunc(branches, func(other branch) bool { return other.number == b.number })
+	if i < 0 {
+		return append(branches, b)
+	}
+	branches[i].count = max(branches[i].count, b.count)
+	return branches
+}
+
+// Watched returns the number of addresses that are watched on a branch of the current key, or 0 if there is no key.
+func (m *Module) Watched(number bitcoin.Branch) uint32 {
+	if len(m.treasury) == 0 {
+		return 0
+	}
+	return findBranch(m.treasury[len(m.treasury)-1].branches, number).count
+}
 
 // Extents returns a count for each branch. Every key-path-only address of a treasury key that the state has ever
 // watched has an index below the count of its branch. No count ever decreases.
 func (m *Module) Extents() [bitcoin.Branches]uint32 {
 	extents := m.outliers
-	for number := range extents {
-		extents[number] = max(extents[number], m.Watched(bitcoin.Branch(number)))
+	cover := func(branches []branch) {
+		for _, b := range branches {
+			if b.number < bitcoin.Branches {
+				extents[b.number] = max(extents[b.number], b.count)
+			}
+		}
+	}
+	cover(m.branches)
+	for _, key := range m.treasury {
+		cover(key.branches)
 	}
 	return extents
 }

@@ -2,13 +2,11 @@ package chain
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/keys"
 )
 
 // TestScriptWatchedInTheMiddleOfABatchIsSeenInTheNextBlock checks rule C3: a batch ends at the block that changes what
@@ -74,48 +72,21 @@ func TestWatchingAWatchedAddressVoidsNoVote(t *testing.T) {
 	}
 }
 
-// TestKeyWithAUTXOWorthSweepingCannotBeRetired checks rule C10.
-func TestKeyWithAUTXOWorthSweepingCannotBeRetired(t *testing.T) {
-	c := newCluster(t)
-	old, user := c.keys.live[0], c.keys.users[0]
-	const worthSweeping = 10 * 115 // at 2 sat/vB
-	payment := payTx(c.to(0, worthSweeping-20), c.to(1, worthSweeping+20))
-	c.mine(payment)
-	if err := user.InUse(c.keys.add()); err != nil {
-		t.Errorf("InUse of a key without UTXOs = %v", err)
-	}
-	if err := user.InUse(keys.Key{Kind: keys.Signer, Public: make([]byte, 32)}); err != nil {
-		t.Errorf("InUse of a signer key = %v", err)
-	}
-	if err := user.InUse(old); err == nil || !strings.Contains(err.Error(), outPoint(payment, 1).String()) {
-		t.Errorf("InUse = %v, want an error that names the larger output", err)
-	}
-	c.show(c.chain.mine(spendTx([]wire.OutPoint{outPoint(payment, 1)})).mineEmpty(FinalDepth - 2))
-	if user.InUse(old) == nil {
-		t.Error("the key can be retired while a reorganisation can undo the sweep")
-	}
-	if c.mine(); user.InUse(old) != nil {
-		t.Errorf("after a final sweep: InUse = %v", user.InUse(old))
-	}
-}
-
-// TestRetiredKeyIsForgotten checks rule C10: its addresses, scripts, imports and outputs leave the state.
-func TestRetiredKeyIsForgotten(t *testing.T) {
+// TestRetiredKeyIsStillWatched checks rule C10: nothing leaves the state, and a payment raises an alert.
+func TestRetiredKeyIsStillWatched(t *testing.T) {
 	c := newCluster(t)
 	old, address := c.TreasuryKeys()[0], c.to(0, 400)
-	watch := Watch{Script: foreignScript(1), Owner: owner, Key: old}
-	c.WatchScript(watch)
-	c.mine(payTx(address))
+	c.WatchScript(Watch{Script: foreignScript(1), Owner: owner, Key: old})
 	c.keys.add()
-	c.mine()
-	c.mine(payTx(c.to(0, 7000)))
-	c.RequestImport(watch, wire.OutPoint{})
-	c.keys.live = c.keys.live[1:]
-	c.settle()
-	c.mine(payTx(address, wire.NewTxOut(5000, watch.Script)))
-	c.wantBalance(7000)
-	if _, ok := c.Key(old); ok || len(c.imports) > 0 {
-		t.Error("the state still has the key or its import")
+	c.mine(payTx(address))
+	c.keys.live[0].Retired = true
+	c.mine(payTx(address, wire.NewTxOut(5000, foreignScript(1)), c.to(0, 70_000)))
+	c.wantBalance(75_800)
+	if got := eventsOf[RetiredKeyPaid](c); len(got) != 1 || got[0].Total != 5400 || got[0].Largest.Value != 5000 {
+		t.Errorf("alerts = %+v, want one for the two payments after the retirement", got)
+	}
+	if !c.restored().IsRetired(old) {
+		t.Error("a snapshot has lost the retirement")
 	}
 	c.show(genesis.mineEmpty(5))
 	c.wantBalance(0)

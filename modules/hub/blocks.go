@@ -70,8 +70,6 @@ func (m observer) Disconnected(_ module.Env, b *chain.Block) {
 // block's hash.
 func (m observer) Imported(_ module.Env, output chain.Output) { m.receive(output, chainhash.Hash{}) }
 
-func (m observer) Forgotten(module.Env, []chain.Output) { m.changed = true }
-
 // Spent recognises the transactions of wills (P16).
 func (m owner) Spent(env module.Env, _ *chain.Block, tx chain.Tx) (wallet.Explanation, bool) {
 	if len(tx.Spends) != 1 {

@@ -150,9 +150,9 @@ func newWorld(t testing.TB, s setup) *world {
 	build := func(base *moduletest.Base) (*app, []module.Instance) {
 		site, a := w.site(base.Index), new(app)
 		a.chain = chain.New(base.Keys, bitcoin.Regtest, chain.Params{BirthdayHash: genesis})
-		a.wallet = wallet.New(base.Keys, a.chain)
+		a.wallet = wallet.New(a.chain)
 		a.chain.WatchBranch("treasury", bitcoin.Receive, 1)
-		a.hub = hub.New(base.Charter, base.Keys, a.chain, a.wallet, s.params)
+		a.hub = hub.New(base.Charter, a.chain, a.wallet, s.params)
 		reader := chain.NewReactor(a.chain, chain.ReactorConfig{Node: site.node, Poll: protocols.Never})
 		a.payer = wallet.NewReactor(a.wallet, wallet.ReactorConfig{
 			Chain: reader, Node: site.node, Pauses: base.Pauses,

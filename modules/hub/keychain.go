@@ -1,7 +1,6 @@
 package hub
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -9,7 +8,6 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -111,11 +109,11 @@ func (m *Module) announceAddress(env module.Env) {
 func (m *Module) federation() pool.Hash { return pool.Hash(m.founders.Federation) }
 
 // Address returns the address that the pool's blocks should pay, which is the newest address that [Module.KeyChain]
-// proves. It returns false until the founders have endorsed the first address. Older addresses work until their keys
-// are retired.
+// proves. It returns false until the founders have endorsed the first address, and while that newest address is at a
+// retired key. Older addresses keep working.
 func (m *Module) Address() (string, bool) {
 	n := m.certified()
-	if n == 0 {
+	if n == 0 || m.chain.IsRetired(m.keys[n-1].treasury) {
 		return "", false
 	}
 	address, err := bitcoin.EncodeAddress(m.chain.Network(), m.keys[n-1].script())
@@ -136,15 +134,4 @@ func (m *Module) KeyChain() (*pool.KeyChain, bool) {
 		chain.Certificates = append(chain.Certificates, pool.Certificate{Key: key.output, Signature: key.signature})
 	}
 	return chain, true
-}
-
-// InUse implements keys.User. A key must not be retired before it has signed its successor, because outsiders could
-// then not verify any later address of the pool.
-func (m *Module) InUse(key keys.Key) error {
-	for _, k := range m.keys[max(0, m.certified()-1):] {
-		if string(k.treasury[:]) == string(key.Public) {
-			return errors.New("it has not certified the pool's next address yet")
-		}
-	}
-	return nil
 }

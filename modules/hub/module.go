@@ -8,7 +8,6 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/modules/blobmap"
 	"github.com/frostfed/frostfed/modules/chain"
-	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -21,12 +20,6 @@ type Charter interface {
 
 	// Committee returns the founders.
 	Committee() module.Committee
-}
-
-// Keys is what this module needs from the module that makes the keys. *keys.Module implements it.
-type Keys interface {
-	// AddUser lets a module veto the retirement of keys.
-	AddUser(user keys.User)
 }
 
 // Module is the replicated state of a pool's accounts. It must come after the wallet in the list of modules.
@@ -52,7 +45,6 @@ var _ interface {
 	module.Module
 	module.Switcher
 	module.BlobCache
-	keys.User
 } = (*Module)(nil)
 
 // state is the part of a Module that a snapshot holds directly.
@@ -96,9 +88,9 @@ func (s *state) form(c *codec.Codec) {
 	codec.Int(c, 8, &s.revision)
 }
 
-// New returns the module of a pool that has received no reward yet, and registers it with the keys, chain and wallet
+// New returns the module of a pool that has received no reward yet, and registers it with the chain and wallet
 // modules. params must pass [Params.Validate].
-func New(charter Charter, keys Keys, chain *chain.Module, wallet *wallet.Module, params Params) *Module {
+func New(charter Charter, chain *chain.Module, wallet *wallet.Module, params Params) *Module {
 	m := &Module{
 		params: params, charter: charter.Bytes(), founders: charter.Committee(), chain: chain, wallet: wallet,
 		records: blobmap.WithForm((*record).form), rewards: blobmap.WithForm((*reward).form),
@@ -106,7 +98,6 @@ func New(charter Charter, keys Keys, chain *chain.Module, wallet *wallet.Module,
 		tables:  tableStore{blobmap.New(chunk.encode, decodeChunk)},
 		splits:  make(map[module.ProposalID]*pool.Payday),
 	}
-	keys.AddUser(m)
 	chain.WatchBranch(Name, poolPath.Branch, 1)
 	chain.Restrict(Name, m.claims)
 	chain.AddObserver(observer{m})

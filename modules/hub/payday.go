@@ -121,7 +121,8 @@ func (m *Module) paydayInputs() (inputs []record) {
 func (m *Module) checkInputs(p payday) error {
 	for i, op := range p.inputs {
 		utxo, exists := m.chain.Output(op)
-		if r, _ := m.record(op); !exists || !m.wallet.IsFree(utxo) || r.table != p.tables[i] {
+		r, _ := m.record(op)
+		if !exists || !m.wallet.IsFree(utxo) || m.chain.IsRetired(utxo.Key) || r.table != p.tables[i] {
 			return fmt.Errorf("%w: input %v of the payday has changed", ErrStale, op)
 		}
 	}

@@ -105,10 +105,7 @@ func (r *Reactor) certificateTasks() []module.SigningTask {
 	if next == 0 || next == len(m.keys) {
 		return nil
 	}
-	previous, isLive := m.chain.Key(m.keys[next-1].treasury)
-	if !isLive {
-		return nil // InUse prevents this.
-	}
+	previous, _ := m.chain.Key(m.keys[next-1].treasury) // no treasury key ever leaves the state
 	tasks, _ := newTasks(previous, pool.KeyMessage(m.federation(), uint32(next), m.keys[next].output))
 	return tasks // The state has derived the same path, so there is no error.
 }

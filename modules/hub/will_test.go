@@ -10,6 +10,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -168,12 +169,9 @@ func TestUndecidedRewardOutlivesItsKey(t *testing.T) {
 
 	retire := keys.RetireProposal(w.Members[0].Keys.Keys()[0].Name)
 	w.Rotate()
-	if proposal := w.Decide(keys.Name, retire); proposal.IsDecided() {
-		t.Fatal("the key of an undecided reward was retired")
-	}
+	w.MustDecide(keys.Name, retire)
 	w.mine(2)
 	w.skip(101)
-	w.MustDecide(keys.Name, retire)
 	if u := w.hub().UTXOs()[0]; !slices.Equal(u.Script, w.script()) || u.State != pool.Undecided {
 		t.Fatalf("UTXO = %+v, want an undecided output at the current address", u)
 	}
@@ -466,8 +464,12 @@ func TestOldAddressWorksAndCertifiesTheNext(t *testing.T) {
 	w.Members[0].RefusesToSign, w.Members[1].RefusesToSign = true, true
 	w.Rotate()
 	w.wantWait(2, hub.WaitKeyChain)
-	if proposal := w.Decide(keys.Name, retire); proposal.IsDecided() || !slices.Equal(w.script(), old) {
-		t.Fatal("the old key was retired, or the address changed, before the new key was certified")
+	if !slices.Equal(w.script(), old) {
+		t.Fatal("the address changed before the new key was certified")
+	}
+	w.MustDecide(keys.Name, retire)
+	if address, ok := w.hub().Address(); ok {
+		t.Fatalf("the pool offers the address %s of a retired key", address)
 	}
 	if err := w.Members[3].Submit(hub.Name, hub.CertificateStatement(1)); !errors.Is(err, module.ErrForged) {
 		t.Fatalf("a false certificate gave %v, want ErrForged", err)
@@ -485,8 +487,11 @@ func TestOldAddressWorksAndCertifiesTheNext(t *testing.T) {
 	w.setShares(block, weights{"alice": 1}.shares())
 	w.sync()
 	w.skip(99)
-	w.mine(2)
+	w.mine(3)
 	w.wantPaid("alice", btc, 1)
+	if alerts, n := count[chain.RetiredKeyPaid](w), count[hub.RenewalBegun](w); alerts != 1 || n != 1 {
+		t.Errorf("the reward at a retired key has caused %d alerts and %d renewals, want one of each", alerts, n)
+	}
 }
 
 // TestLateTableGetsNoWillThatIsAlreadyOpen checks rules P13 and P14: a reward that was undecided for longer than a

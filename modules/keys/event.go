@@ -31,5 +31,5 @@ type KeyCreated struct{ Key Key }
 // KeyUsable reports that the committee has signed with a new key (K6).
 type KeyUsable struct{ Key Key }
 
-// KeyRetired reports that a key is no longer live. The next committee will not inherit it (K8).
+// KeyRetired reports that operators have retired a key (K8).
 type KeyRetired struct{ Key Key }

@@ -62,7 +62,7 @@ func (o *Options) form(c *codec.Codec) {
 // TreasuryPrefix begins the name of every treasury key. The number of the committee that made the key follows.
 const TreasuryPrefix = "treasury/"
 
-// A Key is the public part of a threshold key. Only Usable, Record and Position ever change.
+// A Key is the public part of a threshold key. Only Usable, Retired, Record and Position ever change.
 type Key struct {
 	// Name is unique among the live keys.
 	Name  string
@@ -83,6 +83,10 @@ type Key struct {
 	// Usable is true once the log holds a signature by the key. Until then nobody may rely on the key (K6).
 	Usable bool
 
+	// Retired is true once operators have retired the key. A retired treasury key stays live, because anybody can still
+	// pay its addresses (K8).
+	Retired bool
+
 	// Record is the hash of the blob from which the members of the current committee compute their shares (K9). The
 	// record of a resharing covers several keys, and Position is the index of this key among them.
 	Record   module.Hash
@@ -101,6 +105,7 @@ func (k *Key) form(c *codec.Codec) {
 	c.Fixed(k.ChainCode[:], k.Record[:])
 	codec.Int(c, 4, &k.Committee)
 	c.Bool(&k.Usable)
+	c.Bool(&k.Retired)
 	codec.Int(c, 1, &k.Position)
 	codec.Int(c, 8, &k.proposal)
 }

@@ -36,7 +36,6 @@ type Membership interface {
 type Module struct {
 	members Membership
 	verify  protocols.Verify
-	users   []User
 
 	state
 }
@@ -54,10 +53,10 @@ type state struct {
 	// keys holds the live keys, oldest first. Every record among them belongs to the current committee.
 	keys []Key
 
-	// retired holds the retired keys that the recovery file lists. Only retire changes it.
+	// retired holds the retired signer keys that the recovery file lists. Only retire changes it.
 	retired []Key
 
-	// revision increases with each change of keys or retired, other than of Key.Usable.
+	// revision increases with each change of keys or retired, other than of Key.Usable and Key.Retired.
 	revision uint64
 
 	// queue holds the signer keys that were decided and do not exist yet. Only the first of them can have a running

@@ -37,7 +37,7 @@ type Action uint8
 // The actions.
 const (
 	NewKey Action = iota + 1 // make a signer key (K7)
-	Retire                   // stop using a key, and do not reshare it to later committees (K8)
+	Retire                   // stop using a signer key, or stop relying on an old treasury key (K8)
 )
 
 // A Proposal is the content of a proposal to this module.
@@ -102,15 +102,6 @@ func CheckName(name string) error {
 	return nil
 }
 
-// A User is a module that can depend on a key, as a wallet does while the key holds funds.
-type User interface {
-	// InUse returns why a key must not be retired, or nil. The answer must depend on the replicated state alone.
-	InUse(key Key) error
-}
-
-// AddUser lets a module veto the retirement of keys (K8). All members must add the same users before the log starts.
-func (m *Module) AddUser(user User) { m.users = append(m.users, user) }
-
 // checkProposal decodes a proposal and checks it against the state.
 func (m *Module) checkProposal(p module.Motion) (Proposal, error) {
 	r, err := ParseProposal(p.Body)
@@ -156,15 +147,12 @@ func (m *Module) checkRetire(name string, id module.ProposalID) error {
 	switch {
 	case id != 0 && id < key.proposal:
 		return fmt.Errorf("%w: the proposal is about an earlier key with this name", ErrUnknown)
-	case m.running != nil && m.running.isReconfiguration():
+	case key.Retired:
+		return module.ErrDecided
+	case key.Kind == Signer && m.running != nil && m.running.isReconfiguration():
 		return ErrResharing
 	case key.Kind == Treasury && (!isFounded || key.Committee >= current.Committee):
 		return fmt.Errorf("%w: it is the current treasury key, or the next", ErrInUse)
-	}
-	for _, user := range m.users {
-		if err := user.InUse(key.clone()); err != nil {
-			return fmt.Errorf("%w: %w", ErrInUse, err)
-		}
 	}
 	return nil
 }
@@ -180,8 +168,11 @@ func (m *Module) decideProposal(env module.Env, p module.Motion) error {
 		m.queue = append(m.queue, r.order(p.ID))
 	case Retire:
 		i := m.indexOfName(r.Name)
+		m.keys[i].Retired = true
 		env.Emit(KeyRetired{Key: m.keys[i]})
-		m.retire(i)
+		if m.keys[i].Kind == Signer {
+			m.retire(i)
+		}
 	}
 	return nil
 }

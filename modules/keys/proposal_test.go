@@ -70,10 +70,6 @@ func TestOnlySignerKeysCountTowardsTheLimit(t *testing.T) {
 	s.want("NewKey after Retire", s.proposal(9, NewKeyProposal("more", Bitcoin, Options{})), nil)
 }
 
-type userFunc func(Key) error
-
-func (f userFunc) InUse(key Key) error { return f(key) }
-
 // TestRetireIsRefusedForKeysInUse checks rule K8.
 func TestRetireIsRefusedForKeysInUse(t *testing.T) {
 	s := newStage(t)
@@ -86,13 +82,22 @@ func TestRetireIsRefusedForKeysInUse(t *testing.T) {
 	s.want("the key proof", s.apply(0, s.keyProof.encode()), nil)
 	s.want("Retire of the new current key", s.proposal(9, RetireProposal("treasury/2")), ErrInUse)
 
-	utxos := errors.New("it holds funds")
-	veto := utxos
-	s.state.AddUser(userFunc(func(Key) error { return veto }))
-	s.want("Retire of a key with UTXOs", s.proposal(9, RetireProposal("treasury/1")), utxos)
-	veto = nil
-	s.want("Retire of an empty old key", s.proposal(9, RetireProposal("treasury/1")), nil)
-	s.want("Retire again", s.proposal(10, RetireProposal("treasury/1")), ErrUnknown)
+	s.want("Retire of an old key", s.proposal(9, RetireProposal("treasury/1")), nil)
+	s.want("Retire again", s.proposal(10, RetireProposal("treasury/1")), module.ErrDecided)
+}
+
+// TestRetiredTreasuryKeyIsInherited checks rule K8: later committees can still sweep what is paid to it.
+func TestRetiredTreasuryKeyIsInherited(t *testing.T) {
+	c := found(t, 2)
+	c.decide(membership.Name, membership.RotateProposal(1))
+	c.waitUsable("treasury/2")
+	c.decide(Name, RetireProposal("treasury/1"))
+	c.decide(membership.Name, membership.RotateProposal(2))
+	c.waitUsable("treasury/3")
+	key := c.waitUsable("treasury/1")
+	if c.mustSign(key); !key.Retired {
+		t.Error("the key is no longer retired after a resharing")
+	}
 }
 
 // TestOldRetireProposalSparesANewKeyOfThatName checks rule K8.

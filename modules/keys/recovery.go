@@ -11,20 +11,19 @@ import (
 
 // This file holds what the recovery file needs from this module.
 
-// Revision returns a number that increases whenever a key is created or retired, and with each change of committee.
+// Revision returns a number that increases whenever a live key comes or goes, and with each change of committee.
 func (m *Module) Revision() uint64 { return m.revision }
 
-// Retired returns the retired keys whose records the state keeps, in the order of their retirement: all treasury keys,
-// and the last MaxKeys signer keys. The record of each key belongs to the committee that retired it (K8).
+// Retired returns the last MaxKeys retired signer keys, in the order of their retirement. The record of each key
+// belongs to the committee that retired it (K8).
 func (m *Module) Retired() []Key { return protocols.Map(m.retired, Key.clone) }
 
-// retire moves the live key with an index to the retired keys.
+// retire moves the live signer key with an index to the retired keys.
 func (m *Module) retire(i int) {
 	m.retired = append(m.retired, m.keys[i])
 	m.keys = slices.Delete(m.keys, i, i+1)
-	if isSigner := func(key Key) bool { return key.Kind == Signer }; protocols.Count(m.retired, isSigner) > MaxKeys {
-		oldest := slices.IndexFunc(m.retired, isSigner)
-		m.retired = slices.Delete(m.retired, oldest, oldest+1)
+	if len(m.retired) > MaxKeys {
+		m.retired = slices.Delete(m.retired, 0, 1)
 	}
 	m.revision++
 }

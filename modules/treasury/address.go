@@ -17,15 +17,20 @@ const (
 
 // An Address is a receiving address that a member has reserved. It never expires (T9).
 type Address struct {
-	// Index is the address's place on the branch bitcoin.Receive of Key. No two addresses have the same index, not even
-	// under different keys.
+	// Number counts the reserved addresses of all keys from 0.
+	Number uint32
+
+	// Index is the address's place on the branch bitcoin.Receive of Key. Each key begins with the index 0.
 	Index uint32
 	Key   [33]byte
+
+	// Retired is true if Key is retired, so that the address must not be given out any more. It is not stored.
+	Retired bool
 
 	// Text is the address in bech32m.
 	Text string
 
-	// Member is the member that reserved the address, and RequestID is the idempotency key that it used.
+	// Member is the member that reserved the address first, with this RequestID and Label.
 	Member    module.MemberID
 	RequestID string
 	Label     string
@@ -35,7 +40,7 @@ type Address struct {
 }
 
 func (a *Address) form(c *codec.Codec) {
-	codec.Int(c, 4, &a.Index)
+	codec.Int(c, 4, &a.Number, &a.Index)
 	c.Fixed(a.Key[:])
 	codec.Bytes(c, 1, &a.Text)
 	codec.Bytes(c, 1, &a.Member)
@@ -65,7 +70,7 @@ func (r *reservation) form(c *codec.Codec) {
 
 func (r *reservation) check() error {
 	switch {
-	case r.requestID == "" || len(r.requestID) > MaxRequestID:
+	case r.requestID == "" && r.label == "" || len(r.requestID) > MaxRequestID:
 		return fmt.Errorf("%w: a request ID has 1 to %d bytes", ErrMalformed, MaxRequestID)
 	case len(r.label) > MaxLabel || !module.IsPlainText(r.label):
 		return fmt.Errorf("%w: a label is UTF-8 of at most %d bytes, without control characters",
@@ -75,10 +80,10 @@ func (r *reservation) check() error {
 }
 
 // ReserveStatement encodes the statement with which a member reserves an address. Submit it to the log, and then call
-// [Module.Reservation] with the same request ID.
+// [Module.Reservation] with the same arguments.
 //
-// The request ID is an idempotency key of 1 to MaxRequestID bytes: a member's request ID reserves one address, however
-// often it is submitted. The label may be empty. All members can read both.
+// The request ID and the label together name one address, whichever member submits them and however often, until its
+// key is retired. One of the two may be empty. All members can read both.
 func ReserveStatement(requestID, label string) ([]byte, error) {
 	r := reservation{requestID, label}
 	if err := r.check(); err != nil {
@@ -87,24 +92,34 @@ func ReserveStatement(requestID, label string) ([]byte, error) {
 	return codec.Write(r.form), nil
 }
 
-// Reservation returns the address that a member has reserved with a request ID.
-func (m *Module) Reservation(member module.MemberID, requestID string) (Address, bool) {
-	index, ok := m.byRequestID[memberRequestID{member, requestID}]
-	if !ok {
-		return Address{}, false
+// Reservation returns the address for a request ID and a label. It returns false if there is none, or if its key is
+// retired; the same statement then reserves a new address (T9).
+func (m *Module) Reservation(requestID, label string) (Address, bool) {
+	number, ok := m.byReservation[reservation{requestID, label}]
+	if address, _ := m.Address(number); ok && !address.Retired {
+		return address, true
 	}
-	return m.Address(index)
+	return Address{}, false
 }
 
-// Address returns the reserved address with an index. An output to it has the path /0/index.
-func (m *Module) Address(index uint32) (Address, bool) {
-	return m.addresses.Get(numberKey(uint64(index)))
+// Address returns the reserved address with a number.
+func (m *Module) Address(number uint32) (Address, bool) {
+	address, ok := m.addresses.Get(numberKey(uint64(number)))
+	address.Retired = m.chain.IsRetired(address.Key)
+	return address, ok
 }
 
-// Addresses returns the reserved addresses from an index on, in ascending order.
+// indexAddress adds the address with the next number to the indexes.
+func (m *Module) indexAddress(a Address) {
+	m.byReservation[reservation{a.RequestID, a.Label}] = a.Number
+	m.byKey[a.Key] = append(m.byKey[a.Key], a.Number)
+}
+
+// Addresses returns the reserved addresses from a number on, in ascending order.
 func (m *Module) Addresses(from uint32) iter.Seq[Address] {
 	return func(yield func(Address) bool) {
 		for _, address := range m.addresses.From(numberKey(uint64(from))) {
+			address.Retired = m.chain.IsRetired(address.Key)
 			if !yield(address) {
 				return
 			}

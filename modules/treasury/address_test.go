@@ -31,7 +31,7 @@ func TestConcurrentCallersEachLearnTheirAddress(t *testing.T) {
 	seen := make(map[string]bool)
 	for _, m := range w.Members {
 		for _, requestID := range []string{"x", "y"} {
-			a, ok := m.App.treasury.Reservation(m.ID, requestID)
+			a, ok := m.App.treasury.Reservation(requestID, label(m, requestID))
 			if !ok || seen[a.Text] || a.Label != label(m, requestID) ||
 				!slices.Equal(scriptOf(a), w.script(bitcoin.Receive, a.Index)) {
 				t.Errorf("member %d has %+v for the request ID %q, want an address of its own with its label",
@@ -44,9 +44,54 @@ func TestConcurrentCallersEachLearnTheirAddress(t *testing.T) {
 	if len(events) != 8 || len(all) != 8 {
 		t.Errorf("there are %d events and %d addresses after each statement came twice, want 8", len(events), len(all))
 	}
-	err := w.Members[0].Submit(treasury.Name, must(treasury.ReserveStatement("x", "somebody else")))
-	if !errors.Is(err, treasury.ErrRequestIDUsed) {
-		t.Errorf("the same request ID with another label: %v, want ErrRequestIDUsed", err)
+}
+
+// TestLabelHasOneAddressUntilItsKeyIsRetired checks rule T9.
+func TestLabelHasOneAddressUntilItsKeyIsRetired(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	ask := func(m *member) treasury.Address {
+		if err := m.Submit(treasury.Name, must(treasury.ReserveStatement("", "shop"))); err != nil {
+			t.Fatal(err)
+		}
+		address, _ := m.App.treasury.Reservation("", "shop")
+		return address
+	}
+	first := ask(w.Members[0])
+	w.Rotate()
+	if got := ask(w.Members[1]); got != first {
+		t.Errorf("another member gets %+v, want %+v", got, first)
+	}
+	w.retire(1)
+	second := ask(w.Members[0])
+	w.Members[1].LoseDisk()
+	if got := ask(w.Members[1]); got != second || !slices.Equal(scriptOf(got), w.script(bitcoin.Receive, 0)) {
+		t.Errorf("after the retirement the members get %+v and %+v, want the new key's first address", second, got)
+	}
+	w.fundAt(scriptOf(first), btc)
+	w.mine(1)
+	w.wantAllAtCurrentKey(1)
+	if all := slices.Collect(w.node().treasury.Addresses(0)); !all[0].Retired || all[0].PaidAt == 0 || all[1] != second {
+		t.Errorf("addresses = %+v, want only the first retired and paid", all)
+	}
+}
+
+// TestNewKeyInheritsNoReservations checks rules C3 and T10: the watched scripts grow with the sum of the keys and the
+// addresses, not with their product.
+func TestNewKeyInheritsNoReservations(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	var last treasury.Address
+	for range margin + 1 {
+		last = must(w.reserve(w.Members[0]))
+		w.mine(1)
+	}
+	w.Rotate()
+	w.fundAt(scriptOf(last), btc)
+	n := w.node()
+	if _, unpaid := n.treasury.QuotaUsed(w.Members[0].ID); n.chain.Watched(bitcoin.Receive) != margin || unpaid != 0 {
+		t.Errorf("the new key has %d watched and %d unpaid addresses", n.chain.Watched(bitcoin.Receive), unpaid)
+	}
+	if extent := n.chain.Extents()[bitcoin.Receive]; len(w.utxos()) != 1 || extent <= last.Index {
+		t.Errorf("%d UTXOs and the extent %d, want the old key's last address covered", len(w.utxos()), extent)
 	}
 }
 
@@ -80,7 +125,7 @@ func TestMemberCannotUseUpTheAddressesOfOthers(t *testing.T) {
 		// Even the last address is watched before the very next block.
 		w.market.Pay(scriptOf(last), 10_000)
 		w.mine(1)
-		if a, _ := w.node().treasury.Address(last.Index); len(w.utxos()) != round+1 || a.PaidAt != w.market.Height() {
+		if a, _ := w.node().treasury.Address(last.Number); len(w.utxos()) != round+1 || a.PaidAt != w.market.Height() {
 			t.Fatalf("round %d: the treasury has %d UTXOs, and the paid address is %+v", round, len(w.utxos()), a)
 		}
 	}

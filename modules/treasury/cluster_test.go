@@ -64,7 +64,7 @@ func newWorld(t testing.TB, o options) *world {
 	build := func(base *moduletest.Base) (*node, []module.Instance) {
 		n, source := new(node), w.market.NewNode()
 		n.chain = chain.New(base.Keys, bitcoin.Regtest, chain.Params{BirthdayHash: genesis, Margin: margin})
-		n.wallet = wallet.New(base.Keys, n.chain)
+		n.wallet = wallet.New(n.chain)
 		n.treasury = treasury.New(n.chain, n.wallet)
 		n.chainReactor = chain.NewReactor(n.chain, chain.ReactorConfig{Node: source, Poll: protocols.Never})
 		n.walletReactor = wallet.NewReactor(n.wallet, wallet.ReactorConfig{
@@ -303,7 +303,7 @@ func (w *world) reserve(m *member) (treasury.Address, error) {
 	w.requestIDs++
 	requestID := fmt.Sprint("request ID ", w.requestIDs)
 	err := m.Submit(treasury.Name, must(treasury.ReserveStatement(requestID, "")))
-	address, _ := m.App.treasury.Reservation(m.ID, requestID)
+	address, _ := m.App.treasury.Reservation(requestID, "")
 	return address, err
 }
 

@@ -18,7 +18,6 @@ var (
 	ErrTooLate = errors.New("treasury: nothing of the payout is left to cancel")
 	ErrSweep   = errors.New("treasury: the UTXOs of the sweep are not free, or not worth their fee")
 
-	ErrNoKey         = errors.New("treasury: the federation has no usable key yet")
-	ErrQuota         = errors.New("treasury: this member cannot reserve more addresses at present")
-	ErrRequestIDUsed = errors.New("treasury: the request ID has reserved an address with another label")
+	ErrNoKey = errors.New("treasury: the federation has no usable key yet")
+	ErrQuota = errors.New("treasury: this member cannot reserve more addresses at present")
 )

@@ -2,6 +2,7 @@ package treasury_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -456,7 +457,7 @@ func TestBumpDoesNotTieUpTheLargestUTXO(t *testing.T) {
 	w.mineTx(payment.Attempts[0].Tx)
 
 	w.pay(list("all", btc+50_000))
-	w.wantWait("all", treasury.WaitFunds, "payment 1")
+	w.wantWait("all", treasury.WaitFunds, fmt.Sprint("block ", w.market.Height()+99, " has released the 100000 sat"))
 	w.pay(list("large", btc/2))
 	w.wantState("large", treasury.Paying)
 }

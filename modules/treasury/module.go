@@ -24,9 +24,13 @@ type Module struct {
 	state
 	book *book
 
-	// addresses holds the reserved addresses by index. Their indices have no gaps. byRequestID is an index of it.
-	addresses   *blobmap.Map[Address]
-	byRequestID map[memberRequestID]uint32
+	// addresses holds the reserved addresses by number, without gaps.
+	addresses *blobmap.Map[Address]
+
+	// byReservation holds the number of each reservation's newest address, and byKey holds the numbers of each key's
+	// addresses by index. Both follow from addresses.
+	byReservation map[reservation]uint32
+	byKey         map[[33]byte][]uint32
 
 	entry entryNotes
 
@@ -39,7 +43,6 @@ type Module struct {
 
 var _ interface {
 	module.Module
-	module.Switcher
 	module.BlobCache
 } = (*Module)(nil)
 
@@ -48,8 +51,7 @@ type state struct {
 	// quota changes only by a Watch proposal.
 	quota Quota
 
-	// allowances counts the addresses that each member has reserved, sorted by member. It lists only members of the
-	// committee.
+	// allowances counts the addresses that each member has reserved at the current key, sorted by member.
 	allowances []allowance
 
 	// nextChange is the index of the next payment's first change address.
@@ -68,7 +70,7 @@ type state struct {
 
 // conditions changes whenever a waiting payout or a sweep may have become possible.
 type conditions struct {
-	revision uint64   // of the wallet
+	revision uint64   // the sum of the chain's and the wallet's
 	key      [33]byte // the current key
 }
 
@@ -88,12 +90,13 @@ type entryNotes struct {
 func New(chain *chain.Module, wallet *wallet.Module) *Module {
 	m := &Module{
 		chain: chain, wallet: wallet,
-		state:       state{quota: Quota{Lookahead: chain.Margin(), Unpaid: DefaultUnpaid}},
-		book:        newBook(),
-		addresses:   blobmap.New(encodeAddress, decodeAddress),
-		byRequestID: make(map[memberRequestID]uint32),
-		entry:       entryNotes{changed: make(map[uint64]bool)},
-		decoded:     make(map[module.ProposalID]*decodedProposal),
+		state:         state{quota: Quota{Lookahead: chain.Margin(), Unpaid: DefaultUnpaid}},
+		book:          newBook(),
+		addresses:     blobmap.New(encodeAddress, decodeAddress),
+		byReservation: make(map[reservation]uint32),
+		byKey:         make(map[[33]byte][]uint32),
+		entry:         entryNotes{changed: make(map[uint64]bool)},
+		decoded:       make(map[module.ProposalID]*decodedProposal),
 	}
 	chain.AddObserver(observer{m})
 	wallet.AddOwner(Name, owner{m})
@@ -206,6 +209,9 @@ func (m *Module) Decide(env module.Env, p module.Motion) error {
 func (m *Module) EndEntry(env module.Env) {
 	maps.DeleteFunc(m.decoded, func(id module.ProposalID, _ *decodedProposal) bool { return !env.IsOpen(id) })
 	m.noteRefusedSweep(env)
+	if m.plannedFor.key != m.conditions().key {
+		m.allowances = nil
+	}
 
 	if m.entry.replan || m.plannedFor != m.conditions() {
 		m.replaceCancelled(env)
@@ -223,7 +229,7 @@ func (m *Module) EndEntry(env module.Env) {
 }
 
 func (m *Module) conditions() conditions {
-	now := conditions{revision: m.wallet.Revision()}
+	now := conditions{revision: m.chain.Revision() + m.wallet.Revision()}
 	if key, ok := m.chain.CurrentKey(); ok {
 		now.key = key.PublicKey()
 	}

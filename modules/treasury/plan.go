@@ -131,16 +131,27 @@ func (f *funds) cut(payees []bitcoin.Payee) (int, []chain.Output, obstacle) {
 // or negative if the UTXOs are enough.
 func (f *funds) restMissing() bitcoin.Sat { return f.missing(bitcoin.P2PKH.Dust(), changeWeight) }
 
+// restInputs returns the UTXOs that a row for the remaining balance spends.
+func (f *funds) restInputs() []chain.Output { return firstInputs(f.largestFirst()) }
+
+// restNeedsSweep reports whether the UTXOs that do not fit into one transaction are worth waiting for. Anybody can add
+// such UTXOs in every block, so delaying the row must cost a share of the balance.
+func (f *funds) restNeedsSweep() bool {
+	const negligible = 1000 // as a divisor of the balance
+	left := f.largestFirst()[len(f.restInputs()):]
+	return value(left) > f.value/negligible && isWorthSweeping(firstInputs(left), f.rate)
+}
+
 // admitRest returns why a row that receives the remaining balance cannot be paid yet (T3).
 func (f *funds) admitRest() obstacle {
 	switch {
 	case f.restMissing() > 0:
 		return lacksFunds
-	case len(f.utxos) > MaxInputs:
+	case f.restNeedsSweep():
 		return needsSweep
 	case f.pending.payments > 0:
 		return utxosBusy
-	case !isWorth(f.value, f.rate.Fee(txWeight(len(f.utxos), changeWeight))):
+	case !isWorth(value(f.restInputs()), sweepFee(f.restInputs(), f.rate)):
 		return tooSmall
 	}
 	return noObstacle

@@ -16,7 +16,7 @@ var terms = wallet.Terms{Owner: Name}
 type pass struct {
 	m     *Module
 	env   module.Env
-	funds *funds
+	funds *funds // nil if no payout is queued
 
 	// batch collects the rows of the next payment. Its inputs are a prefix of funds.utxos.
 	batch batch
@@ -40,7 +40,10 @@ func (m *Module) serve(env module.Env, numbers []uint64) *pass {
 	if m.canBegin() != nil {
 		return nil
 	}
-	s := &pass{m: m, env: env, funds: m.funds()}
+	s := &pass{m: m, env: env}
+	if len(numbers) > 0 {
+		s.funds = m.funds()
+	}
 	for _, number := range numbers {
 		found := s.take(m.book.get(number))
 		s.wantsSweep = s.wantsSweep || found == needsSweep
@@ -112,7 +115,7 @@ func (s *pass) takeRest(p *payout, row span) obstacle {
 	if found := s.funds.admitRest(); found != noObstacle {
 		return found
 	}
-	if !s.begin([]share{{number: p.number, span: row}}, s.funds.utxos) {
+	if !s.begin([]share{{number: p.number, span: row}}, s.funds.restInputs()) {
 		return utxosBusy
 	}
 	return noObstacle

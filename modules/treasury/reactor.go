@@ -27,10 +27,8 @@ type Reactor struct {
 	funds    *funds
 	fundsFor conditions
 
-	// tied is the value of the UTXOs that are reserved by payments but not spent by a pending attempt. tiedBy is the
-	// oldest of those payments. Both are cached together with funds.
-	tied   bitcoin.Sat
-	tiedBy wallet.PaymentID
+	// tied is the result of describeTied. It is cached together with funds.
+	tied string
 }
 
 var _ interface {

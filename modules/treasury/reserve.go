@@ -26,7 +26,7 @@ type Quota struct {
 	// is at most chain.MaxMargin.
 	Lookahead uint32
 
-	// Unpaid is the largest number of addresses that one member may have reserved without their receiving a payment.
+	// Unpaid is the largest number of unpaid addresses that one member may have reserved at the current key.
 	Unpaid uint32
 }
 
@@ -57,11 +57,6 @@ func (m *Module) QuotaUsed(member module.MemberID) (inBlock, unpaid uint32) {
 	return 0, 0
 }
 
-type memberRequestID struct {
-	member    module.MemberID
-	requestID string
-}
-
 // An allowance counts a member's addresses against its quotas (T10).
 type allowance struct {
 	member module.MemberID
@@ -85,10 +80,7 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 	if err := r.check(); err != nil {
 		return err
 	}
-	if earlier, ok := m.Reservation(from, r.requestID); ok {
-		if earlier.Label != r.label {
-			return ErrRequestIDUsed
-		}
+	if _, ok := m.Reservation(r.requestID, r.label); ok {
 		return nil
 	}
 	i, found := m.findAllowance(from)
@@ -112,8 +104,8 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 		m.allowances = slices.Insert(m.allowances, i, used)
 	}
 	address.Member, address.RequestID, address.Label = from, r.requestID, r.label
-	m.addresses.Set(numberKey(uint64(address.Index)), address)
-	m.byRequestID[memberRequestID{from, r.requestID}] = address.Index
+	m.addresses.Set(numberKey(uint64(address.Number)), address)
+	m.indexAddress(address)
 	env.Emit(Reserved{address})
 	return nil
 }
@@ -136,7 +128,7 @@ func (m *Module) nextAddress() (Address, error) {
 	if !ok {
 		return Address{}, ErrNoKey
 	}
-	index := uint32(m.addresses.Len())
+	index := uint32(len(m.byKey[key.PublicKey()]))
 	if index >= m.chain.Watched(bitcoin.Receive) {
 		return Address{}, fmt.Errorf("%w: all watched addresses are reserved; wait for the next block", ErrQuota)
 	}
@@ -144,7 +136,7 @@ func (m *Module) nextAddress() (Address, error) {
 	if err != nil {
 		return Address{}, err
 	}
-	return Address{Index: index, Key: key.PublicKey(), Text: derived.Address}, nil
+	return Address{Number: uint32(m.addresses.Len()), Index: index, Key: key.PublicKey(), Text: derived.Address}, nil
 }
 
 // prepareWatch checks a proposal to increase the limits on addresses (T10).
@@ -171,13 +163,9 @@ func (m *Module) prepareWatch(quota Quota) (effect, error) {
 // that reserves one address in each entry could force a federation that is catching up to read one block at a time.
 func (m *Module) watchAddresses() {
 	step := max(1, m.quota.Lookahead/2)
-	steps := (uint32(m.addresses.Len()) + step - 1) / step
-	m.chain.WatchBranch(Name, bitcoin.Receive, steps*step+m.quota.Lookahead)
-}
-
-// Switch forgets the quotas of departed members. Their addresses stay.
-func (m *Module) Switch(env module.Env) {
-	m.allowances = slices.DeleteFunc(m.allowances, func(a allowance) bool { return !env.Committee().Has(a.member) })
+	steps := (uint32(len(m.byKey[m.conditions().key])) + step - 1) / step
+	m.chain.WatchBranch(Name, bitcoin.Receive, m.quota.Lookahead)
+	m.chain.ExtendBranch(bitcoin.Receive, steps*step+m.quota.Lookahead)
 }
 
 // observer implements chain.Observer.
@@ -196,27 +184,25 @@ func (o observer) Disconnected(_ module.Env, b *chain.Block) { o.m.movePaidAt(b,
 // Imported does nothing: an import is no proof that a reserved address is in use.
 func (o observer) Imported(module.Env, chain.Output) {}
 
-// Forgotten does nothing: the treasury keeps no list of UTXOs.
-func (o observer) Forgotten(module.Env, []chain.Output) {}
-
 // movePaidAt changes PaidAt from one height to another, for the reserved addresses that a block pays.
 func (m *Module) movePaidAt(b *chain.Block, from, to bitcoin.Height) {
 	for _, tx := range b.Txs {
 		for _, utxo := range tx.Creates {
-			if utxo.Owner != Name || utxo.Path.Branch != bitcoin.Receive {
+			numbers := m.byKey[utxo.Key]
+			if utxo.Owner != Name || utxo.Path.Branch != bitcoin.Receive || utxo.Path.Index >= uint32(len(numbers)) {
 				continue
 			}
-			address, ok := m.Address(utxo.Path.Index)
-			if !ok || address.Key != utxo.Key || address.PaidAt != from {
+			address, _ := m.Address(numbers[utxo.Path.Index])
+			if address.PaidAt != from {
 				continue
 			}
 			address.PaidAt = to
-			m.addresses.Set(numberKey(uint64(address.Index)), address)
-			// The counter of a member that has left and joined again restarts at 0, so it can be lower than the number
-			// of that member's unpaid addresses.
-			if i, ok := m.findAllowance(address.Member); ok && to == 0 {
+			m.addresses.Set(numberKey(uint64(address.Number)), address)
+			switch i, ok := m.findAllowance(address.Member); {
+			case !ok || address.Key != m.conditions().key:
+			case to == 0:
 				m.allowances[i].unpaid++
-			} else if ok && m.allowances[i].unpaid > 0 {
+			default:
 				m.allowances[i].unpaid--
 			}
 		}

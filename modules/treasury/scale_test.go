@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -155,5 +156,71 @@ func BenchmarkPayout(b *testing.B) {
 			b.ReportMetric(float64((processorTime()-start).Microseconds())/float64(count), "cpu-µs/op")
 			b.ReportMetric(float64(len(w.Snapshot(treasury.Name))), "snapshot-B")
 		})
+	}
+}
+
+// measure runs a benchmark, and reports its processor time.
+func measure(b *testing.B, run func()) {
+	start := processorTime()
+	for b.Loop() {
+		run()
+	}
+	b.ReportMetric(float64((processorTime()-start).Microseconds())/float64(b.N), "cpu-µs/op")
+}
+
+// BenchmarkAfterDust measures an empty block in a federation of two, and one member's balances and waits. At the
+// market's 2 sat/vB the dust can be spent, but is not consolidated.
+func BenchmarkAfterDust(b *testing.B) {
+	for _, count := range []int{0, 10_000} {
+		w := newWorld(b, options{founders: 2})
+		w.Unchecked = true
+		w.fund(btc)
+		for range count / 1000 {
+			w.fund(repeat(chain.DustLimit, 1000)...)
+		}
+		if w.mine(wallet.FinalDepth); len(w.utxos()) != count+1 {
+			b.Fatalf("the treasury has %d UTXOs, want %d", len(w.utxos()), count+1)
+		}
+		b.Run(fmt.Sprint("block/", count), func(b *testing.B) { measure(b, func() { w.mine(1) }) })
+		b.Run(fmt.Sprint("status/", count), func(b *testing.B) {
+			measure(b, func() {
+				w.node().treasury.Balance()
+				w.node().wallet.Balance(treasury.Name)
+				w.Members[0].Waits()
+			})
+		})
+	}
+}
+
+// BenchmarkStart measures a member with 100,000 reserved addresses at 20 keys, from its start until it has read a
+// block. Each key has the default lookahead.
+func BenchmarkStart(b *testing.B) {
+	const keyCount, perKey, perBlock = 20, 5000, chain.DefaultMargin / 2
+	w := newWorld(b, options{founders: 2})
+	w.Unchecked = true
+	quota := treasury.Quota{Lookahead: chain.DefaultMargin, Unpaid: perKey}
+	w.MustDecide(treasury.Name, must(treasury.WatchProposal(quota)))
+	for reserved := 0; reserved < keyCount*perKey; reserved += perBlock {
+		if reserved > 0 && reserved%perKey == 0 {
+			w.Rotate()
+		}
+		w.Together(func() {
+			for range perBlock {
+				_, _ = w.reserve(w.Members[0])
+			}
+		})
+		w.mine(1)
+	}
+	last, ok := w.node().treasury.Address(keyCount*perKey - 1)
+	if !ok {
+		b.Fatal("the last address was not reserved")
+	}
+	measure(b, func() {
+		w.Members[0].Restart()
+		w.market.Pay(scriptOf(last), btc)
+		w.mine(1)
+	})
+	if len(w.utxos()) != b.N {
+		b.Fatalf("the treasury has %d UTXOs, want %d", len(w.utxos()), b.N)
 	}
 }

@@ -63,9 +63,10 @@ func (m *Module) Load(view module.View) error {
 	if err := m.addresses.Load(view); err != nil {
 		return fmt.Errorf("treasury: addresses: %w", err)
 	}
-	clear(m.byRequestID)
+	clear(m.byReservation)
+	clear(m.byKey)
 	for _, address := range m.addresses.All() {
-		m.byRequestID[memberRequestID{address.Member, address.RequestID}] = address.Index
+		m.indexAddress(address)
 	}
 	return nil
 }

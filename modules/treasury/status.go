@@ -92,7 +92,7 @@ type PayoutChanged struct{ Payout Payout }
 // value.
 type Balance struct {
 	// Spendable is the value of the outputs that have enough confirmations to be spent, and that no payment has
-	// reserved.
+	// reserved. Those at retired keys must be swept before they can fund a payout.
 	Spendable bitcoin.Sat
 
 	// Immature is the value of the outputs that have too few confirmations to be spent.
@@ -106,18 +106,24 @@ type Balance struct {
 	Queued bitcoin.Sat
 }
 
-// Balance returns the treasury's balance. Its time grows with the number of unspent outputs.
+// Balance returns the treasury's balance. It visits only the reserved and the recent UTXOs.
 func (m *Module) Balance() Balance {
-	balance := Balance{Change: m.pendingChange().value, Queued: m.book.queuedAmount}
-	for utxo := range m.chain.Unspent(Name) {
-		if _, isReserved := m.wallet.ReservedBy(utxo.OutPoint); isReserved {
-			balance.Reserved += utxo.Value
-		} else if m.wallet.IsMature(utxo) {
-			balance.Spendable += utxo.Value
-		} else {
+	var pending pendingChange
+	for _, p := range m.wallet.Unconfirmed(Name) {
+		if p.State == wallet.Pending {
+			pending.add(p.ID, p.Newest())
+		}
+	}
+	balance := Balance{Change: pending.value, Queued: m.book.queuedAmount}
+	for utxo := range m.wallet.Reserved(Name) {
+		balance.Reserved += utxo.Value
+	}
+	for utxo := range m.chain.Recent(Name) {
+		if _, isReserved := m.wallet.ReservedBy(utxo.OutPoint); !isReserved && !m.wallet.IsMature(utxo) {
 			balance.Immature += utxo.Value
 		}
 	}
+	balance.Spendable = m.chain.Balance(Name) - balance.Reserved - balance.Immature
 	return balance
 }
 

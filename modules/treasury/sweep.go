@@ -2,7 +2,6 @@ package treasury
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
@@ -15,6 +14,10 @@ import (
 const (
 	// ManyUTXOs is the number of UTXOs above which the smallest UTXOs are consolidated.
 	ManyUTXOs = 200
+
+	// SweepFactor determines which UTXOs are worth sweeping: their value is at least this many times the fee for
+	// spending them.
+	SweepFactor = 10
 
 	// SweepPause is the number of blocks for which no sweep is drafted after the members have refused a sweep.
 	SweepPause = 144
@@ -64,12 +67,11 @@ func (m *Module) sweepable(named []wire.OutPoint) (utxos []chain.Output, err err
 	rate, _ := m.chain.FeeRate()
 	for _, outpoint := range named {
 		utxo, ok := m.chain.Output(outpoint)
-		_, isLive := m.chain.Key(utxo.Key)
-		if ok && isLive && m.wallet.IsFree(utxo) && utxo.Value > bitcoin.InputFee(rate) {
+		if ok && m.wallet.IsFree(utxo) && utxo.Value > bitcoin.InputFee(rate) {
 			utxos = append(utxos, utxo)
 		}
 	}
-	if !isWorthSweeping(utxos, rate) {
+	if !isWorthSweeping(utxos, rate) || m.mixesRetiredKey(utxos) {
 		return nil, ErrSweep
 	}
 	return utxos, nil
@@ -81,7 +83,7 @@ func sweepFee(utxos []chain.Output, rate bitcoin.SatPerKWU) bitcoin.Sat {
 
 // isWorthwhile reports whether a UTXO is worth spending although no payout needs it.
 func isWorthwhile(utxo chain.Output, rate bitcoin.SatPerKWU) bool {
-	return utxo.Value >= chain.SweepFactor*bitcoin.InputFee(rate)
+	return utxo.Value >= SweepFactor*bitcoin.InputFee(rate)
 }
 
 // isWorthSweeping reports whether a sweep of UTXOs can pay the market's rate within its budget.
@@ -119,33 +121,4 @@ func (m *Module) updateSweep(env module.Env, s *pass) {
 		r.UTXOs = append(r.UTXOs, utxo.OutPoint)
 	}
 	m.sweep = sweepState{draft: env.Draft(codec.Write(r.form)), utxos: r.UTXOs}
-}
-
-// chooseSweep returns the UTXOs of the most urgent sweep that is worth its fee, or nil.
-func (m *Module) chooseSweep(s *pass) []chain.Output {
-	f := s.funds
-	var candidates [][]chain.Output
-	if s.wantsSweep {
-		candidates = append(candidates, f.largestFirst())
-	}
-	// A payout that waits for change will need the free UTXOs too, so a routine sweep leaves them alone.
-	if m.blocker == 0 {
-		worthwhile := slices.DeleteFunc(slices.Clone(f.utxos), func(utxo chain.Output) bool {
-			return !isWorthwhile(utxo, f.rate)
-		})
-		current := m.conditions().key
-		older := slices.DeleteFunc(slices.Clone(worthwhile), func(utxo chain.Output) bool {
-			return utxo.Key == current
-		})
-		candidates = append(candidates, older)
-		if len(worthwhile) > ManyUTXOs {
-			candidates = append(candidates, largestFirst(worthwhile)[len(worthwhile)-MaxInputs:])
-		}
-	}
-	for _, utxos := range candidates {
-		if utxos = firstInputs(utxos); isWorthSweeping(utxos, f.rate) {
-			return utxos
-		}
-	}
-	return nil
 }

@@ -87,7 +87,7 @@ func TestOneMemberCannotBurnFees(t *testing.T) {
 // TestDustIsNotSwept checks rule T11: third parties cannot make the federation pay for sweeps.
 func TestDustIsNotSwept(t *testing.T) {
 	w := newWorld(t, options{})
-	old, worthwhile := w.script(bitcoin.Receive, 0), chain.SweepFactor*bitcoin.InputFee(bitcoin.PerVByte(2))
+	old, worthwhile := w.script(bitcoin.Receive, 0), treasury.SweepFactor*bitcoin.InputFee(bitcoin.PerVByte(2))
 	w.Rotate()
 	w.fund(btc, btc)
 	w.fundAt(old, repeat(worthwhile-1, treasury.ManyUTXOs+50)...)

@@ -125,9 +125,10 @@ type pendingChange struct {
 	outputs int
 }
 
+// pendingChange returns the change that payouts wait for.
 func (m *Module) pendingChange() (pending pendingChange) {
 	for _, p := range m.wallet.Unconfirmed(Name) {
-		if p.State == wallet.Pending {
+		if p.State == wallet.Pending && !m.isUnreliableSweep(p) {
 			pending.add(p.ID, p.Newest())
 		}
 	}

@@ -122,7 +122,7 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	}
 	if now := r.m.conditions(); r.funds == nil || r.fundsFor != now {
 		r.funds, r.fundsFor = r.m.funds(), now
-		r.tied, r.tiedBy = r.m.tiedUTXOs()
+		r.tied = r.m.describeTied()
 	}
 	f, rows := r.funds, p.queued[0]
 	found, missing := f.admit(p, selection{}), f.missing(toBegin(p))
@@ -151,7 +151,7 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	}
 	amount, weight := p.queuedAmount, aloneWeight(p.queuedWeight)
 	if p.isRest(rows) {
-		amount, weight = f.value, txWeight(len(f.utxos), changeWeight)
+		amount, weight = value(f.restInputs()), txWeight(len(f.restInputs()), changeWeight)
 	}
 	return waitUntil(WaitTooSmall, "the fee rate falls from %v to %v, or further payouts share the fee",
 		f.rate, bitcoin.SatPerKWU(amount/2)*bitcoin.PerVByte(1)/bitcoin.SatPerKWU(weight.VBytes()))
@@ -169,24 +169,38 @@ func (m *Module) isBehindBlocker(p *payout) bool {
 }
 
 func (r *Reactor) fundsWait(missing bitcoin.Sat) module.Wait {
-	wait := waitUntil(WaitFunds, "a further %v are deposited and deep enough, or operators cancel the payout", missing)
-	if r.tied > 0 {
-		wait.Until += fmt.Sprintf(", or payments release the %v that they reserve, beginning with payment %d",
-			r.tied, r.tiedBy)
-	}
-	return wait
+	return waitUntil(WaitFunds, "a further %v are deposited and deep enough, or operators cancel the payout%s",
+		missing, r.tied)
 }
 
-// tiedUTXOs returns the value of the unspent UTXOs that are reserved although no pending attempt spends them, and the
-// oldest payment that reserves such a UTXO.
-func (m *Module) tiedUTXOs() (value bitcoin.Sat, oldest wallet.PaymentID) {
-	for utxo := range m.chain.Unspent(Name) {
-		p, ok := m.wallet.ReservedBy(utxo.OutPoint)
-		if ok && (p.State != wallet.Pending || !p.Newest().Spends(utxo.OutPoint)) {
-			value, oldest = value+utxo.Value, min(cmp.Or(oldest, p.ID), p.ID)
+// describeTied returns clauses that say when the UTXOs return on which payouts cannot count at present, or "".
+func (m *Module) describeTied() (text string) {
+	var lost, stuck, retired bitcoin.Sat
+	var releasedAt bitcoin.Height
+	var oldest wallet.PaymentID
+	for utxo, p := range m.wallet.Reserved(Name) {
+		switch {
+		case !p.State.IsUnconfirmed():
+			lost, releasedAt = lost+utxo.Value, max(releasedAt, p.Height+wallet.FinalDepth-1)
+		case p.State != wallet.Pending || !p.Newest().Spends(utxo.OutPoint) || m.isUnreliableSweep(p):
+			stuck, oldest = stuck+utxo.Value, cmp.Or(oldest, p.ID)
 		}
 	}
-	return value, oldest
+	for _, key := range m.chain.TreasuryKeys() {
+		if m.chain.IsRetired(key) {
+			retired += value(m.worthMoving(key))
+		}
+	}
+	if lost > 0 {
+		text += fmt.Sprintf(", or block %d has released the %v that losing transactions reserve", releasedAt, lost)
+	}
+	if stuck > 0 {
+		text += fmt.Sprintf(", or payments release the %v that they reserve, beginning with payment %d", stuck, oldest)
+	}
+	if retired > 0 {
+		text += fmt.Sprintf(", or the members approve a sweep of %v at retired keys", retired)
+	}
+	return text
 }
 
 func (r *Reactor) sweepWait(f *funds) module.Wait {

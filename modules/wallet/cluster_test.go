@@ -236,7 +236,7 @@ func newWorldWith(t testing.TB, cfg moduletest.Config, verifyScripts bool) *worl
 		a.chain = chain.New(base.Keys, bitcoin.Regtest, chain.Params{BirthdayHash: genesis})
 		own := chain.ReactorConfig{Node: node, FeeMax: feeMax, Poll: protocols.Never}
 		a.chainReactor = chain.NewReactor(a.chain, own)
-		a.wallet = wallet.New(base.Keys, a.chain)
+		a.wallet = wallet.New(a.chain)
 		a.reactor = wallet.NewReactor(a.wallet, wallet.ReactorConfig{
 			Chain: a.chainReactor, Node: node, Pauses: base.Pauses,
 		})

@@ -16,5 +16,8 @@ type Unbooked struct{ Entry Entry }
 // UnknownSpendSeen is emitted when a transaction that the state does not know has spent UTXOs. All members pause.
 type UnknownSpendSeen struct{ Spend UnknownSpend }
 
+// RetiredKeySpent is emitted instead of UnknownSpendSeen if all those UTXOs are at retired keys. Nobody pauses.
+type RetiredKeySpent struct{ Spend UnknownSpend }
+
 // Resumed is emitted when operators have ended the pause after an unknown spend.
 type Resumed struct{}

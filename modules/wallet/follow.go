@@ -65,7 +65,7 @@ func (m *Module) connect(env module.Env, b *chain.Block, tx chain.Tx) {
 	}
 	m.book(env, b, tx, spends)
 	if isUnknown {
-		m.noteUnknownSpend(env, UnknownSpend{tx.ID, b.Height})
+		m.noteUnknownSpend(env, tx, b.Height)
 	}
 }
 
@@ -206,20 +206,6 @@ func (m observer) Imported(env module.Env, utxo chain.Output) {
 		env.Emit(Booked{Entry: entry})
 	}
 	m.review(env)
-}
-
-// Forgotten books the UTXOs that remain at a retired key as a loss (W18).
-func (m observer) Forgotten(env module.Env, utxos []chain.Output) {
-	height, _ := m.chain.Tip()
-	for _, utxo := range utxos {
-		if m.owners[utxo.Owner] != nil {
-			env.Emit(Booked{Entry: Entry{
-				ID: utxo.OutPoint.String() + "/" + KindWriteOff, TxID: utxo.OutPoint.Hash, Height: height,
-				Account: utxo.Owner, Kind: KindWriteOff, Out: utxo.Value, Script: utxo.Script,
-			}})
-		}
-	}
-	m.revision++
 }
 
 // review brings the state of each unconfirmed payment up to date.

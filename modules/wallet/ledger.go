@@ -19,7 +19,6 @@ const (
 	KindMiningReward = "mining_reward"   // an output of a coinbase
 	KindPayment      = "payment"         // an attempt that its owner does not describe
 	KindUnknown      = "unknown_spend"   // a spend that nobody expected
-	KindWriteOff     = "write_off"       // a UTXO that was not worth sweeping when its key was retired
 	KindOpening      = "opening_balance" // see Module.OpeningEntries
 )
 
@@ -39,7 +38,7 @@ type Entry struct {
 	TxID   chainhash.Hash
 	Height bitcoin.Height
 
-	// Time is the timestamp of the block in Unix seconds. It is 0 for an import, a write-off and an opening balance.
+	// Time is the timestamp of the block in Unix seconds. It is 0 for an import and an opening balance.
 	Time int64
 
 	// Account is the name of the owner.
@@ -63,12 +62,7 @@ type Entry struct {
 func (e Entry) Net() bitcoin.Sat { return e.In - e.Out - e.Fee }
 
 // Balance returns the sum of an owner's unspent outputs, whether they are reserved and mature or not.
-func (m *Module) Balance(owner string) (balance bitcoin.Sat) {
-	for utxo := range m.chain.Unspent(owner) {
-		balance += utxo.Value
-	}
-	return balance
-}
+func (m *Module) Balance(owner string) bitcoin.Sat { return m.chain.Balance(owner) }
 
 // OpeningEntries returns one entry with the present balance of each account. A member that starts from a snapshot has
 // missed the earlier events, and begins its ledger with these entries. After a reorganisation, such a member can

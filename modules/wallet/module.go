@@ -13,14 +13,8 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/modules/blobmap"
 	"github.com/frostfed/frostfed/modules/chain"
-	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols/module"
 )
-
-// Keys is the interface through which the wallet uses [keys.Module].
-type Keys interface {
-	AddUser(user keys.User)
-}
 
 // Module is the replicated state of the wallet. It must come after the chain in the list of modules, and before its
 // owners.
@@ -44,7 +38,6 @@ type Module struct {
 var _ interface {
 	module.Module
 	module.BlobCache
-	keys.User
 } = (*Module)(nil)
 
 // state is the part of a Module that a snapshot holds directly.
@@ -91,15 +84,14 @@ func newIndex() index {
 	}
 }
 
-// New returns a wallet without payments, and registers it with the keys and the chain.
-func New(keys Keys, chain *chain.Module) *Module {
+// New returns a wallet without payments, and registers it with the chain.
+func New(chain *chain.Module) *Module {
 	m := &Module{
 		chain: chain, owners: make(map[string]Owner), index: newIndex(),
 		payments: blobmap.New(encodePayment, decodePayment),
 		attempts: blobmap.New(encodeAttempt, decodeAttempt),
 		booked:   blobmap.New(Entry.Encode, DecodeEntry),
 	}
-	keys.AddUser(m)
 	chain.AddObserver(observer{m})
 	chain.ExemptFromMinimum(m.concernsPayment)
 	return m

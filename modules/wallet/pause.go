@@ -9,6 +9,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/pause"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -40,9 +41,22 @@ func (m *Module) checkUnknownSpends() error {
 	return fmt.Errorf("%w: %v", ErrUnknownSpend, m.unknown[len(m.unknown)-1].TxID)
 }
 
-func (m *Module) noteUnknownSpend(env module.Env, spend UnknownSpend) {
+// noteUnknownSpend pauses all members, unless tx spends only from retired keys. Former members can pay such a key and
+// spend from it in every block (W10).
+func (m *Module) noteUnknownSpend(env module.Env, tx chain.Tx, height bitcoin.Height) {
+	spend := UnknownSpend{tx.ID, height}
+	if !slices.ContainsFunc(tx.Spends, m.isAtTrustedKey) {
+		env.Emit(RetiredKeySpent{Spend: spend})
+		return
+	}
 	m.unknown = append(m.unknown[max(0, len(m.unknown)+1-maxUnknownSpends):], spend)
 	env.Emit(UnknownSpendSeen{Spend: spend})
+}
+
+// isAtTrustedKey reports whether utxo is at a treasury key that is not retired.
+func (m *Module) isAtTrustedKey(utxo chain.Output) bool {
+	_, isOurs := m.chain.Key(utxo.Key)
+	return isOurs && !m.chain.IsRetired(utxo.Key)
 }
 
 // DescribePause returns a clause that names a paused member and its reason, and false if the member is not paused.

@@ -309,23 +309,26 @@ func TestReplacementRacesTheEarlierAttempts(t *testing.T) {
 	}
 }
 
-// TestKeyIsRetiredOnlyAfterItsPaymentsHaveEnded checks rules W18 and W21: the dust that remains is written off.
-func TestKeyIsRetiredOnlyAfterItsPaymentsHaveEnded(t *testing.T) {
+// TestUnknownSpendAtARetiredKeyPausesNobody checks rules W3, W10 and W21.
+func TestUnknownSpendAtARetiredKeyPausesNobody(t *testing.T) {
 	w := newWorld(t)
-	w.fund(shop, 400)
-	utxo := w.fund(shop, 1_000_000)[0]
-	old, _ := w.Members[0].Keys.Treasury()
+	baits := w.fund(shop, 5000, 5000, 1_000_000)
 	w.Rotate()
-	id := w.pay("alice", 300_000)
-	w.reorg(wallet.DepositDepth, w.market.DoubleSpend(utxo.Hash))
-	if err := w.Decide(keys.Name, keys.RetireProposal(old.Name)).Err; !errors.Is(err, keys.ErrInUse) {
-		t.Fatalf("retiring the key of an orphaned payment: %v, want %v", err, keys.ErrInUse)
+	w.pay("alice", 300_000)
+	w.MustDecide(keys.Name, keys.RetireProposal("treasury/1"))
+	if free := w.wallet().Spendable(shop); len(free) > 0 {
+		t.Errorf("the wallet offers the UTXOs %v of a retired key", free)
 	}
-	w.MustDecide(wallet.Name, wallet.AbandonProposal(id))
-	w.MustDecide(keys.Name, keys.RetireProposal(old.Name))
-	entries := w.ledger()
-	if got, want := summary(entries[len(entries)-1]), `shop write_off "" in=0 out=400 fee=0`; got != want {
-		t.Errorf("the last entry is %s, want %s", got, want)
+	w.mine(1)
+	current := w.fund(shop, 5000)[0]
+	w.wantPaid("alice", 300_000)
+
+	for pauses, stolen := range [][]wire.OutPoint{{baits[0]}, {baits[1], current}} {
+		w.reorg(0, w.market.Spend(stolen, market.Output(market.Script("thief"), 1000)))
+		alerts := moduletest.Only[wallet.RetiredKeySpent](w.Events)
+		if got := len(w.wallet().UnknownSpends()); got != pauses || len(alerts) != 1 {
+			t.Errorf("theft of %v: %d pauses and %d alerts, want %d and 1", stolen, got, len(alerts), pauses)
+		}
 	}
 	w.wantBalanced("at the end")
 }

@@ -1,15 +1,14 @@
 package wallet
 
 import (
-	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/chain"
-	"github.com/frostfed/frostfed/modules/keys"
 )
 
 const (
@@ -22,25 +21,49 @@ const (
 )
 
 // Spendable returns the UTXOs of an owner that a new attempt may spend and whose value exceeds the fee for spending
-// them. UTXOs at older keys come first, then larger UTXOs (W3). Its running time grows with the number of the owner's
-// UTXOs, so call it only when there is something to pay and [Module.Revision] has changed.
-func (m *Module) Spendable(owner string) []chain.Output {
+// them. It leaves out retired keys. UTXOs at older keys come first, then larger UTXOs (W3). Its running time grows
+// with the result, so call it only when there is something to pay and [Module.Revision] has changed.
+func (m *Module) Spendable(owner string) (utxos []chain.Output) {
 	rate, _ := m.chain.FeeRate()
-	rank := make(map[[33]byte]int)
-	for i, key := range m.chain.TreasuryKeys() {
-		rank[key] = i
-	}
-	var utxos []chain.Output
-	for utxo := range m.chain.Unspent(owner) {
-		if _, isLive := rank[utxo.Key]; isLive && utxo.Value > bitcoin.InputFee(rate) && m.IsFree(utxo) {
-			utxos = append(utxos, utxo)
+	for _, key := range m.chain.TreasuryKeys() {
+		if !m.chain.IsRetired(key) {
+			utxos = slices.AppendSeq(utxos, m.Free(owner, key, bitcoin.InputFee(rate)+1))
 		}
 	}
-	slices.SortFunc(utxos, func(a, b chain.Output) int {
-		return cmp.Or(cmp.Compare(rank[a.Key], rank[b.Key]), cmp.Compare(b.Value, a.Value),
-			bitcoin.CompareOutPoints(a.OutPoint, b.OutPoint))
-	})
 	return utxos
+}
+
+// Free returns the free UTXOs of an owner at one key that have at least the value least, largest first. Smaller UTXOs
+// cost no time.
+func (m *Module) Free(owner string, key [33]byte, least bitcoin.Sat) iter.Seq[chain.Output] {
+	return func(yield func(chain.Output) bool) {
+		for utxo := range m.chain.Largest(owner, key) {
+			if utxo.Value < least || m.IsFree(utxo) && !yield(utxo) {
+				return
+			}
+		}
+	}
+}
+
+// Reserved returns the unspent outputs that an owner's payments reserve, each with its payment, oldest payment first.
+func (m *Module) Reserved(owner string) iter.Seq2[chain.Output, Payment] {
+	return func(yield func(chain.Output, Payment) bool) {
+		seen := make(map[wire.OutPoint]bool)
+		for p := range m.Payments() {
+			for i, a := range p.Attempts {
+				if p.Owner != owner || p.State == Confirmed && i == p.MinedIndex {
+					continue
+				}
+				for _, in := range a.Inputs {
+					utxo, ok := m.chain.Output(in.OutPoint)
+					if ok && !utxo.IsSpent() && !seen[in.OutPoint] && !yield(utxo, p) {
+						return
+					}
+					seen[in.OutPoint] = true
+				}
+			}
+		}
+	}
 }
 
 // IsFree reports whether an output is unspent, unreserved and mature.
@@ -88,30 +111,4 @@ func (m *Module) Remaining(a Attempt) []Input {
 func (m *Module) isUnspent(outpoint wire.OutPoint) bool {
 	output, ok := m.chain.Output(outpoint)
 	return ok && output.SpentAt == 0
-}
-
-// InUse implements keys.User. A key is in use while an open payment spends from it or sends change to it. A key is also
-// in use while a reorganisation can undo a spend that paid the key: retiring the key writes off its UTXOs, and the
-// ledger cannot undo a write-off.
-func (m *Module) InUse(key keys.Key) error {
-	if key.Kind != keys.Treasury {
-		return nil
-	}
-	public := [33]byte(key.Public)
-	for p := range m.Payments() {
-		for _, a := range p.Attempts {
-			if slices.ContainsFunc(a.Inputs, func(in Input) bool { return in.Key == public }) ||
-				slices.ContainsFunc(a.Change, func(w chain.Watch) bool { return w.Key == public }) {
-				return fmt.Errorf("payment %d has not ended", p.ID)
-			}
-		}
-	}
-	for _, owner := range m.accounts() {
-		for utxo := range m.chain.Unspent(owner) {
-			if utxo.Key == public && m.countStored(utxo) > 0 {
-				return fmt.Errorf("the spend that created %v is not yet %d blocks deep", utxo.OutPoint, FinalDepth)
-			}
-		}
-	}
-	return nil
 }

@@ -131,7 +131,7 @@ func (w *World) DepositToNewAddress(n *Node, amount bitcoin.Sat) {
 		if !n.isCaughtUp() {
 			return
 		}
-		if address, ok := n.Core.Bitcoin.Treasury.Reservation(n.ID, token); ok {
+		if address, ok := n.Core.Bitcoin.Treasury.Reservation(token, ""); ok {
 			a, path := &w.economy.audit, bitcoin.Path{Branch: bitcoin.Receive, Index: address.Index}
 			key := slices.IndexFunc(a.keys, func(key bitcoin.Key) bool { return key.PublicKey() == address.Key })
 			w.Deposit(a.derive(key, path), amount)

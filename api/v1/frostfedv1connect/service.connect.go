@@ -275,7 +275,7 @@ type MemberServiceClient interface {
 	// Reserves a receiving address of the treasury, and returns when the reservation is committed to the log. It needs no
 	// approval.
 	CreateReceivingAddress(context.Context, *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error)
-	// Lists the receiving addresses of all members, ordered by index.
+	// Lists the receiving addresses of all members, oldest first.
 	ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error)
 	// Lists the UTXOs of an account, ordered by outpoint.
 	ListUtxos(context.Context, *v1.ListUtxosRequest) (*v1.ListUtxosResponse, error)
@@ -1409,7 +1409,7 @@ type MemberServiceHandler interface {
 	// Reserves a receiving address of the treasury, and returns when the reservation is committed to the log. It needs no
 	// approval.
 	CreateReceivingAddress(context.Context, *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error)
-	// Lists the receiving addresses of all members, ordered by index.
+	// Lists the receiving addresses of all members, oldest first.
 	ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error)
 	// Lists the UTXOs of an account, ordered by outpoint.
 	ListUtxos(context.Context, *v1.ListUtxosRequest) (*v1.ListUtxosResponse, error)

@@ -106,7 +106,7 @@ func (c *Core) bitcoinModules() ([]module.Instance, error) {
 	b := &Bitcoin{Keys: c.Keys}
 	b.Chain = chain.New(c.Keys, network, params)
 	b.ChainReactor = chain.NewReactor(b.Chain, chain.ReactorConfig{Node: cfg.Node, FeeMax: cfg.FeeMax, Poll: cfg.Poll})
-	b.Wallet = wallet.New(c.Keys, b.Chain)
+	b.Wallet = wallet.New(b.Chain)
 	b.WalletReactor = wallet.NewReactor(b.Wallet, wallet.ReactorConfig{
 		Chain: b.ChainReactor, Node: cfg.Node, Pauses: c.Pauses, Name: c.memberName,
 	})
@@ -158,7 +158,7 @@ func (c *Core) hubModule(b *Bitcoin) ([]module.Instance, error) {
 	if pool.Publisher == nil {
 		return nil, ErrNoPublisher
 	}
-	b.Hub = hub.New(c.cfg.Charter, c.Keys, b.Chain, b.Wallet, params)
+	b.Hub = hub.New(c.cfg.Charter, b.Chain, b.Wallet, params)
 	b.HubReactor = hub.NewReactor(b.Hub, hub.ReactorConfig{
 		Chain: b.ChainReactor, Wallet: b.WalletReactor, Approval: b.Approval, Node: c.cfg.Bitcoin.Node, Sign: c.sign,
 		Source: pool.Source, Publisher: pool.Publisher, MaxAccounts: pool.MaxAccounts, PublishDelay: pool.PublishDelay,

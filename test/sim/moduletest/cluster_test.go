@@ -267,8 +267,8 @@ func TestEachCommitteeHasAFreshKey(t *testing.T) {
 	}
 	c.MustDecide(keys.Name, keys.RetireProposal("treasury/1"))
 	c.MustDecide(name, []byte("text"))
-	if live := newcomer.Keys.Keys(); len(live) != 2 || live[1].Name != "treasury/3" || !newcomer.App.hasSigned("text") {
-		t.Errorf("live keys = %+v, want those of committees 2 and 3, and a signature by the newest", live)
+	if live := newcomer.Keys.Keys(); len(live) != 3 || !live[0].Retired || !newcomer.App.hasSigned("text") {
+		t.Errorf("live keys = %+v, want three, of which the first is retired, and a signature by the newest", live)
 	}
 }
 

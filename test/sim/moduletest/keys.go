@@ -26,7 +26,6 @@ const (
 // keys.RetireProposal, and emits keys.KeyCreated, keys.KeyUsable and keys.KeyRetired.
 type Keys struct {
 	members *membership.Module
-	users   []keys.User
 	live    []keys.Key
 }
 
@@ -52,9 +51,6 @@ func (k *Keys) Treasury() (keys.Key, bool) {
 	}
 	return keys.Key{}, false
 }
-
-// AddUser lets a module veto the retirement of keys.
-func (k *Keys) AddUser(user keys.User) { k.users = append(k.users, user) }
 
 // keysModule hides the methods of module.Module from the modules that use Keys.
 type keysModule struct{ *Keys }
@@ -86,19 +82,13 @@ func (k keysModule) Check(_ module.View, p module.Motion) error {
 	}
 	key, isLive := k.Key(proposal.Name)
 	current, _ := k.Treasury()
-	_, isChanging := k.members.Reconfiguration()
 	switch {
 	case !isLive:
 		return keys.ErrUnknown
-	case isChanging:
-		return keys.ErrResharing
+	case key.Retired:
+		return module.ErrDecided
 	case key.Committee >= current.Committee:
 		return keys.ErrInUse
-	}
-	for _, user := range k.users {
-		if err := user.InUse(key); err != nil {
-			return fmt.Errorf("%w: %w", keys.ErrInUse, err)
-		}
 	}
 	return nil
 }
@@ -108,9 +98,9 @@ func (k keysModule) Decide(env module.Env, p module.Motion) error {
 		return err
 	}
 	proposal, _ := keys.ParseProposal(p.Body)
-	key, _ := k.Key(proposal.Name)
-	k.live = slices.DeleteFunc(k.live, func(other keys.Key) bool { return other.Name == key.Name })
-	env.Emit(keys.KeyRetired{Key: key})
+	i := slices.IndexFunc(k.live, func(key keys.Key) bool { return key.Name == proposal.Name })
+	k.live[i].Retired = true
+	env.Emit(keys.KeyRetired{Key: k.live[i]})
 	return nil
 }
 
@@ -145,6 +135,7 @@ func (k keysModule) form(c *codec.Codec) {
 			*key = treasuryKey(key.Committee, key.Public, key.ChainCode)
 		}
 		c.Bool(&key.Usable)
+		c.Bool(&key.Retired)
 	})
 }
 

@@ -23,7 +23,8 @@ func when(verdict Verdict, action string, reasons ...pb.Wait_Reason) remedy {
 const (
 	askOperators = "if this lasts, ask the operators of these members to run 'frostfed doctor'"
 	unknownSpend = "assume that the key is stolen until you can explain the transaction; " +
-		"then t operators run 'frostfed admin resume --after TXID'"
+		"then t operators run 'frostfed admin resume --after TXID', " +
+		"after 'frostfed key retire' if former members have used an old key"
 )
 
 // remedies has each reason of the API once. The verdict is OK for the steps of normal operation.

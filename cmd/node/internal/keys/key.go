@@ -189,9 +189,12 @@ func keyRetireCmd(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "retire NAME",
 		Short: "Vote to stop using a key",
-		Long: `Vote to stop using a key. The key is no longer reshared when the members change, so treat
-any later payment to its addresses as lost. Move the funds of a signer key before you
-retire it. The members refuse to retire a treasury key that is in use.`,
+		Long: `Vote to stop using a key. A signer key is no longer reshared when the members change, so
+move its funds first.
+
+Retire an old treasury key if former members may misuse it. It is still reshared and watched,
+and its funds move to the current key. Its addresses are no longer offered, and an unknown
+spend from it raises an alert instead of pausing the members.`,
 		Example: "  frostfed key retire releases",
 	}
 	cli.AddYesFlag(cmd, &c.Yes)

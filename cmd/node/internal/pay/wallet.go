@@ -70,10 +70,10 @@ func walletAddressCmd(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "address",
 		Short: "Get a new receiving address, or list the reserved addresses",
-		Long: `Reserve a new receiving address of the treasury, and print it. No member will issue the
-same address again. After a change of members, the address keeps working until the
-operators retire its key. The ledger shows the address's label next to each payment
-to it.
+		Long: `Reserve a receiving address of the treasury, and print it. Without flags, each call prints
+a new address. The same --label and --request-id give the same address at every member,
+until the operators retire its key. The ledger shows the label next to each payment to
+the address. The members watch every address for ever.
 
 --list reserves nothing. It shows the addresses that any member has reserved, each with the
 block in which it was first paid.
@@ -91,7 +91,9 @@ JSON: ReceivingAddress of the API, or with --list ListReceivingAddressesResponse
 		if list {
 			return listAddresses(s.Ctx, a, s.Member)
 		}
-		requestID = cmp.Or(requestID, rand.Text())
+		if label == "" {
+			requestID = cmp.Or(requestID, rand.Text())
+		}
 		address, err := s.Member.CreateReceivingAddress(s.Submit, &pb.CreateReceivingAddressRequest{
 			ReceivingAddress: &pb.ReceivingAddress{Label: label}, RequestId: requestID,
 		})
@@ -109,12 +111,16 @@ func listAddresses(ctx context.Context, a *cli.App, c cli.MemberClient) error {
 	}
 	var rows [][]string
 	for _, r := range res.ReceivingAddresses {
+		address := r.Address
+		if r.Retired {
+			address += " (retired)"
+		}
 		rows = append(rows, []string{
-			cli.IDOf(r.Name), r.Address, r.Member.GetDisplayName(), cli.UnlessZero(r.PaidHeight, cli.Count),
+			cli.IDOf(r.Name), address, r.Member.GetDisplayName(), cli.UnlessZero(r.PaidHeight, cli.Count),
 			r.Label,
 		})
 	}
-	return a.Show(res, func(w io.Writer) { cli.Table(w, "INDEX ADDRESS MEMBER PAID LABEL", rows) })
+	return a.Show(res, func(w io.Writer) { cli.Table(w, "NUMBER ADDRESS MEMBER PAID LABEL", rows) })
 }
 
 func walletUTXOsCmd(a *cli.App) *cobra.Command {
@@ -260,7 +266,8 @@ JSON: WalletStatus of the API.`,
 					}
 					fmt.Fprintln(w, key.OutputDescriptor)
 				}
-				fmt.Fprintf(a.Err, "frostfed: note: the members watch the indexes 0 to %d\n", s.WatchedAddressCount-1)
+				fmt.Fprintf(a.Err, "frostfed: note: the members watch the indexes 0 to %d of the current key\n",
+					s.WatchedAddressCount-1)
 			})
 		},
 	}

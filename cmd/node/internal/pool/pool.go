@@ -98,7 +98,7 @@ func poolAddressCmd(a *cli.App) *cobra.Command {
 		Use:   "address",
 		Short: "Print the address that the pool's blocks should pay",
 		Long: `Print the address that the pool's coinbase transactions should pay. The address changes
-whenever the members change. An old address keeps working until the operators retire its
+whenever the members change. An old address keeps working, but former members may hold its
 key.
 
 With --mirror, the command needs no running member: it reads the address from the pool's

@@ -286,7 +286,7 @@ func RequestIDFlag(cmd *cobra.Command, id *string, result string) {
 // RepeatWith is VoteError for a command that is safe to repeat only with its request ID.
 func (s *Session) RepeatWith(requestID string, err error) error {
 	err = s.VoteError(err)
-	if f := new(cli.Failure); errors.As(err, &f) && f.Code == cli.ExitUnknown {
+	if f := new(cli.Failure); errors.As(err, &f) && f.Code == cli.ExitUnknown && requestID != "" {
 		f.Hint = "this may still take effect. Repeat the command with " + cli.QuoteCommand("--request-id", requestID)
 	}
 	return err

@@ -59,7 +59,8 @@ const showKey = key => show(html`Key ${quoted(idOf(key.name))}`, () => html`
 const keyRow = key => html`<li>
   <span class="grow">${key.state === 'STATE_USABLE'
     ? html`<button class="link" @click=${() => showKey(key)}>${foreign(idOf(key.name))}</button>`
-    : html`<b>${foreign(idOf(key.name))}</b> ${badge(enumText(key.state), 'act')}`}</span>
+    : html`<b>${foreign(idOf(key.name))}</b>
+      ${badge(enumText(key.state), key.state === 'STATE_RETIRED' ? '' : 'act')}`}</span>
   <span class="soft">${key.kind === 'KIND_TREASURY' ? 'treasury' : SUITES[key.suite]}</span></li>`;
 
 export const keys = () => !state.keys.length ? '' : html`<section class="keys" aria-labelledby="keys-title">

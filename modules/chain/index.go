@@ -1,0 +1,89 @@
+package chain
+
+import (
+	"encoding/binary"
+	"iter"
+	"strings"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/blobmap"
+)
+
+// An index orders the UTXOs in several ways. Anybody can add thousands of small UTXOs, so the work for a block or a
+// status must not visit them all (C8).
+type index struct {
+	// Each map holds every UTXO, under the key that indexKeys returns. The maps are never stored.
+	byOutPoint, byValue, byMaturity *blobmap.Map[*Output]
+
+	// balances holds the sum of the UTXOs of each owner.
+	balances map[string]bitcoin.Sat
+}
+
+func newIndex() index {
+	ordered := func() *blobmap.Map[*Output] { return blobmap.New(func(*Output) []byte { return nil }, nil) }
+	return index{ordered(), ordered(), ordered(), make(map[string]bitcoin.Sat)}
+}
+
+// ownerKey returns the prefix of an owner's keys in an index. The prefix is a hash of the owner's name, because the
+// name alone can be as long as the longest key.
+func ownerKey(owner string) string { return string(chainhash.HashB([]byte(owner))) }
+
+func numberKey(n uint64) string { return string(binary.BigEndian.AppendUint64(nil, n)) }
+
+func indexKeys(o Output) (byOutPoint, byValue, byMaturity string) {
+	owner, outPoint, matureAt := ownerKey(o.Owner), outputKey(o.OutPoint), o.Height+SafeDepth-1
+	if o.Coinbase {
+		matureAt = o.Height + FinalDepth - 1
+	}
+	return owner + outPoint,
+		owner + string(o.Key[:]) + numberKey(^uint64(o.Value)) + outPoint,
+		owner + numberKey(uint64(matureAt)) + outPoint
+}
+
+func (x *index) add(o Output) {
+	byOutPoint, byValue, byMaturity := indexKeys(o)
+	x.byOutPoint.Set(byOutPoint, &o)
+	x.byValue.Set(byValue, &o)
+	x.byMaturity.Set(byMaturity, &o)
+	x.balances[o.Owner] += o.Value
+}
+
+func (x *index) remove(o Output) {
+	byOutPoint, byValue, byMaturity := indexKeys(o)
+	x.byOutPoint.Delete(byOutPoint)
+	x.byValue.Delete(byValue)
+	x.byMaturity.Delete(byMaturity)
+	x.balances[o.Owner] -= o.Value
+}
+
+// outputsFrom returns the outputs whose keys begin with prefix, from the key prefix+first on.
+func outputsFrom(ordered *blobmap.Map[*Output], prefix, first string) iter.Seq[Output] {
+	return func(yield func(Output) bool) {
+		for key, output := range ordered.From(prefix + first) {
+			if !strings.HasPrefix(key, prefix) || !yield(*output) {
+				return
+			}
+		}
+	}
+}
+
+// Unspent returns the UTXOs of one module, ordered by outpoint. There can be many thousands, so do not read them all
+// for each block.
+func (m *Module) Unspent(owner string) iter.Seq[Output] {
+	return outputsFrom(m.unspent.byOutPoint, ownerKey(owner), "")
+}
+
+// Largest returns the UTXOs of one module at one treasury key, by descending value and then by outpoint.
+func (m *Module) Largest(owner string, key [33]byte) iter.Seq[Output] {
+	return outputsFrom(m.unspent.byValue, ownerKey(owner)+string(key[:]), "")
+}
+
+// Recent returns the UTXOs of one module that are less than SafeDepth deep, or FinalDepth if a coinbase created them.
+func (m *Module) Recent(owner string) iter.Seq[Output] {
+	return outputsFrom(m.unspent.byMaturity, ownerKey(owner), numberKey(uint64(m.tip().height)+1))
+}
+
+// Balance returns the sum of the UTXOs of one module, in constant time.
+func (m *Module) Balance(owner string) bitcoin.Sat { return m.unspent.balances[owner] }
