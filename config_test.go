@@ -37,7 +37,7 @@ func TestPanicDuringOpenReleasesTheFolder(t *testing.T) {
 	configs, cards := initMembers(t, "alice", "bob")
 	cfg := configs[0]
 	must(t, "Found", frostfed.Found(t.Context(), cfg, frostfed.ByCards{Name: "test", Network: "regtest", Cards: cards}))
-	cfg.Modules = []module.Instance{{Module: new(diary), Reactor: badStart{}}}
+	cfg.Modules = []module.Instance{{Module: new(diary), Reactor: badStart{}, Blank: blankDiary}}
 	if _, err := frostfed.Open(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "a bug") {
 		t.Errorf("Open = %v, want an error that reports the panic", err)
 	}

@@ -213,8 +213,9 @@ func ExampleMember_Propose() {
 	var cfg frostfed.Config
 	var registry module.Module
 	var policy module.Reactor
+	var newRegistry func() module.Module
 
-	cfg.Modules = []module.Instance{{Module: registry, Reactor: policy}} // also for Found and Join
+	cfg.Modules = []module.Instance{{Module: registry, Reactor: policy, Blank: newRegistry}} // also for Found and Join
 	m, err := frostfed.Open(ctx, cfg)
 	if err != nil {
 		log.Fatal(err)

@@ -188,7 +188,7 @@ func TestApplicationsModuleHoldsItsOwnUTXOs(t *testing.T) {
 		frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 			create := func(below frostfed.Modules) module.Instance {
 				jars[name] = newTipJar(below)
-				return module.Instance{Module: jars[name], Reactor: &jars[name].diary}
+				return module.Instance{Module: jars[name], Reactor: &jars[name].diary, Blank: blankDiary}
 			}
 			cfg.WalletModules = []frostfed.WalletModule{{Name: "diary", New: create}}
 		}))

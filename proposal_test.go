@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -31,6 +32,8 @@ type diary struct {
 }
 
 type written string
+
+func blankDiary() module.Module { return new(diary) }
 
 func (*diary) Name() string                           { return "diary" }
 func (*diary) EndEntry(module.Env)                    {}
@@ -74,7 +77,7 @@ func TestApplicationsModuleIsReplicated(t *testing.T) {
 	diaries := make(map[string]*diary)
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 		diaries[name] = new(diary)
-		cfg.Modules = []module.Instance{{Module: diaries[name], Reactor: diaries[name]}}
+		cfg.Modules = []module.Instance{{Module: diaries[name], Reactor: diaries[name], Blank: blankDiary}}
 	}))
 	ctx, m := patient(t), c.Member("member1")
 	events := c.Member("member2").Events(ctx)
@@ -120,6 +123,29 @@ func TestApplicationsModuleIsReplicated(t *testing.T) {
 	wantUnknown(t, "Submit that makes the module panic", m.Submit(ctx, "diary", []byte("!")), frostfed.ErrHalted)
 	<-m.Done()
 	wantError(t, "Err", m.Err(), frostfed.ErrHalted)
+	if !strings.Contains(m.Err().Error(), `module "diary"`) {
+		t.Errorf("Err = %v, want the module's name", m.Err())
+	}
+}
+
+// A unicodeDiary loses invalid UTF-8, as package json does.
+type unicodeDiary struct{ diary }
+
+func (d *unicodeDiary) Restore(snapshot []byte) error {
+	return d.diary.Restore(bytes.ToValidUTF8(snapshot, nil))
+}
+
+func TestClusterFailsItsTestAtTheFirstBadSnapshot(t *testing.T) {
+	t.Parallel()
+	err := frostfedtest.Run(t.Context(), 2, func(c *frostfedtest.Cluster) error {
+		return c.Member("member1").Submit(patient(t), "diary", []byte("Jos\xe9"))
+	}, frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
+		d, blank := new(unicodeDiary), func() module.Module { return new(unicodeDiary) }
+		cfg.Modules = []module.Instance{{Module: d, Reactor: d, Blank: blank}}
+	}))
+	if err == nil || !strings.Contains(err.Error(), `module "diary" after entry`) {
+		t.Errorf("Run = %v, want an error that names the module", err)
+	}
 }
 
 // TestModuleIsAddedToARunningFederation follows the steps of the guide.
@@ -130,7 +156,7 @@ func TestModuleIsAddedToARunningFederation(t *testing.T) {
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 		if isDeployed {
 			diaries[name] = new(diary)
-			cfg.Modules = []module.Instance{{Module: diaries[name], Reactor: diaries[name]}}
+			cfg.Modules = []module.Instance{{Module: diaries[name], Reactor: diaries[name], Blank: blankDiary}}
 		}
 	}))
 	isDeployed = true
@@ -157,7 +183,7 @@ func TestProofOfCheatingIsSavedOnceInTheDataFolder(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
 		d := new(diary)
-		cfg.Modules = []module.Instance{{Module: d, Reactor: d}}
+		cfg.Modules = []module.Instance{{Module: d, Reactor: d, Blank: blankDiary}}
 	}))
 	proof, err := os.ReadFile("testdata/evidence.pem")
 	must(t, "read the proof", err)

@@ -23,6 +23,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -48,6 +49,8 @@ type Cluster struct {
 	created int                         // how many members have been created
 	names   []string                    // the current members, oldest first
 	running map[string]*frostfed.Member // by name
+
+	badSnapshot atomic.Pointer[error] // the first that any member has reported
 }
 
 // NewCluster founds a federation of n members, and returns once they are ready.
@@ -248,7 +251,9 @@ func (c *Cluster) Stop(name string) {
 // Start opens a member that is stopped, on a new port. It does not wait until the member has caught up.
 func (c *Cluster) Start(name string) *frostfed.Member {
 	c.t.Helper()
-	m, err := frostfed.Open(c.t.Context(), c.Config(name))
+	cfg := c.Config(name)
+	c.watchSnapshots(&cfg)
+	m, err := frostfed.Open(c.t.Context(), cfg)
 	c.check("start "+name, err)
 	c.running[name] = m
 	return m
@@ -320,5 +325,8 @@ func (c *Cluster) close() {
 		if err := m.Close(); err != nil {
 			c.t.Errorf("frostfedtest: stop %s: %v", name, err)
 		}
+	}
+	if err := c.badSnapshot.Load(); err != nil {
+		c.t.Errorf("frostfedtest: %v", *err)
 	}
 }

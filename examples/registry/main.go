@@ -25,6 +25,8 @@ var claim = regexp.MustCompile(`^([a-z]{1,32})=([!-~]{1,128})$`)
 // A registry is the replicated half of the module. Its methods depend only on the state and their arguments.
 type registry struct{ names map[string]string }
 
+func newRegistry() *registry { return &registry{names: make(map[string]string)} }
+
 func (*registry) Name() string        { return "registry" }
 func (*registry) EndEntry(module.Env) {}
 
@@ -53,7 +55,8 @@ func (r *registry) Decide(env module.Env, p module.Motion) error {
 	return nil
 }
 
-// Snapshot is canonical because package json sorts the keys of a map.
+// Snapshot is canonical because package json sorts the keys of a map. It loses nothing only because claim admits no
+// invalid UTF-8.
 func (r *registry) Snapshot() []byte {
 	snapshot, _ := json.Marshal(r.names) // a map of strings always encodes
 	return snapshot
@@ -85,8 +88,9 @@ type registries map[string]*registry
 
 // install gives a member an empty registry at each start. The member fills it from its disk, or from other members.
 func (all registries) install(member string, cfg *frostfed.Config) {
-	all[member] = &registry{names: make(map[string]string)}
-	cfg.Modules = []module.Instance{{Module: all[member], Reactor: policy{reserved: "admin"}}}
+	all[member] = newRegistry()
+	blank := func() module.Module { return newRegistry() }
+	cfg.Modules = []module.Instance{{Module: all[member], Reactor: policy{reserved: "admin"}, Blank: blank}}
 }
 
 // lookUp waits until a member's copy of the registry contains name. The state may be read only while the member's event

@@ -189,7 +189,7 @@ func TestApprovalOverridesNoLimitOnASpendOfTheApplication(t *testing.T) {
 		}
 		cfg.Core.Bitcoin.Modules = func(b *core.Bitcoin) []module.Instance {
 			g := grants{policy: b.Approval}
-			return []module.Instance{{Module: g, Reactor: g}}
+			return []module.Instance{{Module: g, Reactor: g, Blank: func() module.Module { return grants{} }}}
 		}
 	}, func(t *testing.T, b *bank) {
 		grant := Change{Module: "grants", Body: []byte("grant")}

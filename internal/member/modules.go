@@ -78,8 +78,8 @@ func (c Config) ApplicationSpecs() (specs []membership.ModuleSpec, _ error) {
 		specs = append(specs, membership.ModuleSpec{Name: m.Name, Version: max(1, m.Version)})
 	}
 	for i, instance := range c.Modules {
-		if instance.Module == nil || instance.Reactor == nil {
-			return nil, fmt.Errorf("%w: instance %d lacks its module or its reactor", ErrModules, i+1)
+		if err := core.CheckInstance(instance); err != nil {
+			return nil, fmt.Errorf("%w: instance %d: %w", ErrModules, i+1, err)
 		}
 		spec := membership.ModuleSpec{Name: instance.Module.Name(), Version: 1}
 		if versioned, ok := instance.Module.(module.Versioned); ok {

@@ -68,6 +68,7 @@ func (r *Replica) applyEntry(now protocols.Time, entry *Entry, out *Effects) err
 		r.state.slot = slot // Status and Halted name the entry that could not be applied.
 		return err
 	}
+	r.testSnapshots()
 	out.Out = append(out.Out, x.events...)
 	r.server.announced = 0 // The entry may have admitted a former member again.
 	r.isUpgraded = x.upgraded
@@ -94,7 +95,7 @@ func (r *Replica) applyEntry(now protocols.Time, entry *Entry, out *Effects) err
 // release may be unable to replay the entries before the upgrade.
 func (r *Replica) checkpoint(out *Effects) {
 	slot := r.state.slot
-	if slot > r.history.newest() && (r.isUpgraded || slot%max(1, r.cfg.KeepEntries/4) == 0) {
+	if slot > r.history.newest() && (r.isUpgraded || slot%max(1, r.cfg.KeepEntries/4) == 0) && r.mayCheckpoint(out) {
 		r.history.addCheckpoint(slot, r.date(), r.state.snapshot(), out)
 		r.history.prune(r.date(), r.cfg.KeepEntries, r.cfg.KeepTime, out)
 	}

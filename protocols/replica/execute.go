@@ -11,6 +11,8 @@ import (
 
 // An execution is the application of one entry to the state.
 type execution struct {
+	running string // the module that last got an Env, which a panic is blamed on
+
 	state *state
 
 	events   []module.Event // ends with Applied once the execution is complete
@@ -31,7 +33,11 @@ type receipt struct {
 // returns an error that wraps ErrPanic if a module panics. The state is then half changed and must not be used again.
 func (s *state) apply(entry *Entry, blobs blobSet) (*execution, error) {
 	x := &execution{state: s}
-	return x, contain(func() error { return x.run(entry, blobs) })
+	err := contain(func() error { return x.run(entry, blobs) })
+	if errors.Is(err, ErrPanic) && x.running != "" {
+		err = fmt.Errorf("module %q: %w", x.running, err)
+	}
+	return x, err
 }
 
 // run executes the commands in order or the switch, then the decided findings, then the proposals that have ended, then
@@ -64,6 +70,7 @@ func (x *execution) run(entry *Entry, blobs blobSet) error {
 		}
 	}
 
+	x.running = ""
 	s.slot++
 	s.seal()
 	x.emit(Applied{Slot: s.slot - 1, State: s.hash, Events: len(x.events)})
@@ -239,7 +246,10 @@ func (x *execution) upgrade() error {
 	return nil
 }
 
-func (x *execution) env(m module.Module) module.Env { return env{view{x.state, m.Name()}, x} }
+func (x *execution) env(m module.Module) module.Env {
+	x.running = m.Name()
+	return env{view{x.state, m.Name()}, x}
+}
 
 // An env implements module.Env for one module, for the duration of one entry.
 type env struct {

@@ -173,6 +173,11 @@ func (s *state) restore(hash module.Hash, blobs blobSet) error {
 				}
 			}
 		}
+		for _, m := range im.modules {
+			if !bytes.Equal(s.installed[m.Name].Snapshot(), m.snapshot) {
+				return fmt.Errorf("restore module %q: %w", m.Name, errBadSnapshot)
+			}
+		}
 		s.seal()
 		if s.hash != hash {
 			return errBadSnapshot

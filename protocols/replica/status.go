@@ -79,7 +79,7 @@ func (r *Replica) Status(now protocols.Time) Status {
 		return status
 	}
 
-	status.Waits = r.catchUpWaits()
+	status.Waits = append(r.catchUpWaits(), r.badSnapshots.waits()...)
 	if status.NotVoting != nil {
 		until := "this member votes again: " + status.NotVoting.Error()
 		status.Waits = append(status.Waits, module.Wait{Reason: WaitVoting, Until: until})

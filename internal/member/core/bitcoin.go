@@ -131,7 +131,12 @@ func (c *Core) bitcoinModules() ([]module.Instance, error) {
 		instances = append(instances, added...)
 	}
 	if cfg.Modules != nil {
-		instances = append(instances, cfg.Modules(b)...)
+		for _, instance := range cfg.Modules(b) {
+			if err := CheckInstance(instance); err != nil {
+				return nil, fmt.Errorf("a wallet module: %w", err)
+			}
+			instances = append(instances, instance)
+		}
 	}
 	c.Bitcoin = b
 	return instances, nil

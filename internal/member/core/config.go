@@ -1,6 +1,7 @@
 package core
 
 import (
+	"errors"
 	"io"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
@@ -80,4 +81,12 @@ func BuiltinModules() []membership.ModuleSpec {
 		{Name: pause.Name, Version: 1},
 		{Name: signer.Name, Version: 1},
 	}
+}
+
+// CheckInstance returns an error if an application's module lacks one of its parts.
+func CheckInstance(m module.Instance) error {
+	if m.Module == nil || m.Reactor == nil || m.Blank == nil {
+		return errors.New("an instance needs its fields Module, Reactor and Blank")
+	}
+	return nil
 }
