@@ -74,3 +74,18 @@ func TestPanicInALookUpFailsOnlyThatCall(t *testing.T) {
 		t.Errorf("callNode = %v, want an error that reports the panic", err)
 	}
 }
+
+func TestBlockedLoopStopsTheMemberAndNamesTheFunction(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		for _, n := range f.nodes[:2] {
+			n.wg.Go(n.watchLoop)
+		}
+		var blocker sync.WaitGroup
+		blocker.Add(1)
+		defer blocker.Done()
+		go func() { _ = f.nodes[0].do(t.Context(), func(turn) error { blocker.Wait(); return nil }) }()
+		<-f.nodes[0].Done()
+		wantStopped(t, f.nodes[0], "sync.(*WaitGroup).Wait has blocked")
+		f.must(f.nodes[1].Err())
+	})
+}

@@ -109,6 +109,9 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 	h := history{m}
 	r.Host.HandleQuestions(p2p.HistoryProtocol, h.answer)
 	m.wg.Go(h.follow)
+	if len(cfg.Modules)+len(cfg.WalletModules) > 0 {
+		m.wg.Go(m.watchLoop)
+	}
 	return m, nil
 }
 
