@@ -8,6 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -81,4 +82,26 @@ func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 	// This decision ends the restore of t members. They must not echo in a ceremony that begins before that (K2).
 	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Retire(ctx, earlier) })
 	c.Key("later")
+}
+
+func TestMemberSignsAgainFromTheLibrarysBackup(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 4)
+	public := c.Key("k").PublicKey()
+	cfg, path := c.Config("member4"), filepath.Join(t.TempDir(), "backup")
+	must(t, "Backup", frostfed.Backup(cfg, path))
+	wantError(t, "Backup to the same file", frostfed.Backup(cfg, path), backup.ErrExists)
+
+	c.Stop("member4")
+	must(t, "lose the disk", os.RemoveAll(cfg.Dir))
+	opened, err := backup.Open(path, cfg.Passphrase)
+	must(t, "open the backup", err)
+	must(t, "restore the backup", opened.Restore(cfg.Dir, cfg.Passphrase, cfg.WorkFactor))
+	invitation, err := c.Member("member1").Invite(patient(t))
+	must(t, "Invite", err)
+	must(t, "Rejoin", frostfed.Rejoin(cfg, invitation))
+	c.Start("member4")
+	c.Settle()
+	c.Stop("member1")
+	signAndVerify(t, keyAt(t, c.Member("member4"), "k"), public, "the restored share is needed")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/setup"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -38,7 +39,7 @@ func (v Invitation) Fingerprint() (string, error) {
 // Init makes the data folder of a new member with a fresh seed, and returns the member's card. The name has 1 to 32
 // printable ASCII characters without spaces, and must be unique within the federation.
 //
-// Init never overwrites a seed: it returns [ErrInitialized] instead. Back up the member after Found or Join.
+// Init never overwrites a seed: it returns [ErrInitialized] instead. Call [Backup] after Found or Join.
 func Init(cfg Config, name string) (Card, error) {
 	n := cfg.member()
 	card, err := n.Dir.Init(name, n.Network, cfg.Passphrase, cmp.Or(cfg.WorkFactor, keystore.WorkDefault))
@@ -201,6 +202,21 @@ func Join(cfg Config, invitation Invitation) error {
 		return err
 	}
 	return hint.Inline(setup.Join(cfg.member(), parsed))
+}
+
+// Backup writes the member's seed, card, charter and recovery file to a new file, encrypted with the passphrase, and
+// checks that the key shares can be recovered from it. It never replaces a file, and the member may be running. The
+// commands "frostfed backup" and "frostfed rescue" read the file.
+func Backup(cfg Config, path string) error {
+	made, err := backup.Create(cfg.Dir, path, cfg.Passphrase, cmp.Or(cfg.WorkFactor, keystore.WorkDefault))
+	if err != nil {
+		return hint.Inline(err)
+	}
+	defer made.Wipe()
+	if _, err := made.Check(); err != nil && !backup.IsBeforeJoining(err) {
+		return fmt.Errorf("do not rely on the backup in %s: %w", path, err)
+	}
+	return nil
 }
 
 // Rejoin must be called once before [Open] if the data folder was restored from a backup or a copy, or its database was

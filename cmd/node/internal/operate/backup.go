@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -142,7 +141,7 @@ func (b *backupCommands) create(cmd *cobra.Command, path string) error {
 	}
 	defer made.Wipe()
 	opened, checkErr := made.Check()
-	if checkErr != nil && !isBeforeJoining(checkErr) {
+	if checkErr != nil && !backup.IsBeforeJoining(checkErr) {
 		return cli.Hinted(fmt.Errorf("the backup in %s does not pass its check: %w", cli.Clean(path), checkErr),
 			"do not rely on this file; run 'frostfed doctor'")
 	}
@@ -157,11 +156,6 @@ func (b *backupCommands) create(cmd *cobra.Command, path string) error {
 		}
 		fmt.Fprintf(w, "A rescue also needs the newest recovery file; '%s' checks its copy.\n", b.Next("doctor"))
 	})
-}
-
-// isBeforeJoining reports whether an error of Backup.Check is normal for a backup made before the member joined.
-func isBeforeJoining(err error) bool {
-	return errors.Is(err, backup.ErrNoRecovery) || errors.Is(err, backup.ErrNotMember)
 }
 
 func (b *backupCommands) checkCmd() *cobra.Command {
@@ -230,7 +224,7 @@ func (b *backupCommands) restore(cmd *cobra.Command, path string) error {
 	}
 	return b.open(cmd, path, func(restored *backup.Backup, phrase []byte) error {
 		opened, err := restored.Check()
-		if err != nil && !isBeforeJoining(err) {
+		if err != nil && !backup.IsBeforeJoining(err) {
 			return err
 		}
 		if err := restored.Restore(dir, phrase, b.workFactor); err != nil {

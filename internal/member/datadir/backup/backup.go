@@ -256,3 +256,8 @@ func (b *Backup) encrypt(passphrase []byte, workFactor int) ([]byte, error) {
 	}
 	return keystore.Encrypt(archive.Bytes(), passphrase, workFactor)
 }
+
+// IsBeforeJoining reports whether an error of [Backup.Check] is normal for a backup made before the member joined.
+func IsBeforeJoining(err error) bool {
+	return errors.Is(err, ErrNoRecovery) || errors.Is(err, ErrNotMember)
+}
