@@ -9,6 +9,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+
+	"github.com/frostfed/frostfed/internal/base/durable"
 )
 
 // A recordKind is the type of a record in the block log. The log stores a chain on disk as a sequence of records:
@@ -57,7 +59,7 @@ func openLog(path string, replay func(recordKind, []byte) error) (*blockLog, err
 		return nil, errors.Join(fmt.Errorf("replay %s: %w", path, err), f.Close())
 	}
 	// Sync the directory, so that a newly created file survives a crash.
-	if err := syncDir(filepath.Dir(path)); err != nil {
+	if err := durable.SyncDir(filepath.Dir(path)); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return l, nil
@@ -144,11 +146,3 @@ func (l *blockLog) sync() error {
 }
 
 func (l *blockLog) close() error { return l.f.Close() }
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}

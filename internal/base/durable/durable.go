@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 )
 
 // Unfinished is the name pattern of temporary files that are still being written. A crash may leave such a file behind.
@@ -77,8 +78,11 @@ func write(path string, body []byte, mode fs.FileMode, put func(from, to string)
 }
 
 // SyncDir makes the entries of a folder durable. Without it, a newly created file and its content may be lost in a
-// power failure.
+// power failure. Windows cannot sync a folder that is open for reading, so there it relies on the journal of NTFS.
 func SyncDir(dir string) error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
 	d, err := os.Open(dir)
 	if err != nil {
 		return err

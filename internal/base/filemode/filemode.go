@@ -13,10 +13,15 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
+
+// Supported is false on Windows, which has access control lists, and where Go reports mode 0666 or 0777 for nearly
+// everything. All checks pass there.
+const Supported = runtime.GOOS != "windows"
 
 // Errors of this package.
 var (
@@ -100,10 +105,10 @@ func checkFolderOf(program string) error {
 	return checkOwner(folder, info)
 }
 
-// stat returns neither information nor an error if path does not exist.
+// stat returns neither information nor an error if path does not exist, or has no real mode.
 func stat(path string) (fs.FileInfo, error) {
 	info, err := os.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) {
+	if !Supported || errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	return info, err

@@ -3,14 +3,12 @@
 package peering
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/netip"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -18,6 +16,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -115,7 +114,7 @@ func listenable(addrs []ma.Multiaddr) ([]string, error) {
 	var missing error
 	for _, a := range addrs {
 		err := tryListen(a)
-		lacksFamily := errors.Is(err, syscall.EAFNOSUPPORT) || errors.Is(err, syscall.EADDRNOTAVAIL)
+		lacksFamily := errno.IsUnavailable(err)
 		switch {
 		case err == nil:
 			usable = append(usable, a.String())

@@ -8,13 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/internal/member"
@@ -240,7 +240,7 @@ func locate(ctx context.Context, host *p2p.Host, code meetingCode) (protocols.No
 
 // isWrongAddress reports whether an error shows that the meeting is not at the address that was dialed.
 func isWrongAddress(err error) bool {
-	return errors.Is(err, p2p.ErrFingerprint) || errors.Is(err, p2p.ErrAddress) || errors.Is(err, syscall.ECONNREFUSED)
+	return errors.Is(err, p2p.ErrFingerprint) || errors.Is(err, p2p.ErrAddress) || errno.IsNobodyListening(err)
 }
 
 // takePart polls the meeting until this founder has stored the charter, and then reports the outcome to the meeting.

@@ -7,9 +7,9 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"syscall"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/internal/server/httpd"
@@ -61,7 +61,7 @@ func removeStale(path string) error {
 		_ = conn.Close() // nothing was sent
 		return hint.Add(fmt.Errorf("another process answers on %s", path), "give each member a socket of its own")
 	}
-	if !errors.Is(err, syscall.ECONNREFUSED) {
+	if !errno.IsNobodyListening(err) {
 		return err
 	}
 	return os.Remove(path)

@@ -17,6 +17,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
@@ -200,7 +201,7 @@ func (a *App) explainCall(err *connect.Error) (code int, text, next string) {
 	if code, next := a.explainConnection(err); next != "" {
 		return code, err.Message(), next
 	}
-	if dir, bad := a.Dir(); bad == nil && (errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)) {
+	if dir, bad := a.Dir(); bad == nil && errno.IsNobodyListening(err) {
 		next = fmt.Sprintf("start it with '%s'; it answers once it has decrypted its seed", a.Next("run"))
 		if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 			next = "that folder does not exist: name your member's folder with --dir, or run 'frostfed init'"

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/frostfed/frostfed/api/client"
+	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/filemode"
 )
 
@@ -73,7 +74,7 @@ func (a *App) explainConnection(err error) (code int, hint string) {
 		return ExitError, "call the member by a name in its certificate, or add this name to its api.hosts"
 	case errors.Is(err, syscall.EACCES):
 		return ExitError, "run this as the user who runs the daemon"
-	case a.remote.address != "" && (errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)):
+	case a.remote.address != "" && errno.IsNobodyListening(err):
 		return ExitNotReady, "check that the member runs, and that --api is its api.listen or one of its sockets"
 	}
 	return ExitError, ""

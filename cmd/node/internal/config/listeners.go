@@ -9,11 +9,11 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"syscall"
 
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
@@ -97,9 +97,9 @@ func (f File) CheckPorts(isRunning bool) error {
 			continue
 		}
 		err := l.bind()
-		lacksVersion := errors.Is(err, syscall.EAFNOSUPPORT) || errors.Is(err, syscall.EADDRNOTAVAIL)
+		lacksVersion := errno.IsUnavailable(err)
 		switch {
-		case err == nil, isRunning && errors.Is(err, syscall.EADDRINUSE):
+		case err == nil, isRunning && errno.IsInUse(err):
 		case lacksVersion && l.key == "listen" && l.addr.Addr().IsUnspecified():
 			unsupported = append(unsupported, fmt.Errorf("%s: %q: %w", l.key, l.text, err))
 		case errors.Is(err, fs.ErrPermission):

@@ -10,11 +10,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
@@ -62,7 +62,7 @@ func (e *exam) readStatus(ctx context.Context) []Check {
 	defer cancel()
 	status, err := e.Member.GetStatus(ctx, &pb.GetStatusRequest{})
 	switch {
-	case errors.Is(err, syscall.ENOENT), errors.Is(err, syscall.ECONNREFUSED):
+	case errno.IsNobodyListening(err):
 		return []Check{warning(name, "it is not running, so consensus and pending work are not checked",
 			"start it with 'frostfed run'")}
 	case err != nil:

@@ -25,6 +25,9 @@ func (e *exam) checkFiles(context.Context) (checks []Check) {
 	if err != nil {
 		return failed(name, err, "name the data folder with --dir")
 	}
+	if !filemode.Supported {
+		return []Check{warning(name, "permissions are not checked on this system", "keep other users out of "+e.Dir)}
+	}
 	if uid, _, ok := filemode.Owner(info); ok && uid != 0 && uid != os.Geteuid() {
 		seen := fmt.Sprintf("it belongs to user %d, but this is user %d", uid, os.Geteuid())
 		return []Check{warning(name, seen, asOwner).about(e.Dir)}

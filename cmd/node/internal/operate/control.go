@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 )
 
@@ -33,7 +33,7 @@ JSON: an empty object.`,
 		Example: "  frostfed admin stop",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.Stop, new(pb.StopRequest))
-			if errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED) {
+			if errno.IsNobodyListening(err) {
 				return cli.NotReady(errors.New("no daemon runs on this data folder"),
 					"it has stopped already or is still starting; if you meant another member, check --dir")
 			} else if err != nil {
@@ -53,7 +53,7 @@ func awaitStop(ctx context.Context, a *cli.App) error {
 	defer cancel()
 	for repeat.Pause(ctx, stopPollInterval) {
 		_, err := cli.CallAdmin(ctx, a, cli.AdminClient.ListTokens, new(pb.ListTokensRequest))
-		if errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED) {
+		if errno.IsNobodyListening(err) {
 			return nil
 		}
 	}
