@@ -1,0 +1,125 @@
+// Command blocks uses frostfed's building blocks without the federation: there is no log, no database and no change of
+// members, and the threshold is any t of n.
+//
+//	go run . -t 2 -n 5
+//
+// Each party has a libp2p host of its own, and shares only its public card. The parties generate a key, all but t of
+// them switch off, and the rest sign. node.go is one party, and the part to copy.
+//
+// Whatever t is, key generation needs all parties, and its broadcast tolerates fewer than n/3 faulty ones.
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"sync"
+
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/p2p/security/noise"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+)
+
+// newParty makes one party's secret keys, and the host that your program would already have.
+func newParty() (*memberkey.Keys, host.Host, error) {
+	seed := random()
+	keys, err := memberkey.Derive(seed[:], 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	identity, err := crypto.UnmarshalEd25519PrivateKey(keys.Identity)
+	if err != nil {
+		return nil, nil, err
+	}
+	h, err := libp2p.New(libp2p.Identity(identity), libp2p.Security(noise.ID, noise.New),
+		libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"))
+	return keys, h, err
+}
+
+func random() (b [32]byte) {
+	_, _ = rand.Read(b[:]) // never fails
+	return b
+}
+
+func run(ctx context.Context, out io.Writer, t, n int) error {
+	if n < 2 || t < 1 || t > n {
+		return fmt.Errorf("%d of %d is impossible: choose n >= 2 and 1 <= t <= n", t, n)
+	}
+	g := group{id: random(), threshold: t}
+	secrets, hosts := make([]*memberkey.Keys, n), make([]host.Host, n)
+	for i := range n {
+		var err error
+		if secrets[i], hosts[i], err = newParty(); err != nil {
+			return err
+		}
+		defer hosts[i].Close()
+		g.cards = append(g.cards, card{hosts[i].ID(), hosts[i].Addrs()[0].String(), secrets[i].Host.Public()})
+	}
+
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	nodes := make([]*node, n)
+	for i := range n {
+		var err error
+		if nodes[i], err = newNode(ctx, g, secrets[i], hosts[i]); err != nil {
+			return err
+		}
+		wg.Go(func() { fail(nodes[i].run(ctx)) })
+	}
+	var key []byte
+	for _, party := range nodes {
+		select {
+		case key = <-party.key:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	fmt.Fprintf(out, "%d parties have generated the key %x\n", n, key)
+
+	for _, h := range hosts[t:] {
+		if err := h.Close(); err != nil {
+			return err
+		}
+	}
+	hash := sha256.Sum256([]byte("hello"))
+	for _, party := range nodes[:t] {
+		party.approved <- hash
+	}
+	select {
+	case signature := <-nodes[0].signatures:
+		fmt.Fprintf(out, "%d have switched off, and %d have signed: %x\n", n-t, t, signature)
+		return verify(key, hash, signature)
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// verify checks a BIP 340 signature with btcd, which shares no code with the signers.
+func verify(key []byte, hash [32]byte, signature []byte) error {
+	public, keyErr := schnorr.ParsePubKey(key)
+	parsed, err := schnorr.ParseSignature(signature)
+	if keyErr != nil || err != nil || !parsed.Verify(hash[:], public) {
+		return errors.New("the signature is invalid")
+	}
+	return nil
+}
+
+func main() {
+	t, n := flag.Int("t", 2, "the number of signers"), flag.Int("n", 5, "the number of parties")
+	flag.Parse()
+	if err := run(context.Background(), os.Stdout, *t, *n); err != nil {
+		log.Fatal(err)
+	}
+}

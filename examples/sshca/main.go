@@ -1,0 +1,132 @@
+// Command sshca is an SSH certificate authority whose key is shared among five members, any three of which can sign.
+// Each member checks a certificate against its own list of users. Servers see an ordinary Ed25519 authority.
+//
+//	ssh-keygen -t ed25519 -f id
+//	go run . alice id.pub >ca.pub    # writes id-cert.pub; ca.pub is for TrustedUserCAKeys
+//	ssh-keygen -L -f id-cert.pub
+//
+// The members run in one process and are deleted at the end. docs/library/README.md shows how to run them apart.
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/frostfedtest"
+)
+
+const (
+	keyName  = "ssh-users"
+	lifetime = 8 * time.Hour
+	skew     = 5 * time.Minute // by which clocks may differ
+)
+
+var extensions = map[string]string{"permit-pty": ""}
+
+// A directory is one member's own list of users and their keys.
+type directory map[string]ssh.PublicKey
+
+// validate approves only a short-lived certificate that gives one user's name to that user's key.
+func (d directory) validate(_ context.Context, r frostfed.Request) error {
+	if r.Key != keyName || r.Kind != frostfed.KindRaw {
+		return errors.New("only SSH certificates are signed here")
+	}
+	cert, err := parseUnsigned(r.Message)
+	if err != nil {
+		return err
+	}
+	if cert.CertType != ssh.UserCert || len(cert.ValidPrincipals) != 1 { // without principals it is valid for anybody
+		return errors.New("not a certificate for exactly one user")
+	}
+	switch known := d[cert.ValidPrincipals[0]]; {
+	case known == nil || !bytes.Equal(known.Marshal(), cert.Key.Marshal()):
+		return errors.New("the key is not that of the user")
+	case cert.ValidBefore > unix(lifetime+skew):
+		return errors.New("the certificate lasts too long")
+	case !maps.Equal(cert.Extensions, extensions) || len(cert.CriticalOptions) > 0:
+		return errors.New("the permissions are not the usual ones")
+	}
+	return nil
+}
+
+// parseUnsigned decodes the signed part of a certificate. The parser wants a signature too, so it gets an empty one.
+func parseUnsigned(message []byte) (*ssh.Certificate, error) {
+	empty := struct{ Signature []byte }{ssh.Marshal(ssh.Signature{Format: ssh.KeyAlgoED25519})}
+	whole := slices.Concat(message, ssh.Marshal(empty))
+	parsed, err := ssh.ParsePublicKey(whole)
+	cert, ok := parsed.(*ssh.Certificate)
+	if err != nil || !ok || len(cert.Signature.Blob) > 0 || !bytes.Equal(cert.Marshal(), whole) {
+		return nil, errors.New("not an SSH certificate")
+	}
+	return cert, nil
+}
+
+func unix(fromNow time.Duration) uint64 { return uint64(time.Now().Add(fromNow).Unix()) }
+
+func newCertificate(user string, key ssh.PublicKey) *ssh.Certificate {
+	return &ssh.Certificate{
+		Key: key, CertType: ssh.UserCert, KeyId: user, ValidPrincipals: []string{user},
+		ValidAfter: unix(-skew), ValidBefore: unix(lifetime), Permissions: ssh.Permissions{Extensions: extensions},
+	}
+}
+
+// sign asks the members to sign a certificate.
+func sign(ctx context.Context, key *frostfed.Key, cert *ssh.Certificate) error {
+	signer, err := key.Signer(ctx)
+	if err != nil {
+		return err
+	}
+	authority, err := ssh.NewSignerFromSigner(signer)
+	if err != nil {
+		return err
+	}
+	return cert.SignCert(rand.Reader, authority)
+}
+
+// run writes a certificate beside the user's key file, and prints the authority's key.
+func run(ctx context.Context, out io.Writer, user, keyFile string) error {
+	line, err := os.ReadFile(keyFile)
+	if err != nil {
+		return err
+	}
+	userKey, _, _, _, err := ssh.ParseAuthorizedKey(line)
+	if err != nil {
+		return fmt.Errorf("%s is not a public SSH key: %w", keyFile, err)
+	}
+	cert := newCertificate(user, userKey)
+	err = frostfedtest.Run(ctx, 5, func(c *frostfedtest.Cluster) error {
+		key := c.Key(keyName, frostfed.WithSuite(frostfed.Ed25519), frostfed.WithMajority())
+		c.Stop("member4")
+		c.Stop("member5")
+		return sign(ctx, key, cert)
+	}, frostfedtest.WithValidator(directory{user: userKey}.validate))
+	if err != nil {
+		return err
+	}
+	if _, err := out.Write(ssh.MarshalAuthorizedKey(cert.SignatureKey)); err != nil {
+		return err
+	}
+	return os.WriteFile(strings.TrimSuffix(keyFile, ".pub")+"-cert.pub", ssh.MarshalAuthorizedKey(cert), 0o600)
+}
+
+func main() {
+	if len(os.Args) != 3 {
+		log.Fatal("usage: sshca USER PUBLIC_KEY_FILE")
+	}
+	if err := run(context.Background(), os.Stdout, os.Args[1], os.Args[2]); err != nil {
+		log.Fatal(err)
+	}
+}
