@@ -79,6 +79,13 @@ func (x *execution) run(entry *Entry, blobs blobSet) error {
 
 func (x *execution) emit(event module.Event) { x.events = append(x.events, event) }
 
+// report emits an event about a proposal, unless the proposal is automatic (R13).
+func (x *execution) report(r *proposal, event module.Event) {
+	if !x.state.isAutomatic(r.module) {
+		x.emit(event)
+	}
+}
+
 func (x *execution) applyCommand(cmd *Command) []receipt {
 	x.state.seqs[cmd.Author] = cmd.Seq
 	receipts := make([]receipt, len(cmd.Ops))
@@ -93,8 +100,8 @@ func (x *execution) applyCommand(cmd *Command) []receipt {
 			isForged = errors.Is(r.err, module.ErrForged)
 		}
 		// A vote on a proposal that has ended causes no event, because the votes of the slowest honest members are
-		// always late.
-		if r.err == nil || errors.Is(r.err, ErrNotOpen) {
+		// always late. Nor does an opening that a decision has overtaken.
+		if r.err == nil || errors.Is(r.err, ErrNotOpen) || errors.Is(r.err, module.ErrDecided) {
 			continue
 		}
 		if skipped.Count == 0 {
@@ -131,6 +138,9 @@ func (x *execution) applyOp(author module.MemberID, op Op) (module.ProposalID, e
 		}
 	case OpYes, OpNo, OpBack, OpWithdraw:
 		if id, ok := op.proposal(); ok {
+			if r := x.state.proposals.find(id); op.Kind == OpBack && r != nil && x.state.isAutomatic(r.module) {
+				return id, ErrAutomatic // A faulty backer could keep the author from freeing its quota.
+			}
 			return id, x.state.proposals.answer(author, op.Kind, id)
 		}
 	}
@@ -176,6 +186,9 @@ func (x *execution) open(author module.MemberID, o opening) (module.ProposalID, 
 	if err != nil {
 		return 0, err
 	}
+	if o.Support != 0 && x.state.isAutomatic(o.module) {
+		return 0, ErrAutomatic
+	}
 	body.extend(o.tail)
 	equal := proposals.findEqual(o.module, body, o.Deadline)
 	if equal != nil && o.Support != 0 {
@@ -191,7 +204,7 @@ func (x *execution) open(author module.MemberID, o opening) (module.ProposalID, 
 	}
 	proposals.add(r)
 	r.support(author, o.Support)
-	x.emit(Opened{r.export(x.state.committee)})
+	x.report(r, Opened{r.export(x.state.committee)})
 	return r.id, nil
 }
 
@@ -210,7 +223,7 @@ func (x *execution) endProposals() {
 		}
 		r.isEnded = true
 		ended.Proposal = r.export(s.committee)
-		x.emit(ended)
+		x.report(r, ended)
 	}
 	s.proposals.dropEnded()
 }
@@ -271,7 +284,7 @@ func (e env) PutBlob(content []byte) module.Hash {
 func (e env) Draft(body []byte) module.ProposalID {
 	r := &proposal{module: e.name, body: newChunked(bytes.Clone(body))}
 	e.state.proposals.add(r)
-	e.Emit(Opened{r.export(e.state.committee)})
+	e.execution.report(r, Opened{r.export(e.state.committee)})
 	return r.id
 }
 

@@ -50,7 +50,7 @@ type OpenOptions struct {
 }
 
 // Open puts a proposal of at most MaxOpenBytes to the vote. It returns ErrNotMember, ErrTooLarge, ErrExpired, ErrBusy,
-// ErrUnknownModule, the error of the module's Check, or the reason why this replica has stopped.
+// the error of [Replica.Check], or the reason why this replica has stopped.
 func (r *Replica) Open(now protocols.Time, name string, proposal []byte, options OpenOptions) (Ticket, error) {
 	if err := r.checkMember(); err != nil {
 		return 0, err
@@ -73,8 +73,12 @@ func (r *Replica) Open(now protocols.Time, name string, proposal []byte, options
 	return r.act(now, openOps(name, proposal, options)...)
 }
 
-// Check returns the error with which a module would refuse a new proposal of this member, or ErrUnknownModule.
+// Check returns the error with which a module would refuse a new proposal of this member's operator, or
+// ErrUnknownModule or ErrAutomatic.
 func (r *Replica) Check(name string, proposal []byte) error {
+	if r.state.isAutomatic(name) {
+		return ErrAutomatic
+	}
 	return r.state.check(name, module.Motion{Kind: module.Proposal, Body: proposal, Author: r.cfg.Self})
 }
 
@@ -108,7 +112,7 @@ func (r *Replica) answer(now protocols.Time, id module.ProposalID, kinds ...OpKi
 		return 0, err
 	}
 	switch p := r.state.proposals.find(id); {
-	case p == nil:
+	case p == nil || r.state.isAutomatic(p.module):
 		return 0, ErrNotOpen
 	case kinds[0] != OpNo && r.reviewer.isLate(p):
 		return 0, ErrExpired
@@ -125,7 +129,7 @@ func (r *Replica) Withdraw(now protocols.Time, id module.ProposalID) (Ticket, er
 		return 0, err
 	}
 	switch p := r.state.proposals.find(id); {
-	case p == nil:
+	case p == nil || r.state.isAutomatic(p.module):
 		return 0, ErrNotOpen
 	case p.author != r.cfg.Self:
 		return 0, ErrNotAuthor

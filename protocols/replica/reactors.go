@@ -44,6 +44,7 @@ type desire struct {
 	statements []Op          // without those that are held back
 	findings   []module.Hash // at most MaxFindings; all have passed Check
 	blobs      blobSet       // the content of the findings
+	proposals  []desiredProposal
 	deadline   protocols.Time
 }
 
@@ -59,6 +60,11 @@ func (rs *reactorSet) consult(now protocols.Time, problems *problemSet) desire {
 				d.deadline = min(d.deadline, timer.Tick(local))
 			}
 			statements, findings = reactor.Desired(local)
+			if proposer, ok := reactor.(module.Proposer); ok && rs.state.isAutomatic(v.Name) {
+				for _, p := range proposer.Proposing(local) {
+					d.proposals = append(d.proposals, desiredProposal{p, v.Name})
+				}
+			}
 			return nil
 		}))
 		for _, statement := range statements {

@@ -29,7 +29,7 @@ func (r *Replica) reconcile(now protocols.Time, out *Effects) protocols.Time {
 }
 
 func (r *Replica) reconcileMember(now protocols.Time, d desire, problems *problemSet, out *Effects) protocols.Time {
-	deadline := r.reviewer.track(now, out)
+	deadline := min(r.reviewer.track(now, out), r.opener.update(now, r.state, r.cfg.Self, d, &r.operator))
 
 	// While a command is pending, the log may apply an earlier version of it, whose findings must stay on disk.
 	if blobs := r.history.blobs; r.seat.hasFreshCommand && r.seat.pending == nil {

@@ -116,16 +116,16 @@ func (rv *reviewer) votes(now protocols.Time, acts []Op, problems *problemSet, o
 			ops = append(ops, yes)
 		} else if !errors.Is(objection, module.ErrUndecided) {
 			ops = append(ops, no)
-			rv.object(p.id, objection, out)
+			rv.object(p, objection, out)
 		}
 	}
 	return ops
 }
 
-// object emits Objected, once for each proposal.
-func (rv *reviewer) object(id module.ProposalID, reason error, out *Effects) {
-	if !rv.objected[id] {
-		rv.objected[id] = true
-		out.Out = append(out.Out, Objected{Proposal: id, Err: reason})
+// object emits Objected, once for each proposal that is not automatic.
+func (rv *reviewer) object(p *proposal, reason error, out *Effects) {
+	if !rv.objected[p.id] && !rv.reactors.state.isAutomatic(p.module) {
+		rv.objected[p.id] = true
+		out.Out = append(out.Out, Objected{Proposal: p.id, Err: reason})
 	}
 }

@@ -147,7 +147,7 @@ func (r *Replica) logWaits(now protocols.Time) []module.Wait {
 	if r.state.isClosing() {
 		add(WaitClosing, fmt.Sprintf("committee %d decides its closing entry", committee.Number))
 	}
-	if open := r.state.proposals.open; len(open) > 0 {
+	if open := r.state.operatorProposals(); len(open) > 0 {
 		owing := slices.DeleteFunc(slices.Clone(committee.Members), func(id module.MemberID) bool {
 			return !slices.ContainsFunc(open, func(p *proposal) bool { return p.votes[id] == 0 })
 		})

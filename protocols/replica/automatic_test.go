@@ -1,0 +1,85 @@
+package replica
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+type automaticPayouts struct{ *toyPayouts }
+
+func (automaticPayouts) Automatic() {}
+
+// A toyProposer lists the proposals that the test gives it, and answers each review with its objection.
+type toyProposer struct {
+	module.Reactor
+	listed    []module.OwnProposal
+	objection error
+}
+
+func (p *toyProposer) Proposing(module.Local) []module.OwnProposal { return p.listed }
+func (p *toyProposer) Review(module.Local, module.Motion) error    { return p.objection }
+
+// TestAutomaticProposalsFollowTheReactors checks rule R13.
+func TestAutomaticProposalsFollowTheReactors(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	var reactors [4]toyProposer
+	c.configure = func(i int, cfg *Config) {
+		m := &cfg.Modules[2]
+		reactors[i].Reactor = m.Reactor
+		m.Module, m.Reactor = automaticPayouts{m.Module.(*toyPayouts)}, &reactors[i]
+	}
+	c.onEvent = func(i int, event module.Event) {
+		switch event.(type) {
+		case Opened, Ended, Objected:
+			t.Errorf("member %d reports %T", i, event)
+		}
+	}
+	c.startAll()
+	set := func(objection error, listed ...module.OwnProposal) {
+		reactors[0].listed = listed
+		for i := range reactors {
+			reactors[i].objection = objection
+			c.Nodes[i].M.Refresh(c.Now)
+		}
+	}
+	r := c.Nodes[1].M
+	want := func(when string, open int, ever module.ProposalID) {
+		t.Helper()
+		if table := r.state.proposals; len(table.open) != open || table.lastID != ever {
+			t.Fatalf("%s: %d of %d proposals are open, want %d of %d", when, len(table.open), table.lastID, open, ever)
+		}
+	}
+
+	rent := module.OwnProposal{Key: module.Hash{1}, Body: newList(t, "rent", 1, autoLimit)}
+	set(module.ErrUndecided, rent)
+	c.waitIdle()
+	c.stop(0)
+	c.start(0)
+	c.waitIdle()
+	want("after a restart", 1, 1)
+
+	_, opening := r.Open(c.Now, payoutName, rent.Body, OpenOptions{Support: BackAndVote})
+	_, vote := r.Vote(c.Now, 1, true)
+	_, backing := r.Back(c.Now, 1, BackAndVote)
+	if !errors.Is(opening, ErrAutomatic) || vote == nil || backing == nil || len(r.Proposals()) > 0 {
+		t.Errorf("an operator opens: %v, votes: %v, backs: %v, and sees %v", opening, vote, backing, r.Proposals())
+	}
+
+	c.must(r.act(c.Now, proposalOp(OpBack, 1)))
+	c.must(r.act(c.Now, openOps(payoutName, rent.Body, OpenOptions{Support: Back})...))
+	c.waitIdle()
+	set(module.ErrUndecided)
+	c.waitIdle()
+	want("after a faulty member has backed what is no longer listed", 0, 1)
+
+	set(errors.New("no"), rent)
+	c.Run(2*reopenDelay - 1)
+	want("after refusals", 0, 3)
+
+	set(nil, rent)
+	c.waitPaid("rent")
+	c.waitIdle()
+	want("after the decision", 0, 4)
+}
