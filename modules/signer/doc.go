@@ -10,6 +10,9 @@
 //
 // The nonces and partial signatures belong to package sign, which runs the tasks that [Reactor.Signing] lists.
 //
+// The exception is a key that signs once. After the answers, its proposer asks the log to bind the request's reference
+// to what would be signed, and members list the signing task only when their [Module] shows that binding.
+//
 // Only the proposer stores a request and its result. Other members hold a request in memory while it is open, and the
 // proposer sends it again whenever they may have lost it.
 //

@@ -1,6 +1,7 @@
 package signer
 
 import (
+	"bytes"
 	"maps"
 	"testing"
 
@@ -123,8 +124,9 @@ func FuzzStart(f *testing.F) {
 			_, _, _ = n.reactor.List(n, Query{})
 			n.wantConsistent()
 		}
-		if err := (Module{}).Restore(value); (err == nil) != (len(value) == 0) {
-			t.Errorf("restoring a snapshot of %d bytes: error %v", len(value), err)
+		m := New(n)
+		if m.Restore(value) == nil && !bytes.Equal(m.Snapshot(), value) {
+			t.Errorf("the snapshot %x is restored as %x", value, m.Snapshot())
 		}
 	})
 }

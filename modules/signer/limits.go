@@ -27,6 +27,7 @@ const (
 const (
 	MaxPayload        = 512 << 10
 	MaxContext        = 64 << 10
+	MaxReference      = 128
 	MaxIdempotencyKey = 128
 	MaxReason         = 256 // a longer reason is cut off
 )

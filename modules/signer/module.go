@@ -1,42 +1,103 @@
 package signer
 
 import (
+	"bytes"
 	"errors"
 
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // Name is the name of this module in the log.
 const Name = "signer"
 
-var errNotInLog = errors.New("requests to sign do not pass through the log")
+var errNotBinding = errors.New("the signer takes only proposals to bind a reference")
 
-// Module is the replicated half of the signer. It has no state and refuses all operations. It gives the [Reactor] a
-// name and a version in the log.
-type Module struct{}
+// Module is the replicated half of the signer. It holds the bindings of the keys that sign once (G14).
+type Module struct {
+	keys     Keys
+	bindings bindingTable
+}
+
+// New returns a module without bindings.
+func New(keys Keys) *Module { return &Module{keys: keys, bindings: newBindingTable()} }
 
 // Name implements [module.Module].
-func (m Module) Name() string { return Name }
+func (*Module) Name() string { return Name }
+
+// Automatic implements [module.Automatic]. An operator cannot check a digest (G15).
+func (*Module) Automatic() {}
 
 // Apply implements [module.Module].
-func (m Module) Apply(module.Env, module.MemberID, []byte) error { return errNotInLog }
+func (*Module) Apply(module.Env, module.MemberID, []byte) error { return errNotBinding }
 
-// Check implements [module.Module].
-func (m Module) Check(module.View, module.Motion) error { return errNotInLog }
+// Check implements [module.Module]. It leaves the payload and the digest to the voters, because decoding a PSBT is
+// slow, and may differ between releases.
+func (m *Module) Check(_ module.View, motion module.Motion) error {
+	_, err := m.admit(motion)
+	return err
+}
 
 // Decide implements [module.Module].
-func (m Module) Decide(module.Env, module.Motion) error { return errNotInLog }
+func (m *Module) Decide(_ module.Env, motion module.Motion) error {
+	p, err := m.admit(motion)
+	if err == nil {
+		m.bindings.bind(p)
+	}
+	return err
+}
+
+func (m *Module) admit(motion module.Motion) (p bindProposal, err error) {
+	if motion.Kind != module.Proposal || !codec.Read(motion.Body, p.form) {
+		return p, errNotBinding
+	}
+	key, ok := m.keys.Key(p.key)
+	if !ok || !key.Usable || !key.Once || !bytes.Equal(key.Public, p.publicKey) {
+		return p, ErrUnknownKey
+	}
+	if _, isBound := m.bindings.get(p.publicKey, p.reference); isBound {
+		return p, errBound
+	}
+	return p, checkReference(key, p.reference)
+}
 
 // EndEntry implements [module.Module].
-func (m Module) EndEntry(module.Env) {}
+func (*Module) EndEntry(module.Env) {}
 
 // Snapshot implements [module.Module].
-func (m Module) Snapshot() []byte { return nil }
+func (m *Module) Snapshot() []byte { return codec.Write(m.bindings.form) }
 
 // Restore implements [module.Module].
-func (m Module) Restore(snapshot []byte) error {
-	if len(snapshot) > 0 {
-		return errors.New("the signer's snapshot is not empty")
+func (m *Module) Restore(snapshot []byte) error {
+	restored := newBindingTable()
+	err := codec.Parse(snapshot, restored.form)
+	if err == nil {
+		m.bindings = restored
+	}
+	return err
+}
+
+// Blobs implements [module.BlobOwner].
+func (m *Module) Blobs() (blobs []module.Hash) {
+	for _, stored := range m.bindings.maps() {
+		blobs = append(blobs, stored.Blobs()...)
+	}
+	return blobs
+}
+
+// Load implements [module.BlobCache].
+func (m *Module) Load(view module.View) error {
+	for _, stored := range m.bindings.maps() {
+		if err := stored.Load(view); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+// Store implements [module.BlobCache].
+func (m *Module) Store(env module.Env) {
+	for _, stored := range m.bindings.maps() {
+		stored.Store(env)
+	}
 }

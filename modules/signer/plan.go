@@ -8,10 +8,13 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/bip445"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
+
+const tagDigest = "frostfed/v1/signer/digest"
 
 // A plan lists the signatures that must be made for a payload. Each member computes it from the payload and the key
 // alone (G12).
@@ -19,6 +22,8 @@ type plan struct {
 	key   keys.Key
 	kind  Kind
 	items []module.SigningItem
+
+	digest module.Hash // see digestOf
 
 	signingKey []byte         // the public key that verifies the signature; unused for PSBT
 	packet     *bitcoin.PSBT  // for PSBT
@@ -33,6 +38,7 @@ func newPlan(key keys.Key, payload Payload) (*plan, error) {
 	p := &plan{key: key, kind: payload.Kind}
 	if payload.Kind == RFC9591 {
 		p.signingKey, p.items = key.Public, []module.SigningItem{{Message: payload.Data}}
+		p.digest = digestOf(p)
 		return p, nil
 	}
 	root, err := bitcoin.NewRoot([33]byte(key.Public), key.ChainCode)
@@ -47,7 +53,27 @@ func newPlan(key keys.Key, payload Payload) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.digest = digestOf(p)
 	return p, nil
+}
+
+// digestOf returns the hash of what a plan signs: the set of its messages, each with the key that its signature
+// verifies under (G14). Bindings hold it for ever, so the result for a payload must never change.
+func digestOf(p *plan) module.Hash {
+	pairs := make([][]byte, len(p.items))
+	for i, item := range p.items {
+		key := p.signingKey
+		if p.kind == PSBT {
+			public := p.slots[i].Key.PublicKey()
+			key = public[:]
+		}
+		pairs[i] = codec.Write(func(c *codec.Codec) {
+			codec.Bytes(c, 1, &key)
+			codec.Bytes(c, 4, &item.Message)
+		})
+	}
+	slices.SortFunc(pairs, bytes.Compare)
+	return module.Sum(tagDigest, slices.Concat(slices.CompactFunc(pairs, bytes.Equal)...))
 }
 
 func (p *plan) addPSBT(root bitcoin.Root, data []byte) (err error) {

@@ -20,6 +20,10 @@ type RequestParams struct {
 
 	Payload Payload
 
+	// Reference is required by a key that signs once, and refused by any other (G14). It has at most MaxReference bytes
+	// of printable text.
+	Reference string
+
 	// Context is passed to the validators. It has at most MaxContext bytes.
 	Context []byte
 
@@ -142,7 +146,8 @@ func (e *entry) isRepeatedBy(p RequestParams) bool {
 		p.Payload.Data, p.Context = sum(p.Payload.Data), sum(p.Context)
 	}
 	isSameKey := e.Key == p.Key && (p.PublicKey == nil || bytes.Equal(e.PublicKey, p.PublicKey))
-	return isSameKey && p.Payload.check() == nil && e.Payload.equal(&p.Payload) && bytes.Equal(e.Context, p.Context)
+	isSamePayload := p.Payload.check() == nil && e.Payload.equal(&p.Payload)
+	return isSameKey && isSamePayload && e.Reference == p.Reference && bytes.Equal(e.Context, p.Context)
 }
 
 func (p *RequestParams) check() error {
@@ -172,9 +177,12 @@ func (r *Reactor) newEntry(local module.Local, p RequestParams) (*entry, error) 
 	case deadline <= now || deadline > now+MaxLifetime:
 		return nil, fmt.Errorf("%w: the deadline must be within the next %d hours", ErrInvalid, MaxLifetime/hour)
 	}
+	if err := checkReference(key, p.Reference); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
 	request := Request{
 		Proposer: local.Self(), Key: key.Name, PublicKey: key.Public, Payload: p.Payload, Context: p.Context,
-		Deadline: deadline, serial: r.position + 1,
+		Reference: p.Reference, Deadline: deadline, serial: r.position + 1,
 	}
 	if err := r.checkQuota(&request); err != nil {
 		return nil, err
@@ -240,14 +248,19 @@ func (o *ownRequest) handleAnswer(from module.MemberID, m message) {
 func (r *Reactor) advanceOwn(local module.Local, fx *module.Effects, e *entry) {
 	committee := local.Committee()
 	refusals := len(e.own.voters(committee, Refuse))
-	switch key, hasKey := r.key(&e.Request); {
+	if r.standing(e) == won && !e.own.isDeadlineRefused(committee) {
+		refusals = 0 // Honest members take them back when they see the binding (G16).
+	}
+	switch _, hasKey := r.key(&e.Request); {
+	case r.standing(e) == lost:
+		r.finish(local, fx, e, Superseded, reasonSuperseded)
 	case dateOf(local) >= e.Deadline:
 		r.finish(local, fx, e, Expired, "the deadline has passed")
 	case !committee.Has(local.Self()):
 		r.finish(local, fx, e, Failed, ErrNotMember.Error())
 	case !hasKey:
 		r.finish(local, fx, e, Failed, "the key has been retired")
-	case refusals > len(committee.Members)-key.Threshold(len(committee.Members)):
+	case refusals > len(committee.Members)-r.threshold(committee, e):
 		reason := fmt.Sprintf("%d of %d members refused", refusals, len(committee.Members))
 		if e.own.isDeadlineRefused(committee) {
 			reason += ", because the deadline is out of range by their clocks; check this member's clock"

@@ -20,7 +20,8 @@ type Keys interface {
 
 // Config configures a [Reactor].
 type Config struct {
-	Keys Keys
+	Keys   Keys
+	Module *Module
 
 	// PauseOf is pause.Reactor.Of. It may be nil.
 	PauseOf func(module.MemberID) (reason string, isPaused bool)
@@ -34,7 +35,7 @@ type Config struct {
 }
 
 // A Reactor is one member's part in all requests: it proposes its own, and reviews and signs those of every member.
-// It implements [module.Service], [module.Signer] and [module.Waiter].
+// It implements [module.Service], [module.Signer], [module.Proposer] and [module.Waiter].
 //
 // After each input, including Request, Cancel and Verdict, the driver must call Advance and Signing.
 type Reactor struct {
@@ -98,11 +99,8 @@ func NewReactor(cfg Config) *Reactor {
 	}
 }
 
-// Desired implements [module.Reactor]. The signer puts nothing into the log.
+// Desired implements [module.Reactor]. The signer has neither statements nor findings.
 func (*Reactor) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
-
-// Review implements [module.Reactor]. The log holds no requests of this module.
-func (*Reactor) Review(module.Local, module.Motion) error { return errNotInLog }
 
 // Handle implements [module.Service].
 func (r *Reactor) Handle(local module.Local, input module.Input) (fx module.Effects) {
@@ -167,6 +165,7 @@ func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, 
 			r.advanceOwn(local, &fx, e)
 		}
 		if e.review != nil {
+			changed = r.advanceBinding(local, e) || changed
 			deadline = min(deadline, clockAt(local, e.Deadline), e.review.deadline(local.Now()))
 		}
 	}
@@ -174,7 +173,7 @@ func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, 
 		r.announced = committee.ID
 		r.announce(&fx, otherMembers(local)...)
 	}
-	return fx, false, min(deadline, r.store.deadline(local))
+	return fx, changed, min(deadline, r.store.deadline(local))
 }
 
 // dateOf returns the date by which requests begin and end (G5). The wall clock stands in until a date is confirmed, or
@@ -207,9 +206,7 @@ func (r *Reactor) add(e *entry) {
 
 // remove forgets an open request, which ends this member's part in reviewing and signing it.
 func (r *Reactor) remove(fx *module.Effects, e *entry) {
-	if e.review.ticket != 0 {
-		fx.Out = append(fx.Out, ValidationCancelled{e.review.ticket})
-	}
+	e.review.interrupt(fx)
 	e.review, r.open = nil, without(r.open, e)
 	r.charge(e.Proposer, quotaUse{open: -1, bytes: -e.size()})
 	delete(r.byID, e.ID)

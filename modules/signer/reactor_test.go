@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	_ module.Module  = Module{}
+	_ module.Module  = (*Module)(nil)
 	_ module.Reactor = (*Reactor)(nil)
 	_ module.Service = (*Reactor)(nil)
 	_ module.Signer  = (*Reactor)(nil)
@@ -647,18 +647,6 @@ func TestEveryOpenRequestReportsItsWait(t *testing.T) {
 		if waits := n.reactor.Waits(n); waits != nil {
 			t.Errorf("waits at %s after the signature = %+v, want none", n.id, waits)
 		}
-	}
-}
-
-// TestLogAcceptsNothingForTheSigner checks rule G1: statements and proposals for this module are refused.
-func TestLogAcceptsNothingForTheSigner(t *testing.T) {
-	var m Module
-	motion := module.Motion{Kind: module.Proposal}
-	if m.Apply(nil, "member", nil) == nil || m.Check(nil, motion) == nil || m.Decide(nil, motion) == nil {
-		t.Error("the module accepted an operation, want an error")
-	}
-	if m.Restore(m.Snapshot()) != nil || m.Restore([]byte{1}) == nil {
-		t.Error("Restore must accept the module's own snapshot and nothing else")
 	}
 }
 

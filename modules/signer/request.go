@@ -24,6 +24,9 @@ type Request struct {
 
 	Payload Payload
 
+	// Reference names the thing to be signed if the key signs once, and is empty otherwise (G14).
+	Reference string
+
 	// Context is for the validators, for example the number of an order. It is not signed, and the proposer can put
 	// anything into it.
 	Context []byte
@@ -43,8 +46,9 @@ func (r *Request) form(c *codec.Codec) {
 	codec.Bytes(c, 1, &r.Key)
 	codec.Bytes(c, 1, &r.PublicKey)
 	r.Payload.form(c)
+	codec.Bytes(c, 1, &r.Reference)
 	codec.Bytes(c, 4, &r.Context)
-	c.Check(len(r.Context) <= MaxContext)
+	c.Check(len(r.Context) <= MaxContext && module.IsPlainText(r.Reference))
 }
 
 // hash returns the ID of the request in a federation.

@@ -24,7 +24,8 @@ type review struct {
 	// ticket is not 0 while the validator is being asked.
 	ticket Ticket
 
-	// verdict is the verdict that this member last sent to the proposer. It never changes once it is Approve or Refuse.
+	// verdict is the verdict that this member last sent to the proposer. Once it is Approve or Refuse, only a
+	// binding changes it.
 	verdict Verdict
 
 	// retryAt is when the validator may be asked again, and backoff is the delay that led to that time.
@@ -32,6 +33,20 @@ type review struct {
 
 	// signatures is nil until this member has the verified signatures of another member's request.
 	signatures [][]byte
+
+	// Only advanceBinding writes the following fields. proposal is the encoded bindProposal of a request whose
+	// reference was free. votesYes is the last result of isApproved. isProposed becomes true at the proposer when
+	// enough members have approved. It stays true, so that a member cannot cause entries by changing its answer.
+	proposal             []byte
+	votesYes, isProposed bool
+}
+
+// interrupt gives up the running validation, if there is one.
+func (v *review) interrupt(fx *module.Effects) {
+	if v.ticket != 0 {
+		fx.Out = append(fx.Out, ValidationCancelled{v.ticket})
+		v.ticket = 0
+	}
 }
 
 func (v *review) decided() bool { return v.verdict.Vote == Approve || v.verdict.Vote == Refuse }
@@ -103,7 +118,7 @@ func (r *Reactor) obstacle(local module.Local, e *entry) module.Wait {
 // advanceReview takes the next step towards this member's verdict.
 func (r *Reactor) advanceReview(local module.Local, fx *module.Effects, e *entry) {
 	v := e.review
-	if v.decided() || v.ticket != 0 {
+	if r.followBinding(local, fx, e) || v.decided() || v.ticket != 0 {
 		return
 	}
 	if wait := r.obstacle(local, e); wait.Reason != "" {
@@ -115,13 +130,16 @@ func (r *Reactor) advanceReview(local module.Local, fx *module.Effects, e *entry
 	}
 	switch {
 	case v.plan == nil: // a job is decoding the payload, or it was refused
+	case r.followBinding(local, fx, e):
 	case !r.cfg.HasValidator:
 		answer(fx, e, Verdict{Refuse, "this member has no validator"})
 	case v.retryAt <= local.Now() && r.quotas[e.Proposer].validations < MaxValidations:
 		r.lastTicket++
 		v.ticket, r.tickets[r.lastTicket] = r.lastTicket, e
 		r.charge(e.Proposer, quotaUse{validations: 1})
-		fx.Out = append(fx.Out, Validate{v.ticket, e.clone(), bytes.Clone(v.plan.signingKey), v.plan.cloneSlots()})
+		fx.Out = append(fx.Out, Validate{
+			v.ticket, e.clone(), bytes.Clone(v.plan.signingKey), v.plan.cloneSlots(), v.plan.digest,
+		})
 	}
 }
 
@@ -131,6 +149,10 @@ func (r *Reactor) decode(fx *module.Effects, e *entry) {
 	key, _ := r.key(&e.Request)
 	if key.Kind != keys.Signer {
 		answer(fx, e, Verdict{Refuse, ErrTreasuryKey.Error()})
+		return
+	}
+	if err := checkReference(key, e.Reference); err != nil {
+		answer(fx, e, Verdict{Refuse, err.Error()})
 		return
 	}
 	type decoded struct {
@@ -170,7 +192,7 @@ func (r *Reactor) Verdict(local module.Local, ticket Ticket, verdict Verdict) (f
 	delete(r.tickets, ticket)
 	r.charge(e.Proposer, quotaUse{validations: -1})
 	v := e.review
-	if v == nil {
+	if v == nil || v.ticket != ticket {
 		return fx
 	}
 	v.ticket = 0
@@ -211,14 +233,19 @@ func repeatAnswer(fx *module.Effects, e *entry) {
 	}
 }
 
-// Signing implements [module.Signer]. It lists the open requests that this member's validator has approved.
+// isApproved reports whether this member has approved an open request, and may act on that now.
+func (r *Reactor) isApproved(local module.Local, e *entry) bool {
+	// The deadline is checked here too, because Advance is not called while this member catches up with the log.
+	// The wall clock counts as well, because the confirmed date stands still while the machine is suspended.
+	isDue := max(local.Date(), dateOf(local)) < e.Deadline
+	return e.review.verdict.Vote == Approve && isDue && r.obstacle(local, e).Reason == ""
+}
+
+// Signing implements [module.Signer]. It lists the open requests that this member has approved, unless they lack their
+// binding.
 func (r *Reactor) Signing(local module.Local) (tasks []module.SigningTask) {
 	for _, e := range r.open {
-		v := e.review
-		// The deadline is checked here too, because Advance is not called while this member catches up with the log.
-		// The wall clock counts as well, because the confirmed date stands still while the machine is suspended.
-		due := v.verdict.Vote == Approve && v.signatures == nil && max(local.Date(), dateOf(local)) < e.Deadline
-		if due && r.obstacle(local, e).Reason == "" {
+		if v := e.review; v.signatures == nil && r.isApproved(local, e) && r.isSignable(e) {
 			tasks = append(tasks, module.SigningTask{
 				ID: e.ID, Key: e.PublicKey, Items: v.plan.items, Coordinator: e.Proposer,
 			})

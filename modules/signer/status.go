@@ -18,19 +18,20 @@ type State uint8
 
 // The states of a request.
 const (
-	Open      State = iota + 1
-	Signed          // the proposer has the verified signatures
-	Refused         // so many members refused that fewer than a threshold remain
-	Expired         // the deadline has passed
-	Cancelled       // the proposer has withdrawn the request
-	Failed          // the key was retired, or the proposer has left the committee
+	Open       State = iota + 1
+	Signed           // the proposer has the verified signatures
+	Refused          // so many members refused that fewer than a threshold remain
+	Expired          // the deadline has passed
+	Cancelled        // the proposer has withdrawn the request
+	Failed           // the key was retired, or the proposer has left the committee
+	Superseded       // the reference is bound to another digest (G15)
 )
 
 // String returns the name of the state in lower case.
 func (s State) String() string {
 	return enumName([]string{
 		Open: "open", Signed: "signed", Refused: "refused",
-		Expired: "expired", Cancelled: "cancelled", Failed: "failed",
+		Expired: "expired", Cancelled: "cancelled", Failed: "failed", Superseded: "superseded",
 	}, s)
 }
 
@@ -43,6 +44,7 @@ const (
 	WaitValidator  = "signer_validator"  // this member's validator is running
 	WaitRetry      = "signer_retry"      // this member's validator said Later
 	WaitApprovals  = "signer_approvals"  // the proposer knows of fewer approvals than the threshold
+	WaitBinding    = "signer_binding"    // enough members have approved, and the log must bind the reference
 	WaitSignatures = "signer_signatures" // enough members have approved, and they are signing
 	WaitProposer   = "signer_proposer"   // this member has answered, and the proposer has not ended the request
 	WaitLimit      = "signer_limit"      // Request returns ErrLimit
@@ -67,6 +69,9 @@ type Status struct {
 
 	// Result is set in the state Signed. Its form depends on the [Kind] of the payload.
 	Result []byte
+
+	// Winner is set in the state Superseded.
+	Winner Winner
 
 	// IdempotencyKey, Created and Finished are known only to the proposer. The times are in Unix milliseconds, and
 	// Finished is 0 while the request is open.
@@ -149,7 +154,7 @@ func (r *Reactor) List(local module.Local, q Query) (page []Status, next uint64,
 			return page, e.position, err
 		default:
 			status := r.status(local, e)
-			page, size = append(page, status), size+e.size()+len(status.Result)
+			page, size = append(page, status), size+e.size()+len(status.Result)+len(status.Winner.Payload.Data)
 		}
 	}
 	return page, 0, err
@@ -167,6 +172,9 @@ func (r *Reactor) status(local module.Local, e *entry) Status {
 		}
 		return s
 	}
+	if own.state == Superseded {
+		s.Winner = r.winner(e)
+	}
 	if own.isHashed {
 		s.Payload.Data, s.Context = nil, nil
 	}
@@ -183,8 +191,12 @@ func (r *Reactor) status(local module.Local, e *entry) Status {
 // wait returns what an open request is waiting for.
 func (r *Reactor) wait(local module.Local, e *entry) module.Wait {
 	if e.own != nil {
-		key, _ := r.key(&e.Request) // without its key, the request is about to end
-		return e.own.wait(local.Committee(), key.Threshold(len(local.Committee().Members)))
+		t := r.threshold(local.Committee(), e)
+		wait := e.own.wait(local.Committee(), t)
+		if wait.Reason == WaitSignatures && !r.isSignable(e) {
+			wait.Reason, wait.Until = WaitBinding, fmt.Sprintf("the log has %d votes to bind the reference", t)
+		}
+		return wait
 	}
 	if obstacle := r.obstacle(local, e); obstacle.Reason != "" {
 		return obstacle
@@ -202,7 +214,7 @@ func (r *Reactor) wait(local module.Local, e *entry) module.Wait {
 	return module.Wait{Reason: WaitQueue, Until: "the proposer's requests are decoded and a validation is free"}
 }
 
-// wait returns what the request is waiting for, if its key has the threshold t.
+// wait returns what the request is waiting for, if it needs t members.
 func (o *ownRequest) wait(committee module.Committee, t int) module.Wait {
 	if approvers := o.voters(committee, Approve); len(approvers) >= t {
 		return module.Wait{Reason: WaitSignatures, Until: fmt.Sprintf("%d members sign", t), Members: approvers}

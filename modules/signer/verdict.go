@@ -7,6 +7,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // Validate asks the application's validator about a request. The driver must answer each such event with exactly one
@@ -23,10 +24,13 @@ type Validate struct {
 
 	// Slots lists every signature that will be added to a PSBT. [Payload.Packet] returns the PSBT.
 	Slots []bitcoin.Slot
+
+	// Digest is the hash of all that will be signed (G14).
+	Digest module.Hash
 }
 
-// ValidationCancelled says that a verdict is no longer needed, because the request has ended. The driver should
-// interrupt the validator.
+// ValidationCancelled says that a verdict is no longer needed, because the request has ended or its reference is
+// bound. The driver should interrupt the validator.
 type ValidationCancelled struct{ Ticket Ticket }
 
 // A Ticket identifies one [Validate] event within one process.

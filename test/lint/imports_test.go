@@ -62,7 +62,7 @@ var layers = map[string]layer{
 		"bitcoin bitcoin/bond protocols/agree protocols/echo protocols/membership"},
 	"modules/hub": {pure: true, imports: application +
 		"modules/approval modules/blobmap modules/chain modules/keys modules/wallet bitcoin pool"},
-	"modules/signer": {pure: true, imports: application + "modules/keys bitcoin"},
+	"modules/signer": {pure: true, imports: application + "modules/blobmap modules/keys bitcoin"},
 
 	"p2p":      {imports: "p2p/... protocols"},
 	"api":      {imports: "api/..."},

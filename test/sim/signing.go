@@ -28,6 +28,10 @@ type Signing struct {
 
 	proposer *Node
 
+	// reference is set for a key that signs once. winner is the winning message in the state signer.Superseded.
+	reference string
+	winner    []byte
+
 	// approvers holds the honest nodes whose validators have approved the message.
 	approvers []*Node
 }
@@ -76,6 +80,7 @@ func (s *Signing) submit() {
 	params := signer.RequestParams{
 		Key:            s.Key.Name,
 		Payload:        signer.Payload{Kind: signer.RFC9591, Data: s.Message},
+		Reference:      s.reference,
 		IdempotencyKey: fmt.Sprintf("%x", s.Message[:16]),
 	}
 	if s.Key.Suite == keys.Bitcoin {
@@ -107,7 +112,9 @@ func (n *Node) callSigner(call func(module.Local) (module.Effects, error)) (err 
 
 // signingOf returns the Signing that a request belongs to, or nil.
 func (w *World) signingOf(request signer.Request) *Signing {
-	return protocols.Find(w.signings, func(s *Signing) bool { return bytes.Equal(s.Message, request.Payload.Data) })
+	return protocols.Find(w.signings, func(s *Signing) bool {
+		return bytes.Equal(s.Message, request.Payload.Data) && (s.reference == "" || s.proposer.ID == request.Proposer)
+	})
 }
 
 // validate runs the node's validator. The validator of a faulty node approves everything.
@@ -140,6 +147,8 @@ func (n *Node) finishSigning(status signer.Status) {
 	switch {
 	case s.State == signer.Signed:
 		w.checkSignature(s)
+	case s.State == signer.Superseded:
+		s.winner = status.Winner.Payload.Data
 	case w.isSafetyOnly, s.State == signer.Expired && w.date() >= status.Deadline:
 	case n.IsHonest() && s.Message[0] == everybody && s.isPossible():
 		w.failf("a signing request that all approve has ended at %v as %v: %s", n, s.State, status.Reason)
@@ -154,6 +163,12 @@ func (w *World) checkSignature(s *Signing) {
 	}
 	if !isValid {
 		w.failf("the signature by %q on %x does not verify", s.Key.Name, s.Message)
+	}
+	for _, other := range w.signings {
+		isRival := s.reference != "" && other.reference == s.reference && !bytes.Equal(other.Message, s.Message)
+		if isRival && other.State == signer.Signed {
+			w.failf("G14: %q has signed two messages for the reference %q", s.Key.Name, s.reference)
+		}
 	}
 	couldSign := func(c module.Committee) bool { return w.haveQuorum(c, s.approvers) }
 	if !slices.ContainsFunc(w.ledger.committees, couldSign) {

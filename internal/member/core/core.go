@@ -154,15 +154,16 @@ func (c *Core) builtinModules() []module.Instance {
 	})
 	pauses := pause.New()
 	c.Pauses = pause.NewReactor(pauses, c.self)
+	bindings := signer.New(c.Keys)
 	c.Signer = signer.NewReactor(signer.Config{
-		Keys: c.Keys, PauseOf: c.Pauses.Of, HasValidator: c.cfg.HasValidator, Shelf: c.cfg.Shelf,
+		Module: bindings, Keys: c.Keys, PauseOf: c.Pauses.Of, HasValidator: c.cfg.HasValidator, Shelf: c.cfg.Shelf,
 	})
 
 	return []module.Instance{
 		{Module: c.Membership, Reactor: c.MembershipReactor},
 		{Module: c.Keys, Reactor: c.keysReactor},
 		{Module: pauses, Reactor: c.Pauses},
-		{Module: signer.Module{}, Reactor: c.Signer},
+		{Module: bindings, Reactor: c.Signer},
 	}
 }
 

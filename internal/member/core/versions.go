@@ -19,7 +19,7 @@ import (
 // only the project's own modules, and not those of an application.
 func CompareVersions(inForce []replica.ModuleVersion) ([]replica.VersionStatus, error) {
 	return replica.CompareVersions(inForce, []module.Module{
-		new(membership.Module), new(keys.Module), signer.Module{}, new(chain.Module), new(wallet.Module),
+		new(membership.Module), new(keys.Module), new(signer.Module), new(chain.Module), new(wallet.Module),
 		approval.Module{}, new(treasury.Module), new(bonds.Module), new(hub.Module),
 	})
 }

@@ -1,0 +1,47 @@
+package core_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/pause"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// TestKeyThatSignsOnceObeysPausesAndServesNoModule checks rules G14 and G17, with a payload that enters the log in
+// several parts.
+func TestKeyThatSignsOnceObeysPausesAndServesNoModule(t *testing.T) {
+	stamps := []*stamp{{Module: pause.New()}, {Module: pause.New()}}
+	f := newFederation(t, 2, func(i int) module.Instance {
+		return module.Instance{Module: stamps[i], Reactor: stamps[i]}
+	})
+	f.Run(30_000)
+	f.approve(keys.Name, keys.NewKeyProposal("k", keys.Bitcoin, keys.Options{Once: true}))
+	m := f.Nodes[0].M
+	key, _ := m.Keys.Key("k")
+	stamps[0].key, stamps[1].key = key.Public, key.Public
+
+	f.setPaused(1, true)
+	f.callSigner(0, func(r *signer.Reactor, local module.Local) (module.Effects, error) {
+		payload := signer.Payload{Kind: signer.BIP322, Data: make([]byte, signer.MaxPayload)}
+		_, fx, err := r.Request(local, signer.RequestParams{Key: key.Name, Reference: "7", Payload: payload})
+		return fx, err
+	})
+	f.Run(10_000)
+	f.setPaused(0, true) // after it has approved
+	f.setPaused(1, false)
+	if open := m.Replica.Local(f.Now, signer.Name).Proposals(); len(open) != 1 || len(open[0].Yes) != 1 {
+		t.Fatalf("%d proposals are open, want one that lacks the vote of the paused member", len(open))
+	}
+	f.setPaused(0, false)
+	waits := fmt.Sprint(m.Waits(f.Now))
+	if len(f.results) != 1 || f.results[0] == nil {
+		t.Errorf("after the pause the request has %x, want a signature; waits: %s", f.results, waits)
+	}
+	if stamps[0].signatures != nil || !strings.Contains(waits, `"stamp" cannot use`) {
+		t.Errorf("the module has the signatures %x, want none and a reason; waits: %s", stamps[0].signatures, waits)
+	}
+}

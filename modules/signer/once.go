@@ -1,0 +1,131 @@
+package signer
+
+import (
+	"bytes"
+
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A request with a reference is sent and reviewed like any other. But an approval lets the member vote for the
+// request's binding, and only the binding lets it sign (G15).
+
+const reasonSuperseded = "the reference is bound to another payload"
+
+// A Winner is the request to which the log has bound a reference.
+type Winner struct {
+	ID module.Hash
+
+	// Payload is the zero value if the state no longer keeps it (G15).
+	Payload Payload
+}
+
+// winner returns the winner of a request's reference, or the zero value if this member's state shows none.
+func (r *Reactor) winner(e *entry) Winner {
+	b, ok := r.cfg.Module.bindings.get(e.PublicKey, e.Reference)
+	if !ok {
+		return Winner{}
+	}
+	return Winner{b.request, r.cfg.Module.bindings.payload(e.PublicKey, b)}
+}
+
+// A standing says how an open request relates to the bindings in this member's state.
+type standing uint8
+
+const (
+	unreferenced standing = iota // the request has no reference
+	unbound                      // the reference is free, or the digest has not been computed yet
+	won                          // the reference is bound to the request's digest
+	lost                         // the reference is bound to another digest
+)
+
+func (r *Reactor) standing(e *entry) standing {
+	if e.Reference == "" {
+		return unreferenced
+	}
+	switch b, ok := r.cfg.Module.bindings.get(e.PublicKey, e.Reference); {
+	case !ok || e.review.plan == nil:
+		return unbound
+	case b.digest == e.review.plan.digest:
+		return won
+	}
+	return lost
+}
+
+// threshold returns how many members must approve an open request. A binding needs the threshold of the log (G15).
+func (r *Reactor) threshold(committee module.Committee, e *entry) int {
+	if !r.isSignable(e) {
+		return committee.Threshold()
+	}
+	key, _ := r.key(&e.Request) // without its key, the request is about to end
+	return key.Threshold(len(committee.Members))
+}
+
+// isSignable reports whether the bindings allow a signature for an open request (G14).
+func (r *Reactor) isSignable(e *entry) bool { return e.Reference == "" || r.standing(e) == won }
+
+// followBinding reports whether the log has decided about a request. The decision then replaces this member's verdict,
+// even a refusal (G16).
+func (r *Reactor) followBinding(local module.Local, fx *module.Effects, e *entry) bool {
+	s := r.standing(e)
+	if s != won && s != lost || r.obstacle(local, e).Reason != "" {
+		return false
+	}
+	e.review.interrupt(fx)
+	if s == won {
+		answer(fx, e, Verdict{Vote: Approve})
+	} else {
+		// Refusals would end the request before a proposer that is behind in the log learns of the winner.
+		answer(fx, e, Verdict{Later, reasonSuperseded})
+	}
+	return true
+}
+
+// advanceBinding notes whether this member votes for the binding of an open request, and whether it proposes it. It
+// reports whether either has changed.
+func (r *Reactor) advanceBinding(local module.Local, e *entry) (changed bool) {
+	v := e.review
+	if r.standing(e) != unbound || v.plan == nil {
+		return false
+	}
+	if v.proposal == nil {
+		p := bindProposal{
+			request: e.ID, digest: v.plan.digest, key: e.Key, reference: e.Reference, publicKey: e.PublicKey,
+			payload: codec.Write(e.Payload.form),
+		}
+		v.proposal = codec.Write(p.form)
+	}
+	if isApproved := r.isApproved(local, e); isApproved != v.votesYes {
+		v.votesYes, changed = isApproved, true
+	}
+	if c := local.Committee(); e.own != nil && !v.isProposed && len(e.own.voters(c, Approve)) >= c.Threshold() {
+		v.isProposed, changed = true, true
+	}
+	return changed
+}
+
+// Proposing implements [module.Proposer]. It lists the bindings that enough members have approved, so a request that is
+// refused or waits for people costs the log nothing.
+func (r *Reactor) Proposing(module.Local) (proposals []module.OwnProposal) {
+	for _, e := range r.open {
+		if e.review.isProposed && r.standing(e) == unbound {
+			proposals = append(proposals, module.OwnProposal{Key: e.ID, Body: e.review.proposal, Deadline: e.Deadline})
+		}
+	}
+	return proposals
+}
+
+// Review implements [module.Reactor]. It approves only the very bytes that this member has computed from an approved
+// request. It never votes no, because that vote would be final, and the request may still be on its way.
+func (r *Reactor) Review(local module.Local, motion module.Motion) error {
+	var p bindProposal
+	if err := codec.Parse(motion.Body, p.form); err != nil {
+		return err
+	}
+	e := r.byID[p.request]
+	if e == nil || e.Proposer != motion.Author || !r.isApproved(local, e) ||
+		!bytes.Equal(motion.Body, e.review.proposal) {
+		return module.ErrUndecided
+	}
+	return nil
+}

@@ -1,0 +1,216 @@
+package signer
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// In these tests the test itself stands in for the log. Package test/sim has the real one.
+
+// newOnceCluster returns members whose key "app" signs once.
+func newOnceCluster(tb testing.TB, members int) *cluster {
+	c := newCluster(tb, members, members)
+	for _, n := range c.nodes {
+		key := n.keys["app"]
+		key.Once = true
+		n.keys["app"] = key
+	}
+	return c
+}
+
+func order(reference, text string) RequestParams {
+	p := hashRequest(text)
+	p.Reference = reference
+	return p
+}
+
+// motion returns the only proposal that the node lists.
+func (n *node) motion() module.Motion {
+	n.cluster.Helper()
+	listed := n.reactor.Proposing(n)
+	if len(listed) != 1 {
+		n.cluster.Fatalf("%s lists %d proposals, want 1", n.id, len(listed))
+	}
+	return module.Motion{Kind: module.Proposal, Body: listed[0].Body, Author: n.id}
+}
+
+// decide lets the logs of some nodes reach a decision, and gives them the time to sign.
+func (c *cluster) decide(motion module.Motion, nodes ...*node) {
+	c.Helper()
+	for _, n := range nodes {
+		if err := n.cfg.Module.Decide(nil, motion); err != nil {
+			c.Fatalf("deciding at %s: %v", n.id, err)
+		}
+		n.settle()
+	}
+	c.run(5 * hop)
+}
+
+// TestFirstDecisionWins checks rules G14 and G15: nobody signs before the decision, and the loser learns the winner,
+// even if it is the last to see the decision.
+func TestFirstDecisionWins(t *testing.T) {
+	c := newOnceCluster(t, 4)
+	loser, winner := c.nodes[0], c.nodes[1]
+	lost, won := loser.propose(order("7", "a")), winner.propose(order("7", "b"))
+	c.run(minute)
+	loser.wantWait(lost, WaitBinding)
+	first, second := winner.motion(), loser.motion()
+	for _, n := range c.nodes {
+		if err := errors.Join(n.reactor.Review(n, first), n.reactor.Review(n, second)); err != nil || len(n.tasks) > 0 {
+			t.Fatalf("%s: review = %v, with %d signing tasks; want two yes votes and no task", n.id, err, len(n.tasks))
+		}
+	}
+	c.decide(first, c.nodes[1:]...)
+	winner.wantSignature(won)
+	loser.wantState(lost, Open)
+	c.decide(first, loser)
+	loser.restart()
+	got := loser.wantState(lost, Superseded).Winner
+	if got.ID != won || !got.Payload.equal(new(order("7", "b").Payload)) {
+		t.Errorf("winner = %+v, want request %v with its payload", got, won)
+	}
+	for _, n := range c.nodes {
+		if err := n.cfg.Module.Decide(nil, second); !errors.Is(err, errBound) || len(n.asked) != 2 {
+			t.Errorf("%s: second decision = %v after %d validations, want errBound after 2", n.id, err, len(n.asked))
+		}
+	}
+}
+
+// TestBindingReplacesVerdicts checks rule G16: after the death of the proposer another member gets the signature,
+// whatever the validators of members that are behind have said meanwhile.
+func TestBindingReplacesVerdicts(t *testing.T) {
+	c := newOnceCluster(t, 7)
+	dead, heir, slow := c.nodes[0], c.nodes[1], c.nodes[2]
+	dead.propose(order("7", "a"))
+	c.run(2 * hop)
+	motion := dead.motion()
+	dead.disconnect()
+	setValidators(always(Refuse, "already paid"), c.nodes...)
+	slow.validator = hang
+	c.decide(motion, heir)
+	id := heir.propose(order("7", "a"))
+	c.run(second)
+	c.decide(motion, slow)
+	slow.do(slow.reactor.Verdict(slow, slow.cancelled[0], Verdict{Vote: Refuse}))
+	c.decide(motion, c.nodes[3:6]...)
+	c.run(minute)
+	heir.wantSignature(id)
+	if len(heir.asked) != 1 {
+		t.Errorf("%s has asked its validator %d times, want only before the decision", heir.id, len(heir.asked))
+	}
+}
+
+// TestVoteIsOnlyForTheApprovedRequest checks rule G15.
+func TestVoteIsOnlyForTheApprovedRequest(t *testing.T) {
+	c := newOnceCluster(t, 4)
+	proposer, voter, refuser := c.nodes[0], c.nodes[1], c.nodes[3]
+	refuser.validator = always(Refuse, "no")
+	id := proposer.propose(order("7", "a"))
+	proposer.restart()
+	c.run(2 * hop)
+	motion := proposer.motion()
+	wantVote := func(what string, n *node, motion module.Motion, isYes bool) {
+		t.Helper()
+		if err := n.reactor.Review(n, motion); (err == nil) != isYes {
+			t.Errorf("%s: review = %v, want a yes: %v", what, err, isYes)
+		}
+	}
+	wantVote("the approved request", voter, motion, true)
+	wantVote("after a refusal", refuser, motion, false)
+	wantVote("another author", voter, module.Motion{Body: motion.Body, Author: refuser.id}, false)
+	for i := range motion.Body {
+		forged := motion
+		forged.Body = bytes.Clone(motion.Body)
+		forged.Body[i]++
+		wantVote("a changed byte", voter, forged, false)
+	}
+	voter.jump = DefaultLifetime
+	wantVote("after the deadline", voter, motion, false)
+	voter.jump = 0
+	proposer.cancel(id)
+	c.run(hop)
+	wantVote("after the cancellation", voter, motion, false)
+	if len(proposer.reactor.Proposing(proposer)) > 0 {
+		t.Error("the proposer still lists a cancelled request")
+	}
+}
+
+// TestBindingNeedsTwoThirdsWithAMajorityKey checks rule G15.
+func TestBindingNeedsTwoThirdsWithAMajorityKey(t *testing.T) {
+	c := newOnceCluster(t, 5)
+	n := c.nodes[0]
+	key := n.keys["app"]
+	key.Majority = true
+	n.keys["app"] = key
+	setValidators(always(Later, ""), c.nodes[3:]...)
+	id := n.propose(order("7", "a"))
+	c.run(2 * hop)
+	if n.wantWait(id, WaitApprovals); len(n.reactor.Proposing(n)) > 0 {
+		t.Error("three approvals of five reach the log")
+	}
+	setValidators(always(Refuse, ""), c.nodes[3:]...)
+	c.run(second)
+	n.wantState(id, Refused)
+}
+
+// TestReferenceMustFitTheKey checks rule G14, at an honest proposer and at the receivers of a faulty one.
+func TestReferenceMustFitTheKey(t *testing.T) {
+	once, plain := newOnceCluster(t, 2), newCluster(t, 2, 2)
+	long := strings.Repeat("7", MaxReference+1)
+	for reference, c := range map[string]*cluster{"": once, "7\n": once, long: once, "7": plain} {
+		proposer, n, p := c.nodes[0], c.nodes[1], order(reference, "a")
+		if _, _, err := proposer.reactor.Request(proposer, p); !errors.Is(err, ErrInvalid) {
+			t.Errorf("reference %q: error = %v, want ErrInvalid", reference, err)
+		}
+		m := message{typ: msgRequest, request: Request{
+			Key: p.Key, PublicKey: n.keys[p.Key].Public, Payload: p.Payload, Deadline: n.Date() + minute,
+			Reference: strings.ReplaceAll(reference, "\n", "?"),
+		}}
+		if n.receive(proposer, bytes.ReplaceAll(codec.Write(m.form), []byte("7?"), []byte("7\n"))); len(n.asked) > 0 {
+			t.Errorf("reference %q reaches the validator", reference)
+		}
+	}
+
+	n, p := once.nodes[0], order("7", "a")
+	p.IdempotencyKey = "k"
+	n.propose(p)
+	p.Reference = "8"
+	if _, _, err := n.reactor.Request(n, p); !errors.Is(err, ErrIdempotency) {
+		t.Errorf("another reference with the same idempotency key: error = %v, want ErrIdempotency", err)
+	}
+}
+
+// TestDigestCoversExactlyWhatIsSigned checks rule G14. If a vector changes, no winner of an existing binding can be
+// signed any more.
+func TestDigestCoversExactlyWhatIsSigned(t *testing.T) {
+	digest := func(p Payload) string { return must(newPlan(testKeys()["app"], p)).digest.String() }
+	raw := hashRequest("a").Payload
+	data, _ := keyPathPSBT(2)
+	spend := Payload{Kind: PSBT, Data: data}
+	for want, payload := range map[string]Payload{
+		"97def9ed657a59a7e436dcde640b80601755dc7706761bcdd798ef6b49de9eff": raw,
+		"50c2d873787f19b13ff536ee63fec3dbf188929cee115a9b3a5f12b94664e6c2": spend,
+	} {
+		if got := digest(payload); got != want {
+			t.Errorf("digest of the %v payload = %s, want %s", payload.Kind, got, want)
+		}
+	}
+	if digest(Payload{Kind: BIP340, Data: raw.Data, Taproot: true}) == digest(raw) {
+		t.Error("the digest does not cover the signing key")
+	}
+	packet := must(spend.Packet())
+	packet.Inputs[0].TaprootInternalKey = nil
+	if digest(Payload{Kind: PSBT, Data: must(bitcoin.EncodePSBT(packet))}) != digest(spend) {
+		t.Error("the digest covers the encoding or an optional field")
+	}
+	packet.UnsignedTx.LockTime++
+	if digest(Payload{Kind: PSBT, Data: must(bitcoin.EncodePSBT(packet))}) == digest(spend) {
+		t.Error("the digest does not cover the transaction")
+	}
+}
