@@ -155,6 +155,27 @@ func ExampleKey_Sign() {
 	}
 }
 
+func ExampleWithReference() {
+	var ctx context.Context
+	var m *frostfed.Member
+	var message []byte
+
+	key, err := m.Key(ctx, "withdrawals", frostfed.WithOnce())
+	if err != nil {
+		log.Fatal(err)
+	}
+	order := frostfed.WithReference("order 1042")
+	signature, err := key.Sign(ctx, message, order)
+	if lost, ok := errors.AsType[*frostfed.SupersededError](err); ok && lost.Winner.Kind == frostfed.KindRaw {
+		message = lost.Winner.Message // a rival has won, and its proposer may be dead
+		signature, err = key.Sign(ctx, message, order)
+	}
+	if err != nil {
+		log.Fatal(err) // it is always safe to try again, at any member
+	}
+	fmt.Printf("%x signs %x\n", signature, message)
+}
+
 func ExampleJoin() {
 	var ctx context.Context
 	var cfg frostfed.Config

@@ -8,12 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/btcsuite/btcd/psbt/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
 )
@@ -145,7 +147,27 @@ func (k *Key) sign(ctx context.Context, payload signer.Payload, opts []SignOptio
 	for _, opt := range opts {
 		opt.apply(&params)
 	}
-	return k.member.inner.Sign(ctx, k.key.Public, params)
+	result, err := k.member.inner.Sign(ctx, k.key.Public, params)
+	if winner, ok := errors.AsType[member.SupersededError](err); ok {
+		won := signer.Request{ID: winner.ID, Key: params.Key, Reference: params.Reference, Payload: winner.Payload}
+		r, _ := newRequest(signer.Validate{Request: won}, "") // the voters have decoded the payload
+		r.Message, r.Path, r.Deadline = bytes.Clone(r.Message), slices.Clone(r.Path), time.Time{}
+		return nil, &SupersededError{Winner: r}
+	}
+	return result, err
+}
+
+// A SupersededError reports that the members have chosen another payload for the reference. The winner's proposer may
+// have died, so ask for the winner's signature if you need it.
+type SupersededError struct {
+	// Winner has the ID, Key and Reference of the request that won. It also has Kind, Path, and Message or PSBT, as
+	// long as the payload is among the key's newest 32 MiB.
+	Winner Request
+}
+
+// Error names the reference and the request that won.
+func (e *SupersededError) Error() string {
+	return fmt.Sprintf("the reference %q is bound to the payload of request %s", e.Winner.Reference, e.Winner.ID)
 }
 
 // A SignOption changes a request to sign.
@@ -154,6 +176,13 @@ type SignOption struct{ apply func(*signer.RequestParams) }
 // WithContext passes up to 64 KiB to the validators as [Request.Context], for example the number of an order.
 func WithContext(data []byte) SignOption {
 	return SignOption{func(p *signer.RequestParams) { p.Context = data }}
+}
+
+// WithReference names the thing to be signed, such as an order, in up to 128 bytes of printable text. A key made
+// [WithOnce] needs it, and no other key takes it. The first payload that the members decide for a reference wins for
+// ever. Any member can then have that payload signed without validators, and gets a [*SupersededError] for any other.
+func WithReference(reference string) SignOption {
+	return SignOption{func(p *signer.RequestParams) { p.Reference = reference }}
 }
 
 // WithPath makes [Key.Sign] or [Key.SignMessage] use the child of a Bitcoin key at an unhardened BIP 32 path of up to 8

@@ -41,6 +41,10 @@ type Request struct {
 	// transaction that you would refuse as a PSBT.
 	Kind Kind
 
+	// Reference is what the proposer gave to [WithReference]. It is set exactly if the key signs once. Check that it
+	// belongs to the payload, and accept only one spelling, or an order can be signed again under a new reference.
+	Reference string
+
 	// Message is what is signed, for KindRaw and KindMessage.
 	Message []byte
 
@@ -121,6 +125,7 @@ func newRequest(v signer.Validate, proposer string) (r Request, err error) {
 		ID:        v.Request.ID.String(),
 		Proposer:  proposer,
 		Key:       v.Request.Key,
+		Reference: v.Request.Reference,
 		PublicKey: v.SigningKey,
 		Path:      payload.Path,
 		Slots:     v.Slots,

@@ -42,6 +42,8 @@ const (
 	SigningRequest_STATE_CANCELLED SigningRequest_State = 5
 	// The key was retired, the proposer has left the committee, or the signed PSBT cannot be encoded.
 	SigningRequest_STATE_FAILED SigningRequest_State = 6
+	// The key signs once, and the members have chosen another payload for the reference; see winner.
+	SigningRequest_STATE_SUPERSEDED SigningRequest_State = 7
 )
 
 // Enum value maps for SigningRequest_State.
@@ -54,6 +56,7 @@ var (
 		4: "STATE_EXPIRED",
 		5: "STATE_CANCELLED",
 		6: "STATE_FAILED",
+		7: "STATE_SUPERSEDED",
 	}
 	SigningRequest_State_value = map[string]int32{
 		"STATE_UNSPECIFIED": 0,
@@ -63,6 +66,7 @@ var (
 		"STATE_EXPIRED":     4,
 		"STATE_CANCELLED":   5,
 		"STATE_FAILED":      6,
+		"STATE_SUPERSEDED":  7,
 	}
 )
 
@@ -150,10 +154,10 @@ func (Verdict_Answer) EnumDescriptor() ([]byte, []int) {
 	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{1, 0}
 }
 
-// A request for a signature by a signer key. The request is not recorded in the log; each member's validator (the
-// application's own check) approves or refuses it independently.
+// A request for a signature by a signer key. Each member's validator (the application's own check) approves or refuses
+// it independently. Only a key that signs once uses the log.
 //
-// CreateSigningRequest reads key, context, expire_time and the payload, and ignores all other fields.
+// CreateSigningRequest reads key, reference, context, expire_time and the payload, and ignores all other fields.
 type SigningRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "signingRequests/{ID}", with 64 hexadecimal digits that are the same at all members.
@@ -183,6 +187,12 @@ type SigningRequest struct {
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	// When the request ended.
 	EndTime *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	// Required by a key that signs once, and refused by any other: the name of the thing to be signed, such as an order
+	// number, in up to 128 bytes of printable text. The key signs at most one payload for it, however often it is asked.
+	Reference string `protobuf:"bytes,18,opt,name=reference,proto3" json:"reference,omitempty"`
+	// In STATE_SUPERSEDED: the name, key, reference and payload of the request that won. Give it to CreateSigningRequest
+	// to get its signature. The payload is missing once it is no longer among the key's newest 32 MiB.
+	Winner *SigningRequest `protobuf:"bytes,19,opt,name=winner,proto3" json:"winner,omitempty"`
 	// Required: what is to be signed, in at most 512 KiB.
 	//
 	// Types that are valid to be assigned to Payload:
@@ -313,6 +323,20 @@ func (x *SigningRequest) GetExpireTime() *timestamppb.Timestamp {
 func (x *SigningRequest) GetEndTime() *timestamppb.Timestamp {
 	if x != nil {
 		return x.EndTime
+	}
+	return nil
+}
+
+func (x *SigningRequest) GetReference() string {
+	if x != nil {
+		return x.Reference
+	}
+	return ""
+}
+
+func (x *SigningRequest) GetWinner() *SigningRequest {
+	if x != nil {
+		return x.Winner
 	}
 	return nil
 }
@@ -1015,7 +1039,8 @@ var File_frostfed_v1_signing_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\n" +
-	"\x19frostfed/v1/signing.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb5\t\n" +
+	"\x19frostfed/v1/signing.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x9e\n" +
+	"\n" +
 	"\x0eSigningRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\x05state\x18\x02 \x01(\x0e2!.frostfed.v1.SigningRequest.StateR\x05state\x12\x10\n" +
@@ -1033,7 +1058,9 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"createTime\x12;\n" +
 	"\vexpire_time\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"expireTime\x125\n" +
-	"\bend_time\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12<\n" +
+	"\bend_time\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x1c\n" +
+	"\treference\x18\x12 \x01(\tR\treference\x123\n" +
+	"\x06winner\x18\x13 \x01(\v2\x1b.frostfed.v1.SigningRequestR\x06winner\x12<\n" +
 	"\x06bip340\x18\x14 \x01(\v2\".frostfed.v1.SigningRequest.Bip340H\x00R\x06bip340\x12<\n" +
 	"\x06bip322\x18\x15 \x01(\v2\".frostfed.v1.SigningRequest.Bip322H\x00R\x06bip322\x126\n" +
 	"\x04psbt\x18\x16 \x01(\v2 .frostfed.v1.SigningRequest.PsbtH\x00R\x04psbt\x12?\n" +
@@ -1052,7 +1079,7 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\x04Psbt\x12\x12\n" +
 	"\x04psbt\x18\x01 \x01(\fR\x04psbt\x1a#\n" +
 	"\aRfc9591\x12\x18\n" +
-	"\amessage\x18\x01 \x01(\fR\amessage\"\x8d\x01\n" +
+	"\amessage\x18\x01 \x01(\fR\amessage\"\xa3\x01\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -1061,7 +1088,8 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\rSTATE_REFUSED\x10\x03\x12\x11\n" +
 	"\rSTATE_EXPIRED\x10\x04\x12\x13\n" +
 	"\x0fSTATE_CANCELLED\x10\x05\x12\x10\n" +
-	"\fSTATE_FAILED\x10\x06B\t\n" +
+	"\fSTATE_FAILED\x10\x06\x12\x14\n" +
+	"\x10STATE_SUPERSEDED\x10\aB\t\n" +
 	"\apayload\"\xeb\x01\n" +
 	"\aVerdict\x12.\n" +
 	"\x06member\x18\x01 \x01(\v2\x16.frostfed.v1.MemberRefR\x06member\x123\n" +
@@ -1134,20 +1162,21 @@ var file_frostfed_v1_signing_proto_depIdxs = []int32{
 	16, // 4: frostfed.v1.SigningRequest.create_time:type_name -> google.protobuf.Timestamp
 	16, // 5: frostfed.v1.SigningRequest.expire_time:type_name -> google.protobuf.Timestamp
 	16, // 6: frostfed.v1.SigningRequest.end_time:type_name -> google.protobuf.Timestamp
-	10, // 7: frostfed.v1.SigningRequest.bip340:type_name -> frostfed.v1.SigningRequest.Bip340
-	11, // 8: frostfed.v1.SigningRequest.bip322:type_name -> frostfed.v1.SigningRequest.Bip322
-	12, // 9: frostfed.v1.SigningRequest.psbt:type_name -> frostfed.v1.SigningRequest.Psbt
-	13, // 10: frostfed.v1.SigningRequest.rfc9591:type_name -> frostfed.v1.SigningRequest.Rfc9591
-	14, // 11: frostfed.v1.Verdict.member:type_name -> frostfed.v1.MemberRef
-	1,  // 12: frostfed.v1.Verdict.answer:type_name -> frostfed.v1.Verdict.Answer
-	2,  // 13: frostfed.v1.CreateSigningRequestRequest.signing_request:type_name -> frostfed.v1.SigningRequest
-	2,  // 14: frostfed.v1.ListSigningRequestsResponse.signing_requests:type_name -> frostfed.v1.SigningRequest
-	17, // 15: frostfed.v1.WaitSigningRequestRequest.timeout:type_name -> google.protobuf.Duration
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	2,  // 7: frostfed.v1.SigningRequest.winner:type_name -> frostfed.v1.SigningRequest
+	10, // 8: frostfed.v1.SigningRequest.bip340:type_name -> frostfed.v1.SigningRequest.Bip340
+	11, // 9: frostfed.v1.SigningRequest.bip322:type_name -> frostfed.v1.SigningRequest.Bip322
+	12, // 10: frostfed.v1.SigningRequest.psbt:type_name -> frostfed.v1.SigningRequest.Psbt
+	13, // 11: frostfed.v1.SigningRequest.rfc9591:type_name -> frostfed.v1.SigningRequest.Rfc9591
+	14, // 12: frostfed.v1.Verdict.member:type_name -> frostfed.v1.MemberRef
+	1,  // 13: frostfed.v1.Verdict.answer:type_name -> frostfed.v1.Verdict.Answer
+	2,  // 14: frostfed.v1.CreateSigningRequestRequest.signing_request:type_name -> frostfed.v1.SigningRequest
+	2,  // 15: frostfed.v1.ListSigningRequestsResponse.signing_requests:type_name -> frostfed.v1.SigningRequest
+	17, // 16: frostfed.v1.WaitSigningRequestRequest.timeout:type_name -> google.protobuf.Duration
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_signing_proto_init() }

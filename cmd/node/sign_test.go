@@ -112,6 +112,12 @@ func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 	alice.run(alice.hintOf(alice.run(partly, cli.ExitError, "input 1 has no signature")), cli.ExitOK, "^result +cHNi")
 	alice.run(partly+" --partial", cli.ExitOK, "^cHNi")
 
+	together(all, "key new orders --once --wait", "The key can sign")
+	alice.run("sign message first --key orders", cli.ExitError, "signs once for each reference")
+	all[1].run("sign message first --key orders --reference 7", cli.ExitOK, "^smp")
+	loss := alice.run("sign message second --key orders --reference 7", cli.ExitRefused, "superseded")
+	alice.run(alice.hintOf(loss), cli.ExitOK, `^winner +\w+ message "first"`, "^reference +7")
+
 	refusal := alice.run("sign message hello --key releases --context bad", cli.ExitRefused)
 	alice.run(alice.hintOf(refusal), cli.ExitOK, "refuse +.*no such order")
 	slow := "sign message hello --key releases --context slow"

@@ -33,29 +33,33 @@ func newTree(federation, user []byte) (*txscript.IndexedTapScriptTree, error) {
 	return tree, errors.Join(err1, err2)
 }
 
-// An order specifies the payment that must spend a deposit. It contains the deposit's outpoint, so it cannot be paid
-// twice.
+// An order specifies the payment that must spend a deposit. It names the deposit, so that an order and its
+// replacement cannot both be paid.
 type order struct {
-	deposit wire.OutPoint
+	deposit deposit
 	payment *wire.TxOut
 }
 
-// validator returns the policy of a member that looks up orders in its own book. The context is the order's number.
+// validator returns the policy of a member that looks up orders in its own book. The reference is the order's number.
 func validator(lookUp func(number string) (order, bool)) frostfed.Validator {
 	return func(_ context.Context, r frostfed.Request) error {
 		if r.Key != "bridge" || r.Kind != frostfed.KindPSBT { // a raw hash could be the sighash of any transaction
 			return errors.New("only withdrawals are signed here")
 		}
-		o, found := lookUp(string(r.Context))
+		o, found := lookUp(r.Reference)
 		switch tx := r.PSBT.UnsignedTx; {
 		case !found:
 			return frostfed.Later("the order is not in my book yet")
-		case len(tx.TxIn) != 1 || tx.TxIn[0].PreviousOutPoint != o.deposit:
+		case len(tx.TxIn) != 1 || tx.TxIn[0].PreviousOutPoint != o.deposit.outpoint:
 			return errors.New("it does not spend exactly the order's deposit")
 		case len(tx.TxOut) != 1 || !psbt.TxOutsEqual(tx.TxOut[0], o.payment):
 			return errors.New("it does not pay exactly what was ordered")
+		case tx.Version != 2 || tx.LockTime != 0 || tx.TxIn[0].Sequence != 0: // a useless winner would be final
+			return errors.New("it cannot be mined at once")
 		case len(r.Slots) != 1 || r.Slots[0].SighashType != txscript.SigHashDefault:
 			return errors.New("the signature must cover the whole transaction")
+		case !psbt.TxOutsEqual(&r.Slots[0].Spent, o.deposit.output):
+			return errors.New("it misstates the deposit, so the signature would be invalid")
 		}
 		return nil
 	}
@@ -63,7 +67,7 @@ func validator(lookUp func(number string) (order, bool)) frostfed.Validator {
 
 // withdraw has the federation sign its leaf of the packet, and returns the finished transaction.
 func withdraw(ctx context.Context, key *frostfed.Key, packet *psbt.Packet, number string) (*wire.MsgTx, error) {
-	signed, err := key.SignPSBT(ctx, packet, frostfed.WithContext([]byte(number)))
+	signed, err := key.SignPSBT(ctx, packet, frostfed.WithReference(number))
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +81,7 @@ func run(ctx context.Context, out io.Writer, node *bitcoind) error {
 	report := log.New(out, "", 0).Printf
 	var books books
 	return frostfedtest.Run(ctx, 4, func(c *frostfedtest.Cluster) error {
-		key := c.Key("bridge")
+		key := c.Key("bridge", frostfed.WithOnce())
 		user, err := btcec.NewPrivateKey()
 		if err != nil {
 			return err
@@ -93,7 +97,7 @@ func run(ctx context.Context, out io.Writer, node *bitcoind) error {
 		report("The user has deposited %d sat in %v.", d.output.Value, d.outpoint)
 
 		payment := wire.NewTxOut(d.output.Value-fee, payTo("customer"))
-		books.add("7", order{d.outpoint, payment}, c.Names()...)
+		books.add("7", order{d, payment}, c.Names()...)
 		report("Each member has order 7 in its book: pay %d sat to the customer.", payment.Value)
 
 		_, err = withdraw(ctx, key, d.spend(0, wire.NewTxOut(payment.Value, payTo("thief"))), "7")
@@ -106,11 +110,24 @@ func run(ctx context.Context, out io.Writer, node *bitcoind) error {
 		if err != nil {
 			return err
 		}
+		report("The withdrawal %v is signed. Suppose that its fee is too low.", tx.TxHash())
+
+		payment = wire.NewTxOut(payment.Value-fee, payment.PkScript)
+		_, err = withdraw(ctx, key, d.spend(0, payment), "7")
+		if !errors.As(err, new(*frostfed.SupersededError)) {
+			return errors.Join(errors.New("the second withdrawal was not superseded"), err)
+		}
+		report("Order 7 cannot be signed with another fee:\n%v", err)
+
+		books.add("7/2", order{d, payment}, c.Names()...)
+		if tx, err = withdraw(ctx, key, d.spend(0, payment), "7/2"); err != nil {
+			return err
+		}
 		block, err := node.confirm(ctx, tx)
 		if err != nil {
 			return err
 		}
-		report("The real withdrawal %v was mined in block %s.", tx.TxHash(), block)
+		report("Order 7/2 spends the same deposit. Its withdrawal %v was mined in block %s.", tx.TxHash(), block)
 		return nil
 	}, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) { cfg.Validator = validator(books.of(name)) }))
 }

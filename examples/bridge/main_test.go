@@ -84,11 +84,11 @@ func TestValidators(t *testing.T) {
 			return err
 		}
 	}))
-	key := c.Key("bridge")
+	key := c.Key("bridge", frostfed.WithOnce())
 	tree := must(newTree(key.PublicKey(), schnorr.SerializePubKey(unspendable)))
 	d := deposit{tree: tree, outpoint: wire.OutPoint{Index: 1}, output: wire.NewTxOut(50_000, scriptOf(tree))}
 	payment := func() *wire.TxOut { return wire.NewTxOut(49_000, payTo("customer")) }
-	books.add("7", order{d.outpoint, payment()}, c.Names()...)
+	books.add("7", order{d, payment()}, c.Names()...)
 
 	for name, test := range map[string]struct {
 		change func(*psbt.Packet)
@@ -96,7 +96,11 @@ func TestValidators(t *testing.T) {
 	}{
 		"another deposit": {func(p *psbt.Packet) { p.UnsignedTx.TxIn[0].PreviousOutPoint.Index++ }, "order's deposit"},
 		"a higher fee":    {func(p *psbt.Packet) { p.UnsignedTx.TxOut[0].Value-- }, "what was ordered"},
-		"SIGHASH_NONE":    {func(p *psbt.Packet) { p.Inputs[0].SighashType = txscript.SigHashNone }, "must cover"},
+		"a lock time":     {func(p *psbt.Packet) { p.UnsignedTx.LockTime = 1 << 28 }, "at once"},
+		"a false amount": {func(p *psbt.Packet) {
+			p.Inputs[0].WitnessUtxo = wire.NewTxOut(60_000, d.output.PkScript)
+		}, "misstates"},
+		"SIGHASH_NONE": {func(p *psbt.Packet) { p.Inputs[0].SighashType = txscript.SigHashNone }, "must cover"},
 	} {
 		t.Run(name+" is refused", func(t *testing.T) {
 			packet := d.spend(0, payment())
@@ -109,14 +113,14 @@ func TestValidators(t *testing.T) {
 	}
 
 	t.Run("a raw hash is refused", func(t *testing.T) {
-		_, err := key.Sign(t.Context(), make([]byte, 32), frostfed.WithContext([]byte("7")))
+		_, err := key.Sign(t.Context(), make([]byte, 32), frostfed.WithReference("7"))
 		if !errors.Is(err, frostfed.ErrRefused) {
 			t.Errorf("Sign: error = %v, want a refusal", err)
 		}
 	})
 
 	t.Run("members sign once the order has reached their books", func(t *testing.T) {
-		books.add("late", order{d.outpoint, payment()}, "member1")
+		books.add("late", order{d, payment()}, "member1")
 		if _, err := withdraw(t.Context(), key, d.spend(0, payment()), "late"); err != nil {
 			t.Errorf("withdraw: %v", err)
 		}

@@ -134,12 +134,20 @@ func (m *Member) Sign(ctx context.Context, public []byte, p signer.RequestParams
 		return status.Result, nil
 	case signer.Refused:
 		return nil, fmt.Errorf("%w: %s%s", ErrRefused, status.Reason, m.objections(status))
+	case signer.Superseded:
+		return nil, SupersededError(status.Winner)
 	case signer.Open, signer.Expired, signer.Cancelled, signer.Failed:
 	}
 	// Members that had approved may have signed without this member learning of it.
 	err = fmt.Errorf("%w: %s%s", ErrAbandoned, status.Reason, m.objections(status))
 	return nil, &UnknownOutcomeError{Request: id.String(), Err: err}
 }
+
+// A SupersededError is the error of [Member.Sign] if the reference is bound to another payload (G15). Subscribers share
+// its slices.
+type SupersededError signer.Winner
+
+func (e SupersededError) Error() string { return "superseded by the request " + e.ID.String() }
 
 // objections lists the reasons of the members that have not approved a request, each after a semicolon.
 func (m *Member) objections(status signer.Status) string {

@@ -13,7 +13,7 @@ func (s *service) CreateSigningRequest(
 	ctx context.Context, request *pb.CreateSigningRequestRequest,
 ) (*pb.SigningRequest, error) {
 	given := request.GetSigningRequest()
-	p := signer.RequestParams{Context: given.GetContext()}
+	p := signer.RequestParams{Reference: given.GetReference(), Context: given.GetContext()}
 	var err error
 	if p.IdempotencyKey, err = requestID(request.GetRequestId()); err != nil {
 		return nil, err
@@ -132,7 +132,7 @@ func signingQuery(p *page[*pb.SigningRequest]) (q signer.Query, err error) {
 		}
 	}
 	if c, ok := p.filter["state"]; ok {
-		for state := signer.Open; state <= signer.Failed; state++ {
+		for state := signer.Open; state <= signer.Superseded; state++ {
 			if signingState(state).Number() == c.value.Enum() {
 				q.State = state
 			}
@@ -151,6 +151,7 @@ func (r roster) signingRequest(status signer.Status) *pb.SigningRequest {
 		State:      signingState(status.State),
 		Key:        keyCollection + status.Key,
 		Context:    status.Context,
+		Reference:  status.Reference,
 		Proposer:   r.ref(status.Proposer),
 		Wait:       r.wait(status.Wait),
 		Result:     status.Result,
@@ -165,6 +166,11 @@ func (r roster) signingRequest(status signer.Status) *pb.SigningRequest {
 		out.Verdicts = append(out.Verdicts, &pb.Verdict{Member: r.ref(v.Member), Answer: answer, Explanation: v.Reason})
 	}
 	setPayload(out, status.Payload)
+	if status.State == signer.Superseded {
+		name := signingCollection + status.Winner.ID.String()
+		out.Winner = &pb.SigningRequest{Name: name, Key: out.Key, Reference: out.Reference}
+		setPayload(out.Winner, status.Winner.Payload)
+	}
 	return out
 }
 

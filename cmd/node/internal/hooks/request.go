@@ -27,6 +27,9 @@ type request struct {
 	Key      string    `json:"key,omitempty"`
 	Deadline time.Time `json:"deadline,omitzero"`
 
+	// For a key that signs once, and for the kind spend.
+	Reference string `json:"reference,omitempty"`
+
 	// For the kinds raw and message.
 	Message   string   `json:"message,omitempty"`
 	PublicKey string   `json:"publicKey,omitempty"`
@@ -37,9 +40,8 @@ type request struct {
 	Inputs []input `json:"inputs,omitempty"`
 
 	// For the kind spend.
-	Spend     string `json:"spend,omitempty"` // payout, sweep or payday
-	Reference string `json:"reference,omitempty"`
-	Rest      string `json:"rest,omitempty"`
+	Spend string `json:"spend,omitempty"` // payout, sweep or payday
+	Rest  string `json:"rest,omitempty"`
 
 	// The fee of a PSBT if all signatures commit to it, or the estimated fee of a sweep.
 	FeeSat bitcoin.Sat `json:"feeSat,omitempty"`
@@ -67,7 +69,7 @@ type output struct {
 func encode(r frostfed.Request, network bitcoin.Network) ([]byte, error) {
 	out := request{
 		Version: version, Request: r.ID, Kind: string(r.Kind), Network: network.String(), Proposer: r.Proposer,
-		Context: hex.EncodeToString(r.Context), Key: r.Key, Deadline: r.Deadline.UTC(),
+		Context: hex.EncodeToString(r.Context), Key: r.Key, Deadline: r.Deadline.UTC(), Reference: r.Reference,
 		Message: hex.EncodeToString(r.Message), PublicKey: hex.EncodeToString(r.PublicKey), Path: r.Path,
 	}
 	if r.PSBT != nil {

@@ -31,7 +31,8 @@ const maxPSBTText = bitcoin.MaxPSBT*4/3 + 1024
 
 const howToSign = `Each member passes the request to its validator, which is the application's own check. A member
 that has no validator refuses the request.
-The command waits for the result and prints it; the exit code is 4 if the validators refuse.
+The command waits for the result and prints it; the exit code is 4 if the validators refuse,
+or if another payload has won the reference.
 
 JSON: SigningRequest of the API.`
 
@@ -47,10 +48,11 @@ func withSigning(
 	a *cli.App, cmd *cobra.Command, review func(*pb.SigningRequest) error,
 	payload func(*pb.SigningRequest, *pb.Key, []string) error,
 ) {
-	var keyName, validatorContext, requestID, out string
+	var keyName, reference, validatorContext, requestID, out string
 	var noWait bool
 	f := cmd.Flags()
 	f.StringVar(&keyName, "key", "", "the `NAME` of the signer key")
+	f.StringVar(&reference, "reference", "", "for a key that signs once: the `NAME` of the order that is signed")
 	f.StringVar(&validatorContext, "context", "", "text for the validators, such as an order number; it is not signed")
 	f.StringVarP(&out, "out", "o", "", "write the result to this new `FILE`")
 	f.BoolVar(&noWait, "no-wait", false, "print the request, and do not wait for the result")
@@ -69,7 +71,7 @@ func withSigning(
 		} else if err != nil {
 			return err
 		}
-		r := &pb.SigningRequest{Key: key.Name, Context: []byte(validatorContext)}
+		r := &pb.SigningRequest{Key: key.Name, Reference: reference, Context: []byte(validatorContext)}
 		if err := payload(r, key, args); err != nil {
 			return err
 		}
@@ -112,6 +114,10 @@ func awaitSignature(s *vote.Session, name string) (r *pb.SigningRequest, err err
 	})
 	if err != nil || r.State == pb.SigningRequest_STATE_SIGNED {
 		return r, err
+	}
+	if r.Winner != nil {
+		return nil, cli.Fail(cli.ExitRefused, fmt.Errorf("the request is superseded: %s", r.Failure), fmt.Sprintf(
+			"'frostfed sign show %s' shows the winner, which you can have signed instead", cli.Short(cli.IDOf(name))))
 	}
 	code := cli.ExitError
 	if r.State == pb.SigningRequest_STATE_REFUSED {
@@ -318,13 +324,16 @@ JSON: SigningRequest of the API.`,
 }
 
 func printSigning(w io.Writer, r *pb.SigningRequest) {
-	var validatorContext string
+	var validatorContext, winner string
+	if r.Winner != nil {
+		winner = cli.Short(cli.IDOf(r.Winner.Name)) + " " + signingSubject(r.Winner)
+	}
 	if len(r.Context) > 0 {
 		validatorContext = strconv.Quote(string(r.Context))
 	}
 	cli.Fields(w, [][2]string{
 		{"request", cli.IDOf(r.Name)}, {"state", cli.EnumText(r.State, "STATE_")}, {"failure", r.Failure},
-		{"key", cli.IDOf(r.Key)},
+		{"winner", winner}, {"key", cli.IDOf(r.Key)}, {"reference", r.Reference},
 		{"from", r.Proposer.GetDisplayName()}, {"signs", signingSubject(r)}, {"context", validatorContext},
 		{"expires", cli.When(r.ExpireTime)}, {"waits", cli.WaitText(r.Wait)}, {"result", signingResult(r)},
 	})
