@@ -11,7 +11,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/internal/member/ledger"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -205,11 +205,10 @@ func (w Wallet) Unconfirmed(ctx context.Context) ([]*wire.MsgTx, error) {
 // A LedgerEntry is one row of the ledger. Rows are only ever appended: a reorganisation adds a row with the opposite
 // amounts. For each account, In - Out - Fee adds up to the value of its unspent outputs. Change is neither in nor out.
 type LedgerEntry struct {
-	Number  uint64 // counts from 1; other members may number their rows differently
+	Number  uint64 // counts from 1, and is the same at all members
 	Account string // "treasury", "bonds", "hub", or the name of one of Config.WalletModules
 
-	// Kind is a word such as "deposit", "payout", "sweep" or "payday". A member that has joined, or was offline for
-	// long, has a row of the kind "opening_balance" in place of the rows that it has missed.
+	// Kind is a word such as "deposit", "payout", "sweep" or "payday".
 	Kind string
 
 	In, Out, Fee bitcoin.Sat // negative in a reversal, and never otherwise
@@ -225,10 +224,11 @@ type LedgerEntry struct {
 	Approvers []string // names of the members that have voted for a spend
 }
 
-// History returns up to 1,000 rows of this member's ledger that follow the row with the given number, oldest first.
-// Begin with 0, and continue with the last [LedgerEntry.Number] until the result is empty.
+// History returns up to 1,000 rows of the ledger that follow the row with the given number, oldest first.
+// Begin with 0, and continue with the last [LedgerEntry.Number] until the result is empty. A member that has joined or
+// was away fetches the rows that it has missed, and History waits for them.
 func (w Wallet) History(ctx context.Context, after uint64) ([]LedgerEntry, error) {
-	page, err := w.inner.Ledger().Rows(ctx, member.LedgerQuery{LedgerQuery: archive.LedgerQuery{After: after}})
+	page, err := w.inner.Ledger().Rows(ctx, member.LedgerQuery{Query: ledger.Query{After: after}})
 	return protocols.Map(page.Items, func(r member.LedgerRow) LedgerEntry {
 		m := LedgerEntry{
 			Number: r.Number, Account: r.Account, Kind: r.Kind, In: r.In, Out: r.Out, Fee: r.Fee,

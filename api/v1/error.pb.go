@@ -51,6 +51,8 @@ const (
 	ErrorInfo_REASON_REJECTED ErrorInfo_Reason = 10
 	// RESOURCE_EXHAUSTED. A limit has been reached. Status.usage shows the main limits.
 	ErrorInfo_REASON_LIMIT_REACHED ErrorInfo_Reason = 11
+	// UNAVAILABLE. This member is still fetching ledger entries that the call needs.
+	ErrorInfo_REASON_LEDGER_INCOMPLETE ErrorInfo_Reason = 40
 	// UNAVAILABLE. The member has stopped.
 	ErrorInfo_REASON_STOPPED ErrorInfo_Reason = 12
 	// DEADLINE_EXCEEDED. The deadline expired before the call changed anything.
@@ -99,6 +101,7 @@ var (
 		9:  "REASON_WRONG_KEY",
 		10: "REASON_REJECTED",
 		11: "REASON_LIMIT_REACHED",
+		40: "REASON_LEDGER_INCOMPLETE",
 		12: "REASON_STOPPED",
 		13: "REASON_TIMEOUT",
 		14: "REASON_CANCELED",
@@ -127,6 +130,7 @@ var (
 		"REASON_WRONG_KEY":         9,
 		"REASON_REJECTED":          10,
 		"REASON_LIMIT_REACHED":     11,
+		"REASON_LEDGER_INCOMPLETE": 40,
 		"REASON_STOPPED":           12,
 		"REASON_TIMEOUT":           13,
 		"REASON_CANCELED":          14,
@@ -248,13 +252,13 @@ var File_frostfed_v1_error_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_error_proto_rawDesc = "" +
 	"\n" +
-	"\x17frostfed/v1/error.proto\x12\vfrostfed.v1\"\x81\x06\n" +
+	"\x17frostfed/v1/error.proto\x12\vfrostfed.v1\"\x9f\x06\n" +
 	"\tErrorInfo\x125\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1d.frostfed.v1.ErrorInfo.ReasonR\x06reason\x12\x12\n" +
 	"\x04hint\x18\x02 \x01(\tR\x04hint\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x1a\n" +
-	"\bresource\x18\x04 \x01(\tR\bresource\"\xed\x04\n" +
+	"\bresource\x18\x04 \x01(\tR\bresource\"\x8b\x05\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16REASON_OUTCOME_UNKNOWN\x10\x01\x12\x1b\n" +
@@ -268,7 +272,8 @@ const file_frostfed_v1_error_proto_rawDesc = "" +
 	"\x10REASON_WRONG_KEY\x10\t\x12\x13\n" +
 	"\x0fREASON_REJECTED\x10\n" +
 	"\x12\x18\n" +
-	"\x14REASON_LIMIT_REACHED\x10\v\x12\x12\n" +
+	"\x14REASON_LIMIT_REACHED\x10\v\x12\x1c\n" +
+	"\x18REASON_LEDGER_INCOMPLETE\x10(\x12\x12\n" +
 	"\x0eREASON_STOPPED\x10\f\x12\x12\n" +
 	"\x0eREASON_TIMEOUT\x10\r\x12\x13\n" +
 	"\x0fREASON_CANCELED\x10\x0e\x12\x13\n" +

@@ -30,9 +30,6 @@ const (
 	LedgerEntry_KIND_UNSPECIFIED LedgerEntry_Kind = 0
 	// A kind of one of the application's own modules; see module_kind.
 	LedgerEntry_KIND_MODULE LedgerEntry_Kind = 1
-	// The net total of all movements that this member did not see, because it joined later or caught up from a
-	// snapshot.
-	LedgerEntry_KIND_OPENING_BALANCE LedgerEntry_Kind = 2
 	// An output that pays the federation and is not change.
 	LedgerEntry_KIND_DEPOSIT LedgerEntry_Kind = 3
 	// An output of a coinbase.
@@ -70,7 +67,6 @@ var (
 	LedgerEntry_Kind_name = map[int32]string{
 		0:  "KIND_UNSPECIFIED",
 		1:  "KIND_MODULE",
-		2:  "KIND_OPENING_BALANCE",
 		3:  "KIND_DEPOSIT",
 		4:  "KIND_MINING_REWARD",
 		5:  "KIND_PAYOUT",
@@ -89,7 +85,6 @@ var (
 	LedgerEntry_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":     0,
 		"KIND_MODULE":          1,
-		"KIND_OPENING_BALANCE": 2,
 		"KIND_DEPOSIT":         3,
 		"KIND_MINING_REWARD":   4,
 		"KIND_PAYOUT":          5,
@@ -139,7 +134,7 @@ func (LedgerEntry_Kind) EnumDescriptor() ([]byte, []int) {
 // UTXOs. Change outputs count as neither incoming nor outgoing.
 type LedgerEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Counts this member's entries from 1, without gaps. Other members may number their entries differently.
+	// Counts the entries from 1, without gaps. An entry has the same number at all members.
 	Number int64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	// "treasury", "bonds", "hub", or a module of the application.
 	Account string `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
@@ -154,7 +149,7 @@ type LedgerEntry struct {
 	// The fee. If a transaction has several entries, its first entry carries the entire fee. The fee of an unknown spend
 	// or a bond exit is part of out_sat instead.
 	FeeSat int64 `protobuf:"varint,7,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
-	// The transaction. It is empty for an opening balance.
+	// The transaction.
 	Txid string `protobuf:"bytes,8,opt,name=txid,proto3" json:"txid,omitempty"`
 	// The block of the transaction.
 	Height int32 `protobuf:"varint,9,opt,name=height,proto3" json:"height,omitempty"`
@@ -176,7 +171,7 @@ type LedgerEntry struct {
 	Approvers []*MemberRef `protobuf:"bytes,16,rep,name=approvers,proto3" json:"approvers,omitempty"`
 	// Whether this entry reverses an earlier movement, because a reorganisation removed the movement's block.
 	Reversal bool `protobuf:"varint,17,opt,name=reversal,proto3" json:"reversal,omitempty"`
-	// The number of the entry that this entry reverses. It is 0 if the reversed movement is part of an opening balance.
+	// The number of the entry that this entry reverses, or 0.
 	Reverses int64 `protobuf:"varint,18,opt,name=reverses,proto3" json:"reverses,omitempty"`
 	// The number of the entry that has reversed this entry, or 0. No other field can change, except that label appears if
 	// the address is reserved after the deposit.
@@ -590,7 +585,7 @@ var File_frostfed_v1_ledger_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/ledger.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xbb\a\n" +
+	"\x18frostfed/v1/ledger.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa1\a\n" +
 	"\vLedgerEntry\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x03R\x06number\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x121\n" +
@@ -614,11 +609,10 @@ const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\breversal\x18\x11 \x01(\bR\breversal\x12\x1a\n" +
 	"\breverses\x18\x12 \x01(\x03R\breverses\x12\x1f\n" +
 	"\vreversed_by\x18\x13 \x01(\x03R\n" +
-	"reversedBy\"\xe2\x02\n" +
+	"reversedBy\"\xc8\x02\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
-	"\vKIND_MODULE\x10\x01\x12\x18\n" +
-	"\x14KIND_OPENING_BALANCE\x10\x02\x12\x10\n" +
+	"\vKIND_MODULE\x10\x01\x12\x10\n" +
 	"\fKIND_DEPOSIT\x10\x03\x12\x16\n" +
 	"\x12KIND_MINING_REWARD\x10\x04\x12\x0f\n" +
 	"\vKIND_PAYOUT\x10\x05\x12\x0e\n" +

@@ -2,14 +2,20 @@ package member
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/internal/member/ledger"
+	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A Ledger reads this member's record of all movements of money.
+// A Ledger reads the federation's record of all movements of money.
 type Ledger struct{ m *Member }
 
 // Ledger returns the ledger. In a federation without bitcoin, its methods return ErrNoBitcoin.
@@ -17,45 +23,110 @@ func (m *Member) Ledger() Ledger { return Ledger{m} }
 
 // A LedgerQuery selects a page of the ledger.
 type LedgerQuery struct {
-	archive.LedgerQuery
+	ledger.Query
 
 	// Address and Label select the deposits to an address, and to the addresses with a label, unless they are empty.
 	// They take the place of Scripts.
 	Address, Label string
+
+	// Patience limits the wait for rows that this member lacks, unless it is zero.
+	Patience time.Duration
 }
 
 // A LedgerRow is a row of the ledger, with the address that a deposit has paid.
 type LedgerRow struct {
-	archive.Row
+	ledger.Row
 
 	// Address is empty unless the row is a deposit. Label is that of a reserved address of the treasury.
 	Address, Label string
 }
 
-// Rows returns a page of the ledger.
+// Rows returns a page of the ledger. It waits for the rows that this member lacks, and returns ledger.ErrIncomplete
+// when the query's patience is over.
 func (l Ledger) Rows(ctx context.Context, q LedgerQuery) (Page[LedgerRow], error) {
+	var err error
+	q.Scripts, err = queryMoney(ctx, l.m, func(t turn) ([][]byte, error) {
+		l.m.labels.update(t)
+		return l.m.labels.scripts(t.Bitcoin.Chain.Network(), q.Address, q.Label), nil
+	})
+	if err != nil || len(q.Scripts) == 0 && (q.Address != "" || q.Label != "") {
+		return Page[LedgerRow]{}, err
+	}
+	rows, more, err := l.read(ctx, q)
+	if err != nil {
+		return Page[LedgerRow]{}, err
+	}
 	return queryMoney(ctx, l.m, func(t turn) (Page[LedgerRow], error) {
-		network, index := t.Bitcoin.Chain.Network(), &l.m.labels
-		index.update(t)
-		if q.Address != "" || q.Label != "" {
-			if q.Scripts = index.scripts(network, q.Address, q.Label); len(q.Scripts) == 0 {
-				return Page[LedgerRow]{}, nil
+		l.m.labels.update(t)
+		return Page[LedgerRow]{More: more, Items: protocols.Map(rows, func(row ledger.Row) LedgerRow {
+			for i, id := range row.Approvers {
+				if row.Names[i] == "" {
+					row.Names[i] = peer.ID(id).String()
+				}
 			}
-		}
-		rows, more := l.m.archive.Ledger(q.LedgerQuery)
-		return Page[LedgerRow]{More: more, Items: protocols.Map(rows, func(row archive.Row) LedgerRow {
-			address, _ := bitcoin.EncodeAddress(network, row.Script) // a spend has no script
-			return LedgerRow{Row: row, Address: address, Label: index.labels[address]}
+			address, _ := bitcoin.EncodeAddress(t.Bitcoin.Chain.Network(), row.Script) // a spend has no script
+			return LedgerRow{Row: row, Address: address, Label: l.m.labels.labels[address]}
 		})}, nil
 	})
 }
 
-// Await returns when the ledger has a row after the row with a number.
-func (l Ledger) Await(ctx context.Context, after uint64) error {
+// read runs a query beside the loop, and repeats it while the journal gains the rows that it needs.
+func (l Ledger) read(ctx context.Context, q LedgerQuery) (rows []ledger.Row, more bool, err error) {
+	patient := ctx
+	if q.Patience > 0 {
+		var cancel context.CancelFunc
+		patient, cancel = context.WithTimeout(ctx, q.Patience)
+		defer cancel()
+	}
+	for {
+		before, _ := l.m.journal.Span()
+		if rows, more, err = l.m.journal.Rows(ctx, q.Query); !errors.Is(err, ledger.ErrIncomplete) {
+			return rows, more, err
+		}
+		err = l.m.await(patient, func(turn) (bool, error) {
+			after, _ := l.m.journal.Span()
+			return after == 0 || after != before, nil
+		})
+		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+			err = ledger.ErrIncomplete
+		}
+		if err != nil {
+			return nil, false, err
+		}
+	}
+}
+
+// Await blocks until the ledger has more than n rows.
+func (l Ledger) Await(ctx context.Context, n uint64) error {
 	return l.m.await(ctx, func(t turn) (bool, error) {
-		rows, _ := l.m.archive.Ledger(archive.LedgerQuery{After: after, Limit: 1})
-		return len(rows) > 0, t.checkMoney()
+		_, last := l.m.journal.Span()
+		return last > n, t.checkMoney()
 	})
+}
+
+// saveLedger writes the rows of a batch. It must precede the batch's records: a checkpoint among them ends the replay
+// of these rows, so a power failure at all members would lose them for ever.
+func (m *Member) saveLedger(events []module.Event) error {
+	if m.core.Bitcoin == nil || !m.core.IsTrusted() {
+		return nil
+	}
+	hasSkipped, err := m.journal.Append(m.core.Bitcoin.Wallet.Head(), events)
+	if hasSkipped {
+		m.core.Wake()
+	}
+	return err
+}
+
+// mayReadLedger reports whether a peer is a member or an applicant.
+func (m *Member) mayReadLedger(id module.MemberID) bool {
+	return m.core.Replica.Committee().Has(id) || m.core.Membership.IsGuest(id)
+}
+
+func (t turn) ledgerWaits() []Wait {
+	if t.Bitcoin == nil {
+		return nil
+	}
+	return protocols.Map(t.fetcher.Waits(t.local(wallet.Name)), t.nameWait)
 }
 
 // An addressIndex holds the labels of the reserved addresses.

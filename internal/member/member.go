@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/drive"
+	"github.com/frostfed/frostfed/internal/member/ledger"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
@@ -91,6 +92,9 @@ type loopConfig struct {
 	// NewTips receives a value when this member's Bitcoin node has a new tip.
 	NewTips <-chan struct{}
 
+	// Ledger holds the journal. It is needed together with Core.Bitcoin.
+	Ledger ledger.File
+
 	// SaveEvidence stores a proof of cheating. It may be called again with the same proof.
 	SaveEvidence func(*evidence.Evidence, evidence.Verdict) error
 
@@ -117,6 +121,8 @@ type Member struct {
 	wg    sync.WaitGroup // all goroutines but those of the validator, which may never return
 	calls chan *call
 	feed  feed
+
+	journal *ledger.Journal // empty in a federation without bitcoin
 
 	// After runOn, only the loop uses the fields below.
 	network     Network
@@ -159,17 +165,20 @@ func restore(cfg loopConfig) (*Member, error) {
 	m.prober, m.validations = prober{m: m}, validations{m, make(map[any]context.CancelFunc)}
 	m.clock = clock{wall: cfg.Core.Date, now: m.now, peers: make(map[module.MemberID]int64)}
 	cfg.Core.ConfirmedDate, cfg.Core.Shelf = m.clock.confirmedDate, m.seek
+	m.journal = ledger.NewJournal(cfg.Ledger)
+	fetcher := ledger.NewFetcher(m.journal, m.mayReadLedger)
+	if cfg.Core.Bitcoin != nil {
+		cfg.Core.Bitcoin.Ledger = fetcher
+	}
 	var err error
 	if m.core, m.batch, err = core.New(m.now(), cfg.Core, cfg.Records); err != nil {
 		return nil, err
 	}
 	m.view = view{
 		Core: m.core, self: m.self, ownName: cfg.Name, roster: &m.roster, clock: &m.clock, invited: cfg.Core.Recent(),
+		fetcher: fetcher,
 	}
 	memory := archive.Config{Self: m.self, Log: m.core.Replica, Name: m.view.name, ConfirmedDate: m.clock.confirmedDate}
-	if b := m.core.Bitcoin; b != nil {
-		memory.OpeningEntries = b.Wallet.OpeningEntries
-	}
 	if m.archive, err = archive.Restore(memory, cfg.Records); err != nil {
 		return nil, err
 	}
@@ -310,7 +319,7 @@ func (m *Member) settle() ([]module.Event, error) {
 	batch := m.batch
 	m.batch = core.Effects{}
 	batch.Persist = append(batch.Persist, m.archive.Observe(m.clock.date(), batch.Out)...)
-	if err := errors.Join(m.saveClaims(batch.Out), m.saveRecovery()); err != nil {
+	if err := errors.Join(m.saveLedger(batch.Out), m.saveClaims(batch.Out), m.saveRecovery()); err != nil {
 		return nil, err
 	}
 	err := drive.Driver[module.Event]{

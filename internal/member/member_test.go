@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -27,7 +28,7 @@ import (
 
 // A federation is a set of members on a network in memory. It runs on the virtual clock of package synctest.
 type federation struct {
-	t       *testing.T
+	t       testing.TB
 	charter *membership.Charter
 	nodes   []*testNode
 
@@ -42,6 +43,7 @@ type testNode struct {
 	keys   *memberkey.Keys
 	card   *membership.Card
 	events chan p2p.Event
+	ledger *os.File
 	skew   atomic.Int64 // of its wall clock, in milliseconds
 
 	mu      sync.Mutex
@@ -110,30 +112,35 @@ func inFederationWith(
 	t *testing.T, modules []membership.ModuleSpec, configure func(*loopConfig), test func(t *testing.T, f *federation),
 ) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := &federation{t: t, configure: configure}
-		var cards []*membership.Card
-		for i := range 5 {
-			seed := module.Sum("test seed", []byte{byte(i)})
-			n := &testNode{f: f, events: make(chan p2p.Event, 1<<12), disk: make(map[string][]byte)}
-			var err error
-			n.keys, err = memberkey.Derive(seed[:], 0)
-			f.must(err)
-			n.card, err = membership.NewCard(n.keys, fmt.Sprint("node", i), 1, nil, func() [32]byte { return seed })
-			f.must(err)
-			f.nodes, cards = append(f.nodes, n), append(cards, n.card)
-		}
+	synctest.Test(t, func(t *testing.T) { test(t, newFederation(t, modules, configure)) })
+}
+
+func newFederation(t testing.TB, modules []membership.ModuleSpec, configure func(*loopConfig)) *federation {
+	f := &federation{t: t, configure: configure}
+	var cards []*membership.Card
+	for i := range 5 {
+		seed := module.Sum("test seed", []byte{byte(i)})
+		n := &testNode{f: f, events: make(chan p2p.Event, 1<<12), disk: make(map[string][]byte)}
 		var err error
-		f.charter, err = membership.NewCharter("test", "regtest", cards[:4], append(core.BuiltinModules(), modules...))
+		n.ledger, err = os.CreateTemp(t.TempDir(), "ledger")
 		f.must(err)
-		for i := range 4 {
-			f.start(i, nil)
-		}
-		for _, n := range f.nodes[:4] {
-			f.must(n.Ready(f.context()))
-		}
-		test(t, f)
-	})
+		t.Cleanup(func() { f.must(n.ledger.Close()) })
+		n.keys, err = memberkey.Derive(seed[:], 0)
+		f.must(err)
+		n.card, err = membership.NewCard(n.keys, fmt.Sprint("node", i), 1, nil, func() [32]byte { return seed })
+		f.must(err)
+		f.nodes, cards = append(f.nodes, n), append(cards, n.card)
+	}
+	var err error
+	f.charter, err = membership.NewCharter("test", "regtest", cards[:4], append(core.BuiltinModules(), modules...))
+	f.must(err)
+	for i := range 4 {
+		f.start(i, nil)
+	}
+	for _, n := range f.nodes[:4] {
+		f.must(n.Ready(f.context()))
+	}
+	return f
 }
 
 // start runs a node from its disk, and links it to the nodes before it.
@@ -145,7 +152,7 @@ func (f *federation) start(i int, invitation *membership.Invitation) {
 			Charter: f.charter, Keys: n.keys, Invitation: invitation, HasValidator: true,
 			Rand: rand.Reader, Date: n.date,
 		},
-		Records: records, Store: n, Log: slog.New(slog.DiscardHandler), Name: n.card.Name,
+		Records: records, Store: n, Ledger: n.ledger, Log: slog.New(slog.DiscardHandler), Name: n.card.Name,
 		Validator: func(ctx context.Context, _ signer.Validate, _ string) signer.Verdict {
 			<-ctx.Done()
 			return signer.Verdict{Vote: signer.Later}

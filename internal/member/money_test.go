@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"errors"
+	"reflect"
 	"slices"
 	"sync"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/ledger"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
@@ -204,19 +206,19 @@ func (b *bank) openProposals() []archive.Proposal {
 // wantBalancedLedger checks that a node's ledger adds up to its balances, and returns the ledger.
 func (b *bank) wantBalancedLedger(n *testNode) []LedgerRow {
 	b.t.Helper()
-	ledger, err := n.Ledger().Rows(b.context(), LedgerQuery{})
+	page, err := n.Ledger().Rows(b.context(), LedgerQuery{})
 	b.must(err)
 	balance, err := n.Wallet().Balance(b.context())
 	b.must(err)
-	for _, row := range ledger.Items {
+	for _, row := range page.Items {
 		balance.Accounts[row.Account] -= row.Net()
 	}
 	for account, difference := range balance.Accounts {
 		if difference != 0 {
-			b.t.Errorf("the ledger of %s lacks %v in %s: %+v", n.card.Name, difference, account, ledger.Items)
+			b.t.Errorf("the ledger of %s lacks %v in %s: %+v", n.card.Name, difference, account, page.Items)
 		}
 	}
-	return ledger.Items
+	return page.Items
 }
 
 func withDailyLimit(cfg *loopConfig) { cfg.Core.Bitcoin.Limits.Daily = 150_000 }
@@ -426,7 +428,8 @@ func TestAbandonedPaymentIsPaidFromOtherUTXOs(t *testing.T) {
 	})
 }
 
-func TestLedgerHasAnOpeningBalanceAfterASnapshot(t *testing.T) {
+// TestLedgerIsTheSameAfterASnapshotAndAfterItsLoss checks rules W22 and W23.
+func TestLedgerIsTheSameAfterASnapshotAndAfterItsLoss(t *testing.T) {
 	inBank(t, nil, func(cfg *loopConfig) { cfg.Core.Tuning = core.Tuning{KeepEntries: 4, KeepTime: 1} },
 		func(t *testing.T, b *bank) {
 			b.fund(100_000)
@@ -443,10 +446,21 @@ func TestLedgerHasAnOpeningBalanceAfterASnapshot(t *testing.T) {
 			b.start(3, nil)
 			b.pass()
 			b.fund(300_000)
-			rows := b.wantBalancedLedger(b.nodes[3])
-			if len(rows) < 3 || rows[0].In != 100_000 || rows[1].Kind != wallet.KindOpening ||
-				rows[len(rows)-1].In != 300_000 {
-				t.Errorf("ledger = %+v, want the first deposit, an opening balance and the last deposit", rows)
+			n, want := b.nodes[3], b.wantBalancedLedger(b.nodes[0])
+			if got := b.wantBalancedLedger(n); len(got) != 8 || !reflect.DeepEqual(got, want) {
+				t.Errorf("ledger after a snapshot = %+v, want the 8 rows %+v", got, want)
+			}
+
+			b.must(n.ledger.Truncate(0))
+			n.set(func() { n.isMute = true })
+			_, err := n.Ledger().Rows(b.context(), LedgerQuery{Patience: time.Second})
+			status, _ := n.Status(b.context())
+			if _, waits := findWait(status.Waits, ledger.WaitRows); !waits || !errors.Is(err, ledger.ErrIncomplete) {
+				t.Errorf("Rows without peers = %v with the waits %v, want ErrIncomplete and a wait", err, status.Waits)
+			}
+			n.set(func() { n.isMute = false })
+			if got := b.wantBalancedLedger(n); !reflect.DeepEqual(got, want) {
+				t.Errorf("ledger after the loss of its file = %+v, want %+v", got, want)
 			}
 		})
 }

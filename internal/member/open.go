@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"log/slog"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -32,8 +33,9 @@ type resources struct {
 	Host     *p2p.Host
 	Recovery *recoveryfile.Writer
 
-	db    *store.Store
-	names *nameBook
+	db         *store.Store
+	names      *nameBook
+	ledgerFile *os.File // nil in a federation without bitcoin
 
 	// disconnect ends the calls to the Bitcoin node, for which stopLoop would wait.
 	disconnect context.CancelFunc
@@ -146,6 +148,12 @@ func (r *resources) newMember(
 	if err := cfg.connect(lifetime, r.Charter, &loop); err != nil {
 		return nil, err
 	}
+	if loop.Core.Bitcoin != nil {
+		if r.ledgerFile, err = cfg.Dir.OpenLedger(); err != nil {
+			return nil, err
+		}
+		loop.Ledger = r.ledgerFile
+	}
 	return restore(loop)
 }
 
@@ -202,6 +210,9 @@ func (r *resources) release() (err error) {
 	r.Recovery.Close()
 	if r.Host != nil {
 		err = r.Host.Close()
+	}
+	if r.ledgerFile != nil {
+		err = errors.Join(err, r.ledgerFile.Close())
 	}
 	return errors.Join(err, r.db.Close())
 }

@@ -72,11 +72,8 @@ type Balance struct {
 // Balance returns the balances at the state's tip.
 func (w Wallet) Balance(ctx context.Context) (Balance, error) {
 	return queryMoney(ctx, w.m, func(t turn) (Balance, error) {
-		b := Balance{Balance: t.Bitcoin.Treasury.Balance(), Accounts: make(map[string]bitcoin.Sat)}
+		b := Balance{Balance: t.Bitcoin.Treasury.Balance(), Accounts: t.Bitcoin.Wallet.Balances()}
 		b.Height, _ = t.Bitcoin.Chain.Tip()
-		for _, entry := range t.Bitcoin.Wallet.OpeningEntries() {
-			b.Accounts[entry.Account] = entry.Net()
-		}
 		return b, nil
 	})
 }

@@ -11,6 +11,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/internal/member/ledger"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
@@ -53,6 +54,9 @@ var classes = []class{
 	}},
 	{connect.CodeUnavailable, pb.ErrorInfo_REASON_BITCOIN_NODE, "check the node, or call another member", []error{
 		member.ErrBitcoinNode,
+	}},
+	{connect.CodeUnavailable, pb.ErrorInfo_REASON_LEDGER_INCOMPLETE, "wait, or call another member", []error{
+		ledger.ErrIncomplete,
 	}},
 	{connect.CodeDeadlineExceeded, pb.ErrorInfo_REASON_TIMEOUT, "call again with a later deadline", []error{
 		context.DeadlineExceeded,

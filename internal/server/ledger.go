@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -13,10 +14,13 @@ import (
 	"github.com/frostfed/frostfed/internal/member/archive"
 )
 
+// ledgerPatience is how long a list waits for rows that the member lacks. A stream waits for ever.
+const ledgerPatience = 3 * time.Second
+
 func (s *service) ListLedgerEntries(
 	ctx context.Context, request *pb.ListLedgerEntriesRequest,
 ) (*pb.ListLedgerEntriesResponse, error) {
-	var q member.LedgerQuery
+	q := member.LedgerQuery{Patience: ledgerPatience}
 	q.NewestFirst, q.HideReversed = request.GetNewestFirst(), request.GetHideReversed()
 	p, err := newPage[*pb.LedgerEntry](request, fmt.Sprint(q.NewestFirst, q.HideReversed),
 		"account", "kind", "txid", "address", "label", "reference", "reversal")

@@ -7,11 +7,17 @@ type AttemptAdded struct{ Payment Payment }
 type StateChanged struct{ Payment Payment }
 
 // Booked is emitted for each new ledger entry, when the block that contains its transaction is connected.
-type Booked struct{ Entry Entry }
+type Booked struct {
+	Entry Entry
+	Row   []byte // what the journal grows by
+}
 
 // Unbooked is emitted when a reorganisation removes a ledger entry. An entry with the same ID can be booked again
 // later.
-type Unbooked struct{ Entry Entry }
+type Unbooked struct {
+	Entry Entry
+	Row   []byte // what the journal grows by
+}
 
 // UnknownSpendSeen is emitted when a transaction that the state does not know has spent UTXOs. All members pause.
 type UnknownSpendSeen struct{ Spend UnknownSpend }

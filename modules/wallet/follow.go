@@ -203,7 +203,7 @@ func (m observer) Imported(env module.Env, utxo chain.Output) {
 		if n := m.countStored(utxo); n > 0 {
 			m.booked.Set(entryKey(utxo.Height, entry.TxID, n), entry)
 		}
-		env.Emit(Booked{Entry: entry})
+		m.addRow(env, Row{Entry: entry})
 	}
 	m.review(env)
 }

@@ -15,11 +15,10 @@ import (
 
 // The kinds of ledger entries that the wallet creates itself. Owners define further kinds in Memo.Kind.
 const (
-	KindDeposit      = "deposit"         // an output that is not change, including an imported output
-	KindMiningReward = "mining_reward"   // an output of a coinbase
-	KindPayment      = "payment"         // an attempt that its owner does not describe
-	KindUnknown      = "unknown_spend"   // a spend that nobody expected
-	KindOpening      = "opening_balance" // see Module.OpeningEntries
+	KindDeposit      = "deposit"       // an output that is not change, including an imported output
+	KindMiningReward = "mining_reward" // an output of a coinbase
+	KindPayment      = "payment"       // an attempt that its owner does not describe
+	KindUnknown      = "unknown_spend" // a spend that nobody expected
 )
 
 // OutflowBlocks is the number of blocks for which a confirmed payment is part of the Outflow: about a day.
@@ -38,7 +37,7 @@ type Entry struct {
 	TxID   chainhash.Hash
 	Height bitcoin.Height
 
-	// Time is the timestamp of the block in Unix seconds. It is 0 for an import and an opening balance.
+	// Time is the timestamp of the block in Unix seconds. It is 0 for an import.
 	Time int64
 
 	// Account is the name of the owner.
@@ -64,15 +63,13 @@ func (e Entry) Net() bitcoin.Sat { return e.In - e.Out - e.Fee }
 // Balance returns the sum of an owner's unspent outputs, whether they are reserved and mature or not.
 func (m *Module) Balance(owner string) bitcoin.Sat { return m.chain.Balance(owner) }
 
-// OpeningEntries returns one entry with the present balance of each account. A member that starts from a snapshot has
-// missed the earlier events, and begins its ledger with these entries. After a reorganisation, such a member can
-// receive Unbooked for an entry for which it never received Booked. It must still subtract that entry's Net.
-func (m *Module) OpeningEntries() []Entry {
-	height, _ := m.chain.Tip()
-	return protocols.Map(m.accounts(), func(account string) Entry {
-		id := fmt.Sprintf("opening/%s/%d", account, height)
-		return Entry{ID: id, Height: height, Account: account, Kind: KindOpening, In: m.Balance(account)}
-	})
+// Balances returns the [Module.Balance] of each owner.
+func (m *Module) Balances() map[string]bitcoin.Sat {
+	balances := make(map[string]bitcoin.Sat)
+	for _, account := range m.accounts() {
+		balances[account] = m.Balance(account)
+	}
+	return balances
 }
 
 // deposit returns the entry for an output that is not change.
@@ -121,7 +118,7 @@ func (m *Module) book(env module.Env, b *chain.Block, tx chain.Tx, spends []spen
 		if len(spends) > 0 {
 			m.booked.Set(entryKey(b.Height, tx.ID, i), entry)
 		}
-		env.Emit(Booked{Entry: entry})
+		m.addRow(env, Row{Entry: entry})
 	}
 }
 
@@ -166,7 +163,7 @@ func (m *Module) unbook(env module.Env, b *chain.Block, tx chain.Tx) {
 		}
 	}
 	for _, entry := range slices.Backward(entries) {
-		env.Emit(Unbooked{Entry: entry})
+		m.addRow(env, Row{Entry: entry, IsReversal: true})
 	}
 }
 

@@ -57,10 +57,31 @@ func TestLedgerHasOneEntryForEachMovement(t *testing.T) {
 		t.Errorf("the ledger is\n%q, want\n%q", got, want)
 	}
 	w.wantBalanced("at the end")
-	for _, entry := range w.wallet().OpeningEntries() {
-		if want := w.wallet().Balance(entry.Account); entry.Net() != want {
-			t.Errorf("the opening entry of %s has %v, want %v", entry.Account, entry.Net(), want)
+}
+
+// TestHeadCommitsToEveryRow checks rule W22: the head leads through the rows of all events to the empty journal.
+func TestHeadCommitsToEveryRow(t *testing.T) {
+	w := newWorld(t)
+	w.market.Pay(w.address(shop), 50_000)
+	w.mine(1)
+	w.reorg(1)
+	w.mine(1)
+	var journal []byte
+	for _, event := range w.Events {
+		switch e := event.(type) {
+		case wallet.Booked:
+			journal = append(journal, e.Row...)
+		case wallet.Unbooked:
+			journal = append(journal, e.Row...)
 		}
+	}
+	var got []bitcoin.Sat
+	head := w.wallet().Head()
+	for row, rest, ok := head.Pop(journal); ok; row, rest, ok = head.Pop(rest) {
+		got = append(got, row.Net())
+	}
+	if want := []bitcoin.Sat{50_000, -50_000, 50_000}; !slices.Equal(got, want) || head != (wallet.Head{}) {
+		t.Errorf("the journal has the rows %v after %+v, want only %v", got, head, want)
 	}
 }
 

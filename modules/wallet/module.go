@@ -21,6 +21,7 @@ import (
 type Module struct {
 	chain  *chain.Module
 	owners map[string]Owner
+	name   func(module.MemberID) string // see SetNames
 
 	state
 	index
@@ -44,6 +45,9 @@ var _ interface {
 type state struct {
 	// lastID is the number of payments that have begun.
 	lastID PaymentID
+
+	// head commits to all rows of the ledger. Only addRow changes it.
+	head Head
 
 	// revision counts changes; see Revision. rebuiltAt is its value when EndEntry last tried to rebuild payments.
 	revision, rebuiltAt uint64
@@ -88,6 +92,7 @@ func newIndex() index {
 func New(chain *chain.Module) *Module {
 	m := &Module{
 		chain: chain, owners: make(map[string]Owner), index: newIndex(),
+		name:     func(module.MemberID) string { return "" },
 		payments: blobmap.New(encodePayment, decodePayment),
 		attempts: blobmap.New(encodeAttempt, decodeAttempt),
 		booked:   blobmap.New(Entry.Encode, DecodeEntry),

@@ -21,6 +21,7 @@ type snapshot struct {
 
 func (s *snapshot) form(c *codec.Codec) {
 	codec.Int(c, 8, &s.lastID)
+	s.head.Form(c)
 	codec.Int(c, 8, &s.revision, &s.rebuiltAt)
 	codec.Int(c, 8, &s.rate, &s.feeMax)
 	codec.List(c, 1, &s.unknown, func(spend *UnknownSpend) {
@@ -131,7 +132,7 @@ func (e *Entry) form(c *codec.Codec) {
 func encodePayment(p *Payment) []byte { return codec.Write(p.form) }
 func encodeAttempt(a Attempt) []byte  { return codec.Write(a.form) }
 
-// Encode returns the entry in the form that DecodeEntry reads, for callers that store the ledger.
+// Encode returns the entry in the form that DecodeEntry reads.
 func (e Entry) Encode() []byte { return codec.Write(e.form) }
 
 func decodePayment(raw []byte) (*Payment, error) {

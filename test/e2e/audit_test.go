@@ -3,6 +3,7 @@ package e2e_test
 import (
 	"bytes"
 	"errors"
+	"reflect"
 	"slices"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
@@ -144,12 +145,15 @@ func (w *world) audit(accounts map[string][]wire.OutPoint) {
 	for _, m := range w.Members() {
 		status, err := m.Status(w.t.Context())
 		w.check("read the status", err)
-		got, fees, isComplete := make(map[string]bitcoin.Sat), bitcoin.Sat(0), true
-		for _, row := range w.History(m) {
+		got, fees := make(map[string]bitcoin.Sat), bitcoin.Sat(0)
+		rows := w.History(m)
+		if !reflect.DeepEqual(rows, w.History(w.Members()[0])) {
+			w.t.Errorf("%s's ledger differs from that of the oldest member", status.Name)
+		}
+		for _, row := range rows {
 			got[row.Account] += row.In - row.Out - row.Fee
 			want[row.Account] += 0
 			fees += row.Fee
-			isComplete = isComplete && row.Kind != "opening_balance"
 		}
 		for account := range want {
 			if got[account] != want[account] {
@@ -157,7 +161,7 @@ func (w *world) audit(accounts map[string][]wire.OutPoint) {
 					status.Name, got[account], account, want[account])
 			}
 		}
-		if isComplete && fees != wantFees {
+		if fees != wantFees {
 			w.t.Errorf("%s's ledger has %d sat of fees, and the blocks have %d", status.Name, fees, wantFees)
 		}
 		b, err := m.Wallet().Balance(w.t.Context())

@@ -279,11 +279,12 @@ type MemberServiceClient interface {
 	ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error)
 	// Lists the UTXOs of an account, ordered by outpoint.
 	ListUtxos(context.Context, *v1.ListUtxosRequest) (*v1.ListUtxosResponse, error)
-	// Lists the entries of this member's ledger, oldest first.
+	// Lists the entries of the ledger, oldest first. It fails with UNAVAILABLE while the member is fetching entries that
+	// the page needs.
 	ListLedgerEntries(context.Context, *v1.ListLedgerEntriesRequest) (*v1.ListLedgerEntriesResponse, error)
 	// Streams the ledger entries that follow after_number, and then each new entry. The stream never skips an entry, so a
-	// client can rebuild every balance from it alone, and can resume after a restart. If the member has caught up from a
-	// snapshot, one opening entry per account stands for the movements that the member has not seen.
+	// client can rebuild every balance from it alone, and can resume after a restart. It waits for the entries that
+	// the member is still fetching.
 	StreamLedger(context.Context, *v1.StreamLedgerRequest) (*connect.ServerStreamForClient[v1.StreamLedgerResponse], error)
 	// Parses the text of a payout file into an order, so that clients need no parser of their own. If the list is
 	// invalid, the call still succeeds and returns the problems in its response.
@@ -1413,11 +1414,12 @@ type MemberServiceHandler interface {
 	ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error)
 	// Lists the UTXOs of an account, ordered by outpoint.
 	ListUtxos(context.Context, *v1.ListUtxosRequest) (*v1.ListUtxosResponse, error)
-	// Lists the entries of this member's ledger, oldest first.
+	// Lists the entries of the ledger, oldest first. It fails with UNAVAILABLE while the member is fetching entries that
+	// the page needs.
 	ListLedgerEntries(context.Context, *v1.ListLedgerEntriesRequest) (*v1.ListLedgerEntriesResponse, error)
 	// Streams the ledger entries that follow after_number, and then each new entry. The stream never skips an entry, so a
-	// client can rebuild every balance from it alone, and can resume after a restart. If the member has caught up from a
-	// snapshot, one opening entry per account stands for the movements that the member has not seen.
+	// client can rebuild every balance from it alone, and can resume after a restart. It waits for the entries that
+	// the member is still fetching.
 	StreamLedger(context.Context, *v1.StreamLedgerRequest, *connect.ServerStream[v1.StreamLedgerResponse]) error
 	// Parses the text of a payout file into an order, so that clients need no parser of their own. If the list is
 	// invalid, the call still succeeds and returns the problems in its response.

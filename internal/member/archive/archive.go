@@ -1,11 +1,8 @@
-// Package archive is one member's memory of proposals and of money.
+// Package archive is one member's memory of proposals.
 //
 // The replicated state forgets a proposal as soon as it ends. An application that was away at that moment still needs
 // the outcome, and must not open the proposal a second time when it repeats a call. So each member keeps the ended
 // proposals for [Retention], and a [Receipt] for each call that has tried to open a proposal.
-//
-// The state also forgets where money came from and where it went. So each member keeps the wallet's entries for ever,
-// as the [Row] values of its ledger.
 //
 // An Archive is a pure state machine. It learns from the replica's events, and its records go into the same write as
 // the entries that caused them.
@@ -18,7 +15,6 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -44,7 +40,6 @@ const (
 	skippedKey      = "archive/skipped"
 	proposalPrefix  = "archive/proposal/"
 	receiptPrefix   = "archive/receipt/"
-	rowPrefix       = "archive/ledger/"
 	committeePrefix = "archive/committee/"
 )
 
@@ -62,14 +57,11 @@ type Config struct {
 	// Name returns the name of a node.
 	Name func(module.MemberID) string
 
-	// OpeningEntries is wallet.Module.OpeningEntries, or nil if the federation holds no bitcoin.
-	OpeningEntries func() []wallet.Entry
-
 	// ConfirmedDate is the method of [module.Local]. Retention is measured with it.
 	ConfirmedDate func() int64
 }
 
-// An Archive holds the open and the recently ended proposals, and the ledger. It is not safe for concurrent use.
+// An Archive holds the open and the recently ended proposals. It is not safe for concurrent use.
 type Archive struct {
 	cfg Config
 
@@ -90,8 +82,6 @@ type Archive struct {
 
 	// shares holds the ended proposals without a receipt, by author.
 	shares map[module.MemberID]*share
-
-	ledger ledger
 
 	// swept is the confirmed date of the last sweep, or 0.
 	swept int64
@@ -114,10 +104,8 @@ func Restore(cfg Config, records []protocols.Record) (*Archive, error) {
 		receipts:   make(map[string]*Receipt),
 		sending:    make(map[replica.Ticket]*Receipt),
 		shares:     make(map[module.MemberID]*share),
-		ledger:     newLedger(),
 		committees: make(map[uint32]*Committee),
 	}
-	rows := make(map[string]*Row)
 	for _, record := range records {
 		var err error
 		switch {
@@ -137,16 +125,10 @@ func Restore(cfg Config, records []protocols.Record) (*Archive, error) {
 			c := new(Committee)
 			err = codec.Parse(record.Value, c.form)
 			a.committees[c.Number] = c
-		case strings.HasPrefix(record.Key, rowPrefix):
-			rows[record.Key] = new(Row)
-			err = codec.Parse(record.Value, rows[record.Key].form)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("the record %q is corrupt: %w", record.Key, err)
 		}
-	}
-	if err := a.ledger.restore(rows); err != nil {
-		return nil, err
 	}
 	a.order = slices.Sorted(maps.Keys(a.proposals))
 	for _, p := range slices.SortedFunc(maps.Values(a.proposals), byEnd) {
@@ -170,7 +152,6 @@ func (a *Archive) Observe(date int64, events []module.Event) []protocols.Record 
 	if a.hasSkipped {
 		a.hasSkipped = false
 		a.write(skippedKey, nil)
-		a.openBalances(a.withoutRepeats(events))
 	}
 	for i, event := range events {
 		switch e := event.(type) {
@@ -182,7 +163,6 @@ func (a *Archive) Observe(date int64, events []module.Event) []protocols.Record 
 			a.noteObjection(e)
 		case replica.Gap:
 			hasGap = true
-			a.openBalances(events[i+1:])
 		}
 	}
 	if hasGap {
@@ -194,8 +174,8 @@ func (a *Archive) Observe(date int64, events []module.Event) []protocols.Record 
 	return a.takeWrites()
 }
 
-// skip passes over events that former members may have forged (R11). If they were kept, a false deposit would stay in
-// the ledger, and a genuine proposal would get the description of a false one with its number.
+// skip passes over events that former members may have forged (R11). If they were kept, a genuine proposal would get
+// the description of a false one with its number.
 func (a *Archive) skip(events []module.Event) {
 	before := a.slot
 	for _, event := range events {
@@ -211,16 +191,6 @@ func (a *Archive) skip(events []module.Event) {
 		a.write(skippedKey, []byte{1})
 		a.write(slotKey, codec.Write(a.slotForm))
 	}
-}
-
-// withoutRepeats returns the events after the last entry that the archive has already seen.
-func (a *Archive) withoutRepeats(events []module.Event) []module.Event {
-	for i, event := range slices.Backward(events) {
-		if e, ok := event.(replica.Applied); ok && e.Slot < a.slot {
-			return events[i+1:]
-		}
-	}
-	return events
 }
 
 func (a *Archive) observeEntry(date int64, slot uint64, events []module.Event) {
@@ -241,10 +211,6 @@ func (a *Archive) observeEntry(date int64, slot uint64, events []module.Event) {
 			a.end(date, p, e.Outcome)
 		case replica.Switched:
 			a.noteCommittee(date, e.Committee)
-		default:
-			if row := a.rowOf(event); row != nil {
-				a.book(row)
-			}
 		}
 	}
 	if len(a.writes) > before {

@@ -7,9 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -25,13 +23,11 @@ type bench struct {
 	date int64 // confirmed
 	jump int64 // of the wall clock from date
 
-	balances map[string]bitcoin.Sat // in the replicated state
-
 	isUntrusted bool
 }
 
 func newBench(t testing.TB) *bench {
-	b := &bench{t: t, disk: make(map[string][]byte), date: 1, balances: make(map[string]bitcoin.Sat)}
+	b := &bench{t: t, disk: make(map[string][]byte), date: 1}
 	b.restart()
 	return b
 }
@@ -43,7 +39,7 @@ func (b *bench) Describe(r replica.Proposal) string { return "a proposal" }
 func (b *bench) config() Config {
 	name := func(id module.MemberID) string { return "name of " + string(id) }
 	date := func() int64 { return b.date }
-	return Config{Self: "self", Log: b, Name: name, OpeningEntries: b.openingEntries, ConfirmedDate: date}
+	return Config{Self: "self", Log: b, Name: name, ConfirmedDate: date}
 }
 
 func (b *bench) restart() {
@@ -228,13 +224,11 @@ func TestFullArchiveRefusesOnlyNewRequestIDs(t *testing.T) {
 func FuzzRestore(f *testing.F) {
 	f.Add(codec.Write((&Proposal{ID: 1, Outcome: Unknown}).form))
 	f.Add(codec.Write((&Receipt{RequestID: "id", Proposal: 1}).form))
-	f.Add(codec.Write((&Row{Entry: wallet.Entry{ID: "id", In: 1}, IsReversal: true}).form))
 	f.Fuzz(func(t *testing.T, value []byte) {
-		for _, key := range []string{slotKey, proposalPrefix, receiptPrefix, rowKey(1)} {
+		for _, key := range []string{slotKey, proposalPrefix, receiptPrefix} {
 			if a, err := Restore(newBench(t).config(), []protocols.Record{{Key: key, Value: value}}); err == nil {
 				a.Observe(2*Retention, []module.Event{replica.Gap{}})
 				_ = slices.Collect(a.Proposals(ProposalQuery{}))
-				a.Ledger(LedgerQuery{})
 			}
 		}
 	})

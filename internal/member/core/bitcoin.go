@@ -35,6 +35,10 @@ type BitcoinConfig struct {
 	Limits       approval.Limits
 	HasValidator bool
 
+	// Ledger exchanges rows of the ledger with other members (W23). It sees what the wallet's reactor sees, but has its
+	// own messages and workers, so that it delays no payment. It may be nil.
+	Ledger module.Service
+
 	// Pool is used only if the charter lists the module hub.
 	Pool PoolConfig
 
@@ -107,6 +111,7 @@ func (c *Core) bitcoinModules() ([]module.Instance, error) {
 	b.Chain = chain.New(c.Keys, network, params)
 	b.ChainReactor = chain.NewReactor(b.Chain, chain.ReactorConfig{Node: cfg.Node, FeeMax: cfg.FeeMax, Poll: cfg.Poll})
 	b.Wallet = wallet.New(b.Chain)
+	b.Wallet.SetNames(c.memberName)
 	b.WalletReactor = wallet.NewReactor(b.Wallet, wallet.ReactorConfig{
 		Chain: b.ChainReactor, Node: cfg.Node, Pauses: c.Pauses, Name: c.memberName,
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/pause"
 	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -124,11 +125,17 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 	c.Replica, c.Peers = log, network
 
 	for _, instance := range instances {
-		r := newReactor(instance, log)
+		c.reactors = append(c.reactors, newReactor(instance.Module.Name(), instance.Reactor, log))
+	}
+	if c.Bitcoin != nil && cfg.Bitcoin.Ledger != nil {
+		r := newReactor(wallet.Name+"/ledger", cfg.Bitcoin.Ledger, log)
+		r.module = wallet.Name
+		c.reactors = append(c.reactors, r)
+	}
+	for _, r := range c.reactors {
 		if err := r.start(records); err != nil {
 			return nil, Effects{}, err
 		}
-		c.reactors = append(c.reactors, r)
 	}
 
 	var out Effects
@@ -231,6 +238,9 @@ func (c *Core) Tick(now protocols.Time) (out Effects) {
 	c.fromPeers(now, c.Peers.Tick(now), &out)
 	return out
 }
+
+// Wake makes a Tick due, because the driver has given a service new work.
+func (c *Core) Wake() { c.deadline = 0 }
 
 // Deadline returns when Tick must be called next, or protocols.Never. That time may be in the past.
 func (c *Core) Deadline() protocols.Time {

@@ -17,6 +17,7 @@ import (
 // methods.
 type reactor struct {
 	name    string
+	module  string // whose state the reactor sees
 	log     *replica.Replica
 	service module.Service // nil if the reactor is not a service
 	signer  module.Signer  // nil if the reactor signs nothing
@@ -37,10 +38,10 @@ type reactor struct {
 	missed map[module.MemberID]bool
 }
 
-func newReactor(instance module.Instance, log *replica.Replica) *reactor {
-	name := instance.Module.Name()
+func newReactor(name string, implementation any, log *replica.Replica) *reactor {
 	r := &reactor{
 		name:   name,
+		module: name,
 		log:    log,
 		missed: make(map[module.MemberID]bool),
 		prefix: fmt.Sprintf("%s%d/%s/", reactorPrefix, len(name), name),
@@ -48,8 +49,8 @@ func newReactor(instance module.Instance, log *replica.Replica) *reactor {
 
 		shelfPrefix: fmt.Sprintf("%s%d/%s/", protocols.ShelfPrefix, len(name), name),
 	}
-	r.service, _ = instance.Reactor.(module.Service)
-	r.signer, _ = instance.Reactor.(module.Signer)
+	r.service, _ = implementation.(module.Service)
+	r.signer, _ = implementation.(module.Signer)
 	return r
 }
 
@@ -64,7 +65,7 @@ func (r *reactor) start(records []protocols.Record) error {
 	return nil
 }
 
-func (r *reactor) local(now protocols.Time) module.Local { return r.log.Local(now, r.name) }
+func (r *reactor) local(now protocols.Time) module.Local { return r.log.Local(now, r.module) }
 
 // Call gives an input of the driver to the reactor of a module, such as a request or a verdict for the signer, and
 // routes the effects. It returns the error of call, replica.ErrUnknownModule or [ErrStopped].

@@ -222,6 +222,8 @@ var ExitCodes = map[pb.ErrorInfo_Reason]int{
 	pb.ErrorInfo_REASON_BITCOIN_NODE:    ExitNotReady,
 	pb.ErrorInfo_REASON_POLICY:          ExitRefused,
 	pb.ErrorInfo_REASON_NOT_APPROVED:    ExitRefused,
+
+	pb.ErrorInfo_REASON_LEDGER_INCOMPLETE: ExitNotReady,
 }
 
 // PlainError returns the text of an error without the API's status code and hint.

@@ -159,8 +159,7 @@ func walletHistoryCmd(a *cli.App) *cobra.Command {
 		Long: `Show every confirmed movement of money, oldest first. Change outputs count as neither
 incoming nor outgoing. For each account, the sum of in - out - fee equals its balance.
 Movements that a chain reorganisation has undone are left out, unless --reversals is
-given. If this member joined later or caught up from a snapshot, the movements that it
-missed are summed up in an opening balance.
+given. All members have the same ledger.
 
 In CSV, text that a spreadsheet would run as a formula gets an apostrophe in front.
 

@@ -46,6 +46,7 @@ export function ledger() {
       <thead><tr><th scope="col">Newest first, amounts in BTC</th>
         <th scope="col">In</th><th scope="col">Out</th><th scope="col">Fee</th></tr></thead>
       <tbody>${entries.map(row)}</tbody></table>`
+    : state.ledger.isIncomplete ? html`<p class="none">This member is fetching the ledger from the other members.</p>`
     : html`<p class="none">No payment to or from the federation has confirmed yet.</p>`}
     ${state.ledger.nextPageToken ? moreButton(state.ledgerRows, 'wallet history', rows => {
       state.ledgerRows = rows;

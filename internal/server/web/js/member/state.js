@@ -51,7 +51,10 @@ async function loadMoney(status) {
     call('GetBalance'),
     listAll('ListPayouts', 'payouts', { filter: 'ended = false' }),
     call('ListPayouts', { newestFirst: true, pageSize: state.payoutRows }),
-    call('ListLedgerEntries', { newestFirst: true, pageSize: state.ledgerRows }),
+    call('ListLedgerEntries', { newestFirst: true, pageSize: state.ledgerRows }).catch(e => {
+      if (e.reason !== 'REASON_LEDGER_INCOMPLETE') throw e;
+      return { ledgerEntries: [], isIncomplete: true };
+    }),
     due ? findAddress(status.self, wallet) : state.address,
   ]);
   return { wallet, balance, openPayouts, payouts, ledger, address };

@@ -1,0 +1,23 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/frostfed/frostfed/internal/base/durable"
+)
+
+// OpenLedger opens the ledger's journal, and creates it if it is missing. The caller must hold the database open, whose
+// lock also covers this file.
+func (d Dir) OpenLedger() (*os.File, error) {
+	file, err := os.OpenFile(filepath.Join(d.path(stateDir), "ledger.bin"), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("open the ledger: %w", err)
+	}
+	if err := durable.SyncDir(d.path(stateDir)); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
+}

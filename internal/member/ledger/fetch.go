@@ -1,0 +1,276 @@
+package ledger
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// WaitRows is the reason of the wait of a member that needs rows of the ledger from other members.
+const WaitRows = "ledger_rows"
+
+// FaultMessage is the fault of a peer whose message is malformed, or holds rows that do not match the ledger's hash.
+const FaultMessage = "bad_ledger_message"
+
+const (
+	// patience is how long a member waits for an answer before it also asks the next member, and how long it leaves a
+	// member alone that had no rows. In milliseconds.
+	patience protocols.Time = 2000
+
+	// serveRate bounds the bytes that one peer can make a member read and send in a second, after the first serveBurst.
+	// It is a quarter of what package acked sends to a peer, so votes and signatures keep the rest.
+	serveRate  = 64_000
+	serveBurst = 1 << 20
+)
+
+// A message asks for the rows that lead up to a head, or answers that question. An answer may have no rows.
+type message struct {
+	isAnswer bool
+	end      wallet.Head
+	rows     []byte
+}
+
+func (m *message) form(c *codec.Codec) {
+	c.Bool(&m.isAnswer)
+	m.end.Form(c)
+	c.Rest(&m.rows)
+	c.Check(m.end.Rows > 0 && len(m.rows) <= chunkSize && (m.isAnswer || len(m.rows) == 0))
+}
+
+func (m *message) sendTo(id module.MemberID, out *module.Effects) {
+	out.Send = append(out.Send, protocols.Envelope{To: id, Body: codec.Write(m.form)})
+}
+
+// A Fetcher completes a journal from its file and from other members, and serves their fetchers (W23). It implements
+// [module.Service] and [module.Waiter]. Only its jobs use the disk: one job that fetches, and one that serves.
+type Fetcher struct {
+	journal *Journal
+	mayRead func(module.MemberID) bool
+
+	// peers has an element for each node that has been a peer of this process.
+	peers map[module.MemberID]*peer
+
+	isFetching, isServing bool // whether that job runs
+
+	// lacking is the last head that a scan has not found in the file. It is zero while the journal is complete.
+	lacking wallet.Head
+
+	// source is the member whose turn began at the time since, or nil.
+	source *peer
+	since  protocols.Time
+
+	// err is why the last rows from a peer could not be written, or nil.
+	err error
+}
+
+type peer struct {
+	id   module.MemberID
+	isUp bool
+
+	// asked is this member's open question, or zero. answer holds the peer's rows until a job takes them, which closes
+	// the question. The next question waits for that, and for notBefore.
+	asked     wallet.Head
+	answer    []byte
+	notBefore protocols.Time
+
+	// waited is the length of all the peer's turns since the journal was last complete.
+	waited protocols.Time
+
+	// wanted is the peer's unanswered question, or zero. A new question replaces it.
+	wanted wallet.Head
+	budget protocols.Bucket // in bytes
+}
+
+// The results of jobs.
+type (
+	scanned struct{ lacking wallet.Head }
+	filled  struct {
+		from *peer
+		err  error
+	}
+	served struct {
+		to     module.MemberID
+		answer message
+	}
+)
+
+// NewFetcher returns the fetcher of a journal. mayRead reports whether a peer is entitled to the ledger at present.
+func NewFetcher(journal *Journal, mayRead func(module.MemberID) bool) *Fetcher {
+	return &Fetcher{journal: journal, mayRead: mayRead, peers: make(map[module.MemberID]*peer)}
+}
+
+// Start does nothing, because a fetcher has no records.
+func (f *Fetcher) Start([]protocols.Record) error { return nil }
+
+func (f *Fetcher) peer(id module.MemberID) *peer {
+	if f.peers[id] == nil {
+		f.peers[id] = &peer{id: id, budget: protocols.Bucket{Rate: serveRate, Burst: serveBurst}}
+	}
+	return f.peers[id]
+}
+
+// Handle processes an input.
+func (f *Fetcher) Handle(local module.Local, input module.Input) (out module.Effects) {
+	switch input := input.(type) {
+	case module.PeerUp:
+		p := f.peer(input.Peer)
+		p.isUp, p.asked, p.answer = true, wallet.Head{}, nil
+	case module.PeerDown:
+		f.peer(input.Peer).isUp = false
+	case module.Message:
+		f.receive(local.Now(), f.peer(input.From), input.Body, &out)
+	case module.JobDone:
+		f.finish(local.Now(), input.Result, &out)
+	}
+	return out
+}
+
+// receive takes a message. An answer counts even if it is late and partly known. Otherwise a faulty member could
+// void each answer on a slow line by sending one row first.
+func (f *Fetcher) receive(now protocols.Time, p *peer, body []byte, out *module.Effects) {
+	var m message
+	switch {
+	case !codec.Read(body, m.form):
+		out.Blame(p.id, FaultMessage, "malformed message")
+	case !m.isAnswer:
+		p.wanted = m.end
+	case m.end != p.asked || p.answer != nil:
+	case len(m.rows) == 0:
+		p.asked, p.notBefore = wallet.Head{}, now+patience
+	default:
+		p.answer = m.rows
+	}
+}
+
+func (f *Fetcher) startFetching(out *module.Effects, run func() any) {
+	f.isFetching = true
+	out.Work = append(out.Work, protocols.Job{ID: "fetch", Run: run})
+}
+
+// finish takes the result of a job.
+func (f *Fetcher) finish(now protocols.Time, result any, out *module.Effects) {
+	switch r := result.(type) {
+	case scanned:
+		if f.isFetching = false; r.lacking.Rows > 0 {
+			f.lacking = r.lacking
+		}
+	case filled:
+		if f.isFetching = false; r.err != nil {
+			r.from.notBefore = now + patience
+		}
+		if errors.Is(r.err, errForged) {
+			out.Blame(r.from.id, FaultMessage, "rows that do not match the ledger's hash")
+		} else {
+			f.err = r.err
+		}
+	case served:
+		f.isServing = false
+		r.answer.sendTo(r.to, out)
+	}
+}
+
+// Advance asks for the next missing rows, and answers the next question.
+func (f *Fetcher) Advance(local module.Local) (out module.Effects, changed bool, deadline protocols.Time) {
+	deadline = min(f.fetch(local, &out), f.serve(local.Now(), &out))
+	return out, false, deadline
+}
+
+func (f *Fetcher) fetch(local module.Local, out *module.Effects) (deadline protocols.Time) {
+	for _, p := range f.peers {
+		if end, data := p.asked, p.answer; data != nil && !f.isFetching {
+			p.asked, p.answer = wallet.Head{}, nil
+			f.startFetching(out, func() any { return filled{p, f.journal.fill(end, data)} })
+		}
+	}
+	gap, rows := f.journal.missing()
+	switch {
+	case f.isFetching:
+	case rows == 0:
+		f.lacking, f.source = wallet.Head{}, nil
+		for _, p := range f.peers {
+			p.waited = 0
+		}
+	case gap != f.lacking:
+		f.startFetching(out, func() any { return scanned{f.journal.scan()} })
+	default:
+		return f.ask(local, out)
+	}
+	return protocols.Never
+}
+
+// ask gives the next turn to the member whose turns have taken the least time. So a member that is silent, or sends few
+// rows slowly, wastes only its own share of the time.
+func (f *Fetcher) ask(local module.Local, out *module.Effects) (deadline protocols.Time) {
+	now := local.Now()
+	if p := f.source; p != nil {
+		if p.isUp && p.asked == f.lacking && now < f.since+patience {
+			return f.since + patience
+		}
+		p.waited += 1 + now - f.since
+	}
+	f.source, f.since, deadline = nil, now, protocols.Never
+	for _, id := range local.Committee().Members {
+		switch p := f.peers[id]; {
+		case p == nil || !p.isUp || p.asked.Rows > 0:
+		case now < p.notBefore:
+			deadline = min(deadline, p.notBefore)
+		case f.source == nil || p.waited < f.source.waited:
+			f.source = p
+		}
+	}
+	if f.source == nil {
+		return deadline
+	}
+	f.source.asked = f.lacking
+	(&message{end: f.lacking}).sendTo(f.source.id, out)
+	return now + patience
+}
+
+// serve answers the peer that has used the least of its budget. Every question costs a whole chunk, which is what it
+// makes this member read.
+func (f *Fetcher) serve(now protocols.Time, out *module.Effects) (deadline protocols.Time) {
+	var next *peer
+	for _, p := range f.peers {
+		if p.wanted.Rows > 0 && (next == nil || p.budget.Left(now) > next.budget.Left(now)) {
+			next = p
+		}
+	}
+	if next == nil || f.isServing {
+		return protocols.Never
+	}
+	if !next.budget.Take(now, chunkSize) {
+		return next.budget.When(chunkSize)
+	}
+	result, mayRead := served{next.id, message{isAnswer: true, end: next.wanted}}, f.mayRead(next.id)
+	f.isServing, next.wanted = true, wallet.Head{}
+	out.Work = append(out.Work, protocols.Job{ID: "serve", Run: func() any {
+		if mayRead {
+			result.answer.rows = f.journal.read(result.answer.end).data
+		}
+		return result
+	}})
+	return protocols.Never
+}
+
+// Waits returns a wait while the file lacks rows.
+func (f *Fetcher) Waits(local module.Local) []module.Wait {
+	_, rows := f.journal.missing()
+	if rows == 0 || f.lacking.Rows == 0 {
+		return nil
+	}
+	if f.err != nil {
+		until := fmt.Sprintf("this member can %v", f.err)
+		return []module.Wait{{Reason: WaitRows, Until: until, Members: []module.MemberID{local.Self()}}}
+	}
+	isSelf := func(id module.MemberID) bool { return id == local.Self() }
+	return []module.Wait{{
+		Reason:  WaitRows,
+		Until:   fmt.Sprintf("any other member sends the ledger's missing rows, at most %d", rows),
+		Members: slices.DeleteFunc(slices.Clone(local.Committee().Members), isSelf),
+	}}
+}

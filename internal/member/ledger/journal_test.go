@@ -1,0 +1,162 @@
+package ledger
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A memory is a File.
+type memory struct {
+	data  []byte
+	reads int
+	err   error // of each write
+}
+
+func (m *memory) ReadAt(p []byte, at int64) (int, error) {
+	m.reads++
+	return bytes.NewReader(m.data).ReadAt(p, at)
+}
+
+func (m *memory) WriteAt(p []byte, at int64) (int, error) {
+	if m.err != nil {
+		return 0, m.err
+	}
+	m.data = append(m.data, make([]byte, max(0, int(at)+len(p)-len(m.data)))...)
+	return copy(m.data[at:], p), nil
+}
+
+func (m *memory) Sync() error { return nil }
+
+// A history is a ledger as the state has produced it.
+type history struct {
+	head   wallet.Head
+	rows   []Row
+	events []module.Event // one for each row
+	data   []byte
+}
+
+func txidOf(n int) chainhash.Hash { return chainhash.HashH(fmt.Append(nil, n)) }
+
+// newHistory returns n rows. Reorganisations take back up to 300 entries, which return at other heights.
+func newHistory(n int, seed uint64) *history {
+	h, random := new(history), rand.New(rand.NewPCG(seed, 0))
+	var standing []uint64
+	undo := 0
+	for i := range n {
+		if undo == 0 && i%450 == 449 {
+			undo = 1 + random.IntN(min(300, len(standing)))
+		}
+		row, k := Row{Number: uint64(i + 1)}, len(standing)
+		if undo > 0 {
+			original := &h.rows[standing[k-1]-1]
+			row.Row, row.Reverses, original.ReversedBy = original.Row, original.Number, row.Number
+			row.IsReversal, standing, undo = true, standing[:k-1], undo-1
+		} else {
+			row.Entry = wallet.Entry{
+				ID: fmt.Sprint(k), TxID: txidOf(k), Height: bitcoin.Height(1 + i/10), Script: []byte{byte(k / 20)},
+				Account: []string{"treasury", "hub"}[k%2], Kind: fmt.Sprint("kind", k/300),
+				Reference: fmt.Sprint(k / 3), In: bitcoin.Sat(random.IntN(1000)), Approvers: []module.MemberID{"id"},
+			}
+			row.Names, standing = []string{"name"}, append(standing, row.Number)
+		}
+		encoded := h.head.Push(row.Row)
+		var event module.Event = wallet.Booked{Row: encoded}
+		if row.head = h.head; row.IsReversal {
+			event = wallet.Unbooked{Row: encoded}
+		}
+		h.rows, h.events, h.data = append(h.rows, row), append(h.events, event), append(h.data, encoded...)
+	}
+	return h
+}
+
+// apply gives a journal the events of the rows above after, up to last.
+func (h *history) apply(t testing.TB, j *Journal, after, last int) {
+	t.Helper()
+	if _, err := j.Append(h.rows[last-1].head, h.events[after:last]); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// wantRows fails unless the pages of a query hold the rows of the history that it selects.
+func (h *history) wantRows(t *testing.T, j *Journal, q Query, selects func(Row) bool) {
+	t.Helper()
+	want := slices.DeleteFunc(slices.Clone(h.rows), func(r Row) bool { return !selects(r) })
+	if q.NewestFirst {
+		slices.Reverse(want)
+	}
+	got := []Row{}
+	for {
+		page, more, err := j.Rows(t.Context(), q)
+		if err != nil {
+			t.Fatalf("Rows(%+v): %v", q, err)
+		}
+		if got = append(got, page...); !more {
+			break
+		}
+		q.After = page[len(page)-1].Number
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Fatalf("the %d rows of %+v differ from the %d rows of the history", len(got), q, len(want))
+	}
+}
+
+func all(Row) bool { return true }
+
+// TestQueriesAgreeWithTheHistory checks rule W22, for rows from events and from the file of an earlier process.
+func TestQueriesAgreeWithTheHistory(t *testing.T) {
+	h, file := newHistory(1500, 1), new(memory)
+	h.apply(t, NewJournal(file), 0, 800)
+	j := NewJournal(file)
+	h.apply(t, j, 700, 1500)
+	j.scan()
+	for q, selects := range map[*Query]func(Row) bool{
+		{}:                              all,
+		{Limit: segmentRows}:            all,
+		{Account: "hub", Kind: "kind1"}: func(r Row) bool { return r.Account == "hub" && r.Kind == "kind1" },
+		{Reference: "149", Limit: 1}:    func(r Row) bool { return r.Reference == "149" },
+		{TxID: txidOf(448)}:             func(r Row) bool { return r.ID == "448" },
+		{Scripts: [][]byte{{30}, {0}}}:  func(r Row) bool { return r.Script[0] == 30 || r.Script[0] == 0 },
+		{IsReversal: true}:              func(r Row) bool { return r.IsReversal },
+		{HideReversed: true}:            func(r Row) bool { return r.Reverses+r.ReversedBy == 0 },
+	} {
+		for _, q.NewestFirst = range []bool{false, true} {
+			h.wantRows(t, j, *q, selects)
+		}
+	}
+	h.wantRows(t, j, Query{After: 1<<64 - 1}, func(Row) bool { return false })
+	h.wantRows(t, j, Query{After: 1<<64 - 1, NewestFirst: true}, all)
+}
+
+// TestReadersNeverSkipAMissingRow checks rule W22.
+func TestReadersNeverSkipAMissingRow(t *testing.T) {
+	h, j := newHistory(400, 1), NewJournal(new(memory))
+	h.apply(t, j, 0, 100)
+	h.apply(t, j, 300, 400)
+	for _, q := range []Query{{}, {After: 299}, {TxID: txidOf(200)}, {NewestFirst: true}} {
+		if _, _, err := j.Rows(t.Context(), q); !errors.Is(err, ErrIncomplete) {
+			t.Errorf("Rows(%+v) = %v, want ErrIncomplete", q, err)
+		}
+	}
+	h.wantRows(t, j, Query{After: 300}, func(r Row) bool { return r.Number > 300 })
+}
+
+// TestRowsOfAnotherHistoryAreIgnored checks rules R11 and W22, for a batch in which a snapshot replaces a forged state.
+func TestRowsOfAnotherHistoryAreIgnored(t *testing.T) {
+	h, forged := newHistory(20, 1), newHistory(20, 2)
+	j := NewJournal(&memory{data: forged.data})
+	hasSkipped, err := j.Append(h.head, append(forged.events[:15], h.events[15:]...))
+	if lacking := j.scan(); err != nil || !hasSkipped || lacking.Rows != 15 {
+		t.Errorf("Append = %t, %v, and the file lacks %d rows; want it to lack 15", hasSkipped, err, lacking.Rows)
+	}
+}

@@ -1,0 +1,70 @@
+package member
+
+import (
+	"bufio"
+	"fmt"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/ledger"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/sim/market"
+)
+
+func liveMegabytes() float64 {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	return float64(stats.HeapAlloc) / 1e6
+}
+
+// BenchmarkLedger gives a running member a file with a million deposits, and the head that its state would have. It
+// reports how long the member verifies the file and how much its heap grows, and then reads pages of ten rows.
+func BenchmarkLedger(b *testing.B) {
+	const rows, maxMegabytes = 1_000_000, 4
+	node := &bank{node: market.New(market.Config{}).NewNode()}
+	_, genesis := node.node.Market.Tip()
+	f := newFederation(b, core.BitcoinModules(chain.Params{BirthdayHash: genesis, Margin: 20}), func(cfg *loopConfig) {
+		cfg.Core.Bitcoin = &core.BitcoinConfig{Node: node, Poll: protocols.Never}
+	})
+	n, txidOf := f.nodes[0], func(i int) chainhash.Hash { return chainhash.HashH(fmt.Append(nil, i)) }
+	var head wallet.Head
+	file := bufio.NewWriter(n.ledger)
+	for i := range rows {
+		txid := txidOf(i)
+		_, _ = file.Write(head.Push(wallet.Row{Entry: wallet.Entry{ // Flush returns the error.
+			ID: txid.String() + ":0", TxID: txid, Account: "treasury", Kind: wallet.KindDeposit, In: 1000,
+			Script: append([]byte{0, 32}, txid[:]...),
+		}}))
+	}
+	f.must(file.Flush())
+
+	before, start := liveMegabytes(), time.Now()
+	_, err := n.journal.Append(head, nil)
+	f.must(err)
+	_, err = n.Ledger().Rows(b.Context(), LedgerQuery{})
+	f.must(err)
+	seconds, growth := time.Since(start).Seconds(), liveMegabytes()-before
+	if growth > maxMegabytes {
+		b.Errorf("the heap has grown by %.1f MB, want at most %d", growth, maxMegabytes)
+	}
+	for name, q := range map[string]ledger.Query{"newest": {NewestFirst: true}, "txid": {TxID: txidOf(7)}} {
+		b.Run(name, func(b *testing.B) {
+			q.Limit = 10
+			for b.Loop() {
+				if page, err := n.Ledger().Rows(b.Context(), LedgerQuery{Query: q}); len(page.Items) == 0 {
+					b.Fatalf("Rows has found nothing; its error: %v", err)
+				}
+			}
+			b.ReportMetric(growth, "MB-heap")
+			b.ReportMetric(float64(head.Size)/1e6, "MB-disk")
+			b.ReportMetric(seconds, "s-to-verify")
+		})
+	}
+}
