@@ -144,9 +144,9 @@ type Status struct {
 	Modules []*ModuleVersion `protobuf:"bytes,11,rep,name=modules,proto3" json:"modules,omitempty"`
 	// How close this member is to the limits that Usage.Bound lists.
 	Usage []*Usage `protobuf:"bytes,12,rep,name=usage,proto3" json:"usage,omitempty"`
-	// Whether this member is ready and casts consensus votes, t members are reachable, and a command of this member was
-	// committed to the log within the last 30 seconds. A commit needs the votes of t members, so being connected is not
-	// enough to be healthy.
+	// Whether this member is ready and casts consensus votes, t members are reachable, and the log has committed an entry
+	// within 30 seconds and a command of this member within ten minutes. A commit needs the votes of t members, so being
+	// connected is not enough to be healthy.
 	Healthy bool `protobuf:"varint,13,opt,name=healthy,proto3" json:"healthy,omitempty"`
 	// Why this member is not healthy. It is unset if the member is healthy.
 	HealthWait *Wait `protobuf:"bytes,14,opt,name=health_wait,json=healthWait,proto3" json:"health_wait,omitempty"`

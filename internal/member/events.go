@@ -34,6 +34,8 @@ func (m *Member) handle(event module.Event) {
 		return
 	case *evidence.Evidence:
 		m.saveEvidence(e)
+	case replica.Applied:
+		m.prober.applied = m.now()
 	case replica.Confirmed:
 		m.prober.confirm(e.Ticket)
 	case replica.Diverged:

@@ -14,8 +14,10 @@ import (
 
 // Times in milliseconds.
 const (
-	// healthyFor is how long a command of this member in the log shows that the log makes progress.
+	// healthyFor is how long an entry shows that the log makes progress. Any member's entry does, so the members share
+	// their probes. heardFor is how long a command of this member in the log shows that the others hear it.
 	healthyFor protocols.Time = 30_000
+	heardFor   protocols.Time = 600_000
 
 	// probeTimeout is how long the log may take for a probe before this member counts as unhealthy.
 	probeTimeout protocols.Time = 5_000
@@ -41,6 +43,7 @@ type prober struct {
 	m         *Member
 	pending   replica.Ticket // the no-op that the log does not show yet, or 0
 	submitted protocols.Time // when that no-op was submitted
+	applied   protocols.Time // when this member last applied an entry
 }
 
 // confirm notes that the log shows a statement of this member.
@@ -51,7 +54,7 @@ func (p *prober) confirm(ticket replica.Ticket) {
 }
 
 // healthWait returns why this member is not healthy, or the zero value. A member is healthy if it is ready and votes, t
-// members are reachable, and one of its commands was recently committed to the log.
+// members are reachable, and the log has recently committed an entry and one of its commands.
 func (p *prober) healthWait(t turn, waits []Wait) module.Wait {
 	if wait, isStalled := findWait(waits, stallReasons...); isStalled {
 		return wait.Wait
@@ -61,16 +64,16 @@ func (p *prober) healthWait(t turn, waits []Wait) module.Wait {
 		return waits[0].Wait
 	case !t.isReady():
 		return module.Wait{Reason: WaitAdmission, Until: "this node is in a committee that has its key"}
-	case !t.hasRecentCommand() || p.pending != 0 && t.now-p.submitted >= probeTimeout:
+	case !p.hasSeenProgress(t) || p.pending != 0 && t.now-p.submitted >= probeTimeout:
 		const format = "%d members vote, so that this member's command is committed"
 		return module.Wait{Reason: replica.WaitCommand, Until: fmt.Sprintf(format, t.Replica.Committee().Threshold())}
 	}
 	return module.Wait{}
 }
 
-func (t turn) hasRecentCommand() bool {
+func (p *prober) hasSeenProgress(t turn) bool {
 	last := t.local(replica.Name).LastCommand()
-	return last != protocols.Never && t.now-last < healthyFor
+	return last != protocols.Never && t.now-last < heardFor && t.now-p.applied < healthyFor
 }
 
 // refreshHealth probes the log if the lack of a recently committed command is the only reason why this member is not
@@ -78,7 +81,7 @@ func (t turn) hasRecentCommand() bool {
 // idle, unmonitored federation writes nothing.
 func (p *prober) refreshHealth(ctx context.Context) {
 	timeout, _ := query(ctx, p.m, func(t turn) (protocols.Time, error) { // the caller's next query reports an error
-		if t.hasRecentCommand() || !t.isReady() {
+		if p.hasSeenProgress(t) || !t.isReady() {
 			return 0, nil
 		}
 		if _, isStalled := findWait(t.waits(), stallReasons...); isStalled {

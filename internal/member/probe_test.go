@@ -5,8 +5,10 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -73,6 +75,34 @@ func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
 		}
 		mute(true)
 		report("without a quorum", replica.WaitQuorum)
+	})
+}
+
+// TestMonitoringLeavesTheLogItsEntries checks rule R9: members share their probes, of which ten count as one entry.
+func TestMonitoringLeavesTheLogItsEntries(t *testing.T) {
+	const kept = 2
+	forgetful := func(cfg *loopConfig) { cfg.Core.Tuning = core.Tuning{KeepEntries: kept, KeepTime: 1} }
+	inFederationWith(t, nil, forgetful, func(t *testing.T, f *federation) {
+		monitor := func(minutes int) (r Report) {
+			for range minutes {
+				f.pass()
+				for _, n := range f.nodes[:4] {
+					synctest.Wait()
+					var err error
+					if r, err = n.Report(f.context()); err != nil || r.HealthWait.Reason != "" {
+						t.Fatalf("health wait = %+v, %v; want none", r.HealthWait, err)
+					}
+				}
+			}
+			return r
+		}
+		first := monitor(1).Log.Slot
+		if log := monitor(6).Log; log.Slot != first+6 || log.Oldest >= first {
+			t.Errorf("the log has the slots %d to %d, want slot %d and six probes", log.Oldest, log.Slot, first-1)
+		}
+		if log := monitor(15).Log; log.Oldest < first {
+			t.Errorf("the log has the slots %d to %d, want at most %d probes", log.Oldest, log.Slot, 10*kept)
+		}
 	})
 }
 

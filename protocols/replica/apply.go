@@ -97,7 +97,7 @@ func (r *Replica) checkpoint(out *Effects) {
 	slot := r.state.slot
 	if slot > r.history.newest() && (r.isUpgraded || slot%max(1, r.cfg.KeepEntries/4) == 0) && r.mayCheckpoint(out) {
 		r.history.addCheckpoint(slot, r.date(), r.state.snapshot(), out)
-		r.history.prune(r.date(), r.cfg.KeepEntries, r.cfg.KeepTime, out)
+		r.history.prune(r.date(), r.cfg, out)
 	}
 }
 

@@ -149,7 +149,7 @@ func TestLargeEntriesAreDeletedSooner(t *testing.T) {
 		h.append(proof, &out)
 		if slot > 0 && slot%(cfg.KeepEntries/4) == 0 {
 			h.addCheckpoint(slot, startDate, nil, &out)
-			h.prune(startDate, cfg.KeepEntries, cfg.KeepTime, &out)
+			h.prune(startDate, cfg, &out)
 			least = min(least, len(h.proofs))
 		}
 		most = max(most, len(h.proofs))

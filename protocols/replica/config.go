@@ -77,6 +77,10 @@ type Config struct {
 	// defaults are 2,000 and an hour.
 	KeepEntries uint64
 	KeepTime    protocols.Time
+
+	// Probe is a statement to ProbeModule that only tests whether the log moves. It hardly counts for KeepEntries.
+	ProbeModule string
+	Probe       []byte
 }
 
 func (c Config) withDefaults() Config {

@@ -14,6 +14,10 @@ import (
 // memory, and faulty leaders can propose entries of the maximum size.
 const maxKeptSize = 64 << 20
 
+// probesPerEntry is how many entries with nothing but probes count as one entry of Config.KeepEntries. Monitoring would
+// otherwise push all real entries out of an idle log within hours. Probes count a little, because they take memory.
+const probesPerEntry = 10
+
 // A history is the recent part of the log that this node keeps, in memory and on disk (R9).
 type history struct {
 	// proofs holds the committed entries from slot first on, with their certificates. Each of them decodes.
@@ -121,17 +125,29 @@ func (h *history) addCheckpoint(slot uint64, date int64, snapshot blobSet, out *
 
 // prune deletes everything before the newest checkpoint that is old enough. A checkpoint is old enough if maxKeptSize
 // bytes of entries follow it, or if it exceeds both the limit in entries and the limit in time.
-func (h *history) prune(date int64, keepEntries uint64, keepTime protocols.Time, out *Effects) {
-	size, slot := 0, h.length()
+func (h *history) prune(date int64, cfg Config, out *Effects) {
+	probe := statementOp(cfg.ProbeModule, cfg.Probe)
+	size, weight, slot := 0, uint64(0), h.length()
 	for _, cp := range slices.Backward(h.checkpoints) {
 		for ; slot > cp.slot; slot-- {
 			size += len(h.proof(slot - 1))
+			weight += weightOf(h.proof(slot-1), probe)
 		}
-		if size >= maxKeptSize || h.length()-cp.slot >= keepEntries && protocols.Time(date-cp.date) >= keepTime {
+		isOld := weight/probesPerEntry >= cfg.KeepEntries && protocols.Time(date-cp.date) >= cfg.KeepTime
+		if size >= maxKeptSize || isOld {
 			h.deleteBefore(cp.slot, out)
 			return
 		}
 	}
+}
+
+// weightOf returns how many probes an entry counts for.
+func weightOf(proof []byte, probe Op) uint64 {
+	isOther := func(cmd Command) bool { return !slices.Equal(cmd.Ops, []Op{probe}) }
+	if e := decodeProof(proof); e == nil || e.isClosing() || slices.ContainsFunc(e.Commands, isOther) {
+		return probesPerEntry
+	}
+	return 1
 }
 
 // deleteBefore deletes the checkpoints and the entries before a slot, which may lie beyond the last entry.

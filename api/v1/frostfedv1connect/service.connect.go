@@ -194,8 +194,7 @@ const (
 // MemberServiceClient is a client for the frostfed.v1.MemberService service.
 type MemberServiceClient interface {
 	// Returns the state of this member, and everything that it is waiting for. If the member is otherwise healthy, but
-	// none of its commands was committed to the log in the last 30 seconds, the call first runs the test of CheckHealth
-	// for up to five seconds.
+	// the log shows no recent progress, the call first runs the test of CheckHealth for up to five seconds.
 	GetStatus(context.Context, *v1.GetStatusRequest) (*v1.Status, error)
 	// Tests whether consensus makes progress. The member submits a no-op to the log, and is healthy if the no-op is
 	// committed before the timeout and Status.healthy is true. A commit needs the votes of t members. Concurrent calls
@@ -1329,8 +1328,7 @@ func (c *memberServiceClient) WithdrawCorrection(ctx context.Context, req *v1.Wi
 // MemberServiceHandler is an implementation of the frostfed.v1.MemberService service.
 type MemberServiceHandler interface {
 	// Returns the state of this member, and everything that it is waiting for. If the member is otherwise healthy, but
-	// none of its commands was committed to the log in the last 30 seconds, the call first runs the test of CheckHealth
-	// for up to five seconds.
+	// the log shows no recent progress, the call first runs the test of CheckHealth for up to five seconds.
 	GetStatus(context.Context, *v1.GetStatusRequest) (*v1.Status, error)
 	// Tests whether consensus makes progress. The member submits a no-op to the log, and is healthy if the no-op is
 	// committed before the timeout and Status.healthy is true. A commit needs the votes of t members. Concurrent calls

@@ -108,6 +108,8 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 		ProposalLifetime: cfg.Tuning.ProposalLifetime,
 		KeepEntries:      cfg.Tuning.KeepEntries,
 		KeepTime:         cfg.Tuning.KeepTime,
+		ProbeModule:      membership.Name,
+		Probe:            membership.ProbeStatement(),
 	}, below(replicaPrefix, records))
 	if err != nil {
 		return nil, Effects{}, err
