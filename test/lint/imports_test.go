@@ -23,7 +23,7 @@ const (
 	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/bond pool recovery "
 	member      = pureCore + "api/v1 bitcoin/chain pool/... p2p/... internal/member/... "
 	server      = member + "api/... internal/server/... "
-	everything  = server + ". bitcoin/... frostfedtest rescue verify "
+	everything  = server + ". bitcoin/... frostfedtest internal/cheat rescue verify "
 )
 
 // layers is the one table of allowed imports. The longest folder that matches a package applies.
@@ -77,6 +77,7 @@ var layers = map[string]layer{
 	"internal/member":         {imports: member},
 	"internal/member/core":    {pure: true, imports: pureCore},
 	"internal/member/archive": {pure: true, imports: pureCore},
+	"internal/cheat":          {imports: pureCore + "p2p"},
 	"internal/base/codec":     {pure: true},
 
 	"frostfedtest": {imports: ". bitcoin/... modules/... pool protocols/module internal/member/datadir/keystore"},

@@ -104,7 +104,7 @@ func TestCoreIsPure(t *testing.T) {
 // Only demonstrations, the simulator and tests may contain Byzantine behaviour. The code that a real signer runs must
 // not.
 func TestOnlyDemonstrationsImportCheats(t *testing.T) {
-	cheats := []string{"cmd/node/internal/demo/cheat", "crypto/chilldkg/cheat", "crypto/reshare/cheat"}
+	cheats := []string{"internal/cheat", "crypto/chilldkg/cheat", "crypto/reshare/cheat"}
 	found := 0
 	sources(t, func(dir string, set *token.FileSet, file *ast.File) {
 		for _, path := range imports(file) {
@@ -139,7 +139,7 @@ func TestReleasesHaveNoAttacks(t *testing.T) {
 		return strings.Fields(string(out))
 	}
 	all, release := packages(""), packages("release")
-	for _, name := range []string{"cmd/node/internal/demo", "cmd/node/internal/demo/cheat", "frostfedtest",
+	for _, name := range []string{"cmd/node/internal/demo", "internal/cheat", "frostfedtest",
 		"crypto/chilldkg/cheat", "bitcoin/chain/regtest"} {
 		if !slices.Contains(all, module+name) {
 			t.Errorf("the demonstrations do not use %s: the test looks for the wrong packages", name)

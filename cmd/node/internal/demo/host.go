@@ -3,22 +3,16 @@ package demo
 import (
 	"context"
 	"crypto/rand"
-	"encoding/binary"
 	"errors"
-	"slices"
-	"strings"
 
 	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/internal/base/barehost"
+	"github.com/frostfed/frostfed/internal/cheat"
 	"github.com/frostfed/frostfed/p2p"
-	"github.com/frostfed/frostfed/protocols"
 )
 
 const loopback = "/ip4/127.0.0.1/tcp/0"
@@ -34,10 +28,6 @@ func startSeed(ctx context.Context) (*p2p.Host, error) {
 	})
 }
 
-// A tap sees each frame that a member sends. It may change the frame in place, and returns false to drop the
-// frame. The tap is called from many goroutines.
-type tap func(to protocols.NodeID, p protocols.Protocol, frame []byte) bool
-
 // hosts holds the libp2p hosts of the members that have a tap. Such a member runs the unchanged library on a host
 // that the demo passes as [frostfed.Config.Host], so the library needs no hook for cheating or for eavesdropping.
 type hosts struct {
@@ -47,7 +37,7 @@ type hosts struct {
 
 // attach makes a member run on a host with a tap, and with gater unless that is nil. It does nothing until the member
 // has been initialized.
-func (h *hosts) attach(name string, cfg *frostfed.Config, t tap, gater connmgr.ConnectionGater) {
+func (h *hosts) attach(name string, cfg *frostfed.Config, t cheat.Tap, gater connmgr.ConnectionGater) {
 	if h.byName[name] == nil {
 		identity, err := frostfed.Identity(*cfg)
 		if errors.Is(err, frostfed.ErrNotInitialized) {
@@ -64,7 +54,7 @@ func (h *hosts) attach(name string, cfg *frostfed.Config, t tap, gater connmgr.C
 		if h.byName == nil {
 			h.byName = make(map[string]host.Host)
 		}
-		h.byName[name] = tappedHost{plain, t}
+		h.byName[name] = cheat.Tapped(plain, t)
 	}
 	cfg.Host, cfg.Listen = h.byName[name], nil
 }
@@ -74,44 +64,4 @@ func (h *hosts) close() (err error) {
 		err = errors.Join(err, host.Close())
 	}
 	return err
-}
-
-type tappedHost struct {
-	host.Host
-	tap tap
-}
-
-// NewStream implements host.Host.
-func (h tappedHost) NewStream(ctx context.Context, to peer.ID, ids ...protocol.ID) (network.Stream, error) {
-	stream, err := h.Host.NewStream(ctx, to, ids...)
-	if err != nil {
-		return nil, err
-	}
-	p := protocols.Protocol(strings.TrimPrefix(string(stream.Protocol()), p2p.Prefix))
-	if !slices.Contains(p2p.Channels(), p) {
-		return stream, nil
-	}
-	return tappedStream{stream, func(frame []byte) bool { return h.tap(protocols.NodeID(to), p, frame) }}, nil
-}
-
-type tappedStream struct {
-	network.Stream
-	tap func(frame []byte) bool
-}
-
-// Write implements io.Writer. Package p2p writes whole frames, each behind its length in 4 bytes.
-func (s tappedStream) Write(batch []byte) (int, error) {
-	const header = 4
-	var kept []byte
-	for rest := slices.Clone(batch); len(rest) > 0; {
-		end := header + int(binary.BigEndian.Uint32(rest))
-		if s.tap(rest[header:end]) {
-			kept = append(kept, rest[:end]...)
-		}
-		rest = rest[end:]
-	}
-	if _, err := s.Stream.Write(kept); err != nil {
-		return 0, err
-	}
-	return len(batch), nil
 }

@@ -13,8 +13,8 @@ import (
 
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/cmd/node/internal/demo/cheat"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/cheat"
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/protocols"
 )

@@ -1,6 +1,6 @@
-// Package cheat turns a member into a cheat, for demonstrations. It changes the frames that an ordinary member sends,
-// and signs the changed messages with that member's own keys. The other members cannot distinguish this from a
-// modified program.
+// Package cheat turns a member into a cheat, for demonstrations and tests. It changes the frames that an ordinary
+// member sends, and signs the changed messages with that member's own keys. The other members cannot distinguish this
+// from a modified program.
 //
 // The package repeats the formats of the messages that it changes, so that the product needs no hooks for it. Each
 // change keeps the length of its message, so that the frames of package acked stay valid.

@@ -1,0 +1,142 @@
+package e2e_test
+
+import (
+	"bytes"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+	"github.com/libp2p/go-libp2p/core/host"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/base/barehost"
+	"github.com/frostfed/frostfed/internal/cheat"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/hub"
+)
+
+// History returns a member's ledger without the rows that reorganisations have reversed exactly.
+func (w *world) History(m *frostfed.Member) (rows []frostfed.LedgerEntry) {
+	for _, row := range w.Cluster.History(m) {
+		isReversed := func(r frostfed.LedgerEntry) bool {
+			return row.Reversal && r.TxID == row.TxID && r.In == -row.In && r.Out == -row.Out && r.Fee == -row.Fee
+		}
+		if i := slices.IndexFunc(rows, isReversed); i >= 0 {
+			rows = slices.Delete(rows, i, i+1)
+		} else {
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+// mineExactly adds a block with these transactions and no others.
+func (w *world) mineExactly(txs ...*wire.MsgTx) {
+	raw := []string{}
+	for _, tx := range txs {
+		var buffer bytes.Buffer
+		w.check("encode a transaction", tx.Serialize(&buffer))
+		raw = append(raw, hex.EncodeToString(buffer.Bytes()))
+	}
+	w.call(new(any), "generateblock", w.outsider(fmt.Sprint("rival ", len(w.outside))), raw)
+}
+
+// reorganise replaces the newest depth blocks by depth+1 blocks, of which only the last holds transactions.
+func (w *world) reorganise(depth int, txs ...*wire.MsgTx) {
+	w.t.Helper()
+	first := must(w.client.BlockHashAt(w.t.Context(), int32(w.height())-int32(depth)+1))
+	w.call(new(any), "invalidateblock", first.String())
+	for range depth {
+		w.mineExactly()
+	}
+	w.mineExactly(txs...)
+	w.wakeups.Wake()
+	w.Sync()
+	w.scanned = 0
+	clear(w.txs)
+	clear(w.firstSeen)
+}
+
+// TestReorganisationsPayEverybodyOnce checks rules W2, W18 and P17 on a real node. A renewal of the bonds, a payday and
+// a payout are bumped and confirm. A reorganisation then confirms their first attempts instead, and removes a page, a
+// reward and a payout that has spent change. A second reorganisation is 99 blocks deep.
+func TestReorganisationsPayEverybodyOnce(t *testing.T) {
+	terms := bonds.DefaultParams(1_000_000)
+	terms.Renewal, terms.Delay, terms.DepositDelay = 110, 400, 200
+	w := newWorld(newMarket(t), 4, frostfedtest.WithBonds(terms), frostfedtest.WithPool(poolParams))
+	weights := map[string]uint64{w.outsider("alice"): 600, w.outsider("bob"): 399, unpayable: 1}
+	l := &life{miners: newMiners(w, weights), terms: terms}
+	w.Fund(10_000_000)
+	l.findBlock()
+	w.Mine(coinbaseMaturity - 1)
+	w.order(orderFor("first", w.outsider("first"), 1_000_000))
+	originals := w.awaitPayments(3)
+	w.price = 1000
+	w.Mine(2)
+	w.awaitPayments(3)
+	w.price = 0
+	w.Mine(1)
+	w.order(orderFor("second", w.outsider("second"), 2_000_000))
+	w.awaitPayments(2)
+	w.MineReward(weights)
+	w.wantReceived(w.outsider("second"), 2_000_000)
+
+	w.reorganise(2, originals...)
+	w.confirmNext(hub.KindPage, 1)
+	l.auditAll()
+
+	w.Mine(93) // the originals are 99 deep
+	w.reorganise(99, originals...)
+	w.AwaitBroadcast()
+	w.Mine(99)
+	w.confirm("second", 2)
+	l.auditAll()
+	w.wantReceived(w.outsider("first"), 1_000_000)
+	w.wantReceived(w.outsider("second"), 2_000_000)
+}
+
+// TestCheatingMemberIsFined lets a member send wrong partial signatures. It is expelled, and gets its bond less the
+// fine, although a reorganisation removes the transition once.
+func TestCheatingMemberIsFined(t *testing.T) {
+	const name = "member5"
+	terms, mallory := bonds.DefaultParams(1_000_000), new(cheat.Member)
+	var tapped host.Host
+	attach := frostfedtest.WithConfig(func(member string, cfg *frostfed.Config) {
+		if member != name {
+			return
+		}
+		if identity, err := frostfed.Identity(*cfg); err == nil && tapped == nil {
+			plain := must(barehost.New(barehost.Config{Identity: identity, Listen: true}))
+			t.Cleanup(func() { _ = plain.Close() })
+			tapped = cheat.Tapped(plain, mallory.Tap)
+		}
+		if tapped != nil {
+			cfg.Host, cfg.Listen = tapped, nil
+		}
+	})
+	w := newWorld(newMarket(t), 5, frostfedtest.WithBonds(terms), frostfedtest.WithPool(poolParams), attach)
+	l := &life{miners: newMiners(w, map[string]uint64{unpayable: 1}), terms: terms, everybody: w.Names()}
+	key, cfg := w.Key("notary", frostfed.WithSuite(frostfed.Ed25519)), w.Config(name)
+	mallory.SignBadly(must(datadir.Dir(cfg.Dir).Keys(cfg.Passphrase)))
+	for i := range 200 {
+		if status := must(w.Members()[0].Status(t.Context())); status.Changing || len(status.Members) == 4 {
+			break
+		}
+		_, err := key.Sign(t.Context(), fmt.Append(nil, i))
+		w.check("sign", err)
+	}
+	w.AwaitDeparture(name)
+	w.reorganise(6)
+	w.AwaitBroadcast()
+	w.Mine(6)
+	l.auditAll()
+	exit := l.exit(name)[0]
+	w.check("exit", exit.Err)
+	w.Mine(1)
+	w.wantReceived(w.outsider(name), 800_000-bitcoin.Sat(w.fee(exit.Tx)))
+}
