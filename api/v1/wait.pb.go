@@ -186,7 +186,7 @@ const (
 	// The pool's newest address is not certified yet.
 	Wait_REASON_POOL_ADDRESS Wait_Reason = 78
 	// This member is fetching older rows of the ledger. Votes and payments do not wait for them.
-	Wait_REASON_LEDGER_ROWS Wait_Reason = 140
+	Wait_REASON_LEDGER_ROWS Wait_Reason = 173
 	// This member's clock differs from those of the other members by more than a minute. Its operator must act.
 	Wait_REASON_OWN_CLOCK Wait_Reason = 79
 	// Another member's clock is wrong, or too few members are connected to tell whose clock is.
@@ -235,10 +235,7 @@ var (
 		37:  "REASON_SIGNER_RETRY",
 		96:  "REASON_SIGNER_PAUSED",
 		38:  "REASON_SIGNER_APPROVALS",
-<<<<<<< HEAD
 		140: "REASON_SIGNER_BINDING",
-=======
->>>>>>> 2a70a2e6 (ledger: keep the same complete journal at every member)
 		39:  "REASON_SIGNER_SIGNATURES",
 		40:  "REASON_SIGNER_PROPOSER",
 		41:  "REASON_SIGNER_LIMIT",
@@ -278,10 +275,7 @@ var (
 		76:  "REASON_WILLS",
 		77:  "REASON_PUBLISHING_FAILED",
 		78:  "REASON_POOL_ADDRESS",
-<<<<<<< HEAD
-=======
-		140: "REASON_LEDGER_ROWS",
->>>>>>> 2a70a2e6 (ledger: keep the same complete journal at every member)
+		173: "REASON_LEDGER_ROWS",
 		79:  "REASON_OWN_CLOCK",
 		80:  "REASON_PEER_CLOCK",
 	}
@@ -365,7 +359,7 @@ var (
 		"REASON_WILLS":                76,
 		"REASON_PUBLISHING_FAILED":    77,
 		"REASON_POOL_ADDRESS":         78,
-		"REASON_LEDGER_ROWS":          140,
+		"REASON_LEDGER_ROWS":          173,
 		"REASON_OWN_CLOCK":            79,
 		"REASON_PEER_CLOCK":           80,
 	}
@@ -475,20 +469,12 @@ var File_frostfed_v1_wait_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\n" +
-<<<<<<< HEAD
-	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xea\x10\n" +
-=======
-	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xe7\x10\n" +
->>>>>>> 2a70a2e6 (ledger: keep the same complete journal at every member)
+	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\x83\x11\n" +
 	"\x04Wait\x120\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x18.frostfed.v1.Wait.ReasonR\x06reason\x12!\n" +
 	"\fending_event\x18\x02 \x01(\tR\vendingEvent\x120\n" +
 	"\amembers\x18\x03 \x03(\v2\x16.frostfed.v1.MemberRefR\amembers\x12#\n" +
-<<<<<<< HEAD
-	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\xb5\x0f\n" +
-=======
-	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\xb2\x0f\n" +
->>>>>>> 2a70a2e6 (ledger: keep the same complete journal at every member)
+	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\xce\x0f\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rREASON_MODULE\x10\x01\x12\x14\n" +
@@ -570,7 +556,7 @@ const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\fREASON_WILLS\x10L\x12\x1c\n" +
 	"\x18REASON_PUBLISHING_FAILED\x10M\x12\x17\n" +
 	"\x13REASON_POOL_ADDRESS\x10N\x12\x17\n" +
-	"\x12REASON_LEDGER_ROWS\x10\x8c\x01\x12\x14\n" +
+	"\x12REASON_LEDGER_ROWS\x10\xad\x01\x12\x14\n" +
 	"\x10REASON_OWN_CLOCK\x10O\x12\x15\n" +
 	"\x11REASON_PEER_CLOCK\x10PB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
 
