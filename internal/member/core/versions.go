@@ -6,6 +6,7 @@ import (
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/pause"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -20,7 +21,7 @@ import (
 func CompareVersions(inForce []replica.ModuleVersion) ([]replica.VersionStatus, error) {
 	return replica.CompareVersions(inForce, []module.Module{
 		new(membership.Module), new(keys.Module), new(signer.Module), new(chain.Module), new(wallet.Module),
-		approval.Module{}, new(treasury.Module), new(bonds.Module), new(hub.Module),
+		new(pause.Module), approval.Module{}, new(treasury.Module), new(bonds.Module), new(hub.Module),
 	})
 }
 
