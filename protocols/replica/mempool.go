@@ -8,12 +8,14 @@ import (
 	"github.com/frostfed/frostfed/protocols/agree"
 )
 
-// The rate limit for each author (R8), in bytes. Every entry costs 2n(n-1) messages however small it is, so small
-// commands are charged a minimum. Once its burst is used up, one member can trigger one entry per second.
+// The rate limit for each author (R8), in bytes.
 const (
-	authorRate     = 16 << 10 // per second
-	authorBurst    = 1 << 20
-	minCommandCost = 16 << 10
+	authorRate  = 16 << 10 // per second
+	authorBurst = 1 << 20
+
+	// relayCost is the minimum charge for a command that relays a guest's statement. Once the burst is used up, guests
+	// can therefore trigger only one command of each member per second.
+	relayCost = authorRate
 )
 
 // A mempool holds the commands that are waiting for an entry, at most one for each member. The index is the author.
@@ -75,7 +77,7 @@ func (p mempool) add(now protocols.Time, cmd *Command, fromAuthor bool) {
 func (p mempool) markApplied(now protocols.Time, cmd *Command) {
 	q := &p[cmd.Author]
 	// A member that catches up applies many entries at once. That must not take their authors' budgets below zero.
-	q.budget.Spend(now, min(cost(cmd), q.budget.Left(now)))
+	q.budget.Spend(now, min(p.cost(cmd), q.budget.Left(now)))
 	q.since = now
 	q.advance(cmd.Seq)
 }
@@ -83,7 +85,7 @@ func (p mempool) markApplied(now protocols.Time, cmd *Command) {
 // batch returns the commands for the next entry: those within their author's budget, longest waiting first (R8).
 func (p mempool) batch(now protocols.Time) []Command {
 	waiting := slices.DeleteFunc(slices.Clone(p), func(q authorQueue) bool {
-		return !q.hasNext() || q.budget.Left(now) < cost(q.cmd)
+		return !q.hasNext() || q.budget.Left(now) < p.cost(q.cmd)
 	})
 	slices.SortStableFunc(waiting, func(a, b authorQueue) int { return cmp.Compare(a.since, b.since) })
 
@@ -105,11 +107,20 @@ func (p mempool) readyAt(delay func(*Command) protocols.Time) protocols.Time {
 	earliest := protocols.Never
 	for _, q := range p {
 		if q.hasNext() {
-			earliest = min(earliest, max(q.since+delay(q.cmd), q.budget.When(cost(q.cmd))))
+			earliest = min(earliest, max(q.since+delay(q.cmd), q.budget.When(p.cost(q.cmd))))
 		}
 	}
 	return earliest
 }
 
 // cost returns the number of bytes that a command takes from its author's budget.
-func cost(cmd *Command) int64 { return int64(max(cmd.size(), minCommandCost)) }
+//
+// Every entry costs 2n(n-1) messages however small it is, so the minimum charge grows with n². One member can trigger
+// 64 entries per second in a committee of 4, and one per second in a committee of 32 or more.
+func (p mempool) cost(cmd *Command) int64 {
+	least := min(16*len(p)*len(p), authorRate)
+	if slices.ContainsFunc(cmd.Ops, func(op Op) bool { return op.Kind == OpRelay }) {
+		least = relayCost
+	}
+	return int64(max(cmd.size(), least))
+}

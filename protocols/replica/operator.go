@@ -7,9 +7,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Limits for the operator's calls whose operations are not in the log yet.
+// Limits for the operator's calls whose operations are not in the log yet. Each call makes this member sign a command
+// with the whole queue, so the cost of filling the queue grows with the square of its length.
 const (
-	maxQueuedOps   = 4096
+	maxQueuedOps   = 512
 	maxQueuedBytes = 4 * MaxOpenBytes
 )
 
@@ -80,6 +81,24 @@ func (r *Replica) Check(name string, proposal []byte) error {
 		return ErrAutomatic
 	}
 	return r.state.check(name, module.Motion{Kind: module.Proposal, Body: proposal, Author: r.cfg.Self})
+}
+
+// HasQuota reports whether this member's quota (R4) has room for one more proposal of a size, beside those that are
+// open or on their way into the log. The log skips a proposal that does not fit.
+func (r *Replica) HasQuota(size int) bool {
+	count := len(r.state.proposals.byAuthor[r.cfg.Self])
+	if parts := r.state.proposals.parts[r.cfg.Self]; parts != nil && len(r.operator.queue) > 0 {
+		size += len(parts.data) // With an empty queue they are left over, and the next proposal discards them.
+	}
+	for _, s := range r.operator.queue {
+		if s.op.Kind == OpOpen {
+			count++
+		}
+		if s.op.Kind == OpOpen || s.op.Kind == OpPart {
+			size += len(s.op.Body)
+		}
+	}
+	return count < MaxOpenProposals && r.state.proposals.fits(r.cfg.Self, size)
 }
 
 // Find returns the open proposal to which [Replica.Open] would add the operator's support, or 0.

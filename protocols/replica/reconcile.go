@@ -45,13 +45,13 @@ func (r *Replica) reconcileMember(now protocols.Time, d desire, problems *proble
 
 	// Guests' statements come last, because a forged statement makes the log skip the rest of the command (R3). Once
 	// half of this member's rate limit is used up, they no longer trigger a command. They are only added to a command
-	// that is sent anyway, up to the size minCommandCost, which that command is charged in any case (R8).
+	// that is sent anyway, up to the size relayCost, which delays the next one by at most a second (R8).
 	relays := r.relay.ops(r.state)
 	if surplusAt := r.mempool[r.seat.self].budget.When(authorBurst / 2); now >= surplusAt {
 		ops = fill(ops, relays, maxOpsSize)
 		needed = ops
 	} else if len(relays) > 0 {
-		ops = fill(ops, relays, minCommandCost-commandOverhead-len(d.findings)*hashSize)
+		ops = fill(ops, relays, relayCost-commandOverhead-len(d.findings)*hashSize)
 		deadline = min(deadline, surplusAt)
 	}
 

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// maxReviews is the largest number of automatic votes in one command. Together they cost less than the minimum
-	// charge for a command, so other members' proposals cannot use up this member's rate limit (R8).
+	// maxReviews is the largest number of automatic votes in one command. The budget for them refills within a
+	// second, so other members' proposals cannot keep this member's commands out of the log (R8).
 	maxReviews = 256
 
 	// reviewsSize is the room in bytes that each command reserves for them.

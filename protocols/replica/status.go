@@ -137,8 +137,8 @@ func (r *Replica) logWaits(now protocols.Time) []module.Wait {
 		add(WaitQuorum, fmt.Sprintf("%d members are reachable", committee.Threshold()), away...)
 	}
 	switch s := r.seat; {
-	case s != nil && s.pending != nil && r.mempool[s.self].budget.When(cost(s.pending)) > now:
-		add(WaitBudget, fmt.Sprintf("this member's rate limit allows its command of %d bytes", cost(s.pending)))
+	case s != nil && s.pending != nil && r.mempool[s.self].budget.When(r.mempool.cost(s.pending)) > now:
+		add(WaitBudget, fmt.Sprintf("this member's rate limit allows its command of %d bytes", s.pending.size()))
 	case s != nil && s.pending != nil:
 		add(WaitCommand, "an entry has this member's command")
 	case r.relay.sent != nil:
