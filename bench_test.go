@@ -2,8 +2,12 @@ package frostfed_test
 
 import (
 	"runtime"
+	"strconv"
+	"sync"
+	"sync/atomic"
 	"testing"
 
+	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
 )
 
@@ -30,4 +34,35 @@ func BenchmarkSign(b *testing.B) {
 			}
 		})
 	})
+}
+
+// BenchmarkFlood has 600 callers share b.N signatures by four members, and fails if any call does (G6). It reports the
+// heap of the process after a tenth of them and at the end, which should be the same (G10). The members' caches are
+// full after about 1,000 signatures, so run it with -benchtime 20000x or more.
+func BenchmarkFlood(b *testing.B) {
+	key := frostfedtest.NewCluster(b, 4).Key("benchmark")
+	flood := func(count int, unit string) {
+		var started atomic.Int64
+		var callers sync.WaitGroup
+		for range 600 {
+			callers.Go(func() {
+				for i := int(started.Add(1)); i <= count; i = int(started.Add(1)) {
+					option := frostfed.WithIdempotencyKey(unit + strconv.Itoa(i))
+					if _, err := key.Sign(b.Context(), make([]byte, 32), option); err != nil {
+						b.Error(err)
+						return
+					}
+				}
+			})
+		}
+		callers.Wait()
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.GC() // A sync.Pool keeps its buffers for one more cycle.
+		runtime.ReadMemStats(&stats)
+		b.ReportMetric(float64(stats.HeapAlloc)/(1<<20), unit)
+	}
+	b.ResetTimer()
+	flood(b.N/10, "MiB-at-tenth")
+	flood(b.N-b.N/10, "MiB-at-end")
 }

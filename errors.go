@@ -37,7 +37,6 @@ var (
 	ErrUnknownKey    = signer.ErrUnknownKey    // the key has been retired
 	ErrSuite         = member.ErrSuite         // the key's suite or options do not allow this
 	ErrInvalid       = signer.ErrInvalid       // the request to sign is malformed or too large
-	ErrLimit         = signer.ErrLimit         // this member has too many requests to sign; try again later
 	ErrIdempotency   = signer.ErrIdempotency   // the idempotency key belongs to a different request
 )
 

@@ -67,7 +67,7 @@ func (m *Member) Approve(ctx context.Context, given Approval) (module.ProposalID
 	case !isOver && a.hasActed:
 		return 0, unknownOutcome(a.backed, m.explainVotes(a.backed, err))
 	case !isOver:
-		return 0, err
+		return 0, m.explain(err)
 	case result == nil && !a.Wait:
 		if p, isAgainst := m.awaitOwnVote(ctx, a.backed); isAgainst {
 			return 0, a.giveUp(ctx, p)
@@ -194,7 +194,9 @@ func (a *approving) sendByNumber(t turn) (done bool, err error) {
 		return true, fmt.Errorf("proposal %d has ended: %w", p.ID, replica.ErrNotOpen)
 	}
 	a.Change = Change{Module: p.Module, Body: p.Body}
-	a.ticket, err = t.Replica.Back(t.now, p.ID, a.support(t.review(p).IsSpend))
+	a.ticket, err = t.startAct(&t.lines.acts, func() (replica.Ticket, error) {
+		return t.Replica.Back(t.now, p.ID, a.support(t.review(p).IsSpend))
+	})
 	return false, err
 }
 
@@ -210,7 +212,7 @@ func (a *approving) sendChange(t turn) (err error) {
 			return err
 		}
 	}
-	a.ticket, err = t.Replica.Open(t.now, a.Module, a.Body, options)
+	a.ticket, err = t.open(a.Module, a.Body, options)
 	return err
 }
 

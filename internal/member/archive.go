@@ -67,8 +67,8 @@ func (m *Member) advanceOpening(t turn, o Opening, awaited replica.Ticket) (arch
 		return archive.Receipt{Proposal: id}, nil
 	}
 	options := replica.OpenOptions{Deadline: o.Deadline, Key: receipt.Key()}
-	ticket, err := t.Replica.Open(t.now, o.Module, o.Body, options)
-	if err != nil {
+	ticket, err := t.open(o.Module, o.Body, options)
+	if ticket == 0 {
 		return receipt, t.withClocks(err)
 	}
 	t.effects.Persist = append(t.effects.Persist, m.archive.Send(receipt, ticket))

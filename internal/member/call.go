@@ -1,6 +1,7 @@
 package member
 
 import (
+	"container/list"
 	"context"
 	"sync"
 
@@ -12,9 +13,11 @@ import (
 // A turn is one run of a call on the event loop. It holds all that the call may use during that run.
 type turn struct {
 	view
-	now protocols.Time
+	now  protocols.Time
+	call *call
 
-	// events holds the events since the call's last turn. It is empty in the first turn.
+	// events holds the events since the call's last turn. It is empty in the first turn, and incomplete
+	// after a wait in a line.
 	events []module.Event
 
 	// effects belongs to the next batch. A call appends what the core returns to it.
@@ -34,18 +37,27 @@ type call struct {
 	abandoned bool       // set by the caller, after which step never runs
 	done      bool       // only the loop writes done and err
 	err       error
+	wanted    *line // where the last turn has asked to wait, or nil
+
+	// The line that holds the call, or nil, and its place there. Only move sets them.
+	line  *line
+	place *list.Element
 }
 
-// runTurn runs one turn of the call, and reports whether the call has ended.
-func (c *call) runTurn(t turn) bool {
+// runTurn runs one turn of the call, unless the caller has abandoned it.
+func (c *call) runTurn(t turn) (isAbandoned bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.abandoned {
-		return true
+	t.call, c.wanted = c, nil
+	if !c.abandoned {
+		c.done, c.err = c.step(t)
+		c.done = c.done || c.err != nil
 	}
-	c.done, c.err = c.step(t)
-	c.done = c.done || c.err != nil
-	return c.done
+	if c.done {
+		c.wanted = nil
+	}
+	c.move()
+	return c.abandoned
 }
 
 // await has the loop run step until it is done or fails. If ctx ends or the member stops first, await returns that
@@ -58,7 +70,9 @@ func (m *Member) await(ctx context.Context, step func(t turn) (done bool, err er
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.abandoned = true
+		if c.abandoned = true; c.line != nil {
+			go m.dismiss(c)
+		}
 	}()
 	for calls := m.calls; ; {
 		select {
@@ -71,6 +85,14 @@ func (m *Member) await(ctx context.Context, step func(t turn) (done bool, err er
 		case <-m.ctx.Done():
 			return context.Cause(m.ctx)
 		}
+	}
+}
+
+// dismiss has the loop take an abandoned call out of its line, which may stand still for a long time.
+func (m *Member) dismiss(c *call) {
+	select {
+	case m.calls <- c:
+	case <-m.ctx.Done():
 	}
 }
 

@@ -98,6 +98,12 @@ type loopConfig struct {
 	// SaveEvidence stores a proof of cheating. It may be called again with the same proof.
 	SaveEvidence func(*evidence.Evidence, evidence.Verdict) error
 
+	// SaveApprovals durably appends lines to the record of approvals.
+	SaveApprovals func(lines []byte) error
+
+	// IsDiskFull reports whether requests to sign must leave the remaining space to the log.
+	IsDiskFull func() bool
+
 	// SaveClaims durably stores the outputs that this member can spend alone, as of a height. Only bonds need it.
 	SaveClaims func(bitcoin.Height, []bond.UTXO) error
 
@@ -121,6 +127,7 @@ type Member struct {
 	wg    sync.WaitGroup // all goroutines but those of the validator, which may never return
 	calls chan *call
 	feed  feed
+	disk  disk
 
 	journal *ledger.Journal // empty in a federation without bitcoin
 
@@ -129,7 +136,7 @@ type Member struct {
 	core        *core.Core
 	view        view         // of core, roster and clock
 	batch       core.Effects // what has happened since the last write
-	waiting     []*call      // calls that need more turns
+	waiting     []*call      // calls that need more turns, and are in no line
 	ended       []*call      // calls that get their result after the next write
 	roster      roster
 	clock       clock
@@ -163,6 +170,8 @@ func restore(cfg loopConfig) (*Member, error) {
 		labels:  newAddressIndex(),
 	}
 	m.prober, m.validations = prober{m: m}, validations{m, make(map[any]context.CancelFunc)}
+	m.disk.approvals = make(chan pendingApproval)
+	m.disk.isFull.Store(cfg.IsDiskFull())
 	m.clock = clock{wall: cfg.Core.Date, now: m.now, peers: make(map[module.MemberID]int64)}
 	cfg.Core.ConfirmedDate, cfg.Core.Shelf = m.clock.confirmedDate, m.seek
 	m.journal = ledger.NewJournal(cfg.Ledger)
@@ -176,7 +185,7 @@ func restore(cfg loopConfig) (*Member, error) {
 	}
 	m.view = view{
 		Core: m.core, self: m.self, ownName: cfg.Name, roster: &m.roster, clock: &m.clock, invited: cfg.Core.Recent(),
-		fetcher: fetcher,
+		fetcher: fetcher, lines: &lines{outcomes: make(map[module.Hash]*line)}, disk: &m.disk,
 	}
 	memory := archive.Config{Self: m.self, Log: m.core.Replica, Name: m.view.name, ConfirmedDate: m.clock.confirmedDate}
 	if m.archive, err = archive.Restore(memory, cfg.Records); err != nil {
@@ -198,6 +207,7 @@ func (m *Member) runOn(network Network) error {
 	m.isReplaying = false
 	m.wg.Go(func() { m.guard("the event loop", m.loop) })
 	m.wg.Go(m.watchDisk)
+	m.wg.Go(m.writeApprovals)
 	return nil
 }
 
@@ -300,6 +310,7 @@ func (m *Member) resume(events []module.Event) {
 	for _, c := range calls {
 		m.run(c, t)
 	}
+	m.serveLines(t)
 }
 
 // run gives a call one turn.
@@ -307,9 +318,11 @@ func (m *Member) run(c *call, t turn) {
 	if m.Err() != nil {
 		return // a function of the application may still be using the modules; see callBack
 	}
-	if c.runTurn(t) {
+	switch isAbandoned := c.runTurn(t); {
+	case isAbandoned:
+	case c.done:
 		m.ended = append(m.ended, c)
-	} else {
+	case c.line == nil:
 		m.waiting = append(m.waiting, c)
 	}
 }
@@ -388,6 +401,7 @@ func (m *Member) watchDisk() {
 				m.fail(fmt.Errorf("%w: %w", ErrDisk, err))
 				return
 			}
+			m.checkSpace()
 		case <-m.ctx.Done():
 			return
 		}

@@ -45,6 +45,7 @@ type testNode struct {
 	events chan p2p.Event
 	ledger *os.File
 	skew   atomic.Int64 // of its wall clock, in milliseconds
+	isFull atomic.Bool  // whether its disk is nearly full
 
 	mu      sync.Mutex
 	isCut   bool  // frames to this node are lost
@@ -53,6 +54,9 @@ type testNode struct {
 	broken  bool  // a write has failed
 	leaked  int   // frames that were sent after that
 	disk    drive.Disk
+
+	approvals    []byte // its record of approvals
+	approvalsErr error  // what a write to that record returns
 }
 
 func (n *testNode) Write(records []protocols.Record) error {
@@ -153,6 +157,7 @@ func (f *federation) start(i int, invitation *membership.Invitation) {
 			Rand: rand.Reader, Date: n.date,
 		},
 		Records: records, Store: n, Ledger: n.ledger, Log: slog.New(slog.DiscardHandler), Name: n.card.Name,
+		SaveApprovals: n.saveApprovals, IsDiskFull: n.isFull.Load,
 		Validator: func(ctx context.Context, _ signer.Validate, _ string) signer.Verdict {
 			<-ctx.Done()
 			return signer.Verdict{Vote: signer.Later}

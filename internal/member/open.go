@@ -144,6 +144,9 @@ func (r *resources) newMember(
 		SaveEvidence: cfg.Dir.SaveEvidence,
 		Recovery:     r.Recovery,
 		NewRoster:    r.names.set,
+
+		SaveApprovals: cfg.Dir.SaveApprovals,
+		IsDiskFull:    cfg.Dir.IsNearlyFull,
 	}
 	if err := cfg.connect(lifetime, r.Charter, &loop); err != nil {
 		return nil, err

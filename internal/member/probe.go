@@ -122,7 +122,9 @@ func (p *prober) probe(ctx context.Context) error {
 			return true, ErrNotMember
 		}
 		if p.pending == 0 {
-			p.pending, err = t.Replica.Submit(t.now, membership.Name, membership.ProbeStatement())
+			p.pending, err = t.startAct(&t.lines.acts, func() (replica.Ticket, error) {
+				return t.Replica.Submit(t.now, membership.Name, membership.ProbeStatement())
+			})
 			p.submitted = t.now
 		}
 		if p.pending != earlier {

@@ -16,9 +16,9 @@ import (
 // Propose opens a proposal and waits until it has ended. It returns nil if the proposal has taken effect.
 func (m *Member) Propose(ctx context.Context, moduleName string, proposal []byte) error {
 	proposal = bytes.Clone(proposal)
-	a := &act{start: func(t turn) (replica.Ticket, error) {
+	a := &act{opens: true, start: func(t turn) (replica.Ticket, error) {
 		// The key distinguishes this proposal from an open proposal of this member with the same content.
-		return t.Replica.Open(t.now, moduleName, proposal, replica.OpenOptions{Key: rand.Text()})
+		return t.open(moduleName, proposal, replica.OpenOptions{Key: rand.Text()})
 	}}
 	return m.perform(ctx, a, func(t turn) (bool, error) {
 		if done, err := a.step(t); !done || err != nil {
@@ -55,16 +55,21 @@ func (m *Member) Submit(ctx context.Context, moduleName string, statement []byte
 // An act is one call of the operator that must enter the log: an opening, a vote, a withdrawal or a statement (R6).
 type act struct {
 	start func(t turn) (replica.Ticket, error)
+	opens bool // whether start calls turn.open, which chooses its own line
 
 	ticket    replica.Ticket    // 0 until start has succeeded
 	proposal  module.ProposalID // that the act names or has opened; 0 if that is not known
 	confirmed bool              // whether the log shows the act
 }
 
-// step starts the act in its first turn, and reports whether the log shows it.
+// step starts the act as soon as there is room for it, and reports whether the log shows it.
 func (a *act) step(t turn) (done bool, err error) {
 	if a.ticket == 0 {
-		a.ticket, err = a.start(t)
+		if a.opens {
+			a.ticket, err = a.start(t)
+		} else {
+			a.ticket, err = t.startAct(&t.lines.acts, func() (replica.Ticket, error) { return a.start(t) })
+		}
 		return false, err
 	}
 	c, ok := confirmationOf(t, a.ticket)
@@ -92,7 +97,7 @@ func (m *Member) perform(ctx context.Context, a *act, step func(t turn) (done bo
 	case err != nil && a.ticket != 0:
 		return unknownOutcome(a.proposal, m.explain(err))
 	}
-	return err
+	return m.explain(err)
 }
 
 func unknownOutcome(id module.ProposalID, reason error) error {

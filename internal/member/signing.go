@@ -2,11 +2,13 @@ package member
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
 
+	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -20,18 +22,28 @@ func (t turn) callSigner(f func(module.Local) (module.Effects, error)) error {
 
 // RequestSigning opens a request to sign, and returns without waiting for the members. Unless public is nil, the
 // key must have that public key: the name of a retired key can be used again. The errors are those of
-// [signer.Reactor.Request].
+// [signer.Reactor.Request], except that the call waits in line while the quota is used up or the disk is nearly full.
 func (m *Member) RequestSigning(ctx context.Context, public []byte, p signer.RequestParams) (signer.Status, error) {
 	var status signer.Status
 	p.PublicKey = public
 	if err := p.Payload.Shrink(); err != nil {
 		return status, fmt.Errorf("%w: %w", signer.ErrInvalid, err)
 	}
-	err := m.do(ctx, func(t turn) error {
-		return t.callSigner(func(local module.Local) (effects module.Effects, err error) {
-			status, effects, err = t.Signer.Request(local, p)
-			return effects, t.withClocks(err)
+	if p.Payload.Kind == signer.PSBT {
+		key, err := query(ctx, m, func(t turn) (keys.Key, error) {
+			key, _ := t.Keys.Key(p.Key) // Request reports an unknown key.
+			return key, nil
 		})
+		if err != nil {
+			return status, err
+		}
+		p.Prepare(key)
+	}
+	err := m.await(ctx, func(t turn) (done bool, err error) {
+		if status, err = t.request(p); status.State == 0 {
+			t.waitIn(&t.lines.requests)
+		}
+		return status.State != 0, t.withClocks(err)
 	})
 	switch {
 	case errors.Is(err, signer.ErrNotMember):
@@ -39,6 +51,20 @@ func (m *Member) RequestSigning(ctx context.Context, public []byte, p signer.Req
 	case err != nil && status.State != 0:
 		return status, &UnknownOutcomeError{Request: status.ID.String(), Err: err}
 	}
+	return status, m.explain(err)
+}
+
+// request opens a request to sign. The status is zero if the call must wait (G6). A retry needs no room.
+func (t turn) request(p signer.RequestParams) (signer.Status, error) {
+	local := t.local(signer.Name)
+	if !t.isNext(&t.lines.requests) || t.disk.isFull.Load() || !t.Signer.HasQuota(local, p) {
+		return t.Signer.Repeated(local, p)
+	}
+	var status signer.Status
+	err := t.callSigner(func(local module.Local) (effects module.Effects, err error) {
+		status, effects, err = t.Signer.Request(local, p)
+		return effects, err
+	})
 	return status, err
 }
 
@@ -56,6 +82,10 @@ func (m *Member) AwaitSigning(ctx context.Context, id module.Hash) (signer.Statu
 				status = finished.Status
 				status.Result = bytes.Clone(status.Result) // subscribers have the same event
 			}
+		}
+		if status.State == signer.Open && err == nil {
+			t.lines.outcomes[id] = cmp.Or(t.lines.outcomes[id], new(line))
+			t.waitIn(t.lines.outcomes[id])
 		}
 		status = t.nameClocks(status)
 		return status.State != signer.Open, err

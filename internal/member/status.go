@@ -162,5 +162,5 @@ func (t turn) waits() []Wait {
 		return []Wait{{Wait: module.Wait{Reason: WaitAdmission, Until: until}}}
 	case RoleApplicant, RoleMember, RoleLeaving:
 	}
-	return slices.Concat(protocols.Map(t.Waits(t.now), t.nameWait), t.clockWaits(), t.ledgerWaits())
+	return slices.Concat(protocols.Map(t.Waits(t.now), t.nameWait), t.clockWaits(), t.ledgerWaits(), t.disk.waits())
 }

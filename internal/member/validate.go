@@ -39,7 +39,13 @@ const panicReason = "this member's validator has panicked"
 // beginSigning asks the validator about a request to sign, and gives its verdict to the core.
 func (vs validations) beginSigning(v signer.Validate) {
 	proposer, verdict := vs.m.view.name(v.Request.Proposer), signer.Verdict{Vote: signer.Later, Reason: panicReason}
-	ask := func(ctx context.Context) { verdict = vs.m.cfg.Validator(ctx, v, proposer) }
+	ask := func(ctx context.Context) {
+		record := lineOf(v, proposer) // first, because the validator may change the payload
+		verdict = vs.m.cfg.Validator(ctx, v, proposer)
+		if verdict.Vote == signer.Approve && !vs.m.recordApproval(record) {
+			verdict = signer.Verdict{Vote: signer.Later, Reason: unrecordedReason}
+		}
+	}
 	vs.run(v.Ticket, v.Request.ID, ask, signer.Name, func(local module.Local) (module.Effects, error) {
 		return vs.m.core.Signer.Verdict(local, v.Ticket, verdict), nil
 	})

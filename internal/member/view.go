@@ -23,6 +23,8 @@ type view struct {
 	ownName string
 	roster  *roster
 	clock   *clock
+	lines   *lines
+	disk    *disk
 	invited module.Committee // core.Config.Recent
 }
 

@@ -113,7 +113,7 @@ var classes = []class{
 		errWrongKey, signer.ErrTreasuryKey,
 	}},
 	{connect.CodeResourceExhausted, pb.ErrorInfo_REASON_LIMIT_REACHED, "see GetStatus, and call again later", []error{
-		archive.ErrFull, signer.ErrLimit, keys.ErrLimit, membership.ErrTooMany, replica.ErrBusy, replica.ErrOverQuota,
+		archive.ErrFull, keys.ErrLimit, membership.ErrTooMany, replica.ErrBusy, replica.ErrOverQuota,
 		treasury.ErrQuota, chain.ErrLimit, hub.ErrLimit,
 	}},
 }

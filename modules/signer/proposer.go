@@ -118,6 +118,12 @@ func (r *Reactor) Request(local module.Local, p RequestParams) (status Status, f
 	return r.status(local, e), fx, nil
 }
 
+// HasQuota reports whether [Reactor.Request] can answer p now, and not with ErrLimit.
+func (r *Reactor) HasQuota(local module.Local, p RequestParams) bool {
+	request := Request{Proposer: local.Self(), Payload: p.Payload, Context: p.Context}
+	return p.check() != nil || r.checkQuota(&request) == nil
+}
+
 // Repeated returns the request that stands for p because it has the same idempotency key (G9). The status is zero if
 // there is none, or if that request was refused or has expired. The error wraps ErrIdempotency if the contents differ.
 func (r *Reactor) Repeated(local module.Local, p RequestParams) (Status, error) {

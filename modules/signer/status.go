@@ -47,7 +47,7 @@ const (
 	WaitBinding    = "signer_binding"    // enough members have approved, and the log must bind the reference
 	WaitSignatures = "signer_signatures" // enough members have approved, and they are signing
 	WaitProposer   = "signer_proposer"   // this member has answered, and the proposer has not ended the request
-	WaitLimit      = "signer_limit"      // Request returns ErrLimit
+	WaitLimit      = "signer_limit"      // this member's quota or its disk has no room for more requests
 )
 
 // A Status is a copy of this member's data about a request. A member keeps its own requests until Retention has

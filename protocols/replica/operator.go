@@ -199,8 +199,11 @@ func (r *Replica) act(now protocols.Time, ops ...Op) (Ticket, error) {
 	if !r.isTrusted {
 		return 0, ErrBehind // The operator may have been shown a false proposal under a genuine number.
 	}
-	r.Refresh(now)
-	return r.operator.add(ops)
+	ticket, err := r.operator.add(ops)
+	if err == nil { // A driver that tries again after each Tick must not cause the next one.
+		r.Refresh(now)
+	}
+	return ticket, err
 }
 
 // An operator queues the operator's calls whose operations are not in the log yet. It is never persisted (R6).

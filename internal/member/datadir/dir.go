@@ -28,6 +28,7 @@ const (
 	charterFile    = "charter.toml"
 	invitationFile = "invitation.txt"
 	restoredFile   = "restored.txt"
+	approvalsFile  = "approvals.jsonl"
 	claimsFile     = "claims.bin"
 	publicDir      = "public"
 	unneededFile   = "unneeded.json"

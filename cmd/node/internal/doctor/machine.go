@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/base/filemode"
+	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/store"
 	"github.com/frostfed/frostfed/internal/server/access"
 )
@@ -104,7 +105,7 @@ func (e *exam) databaseDir() string {
 }
 
 func (e *exam) checkSpace(context.Context) []Check {
-	bytes, files, err := freeSpace(e.databaseDir())
+	bytes, files, err := datadir.FreeSpace(e.databaseDir())
 	if errors.Is(err, errors.ErrUnsupported) {
 		return []Check{skipped("disk", "this system does not report free space")}
 	} else if err != nil {

@@ -1,14 +1,14 @@
 //go:build linux || darwin
 
-package doctor
+package datadir
 
 import (
 	"fmt"
 	"syscall"
 )
 
-// freeSpace returns the free bytes and the free inodes of a file system. files is -1 if it is not known.
-func freeSpace(dir string) (bytes uint64, files int64, err error) {
+// FreeSpace returns the free bytes and the free inodes of a file system. files is -1 if it is not known.
+func FreeSpace(dir string) (bytes uint64, files int64, err error) {
 	var st syscall.Statfs_t
 	if err := syscall.Statfs(dir, &st); err != nil {
 		return 0, 0, fmt.Errorf("read the free space of %s: %w", dir, err)

@@ -1,0 +1,51 @@
+package datadir
+
+import (
+	"errors"
+	"os"
+
+	"github.com/frostfed/frostfed/internal/base/durable"
+)
+
+// ReservedBytes is the disk space that requests to sign leave to the log.
+const ReservedBytes = 256 << 20
+
+// IsNearlyFull reports whether the folder or its database is known to have less than ReservedBytes of free space.
+func (d Dir) IsNearlyFull() bool {
+	for _, dir := range []string{string(d), d.path(stateDir)} {
+		if free, _, err := FreeSpace(dir); err == nil && free < ReservedBytes {
+			return true
+		}
+	}
+	return false
+}
+
+// SaveApprovals appends whole lines to the record of approvals (G19), and returns once they are on disk. It opens the
+// file anew, so the operator can rename it at any time. Calls must not overlap.
+func (d Dir) SaveApprovals(lines []byte) (err error) {
+	f, err := os.OpenFile(d.path(approvalsFile), os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	last := []byte{'\n'}
+	if info.Size() == 0 {
+		err = durable.SyncDir(string(d))
+	} else {
+		_, err = f.ReadAt(last, info.Size()-1)
+	}
+	if err != nil {
+		return err
+	}
+	if last[0] != '\n' { // A crash or a failed write has torn the last line, which must not spoil the next.
+		lines = append([]byte{'\n'}, lines...)
+	}
+	if _, err := f.Write(lines); err != nil {
+		return err
+	}
+	return f.Sync()
+}

@@ -1,0 +1,26 @@
+package datadir
+
+import (
+	"errors"
+	"os"
+	"testing"
+)
+
+// TestApprovalsSurviveATornLineAndARename checks rule G19.
+func TestApprovalsSurviveATornLineAndARename(t *testing.T) {
+	d := Dir(t.TempDir())
+	if err := errors.Join(
+		os.WriteFile(d.path(approvalsFile), []byte("1\ntorn"), 0o600),
+		d.SaveApprovals([]byte("2\n")),
+		d.SaveApprovals([]byte("3\n")),
+		os.Rename(d.path(approvalsFile), d.path("old")),
+		d.SaveApprovals([]byte("4\n")),
+	); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]string{"old": "1\ntorn\n2\n3\n", approvalsFile: "4\n"} {
+		if got, err := os.ReadFile(d.path(name)); string(got) != want {
+			t.Errorf("%s holds %q, %v; want %q", name, got, err, want)
+		}
+	}
+}

@@ -1,0 +1,8 @@
+//go:build !linux && !darwin
+
+package datadir
+
+import "errors"
+
+// FreeSpace is not supported on this system.
+func FreeSpace(string) (bytes uint64, files int64, err error) { return 0, 0, errors.ErrUnsupported }

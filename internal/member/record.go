@@ -1,0 +1,135 @@
+package member
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// unrecordedReason is sent to the proposer, so it names no path. The status and the log have the cause.
+const unrecordedReason = "this member cannot record its approval, because its disk is nearly full or failing"
+
+// An approvalLine is one line in the record of approvals (G19).
+type approvalLine struct {
+	Time       time.Time `json:"time"`
+	Request    string    `json:"request"`
+	Proposer   string    `json:"proposer"`
+	ProposerID string    `json:"proposer_id"`
+	Key        string    `json:"key"`
+	Reference  string    `json:"reference,omitempty"`
+	Kind       string    `json:"kind"`
+	SHA256     string    `json:"sha256"`
+	Digest     string    `json:"digest"`
+}
+
+// A pendingApproval is an encoded line that waits for the disk.
+type pendingApproval struct {
+	line    []byte
+	isSaved chan bool // has room for the one result
+}
+
+// A disk is the condition of the data folder, as far as requests to sign depend on it. Any goroutine may use it.
+type disk struct {
+	approvals chan pendingApproval
+
+	isFull  atomic.Bool           // written by checkSpace
+	failure atomic.Pointer[error] // of the last write of approvals, or nil; written by writeApprovals
+}
+
+func (d *disk) waits() []Wait {
+	var until string
+	if d.isFull.Load() {
+		until = fmt.Sprintf("the operator frees disk space: requests to sign need %d MiB", datadir.ReservedBytes>>20)
+	} else if err := d.failure.Load(); err != nil {
+		until = fmt.Sprintf("the operator makes the record of approvals writable: %v", *err)
+	} else {
+		return nil
+	}
+	return []Wait{{Wait: module.Wait{Reason: signer.WaitLimit, Until: until}}}
+}
+
+// checkSpace notes whether the disk is nearly full. After a change it causes a batch, which lets waiting calls go on.
+func (m *Member) checkSpace() {
+	if isFull := m.cfg.IsDiskFull(); m.disk.isFull.Swap(isFull) != isFull {
+		if isFull {
+			m.cfg.Log.Error("the disk is nearly full, so this member neither opens nor approves requests to sign")
+		}
+		_ = m.do(m.ctx, func(turn) error { return nil }) // fails only if the member has stopped
+	}
+}
+
+// recordApproval reports whether it has brought an approval onto the disk. It blocks, so the loop must not call it.
+func (m *Member) recordApproval(a approvalLine) bool {
+	a.Time = time.UnixMilli(m.cfg.Core.Date()).UTC()
+	text, err := json.Marshal(a)
+	if err != nil || m.disk.isFull.Load() {
+		return false
+	}
+	pending := pendingApproval{append(text, '\n'), make(chan bool, 1)}
+	select {
+	case m.disk.approvals <- pending:
+		return <-pending.isSaved
+	case <-m.ctx.Done():
+		return false
+	}
+}
+
+// lineOf describes a request. proposer is the name of its proposer.
+func lineOf(v signer.Validate, proposer string) approvalLine {
+	r := v.Request
+	return approvalLine{
+		Request: r.ID.String(), Proposer: proposer, ProposerID: peer.ID(r.Proposer).String(), Key: r.Key,
+		Kind: r.Payload.Kind.String(), SHA256: module.Hash(sha256.Sum256(r.Payload.Data)).String(),
+		Reference: r.Reference, Digest: v.Digest.String(),
+	}
+}
+
+// writeApprovals runs until the member stops. The approvals that arrive during one write share the next.
+func (m *Member) writeApprovals() {
+	for {
+		group := m.disk.nextGroup(m.ctx)
+		if group == nil {
+			return
+		}
+		var text []byte
+		for _, pending := range group {
+			text = append(text, pending.line...)
+		}
+		err := m.cfg.SaveApprovals(text)
+		if err == nil {
+			m.disk.failure.Store(nil)
+		} else if m.disk.failure.Swap(&err) == nil {
+			m.cfg.Log.Error("cannot record approvals, so this member approves no request to sign", "err", err)
+		}
+		for _, pending := range group {
+			pending.isSaved <- err == nil
+		}
+	}
+}
+
+// nextGroup waits for an approval, and returns all that are pending. It returns nil when ctx ends.
+func (d *disk) nextGroup(ctx context.Context) (group []pendingApproval) {
+	select {
+	case pending := <-d.approvals:
+		group = append(group, pending)
+	case <-ctx.Done():
+		return nil
+	}
+	for {
+		select {
+		case pending := <-d.approvals:
+			group = append(group, pending)
+		default:
+			return group
+		}
+	}
+}

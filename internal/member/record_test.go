@@ -1,0 +1,71 @@
+package member
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/modules/signer"
+)
+
+func (n *testNode) saveApprovals(lines []byte) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.approvalsErr == nil {
+		n.approvals = append(n.approvals, lines...)
+	}
+	return n.approvalsErr
+}
+
+// TestNothingIsSignedWithoutARecord checks rules G10 and G19: a full or failing disk holds a request back and shows in
+// the status, and the line describes the request whatever the validator does to its copy.
+func TestNothingIsSignedWithoutARecord(t *testing.T) {
+	configure := func(cfg *loopConfig) {
+		cfg.Validator = func(_ context.Context, v signer.Validate, _ string) signer.Verdict {
+			if clear(v.Request.Payload.Data); cfg.Name == "node3" {
+				return signer.Verdict{Vote: signer.Refuse}
+			}
+			return signer.Verdict{Vote: signer.Approve}
+		}
+	}
+	inFederationWith(t, nil, configure, func(t *testing.T, f *federation) {
+		proposer, n, p := f.nodes[0], f.nodes[1], f.messageRequest([]byte("message"))
+		proposer.isFull.Store(true)
+		n.isFull.Store(true)
+		f.pass()
+		signed := inBackground(func() error { _, err := proposer.Sign(f.context(), nil, p); return err })
+		wantWait := func(n *testNode, text string, requests int) {
+			t.Helper()
+			f.pass()
+			status, _ := n.Status(f.context())
+			page, _, _ := n.Signings(f.context(), signer.Query{})
+			if len(signed) > 0 || len(page) != requests || !strings.Contains(fmt.Sprint(status.Waits), text) {
+				t.Fatalf("%d requests, waits %v; want %d open ones and %q", len(page), status.Waits, requests, text)
+			}
+		}
+		wantWait(proposer, "frees disk space", 0)
+		proposer.isFull.Store(false)
+		wantWait(n, "frees disk space", 1)
+		n.set(func() { n.approvalsErr = errors.New("read-only") })
+		n.isFull.Store(false)
+		wantWait(n, "read-only", 1)
+		n.set(func() { n.approvalsErr = nil })
+		f.must(<-signed)
+
+		f.pass()
+		var line approvalLine
+		f.must(json.Unmarshal(n.approvals, &line))
+		hash := fmt.Sprintf("%x", sha256.Sum256(p.Payload.Data))
+		if line.Time.IsZero() || line.Proposer != "node0" || line.Key != "key" || line.SHA256 != hash ||
+			strings.Trim(line.Digest, "0") == "" {
+			t.Errorf("record = %s, want the request of node0 with the hash %s", n.approvals, hash)
+		}
+		if len(f.nodes[3].approvals) > 0 || n.Member.disk.waits() != nil {
+			t.Error("a refusal was recorded, or the wait has not ended")
+		}
+	})
+}
