@@ -486,7 +486,8 @@ type CreateSigningRequestRequest struct {
 	// Required: the signing request.
 	SigningRequest *SigningRequest `protobuf:"bytes,1,opt,name=signing_request,json=signingRequest,proto3" json:"signing_request,omitempty"`
 	// An idempotency key of up to 128 bytes, such as a UUID. This member remembers it for 24 hours after the request has
-	// ended. If it is empty, the member generates a key.
+	// ended. If that request was refused or has expired, a repeated call opens a new one. If it is empty, the member
+	// generates one.
 	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

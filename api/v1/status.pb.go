@@ -43,8 +43,6 @@ const (
 	Usage_BOUND_OPEN_SIGNING_REQUESTS Usage_Bound = 6
 	// The bytes of this member's open signing requests.
 	Usage_BOUND_OPEN_SIGNING_BYTES Usage_Bound = 7
-	// The bytes of this member's signing requests, including those that have ended and are still kept.
-	Usage_BOUND_STORED_SIGNING_BYTES Usage_Bound = 8
 	// With bitcoin: the unconfirmed payments of the account that has the most.
 	Usage_BOUND_UNCONFIRMED_PAYMENTS Usage_Bound = 9
 	// With bitcoin: this member's receiving addresses for which ReceivingAddress.paid is false. A member that has left
@@ -67,7 +65,6 @@ var (
 		5:  "BOUND_PROPOSAL_REQUEST_IDS",
 		6:  "BOUND_OPEN_SIGNING_REQUESTS",
 		7:  "BOUND_OPEN_SIGNING_BYTES",
-		8:  "BOUND_STORED_SIGNING_BYTES",
 		9:  "BOUND_UNCONFIRMED_PAYMENTS",
 		10: "BOUND_UNPAID_ADDRESSES",
 		11: "BOUND_ADDRESSES_PER_BLOCK",
@@ -82,7 +79,6 @@ var (
 		"BOUND_PROPOSAL_REQUEST_IDS":  5,
 		"BOUND_OPEN_SIGNING_REQUESTS": 6,
 		"BOUND_OPEN_SIGNING_BYTES":    7,
-		"BOUND_STORED_SIGNING_BYTES":  8,
 		"BOUND_UNCONFIRMED_PAYMENTS":  9,
 		"BOUND_UNPAID_ADDRESSES":      10,
 		"BOUND_ADDRESSES_PER_BLOCK":   11,
@@ -1563,11 +1559,11 @@ const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\x06module\x18\x01 \x01(\tR\x06module\x12\x18\n" +
 	"\acurrent\x18\x02 \x01(\x03R\acurrent\x12\x16\n" +
 	"\x06oldest\x18\x03 \x01(\x03R\x06oldest\x12\x16\n" +
-	"\x06newest\x18\x04 \x01(\x03R\x06newest\"\xcd\x03\n" +
+	"\x06newest\x18\x04 \x01(\x03R\x06newest\"\xad\x03\n" +
 	"\x05Usage\x12.\n" +
 	"\x05bound\x18\x01 \x01(\x0e2\x18.frostfed.v1.Usage.BoundR\x05bound\x12\x12\n" +
 	"\x04used\x18\x02 \x01(\x03R\x04used\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\x03R\x05limit\"\xe9\x02\n" +
+	"\x05limit\x18\x03 \x01(\x03R\x05limit\"\xc9\x02\n" +
 	"\x05Bound\x12\x15\n" +
 	"\x11BOUND_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rBOUND_MEMBERS\x10\x01\x12\x0e\n" +
@@ -1578,7 +1574,6 @@ const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\x1aBOUND_PROPOSAL_REQUEST_IDS\x10\x05\x12\x1f\n" +
 	"\x1bBOUND_OPEN_SIGNING_REQUESTS\x10\x06\x12\x1c\n" +
 	"\x18BOUND_OPEN_SIGNING_BYTES\x10\a\x12\x1e\n" +
-	"\x1aBOUND_STORED_SIGNING_BYTES\x10\b\x12\x1e\n" +
 	"\x1aBOUND_UNCONFIRMED_PAYMENTS\x10\t\x12\x1a\n" +
 	"\x16BOUND_UNPAID_ADDRESSES\x10\n" +
 	"\x12\x1d\n" +

@@ -109,7 +109,7 @@ const (
 	Wait_REASON_SIGNER_SIGNATURES Wait_Reason = 39
 	// This member has answered, and the proposer has not ended the signing request.
 	Wait_REASON_SIGNER_PROPOSER Wait_Reason = 40
-	// This member can create no more signing requests at present.
+	// This member has no room for more signing requests in its quota or on its disk, or cannot record approvals.
 	Wait_REASON_SIGNER_LIMIT Wait_Reason = 41
 	// This member's Bitcoin node does not answer, or is syncing.
 	Wait_REASON_BITCOIN_NODE Wait_Reason = 43

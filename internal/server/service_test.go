@@ -66,7 +66,7 @@ func testStatus(t *testing.T, f federation) {
 	if !slices.ContainsFunc(s.Modules, isNotes) {
 		t.Errorf("modules = %v, want version 1 of notes", s.Modules)
 	}
-	if want := int(pb.Usage_BOUND_STORED_SIGNING_BYTES); len(s.Usage) != want || s.Usage[0].Used != 4 {
+	if want := int(pb.Usage_BOUND_OPEN_SIGNING_BYTES); len(s.Usage) != want || s.Usage[0].Used != 4 {
 		t.Errorf("usage = %v, want %d bounds and 4 members", s.Usage, want)
 	}
 

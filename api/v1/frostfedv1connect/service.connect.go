@@ -247,11 +247,12 @@ type MemberServiceClient interface {
 	// Derives the Taproot addresses of a usable signer key of SUITE_BITCOIN, ordered by index. It reserves nothing.
 	ListAddresses(context.Context, *v1.ListAddressesRequest) (*v1.ListAddressesResponse, error)
 	// Requests a signature, which each member's validator (the application's own check) must approve or refuse. The call
-	// returns when the request is stored on this member's disk.
+	// returns when the request is stored on this member's disk. It waits in line while this member has too many open
+	// requests, or its disk is nearly full.
 	CreateSigningRequest(context.Context, *v1.CreateSigningRequestRequest) (*v1.SigningRequest, error)
 	// Returns a signing request of this member, or an open signing request of another member.
 	GetSigningRequest(context.Context, *v1.GetSigningRequestRequest) (*v1.SigningRequest, error)
-	// Lists signing requests in the order of their arrival.
+	// Lists signing requests in the order of their arrival. With a filter, even an empty page need not be the last.
 	ListSigningRequests(context.Context, *v1.ListSigningRequestsRequest) (*v1.ListSigningRequestsResponse, error)
 	// Cancels an open signing request of this member. Other members may already have signed it. If the request has
 	// already ended, the call returns it unchanged.
@@ -1381,11 +1382,12 @@ type MemberServiceHandler interface {
 	// Derives the Taproot addresses of a usable signer key of SUITE_BITCOIN, ordered by index. It reserves nothing.
 	ListAddresses(context.Context, *v1.ListAddressesRequest) (*v1.ListAddressesResponse, error)
 	// Requests a signature, which each member's validator (the application's own check) must approve or refuse. The call
-	// returns when the request is stored on this member's disk.
+	// returns when the request is stored on this member's disk. It waits in line while this member has too many open
+	// requests, or its disk is nearly full.
 	CreateSigningRequest(context.Context, *v1.CreateSigningRequestRequest) (*v1.SigningRequest, error)
 	// Returns a signing request of this member, or an open signing request of another member.
 	GetSigningRequest(context.Context, *v1.GetSigningRequestRequest) (*v1.SigningRequest, error)
-	// Lists signing requests in the order of their arrival.
+	// Lists signing requests in the order of their arrival. With a filter, even an empty page need not be the last.
 	ListSigningRequests(context.Context, *v1.ListSigningRequestsRequest) (*v1.ListSigningRequestsResponse, error)
 	// Cancels an open signing request of this member. Other members may already have signed it. If the request has
 	// already ended, the call returns it unchanged.

@@ -153,7 +153,6 @@ var limitActions = map[pb.Usage_Bound]string{
 	pb.Usage_BOUND_PROPOSAL_REQUEST_IDS:  "create fewer proposals: each ID is kept for a week, so batch the payouts",
 	pb.Usage_BOUND_OPEN_SIGNING_REQUESTS: endRequests,
 	pb.Usage_BOUND_OPEN_SIGNING_BYTES:    endRequests,
-	pb.Usage_BOUND_STORED_SIGNING_BYTES:  "send fewer or smaller requests to sign: each result is kept for a day",
 	pb.Usage_BOUND_UNCONFIRMED_PAYMENTS:  "see why the payments do not confirm with 'frostfed payout list'",
 	pb.Usage_BOUND_UNPAID_ADDRESSES:      "raise the quota with 'frostfed wallet watch'",
 	pb.Usage_BOUND_ADDRESSES_PER_BLOCK:   "wait for a block, or raise the lookahead with 'frostfed wallet watch'",
