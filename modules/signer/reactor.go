@@ -153,7 +153,7 @@ func (r *Reactor) handleMessage(local module.Local, fx *module.Effects, in modul
 
 // Advance implements [module.Service].
 func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, deadline protocols.Time) {
-	deadline = protocols.Never
+	local, deadline = freeze(local), protocols.Never
 	r.store.prune(local.ConfirmedDate(), &fx) // first, because the shelf does not show the effects of this call
 	for _, e := range slices.Clone(r.open) {
 		if dateOf(local) < e.Deadline {
@@ -179,6 +179,17 @@ func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, 
 // dateOf returns the date by which requests begin and end (G5). The wall clock stands in until a date is confirmed, or
 // the calls of a member that starts without peers would never end.
 func dateOf(local module.Local) int64 { return cmp.Or(local.ConfirmedDate(), local.Date()) }
+
+// A moment is a module.Local whose dates stand still, so that a pass over all requests reads the clocks only once.
+type moment struct {
+	module.Local
+	date, confirmedDate int64
+}
+
+func freeze(local module.Local) *moment { return &moment{local, local.Date(), local.ConfirmedDate()} }
+
+func (m *moment) Date() int64          { return m.date }
+func (m *moment) ConfirmedDate() int64 { return m.confirmedDate }
 
 // clockAt converts a future wall-clock time to the monotonic clock. The result is at most a minute from now, because
 // the wall clock can jump.

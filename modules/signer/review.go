@@ -244,6 +244,7 @@ func (r *Reactor) isApproved(local module.Local, e *entry) bool {
 // Signing implements [module.Signer]. It lists the open requests that this member has approved, unless they lack their
 // binding.
 func (r *Reactor) Signing(local module.Local) (tasks []module.SigningTask) {
+	local = freeze(local)
 	for _, e := range r.open {
 		if v := e.review; v.signatures == nil && r.isApproved(local, e) && r.isSignable(e) {
 			tasks = append(tasks, module.SigningTask{
