@@ -203,18 +203,17 @@ func (j *Job) Needs(o *Operator) bool { return j.position(o.host.Public()) >= 0 
 // highFeeRate equals the default limit on the fee rate that a running member pays.
 var highFeeRate = bitcoin.PerVByte(500)
 
-// CheckFees returns an error if any job pays more than 500 sat/vB, or if the jobs together pay more than a tenth of
-// their inputs in fees. Such fees are probably a mistake, but may be justified in a race against a thief.
+// CheckFees returns an error if any job pays more than 500 sat/vB, or more than a tenth of its inputs. Such a fee is
+// probably a mistake, but may be justified in a race against a thief. Each job is judged alone, because a planner can
+// add a job whose inputs do not exist.
 func CheckFees(jobs []*Job) error {
-	var total, fee bitcoin.Sat
 	for _, j := range jobs {
 		if j.Fee > highFeeRate.Fee(j.Weight) {
 			return fmt.Errorf("the fee rate of %v is above %v", j.FeeRate(), highFeeRate)
 		}
-		total, fee = total+j.Total, fee+j.Fee
-	}
-	if fee > total/10 {
-		return fmt.Errorf("the fees take %d %% of the funds", fee*100/total)
+		if j.Fee > j.Total/10 {
+			return fmt.Errorf("the fee of one plan takes %d %% of its %v", j.Fee*100/j.Total, j.Total)
+		}
 	}
 	return nil
 }

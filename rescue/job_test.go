@@ -96,3 +96,18 @@ func TestAPlannerCannotBurnFundsWithFurtherOutputs(t *testing.T) {
 		t.Errorf("a plan with a fee of %v is accepted, and CheckFees returns %v", job.Fee, CheckFees([]*Job{job}))
 	}
 }
+
+// This tests rule X3. A plan that overstates an input can never confirm, so it must not excuse the fee of another.
+func TestDecoyPlanDoesNotHideAHighFee(t *testing.T) {
+	_, job := smallRescue(t)
+	dear, decoy := must(ParsePlan(job.Plan.Bytes())), must(ParsePlan(job.Plan.Bytes()))
+	dear.Inputs = dear.Inputs[:1]
+	dear.Inputs[0].Amount, dear.Outputs[0].Amount = 50_000, 10_000
+	dear.Shares = hashShares(job.Keys[:1])
+	decoy.Inputs[0].OutPoint.Index += 1000
+	decoy.Inputs[0].Amount += 1e8
+	decoy.Outputs[0].Amount += 1e8
+	if CheckFees([]*Job{must(federation().Check(dear)), must(federation().Check(decoy))}) == nil {
+		t.Error("a plan that pays 80 % in fees is accepted, want an error")
+	}
+}
