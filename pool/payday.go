@@ -42,7 +42,7 @@ func PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.Height, te
 		if uint64(height) >= uint64(a.Credited)+uint64(terms.IdleAfter) {
 			limit = percent(10, a.Amount)
 		}
-		return rate.Fee(bitcoin.Weight(4*a.ID.outputSize())) <= limit
+		return outputFee(a.ID, rate) <= limit
 	})
 	if err != nil {
 		return nil, err
@@ -58,6 +58,12 @@ func PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.Height, te
 	return p, nil
 }
 
+// outputFee returns the fee for an account's own output at a fee rate, but at least at 1 sat/vB. A lower rate would
+// choose payees that lose much of their balance to the smallest rise of fees.
+func outputFee(id AccountID, rate bitcoin.SatPerKWU) bitcoin.Sat {
+	return max(rate, bitcoin.MinFeeRate).Fee(bitcoin.Weight(4 * id.outputSize()))
+}
+
 // Threshold returns the smallest balance that [PlanPayday] pays to an account at a fee rate, while the account is not
 // idle. It returns false for [NoAccount].
 func Threshold(id AccountID, rate bitcoin.SatPerKWU) (bitcoin.Sat, bool) {
@@ -65,7 +71,7 @@ func Threshold(id AccountID, rate bitcoin.SatPerKWU) (bitcoin.Sat, bool) {
 	if dust == 0 {
 		return 0, false
 	}
-	return max(100*rate.Fee(bitcoin.Weight(4*id.outputSize())), (3*dust+1)/2), true
+	return max(100*outputFee(id, rate), (3*dust+1)/2), true
 }
 
 // RebuildPayday returns the payday that spends inputs and pays the payees that were chosen earlier. Only the IDs of the

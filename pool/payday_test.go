@@ -314,9 +314,6 @@ func TestRenewalOfAnUndecidedUTXO(t *testing.T) {
 	if got := tx.UTXO(0); got.Value != 11_100-555 || got.Table != nil || tx.Charges != nil {
 		t.Errorf("the renewed UTXO is %+v, want 5 %% less and no table", got)
 	}
-	if !WorthRenewing(11_100, bitcoin.MinFeeRate) || WorthRenewing(11_099, bitcoin.MinFeeRate) {
-		t.Error("at 1 sat/vB a renewal of 111 vB should begin at exactly 11,100 sat")
-	}
 }
 
 func TestTheThresholdIsTheSmallestBalanceThatAPaydayPays(t *testing.T) {

@@ -164,12 +164,6 @@ func renewalLimit(value bitcoin.Sat) bitcoin.Sat {
 	return max(0, min(percent(renewalBudget, value), value-poolDust))
 }
 
-// WorthRenewing reports whether a renewal may begin: at this fee rate it costs at most 1 % of the UTXO's value.
-func WorthRenewing(value bitcoin.Sat, rate bitcoin.SatPerKWU) bool {
-	fee := rate.Fee(weightOf(1, 1))
-	return fee <= percent(1, value) && value-fee >= poolDust
-}
-
 // weightOf returns the weight of a signed transaction whose inputs and outputs all belong to the pool.
 func weightOf(inputs, outputs int) bitcoin.Weight {
 	out := wire.NewTxOut(0, make([]byte, 34))

@@ -44,10 +44,18 @@ func stateOf(a wallet.Attempt) bond.State {
 	return bond.State{Descriptor: noteOf(a).descriptor, TxID: a.TxID, Reserve: bitcoin.Sat(a.Tx.TxOut[0].Value)}
 }
 
+// withExits returns the quote for a transition, which must confirm before the exits of the present bonds open (W13).
+func (m *Module) withExits(quote wallet.Quote) wallet.Quote {
+	if last := m.last(); last != nil {
+		return quote.WithLock(last.Height, m.params.Delay)
+	}
+	return quote
+}
+
 // attempt builds a transition at the fee of a quote.
 func (m *Module) attempt(t bond.Transition, quote wallet.Quote) (wallet.Attempt, error) {
 	reserve, weight := m.federation.Measure(t)
-	fee, err := quote.Fee(weight, budget(reserve))
+	fee, err := m.withExits(quote).Fee(weight, budget(reserve))
 	if err != nil {
 		return wallet.Attempt{}, err
 	}

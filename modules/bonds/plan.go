@@ -58,10 +58,11 @@ func (m *Module) nextPayment(committee module.Committee) (wallet.Terms, wallet.A
 		return wallet.Terms{}, wallet.Attempt{}, err
 	}
 	reserve, weight := m.federation.Measure(t)
-	if missing := quote.Rate.Fee(weight) - budget(reserve); missing > 0 {
+	first, err := m.attempt(t, quote)
+	missing := quote.Rate.Fee(weight) - budget(reserve)
+	if missing > 0 && (err != nil || m.withExits(quote).CheckMarket(weight, budget(reserve)) != nil) {
 		return wallet.Terms{}, wallet.Attempt{}, fmt.Errorf("%w: it lacks %v at %v", errReserve, missing, quote.Rate)
 	}
-	first, err := m.attempt(t, quote)
 	if err != nil {
 		return wallet.Terms{}, wallet.Attempt{}, err
 	}

@@ -49,7 +49,12 @@ func (s *state) findReport(member module.MemberID) (int, bool) {
 
 // FeeRate returns the market's fee rate, which is at most FeeMax. It returns false until a threshold of members have
 // reported. From then on it changes only with a block (C5).
-func (m *Module) FeeRate() (bitcoin.SatPerKWU, bool) { return m.fees.rate, m.fees.rate != 0 }
+func (m *Module) FeeRate() (bitcoin.SatPerKWU, bool) {
+	return min(m.fees.rate, m.fees.feeMax), m.fees.rate != 0
+}
+
+// MarketRate is like FeeRate, but FeeMax does not cap it. It is 0 while FeeRate returns false.
+func (m *Module) MarketRate() bitcoin.SatPerKWU { return m.fees.rate }
 
 // FeeMax returns the highest fee rate that a threshold of members allow. It is 0 while FeeRate returns false.
 func (m *Module) FeeMax() bitcoin.SatPerKWU { return m.fees.feeMax }
@@ -104,6 +109,6 @@ func (s *state) setFees(committee module.Committee) {
 	slices.Sort(rates)
 	slices.Sort(limits)
 	median, feeMax := rates[(len(rates)-1)/2], limits[len(limits)-t]
-	s.fees = report{rate: min(median, feeMax), feeMax: feeMax, relaysTRUC: relays > committee.MaxFaulty()}
+	s.fees = report{rate: median, feeMax: feeMax, relaysTRUC: relays > committee.MaxFaulty()}
 	s.revision++
 }

@@ -91,7 +91,7 @@ func (m *Module) attempt(n note, inputs []wire.OutPoint, quote wallet.Quote) (wa
 		return wallet.Attempt{}, err
 	}
 	weight := plan.Weight()
-	fee, err := quote.Fee(weight, plan.Budget())
+	fee, err := m.withWills(quote, inputs).Fee(weight, plan.Budget())
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
@@ -112,6 +112,17 @@ func (m *Module) attempt(n note, inputs []wire.OutPoint, quote wallet.Quote) (wa
 		a.Change = []chain.Watch{{Script: current.script(), Owner: Name, Key: current.treasury, Path: poolPath}}
 	}
 	return a, nil
+}
+
+// withWills returns the quote for a payment that must confirm before the last will of one of its inputs opens (W13).
+func (m *Module) withWills(quote wallet.Quote, inputs []wire.OutPoint) wallet.Quote {
+	for _, op := range inputs {
+		utxo, _ := m.chain.Output(op)
+		if r, _ := m.record(op); r.table != noTable || len(r.replaced) > 0 {
+			quote = quote.WithLock(utxo.Height, m.params.Terms.WillDelay)
+		}
+	}
+	return quote
 }
 
 // firstAttempt returns an attempt with which the wallet will begin a payment.

@@ -1,7 +1,6 @@
 package hub
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -13,8 +12,6 @@ import (
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
 )
-
-var errRenewalTooExpensive = errors.New("hub: a renewal would cost more than 1 % of the UTXO")
 
 // isDue reports whether the output of r is free and should be renewed (P13). hasWill is false if the output is too
 // small for a last will.
@@ -38,10 +35,14 @@ func (m *Module) checkRenewal(op wire.OutPoint) (wallet.Attempt, error) {
 	if !known || !m.isDue(r, r.table != noTable) {
 		return wallet.Attempt{}, fmt.Errorf("%w: %v", ErrNotDue, op)
 	}
-	if rate, _ := m.chain.FeeRate(); !pool.WorthRenewing(r.value, rate) {
-		return wallet.Attempt{}, errRenewalTooExpensive
+	inputs := []wire.OutPoint{op}
+	first, err := m.firstAttempt(note{kind: renew}, inputs)
+	if err != nil {
+		return first, err
 	}
-	return m.firstAttempt(note{kind: renew}, []wire.OutPoint{op})
+	// A renewal that cannot confirm would only keep its UTXO from the next payday.
+	quote, plan := m.withWills(must(m.wallet.Quote()), inputs), must(m.plan(note{kind: renew}, inputs, nil))
+	return first, quote.CheckMarket(first.Weight(), plan.Budget())
 }
 
 func (m *Module) decideRenewal(env module.Env, op wire.OutPoint) error {

@@ -153,7 +153,7 @@ func (r *Reactor) outputWaits(l *waitList) {
 
 // refusalReason returns the reason for an error of firstAttempt.
 func refusalReason(err error) string {
-	if errors.Is(err, wallet.ErrAtLimit) || errors.Is(err, errRenewalTooExpensive) {
+	if errors.Is(err, wallet.ErrAtLimit) {
 		return WaitTooSmall
 	}
 	return WaitWallet

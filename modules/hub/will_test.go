@@ -136,16 +136,18 @@ func TestRenewalComesBeforeTheWillDespiteAPause(t *testing.T) {
 
 // TestRenewalWaitsWhileItIsTooExpensive checks rules P13 and P20.
 func TestRenewalWaitsWhileItIsTooExpensive(t *testing.T) {
-	w := newWorld(t, setup{})
-	w.market.SetFeeRate(bitcoin.PerVByte(20))
+	params := testParams
+	params.Terms.WillDelay = 400
+	w := newWorld(t, setup{params: params})
+	w.market.SetFeeRate(bitcoin.PerVByte(50))
 	w.reward(100_000, weights{"alice": 1})
 	w.pause(0, 1)
 	w.skip(150)
 	w.wantWait(0, hub.WaitTooSmall)
 	if n := count[hub.RenewalBegun](w); n != 0 {
-		t.Fatalf("%d renewals at 2 %% of the value, want none", n)
+		t.Fatalf("%d renewals at over 5 %% of the value, want none", n)
 	}
-	w.market.SetFeeRate(bitcoin.PerVByte(2))
+	w.market.SetFeeRate(bitcoin.PerVByte(40))
 	w.mine(2)
 	if n := count[hub.RenewalBegun](w); n != 1 {
 		t.Fatalf("%d renewals after fees have fallen, want 1", n)

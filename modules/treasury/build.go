@@ -89,7 +89,17 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
+	if n.isSweep && m.canWait(p) {
+		return b.withChange(min(consolidationRate.Fee(b.attempt(0).Weight()), b.spare()-bitcoin.P2TR.Dust()))
+	}
 	return b.build(func() []chain.Output { return largestFirst(m.wallet.Spendable(Name)) })
+}
+
+// canWait reports whether a sweep has begun as a cheap consolidation at the current key, and delays no payout (T11).
+func (m *Module) canWait(sweep wallet.Payment) bool {
+	first, current := sweep.Attempts[0], m.conditions().key
+	return m.blocker == 0 && first.Fee() <= consolidationRate.Fee(first.Weight()) &&
+		!slices.ContainsFunc(first.Inputs, func(in wallet.Input) bool { return in.Key != current })
 }
 
 func (b *builder) addInput(utxo chain.Output) error {
@@ -125,7 +135,8 @@ func (b *builder) build(moreUTXOs func() []chain.Output) (wallet.Attempt, error)
 		b.note.shares[0].amount = b.payees[0].Amount
 		return b.attempt(), nil
 	case b.note.isSweep:
-		return b.withChange(min(b.spare()/sweepBudgetDivisor, b.spare()-bitcoin.P2TR.Dust()))
+		budget := max(b.spare()/sweepBudgetDivisor, b.quote.Rate.Fee(b.attempt(0).Weight()))
+		return b.withChange(min(budget, b.spare()-bitcoin.P2TR.Dust()))
 	}
 
 	attempt, err := b.atQuote()

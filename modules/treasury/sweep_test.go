@@ -146,15 +146,15 @@ func TestDraftReservesNoUTXOs(t *testing.T) {
 	}
 }
 
-// TestSweepNeverPaysMoreThanAQuarter checks rule T11.
-func TestSweepNeverPaysMoreThanAQuarter(t *testing.T) {
+// TestSweepThatCannotPayTheMarketWaits checks rule T11.
+func TestSweepThatCannotPayTheMarketWaits(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(10_000)
 	w.Rotate()
 	w.setRate(100)
 	w.step(6)
-	if sweep, _ := w.node().wallet.Payment(1); sweep.Newest().Fee() != 2500 {
-		t.Errorf("the sweep of 10000 sat pays %v in a fee spike, want a quarter", sweep.Newest().Fee())
+	if sweep, _ := w.node().wallet.Payment(1); len(sweep.Attempts) != 1 {
+		t.Errorf("the sweep of 10000 sat pays %v in a fee spike, want its first fee", sweep.Newest().Fee())
 	}
 }
 

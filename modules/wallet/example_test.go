@@ -9,6 +9,7 @@ import (
 )
 
 // An owner asks a quote for the fee of the transaction that it is building. It gets the quote from Module.Quote.
+// A budget that is below the market's fee is not spent.
 func ExampleQuote_Fee() {
 	quote := wallet.Quote{Rate: 2500, Max: 25_000} // 10 and 100 sat/vB
 	const weight = 4 * 200                         // 200 vB
@@ -22,5 +23,5 @@ func ExampleQuote_Fee() {
 	}
 	// Output:
 	// 2000 sat
-	// 1500 sat
+	// 200 sat
 }

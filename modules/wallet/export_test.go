@@ -11,6 +11,12 @@ func (q Quote) Bumping(fee bitcoin.Sat, weight bitcoin.Weight) Quote {
 	return q
 }
 
+// At returns the quote at a height.
+func (q Quote) At(height bitcoin.Height) Quote {
+	q.height = height
+	return q
+}
+
 // BumpFinding encodes the finding for the bump of a payment with that number of attempts.
 func BumpFinding(id PaymentID, attempts int) []byte {
 	return codec.Write((&bumpFinding{id, attempts}).form)

@@ -13,6 +13,9 @@ const BumpAge = 2
 // maxPinWeight is the weight of the largest child that a payee can attach to a TRUC transaction (BIP 431).
 const maxPinWeight bitcoin.Weight = 4 * 1000
 
+// urgentBlocks is the number of blocks before the end of a time lock in which a payment may bid its whole budget.
+const urgentBlocks = 1008
+
 // Errors of [Module.Quote], [Module.QuoteReplacement] and [Quote.Fee].
 var (
 	ErrNoFeeRate = errors.New("wallet: too few members have reported a fee rate")
@@ -22,24 +25,44 @@ var (
 // A Quote computes the fee that an attempt must pay (W13). The fee depends on the weight, and a higher fee may require
 // more inputs, so the owner calls Fee repeatedly while it builds the attempt.
 type Quote struct {
-	// Rate is the federation's current fee rate, and Max is the highest fee rate that the members allow (fee_max).
+	// Rate is the market's fee rate. Max is the highest fee rate that the members allow (fee_max), and may be lower.
 	Rate, Max bitcoin.SatPerKWU
 
 	// replacedFee and replacedWeight describe the attempt to replace. They are 0 if there is none.
 	replacedFee    bitcoin.Sat
 	replacedWeight bitcoin.Weight
 
-	isBump bool
+	// height is the chain's MaxHeight. isUrgent is set by WithLock.
+	height           bitcoin.Height
+	isBump, isUrgent bool
+}
+
+// WithLock returns the quote for a payment that must confirm before a last will or an exit opens, which is delay
+// blocks after the height of its input. In the last 1,008 of these blocks, or the last quarter if that is less, the
+// payment bids as much as its limits allow, even if the market asks for more.
+func (q Quote) WithLock(height bitcoin.Height, delay uint16) Quote {
+	q.isUrgent = q.isUrgent || q.height >= height+bitcoin.Height(delay-min(urgentBlocks, delay/4))
+	return q
+}
+
+// CheckMarket returns an error that wraps ErrAtLimit if the budget or fee_max does not allow the market's fee for this
+// weight, unless a time lock is about to end.
+func (q Quote) CheckMarket(weight bitcoin.Weight, budget bitcoin.Sat) error {
+	if limit, name := q.limit(weight, budget); limit < q.Rate.Fee(weight) && !q.isUrgent {
+		return fmt.Errorf("%w: %s allows %v, but the market asks for %v at %v",
+			ErrAtLimit, name, max(limit, 0), q.Rate.Fee(weight), q.Rate)
+	}
+	return nil
 }
 
 // Quote returns the quote for the first attempt of a payment, which pays the federation's current fee rate. The only
 // possible error is ErrNoFeeRate.
 func (m *Module) Quote() (Quote, error) {
-	rate, ok := m.chain.FeeRate()
-	if !ok {
+	rate := m.chain.MarketRate()
+	if rate == 0 {
 		return Quote{}, ErrNoFeeRate
 	}
-	return Quote{Rate: rate, Max: m.chain.FeeMax()}, nil
+	return Quote{Rate: rate, Max: m.chain.FeeMax(), height: m.chain.MaxHeight()}, nil
 }
 
 // QuoteReplacement returns the quote for an attempt that will be passed to AddAttempt. Such an attempt pays at least
@@ -52,29 +75,44 @@ func (m *Module) QuoteReplacement(p Payment) (Quote, error) {
 }
 
 // Fee returns the fee of an attempt with this weight. budget is the largest fee that the owner will pay, such as the
-// inputs minus the payees' amounts. Pass bitcoin.MaxMoney to get the fee at the market rate. The fee rate never exceeds
-// q.Max.
+// inputs minus the payees' amounts. Pass bitcoin.MaxMoney to get the fee at the market rate.
+//
+// A bid below the market's rate buys nothing while the rate is high, and is paid in full once it has fallen. So if
+// CheckMarket fails, a fee bump gets that error, and any other attempt bids only 1 sat/vB, to be bumped later.
 //
 // If nodes would not relay the attempt at any fee within the limits, the error wraps ErrAtLimit and names the limit.
 //
 // If the change that remains after the fee would be dust, the owner may omit the change output and add its value to the
 // fee.
 func (q Quote) Fee(weight bitcoin.Weight, budget bitcoin.Sat) (bitcoin.Sat, error) {
-	fee := max(q.Rate.Fee(weight), q.replacementFee(weight))
-	limit, name := budget, "the budget"
-	if most := q.Max.Fee(weight); most < limit {
-		limit, name = most, "fee_max"
+	rate := q.Rate
+	if err := q.CheckMarket(weight, budget); err != nil {
+		if q.isBump {
+			return 0, err
+		}
+		rate = bitcoin.MinFeeRate
 	}
+	fee := max(rate.Fee(weight), q.replacementFee(weight))
 	if q.isBump {
 		fee = max(fee, q.replacedFee+q.replacedFee/2)
-		if ceiling := q.Rate.Fee(2*weight + maxPinWeight); ceiling < limit {
-			limit, name = ceiling, "the ceiling"
-		}
 	}
+	limit, name := q.limit(weight, budget)
 	if least := q.leastFee(weight); limit < least {
 		return 0, fmt.Errorf("%w: %s allows %v, but nodes require %v", ErrAtLimit, name, max(limit, 0), least)
 	}
 	return min(max(fee, q.leastFee(weight)), limit), nil
+}
+
+// limit returns the highest fee of the attempt, and the name of the rule that sets it.
+func (q Quote) limit(weight bitcoin.Weight, budget bitcoin.Sat) (limit bitcoin.Sat, name string) {
+	limit, name = budget, "the budget"
+	if most := q.Max.Fee(weight); most < limit {
+		limit, name = most, "fee_max"
+	}
+	if ceiling := q.Rate.Fee(2*weight + maxPinWeight); q.isBump && ceiling < limit {
+		limit, name = ceiling, "the ceiling"
+	}
+	return limit, name
 }
 
 // leastFee returns the lowest fee at which nodes accept the attempt.

@@ -30,7 +30,13 @@ func TestFeesFollowTheFormula(t *testing.T) {
 		limit        string
 	}{
 		{"first", first(rate(5)), 200, none, 1000, ""},
-		{"first within a budget", first(rate(5)), 200, 700, 700, ""},
+		{"first with a budget below the market", first(rate(5)), 200, 700, 200, ""},
+		{"first with fee_max below the market", first(rate(101)), 200, none, 200, ""},
+		{"bump with a budget below the market", bump(rate(50), 1000), 200, 9999, 0, "the budget"},
+		{"bump with fee_max below the market", bump(rate(101), 1000), 200, none, 0, "fee_max"},
+		{"1,009 blocks before a lock ends", bump(rate(50), 1000).At(3311).WithLock(0, 4320), 200, 9999, 0, "budget"},
+		{"1,008 blocks before a lock ends", bump(rate(50), 1000).At(3312).WithLock(0, 4320), 200, 9999, 9999, ""},
+		{"fee_max before a lock ends", bump(rate(101), 1000).At(75).WithLock(0, 100), 200, none, 20_000, ""},
 		{"first that nodes do not relay", first(rate(5)), 200, 19, 0, "the budget"},
 		{"bump by half", bump(rate(5), 1000), 200, none, 1500, ""},
 		{"bump to the market", bump(rate(50), 1000), 200, none, 10_000, ""},
@@ -252,4 +258,18 @@ func TestOperatorsCanBumpAFeeAtOnce(t *testing.T) {
 		t.Errorf("bumping a confirmed payment: %v, want %v", err, wallet.ErrState)
 	}
 	w.wantBalanced("at the end")
+}
+
+// TestMarketAboveFeeMaxRaisesNoFee checks rule W13: a bid of fee_max would only be paid after the spike.
+func TestMarketAboveFeeMaxRaisesNoFee(t *testing.T) {
+	w := newWorld(t)
+	w.fund(shop, 1_000_000)
+	id := w.pay("alice", 300_000)
+	w.market.SetFeeRate(bitcoin.PerVByte(600))
+	w.idle(4)
+	w.wantAttempts("during the spike", id, 1)
+	w.wantWait("during the spike", id, wallet.WaitAtLimit)
+	w.market.SetFeeRate(bitcoin.PerVByte(2))
+	w.mine(2)
+	w.wantPaid("alice", 300_000)
 }

@@ -1,6 +1,7 @@
 package wallet
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -37,7 +38,7 @@ func (m *Module) requestedBump(p Payment, rate bitcoin.SatPerKWU) (Attempt, erro
 	return m.bumpTo(p, rate)
 }
 
-// bumpTo returns the next attempt of a pending payment, at rate or at the market's fee rate, whichever is higher.
+// bumpTo returns the next attempt of a pending payment, at rate, or at the market's fee rate if rate is 0.
 func (m *Module) bumpTo(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
 	newest := p.Newest()
 	if len(p.Attempts) >= MaxAttempts/2 {
@@ -47,8 +48,10 @@ func (m *Module) bumpTo(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
 	if err != nil {
 		return Attempt{}, err
 	}
-	quote.Rate, quote.isBump = max(quote.Rate, rate), true
-	if _, err := quote.Fee(newest.Weight(), bitcoin.MaxMoney); err != nil {
+	quote.Rate, quote.isBump = cmp.Or(rate, quote.Rate), true
+	bounds := quote
+	bounds.isUrgent = true // only the owner knows its time locks
+	if _, err := bounds.Fee(newest.Weight(), bitcoin.MaxMoney); err != nil {
 		return Attempt{}, err
 	}
 	next, err := m.owners[p.Owner].Bump(p, quote)
@@ -58,7 +61,7 @@ func (m *Module) bumpTo(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
 	if err := m.checkAttempt(p, next); err != nil {
 		return Attempt{}, err
 	}
-	return next, checkBump(newest, next, quote)
+	return next, checkBump(newest, next, bounds)
 }
 
 // checkBump checks that next differs from previous only as a fee bump may. The check is needed because the members'

@@ -114,7 +114,7 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 	case errors.Is(err, ErrNotDue):
 		until += fmt.Sprintf(", or its fee is bumped after block %d", p.NextBump)
 	case err != nil:
-		return module.Wait{Reason: WaitAtLimit, Until: until + ", or this limit rises: " + err.Error()}
+		return module.Wait{Reason: WaitAtLimit, Until: until + ", or the market or this limit moves: " + err.Error()}
 	case refusal != nil:
 		return r.refusalWait(local, refusal)
 	case !r.cfg.Chain.AtTip():

@@ -66,7 +66,7 @@ func TestFeeSpikeIsFollowedByEvictedPayoutAndItsSuccessor(t *testing.T) {
 }
 
 // TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheSpikeEnds checks rules W15 and W20 on a real node: the members
-// stop at fee_max and report it. When the mempool has room again they send the payout again, and pay no more for it.
+// bump nothing and report it. When the mempool has room again they send the payout again, and pay no more for it.
 func TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheSpikeEnds(t *testing.T) {
 	const feeMax = 10
 	w := newWorld(newMarket(t), 4, frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
@@ -91,7 +91,7 @@ func TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheSpikeEnds(t *testing.T
 	}
 	w.calm()
 	w.Mine(1) // members broadcast after each block, and the node's floor has fallen only after the last
-	w.wantRate("the payout", w.confirm("payout", 1)[0], feeMax, feeMax)
+	w.wantRate("the payout", w.confirm("payout", 1)[0], 1, feeMax/2)
 	w.wantReceived(alice, 1_000_000)
 	w.audit(nil)
 }

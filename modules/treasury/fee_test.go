@@ -1,0 +1,35 @@
+package treasury_test
+
+import (
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/treasury"
+)
+
+// TestSweepOfAnOlderKeyPaysTheMarket checks rule T11: even if that takes more than a quarter of a stranger's payment.
+func TestSweepOfAnOlderKeyPaysTheMarket(t *testing.T) {
+	w := newWorld(t, options{})
+	old := w.script(bitcoin.Receive, 0)
+	w.Rotate()
+	w.fundAt(old, 1200)
+	w.setRate(4)
+	w.step(3)
+	if sweeps := w.ledger(treasury.KindSweep); len(sweeps) != 1 || sweeps[0].Fee != 4*111 {
+		t.Errorf("sweeps = %+v, want one at 4 sat/vB", sweeps)
+	}
+}
+
+// TestConsolidationFollowsASpikeOnlyForAPayout checks rule T11.
+func TestConsolidationFollowsASpikeOnlyForAPayout(t *testing.T) {
+	w := newWorld(t, options{})
+	w.Unchecked = true
+	w.fund(repeat(300_000, treasury.ManyUTXOs+1)...)
+	w.setRate(100)
+	w.step(3)
+	if open := w.node().wallet.Unconfirmed(treasury.Name); len(open) != 1 || len(open[0].Attempts) != 1 {
+		t.Fatalf("%d payments are unconfirmed, want the consolidation with its first attempt", len(open))
+	}
+	w.pay(list("large", btc/2))
+	w.stepUntilConfirmed("large", 5)
+}
