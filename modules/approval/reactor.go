@@ -88,8 +88,15 @@ type review struct {
 	// 0 otherwise. The vote need not have reached the log yet.
 	promised bitcoin.Sat
 
-	// approved is true once ReviewSpend has returned nil.
+	// approved is true once ReviewSpend has returned nil, until the log shows that the vote is retracted.
 	approved bool
+
+	// isYes is true while the log shows this member's yes vote. isOverride is true if the policy would not have cast
+	// that vote. CountVotes writes both.
+	isYes, isOverride bool
+
+	// claimed is Spend.Leaving while the spend waits only for the retraction of votes for newer spends, and else 0.
+	claimed bitcoin.Sat
 
 	// wait is why this member has not voted. Its reason is empty if it has.
 	wait module.Wait
@@ -124,15 +131,6 @@ func (r *Reactor) SetLimits(limits Limits) error {
 // a member can test its own proposal before it opens the proposal.
 func (r *Reactor) Check(spend Spend) error { return r.cfg.Limits.check(r.cfg.Network, spend) }
 
-// Used returns the amount that counts against the daily limit at present (V3).
-func (r *Reactor) Used() bitcoin.Sat {
-	used := r.cfg.Wallet.Outflow() + r.promised
-	for _, queued := range r.queues {
-		used += queued()
-	}
-	return used
-}
-
 // CountVotes brings the daily limit up to date with this member's votes in the log, which include its operator's votes
 // and those of earlier processes (V3). Each reactor that calls ReviewSpend must call this from its Tick, with its own
 // local. spendOf describes one of that module's open proposals, and returns false if the proposal is not a spend.
@@ -148,11 +146,24 @@ func (r *Reactor) CountVotes(local module.Local, spendOf func(module.Motion) (Sp
 				v = r.add(proposal.Motion, spend)
 			}
 		}
-		if v != nil && (yes || no) {
-			v.wait, v.validation.wanted = module.Wait{}, false
-			r.promise(v, yes)
+		if v != nil {
+			r.noteVote(v, yes, no)
 		}
 	}
+}
+
+// noteVote takes this member's vote on a spend from the log.
+func (r *Reactor) noteVote(v *review, yes, no bool) {
+	switch {
+	case yes && !v.isYes:
+		v.isOverride = !v.approved && (v.wait.Reason != "" || v.refusal != nil || r.Check(v.spend) != nil)
+	case !yes && v.isYes:
+		v.approved, v.isOverride = false, false
+	case !yes && !no:
+		return
+	}
+	v.isYes, v.wait, v.validation.wanted, v.claimed = yes, module.Wait{}, false, 0
+	r.promise(v, yes)
 }
 
 // ReviewSpend is this member's policy for a proposal that spends UTXOs. A reactor calls it from its Review, and returns
@@ -163,7 +174,7 @@ func (r *Reactor) ReviewSpend(local module.Local, proposal module.Motion, spend 
 	if v == nil {
 		v = r.add(proposal, spend)
 	}
-	v.spend, v.wait, v.validation.wanted = spend, module.Wait{}, false
+	v.spend, v.wait, v.validation.wanted, v.claimed = spend, module.Wait{}, false, 0
 	if v.refusal == nil && !v.approved {
 		v.refusal = r.Check(spend)
 	}
@@ -174,16 +185,22 @@ func (r *Reactor) ReviewSpend(local module.Local, proposal module.Motion, spend 
 		v.validation.wanted = v.wait.Reason == WaitValidator
 		return &undecided{v.wait}
 	}
+	if !v.approved {
+		if v.wait = r.dailyWait(local, spend, 0); v.wait.Reason != "" {
+			v.claimed = spend.Leaving()
+			return &undecided{v.wait}
+		}
+	}
 	v.approved = true
 	r.promise(v, true)
 	return nil
 }
 
 // obstacle returns the reason why this member cannot yet approve a spend that is within its limits. The Reason field is
-// empty if the member can approve the spend.
+// empty if at most this member's votes for newer spends are in the way.
 func (r *Reactor) obstacle(local module.Local, v *review) module.Wait {
 	wait := func(reason, until string, args ...any) module.Wait { return ownWait(local, reason, until, args...) }
-	if hold := r.Hold(local, v.spend); hold.Reason == WaitHeld || hold.Reason != "" && !v.approved {
+	if hold := r.hold(local, v.spend, r.precedence(v)); hold.Reason == WaitHeld || hold.Reason != "" && !v.approved {
 		return hold
 	}
 	if v.approved {
@@ -202,17 +219,14 @@ func (r *Reactor) obstacle(local module.Local, v *review) module.Wait {
 
 // Hold reports whether a pause, this member's Bitcoin node or the daily limit would delay the spend now. If so, the
 // result describes the delay. Otherwise its Reason field is empty.
-func (r *Reactor) Hold(local module.Local, spend Spend) module.Wait {
+func (r *Reactor) Hold(local module.Local, spend Spend) module.Wait { return r.hold(local, spend, 0) }
+
+// hold is Hold with a correction to the used part of the daily limit.
+func (r *Reactor) hold(local module.Local, spend Spend, correction bitcoin.Sat) module.Wait {
 	if err := r.cfg.Guard.MaySpend(local); err != nil {
 		return ownWait(local, WaitHeld, "this member may spend again (%v)", err)
 	}
-	if limit := r.cfg.Limits.Daily; limit > 0 {
-		if used := r.Used(); used+spend.Leaving() > limit {
-			return ownWait(local, WaitDailyLimit, "%v fit into the limit of %v for 144 blocks, of which %v are used",
-				spend.Leaving(), limit, used)
-		}
-	}
-	return module.Wait{}
+	return r.dailyWait(local, spend, correction)
 }
 
 // NeedsOperator reports whether this member's vote for a proposal still depends on its operator's approval (V4).

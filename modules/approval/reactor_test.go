@@ -396,3 +396,34 @@ func TestOperatorsApprovalOverridesNoLimit(t *testing.T) {
 	w.wantDecided(first)
 	w.wantWait(second, approval.WaitDailyLimit)
 }
+
+// TestOrderOfApprovalsCannotDeadlockTheDailyLimit checks rule V3: the older spend wins, also across a restart, and the
+// newer spend keeps no vote that a faulty member could complete.
+func TestOrderOfApprovalsCannotDeadlockTheDailyLimit(t *testing.T) {
+	w := newWorld(t, approval.Limits{Daily: 1000}, nil)
+	spends := []*moduletest.Proposal{w.open("a", 600), w.open("b", 600)}
+	for i, m := range w.Members {
+		m.Back(spends[i%2])
+	}
+	w.Members[1].Restart()
+	w.Together(func() {
+		for i, m := range w.Members {
+			m.Back(spends[1-i%2])
+		}
+	})
+	w.wantDecided(spends[0])
+	w.Members[2].Vote(spends[1], true)
+	w.wantWait(spends[1], approval.WaitDailyLimit)
+	w.outflow = -600 // a day has passed
+	w.Settle()
+	w.wantDecided(spends[1])
+}
+
+// TestOverrideIsNotRetracted checks rules V3 and V4.
+func TestOverrideIsNotRetracted(t *testing.T) {
+	w := newWorld(t, approval.Limits{Daily: 1000}, nil)
+	older, newer := w.open("a", 600), w.open("b", 600)
+	w.Members[0].Vote(newer, true)
+	w.Members[0].Back(older)
+	w.wantWait(older, approval.WaitDailyLimit)
+}

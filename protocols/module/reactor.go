@@ -18,7 +18,7 @@ type Reactor interface {
 	Desired(local Local) (statements, findings [][]byte)
 
 	// Review is this member's policy for a proposal that has passed Module.Check. It returns nil to vote yes,
-	// ErrUndecided to be asked again, or any other error to vote no. Only the operator can change a vote.
+	// ErrUndecided to be asked again, or any other error to vote no. Only the operator can reverse a vote.
 	Review(local Local, proposal Motion) error
 }
 
@@ -59,6 +59,13 @@ type OpenProposal struct {
 
 	// Backers holds the members whose operators have approved the proposal. Their votes may still be missing.
 	Backers []MemberID
+}
+
+// A Retractor is a Reactor that shares a budget among the yes votes of this member, for the proposals of any module.
+type Retractor interface {
+	// Retractions returns the open proposals whose yes votes this member takes back. It is called after Review. Such a
+	// vote counts until the log shows that it is gone, and the proposal is then reviewed again (R4).
+	Retractions() []ProposalID
 }
 
 // A Timer is a Reactor whose answers depend on time.

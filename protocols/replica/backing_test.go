@@ -61,3 +61,21 @@ func TestApprovalsOfOneChangeAddUp(t *testing.T) {
 		})
 	}
 }
+
+// TestRetractionTakesBackOnlyAYes checks rule R4.
+func TestRetractionTakesBackOnlyAYes(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	id := c.open(1, vaultName, nil)
+	for _, m := range c.members[:2] {
+		m.keeper.retract = append(m.keeper.retract, id)
+	}
+	c.vote(id, true, 0)
+	c.vote(id, false, 1)
+	c.waitIdle()
+	c.vote(id, true, 2, 3)
+	c.waitIdle()
+	if open := c.Nodes[3].M.Proposals(); len(open) != 1 || len(open[0].Yes) != 2 || len(open[0].No) != 1 {
+		t.Errorf("open proposals = %+v, want one with two yes votes and a no", open)
+	}
+}

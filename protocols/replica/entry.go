@@ -127,6 +127,7 @@ const (
 	OpRelay     OpKind = 6 // the body is a guest's signed statement
 	OpPart      OpKind = 7 // the body is one part of a large proposal, which a later OpOpen completes
 	OpBack      OpKind = 8 // the body is the number of a proposal
+	OpRetract   OpKind = 9 // the body is the number of a proposal
 )
 
 func newOp(kind OpKind, form func(*codec.Codec)) Op {

@@ -136,7 +136,7 @@ func (x *execution) applyOp(author module.MemberID, op Op) (module.ProposalID, e
 		if codec.Read(body, o.form) {
 			return x.open(author, o)
 		}
-	case OpYes, OpNo, OpBack, OpWithdraw:
+	case OpYes, OpNo, OpRetract, OpBack, OpWithdraw:
 		if id, ok := op.proposal(); ok {
 			if r := x.state.proposals.find(id); op.Kind == OpBack && r != nil && x.state.isAutomatic(r.module) {
 				return id, ErrAutomatic // A faulty backer could keep the author from freeing its quota.

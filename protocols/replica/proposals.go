@@ -258,7 +258,7 @@ func (t *proposalTable) addPart(author module.MemberID, p part) error {
 	return nil
 }
 
-// answer executes a vote, a backing or a withdrawal.
+// answer executes a vote, its retraction, a backing or a withdrawal.
 func (t *proposalTable) answer(from module.MemberID, kind OpKind, id module.ProposalID) error {
 	switch r := t.find(id); {
 	case r == nil:
@@ -267,6 +267,10 @@ func (t *proposalTable) answer(from module.MemberID, kind OpKind, id module.Prop
 		r.support(from, Back)
 	case kind == OpYes:
 		r.votes[from] = kind
+	case kind == OpRetract:
+		if r.votes[from] == OpYes {
+			delete(r.votes, from)
+		}
 	case kind == OpNo:
 		r.votes[from] = kind
 		r.backers = slices.DeleteFunc(r.backers, func(id module.MemberID) bool { return id == from })

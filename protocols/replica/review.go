@@ -119,6 +119,27 @@ func (rv *reviewer) votes(now protocols.Time, acts []Op, problems *problemSet, o
 			rv.object(p, objection, out)
 		}
 	}
+	ops = append(ops, rv.retractions(problems)...)
+	return ops[:min(len(ops), maxReviews)]
+}
+
+// retractions returns the operations that take back the yes votes which a reactor no longer wants.
+func (rv *reviewer) retractions(problems *problemSet) (ops []Op) {
+	rs := rv.reactors
+	for _, v := range rs.state.versions.inForce {
+		retractor, ok := rs.byName[v.Name].(module.Retractor)
+		if !ok {
+			continue
+		}
+		problems.add(v.Name, "review", contain(func() error {
+			for _, id := range retractor.Retractions() {
+				if p := rs.state.proposals.find(id); p != nil && p.votes[rs.self] == OpYes {
+					ops = append(ops, proposalOp(OpRetract, id))
+				}
+			}
+			return nil
+		}))
+	}
 	return ops
 }
 

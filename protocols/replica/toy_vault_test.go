@@ -107,7 +107,10 @@ func (v *toyVault) EndEntry(env module.Env) {
 type vaultReactor struct {
 	desired func() (statements, findings [][]byte)
 	review  func(proposal module.Motion) error
+	retract []module.ProposalID
 }
+
+func (r *vaultReactor) Retractions() []module.ProposalID { return r.retract }
 
 func (r *vaultReactor) Desired(module.Local) (statements, findings [][]byte) {
 	if r.desired == nil {

@@ -25,6 +25,7 @@ const (
 const (
 	opYes = opKind(opKinds) + iota
 	opNo
+	opRetract
 	opBack
 	opWithdraw
 )
@@ -270,6 +271,10 @@ func (x *execution) answer(o op) error {
 		}
 	case o.kind == opYes:
 		r.votes[o.from] = true
+	case o.kind == opRetract:
+		if r.votes[o.from] {
+			delete(r.votes, o.from)
+		}
 	case o.kind == opNo:
 		r.votes[o.from], r.backers = false, r.otherBackers(o.from)
 	case o.from != r.Author:

@@ -210,6 +210,13 @@ func (m *Member[T]) review() (votes []op) {
 			m.emit(replica.Objected{Proposal: r.ID, Err: objection})
 		}
 	}
+	for _, instance := range m.process.instances {
+		if retractor, ok := instance.Reactor.(module.Retractor); ok {
+			for _, id := range retractor.Retractions() {
+				votes = append(votes, op{kind: opRetract, from: m.ID, proposal: id})
+			}
+		}
+	}
 	return votes
 }
 

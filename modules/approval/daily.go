@@ -1,0 +1,69 @@
+package approval
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Used returns the amount that counts against the daily limit at present (V3).
+func (r *Reactor) Used() bitcoin.Sat {
+	used := r.cfg.Wallet.Outflow() + r.promised
+	for _, queued := range r.queues {
+		used += queued()
+	}
+	return used
+}
+
+// dailyWait returns a wait unless a spend fits into the daily limit, of which Used plus correction is taken.
+func (r *Reactor) dailyWait(local module.Local, spend Spend, correction bitcoin.Sat) module.Wait {
+	limit := r.cfg.Limits.Daily
+	if limit == 0 {
+		return module.Wait{}
+	}
+	used := r.Used() + correction
+	if used+spend.Leaving() <= limit {
+		return module.Wait{}
+	}
+	wait := ownWait(local, WaitDailyLimit, "%v fit into the limit of %v for 144 blocks, of which %v are used",
+		spend.Leaving(), limit, used)
+	if i := slices.IndexFunc(r.reviews, func(v *review) bool { return v.promised > 0 }); i >= 0 {
+		wait.Until += fmt.Sprintf("; the operator frees %v by rejecting proposal %d",
+			r.reviews[i].promised, r.reviews[i].id)
+	}
+	return wait
+}
+
+// precedence returns the correction to Used that gives older spends the first claim on the daily limit (V3). It adds
+// what older spends than v wait for, and subtracts the votes for newer spends, which can be retracted.
+func (r *Reactor) precedence(v *review) (correction bitcoin.Sat) {
+	if r.cfg.Limits.Daily == 0 {
+		return 0
+	}
+	for _, other := range r.reviews {
+		if other.id < v.id {
+			correction += other.claimed
+		} else if other.id > v.id && !other.isOverride {
+			correction -= other.promised
+		}
+	}
+	return correction
+}
+
+// Retractions implements [module.Retractor]. It takes back the newest votes until the oldest spend that waits for them
+// fits. Otherwise members that approve two spends in different orders would each hold their limit for another (V3).
+func (r *Reactor) Retractions() (ids []module.ProposalID) {
+	i := slices.IndexFunc(r.reviews, func(v *review) bool { return v.claimed > 0 })
+	if i < 0 || r.cfg.Limits.Daily == 0 {
+		return nil
+	}
+	excess := r.Used() + r.reviews[i].claimed - r.cfg.Limits.Daily
+	for _, v := range slices.Backward(r.reviews[i+1:]) {
+		if excess > 0 && v.isYes && !v.isOverride {
+			ids, excess = append(ids, v.id), excess-v.promised
+		}
+	}
+	return ids
+}
