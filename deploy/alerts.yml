@@ -65,6 +65,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A payment of {{ $labels.instance }} has been unconfirmed for {{ $value }} blocks"
+      - alert: FrostfedPolicyHoldsPayments
+        expr: frostfed_waits{reason=~"daily_limit|payday_limit|draft_refused|spending_held|validator"} > 0
+        for: 3h
+        labels: {severity: warning}
+        annotations:
+          summary: "A policy holds back payments at {{ $labels.instance }}: {{ $labels.reason }}"
       - alert: FrostfedPayoutsNotCovered
         expr: frostfed_queued_payouts_sat > on (instance) sum by (instance) (frostfed_treasury_sat)
         for: 1h

@@ -156,6 +156,16 @@ tests:
             exp_annotations: {summary: 'The renewal of the bonds of a is 145 blocks overdue'}
   - interval: 1m
     input_series:
+      - {series: 'frostfed_waits{instance="a", reason="payday_limit"}', values: '1x200'}
+      - {series: 'frostfed_waits{instance="a", reason="payday"}', values: '1x200'}
+    alert_rule_test:
+      - eval_time: 190m
+        alertname: FrostfedPolicyHoldsPayments
+        exp_alerts:
+          - exp_labels: {severity: warning, reason: payday_limit, instance: a}
+            exp_annotations: {summary: 'A policy holds back payments at a: payday_limit'}
+  - interval: 1m
+    input_series:
       - {series: 'frostfed_waits{instance="a", reason="own_clock"}', values: '1x9'}
       - {series: 'frostfed_waits{instance="b", reason="peer_clock"}', values: '1x9'}
     alert_rule_test:

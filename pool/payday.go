@@ -9,10 +9,9 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-// A Payday is the plan for one daily payment. It divides the owners of some UTXOs into payees, who receive their whole
-// balance, and accounts that wait for a later payday. It is paid in two steps. [Payday.FanOut] creates one output for
-// each page (group of payees) and one carry output for the unpaid balances. [PayPage] then pays each page in its own
-// transaction.
+// A Payday is the plan for one daily payment. It divides the balances in some UTXOs into those that are paid and those
+// that wait for a later payday. It is paid in two steps. [Payday.FanOut] creates one output for each page (group of
+// payees) and one carry output for the unpaid balances. [PayPage] then pays each page in its own transaction.
 type Payday struct {
 	Inputs []UTXO
 
@@ -37,12 +36,36 @@ var (
 // it has had no credit for terms.IdleAfter blocks at this height. The largest of these accounts are paid, up to
 // [MaxPaydayPayees] and [MaxPaydayOutputSize]. An error wraps [ErrNoPayees], [ErrOverhead] or [ErrTable].
 func PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.Height, terms Terms) (*Payday, error) {
-	p, err := newPayday(inputs, func(a Account) bool {
+	return Limit{}.PlanPayday(inputs, rate, height, terms)
+}
+
+// A Limit bounds what one payday pays in total and to each payee, before fees. An amount of 0 means no limit.
+type Limit struct{ Total, Payee bitcoin.Sat }
+
+// Allows reports whether a payday stays within the limit.
+func (l Limit) Allows(p *Payday) bool {
+	return (l.Total == 0 || p.paid() <= l.Total) &&
+		(l.Payee == 0 || !slices.ContainsFunc(p.Payees(), func(a Account) bool { return a.Amount > l.Payee }))
+}
+
+// PlanPayday is like the function [PlanPayday], but stays within the limit. It serves the largest balances first, and
+// leaves what it cannot pay of a balance in the carry.
+func (l Limit) PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.Height, terms Terms) (*Payday, error) {
+	isWorthPaying := func(a Account) bool {
 		limit := percent(1, a.Amount)
 		if uint64(height) >= uint64(a.Credited)+uint64(terms.IdleAfter) {
 			limit = percent(10, a.Amount)
 		}
-		return outputFee(a.ID, rate) <= limit
+		return a.Payable() && outputFee(a.ID, rate) <= limit
+	}
+	p, err := newPayday(inputs, func(balances Table) (payees []Account) {
+		left := cmp.Or(l.Total, bitcoin.MaxMoney)
+		for _, a := range largestFirst(balances, isWorthPaying) {
+			if a.Amount = min(a.Amount, left, cmp.Or(l.Payee, left)); isWorthPaying(a) {
+				payees, left = append(payees, a), left-a.Amount
+			}
+		}
+		return payees
 	})
 	if err != nil {
 		return nil, err
@@ -74,16 +97,26 @@ func Threshold(id AccountID, rate bitcoin.SatPerKWU) (bitcoin.Sat, bool) {
 	return max(100*outputFee(id, rate), (3*dust+1)/2), true
 }
 
-// RebuildPayday returns the payday that spends inputs and pays the payees that were chosen earlier. Only the IDs of the
-// payees are used. Given the inputs and the [Payday.Payees] of a plan, it returns the same plan.
+// RebuildPayday returns the payday that spends inputs and pays the payees that were chosen earlier. Each gets at most
+// its amount in payees. Given the inputs and the [Payday.Payees] of a plan, it returns the same plan.
 //
 // If a will has spent one of the inputs, pass the remaining inputs. A payee whose remaining balance is not payable then
 // waits, and no new payee is added, so the result may have no pages. An error wraps [ErrTable].
 func RebuildPayday(inputs []UTXO, payees Table) (*Payday, error) {
-	return newPayday(inputs, func(a Account) bool { return payees.Find(a.ID).Amount > 0 })
+	return newPayday(inputs, func(balances Table) []Account {
+		var remaining Table
+		for _, payee := range payees {
+			a := balances.Find(payee.ID)
+			if a.Amount = min(a.Amount, payee.Amount); a.Amount > 0 {
+				remaining = append(remaining, a)
+			}
+		}
+		return largestFirst(remaining, Account.Payable)
+	})
 }
 
-func newPayday(inputs []UTXO, chosen func(Account) bool) (*Payday, error) {
+// newPayday returns the payday that pays what choose takes from the balances in the inputs, largest amount first.
+func newPayday(inputs []UTXO, choose func(balances Table) []Account) (*Payday, error) {
 	if len(inputs) == 0 || len(inputs) > MaxPaydayInputs {
 		return nil, fmt.Errorf("%w: a payday has 1 to %d inputs, not %d", ErrTable, MaxPaydayInputs, len(inputs))
 	}
@@ -95,8 +128,7 @@ func newPayday(inputs []UTXO, chosen func(Account) bool) (*Payday, error) {
 		tables[i] = in.Table
 	}
 	balances := Join(tables...)
-	payees := largestFirst(balances, func(a Account) bool { return a.Payable() && chosen(a) })
-	payees = withinPaydayLimits(payees)
+	payees := withinPaydayLimits(choose(balances))
 	carry := without(balances, payees)
 	if rest := carry.Sum(); rest > 0 && rest < poolDust && len(payees) > 0 {
 		// Raise the carry to the dust limit from the largest payee's balance. If a whole payee were postponed instead,
@@ -108,6 +140,8 @@ func newPayday(inputs []UTXO, chosen func(Account) bool) (*Payday, error) {
 		}
 		carry = Join(carry, Table{left})
 	}
+	// The pages must follow from the final amounts alone, because RebuildPayday knows nothing else.
+	payees = largestFirst(payees, Account.Payable)
 	return &Payday{Inputs: inputs, Pages: paginate(payees), Carry: carry}, nil
 }
 
@@ -148,14 +182,15 @@ func paginate(payees []Account) []Table {
 	return pages
 }
 
-// without returns the table without some of its own accounts.
+// without returns the table less the amounts of some of its own accounts.
 func without(t Table, accounts []Account) Table {
 	var rest Table
 	removed := NewTable(accounts)
 	for _, a := range t {
 		if len(removed) > 0 && removed[0].ID == a.ID {
-			removed = removed[1:]
-		} else {
+			a.Amount, removed = a.Amount-removed[0].Amount, removed[1:]
+		}
+		if a.Amount > 0 {
 			rest = append(rest, a)
 		}
 	}

@@ -333,3 +333,21 @@ func TestTheThresholdIsTheSmallestBalanceThatAPaydayPays(t *testing.T) {
 		t.Errorf("NoAccount has the threshold %d, want none", threshold)
 	}
 }
+
+// A restarted member rebuilds the plan, so it must get the same pages although a limit has made many amounts equal.
+func TestLimitedPaydayKeepsTheRestAndCanBeRebuilt(t *testing.T) {
+	table := tableOf(3*PageSize, each(10_000))
+	for i := range table {
+		table[i].Amount += bitcoin.Sat(i)
+	}
+	inputs := []UTXO{utxoOf(1, table)}
+	for _, limit := range []Limit{{Payee: 9000}, {Total: 4_507_000, Payee: 10_300}, {Total: table.Sum() - 1}} {
+		p := must(limit.PlanPayday(inputs, bitcoin.MinFeeRate, 10, testTerms))
+		if !limit.Allows(p) || p.Carry.Sum() < poolDust || !slices.Equal(Join(p.Payees(), p.Carry), table) {
+			t.Errorf("%+v: %v are paid and %v carried, of %v", limit, p.paid(), p.Carry.Sum(), table.Sum())
+		}
+		if again := must(RebuildPayday(inputs, p.Payees())); !slices.EqualFunc(again.Pages, p.Pages, slices.Equal) {
+			t.Errorf("%+v: the rebuilt payday has other pages", limit)
+		}
+	}
+}

@@ -145,6 +145,8 @@ const (
 	Wait_REASON_SPENDING_HELD Wait_Reason = 57
 	// Other spends use up this member's daily limit.
 	Wait_REASON_DAILY_LIMIT Wait_Reason = 58
+	// The members have refused a sweep or a payday that the federation itself proposed.
+	Wait_REASON_DRAFT_REFUSED Wait_Reason = 120
 	// This member's validator has not decided on a spend yet, or has postponed its decision.
 	Wait_REASON_VALIDATOR Wait_Reason = 59
 	// This member's operator must vote, because neither a validator nor a module votes on the proposal automatically.
@@ -177,6 +179,8 @@ const (
 	Wait_REASON_IMMATURE Wait_Reason = 73
 	// The next payday (the daily payment to miners) is not due yet.
 	Wait_REASON_PAYDAY Wait_Reason = 74
+	// The members' limits have kept the last payday from paying all that was due.
+	Wait_REASON_PAYDAY_LIMIT Wait_Reason = 121
 	// The wallet begins no payments for the pool at present.
 	Wait_REASON_WALLET Wait_Reason = 75
 	// Members must sign the last wills (presigned fallback payments to miners) or the pool's public statement.
@@ -255,6 +259,7 @@ var (
 		56:  "REASON_TOO_MANY_PAYMENTS",
 		57:  "REASON_SPENDING_HELD",
 		58:  "REASON_DAILY_LIMIT",
+		120: "REASON_DRAFT_REFUSED",
 		59:  "REASON_VALIDATOR",
 		60:  "REASON_OPERATOR",
 		61:  "REASON_FUNDS",
@@ -271,6 +276,7 @@ var (
 		72:  "REASON_CORRECTION",
 		73:  "REASON_IMMATURE",
 		74:  "REASON_PAYDAY",
+		121: "REASON_PAYDAY_LIMIT",
 		75:  "REASON_WALLET",
 		76:  "REASON_WILLS",
 		77:  "REASON_PUBLISHING_FAILED",
@@ -339,6 +345,7 @@ var (
 		"REASON_TOO_MANY_PAYMENTS":    56,
 		"REASON_SPENDING_HELD":        57,
 		"REASON_DAILY_LIMIT":          58,
+		"REASON_DRAFT_REFUSED":        120,
 		"REASON_VALIDATOR":            59,
 		"REASON_OPERATOR":             60,
 		"REASON_FUNDS":                61,
@@ -355,6 +362,7 @@ var (
 		"REASON_CORRECTION":           72,
 		"REASON_IMMATURE":             73,
 		"REASON_PAYDAY":               74,
+		"REASON_PAYDAY_LIMIT":         121,
 		"REASON_WALLET":               75,
 		"REASON_WILLS":                76,
 		"REASON_PUBLISHING_FAILED":    77,
@@ -469,12 +477,12 @@ var File_frostfed_v1_wait_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\x83\x11\n" +
+	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xb6\x11\n" +
 	"\x04Wait\x120\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x18.frostfed.v1.Wait.ReasonR\x06reason\x12!\n" +
 	"\fending_event\x18\x02 \x01(\tR\vendingEvent\x120\n" +
 	"\amembers\x18\x03 \x03(\v2\x16.frostfed.v1.MemberRefR\amembers\x12#\n" +
-	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\xce\x0f\n" +
+	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\x81\x10\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rREASON_MODULE\x10\x01\x12\x14\n" +
@@ -535,7 +543,8 @@ const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\x14REASON_UNKNOWN_SPEND\x107\x12\x1c\n" +
 	"\x18REASON_TOO_MANY_PAYMENTS\x108\x12\x18\n" +
 	"\x14REASON_SPENDING_HELD\x109\x12\x16\n" +
-	"\x12REASON_DAILY_LIMIT\x10:\x12\x14\n" +
+	"\x12REASON_DAILY_LIMIT\x10:\x12\x18\n" +
+	"\x14REASON_DRAFT_REFUSED\x10x\x12\x14\n" +
 	"\x10REASON_VALIDATOR\x10;\x12\x13\n" +
 	"\x0fREASON_OPERATOR\x10<\x12\x10\n" +
 	"\fREASON_FUNDS\x10=\x12\x15\n" +
@@ -551,7 +560,8 @@ const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\x10REASON_UNDECIDED\x10G\x12\x15\n" +
 	"\x11REASON_CORRECTION\x10H\x12\x13\n" +
 	"\x0fREASON_IMMATURE\x10I\x12\x11\n" +
-	"\rREASON_PAYDAY\x10J\x12\x11\n" +
+	"\rREASON_PAYDAY\x10J\x12\x17\n" +
+	"\x13REASON_PAYDAY_LIMIT\x10y\x12\x11\n" +
 	"\rREASON_WALLET\x10K\x12\x10\n" +
 	"\fREASON_WILLS\x10L\x12\x1c\n" +
 	"\x18REASON_PUBLISHING_FAILED\x10M\x12\x17\n" +

@@ -1,6 +1,7 @@
 package approval
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -15,6 +16,17 @@ func (r *Reactor) Used() bitcoin.Sat {
 		used += queued()
 	}
 	return used
+}
+
+// Allowance returns the most that a module's next draft can pay in total and to one payee, with 0 for no limit. own
+// returns that module's part of Used. That part and open votes are left out, because a draft can wait for their end.
+func (r *Reactor) Allowance(own func() bitcoin.Sat) (total, payee bitcoin.Sat) {
+	l := r.cfg.Limits
+	if l.Daily == 0 {
+		return l.Spend, l.Payee
+	}
+	room := max(1, l.Daily-(r.Used()-r.promised-own()))
+	return min(room, cmp.Or(l.Spend, room)), l.Payee
 }
 
 // dailyWait returns a wait unless a spend fits into the daily limit, of which Used plus correction is taken.

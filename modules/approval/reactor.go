@@ -19,6 +19,10 @@ const (
 	WaitOperator   = "operator"      // this member has no validator, so its operator must approve
 )
 
+// WaitRefused is the reason with which a module waits after the members have refused its draft. Nobody has asked for a
+// draft, so nobody else would learn of the refusal (V2).
+const WaitRefused = "draft_refused"
+
 // A Wallet reports how much the federation has spent recently. *wallet.Module is a Wallet.
 type Wallet interface {
 	// Outflow returns the amount that the unconfirmed payments and the payments of the last 144 blocks take out of the

@@ -61,8 +61,11 @@ type state struct {
 	draft      module.ProposalID
 	nextPayday bitcoin.Height
 
-	// skipped is why the last try to draft a payday has failed, if it has.
+	// skipped is why the last try to draft a payday has left miners unpaid, if it has.
 	skipped skip
+
+	// limits holds the last limitStatement of each member of the committee that has made one.
+	limits []memberLimit
 
 	// queued is what [Module.Queued] returns.
 	queued bitcoin.Sat
@@ -81,6 +84,7 @@ func (s *state) form(c *codec.Codec) {
 	codec.Int(c, 8, &s.draft)
 	codec.Int(c, 4, &s.nextPayday)
 	codec.Int(c, 1, &s.skipped)
+	codec.List(c, 1, &s.limits, func(l *memberLimit) { l.form(c) })
 	codec.Int(c, 8, &s.queued)
 	s.header.form(c)
 	c.Bool(&s.changed)
@@ -111,11 +115,14 @@ func (m *Module) Name() string { return Name }
 // Params returns the settings that the charter holds.
 func (m *Module) Params() Params { return m.params }
 
-// Apply stores a member's report about a reward, or a signature for the key chain.
+// Apply stores a member's report about a reward, its limit, or a signature for the key chain.
 func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) error {
 	switch s := decode(statement).(type) {
 	case *reportStatement:
 		return m.applyReport(from, s)
+	case *limitStatement:
+		m.setLimit(from, *s)
+		return nil
 	case *endorsement:
 		return m.applyEndorsement(env, from, s)
 	case *certificate:
@@ -185,8 +192,9 @@ func (m *Module) EndEntry(env module.Env) {
 	m.revision++
 }
 
-// Switch forgets the reports of departed members.
+// Switch forgets the reports and limits of departed members.
 func (m *Module) Switch(env module.Env) {
+	m.limits = slices.DeleteFunc(m.limits, func(l memberLimit) bool { return !env.Committee().Has(l.member) })
 	hasDeparted := func(r Report) bool { return !env.Committee().Has(r.Member) }
 	for _, w := range m.rewards.All() {
 		if slices.ContainsFunc(w.reports, hasDeparted) {

@@ -52,13 +52,15 @@ func paydayKey(id module.ProposalID) string {
 
 func (m *Module) payday(id module.ProposalID) (payday, bool) { return m.paydays.Get(paydayKey(id)) }
 
-// A skip is the reason why no payday was requested although the pool had spendable UTXOs.
+// A skip is the reason why miners stay unpaid although the pool had spendable UTXOs.
 type skip uint8
 
 const (
 	notSkipped skip = iota
 	skipNoPayees
 	skipOverhead
+	skipLimit   // the members' limits have cut the payday down, or allow none
+	skipRefused // the members have refused the draft
 )
 
 // draftPayday withdraws the open proposal for a payday if it has become invalid or is a day old, and opens the next
@@ -71,11 +73,12 @@ func (m *Module) draftPayday(env module.Env) {
 		env.Emit(PaydayVoided{Proposal: m.draft})
 		m.draft, m.nextPayday = 0, now
 	case ok && !env.IsOpen(m.draft): // Members have refused it, so the next draft waits for the next day.
-		m.draft = 0
+		m.draft, m.skipped = 0, skipRefused
 	}
 	if now < m.nextPayday || m.blocked {
 		return
 	}
+	m.skipped = notSkipped
 	p := payday{paydayDraft: paydayDraft{height: now}}
 	for _, r := range m.paydayInputs() {
 		p.inputs, p.tables = append(p.inputs, r.outPoint), append(p.tables, r.table)
@@ -83,7 +86,7 @@ func (m *Module) draftPayday(env module.Env) {
 	if len(p.inputs) == 0 {
 		return
 	}
-	m.nextPayday, m.skipped = now+bitcoin.Height(m.params.PaydayEvery), notSkipped
+	m.nextPayday = now + bitcoin.Height(m.params.PaydayEvery)
 	rate, _ := m.chain.FeeRate()
 	plan, err := pool.PlanPayday(m.draftedUTXOs(p, p.inputs), rate, now, m.params.Terms)
 	if err != nil {
@@ -91,6 +94,12 @@ func (m *Module) draftPayday(env module.Env) {
 			m.skipped = skipOverhead
 		}
 		return
+	}
+	if limit := m.paydayLimit(env.Committee()); !limit.Allows(plan) {
+		m.skipped = skipLimit
+		if plan, err = limit.PlanPayday(plan.Inputs, rate, now, m.params.Terms); err != nil {
+			return
+		}
 	}
 	payees := plan.Payees()
 	p.payees, p.count, p.amount = m.tables.put(payees), len(payees), payees.Sum()

@@ -123,16 +123,17 @@ func TestSmallBalancesWaitUntilFeesFall(t *testing.T) {
 
 // TestPaydayPassesEachMembersLimits checks rule P9.
 func TestPaydayPassesEachMembersLimits(t *testing.T) {
-	for name, limits := range map[string]approval.Limits{"daily": {Daily: 10_000}, "payee": {Payee: btc / 4}} {
+	for name, limits := range map[string]approval.Limits{"daily": {Daily: 10_000}, "payee": {Payee: 1000}} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, setup{limits: limits})
 			w.reward(btc, weights{"alice": 1, "bob": 1})
 			w.skip(99)
 			w.mine(2)
 			drafted, decided := count[hub.PaydayDrafted](w), count[hub.PaydayDecided](w)
-			if drafted != 1 || decided != 0 {
-				t.Fatalf("%d paydays were drafted and %d decided, want 1 and 0", drafted, decided)
+			if drafted != 0 || decided != 0 {
+				t.Fatalf("%d paydays were drafted and %d decided, want none within such a limit", drafted, decided)
 			}
+			w.wantWait(0, hub.WaitLimit)
 			w.wantBalance("alice", hub.Balance{Provisional: btc / 2})
 
 			for _, m := range w.Members {
@@ -140,6 +141,7 @@ func TestPaydayPassesEachMembersLimits(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+			w.Settle()
 			w.skip(18)
 			for range 3 { // The payday counts once: as a fan-out, as an open page, and as a page in a block.
 				if used := w.Members[0].App.approval.Used(); used < btc-1000 || used > btc+1000 {

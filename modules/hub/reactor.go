@@ -194,7 +194,8 @@ func (r *Reactor) findRenewals() {
 // Desired returns this member's reports and signatures that the state lacks. Its findings are the renewals that are
 // due, and the next chunk of each table that the member votes for.
 func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
-	statements = slices.Concat(r.keyChainStatements(local.Self()), r.reports(local.Self()))
+	self := local.Self()
+	statements = slices.Concat(r.keyChainStatements(self), r.reports(self), r.limitStatements(self))
 	if len(r.renewals) > 0 && r.cfg.Chain.Ready() == nil {
 		for _, op := range r.renewals {
 			if len(findings) == maxRenewalFindings {

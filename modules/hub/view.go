@@ -95,6 +95,7 @@ type Balance struct {
 // Balance returns the balance of an account (P20). Its time grows with the number of UTXOs, and hardly with the number
 // of accounts.
 func (m *Module) Balance(id pool.AccountID) (b Balance) {
+	counted := make(map[module.ProposalID]bitcoin.Sat) // a payday may pay only a part of the balance in its inputs
 	for _, r := range m.records.All() {
 		if _, exists := m.unspent(r.outPoint); !exists {
 			continue
@@ -105,23 +106,24 @@ func (m *Module) Balance(id pool.AccountID) (b Balance) {
 			b.Undecided += r.value
 		case r.state == pool.Provisional:
 			b.Provisional += amount
-		case r.state == pool.Page || m.isPayee(id, r.outPoint):
+		case r.state == pool.Page:
 			b.InFlight += amount
 		default:
-			b.Credited += amount
+			p := m.paydayThatSpends(r.outPoint)
+			paid := min(amount, m.tables.find(p.payees, id).Amount-counted[p.proposal])
+			counted[p.proposal] += paid
+			b.InFlight, b.Credited = b.InFlight+paid, b.Credited+amount-paid
 		}
 	}
 	return b
 }
 
-// isPayee reports whether an unconfirmed fan-out spends a UTXO and pays an account.
-func (m *Module) isPayee(id pool.AccountID, op wire.OutPoint) bool {
-	payment, ok := m.wallet.ReservedBy(op)
-	if !ok || !payment.State.IsUnconfirmed() {
-		return false
+// paydayThatSpends returns the payday whose unconfirmed fan-out spends a UTXO, or the zero value.
+func (m *Module) paydayThatSpends(op wire.OutPoint) (p payday) {
+	if payment, ok := m.wallet.ReservedBy(op); ok && payment.State.IsUnconfirmed() {
+		p, _ = m.payday(noteOf(payment.Newest()).payday)
 	}
-	p, _ := m.payday(noteOf(payment.Newest()).payday)
-	return m.tables.find(p.payees, id).Amount > 0
+	return p
 }
 
 // A Payday is the summary of a draft or of a decided payday.

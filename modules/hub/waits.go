@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -19,6 +20,7 @@ const (
 	WaitCorrection = "correction"        // too few operators have given the same new table
 	WaitImmature   = "immature"          // a reward or a page is not deep enough to be spent
 	WaitPayday     = "payday"            // the next payday has not come
+	WaitLimit      = "payday_limit"      // the members' limits have left balances unpaid
 	WaitVotes      = "votes"             // members must approve a payday
 	WaitTooSmall   = "too_small"         // the fee of a payday, a page or a renewal is too high for its value
 	WaitWallet     = "wallet"            // the wallet refuses new payments at present
@@ -161,7 +163,16 @@ func refusalReason(err error) string {
 
 func (r *Reactor) paydayWaits(local module.Local, l *waitList) {
 	m := r.state
-	if m.skipped != notSkipped && l.count[WaitPayday] > 0 {
+	switch {
+	case m.skipped == skipRefused:
+		l.addf(approval.WaitRefused, nil, "the members approve the next payday at block %d; they have refused the "+
+			"last, so operators must check their limits and validators", m.nextPayday)
+	case m.skipped == skipLimit:
+		unlimited := func(id module.MemberID) bool { return m.limitOf(id) == limitStatement{} }
+		l.addf(WaitLimit, slices.DeleteFunc(slices.Clone(local.Committee().Members), unlimited),
+			"the paydays from block %d on pay what limits have held back; operators can raise their limits",
+			m.nextPayday)
+	case m.skipped != notSkipped && l.count[WaitPayday] > 0:
 		cause := map[skip]error{skipNoPayees: pool.ErrNoPayees, skipOverhead: pool.ErrOverhead}[m.skipped]
 		l.addf(WaitTooSmall, nil, "balances grow or fees fall; the last payday was skipped because %v", cause)
 	}

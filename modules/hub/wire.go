@@ -27,6 +27,7 @@ const (
 	opCredit                  // finding
 	opRenew                   // finding
 	opPayday                  // draft
+	opLimit                   // statement
 )
 
 // A message is the body of a statement, a finding or a proposal.
@@ -43,6 +44,8 @@ func decode(raw []byte) message {
 	switch raw[0] {
 	case opReport:
 		m = new(reportStatement)
+	case opLimit:
+		m = new(limitStatement)
 	case opEndorse:
 		m = new(endorsement)
 	case opCertify:

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/treasury"
 )
 
@@ -32,4 +33,14 @@ func TestConsolidationFollowsASpikeOnlyForAPayout(t *testing.T) {
 	}
 	w.pay(list("large", btc/2))
 	w.stepUntilConfirmed("large", 5)
+}
+
+// TestSweepAboveTheFeeLimitIsReported checks rules V2 and T12.
+func TestSweepAboveTheFeeLimitIsReported(t *testing.T) {
+	w := newWorld(t, options{limits: approval.Limits{Fee: 1}})
+	w.fund(btc)
+	w.Rotate()
+	if waits := w.Members[0].Waits(); len(waits) != 1 || waits[0].Reason != approval.WaitRefused {
+		t.Errorf("waits = %v, want the refused sweep", waits)
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -37,6 +38,10 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 	for _, number := range r.m.book.queue() {
 		p := r.m.book.get(number)
 		add(fmt.Sprintf("payout %q", p.id), r.queueWait(p))
+	}
+	if next := r.m.sweep.notBefore; r.m.chain.MaxHeight() < next {
+		add("sweeps", waitUntil(approval.WaitRefused, "block %d, because the members have refused or cancelled the "+
+			"last sweep; if that was not intended, operators must check their limits and validators", next))
 	}
 	for i, wait := range waits {
 		if count[wait.Reason] > 1 {

@@ -105,7 +105,7 @@ func (m *Module) confirm(env module.Env, p Payment, height bitcoin.Height) spend
 	env.Emit(StateChanged{Payment: p})
 	mined, owner := p.Mined(), m.owners[p.Owner]
 	if !p.Exempt {
-		m.addOutflow(height, mined.cost())
+		m.addOutflow(height, p.Owner, mined.cost())
 	}
 	memos := owner.Describe(p)
 	if len(memos) == 0 {

@@ -183,20 +183,26 @@ func entryKey(height bitcoin.Height, txid chainhash.Hash, n int) string {
 	return heightKey(height) + string(binary.BigEndian.AppendUint32(txid[:], uint32(n)))
 }
 
-// A blockOutflow is the total cost of the payments that confirmed in one block, except those with Terms.Exempt.
+// A blockOutflow is the total cost of one owner's payments in one block, except those with Terms.Exempt.
 type blockOutflow struct {
 	height bitcoin.Height
+	owner  string
 	cost   bitcoin.Sat
 }
 
 // Outflow returns the amount that has recently left the federation or is about to leave it, including fees. It counts
 // the payments in the last OutflowBlocks blocks, and the most expensive attempt of each unconfirmed payment. It ignores
 // payments with Terms.Exempt.
-func (m *Module) Outflow() (total bitcoin.Sat) {
+func (m *Module) Outflow() bitcoin.Sat { return m.OutflowOf("") }
+
+// OutflowOf returns an owner's part of the Outflow. The empty name stands for all owners.
+func (m *Module) OutflowOf(owner string) (total bitcoin.Sat) {
 	for _, block := range m.outflow {
-		total += block.cost
+		if owner == "" || block.owner == owner {
+			total += block.cost
+		}
 	}
-	for _, p := range m.Unconfirmed("") {
+	for _, p := range m.Unconfirmed(owner) {
 		if !p.Exempt {
 			total += slices.Max(protocols.Map(p.Attempts, Attempt.cost))
 		}
@@ -205,9 +211,11 @@ func (m *Module) Outflow() (total bitcoin.Sat) {
 }
 
 // addOutflow counts a payment in the newest block.
-func (m *Module) addOutflow(height bitcoin.Height, cost bitcoin.Sat) {
-	if n := len(m.outflow); n == 0 || m.outflow[n-1].height != height {
-		m.outflow = append(m.outflow, blockOutflow{height: height})
+func (m *Module) addOutflow(height bitcoin.Height, owner string, cost bitcoin.Sat) {
+	i := slices.IndexFunc(m.outflow, func(b blockOutflow) bool { return b.height == height && b.owner == owner })
+	if i >= 0 {
+		m.outflow[i].cost += cost
+	} else {
+		m.outflow = append(m.outflow, blockOutflow{height, owner, cost})
 	}
-	m.outflow[len(m.outflow)-1].cost += cost
 }

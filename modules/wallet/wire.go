@@ -28,8 +28,9 @@ func (s *snapshot) form(c *codec.Codec) {
 		c.Fixed(spend.TxID[:])
 		codec.Int(c, 4, &spend.Height)
 	})
-	codec.List(c, 1, &s.outflow, func(block *blockOutflow) {
+	codec.List(c, 2, &s.outflow, func(block *blockOutflow) {
 		codec.Int(c, 4, &block.height)
+		codec.Bytes(c, 1, &block.owner)
 		codec.Int(c, 8, &block.cost)
 	})
 	for _, blobs := range []*[]module.Hash{&s.payments, &s.attempts, &s.booked} {

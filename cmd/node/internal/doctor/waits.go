@@ -66,6 +66,8 @@ var remedies = []remedy{
 	when(Warning, "see the findings about spending and pauses", pb.Wait_REASON_SPENDING_HELD, pb.Wait_REASON_WALLET,
 		pb.Wait_REASON_SIGNER_PAUSED),
 	when(Warning, limitActions[pb.Usage_BOUND_DAILY_SAT], pb.Wait_REASON_DAILY_LIMIT),
+	when(Warning, "compare 'frostfed wallet limits' with the other operators, and look for a refusal in the log",
+		pb.Wait_REASON_DRAFT_REFUSED, pb.Wait_REASON_PAYDAY_LIMIT),
 	when(Warning, "pay into an address from 'frostfed wallet address', or use 'frostfed payout cancel'",
 		pb.Wait_REASON_FUNDS),
 	when(Warning, "wait for lower fees, or for more payouts to share the fee", pb.Wait_REASON_TOO_SMALL),

@@ -1,0 +1,73 @@
+package hub
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A limitStatement announces the largest payday that its author's limits allow (P9).
+type limitStatement pool.Limit
+
+func (s *limitStatement) form(c *codec.Codec) {
+	c.Const(opLimit)
+	codec.Int(c, 8, &s.Total, &s.Payee)
+	c.Check(min(s.Total, s.Payee) >= 0 && max(s.Total, s.Payee) <= bitcoin.MaxMoney)
+}
+
+type memberLimit struct {
+	member module.MemberID
+	limit  limitStatement
+}
+
+func (l *memberLimit) form(c *codec.Codec) {
+	codec.Bytes(c, 1, &l.member)
+	l.limit.form(c)
+}
+
+// limitOf returns the last statement of a member, or the zero value, which allows everything.
+func (s *state) limitOf(member module.MemberID) limitStatement {
+	for _, l := range s.limits {
+		if l.member == member {
+			return l.limit
+		}
+	}
+	return limitStatement{}
+}
+
+func (s *state) setLimit(member module.MemberID, limit limitStatement) {
+	if i := slices.IndexFunc(s.limits, func(l memberLimit) bool { return l.member == member }); i >= 0 {
+		s.limits[i].limit = limit
+	} else {
+		s.limits = append(s.limits, memberLimit{member, limit})
+	}
+}
+
+// paydayLimit returns the highest total and the highest amount for one payee that t members allow. It takes each by
+// itself, so that f faulty members can push neither below the limits of all honest members.
+func (s *state) paydayLimit(committee module.Committee) pool.Limit {
+	var totals, payees []bitcoin.Sat
+	for _, member := range committee.Members {
+		l := s.limitOf(member)
+		totals = append(totals, cmp.Or(l.Total, bitcoin.MaxMoney))
+		payees = append(payees, cmp.Or(l.Payee, bitcoin.MaxMoney))
+	}
+	slices.Sort(totals)
+	slices.Sort(payees)
+	i := len(committee.Members) - committee.Threshold()
+	return pool.Limit{Total: totals[i], Payee: payees[i]}
+}
+
+// limitStatements returns this member's limit if the state lacks it.
+func (r *Reactor) limitStatements(self module.MemberID) [][]byte {
+	m := r.state
+	total, payee := r.cfg.Approval.Allowance(func() bitcoin.Sat { return m.wallet.OutflowOf(Name) + m.queued })
+	if own := (limitStatement{total, payee}); own != m.limitOf(self) {
+		return [][]byte{encode(&own)}
+	}
+	return nil
+}
