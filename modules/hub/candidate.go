@@ -95,7 +95,7 @@ func (r *Reactor) updateCandidates(now protocols.Time, isNewBlock bool) {
 	}
 	var old []oldReward
 	for _, w := range r.state.rewards.All() {
-		if !w.isAutomatic() || !r.state.isUnspent(w) {
+		if !w.isAutomatic() || !r.state.isOpen(w) {
 			continue
 		}
 		i, found := r.findCandidate(w.outPoint)

@@ -119,6 +119,9 @@ func (m *Module) paydayInputs() (inputs []record) {
 	})
 	for _, utxo := range utxos {
 		r, _ := m.record(utxo.OutPoint)
+		if _, isHeld := m.cancelledIn(r); isHeld {
+			continue
+		}
 		if (r.state == pool.Provisional || r.state == pool.Carry) && len(inputs) < pool.MaxPaydayInputs {
 			inputs = append(inputs, r)
 		}
@@ -187,8 +190,7 @@ func (m *Module) decidePayday(env module.Env, motion module.Motion) error {
 	p.approvers = slices.Clone(motion.Voters)
 	m.paydays.Set(paydayKey(p.proposal), p)
 	for _, op := range p.inputs {
-		r, _ := m.record(op)
-		m.finalise(r.reward)
+		m.setRewardState(op, pool.Carry)
 	}
 	m.draft, m.nextPayday = 0, m.chain.MaxHeight()+bitcoin.Height(m.params.PaydayEvery)
 	env.Emit(PaydayDecided{Payday: p.export(), Payment: p.payment})
@@ -214,7 +216,7 @@ func (m *Module) payPages(env module.Env) {
 	}
 	unconfirmed := make(map[module.ProposalID]bool)
 	for _, payment := range m.wallet.Unconfirmed(Name) {
-		if n := noteOf(payment.Newest()); n.kind == fanOut {
+		if n := noteOf(payment.Attempts[0]); n.kind == fanOut {
 			p, _ := m.payday(n.payday)
 			m.queued += p.amount
 			unconfirmed[n.payday] = true

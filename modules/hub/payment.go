@@ -24,13 +24,14 @@ const (
 	KindWill    = "will"
 )
 
-// A paymentKind identifies which of the pool's three kinds of payments an attempt belongs to.
+// A paymentKind identifies which of the pool's kinds of payments an attempt belongs to.
 type paymentKind uint8
 
 const (
 	fanOut paymentKind = iota + 1
 	page
 	renew
+	cancel // a renewal that replaces a fan-out
 )
 
 // A note is what the wallet keeps for this module with each attempt.
@@ -50,8 +51,10 @@ func noteOf(a wallet.Attempt) (n note) {
 }
 
 // terms returns the wallet's terms for the payment. A renewal keeps the funds in the pool, so it is exempt from pauses
-// (P13).
-func (n note) terms() wallet.Terms { return wallet.Terms{Owner: Name, Exempt: n.kind == renew} }
+// (P13). The conflict input is the first and largest input, because it alone pays for a cancellation (P21).
+func (n note) terms(inputs []wire.OutPoint) wallet.Terms {
+	return wallet.Terms{Owner: Name, Conflict: inputs[0], Exempt: n.kind == renew}
+}
 
 func outPointsOf(inputs []wallet.Input) []wire.OutPoint {
 	list := make([]wire.OutPoint, len(inputs))
@@ -68,7 +71,7 @@ func (m *Module) plan(n note, inputs []wire.OutPoint, script []byte) (*pool.Paym
 	switch n.kind {
 	case page:
 		return pool.PayPage(r.withTable(m.tables.get(r.table)))
-	case renew:
+	case renew, cancel:
 		return pool.Renew(r.withTable(nil), script) // The transaction does not depend on the owners.
 	case fanOut:
 	}
@@ -99,7 +102,7 @@ func (m *Module) attempt(n note, inputs []wire.OutPoint, quote wallet.Quote) (wa
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
-	a := wallet.Attempt{Tx: tx.Tx, Note: codec.Write(n.form)}
+	a := wallet.Attempt{Tx: tx.Tx, Note: codec.Write(n.form), Cancels: n.kind == cancel}
 	for _, op := range inputs {
 		utxo, _ := m.chain.Output(op)
 		in, err := m.wallet.Input(utxo)
@@ -127,7 +130,7 @@ func (m *Module) withWills(quote wallet.Quote, inputs []wire.OutPoint) wallet.Qu
 
 // firstAttempt returns an attempt with which the wallet will begin a payment.
 func (m *Module) firstAttempt(n note, inputs []wire.OutPoint) (wallet.Attempt, error) {
-	if err := m.wallet.CanBegin(n.terms()); err != nil {
+	if err := m.wallet.CanBegin(n.terms(inputs)); err != nil {
 		return wallet.Attempt{}, err
 	}
 	quote, err := m.wallet.Quote()
@@ -138,12 +141,12 @@ func (m *Module) firstAttempt(n note, inputs []wire.OutPoint) (wallet.Attempt, e
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
-	return first, m.wallet.CheckBegin(n.terms(), first)
+	return first, m.wallet.CheckBegin(n.terms(inputs), first)
 }
 
 // begin opens a payment with the result of firstAttempt.
 func (m *Module) begin(env module.Env, first wallet.Attempt) (wallet.PaymentID, error) {
-	id, err := m.wallet.Begin(env, noteOf(first).terms(), first)
+	id, err := m.wallet.Begin(env, noteOf(first).terms(outPointsOf(first.Inputs)), first)
 	if err != nil {
 		return 0, err
 	}
@@ -158,7 +161,7 @@ func (m *Module) recordAttempt(p wallet.Payment) {
 	a := p.Newest()
 	switch n := noteOf(a); n.kind {
 	case page:
-	case renew:
+	case renew, cancel:
 		m.recordRenewal(a)
 	case fanOut:
 		plan := must(m.plan(n, outPointsOf(a.Inputs), a.Change[0].Script))
@@ -194,10 +197,19 @@ func (m owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, er
 func (m owner) Attempted(_ module.Env, p wallet.Payment) { m.recordAttempt(p) }
 func (m owner) Confirmed(module.Env, wallet.Payment)     { m.changed = true }
 func (m owner) Unconfirmed(module.Env, wallet.Payment)   { m.changed = true }
-func (m owner) Ended(module.Env, wallet.Payment)         { m.changed = true }
+
+func (m owner) Ended(_ module.Env, p wallet.Payment) {
+	if p.Newest().Cancels && (p.State == wallet.Dead || p.Mined().Cancels) {
+		m.reopen(p)
+	}
+	m.changed = true
+}
 
 func (m owner) Describe(p wallet.Payment) []wallet.Memo {
 	n := noteOf(p.Mined())
+	if n.kind == cancel {
+		return []wallet.Memo{{Kind: wallet.KindCancellation, Reference: reference(n.payday)}}
+	}
 	memo := wallet.Memo{Kind: map[paymentKind]string{fanOut: KindFanOut, page: KindPage, renew: KindRenewal}[n.kind]}
 	if n.payday != 0 {
 		decided, _ := m.payday(n.payday)

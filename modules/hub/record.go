@@ -37,7 +37,7 @@ type record struct {
 	isLate bool
 
 	// reward is the original payment to the pool from which this output descends by renewals, and fees holds the fee of
-	// each of those renewals. Both are zero once a payday has made the owners final.
+	// each of those renewals. Both are zero for the outputs of fan-outs and wills.
 	reward wire.OutPoint
 	fees   []bitcoin.Sat
 

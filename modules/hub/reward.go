@@ -18,7 +18,7 @@ import (
 // MaxRevisions is the number of tables that can be decided for one reward.
 const MaxRevisions = 255
 
-// A reward is a coinbase output whose table of owners can still change. It exists until a payday spends its funds.
+// A reward is a coinbase output with its table of owners. It exists until the spend of its funds is final.
 // It is identified by the outpoint of the original payment, even after renewals.
 type reward struct {
 	outPoint wire.OutPoint
@@ -128,16 +128,20 @@ func (m *Module) receive(output chain.Output, block chainhash.Hash) {
 	}
 }
 
-// isUnspent reports whether the money of a reward is in a UTXO.
-func (m *Module) isUnspent(w reward) bool {
-	return slices.ContainsFunc(w.outputs, func(op wire.OutPoint) bool { _, ok := m.unspent(op); return ok })
+// isOpen reports whether the money of a reward is in a UTXO whose table no payday has made final.
+func (m *Module) isOpen(w reward) bool {
+	return slices.ContainsFunc(w.outputs, func(op wire.OutPoint) bool {
+		r, _ := m.record(op)
+		_, exists := m.unspent(op)
+		return exists && r.state != pool.Carry
+	})
 }
 
 // openReward returns a reward that can get a table.
 func (m *Module) openReward(op wire.OutPoint) (reward, error) {
 	w, _ := m.reward(op)
 	switch {
-	case !m.isUnspent(w):
+	case !m.isOpen(w):
 		return w, fmt.Errorf("%w: %v", ErrFinal, op)
 	case w.revision >= MaxRevisions:
 		return w, fmt.Errorf("%w: reward %v has had %d tables", ErrLimit, op, w.revision)
@@ -248,13 +252,19 @@ func (m *Module) replaceTable(op wire.OutPoint, w reward) {
 	m.putRecord(r)
 }
 
-// finalise makes the table of a reward final, because a payday that spends its money has been decided (P6).
-func (m *Module) finalise(op wire.OutPoint) {
-	w, _ := m.reward(op)
+// setRewardState sets the state of all outputs of the reward, if any, that an input of a payday holds. pool.Carry makes
+// its table final (P6), and pool.Provisional undoes that (P21).
+func (m *Module) setRewardState(input wire.OutPoint, state pool.State) {
+	r, _ := m.record(input)
+	w, ok := m.reward(r.reward)
+	if !ok {
+		return
+	}
 	for _, output := range w.outputs {
 		r, _ := m.record(output)
-		r.state, r.reward, r.fees = pool.Carry, wire.OutPoint{}, nil
+		r.state = state
 		m.putRecord(r)
 	}
-	m.rewards.Delete(keyOf(op))
+	w.upload, w.reports = upload{}, nil
+	m.putReward(w)
 }

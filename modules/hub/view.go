@@ -33,6 +33,9 @@ func (m *Module) UTXOs() (list []UTXO) {
 	for _, l := range m.listing() {
 		if l.height > 0 {
 			p, _ := m.wallet.ReservedBy(l.outPoint)
+			if l.state == pool.Carry {
+				l.reward = noOutPoint
+			}
 			list = append(list, UTXO{l.outPoint, l.value, slices.Clone(l.script), l.height, l.state, l.reward, p.ID})
 		}
 	}
@@ -67,7 +70,7 @@ type Reward struct {
 // Rewards returns the rewards whose tables can still change, ordered by outpoint.
 func (m *Module) Rewards() (list []Reward) {
 	for _, w := range m.rewards.All() {
-		if m.isUnspent(w) {
+		if m.isOpen(w) {
 			reports := slices.Clone(w.reports)
 			list = append(list, Reward{w.outPoint, w.value, w.height, w.block, w.revision, w.table, reports})
 		}

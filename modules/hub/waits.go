@@ -131,7 +131,10 @@ func (r *Reactor) outputWaits(l *waitList) {
 				l.addf(refusalReason(err), nil, "%v can be renewed: %v", u.outPoint, err)
 			}
 		}
-		switch {
+		switch p, isHeld := m.cancelledIn(u.record); {
+		case isHeld:
+			l.addf(WaitImmature, nil, "block %d makes the cancellation of payment %d final; operators then have %d "+
+				"blocks to correct its rewards", p.Height+wallet.FinalDepth-1, p.ID, m.params.PaydayEvery)
 		case u.state == pool.Undecided || slices.Contains(draft.inputs, u.outPoint):
 		case !m.wallet.IsMature(utxo):
 			depth := bitcoin.Height(wallet.DepositDepth)

@@ -83,6 +83,9 @@ func (m *Module) firstAttempt(n note, utxos []chain.Output) (wallet.Attempt, err
 // nextAttempt returns an attempt that pays the same rows as the newest attempt of p, except the rows of cancelled
 // payouts. It spends the inputs that are still unspent, and adds further UTXOs if necessary.
 func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
+	if isSweep(p) && p.Newest().Cancels {
+		return owner{m}.Cancel(p, quote)
+	}
 	n := noteOf(p.Newest())
 	n.shares = slices.DeleteFunc(n.shares, m.isCancelled)
 	b, err := m.newBuilder(n, m.wallet.Remaining(p.Newest()), quote)
@@ -234,5 +237,6 @@ func (b *builder) attempt(change ...bitcoin.Sat) wallet.Attempt {
 	})
 	attempt := b.wallet.NewAttempt(b.inputs, outputs)
 	attempt.Change, attempt.Note = watches, codec.Write(b.note.form)
+	attempt.Cancels = len(b.note.shares) == 0 && !b.note.isSweep
 	return attempt
 }

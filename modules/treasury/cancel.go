@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -63,4 +64,51 @@ func (m *Module) replacement(p wallet.Payment) (wallet.Attempt, error) {
 		return wallet.Attempt{}, err
 	}
 	return next, m.wallet.CheckAddAttempt(Name, p.ID, next)
+}
+
+// cancellation returns how the cancellation of a payout stands. It has failed if any row is in a block.
+func (m *Module) cancellation(p Payout) wallet.Cancellation {
+	if !p.CancelApproved {
+		return wallet.NotCancelled
+	}
+	result := wallet.CancellationSucceeded
+	for _, part := range p.Parts {
+		if part.State == Confirmed || part.State == Paid {
+			return wallet.CancellationFailed
+		}
+		if payment, _ := m.wallet.Payment(part.Payment); payment.State.IsUnconfirmed() {
+			result = wallet.CancellationPending
+		}
+	}
+	return result
+}
+
+var _ wallet.Canceller = owner{}
+
+func isSweep(p wallet.Payment) bool { return noteOf(p.Attempts[0]).isSweep }
+
+// Purpose describes a sweep. Any other payment can hold several payouts, which are cancelled by their IDs.
+func (o owner) Purpose(p wallet.Payment) string {
+	if !isSweep(p) {
+		return ""
+	}
+	return fmt.Sprintf("sweep of %d UTXOs", len(p.Attempts[0].Inputs))
+}
+
+// Cancel returns an attempt that moves only the conflict input of a sweep, and as many of its other inputs as the fee
+// needs (T11).
+func (o owner) Cancel(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
+	b, err := o.m.newBuilder(note{change: noteOf(p.Newest()).change}, nil, quote)
+	if err != nil {
+		return wallet.Attempt{}, err
+	}
+	var others []chain.Output
+	for _, in := range o.m.wallet.Remaining(p.Attempts[0]) {
+		if utxo, _ := o.m.chain.Output(in.OutPoint); in.OutPoint != p.Conflict {
+			others = append(others, utxo)
+		} else {
+			b.inputs = append(b.inputs, in)
+		}
+	}
+	return b.build(func() []chain.Output { return largestFirst(others) })
 }

@@ -3,6 +3,7 @@ package treasury_test
 import (
 	"testing"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -44,12 +45,17 @@ func TestCancelRacesAPaymentAndSparesItsOtherPayouts(t *testing.T) {
 		w.fund(btc)
 		w.cancel("cancelled")
 		w.wantWait("cancelled", treasury.WaitReplaced, "")
+		w.wantCancellation("cancelled", wallet.CancellationPending)
+		result := wallet.CancellationSucceeded
 		if originalWins {
+			result = wallet.CancellationFailed
 			w.mineTx(w.payment("cancelled").Attempts[0].Tx)
 		}
 		w.mine(1)
 		w.wantPaid(kept)
+		w.wantCancellation("cancelled", result)
 		w.mine(wallet.FinalDepth + 2)
+		w.wantCancellation("cancelled", result)
 		w.wantState("kept", treasury.Paid)
 		w.wantPaid(kept)
 		if originalWins {
@@ -120,7 +126,50 @@ func TestCancellationPaysTheInputsBack(t *testing.T) {
 	w.mine(wallet.FinalDepth)
 	w.wantState("mistake", treasury.Cancelled)
 	w.wantUnpaid(mistake)
-	if entries := w.ledger(treasury.KindCancellation); len(entries) != 1 || entries[0].Out != 0 {
+	if entries := w.ledger(wallet.KindCancellation); len(entries) != 1 || entries[0].Out != 0 {
 		t.Errorf("cancellations in the ledger = %+v, want one that only pays a fee", entries)
+	}
+}
+
+func (w *world) wantCancellation(id string, want wallet.Cancellation) {
+	w.t.Helper()
+	if got := w.payout(id).Cancellation; got != want {
+		w.t.Errorf("the cancellation of %q is %q, want %q", id, got, want)
+	}
+}
+
+// TestLargePayoutIsCancelledDuringAPause checks rules T8 and W16: the small replacement pays far more than fee_max.
+func TestLargePayoutIsCancelledDuringAPause(t *testing.T) {
+	w := newWorld(t, options{})
+	w.fund(btc)
+	w.setRate(15)
+	l := w.pay(list("mistake", repeat(100_000, 200)...))
+	for _, m := range w.Members {
+		m.Pause("wrong list")
+	}
+	w.cancel("mistake")
+	w.mine(1)
+	w.wantUnpaid(l)
+	if entries := w.ledger(wallet.KindCancellation); len(entries) != 1 || entries[0].Reference != "mistake" {
+		t.Errorf("cancellations in the ledger = %+v, want one with the payout's ID", entries)
+	}
+}
+
+// TestCancelledSweepMovesOneUTXO checks rules T11 and W16, also for the fee bump of the cancellation.
+func TestCancelledSweepMovesOneUTXO(t *testing.T) {
+	w := newWorld(t, options{verifyScripts: true})
+	old := w.script(bitcoin.Receive, 0)
+	w.fundAt(old, btc, btc, btc)
+	w.Rotate()
+	w.MustDecide(wallet.Name, wallet.CancelProposal(1))
+	w.setRate(20)
+	w.step(3)
+	if p, _ := w.node().wallet.Payment(1); p.Cancellation() != wallet.CancellationSucceeded || p.MinedIndex < 2 {
+		t.Errorf("the cancellation is %q with attempt %d, want its bump in a block", p.Cancellation(), p.MinedIndex)
+	}
+	w.mine(wallet.FinalDepth)
+	w.mine(1)
+	if got := w.market.Balance(old); got != 2*btc {
+		t.Errorf("the older key holds %v, want 2 BTC until the next sweep is due", got)
 	}
 }

@@ -11,9 +11,8 @@ import (
 
 // The kinds of the treasury's spends in the ledger.
 const (
-	KindPayout       = approval.KindPayout
-	KindSweep        = approval.KindSweep
-	KindCancellation = "cancellation" // an attempt that pays back to the treasury in order to cancel a payout
+	KindPayout = approval.KindPayout
+	KindSweep  = approval.KindSweep
 )
 
 // owner implements wallet.Owner. It is a type of its own so that the hooks are not part of the Module's API.
@@ -27,7 +26,14 @@ func (o owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, er
 	return o.m.nextAttempt(p, quote)
 }
 
-func (o owner) Attempted(_ module.Env, p wallet.Payment)   { o.m.touch(p) }
+// Attempted keeps the module from drafting a cancelled sweep again at once (T11).
+func (o owner) Attempted(_ module.Env, p wallet.Payment) {
+	if p.Newest().Cancels && isSweep(p) {
+		o.m.sweep.notBefore = o.m.chain.MaxHeight() + SweepPause
+	}
+	o.m.touch(p)
+}
+
 func (o owner) Confirmed(_ module.Env, p wallet.Payment)   { o.m.touch(p) }
 func (o owner) Unconfirmed(_ module.Env, p wallet.Payment) { o.m.touch(p) }
 
@@ -75,20 +81,25 @@ func settledShare(payment wallet.Payment, number uint64, part Part) (share, bool
 	return findShare(payment.Mined(), number, part)
 }
 
-// Describe gives the ledger one memo for each part.
+// Describe gives the ledger one memo for each part, and one for each payout that the transaction cancels.
 func (o owner) Describe(payment wallet.Payment) (memos []wallet.Memo) {
 	n := noteOf(payment.Mined())
 	switch {
 	case n.isSweep:
 		return []wallet.Memo{{Kind: KindSweep, Proposal: n.proposal, Approvers: n.approvers}}
-	case len(n.shares) == 0:
-		return []wallet.Memo{{Kind: KindCancellation}}
+	case isSweep(payment):
+		return []wallet.Memo{{Kind: wallet.KindCancellation}}
 	}
 	for _, s := range n.shares {
 		p := o.m.book.get(s.number)
 		memo := wallet.Memo{Kind: KindPayout, Reference: p.id, Amount: s.amount, Proposal: p.proposal}
 		memo.Approvers = p.approvers
 		memos = append(memos, memo)
+	}
+	for _, number := range payoutsOf(payment) {
+		if !slices.ContainsFunc(n.shares, func(s share) bool { return s.number == number }) {
+			memos = append(memos, wallet.Memo{Kind: wallet.KindCancellation, Reference: o.m.book.get(number).id})
+		}
 	}
 	return memos
 }

@@ -59,6 +59,9 @@ type Payout struct {
 	// already begun may still be paid (T8).
 	CancelApproved bool
 
+	// Cancellation says whether that has worked. It is final once State is.
+	Cancellation wallet.Cancellation
+
 	// Parts lists the rows that have left the queue, in the order in which they left.
 	Parts []Part
 }
@@ -167,6 +170,7 @@ func (m *Module) status(p *payout) Payout {
 	default:
 		status.State = Cancelled
 	}
+	status.Cancellation = m.cancellation(status)
 	return status
 }
 

@@ -52,7 +52,7 @@ func (m *Module) prepareSweep(p module.Motion, named []wire.OutPoint) (effect, e
 			_, err = m.begin(env, attempt)
 		}
 		if err == nil {
-			m.sweep = sweepState{}
+			m.sweep = sweepState{notBefore: m.sweep.notBefore}
 		}
 		return err
 	}, nil
@@ -107,7 +107,7 @@ func (m *Module) updateSweep(env module.Env, s *pass) {
 			return
 		}
 		env.Withdraw(m.sweep.draft)
-		m.sweep = sweepState{}
+		m.sweep = sweepState{notBefore: m.sweep.notBefore}
 	}
 	if s == nil || m.canBegin() != nil || m.chain.MaxHeight() < m.sweep.notBefore {
 		return

@@ -121,7 +121,7 @@ func (m *Module) CheckAddAttempt(owner string, id PaymentID, next Attempt) error
 	case p.State != Pending && p.State != Broken:
 		return fmt.Errorf("%w: payment %d is %v", ErrState, id, p.State)
 	}
-	return m.checkAttempt(p, next)
+	return m.checkAttempt(p.outbidding(), next)
 }
 
 // AddAttempt adds an attempt to a payment of this owner that is Pending or Broken, for example to cancel the payment.
@@ -132,7 +132,7 @@ func (m *Module) AddAttempt(env module.Env, owner string, id PaymentID, next Att
 		return err
 	}
 	p, _ := m.Payment(id)
-	m.add(env, p, next)
+	m.add(env, p.outbidding(), next)
 	return nil
 }
 

@@ -42,6 +42,7 @@ func (r *Reactor) startBroadcast(fx *module.Effects, unconfirmed []Payment) {
 		switch g := r.progressOf(p); {
 		case !isReady: // A node that comes back may have lost its mempool.
 			g.resend()
+		case p.Newest().Cancels && g.signed >= 0 && !p.Attempts[g.signed].Cancels: // never help the original
 		case !r.isBroadcasting && len(batch) < maxSubmissions && p.State == Pending && g.signed >= 0 && g.sentAt != tip:
 			g.sentAt = tip
 			txid := p.Attempts[g.signed].TxID

@@ -68,7 +68,10 @@ func (m *Module) checkAttempt(p Payment, a Attempt) error {
 	if err := m.checkForm(a); err != nil {
 		return err
 	}
-	return m.checkFee(a)
+	if a.Cancels && (len(p.Attempts) == 0 || a.cost() != a.Fee()) {
+		return fmt.Errorf("%w: a cancellation must replace an attempt, and pay nobody", ErrOutput)
+	}
+	return m.checkFee(p, a)
 }
 
 // checkShape checks the structure of an attempt. All other functions assume that an attempt has passed this check.
@@ -182,12 +185,12 @@ func (m *Module) checkForm(a Attempt) error {
 	return nil
 }
 
-func (m *Module) checkFee(a Attempt) error {
+func (m *Module) checkFee(p Payment, a Attempt) error {
 	fee, weight, feeMax := a.Fee(), a.Weight(), m.chain.FeeMax()
 	if least := bitcoin.LowestFeeRate.Fee(weight); fee < least {
 		return fmt.Errorf("%w: the minimum relay fee is %v, but the transaction pays %v", ErrFee, least, fee)
 	}
-	if fee > withoutChange(feeMax.Fee(weight+changeWeight)) {
+	if fee > p.outbid+withoutChange(feeMax.Fee(weight+changeWeight)) {
 		return fmt.Errorf("%w: %v for %d vB exceeds the fee_max of %v", ErrFee, fee, weight.VBytes(), feeMax)
 	}
 	return nil

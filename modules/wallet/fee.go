@@ -32,6 +32,9 @@ type Quote struct {
 	replacedFee    bitcoin.Sat
 	replacedWeight bitcoin.Weight
 
+	// outbid is as in Payment.
+	outbid bitcoin.Sat
+
 	// height is the chain's MaxHeight. isUrgent is set by WithLock.
 	height           bitcoin.Height
 	isBump, isUrgent bool
@@ -71,6 +74,7 @@ func (m *Module) Quote() (Quote, error) {
 func (m *Module) QuoteReplacement(p Payment) (Quote, error) {
 	quote, err := m.Quote()
 	quote.replacedFee, quote.replacedWeight = p.Newest().Fee(), p.Newest().Weight()
+	quote.outbid = quote.replacedFee
 	return quote, err
 }
 
@@ -106,10 +110,10 @@ func (q Quote) Fee(weight bitcoin.Weight, budget bitcoin.Sat) (bitcoin.Sat, erro
 // limit returns the highest fee of the attempt, and the name of the rule that sets it.
 func (q Quote) limit(weight bitcoin.Weight, budget bitcoin.Sat) (limit bitcoin.Sat, name string) {
 	limit, name = budget, "the budget"
-	if most := q.Max.Fee(weight); most < limit {
+	if most := q.outbid + q.Max.Fee(weight); most < limit {
 		limit, name = most, "fee_max"
 	}
-	if ceiling := q.Rate.Fee(2*weight + maxPinWeight); q.isBump && ceiling < limit {
+	if ceiling := q.outbid + q.Rate.Fee(2*weight+maxPinWeight); q.isBump && ceiling < limit {
 		limit, name = ceiling, "the ceiling"
 	}
 	return limit, name

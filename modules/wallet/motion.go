@@ -30,13 +30,16 @@ const (
 
 	// Bump replaces the transaction of a pending payment at once, at a fee rate that the operators have chosen (W5).
 	Bump
+
+	// Cancel replaces the transaction of a sweep or a payday by one that pays nobody (W16).
+	Cancel
 )
 
 // A Proposal is the content of a proposal to this module.
 type Proposal struct {
 	Action Action
 
-	// Payment is the payment to abandon or to bump.
+	// Payment is the payment to abandon, bump or cancel.
 	Payment PaymentID
 
 	// Rate is the fee rate of a bump. It is positive.
@@ -50,7 +53,7 @@ type Proposal struct {
 func (r *Proposal) form(c *codec.Codec) {
 	codec.Int(c, 1, &r.Action)
 	switch r.Action {
-	case Abandon:
+	case Abandon, Cancel:
 		codec.Int(c, 8, &r.Payment)
 	case Resume:
 		c.Fixed(r.TxID[:])
@@ -66,6 +69,11 @@ func (r *Proposal) form(c *codec.Codec) {
 // AbandonProposal encodes the proposal to abandon a payment.
 func AbandonProposal(id PaymentID) []byte {
 	return codec.Write((&Proposal{Action: Abandon, Payment: id}).form)
+}
+
+// CancelProposal encodes the proposal to cancel a payment that has a [Module.Purpose].
+func CancelProposal(id PaymentID) []byte {
+	return codec.Write((&Proposal{Action: Cancel, Payment: id}).form)
 }
 
 // ResumeProposal encodes the proposal to resume spending. txid must be that of the last element of
@@ -108,7 +116,7 @@ func (m *Module) Check(_ module.View, p module.Motion) error {
 	return err
 }
 
-// Decide bumps a fee, abandons a payment, or resumes spending after an unknown spend.
+// Decide bumps a fee, cancels or abandons a payment, or resumes spending after an unknown spend.
 func (m *Module) Decide(env module.Env, p module.Motion) error {
 	execute, err := m.prepare(p)
 	if err == nil {
@@ -128,6 +136,8 @@ func (m *Module) prepare(p module.Motion) (func(module.Env), error) {
 		return nil, ErrMalformed
 	case r.Action == Abandon:
 		return m.prepareAbandon(r.Payment)
+	case r.Action == Cancel:
+		return m.prepareCancel(r.Payment)
 	case r.Action == Bump:
 		return m.prepareRequestedBump(r)
 	}

@@ -94,7 +94,7 @@ func (r *Reactor) MaySpendExempt() error {
 }
 
 func (r *Reactor) maySign(local module.Local, p Payment) error {
-	if p.Exempt {
+	if p.ignoresPauses() {
 		return r.MaySpendExempt()
 	}
 	return r.MaySpend(local)

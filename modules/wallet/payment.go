@@ -77,6 +77,10 @@ type Payment struct {
 	// newest attempt was added, or after a reorganisation unconfirmed an attempt, whichever was later.
 	NextBump bitcoin.Height
 
+	// outbid is the fee of the attempt that was last replaced under W16, or 0. A small replacement must pay more than
+	// the whole fee of a large attempt, so fee_max and the ceiling apply only to what later attempts pay beyond it.
+	outbid bitcoin.Sat
+
 	// ancestry holds the inputs of the disconnected transactions from which a missing conflict input descends. It is
 	// empty while the conflict input exists.
 	ancestry []link
@@ -88,7 +92,7 @@ func (p Payment) Newest() Attempt { return p.Attempts[len(p.Attempts)-1] }
 // Mined returns the attempt that is in a block. It is valid in the states Confirmed and Settled.
 func (p Payment) Mined() Attempt { return p.Attempts[p.MinedIndex] }
 
-// An Attempt is one transaction of a payment. The owner sets the first four fields, usually with [Module.NewAttempt],
+// An Attempt is one transaction of a payment. The owner sets the first five fields, usually with [Module.NewAttempt],
 // and must not modify them once it has given the attempt to the wallet.
 type Attempt struct {
 	// Tx is unsigned. All its inputs are Taproot key-path spends, so its txid is final.
@@ -103,6 +107,10 @@ type Attempt struct {
 
 	// Note is the owner's own record of the attempt, with at most MaxNoteSize bytes.
 	Note []byte
+
+	// Cancels marks an attempt that only rules out the earlier attempts. It has no payees, so members sign it even
+	// during a pause.
+	Cancels bool
 
 	// TxID is set by the wallet.
 	TxID chainhash.Hash

@@ -161,6 +161,8 @@ func (r *Reactor) Describe(proposal []byte) string {
 	case Resume:
 		return fmt.Sprintf("resume spending after the unknown transaction %v; first cancel the payouts that it paid",
 			parsed.TxID)
+	case Cancel:
+		return fmt.Sprintf("cancel payment %d", parsed.Payment)
 	case Bump:
 		return fmt.Sprintf("raise the fee rate of payment %d to %v", parsed.Payment, parsed.Rate)
 	}

@@ -48,7 +48,7 @@ func (m *Module) bumpTo(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
 	if err != nil {
 		return Attempt{}, err
 	}
-	quote.Rate, quote.isBump = cmp.Or(rate, quote.Rate), true
+	quote.Rate, quote.outbid, quote.isBump = cmp.Or(rate, quote.Rate), p.outbid, true
 	bounds := quote
 	bounds.isUrgent = true // only the owner knows its time locks
 	if _, err := bounds.Fee(newest.Weight(), bitcoin.MaxMoney); err != nil {

@@ -104,7 +104,7 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 			return module.Wait{Reason: WaitSignature, Until: "its owner lets this member sign: " + err.Error()}
 		}
 		until := fmt.Sprintf("%d members sign", local.Committee().Threshold())
-		return r.membersWait(local, WaitSignature, until, p.Exempt)
+		return r.membersWait(local, WaitSignature, until, p.ignoresPauses())
 	}
 	until := "its transaction confirms"
 	if g.Refusal != nil {
@@ -121,7 +121,7 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 		return r.refusalWait(local, ErrChainBehind)
 	default:
 		until += fmt.Sprintf(", or %d members vote for the fee bump", local.Committee().Threshold())
-		return r.membersWait(local, WaitUnconfirmed, until, p.Exempt)
+		return r.membersWait(local, WaitUnconfirmed, until, p.ignoresPauses())
 	}
 	return module.Wait{Reason: WaitUnconfirmed, Until: until}
 }

@@ -48,6 +48,7 @@ func (p *Payment) form(c *codec.Codec) {
 	c.Check(Pending <= p.State && p.State <= Conflicted)
 	codec.Int(c, 4, &p.Height, &p.NextBump)
 	codec.Int(c, 1, &p.MinedIndex)
+	codec.Int(c, 8, &p.outbid)
 	codec.List(c, 2, &p.ancestry, func(l *link) {
 		bitcoin.FormOutPoint(c, &l.outpoint)
 		c.Fixed(l.spender[:])
@@ -82,6 +83,7 @@ func (a *Attempt) form(c *codec.Codec) {
 		codec.Int(c, 4, &w.Path.Index)
 	})
 	codec.Bytes(c, 4, &a.Note)
+	c.Bool(&a.Cancels)
 	c.Fixed(a.TxID[:])
 	codec.Int(c, 4, &a.Since)
 	if c.Reading() {

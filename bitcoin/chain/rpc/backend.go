@@ -168,7 +168,8 @@ func (c *Client) spender(ctx context.Context, op wire.OutPoint) (*chainhash.Hash
 // Submit implements chain.Backend.
 func (c *Client) Submit(ctx context.Context, tx *wire.MsgTx) error {
 	var id hash
-	err := c.ask(ctx, &id, "sendrawtransaction", encodeTx(tx))
+	// 0 lifts the node's limit on the fee rate, which a small transaction can exceed when it replaces a large one.
+	err := c.ask(ctx, &id, "sendrawtransaction", encodeTx(tx), 0)
 	var answer *rpcError
 	if !errors.As(err, &answer) {
 		return err
@@ -182,7 +183,7 @@ func (c *Client) Submit(ctx context.Context, tx *wire.MsgTx) error {
 	return err
 }
 
-// maxFeeRate is Bitcoin Core's default limit for sendrawtransaction and testmempoolaccept, in BTC per 1,000 vB. btcd
+// maxFeeRate is Bitcoin Core's default limit for testmempoolaccept, in BTC per 1,000 vB. btcd
 // requires it as an argument of testmempoolaccept.
 const maxFeeRate = 0.1
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -21,7 +22,8 @@ func (c *Core) isHeld(r *reactor, task module.SigningTask) bool {
 		return false
 	case b != nil && r.signer == b.WalletReactor:
 		p, _ := b.WalletReactor.PaymentOf(task.ID)
-		return !p.Exempt || !slices.Contains([]string{bonds.Name, hub.Name}, p.Owner)
+		isOwn := slices.Contains([]string{treasury.Name, bonds.Name, hub.Name}, p.Owner)
+		return !isOwn || !p.Exempt && !p.Newest().Cancels
 	}
 	return true
 }

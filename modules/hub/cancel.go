@@ -1,0 +1,45 @@
+package hub
+
+import (
+	"fmt"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/pool"
+)
+
+var _ wallet.Canceller = owner{}
+
+// Purpose describes a fan-out. A page is owed to its miners, and a renewal protects them, so neither can be cancelled.
+func (m owner) Purpose(p wallet.Payment) string {
+	n := noteOf(p.Attempts[0])
+	if n.kind != fanOut {
+		return ""
+	}
+	decided, _ := m.payday(n.payday)
+	return fmt.Sprintf("payday %d: %v to %d miners", n.payday, decided.amount, decided.count)
+}
+
+// Cancel returns the renewal of a fan-out's conflict input. Merging the inputs would mix the tables of their rewards,
+// which could then never be corrected (P21).
+func (m owner) Cancel(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
+	return m.attempt(note{kind: cancel, payday: noteOf(p.Newest()).payday}, []wire.OutPoint{p.Conflict}, quote)
+}
+
+// cancelledIn returns the payment whose confirmed cancellation has created the output of r and is not final yet. Such
+// an output still has the table that the operators objected to, so no payday may spend it.
+func (m *Module) cancelledIn(r record) (wallet.Payment, bool) {
+	p, ok := m.wallet.ReservedBy(r.parent)
+	return p, ok && p.Cancellation() == wallet.CancellationSucceeded
+}
+
+// reopen lets operators correct the rewards of a cancelled payday whose fan-out can never confirm, and gives them a day
+// to do so.
+func (m *Module) reopen(p wallet.Payment) {
+	for _, in := range p.Attempts[0].Inputs {
+		m.setRewardState(in.OutPoint, pool.Provisional)
+	}
+	m.nextPayday = m.chain.MaxHeight() + bitcoin.Height(m.params.PaydayEvery)
+}

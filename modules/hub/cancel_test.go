@@ -1,0 +1,81 @@
+package hub_test
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/wallet"
+)
+
+func (w *world) wantCancellation(id wallet.PaymentID, want wallet.Cancellation) {
+	w.t.Helper()
+	if p, _ := w.Members[0].App.wallet.Payment(id); p.Cancellation() != want {
+		w.t.Fatalf("the cancellation is %q, want %q; waits: %v", p.Cancellation(), want, w.Members[0].Waits())
+	}
+}
+
+// TestCancelledPaydayCanBeCorrected checks rule P21: neither the payday, nor a will, nor the next payday pays by the
+// wrong tables.
+func TestCancelledPaydayCanBeCorrected(t *testing.T) {
+	params := testParams
+	params.RenewAfter, params.Terms.WillDelay = 250, 300
+	w := newWorld(t, setup{params: params})
+	rewards := []wire.OutPoint{w.reward(btc, weights{"thief": 1}), w.reward(btc, weights{"thief": 1})}
+	w.pause(0, 1)
+	w.skip(100)
+	w.skip(int(params.PaydayEvery)) // the next draft has both rewards
+	w.unpause()
+	w.sync()
+	k, fanOut := w.newKeeper(), w.payments()[0]
+	if k.poll(); len(fanOut.Newest().Inputs) != 2 || !w.market.InMempool(fanOut.Newest().TxID) {
+		t.Fatal("the mempool has no fan-out with two inputs")
+	}
+	w.pause(0, 1, 2, 3)
+	w.MustDecide(wallet.Name, wallet.CancelProposal(fanOut.ID))
+	w.sync()
+	w.wantCancellation(fanOut.ID, wallet.CancellationPending)
+	w.mine(1)
+	w.wantCancellation(fanOut.ID, wallet.CancellationSucceeded)
+
+	w.unpause()
+	w.skip(wallet.FinalDepth - 2)
+	right := weights{"alice": uint64(btc)}.table()
+	if err := w.Members[0].App.reactor.Correct(rewards[0], right); !errors.Is(err, hub.ErrFinal) {
+		t.Fatalf("a correction while the fan-out could still confirm: %v, want %v", err, hub.ErrFinal)
+	}
+	w.mine(2)
+	for _, reward := range rewards {
+		w.correct(reward, right, 0, 1, 2)
+		w.credited[reward] = right
+	}
+	for range 6 {
+		w.skip(int(params.PaydayEvery))
+		k.send(w.market)
+	}
+	w.wantUnpaid("thief")
+	w.wantPaid("alice", 2*btc, 1)
+	w.wantExactAccounts()
+}
+
+// TestCancellationCanLoseToTheFanOut checks rule P21: the payday then runs its course, and its page cannot be stopped.
+func TestCancellationCanLoseToTheFanOut(t *testing.T) {
+	w := newWorld(t, setup{})
+	w.reward(btc, weights{"alice": 1})
+	w.skip(99)
+	id, original := w.payments()[0].ID, w.market.Mempool()[0]
+	w.MustDecide(wallet.Name, wallet.CancelProposal(id))
+	w.sync()
+	w.mine(1)
+	w.reorg(1, original)
+	w.wantCancellation(id, wallet.CancellationFailed)
+	page := wallet.CancelProposal(w.payments()[0].ID)
+	if err := w.Decide(wallet.Name, page).Err; !errors.Is(err, wallet.ErrCannotCancel) {
+		t.Errorf("cancelling a page: %v, want %v", err, wallet.ErrCannotCancel)
+	}
+	w.mine(1)
+	w.wantPaid("alice", btc, 1)
+	w.wantExactAccounts()
+}

@@ -1,0 +1,92 @@
+package wallet
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// KindCancellation is the Memo.Kind of a cancellation. The memo's reference names what was cancelled.
+const KindCancellation = "cancellation"
+
+// ErrCannotCancel means that a payment is of a kind that cannot be cancelled, or that it is too late.
+var ErrCannotCancel = errors.New("wallet: the payment cannot be cancelled")
+
+// A Canceller is an Owner that lets operators cancel some of its payments (W16). Its methods change no state.
+type Canceller interface {
+	// Purpose describes a payment in a few words. It returns "" if payments of that kind cannot be cancelled.
+	Purpose(p Payment) string
+
+	// Cancel returns an attempt with Attempt.Cancels. The wallet reports it to Attempted. Bump and Rebuild must then
+	// return such attempts too.
+	Cancel(p Payment, quote Quote) (Attempt, error)
+}
+
+// A Cancellation says whether the operators' decision to cancel has worked. A reorganisation can change it until the
+// payment has ended.
+type Cancellation string
+
+// The results of a cancellation.
+const (
+	NotCancelled          Cancellation = ""
+	CancellationPending   Cancellation = "pending"   // the original transaction can still confirm
+	CancellationSucceeded Cancellation = "succeeded" // the replacement is in a block, or none was needed
+	CancellationFailed    Cancellation = "failed"    // the original, or a last will, has confirmed first
+)
+
+// Cancellation returns how the cancellation of the whole payment stands.
+func (p Payment) Cancellation() Cancellation {
+	switch {
+	case !p.Newest().Cancels:
+		return NotCancelled
+	case p.State.IsUnconfirmed():
+		return CancellationPending
+	case (p.State == Confirmed || p.State == Settled) && p.Mined().Cancels:
+		return CancellationSucceeded
+	}
+	return CancellationFailed
+}
+
+// ignoresPauses reports whether members sign the newest attempt during a pause (W11).
+func (p Payment) ignoresPauses() bool { return p.Exempt || p.Newest().Cancels }
+
+// Purpose describes a payment of a kind that [CancelProposal] applies to, and returns "" for any other payment.
+func (m *Module) Purpose(p Payment) string {
+	if owner, ok := m.owners[p.Owner].(Canceller); ok {
+		return owner.Purpose(p)
+	}
+	return ""
+}
+
+func (m *Module) prepareCancel(id PaymentID) (func(module.Env), error) {
+	p, isOpen := m.Payment(id)
+	owner, isCanceller := m.owners[p.Owner].(Canceller)
+	switch {
+	case !isOpen:
+		return nil, fmt.Errorf("%w %d", ErrUnknownPayment, id)
+	case !isCanceller || owner.Purpose(p) == "":
+		return nil, fmt.Errorf("%w: payment %d is neither a sweep nor the first transaction of a payday; "+
+			"cancel a payout by its ID", ErrCannotCancel, id)
+	case p.Newest().Cancels:
+		return nil, module.Decided(fmt.Errorf("%w: payment %d was cancelled before", ErrCannotCancel, id))
+	case p.State != Pending && p.State != Broken:
+		return nil, fmt.Errorf("%w: payment %d is %v", ErrCannotCancel, id, p.State)
+	}
+	quote, err := m.QuoteReplacement(p)
+	if err != nil {
+		return nil, err
+	}
+	next, err := owner.Cancel(p, quote)
+	if err != nil {
+		return nil, err
+	}
+	p = p.outbidding()
+	return func(env module.Env) { m.owners[p.Owner].Attempted(env, m.add(env, p, next)) }, m.checkAttempt(p, next)
+}
+
+// outbidding returns the payment as it is once an attempt with other payees replaces its newest attempt.
+func (p Payment) outbidding() Payment {
+	p.outbid = p.Newest().Fee()
+	return p
+}
