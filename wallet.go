@@ -21,7 +21,7 @@ import (
 type Wallet struct{ inner *member.Member }
 
 // Wallet returns the federation's wallet. Use [Member.Client] for the operations that Wallet has no methods for, such
-// as UTXOs and the cancellation of payouts.
+// as listing UTXOs and payments.
 func (m *Member) Wallet() Wallet { return Wallet{m.inner} }
 
 // Address returns the receiving address for a label of 1 to 128 bytes, such as the number of an invoice. The
@@ -133,6 +133,9 @@ type Payout struct {
 	ID    string
 	State PayoutState
 
+	// Cancellation is empty unless the members have approved [Wallet.Cancel].
+	Cancellation Cancellation
+
 	// TxIDs lists the transactions that pay the order; a large order needs several. Each fee bump changes a txid, so
 	// rely on a txid only when the payout is confirmed.
 	TxIDs []chainhash.Hash
@@ -177,7 +180,7 @@ func newPayout(p member.Payout) Payout {
 	if p.Number == 0 {
 		return Payout{}
 	}
-	payout := Payout{ID: p.ID, State: PayoutState(p.State.String())}
+	payout := Payout{ID: p.ID, State: PayoutState(p.State.String()), Cancellation: Cancellation(p.Cancellation)}
 	payout.Waits = protocols.Map(p.Waits, newWait)
 	for _, part := range p.Parts {
 		if part.State != treasury.Cancelled && !slices.Contains(payout.TxIDs, part.TxID) {
@@ -190,9 +193,12 @@ func newPayout(p member.Payout) Payout {
 // Unconfirmed returns the newest transaction of each payment that waits for a block, including sweeps, bond transitions
 // and paydays. It has its signatures if this member has them. The members broadcast these transactions by themselves.
 func (w Wallet) Unconfirmed(ctx context.Context) ([]*wire.MsgTx, error) {
-	payments, err := w.inner.Wallet().UnconfirmedPayments(ctx)
+	payments, err := w.inner.Wallet().Payments(ctx)
 	var txs []*wire.MsgTx
 	for _, p := range payments {
+		if !p.State.IsUnconfirmed() {
+			continue
+		}
 		if p.Tx != nil && p.Tx.TxHash() == p.Newest().TxID {
 			txs = append(txs, p.Tx.Copy())
 		} else {

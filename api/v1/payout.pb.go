@@ -22,6 +22,63 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Whether a cancellation has worked. A reorganisation can change that for 100 blocks.
+type Cancellation int32
+
+const (
+	// The members have approved no cancellation.
+	Cancellation_CANCELLATION_UNSPECIFIED Cancellation = 0
+	// The original transaction can still confirm.
+	Cancellation_CANCELLATION_PENDING Cancellation = 1
+	// The replacement is in a block, or none was needed.
+	Cancellation_CANCELLATION_SUCCEEDED Cancellation = 2
+	// An original transaction, or a pool's last will, has confirmed first. Other parts of a payout are still cancelled.
+	Cancellation_CANCELLATION_FAILED Cancellation = 3
+)
+
+// Enum value maps for Cancellation.
+var (
+	Cancellation_name = map[int32]string{
+		0: "CANCELLATION_UNSPECIFIED",
+		1: "CANCELLATION_PENDING",
+		2: "CANCELLATION_SUCCEEDED",
+		3: "CANCELLATION_FAILED",
+	}
+	Cancellation_value = map[string]int32{
+		"CANCELLATION_UNSPECIFIED": 0,
+		"CANCELLATION_PENDING":     1,
+		"CANCELLATION_SUCCEEDED":   2,
+		"CANCELLATION_FAILED":      3,
+	}
+)
+
+func (x Cancellation) Enum() *Cancellation {
+	p := new(Cancellation)
+	*p = x
+	return p
+}
+
+func (x Cancellation) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Cancellation) Descriptor() protoreflect.EnumDescriptor {
+	return file_frostfed_v1_payout_proto_enumTypes[0].Descriptor()
+}
+
+func (Cancellation) Type() protoreflect.EnumType {
+	return &file_frostfed_v1_payout_proto_enumTypes[0]
+}
+
+func (x Cancellation) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Cancellation.Descriptor instead.
+func (Cancellation) EnumDescriptor() ([]byte, []int) {
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{0}
+}
+
 // The progress of a payout, or of a part of it. A row is one payee. A reorganisation can undo STATE_CONFIRMED. All
 // later states are final.
 type Payout_State int32
@@ -76,11 +133,11 @@ func (x Payout_State) String() string {
 }
 
 func (Payout_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_frostfed_v1_payout_proto_enumTypes[0].Descriptor()
+	return file_frostfed_v1_payout_proto_enumTypes[1].Descriptor()
 }
 
 func (Payout_State) Type() protoreflect.EnumType {
-	return &file_frostfed_v1_payout_proto_enumTypes[0]
+	return &file_frostfed_v1_payout_proto_enumTypes[1]
 }
 
 func (x Payout_State) Number() protoreflect.EnumNumber {
@@ -142,11 +199,11 @@ func (x Payment_State) String() string {
 }
 
 func (Payment_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_frostfed_v1_payout_proto_enumTypes[1].Descriptor()
+	return file_frostfed_v1_payout_proto_enumTypes[2].Descriptor()
 }
 
 func (Payment_State) Type() protoreflect.EnumType {
-	return &file_frostfed_v1_payout_proto_enumTypes[1]
+	return &file_frostfed_v1_payout_proto_enumTypes[2]
 }
 
 func (x Payment_State) Number() protoreflect.EnumNumber {
@@ -296,8 +353,8 @@ type Payout struct {
 	AmountSat int64 `protobuf:"varint,6,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
 	// The part of amount_sat that no transaction pays yet.
 	QueuedSat int64 `protobuf:"varint,7,opt,name=queued_sat,json=queuedSat,proto3" json:"queued_sat,omitempty"`
-	// Whether t members have approved a cancellation. Parts that already had a transaction may still be paid.
-	CancelApproved bool `protobuf:"varint,8,opt,name=cancel_approved,json=cancelApproved,proto3" json:"cancel_approved,omitempty"`
+	// How a cancellation stands. It is final once the payout has ended.
+	Cancellation Cancellation `protobuf:"varint,8,opt,name=cancellation,proto3,enum=frostfed.v1.Cancellation" json:"cancellation,omitempty"`
 	// "proposals/{number}" of the proposal that approved the payout.
 	Proposal string `protobuf:"bytes,9,opt,name=proposal,proto3" json:"proposal,omitempty"`
 	// The member that created that proposal.
@@ -391,11 +448,11 @@ func (x *Payout) GetQueuedSat() int64 {
 	return 0
 }
 
-func (x *Payout) GetCancelApproved() bool {
+func (x *Payout) GetCancellation() Cancellation {
 	if x != nil {
-		return x.CancelApproved
+		return x.Cancellation
 	}
-	return false
+	return Cancellation_CANCELLATION_UNSPECIFIED
 }
 
 func (x *Payout) GetProposal() string {
@@ -542,7 +599,12 @@ type Payment struct {
 	// Whether this member's Bitcoin node accepted the transaction. It is set while the payment is unconfirmed.
 	NodeAnswer *NodeAnswer `protobuf:"bytes,10,opt,name=node_answer,json=nodeAnswer,proto3" json:"node_answer,omitempty"`
 	// Why the payment is not confirmed.
-	Wait          *Wait `protobuf:"bytes,11,opt,name=wait,proto3" json:"wait,omitempty"`
+	Wait *Wait `protobuf:"bytes,11,opt,name=wait,proto3" json:"wait,omitempty"`
+	// A few words about a sweep or the first transaction of a payday, which Proposal.Cancel applies to. It is empty for
+	// any other payment.
+	Purpose string `protobuf:"bytes,12,opt,name=purpose,proto3" json:"purpose,omitempty"`
+	// How the cancellation of the whole payment stands.
+	Cancellation  Cancellation `protobuf:"varint,13,opt,name=cancellation,proto3,enum=frostfed.v1.Cancellation" json:"cancellation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -652,6 +714,20 @@ func (x *Payment) GetWait() *Wait {
 		return x.Wait
 	}
 	return nil
+}
+
+func (x *Payment) GetPurpose() string {
+	if x != nil {
+		return x.Purpose
+	}
+	return ""
+}
+
+func (x *Payment) GetCancellation() Cancellation {
+	if x != nil {
+		return x.Cancellation
+	}
+	return Cancellation_CANCELLATION_UNSPECIFIED
 }
 
 // The answer of this member's Bitcoin node to the broadcasts of a payment. Other members' nodes may answer differently.
@@ -1583,7 +1659,7 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x05Payee\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1d\n" +
 	"\n" +
-	"amount_sat\x18\x02 \x01(\x03R\tamountSat\"\xf7\x06\n" +
+	"amount_sat\x18\x02 \x01(\x03R\tamountSat\"\x8d\a\n" +
 	"\x06Payout\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\x05order\x18\x02 \x01(\v2\x12.frostfed.v1.OrderR\x05order\x12/\n" +
@@ -1593,8 +1669,8 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\n" +
 	"amount_sat\x18\x06 \x01(\x03R\tamountSat\x12\x1d\n" +
 	"\n" +
-	"queued_sat\x18\a \x01(\x03R\tqueuedSat\x12'\n" +
-	"\x0fcancel_approved\x18\b \x01(\bR\x0ecancelApproved\x12\x1a\n" +
+	"queued_sat\x18\a \x01(\x03R\tqueuedSat\x12=\n" +
+	"\fcancellation\x18\b \x01(\x0e2\x19.frostfed.v1.CancellationR\fcancellation\x12\x1a\n" +
 	"\bproposal\x18\t \x01(\tR\bproposal\x12.\n" +
 	"\x06author\x18\n" +
 	" \x01(\v2\x16.frostfed.v1.MemberRefR\x06author\x12.\n" +
@@ -1634,7 +1710,7 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x10other_amount_sat\x18\x03 \x01(\x03R\x0eotherAmountSat\x12\x12\n" +
 	"\x04rest\x18\x04 \x01(\bR\x04rest\x12\x1d\n" +
 	"\n" +
-	"other_rest\x18\x05 \x01(\bR\totherRest\"\x9f\x05\n" +
+	"other_rest\x18\x05 \x01(\bR\totherRest\"\xf8\x05\n" +
 	"\aPayment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x120\n" +
@@ -1648,7 +1724,9 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\vnode_answer\x18\n" +
 	" \x01(\v2\x17.frostfed.v1.NodeAnswerR\n" +
 	"nodeAnswer\x12%\n" +
-	"\x04wait\x18\v \x01(\v2\x11.frostfed.v1.WaitR\x04wait\x1aq\n" +
+	"\x04wait\x18\v \x01(\v2\x11.frostfed.v1.WaitR\x04wait\x12\x18\n" +
+	"\apurpose\x18\f \x01(\tR\apurpose\x12=\n" +
+	"\fcancellation\x18\r \x01(\x0e2\x19.frostfed.v1.CancellationR\fcancellation\x1aq\n" +
 	"\aAttempt\x12\x12\n" +
 	"\x04txid\x18\x01 \x01(\tR\x04txid\x12\x17\n" +
 	"\afee_sat\x18\x02 \x01(\x03R\x06feeSat\x12\x16\n" +
@@ -1707,7 +1785,12 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\tR\x06filter\"p\n" +
 	"\x14ListPaymentsResponse\x120\n" +
 	"\bpayments\x18\x01 \x03(\v2\x14.frostfed.v1.PaymentR\bpayments\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageTokenB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken*{\n" +
+	"\fCancellation\x12\x1c\n" +
+	"\x18CANCELLATION_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14CANCELLATION_PENDING\x10\x01\x12\x1a\n" +
+	"\x16CANCELLATION_SUCCEEDED\x10\x02\x12\x17\n" +
+	"\x13CANCELLATION_FAILED\x10\x03B0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
 
 var (
 	file_frostfed_v1_payout_proto_rawDescOnce sync.Once
@@ -1721,64 +1804,67 @@ func file_frostfed_v1_payout_proto_rawDescGZIP() []byte {
 	return file_frostfed_v1_payout_proto_rawDescData
 }
 
-var file_frostfed_v1_payout_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_frostfed_v1_payout_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_frostfed_v1_payout_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_frostfed_v1_payout_proto_goTypes = []any{
-	(Payout_State)(0),            // 0: frostfed.v1.Payout.State
-	(Payment_State)(0),           // 1: frostfed.v1.Payment.State
-	(*Order)(nil),                // 2: frostfed.v1.Order
-	(*Payee)(nil),                // 3: frostfed.v1.Payee
-	(*Payout)(nil),               // 4: frostfed.v1.Payout
-	(*OrderConflict)(nil),        // 5: frostfed.v1.OrderConflict
-	(*Payment)(nil),              // 6: frostfed.v1.Payment
-	(*NodeAnswer)(nil),           // 7: frostfed.v1.NodeAnswer
-	(*CheckPayoutRequest)(nil),   // 8: frostfed.v1.CheckPayoutRequest
-	(*CheckPayoutResponse)(nil),  // 9: frostfed.v1.CheckPayoutResponse
-	(*GetPayoutRequest)(nil),     // 10: frostfed.v1.GetPayoutRequest
-	(*ListPayoutsRequest)(nil),   // 11: frostfed.v1.ListPayoutsRequest
-	(*ListPayoutsResponse)(nil),  // 12: frostfed.v1.ListPayoutsResponse
-	(*WaitPayoutRequest)(nil),    // 13: frostfed.v1.WaitPayoutRequest
-	(*GetPaymentRequest)(nil),    // 14: frostfed.v1.GetPaymentRequest
-	(*ListPaymentsRequest)(nil),  // 15: frostfed.v1.ListPaymentsRequest
-	(*ListPaymentsResponse)(nil), // 16: frostfed.v1.ListPaymentsResponse
-	(*Payout_Part)(nil),          // 17: frostfed.v1.Payout.Part
-	(*OrderConflict_Row)(nil),    // 18: frostfed.v1.OrderConflict.Row
-	(*Payment_Attempt)(nil),      // 19: frostfed.v1.Payment.Attempt
-	(*MemberRef)(nil),            // 20: frostfed.v1.MemberRef
-	(*Wait)(nil),                 // 21: frostfed.v1.Wait
-	(*ErrorInfo)(nil),            // 22: frostfed.v1.ErrorInfo
-	(*durationpb.Duration)(nil),  // 23: google.protobuf.Duration
+	(Cancellation)(0),            // 0: frostfed.v1.Cancellation
+	(Payout_State)(0),            // 1: frostfed.v1.Payout.State
+	(Payment_State)(0),           // 2: frostfed.v1.Payment.State
+	(*Order)(nil),                // 3: frostfed.v1.Order
+	(*Payee)(nil),                // 4: frostfed.v1.Payee
+	(*Payout)(nil),               // 5: frostfed.v1.Payout
+	(*OrderConflict)(nil),        // 6: frostfed.v1.OrderConflict
+	(*Payment)(nil),              // 7: frostfed.v1.Payment
+	(*NodeAnswer)(nil),           // 8: frostfed.v1.NodeAnswer
+	(*CheckPayoutRequest)(nil),   // 9: frostfed.v1.CheckPayoutRequest
+	(*CheckPayoutResponse)(nil),  // 10: frostfed.v1.CheckPayoutResponse
+	(*GetPayoutRequest)(nil),     // 11: frostfed.v1.GetPayoutRequest
+	(*ListPayoutsRequest)(nil),   // 12: frostfed.v1.ListPayoutsRequest
+	(*ListPayoutsResponse)(nil),  // 13: frostfed.v1.ListPayoutsResponse
+	(*WaitPayoutRequest)(nil),    // 14: frostfed.v1.WaitPayoutRequest
+	(*GetPaymentRequest)(nil),    // 15: frostfed.v1.GetPaymentRequest
+	(*ListPaymentsRequest)(nil),  // 16: frostfed.v1.ListPaymentsRequest
+	(*ListPaymentsResponse)(nil), // 17: frostfed.v1.ListPaymentsResponse
+	(*Payout_Part)(nil),          // 18: frostfed.v1.Payout.Part
+	(*OrderConflict_Row)(nil),    // 19: frostfed.v1.OrderConflict.Row
+	(*Payment_Attempt)(nil),      // 20: frostfed.v1.Payment.Attempt
+	(*MemberRef)(nil),            // 21: frostfed.v1.MemberRef
+	(*Wait)(nil),                 // 22: frostfed.v1.Wait
+	(*ErrorInfo)(nil),            // 23: frostfed.v1.ErrorInfo
+	(*durationpb.Duration)(nil),  // 24: google.protobuf.Duration
 }
 var file_frostfed_v1_payout_proto_depIdxs = []int32{
-	3,  // 0: frostfed.v1.Order.payees:type_name -> frostfed.v1.Payee
-	2,  // 1: frostfed.v1.Payout.order:type_name -> frostfed.v1.Order
-	0,  // 2: frostfed.v1.Payout.state:type_name -> frostfed.v1.Payout.State
-	20, // 3: frostfed.v1.Payout.author:type_name -> frostfed.v1.MemberRef
-	17, // 4: frostfed.v1.Payout.parts:type_name -> frostfed.v1.Payout.Part
-	21, // 5: frostfed.v1.Payout.waits:type_name -> frostfed.v1.Wait
-	20, // 6: frostfed.v1.OrderConflict.other_author:type_name -> frostfed.v1.MemberRef
-	18, // 7: frostfed.v1.OrderConflict.rows:type_name -> frostfed.v1.OrderConflict.Row
-	1,  // 8: frostfed.v1.Payment.state:type_name -> frostfed.v1.Payment.State
-	19, // 9: frostfed.v1.Payment.attempts:type_name -> frostfed.v1.Payment.Attempt
-	7,  // 10: frostfed.v1.Payment.node_answer:type_name -> frostfed.v1.NodeAnswer
-	21, // 11: frostfed.v1.Payment.wait:type_name -> frostfed.v1.Wait
-	2,  // 12: frostfed.v1.CheckPayoutRequest.order:type_name -> frostfed.v1.Order
-	3,  // 13: frostfed.v1.CheckPayoutResponse.payees:type_name -> frostfed.v1.Payee
-	22, // 14: frostfed.v1.CheckPayoutResponse.refusal_info:type_name -> frostfed.v1.ErrorInfo
-	21, // 15: frostfed.v1.CheckPayoutResponse.own_wait:type_name -> frostfed.v1.Wait
-	4,  // 16: frostfed.v1.CheckPayoutResponse.accepted:type_name -> frostfed.v1.Payout
-	5,  // 17: frostfed.v1.CheckPayoutResponse.conflicts:type_name -> frostfed.v1.OrderConflict
-	4,  // 18: frostfed.v1.ListPayoutsResponse.payouts:type_name -> frostfed.v1.Payout
-	23, // 19: frostfed.v1.WaitPayoutRequest.timeout:type_name -> google.protobuf.Duration
-	0,  // 20: frostfed.v1.WaitPayoutRequest.state:type_name -> frostfed.v1.Payout.State
-	6,  // 21: frostfed.v1.ListPaymentsResponse.payments:type_name -> frostfed.v1.Payment
-	0,  // 22: frostfed.v1.Payout.Part.state:type_name -> frostfed.v1.Payout.State
-	7,  // 23: frostfed.v1.Payout.Part.node_answer:type_name -> frostfed.v1.NodeAnswer
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	4,  // 0: frostfed.v1.Order.payees:type_name -> frostfed.v1.Payee
+	3,  // 1: frostfed.v1.Payout.order:type_name -> frostfed.v1.Order
+	1,  // 2: frostfed.v1.Payout.state:type_name -> frostfed.v1.Payout.State
+	0,  // 3: frostfed.v1.Payout.cancellation:type_name -> frostfed.v1.Cancellation
+	21, // 4: frostfed.v1.Payout.author:type_name -> frostfed.v1.MemberRef
+	18, // 5: frostfed.v1.Payout.parts:type_name -> frostfed.v1.Payout.Part
+	22, // 6: frostfed.v1.Payout.waits:type_name -> frostfed.v1.Wait
+	21, // 7: frostfed.v1.OrderConflict.other_author:type_name -> frostfed.v1.MemberRef
+	19, // 8: frostfed.v1.OrderConflict.rows:type_name -> frostfed.v1.OrderConflict.Row
+	2,  // 9: frostfed.v1.Payment.state:type_name -> frostfed.v1.Payment.State
+	20, // 10: frostfed.v1.Payment.attempts:type_name -> frostfed.v1.Payment.Attempt
+	8,  // 11: frostfed.v1.Payment.node_answer:type_name -> frostfed.v1.NodeAnswer
+	22, // 12: frostfed.v1.Payment.wait:type_name -> frostfed.v1.Wait
+	0,  // 13: frostfed.v1.Payment.cancellation:type_name -> frostfed.v1.Cancellation
+	3,  // 14: frostfed.v1.CheckPayoutRequest.order:type_name -> frostfed.v1.Order
+	4,  // 15: frostfed.v1.CheckPayoutResponse.payees:type_name -> frostfed.v1.Payee
+	23, // 16: frostfed.v1.CheckPayoutResponse.refusal_info:type_name -> frostfed.v1.ErrorInfo
+	22, // 17: frostfed.v1.CheckPayoutResponse.own_wait:type_name -> frostfed.v1.Wait
+	5,  // 18: frostfed.v1.CheckPayoutResponse.accepted:type_name -> frostfed.v1.Payout
+	6,  // 19: frostfed.v1.CheckPayoutResponse.conflicts:type_name -> frostfed.v1.OrderConflict
+	5,  // 20: frostfed.v1.ListPayoutsResponse.payouts:type_name -> frostfed.v1.Payout
+	24, // 21: frostfed.v1.WaitPayoutRequest.timeout:type_name -> google.protobuf.Duration
+	1,  // 22: frostfed.v1.WaitPayoutRequest.state:type_name -> frostfed.v1.Payout.State
+	7,  // 23: frostfed.v1.ListPaymentsResponse.payments:type_name -> frostfed.v1.Payment
+	1,  // 24: frostfed.v1.Payout.Part.state:type_name -> frostfed.v1.Payout.State
+	8,  // 25: frostfed.v1.Payout.Part.node_answer:type_name -> frostfed.v1.NodeAnswer
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_payout_proto_init() }
@@ -1794,7 +1880,7 @@ func file_frostfed_v1_payout_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_payout_proto_rawDesc), len(file_frostfed_v1_payout_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      3,
 			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,

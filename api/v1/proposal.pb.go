@@ -215,7 +215,7 @@ type Proposal struct {
 	//	*Proposal_UpgradeModule_
 	//	*Proposal_ModuleProposal_
 	//	*Proposal_CreatePayout_
-	//	*Proposal_CancelPayout_
+	//	*Proposal_Cancel_
 	//	*Proposal_ResumeSpending_
 	//	*Proposal_AbandonPayment_
 	//	*Proposal_ImportOutputs_
@@ -470,10 +470,10 @@ func (x *Proposal) GetCreatePayout() *Proposal_CreatePayout {
 	return nil
 }
 
-func (x *Proposal) GetCancelPayout() *Proposal_CancelPayout {
+func (x *Proposal) GetCancel() *Proposal_Cancel {
 	if x != nil {
-		if x, ok := x.Change.(*Proposal_CancelPayout_); ok {
-			return x.CancelPayout
+		if x, ok := x.Change.(*Proposal_Cancel_); ok {
+			return x.Cancel
 		}
 	}
 	return nil
@@ -586,9 +586,9 @@ type Proposal_CreatePayout_ struct {
 	CreatePayout *Proposal_CreatePayout `protobuf:"bytes,27,opt,name=create_payout,json=createPayout,proto3,oneof"`
 }
 
-type Proposal_CancelPayout_ struct {
-	// Cancel a payout.
-	CancelPayout *Proposal_CancelPayout `protobuf:"bytes,28,opt,name=cancel_payout,json=cancelPayout,proto3,oneof"`
+type Proposal_Cancel_ struct {
+	// Cancel a payout, a sweep or a payday.
+	Cancel *Proposal_Cancel `protobuf:"bytes,28,opt,name=cancel,proto3,oneof"`
 }
 
 type Proposal_ResumeSpending_ struct {
@@ -642,7 +642,7 @@ func (*Proposal_ModuleProposal_) isProposal_Change() {}
 
 func (*Proposal_CreatePayout_) isProposal_Change() {}
 
-func (*Proposal_CancelPayout_) isProposal_Change() {}
+func (*Proposal_Cancel_) isProposal_Change() {}
 
 func (*Proposal_ResumeSpending_) isProposal_Change() {}
 
@@ -1594,29 +1594,30 @@ func (x *Proposal_CreatePayout) GetOrder() *Order {
 	return nil
 }
 
-// Cancels a payout as far as that is still possible.
-type Proposal_CancelPayout struct {
+// Cancels a payout, a sweep or a payday as far as that is still possible. The field cancellation of the target then
+// says whether that has worked.
+type Proposal_Cancel struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required: "payouts/{payout ID}".
-	Payout        string `protobuf:"bytes,1,opt,name=payout,proto3" json:"payout,omitempty"`
+	// Required: "payouts/{payout ID}", or "payments/{number}" of a payment that has a purpose.
+	Target        string `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Proposal_CancelPayout) Reset() {
-	*x = Proposal_CancelPayout{}
+func (x *Proposal_Cancel) Reset() {
+	*x = Proposal_Cancel{}
 	mi := &file_frostfed_v1_proposal_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Proposal_CancelPayout) String() string {
+func (x *Proposal_Cancel) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Proposal_CancelPayout) ProtoMessage() {}
+func (*Proposal_Cancel) ProtoMessage() {}
 
-func (x *Proposal_CancelPayout) ProtoReflect() protoreflect.Message {
+func (x *Proposal_Cancel) ProtoReflect() protoreflect.Message {
 	mi := &file_frostfed_v1_proposal_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1628,14 +1629,14 @@ func (x *Proposal_CancelPayout) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Proposal_CancelPayout.ProtoReflect.Descriptor instead.
-func (*Proposal_CancelPayout) Descriptor() ([]byte, []int) {
+// Deprecated: Use Proposal_Cancel.ProtoReflect.Descriptor instead.
+func (*Proposal_Cancel) Descriptor() ([]byte, []int) {
 	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 8}
 }
 
-func (x *Proposal_CancelPayout) GetPayout() string {
+func (x *Proposal_Cancel) GetTarget() string {
 	if x != nil {
-		return x.Payout
+		return x.Target
 	}
 	return ""
 }
@@ -2034,7 +2035,7 @@ var File_frostfed_v1_proposal_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\n" +
-	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb0\x1a\n" +
+	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x97\x1a\n" +
 	"\bProposal\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Proposal.StateR\x05state\x12\x16\n" +
@@ -2069,8 +2070,8 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"retire_key\x18\x18 \x01(\v2\x1f.frostfed.v1.Proposal.RetireKeyH\x00R\tretireKey\x12L\n" +
 	"\x0eupgrade_module\x18\x19 \x01(\v2#.frostfed.v1.Proposal.UpgradeModuleH\x00R\rupgradeModule\x12O\n" +
 	"\x0fmodule_proposal\x18\x1a \x01(\v2$.frostfed.v1.Proposal.ModuleProposalH\x00R\x0emoduleProposal\x12I\n" +
-	"\rcreate_payout\x18\x1b \x01(\v2\".frostfed.v1.Proposal.CreatePayoutH\x00R\fcreatePayout\x12I\n" +
-	"\rcancel_payout\x18\x1c \x01(\v2\".frostfed.v1.Proposal.CancelPayoutH\x00R\fcancelPayout\x12O\n" +
+	"\rcreate_payout\x18\x1b \x01(\v2\".frostfed.v1.Proposal.CreatePayoutH\x00R\fcreatePayout\x126\n" +
+	"\x06cancel\x18\x1c \x01(\v2\x1c.frostfed.v1.Proposal.CancelH\x00R\x06cancel\x12O\n" +
 	"\x0fresume_spending\x18\x1d \x01(\v2$.frostfed.v1.Proposal.ResumeSpendingH\x00R\x0eresumeSpending\x12O\n" +
 	"\x0fabandon_payment\x18\x1e \x01(\v2$.frostfed.v1.Proposal.AbandonPaymentH\x00R\x0eabandonPayment\x12L\n" +
 	"\x0eimport_outputs\x18\x1f \x01(\v2#.frostfed.v1.Proposal.ImportOutputsH\x00R\rimportOutputs\x12K\n" +
@@ -2103,9 +2104,9 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\x04body\x18\x02 \x01(\fR\x04body\x1aU\n" +
 	"\fCreatePayout\x12\x1b\n" +
 	"\tpayout_id\x18\x01 \x01(\tR\bpayoutId\x12(\n" +
-	"\x05order\x18\x02 \x01(\v2\x12.frostfed.v1.OrderR\x05order\x1a&\n" +
-	"\fCancelPayout\x12\x16\n" +
-	"\x06payout\x18\x01 \x01(\tR\x06payout\x1a$\n" +
+	"\x05order\x18\x02 \x01(\v2\x12.frostfed.v1.OrderR\x05order\x1a \n" +
+	"\x06Cancel\x12\x16\n" +
+	"\x06target\x18\x01 \x01(\tR\x06target\x1a$\n" +
 	"\x0eResumeSpending\x12\x12\n" +
 	"\x04txid\x18\x01 \x01(\tR\x04txid\x1a*\n" +
 	"\x0eAbandonPayment\x12\x18\n" +
@@ -2208,7 +2209,7 @@ var file_frostfed_v1_proposal_proto_goTypes = []any{
 	(*Proposal_UpgradeModule)(nil),        // 16: frostfed.v1.Proposal.UpgradeModule
 	(*Proposal_ModuleProposal)(nil),       // 17: frostfed.v1.Proposal.ModuleProposal
 	(*Proposal_CreatePayout)(nil),         // 18: frostfed.v1.Proposal.CreatePayout
-	(*Proposal_CancelPayout)(nil),         // 19: frostfed.v1.Proposal.CancelPayout
+	(*Proposal_Cancel)(nil),               // 19: frostfed.v1.Proposal.Cancel
 	(*Proposal_ResumeSpending)(nil),       // 20: frostfed.v1.Proposal.ResumeSpending
 	(*Proposal_AbandonPayment)(nil),       // 21: frostfed.v1.Proposal.AbandonPayment
 	(*Proposal_BumpFee)(nil),              // 22: frostfed.v1.Proposal.BumpFee
@@ -2248,7 +2249,7 @@ var file_frostfed_v1_proposal_proto_depIdxs = []int32{
 	16, // 17: frostfed.v1.Proposal.upgrade_module:type_name -> frostfed.v1.Proposal.UpgradeModule
 	17, // 18: frostfed.v1.Proposal.module_proposal:type_name -> frostfed.v1.Proposal.ModuleProposal
 	18, // 19: frostfed.v1.Proposal.create_payout:type_name -> frostfed.v1.Proposal.CreatePayout
-	19, // 20: frostfed.v1.Proposal.cancel_payout:type_name -> frostfed.v1.Proposal.CancelPayout
+	19, // 20: frostfed.v1.Proposal.cancel:type_name -> frostfed.v1.Proposal.Cancel
 	20, // 21: frostfed.v1.Proposal.resume_spending:type_name -> frostfed.v1.Proposal.ResumeSpending
 	21, // 22: frostfed.v1.Proposal.abandon_payment:type_name -> frostfed.v1.Proposal.AbandonPayment
 	23, // 23: frostfed.v1.Proposal.import_outputs:type_name -> frostfed.v1.Proposal.ImportOutputs
@@ -2291,7 +2292,7 @@ func file_frostfed_v1_proposal_proto_init() {
 		(*Proposal_UpgradeModule_)(nil),
 		(*Proposal_ModuleProposal_)(nil),
 		(*Proposal_CreatePayout_)(nil),
-		(*Proposal_CancelPayout_)(nil),
+		(*Proposal_Cancel_)(nil),
 		(*Proposal_ResumeSpending_)(nil),
 		(*Proposal_AbandonPayment_)(nil),
 		(*Proposal_ImportOutputs_)(nil),

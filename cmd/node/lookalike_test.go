@@ -58,3 +58,16 @@ func TestTheReviewOfASmallBumpShowsThatTheFeeRisesByHalf(t *testing.T) {
 		"GetPayment":  &pb.Payment{Attempts: []*pb.Payment_Attempt{{FeeSat: 10_000, Weight: 4000}}},
 	}.execute(t, "", "proposal show 1").want(t, cli.ExitOK, `^new fee +about 0\.00015000 BTC`)
 }
+
+func TestAnApprovedCancellationIsNotTakenForASuccess(t *testing.T) {
+	payment := &pb.Payment{Name: "payments/12", Purpose: "payday 3", Cancellation: pb.Cancellation_CANCELLATION_PENDING}
+	member := responses{
+		"Approve": new(pb.Proposal), "GetPayment": payment,
+		"ListProposals": new(pb.ListProposalsResponse), "ListPayouts": new(pb.ListPayoutsResponse),
+		"ListPayments": &pb.ListPaymentsResponse{Payments: []*pb.Payment{payment}},
+	}
+	member.execute(t, "", "payout list").want(t, cli.ExitOK, "payday 3")
+	member.execute(t, "", "payout cancel --payment 12").want(t, cli.ExitOK, "may still be paid")
+	payment.Cancellation = pb.Cancellation_CANCELLATION_FAILED
+	member.execute(t, "", "payout cancel --payment 12 --wait").want(t, cli.ExitError, "too late")
+}

@@ -106,6 +106,8 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	bob.approve(number, `cancel the payout "large"`, "5.00010000 BTC")
 	carol.approve(number)
 	carol.run("payout show large --wait", cli.ExitRefused, "is cancelled")
+	carol.run("payout cancel large --wait", cli.ExitOK, "^state +cancelled")
+	carol.run("payout cancel --payment 1", cli.ExitError, "cancel a payout by its ID")
 	carol.run(large, cli.ExitError)
 
 	together(all[:3], "wallet watch --lookahead 4000 --wait", "approved")

@@ -12,7 +12,6 @@ import (
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
@@ -111,6 +110,9 @@ type Payment struct {
 
 	// Tx is the newest attempt that this member has the signatures of, ready to be broadcast, or nil.
 	Tx *wire.MsgTx
+
+	// Purpose is the result of [wallet.Module.Purpose].
+	Purpose string
 }
 
 // Payment returns a payment that has not ended, or wallet.ErrUnknownPayment.
@@ -123,11 +125,16 @@ func (w Wallet) Payment(ctx context.Context, id wallet.PaymentID) (Payment, erro
 	})
 }
 
-// UnconfirmedPayments returns the payments of all modules that no block has decided, oldest first.
-func (w Wallet) UnconfirmedPayments(ctx context.Context) ([]Payment, error) {
-	return queryMoney(ctx, w.m, func(t turn) ([]Payment, error) {
-		withStatus := func(p wallet.Payment) Payment { return t.payment(p.ID) }
-		return protocols.Map(t.Bitcoin.Wallet.Unconfirmed(""), withStatus), nil
+// Payments returns the payments of all modules that no block has decided, and the cancelled payments that have not
+// ended, oldest first.
+func (w Wallet) Payments(ctx context.Context) ([]Payment, error) {
+	return queryMoney(ctx, w.m, func(t turn) (list []Payment, _ error) {
+		for p := range t.Bitcoin.Wallet.Payments() {
+			if p.State.IsUnconfirmed() || p.Cancellation() != wallet.NotCancelled {
+				list = append(list, t.payment(p.ID))
+			}
+		}
+		return list, nil
 	})
 }
 
@@ -135,7 +142,7 @@ func (w Wallet) UnconfirmedPayments(ctx context.Context) ([]Payment, error) {
 func (t turn) payment(id wallet.PaymentID) Payment {
 	status, _ := t.Bitcoin.WalletReactor.Status(t.local(wallet.Name), id)
 	tx, _ := t.Bitcoin.WalletReactor.Transaction(id)
-	return Payment{Status: status, Tx: tx}
+	return Payment{Status: status, Tx: tx, Purpose: t.Bitcoin.Wallet.Purpose(status.Payment)}
 }
 
 // A ChainStatus compares the replicated view of Bitcoin with this member's node.

@@ -96,7 +96,7 @@ func pay(name string, amount int64) *pb.Order {
 var decided = &pb.Proposal{State: pb.Proposal_STATE_APPROVED}
 
 func cancellation(name string) *pb.ApproveRequest {
-	change := &pb.Proposal_CancelPayout_{CancelPayout: &pb.Proposal_CancelPayout{Payout: name}}
+	change := &pb.Proposal_Cancel_{Cancel: &pb.Proposal_Cancel{Target: name}}
 	return &pb.ApproveRequest{Proposal: &pb.Proposal{Change: change}, Wait: true}
 }
 

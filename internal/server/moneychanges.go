@@ -1,6 +1,8 @@
 package server
 
 import (
+	"strings"
+
 	"github.com/btcsuite/btcd/wire/v2"
 
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -18,8 +20,13 @@ func (r roster) encodeMoneyChange(p *pb.Proposal) (moduleName string, body []byt
 	case *pb.Proposal_CreatePayout_:
 		body, err = r.encodeOrder(change.CreatePayout.GetPayoutId(), change.CreatePayout.GetOrder())
 		return treasury.Name, body, err
-	case *pb.Proposal_CancelPayout_:
-		id, err := payoutID(change.CancelPayout.GetPayout())
+	case *pb.Proposal_Cancel_:
+		target := change.Cancel.GetTarget()
+		if strings.HasPrefix(target, paymentCollection) {
+			id, err := numberID(paymentCollection, target, 64)
+			return wallet.Name, wallet.CancelProposal(wallet.PaymentID(id)), err
+		}
+		id, err := payoutID(target)
 		if err == nil {
 			body, err = treasury.CancelProposal(id)
 		}
@@ -103,8 +110,8 @@ func (r roster) setTreasuryChange(p *pb.Proposal, parsed treasury.Proposal) {
 		change := &pb.Proposal_CreatePayout{PayoutId: parsed.PayoutID, Order: order}
 		p.Change = &pb.Proposal_CreatePayout_{CreatePayout: change}
 	case treasury.Cancel:
-		change := &pb.Proposal_CancelPayout{Payout: payoutCollection + parsed.PayoutID}
-		p.Change = &pb.Proposal_CancelPayout_{CancelPayout: change}
+		change := &pb.Proposal_Cancel{Target: payoutCollection + parsed.PayoutID}
+		p.Change = &pb.Proposal_Cancel_{Cancel: change}
 	case treasury.Watch:
 		p.Change = &pb.Proposal_RaiseAddressQuota{RaiseAddressQuota: newQuota(parsed.Quota)}
 	case treasury.Sweep:
@@ -121,6 +128,8 @@ func setWalletChange(p *pb.Proposal, parsed wallet.Proposal) {
 	case wallet.Abandon:
 		change := &pb.Proposal_AbandonPayment{Payment: paymentName(parsed.Payment)}
 		p.Change = &pb.Proposal_AbandonPayment_{AbandonPayment: change}
+	case wallet.Cancel:
+		p.Change = &pb.Proposal_Cancel_{Cancel: &pb.Proposal_Cancel{Target: paymentName(parsed.Payment)}}
 	case wallet.Bump:
 		change := &pb.Proposal_BumpFee{Payment: paymentName(parsed.Payment), FeeRateSatPerKvb: perKVB(parsed.Rate)}
 		p.Change = &pb.Proposal_BumpFee_{BumpFee: change}

@@ -137,17 +137,17 @@ func (s *service) payout(ctx context.Context, id string) (*pb.Payout, error) {
 
 func (r roster) payout(p member.Payout) *pb.Payout {
 	out := &pb.Payout{
-		Name:           payoutCollection + p.ID,
-		State:          payoutState(p.State),
-		Ended:          p.State.IsFinal(),
-		Number:         int64(p.Number),
-		RowCount:       int32(p.Rows),
-		AmountSat:      int64(p.Amount),
-		QueuedSat:      int64(p.Queued),
-		CancelApproved: p.CancelApproved,
-		Proposal:       proposalName(p.Proposal),
-		Author:         r.ref(p.Author),
-		Waits:          protocols.Map(p.Waits, func(w member.Wait) *pb.Wait { return r.wait(w.Wait) }),
+		Name:         payoutCollection + p.ID,
+		State:        payoutState(p.State),
+		Ended:        p.State.IsFinal(),
+		Number:       int64(p.Number),
+		RowCount:     int32(p.Rows),
+		AmountSat:    int64(p.Amount),
+		QueuedSat:    int64(p.Queued),
+		Cancellation: cancellation(p.Cancellation),
+		Proposal:     proposalName(p.Proposal),
+		Author:       r.ref(p.Author),
+		Waits:        protocols.Map(p.Waits, func(w member.Wait) *pb.Wait { return r.wait(w.Wait) }),
 	}
 	if p.List != nil {
 		out.Order = r.order(*p.List)
@@ -169,6 +169,10 @@ func (r roster) payout(p member.Payout) *pb.Payout {
 
 func payoutState(s treasury.State) pb.Payout_State {
 	return enumOf[pb.Payout_State]("STATE_", s.String())
+}
+
+func cancellation(c wallet.Cancellation) pb.Cancellation {
+	return enumOf[pb.Cancellation]("CANCELLATION_", string(c))
 }
 
 // nodeAnswer returns nil if the node has not answered.
@@ -221,7 +225,7 @@ func (s *service) ListPayments(ctx context.Context, request *pb.ListPaymentsRequ
 	if err != nil {
 		return nil, err
 	}
-	payments, err := s.member.Wallet().UnconfirmedPayments(ctx)
+	payments, err := s.member.Wallet().Payments(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -243,10 +247,12 @@ func (r roster) payment(p member.Payment) *pb.Payment {
 				Txid: a.TxID.String(), FeeSat: int64(a.Fee()), Weight: int32(a.Weight()), StartHeight: int32(a.Since),
 			}
 		}),
-		Height:     int32(p.Height),
-		Signed:     p.Signed,
-		NodeAnswer: nodeAnswer(p.Broadcast),
-		Wait:       r.wait(p.Wait),
+		Height:       int32(p.Height),
+		Signed:       p.Signed,
+		NodeAnswer:   nodeAnswer(p.Broadcast),
+		Wait:         r.wait(p.Wait),
+		Purpose:      p.Purpose,
+		Cancellation: cancellation(p.Cancellation()),
 	}
 	if p.State == wallet.Confirmed {
 		out.ConfirmedTxid = p.Mined().TxID.String()

@@ -172,7 +172,7 @@ func (b *bank) testLimits(t *testing.T) {
 	first := call(t, b.one.ListPayouts, &pb.ListPayoutsRequest{PageSize: 1})
 	second := call(t, b.one.ListPayouts, &pb.ListPayoutsRequest{PageToken: first.NextPageToken})
 	if all := slices.Concat(first.Payouts, second.Payouts); len(all) != 2 || all[0].Name != "payouts/week 47" ||
-		all[0].Order != nil || !all[1].CancelApproved {
+		all[0].Order != nil || all[1].Cancellation != pb.Cancellation_CANCELLATION_SUCCEEDED {
 		t.Errorf("ListPayouts = %v, want the paid and the cancelled payout, without orders", all)
 	}
 }
@@ -197,8 +197,8 @@ func (b *bank) testPause(t *testing.T) {
 	}
 	call(t, b.one.Resume, new(pb.ResumeRequest))
 	b.awaitState(t, p, pb.Proposal_STATE_APPROVED)
-	cancel := &pb.Proposal_CancelPayout{Payout: "payouts/held"}
-	b.approve(t, &pb.Proposal{Change: &pb.Proposal_CancelPayout_{CancelPayout: cancel}})
+	cancel := &pb.Proposal_Cancel{Target: "payouts/held"}
+	b.approve(t, &pb.Proposal{Change: &pb.Proposal_Cancel_{Cancel: cancel}})
 	b.awaitPayout(t, "held", pb.Payout_STATE_CANCELLED)
 }
 

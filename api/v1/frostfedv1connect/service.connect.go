@@ -302,7 +302,8 @@ type MemberServiceClient interface {
 	// Returns a payment, with its newest signed transaction if this member has one. A payment is available until its
 	// outcome has 100 confirmations.
 	GetPayment(context.Context, *v1.GetPaymentRequest) (*v1.Payment, error)
-	// Lists the payments of all accounts that are neither confirmed nor conflicted, oldest first.
+	// Lists the payments of all accounts that are neither confirmed nor conflicted, oldest first. A cancelled
+	// payment stays in the list until its result is final.
 	ListPayments(context.Context, *v1.ListPaymentsRequest) (*v1.ListPaymentsResponse, error)
 	// Returns this member's spending limits.
 	GetLimits(context.Context, *v1.GetLimitsRequest) (*v1.Limits, error)
@@ -1437,7 +1438,8 @@ type MemberServiceHandler interface {
 	// Returns a payment, with its newest signed transaction if this member has one. A payment is available until its
 	// outcome has 100 confirmations.
 	GetPayment(context.Context, *v1.GetPaymentRequest) (*v1.Payment, error)
-	// Lists the payments of all accounts that are neither confirmed nor conflicted, oldest first.
+	// Lists the payments of all accounts that are neither confirmed nor conflicted, oldest first. A cancelled
+	// payment stays in the list until its result is final.
 	ListPayments(context.Context, *v1.ListPaymentsRequest) (*v1.ListPaymentsResponse, error)
 	// Returns this member's spending limits.
 	GetLimits(context.Context, *v1.GetLimitsRequest) (*v1.Limits, error)

@@ -168,12 +168,17 @@ func (s *sample) collectWallet(ch chan<- prometheus.Metric) {
 		set(ch, balance, account.ValueSat, account.Account)
 	}
 	var age int32
+	unconfirmed := 0
 	for _, payment := range s.payments.GetPayments() {
+		if payment.Height > 0 { // a cancelled payment is listed until its result is final
+			continue
+		}
+		unconfirmed++
 		if len(payment.Attempts) > 0 {
 			age = max(age, s.blocksSince(payment.Attempts[0].StartHeight))
 		}
 	}
-	set(ch, payments, len(s.payments.GetPayments()))
+	set(ch, payments, unconfirmed)
 	set(ch, paymentAge, age)
 }
 

@@ -1,6 +1,7 @@
 package memberpage
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -38,6 +39,26 @@ func TestOperatorReceivesAndPays(t *testing.T) {
 	} {
 		step(p)
 	}
+}
+
+// TestOperatorCancelsASweep checks rule W16 from the button to the block.
+func TestOperatorCancelsASweep(t *testing.T) {
+	p := newPage(t, frostfedtest.WithBitcoin())
+	p.cluster.Fund(1_000_000)
+	p.cluster.Fund(2_000_000)
+	p.cluster.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Rotate(ctx, 1) })
+	p.cluster.AwaitBroadcast()
+	p.logIn("alice", pb.Right_RIGHT_ADMIN)
+	p.AwaitText("sweep of 2 UTXOs")
+	p.Click("Cancel")
+	p.confirm("Propose to cancel")
+	p.AwaitText("Cancel payment 1")
+	p.approve(p.openProposals()[0].Name, "bob", "carol")
+	p.AwaitText("may still be paid")
+	p.CheckLayout("cancelling")
+	p.cluster.AwaitBroadcast()
+	p.cluster.Mine(1)
+	p.AwaitText("cancellation confirmed")
 }
 
 func lostAnswerReservesOneAddress(p page) {

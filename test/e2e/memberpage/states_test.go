@@ -148,7 +148,7 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 		`retireKey: {key: "keys/ssh"}`,
 		`upgradeModule: {module: "wallet", version: 99}`,
 		`moduleProposal: {module: "bridge", body: "AAEC"}, description: "mint 5"`,
-		`cancelPayout: {payout: "payouts/week 3"}`,
+		`cancel: {target: "payouts/week 3"}`,
 		`resumeSpending: {txid: "` + txid + `"}`,
 		`abandonPayment: {payment: "payments/4"}`,
 		`bumpFee: {payment: "payments/5", feeRateSatPerKvb: 12000}`,

@@ -280,7 +280,7 @@ func payoutWaitsFor(p *pb.Payout, until payoutWait) (string, error) {
 			sentRows += part.RowCount
 		}
 	}
-	if until == untilSent && sentRows == p.RowCount && !p.CancelApproved {
+	if until == untilSent && sentRows == p.RowCount && p.Cancellation == pb.Cancellation_CANCELLATION_UNSPECIFIED {
 		return "", nil
 	}
 	waits := []string{fmt.Sprintf("the payout %q is %s", id, cli.EnumText(p.State, "STATE_"))}
@@ -301,8 +301,8 @@ func refusedTransaction(p *pb.Payout, answer *pb.NodeAnswer) error {
 // payoutStateText describes the state of a payout, and mentions it if the Bitcoin node has rejected the transaction.
 func payoutStateText(p *pb.Payout) string {
 	state := cli.EnumText(p.State, "STATE_")
-	if p.CancelApproved && !p.Ended {
-		state += ", being cancelled"
+	if p.State != pb.Payout_STATE_CANCELLED {
+		state += cancellationText[p.Cancellation]
 	}
 	for _, part := range p.Parts {
 		if part.NodeAnswer.GetRefusal() != "" && part.NodeAnswer.Txid == part.Txid {

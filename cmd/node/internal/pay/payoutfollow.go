@@ -20,11 +20,12 @@ func payoutListCmd(a *cli.App) *cobra.Command {
 		Use:   "list",
 		Short: "List proposed and approved payouts",
 		Long: `List the payouts that wait for votes, and the 30 newest approved payouts, newest first.
+Unconfirmed sweeps and paydays follow, with their numbers for 'frostfed payout cancel'.
 
 A payout passes through the states proposed, queued, paying and confirmed. After 100
 confirmations its state is paid.
 
-JSON: payouts (ListPayoutsResponse of the API); proposals.`,
+JSON: payouts (ListPayoutsResponse of the API); proposals; payments (ListPaymentsResponse).`,
 		Example: "  frostfed payout list\n  frostfed payout list --all",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
 			proposals, err := payoutProposals(ctx, c, "")
@@ -40,10 +41,20 @@ JSON: payouts (ListPayoutsResponse of the API); proposals.`,
 			if err != nil {
 				return err
 			}
-			return a.Show(cli.JSONParts{"payouts": res, "proposals": proposals}, func(w io.Writer) {
+			listed, err := cli.AllPages(ctx, c.ListPayments, new(pb.ListPaymentsRequest))
+			if err != nil {
+				return err
+			}
+			listed.Payments = slices.DeleteFunc(listed.Payments, func(p *pb.Payment) bool { return p.Purpose == "" })
+			parts := cli.JSONParts{"payouts": res, "proposals": proposals, "payments": listed}
+			return a.Show(parts, func(w io.Writer) {
 				printPayouts(w, proposals, res.Payouts)
 				if res.NextPageToken != "" {
 					fmt.Fprintln(w, "\nThere are older payouts: 'frostfed payout list --all'.")
+				}
+				if len(listed.Payments) > 0 {
+					fmt.Fprintln(w)
+					printPayments(w, listed.Payments...)
 				}
 			})
 		}),
@@ -241,28 +252,4 @@ func paymentBelow(s *vote.Session, payout *pb.Payout, perKVB int64) (string, err
 			"see %s", cli.QuoteCommand("frostfed", "payout", "show", cli.IDOf(payout.Name)))
 	}
 	return "", nil
-}
-
-func payoutCancelCmd(a *cli.App) *cobra.Command {
-	return vote.WithVote(a, &cobra.Command{
-		Use:   "cancel ID",
-		Short: "Cancel an approved payout, as far as that is still possible",
-		Long: `Vote to cancel an approved payout. Payees that are not yet in any transaction will not be
-paid. If a transaction is already signed, the federation tries to replace it, but the
-original may still confirm. To avoid paying twice, do not pay the same people again until
-the payout's state is "cancelled".`,
-		Example: "  frostfed payout cancel week-47",
-	}, "the members have decided", func(s *vote.Session, args []string) error {
-		payout, err := approvedPayout(s, args[0])
-		if err != nil {
-			return err
-		}
-		cancel := &pb.Proposal_CancelPayout{Payout: payout.Name}
-		p, err := s.Decide(&pb.Proposal{Change: &pb.Proposal_CancelPayout_{CancelPayout: cancel}})
-		if err != nil {
-			return err
-		}
-		s.Wait = false // the final state can take 100 blocks
-		return showPayout(s, args[0], p, "")
-	})
 }

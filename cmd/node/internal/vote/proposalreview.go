@@ -67,8 +67,11 @@ func (r *Review) examine(ctx context.Context, c cli.MemberClient) error {
 		}
 	case *pb.Proposal_Sweep_:
 		r.add("fee", cli.UnlessZero(change.Sweep.FeeSat, cli.Amount))
-	case *pb.Proposal_CancelPayout_:
-		payout, err := c.GetPayout(ctx, &pb.GetPayoutRequest{Name: change.CancelPayout.Payout})
+	case *pb.Proposal_Cancel_:
+		if payment, err := c.GetPayment(ctx, &pb.GetPaymentRequest{Name: change.Cancel.Target}); err == nil {
+			r.add("payment", payment.Purpose)
+		}
+		payout, err := c.GetPayout(ctx, &pb.GetPayoutRequest{Name: change.Cancel.Target})
 		if err == nil {
 			r.add("payout", cli.Amount(payout.AmountSat)+", "+cli.EnumText(payout.State, "STATE_"))
 		}
@@ -246,8 +249,11 @@ func ProposalTitle(p *pb.Proposal) string {
 	switch change := p.Change.(type) {
 	case *pb.Proposal_CreatePayout_:
 		return fmt.Sprintf("pay %q: %s", change.CreatePayout.PayoutId, OrderSummary(change.CreatePayout.Order))
-	case *pb.Proposal_CancelPayout_:
-		return fmt.Sprintf("cancel the payout %q", cli.IDOf(change.CancelPayout.Payout))
+	case *pb.Proposal_Cancel_:
+		if number, ok := strings.CutPrefix(change.Cancel.Target, "payments/"); ok {
+			return "cancel payment " + number
+		}
+		return fmt.Sprintf("cancel the payout %q", cli.IDOf(change.Cancel.Target))
 	case *pb.Proposal_Payday_:
 		return fmt.Sprintf("payday: %s to %d miners", cli.Amount(change.Payday.AmountSat), change.Payday.PayeeCount)
 	}

@@ -114,10 +114,17 @@ const CHANGES = {
     title: html`A proposal to the module ${quoted(c.module)}`,
     body: facts(p.description && ['Description', foreign(p.description)], ['Body', bytes(c.body ?? '')]),
   }),
-  cancelPayout: c => {
-    const target = state.openPayouts.find(p => p.name === c.payout);
+  cancel: c => {
+    if (c.target.startsWith('payments/')) {
+      return {
+        title: `Cancel payment ${idOf(c.target)}`,
+        effect: 'The original transaction may still confirm.',
+        body: facts(['Purpose', state.payments.find(p => p.name === c.target)?.purpose ?? 'no longer unconfirmed']),
+      };
+    }
+    const target = state.openPayouts.find(p => p.name === c.target);
     return {
-      title: html`Cancel the payout ${quoted(idOf(c.payout))}`,
+      title: html`Cancel the payout ${quoted(idOf(c.target))}`,
       effect: 'Payees that are already in a transaction may still be paid.',
       body: target && facts(['Amount', btc(target.amountSat)], ['Not yet in a transaction', btc(target.queuedSat)]),
     };

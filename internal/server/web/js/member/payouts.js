@@ -1,4 +1,5 @@
-// The payouts that the members have approved: all that are under way, and the newest finished payouts.
+// The payouts that the members have approved: all that are under way, and the newest finished payouts. Sweeps
+// and paydays are listed too while they can be cancelled, and until a cancellation is final.
 import { html, nothing } from '../../third_party/lit-html/lit-html.js';
 import { btc, int, plural, short } from '../format.js';
 import { call, may } from '../api.js';
@@ -9,6 +10,12 @@ import { newPayout } from './newpayout.js';
 
 const STEPS = ['Approval', 'Transaction', 'Broadcast', 'Confirmation'];
 const TONES = { STATE_QUEUED: 'act', STATE_PAYING: 'act', STATE_CONFIRMED: 'good', STATE_PAID: 'good' };
+const CANCELLATIONS = {
+  CANCELLATION_PENDING: ['being cancelled, may still be paid', 'warn'],
+  CANCELLATION_SUCCEEDED: ['cancellation confirmed', 'good'],
+  CANCELLATION_FAILED: ['cancelled too late', 'bad'],
+};
+const cancellation = p => (p.cancellation in CANCELLATIONS ? badge(...CANCELLATIONS[p.cancellation]) : '');
 const isUnderWay = p => ['STATE_QUEUED', 'STATE_PAYING'].includes(p.state);
 
 /** A payout is as far as its slowest part. It is broadcast only if this member's node has accepted each part. */
@@ -32,16 +39,26 @@ function part(x) {
 
 function cancel(p) {
   confirm({
-    title: html`Cancel ${quoted(idOf(p.name))}?`, verb: 'Propose to cancel', style: 'danger',
+    title: html`Cancel ${p.purpose || quoted(idOf(p.name))}?`, verb: 'Propose to cancel', style: 'danger',
     body: html`<p class="soft">${state.status.committee.threshold} members must approve. Payees that are already in a
-      transaction may still be paid, so do not pay them again before the payout has ended.</p>`,
-    change: () => call('Approve', { proposal: { cancelPayout: { payout: p.name } } }),
+      transaction may still be paid, so do not pay them again before the cancellation is final.</p>`,
+    change: () => call('Approve', { proposal: { cancel: { target: p.name } } }),
   });
 }
 
+function cancelButton(p) {
+  const mayCancel = !cancellation(p) && may('RIGHT_APPROVE') && isMember()
+    && !state.proposals.some(open => open.cancel?.target === p.name);
+  return mayCancel ? html`<p><button class="link" @click=${() => cancel(p)}>Cancel…</button></p>` : '';
+}
+
+function payment(p) {
+  return html`<li class="payout">
+    <div class="title"><span class="grow"><b>${p.purpose}</b> ${cancellation(p) || badge('Paying', 'act')}</span></div>
+    ${p.wait?.endingEvent ? html`<p>${until(p.wait)}</p>` : ''}${cancelButton(p)}</li>`;
+}
+
 function payout(p) {
-  const mayCancel = isUnderWay(p) && !p.cancelApproved && may('RIGHT_APPROVE') && isMember()
-    && !state.proposals.some(open => open.cancelPayout?.payout === p.name);
   const paid = sum(p.parts.filter(x => x.state !== 'STATE_CANCELLED').map(x => x.amountSat));
   const unpaid = p.state === 'STATE_CANCELLED';
   // Only the parts know the amount of a rest.
@@ -49,22 +66,23 @@ function payout(p) {
   return html`<li class="payout">
     <div class="title"><span class="grow"><b>${foreign(idOf(p.name))}</b>
       ${badge(enumText(p.state), TONES[p.state] ?? '')}
-      ${p.cancelApproved && !p.ended ? badge('being cancelled', 'warn') : ''}</span>
+      ${unpaid ? '' : cancellation(p)}</span>
       ${unpaid ? html`<s class="soft">${btc(amount)}</s>` : btc(amount)}</div>
-    ${isUnderWay(p) ? steps(p) : ''}${p.parts.map(part)}
+    ${isUnderWay(p) && !cancellation(p) ? steps(p) : ''}${p.parts.map(part)}
     ${p.waits.map(w => html`<p>${until(w)}</p>`)}
-    ${mayCancel ? html`<p><button class="link" @click=${() => cancel(p)}>Cancel…</button></p>` : ''}</li>`;
+    ${isUnderWay(p) ? cancelButton(p) : ''}</li>`;
 }
 
 export function payouts() {
   if (!state.balance) return '';
   const underWay = state.openPayouts.filter(isUnderWay).reverse();
   const all = [...underWay, ...state.payouts.payouts.filter(p => !underWay.some(u => u.name === p.name))];
+  const items = [...state.payments.filter(p => p.purpose).map(payment), ...all.map(payout)];
   return html`<section id="payouts" aria-labelledby="payouts-title">
     <div class="head"><h2 id="payouts-title">Payouts</h2>
       ${may('RIGHT_PROPOSE') && isMember()
         ? html`<button @click=${() => newPayout()}>New payout…</button>` : ''}</div>
-    ${all.length ? html`<ul>${all.map(payout)}</ul>` : html`<p class="none">No payout has been approved yet.</p>`}
+    ${items.length ? html`<ul>${items}</ul>` : html`<p class="none">No payout has been approved yet.</p>`}
     ${state.payouts.nextPageToken ? moreButton(state.payoutRows, 'payout list', rows => {
       state.payoutRows = rows;
       refresh();

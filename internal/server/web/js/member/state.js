@@ -11,7 +11,7 @@ export const ADDRESS_PREFIX = 'page-';
 /** Only load writes the answers of the API, all at once. Without bitcoin, wallet and balance stay null. */
 export const state = {
   status: null, members: [], keys: [], proposals: [],
-  wallet: null, balance: null, address: null, openPayouts: [], payouts: {}, ledger: {},
+  wallet: null, balance: null, address: null, openPayouts: [], payments: [], payouts: {}, ledger: {},
   payoutRows: ROWS, ledgerRows: ROWS, // raised by "Show more"
   loaded: Date.now(), // when the answers came
   failure: null, // the error of the last load, if it has failed
@@ -47,9 +47,10 @@ async function loadMoney(status) {
   }
   const due = addressIsDue;
   addressIsDue = false;
-  const [balance, openPayouts, payouts, ledger, address] = await Promise.all([
+  const [balance, openPayouts, payments, payouts, ledger, address] = await Promise.all([
     call('GetBalance'),
     listAll('ListPayouts', 'payouts', { filter: 'ended = false' }),
+    listAll('ListPayments', 'payments'),
     call('ListPayouts', { newestFirst: true, pageSize: state.payoutRows }),
     call('ListLedgerEntries', { newestFirst: true, pageSize: state.ledgerRows }).catch(e => {
       if (e.reason !== 'REASON_LEDGER_INCOMPLETE') throw e;
@@ -57,7 +58,7 @@ async function loadMoney(status) {
     }),
     due ? findAddress(status.self, wallet) : state.address,
   ]);
-  return { wallet, balance, openPayouts, payouts, ledger, address };
+  return { wallet, balance, openPayouts, payments, payouts, ledger, address };
 }
 
 async function load() {

@@ -1,0 +1,97 @@
+package pay
+
+import (
+	"errors"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+)
+
+// cancellationText follows the state of a payout or a payment that has not ended as cancelled.
+var cancellationText = map[pb.Cancellation]string{
+	pb.Cancellation_CANCELLATION_UNSPECIFIED: "",
+	pb.Cancellation_CANCELLATION_PENDING:     ", being cancelled, but may still be paid",
+	pb.Cancellation_CANCELLATION_SUCCEEDED:   ", cancellation confirmed, final after 100 blocks",
+	pb.Cancellation_CANCELLATION_FAILED:      ", cancelled TOO LATE",
+}
+
+func payoutCancelCmd(a *cli.App) *cobra.Command {
+	var isPayment bool
+	cmd := &cobra.Command{
+		Use:   "cancel ID",
+		Short: "Cancel a payout, a sweep or a payday that has not confirmed",
+		Long: `Vote to cancel an approved payout, or with --payment a sweep or a payday that
+'frostfed payout list' shows. Payees that are not yet in any transaction will not be paid.
+The federation tries to replace an existing transaction, but the original may still
+confirm. The exit code is then 1. To avoid paying twice, do not pay the same people again
+until the payout's state is "cancelled".
+
+JSON: proposal; payout or payment.`,
+		Example: "  frostfed payout cancel week-47 --wait\n  frostfed payout cancel --payment 12",
+	}
+	cmd.Flags().BoolVar(&isPayment, "payment", false, "ID is the number of the payment of a sweep or a payday")
+	return vote.WithVote(a, cmd, "a block shows whether it has worked", func(s *vote.Session, args []string) error {
+		if isPayment {
+			return cancel(s, "payment", args[0], func(name string) (*pb.Payment, error) {
+				return s.Member.GetPayment(s.Ctx, &pb.GetPaymentRequest{Name: name})
+			}, func(w io.Writer, p *pb.Payment) { printPayments(w, p) })
+		}
+		if _, err := approvedPayout(s, args[0]); err != nil {
+			return err
+		}
+		return cancel(s, "payout", args[0], func(name string) (*pb.Payout, error) {
+			return s.Member.GetPayout(s.Ctx, &pb.GetPayoutRequest{Name: name})
+		}, printPayout)
+	})
+}
+
+// cancel votes to cancel the payout or the payment with an ID, and reports the result. kind says which it is.
+func cancel[T interface{ GetCancellation() pb.Cancellation }](
+	s *vote.Session, kind, id string, get func(name string) (T, error), show func(io.Writer, T),
+) error {
+	name := kind + "s/" + id
+	p, err := s.Decide(&pb.Proposal{Change: &pb.Proposal_Cancel_{Cancel: &pb.Proposal_Cancel{Target: name}}})
+	if err != nil {
+		return err
+	}
+	target, err := get(name)
+	if err != nil {
+		return s.VoteError(&vote.UncertainError{Err: err})
+	}
+	err = s.Await(func() (_ string, err error) {
+		if target, err = get(name); target.GetCancellation() != pb.Cancellation_CANCELLATION_PENDING {
+			return "", err
+		}
+		return "waiting for a block with the replacement or the original transaction", nil
+	})
+	if err != nil {
+		return err
+	}
+	if target.GetCancellation() == pb.Cancellation_CANCELLATION_FAILED {
+		return cli.Hinted(errors.New("the cancellation came too late: another transaction has confirmed first"),
+			"do not pay again; 'frostfed wallet history' shows what was paid")
+	}
+	return s.Show(cli.JSONParts{"proposal": p, kind: target}, func(w io.Writer) {
+		if p.GetState() == pb.Proposal_STATE_OPEN {
+			vote.PrintTally(w, p)
+		} else {
+			show(w, target)
+		}
+	})
+}
+
+func printPayments(w io.Writer, payments ...*pb.Payment) {
+	var rows [][]string
+	for _, p := range payments {
+		state := cli.EnumText(p.State, "STATE_")
+		if p.Cancellation == pb.Cancellation_CANCELLATION_SUCCEEDED {
+			state = "replaced"
+		}
+		rows = append(rows, []string{cli.IDOf(p.Name), p.Purpose, state + cancellationText[p.Cancellation]})
+	}
+	cli.Table(w, "PAYMENT PURPOSE STATE", rows)
+}

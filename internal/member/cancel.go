@@ -1,0 +1,44 @@
+package member
+
+import (
+	"context"
+
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+)
+
+// Cancel approves the cancellation of a payout, and returns how it stands once the members have decided (T8).
+func (ps Payouts) Cancel(ctx context.Context, id string) (wallet.Cancellation, error) {
+	proposal, err := treasury.CancelProposal(id)
+	if err != nil {
+		return wallet.NotCancelled, err
+	}
+	if err := ps.m.decideCancel(ctx, treasury.Name, proposal); err != nil {
+		return wallet.NotCancelled, err
+	}
+	p, err := ps.Payout(ctx, id)
+	if err != nil {
+		return wallet.NotCancelled, unknownOutcome(0, err)
+	}
+	return p.Cancellation, nil
+}
+
+// Cancel is like [Payouts.Cancel] for the payment of a sweep or a payday (W16).
+func (w Wallet) Cancel(ctx context.Context, id wallet.PaymentID) (wallet.Cancellation, error) {
+	if err := w.m.decideCancel(ctx, wallet.Name, wallet.CancelProposal(id)); err != nil {
+		return wallet.NotCancelled, err
+	}
+	p, err := w.Payment(ctx, id)
+	if err != nil {
+		return wallet.NotCancelled, unknownOutcome(0, err)
+	}
+	return p.Cancellation(), nil
+}
+
+// decideCancel does not wait for this member's Bitcoin node, because a cancellation races the next block.
+func (m *Member) decideCancel(ctx context.Context, moduleName string, proposal []byte) error {
+	if err := m.await(ctx, func(t turn) (bool, error) { return true, t.checkMoney() }); err != nil {
+		return err
+	}
+	return m.decide(ctx, moduleName, proposal)
+}
