@@ -46,9 +46,8 @@ type audit struct {
 	reports           map[*Node]bitcoin.SatPerKWU
 	lowRate, highRate bitcoin.SatPerKWU
 
-	// mayBeCapped is true if the rate was set before t honest members had reported, as it may be at the founding and
-	// after a switch. A faulty member's fee_max then holds until the next block.
-	mayBeCapped bool
+	// cancelsNext is true from CancelNextDraft until a sweep or a payday begins.
+	cancelsNext bool
 
 	payments []*payment // by number
 	attempts map[chainhash.Hash]*attempt
@@ -181,7 +180,6 @@ func (a *audit) recordOp(author *Node, op replica.Op) {
 		a.reports[author] = r.rate
 		if a.tip == a.market.BlockAt(0).BlockHash() {
 			a.boundRate() // The first rate does not wait for a block.
-			a.mayBeCapped = true
 		}
 	}
 }
@@ -195,8 +193,7 @@ func (a *audit) boundRate() {
 			rates = append(rates, max(rate, bitcoin.MinFeeRate)) // A node without an estimate reports 0.
 		}
 	}
-	a.mayBeCapped = len(rates) < a.world.Committee().Threshold()
-	if a.mayBeCapped && a.highRate > 0 {
+	if len(rates) < a.world.Committee().Threshold() && a.highRate > 0 {
 		rates = append(rates, a.lowRate, a.highRate)
 	}
 	if len(rates) > 0 {
@@ -211,9 +208,7 @@ func (a *audit) checkState(n *Node) {
 	}
 	a.checkedTip = a.tip
 	w, b := a.world, n.Core.Bitcoin
-	rate, ok := b.Chain.FeeRate()
-	isCapped := a.mayBeCapped && rate == b.Chain.FeeMax()
-	if ok && (rate < a.lowRate && !isCapped || rate > a.highRate) {
+	if rate := b.Chain.MarketRate(); rate != 0 && (rate < a.lowRate || rate > a.highRate) {
 		w.failf("I4: the fee rate is %v, and honest members estimate %v to %v", rate, a.lowRate, a.highRate)
 	}
 	for _, account := range []string{treasury.Name, hub.Name} {
@@ -236,15 +231,18 @@ func (a *audit) checkState(n *Node) {
 			w.failf("I5: %v shows no reason why the payout %q waits", n, p.ID)
 		}
 	}
+	a.checkFeeAlerts(n)
+	a.checkCancellations(n)
 	a.pool.checkAccounts(n)
 }
 
 func (n *Node) local(name string) module.Local { return n.Core.Replica.Local(n.Now(), name) }
 
-// blocksToFinality returns the number of blocks until every payment that a conflict has ruled out is finally dead.
+// blocksToFinality returns the number of blocks until every payment that a conflict has ruled out is finally dead,
+// and every cancelled sweep or payday has released its inputs.
 func (a *audit) blocksToFinality() (blocks int) {
 	for _, p := range a.payments {
-		if depth := p.conflictDepth(); depth > 0 {
+		if depth := max(p.conflictDepth(), p.cancellationDepth()); depth > 0 {
 			blocks = max(blocks, chain.FinalDepth-depth)
 		}
 	}

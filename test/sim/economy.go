@@ -8,6 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
@@ -47,6 +48,9 @@ type Money struct {
 
 	// Propagation is the time that a block takes to reach a member's Bitcoin node.
 	Propagation Range
+
+	// Limits are those of every member.
+	Limits approval.Limits
 }
 
 // An economy is Bitcoin with all who use it, as far as they deal with the federation.
@@ -132,7 +136,7 @@ func (n *Node) bitcoinConfig() *core.BitcoinConfig {
 		n.Bitcoin.OnSubmit = func(tx *wire.MsgTx, _ error) { e.submitted(tx) }
 	}
 	return &core.BitcoinConfig{
-		Node: n.Bitcoin, Poll: protocols.Never, HasValidator: true,
+		Node: n.Bitcoin, Poll: protocols.Never, HasValidator: true, Limits: e.Limits,
 		Pool: core.PoolConfig{Source: poolNode{n}, Publisher: n.folder, PublishDelay: publishDelay},
 	}
 }
@@ -373,6 +377,7 @@ func spends(tx *wire.MsgTx, outpoint wire.OutPoint) bool {
 }
 
 // Jam lets the next blocks ask for a fee rate that the estimates do not show yet, and raises the floor with it.
+// A rate above fee_max shows in the estimates too.
 func (w *World) Jam(blocks int, rate bitcoin.SatPerKWU) {
 	e := w.economy
 	w.logf("%d blocks ask for %v", blocks, rate)
@@ -384,6 +389,9 @@ func (e *economy) applyFees() {
 	fees := e.fees
 	if e.jammed > 0 {
 		fees.Clearing, fees.Floor = max(fees.Clearing, e.jam), max(fees.Floor, market.FeesAt(e.jam).Floor)
+	}
+	if e.jammed > 0 && e.jam > chain.DefaultFeeMax {
+		fees.Estimate = e.jam
 	}
 	e.market.SetFees(fees)
 }

@@ -36,6 +36,9 @@ type payment struct {
 	// begunAt is the height at its first attempt, and wait is the number of blocks until an attempt was first mined.
 	begunAt bitcoin.Height
 	wait    int
+
+	// outbid is the fee of the last attempt that a cancellation has replaced.
+	outbid bitcoin.Sat
 }
 
 // An attempt is a transaction that the log has made. It counts as signed and public from then on.
@@ -47,6 +50,9 @@ type attempt struct {
 
 	input, fee bitcoin.Sat
 	payees     []string // the scripts of the outputs that leave the treasury or the pool
+
+	// cancels is true if the attempt only rules out the earlier attempts.
+	cancels bool
 
 	// entry is the number of entries before it.
 	entry int
@@ -111,7 +117,9 @@ func (a *audit) addAttempt(state wallet.Payment) {
 		w.failf("I1: attempt %v of %v lacks the input that the other attempts share", t.id, p)
 	}
 	a.checkForm(t)
+	a.followCancellation(t, state)
 	a.checkFee(t)
+	a.checkBid(t)
 	p.attempts, p.state, a.attempts[t.id] = append(p.attempts, t), wallet.Pending, t
 }
 
@@ -184,12 +192,12 @@ func (a *audit) checkFee(t *attempt) {
 	switch {
 	case len(p.attempts) == 0:
 		limit = feeFor(a.highRate, size)
-	case !slices.Equal(p.newest().payees, t.payees):
-		limit = max(limit, 2*p.newest().fee)
+	case !slices.Equal(p.newest().payees, t.payees) || t.cancels != p.newest().cancels:
+		p.outbid = p.newest().fee
 	}
 	// Change that would be dust goes to the fee, and so does the fee that its output would have cost.
 	slack := bitcoin.P2TR.Dust() + feeFor(a.highRate, 2*43)
-	if limit = min(limit, feeFor(chain.DefaultFeeMax, size)); t.fee > limit+slack {
+	if limit = p.outbid + min(limit, feeFor(chain.DefaultFeeMax, size)); t.fee > limit+slack {
 		a.world.failf("I4: attempt %v of %v pays %v, and the limit is %v", t.id, p, t.fee, limit)
 	}
 }
@@ -206,7 +214,7 @@ func (a *audit) checkSigned(tx *wire.MsgTx) {
 	}
 	t.signed = tx.Copy()
 	paused := filter(w.Members(), func(n *Node) bool { return a.clients.wasPaused(n, t.entry) })
-	if len(w.Members())-len(paused) < w.Committee().Threshold() && !t.payment.isExempt() {
+	if len(w.Members())-len(paused) < w.Committee().Threshold() && !t.payment.isExempt() && !t.cancels {
 		w.failf("I8: attempt %v of %v was signed while %v were paused", t.id, t.payment, paused)
 	}
 }

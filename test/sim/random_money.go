@@ -8,6 +8,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -25,6 +26,7 @@ func RandomMoneyConfig(seed uint64) Config {
 		Bonds: random.IntN(2) == 0, Pool: random.IntN(2) == 0,
 		SpikeInterval: []int{0, 30, 100}[random.IntN(3)], Propagation: Range{0, Time(random.IntN(3)) * 4 * Second},
 	}
+	cfg.Money.Limits = []approval.Limits{{}, {Payee: BTC / 2}, {Spend: 2 * BTC}, {Daily: 4 * BTC}}[random.IntN(4)]
 	return cfg
 }
 
@@ -75,7 +77,7 @@ type moneyScenario struct {
 func (s *moneyScenario) episodes() []func() {
 	return []func(){
 		s.pay, s.pay, s.pay, s.pay, s.pay, s.cancel, s.deposit, s.deposit, s.dust, s.reward, s.reward, s.age,
-		s.jam, s.jam, s.reorganise, s.reorganise, s.reorganise, s.pause, s.failNode, s.mislead,
+		s.cancel, s.jam, s.jam, s.reorganise, s.reorganise, s.reorganise, s.pause, s.failNode, s.mislead,
 		s.rotate, s.join, s.replace, s.leave, s.escalate, s.admitBlocker, s.disturb, s.disturb, s.sleep, s.stopAll,
 	}
 }
@@ -88,7 +90,17 @@ func (s *moneyScenario) pay() {
 	}
 }
 
+// cancel stops the newest payout, which may be long confirmed or wait in a jam, or else a sweep or a payday.
 func (s *moneyScenario) cancel() {
+	if s.chance(2) {
+		s.CancelNextDraft()
+		s.rotate()
+		return
+	}
+	if s.chance(2) {
+		s.jam()
+		s.Run(blockInterval)
+	}
 	if payouts := s.economy.clients.payouts; len(payouts) > 0 {
 		s.Cancel(payouts[len(payouts)-1])
 	}
@@ -123,7 +135,7 @@ func (s *moneyScenario) age() {
 
 // jam makes the next blocks ask for more than the estimates show, so that payments are bumped and pinned.
 func (s *moneyScenario) jam() {
-	s.Jam(pick(s.World, []int{2, 6}), bitcoin.PerVByte(pick(s.World, []int64{10, 60})))
+	s.Jam(pick(s.World, []int{2, 6}), bitcoin.PerVByte(pick(s.World, []int64{10, 60, 600})))
 	s.pay()
 }
 

@@ -29,7 +29,7 @@ type requirement struct {
 	limit int
 	holds func() bool
 
-	// ignoresPauses is true if no pause excuses a delay. isStanding is true if the requirement never ends.
+	// ignoresPauses is true if no pause or limit excuses a delay. isStanding is true if it never ends.
 	ignoresPauses, isStanding bool
 
 	// waited counts the fair blocks since it was last seen to hold, and blocks counts the unfair blocks too.
@@ -70,13 +70,14 @@ func (e *economy) owed() []*requirement {
 func (e *economy) checkRequirements() bool {
 	owed, height := e.owed(), e.market.Height()
 	isFair := len(owed) > 0 && e.isFair()
+	isHeld := isFair && (len(e.clients.pausing) > 0 || e.hasPolicyAlert())
 	for _, d := range e.requirements.open {
 		if !slices.Contains(owed, d) {
 			d.waited, d.blocks = 0, 0
 			continue
 		}
 		d.owedAt = height
-		if isFair && (d.ignoresPauses || len(e.clients.pausing) == 0) {
+		if isFair && (d.ignoresPauses || !isHeld) {
 			d.waited++
 		}
 		if d.waited > d.limit {
@@ -95,13 +96,14 @@ func (e *economy) checkRequirements() bool {
 // isFair reports whether the next block counts against the federation. It does unless:
 //
 //   - the network or an honest member's Bitcoin node was disturbed since the last block;
-//   - the block asks for more than the honest members have estimated;
+//   - the block asks for more than the honest members have estimated, or the estimates exceed fee_max;
 //   - a reorganisation has ruled out a payment, and the conflict is not yet final.
 //
 // Nothing that the faulty members do in the log, in signing or in the mempool makes a block unfair.
 func (e *economy) isFair() bool {
 	w, clearing := e.world, e.market.Fees().Clearing
-	if w.Now()-max(w.goals.calmSince, e.requirements.disturbedAt) < blockInterval {
+	if w.Now()-max(w.goals.calmSince, e.requirements.disturbedAt) < blockInterval ||
+		max(clearing, e.audit.highRate) > chain.DefaultFeeMax {
 		return false
 	}
 	return clearing <= max(e.audit.lowRate, e.market.Fees().Floor) && e.audit.blocksToFinality() == 0

@@ -1,0 +1,58 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/wallet"
+)
+
+// CancelNextDraft lets the operators cancel the next sweep or payday that begins. Some full blocks give them time.
+func (w *World) CancelNextDraft() { w.economy.audit.cancelsNext = true }
+
+// followCancellation takes a new attempt, which may be a cancellation or the occasion for one.
+func (a *audit) followCancellation(t *attempt, state wallet.Payment) {
+	w := a.world
+	t.cancels = state.Newest().Cancels && len(t.payees) == 0
+	if t.cancels && state.Owner == hub.Name {
+		a.pool.renewals = append(a.pool.renewals, state.Conflict)
+	}
+	if a.cancelsNext && len(state.Attempts) == 1 && len(t.payees) == 0 && !state.Exempt {
+		a.cancelsNext = false
+		w.Jam(2, bitcoin.PerVByte(10))
+		w.After(0, func() { w.Propose(w.Author(), wallet.Name, wallet.CancelProposal(state.ID)) })
+	}
+}
+
+func (p *payment) isCancelledDraft() bool {
+	return p.newest().cancels && len(p.attempts[0].payees) == 0
+}
+
+// cancellationDepth returns the depth of the cancellation of a sweep or a payday that has not ended, or 0.
+func (p *payment) cancellationDepth() int {
+	if p.hasEnded() || !p.isCancelledDraft() || p.mined() == nil || !p.mined().cancels {
+		return 0
+	}
+	return p.audit.market.Depth(p.mined().id)
+}
+
+// checkCancellations checks that what a node says about each cancellation agrees with the chain (W16).
+func (a *audit) checkCancellations(n *Node) {
+	b := n.Core.Bitcoin
+	for _, p := range a.clients.payouts {
+		if status, _ := b.Treasury.Payout(p.ID); status.CancelApproved {
+			isPaid := slices.ContainsFunc(p.payees, func(to bitcoin.Payee) bool { return a.received(to.Script) > 0 })
+			if isPaid != (status.Cancellation == wallet.CancellationFailed) {
+				a.world.failf("W16: the cancellation of %q is %s; a row is paid: %t", p.ID, status.Cancellation, isPaid)
+			}
+		}
+	}
+	for _, p := range filter(a.payments, (*payment).isCancelledDraft) {
+		state, isOpen := b.Wallet.Payment(p.id)
+		depth := p.cancellationDepth()
+		if isOpen && (depth > 0) != (state.Cancellation() == wallet.CancellationSucceeded) {
+			a.world.failf("W16: the cancellation of %v is %s at a depth of %d", p, state.Cancellation(), depth)
+		}
+	}
+}

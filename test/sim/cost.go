@@ -1,0 +1,59 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/test/sim/market"
+)
+
+// checkBid checks that an attempt pays what the market asks, or else no more than nodes need to relay it (W13).
+func (a *audit) checkBid(t *attempt) {
+	size := market.Size(t.tx)
+	idle := t.payment.outbid + feeFor(bitcoin.MinFeeRate, size+43) + bitcoin.P2TR.Dust() // dust goes to the fee
+	if asked := feeFor(a.lowRate, size); t.fee > idle && t.fee < asked && !a.racesTimeLock(t) {
+		a.world.failf("W13: attempt %v of %v bids %v in vain: the market asks for %v", t.id, t.payment, t.fee, asked)
+	}
+}
+
+// racesTimeLock reports whether an input of an attempt has a will or an exit that is about to open.
+func (a *audit) racesTimeLock(t *attempt) bool {
+	return t.payment.owner != treasury.Name && slices.ContainsFunc(t.tx.TxIn, func(in *wire.TxIn) bool {
+		return a.market.Depth(in.PreviousOutPoint.Hash) >= lockTime*3/4
+	})
+}
+
+// checkFeeAlerts checks that a node reports each payment that fee_max has stopped (W20).
+func (a *audit) checkFeeAlerts(n *Node) {
+	if a.lowRate <= chain.DefaultFeeMax {
+		return
+	}
+	for _, p := range filter(a.payments, (*payment).isUnconfirmed) {
+		s, _ := n.Core.Bitcoin.WalletReactor.Status(n.local(wallet.Name), p.id)
+		isDue := s.State == wallet.Pending && s.Signed && s.NextBump <= a.market.Height()
+		if isDue && s.Wait.Reason != wallet.WaitAtLimit && !a.racesTimeLock(p.newest()) {
+			a.world.failf("W20: fee_max has stopped %v, and %v shows the wait %q", p, n, s.Wait.Reason)
+		}
+	}
+}
+
+// hasPolicyAlert reports whether an honest member tells its operator that a limit or a cancellation holds payments
+// back. Neither excuses a delay otherwise, so a payment that they stop silently misses its deadline.
+func (e *economy) hasPolicyAlert() bool {
+	reasons := []string{approval.WaitDailyLimit, hub.WaitLimit}
+	if slices.ContainsFunc(e.audit.payments, (*payment).isCancelledDraft) {
+		reasons = append(reasons, approval.WaitRefused)
+	} else if e.Limits.Daily+e.Limits.Spend+e.Limits.Payee == 0 {
+		return false
+	}
+	return slices.ContainsFunc(e.world.Members(), func(n *Node) bool {
+		return n.isCorrect() && n.process != nil && n.waitsFor(reasons...)
+	})
+}

@@ -1,0 +1,36 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// TestSpikeAboveFeeMaxCostsNothing checks rule W13: a payout that has waited out a spike pays the calm market's fee.
+func TestSpikeAboveFeeMaxCostsNothing(t *testing.T) {
+	level.Need(t, level.CI)
+	w := funded(t, Config{Founders: 4}, Money{})
+	payout := w.Pay(1, BTC)
+	p := untilAttempts(w, 1)
+	w.Jam(6, bitcoin.PerVByte(600))
+	if wantPaid(t, w, payout); p.mined().fee > 2*p.attempts[0].fee {
+		t.Errorf("the payout paid %v after the spike, and bid %v before it", p.mined().fee, p.attempts[0].fee)
+	}
+}
+
+// TestLimitsAndACancellationOnlyDelayMiners checks rules P9 and P21.
+func TestLimitsAndACancellationOnlyDelayMiners(t *testing.T) {
+	level.Need(t, level.CI)
+	w := funded(t, Config{Founders: 4}, Money{Pool: true, Limits: approval.Limits{Spend: BTC}})
+	w.CancelNextDraft()
+	miner := w.MineReward()
+	w.Settle()
+	w.Mine(chain.FinalDepth)
+	w.Settle()
+	if first := w.economy.audit.payments[0]; !first.mined().cancels || w.economy.received(miner) == 0 {
+		t.Errorf("the miner has %v, want a cancelled payday and then its money", w.economy.received(miner))
+	}
+}
