@@ -44,3 +44,14 @@ func TestSweepAboveTheFeeLimitIsReported(t *testing.T) {
 		t.Errorf("waits = %v, want the refused sweep", waits)
 	}
 }
+
+// TestLateApprovalConsolidatesNothingInASpike checks rule T11.
+func TestLateApprovalConsolidatesNothingInASpike(t *testing.T) {
+	w := newWorld(t, options{validate: always(approval.Later)})
+	w.Unchecked = true
+	w.fund(repeat(300_000, treasury.ManyUTXOs+1)...)
+	draft := w.Proposals(treasury.Name)[0]
+	if w.setRate(100); draft.IsOpen() {
+		t.Error("the draft of a consolidation is open at 100 sat/vB, want it withdrawn")
+	}
+}

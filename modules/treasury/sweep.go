@@ -32,6 +32,9 @@ type sweepState struct {
 	draft module.ProposalID
 	utxos []wire.OutPoint
 
+	// isRoutine is true if the draft is a consolidation that no payout needs.
+	isRoutine bool
+
 	// notBefore is the lowest height at which the module may open the next sweep proposal.
 	notBefore bitcoin.Height
 }
@@ -71,7 +74,7 @@ func (m *Module) sweepable(named []wire.OutPoint) (utxos []chain.Output, err err
 			utxos = append(utxos, utxo)
 		}
 	}
-	if !isWorthSweeping(utxos, rate) || m.mixesRetiredKey(utxos) {
+	if !isWorthSweeping(utxos, rate) || m.mixesRetiredKey(utxos) || m.sweep.isRoutine && rate > consolidationRate {
 		return nil, ErrSweep
 	}
 	return utxos, nil
@@ -121,4 +124,5 @@ func (m *Module) updateSweep(env module.Env, s *pass) {
 		r.UTXOs = append(r.UTXOs, utxo.OutPoint)
 	}
 	m.sweep = sweepState{draft: env.Draft(codec.Write(r.form)), utxos: r.UTXOs}
+	m.sweep.isRoutine = !s.wantsSweep && utxos[0].Key == m.conditions().key
 }
