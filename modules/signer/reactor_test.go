@@ -678,3 +678,19 @@ func TestIdempotencyKeyBelongsToOnePublicKey(t *testing.T) {
 		t.Errorf("new request for the old key: error %v, want %v", err, ErrUnknownKey)
 	}
 }
+
+// TestKeyNameIsPlainText checks rule G11. A request for an unknown key is listed, so its proposer could otherwise write
+// to an operator's terminal, or make the whole list fail to encode.
+func TestKeyNameIsPlainText(t *testing.T) {
+	for _, name := range []string{"key\xff", "\x1b[2J"} {
+		c := newCluster(t, 2, 2)
+		n := c.nodes[0]
+		m := message{typ: msgRequest, request: Request{
+			Key: "name", Payload: hashRequest("a").Payload, Deadline: n.Date() + minute,
+		}}
+		n.receive(c.nodes[1], bytes.Replace(codec.Write(m.form), []byte("name"), []byte(name), 1))
+		if page, _, _ := n.reactor.List(n, Query{}); len(page) != 0 || len(n.faults) != 1 {
+			t.Errorf("key %q: %d requests and %d faults, want only a fault", name, len(page), len(n.faults))
+		}
+	}
+}

@@ -48,7 +48,7 @@ func (r *Request) form(c *codec.Codec) {
 	r.Payload.form(c)
 	codec.Bytes(c, 1, &r.Reference)
 	codec.Bytes(c, 4, &r.Context)
-	c.Check(len(r.Context) <= MaxContext && module.IsPlainText(r.Reference))
+	c.Check(len(r.Context) <= MaxContext && module.IsPlainText(r.Key) && module.IsPlainText(r.Reference))
 }
 
 // hash returns the ID of the request in a federation.
