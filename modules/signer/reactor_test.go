@@ -694,3 +694,16 @@ func TestKeyNameIsPlainText(t *testing.T) {
 		}
 	}
 }
+
+// TestPausedProposerGetsTheSignatureAfterARestart checks rules G4 and G17.
+func TestPausedProposerGetsTheSignatureAfterARestart(t *testing.T) {
+	c := newCluster(t, 4, 4)
+	n := c.nodes[0]
+	id := n.propose(hashRequest("a"))
+	n.cfg.PauseOf, n.asked = func(module.MemberID) (string, bool) { return "audit", true }, nil
+	if n.restart(); len(n.asked) > 0 || len(n.tasks) > 0 {
+		t.Errorf("the paused member has %d validations and %d signing tasks, want none", len(n.asked), len(n.tasks))
+	}
+	c.run(minute)
+	n.wantSignature(id)
+}

@@ -123,6 +123,9 @@ func (r *Reactor) advanceReview(local module.Local, fx *module.Effects, e *entry
 	}
 	if wait := r.obstacle(local, e); wait.Reason != "" {
 		answer(fx, e, Verdict{Later, "waiting until " + wait.Until})
+		if _, hasKey := r.key(&e.Request); hasKey && e.own != nil && v.plan == nil {
+			r.decode(fx, e) // The others may sign all the same, and the proposer needs the plan to learn the outcome.
+		}
 		return
 	}
 	if v.plan == nil {
