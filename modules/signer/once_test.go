@@ -141,6 +141,23 @@ func TestVoteIsOnlyForTheApprovedRequest(t *testing.T) {
 	}
 }
 
+// TestCancellingWithdrawsAtOnce checks rule G15. While the log is idle, the driver calls Proposing only after Advance
+// has reported a change.
+func TestCancellingWithdrawsAtOnce(t *testing.T) {
+	c := newOnceCluster(t, 4)
+	n := c.nodes[0]
+	id := n.propose(order("7", "a"))
+	c.run(2 * hop)
+	if _, _, err := n.reactor.Cancel(n, id); err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range []bool{true, false} {
+		if _, changed, _ := n.reactor.Advance(n); changed != want {
+			t.Errorf("call %d of Advance: changed = %v, want %v", i+1, changed, want)
+		}
+	}
+}
+
 // TestBindingNeedsTwoThirdsWithAMajorityKey checks rule G15.
 func TestBindingNeedsTwoThirdsWithAMajorityKey(t *testing.T) {
 	c := newOnceCluster(t, 5)

@@ -63,6 +63,9 @@ type Reactor struct {
 	// announced is the committee to which this process last sent all its open requests.
 	announced module.Hash
 
+	// mustWithdraw is set by remove when it ends a request whose binding was proposed. Advance reports and clears it.
+	mustWithdraw bool
+
 	store store
 }
 
@@ -173,6 +176,7 @@ func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, 
 		r.announced = committee.ID
 		r.announce(&fx, otherMembers(local)...)
 	}
+	changed, r.mustWithdraw = changed || r.mustWithdraw, false
 	return fx, changed, min(deadline, r.store.deadline(local))
 }
 
@@ -217,6 +221,7 @@ func (r *Reactor) add(e *entry) {
 
 // remove forgets an open request, which ends this member's part in reviewing and signing it.
 func (r *Reactor) remove(fx *module.Effects, e *entry) {
+	r.mustWithdraw = r.mustWithdraw || e.review.isProposed
 	e.review.interrupt(fx)
 	e.review, r.open = nil, without(r.open, e)
 	r.charge(e.Proposer, quotaUse{open: -1, bytes: -e.size()})
