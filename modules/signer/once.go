@@ -117,13 +117,15 @@ func (r *Reactor) Proposing(module.Local) (proposals []module.OwnProposal) {
 
 // Review implements [module.Reactor]. It approves only the very bytes that this member has computed from an approved
 // request. It never votes no, because that vote would be final, and the request may still be on its way.
+//
+// The deadline must be that of the request, or a faulty proposer could keep the votes, and add its own days later.
 func (r *Reactor) Review(local module.Local, motion module.Motion) error {
 	var p bindProposal
 	if err := codec.Parse(motion.Body, p.form); err != nil {
 		return err
 	}
 	e := r.byID[p.request]
-	if e == nil || e.Proposer != motion.Author || !r.isApproved(local, e) ||
+	if e == nil || e.Proposer != motion.Author || e.Deadline != motion.Deadline || !r.isApproved(local, e) ||
 		!bytes.Equal(motion.Body, e.review.proposal) {
 		return module.ErrUndecided
 	}

@@ -37,7 +37,7 @@ func (n *node) motion() module.Motion {
 	if len(listed) != 1 {
 		n.cluster.Fatalf("%s lists %d proposals, want 1", n.id, len(listed))
 	}
-	return module.Motion{Kind: module.Proposal, Body: listed[0].Body, Author: n.id}
+	return module.Motion{Kind: module.Proposal, Body: listed[0].Body, Author: n.id, Deadline: listed[0].Deadline}
 }
 
 // decide lets the logs of some nodes reach a decision, and gives them the time to sign.
@@ -123,7 +123,13 @@ func TestVoteIsOnlyForTheApprovedRequest(t *testing.T) {
 	}
 	wantVote("the approved request", voter, motion, true)
 	wantVote("after a refusal", refuser, motion, false)
-	wantVote("another author", voter, module.Motion{Body: motion.Body, Author: refuser.id}, false)
+	for what, forged := range map[string]module.Motion{
+		"another author":   {Body: motion.Body, Author: refuser.id, Deadline: motion.Deadline},
+		"a later deadline": {Body: motion.Body, Author: proposer.id, Deadline: motion.Deadline + 1},
+		"no deadline":      {Body: motion.Body, Author: proposer.id},
+	} {
+		wantVote(what, voter, forged, false)
+	}
 	for i := range motion.Body {
 		forged := motion
 		forged.Body = bytes.Clone(motion.Body)

@@ -66,6 +66,10 @@ type Motion struct {
 	// finding, and for a proposal that a module has opened with [Env.Draft].
 	Author MemberID
 
+	// Deadline is the date in Unix milliseconds at which the author lets a proposal expire, or 0 if it has set none. It
+	// is set only for [Reactor.Review].
+	Deadline int64
+
 	// Voters holds the members that have approved a proposal, in the order of the committee. It is set only for Decide,
 	// and only for bookkeeping: whether Decide succeeds must not depend on it.
 	Voters []MemberID

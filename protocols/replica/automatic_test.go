@@ -16,10 +16,15 @@ type toyProposer struct {
 	module.Reactor
 	listed    []module.OwnProposal
 	objection error
+	reviewed  module.Motion // the last one
 }
 
 func (p *toyProposer) Proposing(module.Local) []module.OwnProposal { return p.listed }
-func (p *toyProposer) Review(module.Local, module.Motion) error    { return p.objection }
+
+func (p *toyProposer) Review(_ module.Local, motion module.Motion) error {
+	p.reviewed = motion
+	return p.objection
+}
 
 // TestAutomaticProposalsFollowTheReactors checks rule R13.
 func TestAutomaticProposalsFollowTheReactors(t *testing.T) {
@@ -78,8 +83,12 @@ func TestAutomaticProposalsFollowTheReactors(t *testing.T) {
 	c.Run(2*reopenDelay - 1)
 	want("after refusals", 0, 3)
 
+	rent.Key, rent.Deadline = module.Hash{2}, r.date()+int64(hour)
 	set(nil, rent)
 	c.waitPaid("rent")
 	c.waitIdle()
 	want("after the decision", 0, 4)
+	if got := reactors[1].reviewed.Deadline; got != rent.Deadline {
+		t.Errorf("a review sees the deadline %d, want %d", got, rent.Deadline)
+	}
 }

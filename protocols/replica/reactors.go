@@ -125,7 +125,9 @@ func (rs *reactorSet) review(now protocols.Time, p *proposal) (objection, panick
 		return err, nil
 	}
 	panicked = contain(func() error {
-		objection = rs.byName[p.module].Review(rs.local(now, p.module), p.motion())
+		motion := p.motion()
+		motion.Deadline = p.deadline
+		objection = rs.byName[p.module].Review(rs.local(now, p.module), motion)
 		return nil
 	})
 	if panicked != nil {
