@@ -70,7 +70,8 @@ func TestLabelHasOneAddressUntilItsKeyIsRetired(t *testing.T) {
 	w.fundAt(scriptOf(first), btc)
 	w.mine(1)
 	w.wantAllAtCurrentKey(1)
-	if all := slices.Collect(w.node().treasury.Addresses(0)); !all[0].Retired || all[0].PaidAt == 0 || all[1] != second {
+	all := slices.Collect(w.node().treasury.Addresses(0))
+	if !all[0].Retired || all[0].PaidAt == 0 || all[1] != second {
 		t.Errorf("addresses = %+v, want only the first retired and paid", all)
 	}
 }

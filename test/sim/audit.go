@@ -101,8 +101,6 @@ func (a *audit) record(event module.Event) {
 		p := a.payments[event.Payment.ID-1]
 		p.state = event.Payment.State
 		w.logf("slot %d: %v is %v", w.Entries()-1, p, p.state)
-	case wallet.UnknownSpendSeen:
-		w.failf("all members pause for the transaction %v, although nothing was stolen", event.Spend.TxID)
 	}
 }
 
@@ -133,11 +131,21 @@ func (a *audit) derive(key int, path bitcoin.Path) []byte {
 // unspent returns an account's UTXOs in the best chain, without dust.
 func (a *audit) unspent(account string) (utxos []market.TXO) {
 	for _, address := range a.ours {
-		if address.account == account {
-			utxos = append(utxos, a.outputsTo(address.script)...)
+		for _, utxo := range a.outputsTo(address.script) {
+			if a.ownerOf(utxo.OutPoint, address) == account {
+				utxos = append(utxos, utxo)
+			}
 		}
 	}
 	return filter(utxos, func(utxo market.TXO) bool { return utxo.SpentAt == 0 && utxo.Value >= chain.DustLimit })
+}
+
+// ownerOf returns the account of an output to an address.
+func (a *audit) ownerOf(outpoint wire.OutPoint, to address) string {
+	if a.outsiders.dust[outpoint.Hash] {
+		return treasury.Name
+	}
+	return to.account
 }
 
 func (a *audit) requireSweep(outpoint wire.OutPoint, value bitcoin.Sat) {

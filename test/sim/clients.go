@@ -68,6 +68,7 @@ type Payout struct {
 
 	clients *clients
 	payees  []bitcoin.Payee // sorted by script
+	rest    []byte          // the script that gets the remaining balance, or nil; there are no payees then
 
 	// approvers says whose validators approve it; see Node.approves. approvedBy holds those that have done so.
 	approvers  byte
@@ -85,10 +86,12 @@ type row struct {
 	attempts []*attempt // all that pay it
 }
 
+func (r *row) allows(amount bitcoin.Sat) bool { return amount == r.amount || r.payout.rest != nil }
+
 // IsPaid reports whether the best chain pays every row.
 func (p *Payout) IsPaid() bool {
 	isUnpaid := func(payee bitcoin.Payee) bool { return len(p.clients.outputsTo(payee.Script)) == 0 }
-	return !slices.ContainsFunc(p.payees, isUnpaid)
+	return !slices.ContainsFunc(p.payees, isUnpaid) && (p.rest == nil || p.clients.received(p.rest) > 0)
 }
 
 // isApproved reports whether t-f honest validators of one committee have approved the payout.
@@ -174,6 +177,9 @@ func (c *clients) newPayout(rows int, amount bitcoin.Sat, approvers byte) *Payou
 }
 
 func (p *Payout) list() bitcoin.PayoutList {
+	if p.rest != nil {
+		return must(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, p.ID, nil, p.rest))
+	}
 	return must(bitcoin.NewPayoutList(bitcoin.Regtest, p.ID, p.payees))
 }
 
@@ -314,7 +320,7 @@ func (n *Node) validateSpend(event approval.Validate) {
 	n.after(n.slowness(w.cfg.Validators), func() {
 		isSame := func(a, b bitcoin.Payee) bool { return a.Amount == b.Amount && bytes.Equal(a.Script, b.Script) }
 		p := c.payout(event.Spend.Reference)
-		isWanted := p != nil && n.approves([]byte{p.approvers}) && event.Spend.Rest == nil &&
+		isWanted := p != nil && n.approves([]byte{p.approvers}) && bytes.Equal(event.Spend.Rest, p.rest) &&
 			slices.EqualFunc(p.payees, event.Spend.Payees, isSame)
 		verdict := approval.Verdict{Vote: approval.Refuse}
 		if isWanted || event.Author == "" || !n.IsHonest() {

@@ -75,6 +75,7 @@ type economy struct {
 	requirements requirements
 	audit        audit
 	clients      clients
+	outsiders    outsiders
 	escrow       *escrow     // nil without bonds
 	pool         *miningPool // nil without a pool
 }
@@ -94,6 +95,7 @@ func newEconomy(w *World, cfg Money) *economy {
 		txs:    make(map[chainhash.Hash]*minedTx), paidTo: make(map[string][]wire.OutPoint),
 	}
 	e.audit, e.clients, e.fees = newAudit(e), newClients(e), e.market.Fees()
+	e.outsiders = newOutsiders(e)
 	if cfg.SpikeInterval > 0 {
 		e.forecast = market.NewForecast(w.cfg.Seed, cfg.SpikeInterval)
 		e.moveFees()
@@ -146,6 +148,7 @@ func (e *economy) record(event module.Event) {
 	if e != nil {
 		e.audit.record(event)
 		e.clients.record(event)
+		e.outsiders.record(event)
 		e.escrow.record(event)
 		e.pool.record(event)
 	}

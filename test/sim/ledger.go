@@ -226,7 +226,7 @@ func (l *ledger) record(event module.Event) {
 		w.logf("slot %d: the key %q is usable", w.Entries()-1, event.Key.Name)
 		l.keys, l.everUsable = append(l.keys, event.Key), append(l.everUsable, event.Key.Name)
 	case keys.KeyRetired:
-		l.keys = filter(l.keys, func(key keys.Key) bool { return key.Name != event.Key.Name })
+		l.keys = filter(l.keys, func(k keys.Key) bool { return k.Name != event.Key.Name || k.Kind == keys.Treasury })
 	case replica.Upgraded:
 		w.logf("slot %d: version %d of %s is in force", w.Entries()-1, event.Version, event.Name)
 		l.version = event.Version

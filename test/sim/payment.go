@@ -150,8 +150,8 @@ func (a *audit) checkInput(t *attempt, outpoint wire.OutPoint) bitcoin.Sat {
 		w.failf("I2: attempt %v spends %v at a depth of %d, want %d", t.id, outpoint, depth, needed)
 	}
 	out := source.tx.TxOut[outpoint.Index]
-	if from, ok := a.scripts[string(out.PkScript)]; ok && from.account != t.payment.owner {
-		w.failf("S2: %v spends %v, which belongs to %s", t.payment, outpoint, from.account)
+	if from, ok := a.scripts[string(out.PkScript)]; ok && a.ownerOf(outpoint, from) != t.payment.owner {
+		w.failf("S2: %v spends %v, which belongs to %s", t.payment, outpoint, a.ownerOf(outpoint, from))
 	}
 	return bitcoin.Sat(out.Value)
 }
@@ -163,7 +163,7 @@ func (a *audit) checkPayee(t *attempt, out *wire.TxOut) {
 	switch {
 	case t.payment.owner == hub.Name && a.pool.isMiner(out.PkScript):
 		return
-	case t.payment.owner != treasury.Name || r == nil || r.amount != bitcoin.Sat(out.Value) || !r.payout.isApproved():
+	case t.payment.owner != treasury.Name || r == nil || !r.allows(bitcoin.Sat(out.Value)) || !r.payout.isApproved():
 		w.failf("S2: attempt %v of %v pays %d sat that nobody has approved", t.id, t.payment, out.Value)
 	}
 	for _, other := range r.attempts {

@@ -59,7 +59,11 @@ func PlayMoney(t testing.TB, cfg Config, episodes int) *World {
 		}
 	}
 	s.pay()
-	s.Settle()
+	s.PayEveryAddress()
+	s.Consolidate()
+	if l := cfg.Money.Limits; l.Payee+l.Spend+l.Daily == 0 { // any limit refuses the rest
+		s.PayRest()
+	}
 	s.Mine(chain.FinalDepth)
 	s.Run(s.draw(Range{0, 3 * blockInterval}))
 	s.StopForEver()
@@ -79,6 +83,7 @@ func (s *moneyScenario) episodes() []func() {
 		s.pay, s.pay, s.pay, s.pay, s.pay, s.cancel, s.deposit, s.deposit, s.dust, s.reward, s.reward, s.age,
 		s.cancel, s.jam, s.jam, s.reorganise, s.reorganise, s.reorganise, s.pause, s.failNode, s.mislead,
 		s.rotate, s.join, s.replace, s.leave, s.escalate, s.admitBlocker, s.disturb, s.disturb, s.sleep, s.stopAll,
+		s.flood, s.retireOldKey, s.misuseKey,
 	}
 }
 
@@ -120,6 +125,26 @@ func (s *moneyScenario) deposit() {
 }
 
 func (s *moneyScenario) dust() { s.SendDust(1 + s.random.IntN(40)) }
+
+// flood sends so much dust that the keys need a consolidation, if they are few.
+func (s *moneyScenario) flood() { s.SendDust(400 * min(2, len(s.economy.audit.keys))) }
+
+// retireOldKey retires a key at any moment, whatever it holds.
+func (s *moneyScenario) retireOldKey() {
+	key := s.oldKey()
+	s.Retire(s.economy.outsiders.names[key])
+}
+
+func (s *moneyScenario) misuseKey() { s.MisuseKey(s.oldKey()) }
+
+// oldKey returns the index of a treasury key that is not current. It rotates the first key if necessary.
+func (s *moneyScenario) oldKey() int {
+	for len(s.economy.audit.keys) < 2 {
+		s.Rotate()
+		s.Settle()
+	}
+	return s.random.IntN(len(s.economy.audit.keys) - 1)
+}
 
 func (s *moneyScenario) reward() {
 	if s.economy.Pool {

@@ -164,7 +164,7 @@ func (w *World) SendDust(count int) {
 		outputs = append(outputs, market.Output(script, bitcoin.Sat(1+w.random.IntN(1000))))
 	}
 	w.logf("a third party sends %d outputs of dust", count)
-	w.Market().PayMany(outputs...)
+	w.economy.outsiders.dust[w.Market().PayMany(outputs...).TxHash()] = true
 }
 
 // DoubleSpend reverses a third party's confirmed payment by a reorganisation. It returns false if that is impossible,

@@ -1,0 +1,202 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/sim/market"
+)
+
+// outsiders are the payers who keep old addresses, the strangers who send dust, and the former members who have kept
+// the seeds of old keys.
+type outsiders struct {
+	*economy
+
+	// offered holds the script of every address that the treasury has given out.
+	offered [][]byte
+
+	// names holds the name of each element of audit.keys. retiredIn holds, by the same index, the number of entries up
+	// to the entry that has retired a key.
+	names     []string
+	retiredIn map[int]int
+
+	// dust holds the transactions of SendDust. All their outputs are the treasury's, even at the pool's address.
+	dust map[chainhash.Hash]bool
+
+	// thefts holds the index of the key from which each transaction of former members spends.
+	thefts map[chainhash.Hash]int
+
+	// pausedBy is the theft for which the members pause, or zero.
+	pausedBy chainhash.Hash
+}
+
+func newOutsiders(e *economy) outsiders {
+	return outsiders{
+		economy: e, retiredIn: make(map[int]int), dust: make(map[chainhash.Hash]bool),
+		thefts: make(map[chainhash.Hash]int),
+	}
+}
+
+// isRetired reports whether an entry before the newest entry has retired a key.
+func (o *outsiders) isRetired(key int) bool {
+	return o.retiredIn[key] > 0 && o.retiredIn[key] < o.world.Entries()
+}
+
+// record takes an event of the newest entry.
+func (o *outsiders) record(event module.Event) {
+	w := o.world
+	switch event := event.(type) {
+	case keys.KeyUsable:
+		if event.Key.Kind == keys.Treasury {
+			o.names = append(o.names, event.Key.Name)
+		}
+	case keys.KeyRetired:
+		if key := slices.Index(o.names, event.Key.Name); key >= 0 {
+			o.retiredIn[key] = w.Entries()
+		}
+	case treasury.Reserved:
+		a := event.Address
+		key := slices.IndexFunc(o.audit.keys, func(key bitcoin.Key) bool { return key.PublicKey() == a.Key })
+		script := o.audit.derive(key, bitcoin.Path{Branch: bitcoin.Receive, Index: a.Index})
+		if o.isRetired(key) || must(bitcoin.EncodeAddress(bitcoin.Regtest, script)) != a.Text {
+			w.failf("the treasury offers the address %s, which is retired or not at its path", a.Text)
+		}
+		o.offered = append(o.offered, script)
+	case wallet.AttemptAdded:
+		o.checkInputs(event.Payment)
+	case wallet.UnknownSpendSeen:
+		if key, isTheft := o.thefts[event.Spend.TxID]; !isTheft || o.isRetired(key) {
+			w.failf("all members pause for the transaction %v, although no key in use was robbed", event.Spend.TxID)
+		}
+		o.pausedBy = event.Spend.TxID
+	case wallet.RetiredKeySpent:
+		if _, isTheft := o.thefts[event.Spend.TxID]; !isTheft {
+			w.failf("the transaction %v raises an alert, although nothing was stolen", event.Spend.TxID)
+		}
+	case wallet.Resumed:
+		o.pausedBy = chainhash.Hash{}
+	}
+}
+
+// checkInputs checks that a new payment does not combine a retired key with another key (W21).
+func (o *outsiders) checkInputs(p wallet.Payment) {
+	if len(p.Attempts) > 1 || p.Owner == bonds.Name {
+		return
+	}
+	keyOf := func(in wallet.Input) int { return o.audit.scripts[string(in.Script)].key }
+	used := protocols.Map(p.Newest().Inputs, keyOf)
+	if slices.ContainsFunc(used, o.isRetired) && slices.Min(used) != slices.Max(used) {
+		o.world.failf("payment %d of %s combines a retired key with another key", p.ID, p.Owner)
+	}
+}
+
+// insist repeats a proposal of the operators until it has had its effect.
+func (w *World) insist(name string, body []byte, isDone func() bool) {
+	for tries := 0; !isDone(); tries++ {
+		if tries == 5 {
+			w.failf("the operators' proposal %q to %s has no effect", body, name)
+		}
+		p := w.Propose(w.Author(), name, body)
+		w.Until("the proposal ends", Day, func() bool { return p.IsDone() || p.isLost() })
+	}
+}
+
+// steal lets former members spend a UTXO at an old key, unless the federation has been faster.
+func (o *outsiders) steal(key int, utxo wire.OutPoint) {
+	tx := o.market.Spend([]wire.OutPoint{utxo}, market.Output(market.Script("former members"), chain.DustLimit))
+	o.thefts[tx.TxHash()] = key
+	if o.mineAlone(tx) {
+		o.world.logf("former members take %v in %v", utxo, tx.TxHash())
+		o.announce(1)
+	}
+}
+
+// MisuseKey lets former members pay an old treasury key, counted from 0, and spend from it. The operators answer by
+// retiring the key. The former members then offer a large UTXO, and take it back while a payout begins. MisuseKey
+// returns that payout.
+func (w *World) MisuseKey(key int) *Payout {
+	o := &w.economy.outsiders
+	bait := w.Deposit(w.addressOf(key), chain.DustLimit)
+	w.Settle()
+	o.steal(key, bait)
+	w.Until("the state has read the theft", Day, o.audit.isAtTip)
+	w.insist(keys.Name, keys.RetireProposal(o.names[key]), func() bool { return o.retiredIn[key] > 0 })
+	w.insist(wallet.Name, wallet.ResumeProposal(o.pausedBy), func() bool { return o.pausedBy == chainhash.Hash{} })
+
+	bait = w.Deposit(w.addressOf(key), 5*BTC)
+	w.Mine(chain.SafeDepth)
+	payout := w.Pay(1, BTC/10)
+	w.Run(blockInterval / 4)
+	o.steal(key, bait)
+	return payout
+}
+
+// PayEveryAddress pays each address that the treasury has ever offered. The audit of the ledger fails if the members
+// overlook one.
+func (w *World) PayEveryAddress() {
+	for _, script := range w.economy.outsiders.offered {
+		w.Deposit(script, 1000)
+	}
+	w.Settle()
+}
+
+// Consolidate lowers the fees, and checks that the state forgets a flood.
+func (w *World) Consolidate() {
+	e := w.economy
+	w.SetFeeRate(bitcoin.MinFeeRate)
+	w.Mine(chain.SafeDepth)
+	e.require("no key has more than 200 UTXOs of the treasury", paymentLimit+treasury.SweepPause, func() bool {
+		counts := make([]int, len(e.audit.keys))
+		for _, utxo := range e.audit.unspent(treasury.Name) {
+			counts[e.audit.scripts[string(utxo.Script)].key]++
+		}
+		return slices.Max(counts) <= treasury.ManyUTXOs
+	})
+	w.Settle()
+	spentBy := e.market.Height()
+	for _, blocks := range []int{chain.FinalDepth, 1} {
+		w.Mine(blocks)
+		w.Settle()
+	}
+	for _, n := range filter(w.Members(), func(n *Node) bool { return n.isCorrect() && n.isCaughtUp() }) {
+		for _, address := range e.audit.ours {
+			for _, o := range e.outputsTo(address.script) {
+				_, isKept := n.Core.Bitcoin.Chain.Output(o.OutPoint)
+				if isKept && o.SpentAt > 0 && o.SpentAt <= spentBy {
+					w.failf("%v still keeps the output %v, whose spend is final", n, o.OutPoint)
+				}
+			}
+		}
+	}
+}
+
+// PayRest empties the treasury, and checks that no more than dust and a thousandth stay.
+func (w *World) PayRest() {
+	c := &w.economy.clients
+	w.Settle()
+	p := &Payout{ID: fmt.Sprint("payout ", len(c.payouts)), clients: c, approvers: everybody}
+	p.rest = market.Script(p.ID + " rest")
+	c.payouts, c.rows[string(p.rest)] = append(c.payouts, p), &row{payout: p}
+	c.requirePayout(p)
+	w.Settle()
+	var left bitcoin.Sat
+	for _, utxo := range c.audit.unspent(treasury.Name) {
+		if utxo.Value >= treasury.SweepFactor*bitcoin.InputFee(c.audit.highRate) {
+			left += utxo.Value
+		}
+	}
+	if paid := c.received(p.rest); left > (paid+left)/1000 {
+		w.failf("the rest is %v, and %v stay in the treasury", paid, left)
+	}
+}

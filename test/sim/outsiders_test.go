@@ -1,0 +1,29 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// TestFormerMembersAndAFloodLeaveNoTrace checks rules C8, C10, T3, T9, W10 and W21.
+func TestFormerMembersAndAFloodLeaveNoTrace(t *testing.T) {
+	level.Need(t, level.CI)
+	w := funded(t, Config{Founders: 4}, Money{Pool: true})
+	for range margin + 1 {
+		w.DepositToNewAddress(w.Author(), 1000)
+	}
+	w.SendDust(1000) // a quarter of it is tracked, but too small for an ordinary sweep
+	w.Settle()
+	w.Rotate()
+	w.Settle()
+	w.MisuseKey(0)
+	w.PayEveryAddress()
+	w.Consolidate()
+	w.PayRest()
+	for theft := range w.economy.outsiders.thefts {
+		if w.Market().Depth(theft) == 0 {
+			t.Errorf("the former members' transaction %v is in no block", theft)
+		}
+	}
+}
