@@ -40,11 +40,16 @@ func (book *addressBook) cover(network bitcoin.Network, key watchedKey) error {
 			return err
 		}
 		for index := book.derived[first]; index < b.count; index++ {
-			derived, err := root.Derive(bitcoin.Path{Branch: b.number, Index: index})
+			a := address{key: key.public, path: bitcoin.Path{Branch: b.number, Index: index}}
+			if b.number == bitcoin.Receive && index < uint32(len(key.receiving)) {
+				book.addresses[string(key.receiving[index])] = a
+				continue
+			}
+			derived, err := root.Derive(a.path)
 			if err != nil {
 				return fmt.Errorf("key %x: %w", key.public, err)
 			}
-			book.addresses[string(derived.Script)] = address{key: key.public, path: derived.Path}
+			book.addresses[string(derived.Script)] = a
 		}
 		book.derived[first] = b.count
 	}

@@ -22,6 +22,10 @@ type watchedKey struct {
 
 	// root caches the result of Module.Key. It is not part of the snapshot.
 	root *bitcoin.Key
+
+	// receiving holds the scripts from Module.CacheAddress, by index. It only grows, so jobs can share it. It is not
+	// part of the snapshot.
+	receiving [][]byte
 }
 
 func (k *watchedKey) form(c *codec.Codec) {
@@ -73,6 +77,14 @@ func (m *Module) TreasuryKeys() [][33]byte {
 		publics[i] = key.public
 	}
 	return publics
+}
+
+// CacheAddress supplies the script of a key's receiving address, in the order of the indexes. It does not change the
+// state, but saves deriving the address after a start, which takes far longer than loading it.
+func (m *Module) CacheAddress(public [33]byte, index uint32, script []byte) {
+	if key := m.watchedKey(public); key != nil && index == uint32(len(key.receiving)) {
+		key.receiving = append(key.receiving, script)
+	}
 }
 
 // IsRetired reports whether operators have retired a treasury key. Former members may spend its UTXOs at any time, so a

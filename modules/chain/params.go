@@ -25,8 +25,8 @@ const (
 	// DefaultMargin is the gap limit that applies if the charter sets no Params.Margin.
 	DefaultMargin = 1000
 
-	// MaxMargin is the largest gap limit. It bounds the start-up time, because a member derives every watched address
-	// after each start.
+	// MaxMargin is the largest gap limit. It bounds the start-up time, because a member derives that many addresses
+	// of each key after each start.
 	MaxMargin = 100_000
 )
 

@@ -27,8 +27,9 @@ type Address struct {
 	// Retired is true if Key is retired, so that the address must not be given out any more. It is not stored.
 	Retired bool
 
-	// Text is the address in bech32m.
-	Text string
+	// Text is the address in bech32m, and script is its scriptPubKey.
+	Text   string
+	script string
 
 	// Member is the member that reserved the address first, with this RequestID and Label.
 	Member    module.MemberID
@@ -43,6 +44,7 @@ func (a *Address) form(c *codec.Codec) {
 	codec.Int(c, 4, &a.Number, &a.Index)
 	c.Fixed(a.Key[:])
 	codec.Bytes(c, 1, &a.Text)
+	codec.Bytes(c, 1, &a.script)
 	codec.Bytes(c, 1, &a.Member)
 	codec.Bytes(c, 1, &a.RequestID)
 	codec.Bytes(c, 1, &a.Label)
@@ -113,6 +115,7 @@ func (m *Module) Address(number uint32) (Address, bool) {
 func (m *Module) indexAddress(a Address) {
 	m.byReservation[reservation{a.RequestID, a.Label}] = a.Number
 	m.byKey[a.Key] = append(m.byKey[a.Key], a.Number)
+	m.chain.CacheAddress(a.Key, a.Index, []byte(a.script))
 }
 
 // Addresses returns the reserved addresses from a number on, in ascending order.

@@ -136,7 +136,10 @@ func (m *Module) nextAddress() (Address, error) {
 	if err != nil {
 		return Address{}, err
 	}
-	return Address{Number: uint32(m.addresses.Len()), Index: index, Key: key.PublicKey(), Text: derived.Address}, nil
+	return Address{
+		Number: uint32(m.addresses.Len()), Index: index, Key: key.PublicKey(),
+		Text: derived.Address, script: string(derived.Script),
+	}, nil
 }
 
 // prepareWatch checks a proposal to increase the limits on addresses (T10).

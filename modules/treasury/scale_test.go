@@ -193,7 +193,7 @@ func BenchmarkAfterDust(b *testing.B) {
 }
 
 // BenchmarkStart measures a member with 100,000 reserved addresses at 20 keys, from its start until it has read a
-// block. Each key has the default lookahead.
+// block. Each key has the default lookahead. Reserving the addresses takes over a minute; use -benchtime 1x.
 func BenchmarkStart(b *testing.B) {
 	const keyCount, perKey, perBlock = 20, 5000, chain.DefaultMargin / 2
 	w := newWorld(b, options{founders: 2})
