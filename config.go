@@ -29,7 +29,8 @@ type Config struct {
 	// takes about a second and 256 MiB. Use less only in tests, or if the passphrase is itself a random key.
 	WorkFactor int
 
-	// Validator decides what this member helps to sign. Without it, the member refuses every request.
+	// Validator decides what this member helps to sign. Without it, each request waits for an answer through the
+	// API, which the command and the page can give.
 	Validator Validator
 
 	// ValidateSpends makes Validator also decide about the federation's own funds: it then gets requests of

@@ -271,13 +271,6 @@ func TestValidators(t *testing.T) {
 	})
 }
 
-func TestMemberWithoutValidatorSignsNothing(t *testing.T) {
-	t.Parallel()
-	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithValidator(nil))
-	_, err := c.Key("unused").Sign(patient(t), hash("x"))
-	wantError(t, "Sign", err, frostfed.ErrRefused)
-}
-
 func TestKeysAndResultsSurviveARestartOfAllMembers(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()

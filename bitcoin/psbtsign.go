@@ -252,3 +252,15 @@ func commitsTo(script []byte, leaf *psbt.TaprootTapLeafScript) bool {
 	return err == nil && control.LeafVersion == leaf.LeafVersion && txscript.IsPayToTaproot(script) &&
 		txscript.VerifyTaprootLeafCommitment(control, script[2:], leaf.Script) == nil
 }
+
+// CommittedFee returns the fee of a PSBT if the signatures of all slots commit to it, and otherwise 0.
+func CommittedFee(packet *psbt.Packet, slots []Slot) Sat {
+	if slices.ContainsFunc(slots, func(s Slot) bool { return s.SighashType > txscript.SigHashAll }) {
+		return 0
+	}
+	fee, err := packet.GetTxFee()
+	if err != nil {
+		return 0
+	}
+	return Sat(max(0, fee))
+}

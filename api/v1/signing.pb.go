@@ -151,13 +151,16 @@ func (x Verdict_Answer) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Verdict_Answer.Descriptor instead.
 func (Verdict_Answer) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{1, 0}
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{2, 0}
 }
 
 // A request for a signature by a signer key. Each member's validator (the application's own check) approves or refuses
 // it independently. Only a key that signs once uses the log.
 //
 // CreateSigningRequest reads key, reference, context, expire_time and the payload, and ignores all other fields.
+//
+// A caller with RIGHT_READ, or with a token for other keys, gets a request without its content: no payload, context,
+// result, winner, request_id or explanation of a verdict.
 type SigningRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "signingRequests/{ID}", with 64 hexadecimal digits that are the same at all members.
@@ -174,6 +177,13 @@ type SigningRequest struct {
 	Verdicts []*Verdict `protobuf:"bytes,6,rep,name=verdicts,proto3" json:"verdicts,omitempty"`
 	// The reason why an open request is waiting.
 	Wait *Wait `protobuf:"bytes,7,opt,name=wait,proto3" json:"wait,omitempty"`
+	// Whether this member needs AnswerSigningRequest for the request.
+	AwaitsOperator bool `protobuf:"varint,17,opt,name=awaits_operator,json=awaitsOperator,proto3" json:"awaits_operator,omitempty"`
+	// What this member would sign. Only GetSigningRequest and StreamSigningRequests set it, for an open request that
+	// this member has found valid.
+	Decoded *DecodedPayload `protobuf:"bytes,15,opt,name=decoded,proto3" json:"decoded,omitempty"`
+	// The same for people, with warnings. Only GetSigningRequest sets it.
+	Preview *Preview `protobuf:"bytes,16,opt,name=preview,proto3" json:"preview,omitempty"`
 	// In STATE_SIGNED: the result, in the form that the payload describes.
 	Result []byte `protobuf:"bytes,8,opt,name=result,proto3" json:"result,omitempty"`
 	// Why the request has ended without a signature.
@@ -281,6 +291,27 @@ func (x *SigningRequest) GetVerdicts() []*Verdict {
 func (x *SigningRequest) GetWait() *Wait {
 	if x != nil {
 		return x.Wait
+	}
+	return nil
+}
+
+func (x *SigningRequest) GetAwaitsOperator() bool {
+	if x != nil {
+		return x.AwaitsOperator
+	}
+	return false
+}
+
+func (x *SigningRequest) GetDecoded() *DecodedPayload {
+	if x != nil {
+		return x.Decoded
+	}
+	return nil
+}
+
+func (x *SigningRequest) GetPreview() *Preview {
+	if x != nil {
+		return x.Preview
 	}
 	return nil
 }
@@ -416,6 +447,97 @@ func (*SigningRequest_Psbt_) isSigningRequest_Payload() {}
 
 func (*SigningRequest_Rfc9591_) isSigningRequest_Payload() {}
 
+// What a member has computed from the payload of a signing request. All fields but public_key are for a PSBT.
+type DecodedPayload struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// For a message or a hash: the key that the signature would verify under, after derivation and tweak.
+	PublicKey []byte `protobuf:"bytes,1,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
+	// All signatures that would be added.
+	Inputs []*DecodedPayload_Input `protobuf:"bytes,2,rep,name=inputs,proto3" json:"inputs,omitempty"`
+	// The number of the transaction's inputs, including those that get no signature.
+	InputCount int32 `protobuf:"varint,3,opt,name=input_count,json=inputCount,proto3" json:"input_count,omitempty"`
+	// All outputs.
+	Outputs []*DecodedPayload_Output `protobuf:"bytes,4,rep,name=outputs,proto3" json:"outputs,omitempty"`
+	// The fee if all signatures commit to it, and otherwise 0. Never take 0 for a low fee.
+	FeeSat int64 `protobuf:"varint,5,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
+	// The transaction's lock time.
+	LockTime      uint32 `protobuf:"varint,6,opt,name=lock_time,json=lockTime,proto3" json:"lock_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DecodedPayload) Reset() {
+	*x = DecodedPayload{}
+	mi := &file_frostfed_v1_signing_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DecodedPayload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DecodedPayload) ProtoMessage() {}
+
+func (x *DecodedPayload) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_signing_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DecodedPayload.ProtoReflect.Descriptor instead.
+func (*DecodedPayload) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *DecodedPayload) GetPublicKey() []byte {
+	if x != nil {
+		return x.PublicKey
+	}
+	return nil
+}
+
+func (x *DecodedPayload) GetInputs() []*DecodedPayload_Input {
+	if x != nil {
+		return x.Inputs
+	}
+	return nil
+}
+
+func (x *DecodedPayload) GetInputCount() int32 {
+	if x != nil {
+		return x.InputCount
+	}
+	return 0
+}
+
+func (x *DecodedPayload) GetOutputs() []*DecodedPayload_Output {
+	if x != nil {
+		return x.Outputs
+	}
+	return nil
+}
+
+func (x *DecodedPayload) GetFeeSat() int64 {
+	if x != nil {
+		return x.FeeSat
+	}
+	return 0
+}
+
+func (x *DecodedPayload) GetLockTime() uint32 {
+	if x != nil {
+		return x.LockTime
+	}
+	return 0
+}
+
 // The verdict of one member's validator on a signing request.
 type Verdict struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -431,7 +553,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[1]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -443,7 +565,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[1]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -456,7 +578,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{1}
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Verdict) GetMember() *MemberRef {
@@ -495,7 +617,7 @@ type CreateSigningRequestRequest struct {
 
 func (x *CreateSigningRequestRequest) Reset() {
 	*x = CreateSigningRequestRequest{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[2]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -507,7 +629,7 @@ func (x *CreateSigningRequestRequest) String() string {
 func (*CreateSigningRequestRequest) ProtoMessage() {}
 
 func (x *CreateSigningRequestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[2]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -520,7 +642,7 @@ func (x *CreateSigningRequestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSigningRequestRequest.ProtoReflect.Descriptor instead.
 func (*CreateSigningRequestRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{2}
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *CreateSigningRequestRequest) GetSigningRequest() *SigningRequest {
@@ -548,7 +670,7 @@ type GetSigningRequestRequest struct {
 
 func (x *GetSigningRequestRequest) Reset() {
 	*x = GetSigningRequestRequest{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[3]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -560,7 +682,7 @@ func (x *GetSigningRequestRequest) String() string {
 func (*GetSigningRequestRequest) ProtoMessage() {}
 
 func (x *GetSigningRequestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[3]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -573,7 +695,7 @@ func (x *GetSigningRequestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSigningRequestRequest.ProtoReflect.Descriptor instead.
 func (*GetSigningRequestRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{3}
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GetSigningRequestRequest) GetName() string {
@@ -590,7 +712,7 @@ type ListSigningRequestsRequest struct {
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// A filter expression over the fields state, key and proposer.name.
+	// A filter expression over the fields state, key and proposer.name, and "awaits_operator = true".
 	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -598,7 +720,7 @@ type ListSigningRequestsRequest struct {
 
 func (x *ListSigningRequestsRequest) Reset() {
 	*x = ListSigningRequestsRequest{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[4]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -610,7 +732,7 @@ func (x *ListSigningRequestsRequest) String() string {
 func (*ListSigningRequestsRequest) ProtoMessage() {}
 
 func (x *ListSigningRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[4]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -623,7 +745,7 @@ func (x *ListSigningRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSigningRequestsRequest.ProtoReflect.Descriptor instead.
 func (*ListSigningRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{4}
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListSigningRequestsRequest) GetPageSize() int32 {
@@ -660,7 +782,7 @@ type ListSigningRequestsResponse struct {
 
 func (x *ListSigningRequestsResponse) Reset() {
 	*x = ListSigningRequestsResponse{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[5]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -672,7 +794,7 @@ func (x *ListSigningRequestsResponse) String() string {
 func (*ListSigningRequestsResponse) ProtoMessage() {}
 
 func (x *ListSigningRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[5]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -685,7 +807,7 @@ func (x *ListSigningRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSigningRequestsResponse.ProtoReflect.Descriptor instead.
 func (*ListSigningRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{5}
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListSigningRequestsResponse) GetSigningRequests() []*SigningRequest {
@@ -713,7 +835,7 @@ type CancelSigningRequestRequest struct {
 
 func (x *CancelSigningRequestRequest) Reset() {
 	*x = CancelSigningRequestRequest{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[6]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -725,7 +847,7 @@ func (x *CancelSigningRequestRequest) String() string {
 func (*CancelSigningRequestRequest) ProtoMessage() {}
 
 func (x *CancelSigningRequestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[6]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -738,7 +860,7 @@ func (x *CancelSigningRequestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelSigningRequestRequest.ProtoReflect.Descriptor instead.
 func (*CancelSigningRequestRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{6}
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CancelSigningRequestRequest) GetName() string {
@@ -761,7 +883,7 @@ type WaitSigningRequestRequest struct {
 
 func (x *WaitSigningRequestRequest) Reset() {
 	*x = WaitSigningRequestRequest{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[7]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -773,7 +895,7 @@ func (x *WaitSigningRequestRequest) String() string {
 func (*WaitSigningRequestRequest) ProtoMessage() {}
 
 func (x *WaitSigningRequestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[7]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -786,7 +908,7 @@ func (x *WaitSigningRequestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitSigningRequestRequest.ProtoReflect.Descriptor instead.
 func (*WaitSigningRequestRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *WaitSigningRequestRequest) GetName() string {
@@ -801,6 +923,144 @@ func (x *WaitSigningRequestRequest) GetTimeout() *durationpb.Duration {
 		return x.Timeout
 	}
 	return nil
+}
+
+// The request of StreamSigningRequests.
+type StreamSigningRequestsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StreamSigningRequestsRequest) Reset() {
+	*x = StreamSigningRequestsRequest{}
+	mi := &file_frostfed_v1_signing_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StreamSigningRequestsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StreamSigningRequestsRequest) ProtoMessage() {}
+
+func (x *StreamSigningRequestsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_signing_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StreamSigningRequestsRequest.ProtoReflect.Descriptor instead.
+func (*StreamSigningRequestsRequest) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{9}
+}
+
+// The request of AnswerSigningRequest.
+type AnswerSigningRequestRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required: "signingRequests/{ID}".
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Required: ANSWER_APPROVE or ANSWER_REFUSE.
+	Answer Verdict_Answer `protobuf:"varint,2,opt,name=answer,proto3,enum=frostfed.v1.Verdict_Answer" json:"answer,omitempty"`
+	// For a refusal: the reason, of which the proposer gets the first 256 bytes.
+	Explanation   string `protobuf:"bytes,3,opt,name=explanation,proto3" json:"explanation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AnswerSigningRequestRequest) Reset() {
+	*x = AnswerSigningRequestRequest{}
+	mi := &file_frostfed_v1_signing_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnswerSigningRequestRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnswerSigningRequestRequest) ProtoMessage() {}
+
+func (x *AnswerSigningRequestRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_signing_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnswerSigningRequestRequest.ProtoReflect.Descriptor instead.
+func (*AnswerSigningRequestRequest) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *AnswerSigningRequestRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AnswerSigningRequestRequest) GetAnswer() Verdict_Answer {
+	if x != nil {
+		return x.Answer
+	}
+	return Verdict_ANSWER_UNSPECIFIED
+}
+
+func (x *AnswerSigningRequestRequest) GetExplanation() string {
+	if x != nil {
+		return x.Explanation
+	}
+	return ""
+}
+
+// The response of AnswerSigningRequest.
+type AnswerSigningRequestResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AnswerSigningRequestResponse) Reset() {
+	*x = AnswerSigningRequestResponse{}
+	mi := &file_frostfed_v1_signing_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnswerSigningRequestResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnswerSigningRequestResponse) ProtoMessage() {}
+
+func (x *AnswerSigningRequestResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_signing_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnswerSigningRequestResponse.ProtoReflect.Descriptor instead.
+func (*AnswerSigningRequestResponse) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{11}
 }
 
 // 32 bytes that a Bitcoin key signs as they are. The result is the signature of 64 bytes.
@@ -820,7 +1080,7 @@ type SigningRequest_Bip340 struct {
 
 func (x *SigningRequest_Bip340) Reset() {
 	*x = SigningRequest_Bip340{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[8]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -832,7 +1092,7 @@ func (x *SigningRequest_Bip340) String() string {
 func (*SigningRequest_Bip340) ProtoMessage() {}
 
 func (x *SigningRequest_Bip340) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[8]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -893,7 +1153,7 @@ type SigningRequest_Bip322 struct {
 
 func (x *SigningRequest_Bip322) Reset() {
 	*x = SigningRequest_Bip322{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[9]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -905,7 +1165,7 @@ func (x *SigningRequest_Bip322) String() string {
 func (*SigningRequest_Bip322) ProtoMessage() {}
 
 func (x *SigningRequest_Bip322) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[9]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -955,7 +1215,7 @@ type SigningRequest_Psbt struct {
 
 func (x *SigningRequest_Psbt) Reset() {
 	*x = SigningRequest_Psbt{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[10]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -967,7 +1227,7 @@ func (x *SigningRequest_Psbt) String() string {
 func (*SigningRequest_Psbt) ProtoMessage() {}
 
 func (x *SigningRequest_Psbt) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[10]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1001,7 +1261,7 @@ type SigningRequest_Rfc9591 struct {
 
 func (x *SigningRequest_Rfc9591) Reset() {
 	*x = SigningRequest_Rfc9591{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[11]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1013,7 +1273,7 @@ func (x *SigningRequest_Rfc9591) String() string {
 func (*SigningRequest_Rfc9591) ProtoMessage() {}
 
 func (x *SigningRequest_Rfc9591) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[11]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1036,12 +1296,176 @@ func (x *SigningRequest_Rfc9591) GetMessage() []byte {
 	return nil
 }
 
+// One signature that would be added.
+type DecodedPayload_Input struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The index of its input. An input with a script tree can get several signatures.
+	Index int32 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	// The spent output, as "txid:index".
+	Outpoint string `protobuf:"bytes,2,opt,name=outpoint,proto3" json:"outpoint,omitempty"`
+	// Its amount. The signature is invalid if the PSBT misstates it.
+	AmountSat int64 `protobuf:"varint,3,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
+	// The BIP 32 path of the key that signs.
+	Path []uint32 `protobuf:"varint,4,rep,packed,name=path,proto3" json:"path,omitempty"`
+	// The script of a script-path spend, or empty for the key path.
+	Leaf []byte `protobuf:"bytes,5,opt,name=leaf,proto3" json:"leaf,omitempty"`
+	// The sighash type of BIP 341. Only 0 and 1 cover the whole transaction.
+	SighashType   uint32 `protobuf:"varint,6,opt,name=sighash_type,json=sighashType,proto3" json:"sighash_type,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DecodedPayload_Input) Reset() {
+	*x = DecodedPayload_Input{}
+	mi := &file_frostfed_v1_signing_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DecodedPayload_Input) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DecodedPayload_Input) ProtoMessage() {}
+
+func (x *DecodedPayload_Input) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_signing_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DecodedPayload_Input.ProtoReflect.Descriptor instead.
+func (*DecodedPayload_Input) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{1, 0}
+}
+
+func (x *DecodedPayload_Input) GetIndex() int32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *DecodedPayload_Input) GetOutpoint() string {
+	if x != nil {
+		return x.Outpoint
+	}
+	return ""
+}
+
+func (x *DecodedPayload_Input) GetAmountSat() int64 {
+	if x != nil {
+		return x.AmountSat
+	}
+	return 0
+}
+
+func (x *DecodedPayload_Input) GetPath() []uint32 {
+	if x != nil {
+		return x.Path
+	}
+	return nil
+}
+
+func (x *DecodedPayload_Input) GetLeaf() []byte {
+	if x != nil {
+		return x.Leaf
+	}
+	return nil
+}
+
+func (x *DecodedPayload_Input) GetSighashType() uint32 {
+	if x != nil {
+		return x.SighashType
+	}
+	return 0
+}
+
+// An output of the transaction.
+type DecodedPayload_Output struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its address on the charter's network, or empty for a script without an address.
+	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	// Its script.
+	Script []byte `protobuf:"bytes,2,opt,name=script,proto3" json:"script,omitempty"`
+	// Its amount.
+	AmountSat int64 `protobuf:"varint,3,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
+	// [0, index] or [1, index], if the PSBT gives that derivation and this member has verified that the output pays
+	// the key itself there. Check the index, because a wallet does not find a very high one.
+	OwnPath       []uint32 `protobuf:"varint,4,rep,packed,name=own_path,json=ownPath,proto3" json:"own_path,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DecodedPayload_Output) Reset() {
+	*x = DecodedPayload_Output{}
+	mi := &file_frostfed_v1_signing_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DecodedPayload_Output) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DecodedPayload_Output) ProtoMessage() {}
+
+func (x *DecodedPayload_Output) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_signing_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DecodedPayload_Output.ProtoReflect.Descriptor instead.
+func (*DecodedPayload_Output) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{1, 1}
+}
+
+func (x *DecodedPayload_Output) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *DecodedPayload_Output) GetScript() []byte {
+	if x != nil {
+		return x.Script
+	}
+	return nil
+}
+
+func (x *DecodedPayload_Output) GetAmountSat() int64 {
+	if x != nil {
+		return x.AmountSat
+	}
+	return 0
+}
+
+func (x *DecodedPayload_Output) GetOwnPath() []uint32 {
+	if x != nil {
+		return x.OwnPath
+	}
+	return nil
+}
+
 var File_frostfed_v1_signing_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\n" +
-	"\x19frostfed/v1/signing.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x9e\n" +
-	"\n" +
+	"\x19frostfed/v1/signing.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xae\v\n" +
 	"\x0eSigningRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\x05state\x18\x02 \x01(\x0e2!.frostfed.v1.SigningRequest.StateR\x05state\x12\x10\n" +
@@ -1049,7 +1473,10 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\acontext\x18\x04 \x01(\fR\acontext\x122\n" +
 	"\bproposer\x18\x05 \x01(\v2\x16.frostfed.v1.MemberRefR\bproposer\x120\n" +
 	"\bverdicts\x18\x06 \x03(\v2\x14.frostfed.v1.VerdictR\bverdicts\x12%\n" +
-	"\x04wait\x18\a \x01(\v2\x11.frostfed.v1.WaitR\x04wait\x12\x16\n" +
+	"\x04wait\x18\a \x01(\v2\x11.frostfed.v1.WaitR\x04wait\x12'\n" +
+	"\x0fawaits_operator\x18\x11 \x01(\bR\x0eawaitsOperator\x125\n" +
+	"\adecoded\x18\x0f \x01(\v2\x1b.frostfed.v1.DecodedPayloadR\adecoded\x12.\n" +
+	"\apreview\x18\x10 \x01(\v2\x14.frostfed.v1.PreviewR\apreview\x12\x16\n" +
 	"\x06result\x18\b \x01(\fR\x06result\x12\x18\n" +
 	"\afailure\x18\t \x01(\tR\afailure\x12\x1d\n" +
 	"\n" +
@@ -1091,7 +1518,30 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\x0fSTATE_CANCELLED\x10\x05\x12\x10\n" +
 	"\fSTATE_FAILED\x10\x06\x12\x14\n" +
 	"\x10STATE_SUPERSEDED\x10\aB\t\n" +
-	"\apayload\"\xeb\x01\n" +
+	"\apayload\"\x9b\x04\n" +
+	"\x0eDecodedPayload\x12\x1d\n" +
+	"\n" +
+	"public_key\x18\x01 \x01(\fR\tpublicKey\x129\n" +
+	"\x06inputs\x18\x02 \x03(\v2!.frostfed.v1.DecodedPayload.InputR\x06inputs\x12\x1f\n" +
+	"\vinput_count\x18\x03 \x01(\x05R\n" +
+	"inputCount\x12<\n" +
+	"\aoutputs\x18\x04 \x03(\v2\".frostfed.v1.DecodedPayload.OutputR\aoutputs\x12\x17\n" +
+	"\afee_sat\x18\x05 \x01(\x03R\x06feeSat\x12\x1b\n" +
+	"\tlock_time\x18\x06 \x01(\rR\blockTime\x1a\xa3\x01\n" +
+	"\x05Input\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x05R\x05index\x12\x1a\n" +
+	"\boutpoint\x18\x02 \x01(\tR\boutpoint\x12\x1d\n" +
+	"\n" +
+	"amount_sat\x18\x03 \x01(\x03R\tamountSat\x12\x12\n" +
+	"\x04path\x18\x04 \x03(\rR\x04path\x12\x12\n" +
+	"\x04leaf\x18\x05 \x01(\fR\x04leaf\x12!\n" +
+	"\fsighash_type\x18\x06 \x01(\rR\vsighashType\x1at\n" +
+	"\x06Output\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x16\n" +
+	"\x06script\x18\x02 \x01(\fR\x06script\x12\x1d\n" +
+	"\n" +
+	"amount_sat\x18\x03 \x01(\x03R\tamountSat\x12\x19\n" +
+	"\bown_path\x18\x04 \x03(\rR\aownPath\"\xeb\x01\n" +
 	"\aVerdict\x12.\n" +
 	"\x06member\x18\x01 \x01(\v2\x16.frostfed.v1.MemberRefR\x06member\x123\n" +
 	"\x06answer\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Verdict.AnswerR\x06answer\x12 \n" +
@@ -1119,7 +1569,13 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"d\n" +
 	"\x19WaitSigningRequestRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
-	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeoutB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
+	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"\x1e\n" +
+	"\x1cStreamSigningRequestsRequest\"\x88\x01\n" +
+	"\x1bAnswerSigningRequestRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
+	"\x06answer\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Verdict.AnswerR\x06answer\x12 \n" +
+	"\vexplanation\x18\x03 \x01(\tR\vexplanation\"\x1e\n" +
+	"\x1cAnswerSigningRequestResponseB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
 
 var (
 	file_frostfed_v1_signing_proto_rawDescOnce sync.Once
@@ -1134,50 +1590,62 @@ func file_frostfed_v1_signing_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_signing_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_frostfed_v1_signing_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_frostfed_v1_signing_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_frostfed_v1_signing_proto_goTypes = []any{
-	(SigningRequest_State)(0),           // 0: frostfed.v1.SigningRequest.State
-	(Verdict_Answer)(0),                 // 1: frostfed.v1.Verdict.Answer
-	(*SigningRequest)(nil),              // 2: frostfed.v1.SigningRequest
-	(*Verdict)(nil),                     // 3: frostfed.v1.Verdict
-	(*CreateSigningRequestRequest)(nil), // 4: frostfed.v1.CreateSigningRequestRequest
-	(*GetSigningRequestRequest)(nil),    // 5: frostfed.v1.GetSigningRequestRequest
-	(*ListSigningRequestsRequest)(nil),  // 6: frostfed.v1.ListSigningRequestsRequest
-	(*ListSigningRequestsResponse)(nil), // 7: frostfed.v1.ListSigningRequestsResponse
-	(*CancelSigningRequestRequest)(nil), // 8: frostfed.v1.CancelSigningRequestRequest
-	(*WaitSigningRequestRequest)(nil),   // 9: frostfed.v1.WaitSigningRequestRequest
-	(*SigningRequest_Bip340)(nil),       // 10: frostfed.v1.SigningRequest.Bip340
-	(*SigningRequest_Bip322)(nil),       // 11: frostfed.v1.SigningRequest.Bip322
-	(*SigningRequest_Psbt)(nil),         // 12: frostfed.v1.SigningRequest.Psbt
-	(*SigningRequest_Rfc9591)(nil),      // 13: frostfed.v1.SigningRequest.Rfc9591
-	(*MemberRef)(nil),                   // 14: frostfed.v1.MemberRef
-	(*Wait)(nil),                        // 15: frostfed.v1.Wait
-	(*timestamppb.Timestamp)(nil),       // 16: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 17: google.protobuf.Duration
+	(SigningRequest_State)(0),            // 0: frostfed.v1.SigningRequest.State
+	(Verdict_Answer)(0),                  // 1: frostfed.v1.Verdict.Answer
+	(*SigningRequest)(nil),               // 2: frostfed.v1.SigningRequest
+	(*DecodedPayload)(nil),               // 3: frostfed.v1.DecodedPayload
+	(*Verdict)(nil),                      // 4: frostfed.v1.Verdict
+	(*CreateSigningRequestRequest)(nil),  // 5: frostfed.v1.CreateSigningRequestRequest
+	(*GetSigningRequestRequest)(nil),     // 6: frostfed.v1.GetSigningRequestRequest
+	(*ListSigningRequestsRequest)(nil),   // 7: frostfed.v1.ListSigningRequestsRequest
+	(*ListSigningRequestsResponse)(nil),  // 8: frostfed.v1.ListSigningRequestsResponse
+	(*CancelSigningRequestRequest)(nil),  // 9: frostfed.v1.CancelSigningRequestRequest
+	(*WaitSigningRequestRequest)(nil),    // 10: frostfed.v1.WaitSigningRequestRequest
+	(*StreamSigningRequestsRequest)(nil), // 11: frostfed.v1.StreamSigningRequestsRequest
+	(*AnswerSigningRequestRequest)(nil),  // 12: frostfed.v1.AnswerSigningRequestRequest
+	(*AnswerSigningRequestResponse)(nil), // 13: frostfed.v1.AnswerSigningRequestResponse
+	(*SigningRequest_Bip340)(nil),        // 14: frostfed.v1.SigningRequest.Bip340
+	(*SigningRequest_Bip322)(nil),        // 15: frostfed.v1.SigningRequest.Bip322
+	(*SigningRequest_Psbt)(nil),          // 16: frostfed.v1.SigningRequest.Psbt
+	(*SigningRequest_Rfc9591)(nil),       // 17: frostfed.v1.SigningRequest.Rfc9591
+	(*DecodedPayload_Input)(nil),         // 18: frostfed.v1.DecodedPayload.Input
+	(*DecodedPayload_Output)(nil),        // 19: frostfed.v1.DecodedPayload.Output
+	(*MemberRef)(nil),                    // 20: frostfed.v1.MemberRef
+	(*Wait)(nil),                         // 21: frostfed.v1.Wait
+	(*Preview)(nil),                      // 22: frostfed.v1.Preview
+	(*timestamppb.Timestamp)(nil),        // 23: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),          // 24: google.protobuf.Duration
 }
 var file_frostfed_v1_signing_proto_depIdxs = []int32{
 	0,  // 0: frostfed.v1.SigningRequest.state:type_name -> frostfed.v1.SigningRequest.State
-	14, // 1: frostfed.v1.SigningRequest.proposer:type_name -> frostfed.v1.MemberRef
-	3,  // 2: frostfed.v1.SigningRequest.verdicts:type_name -> frostfed.v1.Verdict
-	15, // 3: frostfed.v1.SigningRequest.wait:type_name -> frostfed.v1.Wait
-	16, // 4: frostfed.v1.SigningRequest.create_time:type_name -> google.protobuf.Timestamp
-	16, // 5: frostfed.v1.SigningRequest.expire_time:type_name -> google.protobuf.Timestamp
-	16, // 6: frostfed.v1.SigningRequest.end_time:type_name -> google.protobuf.Timestamp
-	2,  // 7: frostfed.v1.SigningRequest.winner:type_name -> frostfed.v1.SigningRequest
-	10, // 8: frostfed.v1.SigningRequest.bip340:type_name -> frostfed.v1.SigningRequest.Bip340
-	11, // 9: frostfed.v1.SigningRequest.bip322:type_name -> frostfed.v1.SigningRequest.Bip322
-	12, // 10: frostfed.v1.SigningRequest.psbt:type_name -> frostfed.v1.SigningRequest.Psbt
-	13, // 11: frostfed.v1.SigningRequest.rfc9591:type_name -> frostfed.v1.SigningRequest.Rfc9591
-	14, // 12: frostfed.v1.Verdict.member:type_name -> frostfed.v1.MemberRef
-	1,  // 13: frostfed.v1.Verdict.answer:type_name -> frostfed.v1.Verdict.Answer
-	2,  // 14: frostfed.v1.CreateSigningRequestRequest.signing_request:type_name -> frostfed.v1.SigningRequest
-	2,  // 15: frostfed.v1.ListSigningRequestsResponse.signing_requests:type_name -> frostfed.v1.SigningRequest
-	17, // 16: frostfed.v1.WaitSigningRequestRequest.timeout:type_name -> google.protobuf.Duration
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	20, // 1: frostfed.v1.SigningRequest.proposer:type_name -> frostfed.v1.MemberRef
+	4,  // 2: frostfed.v1.SigningRequest.verdicts:type_name -> frostfed.v1.Verdict
+	21, // 3: frostfed.v1.SigningRequest.wait:type_name -> frostfed.v1.Wait
+	3,  // 4: frostfed.v1.SigningRequest.decoded:type_name -> frostfed.v1.DecodedPayload
+	22, // 5: frostfed.v1.SigningRequest.preview:type_name -> frostfed.v1.Preview
+	23, // 6: frostfed.v1.SigningRequest.create_time:type_name -> google.protobuf.Timestamp
+	23, // 7: frostfed.v1.SigningRequest.expire_time:type_name -> google.protobuf.Timestamp
+	23, // 8: frostfed.v1.SigningRequest.end_time:type_name -> google.protobuf.Timestamp
+	2,  // 9: frostfed.v1.SigningRequest.winner:type_name -> frostfed.v1.SigningRequest
+	14, // 10: frostfed.v1.SigningRequest.bip340:type_name -> frostfed.v1.SigningRequest.Bip340
+	15, // 11: frostfed.v1.SigningRequest.bip322:type_name -> frostfed.v1.SigningRequest.Bip322
+	16, // 12: frostfed.v1.SigningRequest.psbt:type_name -> frostfed.v1.SigningRequest.Psbt
+	17, // 13: frostfed.v1.SigningRequest.rfc9591:type_name -> frostfed.v1.SigningRequest.Rfc9591
+	18, // 14: frostfed.v1.DecodedPayload.inputs:type_name -> frostfed.v1.DecodedPayload.Input
+	19, // 15: frostfed.v1.DecodedPayload.outputs:type_name -> frostfed.v1.DecodedPayload.Output
+	20, // 16: frostfed.v1.Verdict.member:type_name -> frostfed.v1.MemberRef
+	1,  // 17: frostfed.v1.Verdict.answer:type_name -> frostfed.v1.Verdict.Answer
+	2,  // 18: frostfed.v1.CreateSigningRequestRequest.signing_request:type_name -> frostfed.v1.SigningRequest
+	2,  // 19: frostfed.v1.ListSigningRequestsResponse.signing_requests:type_name -> frostfed.v1.SigningRequest
+	24, // 20: frostfed.v1.WaitSigningRequestRequest.timeout:type_name -> google.protobuf.Duration
+	1,  // 21: frostfed.v1.AnswerSigningRequestRequest.answer:type_name -> frostfed.v1.Verdict.Answer
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_signing_proto_init() }
@@ -1199,7 +1667,7 @@ func file_frostfed_v1_signing_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_signing_proto_rawDesc), len(file_frostfed_v1_signing_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   12,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

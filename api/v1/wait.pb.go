@@ -101,6 +101,8 @@ const (
 	Wait_REASON_SIGNER_RETRY Wait_Reason = 37
 	// A signing request waits until this member's operator ends the pause.
 	Wait_REASON_SIGNER_PAUSED Wait_Reason = 96
+	// This member has no validator, and a signing request waits for AnswerSigningRequest.
+	Wait_REASON_SIGNER_OPERATOR Wait_Reason = 97
 	// Fewer than t validators have approved a signing request.
 	Wait_REASON_SIGNER_APPROVALS Wait_Reason = 38
 	// Enough validators have approved, and the log must bind the reference of the signing request.
@@ -238,6 +240,7 @@ var (
 		36:  "REASON_SIGNER_VALIDATOR",
 		37:  "REASON_SIGNER_RETRY",
 		96:  "REASON_SIGNER_PAUSED",
+		97:  "REASON_SIGNER_OPERATOR",
 		38:  "REASON_SIGNER_APPROVALS",
 		140: "REASON_SIGNER_BINDING",
 		39:  "REASON_SIGNER_SIGNATURES",
@@ -324,6 +327,7 @@ var (
 		"REASON_SIGNER_VALIDATOR":     36,
 		"REASON_SIGNER_RETRY":         37,
 		"REASON_SIGNER_PAUSED":        96,
+		"REASON_SIGNER_OPERATOR":      97,
 		"REASON_SIGNER_APPROVALS":     38,
 		"REASON_SIGNER_BINDING":       140,
 		"REASON_SIGNER_SIGNATURES":    39,
@@ -477,12 +481,12 @@ var File_frostfed_v1_wait_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xb6\x11\n" +
+	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xd2\x11\n" +
 	"\x04Wait\x120\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x18.frostfed.v1.Wait.ReasonR\x06reason\x12!\n" +
 	"\fending_event\x18\x02 \x01(\tR\vendingEvent\x120\n" +
 	"\amembers\x18\x03 \x03(\v2\x16.frostfed.v1.MemberRefR\amembers\x12#\n" +
-	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\x81\x10\n" +
+	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\x9d\x10\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rREASON_MODULE\x10\x01\x12\x14\n" +
@@ -522,7 +526,8 @@ const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\x13REASON_SIGNER_QUEUE\x10#\x12\x1b\n" +
 	"\x17REASON_SIGNER_VALIDATOR\x10$\x12\x17\n" +
 	"\x13REASON_SIGNER_RETRY\x10%\x12\x18\n" +
-	"\x14REASON_SIGNER_PAUSED\x10`\x12\x1b\n" +
+	"\x14REASON_SIGNER_PAUSED\x10`\x12\x1a\n" +
+	"\x16REASON_SIGNER_OPERATOR\x10a\x12\x1b\n" +
 	"\x17REASON_SIGNER_APPROVALS\x10&\x12\x1a\n" +
 	"\x15REASON_SIGNER_BINDING\x10\x8c\x01\x12\x1c\n" +
 	"\x18REASON_SIGNER_SIGNATURES\x10'\x12\x1a\n" +

@@ -112,6 +112,9 @@ func (m *Member) CancelSigning(ctx context.Context, id module.Hash) (signer.Stat
 func (m *Member) Signing(ctx context.Context, id module.Hash) (signer.Status, error) {
 	return query(ctx, m, func(t turn) (signer.Status, error) {
 		status, err := t.Signer.Get(t.local(signer.Name), id)
+		if status.Proposer == m.self {
+			status.Wait = t.withPauses(status.Wait)
+		}
 		return t.nameClocks(status), err
 	})
 }

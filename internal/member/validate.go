@@ -41,7 +41,7 @@ func (vs validations) beginSigning(v signer.Validate) {
 	proposer, verdict := vs.m.view.name(v.Request.Proposer), signer.Verdict{Vote: signer.Later, Reason: panicReason}
 	ask := func(ctx context.Context) {
 		record := lineOf(v, proposer) // first, because the validator may change the payload
-		verdict = vs.m.cfg.Validator(ctx, v, proposer)
+		verdict = vs.m.validate(ctx, v, proposer)
 		if verdict.Vote == signer.Approve && !vs.m.recordApproval(record) {
 			verdict = signer.Verdict{Vote: signer.Later, Reason: unrecordedReason}
 		}

@@ -109,6 +109,12 @@ var classes = []class{
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_ENDED, "get the proposal to see its outcome", []error{
 		replica.ErrNotOpen, replica.ErrExpired,
 	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED, "start the member without a validator", []error{
+		signer.ErrHasValidator,
+	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED, "ask the proposer to cancel the request", []error{
+		signer.ErrAnswered,
+	}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_WRONG_KEY, "choose a usable signer key that fits", []error{
 		errWrongKey, signer.ErrTreasuryKey,
 	}},

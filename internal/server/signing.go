@@ -45,7 +45,20 @@ func (s *service) CreateSigningRequest(
 func (s *service) GetSigningRequest(
 	ctx context.Context, request *pb.GetSigningRequestRequest,
 ) (*pb.SigningRequest, error) {
-	return s.withSigning(ctx, request.GetName(), s.member.Signing)
+	id, err := hashID(signingCollection, request.GetName())
+	if err != nil {
+		return nil, err
+	}
+	status, err := s.member.Signing(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	out, err := s.decodedRequest(ctx, status)
+	if err != nil {
+		return nil, err
+	}
+	out.Preview = previewSigning(out)
+	return out, nil
 }
 
 func (s *service) CancelSigningRequest(
@@ -91,7 +104,7 @@ func (s *service) withSigning(
 func (s *service) ListSigningRequests(
 	ctx context.Context, request *pb.ListSigningRequestsRequest,
 ) (*pb.ListSigningRequestsResponse, error) {
-	p, err := newPage[*pb.SigningRequest](request, "", "state", "key", "proposer.name")
+	p, err := newPage[*pb.SigningRequest](request, "", "state", "key", "proposer.name", "awaits_operator")
 	if err != nil {
 		return nil, err
 	}
@@ -131,6 +144,12 @@ func signingQuery(p *page[*pb.SigningRequest]) (q signer.Query, err error) {
 			return q, err
 		}
 	}
+	if c, ok := p.filter["awaits_operator"]; ok {
+		if !c.value.Bool() {
+			return q, invalid("filter: awaits_operator can only be true")
+		}
+		q.AwaitsOperator, q.State = true, signer.Open
+	}
 	if c, ok := p.filter["state"]; ok {
 		for state := signer.Open; state <= signer.Superseded; state++ {
 			if signingState(state).Number() == c.value.Enum() {
@@ -160,6 +179,8 @@ func (r roster) signingRequest(status signer.Status) *pb.SigningRequest {
 		CreateTime: timestamp(status.Created),
 		ExpireTime: timestamp(status.Deadline),
 		EndTime:    timestamp(status.Finished),
+
+		AwaitsOperator: status.AwaitsOperator,
 	}
 	for _, v := range status.Verdicts {
 		answer := enumOf[pb.Verdict_Answer]("ANSWER_", v.Vote.String())

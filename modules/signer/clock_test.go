@@ -42,8 +42,7 @@ func TestWrongClockDoesNotShortenTheRetention(t *testing.T) {
 func TestRefusalNamesTheClockOnlyIfAnHonestMemberDoes(t *testing.T) {
 	for skew, want := range map[int64]bool{0: false, hour: true} {
 		c := newCluster(t, 4, 4)
-		c.nodes[2].cfg.HasValidator = false
-		c.nodes[2].restart()
+		c.nodes[2].validator = always(Refuse, "")
 		c.nodes[1].skew, c.nodes[2].skew = hour, skew
 		id := c.nodes[0].propose(hashRequest("a"))
 		c.run(second)

@@ -26,8 +26,7 @@ type Config struct {
 	// PauseOf is pause.Reactor.Of. It may be nil.
 	PauseOf func(module.MemberID) (reason string, isPaused bool)
 
-	// HasValidator is true if the driver answers Validate events. If it is false, this member refuses every request
-	// (G3).
+	// HasValidator is true if the application has a validator. If it is false, the operator decides (G18).
 	HasValidator bool
 
 	// Shelf reads this member's finished requests (G10). If it is nil, none of them is ever found.
@@ -55,6 +54,14 @@ type Reactor struct {
 	// tickets holds the entry of each Validate event that has not been answered. That entry may have ended.
 	tickets    map[Ticket]*entry
 	lastTicket Ticket
+
+	// answers holds the operator's answers by request. loadedAnswers lists those from earlier processes, whose requests
+	// may never arrive again.
+	answers       map[module.Hash]operatorAnswer
+	loadedAnswers []module.Hash
+
+	// lastQuestion is the highest review.question so far.
+	lastQuestion uint64
 
 	// jobs holds the callback that receives the result of each running job.
 	jobs    map[string]func(module.Local, *module.Effects, any)
@@ -96,6 +103,7 @@ func NewReactor(cfg Config) *Reactor {
 		cfg:     cfg,
 		byID:    make(map[module.Hash]*entry),
 		quotas:  make(map[module.MemberID]quotaUse),
+		answers: make(map[module.Hash]operatorAnswer),
 		tickets: make(map[Ticket]*entry),
 		jobs:    make(map[string]func(module.Local, *module.Effects, any)),
 		store:   store{shelf: cfg.Shelf, byIdempotencyKey: make(map[string]*entry)},
@@ -172,6 +180,7 @@ func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, 
 			deadline = min(deadline, clockAt(local, e.Deadline), e.review.deadline(local.Now()))
 		}
 	}
+	r.pruneAnswers(local, &fx)
 	if committee := local.Committee(); committee.ID != r.announced {
 		r.announced = committee.ID
 		r.announce(&fx, otherMembers(local)...)
@@ -224,6 +233,7 @@ func (r *Reactor) remove(fx *module.Effects, e *entry) {
 	r.mustWithdraw = r.mustWithdraw || e.review.isProposed
 	e.review.interrupt(fx)
 	e.review, r.open = nil, without(r.open, e)
+	r.forgetAnswer(fx, e.ID)
 	r.charge(e.Proposer, quotaUse{open: -1, bytes: -e.size()})
 	delete(r.byID, e.ID)
 }

@@ -270,20 +270,6 @@ func TestOutsiderCannotAskForSignatures(t *testing.T) {
 	}
 }
 
-// TestNothingIsSignedWithoutAValidator checks rule G3: a member without a validator refuses, and says why.
-func TestNothingIsSignedWithoutAValidator(t *testing.T) {
-	c := newCluster(t, 4, 4)
-	for _, n := range c.nodes[2:] {
-		n.cfg.HasValidator = false
-		n.restart()
-	}
-	id := c.nodes[0].propose(hashRequest("a"))
-	c.run(2 * hop)
-	if got := verdictOf(c.nodes[0].wantState(id, Refused), c.nodes[3]); !strings.Contains(got.Reason, "no validator") {
-		t.Errorf("verdict = %+v, want a reason that names the missing validator", got)
-	}
-}
-
 // TestLaterIsRetriedWithBackoff checks rule G3: the delay doubles up to 30 s, and an unchanged verdict is sent once.
 func TestLaterIsRetriedWithBackoff(t *testing.T) {
 	c := newCluster(t, 2, 2)

@@ -24,6 +24,9 @@ type review struct {
 	// ticket is not 0 while the validator is being asked.
 	ticket Ticket
 
+	// question numbers the requests in the order in which they began to await the operator. It is 0 until then.
+	question uint64
+
 	// verdict is the verdict that this member last sent to the proposer. Once it is Approve or Refuse, only a
 	// binding changes it.
 	verdict Verdict
@@ -134,14 +137,15 @@ func (r *Reactor) advanceReview(local module.Local, fx *module.Effects, e *entry
 	switch {
 	case v.plan == nil: // a job is decoding the payload, or it was refused
 	case r.followBinding(local, fx, e):
-	case !r.cfg.HasValidator:
-		answer(fx, e, Verdict{Refuse, "this member has no validator"})
+	case !r.cfg.HasValidator && r.answers[e.ID].verdict.Vote != Approve:
+		r.askOperator(fx, e)
 	case v.retryAt <= local.Now() && r.quotas[e.Proposer].validations < MaxValidations:
 		r.lastTicket++
 		v.ticket, r.tickets[r.lastTicket] = r.lastTicket, e
 		r.charge(e.Proposer, quotaUse{validations: 1})
 		fx.Out = append(fx.Out, Validate{
-			v.ticket, e.clone(), bytes.Clone(v.plan.signingKey), v.plan.cloneSlots(), v.plan.digest,
+			Ticket: v.ticket, Request: e.clone(), ByOperator: !r.cfg.HasValidator,
+			SigningKey: bytes.Clone(v.plan.signingKey), Slots: v.plan.cloneSlots(), Digest: v.plan.digest,
 		})
 	}
 }

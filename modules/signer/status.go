@@ -42,6 +42,7 @@ const (
 	WaitPaused     = "signer_paused"     // this member is paused (G17)
 	WaitQueue      = "signer_queue"      // the payload is being decoded, or the proposer has MaxValidations running
 	WaitValidator  = "signer_validator"  // this member's validator is running
+	WaitOperator   = "signer_operator"   // this member has no validator, and its operator has not answered
 	WaitRetry      = "signer_retry"      // this member's validator said Later
 	WaitApprovals  = "signer_approvals"  // the proposer knows of fewer approvals than the threshold
 	WaitBinding    = "signer_binding"    // enough members have approved, and the log must bind the reference
@@ -67,6 +68,12 @@ type Status struct {
 	// Wait says what an open request is waiting for.
 	Wait module.Wait
 
+	// AwaitsOperator is true while this member needs [Reactor.Answer] for the request.
+	AwaitsOperator bool
+
+	// Decoded is set only by Get, for an open request whose payload this member has found valid.
+	Decoded *Decoded
+
 	// Result is set in the state Signed. Its form depends on the [Kind] of the payload.
 	Result []byte
 
@@ -91,7 +98,11 @@ func (r *Reactor) Get(local module.Local, id module.Hash) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
-	return r.status(local, e), nil
+	s := r.status(local, e)
+	if v := e.review; v != nil && v.plan != nil {
+		s.Decoded = &Decoded{v.plan.key, bytes.Clone(v.plan.signingKey), v.plan.cloneSlots()}
+	}
+	return s, nil
 }
 
 // Limits of one page of [Reactor.List].
@@ -113,6 +124,8 @@ type Query struct {
 	Proposer module.MemberID
 	State    State
 
+	AwaitsOperator bool
+
 	// Cursor is 0 for the first page, and else the cursor that List returned with the page before.
 	Cursor uint64
 
@@ -120,13 +133,13 @@ type Query struct {
 	PageSize int
 }
 
-func (q Query) matches(e *entry) bool {
+func (r *Reactor) matches(q Query, e *entry) bool {
 	state := Open
 	if e.own != nil {
 		state = e.own.state
 	}
 	return (q.Key == "" || q.Key == e.Key) && (q.Proposer == "" || q.Proposer == e.Proposer) &&
-		(q.State == 0 || q.State == state)
+		(q.State == 0 || q.State == state) && (!q.AwaitsOperator || r.awaitsOperator(e))
 }
 
 // List returns a page of requests in the order of their arrival, and the cursor of the next page, which is 0 after the
@@ -148,7 +161,7 @@ func (r *Reactor) List(local module.Local, q Query) (page []Status, next uint64,
 			finished, err = r.store.next(e.position + 1)
 		}
 		switch {
-		case !q.matches(e) && skipped < maxSkippedBytes:
+		case !r.matches(q, e) && skipped < maxSkippedBytes:
 			skipped += max(e.size(), minSkippedBytes)
 		case len(page) == q.PageSize || size >= maxPageBytes || skipped >= maxSkippedBytes:
 			return page, e.position, err
@@ -163,7 +176,7 @@ func (r *Reactor) List(local module.Local, q Query) (page []Status, next uint64,
 func (r *Reactor) status(local module.Local, e *entry) Status {
 	s := Status{Request: e.clone(), State: Open}
 	if e.review != nil {
-		s.Wait = r.wait(local, e)
+		s.Wait, s.AwaitsOperator = r.wait(local, e), r.awaitsOperator(e)
 	}
 	own := e.own
 	if own == nil {
@@ -206,6 +219,8 @@ func (r *Reactor) wait(local module.Local, e *entry) module.Wait {
 		return module.Wait{
 			Reason: WaitProposer, Until: "the proposer ends the request", Members: []module.MemberID{e.Proposer},
 		}
+	case r.awaitsOperator(e):
+		return waitForOperator
 	case v.ticket != 0:
 		return module.Wait{Reason: WaitValidator, Until: "this member's validator answers"}
 	case v.retryAt > local.Now():
@@ -225,6 +240,9 @@ func (o *ownRequest) wait(committee module.Committee, t int) module.Wait {
 
 // Waits implements [module.Waiter]. It returns one wait for each reason; Get and List show the wait of each request.
 func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
+	if slices.ContainsFunc(r.open, r.awaitsOperator) {
+		waits = append(waits, waitForOperator) // also for an own request, which shows another wait
+	}
 	for _, e := range r.open {
 		wait := r.wait(local, e)
 		i := slices.IndexFunc(waits, func(w module.Wait) bool { return w.Reason == wait.Reason })

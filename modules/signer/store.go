@@ -188,6 +188,12 @@ func (r *Reactor) Start(records []protocols.Record) error {
 			serial = binary.BigEndian.Uint64(record.Value)
 			continue
 		}
+		if strings.HasPrefix(record.Key, answerPrefix) {
+			if err := r.loadAnswer(record); err != nil {
+				return err
+			}
+			continue
+		}
 		e, err := parseRecord(record)
 		if err != nil {
 			return err

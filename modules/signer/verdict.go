@@ -18,6 +18,10 @@ type Validate struct {
 	Ticket  Ticket
 	Request Request
 
+	// ByOperator is true if the member has no validator, and its operator has approved the request (G18). The driver
+	// then acts as if a validator had approved.
+	ByOperator bool
+
 	// SigningKey is the key that the signature will verify under, after derivation and tweak. It is x-only for a
 	// Bitcoin key, and nil for a PSBT.
 	SigningKey []byte

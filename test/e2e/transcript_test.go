@@ -44,6 +44,7 @@ var (
 	fileHeader     = regexp.MustCompile(`^\s*# (/\S+)\n`)
 	settingLine    = regexp.MustCompile(`(?m)^ *(\w+) = (.*)$`)
 	signetAddress  = regexp.MustCompile(`tb1\w{39,}`)
+	listedRequest  = regexp.MustCompile(`(?m)^[0-9a-f]{12}\b`)
 	printedAddress = regexp.MustCompile(`bcrt1\w{39,}`)
 )
 
@@ -55,7 +56,7 @@ var (
 //     repeated while it exits with code 3 (not ready) or prints something else.
 //   - A command that ends with "&" runs in the background, and must end before the next page begins.
 //   - "cat FILE" writes the lines below it into FILE. ADDRESS is the last address that the operator has seen, and ID
-//     is the federation's ID.
+//     is the federation's ID. REQUEST is the last request to sign that the operator has seen in a list.
 //   - A block that begins with "# config.toml of alice" changes settings, and a block that begins with "# /path"
 //     becomes that file. A block that begins with "signer=" sets the Bitcoin node's external signer.
 func TestGuides(t *testing.T) {
@@ -99,6 +100,7 @@ type operator struct {
 	env     []string
 	init    string // the flags that replace the flag --network of init
 	address string // the last address that a command has printed
+	request string // the same for the ID of a request to sign
 }
 
 func newReading(t *testing.T) *reading {
@@ -272,7 +274,7 @@ func (r *reading) shell(o *operator, command, want string) (got string, err erro
 	if strings.HasPrefix(command, "frostfed init") {
 		command = networkFlag.ReplaceAllLiteralString(command, o.init)
 	}
-	command = strings.ReplaceAll(command, "ADDRESS", o.address)
+	command = strings.NewReplacer("ADDRESS", o.address, "REQUEST", o.request).Replace(command)
 	ctx, cancel := context.WithTimeout(r.t.Context(), kit.Patience)
 	defer cancel()
 	for {
@@ -287,6 +289,9 @@ func (r *reading) shell(o *operator, command, want string) (got string, err erro
 		case err == nil && shows(got, want):
 			if address := printedAddress.FindString(got); address != "" {
 				o.address = address
+			}
+			if id := listedRequest.FindString(got); id != "" {
+				o.request = id
 			}
 			return got, nil
 		case err != nil && cmd.ProcessState.ExitCode() != notReady:

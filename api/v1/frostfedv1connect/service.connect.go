@@ -89,6 +89,12 @@ const (
 	// MemberServiceListSigningRequestsProcedure is the fully-qualified name of the MemberService's
 	// ListSigningRequests RPC.
 	MemberServiceListSigningRequestsProcedure = "/frostfed.v1.MemberService/ListSigningRequests"
+	// MemberServiceStreamSigningRequestsProcedure is the fully-qualified name of the MemberService's
+	// StreamSigningRequests RPC.
+	MemberServiceStreamSigningRequestsProcedure = "/frostfed.v1.MemberService/StreamSigningRequests"
+	// MemberServiceAnswerSigningRequestProcedure is the fully-qualified name of the MemberService's
+	// AnswerSigningRequest RPC.
+	MemberServiceAnswerSigningRequestProcedure = "/frostfed.v1.MemberService/AnswerSigningRequest"
 	// MemberServiceCancelSigningRequestProcedure is the fully-qualified name of the MemberService's
 	// CancelSigningRequest RPC.
 	MemberServiceCancelSigningRequestProcedure = "/frostfed.v1.MemberService/CancelSigningRequest"
@@ -254,6 +260,15 @@ type MemberServiceClient interface {
 	GetSigningRequest(context.Context, *v1.GetSigningRequestRequest) (*v1.SigningRequest, error)
 	// Lists signing requests in the order of their arrival. With a filter, even an empty page need not be the last.
 	ListSigningRequests(context.Context, *v1.ListSigningRequestsRequest) (*v1.ListSigningRequestsResponse, error)
+	// Sends each signing request that awaits this member's operator, once: first those that wait already, and then the
+	// new ones. A client that is slow or connects again therefore misses no request that is still open. The call fails
+	// if the member has a validator.
+	StreamSigningRequests(context.Context, *v1.StreamSigningRequestsRequest) (*connect.ServerStreamForClient[v1.SigningRequest], error)
+	// Approves or refuses an open signing request at a member that has no validator, and returns when the answer is on
+	// disk. The answer is final, and does not override a pause. The call fails with NOT_FOUND if the request has ended,
+	// which it does as soon as enough other members have answered, and with FAILED_PRECONDITION if this member has
+	// already given the opposite verdict.
+	AnswerSigningRequest(context.Context, *v1.AnswerSigningRequestRequest) (*v1.AnswerSigningRequestResponse, error)
 	// Cancels an open signing request of this member. Other members may already have signed it. If the request has
 	// already ended, the call returns it unchanged.
 	CancelSigningRequest(context.Context, *v1.CancelSigningRequestRequest) (*v1.SigningRequest, error)
@@ -505,6 +520,20 @@ func NewMemberServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			baseURL+MemberServiceListSigningRequestsProcedure,
 			connect.WithSchema(memberServiceMethods.ByName("ListSigningRequests")),
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		streamSigningRequests: connect.NewClient[v1.StreamSigningRequestsRequest, v1.SigningRequest](
+			httpClient,
+			baseURL+MemberServiceStreamSigningRequestsProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("StreamSigningRequests")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		answerSigningRequest: connect.NewClient[v1.AnswerSigningRequestRequest, v1.AnswerSigningRequestResponse](
+			httpClient,
+			baseURL+MemberServiceAnswerSigningRequestProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("AnswerSigningRequest")),
+			connect.WithIdempotency(connect.IdempotencyIdempotent),
 			connect.WithClientOptions(opts...),
 		),
 		cancelSigningRequest: connect.NewClient[v1.CancelSigningRequestRequest, v1.SigningRequest](
@@ -784,6 +813,8 @@ type memberServiceClient struct {
 	createSigningRequest   *connect.Client[v1.CreateSigningRequestRequest, v1.SigningRequest]
 	getSigningRequest      *connect.Client[v1.GetSigningRequestRequest, v1.SigningRequest]
 	listSigningRequests    *connect.Client[v1.ListSigningRequestsRequest, v1.ListSigningRequestsResponse]
+	streamSigningRequests  *connect.Client[v1.StreamSigningRequestsRequest, v1.SigningRequest]
+	answerSigningRequest   *connect.Client[v1.AnswerSigningRequestRequest, v1.AnswerSigningRequestResponse]
 	cancelSigningRequest   *connect.Client[v1.CancelSigningRequestRequest, v1.SigningRequest]
 	waitSigningRequest     *connect.Client[v1.WaitSigningRequestRequest, v1.SigningRequest]
 	getEvidence            *connect.Client[v1.GetEvidenceRequest, v1.Evidence]
@@ -1005,6 +1036,20 @@ func (c *memberServiceClient) GetSigningRequest(ctx context.Context, req *v1.Get
 // ListSigningRequests calls frostfed.v1.MemberService.ListSigningRequests.
 func (c *memberServiceClient) ListSigningRequests(ctx context.Context, req *v1.ListSigningRequestsRequest) (*v1.ListSigningRequestsResponse, error) {
 	response, err := c.listSigningRequests.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// StreamSigningRequests calls frostfed.v1.MemberService.StreamSigningRequests.
+func (c *memberServiceClient) StreamSigningRequests(ctx context.Context, req *v1.StreamSigningRequestsRequest) (*connect.ServerStreamForClient[v1.SigningRequest], error) {
+	return c.streamSigningRequests.CallServerStream(ctx, connect.NewRequest(req))
+}
+
+// AnswerSigningRequest calls frostfed.v1.MemberService.AnswerSigningRequest.
+func (c *memberServiceClient) AnswerSigningRequest(ctx context.Context, req *v1.AnswerSigningRequestRequest) (*v1.AnswerSigningRequestResponse, error) {
+	response, err := c.answerSigningRequest.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -1390,6 +1435,15 @@ type MemberServiceHandler interface {
 	GetSigningRequest(context.Context, *v1.GetSigningRequestRequest) (*v1.SigningRequest, error)
 	// Lists signing requests in the order of their arrival. With a filter, even an empty page need not be the last.
 	ListSigningRequests(context.Context, *v1.ListSigningRequestsRequest) (*v1.ListSigningRequestsResponse, error)
+	// Sends each signing request that awaits this member's operator, once: first those that wait already, and then the
+	// new ones. A client that is slow or connects again therefore misses no request that is still open. The call fails
+	// if the member has a validator.
+	StreamSigningRequests(context.Context, *v1.StreamSigningRequestsRequest, *connect.ServerStream[v1.SigningRequest]) error
+	// Approves or refuses an open signing request at a member that has no validator, and returns when the answer is on
+	// disk. The answer is final, and does not override a pause. The call fails with NOT_FOUND if the request has ended,
+	// which it does as soon as enough other members have answered, and with FAILED_PRECONDITION if this member has
+	// already given the opposite verdict.
+	AnswerSigningRequest(context.Context, *v1.AnswerSigningRequestRequest) (*v1.AnswerSigningRequestResponse, error)
 	// Cancels an open signing request of this member. Other members may already have signed it. If the request has
 	// already ended, the call returns it unchanged.
 	CancelSigningRequest(context.Context, *v1.CancelSigningRequestRequest) (*v1.SigningRequest, error)
@@ -1637,6 +1691,20 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 		svc.ListSigningRequests,
 		connect.WithSchema(memberServiceMethods.ByName("ListSigningRequests")),
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceStreamSigningRequestsHandler := connect.NewServerStreamHandlerSimple(
+		MemberServiceStreamSigningRequestsProcedure,
+		svc.StreamSigningRequests,
+		connect.WithSchema(memberServiceMethods.ByName("StreamSigningRequests")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	memberServiceAnswerSigningRequestHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceAnswerSigningRequestProcedure,
+		svc.AnswerSigningRequest,
+		connect.WithSchema(memberServiceMethods.ByName("AnswerSigningRequest")),
+		connect.WithIdempotency(connect.IdempotencyIdempotent),
 		connect.WithHandlerOptions(opts...),
 	)
 	memberServiceCancelSigningRequestHandler := connect.NewUnaryHandlerSimple(
@@ -1934,6 +2002,10 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 			memberServiceGetSigningRequestHandler.ServeHTTP(w, r)
 		case MemberServiceListSigningRequestsProcedure:
 			memberServiceListSigningRequestsHandler.ServeHTTP(w, r)
+		case MemberServiceStreamSigningRequestsProcedure:
+			memberServiceStreamSigningRequestsHandler.ServeHTTP(w, r)
+		case MemberServiceAnswerSigningRequestProcedure:
+			memberServiceAnswerSigningRequestHandler.ServeHTTP(w, r)
 		case MemberServiceCancelSigningRequestProcedure:
 			memberServiceCancelSigningRequestHandler.ServeHTTP(w, r)
 		case MemberServiceWaitSigningRequestProcedure:
@@ -2097,6 +2169,14 @@ func (UnimplementedMemberServiceHandler) GetSigningRequest(context.Context, *v1.
 
 func (UnimplementedMemberServiceHandler) ListSigningRequests(context.Context, *v1.ListSigningRequestsRequest) (*v1.ListSigningRequestsResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ListSigningRequests is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) StreamSigningRequests(context.Context, *v1.StreamSigningRequestsRequest, *connect.ServerStream[v1.SigningRequest]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.StreamSigningRequests is not implemented"))
+}
+
+func (UnimplementedMemberServiceHandler) AnswerSigningRequest(context.Context, *v1.AnswerSigningRequestRequest) (*v1.AnswerSigningRequestResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.AnswerSigningRequest is not implemented"))
 }
 
 func (UnimplementedMemberServiceHandler) CancelSigningRequest(context.Context, *v1.CancelSigningRequestRequest) (*v1.SigningRequest, error) {

@@ -28,7 +28,7 @@ type Config struct {
 	// Modules holds the application's own modules, in their initial state.
 	Modules []module.Instance
 
-	// HasValidator reports whether the driver answers signer.Validate events.
+	// HasValidator reports whether the application has a validator for requests to sign; see signer.Config.
 	HasValidator bool
 
 	// Shelf reads the shelved records. If it is nil, the signer finds no finished request.

@@ -21,8 +21,8 @@ import (
 // subjectFields are the fields that identify the subject of a call. No other field is recorded, so a new field that
 // holds a secret stays out of the audit log.
 var subjectFields = []protoreflect.Name{
-	"address", "daily_sat", "fee_sat", "key", "key_id", "label", "member", "module", "name", "override_policy",
-	"payee_sat", "payment", "payout", "payout_id", "reason", "replaces", "request_id", "right",
+	"address", "answer", "daily_sat", "fee_sat", "key", "key_id", "label", "member", "module", "name",
+	"override_policy", "payee_sat", "payment", "payout", "payout_id", "reason", "replaces", "request_id", "right",
 	"spend_sat", "txid",
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -44,17 +43,20 @@ func (g guard) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 			return nil, err
 		}
 		g.audit.finish(entry, response.Any(), nil)
+		c.conceal(response.Any())
 		return response, nil
 	}
 }
 
 func (g guard) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
-		err := explainEnd(ctx, next(ctx, conn))
-		if c, isOutside := ctx.Value(callerKey{}).(caller); isOutside {
-			if _, isListed := needs[conn.Spec().Procedure]; isListed {
-				g.audit.record(c, conn.Spec().Procedure, err)
-			}
+		c, isOutside := ctx.Value(callerKey{}).(caller)
+		if !isOutside {
+			return next(ctx, conn)
+		}
+		err := explainEnd(ctx, next(ctx, keyedStream{conn, c.grant}))
+		if _, isListed := needs[conn.Spec().Procedure]; isListed {
+			g.audit.record(c, conn.Spec().Procedure, err)
 		}
 		return err
 	}
@@ -80,10 +82,8 @@ func (g guard) restrict(ctx context.Context, c caller, request any) error {
 	if r, ok := request.(interface{ GetOverridePolicy() bool }); ok && r.GetOverridePolicy() && c.Right < admin {
 		return errRight("override_policy", admin)
 	}
-	if r, ok := request.(*pb.CreateSigningRequestRequest); ok && len(c.SigningKeys) > 0 {
-		if key := r.GetSigningRequest().GetKey(); !slices.Contains(c.SigningKeys, key) {
-			return refuse(rightMissing, "use a token for that key", "the token cannot ask for signatures of %q", key)
-		}
+	if err := g.restrictKeys(ctx, c, request); err != nil {
+		return err
 	}
 	if c.Right != propose {
 		return nil

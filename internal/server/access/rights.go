@@ -84,6 +84,9 @@ var needs = map[string]pb.Right{
 	rpc.MemberServiceRejectProposalProcedure:     approve,
 	rpc.MemberServiceWithdrawCorrectionProcedure: approve,
 
+	rpc.MemberServiceAnswerSigningRequestProcedure:  approve,
+	rpc.MemberServiceStreamSigningRequestsProcedure: approve,
+
 	rpc.AdminServiceListAuditEntriesProcedure: admin,
 	rpc.AdminServiceListTokensProcedure:       admin,
 	rpc.AdminServiceReloadProcedure:           admin,

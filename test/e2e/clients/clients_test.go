@@ -56,6 +56,25 @@ func TestThePageWorksAsWritten(t *testing.T) {
 		r.wantPaid(t, "by socket", r.run(t, "python3 pay.py"))
 	})
 	t.Run("TypeScript", func(t *testing.T) { r.wantPaid(t, "week 49", r.follow(t, section(t, "In TypeScript"))) })
+
+	r.cluster.Key("releases", frostfed.WithSuite(frostfed.Ed25519))
+	for _, heading := range []string{"A validator in Python", "A validator in TypeScript"} {
+		t.Run(heading, func(t *testing.T) {
+			if output := r.follow(t, section(t, heading)); !signedAndRefused.MatchString(output) {
+				t.Errorf("the commands print\n%s\nwant a signature, and then a refusal", output)
+			}
+		})
+	}
+}
+
+var signedAndRefused = regexp.MustCompile(`(?ms)^[0-9a-f]{128}$.*^exit code 4$`)
+
+// approveOnlySpends is dave's validator. It leaves the decision about each request to sign to alice's program.
+func approveOnlySpends(_ context.Context, r frostfed.Request) error {
+	if r.Kind != frostfed.KindSpend {
+		return errors.New("dave signs no messages")
+	}
+	return nil
 }
 
 func newReader(t *testing.T) *reader {
@@ -70,7 +89,11 @@ func newReader(t *testing.T) *reader {
 		frostfedtest.WithNames("alice", "bob", "carol", "dave"),
 		frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 			cfg.ServeAPI, cfg.ValidateSpends = true, true // validators take the place of the operators
-			if name == "alice" {
+			switch name {
+			case "dave":
+				cfg.Validator = approveOnlySpends
+			case "alice":
+				cfg.Validator, cfg.ValidateSpends = nil, false
 				cfg.API.Listen = "0.0.0.0:" + port // on a loopback address it would have no TLS
 			}
 		}))

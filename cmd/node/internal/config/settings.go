@@ -135,7 +135,7 @@ func (f *File) Settings() []Setting {
 			"The only addresses that payouts may pay, at most 1000. Empty: all addresses.").reloadable(),
 		setting("policy.external", &f.Policy.External, none,
 			"Your validator: a program and its arguments. It decides about requests for signer keys. Empty: this",
-			"member refuses all such requests."),
+			"member waits for its operator, or for a program that answers through the API."),
 		setting("policy.external_stays", &f.Policy.ExternalStays, false,
 			"The validator keeps running, and answers each request with one line."),
 		setting("policy.external_spends", &f.Policy.ExternalSpends, false,

@@ -55,6 +55,8 @@ var remedies = []remedy{
 	when(Warning, "keep the daemon running", pb.Wait_REASON_RELEASE),
 	when(Warning, "if this lasts, check the program in policy.external",
 		pb.Wait_REASON_SIGNER_RETRY, pb.Wait_REASON_VALIDATOR),
+	when(Warning, "'frostfed proposal list' shows the requests to sign; answer them, or start the program that does",
+		pb.Wait_REASON_SIGNER_OPERATOR),
 	when(Warning, endRequests, pb.Wait_REASON_SIGNER_LIMIT),
 	when(Warning, "if this lasts, compare your Bitcoin node's tip with the other operators' nodes",
 		pb.Wait_REASON_CHAIN_BEHIND, pb.Wait_REASON_NODE_BEHIND, pb.Wait_REASON_CHAIN_FORK),

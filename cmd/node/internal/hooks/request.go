@@ -3,10 +3,7 @@ package hooks
 import (
 	"encoding/hex"
 	"encoding/json"
-	"slices"
 	"time"
-
-	"github.com/btcsuite/btcd/txscript/v2"
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
@@ -77,10 +74,7 @@ func encode(r frostfed.Request, network bitcoin.Network) ([]byte, error) {
 		if out.PSBT, err = r.PSBT.B64Encode(); err != nil {
 			return nil, err
 		}
-		leavesFeeOpen := func(s bitcoin.Slot) bool { return s.SighashType > txscript.SigHashAll }
-		if fee, err := r.PSBT.GetTxFee(); err == nil && fee > 0 && !slices.ContainsFunc(r.Slots, leavesFeeOpen) {
-			out.FeeSat = bitcoin.Sat(fee)
-		}
+		out.FeeSat = bitcoin.CommittedFee(r.PSBT, r.Slots)
 		tx := r.PSBT.UnsignedTx
 		for _, slot := range r.Slots {
 			out.Inputs = append(out.Inputs, input{

@@ -5,17 +5,17 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
@@ -30,8 +30,8 @@ const maxSignedMessage = 512 << 10
 const maxPSBTText = bitcoin.MaxPSBT*4/3 + 1024
 
 const howToSign = `Each member passes the request to its validator, which is the application's own check. A member
-that has no validator refuses the request.
-The command waits for the result and prints it; the exit code is 4 if the validators refuse,
+that has no validator waits until its operator runs 'frostfed proposal approve'.
+The command waits for the result and prints it; the exit code is 4 if the members refuse,
 or if another payload has won the reference.
 
 JSON: SigningRequest of the API.`
@@ -50,12 +50,14 @@ func withSigning(
 ) {
 	var keyName, reference, validatorContext, requestID, out string
 	var noWait bool
+	var expires time.Duration
 	f := cmd.Flags()
 	f.StringVar(&keyName, "key", "", "the `NAME` of the signer key")
 	f.StringVar(&reference, "reference", "", "for a key that signs once: the `NAME` of the order that is signed")
 	f.StringVar(&validatorContext, "context", "", "text for the validators, such as an order number; it is not signed")
 	f.StringVarP(&out, "out", "o", "", "write the result to this new `FILE`")
 	f.BoolVar(&noWait, "no-wait", false, "print the request, and do not wait for the result")
+	f.DurationVar(&expires, "expires", 0, "how long the members have to approve (default 10m, less than 24h)")
 	vote.RequestIDFlag(cmd, &requestID, "request")
 	cli.Require(cmd, "key")
 	cmd.MarkFlagsMutuallyExclusive("out", "no-wait")
@@ -72,6 +74,9 @@ func withSigning(
 			return err
 		}
 		r := &pb.SigningRequest{Key: key.Name, Reference: reference, Context: []byte(validatorContext)}
+		if expires != 0 {
+			r.ExpireTime = timestamppb.New(time.Now().Add(expires))
+		}
 		if err := payload(r, key, args); err != nil {
 			return err
 		}
@@ -82,7 +87,7 @@ func withSigning(
 			return s.RepeatWith(requestID, vote.IfSent(err))
 		}
 		if noWait {
-			return a.Show(r, func(w io.Writer) { printSigning(w, r) })
+			return a.Show(r, func(w io.Writer) { vote.PrintSigning(w, r) })
 		}
 		if r, err = awaitSignature(s, r.Name); err != nil {
 			return s.RepeatWith(requestID, err)
@@ -91,13 +96,13 @@ func withSigning(
 			return err
 		}
 		if out != "" {
-			if err := cli.WriteNew(out, []byte(signingResult(r)+"\n")); err != nil {
+			if err := cli.WriteNew(out, []byte(vote.SigningResult(r)+"\n")); err != nil {
 				return cli.Hinted(err, "'frostfed sign show %s' prints the result", cli.Short(cli.IDOf(r.Name)))
 			}
 		}
 		return a.Show(r, func(w io.Writer) {
 			if out == "" {
-				fmt.Fprintln(w, signingResult(r))
+				fmt.Fprintln(w, vote.SigningResult(r))
 			}
 		})
 	})
@@ -110,7 +115,7 @@ func awaitSignature(s *vote.Session, name string) (r *pb.SigningRequest, err err
 		if r, err = s.Member.WaitSigningRequest(s.Ctx, req); err != nil || r.State != pb.SigningRequest_STATE_OPEN {
 			return "", err
 		}
-		return "the request " + cli.Short(cli.IDOf(name)) + " is open; " + cli.WaitText(r.Wait), nil
+		return "the request " + cli.Short(cli.IDOf(name)) + " is open; " + vote.SigningWait(r), nil
 	})
 	if err != nil || r.State == pb.SigningRequest_STATE_SIGNED {
 		return r, err
@@ -125,17 +130,6 @@ func awaitSignature(s *vote.Session, name string) (r *pb.SigningRequest, err err
 	}
 	return nil, cli.Fail(code, fmt.Errorf("the request is %s: %s", cli.EnumText(r.State, "STATE_"), r.Failure),
 		fmt.Sprintf("'frostfed sign show %s' shows the answer of each validator", cli.Short(cli.IDOf(name))))
-}
-
-// signingResult returns the result of a request as text, or "" if there is none.
-func signingResult(r *pb.SigningRequest) string {
-	switch {
-	case r.GetPsbt() != nil:
-		return base64.StdEncoding.EncodeToString(r.Result)
-	case r.GetBip322() != nil:
-		return string(r.Result)
-	}
-	return hex.EncodeToString(r.Result)
 }
 
 func signPSBTCmd(a *cli.App) *cobra.Command {
@@ -260,49 +254,12 @@ JSON: ListSigningRequestsResponse of the API.`,
 				rows = append(rows, []string{
 					cli.Short(cli.IDOf(r.Name)), cli.EnumText(r.State, "STATE_"), cli.IDOf(r.Key),
 					r.Proposer.GetDisplayName(),
-					cli.When(r.CreateTime), fmt.Sprintf("%.60s", signingSubject(r)),
+					cli.When(r.CreateTime), vote.SigningSummary(r),
 				})
 			}
 			return a.Show(res, func(w io.Writer) { cli.Table(w, "ID STATE KEY FROM CREATED SIGNS", rows) })
 		}),
 	}
-}
-
-func signingSubject(r *pb.SigningRequest) string {
-	switch payload := r.Payload.(type) {
-	case *pb.SigningRequest_Bip340_:
-		return fmt.Sprintf("hash %x", payload.Bip340.Message)
-	case *pb.SigningRequest_Bip322_:
-		return fmt.Sprintf("message %q", payload.Bip322.Message)
-	case *pb.SigningRequest_Rfc9591_:
-		return fmt.Sprintf("message %q", payload.Rfc9591.Message)
-	case *pb.SigningRequest_Psbt_:
-		return "PSBT " + base64.StdEncoding.EncodeToString(payload.Psbt.Psbt)
-	}
-	return ""
-}
-
-// findSigning returns the signing request whose ID begins with some digits.
-func findSigning(ctx context.Context, c cli.MemberClient, id string) (*pb.SigningRequest, error) {
-	name := "signingRequests/" + id
-	if len(id) == 64 {
-		return c.GetSigningRequest(ctx, &pb.GetSigningRequestRequest{Name: name})
-	}
-	res, err := cli.AllPages(ctx, c.ListSigningRequests, &pb.ListSigningRequestsRequest{})
-	if err != nil {
-		return nil, err
-	}
-	var found []*pb.SigningRequest
-	for _, r := range res.SigningRequests {
-		if id != "" && strings.HasPrefix(r.Name, name) {
-			found = append(found, r)
-		}
-	}
-	if len(found) != 1 {
-		return nil, cli.Hinted(fmt.Errorf("%d signing requests have an ID that begins with %q", len(found), id),
-			"see 'frostfed sign list'")
-	}
-	return found[0], nil
 }
 
 func signShowCmd(a *cli.App) *cobra.Command {
@@ -314,34 +271,9 @@ func signShowCmd(a *cli.App) *cobra.Command {
 JSON: SigningRequest of the API.`,
 		Example: "  frostfed sign show 3fa4c1d2",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
-			r, err := findSigning(ctx, c, args[0])
-			if err != nil {
-				return err
-			}
-			return a.Show(r, func(w io.Writer) { printSigning(w, r) })
+			return vote.ShowSigning(ctx, a, c, args[0])
 		}),
 	}
-}
-
-func printSigning(w io.Writer, r *pb.SigningRequest) {
-	var validatorContext, winner string
-	if r.Winner != nil {
-		winner = cli.Short(cli.IDOf(r.Winner.Name)) + " " + signingSubject(r.Winner)
-	}
-	if len(r.Context) > 0 {
-		validatorContext = strconv.Quote(string(r.Context))
-	}
-	cli.Fields(w, [][2]string{
-		{"request", cli.IDOf(r.Name)}, {"state", cli.EnumText(r.State, "STATE_")}, {"failure", r.Failure},
-		{"winner", winner}, {"key", cli.IDOf(r.Key)}, {"reference", r.Reference},
-		{"from", r.Proposer.GetDisplayName()}, {"signs", signingSubject(r)}, {"context", validatorContext},
-		{"expires", cli.When(r.ExpireTime)}, {"waits", cli.WaitText(r.Wait)}, {"result", signingResult(r)},
-	})
-	var rows [][]string
-	for _, v := range r.Verdicts {
-		rows = append(rows, []string{v.Member.GetDisplayName(), cli.EnumText(v.Answer, "ANSWER_"), v.Explanation})
-	}
-	cli.TableBelow(w, "VALIDATOR ANSWER REASON", rows)
 }
 
 func signCancelCmd(a *cli.App) *cobra.Command {
@@ -354,14 +286,14 @@ cancelling does not guarantee that no signature exists.
 JSON: SigningRequest of the API.`,
 		Example: "  frostfed sign cancel 3fa4c1d2",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
-			r, err := findSigning(ctx, c, args[0])
+			r, err := vote.FindSigning(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
 			if r, err = c.CancelSigningRequest(ctx, &pb.CancelSigningRequestRequest{Name: r.Name}); err != nil {
 				return err
 			}
-			return a.Show(r, func(w io.Writer) { printSigning(w, r) })
+			return a.Show(r, func(w io.Writer) { vote.PrintSigning(w, r) })
 		}),
 	}
 }

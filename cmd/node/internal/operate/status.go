@@ -23,6 +23,7 @@ type overview struct {
 	status  *pb.Status
 	members []*pb.Member
 	inbox   []*pb.Proposal
+	signing []*pb.SigningRequest // that await the operator
 	wallet  *pb.WalletStatus
 	balance *pb.Balance
 }
@@ -114,6 +115,9 @@ func (o *overview) read(ctx context.Context, c cli.MemberClient) (err error) {
 		return err
 	}
 	o.inbox = inbox.Proposals
+	if o.signing, err = vote.WaitingRequests(ctx, c); err != nil {
+		return err
+	}
 	if o.wallet, err = c.GetWalletStatus(ctx, &pb.GetWalletStatusRequest{}); err == nil {
 		o.balance, err = c.GetBalance(ctx, &pb.GetBalanceRequest{})
 	}
@@ -180,15 +184,16 @@ func (o *overview) print(w io.Writer, verdict string) {
 	}
 	cli.Fields(w, rows)
 
-	if len(o.inbox) == 0 {
+	if len(o.inbox)+len(o.signing) == 0 {
 		fmt.Fprintln(w, "\nNothing waits for your vote.")
-	} else {
+	} else if len(o.inbox) > 0 {
 		fmt.Fprintf(w, "\nWaiting for your vote (see 'frostfed proposal show %s'):\n", cli.IDOf(o.inbox[0].Name))
 	}
 	for _, p := range o.inbox {
 		fmt.Fprintf(w, "  %s  %s, from %s\n", cli.IDOf(p.Name), shorten(cli.Clean(vote.ProposalTitle(p))),
 			cli.Clean(vote.ProposalAuthor(p)))
 	}
+	vote.PrintWaitingRequests(w, o.signing)
 	cli.PrintNotices(w, s.Notices)
 	if len(s.Waits) > 0 {
 		fmt.Fprintln(w, "\nThis member waits for:")

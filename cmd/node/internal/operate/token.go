@@ -36,7 +36,8 @@ Each right includes the rights before it:
   read     read balances, payouts, members and events
   propose  create proposals, addresses and signing requests, and take back its own;
            it never casts this member's vote
-  approve  vote for this member within its limits and its validator, and pause it
+  approve  vote for this member within its limits and its validator, answer its requests
+           to sign, and pause it
   admin    everything else, except creating tokens and sessions
 
 JSON: CreateTokenResponse of the API.`,

@@ -28,9 +28,10 @@ func proposalListCmd(a *cli.App) *cobra.Command {
 		Short: "List the open proposals, and your votes",
 		Long: `List all open proposals, such as payouts and changes of members or keys. The column YOU
 shows "to vote" if this member will not vote automatically and needs your decision. Notices
-of members that the operators should replace or remove follow the list.
+of members that the operators should replace or remove follow the list, and so do the
+requests to sign that wait for you because this member has no validator.
 
-JSON: ListProposalsResponse of the API.`,
+JSON: ListProposalsResponse of the API; 'frostfed sign list' has the requests to sign.`,
 		Example: "  frostfed proposal list\n  frostfed proposal list --all",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
 			req := &pb.ListProposalsRequest{Filter: "state = STATE_OPEN"}
@@ -45,8 +46,13 @@ JSON: ListProposalsResponse of the API.`,
 			if err != nil {
 				return err
 			}
+			requests, err := WaitingRequests(ctx, c)
+			if err != nil {
+				return err
+			}
 			return a.Show(res, func(w io.Writer) {
 				printProposals(w, res.Proposals)
+				PrintWaitingRequests(w, requests)
 				cli.PrintNotices(w, slices.DeleteFunc(status.Notices, func(n *pb.Notice) bool { return !n.Due }))
 			})
 		}),
@@ -97,12 +103,15 @@ func proposalShowCmd(a *cli.App) *cobra.Command {
 		Long: `Show a proposal in full. For a payout, the command shows every payee, and the differences
 from any other list with the same payout ID. For an admission, it shows the new member's
 card and fingerprint, and checks the new member's deposit with this member's own Bitcoin
-node.
+node. With the ID of a request to sign in place of the number, it is 'frostfed sign show'.
 
 JSON: proposal (Proposal of the API); problem (a reason not to approve the proposal);
 warnings (about other payouts or new members that look similar).`,
 		Example: "  frostfed proposal show 7",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
+			if isSigningID(args[0]) {
+				return ShowSigning(ctx, a, c, args[0])
+			}
 			r, err := NewReview(ctx, c, args[0])
 			if err != nil {
 				return err
@@ -133,7 +142,10 @@ A vote for a spend is still subject to this member's spending limits, its pause 
 validator (the application's own check). If one of these only delays the vote, the command
 reports that, and the member votes as soon as it is allowed to, even after a restart.
 
-JSON: Proposal of the API.`,
+With the ID of a request to sign in place of the number, the command shows what would be
+signed, and approves it. That answer is final. --yes needs all 64 digits of the ID.
+
+JSON: Proposal of the API; for a request to sign, effect.`,
 		Example: "  frostfed proposal approve 7\n  frostfed proposal approve 7 --yes",
 	}
 	cli.AddYesFlag(cmd, &c.Yes)
@@ -142,6 +154,12 @@ JSON: Proposal of the API.`,
 		"vote yes regardless of this member's checks, limits, pause and validator")
 	s := new(Session)
 	return WithSession(a, cmd, s, func(args []string) error {
+		if isSigningID(args[0]) {
+			if override || c.Weaken {
+				return cli.Usage(errors.New("--override and --weaken do not apply to a request to sign"), "")
+			}
+			return s.approveSigning(args[0], c.Yes)
+		}
 		r, err := NewReview(s.Submit, s.Member, args[0])
 		if err != nil {
 			return err
@@ -199,9 +217,15 @@ vote of yours. The proposal is refused once so many members have voted no that i
 longer get t yes votes. Until then, the other members can still approve it. To change
 your vote on a spend afterwards, you need 'frostfed proposal approve --override'.
 
-JSON: Proposal of the API.`,
+With the ID of a request to sign in place of the number, the command refuses that request.
+That answer is final.
+
+JSON: Proposal of the API; for a request to sign, effect.`,
 		Example: "  frostfed proposal reject 7",
 	}, s, func(args []string) error {
+		if isSigningID(args[0]) {
+			return s.rejectSigning(args[0])
+		}
 		name, err := proposalName(args[0])
 		if err != nil {
 			return err

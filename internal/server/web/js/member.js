@@ -24,8 +24,9 @@ function headline() {
         <span class="soft">This page is out of date.</span></h1>
       <p class="lead">The last answer came on ${dateTime(state.loaded)}. ${staleAdvice()}</p>`;
   }
-  const { tone, text, why } = verdict(), count = inbox().length;
-  const yours = count ? html`<span class="act">${plural(count, 'proposal waits', 'proposals wait')} for you.</span>`
+  const { tone, text, why } = verdict(), count = inbox().length + state.requestCount;
+  const noun = state.requestCount ? 'request' : 'proposal';
+  const yours = count ? html`<span class="act">${plural(count, noun + ' waits', noun + 's wait')} for you.</span>`
     : notices().length ? html`<span class="act">A notice waits for you.</span>`
       : html`<span class="soft">No proposal waits for you.</span>`;
   return html`<h1 aria-live="polite"><span class=${tone}>${text}</span> ${isMember() ? yours : ''}</h1>
@@ -61,7 +62,7 @@ function title() {
   if (state.denied) return 'No session · frostfed';
   if (isStale()) return 'No answer · frostfed';
   if (!state.status) return 'frostfed';
-  const count = inbox().length + notices().length;
+  const count = inbox().length + state.requestCount + notices().length;
   return `${count ? `(${count}) ` : ''}${verdict().text.slice(0, -1)} · ${state.status.self.displayName}`;
 }
 

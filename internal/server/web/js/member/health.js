@@ -90,7 +90,7 @@ export function waits() {
   firstSeen = new Map(state.status.waits.map(w => [w.reason, firstSeen.get(w.reason) ?? state.loaded]));
   const rest = state.status.waits.filter(w => !PROBLEMS[w.reason] && !shown.some(s => same(w, s))
     && !(['REASON_TOO_FEW_MEMBERS', 'REASON_MEMBER_OVERDUE'].includes(w.reason) && state.status.notices.length)
-    && state.loaded - firstSeen.get(w.reason) >= BRIEF_MS
+    && w.reason !== 'REASON_SIGNER_OPERATOR' && state.loaded - firstSeen.get(w.reason) >= BRIEF_MS
     && !(['REASON_VOTES', 'REASON_OPERATOR'].includes(w.reason) && state.proposals.length));
   return !rest.length ? '' : html`<section class="waits" aria-labelledby="waits-title">
     <h2 id="waits-title">In progress</h2>

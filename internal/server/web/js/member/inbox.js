@@ -6,6 +6,7 @@ import { isMember, state } from './state.js';
 import { badge, facts, foreign, idOf, mono, scrolling, until, who } from './parts.js';
 import { confirm } from './dialog.js';
 import { describe } from './changes.js';
+import { signingRequests } from './signing.js';
 
 export const inbox = () => state.proposals.filter(p => p.awaitsOperator);
 export const notices = () => state.status.notices.filter(n => n.due);
@@ -107,4 +108,5 @@ const notice = n => html`<article class="card yours">
 
 export const proposals = () => html`<section id="inbox" tabindex="-1" aria-label="Inbox">
   ${notices().map(notice)}
+  ${signingRequests()}
   ${[...inbox(), ...state.proposals.filter(p => !p.awaitsOperator)].map(card)}</section>`;

@@ -4,6 +4,7 @@ import { CallError, call, events, listAll } from '../api.js';
 const POLL_MS = 3000; // votes and reachability change without an event
 const STALE_MS = 15000; // GetStatus may test the log for five seconds before it answers
 const ROWS = 8; // the payouts and ledger entries that are shown at first
+const CARDS = 3; // the requests to sign that are shown for each proposer, so that none can crowd out the others
 
 /** The request_id of each receiving address that the page reserves begins with this. */
 export const ADDRESS_PREFIX = 'page-';
@@ -11,6 +12,7 @@ export const ADDRESS_PREFIX = 'page-';
 /** Only load writes the answers of the API, all at once. Without bitcoin, wallet and balance stay null. */
 export const state = {
   status: null, members: [], keys: [], proposals: [],
+  requests: [], requestCount: 0, // the requests to sign that are shown, and the number of all that wait
   wallet: null, balance: null, address: null, openPayouts: [], payments: [], payouts: {}, ledger: {},
   payoutRows: ROWS, ledgerRows: ROWS, // raised by "Show more"
   loaded: Date.now(), // when the answers came
@@ -61,16 +63,33 @@ async function loadMoney(status) {
   return { wallet, balance, openPayouts, payments, payouts, ledger, address };
 }
 
+/** Returns the requests to sign that wait for the operator. A request never changes, so it is decoded only once. */
+async function loadRequests() {
+  const waiting = await listAll('ListSigningRequests', 'signingRequests', { filter: 'awaits_operator = true' });
+  const counts = new Map(), requests = [];
+  for (const { name, proposer } of waiting) {
+    counts.set(proposer.name, (counts.get(proposer.name) ?? 0) + 1);
+    if (counts.get(proposer.name) > CARDS) continue;
+    try {
+      requests.push(state.requests.find(r => r.name === name) ?? await call('GetSigningRequest', { name }));
+    } catch (e) {
+      if (e.reason !== 'REASON_NOT_FOUND') throw e; // else it has just ended
+    }
+  }
+  return { requests, requestCount: waiting.length };
+}
+
 async function load() {
   const status = await call('GetStatus');
   if (status.role === 'ROLE_OUTSIDER') return { status };
-  const [members, keys, proposals, money] = await Promise.all([
+  const [members, keys, proposals, requests, money] = await Promise.all([
     listAll('ListMembers', 'members'),
     listAll('ListKeys', 'keys'),
     listAll('ListProposals', 'proposals', { filter: 'state = STATE_OPEN' }),
+    loadRequests(),
     loadMoney(status),
   ]);
-  return { status, members, keys, proposals, ...money };
+  return { status, members, keys, proposals, ...requests, ...money };
 }
 
 const delay = ms => new Promise(resolve => setTimeout(resolve, ms));

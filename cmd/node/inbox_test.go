@@ -1,0 +1,97 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/frostfedtest"
+)
+
+// TestOperatorsReadAndAnswerRequestsToSign checks rule G18.
+func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
+	c := newCluster(t, 2, frostfedtest.WithValidator(nil))
+	c.Key("bridge")
+	all := terminalsOf(t, c)
+	alice, bob := all[0], all[1]
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	stream, err := c.Members()[1].Client().StreamSigningRequests(t.Context(), new(pb.StreamSigningRequestsRequest))
+	check(err)
+	open := func(command string) (id string) {
+		t.Helper()
+		id = alice.capture(alice.run(command+" --no-wait", cli.ExitOK).stdout, `^request +(\w+)`)
+		if !stream.Receive() || cli.IDOf(stream.Msg().Name) != id || stream.Msg().Decoded == nil {
+			t.Fatalf("the stream has {%v}, %v; want the decoded request %s", stream.Msg(), stream.Err(), id)
+		}
+		return id
+	}
+
+	// Both outputs claim to be the key's own, but only the second is.
+	address := alice.capture(alice.run("key show bridge --addresses 4", cli.ExitOK).stdout, `^address 3 +(\w+)`)
+	own, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
+	check(err)
+	outputs := []*wire.TxOut{wire.NewTxOut(500, []byte{txscript.OP_TRUE}), wire.NewTxOut(400, own)}
+	packet, err := psbt.New([]*wire.OutPoint{{Hash: [32]byte{1}}}, outputs, 2, 0, []uint32{0})
+	check(err)
+	packet.Inputs[0].WitnessUtxo = wire.NewTxOut(1000, own)
+	claim := []*psbt.TaprootBip32Derivation{{XOnlyPubKey: own[2:], Bip32Path: []uint32{0, 3}}}
+	packet.Outputs[0].TaprootBip32Derivation, packet.Outputs[1].TaprootBip32Derivation = claim, claim
+	signPacket := func() string {
+		text, err := packet.B64Encode()
+		check(err)
+		return "sign psbt --key bridge --expires 2h " + alice.file(text)
+	}
+
+	pay := signPacket() + " --request-id pay --context \x1b[2J"
+	id := open(pay)
+	bob.run("proposal list", cli.ExitOK, "^"+id[:12]+" +bridge +member1 .* a transaction")
+	bob.run("status --timeout 1m", cli.ExitOK, "Requests to sign that wait for you")
+	bob.run("proposal show "+id[:12], cli.ExitOK, "^input 0 +0.00001000 BTC .* key m/0/3, SIGHASH_DEFAULT$",
+		"^output 0 +0.00000500 BTC to the script 51$", "^output 1 .*"+address+", this key's own address m/0/3$",
+		"^fee +0.00000100 BTC", "WARNING: The fee is", `^context \(unverified\) +`+regexp.QuoteMeta(`"\x1b[2J"`))
+	alice.run("sign show "+id, cli.ExitOK, "operators of member1.* run 'frostfed proposal approve "+id[:12])
+	bob.run("proposal approve "+id[:12], cli.ExitError, "not confirmed")
+	bob.run("proposal approve --yes "+id[:12], cli.ExitUsage, "whole ID")
+	bob.run("proposal approve --yes "+id, cli.ExitOK)
+	bob.run("proposal reject "+id, cli.ExitError, "final verdict: approve")
+	alice.run("proposal approve --yes "+id, cli.ExitOK)
+	alice.run(pay, cli.ExitOK, "^cHNi")
+	record, err := os.ReadFile(filepath.Join(c.Config("member2").Dir, "approvals.jsonl"))
+	if !strings.Contains(string(record), id) {
+		t.Errorf("the record of approvals is %q, %v; want the request (G19)", record, err)
+	}
+
+	packet.Inputs[0].SighashType = txscript.SigHashNone | txscript.SigHashAnyOneCanPay
+	bob.run("proposal show "+open(signPacket()), cli.ExitOK, `SIGHASH_NONE\|ANYONECANPAY`, "^fee .*not fixed",
+		"WARNING: .* all outputs", "WARNING: .* other inputs")
+
+	c.Key("orders", frostfed.WithOnce())
+	order := "sign message paid --key orders --reference order-7"
+	id = open(order + " --request-id order")
+	together(all, "proposal approve --yes "+id, `^reference +"order-7"`)
+	alice.run(order+" --request-id order", cli.ExitOK, "^smp")
+	bob.run(order, cli.ExitOK, "^smp") // nobody is asked again (G16)
+
+	id = open("sign message --key bridge --hash " + strings.Repeat("ab", 32))
+	bob.run("proposal show "+id, cli.ExitOK, "WARNING: This is a raw hash")
+	bob.run("proposal reject "+id[:12], cli.ExitOK)
+	_, err = c.Members()[0].Client().WaitSigningRequest(t.Context(),
+		&pb.WaitSigningRequestRequest{Name: stream.Msg().Name})
+	check(err)
+	alice.run("sign show "+id, cli.ExitOK, "^state +refused", "^member2 +refuse +the operator has refused")
+}

@@ -1,0 +1,215 @@
+package vote
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/modules/signer"
+)
+
+// signingIDSize is the number of digits in the ID of a signing request.
+const signingIDSize = 64
+
+// isSigningID tells the ID of a signing request, whole or as lists shorten it, from the number of a proposal.
+func isSigningID(arg string) bool { return len(arg) >= 12 }
+
+// WaitingRequests returns the signing requests that await this member's operator.
+func WaitingRequests(ctx context.Context, c cli.MemberClient) ([]*pb.SigningRequest, error) {
+	res, err := cli.AllPages(ctx, c.ListSigningRequests,
+		&pb.ListSigningRequestsRequest{Filter: "awaits_operator = true"})
+	return res.GetSigningRequests(), err
+}
+
+// PrintWaitingRequests prints the result of [WaitingRequests], and nothing if it is empty.
+func PrintWaitingRequests(w io.Writer, requests []*pb.SigningRequest) {
+	if len(requests) == 0 {
+		return
+	}
+	fmt.Fprintf(w, "\nRequests to sign that wait for you (see 'frostfed proposal show %s'):\n",
+		cli.Short(cli.IDOf(requests[0].Name)))
+	var rows [][]string
+	for _, r := range requests {
+		rows = append(rows, []string{
+			cli.Short(cli.IDOf(r.Name)), cli.IDOf(r.Key), r.Proposer.GetDisplayName(), cli.When(r.ExpireTime),
+			SigningSummary(r),
+		})
+	}
+	cli.Table(w, "ID KEY FROM EXPIRES SIGNS", rows)
+}
+
+// SigningSummary returns the beginning of what a request signs, for a row of a table.
+func SigningSummary(r *pb.SigningRequest) string {
+	subject := signingSubject(r)
+	if r.GetPsbt() != nil {
+		return "a transaction (PSBT)"
+	} else if short := fmt.Sprintf("%.50s", subject); short != subject {
+		return short + "..."
+	}
+	return subject
+}
+
+// ShowSigning prints the signing request whose ID begins with some digits.
+func ShowSigning(ctx context.Context, a *cli.App, c cli.MemberClient, id string) error {
+	r, err := FindSigning(ctx, c, id)
+	if err != nil {
+		return err
+	}
+	return a.Show(r, func(w io.Writer) {
+		if PrintSigning(w, r); r.AwaitsOperator {
+			fmt.Fprintf(w, "\nAnswer with 'frostfed proposal approve %s' or 'frostfed proposal reject %[1]s'.\n",
+				cli.Short(cli.IDOf(r.Name)))
+		}
+	})
+}
+
+// approveSigning shows a signing request, asks the operator, and approves it.
+func (s *Session) approveSigning(id string, yes bool) error {
+	if yes && len(id) != signingIDSize {
+		// A proposer can find two requests whose IDs begin alike, and swap them after the operator has read one.
+		return cli.Usage(errors.New("--yes needs the whole ID of a request to sign"),
+			"'frostfed proposal show ID' prints it")
+	}
+	r, err := FindSigning(s.Submit, s.Member, id)
+	if err != nil {
+		return err
+	}
+	PrintSigning(s.Err, r)
+	switch {
+	case r.State != pb.SigningRequest_STATE_OPEN:
+		return cli.Hinted(errors.New("the request has ended"), "see 'frostfed proposal list'")
+	case r.Preview == nil:
+		return cli.Hinted(errors.New("this member cannot show you the request decoded"),
+			"see above what it waits for; a token needs the right approve for this key")
+	}
+	if err := s.AskToConfirm(yes, "Approve this request? You cannot take that back."); err != nil {
+		return err
+	}
+	fmt.Fprintln(s.Err)
+	return s.answerSigning(&pb.AnswerSigningRequestRequest{Name: r.Name, Answer: pb.Verdict_ANSWER_APPROVE},
+		"You have approved the request. Its proposer gets the signature once enough members have.")
+}
+
+func (s *Session) rejectSigning(id string) error {
+	r, err := FindSigning(s.Submit, s.Member, id)
+	if err != nil {
+		return err
+	}
+	return s.answerSigning(&pb.AnswerSigningRequestRequest{Name: r.Name, Answer: pb.Verdict_ANSWER_REFUSE},
+		"You have rejected the request. The other members can still sign it if enough of them approve.")
+}
+
+func (s *Session) answerSigning(answer *pb.AnswerSigningRequestRequest, effect string) error {
+	ctx, cancel := s.AfterPrompt()
+	defer cancel()
+	if _, err := s.Member.AnswerSigningRequest(ctx, answer); err != nil {
+		return s.VoteError(IfSent(err))
+	}
+	return s.ShowDecision(nil, effect)
+}
+
+// FindSigning returns the signing request whose ID begins with some digits.
+func FindSigning(ctx context.Context, c cli.MemberClient, id string) (*pb.SigningRequest, error) {
+	name := "signingRequests/" + id
+	if len(id) == signingIDSize {
+		return c.GetSigningRequest(ctx, &pb.GetSigningRequestRequest{Name: name})
+	}
+	res, err := cli.AllPages(ctx, c.ListSigningRequests, &pb.ListSigningRequestsRequest{})
+	if err != nil {
+		return nil, err
+	}
+	var found []*pb.SigningRequest
+	for _, r := range res.SigningRequests {
+		if id != "" && strings.HasPrefix(r.Name, name) {
+			found = append(found, r)
+		}
+	}
+	if len(found) != 1 {
+		return nil, cli.Hinted(fmt.Errorf("%d signing requests have an ID that begins with %q", len(found), id),
+			"see 'frostfed sign list'")
+	}
+	return c.GetSigningRequest(ctx, &pb.GetSigningRequestRequest{Name: found[0].Name}) // a list is not decoded
+}
+
+// PrintSigning prints a signing request, decoded if the member has sent it so.
+func PrintSigning(w io.Writer, r *pb.SigningRequest) {
+	fields := [][2]string{
+		{"request", cli.IDOf(r.Name)}, {"state", cli.EnumText(r.State, "STATE_")}, {"failure", r.Failure},
+		{"key", cli.IDOf(r.Key)}, {"from", r.Proposer.GetDisplayName()}, {"expires", cli.When(r.ExpireTime)},
+		{"waits", SigningWait(r)},
+	}
+	if r.Winner != nil {
+		winner := cli.Short(cli.IDOf(r.Winner.Name)) + " " + signingSubject(r.Winner)
+		fields = append(fields, [2]string{"winner", winner})
+	}
+	for _, fact := range r.Preview.GetFacts() {
+		fields = append(fields, [2]string{cli.Clean(fact.Label), fact.Text})
+	}
+	if r.Preview == nil {
+		fields = append(fields, [2]string{"reference", r.Reference}, [2]string{"signs", signingSubject(r)})
+		if len(r.Context) > 0 {
+			fields = append(fields, [2]string{"context (unverified)", strconv.Quote(string(r.Context))})
+		}
+	}
+	cli.Fields(w, append(fields, [2]string{"result", SigningResult(r)}))
+	var rows [][]string
+	for _, v := range r.Verdicts {
+		rows = append(rows, []string{v.Member.GetDisplayName(), cli.EnumText(v.Answer, "ANSWER_"), v.Explanation})
+	}
+	cli.TableBelow(w, "MEMBER ANSWER REASON", rows)
+	PrintPreview(w, &pb.Preview{Warnings: r.Preview.GetWarnings()})
+}
+
+// SigningWait says in one line who must do what for an open request.
+func SigningWait(r *pb.SigningRequest) string {
+	text := cli.WaitText(r.Wait)
+	if r.Wait.GetReason() != pb.Wait_REASON_SIGNER_APPROVALS {
+		return text
+	}
+	var operators []*pb.MemberRef
+	for _, v := range r.Verdicts {
+		if v.Explanation == signer.ReasonOperator {
+			operators = append(operators, v.Member)
+		} else if v.Answer != pb.Verdict_ANSWER_APPROVE {
+			text += fmt.Sprintf("; %s says %s: %q",
+				v.Member.GetDisplayName(), cli.EnumText(v.Answer, "ANSWER_"), v.Explanation)
+		}
+	}
+	if len(operators) > 0 {
+		text += fmt.Sprintf("; ask the operators of %s to run 'frostfed proposal approve %s' before %s",
+			cli.RefNames(operators), cli.Short(cli.IDOf(r.Name)), cli.When(r.ExpireTime))
+	}
+	return text
+}
+
+func signingSubject(r *pb.SigningRequest) string {
+	switch payload := r.Payload.(type) {
+	case *pb.SigningRequest_Bip340_:
+		return fmt.Sprintf("hash %x", payload.Bip340.Message)
+	case *pb.SigningRequest_Bip322_:
+		return fmt.Sprintf("message %q", payload.Bip322.Message)
+	case *pb.SigningRequest_Rfc9591_:
+		return fmt.Sprintf("message %q", payload.Rfc9591.Message)
+	case *pb.SigningRequest_Psbt_:
+		return "PSBT " + base64.StdEncoding.EncodeToString(payload.Psbt.Psbt)
+	}
+	return ""
+}
+
+// SigningResult returns the result of a request as text, or "" if there is none.
+func SigningResult(r *pb.SigningRequest) string {
+	switch {
+	case r.GetPsbt() != nil:
+		return base64.StdEncoding.EncodeToString(r.Result)
+	case r.GetBip322() != nil:
+		return string(r.Result)
+	}
+	return hex.EncodeToString(r.Result)
+}

@@ -1,0 +1,43 @@
+package member
+
+import (
+	"context"
+
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// AnswerSigning gives the operator's verdict on a request to sign, and returns when it is on disk (G18). The errors are
+// those of [signer.Reactor.Answer].
+func (m *Member) AnswerSigning(ctx context.Context, id module.Hash, verdict signer.Verdict) error {
+	var isAnswered bool
+	err := m.do(ctx, func(t turn) error {
+		err := t.callSigner(func(module.Local) (module.Effects, error) { return t.Signer.Answer(id, verdict) })
+		isAnswered = err == nil
+		return err
+	})
+	if err != nil && isAnswered {
+		return &UnknownOutcomeError{Request: id.String(), Err: err}
+	}
+	return err
+}
+
+// NextQuestion waits for a request that awaits the operator; see [signer.Reactor.NextQuestion].
+func (m *Member) NextQuestion(ctx context.Context, after uint64) (status signer.Status, next uint64, err error) {
+	err = m.await(ctx, func(t turn) (done bool, err error) {
+		var id module.Hash
+		if id, next, err = t.Signer.NextQuestion(after); next != 0 {
+			status, err = t.Signer.Get(t.local(signer.Name), id)
+		}
+		return next != 0, err
+	})
+	return status, next, err
+}
+
+// validate returns the validator's verdict, or the approval that the operator has given in its place.
+func (m *Member) validate(ctx context.Context, v signer.Validate, proposer string) signer.Verdict {
+	if v.ByOperator {
+		return signer.Verdict{Vote: signer.Approve}
+	}
+	return m.cfg.Validator(ctx, v, proposer)
+}

@@ -1,0 +1,79 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"connectrpc.com/connect"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+)
+
+// mayUse reports whether the caller may open, read and answer the signing requests of a key.
+func (g *grant) mayUse(key string) bool {
+	return g.Right > read && (len(g.SigningKeys) == 0 || slices.Contains(g.SigningKeys, key))
+}
+
+func (g *grant) checkKey(key string) error {
+	if !g.mayUse(key) {
+		return refuse(rightMissing, "use a token for that key", "the token cannot use %q", key)
+	}
+	return nil
+}
+
+// restrictKeys refuses a change to a signing request if the caller's token is for other keys.
+func (g guard) restrictKeys(ctx context.Context, c caller, request any) error {
+	if len(c.SigningKeys) == 0 {
+		return nil
+	}
+	var name string
+	switch r := request.(type) {
+	case *pb.CreateSigningRequestRequest:
+		return c.checkKey(r.GetSigningRequest().GetKey())
+	case *pb.AnswerSigningRequestRequest:
+		name = r.Name
+	case *pb.CancelSigningRequestRequest:
+		name = r.Name
+	default:
+		return nil
+	}
+	s, err := g.member.GetSigningRequest(ctx, &pb.GetSigningRequestRequest{Name: name})
+	return cmp.Or(forward(err), c.checkKey(s.GetKey()))
+}
+
+// conceal removes the content of the signing requests in a response that the caller may not read. A message with its
+// signature can be a credential (G18).
+func (g *grant) conceal(response any) {
+	switch r := response.(type) {
+	case *pb.ListSigningRequestsResponse:
+		for _, request := range r.SigningRequests {
+			g.conceal(request)
+		}
+	case *pb.SigningRequest:
+		if g.mayUse(r.Key) {
+			return
+		}
+		for _, verdict := range r.Verdicts {
+			verdict.Explanation = ""
+		}
+		*r = pb.SigningRequest{ // A new field stays hidden until it is listed here.
+			Name: r.Name, State: r.State, Key: r.Key, Proposer: r.Proposer, Verdicts: r.Verdicts, Wait: r.Wait,
+			Reference: r.Reference, Failure: r.Failure, AwaitsOperator: r.AwaitsOperator,
+			CreateTime: r.CreateTime, ExpireTime: r.ExpireTime, EndTime: r.EndTime,
+		}
+	}
+}
+
+// A keyedStream leaves out the signing requests of the keys that its caller may not use.
+type keyedStream struct {
+	connect.StreamingHandlerConn
+	grant *grant
+}
+
+func (s keyedStream) Send(message any) error {
+	if r, ok := message.(*pb.SigningRequest); ok && !s.grant.mayUse(r.GetKey()) {
+		return nil
+	}
+	return s.StreamingHandlerConn.Send(message)
+}

@@ -1,0 +1,70 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"connectrpc.com/connect"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+)
+
+func secretRequest(key string) *pb.SigningRequest {
+	secret := []byte("secret")
+	return &pb.SigningRequest{
+		Key: key, Context: secret, Result: secret, Verdicts: []*pb.Verdict{{Explanation: "secret"}},
+		Payload: &pb.SigningRequest_Rfc9591_{Rfc9591: &pb.SigningRequest_Rfc9591{Message: secret}},
+		Winner:  &pb.SigningRequest{Context: secret},
+		Decoded: &pb.DecodedPayload{PublicKey: secret}, Preview: &pb.Preview{Warnings: []string{"secret"}},
+	}
+}
+
+func (*fakeMember) GetSigningRequest(_ context.Context, r *pb.GetSigningRequestRequest) (*pb.SigningRequest, error) {
+	if r.Name == "" {
+		return nil, connect.NewError(connect.CodeNotFound, nil)
+	}
+	return secretRequest("keys/ca"), nil
+}
+
+func (*fakeMember) ListSigningRequests(
+	context.Context, *pb.ListSigningRequestsRequest,
+) (*pb.ListSigningRequestsResponse, error) {
+	return &pb.ListSigningRequestsResponse{SigningRequests: []*pb.SigningRequest{secretRequest("keys/ca")}}, nil
+}
+
+func (*fakeMember) StreamSigningRequests(
+	_ context.Context, _ *pb.StreamSigningRequestsRequest, stream *connect.ServerStream[pb.SigningRequest],
+) error {
+	return errors.Join(stream.Send(nil), stream.Send(secretRequest("keys/ca")), stream.Send(secretRequest("keys/shop")))
+}
+
+// TestOnlyUsersOfAKeySeeAndAnswerItsRequests checks rule G18.
+func TestOnlyUsersOfAKeySeeAndAnswerItsRequests(t *testing.T) {
+	f := start(t)
+	shop := f.token("shop", approve, "keys/shop")
+	for token, want := range map[string]bool{
+		f.token("reader", read): false, shop: false, f.token("ca", propose, "keys/ca"): true,
+	} {
+		one, getErr := f.remote(token).GetSigningRequest(t.Context(), &pb.GetSigningRequestRequest{Name: "r"})
+		all, listErr := f.remote(token).ListSigningRequests(t.Context(), new(pb.ListSigningRequestsRequest))
+		wantOK(t, "reading", errors.Join(getErr, listErr))
+		if text := fmt.Sprint(one, all); strings.Contains(text, "secret") != want || one.Key != "keys/ca" {
+			t.Errorf("a token reads %s; want the content: %v", text, want)
+		}
+	}
+
+	c := f.remote(shop)
+	err := errorOf(c.AnswerSigningRequest(t.Context(), &pb.AnswerSigningRequestRequest{Name: "r"}))
+	wantRefusal(t, "an answer for another key", err, rightMissing, `"keys/ca"`)
+	err = errorOf(c.CancelSigningRequest(t.Context(), &pb.CancelSigningRequestRequest{Name: "r"}))
+	wantRefusal(t, "a cancellation for another key", err, rightMissing, `"keys/ca"`)
+	stream, err := c.StreamSigningRequests(t.Context(), new(pb.StreamSigningRequestsRequest))
+	wantOK(t, "watching", err)
+	defer stream.Close()
+	if !stream.Receive() || stream.Msg().Key != "keys/shop" {
+		t.Errorf("the stream begins with {%v}, %v; want the token's own key", stream.Msg(), stream.Err())
+	}
+}

@@ -1,0 +1,57 @@
+package server
+
+import (
+	"context"
+
+	"connectrpc.com/connect"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/modules/signer"
+)
+
+func (s *service) AnswerSigningRequest(
+	ctx context.Context, request *pb.AnswerSigningRequestRequest,
+) (*pb.AnswerSigningRequestResponse, error) {
+	id, err := hashID(signingCollection, request.GetName())
+	if err != nil {
+		return nil, err
+	}
+	verdict := signer.Verdict{Reason: request.GetExplanation()}
+	switch request.GetAnswer() {
+	case pb.Verdict_ANSWER_APPROVE:
+		verdict.Vote = signer.Approve
+	case pb.Verdict_ANSWER_REFUSE:
+		verdict.Vote = signer.Refuse
+	case pb.Verdict_ANSWER_UNSPECIFIED, pb.Verdict_ANSWER_LATER: // the member refuses these
+	}
+	err = s.member.AnswerSigning(ctx, id, verdict)
+	return new(pb.AnswerSigningRequestResponse), explainOutcome(err, signingCollection, "")
+}
+
+func (s *service) StreamSigningRequests(
+	ctx context.Context, _ *pb.StreamSigningRequestsRequest, stream *connect.ServerStream[pb.SigningRequest],
+) error {
+	if err := stream.Send(nil); err != nil { // sends the headers, for which a client's call may wait
+		return err
+	}
+	return toStatus(ctx, s.streamQuestions(ctx, stream.Send))
+}
+
+// streamQuestions returns why the stream has ended, which is never nil. It reads the member's state instead of its
+// events, so a slow client loses nothing and needs no buffer.
+func (s *service) streamQuestions(ctx context.Context, send func(*pb.SigningRequest) error) error {
+	for cursor := uint64(0); ; {
+		status, next, err := s.member.NextQuestion(ctx, cursor)
+		if err != nil {
+			return err
+		}
+		request, err := s.decodedRequest(ctx, status)
+		if err != nil {
+			return err
+		}
+		if err := send(request); err != nil {
+			return err
+		}
+		cursor = next
+	}
+}

@@ -1,0 +1,48 @@
+// The requests to sign that wait for the operator. The member decodes them, and words the facts and the warnings.
+import { html } from '../../third_party/lit-html/lit-html.js';
+import { capital, dateTime, plural } from '../format.js';
+import { call, may } from '../api.js';
+import { state } from './state.js';
+import { facts, idOf, quoted, scrolling, who } from './parts.js';
+import { confirm } from './dialog.js';
+
+const subject = r => r.psbt ? 'a transaction' : r.bip340 ? 'a raw hash' : r.bip322 || r.rfc9591 ? 'a message' : '';
+const title = r => html`Sign ${subject(r)} with the key ${quoted(idOf(r.key))}`;
+
+const origin = r => html`<p class="soft">Request ${idOf(r.name).slice(0, 12)} by ${who([r.proposer])}, open until
+  ${dateTime(r.expireTime)}</p>`;
+
+const content = ({ preview }) => !preview ? html`<p class="soft">This session may not read the request.</p>` : html`
+  ${preview.warnings.map(text => html`<div class="note warn-box"><p><b>${text}</b></p></div>`)}
+  ${facts(...preview.facts.map(f => [capital(f.label), html`<bdi class="exact">${f.text}</bdi>`]))}`;
+
+// The name is a hash of the whole request, so the answer is for exactly what the operator has read.
+const answer = (r, verdict) => () => call('AnswerSigningRequest', { name: r.name, answer: verdict });
+
+const approve = r => confirm({
+  title: html`Approve: ${title(r)}`, verb: 'Approve', style: r.preview.warnings.length ? 'danger' : 'main',
+  body: html`${origin(r)}${content(r)}<p class="soft">You cannot take an approval back.</p>`,
+  change: answer(r, 'ANSWER_APPROVE'),
+});
+
+const reject = r => confirm({
+  title: html`Reject: ${title(r)}`, verb: 'Reject', style: 'danger',
+  body: html`${origin(r)}<p class="soft">This is final. The other members can still sign if enough of them agree.</p>`,
+  change: answer(r, 'ANSWER_REFUSE'),
+});
+
+/** A request can have thousands of outputs, which must not bury the rest of the inbox. */
+const isLong = r => JSON.stringify(r.preview ?? '').length > 2000;
+
+const card = r => html`<article class="card yours">
+  <header><div class="head"><h2>${title(r)}</h2></div>${origin(r)}</header>
+  ${isLong(r) ? scrolling('The request', content(r)) : content(r)}
+  ${r.preview && may('RIGHT_APPROVE') ? html`<div class="row">
+    <button class="main" @click=${() => approve(r)}>Review and approve…</button>
+    <button @click=${() => reject(r)}>Reject…</button></div>` : ''}</article>`;
+
+export function signingRequests() {
+  const more = state.requestCount - state.requests.length;
+  return html`${state.requests.map(card)}
+    ${more ? html`<p class="foot">And ${plural(more, 'more request')}: <code>frostfed proposal list</code></p>` : ''}`;
+}

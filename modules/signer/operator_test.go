@@ -1,0 +1,127 @@
+package signer
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// newManualCluster returns four members without validators.
+func newManualCluster(t *testing.T) *cluster {
+	c := newCluster(t, 4, 4)
+	for _, n := range c.nodes {
+		n.cfg.HasValidator = false
+		n.restart()
+	}
+	return c
+}
+
+func (n *node) answer(id module.Hash, vote Vote, want error) {
+	n.cluster.Helper()
+	fx, err := n.reactor.Answer(id, Verdict{vote, "by hand"})
+	if !errors.Is(err, want) {
+		n.cluster.Fatalf("the answer %v at %s: %v, want %v", vote, n.id, err, want)
+	}
+	n.do(fx)
+}
+
+// questions returns the requests that await the operator after a cursor, and advances the cursor.
+func (n *node) questions(cursor *uint64) (ids []module.Hash) {
+	for {
+		id, next, _ := n.reactor.NextQuestion(*cursor)
+		if next == 0 {
+			return ids
+		}
+		ids, *cursor = append(ids, id), next
+	}
+}
+
+// TestOperatorsApproveMinutesApart checks rule G18: opening approves nothing, and an answer outlasts a restart.
+func TestOperatorsApproveMinutesApart(t *testing.T) {
+	for _, approvers := range [][]int{{0, 1, 2}, {1, 2, 0}, {1, 2, 3}} {
+		c := newManualCluster(t)
+		id := c.nodes[0].propose(hashRequest("a"))
+		for _, i := range approvers {
+			c.nodes[approvers[0]].restart()
+			c.run(2 * minute)
+			if n := c.nodes[i]; !n.wantState(id, Open).AwaitsOperator || len(n.tasks) > 0 {
+				t.Fatalf("%s does not wait for its operator", n.id)
+			}
+			c.nodes[i].answer(id, Approve, nil)
+		}
+		c.run(minute)
+		c.nodes[0].wantState(id, Signed)
+		if n := c.nodes[1]; len(n.disk) > 0 || len(n.reactor.answers) > 0 || !n.asked[0].ByOperator {
+			t.Errorf("%s keeps %d records after the end, and has emitted %+v", n.id, len(n.disk), n.asked)
+		}
+	}
+}
+
+// TestAnAnswerIsFinal checks rule G18.
+func TestAnAnswerIsFinal(t *testing.T) {
+	c := newManualCluster(t)
+	id, n := c.nodes[0].propose(hashRequest("a")), c.nodes[1]
+	n.answer(id, Approve, ErrUnknownRequest)
+	c.run(hop)
+	n.wantWait(id, WaitOperator)
+	n.answer(id, Later, ErrInvalid)
+	n.answer(id, Refuse, nil)
+	n.restart()
+	c.run(2 * hop)
+	n.answer(id, Approve, ErrAnswered)
+	n.answer(id, Refuse, nil)
+
+	n.disconnect()
+	c.nodes[2].answer(id, Refuse, nil)
+	c.run(hop)
+	if got := verdictOf(c.nodes[0].wantState(id, Refused), n); got.Reason != "by hand" {
+		t.Errorf("verdict = %+v, want the operator's reason", got)
+	}
+	n.restart()
+	c.run(hour)
+	if n.settle(); len(n.disk) > 0 {
+		t.Error("the answer to a request whose end was missed outlives the deadline")
+	}
+	newCluster(t, 1, 1).nodes[0].answer(id, Approve, ErrHasValidator)
+}
+
+// TestAnApprovalOverridesNoPause checks rules G17 and G18.
+func TestAnApprovalOverridesNoPause(t *testing.T) {
+	c, isPaused := newManualCluster(t), true
+	c.nodes[2].reactor.cfg.PauseOf = func(module.MemberID) (string, bool) { return "audit", isPaused }
+	id := c.nodes[0].propose(hashRequest("a"))
+	c.run(hop)
+	for _, n := range c.nodes[:3] {
+		n.answer(id, Approve, nil)
+	}
+	c.run(minute)
+	got := verdictOf(c.nodes[0].wantState(id, Open), c.nodes[2])
+	if got.Vote != Later || !strings.Contains(got.Reason, "audit") {
+		t.Errorf("verdict of the paused member = %+v, want later and its reason", got)
+	}
+	isPaused = false
+	c.nodes[2].settle()
+	c.run(minute)
+	c.nodes[0].wantState(id, Signed)
+}
+
+// TestAWatcherMissesNoQuestion checks rule G18 for a request that becomes a question after a later request has.
+func TestAWatcherMissesNoQuestion(t *testing.T) {
+	c := newManualCluster(t)
+	n, committee, cursor := c.nodes[1], c.nodes[1].committee, new(uint64)
+	n.switchTo(committeeOf(0, c.nodes[1:]...)) // its log does not show the first proposer yet
+	early, late := c.nodes[0].propose(hashRequest("a")), c.nodes[2].propose(hashRequest("b"))
+	c.run(hop)
+	got := n.questions(cursor)
+	n.switchTo(committee)
+	if got = append(got, n.questions(cursor)...); !slices.Equal(got, []module.Hash{late, early}) {
+		t.Errorf("the watcher has seen %v, want %v and %v", got, late, early)
+	}
+	n.answer(late, Approve, nil)
+	if got = n.questions(new(uint64)); !slices.Equal(got, []module.Hash{early}) {
+		t.Errorf("a new watcher sees %v, want only the unanswered %v", got, early)
+	}
+}

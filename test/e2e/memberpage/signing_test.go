@@ -1,0 +1,73 @@
+package memberpage
+
+import (
+	"context"
+	"testing"
+
+	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+)
+
+// TestOperatorAnswersRequestsToSign checks rules G17 and G18 without a treasury. Dave is paused, so Alice decides.
+func TestOperatorAnswersRequestsToSign(t *testing.T) {
+	p := newPage(t, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+		if name == "alice" {
+			cfg.Validator = nil
+		}
+	}))
+	ctx, cancel := context.WithTimeout(t.Context(), 3*kit.Patience)
+	defer cancel()
+	p.cluster.Key("bridge")
+	p.check("pause", p.cluster.Member("dave").Pause(ctx, "audit"))
+	bob := p.cluster.Member("bob").Client()
+	open := func(r *pb.SigningRequest) string {
+		r.Key, r.Context = "keys/bridge", []byte("<b>order 12</b>\u202e")
+		created, err := bob.CreateSigningRequest(ctx, &pb.CreateSigningRequestRequest{SigningRequest: r})
+		p.check("open a request", err)
+		return created.Name
+	}
+	output := func(amount int64, address string) *wire.TxOut {
+		script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
+		p.check("parse an address", err)
+		return wire.NewTxOut(amount, script)
+	}
+	own, err := bob.ListAddresses(ctx, &pb.ListAddressesRequest{Parent: "keys/bridge"})
+	p.check("list the addresses", err)
+	outputs := []*wire.TxOut{output(49_990_000, address(t, 1))}
+	packet, err := psbt.New([]*wire.OutPoint{{Hash: [32]byte{7}}}, outputs, 2, 0, []uint32{0})
+	p.check("make a PSBT", err)
+	packet.Inputs[0].WitnessUtxo = output(50_000_000, own.Addresses[0].Address)
+	text, err := packet.B64Encode()
+	p.check("encode the PSBT", err)
+	open(&pb.SigningRequest{
+		Payload: &pb.SigningRequest_Bip340_{Bip340: &pb.SigningRequest_Bip340{Message: make([]byte, 32)}},
+	})
+	payment := open(&pb.SigningRequest{
+		Payload: &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: []byte(text)}},
+	})
+
+	p.logIn("alice", pb.Right_RIGHT_READ)
+	p.AwaitText("2 requests wait for you.", "This session may not read the request.", "dave has paused")
+	p.WantNoText("order 12", "Review and approve")
+
+	p.logIn("alice", pb.Right_RIGHT_ADMIN)
+	p.AwaitText("0.49990000 BTC to "+address(t, 1), "0.00010000 BTC", "This is a raw hash.", `<b>order 12</b>\u202e`)
+	p.CheckLayout("requests")
+	p.Click("Review and approve")
+	p.CheckLayout("request")
+	p.confirm("Approve")
+	if r, err := bob.WaitSigningRequest(ctx, &pb.WaitSigningRequestRequest{Name: payment}); len(r.GetResult()) == 0 {
+		t.Errorf("after the approval the request is {%v}, %v; want it signed", r, err)
+	}
+	p.AwaitText("1 request waits for you.")
+	p.Click("Reject")
+	p.confirm("Reject")
+	p.AwaitText("No proposal waits for you.")
+	pauseAndResume(p)
+}
