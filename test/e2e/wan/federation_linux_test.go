@@ -21,10 +21,6 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
-// approveAll is the script of a validator that approves every request. The validator is sed, which costs next to no
-// time.
-const approveAll = `s/.*"request":"([^"]+)".*/{"request":"\1","allow":true}/`
-
 // pollEvery is the resolution of the times that end with a state for which the API has no event.
 const pollEvery = 10 * time.Millisecond
 
@@ -54,15 +50,14 @@ func newFederation(t *testing.T, n int, results *table) *federation {
 	t.Cleanup(func() { f.must(f.lab.Close()) })
 	rpc := f.startNode(filepath.Join(scratch, "bitcoin"))
 
-	sed, err := exec.LookPath("sed")
+	approveAll, err := exec.LookPath("true") // a validator that costs next to no time
 	f.must(err)
 	program := filepath.Join(os.Getenv(scratchEnv), "frostfed")
 	for _, site := range sites {
 		m, host := daemons.NewMember(t, program, site.Name, filepath.Join(scratch, site.Name)), f.lab.Host(site.Name)
 		m.StartBy = func(cmd *exec.Cmd) error { return startOrdinary(host, cmd) }
 		m.Init(f.Node, rpc, "--listen", fmt.Sprintf("/ip4/%s/tcp/9470", host.V4))
-		m.Configure("external", fmt.Sprintf("['%s', '-u', '-E', '%s']", sed, approveAll))
-		m.Configure("external_stays", "true")
+		m.Configure("external", fmt.Sprintf("['%s']", approveAll))
 		f.Members = append(f.Members, m)
 	}
 	f.FoundByFiles()

@@ -59,7 +59,6 @@ type Policy struct {
 	FeeLimit   Amount
 
 	External        []string
-	ExternalStays   bool
 	ExternalSpends  bool
 	ExternalTimeout int
 }

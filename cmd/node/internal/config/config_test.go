@@ -125,7 +125,7 @@ func TestEachWrongValueIsNamedByItsKey(t *testing.T) {
 		`policy.spend_limit = "0btc"`:                 "policy.spend_limit: ",
 		`policy.allow_list = ["bcrt1qw508d6qejxtd"]`:  "policy.allow_list: ",
 		`policy.external = [""]`:                      "policy.external: ",
-		`policy.external_spends = true`:               "need policy.external",
+		`policy.external_spends = true`:               "needs policy.external",
 	} {
 		_, err := load(t, "network = 'mainnet'\n"+text)
 		if !errors.Is(err, ErrInvalid) || len(hint.Split(err)) != 1 || !strings.Contains(err.Error(), want) {

@@ -136,8 +136,6 @@ func (f *File) Settings() []Setting {
 		setting("policy.external", &f.Policy.External, none,
 			"Your validator: a program and its arguments. It decides about requests for signer keys. Empty: this",
 			"member waits for its operator, or for a program that answers through the API."),
-		setting("policy.external_stays", &f.Policy.ExternalStays, false,
-			"The validator keeps running, and answers each request with one line."),
 		setting("policy.external_spends", &f.Policy.ExternalSpends, false,
 			"The validator also decides about spends of the federation's own funds that are within the limits.",
 			"Its approval is this member's vote: no operator is asked."),

@@ -140,9 +140,9 @@ func (p Policy) check(network bitcoin.Network, allowed []string) error {
 	switch {
 	case len(p.External) > 0 && p.External[0] == "":
 		problems = append(problems, errors.New("policy.external: the first item must name a program"))
-	case len(p.External) == 0 && (p.ExternalStays || p.ExternalSpends):
-		problems = append(problems, hint.New("policy.external_stays and policy.external_spends need policy.external",
-			"name the validator, or set both to false"))
+	case len(p.External) == 0 && p.ExternalSpends:
+		problems = append(problems, hint.New("policy.external_spends needs policy.external",
+			"name the validator, or set policy.external_spends to false"))
 	}
 	return hint.Join(problems...)
 }

@@ -73,7 +73,7 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 	if p := o.File.Policy; len(p.External) > 0 {
 		network, _ := bitcoin.ParseNetwork(o.File.Network) // OpenChain has checked it
 		program := hooks.New(hooks.Config{
-			Command: p.External, Stays: p.ExternalStays, Timeout: time.Duration(p.ExternalTimeout) * time.Second,
+			Command: p.External, Timeout: time.Duration(p.ExternalTimeout) * time.Second,
 			Network: network, Log: d.Log,
 		})
 		defer program.Close()

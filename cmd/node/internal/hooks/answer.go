@@ -17,7 +17,7 @@ import (
 // maxAnswer is how many bytes the program may write for one request.
 const maxAnswer = 4096
 
-// The exit codes of a program that runs once for each request.
+// The exit codes of the program.
 const (
 	exitApprove = 0
 	exitRefuse  = 1
@@ -28,7 +28,6 @@ var errMalformed = errors.New("its output is not one JSON object with a verdict"
 
 // An answer is the program's verdict about one request.
 type answer struct {
-	request      string // only from a program that stays
 	allow, later bool
 	reason       string
 }
@@ -37,10 +36,9 @@ type answer struct {
 // anything else is probably not the program that the operator has meant.
 func parseAnswer(text []byte) (answer, error) {
 	var fields struct {
-		Request string `json:"request"`
-		Allow   *bool  `json:"allow"`
-		Later   bool   `json:"later"`
-		Reason  string `json:"reason"`
+		Allow  *bool  `json:"allow"`
+		Later  bool   `json:"later"`
+		Reason string `json:"reason"`
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.DisallowUnknownFields()
@@ -50,7 +48,7 @@ func parseAnswer(text []byte) (answer, error) {
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) || fields.Allow == nil || *fields.Allow && fields.Later {
 		return answer{}, errMalformed
 	}
-	return answer{fields.Request, *fields.Allow, fields.Later, strings.Map(printable, fields.Reason)}, nil
+	return answer{*fields.Allow, fields.Later, strings.Map(printable, fields.Reason)}, nil
 }
 
 // printable keeps control characters out of terminals and logs.
@@ -61,7 +59,7 @@ func printable(r rune) rune {
 	return r
 }
 
-// answerOfExit returns the answer of a program that has run once. Its output is optional, and must agree with its code.
+// answerOfExit returns the answer of a program that has ended. Its output is optional, and must agree with its code.
 func answerOfExit(code int, stdout []byte) (answer, error) {
 	if code != exitApprove && code != exitRefuse && code != exitLater {
 		return answer{}, fmt.Errorf("it has ended with exit code %d", code)
@@ -78,16 +76,6 @@ func answerOfExit(code int, stdout []byte) (answer, error) {
 		return answer{}, fmt.Errorf("its output contradicts its exit code %d", code)
 	}
 	return implied, nil
-}
-
-// answerOfLine returns the answer of a program that stays. The line must name the request, so that no answer can count
-// for another request.
-func answerOfLine(request string, line []byte) (answer, error) {
-	a, err := parseAnswer(line)
-	if err == nil && a.request != request {
-		return answer{}, errors.New("its answer does not name the request")
-	}
-	return a, err
 }
 
 // verdict returns the answer as the result of a [frostfed.Validator].

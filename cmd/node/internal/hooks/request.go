@@ -15,8 +15,8 @@ const version = 1
 // A request is the JSON that the program reads. It mirrors [frostfed.Request]. Bytes are hexadecimal.
 type request struct {
 	Version  int    `json:"version"`
-	Request  string `json:"request"` // a program that stays repeats it in its answer
-	Kind     string `json:"kind"`    // raw, message, psbt or spend
+	Request  string `json:"request"`
+	Kind     string `json:"kind"` // raw, message, psbt or spend
 	Network  string `json:"network"`
 	Proposer string `json:"proposer"`
 	Context  string `json:"context,omitempty"`

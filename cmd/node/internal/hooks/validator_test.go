@@ -23,12 +23,9 @@ import (
 
 const payee = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
 
-// eachLine is the beginning of a shell program that stays. It sets $id for each request.
-const eachLine = `while read -r line; do id=${line#*'"request":"'}; id=${id%%'"'*}; `
-
-func shell(t *testing.T, script string, stays bool, timeout time.Duration) *Program {
+func shell(t *testing.T, script string, timeout time.Duration) *Program {
 	p := New(Config{
-		Command: []string{"/bin/sh", "-c", script}, Stays: stays, Timeout: timeout,
+		Command: []string{"/bin/sh", "-c", script}, Timeout: timeout,
 		Network: bitcoin.Regtest, Log: slog.New(slog.DiscardHandler),
 	})
 	t.Cleanup(p.Close)
@@ -36,8 +33,8 @@ func shell(t *testing.T, script string, stays bool, timeout time.Duration) *Prog
 }
 
 // ask returns the verdict about a request as "approve", "refuse: REASON" or "later: REASON".
-func ask(t *testing.T, p *Program, id string) string {
-	switch err := p.Validate(t.Context(), frostfed.Request{ID: id, Kind: frostfed.KindRaw}); {
+func ask(t *testing.T, p *Program) string {
+	switch err := p.Validate(t.Context(), frostfed.Request{ID: "1", Kind: frostfed.KindRaw}); {
 	case err == nil:
 		return "approve"
 	case errors.Is(err, frostfed.Later(err.Error())):
@@ -71,54 +68,26 @@ func TestOnlyAClearAnswerApprovesOrRefuses(t *testing.T) {
 		`printf '%100000s' ''`:                   failed,
 		`printf '{"allow":true}%100000s' 'junk'`: failed,
 	} {
-		if got := ask(t, shell(t, script, false, time.Minute), "1"); got != want {
+		if got := ask(t, shell(t, script, time.Minute)); got != want {
 			t.Errorf("verdict of %s = %q, want %q", script, got, want)
 		}
 	}
 }
 
 func TestProgramThatHangsOrIsMissingIsAskedAgain(t *testing.T) {
-	for _, stays := range []bool{false, true} {
-		p := shell(t, "/bin/sleep 600; exit 0", stays, 50*time.Millisecond)
-		if got := ask(t, p, "1"); got != failed {
-			t.Errorf("verdict of a program that hangs (stays: %v) = %q, want %q", stays, got, failed)
-		}
-		p.cfg.Command = []string{"/no/such/program"}
-		if got := ask(t, p, "1"); got != failed {
-			t.Errorf("verdict of a missing program (stays: %v) = %q, want %q", stays, got, failed)
-		}
+	p := shell(t, "/bin/sleep 600; exit 0", 50*time.Millisecond)
+	if got := ask(t, p); got != failed {
+		t.Errorf("verdict of a program that hangs = %q, want %q", got, failed)
+	}
+	p.cfg.Command = []string{"/no/such/program"}
+	if got := ask(t, p); got != failed {
+		t.Errorf("verdict of a missing program = %q, want %q", got, failed)
 	}
 }
 
-func TestOneProcessThatStaysAnswersManyRequests(t *testing.T) {
-	counter := eachLine + `n=$((n+1)); echo '{"request":"'$id'","allow":false,"reason":"'$n'"}'; done`
-	p := shell(t, counter, true, time.Minute)
-	for _, n := range []string{"1", "2", "3"} {
-		if got, want := ask(t, p, "id"+n), "refuse: "+n; got != want {
-			t.Errorf("verdict about request %s = %q, want %q", n, got, want)
-		}
-	}
-}
-
-func TestAnswerOfAProcessThatStaysCountsOnlyForItsRequest(t *testing.T) {
-	// It approves request 1 twice, so its second line is waiting when request 2 arrives.
-	p := shell(t, eachLine+`for i in 1 2; do echo '{"request":"1","allow":true}'; done; done`, true, time.Minute)
-	if first, second := ask(t, p, "1"), ask(t, p, "2"); first != "approve" || second != failed {
-		t.Errorf("verdicts = %q and %q, want an approval of request 1 only", first, second)
-	}
-}
-
-func TestProcessThatHasExitedIsReplaced(t *testing.T) {
-	p := shell(t, eachLine+`echo '{"request":"'$id'","allow":true}'; exit; done`, true, time.Minute)
-	if first, second := ask(t, p, "1"), ask(t, p, "2"); first != "approve" || second != "approve" {
-		t.Errorf("verdicts = %q and %q, want two approvals", first, second)
-	}
-}
-
-func TestPayoutIsPaidWhenProgramsThatStayApproveIt(t *testing.T) {
+func TestPayoutIsPaidWhenProgramsApproveIt(t *testing.T) {
 	seen := filepath.Join(t.TempDir(), "seen")
-	approver := eachLine + `echo "$line" >>'` + seen + `'; echo '{"request":"'$id'","allow":true}'; done`
-	p := shell(t, approver, true, time.Minute)
+	p := shell(t, "/bin/cat >>'"+seen+"'", time.Minute)
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin(), frostfedtest.WithValidator(p.Validate),
 		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.ValidateSpends = true }))
 	c.Fund(1_000_000)
