@@ -28,11 +28,15 @@ func (m owner) Cancel(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, err
 	return m.attempt(note{kind: cancel, payday: noteOf(p.Newest()).payday}, []wire.OutPoint{p.Conflict}, quote)
 }
 
-// cancelledIn returns the payment whose confirmed cancellation has created the output of r and is not final yet. Such
-// an output still has the table that the operators objected to, so no payday may spend it.
+// cancelledIn returns the payment whose confirmed cancellation is an ancestor of the output of r and is not final yet.
+// Such an output still has the table that the operators objected to, even after a renewal, so no payday may spend it.
 func (m *Module) cancelledIn(r record) (wallet.Payment, bool) {
-	p, ok := m.wallet.ReservedBy(r.parent)
-	return p, ok && p.Cancellation() == wallet.CancellationSucceeded
+	for known := true; known; r, known = m.record(r.parent) {
+		if p, ok := m.wallet.ReservedBy(r.parent); ok && p.Cancellation() == wallet.CancellationSucceeded {
+			return p, true
+		}
+	}
+	return wallet.Payment{}, false
 }
 
 // reopen lets operators correct the rewards of a cancelled payday whose fan-out can never confirm, and gives them a day

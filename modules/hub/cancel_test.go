@@ -7,6 +7,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/wallet"
 )
 
@@ -78,4 +79,46 @@ func TestCancellationCanLoseToTheFanOut(t *testing.T) {
 	w.mine(1)
 	w.wantPaid("alice", btc, 1)
 	w.wantExactAccounts()
+}
+
+// cancelledWorld returns a pool whose only payday has just been cancelled in a block, and its next reward.
+func cancelledWorld(t *testing.T) (*world, wire.OutPoint) {
+	params := testParams
+	params.RenewAfter, params.Terms.WillDelay = 250, 300
+	w := newWorld(t, setup{params: params, unchecked: true})
+	w.reward(btc, weights{"thief": 1})
+	w.skip(10)
+	next := w.reward(btc, weights{"alice": 1})
+	w.skip(88)
+	w.MustDecide(wallet.Name, wallet.CancelProposal(w.payments()[0].ID))
+	w.sync()
+	w.mine(1)
+	return w, next
+}
+
+// TestRenewalDoesNotUndoACancellation checks rule P21, when the retirement of a key moves the cancellation's output.
+func TestRenewalDoesNotUndoACancellation(t *testing.T) {
+	w, _ := cancelledWorld(t)
+	w.Rotate()
+	w.MustDecide(keys.Name, keys.RetireProposal(w.Members[0].Keys.Keys()[0].Name))
+	w.mine(2)
+	for range 2 {
+		w.skip(int(testParams.PaydayEvery))
+		w.mine(2)
+	}
+	w.wantPaid("alice", btc, 1)
+	w.wantUnpaid("thief")
+}
+
+// TestVoidDraftDoesNotShortenTheDayForCorrections checks rule P21.
+func TestVoidDraftDoesNotShortenTheDayForCorrections(t *testing.T) {
+	w, next := cancelledWorld(t)
+	w.pause(0, 1)
+	w.skip(wallet.FinalDepth - 5)
+	w.skip(5)
+	w.correct(next, weights{"bob": uint64(btc)}.table(), 0, 1, 2)
+	w.unpause()
+	w.sync()
+	w.mine(3)
+	w.wantUnpaid("thief")
 }

@@ -71,7 +71,10 @@ func (m *Module) draftPayday(env module.Env) {
 	case ok && (now >= m.nextPayday || m.checkInputs(p) != nil):
 		env.Withdraw(m.draft)
 		env.Emit(PaydayVoided{Proposal: m.draft})
-		m.draft, m.nextPayday = 0, now
+		m.draft = 0
+		if m.nextPayday <= p.height+bitcoin.Height(m.params.PaydayEvery) { // Otherwise reopen has postponed it (P21).
+			m.nextPayday = now
+		}
 	case ok && !env.IsOpen(m.draft): // Members have refused it, so the next draft waits for the next day.
 		m.draft, m.skipped = 0, skipRefused
 	}
