@@ -173,3 +173,34 @@ func TestCancelledSweepMovesOneUTXO(t *testing.T) {
 		t.Errorf("the older key holds %v, want 2 BTC until the next sweep is due", got)
 	}
 }
+
+// TestCancelledRowsAreNotBroadcastDuringAPause checks rule W16, for a replacement that still pays another payout and is
+// therefore not signed.
+func TestCancelledRowsAreNotBroadcastDuringAPause(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	mistake := w.pay(list("mistake", 50_000))
+	w.pay(list("kept", 60_000))
+	w.fund(btc)
+	w.Members[0].Pause("wrong list")
+	w.cancel("mistake")
+	w.market.Evict(w.payment("mistake").Attempts[0].TxID)
+	w.step(2)
+	w.wantUnpaid(mistake)
+}
+
+// TestCancellingOnePayoutDoesNotLiftFeeMax checks rules W13 and W16.
+func TestCancellingOnePayoutDoesNotLiftFeeMax(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	feeMax := w.node().chain.FeeMax()
+	w.pay(list("mistake", btc/10))
+	w.pay(list("kept", btc/10))
+	w.setRate(int64(feeMax / bitcoin.PerVByte(2)))
+	w.fund(btc)
+	w.market.SetFeeRate(feeMax * 3 / 2)
+	w.step(2)
+	w.cancel("mistake")
+	w.step(3)
+	if a := w.payment("kept").Newest(); a.Fee() > feeMax.Fee(a.Weight()) {
+		t.Errorf("the replacement pays %v, want at most %v", a.Fee(), feeMax.Fee(a.Weight()))
+	}
+}

@@ -42,7 +42,7 @@ func (r *Reactor) startBroadcast(fx *module.Effects, unconfirmed []Payment) {
 		switch g := r.progressOf(p); {
 		case !isReady: // A node that comes back may have lost its mempool.
 			g.resend()
-		case p.Newest().Cancels && g.signed >= 0 && !p.Attempts[g.signed].Cancels: // never help the original
+		case g.signed >= 0 && p.isRevoked(g.signed):
 		case !r.isBroadcasting && len(batch) < maxSubmissions && p.State == Pending && g.signed >= 0 && g.sentAt != tip:
 			g.sentAt = tip
 			txid := p.Attempts[g.signed].TxID
@@ -60,6 +60,17 @@ func (r *Reactor) startBroadcast(fx *module.Effects, unconfirmed []Payment) {
 		}
 		return batch
 	}})
+}
+
+// isRevoked reports whether the newest attempt cancels the attempt with index i, or drops some of its payees (W16).
+func (p Payment) isRevoked(i int) bool {
+	a, newest := p.Attempts[i], p.Newest()
+	if a.TxID == newest.TxID {
+		return false
+	}
+	before, _ := a.payees()
+	after, _ := newest.payees()
+	return newest.Cancels && !a.Cancels || len(after) < len(before)
 }
 
 func (r *Reactor) handleAnswers(batch []submission) {

@@ -51,6 +51,7 @@ func (q Quote) WithLock(height bitcoin.Height, delay uint16) Quote {
 // CheckMarket returns an error that wraps ErrAtLimit if the budget or fee_max does not allow the market's fee for this
 // weight, unless a time lock is about to end.
 func (q Quote) CheckMarket(weight bitcoin.Weight, budget bitcoin.Sat) error {
+	q.outbid = 0 // It pays for a replacement, and is no reason to follow the market beyond fee_max.
 	if limit, name := q.limit(weight, budget); limit < q.Rate.Fee(weight) && !q.isUrgent {
 		return fmt.Errorf("%w: %s allows %v, but the market asks for %v at %v",
 			ErrAtLimit, name, max(limit, 0), q.Rate.Fee(weight), q.Rate)
