@@ -101,8 +101,18 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 // canWait reports whether a sweep has begun as a cheap consolidation at the current key, and delays no payout (T11).
 func (m *Module) canWait(sweep wallet.Payment) bool {
 	first, current := sweep.Attempts[0], m.conditions().key
-	return m.blocker == 0 && first.Fee() <= consolidationRate.Fee(first.Weight()) &&
+	return !m.delaysPayout(sweep) && first.Fee() <= consolidationRate.Fee(first.Weight()) &&
 		!slices.ContainsFunc(first.Inputs, func(in wallet.Input) bool { return in.Key != current })
+}
+
+// delaysPayout reports whether a payout waits for a sweep. While other payouts have pending change, that change may be
+// all that it needs.
+func (m *Module) delaysPayout(sweep wallet.Payment) bool {
+	returnsChange := func(p wallet.Payment) bool {
+		return p.State == wallet.Pending && !isSweep(p) && len(p.Newest().Change) > 0
+	}
+	return m.blocker != 0 && !m.isUnreliableSweep(sweep) &&
+		!slices.ContainsFunc(m.wallet.Unconfirmed(Name), returnsChange)
 }
 
 func (b *builder) addInput(utxo chain.Output) error {

@@ -55,3 +55,17 @@ func TestLateApprovalConsolidatesNothingInASpike(t *testing.T) {
 		t.Error("the draft of a consolidation is open at 100 sat/vB, want it withdrawn")
 	}
 }
+
+// TestConsolidationIgnoresAPayoutThatWaitsForOtherChange checks rule T11.
+func TestConsolidationIgnoresAPayoutThatWaitsForOtherChange(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	w.Unchecked = true
+	w.fund(append(repeat(30_000, treasury.ManyUTXOs), btc)...)
+	w.pay(list("first", btc/10))
+	w.pay(list("second", btc/10))
+	w.setRate(80)
+	w.stepUntilConfirmed("second", 5)
+	if sweep, _ := w.node().wallet.Payment(1); len(sweep.Attempts) != 1 {
+		t.Errorf("the consolidation bids %v, want its first fee of %v", sweep.Newest().Fee(), sweep.Attempts[0].Fee())
+	}
+}
