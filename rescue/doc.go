@@ -9,10 +9,12 @@
 // from it again, and returns a [Job]. The signers of a job then run the two rounds of BIP 445 through a [Folder].
 // Secret nonces exist only inside one call of [Folder.Sign], so an interrupted signer cannot use a nonce twice.
 //
+// A signer key of any suite can sign a message by the same steps; see [Federation.NewMessagePlan].
+//
 // Bonds and deposits belong to single members. [Federation.Refunds] plans to return them, and the check of a plan
 // refuses any other destination. An owner spends its refund, or its bond after the delay, with [Federation.Exits].
 //
-// As the last resort, a [Collector] reconstructs the private keys on one machine from shares that the operators
+// As the last resort, a [Collector] reconstructs the private Bitcoin keys on one machine from shares that the operators
 // encrypt to it with [Folder.Share].
 //
 // The package shares no code with the log, the modules or the daemon, so that it survives their bugs. The files are

@@ -6,24 +6,24 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/crypto/bip445"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/recovery"
 )
 
-// A Federation is a recovery file with its Bitcoin keys. Keys of other suites hold no funds, so a rescue ignores them.
+// A Federation is a recovery file with its keys.
 type Federation struct {
 	File *recovery.File
 
-	// Keys has the treasury keys and the signer keys, live and retired.
-	Keys []*Key
+	// AllKeys has the keys of File in the same order: treasury keys and signer keys, live and retired. Keys has the
+	// Bitcoin keys among them, which are the keys that can hold funds.
+	AllKeys, Keys []*Key
 }
 
-// A Key is a Bitcoin threshold key.
+// A Key is a threshold key.
 type Key struct {
-	Name      string // a retired key has " (retired)" at its end
-	Public    [33]byte
+	Name      string   // a retired key has " (retired)" at its end
+	Public    [33]byte // a key of 32 bytes follows a zero byte, and so do its public shares
 	ChainCode [32]byte // of the key's ordinary addresses
 
 	// Holders is the committee that holds the key, by participant id. For a retired key, that is the committee that
@@ -31,6 +31,11 @@ type Key struct {
 	Holders   []Holder
 	Threshold int
 
+	suite      reshare.Suite
+	isTreasury bool
+	sharing    reshare.Key
+
+	// These fields, and ChainCode, are set only for a Bitcoin key.
 	root     bitcoin.Key
 	branches []recovery.Branch
 }
@@ -46,30 +51,37 @@ type Holder struct {
 func Open(file *recovery.File) (*Federation, error) {
 	f := &Federation{File: file}
 	for _, k := range file.Keys {
-		if k.Suite != reshare.Bitcoin {
-			continue
-		}
-		root, err := file.Root(k)
-		if err != nil {
-			return nil, err
-		}
 		key := &Key{
-			Name: k.Name, Public: root.PublicKey(), ChainCode: file.ChainCode(k), Threshold: k.Sharing.Threshold,
-			root: root, branches: k.Branches,
+			Name: k.Name, Public: padded(k.Public), ChainCode: file.ChainCode(k), Threshold: k.Sharing.Threshold,
+			suite: k.Suite, isTreasury: k.Treasury, branches: k.Branches,
+			sharing: reshare.Key{Public: k.Public, PublicShares: k.Sharing.PublicShares},
 		}
 		if k.Retired {
 			key.Name += " (retired)"
 		}
 		for id, hostKey := range k.Sharing.HostKeys {
-			holder := Holder{file.MemberName(hostKey), hostKey, [33]byte(k.Sharing.PublicShares[id])}
+			holder := Holder{file.MemberName(hostKey), hostKey, padded(k.Sharing.PublicShares[id])}
 			key.Holders = append(key.Holders, holder)
 		}
-		f.Keys = append(f.Keys, key)
+		f.AllKeys = append(f.AllKeys, key)
+		if k.Suite == reshare.Bitcoin {
+			var err error
+			if key.root, err = file.Root(k); err != nil {
+				return nil, err
+			}
+			f.Keys = append(f.Keys, key)
+		}
 	}
 	return f, nil
 }
 
-// Key returns the key whose public key is public, or nil.
+// padded gives a point of any suite 33 bytes.
+func padded(point []byte) (out [33]byte) {
+	copy(out[len(out)-len(point):], point)
+	return out
+}
+
+// Key returns the Bitcoin key whose public key is public, or nil.
 func (f *Federation) Key(public [33]byte) *Key {
 	for _, key := range f.Keys {
 		if key.Public == public {
@@ -82,7 +94,7 @@ func (f *Federation) Key(public [33]byte) *Key {
 // checkNames refuses a name that belongs to no holder of any key, because it is probably mistyped.
 func (f *Federation) checkNames(operators []string) error {
 	var known []string
-	for _, key := range f.Keys {
+	for _, key := range f.AllKeys {
 		known = append(known, Names(key.Holders)...)
 	}
 	slices.Sort(known)
@@ -119,17 +131,10 @@ func (k *Key) signersAmong(operators []string) ([]int, error) {
 	return slices.Sorted(slices.Values(ids[:k.Threshold])), nil
 }
 
+// sameCommittee reports whether two keys have the same holders and the same threshold, so that one plan can use both.
 func (k *Key) sameCommittee(other *Key) bool {
 	return k.Threshold == other.Threshold &&
 		slices.EqualFunc(k.Holders, other.Holders, func(a, b Holder) bool { return a.HostKey == b.HostKey })
-}
-
-func (k *Key) group() (*bip445.Group, error) {
-	key := reshare.Key{Public: k.Public[:]}
-	for _, holder := range k.Holders {
-		key.PublicShares = append(key.PublicShares, holder.PublicShare[:])
-	}
-	return bip445.NewGroup(key.BIP445(k.Threshold))
 }
 
 // label returns the name as a part of a file name. A member's name may have any printable ASCII character, so those
@@ -170,9 +175,7 @@ func (f *Federation) Operator(seed []byte) (*Operator, error) {
 	keys.Bond.Wipe()
 	o := &Operator{Name: f.File.MemberName(keys.Host.Public()), host: &keys.Host, shares: make(map[[33]byte][]byte)}
 	for _, share := range shares {
-		if share.Key.Suite == reshare.Bitcoin {
-			o.shares[[33]byte(share.Key.Public)] = slices.Clone(share.Secret)
-		}
+		o.shares[padded(share.Key.Public)] = slices.Clone(share.Secret)
 	}
 	return o, nil
 }

@@ -78,12 +78,14 @@ func hostKeysOf(names []string) (keys [][33]byte) {
 }
 
 // generate runs ChillDKG, and returns its recovery data. The result depends only on the arguments.
-func generate(label string, names []string) []byte {
+func generate(label string, names []string) []byte { return generateFor(threshold, label, names) }
+
+func generateFor(t int, label string, names []string) []byte {
 	var hosts, broadcast [][]byte
 	for _, key := range hostKeysOf(names) {
 		hosts = append(hosts, key[:])
 	}
-	params := must(chilldkg.NewSessionParams(hosts, threshold))
+	params := must(chilldkg.NewSessionParams(hosts, t))
 	session := params.SessionID([32]byte(seedOf(label)), 0)
 	for _, name := range names {
 		broadcast = append(broadcast, must(params.Deal(hostSecretOf(name), session, seedOf(label+name))))
@@ -177,7 +179,11 @@ func everybody() []string { return append(slices.Clone(trio), operator("carol").
 
 // utxoAt returns a UTXO of the test federation, as scantxoutset describes it.
 func utxoAt(key int, branch bitcoin.Branch, index uint32, amount bitcoin.Sat) UTXO {
-	root := federation().Keys[key].root
+	return utxoOf(federation().Keys[key], branch, index, amount)
+}
+
+func utxoOf(key *Key, branch bitcoin.Branch, index uint32, amount bitcoin.Sat) UTXO {
+	root := key.root
 	derived := must(root.Derive(bitcoin.Path{Branch: branch, Index: index}))
 	var txid chainhash.Hash
 	rand.Read(txid[:])

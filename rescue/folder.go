@@ -252,8 +252,8 @@ func (f Folder) advance(a *attempt) (waiting []*FileError, err error) {
 }
 
 // Finish aggregates the partial signatures of a job, and needs no secret. It writes the transaction in hexadecimal, and
-// returns the transaction and the path of that file. The error joins a *FileError for each unusable file, or identifies
-// the signer that cheated.
+// returns the transaction and the path of that file. For a message it writes the signature's bytes, and tx is nil. The
+// error joins a *FileError for each unusable file, or identifies the signer that cheated.
 func (f Folder) Finish(j *Job) (tx *wire.MsgTx, path string, err error) {
 	nonces, unusable := f.collect(j, nonceFile)
 	var signatures []*envelope
@@ -267,7 +267,15 @@ func (f Folder) Finish(j *Job) (tx *wire.MsgTx, path string, err error) {
 		}
 		return nil, "", hint.Join(errs...)
 	}
-	if tx, err = j.assemble(nonces, signatures); err != nil {
+	complete, err := j.assemble(nonces, signatures)
+	if err != nil {
+		return nil, "", err
+	}
+	if j.Plan.IsMessage() {
+		name := j.Name + ".sig"
+		return nil, filepath.Join(string(f), name), f.write(name, complete[0])
+	}
+	if tx, err = j.signedTransaction(complete); err != nil {
 		return nil, "", err
 	}
 	var text bytes.Buffer

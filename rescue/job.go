@@ -9,11 +9,10 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/crypto/bip445"
 )
 
 // A Job is a plan that has passed [Federation.Check]. Its fields are derived from the transaction that will be signed,
-// so a signer can rely on them. Treat it as read-only.
+// so a signer can rely on them. Treat it as read-only. A job for a message has no addresses and no amounts.
 type Job struct {
 	Plan *Plan
 
@@ -36,15 +35,7 @@ type Job struct {
 
 	id       [32]byte
 	prevouts []*wire.TxOut
-	tasks    []task // one for each input
-}
-
-// A task describes one signature that the rescue must make.
-type task struct {
-	key     [33]byte
-	signers *bip445.SignerSet
-	tweaked bip445.TweakCtx
-	sighash []byte
+	tasks    []task // one for each input, or one for the message
 }
 
 // Check validates a plan against the recovery file, and derives its transaction, sighashes and fee. The errors are
@@ -53,7 +44,7 @@ func (f *Federation) Check(p *Plan) (*Job, error) {
 	if own := f.File.Federation; p.Federation != own {
 		return nil, fmt.Errorf("%w: the plan is for federation %x, your file for %x", ErrRecovery, p.Federation, own)
 	}
-	keys, err := f.keysOf(p.Inputs)
+	keys, err := f.keysOf(p)
 	if err != nil {
 		return nil, err
 	}
@@ -76,12 +67,18 @@ func (j *Job) ID() [32]byte { return j.id }
 
 // FeeRate is rounded down.
 func (j *Job) FeeRate() bitcoin.SatPerKWU {
+	if j.Plan.IsMessage() {
+		return 0
+	}
 	return bitcoin.SatPerKWU(int64(j.Fee) * 250 / j.Weight.VBytes())
 }
 
 func (j *Job) derive(network bitcoin.Network) error {
 	if err := j.checkSigners(); err != nil {
 		return err
+	}
+	if j.Plan.IsMessage() {
+		return j.deriveMessageTask()
 	}
 	if err := j.checkAmounts(network); err != nil {
 		return err
@@ -93,7 +90,7 @@ func (j *Job) checkSigners() error {
 	first, ids := j.Keys[0], j.Plan.Signers
 	for _, key := range j.Keys[1:] {
 		if !key.sameCommittee(first) {
-			return fmt.Errorf("different committees hold the keys %s and %s", first.Name, key.Name)
+			return fmt.Errorf("the keys %s and %s have different committees or thresholds", first.Name, key.Name)
 		}
 	}
 	if len(ids) != first.Threshold {
@@ -151,19 +148,15 @@ func (j *Job) checkAmounts(network bitcoin.Network) error {
 }
 
 func (j *Job) deriveTasks() error {
-	untweaked := make(map[[33]byte]task)
+	untweaked := make(map[[33]byte]bitcoinTask)
 	for _, key := range j.Keys {
-		group, err := key.group()
-		if err != nil {
+		var err error
+		if untweaked[key.Public], err = newBitcoinTask(key, j.Plan.Signers); err != nil {
 			return fmt.Errorf("key %s: %w", key.Name, err)
 		}
-		signers, err := group.SignerSet(j.Plan.Signers)
-		if err != nil {
-			return fmt.Errorf("key %s: %w", key.Name, err)
-		}
-		untweaked[key.Public] = task{key: key.Public, signers: signers, tweaked: group.TweakCtx()}
 	}
 
+	var tasks []*bitcoinTask
 	spent := txscript.NewMultiPrevOutFetcher(nil)
 	for i, in := range j.Plan.Inputs {
 		signing, err := in.derive()
@@ -176,18 +169,19 @@ func (j *Job) deriveTasks() error {
 		}
 		prevout := wire.NewTxOut(int64(in.Amount), signing.Script())
 		spent.AddPrevOut(in.OutPoint, prevout)
-		j.tasks, j.prevouts = append(j.tasks, t), append(j.prevouts, prevout)
+		tasks, j.prevouts = append(tasks, &t), append(j.prevouts, prevout)
 	}
 
 	const all = txscript.SigHashDefault // commits to every input, its amount, and every output
 	tx := transaction(j.Plan.Inputs, j.Plan.Outputs)
 	shared := txscript.NewTxSigHashes(tx, spent)
-	for i := range j.Plan.Inputs {
+	for i, t := range tasks {
 		var err error
-		j.tasks[i].sighash, err = txscript.CalcTaprootSignatureHash(shared, all, tx, i, spent)
+		t.message, err = txscript.CalcTaprootSignatureHash(shared, all, tx, i, spent)
 		if err != nil {
 			return fmt.Errorf("sighash of input %d: %w", i, err)
 		}
+		j.tasks = append(j.tasks, t)
 	}
 	return nil
 }

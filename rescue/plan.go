@@ -19,8 +19,8 @@ const (
 	tagShares = "frostfed/v1/rescue public shares"
 )
 
-// A Plan proposes one transaction and its signers. It is not signed and not trusted: each signer validates it with
-// [Federation.Check], and each operator reviews it before signing.
+// A Plan proposes one transaction or one message, and its signers. It is not signed and not trusted: each signer
+// validates it with [Federation.Check], and each operator reviews it before signing.
 type Plan struct {
 	Federation [32]byte
 
@@ -36,6 +36,10 @@ type Plan struct {
 
 	Inputs  []Input
 	Outputs []Output
+
+	// Key signs Message. They count only in a plan without inputs and outputs.
+	Key     [33]byte
+	Message []byte
 }
 
 func (p *Plan) form(c *codec.Codec) {
@@ -43,6 +47,10 @@ func (p *Plan) form(c *codec.Codec) {
 	codec.List(c, 1, &p.Signers, func(id *int) { codec.Int(c, 1, id) })
 	codec.List(c, 2, &p.Inputs, func(in *Input) { in.form(c) })
 	codec.List(c, 2, &p.Outputs, func(out *Output) { out.form(c) })
+	if p.IsMessage() {
+		c.Fixed(p.Key[:])
+		c.Large(4, &p.Message)
+	}
 	c.Check(len(p.Signers) <= bip445.MaxParticipants && len(p.Inputs) <= MaxInputs)
 }
 
@@ -77,11 +85,16 @@ func ParsePlan(file []byte) (*Plan, error) {
 // NewPlan returns a checked plan for a transaction. One committee must hold the keys of all inputs. The signers are
 // the first of the named operators that belong to it. The errors are ErrSigners and those of [Federation.Check].
 func (f *Federation) NewPlan(operators []string, inputs []Input, outputs []Output) (*Job, error) {
-	keys, err := f.keysOf(inputs)
+	return f.complete(&Plan{Inputs: inputs, Outputs: outputs}, operators)
+}
+
+// complete fills in a plan that has only what is to be signed, and checks it.
+func (f *Federation) complete(p *Plan, operators []string) (*Job, error) {
+	keys, err := f.keysOf(p)
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{Federation: f.File.Federation, Shares: hashShares(keys), Inputs: inputs, Outputs: outputs}
+	p.Federation, p.Shares = f.File.Federation, hashShares(keys)
 	if p.Signers, err = keys[0].signersAmong(operators); err != nil {
 		return nil, err
 	}
@@ -89,8 +102,12 @@ func (f *Federation) NewPlan(operators []string, inputs []Input, outputs []Outpu
 	return f.Check(p)
 }
 
-// keysOf returns the distinct keys of the inputs, in the order of their first use. There is at least one.
-func (f *Federation) keysOf(inputs []Input) ([]*Key, error) {
+// keysOf returns the distinct keys of a plan, in the order of their first use. There is at least one.
+func (f *Federation) keysOf(p *Plan) ([]*Key, error) {
+	if p.IsMessage() {
+		return f.messageKey(p)
+	}
+	inputs := p.Inputs
 	if len(inputs) == 0 || len(inputs) > MaxInputs {
 		return nil, fmt.Errorf("%w: it has %d inputs, and needs 1 to %d", ErrPlan, len(inputs), MaxInputs)
 	}

@@ -1,14 +1,11 @@
 package rescue
 
 import (
-	"crypto/rand"
 	"fmt"
-	"slices"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/crypto/bip445"
 	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
@@ -19,24 +16,21 @@ type attempt struct {
 	operator *Operator
 	position int // in job.Signers
 
-	secrets []*bip445.SecNonce // one for each input
-	public  []byte             // the body of the nonce file
-	file    []byte             // the nonce file
+	secrets []nonce // one for each task
+	public  []byte  // the body of the nonce file
+	file    []byte  // the nonce file
 }
 
 // newAttempt draws fresh nonces. The operator is a signer of the job.
 func newAttempt(j *Job, o *Operator) (*attempt, error) {
 	a := &attempt{job: j, operator: o, position: j.position(o.host.Public())}
 	for _, t := range j.tasks {
-		key := t.tweaked.XonlyPK()
-		secret, public, err := bip445.NonceGen(rand.Reader, bip445.NonceInput{
-			SecShare: o.shares[t.key], XonlyPK: key[:], Msg: t.sighash, Extra: j.id[:],
-		})
+		drawn, err := t.draw(o, j.Plan.Signers[a.position], j.id)
 		if err != nil {
+			a.wipe()
 			return nil, err
 		}
-		encoded := public.Bytes()
-		a.secrets, a.public = append(a.secrets, secret), append(a.public, encoded[:]...)
+		a.secrets, a.public = append(a.secrets, drawn), append(a.public, drawn.public...)
 	}
 	var err error
 	a.file, err = nonceFile.seal(j.id, o.host, a.public)
@@ -45,7 +39,7 @@ func newAttempt(j *Job, o *Operator) (*attempt, error) {
 
 func (a *attempt) wipe() {
 	for _, secret := range a.secrets {
-		secret.Wipe()
+		secret.wipe()
 	}
 }
 
@@ -56,49 +50,32 @@ func (a *attempt) sign(nonceFiles []*envelope) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	signers := make(map[[33]byte]*bip445.Signer)
-	for _, key := range j.Keys {
-		signer, err := bip445.NewSigner(j.Plan.Signers[a.position], a.operator.shares[key.Public])
-		if err != nil {
-			return nil, fmt.Errorf("share of key %s: %w", key.Name, err)
-		}
-		defer signer.Wipe()
-		signers[key.Public] = signer
-	}
-
 	r := response{partials: make([][32]byte, len(j.tasks))}
 	for _, file := range nonceFiles {
 		r.receipts = append(r.receipts, file.receipt())
 	}
-	for i, t := range j.tasks {
-		session, err := t.session(nonces[i])
-		if err == nil {
-			r.partials[i], err = signers[t.key].Sign(&session, a.secrets[i])
-		}
-		if err != nil {
+	for i, secret := range a.secrets {
+		if r.partials[i], err = secret.sign(nonces[i]); err != nil {
 			return nil, fmt.Errorf("sign input %d: %w", i, err)
 		}
 	}
 	return signatureFile.seal(j.id, a.operator.host, codec.Write(r.form(j)))
 }
 
-func (t *task) session(nonces []bip445.PubNonce) (bip445.Session, error) {
-	return bip445.NewSession(t.signers, t.tweaked, bip445.NonceAgg(nonces), t.sighash)
-}
-
-// parseNonces returns the public nonces by input, and within an input by signer.
-func (j *Job) parseNonces(files []*envelope) ([][]bip445.PubNonce, error) {
-	nonces := make([][]bip445.PubNonce, len(j.tasks))
+// parseNonces returns the public nonces by task, and within a task by signer.
+func (j *Job) parseNonces(files []*envelope) ([][][]byte, error) {
+	nonces := make([][][]byte, len(j.tasks))
+	size := j.tasks[0].nonceSize() // a job has only one suite
 	for signer, file := range files {
-		if len(file.body) != len(j.tasks)*bip445.PubNonceSize {
+		if len(file.body) != len(j.tasks)*size {
 			return nil, j.blame(nonceFile, signer, fmt.Errorf("%w: it does not have one nonce per input", ErrCheated))
 		}
-		for i := range j.tasks {
-			nonce, err := bip445.ParsePubNonce(file.body[i*bip445.PubNonceSize:][:bip445.PubNonceSize])
-			if err != nil {
+		for i, t := range j.tasks {
+			public := file.body[i*size:][:size]
+			if !t.isNonce(public) {
 				return nil, j.blame(nonceFile, signer, fmt.Errorf("%w: invalid nonce for input %d", ErrCheated, i))
 			}
-			nonces[i] = append(nonces[i], nonce)
+			nonces[i] = append(nonces[i], public)
 		}
 	}
 	return nonces, nil
@@ -110,7 +87,7 @@ type response struct {
 	// could send different nonces to different signers, and an honest signer would be blamed for an invalid partial
 	// signature.
 	receipts []receipt
-	partials [][32]byte // one for each input
+	partials [][32]byte // one for each task
 }
 
 func (r *response) form(j *Job) func(*codec.Codec) {
@@ -139,8 +116,8 @@ func (j *Job) parseResponse(author int, body []byte, nonces []receipt) ([][32]by
 	return r.partials, nil
 }
 
-// assemble returns the signed transaction, after btcd's script engine has accepted it.
-func (j *Job) assemble(nonceFiles, signatureFiles []*envelope) (*wire.MsgTx, error) {
+// assemble returns the verified signature of each task.
+func (j *Job) assemble(nonceFiles, signatureFiles []*envelope) ([][]byte, error) {
 	nonces, err := j.parseNonces(nonceFiles)
 	if err != nil {
 		return nil, err
@@ -149,7 +126,7 @@ func (j *Job) assemble(nonceFiles, signatureFiles []*envelope) (*wire.MsgTx, err
 	for _, file := range nonceFiles {
 		receipts = append(receipts, file.receipt())
 	}
-	partials := make([][][32]byte, len(j.tasks)) // by input, and within an input by signer
+	partials := make([][][32]byte, len(j.tasks)) // by task, and within a task by signer
 	for signer, file := range signatureFiles {
 		list, err := j.parseResponse(signer, file.body, receipts)
 		if err != nil {
@@ -160,21 +137,26 @@ func (j *Job) assemble(nonceFiles, signatureFiles []*envelope) (*wire.MsgTx, err
 		}
 	}
 
-	tx := transaction(j.Plan.Inputs, j.Plan.Outputs)
+	var signatures [][]byte
 	for i, t := range j.tasks {
-		session, err := t.session(nonces[i])
-		if err != nil {
+		signature, culprit, err := t.aggregate(nonces[i], partials[i])
+		switch {
+		case culprit >= 0:
+			return nil, j.blame(signatureFile, culprit,
+				fmt.Errorf("%w: invalid partial signature for input %d", ErrCheated, i))
+		case err != nil:
 			return nil, fmt.Errorf("input %d: %w", i, err)
 		}
-		signature, err := session.PartialSigAgg(partials[i])
-		if err != nil {
-			if culprits, _ := session.Culprits(nonces[i], partials[i]); len(culprits) > 0 {
-				return nil, j.blame(signatureFile, slices.Min(culprits),
-					fmt.Errorf("%w: invalid partial signature for input %d", ErrCheated, i))
-			}
-			return nil, fmt.Errorf("input %d: %w", i, err)
-		}
-		tx.TxIn[i] = j.Plan.Inputs[i].txIn(signature)
+		signatures = append(signatures, signature)
+	}
+	return signatures, nil
+}
+
+// signedTransaction returns the transaction with its signatures, after btcd's script engine has accepted it.
+func (j *Job) signedTransaction(signatures [][]byte) (*wire.MsgTx, error) {
+	tx := transaction(j.Plan.Inputs, j.Plan.Outputs)
+	for i, signature := range signatures {
+		tx.TxIn[i] = j.Plan.Inputs[i].txIn([64]byte(signature))
 	}
 	if err := bitcoin.Verify(tx, j.prevouts); err != nil {
 		return nil, err

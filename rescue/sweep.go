@@ -34,8 +34,8 @@ type Order struct {
 
 // A Sweep moves the UTXOs of a scan to one address.
 type Sweep struct {
-	// Jobs has one transaction for each committee that holds keys with funds, and more if one would have over MaxInputs
-	// inputs. The transactions are independent of each other.
+	// Jobs has one transaction for each committee and threshold whose keys have funds, and more if one would have over
+	// MaxInputs inputs. The transactions are independent of each other.
 	Jobs []*Job
 
 	LeftOut []LeftOut
@@ -114,8 +114,8 @@ type candidate struct {
 	key   *Key
 }
 
-// choose returns the UTXOs that can be spent, grouped by the committee that holds their keys. It records the remaining
-// UTXOs as left out.
+// choose returns the UTXOs that can be spent, grouped by the committee and threshold of their keys. It records the
+// remaining UTXOs as left out.
 func (s *Sweep) choose(f *Federation, scan *Scan, order Order) (groups [][]candidate) {
 	for _, utxo := range scan.UTXOs {
 		input, key := f.inputOf(utxo)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/ed25519"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
+	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	rescuecmd "github.com/frostfed/frostfed/cmd/node/internal/rescue"
@@ -34,6 +36,7 @@ const (
 type lostFederation struct {
 	t   *testing.T
 	dir string
+	ca  ed25519.PublicKey // of the signer key "ca"
 }
 
 func (w lostFederation) path(name string) string { return filepath.Join(w.dir, name) }
@@ -101,8 +104,9 @@ func (w lostFederation) start(line, pattern string) (string, func(interrupt bool
 
 // newLostFederation also returns an output of 1 BTC at the pool's address. The file scan.json lists only that output.
 func newLostFederation(t *testing.T) (lostFederation, *wire.TxOut) {
-	w := lostFederation{t, t.TempDir()}
+	w := lostFederation{t: t, dir: t.TempDir()}
 	c := newCluster(t, 3, frostfedtest.WithBitcoin(), frostfedtest.WithNames("alice", "bob", "carol"))
+	w.ca = c.Key("ca", frostfed.WithSuite(frostfed.Ed25519)).PublicKey()
 	for _, name := range c.Names() {
 		cfg := c.Config(name)
 		kit.Eventually(t, name+" writes the recovery file", func(context.Context) error {
@@ -178,6 +182,23 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 	w.must(tx.Deserialize(hex.NewDecoder(strings.NewReader(strings.TrimSpace(string(text))))))
 	if err := bitcoin.Verify(&tx, []*wire.TxOut{prevout}); err != nil {
 		t.Errorf("the script engine refuses the rescue: %v", err)
+	}
+
+	// X8: a signer signs only the message that it has brought itself.
+	const message = " --key ca --message @next"
+	w.must(os.WriteFile(w.path("next"), []byte("our next key"), 0o600))
+	plan("@third", message).want(t, cli.ExitUsage, "not allowed for a message")
+	w.run("", "plan @third --signers alice,bob"+message).want(t, cli.ExitOK, "^signs +the message")
+	for _, flags := range []string{"@third", "@third --key ca --message @scan.json", "@high" + message} {
+		w.run("y\n", "sign --backup @alice "+flags).want(t, cli.ExitError, "does not match")
+	}
+	_, end = w.start("sign @third --backup @alice"+message, "waiting for bob")
+	w.run("y\n", "sign @third --backup @bob"+message).want(t, cli.ExitOK)
+	end(false).want(t, cli.ExitOK)
+	w.run("", "finish @third").want(t, cli.ExitOK, "plan-1.sig")
+	signature, err := os.ReadFile(w.path("third/plan-1.sig"))
+	if w.must(err); !ed25519.Verify(w.ca, []byte("our next key"), signature) {
+		t.Error("the signature of the message is invalid")
 	}
 }
 

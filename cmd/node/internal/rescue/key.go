@@ -72,6 +72,12 @@ JSON: file, keys (their names).`,
 		for _, reason := range collector.LeftOut {
 			fmt.Fprintln(r.Err, "LEFT OUT:", cli.Clean(reason.Error()))
 		}
+		for _, key := range federation.AllKeys {
+			if federation.Key(key.Public) == nil {
+				fmt.Fprintf(r.Err, "LEFT OUT: %s is no Bitcoin key; it signs with 'frostfed rescue plan --message'\n",
+					cli.Clean(key.Name))
+			}
+		}
 		for _, key := range federation.Keys {
 			for _, reason := range key.BeyondImport(margin) {
 				fmt.Fprintf(r.Err, "LEFT OUT: %s; see docs/run/rescue.md\n", cli.Clean(reason.Error()))

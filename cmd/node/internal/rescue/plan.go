@@ -57,7 +57,7 @@ check it.`,
 			}
 		}
 		printRecoveryFile(r.Err, federation.File)
-		printKeyHolders(r.Err, federation.Keys)
+		printKeyHolders(r.Err, federation.AllKeys)
 		fmt.Fprintln(r.Err, "\nCompare the checksum with the other operators. With an old recovery file the scan")
 		fmt.Fprintln(r.Err, "misses the funds of newer keys, and reports no error.")
 		return json.NewEncoder(r.Out).Encode(federation.Descriptors(margin))
@@ -76,6 +76,7 @@ func printKeyHolders(w io.Writer, keys []*rescue.Key) {
 func rescuePlanCmd(a *cli.App) *cobra.Command {
 	r := &rescuer{App: a}
 	var order rescue.Order
+	var message messageFlags
 	var scanFile string
 	var feeRate float64
 	var highFee bool
@@ -85,14 +86,16 @@ func rescuePlanCmd(a *cli.App) *cobra.Command {
 		Long: `Write the plans of a rescue into a new FOLDER, for the operators who will sign them. The
 command needs no secret, and broadcasts nothing.
 
-A plan is one unsigned transaction with at most 1,000 inputs. Keys that are held by
-different committees (sets of members) need separate plans, because a retired key can be
-used only by the committee that retired it. The signers of each plan are chosen from
+A plan is one unsigned transaction with at most 1,000 inputs. Keys with different
+holders or thresholds need separate plans. The signers of each plan are chosen from
 --signers, in the order given. The command counts the UTXOs that it leaves out, grouped
 by reason. With --json, it lists each of them.
 
-JSON: plans (name, id, keys, signers, inputs, totalSat, feeSat, outputs), leftOut (outpoint,
-amountSat, reason).`,
+With --key and --message instead of --scan, --to and --fee-rate, the plan moves no funds.
+A signer key of any suite then signs the message.
+
+JSON: plans (name, id, keys, signers, inputs, totalSat, feeSat, outputs, messageSha256),
+leftOut (outpoint, amountSat, reason).`,
 		Example: `  frostfed rescue plan rescue-1 --recovery recovery.json --scan scan.json \
       --to bc1q... --fee-rate 12 --signers alice,bob,carol`,
 	}
@@ -103,8 +106,18 @@ amountSat, reason).`,
 	f.StringSliceVar(&order.Operators, "signers", nil, "`NAMES` of the members whose operators can sign")
 	f.BoolVar(&order.LeavePool, "leave-pool", false, "leave a pool's funds to the miners' last wills")
 	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or more than a tenth of the funds")
-	cli.Require(cmd, "scan", "to", "fee-rate", "signers")
+	message.add(cmd)
+	cli.Require(cmd, "signers")
 	return r.command(cmd, func(_ context.Context, args []string) (err error) {
+		for _, flag := range []string{"scan", "to", "fee-rate"} {
+			if f.Changed(flag) == message.isSet() {
+				return cli.Usage(fmt.Errorf("--%s is required for funds, and not allowed for a message", flag),
+					"give --scan, --to and --fee-rate, or else --key and --message")
+			}
+		}
+		if message.isSet() {
+			return r.planMessage(&message, order.Operators, args[0])
+		}
 		if order.FeeRate, err = cli.ParseFeeRate(feeRate); err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package rescue
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -39,7 +40,7 @@ func Cmd(a *cli.App) *cobra.Command {
 	)
 	cmd.Long = `Move a federation's funds when its daemons no longer work. A rescue needs the backups of t
 operators, the newest recovery file, and a Bitcoin node. The operators sign by exchanging files,
-and nobody learns a private key.
+and nobody learns a private key. A signer key of any suite can sign a message in the same way.
 
 Run the subcommands 'descriptors', 'plan', 'sign' and 'finish' in that order; see docs/run/rescue.md.
 The subcommands 'key' and 'share' are a last resort: they reveal the private keys to one machine.`
@@ -154,6 +155,7 @@ var rescueHints = []struct {
 	{rescue.ErrInterrupted, cli.ExitError, "nothing is lost: unless that command still runs, " + planAgain},
 	{rescue.ErrScan, cli.ExitError, "let scantxoutset finish, and save its output as docs/run/rescue.md shows"},
 	{rescue.ErrRecovery, cli.ExitError, "find the newest recovery file, give it to everybody, and plan with it"},
+	{rescue.ErrNoKey, cli.ExitError, "'frostfed rescue descriptors' lists the keys"},
 	{rescue.ErrSigners, cli.ExitError, "correct --signers"},
 	{rescue.ErrNotSigner, cli.ExitError, "check the backup, or have the planner put this name into --signers"},
 	{rescue.ErrInUse, cli.ExitError, "use a new folder for each attempt"},
@@ -206,6 +208,8 @@ type rescuePlan struct {
 	Outputs  []rescueOutput `json:"outputs"`
 	Owner    string         `json:"owner,omitempty"` // of the bond or the deposit that the plan refunds
 
+	MessageSHA256 string `json:"messageSha256,omitempty"`
+
 	feeRate bitcoin.SatPerKWU
 }
 
@@ -220,6 +224,9 @@ func describePlans(jobs []*rescue.Job) []rescuePlan {
 		p := rescuePlan{
 			Name: j.Name, ID: fmt.Sprintf("%x", j.ID()), Signers: rescue.Names(j.Signers), Inputs: len(j.Plan.Inputs),
 			TotalSat: j.Total, FeeSat: j.Fee, Owner: j.Owner, feeRate: j.FeeRate(),
+		}
+		if j.Plan.IsMessage() {
+			p.MessageSHA256 = fmt.Sprintf("%x", sha256.Sum256(j.Plan.Message))
 		}
 		for _, key := range j.Keys {
 			p.Keys = append(p.Keys, key.Name)
@@ -247,8 +254,13 @@ func printPlans(w io.Writer, plans []rescuePlan) {
 			{p.Name, p.ID[:32]},
 			{"signers", strings.Join(p.Signers, ", ")},
 			{"keys", strings.Join(p.Keys, ", ")},
-			{"spends", fmt.Sprintf("%s in %d UTXOs", cli.Amount(int64(p.TotalSat)), p.Inputs)},
 		}
+		fmt.Fprintln(w)
+		if p.MessageSHA256 != "" {
+			cli.Fields(w, append(rows, [2]string{"signs", "the message with the SHA-256 " + p.MessageSHA256}))
+			continue
+		}
+		rows = append(rows, [2]string{"spends", fmt.Sprintf("%s in %d UTXOs", cli.Amount(int64(p.TotalSat)), p.Inputs)})
 		if p.Owner != "" {
 			rows = append(rows,
 				[2]string{"refunds", p.Owner + "; only the key that owns this UTXO can spend the refund"})
@@ -256,7 +268,6 @@ func printPlans(w io.Writer, plans []rescuePlan) {
 		for _, out := range p.Outputs {
 			rows = append(rows, [2]string{"pays", cli.Amount(int64(out.AmountSat)) + " to " + out.Address})
 		}
-		fmt.Fprintln(w)
 		cli.Fields(w, append(rows, [2]string{"fee", fmt.Sprintf("%s (%v)", cli.Amount(int64(p.FeeSat)), p.feeRate)}))
 		total, fee = total+p.TotalSat, fee+p.FeeSat
 	}

@@ -17,6 +17,7 @@ import (
 
 func rescueSignCmd(a *cli.App) *cobra.Command {
 	r := &rescuer{App: a}
+	var message messageFlags
 	var to string
 	var yes, highFee bool
 	cmd := &cobra.Command{
@@ -24,7 +25,8 @@ func rescueSignCmd(a *cli.App) *cobra.Command {
 		Short: "Review the plans of a rescue, and sign them with your backup",
 		Long: `Show what the plans (unsigned transactions) in FOLDER would pay, and ask for your
 confirmation. The amounts and addresses are derived from the transaction that you sign, so
-you need not trust the person who made the plans.
+you need not trust the person who made the plans. A plan for a message is signed only if it
+matches your own --key and --message.
 
 The command then writes your public nonce files into FOLDER, and KEEPS RUNNING until the
 nonce files of all other signers are there too. While it waits, copy the nonce files
@@ -42,6 +44,7 @@ JSON: signed (the names of the plans).`,
 	f := cmd.Flags()
 	f.StringVar(&to, "to", "", "refuse plans that pay anything but this `ADDRESS`, or a bond to its owner")
 	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or more than a tenth of the funds")
+	message.add(cmd)
 	cli.AddYesFlag(cmd, &yes)
 	return r.command(cmd, func(ctx context.Context, args []string) error {
 		federation, operator, err := r.operator(ctx)
@@ -64,13 +67,16 @@ JSON: signed (the names of the plans).`,
 		printRecoveryFile(r.Err, federation.File)
 		printPlans(r.Err, describePlans(jobs))
 		warnAboutMiners(r.Err, jobs)
+		if err := message.check(federation, jobs); err != nil {
+			return err
+		}
 		if err := checkDestination(federation, jobs, to); err != nil {
 			return err
 		}
 		if err := checkRescueFees(jobs, highFee); err != nil {
 			return err
 		}
-		question := fmt.Sprintf("Sign as %s? Payments cannot be taken back.", operator.Name)
+		question := fmt.Sprintf("Sign as %s? Signatures cannot be taken back.", operator.Name)
 		_, err = cli.Interruptible(ctx, func() (any, error) { return nil, r.AskToConfirm(yes, question) })
 		if err != nil {
 			return err
@@ -123,9 +129,9 @@ func rescueFinishCmd(a *cli.App) *cobra.Command {
 file such as plan-1.tx. The command needs no secret, and broadcasts nothing. If a signer's
 file is missing or invalid, the command reports that signer and still completes the other
 plans. Exit code 3 means that some files are missing or incomplete, and that nothing else
-is wrong.
+is wrong. The signature of a message goes into a file such as plan-1.sig.
 
-JSON: transactions (plan, txid, file).`,
+JSON: transactions (plan, txid, file), signatures (their files).`,
 		Example: `  frostfed rescue finish rescue-1 --recovery recovery.json
   bitcoin-cli -stdin sendrawtransaction < rescue-1/plan-1.tx`,
 	}
@@ -144,17 +150,23 @@ JSON: transactions (plan, txid, file).`,
 			TxID string `json:"txid"`
 			File string `json:"file"`
 		}
-		done := []transaction{}
+		done, signatures := []transaction{}, []string{}
 		var problems []error
 		for _, j := range jobs {
 			tx, path, err := folder.Finish(j)
-			if err != nil {
+			switch {
+			case err != nil:
 				problems = append(problems, hint.Split(err)...)
-				continue
+			case j.Plan.IsMessage():
+				signatures = append(signatures, path)
+			default:
+				done = append(done, transaction{j.Name, tx.TxID(), path})
 			}
-			done = append(done, transaction{j.Name, tx.TxID(), path})
 		}
-		err = r.Show(map[string][]transaction{"transactions": done}, func(w io.Writer) {
+		err = r.Show(map[string]any{"transactions": done, "signatures": signatures}, func(w io.Writer) {
+			for _, path := range signatures {
+				fmt.Fprintf(w, "%s holds the signature of the message.\n", cli.Clean(path))
+			}
 			for _, tx := range done {
 				fmt.Fprintf(w, "%s is signed, and has the txid %s. Send it with:\n", tx.Plan, tx.TxID)
 				fmt.Fprintf(w, "  bitcoin-cli -stdin sendrawtransaction < %s\n", cli.Clean(tx.File))

@@ -1,0 +1,72 @@
+package rescue
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/rescue"
+)
+
+// messageFlags name a message and the signer key that signs it. They are empty in a rescue of funds.
+type messageFlags struct{ key, file string }
+
+func (m *messageFlags) add(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&m.key, "key", "", "`NAME` of the signer key that signs --message")
+	cmd.Flags().StringVar(&m.file, "message", "", "`FILE` whose bytes are signed, instead of transactions")
+}
+
+func (m *messageFlags) isSet() bool { return *m != messageFlags{} }
+
+func (m *messageFlags) read(federation *rescue.Federation) (*rescue.Key, []byte, error) {
+	if m.key == "" || m.file == "" {
+		return nil, nil, cli.Usage(errors.New("--key and --message go together"), "give both")
+	}
+	key, err := federation.KeyNamed(m.key)
+	if err != nil {
+		return nil, nil, err
+	}
+	message, err := durable.Read(m.file, rescue.MaxMessage)
+	return key, message, err
+}
+
+// check refuses jobs that sign anything but the message of the flags, and any message if the flags are empty. A message
+// cannot be decoded for review, so the signer must bring its own copy (X8).
+func (m *messageFlags) check(federation *rescue.Federation, jobs []*rescue.Job) error {
+	for _, j := range jobs {
+		isExpected := !j.Plan.IsMessage()
+		if m.isSet() {
+			key, message, err := m.read(federation)
+			if err != nil {
+				return err
+			}
+			isExpected = j.Plan.IsMessage() && j.Keys[0] == key && bytes.Equal(j.Plan.Message, message)
+		}
+		if !isExpected {
+			return cli.Hinted(fmt.Errorf("%s does not match your --key and --message", j.Name),
+				"give both flags if you mean to sign a message; otherwise do not sign, and call the planner")
+		}
+	}
+	return nil
+}
+
+// planMessage writes the plan for a message into a new folder.
+func (r *rescuer) planMessage(m *messageFlags, operators []string, folder string) error {
+	federation, err := r.federation()
+	if err != nil {
+		return err
+	}
+	key, message, err := m.read(federation)
+	if err != nil {
+		return err
+	}
+	job, err := federation.NewMessagePlan(operators, key, message)
+	if err != nil {
+		return err
+	}
+	return r.createPlans(federation, &rescue.Sweep{Jobs: []*rescue.Job{job}}, false, folder)
+}

@@ -1,0 +1,68 @@
+package rescue
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/crypto/reshare"
+)
+
+// This file holds the plans in which a signer key of any suite signs a message (X8).
+
+// MaxMessage is the length in bytes of the longest message in a plan.
+const MaxMessage = 512 << 10
+
+// ErrNoKey reports an unknown name of a key.
+var ErrNoKey = errors.New("the recovery file has no key with this name")
+
+// IsMessage reports whether the plan signs a message, and not a transaction.
+func (p *Plan) IsMessage() bool { return len(p.Inputs) == 0 && len(p.Outputs) == 0 }
+
+// KeyNamed returns a live or retired key of any suite. The error is ErrNoKey.
+func (f *Federation) KeyNamed(name string) (*Key, error) {
+	for i, key := range f.File.Keys {
+		if key.Name == name {
+			return f.AllKeys[i], nil
+		}
+	}
+	return nil, fmt.Errorf("%w: %q", ErrNoKey, name)
+}
+
+// NewMessagePlan returns a checked plan in which a signer key signs a message as it is. A Bitcoin key signs 32 bytes,
+// without derivation or tweak. The errors are those of [Federation.NewPlan].
+func (f *Federation) NewMessagePlan(operators []string, key *Key, message []byte) (*Job, error) {
+	if err := f.checkNames(operators); err != nil {
+		return nil, err
+	}
+	return f.complete(&Plan{Key: key.Public, Message: message}, operators)
+}
+
+// messageKey returns the key of a message plan, as a list of one.
+func (f *Federation) messageKey(p *Plan) ([]*Key, error) {
+	for _, key := range f.AllKeys {
+		if key.Public == p.Key {
+			return []*Key{key}, nil
+		}
+	}
+	return nil, fmt.Errorf("%w: your recovery file lacks the key of the plan", ErrRecovery)
+}
+
+func (j *Job) deriveMessageTask() error {
+	key, p := j.Keys[0], j.Plan
+	switch {
+	case key.isTreasury:
+		return errors.New("a treasury key signs only transactions")
+	case len(p.Message) > MaxMessage:
+		return fmt.Errorf("the message has more than %d bytes", MaxMessage)
+	case key.suite != reshare.Bitcoin:
+		public, err := key.sharing.RFC9591(key.suite, key.Threshold)
+		j.tasks = []task{&suiteTask{public, p.Signers, p.Message}}
+		return err
+	case len(p.Message) != 32:
+		return fmt.Errorf("a Bitcoin key signs 32 bytes, and the message has %d", len(p.Message))
+	}
+	t, err := newBitcoinTask(key, p.Signers)
+	t.message = p.Message
+	j.tasks = []task{&t}
+	return err
+}

@@ -1,0 +1,135 @@
+package rescue
+
+import (
+	"crypto/ed25519"
+	"errors"
+	"os"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/recovery"
+)
+
+var five = []string{"alice", "bob", "carol", "dave", "erin"}
+
+// mixedFederation has a treasury key of 4 of 5, and then a signer key of 3 of 5 in each suite, Bitcoin first.
+var mixedFederation = sync.OnceValue(func() *Federation {
+	file := recovery.File{Federation: [32]byte{5}, Name: "test", Network: bitcoin.Regtest, Committee: 1}
+	var hosts [][]byte
+	for i, host := range hostKeysOf(five) {
+		file.Members = append(file.Members, recovery.Member{Name: five[i], HostKey: host})
+		hosts = append(hosts, host[:])
+	}
+	add := func(key recovery.Key, record recovery.Record) {
+		key.Record = len(file.Records)
+		file.Keys, file.Records = append(file.Keys, key), append(file.Records, record)
+	}
+	for i, name := range []string{"treasury/1", "app"} {
+		data := generateFor(4-i, name, five)
+		key, _ := generatedKey(data, nil)
+		add(recovery.Key{Name: name, Treasury: i == 0, Public: key.Public, Branches: []recovery.Branch{{Count: 1}}},
+			recovery.Record{Kind: recovery.ChillDKG, Data: data})
+	}
+	for _, suite := range rfc9591.Suites() {
+		params := must(rfc9591.NewParams(suite, must(chilldkg.NewSessionParams(hosts, 3))))
+		session := params.SessionID([32]byte{byte(suite)}, 0)
+		var dealings [][]byte
+		for _, name := range five {
+			dealings = append(dealings, must(params.Deal(hostSecretOf(name), session, seedOf(name))))
+		}
+		round := must(rfc9591.Combine(must(rfc9591.OpenDealings(params, session, dealings))))
+		data := round.EqInput()
+		for i, name := range five {
+			signature := must(round.Certify(hostSecretOf(name), dealings[i], seedOf(name)))
+			data = append(data, signature[:]...)
+		}
+		out, _, err := rfc9591.Recover(nil, data)
+		check(err)
+		add(recovery.Key{Name: suite.String(), Suite: suite, Public: out.Key.PublicKey()},
+			recovery.Record{Kind: recovery.RFC9591, Data: data})
+	}
+	return must(Open(must(recovery.Parse(must(file.Encode())))))
+})
+
+// This tests rules X6 and X8.
+func TestThreeOfFiveSignAMessageInEverySuite(t *testing.T) {
+	f, message, names := mixedFederation(), seedOf("our next key is"), []string{"alice", "carol", "erin"}
+	var operators []*Operator
+	for _, name := range names {
+		operators = append(operators, must(f.Operator(seedOf(name))))
+	}
+	for _, key := range f.File.Keys[1:] {
+		folder := newFolder(t, must(f.NewMessagePlan(names, must(f.KeyNamed(key.Name)), message)))
+		j := must(folder.Jobs(f))[0]
+		var attempts []*attempt
+		for signer, o := range operators {
+			attempts = append(attempts, must(newAttempt(j, o)))
+			folder.put(j.fileName(nonceFile, signer), attempts[signer].file)
+		}
+		for _, a := range attempts {
+			must(folder.advance(a))
+			if _, err := folder.advance(a); err == nil {
+				t.Errorf("%s: a nonce signs twice", key.Name)
+			}
+		}
+		_, path, err := folder.Finish(j)
+		check(err)
+		var isValid bool
+		if signature := must(os.ReadFile(path)); key.Suite == reshare.Bitcoin {
+			isValid = memberkey.Verify(key.Public, message, signature)
+		} else {
+			isValid = rfc9591.Verify(key.Suite, key.Public, message, signature) &&
+				(key.Suite != rfc9591.Ed25519 || ed25519.Verify(key.Public, message, signature))
+		}
+		if !isValid {
+			t.Errorf("%s: the signature is invalid", key.Name)
+		}
+
+		files, _ := folder.collect(j, signatureFile)
+		files[1].body[len(files[1].body)-16] ^= 1
+		folder.put(j.fileName(signatureFile, 1), must(signatureFile.seal(j.id, operators[1].host, files[1].body)))
+		if _, _, err := folder.Finish(j); !blames(err, "carol", ErrCheated) {
+			t.Errorf("%s: Finish with a false partial signature = %v, want carol blamed", key.Name, err)
+		}
+	}
+}
+
+// This tests rule X8.
+func TestMessagePlansThatAreRefused(t *testing.T) {
+	f := mixedFederation()
+	for _, c := range []struct {
+		key             string
+		operators, size int
+		want            error
+	}{
+		{"treasury/1", 5, 32, ErrPlan}, {"app", 5, 33, ErrPlan},
+		{"ed25519", 5, MaxMessage + 1, ErrPlan}, {"ed25519", 2, 0, ErrSigners},
+	} {
+		_, err := f.NewMessagePlan(five[:c.operators], must(f.KeyNamed(c.key)), make([]byte, c.size))
+		if !errors.Is(err, c.want) {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}
+
+// This tests rule X2.
+func TestEachThresholdGetsItsOwnPlan(t *testing.T) {
+	f := mixedFederation()
+	scan := must(ParseScan(scanText(utxoOf(f.Keys[0], 0, 0, 1e6), utxoOf(f.Keys[1], 0, 0, 1e6))))
+	for operators, want := range map[int][]int{5: {3, 4}, 3: {3}} {
+		s := must(f.Sweep(scan, order(five[:operators])))
+		var got []int
+		for _, j := range s.Jobs {
+			got = append(got, len(j.Signers))
+		}
+		if slices.Sort(got); !slices.Equal(got, want) || len(s.LeftOut) != 2-len(want) {
+			t.Errorf("%d operators: plans with %v signers leave out %v, want %v", operators, got, s.LeftOut, want)
+		}
+	}
+}

@@ -1,0 +1,155 @@
+package rescue
+
+import (
+	"crypto/rand"
+	"slices"
+
+	"github.com/frostfed/frostfed/crypto/bip445"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+)
+
+// A task is one signature that a job must make. It hides which variant of FROST the key uses. Lists of public nonces
+// and of partial signatures are in the order of the job's signers.
+type task interface {
+	// nonceSize is the length in bytes of a public nonce, and isNonce reports whether such bytes are valid.
+	nonceSize() int
+	isNonce(public []byte) bool
+
+	// draw makes a fresh nonce for the operator that has the participant id.
+	draw(o *Operator, id int, plan [32]byte) (nonce, error)
+
+	// aggregate returns the verified signature. After an error, culprit is the position of the first invalid partial
+	// signature, or -1.
+	aggregate(nonces [][]byte, partials [][32]byte) (signature []byte, culprit int, err error)
+}
+
+// A nonce is a signer's state between the two rounds of a task. Only its functions can reach the secret, which signs at
+// most once (X4).
+type nonce struct {
+	public []byte
+	sign   func(nonces [][]byte) ([32]byte, error)
+	wipe   func()
+}
+
+// A bitcoinTask makes a signature of BIP 340, by BIP 445.
+type bitcoinTask struct {
+	key     [33]byte
+	signers *bip445.SignerSet
+	tweaked bip445.TweakCtx
+	message []byte
+}
+
+// newBitcoinTask returns a task for the untweaked key, without a message.
+func newBitcoinTask(key *Key, ids []int) (bitcoinTask, error) {
+	group, err := bip445.NewGroup(key.sharing.BIP445(key.Threshold))
+	if err != nil {
+		return bitcoinTask{}, err
+	}
+	signers, err := group.SignerSet(ids)
+	return bitcoinTask{key: key.Public, signers: signers, tweaked: group.TweakCtx()}, err
+}
+
+func (*bitcoinTask) nonceSize() int { return bip445.PubNonceSize }
+
+func (*bitcoinTask) isNonce(public []byte) bool {
+	_, err := bip445.ParsePubNonce(public)
+	return err == nil
+}
+
+func (t *bitcoinTask) draw(o *Operator, id int, plan [32]byte) (nonce, error) {
+	key := t.tweaked.XonlyPK()
+	secret, public, err := bip445.NonceGen(rand.Reader, bip445.NonceInput{
+		SecShare: o.shares[t.key], XonlyPK: key[:], Msg: t.message, Extra: plan[:],
+	})
+	if err != nil {
+		return nonce{}, err
+	}
+	sign := func(nonces [][]byte) ([32]byte, error) {
+		session, _, err := t.session(nonces)
+		if err != nil {
+			return [32]byte{}, err
+		}
+		signer, err := bip445.NewSigner(id, o.shares[t.key])
+		if err != nil {
+			return [32]byte{}, err
+		}
+		defer signer.Wipe()
+		return signer.Sign(&session, secret)
+	}
+	encoded := public.Bytes()
+	return nonce{encoded[:], sign, secret.Wipe}, nil
+}
+
+func (t *bitcoinTask) session(nonces [][]byte) (session bip445.Session, parsed []bip445.PubNonce, err error) {
+	parsed = make([]bip445.PubNonce, len(nonces))
+	for i, public := range nonces {
+		if parsed[i], err = bip445.ParsePubNonce(public); err != nil {
+			return session, nil, err
+		}
+	}
+	session, err = bip445.NewSession(t.signers, t.tweaked, bip445.NonceAgg(parsed), t.message)
+	return session, parsed, err
+}
+
+func (t *bitcoinTask) aggregate(nonces [][]byte, partials [][32]byte) ([]byte, int, error) {
+	session, parsed, err := t.session(nonces)
+	if err != nil {
+		return nil, -1, err
+	}
+	signature, err := session.PartialSigAgg(partials)
+	if err != nil {
+		if culprits, _ := session.Culprits(parsed, partials); len(culprits) > 0 {
+			return nil, slices.Min(culprits), err
+		}
+	}
+	return signature[:], -1, err
+}
+
+// A suiteTask makes a signature of RFC 9591.
+type suiteTask struct {
+	key     *rfc9591.Key
+	ids     []int
+	message []byte
+}
+
+func (t *suiteTask) nonceSize() int             { return 2 * t.key.Suite().PublicKeySize() }
+func (t *suiteTask) isNonce(public []byte) bool { return t.key.CheckCommitment(public) }
+
+func (t *suiteTask) draw(o *Operator, id int, _ [32]byte) (nonce, error) {
+	share, err := t.key.NewShare(id, o.shares[padded(t.key.PublicKey())])
+	if err != nil {
+		return nonce{}, err
+	}
+	secret, public, err := t.key.NewNonce(share, rand.Reader)
+	if err != nil {
+		share.Wipe()
+		return nonce{}, err
+	}
+	sign := func(nonces [][]byte) ([32]byte, error) {
+		session, err := t.key.NewSession(t.ids, nonces, t.message)
+		if err != nil {
+			return [32]byte{}, err
+		}
+		partial, err := session.Sign(share, secret)
+		if err != nil {
+			return [32]byte{}, err
+		}
+		return [32]byte(partial), nil
+	}
+	return nonce{public, sign, func() { secret.Wipe(); share.Wipe() }}, nil
+}
+
+func (t *suiteTask) aggregate(nonces [][]byte, partials [][32]byte) ([]byte, int, error) {
+	session, err := t.key.NewSession(t.ids, nonces, t.message)
+	if err != nil {
+		return nil, -1, err
+	}
+	shares := make([][]byte, len(partials))
+	for i, id := range t.ids {
+		if shares[i] = partials[i][:]; !session.Verify(id, shares[i]) {
+			return nil, i, rfc9591.ErrAggregate
+		}
+	}
+	signature, err := session.Aggregate(shares)
+	return signature, -1, err
+}
