@@ -2,7 +2,7 @@
 //
 // The n members of a federation hold keys together. A signature needs t = ⌈2n/3⌉ of them, and each member asks its own
 // [Validator] before it takes part. No private key ever exists in one place, and no member is a fixed coordinator.
-// Members can join and leave while the public keys stay the same.
+// Members can join and leave while the public keys stay the same. [WithMajority] gives a key a lower threshold.
 //
 //	m, err := frostfed.Open(ctx, frostfed.Config{
 //		Dir:        "fed",

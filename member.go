@@ -81,6 +81,9 @@ func (m *Member) Addrs() []string { return m.inner.Host.Addrs() }
 // member is offline it waits until t members [Member.Replace] or [Member.Remove] it. [Status.Waits] names that member,
 // and so does the error after a deadline.
 //
+// After a start, Key and the signing methods wait until the member has caught up. If the log stands still for five
+// seconds, they use the stored state instead, unless the member was restored. [Status.Waits] then says so.
+//
 // A name has 1 to 64 lower-case letters, digits and the characters "._-/". A federation holds up to 64 signer keys.
 //
 // Without options, Key accepts any key that has the name. Otherwise the options must describe the key completely, or

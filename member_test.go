@@ -67,6 +67,46 @@ func TestRestoredMemberCatchesUpFromMembersThatItDoesNotKnow(t *testing.T) {
 	signAndVerify(t, keyAt(t, m, "bridge"), public, "after the restore")
 }
 
+// This tests rules K10, K11 and M8.
+func TestThreeOfFiveSignWithTwoMembersDead(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 5)
+	public, old := c.Key("bridge", frostfed.WithMajority()).PublicKey(), c.Key("old")
+	c.Stop("member5")
+	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Retire(ctx, old) })
+	if live, err := c.Start("member5").Keys(patient(t)); err != nil || len(live) != 1 {
+		t.Errorf("Keys of a member that has missed a retirement = %v, %v; want only bridge", live, err)
+	}
+
+	c.Replace("member5")
+	status, err := c.Member("member4").Client().GetStatus(patient(t), &pb.GetStatusRequest{})
+	must(t, "GetStatus", err)
+	remove := &pb.Proposal_RemoveMember_{RemoveMember: &pb.Proposal_RemoveMember{Member: status.Self.Name}}
+	p, err := c.Member("member1").Client().CreateProposal(patient(t), &pb.CreateProposalRequest{
+		Proposal: &pb.Proposal{Change: remove}, PreviewOnly: true,
+	})
+	must(t, "preview", err)
+	if text := p.String(); !strings.Contains(text, "(now 3 of 5)") || !strings.Contains(text, "keys: bridge") {
+		t.Errorf("preview of a second departure = %s, want the majority and a warning about bridge", text)
+	}
+
+	for _, name := range c.Names()[3:] {
+		c.Stop(name)
+	}
+	signAndVerify(t, keyAt(t, c.Member("member1"), "bridge"), public, "with two members dead")
+	for _, name := range c.Names()[:3] {
+		c.Restart(name)
+	}
+	m := c.Member("member1")
+	signAndVerify(t, keyAt(t, m, "bridge"), public, "after a restart")
+	if s, err := m.Status(patient(t)); err != nil || s.Ready {
+		t.Errorf("status without a quorum = %+v, %v; want not ready", s, err)
+	}
+	c.Start("member4")
+	must(t, "Ready", m.Ready(patient(t)))
+}
+
 func TestLeaverIsReleasedAndTheKeyStays(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 5)

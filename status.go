@@ -19,7 +19,8 @@ type Status struct {
 	Name       string // of this member
 	Role       Role
 
-	// Ready is true while this member is in the committee and the founding is complete.
+	// Ready is true while this member is in the committee of a founded federation, and has caught up with the log
+	// since its start. Catching up needs two thirds of the members.
 	Ready bool
 
 	// Committee is the number of the current committee. It is 0 during the founding, and rises with each change.
@@ -89,7 +90,7 @@ func (m *Member) Await(ctx context.Context, condition func(Status) bool) (Status
 	}
 }
 
-// Ready waits until [Status.Ready] is true. Call it after the first Open of a founder or a newcomer. If ctx ends first,
+// Ready waits until [Status.Ready] is true. [Member.Key] and signing do not need that. If ctx ends first,
 // the error says what the member was waiting for. A member that has been removed gets [ErrNotMember].
 func (m *Member) Ready(ctx context.Context) error { return m.inner.Ready(ctx) }
 

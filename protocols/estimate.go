@@ -56,6 +56,11 @@ type Estimator func(peer NodeID) Estimate
 
 // Pace returns how fast a quorum of the members answers the node self, which need not be a member (E2).
 func (estimate Estimator) Pace(self NodeID, members []NodeID) Pace {
+	return estimate.PaceOf(Threshold(len(members)), self, members)
+}
+
+// PaceOf is [Estimator.Pace] for a quorum of t members, such as the signers of a key with the threshold t.
+func (estimate Estimator) PaceOf(t int, self NodeID, members []NodeID) Pace {
 	var rtts, bounds []Time
 	for _, id := range members {
 		if id == self {
@@ -66,7 +71,6 @@ func (estimate Estimator) Pace(self NodeID, members []NodeID) Pace {
 			}
 		}
 	}
-	t := Threshold(len(members))
 	if estimate == nil || t == 0 || len(rtts) < t {
 		return Pace{Bound: InitialBound}
 	}

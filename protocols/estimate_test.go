@@ -45,6 +45,14 @@ func TestFaultyMembersCannotSetThePace(t *testing.T) {
 	}
 }
 
+// TestMajorityHasAPaceWithoutAQuorumOfTheLog checks rule E2.
+func TestMajorityHasAPaceWithoutAQuorumOfTheLog(t *testing.T) {
+	estimate := estimatorOf(map[NodeID]Time{"a": 900, "b": 1000, "c": 1100})
+	if got := estimate.PaceOf(4, "self", seven).Bound; got != 2200 {
+		t.Errorf("bound of 4 of 7 members = %d ms, want 2200 ms", got)
+	}
+}
+
 // TestOnlyMembersOutsideTheQuorumLag checks rule E3.
 func TestOnlyMembersOutsideTheQuorumLag(t *testing.T) {
 	rtts := map[NodeID]Time{"a": 100, "b": 100, "c": 100, "d": 100, "x": 250, "y": 251}

@@ -126,7 +126,7 @@ type Status struct {
 	Self *MemberRef `protobuf:"bytes,4,opt,name=self,proto3" json:"self,omitempty"`
 	// This node's role in the federation.
 	Role Role `protobuf:"varint,5,opt,name=role,proto3,enum=frostfed.v1.Role" json:"role,omitempty"`
-	// Whether this node is in the committee and the founding is complete.
+	// Whether this node is in the committee of a founded federation, and has caught up with the log since its start.
 	Ready bool `protobuf:"varint,6,opt,name=ready,proto3" json:"ready,omitempty"`
 	// The current committee.
 	Committee *Committee `protobuf:"bytes,7,opt,name=committee,proto3" json:"committee,omitempty"`

@@ -89,6 +89,8 @@ const (
 	Wait_REASON_SIGNERS Wait_Reason = 31
 	// This member has stopped trying to complete a signature for as long as the current committee lasts.
 	Wait_REASON_SIGNING_STOPPED Wait_Reason = 32
+	// This member has not caught up with the log since its start, so its state may be old.
+	Wait_REASON_OLD_STATE Wait_Reason = 130
 	// According to this member's copy of the log, this node or the proposer of a signing request is not a member.
 	Wait_REASON_SIGNER_MEMBERSHIP Wait_Reason = 33
 	// According to this member's copy of the log, the key of a signing request is not usable.
@@ -234,6 +236,7 @@ var (
 		30:  "REASON_KEY_SHARE",
 		31:  "REASON_SIGNERS",
 		32:  "REASON_SIGNING_STOPPED",
+		130: "REASON_OLD_STATE",
 		33:  "REASON_SIGNER_MEMBERSHIP",
 		34:  "REASON_SIGNER_KEY",
 		35:  "REASON_SIGNER_QUEUE",
@@ -321,6 +324,7 @@ var (
 		"REASON_KEY_SHARE":            30,
 		"REASON_SIGNERS":              31,
 		"REASON_SIGNING_STOPPED":      32,
+		"REASON_OLD_STATE":            130,
 		"REASON_SIGNER_MEMBERSHIP":    33,
 		"REASON_SIGNER_KEY":           34,
 		"REASON_SIGNER_QUEUE":         35,
@@ -481,12 +485,12 @@ var File_frostfed_v1_wait_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xd2\x11\n" +
+	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xe9\x11\n" +
 	"\x04Wait\x120\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x18.frostfed.v1.Wait.ReasonR\x06reason\x12!\n" +
 	"\fending_event\x18\x02 \x01(\tR\vendingEvent\x120\n" +
 	"\amembers\x18\x03 \x03(\v2\x16.frostfed.v1.MemberRefR\amembers\x12#\n" +
-	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\x9d\x10\n" +
+	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\xb4\x10\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rREASON_MODULE\x10\x01\x12\x14\n" +
@@ -520,7 +524,8 @@ const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\x12REASON_KEYS_FAILED\x10\x1d\x12\x14\n" +
 	"\x10REASON_KEY_SHARE\x10\x1e\x12\x12\n" +
 	"\x0eREASON_SIGNERS\x10\x1f\x12\x1a\n" +
-	"\x16REASON_SIGNING_STOPPED\x10 \x12\x1c\n" +
+	"\x16REASON_SIGNING_STOPPED\x10 \x12\x15\n" +
+	"\x10REASON_OLD_STATE\x10\x82\x01\x12\x1c\n" +
 	"\x18REASON_SIGNER_MEMBERSHIP\x10!\x12\x15\n" +
 	"\x11REASON_SIGNER_KEY\x10\"\x12\x17\n" +
 	"\x13REASON_SIGNER_QUEUE\x10#\x12\x1b\n" +

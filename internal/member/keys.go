@@ -13,8 +13,11 @@ import (
 )
 
 // Keys returns the live keys, oldest first. On a new member the list is empty until the member has verified the
-// federation's history.
+// federation's history. After a start, Keys waits while the member catches up.
 func (m *Member) Keys(ctx context.Context) ([]keys.Key, error) {
+	if err := m.catchUp(ctx); err != nil {
+		return nil, err
+	}
 	return query(ctx, m, func(t turn) ([]keys.Key, error) {
 		if !t.IsTrusted() {
 			return nil, nil
@@ -25,6 +28,9 @@ func (m *Member) Keys(ctx context.Context) ([]keys.Key, error) {
 
 // DecidedKeys is [Member.Keys], followed by a key without a public key for each key that will be made.
 func (m *Member) DecidedKeys(ctx context.Context) ([]keys.Key, error) {
+	if err := m.catchUp(ctx); err != nil {
+		return nil, err
+	}
 	return query(ctx, m, func(t turn) ([]keys.Key, error) {
 		if t.role() == RoleOutsider {
 			return nil, nil
@@ -44,12 +50,12 @@ type KeySpec struct {
 }
 
 // Key returns the signer key with a name once it is usable. If there is no such key, Key approves making it. A nil
-// spec accepts any key that exists, and asks for the zero value otherwise. Key first waits until this member is ready.
+// spec accepts any key that exists, and asks for the zero value otherwise. Key first waits as K11 says.
 func (m *Member) Key(ctx context.Context, name string, spec *KeySpec) (keys.Key, error) {
 	if err := keys.CheckName(name); err != nil {
 		return keys.Key{}, err
 	}
-	if err := m.Ready(ctx); err != nil {
+	if err := m.awaitMember(ctx, view.mayUseKeys); err != nil {
 		return keys.Key{}, err
 	}
 	wanted := *cmp.Or(spec, new(KeySpec))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -155,6 +156,9 @@ type Member struct {
 
 	// recoverySerial is the serial number of the recovery file that this process has last saved, or 0.
 	recoverySerial uint64
+
+	// isCurrent saves each later call of catchUp a turn of the loop. Only catchUp sets it, and it stays true.
+	isCurrent atomic.Bool
 }
 
 // restore rebuilds a member from its records. The member does nothing until runOn is called.

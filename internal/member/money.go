@@ -45,12 +45,12 @@ func queryMoney[T any](ctx context.Context, m *Member, f func(t turn) (T, error)
 	})
 }
 
-// readyForMoney is [Member.Ready], but fails at once in a federation without bitcoin.
+// readyForMoney waits until this member can send commands, but fails at once in a federation without bitcoin.
 func (m *Member) readyForMoney(ctx context.Context) error {
 	if m.core.Bitcoin == nil { // the field never changes, so any goroutine may read it
 		return ErrNoBitcoin
 	}
-	return m.Ready(ctx)
+	return m.awaitMember(ctx, view.isSeated)
 }
 
 // callReactor gives an input to the reactor of a module, and has all reactors asked again.

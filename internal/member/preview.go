@@ -2,8 +2,11 @@ package member
 
 import (
 	"context"
+	"slices"
 	"time"
 
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -19,6 +22,11 @@ type Preview struct {
 	Silence    time.Duration     // of the member that is removed or replaced; see membership.Reactor.Silence
 	FinePoints uint16            // the fine of a removal, in basis points of the bond
 	HasBonds   bool
+
+	// HasMajorityKeys is true if a live key has the threshold of a majority. Exposed names those of these keys with
+	// which former members could sign after the change, at most helped by as many members as may be faulty.
+	HasMajorityKeys bool
+	Exposed         []string
 }
 
 // Preview returns the preview of a change of members, and nil for any other change. The error is that of the module's
@@ -42,7 +50,7 @@ func (m *Member) PreviewLeave(ctx context.Context) (*Preview, error) {
 		if _, ok := t.activeNode(t.self); !ok {
 			return nil, ErrNotMember
 		}
-		return &Preview{Preview: t.Membership.PreviewLeave(t.self), Absent: t.absent()}, nil
+		return t.newPreview(t.Membership.PreviewLeave(t.self)), nil
 	})
 }
 
@@ -52,11 +60,32 @@ func (v view) preview(id module.ProposalID, proposal []byte) *Preview {
 	if err != nil {
 		return &Preview{Err: err}
 	}
-	p := &Preview{Preview: change, Absent: v.absent()}
+	p := v.newPreview(change)
 	p.HasBonds = v.Bitcoin != nil && v.Bitcoin.Bonds != nil
 	p.Silence = time.Duration(v.MembershipReactor.Silence(change.Remove)) * time.Millisecond
 	if change.Fine { // the module accepts a fine only with bonds
 		p.FinePoints = v.Bitcoin.Bonds.Params().Fines.Silence
 	}
 	return p
+}
+
+func (v view) newPreview(change membership.Preview) *Preview {
+	p := &Preview{Preview: change, Absent: v.absent()}
+	after := protocols.Map(change.After, (*membership.Card).NodeID)
+	for _, key := range v.Keys.Keys() {
+		p.HasMajorityKeys = p.HasMajorityKeys || key.Majority
+		if key.Majority && isExposed(key, v.Replica.Committees(), after) {
+			p.Exposed = append(p.Exposed, key.Name)
+		}
+	}
+	return p
+}
+
+// isExposed reports whether a committee that has held key reaches its threshold with only its former members and f of
+// members. Old shares stay valid for ever.
+func isExposed(key keys.Key, committees []module.Committee, members []module.MemberID) bool {
+	return slices.ContainsFunc(committees, func(c module.Committee) bool {
+		former := len(c.Members) - protocols.Count(members, c.Has)
+		return c.Number >= key.Committee && former+protocols.MaxFaulty(len(members)) >= key.Threshold(len(c.Members))
+	})
 }

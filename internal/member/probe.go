@@ -60,9 +60,9 @@ func (p *prober) healthWait(t turn, waits []Wait) module.Wait {
 		return wait.Wait
 	}
 	switch {
-	case !t.isReady() && len(waits) > 0:
+	case !t.isSeated() && len(waits) > 0:
 		return waits[0].Wait
-	case !t.isReady():
+	case !t.isSeated():
 		return module.Wait{Reason: WaitAdmission, Until: "this node is in a committee that has its key"}
 	case !p.hasSeenProgress(t) || p.pending != 0 && t.now-p.submitted >= probeTimeout:
 		const format = "%d members vote, so that this member's command is committed"
@@ -81,7 +81,7 @@ func (p *prober) hasSeenProgress(t turn) bool {
 // idle, unmonitored federation writes nothing.
 func (p *prober) refreshHealth(ctx context.Context) {
 	timeout, _ := query(ctx, p.m, func(t turn) (protocols.Time, error) { // the caller's next query reports an error
-		if p.hasSeenProgress(t) || !t.isReady() {
+		if p.hasSeenProgress(t) || !t.isSeated() {
 			return 0, nil
 		}
 		if _, isStalled := findWait(t.waits(), stallReasons...); isStalled {

@@ -29,6 +29,9 @@ func (m *Member) RequestSigning(ctx context.Context, public []byte, p signer.Req
 	if err := p.Payload.Shrink(); err != nil {
 		return status, fmt.Errorf("%w: %w", signer.ErrInvalid, err)
 	}
+	if err := m.catchUp(ctx); err != nil {
+		return status, err
+	}
 	if p.Payload.Kind == signer.PSBT {
 		key, err := query(ctx, m, func(t turn) (keys.Key, error) {
 			key, _ := t.Keys.Key(p.Key) // Request reports an unknown key.

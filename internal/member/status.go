@@ -38,7 +38,7 @@ type Status struct {
 	Name string
 	Role Role
 
-	// Ready is true while this node is in the committee, and the founding is complete.
+	// Ready is true while this node is in the committee of a founded federation, and is current (K11).
 	Ready bool
 
 	Committee           module.Committee
@@ -82,10 +82,24 @@ func (m *Member) NextStatus(ctx context.Context, last Status) (Status, error) {
 }
 
 // Ready waits until this member is ready. If the wait is cut short, the error reports what the member was waiting for.
-func (m *Member) Ready(ctx context.Context) error {
+func (m *Member) Ready(ctx context.Context) error { return m.awaitMember(ctx, view.isReady) }
+
+// catchUp waits while this member's state may be about to be replaced by a newer one (K11).
+func (m *Member) catchUp(ctx context.Context) error {
+	if m.isCurrent.Load() {
+		return nil
+	}
+	return m.awaitMember(ctx, func(v view) bool {
+		m.isCurrent.Store(v.IsCurrent())
+		return !v.mustCatchUp()
+	})
+}
+
+// awaitMember waits for a condition, unless this node departs first.
+func (m *Member) awaitMember(ctx context.Context, condition func(view) bool) error {
 	var waits []Wait
 	err := m.await(ctx, func(t turn) (bool, error) {
-		if t.isReady() {
+		if condition(t.view) {
 			return true, nil
 		}
 		if t.role() == RoleDeparted {

@@ -76,7 +76,19 @@ func (v view) role() Role {
 	return RoleOutsider
 }
 
-func (v view) isReady() bool {
+func (v view) isReady() bool { return v.isSeated() && v.IsCurrent() }
+
+// mayUseKeys reports whether this member is ready, or has stopped waiting for a log that stands still (K11).
+func (v view) mayUseKeys() bool { return v.isSeated() && !v.IsCatchingUp() }
+
+// mustCatchUp reports whether calls about keys must wait for the log. Only a member can ever become current.
+func (v view) mustCatchUp() bool {
+	hasNoState := v.Replica.IsRestored() && !v.IsTrusted()
+	return v.IsCatchingUp() && !hasNoState && v.newestCommittee().Has(v.self)
+}
+
+// isSeated reports whether this node is in the committee of a founded federation, as far as it knows.
+func (v view) isSeated() bool {
 	_, isFounded := v.Keys.Treasury()
 	return isFounded && v.IsTrusted() && v.Replica.Committee().Has(v.self) && v.newestCommittee().Has(v.self)
 }

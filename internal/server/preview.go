@@ -115,6 +115,10 @@ func membersPreview(p *member.Preview) *pb.Preview {
 	n, before := len(p.After), len(p.Before)
 	fact("threshold", "%d of %d can sign (now %d of %d)",
 		protocols.Threshold(n), n, protocols.Threshold(before), before)
+	if majority := (keys.Options{Majority: true}); p.HasMajorityKeys {
+		fact("majority keys", "%d of %d can sign (now %d of %d)",
+			majority.Threshold(n), n, majority.Threshold(before), before)
+	}
 	fact("tolerates", "%d malicious (now %d), or %d absent (now %d)", protocols.MaxFaulty(n),
 		protocols.MaxFaulty(before), n-protocols.Threshold(n), before-protocols.Threshold(before))
 	if p.Fine {
@@ -141,6 +145,11 @@ func membersPreview(p *member.Preview) *pb.Preview {
 	}
 	if p.HasBonds && p.Admit != nil && len(p.Deposit) == 0 {
 		warn("This admission names no deposit. The members will not see a deposit that has been paid already.")
+	}
+	if len(p.Exposed) > 0 {
+		warn("Old shares stay valid. All former members and %d of the next committee could together sign "+
+			"with these majority keys: %s. Move to new keys after the change.",
+			protocols.MaxFaulty(n), strings.Join(p.Exposed, ", "))
 	}
 	if n == protocols.Threshold(n) {
 		warn("If either member then loses its seed, all funds are lost.")

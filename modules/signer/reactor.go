@@ -29,6 +29,9 @@ type Config struct {
 	// HasValidator is true if the application has a validator. If it is false, the operator decides (G18).
 	HasValidator bool
 
+	// IsCatchingUp reports whether the state may be too old to validate or sign with (K11). Nil means never.
+	IsCatchingUp func() bool
+
 	// Shelf reads this member's finished requests (G10). If it is nil, none of them is ever found.
 	Shelf protocols.Shelf
 }

@@ -260,6 +260,25 @@ func TestMemberRefusesWithoutAskingItsValidator(t *testing.T) {
 	}
 }
 
+// TestMajorityKeyOutlastsMoreRefusals checks rule K10: among five members, only the third refusal ends a request.
+func TestMajorityKeyOutlastsMoreRefusals(t *testing.T) {
+	c := newCluster(t, 5, 5)
+	proposer, last := c.nodes[0], c.nodes[3]
+	key := proposer.keys["app"]
+	key.Majority = true
+	proposer.keys["app"] = key
+	setValidators(hang, c.nodes...)
+	setValidators(always(Refuse, "no"), c.nodes[1:3]...)
+	id := proposer.propose(hashRequest("a"))
+	c.run(second)
+	if got, want := proposer.wantState(id, Open).Wait.Until, "3 members approve"; got != want {
+		t.Errorf("the request waits until %q, want %q", got, want)
+	}
+	last.do(last.reactor.Verdict(last, last.hanging[0], Verdict{Refuse, "no"}))
+	c.run(hop)
+	proposer.wantState(id, Refused)
+}
+
 // TestOutsiderCannotAskForSignatures checks rule G2: the request of an applicant or a departed member is not validated.
 func TestOutsiderCannotAskForSignatures(t *testing.T) {
 	c := newCluster(t, 2, 3)

@@ -110,6 +110,8 @@ func (r *Reactor) obstacle(local module.Local, e *entry) module.Wait {
 	}
 	committee := local.Committee()
 	switch _, hasKey := r.key(&e.Request); {
+	case r.cfg.IsCatchingUp != nil && r.cfg.IsCatchingUp() && committee.Has(local.Self()):
+		return module.Wait{Reason: WaitOldState, Until: "this member has caught up with the log"}
 	case !committee.Has(local.Self()) || !committee.Has(e.Proposer):
 		return module.Wait{Reason: WaitMembership, Until: "the log shows the proposer and this node as members"}
 	case !hasKey:

@@ -40,6 +40,7 @@ const (
 	WaitMembership = "signer_membership" // this member's log does not show the proposer or this node as a member
 	WaitKey        = "signer_key"        // this member's log does not show the key as usable
 	WaitPaused     = "signer_paused"     // this member is paused (G17)
+	WaitOldState   = "old_state"         // this member has not caught up with the log since its start
 	WaitQueue      = "signer_queue"      // the payload is being decoded, or the proposer has MaxValidations running
 	WaitValidator  = "signer_validator"  // this member's validator is running
 	WaitOperator   = "signer_operator"   // this member has no validator, and its operator has not answered

@@ -72,7 +72,7 @@ func (a *agent) victim() int {
 	return victim
 }
 
-// resharing returns the first session of the running reconfiguration, which holds the Bitcoin keys. It returns nil if
+// resharing returns the first session of the running reconfiguration, which holds the treasury keys. It returns nil if
 // there is none, or if the Core is at another ceremony than the ledger.
 func (a *agent) resharing() *reshare.Session {
 	w, c, started := a.world, a.node.Core, a.world.ledger.ceremony
@@ -92,7 +92,8 @@ func (a *agent) resharing() *reshare.Session {
 		Receivers:    protocols.Map(receivers, func(n *Node) [33]byte { return n.Card.Host }),
 	}
 	local := c.Replica.Local(a.node.Now(), keys.Name)
-	for _, key := range filter(c.Keys.Keys(), func(key keys.Key) bool { return key.Suite == keys.Bitcoin }) {
+	isInFirst := func(key keys.Key) bool { return key.Suite == keys.Bitcoin && !key.Majority }
+	for _, key := range filter(c.Keys.Keys(), isInFirst) {
 		params.Keys = append(params.Keys, must(decodeKeyRecord(local.Blob(key.Record))).keys[key.Position])
 	}
 	return must(reshare.NewSession(params))
@@ -109,7 +110,7 @@ var CheatInKeyGeneration = Tactic{Name: "cheat in key generation", send: func(a 
 	case b.kind == echoSend && strings.HasSuffix(b.topic, "/dealing"):
 		ceremony := a.ceremony()
 		hostKeys := protocols.Map(ceremony.Participants, func(p dkg.Member) []byte { return p.HostKey[:] })
-		hosts := must(chilldkg.NewSessionParams(hostKeys, protocols.Threshold(len(hostKeys))))
+		hosts := must(chilldkg.NewSessionParams(hostKeys, started.Key.Threshold(len(hostKeys))))
 		secret, id := a.node.keys.Host.Secret(), ceremony.ID()
 		victim := slices.IndexFunc(a.world.nodes(started.Participants), (*Node).IsHonest)
 		isVictim := func(i int) bool { return i == victim }

@@ -53,7 +53,7 @@ func Play(t testing.TB, cfg Config) *World {
 	s.OnEvent = s.disturbAtEvent
 	s.disturb()
 	s.Settle()
-	s.NewKey("k", keys.Bitcoin)
+	s.NewKey("k", keys.Bitcoin, keys.Options{})
 	s.Settle()
 	for range scenarioLength {
 		pick(s.World, s.episodes())()
@@ -182,7 +182,8 @@ func (s *scenario) publish() {
 }
 
 func (s *scenario) newKey() {
-	s.NewKey(fmt.Sprint("key", len(s.proposals)), pick(s.World, append(rfc9591.Suites(), keys.Bitcoin)))
+	suite := pick(s.World, append(rfc9591.Suites(), keys.Bitcoin))
+	s.NewKey(fmt.Sprint("key", len(s.proposals)), suite, keys.Options{Majority: s.chance(2)})
 }
 
 func (s *scenario) retire() {

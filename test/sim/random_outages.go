@@ -58,7 +58,7 @@ func PlayOutages(t testing.TB, cfg Config) *World {
 	}
 	s.logf("%+v", cfg)
 	s.Settle()
-	s.NewKey("k", keys.Bitcoin)
+	s.NewKey("k", keys.Bitcoin, keys.Options{})
 	s.Settle()
 	s.checkOnlySafety()
 	s.collude()

@@ -170,7 +170,7 @@ func (w *World) checkSignature(s *Signing) {
 			w.failf("G14: %q has signed two messages for the reference %q", s.Key.Name, s.reference)
 		}
 	}
-	couldSign := func(c module.Committee) bool { return w.haveQuorum(c, s.approvers) }
+	couldSign := func(c module.Committee) bool { return w.support(c, s.approvers) >= s.Key.Threshold(len(c.Members)) }
 	if !slices.ContainsFunc(w.ledger.committees, couldSign) {
 		w.failf("S2: %q has signed %x, which only %v have approved", s.Key.Name, s.Message, s.approvers)
 	}
@@ -192,6 +192,11 @@ func (n *Node) checkNonces(frame protocols.Envelope) {
 
 // haveQuorum reports whether some honest nodes reach a committee's threshold together with its faulty members.
 func (w *World) haveQuorum(c module.Committee, honest []*Node) bool {
+	return w.support(c, honest) >= c.Threshold()
+}
+
+// support counts the members of a committee that are faulty, or among some honest nodes.
+func (w *World) support(c module.Committee, honest []*Node) int {
 	agrees := func(n *Node) bool { return !n.IsHonest() || slices.Contains(honest, n) }
-	return protocols.Count(w.nodes(c.Members), agrees) >= c.Threshold()
+	return protocols.Count(w.nodes(c.Members), agrees)
 }

@@ -58,6 +58,8 @@ type Core struct {
 	// up to date since its start or the last switch.
 	sessions *sessions
 
+	freshness freshness
+
 	roster  []*membership.Card       // the nodes that were last given to Peers and to the driver
 	up      map[module.MemberID]bool // the peers that Peers has last reported as up
 	stopped bool                     // whether the replica has diverged or halted; never reset
@@ -80,6 +82,7 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 		self: protocols.IDOf(cfg.Keys.Identity.Public().(ed25519.PublicKey)),
 		up:   make(map[module.MemberID]bool),
 	}
+	c.freshness.quietSince = now
 	builtin := c.builtinModules()
 	money, err := c.bitcoinModules()
 	if err != nil {
@@ -166,6 +169,7 @@ func (c *Core) builtinModules() []module.Instance {
 	bindings := signer.New(c.Keys)
 	c.Signer = signer.NewReactor(signer.Config{
 		Module: bindings, Keys: c.Keys, PauseOf: c.Pauses.Of, HasValidator: c.cfg.HasValidator, Shelf: c.cfg.Shelf,
+		IsCatchingUp: c.IsCatchingUp,
 	})
 
 	return []module.Instance{
@@ -235,6 +239,7 @@ func (c *Core) Tick(now protocols.Time) (out Effects) {
 	c.deadline = protocols.Never
 	c.fromReplica(now, c.Replica.Tick(now), &out)
 	c.updateRoster(now, &out)
+	c.updateFreshness(now)
 	c.advanceReactors(now, &out)
 	c.updateSessions(now, &out)
 	c.fromPeers(now, c.Peers.Tick(now), &out)
@@ -264,7 +269,7 @@ func (c *Core) Waits(now protocols.Time) []module.Wait {
 	if c.sessions != nil {
 		waits = append(waits, c.sessions.waits()...)
 	}
-	return waits
+	return append(waits, c.freshnessWaits()...)
 }
 
 // fromReplica routes the effects of the replica.

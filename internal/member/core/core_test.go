@@ -32,6 +32,8 @@ type federation struct {
 	*drivetest.World[*member, module.Event]
 	results [][]byte // of the finished signing requests
 
+	validations int // of all members
+
 	charter    *membership.Charter
 	newcomer   *membership.Card       // the node after the founders
 	invitation *membership.Invitation // of the newcomer and of restored members
@@ -99,6 +101,7 @@ func newFederation(t testing.TB, n int, modules ...func(i int) module.Instance) 
 func (f *federation) handle(i int, event module.Event) {
 	switch event := event.(type) {
 	case signer.Validate:
+		f.validations++
 		f.After(0, i, func() {
 			f.callSigner(i, func(r *signer.Reactor, local module.Local) (module.Effects, error) {
 				return r.Verdict(local, event.Ticket, signer.Verdict{Vote: signer.Approve}), nil
@@ -128,9 +131,8 @@ func (f *federation) approve(name string, proposal []byte) {
 	f.Run(30_000)
 }
 
-// wantSignature lets member 0 ask for a signature, and verifies it.
-func (f *federation) wantSignature(key keys.Key, text string) {
-	f.Helper()
+// request lets member 0 ask for a signature, and returns the message.
+func (f *federation) request(key keys.Key, text string) module.Hash {
 	message := module.Sum("test", []byte(text))
 	f.results = nil
 	f.callSigner(0, func(r *signer.Reactor, local module.Local) (module.Effects, error) {
@@ -138,6 +140,13 @@ func (f *federation) wantSignature(key keys.Key, text string) {
 		_, fx, err := r.Request(local, signer.RequestParams{Key: key.Name, Payload: payload})
 		return fx, err
 	})
+	return message
+}
+
+// wantSignature lets member 0 ask for a signature, and verifies it.
+func (f *federation) wantSignature(key keys.Key, text string) {
+	f.Helper()
+	message := f.request(key, text)
 	f.Run(10_000)
 	if len(f.results) != 1 || !memberkey.Verify(key.Public, message[:], f.results[0]) {
 		f.Fatalf("signing %s gave %x, want one valid signature; waits: %v", text, f.results, f.Nodes[0].M.Waits(f.Now))

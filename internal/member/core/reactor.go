@@ -160,7 +160,10 @@ func (c *Core) fromReactor(now protocols.Time, r *reactor, fx module.Effects, ou
 	}
 }
 
-// signers returns the running module reactors that sign.
+// signers returns the running module reactors that sign. There are none while this member catches up (K11).
 func (c *Core) signers() []*reactor {
+	if c.IsCatchingUp() {
+		return nil
+	}
 	return slices.DeleteFunc(slices.Clone(c.reactors), func(r *reactor) bool { return r.signer == nil || !r.running })
 }

@@ -152,7 +152,7 @@ func (s *sessions) waits() []module.Wait {
 		waits = append(waits, module.Wait{Reason: WaitShare, Until: until})
 	}
 	if running > 0 {
-		until := fmt.Sprintf("%d members sign; signing tasks: %d", s.committee.Threshold(), running)
+		until := fmt.Sprintf("as many members sign as the key needs; signing tasks: %d", running)
 		members := slices.Sorted(maps.Keys(missing))
 		waits = append(waits, module.Wait{Reason: WaitSigners, Until: until, Members: members})
 	}

@@ -12,12 +12,14 @@ import (
 // itemsPerMillisecond gives a large request more time, because its signers compute for longer than messages travel.
 const itemsPerMillisecond = 4
 
-// pace returns the estimated round-trip times between this member and a quorum.
-func (m *Machine) pace() protocols.Pace { return m.cfg.Estimate.Pace(m.cfg.Self, m.cfg.Members) }
+// pace returns the estimated round-trip times between this member and as many members as b's key needs.
+func (m *Machine) pace(b *batch) protocols.Pace {
+	return m.cfg.Estimate.PaceOf(b.key.T(), m.cfg.Self, m.cfg.Members)
+}
 
 // roundTrip returns a time that an exchange between a coordinator and its signers rarely exceeds.
 func (m *Machine) roundTrip(b *batch) protocols.Time {
-	return m.pace().Bound + protocols.Time(len(b.items)/itemsPerMillisecond)
+	return m.pace(b).Bound + protocols.Time(len(b.items)/itemsPerMillisecond)
 }
 
 // sessionTime returns how long a coordinator lets a session run alone before it opens another session, and how long it
@@ -31,7 +33,7 @@ func (m *Machine) turnTime(b *batch) protocols.Time { return cmp.Or(m.delta, 4*m
 // lags reports whether a participant answers so much later than a quorum that another coordinator would be faster. If
 // no quorum answers in time, this member is probably overloaded itself, and more coordinators would add to the load.
 func (m *Machine) lags(b *batch, signerID int) bool {
-	pace := m.pace()
+	pace := m.pace(b)
 	lags := func(member int) bool { return member != m.self && pace.LagsFrom(m.peers[member].id) <= m.now }
 	return lags(b.key.members[signerID]) && protocols.Count(b.key.members, lags) <= b.key.N()-b.key.T()
 }

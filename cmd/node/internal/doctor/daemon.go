@@ -60,12 +60,18 @@ func rateMember(m *pb.Member) Check {
 	return warning(name, "there is neither a connection nor a route", "ask its operator to run 'frostfed doctor'")
 }
 
+// isSeated reports whether the node is a member of a founded federation, even if it has yet to catch up.
+func isSeated(s *pb.Status) bool {
+	isOld := func(w *pb.Wait) bool { return w.Reason == pb.Wait_REASON_OLD_STATE }
+	return s.Ready || slices.ContainsFunc(s.Waits, isOld)
+}
+
 func rateQuorum(s *pb.Status) Check {
 	const name = "members"
 	reachable, t, n := s.Committee.GetReachableCount(), s.Committee.GetThreshold(), len(s.Committee.GetMembers())
 	seen := fmt.Sprintf("%d of %d members are reachable, and %d are needed", reachable, n, t)
 	switch {
-	case reachable < t && !s.Ready:
+	case reachable < t && !isSeated(s):
 		return warning(name, seen, "wait until the other members have started")
 	case reachable < t:
 		return problem(name, seen, "check this machine's network, then ask the operators of the missing members")
@@ -78,7 +84,7 @@ func rateQuorum(s *pb.Status) Check {
 // checkLog tests whether a no-op of this member is committed to the log. Working connections alone do not prove that.
 func (e *exam) checkLog(ctx context.Context) []Check {
 	const name = "log"
-	if !e.status.Ready {
+	if !isSeated(e.status) {
 		return []Check{skipped(name, "this node is not yet, or no longer, a member of a founded federation")}
 	}
 	timeout := e.Timeout * 2 / 3

@@ -44,7 +44,7 @@ var remedies = []remedy{
 		pb.Wait_REASON_IMPORT, pb.Wait_REASON_WILLS, pb.Wait_REASON_POOL_ADDRESS, pb.Wait_REASON_ENDORSEMENTS_MISSING),
 	when(Warning, "if this lasts, "+readLog, pb.Wait_REASON_MODULE, pb.Wait_REASON_COMMAND_BUDGET,
 		pb.Wait_REASON_KEY_SHARE, pb.Wait_REASON_SIGNING_STOPPED, pb.Wait_REASON_SIGNER_MEMBERSHIP,
-		pb.Wait_REASON_SIGNER_KEY),
+		pb.Wait_REASON_SIGNER_KEY, pb.Wait_REASON_OLD_STATE),
 	when(Warning, "'frostfed proposal list' shows the proposals and their votes",
 		pb.Wait_REASON_VOTES, pb.Wait_REASON_OPERATOR),
 	when(Warning, "send your card to the members, and ask them to run 'frostfed member admit'",

@@ -82,9 +82,10 @@ async function loadRequests() {
 async function load() {
   const status = await call('GetStatus');
   if (status.role === 'ROLE_OUTSIDER') return { status };
+  const isOld = status.waits?.some(w => w.reason === 'REASON_OLD_STATE'); // ListKeys may wait then
   const [members, keys, proposals, requests, money] = await Promise.all([
     listAll('ListMembers', 'members'),
-    listAll('ListKeys', 'keys'),
+    isOld ? [] : listAll('ListKeys', 'keys'),
     listAll('ListProposals', 'proposals', { filter: 'state = STATE_OPEN' }),
     loadRequests(),
     loadMoney(status),

@@ -1,0 +1,57 @@
+package core
+
+import (
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// quietTime is how long a member that is not current waits for another entry before it uses its stored state, in
+// milliseconds.
+const quietTime protocols.Time = 5_000
+
+// A freshness says how far this process can rely on its state being recent (K11). Only updateFreshness changes it.
+type freshness struct {
+	slot       uint64         // the number of entries that have been applied
+	quietSince protocols.Time // when slot last changed, or the start of the process
+
+	// isCurrent is never reset. usesStored is true while a member that is not current acts all the same.
+	isCurrent, usesStored bool
+}
+
+// IsCurrent reports whether the log has applied a command of this process. The state then holds every decision from
+// before the start.
+func (c *Core) IsCurrent() bool { return c.freshness.isCurrent }
+
+// IsCatchingUp reports whether this member must neither sign nor hand out a key, because a newer state may be about to
+// arrive. Only entries prolong that, and no peer can forge one.
+func (c *Core) IsCatchingUp() bool { return !c.freshness.isCurrent && !c.freshness.usesStored }
+
+func (c *Core) updateFreshness(now protocols.Time) {
+	f := &c.freshness
+	if f.isCurrent = f.isCurrent || c.Replica.Local(now, replica.Name).LastCommand() != protocols.Never; f.isCurrent {
+		return
+	}
+	if slot := c.Replica.Slot(); slot != f.slot {
+		f.slot, f.quietSince = slot, now
+	}
+	quietAt := f.quietSince + quietTime
+	f.usesStored = now >= quietAt && !c.Replica.IsRestored()
+	if now < quietAt {
+		c.deadline = min(c.deadline, quietAt)
+	}
+}
+
+// freshnessWaits returns a wait if this node is a member of a founded federation, and is not current.
+func (c *Core) freshnessWaits() []module.Wait {
+	if _, isFounded := c.Keys.Treasury(); c.IsCurrent() || !isFounded || !c.Replica.Committee().Has(c.self) {
+		return nil
+	}
+	meanwhile := "it uses its stored state, which may be old"
+	if c.IsCatchingUp() {
+		meanwhile = "it signs nothing"
+	}
+	until := "the log shows that this member has caught up; meanwhile " + meanwhile
+	return []module.Wait{{Reason: signer.WaitOldState, Until: until}}
+}

@@ -1,0 +1,73 @@
+package core_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// TestMajorityKeyWithoutAQuorum checks rules K10 and K11 with a key of 3 of 5. The log needs four members.
+func TestMajorityKeyWithoutAQuorum(t *testing.T) {
+	f := newFederation(t, 5)
+	f.Run(30_000)
+	f.approve(keys.Name, keys.NewKeyProposal("k", keys.Bitcoin, keys.Options{Majority: true}))
+	key, _ := f.Nodes[0].M.Keys.Key("k")
+	wantWait := func(i int, text string) {
+		t.Helper()
+		waits := f.Nodes[i].M.Waits(f.Now)
+		hasText := func(w module.Wait) bool { return strings.Contains(w.Until, text) }
+		if f.Nodes[i].M.IsCurrent() || !slices.ContainsFunc(waits, hasText) {
+			t.Fatalf("member %d is current or waits for %v, want %q", i, waits, text)
+		}
+	}
+	f.Stop(3)
+	f.Stop(4)
+	f.wantSignature(key, "with two members dead")
+
+	for i := range 3 {
+		f.Stop(i)
+		f.Start(i)
+	}
+	f.Run(100)
+	f.validations = 0
+	f.request(key, "too early")
+	f.Run(4000)
+	if wantWait(1, "signs nothing"); f.validations+len(f.results) > 0 {
+		t.Fatalf("%d validations and %d results while catching up, want none", f.validations, len(f.results))
+	}
+	f.Run(10_000)
+	wantWait(1, "may be old")
+	f.wantSignature(key, "after a restart")
+
+	f.Stop(2)
+	clear(f.Nodes[2].Disk)
+	f.invitation = must(membership.NewInvitation(f.charter, 1, f.charter.Founders, nil))
+	f.Start(2)
+	f.request(key, "with a restored member")
+	f.Run(60_000)
+	if wantWait(2, "signs nothing"); len(f.results) > 0 {
+		t.Fatal("a restored member has signed before it is current")
+	}
+	f.Start(3)
+	f.Start(4)
+	f.Until(120_000, func() bool { return len(f.results) == 1 && f.Nodes[2].M.IsCurrent() })
+
+	// A member that has missed a retirement never acts on the key.
+	f.Stop(4)
+	for _, node := range f.Nodes[:4] {
+		options := replica.OpenOptions{Support: replica.BackAndVote}
+		must(node.M.Replica.Open(f.Now, keys.Name, keys.RetireProposal("k"), options))
+	}
+	f.Run(30_000)
+	f.Start(4)
+	returned := f.Nodes[4].M
+	f.Until(30_000, func() bool { return !returned.IsCatchingUp() })
+	if _, isLive := returned.Keys.Key("k"); isLive || !returned.IsCurrent() {
+		t.Errorf("after catching up: key is live = %t, member is current = %t", isLive, returned.IsCurrent())
+	}
+}

@@ -1,0 +1,28 @@
+package member
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// TestOldMajoritiesExposeAKey checks rule M8. Each letter is a member.
+func TestOldMajoritiesExposeAKey(t *testing.T) {
+	ids := func(letters string) []module.MemberID {
+		return protocols.Map(strings.Split(letters, ""), func(s string) module.MemberID { return module.MemberID(s) })
+	}
+	committees := []module.Committee{{Number: 1, Members: ids("abcde")}, {Number: 2, Members: ids("bcdef")}}
+	for _, c := range []struct {
+		madeBy uint32
+		after  string
+		want   bool
+	}{{1, "bcdeg", false}, {1, "cdefg", true}, {2, "cdefg", false}, {1, "bcdefgh", true}, {2, "bcdefghijk", true}} {
+		key := keys.Key{Committee: c.madeBy, Options: keys.Options{Majority: true}}
+		if got := isExposed(key, committees, ids(c.after)); got != c.want {
+			t.Errorf("%+v: exposed = %t", c, got)
+		}
+	}
+}
