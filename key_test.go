@@ -165,17 +165,16 @@ func TestKeys(t *testing.T) {
 		}
 	})
 
-	t.Run("a retired key does not sign, even when its name is used again", func(t *testing.T) {
+	t.Run("a retired key does not sign, and its name is not used again", func(t *testing.T) {
 		c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Retire(ctx, key) })
 		_, err := key.Sign(ctx, hash("retired"))
 		wantError(t, "Sign after Retire", err, frostfed.ErrUnknownKey)
-		c.Key("bridge")
-		_, err = key.Sign(ctx, hash("retired"))
-		wantError(t, "Sign with the old key of a name", err, frostfed.ErrUnknownKey)
+		_, err = m.Key(ctx, "bridge")
+		wantError(t, "Key after Retire", err, frostfed.ErrUnknownKey)
 		must(t, "Retire the old key again", m.Retire(ctx, key))
 		keys, err := m.Keys(ctx)
-		if err != nil || len(keys) != 2 || keys[0].Name() != "ca" || keys[1].Name() != "bridge" {
-			t.Errorf("Keys = %v, %v; want ca and the new bridge", keys, err)
+		if err != nil || len(keys) != 1 || keys[0].Name() != "ca" {
+			t.Errorf("Keys = %v, %v; want only ca", keys, err)
 		}
 	})
 }

@@ -3,6 +3,7 @@ package frostfed
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -131,8 +132,13 @@ func (m *Member) Keys(ctx context.Context) ([]*Key, error) {
 }
 
 // Retire votes to stop using a key, and waits for the decision. A retired key is not reshared to later committees, so
-// move its funds first. The key's name can then be used again.
-func (m *Member) Retire(ctx context.Context, key *Key) error { return m.inner.Retire(ctx, key.key) }
+// move its funds first. Its name is never used again: [Member.Key] returns [ErrUnknownKey] for it.
+func (m *Member) Retire(ctx context.Context, key *Key) error {
+	if key.member.inner.Charter.ID() != m.inner.Charter.ID() {
+		return fmt.Errorf("%w: %q belongs to another federation", ErrUnknownKey, key.Name())
+	}
+	return m.inner.Retire(ctx, key.Name())
+}
 
 // RetireTreasury votes to retire the treasury key of the past committee with the given number, and waits for the
 // decision. Former members who have kept their shares of that key can then neither pause nor delay the federation's

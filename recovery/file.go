@@ -47,7 +47,7 @@ type Member struct {
 
 // A Key is a threshold key.
 type Key struct {
-	// Name is unique among the live keys. A retired signer key may have the name of another key.
+	// Name is unique.
 	Name string
 
 	// Treasury is true for a key that holds the federation's funds, and false for a signer key.

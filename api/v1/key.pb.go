@@ -204,7 +204,7 @@ func (Key_State) EnumDescriptor() ([]byte, []int) {
 // The public part of a threshold key. A key stays the same through all changes of members.
 type Key struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "keys/{key ID}". The ID may contain slashes, and becomes free when the key is retired.
+	// "keys/{key ID}". The ID may contain slashes, and is never used for another key.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The kind limits the messages that the key signs.
 	Kind Key_Kind `protobuf:"varint,2,opt,name=kind,proto3,enum=frostfed.v1.Key_Kind" json:"kind,omitempty"`

@@ -1,7 +1,6 @@
 package member
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -61,6 +60,9 @@ func (m *Member) Key(ctx context.Context, name string, spec *KeySpec) (keys.Key,
 	wanted := *cmp.Or(spec, new(KeySpec))
 	change := Change{Module: keys.Name, Body: keys.NewKeyProposal(name, wanted.Suite, wanted.Options)}
 	id, err := m.Approve(ctx, Approval{Change: change, Wait: true})
+	if errors.Is(err, keys.ErrRetired) {
+		return keys.Key{}, fmt.Errorf("%w: %w", signer.ErrUnknownKey, err)
+	}
 	if errors.Is(err, keys.ErrExists) || errors.Is(err, ErrRefused) { // a different key may have the name
 		refusal := err
 		err = m.do(ctx, func(t turn) error {
@@ -99,19 +101,12 @@ func (m *Member) awaitKey(ctx context.Context, name string, proposal module.Prop
 	return key, nil
 }
 
-// Retire approves retiring a key, and waits for the decision. It does not touch a later key with the same name.
-func (m *Member) Retire(ctx context.Context, key keys.Key) error {
-	isLive, err := query(ctx, m, func(t turn) (bool, error) {
-		live, ok := t.Keys.Key(key.Name)
-		return ok && !live.Retired && bytes.Equal(live.Public, key.Public), nil
-	})
-	if !isLive {
+// Retire approves retiring a key, and waits for the decision.
+func (m *Member) Retire(ctx context.Context, name string) error {
+	if err := m.catchUp(ctx); err != nil {
 		return err
 	}
-	if err := m.decide(ctx, keys.Name, keys.RetireProposal(key.Name)); !errors.Is(err, keys.ErrUnknown) {
-		return err
-	}
-	return nil // the other members have retired it meanwhile
+	return m.decide(ctx, keys.Name, keys.RetireProposal(name))
 }
 
 // RetireTreasury is Retire for the treasury key of a past committee. It first waits until this member is ready and a
@@ -120,18 +115,16 @@ func (m *Member) RetireTreasury(ctx context.Context, committee uint32) error {
 	if err := m.Ready(ctx); err != nil {
 		return err
 	}
-	var key keys.Key
 	name := fmt.Sprint(keys.TreasuryPrefix, committee)
 	err := m.await(ctx, func(t turn) (bool, error) {
 		if committee == 0 || committee >= t.Replica.Committee().Number {
 			return true, fmt.Errorf("%w: %q is not the key of a past committee", signer.ErrUnknownKey, name)
 		}
-		key, _ = t.Keys.Key(name)
 		current, _ := t.Keys.Treasury()
 		return current.Committee > committee, nil
 	})
 	if err != nil {
 		return err
 	}
-	return m.Retire(ctx, key)
+	return m.Retire(ctx, name)
 }

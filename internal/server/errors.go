@@ -94,7 +94,7 @@ var classes = []class{
 		archive.ErrReused, signer.ErrIdempotency, replica.ErrKeyInUse, replica.ErrAlreadyOpen,
 	}},
 	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_NAME_TAKEN, "use what exists, or choose another name", []error{
-		keys.ErrExists, membership.ErrNameTaken, membership.ErrKeyTaken,
+		keys.ErrExists, keys.ErrRetired, membership.ErrNameTaken, membership.ErrKeyTaken,
 	}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_NOT_MEMBER, "call a member of the committee", []error{
 		member.ErrNotMember,

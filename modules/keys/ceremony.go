@@ -147,7 +147,6 @@ func (m *Module) finish(env module.Env) {
 		Public:    c.public,
 		Committee: committee.Number,
 		Record:    c.record,
-		proposal:  c.order.Proposal,
 	}
 	if c.isReconfiguration() {
 		key.Kind = Treasury

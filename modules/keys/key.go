@@ -64,7 +64,7 @@ const TreasuryPrefix = "treasury/"
 
 // A Key is the public part of a threshold key. Only Usable, Retired, Record and Position ever change.
 type Key struct {
-	// Name is unique among the live keys.
+	// Name is unique, and is never used again (K8).
 	Name  string
 	Kind  Kind
 	Suite Suite
@@ -91,9 +91,6 @@ type Key struct {
 	// record of a resharing covers several keys, and Position is the index of this key among them.
 	Record   module.Hash
 	Position int
-
-	// proposal identifies the proposal that the key was made for, and 0 for a treasury key.
-	proposal module.ProposalID
 }
 
 func (k *Key) form(c *codec.Codec) {
@@ -107,7 +104,6 @@ func (k *Key) form(c *codec.Codec) {
 	c.Bool(&k.Usable)
 	c.Bool(&k.Retired)
 	codec.Int(c, 1, &k.Position)
-	codec.Int(c, 8, &k.proposal)
 }
 
 // clone returns a copy that shares no memory with the state.

@@ -3,6 +3,7 @@ package keys
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
@@ -25,6 +26,7 @@ var (
 	ErrName      = errors.New("keys: invalid name")
 	ErrSuite     = errors.New("keys: unknown suite")
 	ErrExists    = errors.New("keys: a key with this name exists or is being made")
+	ErrRetired   = errors.New("keys: the key with this name was retired, and a new key needs a new name")
 	ErrLimit     = errors.New("keys: too many keys")
 	ErrUnknown   = errors.New("keys: unknown key")
 	ErrInUse     = errors.New("keys: key is in use")
@@ -111,7 +113,7 @@ func (m *Module) checkProposal(p module.Motion) (Proposal, error) {
 	case r.Action == NewKey:
 		return r, m.checkNewKey(r)
 	}
-	return r, m.checkRetire(r.Name, p.ID)
+	return r, m.checkRetire(r.Name)
 }
 
 func (m *Module) checkNewKey(r Proposal) error {
@@ -125,6 +127,8 @@ func (m *Module) checkNewKey(r Proposal) error {
 		return module.Decided(ErrExists)
 	case exists:
 		return fmt.Errorf("%w: %s", ErrExists, decided.Describe())
+	case slices.Contains(m.retiredNames, r.Name):
+		return ErrRetired
 	case m.countSignerKeys() >= MaxKeys:
 		return fmt.Errorf("%w: the limit is %d, so retire a key first", ErrLimit, MaxKeys)
 	}
@@ -136,8 +140,10 @@ func (m *Module) countSignerKeys() int {
 	return len(m.queue) + protocols.Count(m.keys, func(key Key) bool { return key.Kind == Signer })
 }
 
-// checkRetire checks the proposal with number id, which is 0 while the proposal is being opened.
-func (m *Module) checkRetire(name string, id module.ProposalID) error {
+func (m *Module) checkRetire(name string) error {
+	if slices.Contains(m.retiredNames, name) {
+		return module.ErrDecided
+	}
 	i := m.indexOfName(name)
 	if i < 0 {
 		return ErrUnknown
@@ -145,8 +151,6 @@ func (m *Module) checkRetire(name string, id module.ProposalID) error {
 	key := m.keys[i]
 	current, isFounded := m.Treasury()
 	switch {
-	case id != 0 && id < key.proposal:
-		return fmt.Errorf("%w: the proposal is about an earlier key with this name", ErrUnknown)
 	case key.Retired:
 		return module.ErrDecided
 	case key.Kind == Signer && m.running != nil && m.running.isReconfiguration():

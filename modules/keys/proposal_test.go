@@ -100,16 +100,22 @@ func TestRetiredTreasuryKeyIsInherited(t *testing.T) {
 	}
 }
 
-// TestOldRetireProposalSparesANewKeyOfThatName checks rule K8.
-func TestOldRetireProposalSparesANewKeyOfThatName(t *testing.T) {
+// TestNameIsNeverUsedAgain checks rule K8, also after the key's record has been dropped, and after a snapshot.
+func TestNameIsNeverUsedAgain(t *testing.T) {
 	s := steadyStage(t)
-	s.state.keys[s.state.indexOfName("ssh")].proposal = 7
-	s.want("Retire that was opened before NewKey", s.proposal(6, RetireProposal("ssh")), ErrUnknown)
-	s.want("Retire that was opened after NewKey", s.proposal(8, RetireProposal("ssh")), nil)
+	other, _ := s.state.Key("ssh")
+	s.want("Retire", s.proposal(9, RetireProposal("ssh")), nil)
+	for i := range MaxKeys {
+		other.Name = fmt.Sprint("key", i)
+		s.state.keys = append(s.state.keys, other)
+		s.want("Retire of another key", s.proposal(9, RetireProposal(other.Name)), nil)
+	}
+	s.want("Restore", s.state.Restore(s.state.Snapshot()), nil)
+	s.want("NewKey", s.proposal(10, NewKeyProposal("ssh", Bitcoin, Options{})), ErrRetired)
+	s.want("Retire again", s.proposal(10, RetireProposal("ssh")), module.ErrDecided)
 }
 
-// TestRetiredKeyIsNotInherited checks rule K8: only operators retire a key. Its neighbours in the record keep working,
-// and its name becomes free.
+// TestRetiredKeyIsNotInherited checks rule K8: only operators retire a key. Its neighbours in the record keep working.
 func TestRetiredKeyIsNotInherited(t *testing.T) {
 	c := found(t, 2)
 	retired, kept := c.newKey("a", Bitcoin), c.newKey("b", Bitcoin)
@@ -134,9 +140,6 @@ func TestRetiredKeyIsNotInherited(t *testing.T) {
 	c.mustSign(kept)
 	if got := eventsOf[CeremonyStarted](n.member); got[len(got)-1].Inherited != 3 {
 		t.Errorf("%d keys were inherited, want b and two treasury keys", got[len(got)-1].Inherited)
-	}
-	if again := c.newKey("a", Bitcoin); slices.Equal(again.Public, retired.Public) {
-		t.Error("the new key named a is the retired key")
 	}
 }
 
