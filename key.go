@@ -149,7 +149,7 @@ func (k *Key) sign(ctx context.Context, payload signer.Payload, opts []SignOptio
 	for _, opt := range opts {
 		opt.apply(&params)
 	}
-	result, err := k.member.inner.Sign(ctx, k.key.Public, params)
+	result, err := k.member.inner.Sign(ctx, params)
 	if winner, ok := errors.AsType[member.SupersededError](err); ok {
 		won := signer.Request{ID: winner.ID, Key: params.Key, Reference: params.Reference, Payload: winner.Payload}
 		r, _ := newRequest(signer.Validate{Request: won}, "") // the voters have decoded the payload

@@ -150,7 +150,7 @@ func TestSigningWithAWrongClock(t *testing.T) {
 		n := f.nodes[3]
 		p := signer.RequestParams{Key: "key", Payload: signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)}}
 		for _, proposer := range []*testNode{f.nodes[0], n} {
-			status, err := proposer.RequestSigning(f.context(), nil, p)
+			status, err := proposer.RequestSigning(f.context(), p)
 			f.must(err)
 			f.pass()
 			f.setClock(n, 8*days)
@@ -161,7 +161,7 @@ func TestSigningWithAWrongClock(t *testing.T) {
 		}
 
 		wantFailure := func(proposer *testNode, want error, text string) {
-			_, err := proposer.Sign(t.Context(), nil, p)
+			_, err := proposer.Sign(t.Context(), p)
 			if !errors.Is(err, want) || !strings.Contains(err.Error(), text) {
 				t.Errorf("Sign = %v, want %v with %q", err, want, text)
 			}

@@ -41,7 +41,7 @@ func TestRequestsWaitInOrder(t *testing.T) {
 		small, keyed := large, large
 		small.Payload.Data, keyed.IdempotencyKey = []byte{1}, "first"
 		request := func(ctx context.Context, p signer.RequestParams) chan error {
-			return inBackground(func() error { _, err := n.RequestSigning(ctx, nil, p); return err })
+			return inBackground(func() error { _, err := n.RequestSigning(ctx, p); return err })
 		}
 		for _, p := range []signer.RequestParams{keyed, large, large, large} {
 			f.must(<-request(f.context(), p))
@@ -54,7 +54,7 @@ func TestRequestsWaitInOrder(t *testing.T) {
 			!strings.Contains(err.Error(), "members approve") {
 			t.Errorf("a call that gives up = %v, want a certain failure that names the wait", err)
 		}
-		status, err := n.RequestSigning(f.context(), nil, keyed)
+		status, err := n.RequestSigning(f.context(), keyed)
 		f.must(err)
 		if synctest.Wait(); len(first)+len(last) > 0 || n.view.lines.requests.Len() != 2 {
 			t.Fatalf("%d calls are in line, want 2", n.view.lines.requests.Len())

@@ -346,7 +346,7 @@ func TestExpiredRequestInterruptsItsValidators(t *testing.T) {
 			_, err := n.Key(ctx, "key", nil)
 			return err
 		})
-		_, err := f.nodes[0].Sign(f.context(), nil, signer.RequestParams{
+		_, err := f.nodes[0].Sign(f.context(), signer.RequestParams{
 			Key:      "key",
 			Payload:  signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)},
 			Deadline: time.Now().Add(time.Minute).UnixMilli(),

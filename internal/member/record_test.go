@@ -37,7 +37,7 @@ func TestNothingIsSignedWithoutARecord(t *testing.T) {
 		proposer.isFull.Store(true)
 		n.isFull.Store(true)
 		f.pass()
-		signed := inBackground(func() error { _, err := proposer.Sign(f.context(), nil, p); return err })
+		signed := inBackground(func() error { _, err := proposer.Sign(f.context(), p); return err })
 		wantWait := func(n *testNode, text string, requests int) {
 			t.Helper()
 			f.pass()

@@ -20,12 +20,10 @@ func (t turn) callSigner(f func(module.Local) (module.Effects, error)) error {
 	return err
 }
 
-// RequestSigning opens a request to sign, and returns without waiting for the members. Unless public is nil, the
-// key must have that public key: the name of a retired key can be used again. The errors are those of
+// RequestSigning opens a request to sign, and returns without waiting for the members. The errors are those of
 // [signer.Reactor.Request], except that the call waits in line while the quota is used up or the disk is nearly full.
-func (m *Member) RequestSigning(ctx context.Context, public []byte, p signer.RequestParams) (signer.Status, error) {
+func (m *Member) RequestSigning(ctx context.Context, p signer.RequestParams) (signer.Status, error) {
 	var status signer.Status
-	p.PublicKey = public
 	if err := p.Payload.Shrink(); err != nil {
 		return status, fmt.Errorf("%w: %w", signer.ErrInvalid, err)
 	}
@@ -145,8 +143,8 @@ func (m *Member) Signings(ctx context.Context, q signer.Query) (page []signer.St
 //
 // If ctx ends first, a request with an idempotency key stays open, so that a later call can get its result. Any other
 // request is cancelled. Members may have signed in both cases, so the error is an [*UnknownOutcomeError].
-func (m *Member) Sign(ctx context.Context, public []byte, p signer.RequestParams) ([]byte, error) {
-	status, err := m.RequestSigning(ctx, public, p)
+func (m *Member) Sign(ctx context.Context, p signer.RequestParams) ([]byte, error) {
+	status, err := m.RequestSigning(ctx, p)
 	if status.State == 0 {
 		return nil, err
 	}

@@ -35,7 +35,7 @@ func (s *service) CreateSigningRequest(
 	if err != nil {
 		return nil, err
 	}
-	status, err := s.member.RequestSigning(ctx, nil, p)
+	status, err := s.member.RequestSigning(ctx, p)
 	if err != nil {
 		return nil, explainOutcome(err, signingCollection, p.IdempotencyKey)
 	}

@@ -13,10 +13,8 @@ import (
 
 // A RequestParams is what an application gives to [Reactor.Request].
 type RequestParams struct {
-	// Key is the name of a signer key. A name can be used again after its key has been retired, so PublicKey says
-	// which key is meant. Nil means the key that has the name now.
-	Key       string
-	PublicKey []byte
+	// Key is the name of a signer key.
+	Key string
 
 	Payload Payload
 
@@ -102,9 +100,6 @@ func (r *Reactor) Request(local module.Local, p RequestParams) (status Status, f
 	if err != nil {
 		return status, fx, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if key, ok := r.cfg.Keys.Key(p.Key); ok && p.PublicKey == nil {
-		p.PublicKey = key.Public
-	}
 	if status, err = r.Repeated(local, p); err != nil || status.State != 0 {
 		return status, fx, err
 	}
@@ -127,9 +122,6 @@ func (r *Reactor) HasQuota(local module.Local, p RequestParams) bool {
 // Repeated returns the request that stands for p because it has the same idempotency key (G9). The status is zero if
 // there is none, or if that request was refused or has expired. The error wraps ErrIdempotency if the contents differ.
 func (r *Reactor) Repeated(local module.Local, p RequestParams) (Status, error) {
-	if key, ok := r.cfg.Keys.Key(p.Key); ok && p.PublicKey == nil {
-		p.PublicKey = key.Public
-	}
 	e, err := r.store.withIdempotencyKey(p.IdempotencyKey)
 	switch {
 	case e == nil:
@@ -151,9 +143,8 @@ func (e *entry) isRepeatedBy(p RequestParams) bool {
 	if e.own.isHashed {
 		p.Payload.Data, p.Context = sum(p.Payload.Data), sum(p.Context)
 	}
-	isSameKey := e.Key == p.Key && (p.PublicKey == nil || bytes.Equal(e.PublicKey, p.PublicKey))
 	isSamePayload := p.Payload.check() == nil && e.Payload.equal(&p.Payload)
-	return isSameKey && isSamePayload && e.Reference == p.Reference && bytes.Equal(e.Context, p.Context)
+	return e.Key == p.Key && isSamePayload && e.Reference == p.Reference && bytes.Equal(e.Context, p.Context)
 }
 
 func (p *RequestParams) check() error {
@@ -176,8 +167,6 @@ func (r *Reactor) newEntry(local module.Local, p RequestParams) (*entry, error) 
 		return nil, ErrNotMember
 	case !ok || !key.Usable:
 		return nil, fmt.Errorf("%w: %q", ErrUnknownKey, p.Key)
-	case !bytes.Equal(key.Public, p.PublicKey):
-		return nil, fmt.Errorf("%w: %q now names another key", ErrUnknownKey, p.Key)
 	case key.Kind != keys.Signer:
 		return nil, ErrTreasuryKey
 	case deadline <= now || deadline > now+MaxLifetime:

@@ -210,7 +210,7 @@ func TestOnlyTheProposerEndsARequest(t *testing.T) {
 }
 
 // TestMemberWaitsForAKeyThatItLacks checks rule G2: a member that is behind in the log does not refuse, and does not
-// take an older key of the same name for the right key.
+// sign for a public key that its state does not show.
 func TestMemberWaitsForAKeyThatItLacks(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	proposer, behind := c.nodes[0], c.nodes[1]
@@ -652,35 +652,6 @@ func TestEveryOpenRequestReportsItsWait(t *testing.T) {
 		if waits := n.reactor.Waits(n); waits != nil {
 			t.Errorf("waits at %s after the signature = %+v, want none", n.id, waits)
 		}
-	}
-}
-
-// TestIdempotencyKeyBelongsToOnePublicKey checks rule G9: after a name has been given to a new key, a retry never
-// returns a signature of the old key for the new key, and a retry for the old key still gets its result.
-func TestIdempotencyKeyBelongsToOnePublicKey(t *testing.T) {
-	c := newCluster(t, 2, 2)
-	n, params := c.nodes[0], hashRequest("a")
-	params.IdempotencyKey = "order 17"
-	id := n.propose(params)
-	c.run(second)
-	key := n.keys["app"]
-	oldPublic := key.Public
-	key.Public = append([]byte{oldPublic[0] ^ 1}, oldPublic[1:]...)
-	n.keys["app"] = key
-
-	for _, public := range [][]byte{nil, key.Public} {
-		params.PublicKey = public
-		if status, _, err := n.reactor.Request(n, params); !errors.Is(err, ErrIdempotency) {
-			t.Errorf("retry for the new key = state %v, error %v; want %v", status.State, err, ErrIdempotency)
-		}
-	}
-	params.PublicKey = oldPublic
-	if status, _, err := n.reactor.Request(n, params); err != nil || status.ID != id {
-		t.Errorf("retry for the old key = request %v, error %v; want %v", status.ID, err, id)
-	}
-	params.IdempotencyKey = "order 18"
-	if _, _, err := n.reactor.Request(n, params); !errors.Is(err, ErrUnknownKey) {
-		t.Errorf("new request for the old key: error %v, want %v", err, ErrUnknownKey)
 	}
 }
 

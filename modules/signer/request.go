@@ -17,8 +17,7 @@ type Request struct {
 	// Proposer is the member that sent the request. The transport has authenticated it.
 	Proposer module.MemberID
 
-	// Key is the name of the key. PublicKey is that key before any derivation, because a name can be used again after
-	// its key has been retired.
+	// Key is the name of the key. PublicKey is that key before any derivation.
 	Key       string
 	PublicKey []byte
 
