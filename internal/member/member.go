@@ -105,6 +105,9 @@ type loopConfig struct {
 	// IsDiskFull reports whether requests to sign must leave the remaining space to the log.
 	IsDiskFull func() bool
 
+	// IsOverShare reports whether a proposer that has added so many bytes of approvals must add no more.
+	IsOverShare func(added uint64) bool
+
 	// SaveClaims durably stores the outputs that this member can spend alone, as of a height. Only bonds need it.
 	SaveClaims func(bitcoin.Height, []bond.UTXO) error
 

@@ -157,7 +157,7 @@ func (f *federation) start(i int, invitation *membership.Invitation) {
 			Rand: rand.Reader, Date: n.date,
 		},
 		Records: records, Store: n, Ledger: n.ledger, Log: slog.New(slog.DiscardHandler), Name: n.card.Name,
-		SaveApprovals: n.saveApprovals, IsDiskFull: n.isFull.Load,
+		SaveApprovals: n.saveApprovals, IsDiskFull: n.isFull.Load, IsOverShare: func(uint64) bool { return false },
 		Validator: func(ctx context.Context, _ signer.Validate, _ string) signer.Verdict {
 			<-ctx.Done()
 			return signer.Verdict{Vote: signer.Later}

@@ -147,6 +147,7 @@ func (r *resources) newMember(
 
 		SaveApprovals: cfg.Dir.SaveApprovals,
 		IsDiskFull:    cfg.Dir.IsNearlyFull,
+		IsOverShare:   cfg.Dir.IsOverShare,
 	}
 	if err := cfg.connect(lifetime, r.Charter, &loop); err != nil {
 		return nil, err

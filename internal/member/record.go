@@ -16,7 +16,8 @@ import (
 )
 
 // unrecordedReason is sent to the proposer, so it names no path. The status and the log have the cause.
-const unrecordedReason = "this member cannot record its approval, because its disk is nearly full or failing"
+const unrecordedReason = "this member cannot record its approval, because its disk is failing, is nearly full, " +
+	"or has no more room for this proposer; its operator must free space or move approvals.jsonl away"
 
 // An approvalLine is one line in the record of approvals (G19).
 type approvalLine struct {
@@ -33,8 +34,9 @@ type approvalLine struct {
 
 // A pendingApproval is an encoded line that waits for the disk.
 type pendingApproval struct {
-	line    []byte
-	isSaved chan bool // has room for the one result
+	proposer string
+	line     []byte
+	isSaved  chan bool // has room for the one result
 }
 
 // A disk is the condition of the data folder, as far as requests to sign depend on it. Any goroutine may use it.
@@ -74,7 +76,7 @@ func (m *Member) recordApproval(a approvalLine) bool {
 	if err != nil || m.disk.isFull.Load() {
 		return false
 	}
-	pending := pendingApproval{append(text, '\n'), make(chan bool, 1)}
+	pending := pendingApproval{a.ProposerID, append(text, '\n'), make(chan bool, 1)}
 	select {
 	case m.disk.approvals <- pending:
 		return <-pending.isSaved
@@ -95,14 +97,21 @@ func lineOf(v signer.Validate, proposer string) approvalLine {
 
 // writeApprovals runs until the member stops. The approvals that arrive during one write share the next.
 func (m *Member) writeApprovals() {
+	added := make(map[string]uint64) // bytes, by proposer
 	for {
 		group := m.disk.nextGroup(m.ctx)
 		if group == nil {
 			return
 		}
 		var text []byte
+		var written []pendingApproval
 		for _, pending := range group {
-			text = append(text, pending.line...)
+			if m.cfg.IsOverShare(added[pending.proposer]) {
+				pending.isSaved <- false
+				continue
+			}
+			added[pending.proposer] += uint64(len(pending.line))
+			text, written = append(text, pending.line...), append(written, pending)
 		}
 		err := m.cfg.SaveApprovals(text)
 		if err == nil {
@@ -110,7 +119,7 @@ func (m *Member) writeApprovals() {
 		} else if m.disk.failure.Swap(&err) == nil {
 			m.cfg.Log.Error("cannot record approvals, so this member approves no request to sign", "err", err)
 		}
-		for _, pending := range group {
+		for _, pending := range written {
 			pending.isSaved <- err == nil
 		}
 	}

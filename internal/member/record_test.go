@@ -69,3 +69,22 @@ func TestNothingIsSignedWithoutARecord(t *testing.T) {
 		}
 	})
 }
+
+// G19: a proposer that has used up its share of the disk holds back only its own requests.
+func TestOneProposerCannotFillTheRecord(t *testing.T) {
+	configure := func(cfg *loopConfig) {
+		cfg.IsOverShare = func(added uint64) bool { return added > 0 }
+		cfg.Validator = func(context.Context, signer.Validate, string) signer.Verdict {
+			return signer.Verdict{Vote: signer.Approve}
+		}
+	}
+	inFederationWith(t, nil, configure, func(t *testing.T, f *federation) {
+		p := f.messageRequest([]byte("message"))
+		sign := func(n *testNode) error { _, err := n.Sign(f.context(), p); return err }
+		f.must(sign(f.nodes[0]))
+		if sign(f.nodes[0]) == nil {
+			t.Error("a request beyond the proposer's share was signed")
+		}
+		f.must(sign(f.nodes[1]))
+	})
+}

@@ -20,6 +20,14 @@ func (d Dir) IsNearlyFull() bool {
 	return false
 }
 
+// IsOverShare reports whether a proposer that has added so many bytes to the record of approvals holds more of the disk
+// than it leaves to the others (G19). Lines that the operator has moved away do not count.
+func (d Dir) IsOverShare(added uint64) bool {
+	info, statErr := os.Stat(d.path(approvalsFile))
+	free, _, err := FreeSpace(string(d))
+	return statErr == nil && err == nil && ReservedBytes+min(added, uint64(info.Size())) > free
+}
+
 // SaveApprovals appends whole lines to the record of approvals (G19), and returns once they are on disk. It opens the
 // file anew, so the operator can rename it at any time. Calls must not overlap.
 func (d Dir) SaveApprovals(lines []byte) (err error) {
