@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"sync/atomic"
 	"time"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -135,6 +136,8 @@ type Member struct {
 
 	journal *ledger.Journal // empty in a federation without bitcoin
 
+	goroutine atomic.Pointer[string] // the name of the loop's goroutine, for watchLoop
+
 	// After runOn, only the loop uses the fields below.
 	network     Network
 	core        *core.Core
@@ -248,6 +251,7 @@ func (m *Member) now() protocols.Time { return protocols.Time(time.Since(m.start
 
 // loop is the only goroutine that uses the core.
 func (m *Member) loop() {
+	m.goroutine.Store(goroutineName())
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {

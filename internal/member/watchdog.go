@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"time"
 
@@ -30,28 +31,36 @@ func (m *Member) watchLoop() {
 		}
 	}
 	m.fail(fmt.Errorf("%w: %s has blocked it for %d minutes; a module must be quick, and must not call the member",
-		ErrHalted, blocker(), maxMissedTurns))
+		ErrHalted, blocker(m.goroutine.Load()), maxMissedTurns))
 }
 
 // ownFunction matches the names of the functions through which the loop reaches an application's module.
 var ownFunction = regexp.MustCompile(`^(runtime\.|slices\.|maps\.|.*/frostfed/(internal|protocols|modules)[./])`)
 
-// blocker returns the name of the foreign function that an event loop is in. It reads no arguments from the stacks,
-// because they may be secret.
-func blocker() string {
-	stacks := make([]runtime.StackRecord, 2*runtime.NumGoroutine())
-	n, _ := runtime.GoroutineProfile(stacks)
-	for _, stack := range stacks[:min(n, len(stacks))] {
-		outermost := ""
-		for frames, more := runtime.CallersFrames(stack.Stack()), true; more; {
-			var frame runtime.Frame
-			frame, more = frames.Next()
-			if !ownFunction.MatchString(frame.Function) {
-				outermost = frame.Function
-			} else if outermost != "" && strings.HasSuffix(frame.Function, "(*Member).loop") {
-				return outermost
+// goroutineName returns the beginning of the caller's stack trace, such as "goroutine 7 ".
+func goroutineName() *string {
+	name, _, _ := strings.Cut(string(debug.Stack()), "[")
+	return &name
+}
+
+// blocker returns the outermost foreign function that a loop's goroutine is in. It omits the arguments, which may be
+// secret.
+func blocker(goroutine *string) string {
+	all := make([]byte, 16<<20)
+	name := "a function"
+	for stack := range strings.SplitSeq(string(all[:runtime.Stack(all, true)]), "\n\n") {
+		if goroutine == nil || !strings.HasPrefix(stack, *goroutine) {
+			continue
+		}
+		stack, _, _ = strings.Cut(stack, "(*Member).loop")
+		for _, call := range tracedCall.FindAllStringSubmatch(stack, -1) {
+			if !ownFunction.MatchString(call[1]) {
+				name = call[1]
 			}
 		}
 	}
-	return "a function"
+	return name
 }
+
+// tracedCall matches a function with its arguments in a stack trace.
+var tracedCall = regexp.MustCompile(`(?m)^(\S+)\([^(\n]*\)$`)
