@@ -13,21 +13,19 @@ import (
 )
 
 // DepositAddress returns the address to which this member pays the deposit for its bond, and the minimum amount, which
-// must be paid in a single output. A founder calls it after [Open]; the call then blocks until the founding is
-// complete. A new member calls it before its admission, and gives the outpoint of its payment to the existing members;
-// see [WithDeposit]. The error can be [ErrNoBonds].
+// must be paid in a single output. It blocks until the members watch that address: for a founder until the founding is
+// complete, and for a newcomer until it is admitted. Pay only once, because the members see a payment only when it has
+// confirmed. The error can be [ErrNoBonds] or [ErrNoDepositDue].
 func (m *Member) DepositAddress(ctx context.Context) (Payee, error) {
-	deposit, err := m.inner.Bonds().DepositAddress(ctx, m.inner.Card)
-	return Payee{Address: deposit.Address, Amount: deposit.Amount}, err
+	address, amount, err := m.inner.Bonds().DepositAddress(ctx)
+	return Payee{Address: address, Amount: amount}, err
 }
 
-// An AdmitOption changes what [Member.Admit] and [Member.Replace] approve.
-type AdmitOption struct{ deposit wire.OutPoint }
-
-// WithDeposit specifies the new member's deposit in a federation with bonds. This member checks with its own Bitcoin
-// node that the output is unspent, has 6 confirmations and pays the new member's deposit address; otherwise the error
-// wraps [ErrDeposit]. The new member joins once the transaction that locks its bond has 6 confirmations.
-func WithDeposit(deposit wire.OutPoint) AdmitOption { return AdmitOption{deposit} }
+// CloseFederation votes to refund all bonds and to send the fee reserve to an address, and waits for the decision. It
+// cannot be undone, so pay out all other funds first. The members must keep running until the refunds have confirmed.
+func (m *Member) CloseFederation(ctx context.Context, reserveTo string) error {
+	return m.inner.Bonds().Close(ctx, reserveTo)
+}
 
 // A RemoveOption changes what [Member.Remove] approves.
 type RemoveOption struct{ fine bool }
@@ -44,12 +42,8 @@ type ExitOrder struct {
 	// estimate of Config.Chain. A later call with a higher rate replaces the transactions.
 	FeeRate bitcoin.SatPerKWU
 
-	// Outputs names deposits and refunds that the member has not recorded, such as the deposit of a newcomer that was
-	// never admitted.
-	Outputs []wire.OutPoint
-
-	// Claims holds further outputs, from the records of another member. They are needed only if the bond was moved
-	// after this member went offline permanently. They need not be trusted.
+	// Claims holds further outputs, from the records of another member. They are needed only if the members have
+	// changed since this member last ran. They need not be trusted.
 	Claims []bond.UTXO
 }
 
@@ -60,13 +54,12 @@ type ExitTx struct {
 	Err       error          // nil if the Bitcoin node has accepted Tx; ErrTooEarly before ValidFrom
 }
 
-// Exit withdraws the member's money without the federation. It spends three kinds of output: a bond whose time lock has
-// expired, a deposit that never became a bond, and the member's refund after its departure. It needs only the data
-// folder, the passphrase and a [Config.Chain]. The member need not be running.
+// Exit withdraws the member's money without the federation. It spends each bond, deposit and refund whose time lock has
+// expired. It needs only the data folder, the passphrase and a [Config.Chain]. The member need not be running.
 //
 // Exit signs one transaction for each unspent output, and broadcasts the transactions whose time locks have expired. If
-// it returns an error, such as [ErrNothingToExit], it has broadcast nothing. To find a refund, it scans the blocks
-// since the member's departure.
+// it returns an error, such as [ErrNothingToExit], it has broadcast nothing. To find a bond that was renewed while the
+// member was offline, it reads the blocks since then.
 func Exit(ctx context.Context, cfg Config, order ExitOrder) ([]ExitTx, error) {
 	exits, err := setup.Exit(ctx, cfg.member(), setup.ExitOrder(order))
 	return protocols.Map(exits, func(exit setup.ExitTx) ExitTx { return ExitTx(exit) }), hint.Inline(err)

@@ -1,13 +1,11 @@
 package frostfed_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
-
-	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
@@ -33,9 +31,9 @@ func mineAlone(t *testing.T, c *frostfedtest.Cluster, blocks int) {
 }
 
 // wantExit calls Exit, mines a block, and checks that one output has paid an amount less a small fee.
-func wantExit(t *testing.T, c *frostfedtest.Cluster, cfg frostfed.Config, amount bitcoin.Sat, from ...wire.OutPoint) {
+func wantExit(t *testing.T, c *frostfedtest.Cluster, cfg frostfed.Config, amount bitcoin.Sat) {
 	t.Helper()
-	exits, err := frostfed.Exit(patient(t), cfg, frostfed.ExitOrder{To: addressOf("owner"), Outputs: from})
+	exits, err := frostfed.Exit(patient(t), cfg, frostfed.ExitOrder{To: addressOf("owner")})
 	if err != nil || len(exits) != 1 || exits[0].Err != nil {
 		t.Fatalf("Exit = %+v, %v; want one transaction that the node has accepted", exits, err)
 	}
@@ -71,60 +69,79 @@ func TestMemberWithdrawsItsBondWhenTheFederationIsGone(t *testing.T) {
 	wantError(t, "a second Exit", err, frostfed.ErrNothingToExit)
 }
 
-func TestNewcomerLocksABondAndTheLeaverIsRefunded(t *testing.T) {
-	t.Parallel()
-	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(shortBonds()))
-	newcomer := c.Member(c.Replace("member1"))
-	isRefund := func(r frostfed.LedgerEntry) bool { return r.Kind == bonds.KindRefund && r.Reference == "member1" }
-	if rows := c.History(newcomer); !slices.ContainsFunc(rows, isRefund) {
-		t.Errorf("the newcomer's ledger = %+v, want a refund to member1", rows)
+// wantReturned checks that the ledger has one return to an owner, which has paid an address an amount less a small fee.
+func wantReturned(t *testing.T, c *frostfedtest.Cluster, owner, address string, amount bitcoin.Sat) {
+	t.Helper()
+	var got bitcoin.Sat
+	for _, row := range c.History(c.Members()[0]) {
+		if row.Kind == bonds.KindRefund && row.Reference == owner {
+			got += paidBy(t, c, address, row.TxID)
+		}
 	}
-	wantExit(t, c, c.Config("member1"), bondAmount) // it was stopped before the refund was in a block
-}
-
-func TestDustAtTheDepositAddressDoesNotHideTheRefund(t *testing.T) {
-	level.Need(t, level.CI)
-	t.Parallel()
-	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(shortBonds()))
-	deposit, err := c.Member("member1").DepositAddress(patient(t))
-	must(t, "DepositAddress", err)
-	c.Send(deposit.Address, 1000)
-	c.Mine(1)
-	c.Replace("member1")
-	exits, err := frostfed.Exit(patient(t), c.Config("member1"), frostfed.ExitOrder{To: addressOf("owner")})
-	isRefund := func(x frostfed.ExitTx) bool { return x.Err == nil && x.Tx.TxOut[0].Value > bondAmount-1000 }
-	if err != nil || !slices.ContainsFunc(exits, isRefund) {
-		t.Errorf("Exit = %+v, %v; want the refund among them", exits, err)
+	if got >= amount || got < amount-10_000 {
+		t.Errorf("%s has got back %v, want %v less fees", owner, got, amount)
 	}
 }
 
-func TestOnlyTheNewcomersOwnDeepDepositAdmitsIt(t *testing.T) {
+// TestBondsReturnAfterAReplacementAndAClosing checks rules B13 and B14.
+func TestBondsReturnAfterAReplacementAndAClosing(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(shortBonds()))
+	_, err := c.Member(c.Replace("member1")).DepositAddress(patient(t))
+	wantError(t, "DepositAddress with a bond", err, frostfed.ErrNoDepositDue)
+	wantReturned(t, c, "member1", c.Config("member1").RefundAddress, bondAmount)
+
+	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.CloseFederation(ctx, addressOf("heir")) })
+	for range 2 { // the last transition, and the returns
+		c.AwaitBroadcast()
+		c.Mine(1)
+	}
+	for _, name := range c.Names() {
+		wantReturned(t, c, name, c.Config(name).RefundAddress, bondAmount)
+	}
+	wantReturned(t, c, "fee reserve", addressOf("heir"), 3*shortBonds().EntryFee)
+}
+
+// TestExitFindsABondThatWasRenewedWithoutItsOwner checks rule B10.
+func TestExitFindsABondThatWasRenewedWithoutItsOwner(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 3, frostfedtest.WithBonds(shortBonds()))
+	c.Stop("member3")
+	for range 2 {
+		c.Mine(int(shortBonds().Renewal))
+		c.AwaitBroadcast()
+		c.Mine(1)
+	}
+	c.Stop("member1")
+	c.Stop("member2")
+	mineAlone(t, c, int(shortBonds().Delay))
+	wantExit(t, c, c.Config("member3"), bondAmount)
+}
+
+// TestApplicantWithdrawsADepositThatItHasNeverSeen checks rules B10 and B13.
+func TestApplicantWithdrawsADepositThatItHasNeverSeen(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(shortBonds()))
-	member, cfg := c.Member("member1"), newConfig(t)
-	cfg.Chain = c.Regtest()
+	invitation, err := c.Member("member1").Invite(patient(t))
+	must(t, "Invite", err)
+	careless := newConfig(t)
+	_, err = frostfed.Init(careless, "dave")
+	must(t, "Init", err)
+	wantError(t, "Join without a refund address", frostfed.Join(careless, invitation), frostfed.ErrRefundAddress)
+
+	cfg := c.Config("erin")
 	card, err := frostfed.Init(cfg, "erin")
 	must(t, "Init", err)
-	invitation, err := member.Invite(patient(t))
-	must(t, "Invite", err)
 	must(t, "Join", frostfed.Join(cfg, invitation))
-	deposit, err := open(t, cfg).DepositAddress(patient(t))
+	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Admit(ctx, card) })
+	erin := open(t, cfg)
+	deposit, err := erin.DepositAddress(patient(t))
 	must(t, "DepositAddress", err)
-
-	foreign, small := c.Send(addressOf("other"), deposit.Amount), c.Send(deposit.Address, deposit.Amount-1)
-	c.Mine(1)
-	shallow := c.Send(deposit.Address, deposit.Amount)
-	c.Mine(5)
-	unconfirmed := c.Send(deposit.Address, deposit.Amount)
-	for what, output := range map[string]wire.OutPoint{
-		"a third party's output": foreign, "too little": small, "5 confirmations": shallow, "no block": unconfirmed,
-	} {
-		err := member.Admit(patient(t), card, frostfed.WithDeposit(output))
-		wantError(t, "Admit with "+what, err, frostfed.ErrDeposit)
-	}
-
-	c.Stop("member2") // so that no renewal follows
-	mineAlone(t, c, 40)
-	wantExit(t, c, cfg, deposit.Amount, shallow, foreign)
+	must(t, "Close", erin.Close())
+	c.Stop("member2")
+	c.Send(deposit.Address, deposit.Amount)
+	mineAlone(t, c, int(shortBonds().DepositDelay))
+	wantExit(t, c, cfg, deposit.Amount)
 }

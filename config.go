@@ -29,6 +29,10 @@ type Config struct {
 	// takes about a second and 256 MiB. Use less only in tests, or if the passphrase is itself a random key.
 	WorkFactor int
 
+	// RefundAddress is an address of the operator's own wallet, which Init writes on the card. A federation with bonds
+	// requires it, and returns the member's bond there, even if the member's seed is lost.
+	RefundAddress string
+
 	// Validator decides what this member helps to sign. Without it, each request waits for an answer through the
 	// API, which the command and the page can give.
 	Validator Validator

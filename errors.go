@@ -53,7 +53,8 @@ var (
 var (
 	ErrNoBonds       = member.ErrNoBonds      // the federation was founded without Terms.Bonds
 	ErrNoPool        = member.ErrNoPool       // the federation was founded without Terms.Pool
-	ErrDeposit       = bonds.ErrDeposit       // the output is not the newcomer's deposit, or not deep enough
+	ErrRefundAddress = bonds.ErrRefundAddress // a card was made without a valid Config.RefundAddress
+	ErrNoDepositDue  = member.ErrNoDepositDue // the member has paid, or needs no bond
 	ErrNothingToExit = setup.ErrNothingToExit // no deposit, bond or refund of the member is unspent
 	ErrTooEarly      = setup.ErrTooEarly      // the output's time lock has not expired
 )

@@ -10,8 +10,6 @@ import (
 
 	"github.com/btcsuite/btcd/chaincfg/v2"
 	"github.com/btcsuite/btcd/chainhash/v2"
-	"github.com/btcsuite/btcd/wire/v2"
-
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
@@ -134,23 +132,23 @@ func ExampleSpend() {
 	}
 }
 
-func ExampleWithDeposit() {
+func ExampleMember_DepositAddress() {
 	var ctx context.Context
 	var newcomer, member *frostfed.Member
 	var card frostfed.Card
-	var pay func(frostfed.Payee) wire.OutPoint
+	var pay func(frostfed.Payee)
+
+	// Each of t members:
+	if err := member.Admit(ctx, card); err != nil {
+		log.Fatal(err)
+	}
 
 	// The newcomer, after Join and Open:
 	deposit, err := newcomer.DepositAddress(ctx)
 	if err != nil {
 		log.Fatal(err)
 	}
-	outpoint := pay(deposit) // from any wallet
-
-	// Each of t members, six blocks later:
-	if err := member.Admit(ctx, card, frostfed.WithDeposit(outpoint)); err != nil {
-		log.Fatal(err)
-	}
+	pay(deposit) // from any wallet
 }
 
 func ExampleExit() {

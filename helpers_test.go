@@ -68,6 +68,7 @@ func initMembers(t *testing.T, names ...string) (configs []frostfed.Config, card
 	t.Helper()
 	for _, name := range names {
 		cfg := newConfig(t)
+		cfg.RefundAddress = addressOf(name)
 		card, err := frostfed.Init(cfg, name)
 		must(t, "Init "+name, err)
 		configs, cards = append(configs, cfg), append(cards, card)

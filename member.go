@@ -160,27 +160,24 @@ func (m *Member) Invite(ctx context.Context) (Invitation, error) {
 
 // Admit votes to admit the node that the card describes, and waits for the decision. The node is then an applicant. It
 // becomes a member as soon as it and all remaining members have been online at the same time. In a federation with
-// bonds, see [WithDeposit].
-func (m *Member) Admit(ctx context.Context, card Card, opts ...AdmitOption) error {
-	return m.admit(ctx, card, "", opts)
+// bonds, it must also pay to its [Member.DepositAddress], and its bond needs 6 confirmations.
+func (m *Member) Admit(ctx context.Context, card Card) error {
+	return m.admit(ctx, card, "")
 }
 
 // Replace is [Member.Admit] for a new member that takes the place of the named member. The old member stays in the
 // committee until the new member joins, but need not be online.
-func (m *Member) Replace(ctx context.Context, name string, card Card, opts ...AdmitOption) error {
+func (m *Member) Replace(ctx context.Context, name string, card Card) error {
 	if name == "" {
 		return ErrUnknownMember
 	}
-	return m.admit(ctx, card, name, opts)
+	return m.admit(ctx, card, name)
 }
 
-func (m *Member) admit(ctx context.Context, card Card, replaces string, opts []AdmitOption) error {
+func (m *Member) admit(ctx context.Context, card Card, replaces string) error {
 	parsed, err := membership.ParseCard(string(card))
 	if err != nil {
 		return err
-	}
-	if len(opts) > 0 {
-		return m.inner.Bonds().AdmitWithDeposit(ctx, parsed, replaces, opts[len(opts)-1].deposit)
 	}
 	return m.inner.Admit(ctx, parsed, replaces)
 }

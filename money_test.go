@@ -81,12 +81,17 @@ func TestFederationWithBitcoinNeedsAChainAndSoundTerms(t *testing.T) {
 	wantError(t, "Found without a birthday", found(signet, "signet", frostfed.Terms{}), frostfed.ErrBirthday)
 	tiny := frostfed.Terms{Bonds: new(bonds.DefaultParams(1))}
 	wantError(t, "Found with tiny bonds", found(with, "regtest", tiny), bond.ErrTerms)
+	careless, err := frostfed.Init(newConfig(t), "carol")
+	must(t, "Init", err)
+	cards = append(cards, careless)
+	bonded := frostfed.Terms{Bonds: new(shortBonds())}
+	wantError(t, "Found without a refund address", found(with, "regtest", bonded), frostfed.ErrRefundAddress)
 	if err := found(with, "signet", frostfed.Terms{}); err == nil || !strings.Contains(err.Error(), "network signet") {
 		t.Errorf("Found on signet with a regtest node returned %v, want an error about the network", err)
 	}
 
 	must(t, "Found", found(with, "regtest", frostfed.Terms{Birthday: 1}))
-	_, err := frostfed.Open(t.Context(), without)
+	_, err = frostfed.Open(t.Context(), without)
 	wantError(t, "Open without a chain", err, frostfed.ErrNoChain)
 	with.Limits.Allowed = []string{"no address"}
 	_, err = frostfed.Open(t.Context(), with)

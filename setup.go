@@ -42,7 +42,8 @@ func (v Invitation) Fingerprint() (string, error) {
 // Init never overwrites a seed: it returns [ErrInitialized] instead. Call [Backup] after Found or Join.
 func Init(cfg Config, name string) (Card, error) {
 	n := cfg.member()
-	card, err := n.Dir.Init(name, n.Network, cfg.Passphrase, cmp.Or(cfg.WorkFactor, keystore.WorkDefault))
+	workFactor := cmp.Or(cfg.WorkFactor, keystore.WorkDefault)
+	card, err := n.Dir.Init(name, cfg.RefundAddress, n.Network, cfg.Passphrase, workFactor)
 	if err != nil {
 		return "", hint.Inline(err)
 	}

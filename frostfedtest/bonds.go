@@ -2,25 +2,33 @@ package frostfedtest
 
 import (
 	"context"
+	"crypto/sha256"
 	"slices"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/bonds"
 )
 
 func (c *Cluster) hasBonds() bool { return c.terms != nil && c.terms.Bonds != nil }
 
+// refundAddress returns a different address for each name. Nobody has its key.
+func refundAddress(name string) string {
+	hash := sha256.Sum256([]byte("refund of " + name))
+	address, _ := bitcoin.EncodeAddress(bitcoin.Regtest, append([]byte{0, 20}, hash[:20]...)) // it is a P2WPKH script
+	return address
+}
+
 // deposit puts the deposit of a running node into the mempool.
-func (c *Cluster) deposit(name string) wire.OutPoint {
+func (c *Cluster) deposit(name string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
 	deposit, err := c.Member(name).DepositAddress(ctx)
 	c.check("ask for the deposit address of "+name, err)
 	c.deposits[name] = c.Send(deposit.Address, deposit.Amount)
-	return c.deposits[name]
 }
 
 // Deposit returns the output with which the cluster has paid for the bond of a member.
@@ -38,16 +46,15 @@ func (c *Cluster) lockFoundersBonds() {
 	c.confirmTransition()
 }
 
-// admit has all members approve a newcomer, by a call of approve. With bonds, it first pays the newcomer's deposit, and
-// afterwards mines until the bond is locked.
-func (c *Cluster) admit(name string, approve func(context.Context, *frostfed.Member, ...frostfed.AdmitOption) error) {
+// admit has all members approve a newcomer, by a call of approve. With bonds, it then pays the newcomer's deposit, and
+// mines until the bond is locked.
+func (c *Cluster) admit(name string, approve func(context.Context, *frostfed.Member) error) {
 	c.t.Helper()
-	var options []frostfed.AdmitOption
+	c.Each(approve)
 	if c.hasBonds() {
-		options = append(options, frostfed.WithDeposit(c.deposit(name)))
+		c.deposit(name)
 		c.Mine(safeDepth)
 	}
-	c.Each(func(ctx context.Context, m *frostfed.Member) error { return approve(ctx, m, options...) })
 	c.confirmTransition()
 }
 
@@ -62,6 +69,10 @@ func (c *Cluster) confirmTransition() {
 	for seen := len(c.History(c.oldest())); !slices.ContainsFunc(c.History(c.oldest())[seen:], isTransition); {
 		c.AwaitBroadcast()
 		c.Mine(1)
+	}
+	returns, err := c.oldest().Wallet().Unconfirmed(c.t.Context())
+	if c.check("list the unconfirmed payments", err); len(returns) > 0 {
+		c.AwaitBroadcast()
 	}
 	c.Mine(safeDepth - 1)
 }

@@ -116,6 +116,9 @@ func (c *Cluster) Config(name string) frostfed.Config {
 			cfg.ChainPoll = chainPoll
 		}
 	}
+	if c.hasBonds() {
+		cfg.RefundAddress = refundAddress(name)
+	}
 	if c.pool != nil {
 		cfg.Pool = frostfed.PoolConfig{Shares: c.pool.shares, PublishDelay: time.Millisecond}
 	}
@@ -190,9 +193,7 @@ func (c *Cluster) Key(name string, opts ...frostfed.KeyOption) *frostfed.Key {
 func (c *Cluster) Add() string {
 	c.t.Helper()
 	name, card := c.apply()
-	c.admit(name, func(ctx context.Context, m *frostfed.Member, options ...frostfed.AdmitOption) error {
-		return m.Admit(ctx, card, options...)
-	})
+	c.admit(name, func(ctx context.Context, m *frostfed.Member) error { return m.Admit(ctx, card) })
 	c.names = append(c.names, name)
 	c.Settle()
 	c.confirmTransition()
@@ -204,9 +205,7 @@ func (c *Cluster) Add() string {
 func (c *Cluster) Replace(old string) string {
 	c.t.Helper()
 	name, card := c.apply()
-	c.admit(name, func(ctx context.Context, m *frostfed.Member, options ...frostfed.AdmitOption) error {
-		return m.Replace(ctx, old, card, options...)
-	})
+	c.admit(name, func(ctx context.Context, m *frostfed.Member) error { return m.Replace(ctx, old, card) })
 	c.names = append(c.names, name)
 	c.AwaitDeparture(old)
 	return name

@@ -128,7 +128,11 @@ func readCharter(charter []byte) (bitcoin.Network, [][32]byte, error) {
 		c.Large(1, &skipped) // name
 		codec.Bytes(c, 1, &networkName)
 		codec.List(c, 1, &founders, func(identity *[32]byte) {
-			c.Next(1, &skipped)  // the card's version
+			var kind byte
+			if codec.Int(c, 1, &kind); kind == 2 { // the card has a signed refund address
+				c.Large(1, &skipped)
+				c.Next(64, &skipped)
+			}
 			c.Large(1, &skipped) // name
 			c.Fixed(identity[:])
 			c.Next(33+32+32+8, &skipped) // three other keys, date

@@ -90,12 +90,12 @@ type Sharing struct {
 type Bonds struct {
 	Terms bond.Terms
 
-	// Holders lists the members, the applicants, and former members whose refunds are not final.
-	Holders []bond.Holder
+	// Holders lists the node of each admission, oldest first. Verify a refund address's signature before paying it.
+	Holders []bond.Owner
 
-	// States holds the transitions whose outputs are or can become unspent, oldest first: the last final transition,
-	// and every version of each later transition that the members may have signed. Only the chain can tell which of
-	// them is the current state.
+	// States holds the transitions whose outputs are or can become unspent, oldest first: those with refunds whose
+	// return is not final, the last final transition, and every version of each later transition that the members may
+	// have signed. Only the chain can tell which of them is the current state.
 	States []bond.State
 }
 

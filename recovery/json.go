@@ -82,6 +82,9 @@ type holderJSON struct {
 	Name     string   `json:"name"`
 	Identity hexBytes `json:"identity"`
 	BondKey  hexBytes `json:"bond_key"`
+
+	RefundAddress   string   `json:"refund_address,omitempty"`
+	RefundSignature hexBytes `json:"refund_signature,omitempty"`
 }
 
 type stateJSON struct {
@@ -199,17 +202,21 @@ func (f *File) bondsToJSON() (*bondsJSON, error) {
 		Holders: []holderJSON{}, States: []stateJSON{},
 	}
 	for _, h := range f.Bonds.Holders {
-		j.Holders = append(j.Holders, holderJSON{h.Name, h.Identity[:], h.BondKey[:]})
+		holder := holderJSON{Name: h.Name, Identity: h.Identity[:], BondKey: h.BondKey[:]}
+		if h.Refund.Address != "" {
+			holder.RefundAddress, holder.RefundSignature = h.Refund.Address, h.Refund.Signature[:]
+		}
+		j.Holders = append(j.Holders, holder)
 	}
 	for _, state := range f.Bonds.States {
 		s := stateJSON{Transition: state.Descriptor.Bytes(), TxID: state.TxID.String(), Reserve: state.Reserve}
-		for _, utxo := range f.BondFederation().Outputs(&state) {
+		for i, utxo := range f.BondFederation().Outputs(&state) {
 			o, err := utxo.Lock.Output()
 			if err != nil {
 				return nil, fmt.Errorf("transition %d of the bonds: %w", state.Descriptor.Number, err)
 			}
 			s.Outputs = append(s.Outputs, outputJSON{
-				outputKind(utxo.Lock), utxo.OutPoint.Index, utxo.Value, o.Descriptor(), o.Script, o.Leaf, o.Control,
+				outputKind(state, i), utxo.OutPoint.Index, utxo.Value, o.Descriptor(), o.Script, o.Leaf, o.Control,
 			})
 		}
 		j.States = append(j.States, s)
@@ -217,11 +224,11 @@ func (f *File) bondsToJSON() (*bondsJSON, error) {
 	return j, nil
 }
 
-func outputKind(lock bond.Lock) string {
-	switch lock.Path {
-	case bond.StatePath:
+func outputKind(state bond.State, index int) string {
+	switch {
+	case index == 0:
 		return "state"
-	case bond.BondPath:
+	case index <= len(state.Descriptor.Bonds):
 		return "bond"
 	}
 	return "refund"

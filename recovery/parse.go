@@ -141,7 +141,9 @@ func (j *bondsJSON) toBonds() (*Bonds, error) {
 		Fines: bond.Fines{Silence: j.SilenceFine, Fault: j.FaultFine, Equivocation: j.EquivocationFine},
 	}}
 	for _, h := range j.Holders {
-		holder := bond.Holder{Name: h.Name}
+		var holder bond.Owner
+		holder.Name, holder.Refund.Address = h.Name, h.RefundAddress
+		copy(holder.Refund.Signature[:], h.RefundSignature)
 		copy(holder.Identity[:], h.Identity)
 		copy(holder.BondKey[:], h.BondKey)
 		b.Holders = append(b.Holders, holder)

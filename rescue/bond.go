@@ -11,77 +11,32 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 )
 
-// maxRefundFeePercent limits the fee of a refund. No flag overrides this limit, because the planner chooses the fee and
-// the bond's owner pays it without being asked.
-const maxRefundFeePercent = 10
-
 // ErrNoBonds is returned for a federation without bonds.
 var ErrNoBonds = errors.New("the federation has no bonds")
 
 // Reasons why [Federation.Refunds] leaves out a UTXO. Further reasons are ErrDust and ErrSigners.
 var (
-	ErrNotBond   = errors.New("not a bond, deposit or state output of the recovery file or of the given cards")
-	ErrRefunded  = errors.New("a refund, which only its owner can spend")
-	ErrRefundFee = fmt.Errorf("the fee would take more than %d %% of the owner's money", maxRefundFeePercent)
+	ErrNotBond   = errors.New("not a bond, deposit or state output of the recovery file")
+	ErrNoAddress = errors.New("the recovery file has no refund address that the owner has signed")
+	ErrRefundFee = errors.New("the fee would take more than a tenth of the owner's money")
 )
 
-// bondOutputs returns the distinct scripts that may hold the money of the bonds: the outputs of the transitions in the
-// recovery file, and each owner's refund and its deposit under every treasury key. extra lists owners that the file
-// may not know.
-func (f *Federation) bondOutputs(extra []bond.Holder) ([]bond.Output, error) {
-	federation := f.File.BondFederation()
-	if federation == nil {
+// bondOutputs returns the scripts that may hold the money of the bonds; see recovery.File.BondLocks.
+func (f *Federation) bondOutputs(extra ...[32]byte) ([]bond.Output, error) {
+	if f.File.Bonds == nil {
 		return nil, ErrNoBonds
 	}
-	var locks []bond.Lock
-	for _, state := range f.File.Bonds.States {
-		for _, utxo := range federation.Outputs(&state) {
-			locks = append(locks, utxo.Lock)
-		}
-	}
-	for _, owner := range slices.Concat(f.owners(), extra) {
-		locks = append(locks, federation.RefundLock(owner.BondKey))
-		for _, key := range f.File.Keys {
-			if key.Treasury {
-				locks = append(locks, federation.DepositLock([33]byte(key.Public), owner.BondKey))
-			}
-		}
-	}
-
-	var outputs []bond.Output
-	seen := make(map[bond.Lock]bool)
-	for _, lock := range locks {
-		if seen[lock] {
-			continue
-		}
-		output, err := lock.Output()
-		if err != nil {
-			return nil, fmt.Errorf("script of a bond: %w", err)
-		}
-		seen[lock], outputs = true, append(outputs, output)
+	outputs, err := bond.Derive(f.File.BondLocks(extra...))
+	if err != nil {
+		return nil, fmt.Errorf("script of a bond: %w", err)
 	}
 	return outputs, nil
 }
 
-// owners returns the owners of bonds and deposits that the recovery file names, some of them repeatedly.
-func (f *Federation) owners() []bond.Holder {
-	if f.File.Bonds == nil {
-		return nil
-	}
-	owners := slices.Clone(f.File.Bonds.Holders)
-	for _, state := range f.File.Bonds.States {
-		for _, held := range state.Descriptor.Bonds {
-			owners = append(owners, held.Holder)
-		}
-	}
-	return owners
-}
-
 // BondDescriptors returns the scan objects with which scantxoutset finds the bonds, deposits and refunds, and the state
-// output. extra lists further owners, such as a newcomer that has paid a deposit and was never admitted. The error is
-// ErrNoBonds.
-func (f *Federation) BondDescriptors(extra ...bond.Holder) ([]string, error) {
-	outputs, err := f.bondOutputs(extra)
+// output. extra lists the bond keys of owners that the recovery file may not know. The error is ErrNoBonds.
+func (f *Federation) BondDescriptors(extra ...[32]byte) ([]string, error) {
+	outputs, err := f.bondOutputs(extra...)
 	descriptors := make([]string, len(outputs))
 	for i, output := range outputs {
 		descriptors[i] = output.Descriptor()
@@ -95,7 +50,7 @@ func (f *Federation) PrivateBondDescriptors(p *PrivateKey) ([]Descriptor, error)
 	if f.File.Bonds == nil {
 		return nil, nil
 	}
-	outputs, err := f.bondOutputs(nil)
+	outputs, err := f.bondOutputs()
 	var descriptors []Descriptor
 	for _, output := range outputs {
 		if output.Lock.Key != p.Key.Public {
@@ -111,8 +66,8 @@ func (f *Federation) PrivateBondDescriptors(p *PrivateKey) ([]Descriptor, error)
 }
 
 // locksByScript returns the locks of [Federation.bondOutputs] by their scriptPubKeys.
-func (f *Federation) locksByScript(extra []bond.Holder) (map[string]bond.Lock, error) {
-	outputs, err := f.bondOutputs(extra)
+func (f *Federation) locksByScript(extra ...[32]byte) (map[string]bond.Lock, error) {
+	outputs, err := f.bondOutputs(extra...)
 	locks := make(map[string]bond.Lock, len(outputs))
 	for _, output := range outputs {
 		locks[string(output.Script)] = output.Lock
@@ -131,14 +86,13 @@ type Refunds struct {
 }
 
 // Refunds plans to pay each bond and each deposit of a scan to the refund address of its owner, and the state output to
-// order.Address. It levies no fine. extra is as for [Federation.BondDescriptors]. The errors are ErrNoBonds and those
-// of [Federation.Sweep].
-func (f *Federation) Refunds(scan *Scan, order Order, extra ...bond.Holder) (*Refunds, error) {
+// order.Address. It levies no fine. The errors are ErrNoBonds and those of [Federation.Sweep].
+func (f *Federation) Refunds(scan *Scan, order Order) (*Refunds, error) {
 	reserve, err := f.checkOrder(order)
 	if err != nil {
 		return nil, err
 	}
-	locks, err := f.locksByScript(extra)
+	locks, err := f.locksByScript()
 	if err != nil {
 		return nil, err
 	}
@@ -162,9 +116,6 @@ func (f *Federation) Refunds(scan *Scan, order Order, extra ...bond.Holder) (*Re
 // planRefund returns the job for one UTXO, or the reason why there is none. reserve is the scriptPubKey that receives
 // an output without an owner.
 func (f *Federation) planRefund(scan *Scan, utxo UTXO, lock bond.Lock, reserve []byte, order Order) (*Job, error) {
-	if lock.Key == [33]byte{} {
-		return nil, ErrRefunded
-	}
 	if err := scan.checkMature(utxo); err != nil {
 		return nil, err
 	}
@@ -174,7 +125,7 @@ func (f *Federation) planRefund(scan *Scan, utxo UTXO, lock bond.Lock, reserve [
 	}}
 	outputs := []Output{{Script: reserve}}
 	if inputs[0].hasOwner() {
-		refund, err := f.refundScript(lock.Owner)
+		_, refund, err := f.refundScript(lock.Owner)
 		if err != nil {
 			return nil, err
 		}
@@ -185,19 +136,25 @@ func (f *Federation) planRefund(scan *Scan, utxo UTXO, lock bond.Lock, reserve [
 	if kind, _ := bitcoin.FormOf(outputs[0].Script); outputs[0].Amount < kind.Dust() {
 		return nil, ErrDust
 	}
-	if inputs[0].hasOwner() && fee > maxRefundFee(utxo.Amount) {
+	if inputs[0].hasOwner() && fee > bond.MaxReturnFee(utxo.Amount) {
 		return nil, ErrRefundFee
 	}
 	return f.NewPlan(order.Operators, inputs, outputs)
 }
 
-func maxRefundFee(amount bitcoin.Sat) bitcoin.Sat { return amount * maxRefundFeePercent / 100 }
-
-// refundScript returns the scriptPubKey that only the owner of a bond key can spend. It depends on nothing but that
-// key, so a forged recovery file cannot change it.
-func (f *Federation) refundScript(owner [32]byte) ([]byte, error) {
-	output, err := (&bond.Federation{Network: f.File.Network}).RefundLock(owner).Output()
-	return output.Script, err
+// refundScript returns the name of a bond key's owner, and the scriptPubKey of its newest refund address. The bond key
+// must have signed that address, so a forged recovery file cannot redirect a refund.
+func (f *Federation) refundScript(owner [32]byte) (name string, script []byte, err error) {
+	if f.File.Bonds == nil {
+		return "", nil, ErrNoBonds
+	}
+	for _, h := range slices.Backward(f.File.Bonds.Holders) {
+		if h.BondKey == owner && h.Refund.IsSignedBy(owner) {
+			script, err = bitcoin.ParseDefinedAddress(f.File.Network, h.Refund.Address)
+			return h.Name, script, err
+		}
+	}
+	return "", nil, ErrNoAddress
 }
 
 // checkRefund refuses a job that spends a bond or a deposit, unless it pays that UTXO to its owner. It sets j.Owner.
@@ -210,19 +167,14 @@ func (f *Federation) checkRefund(j *Job) error {
 	if i < 0 {
 		return nil
 	}
-	owner := p.Inputs[i].Owner
-	j.Owner = fmt.Sprintf("the bond key %x", owner[:8])
-	owners := f.owners()
-	if known := slices.IndexFunc(owners, func(h bond.Holder) bool { return h.BondKey == owner }); known >= 0 {
-		j.Owner = owners[known].Name
-	}
-	refund, err := f.refundScript(owner)
+	name, refund, err := f.refundScript(p.Inputs[i].Owner)
+	j.Owner = name
 	switch {
 	case err != nil:
 		return err
 	case len(p.Inputs) != 1 || !bytes.Equal(p.Outputs[0].Script, refund):
 		return fmt.Errorf("it spends the bond or the deposit of %s, and is not a refund to that owner", j.Owner)
-	case j.Fee > maxRefundFee(j.Total):
+	case j.Fee > bond.MaxReturnFee(j.Total):
 		return ErrRefundFee
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
@@ -27,11 +28,17 @@ func ownerOf(name string) bond.Holder {
 	return bond.Holder{Name: name, BondKey: [32]byte(public[1:])}
 }
 
+// walletOf returns the scriptPubKey of a node's refund address.
+func walletOf(name string) []byte { return append([]byte{0, 32}, chainhash.HashB([]byte(name))...) }
+
 // A bonded is the test federation with a transition that has locked the bonds of alice and frank.
 type bonded struct {
 	*Federation
 	state, alice, frank UTXO
 }
+
+// signersFile is the recovery file of all signers in these tests. They need it for the refund addresses.
+var signersFile = sync.OnceValue(func() *Federation { return newBonded().Federation })
 
 func newBonded() bonded {
 	file := *federation().File
@@ -41,6 +48,11 @@ func newBonded() bonded {
 	file.Bonds = &recovery.Bonds{
 		Terms:  bond.Terms{Amount: bondValue, Delay: bondDelay, DepositDelay: bondDelay / 2},
 		States: []bond.State{{Descriptor: d, Reserve: 200_000}},
+	}
+	for _, name := range []string{"alice", "frank", "newcomer"} {
+		address := must(bitcoin.EncodeAddress(bitcoin.Regtest, walletOf(name)))
+		refund := must(must(memberkey.Derive(seedOf(name), 0)).SignRefundAddress(address, [32]byte{}))
+		file.Bonds.Holders = append(file.Bonds.Holders, bond.Owner{Holder: ownerOf(name), Refund: refund})
 	}
 	var utxos []UTXO
 	for _, output := range file.BondFederation().Outputs(&file.Bonds.States[0]) {
@@ -59,8 +71,13 @@ func (b bonded) deposit(name string, amount bitcoin.Sat) UTXO {
 	return lockedBy(b.File.BondFederation().DepositLock(b.Keys[currentKey].Public, ownerOf(name).BondKey), amount)
 }
 
-func (b bonded) refund(name string) UTXO {
-	return lockedBy(b.File.BondFederation().RefundLock(ownerOf(name).BondKey), bondValue)
+// renewed returns the bond of frank after the last renewal that the recovery file covers.
+func (b bonded) renewed() UTXO {
+	state := b.File.Bonds.States[0]
+	for range recovery.Renewals {
+		state.Descriptor = state.Descriptor.Renewal()
+	}
+	return lockedBy(b.File.BondFederation().Outputs(&state)[2].Lock, bondValue)
 }
 
 func scanOf(utxos ...UTXO) *Scan { return &Scan{Height: tipHeight, UTXOs: utxos} }
@@ -87,14 +104,14 @@ func signedByTrio(t *testing.T, jobs ...*Job) (txs []*wire.MsgTx) {
 
 func TestRefundsPayAbsentOwnersAndSweepTheStateOutput(t *testing.T) {
 	b := newBonded()
-	scan := scanOf(b.state, b.alice, b.frank, b.deposit("newcomer", bondValue))
-	refunds := must(b.Refunds(scan, order(trio), ownerOf("newcomer")))
+	scan := scanOf(b.state, b.alice, b.renewed(), b.deposit("newcomer", bondValue))
+	refunds := must(b.Refunds(scan, order(trio)))
 	if len(refunds.Jobs) != len(scan.UTXOs) || !refunds.HasState {
 		t.Fatalf("the refunds are %+v, want the state output and a job for each UTXO", refunds)
 	}
 	want := [][]byte{
 		must(bitcoin.ParseAddress(bitcoin.Regtest, destination)),
-		b.refund("alice").Script, b.refund("frank").Script, b.refund("newcomer").Script,
+		walletOf("alice"), walletOf("frank"), walletOf("newcomer"),
 	}
 	for i, tx := range signedByTrio(t, refunds.Jobs...) {
 		if err := spends(tx, scan.UTXOs[i]); err != nil || !bytes.Equal(tx.TxOut[0].PkScript, want[i]) {
@@ -105,7 +122,7 @@ func TestRefundsPayAbsentOwnersAndSweepTheStateOutput(t *testing.T) {
 
 func TestSignersRefuseToPayABondToAnybodyElse(t *testing.T) {
 	b := newBonded()
-	thief := b.refund("alice").Script
+	thief := walletOf("alice")
 	treasury := sweep(trio, utxoAt(currentKey, bitcoin.Receive, 0, 50_000)).Jobs[0].Plan.Inputs[0]
 	for name, steal := range map[string]func(*Plan){
 		"another owner's refund": func(p *Plan) { p.Outputs[0].Script = thief },
@@ -122,6 +139,16 @@ func TestSignersRefuseToPayABondToAnybodyElse(t *testing.T) {
 	}
 }
 
+func TestForgedRecoveryFileCannotRedirectARefund(t *testing.T) {
+	b := newBonded()
+	plan := must(b.Refunds(scanOf(b.frank), order(trio))).Jobs[0].Plan
+	plan.Outputs[0].Script = walletOf("alice")
+	b.File.Bonds.Holders[1].Refund = b.File.Bonds.Holders[0].Refund
+	if _, err := b.Check(plan); !errors.Is(err, ErrNoAddress) {
+		t.Errorf("the check returns %v, want ErrNoAddress", err)
+	}
+}
+
 func TestPlanWithAFalseOwnerCannotSpendTheBond(t *testing.T) {
 	b := newBonded()
 	for name, falsify := range map[string]func(*Input){
@@ -130,7 +157,7 @@ func TestPlanWithAFalseOwnerCannotSpendTheBond(t *testing.T) {
 	} {
 		plan := must(b.Refunds(scanOf(b.frank), order(trio))).Jobs[0].Plan
 		falsify(&plan.Inputs[0])
-		plan.Outputs[0].Script = b.refund("alice").Script
+		plan.Outputs[0].Script = walletOf("alice")
 		if err := spends(signedByTrio(t, must(b.Check(plan)))[0], b.frank); !errors.Is(err, bitcoin.ErrSignature) {
 			t.Errorf("%s: spending frank's bond returns %v, want an invalid signature", name, err)
 		}
@@ -146,8 +173,7 @@ func TestRefundsSayWhyTheyLeaveOutAUTXO(t *testing.T) {
 		operators []string
 		want      error
 	}{
-		{b.deposit("newcomer", bondValue), trio, ErrNotBond},
-		{b.refund("alice"), trio, ErrRefunded},
+		{b.deposit("stranger", bondValue), trio, ErrNotBond},
 		{b.deposit("alice", 1000), trio, ErrDust},
 		{b.deposit("alice", 10_000), trio, ErrRefundFee},
 		{coinbase, trio, ErrImmature},
@@ -165,13 +191,13 @@ func TestRefundsSayWhyTheyLeaveOutAUTXO(t *testing.T) {
 
 func TestOwnerExitsOnlyWithItsOwnOutputs(t *testing.T) {
 	b := newBonded()
-	own := []UTXO{b.frank, b.deposit("frank", bondValue), b.refund("frank")}
-	scan := scanOf(append(slices.Clone(own), b.state, b.alice, b.refund("alice"), b.deposit("frank", 400))...)
+	own := []UTXO{b.frank, b.deposit("frank", bondValue), b.renewed()}
+	scan := scanOf(append(slices.Clone(own), b.state, b.alice, b.deposit("frank", 400))...)
 	exits, dust, err := b.Exits(scan, bondKeyOf("frank"), destination, bitcoin.PerVByte(10))
 	if err != nil || len(exits) != len(own) || len(dust) != 1 {
 		t.Fatalf("frank has %d exits and %d UTXOs of dust (error: %v), want 3 and 1", len(exits), len(dust), err)
 	}
-	for i, delay := range []bitcoin.Height{bondDelay, bondDelay / 2, 1} {
+	for i, delay := range []bitcoin.Height{bondDelay, bondDelay / 2, bondDelay} {
 		if err := spends(exits[i].Tx, own[i]); err != nil || exits[i].ValidFrom != tipHeight+delay {
 			t.Errorf("exit %d is valid from block %d (error: %v), want %d", i, exits[i].ValidFrom, err, tipHeight+delay)
 		}

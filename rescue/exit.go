@@ -39,7 +39,7 @@ func (f *Federation) Exits(scan *Scan, bondKey *memberkey.HostKey, address strin
 	}
 	public := bondKey.Public()
 	owner := [32]byte(public[1:])
-	locks, err := f.locksByScript([]bond.Holder{{BondKey: owner}})
+	locks, err := f.locksByScript(owner)
 	if err != nil {
 		return nil, nil, err
 	}

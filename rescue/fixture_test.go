@@ -251,7 +251,7 @@ func start(t *testing.T, run func(context.Context, Progress) error) *process {
 // startSigner reads the plans in a folder as a signer does, and signs them.
 func startSigner(t *testing.T, folder Folder, name string) *process {
 	return start(t, func(ctx context.Context, progress Progress) error {
-		jobs, err := folder.Jobs(federation())
+		jobs, err := folder.Jobs(signersFile())
 		if err != nil {
 			return err
 		}

@@ -108,7 +108,7 @@ func headerAt(ctx context.Context, backend chain.Backend, height int32) (wire.Bl
 	return backend.Header(ctx, hash)
 }
 
-// locate fills h.Bonds, and checks that the last state output is unspent.
+// locate fills h.Bonds, and checks that the last state output is unspent, unless the federation has closed.
 func (h *History) locate(ctx context.Context, federation *bond.Federation, backend chain.Backend) error {
 	type origin struct {
 		bond.UTXO
@@ -149,7 +149,7 @@ func (h *History) locate(ctx context.Context, federation *bond.Federation, backe
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrBackend, err)
 	}
-	if located[len(h.Bonds)].Height == 0 {
+	if located[len(h.Bonds)].Height == 0 && !last.Descriptor.IsLast() {
 		return fmt.Errorf("%w: they are valid up to transition %d, whose state output is spent",
 			ErrIncomplete, last.Descriptor.Number)
 	}

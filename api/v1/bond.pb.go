@@ -35,8 +35,12 @@ const (
 	Bond_STAGE_LOCKED Bond_Stage = 3
 	// The next transition refunds its bond.
 	Bond_STAGE_REFUND_DUE Bond_Stage = 4
-	// Its refund is confirmed.
-	Bond_STAGE_REFUNDED Bond_Stage = 5
+	// A block holds its refund, which is on the way to its refund address.
+	Bond_STAGE_RETURNING Bond_Stage = 5
+	// Its refund has left the federation, or a fine has left nothing.
+	Bond_STAGE_REFUNDED Bond_Stage = 6
+	// It has no bond, and needs none.
+	Bond_STAGE_NONE Bond_Stage = 7
 )
 
 // Enum value maps for Bond_Stage.
@@ -47,7 +51,9 @@ var (
 		2: "STAGE_DEPOSITED",
 		3: "STAGE_LOCKED",
 		4: "STAGE_REFUND_DUE",
-		5: "STAGE_REFUNDED",
+		5: "STAGE_RETURNING",
+		6: "STAGE_REFUNDED",
+		7: "STAGE_NONE",
 	}
 	Bond_Stage_value = map[string]int32{
 		"STAGE_UNSPECIFIED": 0,
@@ -55,7 +61,9 @@ var (
 		"STAGE_DEPOSITED":   2,
 		"STAGE_LOCKED":      3,
 		"STAGE_REFUND_DUE":  4,
-		"STAGE_REFUNDED":    5,
+		"STAGE_RETURNING":   5,
+		"STAGE_REFUNDED":    6,
+		"STAGE_NONE":        7,
 	}
 )
 
@@ -183,8 +191,14 @@ type BondStatus struct {
 	RenewalHeight int32 `protobuf:"varint,15,opt,name=renewal_height,json=renewalHeight,proto3" json:"renewal_height,omitempty"`
 	// The number of transitions that have at least 6 confirmations.
 	TransitionCount int32 `protobuf:"varint,16,opt,name=transition_count,json=transitionCount,proto3" json:"transition_count,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The returns that have not confirmed. Of each node's unusable deposits, only the four largest are listed.
+	Returns []*BondStatus_Return `protobuf:"bytes,17,rep,name=returns,proto3" json:"returns,omitempty"`
+	// The address that receives the fee reserve. It is empty unless the operators have closed the federation.
+	ClosingAddress string `protobuf:"bytes,18,opt,name=closing_address,json=closingAddress,proto3" json:"closing_address,omitempty"`
+	// Whether blocks hold the last transition and all returns.
+	Closed        bool `protobuf:"varint,19,opt,name=closed,proto3" json:"closed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BondStatus) Reset() {
@@ -329,6 +343,27 @@ func (x *BondStatus) GetTransitionCount() int32 {
 	return 0
 }
 
+func (x *BondStatus) GetReturns() []*BondStatus_Return {
+	if x != nil {
+		return x.Returns
+	}
+	return nil
+}
+
+func (x *BondStatus) GetClosingAddress() string {
+	if x != nil {
+		return x.ClosingAddress
+	}
+	return ""
+}
+
+func (x *BondStatus) GetClosed() bool {
+	if x != nil {
+		return x.Closed
+	}
+	return false
+}
+
 // The money of a member, an applicant, or a former node whose refund is not final.
 type Bond struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -351,7 +386,14 @@ type Bond struct {
 	// The offence that is fined at the refund.
 	Offence Bond_Offence `protobuf:"varint,9,opt,name=offence,proto3,enum=frostfed.v1.Bond_Offence" json:"offence,omitempty"`
 	// The fine.
-	FineSat       int64 `protobuf:"varint,10,opt,name=fine_sat,json=fineSat,proto3" json:"fine_sat,omitempty"`
+	FineSat int64 `protobuf:"varint,10,opt,name=fine_sat,json=fineSat,proto3" json:"fine_sat,omitempty"`
+	// The address on the owner's card, to which its money returns.
+	RefundAddress string `protobuf:"bytes,11,opt,name=refund_address,json=refundAddress,proto3" json:"refund_address,omitempty"`
+	// In STAGE_MISSING, once the founding is complete: where the node must pay the bond and the entry fee, in a single
+	// output.
+	DepositAddress string `protobuf:"bytes,12,opt,name=deposit_address,json=depositAddress,proto3" json:"deposit_address,omitempty"`
+	// That address and amount as a payment URI (BIP 21).
+	DepositUri    string `protobuf:"bytes,13,opt,name=deposit_uri,json=depositUri,proto3" json:"deposit_uri,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -456,132 +498,25 @@ func (x *Bond) GetFineSat() int64 {
 	return 0
 }
 
-// The address to which a node pays the deposit for its bond.
-type DepositAddress struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The address.
-	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
-	// The smallest payment that counts. It must be in a single output.
-	AmountSat int64 `protobuf:"varint,2,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
-	// The descriptor of the address, which includes the script with which the owner can reclaim the deposit.
-	OutputDescriptor string `protobuf:"bytes,3,opt,name=output_descriptor,json=outputDescriptor,proto3" json:"output_descriptor,omitempty"`
-	// The treasury key from which the address is derived, in 33 bytes.
-	TreasuryKey   []byte `protobuf:"bytes,4,opt,name=treasury_key,json=treasuryKey,proto3" json:"treasury_key,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DepositAddress) Reset() {
-	*x = DepositAddress{}
-	mi := &file_frostfed_v1_bond_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DepositAddress) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DepositAddress) ProtoMessage() {}
-
-func (x *DepositAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_bond_proto_msgTypes[2]
+func (x *Bond) GetRefundAddress() string {
 	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DepositAddress.ProtoReflect.Descriptor instead.
-func (*DepositAddress) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *DepositAddress) GetAddress() string {
-	if x != nil {
-		return x.Address
+		return x.RefundAddress
 	}
 	return ""
 }
 
-func (x *DepositAddress) GetAmountSat() int64 {
+func (x *Bond) GetDepositAddress() string {
 	if x != nil {
-		return x.AmountSat
-	}
-	return 0
-}
-
-func (x *DepositAddress) GetOutputDescriptor() string {
-	if x != nil {
-		return x.OutputDescriptor
+		return x.DepositAddress
 	}
 	return ""
 }
 
-func (x *DepositAddress) GetTreasuryKey() []byte {
+func (x *Bond) GetDepositUri() string {
 	if x != nil {
-		return x.TreasuryKey
-	}
-	return nil
-}
-
-// An output that pays the deposit of a newcomer. VerifyDeposit returns it.
-type Deposit struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required: "{txid}:{index}".
-	Outpoint string `protobuf:"bytes,1,opt,name=outpoint,proto3" json:"outpoint,omitempty"`
-	// Required: the treasury key under which the deposit was paid, in 33 bytes.
-	TreasuryKey   []byte `protobuf:"bytes,2,opt,name=treasury_key,json=treasuryKey,proto3" json:"treasury_key,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Deposit) Reset() {
-	*x = Deposit{}
-	mi := &file_frostfed_v1_bond_proto_msgTypes[3]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Deposit) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Deposit) ProtoMessage() {}
-
-func (x *Deposit) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_bond_proto_msgTypes[3]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Deposit.ProtoReflect.Descriptor instead.
-func (*Deposit) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *Deposit) GetOutpoint() string {
-	if x != nil {
-		return x.Outpoint
+		return x.DepositUri
 	}
 	return ""
-}
-
-func (x *Deposit) GetTreasuryKey() []byte {
-	if x != nil {
-		return x.TreasuryKey
-	}
-	return nil
 }
 
 // A transaction that locks, renews or refunds bonds, and that has at least 6 confirmations.
@@ -610,7 +545,7 @@ type Transition struct {
 
 func (x *Transition) Reset() {
 	*x = Transition{}
-	mi := &file_frostfed_v1_bond_proto_msgTypes[4]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -622,7 +557,7 @@ func (x *Transition) String() string {
 func (*Transition) ProtoMessage() {}
 
 func (x *Transition) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_bond_proto_msgTypes[4]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -635,7 +570,7 @@ func (x *Transition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transition.ProtoReflect.Descriptor instead.
 func (*Transition) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{4}
+	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Transition) GetName() string {
@@ -709,7 +644,7 @@ type ExitData struct {
 
 func (x *ExitData) Reset() {
 	*x = ExitData{}
-	mi := &file_frostfed_v1_bond_proto_msgTypes[5]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -721,7 +656,7 @@ func (x *ExitData) String() string {
 func (*ExitData) ProtoMessage() {}
 
 func (x *ExitData) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_bond_proto_msgTypes[5]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -734,7 +669,7 @@ func (x *ExitData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExitData.ProtoReflect.Descriptor instead.
 func (*ExitData) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{5}
+	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ExitData) GetClaims() []*ExitData_Claim {
@@ -760,7 +695,7 @@ type GetBondStatusRequest struct {
 
 func (x *GetBondStatusRequest) Reset() {
 	*x = GetBondStatusRequest{}
-	mi := &file_frostfed_v1_bond_proto_msgTypes[6]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -772,7 +707,7 @@ func (x *GetBondStatusRequest) String() string {
 func (*GetBondStatusRequest) ProtoMessage() {}
 
 func (x *GetBondStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_bond_proto_msgTypes[6]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -785,7 +720,7 @@ func (x *GetBondStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBondStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetBondStatusRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{6}
+	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{4}
 }
 
 // The request of ListBonds.
@@ -803,7 +738,7 @@ type ListBondsRequest struct {
 
 func (x *ListBondsRequest) Reset() {
 	*x = ListBondsRequest{}
-	mi := &file_frostfed_v1_bond_proto_msgTypes[7]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -815,7 +750,7 @@ func (x *ListBondsRequest) String() string {
 func (*ListBondsRequest) ProtoMessage() {}
 
 func (x *ListBondsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_bond_proto_msgTypes[7]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -828,7 +763,7 @@ func (x *ListBondsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBondsRequest.ProtoReflect.Descriptor instead.
 func (*ListBondsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListBondsRequest) GetPageSize() int32 {
@@ -865,7 +800,7 @@ type ListBondsResponse struct {
 
 func (x *ListBondsResponse) Reset() {
 	*x = ListBondsResponse{}
-	mi := &file_frostfed_v1_bond_proto_msgTypes[8]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -877,7 +812,7 @@ func (x *ListBondsResponse) String() string {
 func (*ListBondsResponse) ProtoMessage() {}
 
 func (x *ListBondsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_bond_proto_msgTypes[8]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -890,7 +825,7 @@ func (x *ListBondsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBondsResponse.ProtoReflect.Descriptor instead.
 func (*ListBondsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{8}
+	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListBondsResponse) GetBonds() []*Bond {
@@ -907,107 +842,6 @@ func (x *ListBondsResponse) GetNextPageToken() string {
 	return ""
 }
 
-// The request of GetDepositAddress.
-type GetDepositAddressRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The card of the node that pays, in its text form. The default is this node's card.
-	Card          string `protobuf:"bytes,1,opt,name=card,proto3" json:"card,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GetDepositAddressRequest) Reset() {
-	*x = GetDepositAddressRequest{}
-	mi := &file_frostfed_v1_bond_proto_msgTypes[9]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GetDepositAddressRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GetDepositAddressRequest) ProtoMessage() {}
-
-func (x *GetDepositAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_bond_proto_msgTypes[9]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GetDepositAddressRequest.ProtoReflect.Descriptor instead.
-func (*GetDepositAddressRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{9}
-}
-
-func (x *GetDepositAddressRequest) GetCard() string {
-	if x != nil {
-		return x.Card
-	}
-	return ""
-}
-
-// The request of VerifyDeposit.
-type VerifyDepositRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required: the newcomer's card in its text form.
-	Card string `protobuf:"bytes,1,opt,name=card,proto3" json:"card,omitempty"`
-	// Required: "{txid}:{index}".
-	Outpoint      string `protobuf:"bytes,2,opt,name=outpoint,proto3" json:"outpoint,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *VerifyDepositRequest) Reset() {
-	*x = VerifyDepositRequest{}
-	mi := &file_frostfed_v1_bond_proto_msgTypes[10]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *VerifyDepositRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*VerifyDepositRequest) ProtoMessage() {}
-
-func (x *VerifyDepositRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_bond_proto_msgTypes[10]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use VerifyDepositRequest.ProtoReflect.Descriptor instead.
-func (*VerifyDepositRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{10}
-}
-
-func (x *VerifyDepositRequest) GetCard() string {
-	if x != nil {
-		return x.Card
-	}
-	return ""
-}
-
-func (x *VerifyDepositRequest) GetOutpoint() string {
-	if x != nil {
-		return x.Outpoint
-	}
-	return ""
-}
-
 // The request of GetTransition.
 type GetTransitionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1019,7 +853,7 @@ type GetTransitionRequest struct {
 
 func (x *GetTransitionRequest) Reset() {
 	*x = GetTransitionRequest{}
-	mi := &file_frostfed_v1_bond_proto_msgTypes[11]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1031,7 +865,7 @@ func (x *GetTransitionRequest) String() string {
 func (*GetTransitionRequest) ProtoMessage() {}
 
 func (x *GetTransitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_bond_proto_msgTypes[11]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1044,7 +878,7 @@ func (x *GetTransitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTransitionRequest.ProtoReflect.Descriptor instead.
 func (*GetTransitionRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{11}
+	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetTransitionRequest) GetName() string {
@@ -1069,7 +903,7 @@ type ListTransitionsRequest struct {
 
 func (x *ListTransitionsRequest) Reset() {
 	*x = ListTransitionsRequest{}
-	mi := &file_frostfed_v1_bond_proto_msgTypes[12]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1081,7 +915,7 @@ func (x *ListTransitionsRequest) String() string {
 func (*ListTransitionsRequest) ProtoMessage() {}
 
 func (x *ListTransitionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_bond_proto_msgTypes[12]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1094,7 +928,7 @@ func (x *ListTransitionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransitionsRequest.ProtoReflect.Descriptor instead.
 func (*ListTransitionsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{12}
+	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListTransitionsRequest) GetPageSize() int32 {
@@ -1131,7 +965,7 @@ type ListTransitionsResponse struct {
 
 func (x *ListTransitionsResponse) Reset() {
 	*x = ListTransitionsResponse{}
-	mi := &file_frostfed_v1_bond_proto_msgTypes[13]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1143,7 +977,7 @@ func (x *ListTransitionsResponse) String() string {
 func (*ListTransitionsResponse) ProtoMessage() {}
 
 func (x *ListTransitionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_bond_proto_msgTypes[13]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1156,7 +990,7 @@ func (x *ListTransitionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransitionsResponse.ProtoReflect.Descriptor instead.
 func (*ListTransitionsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{13}
+	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListTransitionsResponse) GetTransitions() []*Transition {
@@ -1184,7 +1018,7 @@ type GetExitDataRequest struct {
 
 func (x *GetExitDataRequest) Reset() {
 	*x = GetExitDataRequest{}
-	mi := &file_frostfed_v1_bond_proto_msgTypes[14]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1196,7 +1030,7 @@ func (x *GetExitDataRequest) String() string {
 func (*GetExitDataRequest) ProtoMessage() {}
 
 func (x *GetExitDataRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_bond_proto_msgTypes[14]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1209,7 +1043,7 @@ func (x *GetExitDataRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExitDataRequest.ProtoReflect.Descriptor instead.
 func (*GetExitDataRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{14}
+	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetExitDataRequest) GetBondKey() []byte {
@@ -1217,6 +1051,98 @@ func (x *GetExitDataRequest) GetBondKey() []byte {
 		return x.BondKey
 	}
 	return nil
+}
+
+// An output that the federation sends back, less the fee: a refund, a deposit that cannot become a bond, or the fee
+// reserve after the closing.
+type BondStatus_Return struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of its owner, or "fee reserve".
+	Owner string `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	// The output.
+	Outpoint string `protobuf:"bytes,2,opt,name=outpoint,proto3" json:"outpoint,omitempty"`
+	// Its value.
+	ValueSat int64 `protobuf:"varint,3,opt,name=value_sat,json=valueSat,proto3" json:"value_sat,omitempty"`
+	// The address that receives it.
+	Address string `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
+	// For people: why the output is returned.
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	// For people: the end of the sentence "It waits until".
+	Until         string `protobuf:"bytes,6,opt,name=until,proto3" json:"until,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BondStatus_Return) Reset() {
+	*x = BondStatus_Return{}
+	mi := &file_frostfed_v1_bond_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BondStatus_Return) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BondStatus_Return) ProtoMessage() {}
+
+func (x *BondStatus_Return) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_bond_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BondStatus_Return.ProtoReflect.Descriptor instead.
+func (*BondStatus_Return) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{0, 0}
+}
+
+func (x *BondStatus_Return) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *BondStatus_Return) GetOutpoint() string {
+	if x != nil {
+		return x.Outpoint
+	}
+	return ""
+}
+
+func (x *BondStatus_Return) GetValueSat() int64 {
+	if x != nil {
+		return x.ValueSat
+	}
+	return 0
+}
+
+func (x *BondStatus_Return) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *BondStatus_Return) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *BondStatus_Return) GetUntil() string {
+	if x != nil {
+		return x.Until
+	}
+	return ""
 }
 
 // A bond that the transition creates.
@@ -1236,7 +1162,7 @@ type Transition_Holding struct {
 
 func (x *Transition_Holding) Reset() {
 	*x = Transition_Holding{}
-	mi := &file_frostfed_v1_bond_proto_msgTypes[15]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1248,7 +1174,7 @@ func (x *Transition_Holding) String() string {
 func (*Transition_Holding) ProtoMessage() {}
 
 func (x *Transition_Holding) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_bond_proto_msgTypes[15]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1261,7 +1187,7 @@ func (x *Transition_Holding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transition_Holding.ProtoReflect.Descriptor instead.
 func (*Transition_Holding) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{4, 0}
+	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{2, 0}
 }
 
 func (x *Transition_Holding) GetDisplayName() string {
@@ -1308,7 +1234,7 @@ type ExitData_Claim struct {
 
 func (x *ExitData_Claim) Reset() {
 	*x = ExitData_Claim{}
-	mi := &file_frostfed_v1_bond_proto_msgTypes[16]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1320,7 +1246,7 @@ func (x *ExitData_Claim) String() string {
 func (*ExitData_Claim) ProtoMessage() {}
 
 func (x *ExitData_Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_bond_proto_msgTypes[16]
+	mi := &file_frostfed_v1_bond_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1333,7 +1259,7 @@ func (x *ExitData_Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExitData_Claim.ProtoReflect.Descriptor instead.
 func (*ExitData_Claim) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{5, 0}
+	return file_frostfed_v1_bond_proto_rawDescGZIP(), []int{3, 0}
 }
 
 func (x *ExitData_Claim) GetOutpoint() string {
@@ -1361,7 +1287,7 @@ var File_frostfed_v1_bond_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_bond_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v1/bond.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\x90\x05\n" +
+	"\x16frostfed/v1/bond.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xad\a\n" +
 	"\n" +
 	"BondStatus\x12\x19\n" +
 	"\bbond_sat\x18\x01 \x01(\x03R\abondSat\x12\"\n" +
@@ -1382,7 +1308,17 @@ const file_frostfed_v1_bond_proto_rawDesc = "" +
 	"reserveLow\x12&\n" +
 	"\x0frenewal_fee_sat\x18\x0e \x01(\x03R\rrenewalFeeSat\x12%\n" +
 	"\x0erenewal_height\x18\x0f \x01(\x05R\rrenewalHeight\x12)\n" +
-	"\x10transition_count\x18\x10 \x01(\x05R\x0ftransitionCount\"\xd7\x04\n" +
+	"\x10transition_count\x18\x10 \x01(\x05R\x0ftransitionCount\x128\n" +
+	"\areturns\x18\x11 \x03(\v2\x1e.frostfed.v1.BondStatus.ReturnR\areturns\x12'\n" +
+	"\x0fclosing_address\x18\x12 \x01(\tR\x0eclosingAddress\x12\x16\n" +
+	"\x06closed\x18\x13 \x01(\bR\x06closed\x1a\x9f\x01\n" +
+	"\x06Return\x12\x14\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x1a\n" +
+	"\boutpoint\x18\x02 \x01(\tR\boutpoint\x12\x1b\n" +
+	"\tvalue_sat\x18\x03 \x01(\x03R\bvalueSat\x12\x18\n" +
+	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05until\x18\x06 \x01(\tR\x05until\"\xed\x05\n" +
 	"\x04Bond\x12.\n" +
 	"\x06member\x18\x01 \x01(\v2\x16.frostfed.v1.MemberRefR\x06member\x12\x19\n" +
 	"\bbond_key\x18\x02 \x01(\fR\abondKey\x12-\n" +
@@ -1395,29 +1331,27 @@ const file_frostfed_v1_bond_proto_rawDesc = "" +
 	"exitHeight\x123\n" +
 	"\aoffence\x18\t \x01(\x0e2\x19.frostfed.v1.Bond.OffenceR\aoffence\x12\x19\n" +
 	"\bfine_sat\x18\n" +
-	" \x01(\x03R\afineSat\"\x82\x01\n" +
+	" \x01(\x03R\afineSat\x12%\n" +
+	"\x0erefund_address\x18\v \x01(\tR\rrefundAddress\x12'\n" +
+	"\x0fdeposit_address\x18\f \x01(\tR\x0edepositAddress\x12\x1f\n" +
+	"\vdeposit_uri\x18\r \x01(\tR\n" +
+	"depositUri\"\xa7\x01\n" +
 	"\x05Stage\x12\x15\n" +
 	"\x11STAGE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTAGE_MISSING\x10\x01\x12\x13\n" +
 	"\x0fSTAGE_DEPOSITED\x10\x02\x12\x10\n" +
 	"\fSTAGE_LOCKED\x10\x03\x12\x14\n" +
-	"\x10STAGE_REFUND_DUE\x10\x04\x12\x12\n" +
-	"\x0eSTAGE_REFUNDED\x10\x05\"v\n" +
+	"\x10STAGE_REFUND_DUE\x10\x04\x12\x13\n" +
+	"\x0fSTAGE_RETURNING\x10\x05\x12\x12\n" +
+	"\x0eSTAGE_REFUNDED\x10\x06\x12\x0e\n" +
+	"\n" +
+	"STAGE_NONE\x10\a\"v\n" +
 	"\aOffence\x12\x17\n" +
 	"\x13OFFENCE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fOFFENCE_NONE\x10\x01\x12\x13\n" +
 	"\x0fOFFENCE_SILENCE\x10\x02\x12\x11\n" +
 	"\rOFFENCE_FAULT\x10\x03\x12\x18\n" +
-	"\x14OFFENCE_EQUIVOCATION\x10\x04\"\x99\x01\n" +
-	"\x0eDepositAddress\x12\x18\n" +
-	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1d\n" +
-	"\n" +
-	"amount_sat\x18\x02 \x01(\x03R\tamountSat\x12+\n" +
-	"\x11output_descriptor\x18\x03 \x01(\tR\x10outputDescriptor\x12!\n" +
-	"\ftreasury_key\x18\x04 \x01(\fR\vtreasuryKey\"H\n" +
-	"\aDeposit\x12\x1a\n" +
-	"\boutpoint\x18\x01 \x01(\tR\boutpoint\x12!\n" +
-	"\ftreasury_key\x18\x02 \x01(\fR\vtreasuryKey\"\xfe\x02\n" +
+	"\x14OFFENCE_EQUIVOCATION\x10\x04\"\xfe\x02\n" +
 	"\n" +
 	"Transition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -1449,12 +1383,7 @@ const file_frostfed_v1_bond_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\tR\x06filter\"d\n" +
 	"\x11ListBondsResponse\x12'\n" +
 	"\x05bonds\x18\x01 \x03(\v2\x11.frostfed.v1.BondR\x05bonds\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\".\n" +
-	"\x18GetDepositAddressRequest\x12\x12\n" +
-	"\x04card\x18\x01 \x01(\tR\x04card\"F\n" +
-	"\x14VerifyDepositRequest\x12\x12\n" +
-	"\x04card\x18\x01 \x01(\tR\x04card\x12\x1a\n" +
-	"\boutpoint\x18\x02 \x01(\tR\boutpoint\"*\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"*\n" +
 	"\x14GetTransitionRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"l\n" +
 	"\x16ListTransitionsRequest\x12\x1b\n" +
@@ -1481,42 +1410,40 @@ func file_frostfed_v1_bond_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_bond_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_frostfed_v1_bond_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_frostfed_v1_bond_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_frostfed_v1_bond_proto_goTypes = []any{
-	(Bond_Stage)(0),                  // 0: frostfed.v1.Bond.Stage
-	(Bond_Offence)(0),                // 1: frostfed.v1.Bond.Offence
-	(*BondStatus)(nil),               // 2: frostfed.v1.BondStatus
-	(*Bond)(nil),                     // 3: frostfed.v1.Bond
-	(*DepositAddress)(nil),           // 4: frostfed.v1.DepositAddress
-	(*Deposit)(nil),                  // 5: frostfed.v1.Deposit
-	(*Transition)(nil),               // 6: frostfed.v1.Transition
-	(*ExitData)(nil),                 // 7: frostfed.v1.ExitData
-	(*GetBondStatusRequest)(nil),     // 8: frostfed.v1.GetBondStatusRequest
-	(*ListBondsRequest)(nil),         // 9: frostfed.v1.ListBondsRequest
-	(*ListBondsResponse)(nil),        // 10: frostfed.v1.ListBondsResponse
-	(*GetDepositAddressRequest)(nil), // 11: frostfed.v1.GetDepositAddressRequest
-	(*VerifyDepositRequest)(nil),     // 12: frostfed.v1.VerifyDepositRequest
-	(*GetTransitionRequest)(nil),     // 13: frostfed.v1.GetTransitionRequest
-	(*ListTransitionsRequest)(nil),   // 14: frostfed.v1.ListTransitionsRequest
-	(*ListTransitionsResponse)(nil),  // 15: frostfed.v1.ListTransitionsResponse
-	(*GetExitDataRequest)(nil),       // 16: frostfed.v1.GetExitDataRequest
-	(*Transition_Holding)(nil),       // 17: frostfed.v1.Transition.Holding
-	(*ExitData_Claim)(nil),           // 18: frostfed.v1.ExitData.Claim
-	(*MemberRef)(nil),                // 19: frostfed.v1.MemberRef
+	(Bond_Stage)(0),                 // 0: frostfed.v1.Bond.Stage
+	(Bond_Offence)(0),               // 1: frostfed.v1.Bond.Offence
+	(*BondStatus)(nil),              // 2: frostfed.v1.BondStatus
+	(*Bond)(nil),                    // 3: frostfed.v1.Bond
+	(*Transition)(nil),              // 4: frostfed.v1.Transition
+	(*ExitData)(nil),                // 5: frostfed.v1.ExitData
+	(*GetBondStatusRequest)(nil),    // 6: frostfed.v1.GetBondStatusRequest
+	(*ListBondsRequest)(nil),        // 7: frostfed.v1.ListBondsRequest
+	(*ListBondsResponse)(nil),       // 8: frostfed.v1.ListBondsResponse
+	(*GetTransitionRequest)(nil),    // 9: frostfed.v1.GetTransitionRequest
+	(*ListTransitionsRequest)(nil),  // 10: frostfed.v1.ListTransitionsRequest
+	(*ListTransitionsResponse)(nil), // 11: frostfed.v1.ListTransitionsResponse
+	(*GetExitDataRequest)(nil),      // 12: frostfed.v1.GetExitDataRequest
+	(*BondStatus_Return)(nil),       // 13: frostfed.v1.BondStatus.Return
+	(*Transition_Holding)(nil),      // 14: frostfed.v1.Transition.Holding
+	(*ExitData_Claim)(nil),          // 15: frostfed.v1.ExitData.Claim
+	(*MemberRef)(nil),               // 16: frostfed.v1.MemberRef
 }
 var file_frostfed_v1_bond_proto_depIdxs = []int32{
-	19, // 0: frostfed.v1.Bond.member:type_name -> frostfed.v1.MemberRef
-	0,  // 1: frostfed.v1.Bond.stage:type_name -> frostfed.v1.Bond.Stage
-	1,  // 2: frostfed.v1.Bond.offence:type_name -> frostfed.v1.Bond.Offence
-	17, // 3: frostfed.v1.Transition.bonds:type_name -> frostfed.v1.Transition.Holding
-	18, // 4: frostfed.v1.ExitData.claims:type_name -> frostfed.v1.ExitData.Claim
-	3,  // 5: frostfed.v1.ListBondsResponse.bonds:type_name -> frostfed.v1.Bond
-	6,  // 6: frostfed.v1.ListTransitionsResponse.transitions:type_name -> frostfed.v1.Transition
-	7,  // [7:7] is the sub-list for method output_type
-	7,  // [7:7] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	13, // 0: frostfed.v1.BondStatus.returns:type_name -> frostfed.v1.BondStatus.Return
+	16, // 1: frostfed.v1.Bond.member:type_name -> frostfed.v1.MemberRef
+	0,  // 2: frostfed.v1.Bond.stage:type_name -> frostfed.v1.Bond.Stage
+	1,  // 3: frostfed.v1.Bond.offence:type_name -> frostfed.v1.Bond.Offence
+	14, // 4: frostfed.v1.Transition.bonds:type_name -> frostfed.v1.Transition.Holding
+	15, // 5: frostfed.v1.ExitData.claims:type_name -> frostfed.v1.ExitData.Claim
+	3,  // 6: frostfed.v1.ListBondsResponse.bonds:type_name -> frostfed.v1.Bond
+	4,  // 7: frostfed.v1.ListTransitionsResponse.transitions:type_name -> frostfed.v1.Transition
+	8,  // [8:8] is the sub-list for method output_type
+	8,  // [8:8] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_bond_proto_init() }
@@ -1531,7 +1458,7 @@ func file_frostfed_v1_bond_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_bond_proto_rawDesc), len(file_frostfed_v1_bond_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   17,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -71,8 +71,8 @@ const (
 	// FAILED_PRECONDITION. The members have refused the proposal, the proposal ended without a decision (for example,
 	// it was withdrawn), or the members have agreed on a different table for the reward.
 	ErrorInfo_REASON_NOT_APPROVED ErrorInfo_Reason = 19
-	// FAILED_PRECONDITION. The output is not the node's deposit, or is spent, too small, too new or too old.
-	ErrorInfo_REASON_BAD_DEPOSIT ErrorInfo_Reason = 20
+	// FAILED_PRECONDITION. The federation has bonds, and the card has no valid refund address.
+	ErrorInfo_REASON_REFUND_ADDRESS ErrorInfo_Reason = 20
 	// UNAVAILABLE. This member's Bitcoin node did not return the data that the call needs.
 	ErrorInfo_REASON_BITCOIN_NODE ErrorInfo_Reason = 21
 	// UNAUTHENTICATED. The token is missing, unknown, expired or revoked.
@@ -110,7 +110,7 @@ var (
 		17: "REASON_PAYOUT_ID_USED",
 		18: "REASON_POLICY",
 		19: "REASON_NOT_APPROVED",
-		20: "REASON_BAD_DEPOSIT",
+		20: "REASON_REFUND_ADDRESS",
 		21: "REASON_BITCOIN_NODE",
 		30: "REASON_BAD_TOKEN",
 		31: "REASON_RIGHT_MISSING",
@@ -139,7 +139,7 @@ var (
 		"REASON_PAYOUT_ID_USED":    17,
 		"REASON_POLICY":            18,
 		"REASON_NOT_APPROVED":      19,
-		"REASON_BAD_DEPOSIT":       20,
+		"REASON_REFUND_ADDRESS":    20,
 		"REASON_BITCOIN_NODE":      21,
 		"REASON_BAD_TOKEN":         30,
 		"REASON_RIGHT_MISSING":     31,
@@ -252,13 +252,13 @@ var File_frostfed_v1_error_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_error_proto_rawDesc = "" +
 	"\n" +
-	"\x17frostfed/v1/error.proto\x12\vfrostfed.v1\"\x9f\x06\n" +
+	"\x17frostfed/v1/error.proto\x12\vfrostfed.v1\"\xa2\x06\n" +
 	"\tErrorInfo\x125\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1d.frostfed.v1.ErrorInfo.ReasonR\x06reason\x12\x12\n" +
 	"\x04hint\x18\x02 \x01(\tR\x04hint\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x1a\n" +
-	"\bresource\x18\x04 \x01(\tR\bresource\"\x8b\x05\n" +
+	"\bresource\x18\x04 \x01(\tR\bresource\"\x8e\x05\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16REASON_OUTCOME_UNKNOWN\x10\x01\x12\x1b\n" +
@@ -281,8 +281,8 @@ const file_frostfed_v1_error_proto_rawDesc = "" +
 	"\x15REASON_NOT_IN_CHARTER\x10\x10\x12\x19\n" +
 	"\x15REASON_PAYOUT_ID_USED\x10\x11\x12\x11\n" +
 	"\rREASON_POLICY\x10\x12\x12\x17\n" +
-	"\x13REASON_NOT_APPROVED\x10\x13\x12\x16\n" +
-	"\x12REASON_BAD_DEPOSIT\x10\x14\x12\x17\n" +
+	"\x13REASON_NOT_APPROVED\x10\x13\x12\x19\n" +
+	"\x15REASON_REFUND_ADDRESS\x10\x14\x12\x17\n" +
 	"\x13REASON_BITCOIN_NODE\x10\x15\x12\x14\n" +
 	"\x10REASON_BAD_TOKEN\x10\x1e\x12\x18\n" +
 	"\x14REASON_RIGHT_MISSING\x10\x1f\x12\x15\n" +

@@ -47,7 +47,7 @@ const (
 	LedgerEntry_KIND_UNKNOWN_SPEND LedgerEntry_Kind = 9
 	// The fee of a bond transition.
 	LedgerEntry_KIND_BOND_TRANSITION LedgerEntry_Kind = 11
-	// A bond that was paid back to its owner.
+	// A bond, an unusable deposit or the fee reserve that was paid back to its owner.
 	LedgerEntry_KIND_BOND_REFUND LedgerEntry_Kind = 12
 	// A bond or a deposit that its owner has withdrawn without the federation.
 	LedgerEntry_KIND_BOND_EXIT LedgerEntry_Kind = 13

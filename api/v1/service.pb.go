@@ -24,7 +24,7 @@ var File_frostfed_v1_service_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\n" +
-	"\x19frostfed/v1/service.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x17frostfed/v1/event.proto\x1a\x1afrostfed/v1/evidence.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/ledger.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x1cfrostfed/v1/payoutlist.proto\x1a\x16frostfed/v1/pool.proto\x1a\x1afrostfed/v1/proposal.proto\x1a\x19frostfed/v1/signing.proto\x1a\x18frostfed/v1/status.proto\x1a\x18frostfed/v1/wallet.proto2\xa2'\n" +
+	"\x19frostfed/v1/service.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x17frostfed/v1/event.proto\x1a\x1afrostfed/v1/evidence.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/ledger.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x1cfrostfed/v1/payoutlist.proto\x1a\x16frostfed/v1/pool.proto\x1a\x1afrostfed/v1/proposal.proto\x1a\x19frostfed/v1/signing.proto\x1a\x18frostfed/v1/status.proto\x1a\x18frostfed/v1/wallet.proto2\xf5%\n" +
 	"\rMemberService\x12D\n" +
 	"\tGetStatus\x12\x1d.frostfed.v1.GetStatusRequest\x1a\x13.frostfed.v1.Status\"\x03\x90\x02\x01\x12U\n" +
 	"\vCheckHealth\x12\x1f.frostfed.v1.CheckHealthRequest\x1a .frostfed.v1.CheckHealthResponse\"\x03\x90\x02\x02\x12D\n" +
@@ -75,9 +75,7 @@ const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\x05Pause\x12\x19.frostfed.v1.PauseRequest\x1a\x1a.frostfed.v1.PauseResponse\"\x03\x90\x02\x02\x12F\n" +
 	"\x06Resume\x12\x1a.frostfed.v1.ResumeRequest\x1a\x1b.frostfed.v1.ResumeResponse\"\x03\x90\x02\x02\x12P\n" +
 	"\rGetBondStatus\x12!.frostfed.v1.GetBondStatusRequest\x1a\x17.frostfed.v1.BondStatus\"\x03\x90\x02\x01\x12O\n" +
-	"\tListBonds\x12\x1d.frostfed.v1.ListBondsRequest\x1a\x1e.frostfed.v1.ListBondsResponse\"\x03\x90\x02\x01\x12\\\n" +
-	"\x11GetDepositAddress\x12%.frostfed.v1.GetDepositAddressRequest\x1a\x1b.frostfed.v1.DepositAddress\"\x03\x90\x02\x01\x12M\n" +
-	"\rVerifyDeposit\x12!.frostfed.v1.VerifyDepositRequest\x1a\x14.frostfed.v1.Deposit\"\x03\x90\x02\x01\x12P\n" +
+	"\tListBonds\x12\x1d.frostfed.v1.ListBondsRequest\x1a\x1e.frostfed.v1.ListBondsResponse\"\x03\x90\x02\x01\x12P\n" +
 	"\rGetTransition\x12!.frostfed.v1.GetTransitionRequest\x1a\x17.frostfed.v1.Transition\"\x03\x90\x02\x01\x12a\n" +
 	"\x0fListTransitions\x12#.frostfed.v1.ListTransitionsRequest\x1a$.frostfed.v1.ListTransitionsResponse\"\x03\x90\x02\x01\x12J\n" +
 	"\vGetExitData\x12\x1f.frostfed.v1.GetExitDataRequest\x1a\x15.frostfed.v1.ExitData\"\x03\x90\x02\x01\x12>\n" +
@@ -137,67 +135,63 @@ var file_frostfed_v1_service_proto_goTypes = []any{
 	(*ResumeRequest)(nil),                  // 44: frostfed.v1.ResumeRequest
 	(*GetBondStatusRequest)(nil),           // 45: frostfed.v1.GetBondStatusRequest
 	(*ListBondsRequest)(nil),               // 46: frostfed.v1.ListBondsRequest
-	(*GetDepositAddressRequest)(nil),       // 47: frostfed.v1.GetDepositAddressRequest
-	(*VerifyDepositRequest)(nil),           // 48: frostfed.v1.VerifyDepositRequest
-	(*GetTransitionRequest)(nil),           // 49: frostfed.v1.GetTransitionRequest
-	(*ListTransitionsRequest)(nil),         // 50: frostfed.v1.ListTransitionsRequest
-	(*GetExitDataRequest)(nil),             // 51: frostfed.v1.GetExitDataRequest
-	(*GetPoolRequest)(nil),                 // 52: frostfed.v1.GetPoolRequest
-	(*GetMinerRequest)(nil),                // 53: frostfed.v1.GetMinerRequest
-	(*ListPoolUtxosRequest)(nil),           // 54: frostfed.v1.ListPoolUtxosRequest
-	(*ListRewardsRequest)(nil),             // 55: frostfed.v1.ListRewardsRequest
-	(*ListTableRowsRequest)(nil),           // 56: frostfed.v1.ListTableRowsRequest
-	(*CorrectRewardRequest)(nil),           // 57: frostfed.v1.CorrectRewardRequest
-	(*WithdrawCorrectionRequest)(nil),      // 58: frostfed.v1.WithdrawCorrectionRequest
-	(*Status)(nil),                         // 59: frostfed.v1.Status
-	(*CheckHealthResponse)(nil),            // 60: frostfed.v1.CheckHealthResponse
-	(*Member)(nil),                         // 61: frostfed.v1.Member
-	(*ListMembersResponse)(nil),            // 62: frostfed.v1.ListMembersResponse
-	(*ListCommitteesResponse)(nil),         // 63: frostfed.v1.ListCommitteesResponse
-	(*Invitation)(nil),                     // 64: frostfed.v1.Invitation
-	(*LeaveResponse)(nil),                  // 65: frostfed.v1.LeaveResponse
-	(*VouchResponse)(nil),                  // 66: frostfed.v1.VouchResponse
-	(*Proposal)(nil),                       // 67: frostfed.v1.Proposal
-	(*ListProposalsResponse)(nil),          // 68: frostfed.v1.ListProposalsResponse
-	(*Key)(nil),                            // 69: frostfed.v1.Key
-	(*ListKeysResponse)(nil),               // 70: frostfed.v1.ListKeysResponse
-	(*ListAddressesResponse)(nil),          // 71: frostfed.v1.ListAddressesResponse
-	(*SigningRequest)(nil),                 // 72: frostfed.v1.SigningRequest
-	(*ListSigningRequestsResponse)(nil),    // 73: frostfed.v1.ListSigningRequestsResponse
-	(*AnswerSigningRequestResponse)(nil),   // 74: frostfed.v1.AnswerSigningRequestResponse
-	(*Evidence)(nil),                       // 75: frostfed.v1.Evidence
-	(*ListEvidenceResponse)(nil),           // 76: frostfed.v1.ListEvidenceResponse
-	(*Event)(nil),                          // 77: frostfed.v1.Event
-	(*Balance)(nil),                        // 78: frostfed.v1.Balance
-	(*WalletStatus)(nil),                   // 79: frostfed.v1.WalletStatus
-	(*ReceivingAddress)(nil),               // 80: frostfed.v1.ReceivingAddress
-	(*ListReceivingAddressesResponse)(nil), // 81: frostfed.v1.ListReceivingAddressesResponse
-	(*ListUtxosResponse)(nil),              // 82: frostfed.v1.ListUtxosResponse
-	(*ListLedgerEntriesResponse)(nil),      // 83: frostfed.v1.ListLedgerEntriesResponse
-	(*StreamLedgerResponse)(nil),           // 84: frostfed.v1.StreamLedgerResponse
-	(*ParsePayoutListResponse)(nil),        // 85: frostfed.v1.ParsePayoutListResponse
-	(*CheckPayoutResponse)(nil),            // 86: frostfed.v1.CheckPayoutResponse
-	(*Payout)(nil),                         // 87: frostfed.v1.Payout
-	(*ListPayoutsResponse)(nil),            // 88: frostfed.v1.ListPayoutsResponse
-	(*Payment)(nil),                        // 89: frostfed.v1.Payment
-	(*ListPaymentsResponse)(nil),           // 90: frostfed.v1.ListPaymentsResponse
-	(*Limits)(nil),                         // 91: frostfed.v1.Limits
-	(*PauseResponse)(nil),                  // 92: frostfed.v1.PauseResponse
-	(*ResumeResponse)(nil),                 // 93: frostfed.v1.ResumeResponse
-	(*BondStatus)(nil),                     // 94: frostfed.v1.BondStatus
-	(*ListBondsResponse)(nil),              // 95: frostfed.v1.ListBondsResponse
-	(*DepositAddress)(nil),                 // 96: frostfed.v1.DepositAddress
-	(*Deposit)(nil),                        // 97: frostfed.v1.Deposit
-	(*Transition)(nil),                     // 98: frostfed.v1.Transition
-	(*ListTransitionsResponse)(nil),        // 99: frostfed.v1.ListTransitionsResponse
-	(*ExitData)(nil),                       // 100: frostfed.v1.ExitData
-	(*Pool)(nil),                           // 101: frostfed.v1.Pool
-	(*Miner)(nil),                          // 102: frostfed.v1.Miner
-	(*ListPoolUtxosResponse)(nil),          // 103: frostfed.v1.ListPoolUtxosResponse
-	(*ListRewardsResponse)(nil),            // 104: frostfed.v1.ListRewardsResponse
-	(*ListTableRowsResponse)(nil),          // 105: frostfed.v1.ListTableRowsResponse
-	(*Reward)(nil),                         // 106: frostfed.v1.Reward
-	(*WithdrawCorrectionResponse)(nil),     // 107: frostfed.v1.WithdrawCorrectionResponse
+	(*GetTransitionRequest)(nil),           // 47: frostfed.v1.GetTransitionRequest
+	(*ListTransitionsRequest)(nil),         // 48: frostfed.v1.ListTransitionsRequest
+	(*GetExitDataRequest)(nil),             // 49: frostfed.v1.GetExitDataRequest
+	(*GetPoolRequest)(nil),                 // 50: frostfed.v1.GetPoolRequest
+	(*GetMinerRequest)(nil),                // 51: frostfed.v1.GetMinerRequest
+	(*ListPoolUtxosRequest)(nil),           // 52: frostfed.v1.ListPoolUtxosRequest
+	(*ListRewardsRequest)(nil),             // 53: frostfed.v1.ListRewardsRequest
+	(*ListTableRowsRequest)(nil),           // 54: frostfed.v1.ListTableRowsRequest
+	(*CorrectRewardRequest)(nil),           // 55: frostfed.v1.CorrectRewardRequest
+	(*WithdrawCorrectionRequest)(nil),      // 56: frostfed.v1.WithdrawCorrectionRequest
+	(*Status)(nil),                         // 57: frostfed.v1.Status
+	(*CheckHealthResponse)(nil),            // 58: frostfed.v1.CheckHealthResponse
+	(*Member)(nil),                         // 59: frostfed.v1.Member
+	(*ListMembersResponse)(nil),            // 60: frostfed.v1.ListMembersResponse
+	(*ListCommitteesResponse)(nil),         // 61: frostfed.v1.ListCommitteesResponse
+	(*Invitation)(nil),                     // 62: frostfed.v1.Invitation
+	(*LeaveResponse)(nil),                  // 63: frostfed.v1.LeaveResponse
+	(*VouchResponse)(nil),                  // 64: frostfed.v1.VouchResponse
+	(*Proposal)(nil),                       // 65: frostfed.v1.Proposal
+	(*ListProposalsResponse)(nil),          // 66: frostfed.v1.ListProposalsResponse
+	(*Key)(nil),                            // 67: frostfed.v1.Key
+	(*ListKeysResponse)(nil),               // 68: frostfed.v1.ListKeysResponse
+	(*ListAddressesResponse)(nil),          // 69: frostfed.v1.ListAddressesResponse
+	(*SigningRequest)(nil),                 // 70: frostfed.v1.SigningRequest
+	(*ListSigningRequestsResponse)(nil),    // 71: frostfed.v1.ListSigningRequestsResponse
+	(*AnswerSigningRequestResponse)(nil),   // 72: frostfed.v1.AnswerSigningRequestResponse
+	(*Evidence)(nil),                       // 73: frostfed.v1.Evidence
+	(*ListEvidenceResponse)(nil),           // 74: frostfed.v1.ListEvidenceResponse
+	(*Event)(nil),                          // 75: frostfed.v1.Event
+	(*Balance)(nil),                        // 76: frostfed.v1.Balance
+	(*WalletStatus)(nil),                   // 77: frostfed.v1.WalletStatus
+	(*ReceivingAddress)(nil),               // 78: frostfed.v1.ReceivingAddress
+	(*ListReceivingAddressesResponse)(nil), // 79: frostfed.v1.ListReceivingAddressesResponse
+	(*ListUtxosResponse)(nil),              // 80: frostfed.v1.ListUtxosResponse
+	(*ListLedgerEntriesResponse)(nil),      // 81: frostfed.v1.ListLedgerEntriesResponse
+	(*StreamLedgerResponse)(nil),           // 82: frostfed.v1.StreamLedgerResponse
+	(*ParsePayoutListResponse)(nil),        // 83: frostfed.v1.ParsePayoutListResponse
+	(*CheckPayoutResponse)(nil),            // 84: frostfed.v1.CheckPayoutResponse
+	(*Payout)(nil),                         // 85: frostfed.v1.Payout
+	(*ListPayoutsResponse)(nil),            // 86: frostfed.v1.ListPayoutsResponse
+	(*Payment)(nil),                        // 87: frostfed.v1.Payment
+	(*ListPaymentsResponse)(nil),           // 88: frostfed.v1.ListPaymentsResponse
+	(*Limits)(nil),                         // 89: frostfed.v1.Limits
+	(*PauseResponse)(nil),                  // 90: frostfed.v1.PauseResponse
+	(*ResumeResponse)(nil),                 // 91: frostfed.v1.ResumeResponse
+	(*BondStatus)(nil),                     // 92: frostfed.v1.BondStatus
+	(*ListBondsResponse)(nil),              // 93: frostfed.v1.ListBondsResponse
+	(*Transition)(nil),                     // 94: frostfed.v1.Transition
+	(*ListTransitionsResponse)(nil),        // 95: frostfed.v1.ListTransitionsResponse
+	(*ExitData)(nil),                       // 96: frostfed.v1.ExitData
+	(*Pool)(nil),                           // 97: frostfed.v1.Pool
+	(*Miner)(nil),                          // 98: frostfed.v1.Miner
+	(*ListPoolUtxosResponse)(nil),          // 99: frostfed.v1.ListPoolUtxosResponse
+	(*ListRewardsResponse)(nil),            // 100: frostfed.v1.ListRewardsResponse
+	(*ListTableRowsResponse)(nil),          // 101: frostfed.v1.ListTableRowsResponse
+	(*Reward)(nil),                         // 102: frostfed.v1.Reward
+	(*WithdrawCorrectionResponse)(nil),     // 103: frostfed.v1.WithdrawCorrectionResponse
 }
 var file_frostfed_v1_service_proto_depIdxs = []int32{
 	0,   // 0: frostfed.v1.MemberService.GetStatus:input_type -> frostfed.v1.GetStatusRequest
@@ -247,79 +241,75 @@ var file_frostfed_v1_service_proto_depIdxs = []int32{
 	44,  // 44: frostfed.v1.MemberService.Resume:input_type -> frostfed.v1.ResumeRequest
 	45,  // 45: frostfed.v1.MemberService.GetBondStatus:input_type -> frostfed.v1.GetBondStatusRequest
 	46,  // 46: frostfed.v1.MemberService.ListBonds:input_type -> frostfed.v1.ListBondsRequest
-	47,  // 47: frostfed.v1.MemberService.GetDepositAddress:input_type -> frostfed.v1.GetDepositAddressRequest
-	48,  // 48: frostfed.v1.MemberService.VerifyDeposit:input_type -> frostfed.v1.VerifyDepositRequest
-	49,  // 49: frostfed.v1.MemberService.GetTransition:input_type -> frostfed.v1.GetTransitionRequest
-	50,  // 50: frostfed.v1.MemberService.ListTransitions:input_type -> frostfed.v1.ListTransitionsRequest
-	51,  // 51: frostfed.v1.MemberService.GetExitData:input_type -> frostfed.v1.GetExitDataRequest
-	52,  // 52: frostfed.v1.MemberService.GetPool:input_type -> frostfed.v1.GetPoolRequest
-	53,  // 53: frostfed.v1.MemberService.GetMiner:input_type -> frostfed.v1.GetMinerRequest
-	54,  // 54: frostfed.v1.MemberService.ListPoolUtxos:input_type -> frostfed.v1.ListPoolUtxosRequest
-	55,  // 55: frostfed.v1.MemberService.ListRewards:input_type -> frostfed.v1.ListRewardsRequest
-	56,  // 56: frostfed.v1.MemberService.ListTableRows:input_type -> frostfed.v1.ListTableRowsRequest
-	57,  // 57: frostfed.v1.MemberService.CorrectReward:input_type -> frostfed.v1.CorrectRewardRequest
-	58,  // 58: frostfed.v1.MemberService.WithdrawCorrection:input_type -> frostfed.v1.WithdrawCorrectionRequest
-	59,  // 59: frostfed.v1.MemberService.GetStatus:output_type -> frostfed.v1.Status
-	60,  // 60: frostfed.v1.MemberService.CheckHealth:output_type -> frostfed.v1.CheckHealthResponse
-	61,  // 61: frostfed.v1.MemberService.GetMember:output_type -> frostfed.v1.Member
-	62,  // 62: frostfed.v1.MemberService.ListMembers:output_type -> frostfed.v1.ListMembersResponse
-	63,  // 63: frostfed.v1.MemberService.ListCommittees:output_type -> frostfed.v1.ListCommitteesResponse
-	64,  // 64: frostfed.v1.MemberService.GetInvitation:output_type -> frostfed.v1.Invitation
-	65,  // 65: frostfed.v1.MemberService.Leave:output_type -> frostfed.v1.LeaveResponse
-	66,  // 66: frostfed.v1.MemberService.Vouch:output_type -> frostfed.v1.VouchResponse
-	67,  // 67: frostfed.v1.MemberService.Approve:output_type -> frostfed.v1.Proposal
-	67,  // 68: frostfed.v1.MemberService.CreateProposal:output_type -> frostfed.v1.Proposal
-	67,  // 69: frostfed.v1.MemberService.GetProposal:output_type -> frostfed.v1.Proposal
-	68,  // 70: frostfed.v1.MemberService.ListProposals:output_type -> frostfed.v1.ListProposalsResponse
-	67,  // 71: frostfed.v1.MemberService.RejectProposal:output_type -> frostfed.v1.Proposal
-	67,  // 72: frostfed.v1.MemberService.WithdrawProposal:output_type -> frostfed.v1.Proposal
-	67,  // 73: frostfed.v1.MemberService.WaitProposal:output_type -> frostfed.v1.Proposal
-	69,  // 74: frostfed.v1.MemberService.GetKey:output_type -> frostfed.v1.Key
-	70,  // 75: frostfed.v1.MemberService.ListKeys:output_type -> frostfed.v1.ListKeysResponse
-	71,  // 76: frostfed.v1.MemberService.ListAddresses:output_type -> frostfed.v1.ListAddressesResponse
-	72,  // 77: frostfed.v1.MemberService.CreateSigningRequest:output_type -> frostfed.v1.SigningRequest
-	72,  // 78: frostfed.v1.MemberService.GetSigningRequest:output_type -> frostfed.v1.SigningRequest
-	73,  // 79: frostfed.v1.MemberService.ListSigningRequests:output_type -> frostfed.v1.ListSigningRequestsResponse
-	72,  // 80: frostfed.v1.MemberService.StreamSigningRequests:output_type -> frostfed.v1.SigningRequest
-	74,  // 81: frostfed.v1.MemberService.AnswerSigningRequest:output_type -> frostfed.v1.AnswerSigningRequestResponse
-	72,  // 82: frostfed.v1.MemberService.CancelSigningRequest:output_type -> frostfed.v1.SigningRequest
-	72,  // 83: frostfed.v1.MemberService.WaitSigningRequest:output_type -> frostfed.v1.SigningRequest
-	75,  // 84: frostfed.v1.MemberService.GetEvidence:output_type -> frostfed.v1.Evidence
-	76,  // 85: frostfed.v1.MemberService.ListEvidence:output_type -> frostfed.v1.ListEvidenceResponse
-	77,  // 86: frostfed.v1.MemberService.StreamEvents:output_type -> frostfed.v1.Event
-	78,  // 87: frostfed.v1.MemberService.GetBalance:output_type -> frostfed.v1.Balance
-	79,  // 88: frostfed.v1.MemberService.GetWalletStatus:output_type -> frostfed.v1.WalletStatus
-	80,  // 89: frostfed.v1.MemberService.CreateReceivingAddress:output_type -> frostfed.v1.ReceivingAddress
-	81,  // 90: frostfed.v1.MemberService.ListReceivingAddresses:output_type -> frostfed.v1.ListReceivingAddressesResponse
-	82,  // 91: frostfed.v1.MemberService.ListUtxos:output_type -> frostfed.v1.ListUtxosResponse
-	83,  // 92: frostfed.v1.MemberService.ListLedgerEntries:output_type -> frostfed.v1.ListLedgerEntriesResponse
-	84,  // 93: frostfed.v1.MemberService.StreamLedger:output_type -> frostfed.v1.StreamLedgerResponse
-	85,  // 94: frostfed.v1.MemberService.ParsePayoutList:output_type -> frostfed.v1.ParsePayoutListResponse
-	86,  // 95: frostfed.v1.MemberService.CheckPayout:output_type -> frostfed.v1.CheckPayoutResponse
-	87,  // 96: frostfed.v1.MemberService.GetPayout:output_type -> frostfed.v1.Payout
-	88,  // 97: frostfed.v1.MemberService.ListPayouts:output_type -> frostfed.v1.ListPayoutsResponse
-	87,  // 98: frostfed.v1.MemberService.WaitPayout:output_type -> frostfed.v1.Payout
-	89,  // 99: frostfed.v1.MemberService.GetPayment:output_type -> frostfed.v1.Payment
-	90,  // 100: frostfed.v1.MemberService.ListPayments:output_type -> frostfed.v1.ListPaymentsResponse
-	91,  // 101: frostfed.v1.MemberService.GetLimits:output_type -> frostfed.v1.Limits
-	92,  // 102: frostfed.v1.MemberService.Pause:output_type -> frostfed.v1.PauseResponse
-	93,  // 103: frostfed.v1.MemberService.Resume:output_type -> frostfed.v1.ResumeResponse
-	94,  // 104: frostfed.v1.MemberService.GetBondStatus:output_type -> frostfed.v1.BondStatus
-	95,  // 105: frostfed.v1.MemberService.ListBonds:output_type -> frostfed.v1.ListBondsResponse
-	96,  // 106: frostfed.v1.MemberService.GetDepositAddress:output_type -> frostfed.v1.DepositAddress
-	97,  // 107: frostfed.v1.MemberService.VerifyDeposit:output_type -> frostfed.v1.Deposit
-	98,  // 108: frostfed.v1.MemberService.GetTransition:output_type -> frostfed.v1.Transition
-	99,  // 109: frostfed.v1.MemberService.ListTransitions:output_type -> frostfed.v1.ListTransitionsResponse
-	100, // 110: frostfed.v1.MemberService.GetExitData:output_type -> frostfed.v1.ExitData
-	101, // 111: frostfed.v1.MemberService.GetPool:output_type -> frostfed.v1.Pool
-	102, // 112: frostfed.v1.MemberService.GetMiner:output_type -> frostfed.v1.Miner
-	103, // 113: frostfed.v1.MemberService.ListPoolUtxos:output_type -> frostfed.v1.ListPoolUtxosResponse
-	104, // 114: frostfed.v1.MemberService.ListRewards:output_type -> frostfed.v1.ListRewardsResponse
-	105, // 115: frostfed.v1.MemberService.ListTableRows:output_type -> frostfed.v1.ListTableRowsResponse
-	106, // 116: frostfed.v1.MemberService.CorrectReward:output_type -> frostfed.v1.Reward
-	107, // 117: frostfed.v1.MemberService.WithdrawCorrection:output_type -> frostfed.v1.WithdrawCorrectionResponse
-	59,  // [59:118] is the sub-list for method output_type
-	0,   // [0:59] is the sub-list for method input_type
+	47,  // 47: frostfed.v1.MemberService.GetTransition:input_type -> frostfed.v1.GetTransitionRequest
+	48,  // 48: frostfed.v1.MemberService.ListTransitions:input_type -> frostfed.v1.ListTransitionsRequest
+	49,  // 49: frostfed.v1.MemberService.GetExitData:input_type -> frostfed.v1.GetExitDataRequest
+	50,  // 50: frostfed.v1.MemberService.GetPool:input_type -> frostfed.v1.GetPoolRequest
+	51,  // 51: frostfed.v1.MemberService.GetMiner:input_type -> frostfed.v1.GetMinerRequest
+	52,  // 52: frostfed.v1.MemberService.ListPoolUtxos:input_type -> frostfed.v1.ListPoolUtxosRequest
+	53,  // 53: frostfed.v1.MemberService.ListRewards:input_type -> frostfed.v1.ListRewardsRequest
+	54,  // 54: frostfed.v1.MemberService.ListTableRows:input_type -> frostfed.v1.ListTableRowsRequest
+	55,  // 55: frostfed.v1.MemberService.CorrectReward:input_type -> frostfed.v1.CorrectRewardRequest
+	56,  // 56: frostfed.v1.MemberService.WithdrawCorrection:input_type -> frostfed.v1.WithdrawCorrectionRequest
+	57,  // 57: frostfed.v1.MemberService.GetStatus:output_type -> frostfed.v1.Status
+	58,  // 58: frostfed.v1.MemberService.CheckHealth:output_type -> frostfed.v1.CheckHealthResponse
+	59,  // 59: frostfed.v1.MemberService.GetMember:output_type -> frostfed.v1.Member
+	60,  // 60: frostfed.v1.MemberService.ListMembers:output_type -> frostfed.v1.ListMembersResponse
+	61,  // 61: frostfed.v1.MemberService.ListCommittees:output_type -> frostfed.v1.ListCommitteesResponse
+	62,  // 62: frostfed.v1.MemberService.GetInvitation:output_type -> frostfed.v1.Invitation
+	63,  // 63: frostfed.v1.MemberService.Leave:output_type -> frostfed.v1.LeaveResponse
+	64,  // 64: frostfed.v1.MemberService.Vouch:output_type -> frostfed.v1.VouchResponse
+	65,  // 65: frostfed.v1.MemberService.Approve:output_type -> frostfed.v1.Proposal
+	65,  // 66: frostfed.v1.MemberService.CreateProposal:output_type -> frostfed.v1.Proposal
+	65,  // 67: frostfed.v1.MemberService.GetProposal:output_type -> frostfed.v1.Proposal
+	66,  // 68: frostfed.v1.MemberService.ListProposals:output_type -> frostfed.v1.ListProposalsResponse
+	65,  // 69: frostfed.v1.MemberService.RejectProposal:output_type -> frostfed.v1.Proposal
+	65,  // 70: frostfed.v1.MemberService.WithdrawProposal:output_type -> frostfed.v1.Proposal
+	65,  // 71: frostfed.v1.MemberService.WaitProposal:output_type -> frostfed.v1.Proposal
+	67,  // 72: frostfed.v1.MemberService.GetKey:output_type -> frostfed.v1.Key
+	68,  // 73: frostfed.v1.MemberService.ListKeys:output_type -> frostfed.v1.ListKeysResponse
+	69,  // 74: frostfed.v1.MemberService.ListAddresses:output_type -> frostfed.v1.ListAddressesResponse
+	70,  // 75: frostfed.v1.MemberService.CreateSigningRequest:output_type -> frostfed.v1.SigningRequest
+	70,  // 76: frostfed.v1.MemberService.GetSigningRequest:output_type -> frostfed.v1.SigningRequest
+	71,  // 77: frostfed.v1.MemberService.ListSigningRequests:output_type -> frostfed.v1.ListSigningRequestsResponse
+	70,  // 78: frostfed.v1.MemberService.StreamSigningRequests:output_type -> frostfed.v1.SigningRequest
+	72,  // 79: frostfed.v1.MemberService.AnswerSigningRequest:output_type -> frostfed.v1.AnswerSigningRequestResponse
+	70,  // 80: frostfed.v1.MemberService.CancelSigningRequest:output_type -> frostfed.v1.SigningRequest
+	70,  // 81: frostfed.v1.MemberService.WaitSigningRequest:output_type -> frostfed.v1.SigningRequest
+	73,  // 82: frostfed.v1.MemberService.GetEvidence:output_type -> frostfed.v1.Evidence
+	74,  // 83: frostfed.v1.MemberService.ListEvidence:output_type -> frostfed.v1.ListEvidenceResponse
+	75,  // 84: frostfed.v1.MemberService.StreamEvents:output_type -> frostfed.v1.Event
+	76,  // 85: frostfed.v1.MemberService.GetBalance:output_type -> frostfed.v1.Balance
+	77,  // 86: frostfed.v1.MemberService.GetWalletStatus:output_type -> frostfed.v1.WalletStatus
+	78,  // 87: frostfed.v1.MemberService.CreateReceivingAddress:output_type -> frostfed.v1.ReceivingAddress
+	79,  // 88: frostfed.v1.MemberService.ListReceivingAddresses:output_type -> frostfed.v1.ListReceivingAddressesResponse
+	80,  // 89: frostfed.v1.MemberService.ListUtxos:output_type -> frostfed.v1.ListUtxosResponse
+	81,  // 90: frostfed.v1.MemberService.ListLedgerEntries:output_type -> frostfed.v1.ListLedgerEntriesResponse
+	82,  // 91: frostfed.v1.MemberService.StreamLedger:output_type -> frostfed.v1.StreamLedgerResponse
+	83,  // 92: frostfed.v1.MemberService.ParsePayoutList:output_type -> frostfed.v1.ParsePayoutListResponse
+	84,  // 93: frostfed.v1.MemberService.CheckPayout:output_type -> frostfed.v1.CheckPayoutResponse
+	85,  // 94: frostfed.v1.MemberService.GetPayout:output_type -> frostfed.v1.Payout
+	86,  // 95: frostfed.v1.MemberService.ListPayouts:output_type -> frostfed.v1.ListPayoutsResponse
+	85,  // 96: frostfed.v1.MemberService.WaitPayout:output_type -> frostfed.v1.Payout
+	87,  // 97: frostfed.v1.MemberService.GetPayment:output_type -> frostfed.v1.Payment
+	88,  // 98: frostfed.v1.MemberService.ListPayments:output_type -> frostfed.v1.ListPaymentsResponse
+	89,  // 99: frostfed.v1.MemberService.GetLimits:output_type -> frostfed.v1.Limits
+	90,  // 100: frostfed.v1.MemberService.Pause:output_type -> frostfed.v1.PauseResponse
+	91,  // 101: frostfed.v1.MemberService.Resume:output_type -> frostfed.v1.ResumeResponse
+	92,  // 102: frostfed.v1.MemberService.GetBondStatus:output_type -> frostfed.v1.BondStatus
+	93,  // 103: frostfed.v1.MemberService.ListBonds:output_type -> frostfed.v1.ListBondsResponse
+	94,  // 104: frostfed.v1.MemberService.GetTransition:output_type -> frostfed.v1.Transition
+	95,  // 105: frostfed.v1.MemberService.ListTransitions:output_type -> frostfed.v1.ListTransitionsResponse
+	96,  // 106: frostfed.v1.MemberService.GetExitData:output_type -> frostfed.v1.ExitData
+	97,  // 107: frostfed.v1.MemberService.GetPool:output_type -> frostfed.v1.Pool
+	98,  // 108: frostfed.v1.MemberService.GetMiner:output_type -> frostfed.v1.Miner
+	99,  // 109: frostfed.v1.MemberService.ListPoolUtxos:output_type -> frostfed.v1.ListPoolUtxosResponse
+	100, // 110: frostfed.v1.MemberService.ListRewards:output_type -> frostfed.v1.ListRewardsResponse
+	101, // 111: frostfed.v1.MemberService.ListTableRows:output_type -> frostfed.v1.ListTableRowsResponse
+	102, // 112: frostfed.v1.MemberService.CorrectReward:output_type -> frostfed.v1.Reward
+	103, // 113: frostfed.v1.MemberService.WithdrawCorrection:output_type -> frostfed.v1.WithdrawCorrectionResponse
+	57,  // [57:114] is the sub-list for method output_type
+	0,   // [0:57] is the sub-list for method input_type
 	0,   // [0:0] is the sub-list for extension type_name
 	0,   // [0:0] is the sub-list for extension extendee
 	0,   // [0:0] is the sub-list for field type_name

@@ -40,6 +40,7 @@ type Descriptor struct {
 	Key [33]byte
 
 	// Committee is the number of the committee that made Key, and Members lists it. A member may lack a bond.
+	// Members is empty only in the descriptor that closes the federation.
 	Committee uint32
 	Members   []Holder
 
@@ -62,6 +63,12 @@ type Holder struct {
 
 	// BondKey is the x-only key that owns the node's deposit, bond and refund.
 	BondKey [32]byte
+}
+
+// An Owner is a holder with the address to which its money returns.
+type Owner struct {
+	Holder
+	Refund memberkey.RefundAddress
 }
 
 // A Bond is the money that one holder has locked. No field changes while transitions carry the bond forward.
@@ -89,6 +96,16 @@ type Deposit struct {
 type Refund struct {
 	Bond
 	Offence Offence
+}
+
+// IsLast reports whether the transition closes the federation. It then creates no bond, and no transition follows.
+func (d *Descriptor) IsLast() bool { return len(d.Members) == 0 }
+
+// Renewal returns the descriptor that follows d if neither the committee nor the set of bonds changes.
+func (d *Descriptor) Renewal() *Descriptor {
+	next := *d
+	next.Number, next.Previous, next.Refunds = d.Number+1, d.Hash(), nil
+	return &next
 }
 
 // Hash returns the tagged hash of the binary form.
@@ -144,16 +161,17 @@ func (f *Federation) checkDescriptor(previous, d *Descriptor) error {
 	switch {
 	case d.Federation != f.ID:
 		return descriptorErrorf("it belongs to federation %x", d.Federation)
-	case len(d.Members) == 0 || max(len(d.Members), len(d.Bonds), len(d.Refunds)) > maxHolders:
+	case d.IsLast() && len(d.Bonds) > 0 || max(len(d.Members), len(d.Bonds), len(d.Refunds)) > maxHolders:
 		return descriptorErrorf("it has %d members, %d bonds and %d refunds",
 			len(d.Members), len(d.Bonds), len(d.Refunds))
 	case previous == nil && (d.Number != 0 || d.Previous != [32]byte{} || len(d.Bonds) == 0):
 		return descriptorErrorf("the first descriptor must have number 0, no predecessor, and a bond")
 	case previous == nil:
 		previous = new(Descriptor)
-	case d.Number != previous.Number+1 || d.Previous != previous.Hash():
+	case previous.IsLast() || d.Number != previous.Number+1 || d.Previous != previous.Hash():
 		return descriptorErrorf("it does not follow descriptor %d", previous.Number)
-	case d.Key == previous.Key && (d.Committee != previous.Committee || !slices.Equal(d.Members, previous.Members)):
+	case d.Key == previous.Key &&
+		(d.Committee != previous.Committee || !d.IsLast() && !slices.Equal(d.Members, previous.Members)):
 		return descriptorErrorf("it repeats the key with another committee")
 	case d.Key != previous.Key && d.Committee <= previous.Committee:
 		return descriptorErrorf("its new key does not belong to a later committee")

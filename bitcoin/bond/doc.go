@@ -24,6 +24,8 @@
 // A newcomer first pays a deposit, which the federation can spend. If the transition spent a UTXO of the newcomer's own
 // wallet, the newcomer could double-spend that UTXO at any time, or refuse to sign a fee bump.
 //
+// A refund stays with the federation until a separate payment returns it to the owner's own wallet.
+//
 // # Scripts
 //
 // K is a treasury key, and M is the x-only bond key on a member's card. A [Descriptor] describes the outputs of one
@@ -36,7 +38,7 @@
 //	donation     tr(xpub/4/0)
 //	bond         tr(xpub'/2/0, and_v(v:pk(M), older(Delay)))
 //	state output tr(xpub'/4/1)
-//	refund       tr(NUMS,      and_v(v:pk(M), older(1)))
+//	refund       the same as a bond
 //
 // # Not guaranteed
 //

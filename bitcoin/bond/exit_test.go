@@ -15,11 +15,11 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
-// TestOnlyTheOwnerExitsAndOnlyAfterTheDelay checks rule B10 for a bond, a deposit and a refund.
+// TestOnlyTheOwnerExitsAndOnlyAfterTheDelay checks rule B10 for a bond and a deposit.
 func TestOnlyTheOwnerExitsAndOnlyAfterTheDelay(t *testing.T) {
 	h, home := found(t), market.Script("home")
 	owner := holderOf(0).BondKey
-	locks := []bond.Lock{h.Outputs(h.last)[1].Lock, h.DepositLock(treasuryKey(1), owner), h.RefundLock(owner)}
+	locks := []bond.Lock{h.Outputs(h.last)[1].Lock, h.DepositLock(treasuryKey(1), owner)}
 	for _, lock := range locks {
 		utxo := bond.UTXO{OutPoint: h.market.Pay(must(lock.Output()).Script, amount), Value: amount, Lock: lock}
 		exit := must(bond.NewExit(utxo, home, bitcoin.PerVByte(2)))

@@ -32,7 +32,7 @@ deposit bcrt1p5j9dveg07zmh2exwel7egdt497wjhcracxlk43399h9duk0qpfss5tckgw
 donation bcrt1psqfqfkptflypm05yr3n8y4fhg2e8f78d6hw850kv8chvv5zu8veqlwf0tk
 state bcrt1pklas50w500ya44g3flyv4nkn8ms6pvzr26hwhntk8ndy2uhr6zaseudh38
 bond bcrt1pd7l4qhqqh945p4rn8uhgrltyf4530cuhpd8u9fwrcwtqw2agtc4spzj7ws
-refund bcrt1pw74j6um2lfh0sqz0n4524x6sadwun98vfmrsx52yhg2hu9ux89uqm9r6xv
+refund bcrt1pd7l4qhqqh945p4rn8uhgrltyf4530cuhpd8u9fwrcwtqw2agtc4spzj7ws
 `
 	if got != want {
 		t.Errorf("got\n%swant\n%s", got, want)

@@ -1,7 +1,6 @@
 package bond
 
 import (
-	"encoding/hex"
 	"fmt"
 
 	"github.com/btcsuite/btcd/txscript/v2"
@@ -12,16 +11,6 @@ import (
 )
 
 const tagChainCode = "frostfed/v1/bond/chain code"
-
-// refundDelay keeps the owner of a refund from spending it while the transition is unconfirmed. A child with a low fee
-// would make fee bumps of the transition expensive (BIP 125, rule 3).
-const refundDelay = 1
-
-// nums is the point of BIP 341 whose secret key nobody knows. As an internal key it disables the key path.
-var nums = [32]byte{
-	0x50, 0x92, 0x9b, 0x74, 0xc1, 0xa0, 0x49, 0x54, 0xb7, 0x8b, 0x4b, 0x60, 0x35, 0xe9, 0x7a, 0x5e,
-	0x07, 0x8a, 0x5a, 0x0f, 0x28, 0xec, 0x96, 0xd5, 0x47, 0xbf, 0xee, 0x9a, 0xce, 0x80, 0x3a, 0xc0,
-}
 
 // The derivation paths from a treasury key to the internal keys of this package's outputs.
 var (
@@ -35,8 +24,8 @@ var (
 type Lock struct {
 	Network bitcoin.Network
 
-	// Key is the treasury key that can spend the output at any time. It is zero for a refund. The internal key of the
-	// output is derived from Key, ChainCode and Path.
+	// Key is the treasury key that can spend the output at any time. The internal key of the output is derived from
+	// Key, ChainCode and Path.
 	Key       [33]byte
 	ChainCode [32]byte
 	Path      bitcoin.Path
@@ -57,11 +46,6 @@ func (f *Federation) DonationLock(key [33]byte) Lock {
 	return Lock{Network: f.Network, Key: key, ChainCode: bitcoin.ChainCode(f.ID, key), Path: DonationPath}
 }
 
-// RefundLock returns the lock of all refunds to the owner of a bond key. The federation cannot spend a refund.
-func (f *Federation) RefundLock(owner [32]byte) Lock {
-	return Lock{Network: f.Network, Owner: owner, Delay: refundDelay}
-}
-
 // stateLock returns the lock of a descriptor's state output.
 func (f *Federation) stateLock(d *Descriptor) Lock {
 	hash := d.Hash()
@@ -69,7 +53,7 @@ func (f *Federation) stateLock(d *Descriptor) Lock {
 	return Lock{Network: f.Network, Key: d.Key, ChainCode: chainCode, Path: StatePath}
 }
 
-// bondLock returns the lock of an owner's bond. state is the lock of the state output of the same transition.
+// bondLock returns the lock of an owner's bond or refund. state is the lock of the same transition's state output.
 func (f *Federation) bondLock(state Lock, owner [32]byte) Lock {
 	return Lock{f.Network, state.Key, state.ChainCode, BondPath, owner, f.Terms.Delay}
 }
@@ -93,19 +77,27 @@ type Output struct {
 	// Leaf is the owner's script and Control is its control block. Both are nil if the lock has no owner.
 	Leaf, Control []byte
 
-	root *bitcoin.Key // nil for a refund
+	root *bitcoin.Key
 }
 
 // Output derives the script. It returns an error if the network is unknown or a key is not on the curve.
 func (l Lock) Output() (Output, error) { return make(deriver).output(l) }
 
+// Derive is [Lock.Output] for many locks. It is faster, because the bonds of a transition share their internal key.
+func Derive(locks []Lock) (outputs []Output, err error) {
+	outputs, d := make([]Output, len(locks)), make(deriver)
+	for i, l := range locks {
+		if outputs[i], err = d.output(l); err != nil {
+			return nil, err
+		}
+	}
+	return outputs, nil
+}
+
 // Descriptor returns the output descriptor with its checksum (BIP 380 and 386), which a wallet can import. A wallet
 // that replaces the owner's public key by the secret key can spend the output after its delay.
 func (o Output) Descriptor() string {
-	text := hex.EncodeToString(o.InternalKey[:])
-	if o.root != nil {
-		text = o.root.Xpub() + o.Path.String()
-	}
+	text := o.root.Xpub() + o.Path.String()
 	if o.Leaf != nil {
 		text += fmt.Sprintf(",and_v(v:pk(%x),older(%d))", o.Lock.Owner, o.Lock.Delay)
 	}
@@ -134,7 +126,7 @@ func (d deriver) output(l Lock) (Output, error) {
 		return o, nil
 	}
 	o, err := d.internal(Lock{Network: l.Network, Key: l.Key, ChainCode: l.ChainCode, Path: l.Path})
-	if err != nil || l.Delay == 0 && l.Key != [33]byte{} {
+	if err != nil || l.Delay == 0 {
 		return o, err
 	}
 	o.Lock = l
@@ -151,14 +143,6 @@ func (d deriver) output(l Lock) (Output, error) {
 func (d deriver) internal(l Lock) (Output, error) {
 	if o, ok := d[l]; ok {
 		return o, nil
-	}
-	if l.Key == [33]byte{} {
-		if !l.Network.Valid() {
-			return Output{}, fmt.Errorf("%v is unknown", l.Network)
-		}
-		// A refund's internal key is NUMS, which is not derived and so has no tweaks. Derived.WithLeaf replaces the
-		// last tweak by the Taproot tweak, so Tweaks needs a placeholder.
-		return Output{Derived: bitcoin.Derived{InternalKey: nums, Tweaks: make([][32]byte, 1)}}, nil
 	}
 	root, err := bitcoin.NewKey(l.Network, l.Key, l.ChainCode)
 	if err != nil {

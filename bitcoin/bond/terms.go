@@ -19,6 +19,10 @@ const (
 	WholeBond = 10_000
 )
 
+// MaxReturnFee returns the highest fee of a payment that returns an output of this value to its owner. The owner pays
+// that fee without being asked.
+func MaxReturnFee(value bitcoin.Sat) bitcoin.Sat { return value / 10 }
+
 // ErrTerms is wrapped by the errors of [Terms.Check].
 var ErrTerms = errors.New("invalid terms for bonds")
 

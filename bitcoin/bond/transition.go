@@ -95,6 +95,9 @@ func (f *Federation) Inputs(t Transition) []UTXO {
 
 // Outputs returns the outputs that a transition creates, in order: the state output, the bonds, and the refunds. A
 // refund is omitted if it would be dust after its fine is deducted.
+//
+// A refund is locked like a bond. If it paid an ordinary address, its owner could attach a child with a low fee rate,
+// and so make fee bumps of the transition expensive (BIP 125, rule 3).
 func (f *Federation) Outputs(s *State) []UTXO {
 	var outputs []UTXO
 	add := func(value bitcoin.Sat, lock Lock) {
@@ -107,7 +110,7 @@ func (f *Federation) Outputs(s *State) []UTXO {
 	}
 	for _, r := range s.Descriptor.Refunds {
 		if value := f.Terms.Repayment(r); value > 0 {
-			add(value, f.RefundLock(r.BondKey))
+			add(value, f.bondLock(state, r.BondKey))
 		}
 	}
 	return outputs

@@ -30,9 +30,9 @@ func TestOutsiderFollowsTheHistory(t *testing.T) {
 	if want := 5*terms.EntryFee + amount/5 + 7000 - 2*fee; last.Reserve != want || last.Fee != fee {
 		t.Errorf("reserve and fee = %v and %v, want %v and %v", last.Reserve, last.Fee, want, fee)
 	}
-	refund := must(h.RefundLock(holderOf(3).BondKey).Output())
-	if got := h.market.Balance(refund.Script); got != amount-amount/5 {
-		t.Errorf("refund = %v, want %v", got, amount-amount/5)
+	refund := must(h.Outputs(h.last)[1+len(h.last.Descriptor.Bonds)].Lock.Output())
+	if got := h.market.Balance(refund.Script); got != amount-amount/5 || refund.Lock.Owner != holderOf(3).BondKey {
+		t.Errorf("refund = %v for %x, want %v for node3", got, refund.Lock.Owner, amount-amount/5)
 	}
 }
 

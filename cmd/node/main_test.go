@@ -240,7 +240,7 @@ func TestAFlagThatWouldHaveNoEffectIsRefused(t *testing.T) {
 	term := terminal{t, t.TempDir()}
 	for _, line := range []string{
 		"payout add list.csv --network regtest", "payout add list.csv --dry-run --wait",
-		"wallet address --list --label shop", "member bonds --card card.txt", "member bonds --deposit --export x",
+		"wallet address --list --label shop", "member close",
 		"pool rewards --table", "pool rewards 1 --table --payday", "doctor --passphrase-file x",
 	} {
 		term.run(line, cli.ExitUsage)

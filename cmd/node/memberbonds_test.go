@@ -30,10 +30,9 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 		check(err)
 	}
 
-	deposit, err := c.Member("member1").DepositAddress(t.Context())
-	check(err)
-	execute(t, cfg.Dir, "", "member", "bonds", "--deposit").
-		want(t, cli.ExitOK, deposit.Address, `0\.01050000 BTC or more`)
+	if out := execute(t, cfg.Dir, "", "member", "bonds").stdout; strings.Contains(out, "pay") {
+		t.Errorf("a member with a bond is told to pay:\n%s", out)
+	}
 	execute(t, cfg.Dir, "", "member", "bonds").
 		want(t, cli.ExitOK, `^member1 +locked +0\.01000000`, `^member2 +locked`, `^exit delay +40 blocks`,
 			`^0 +\d+ +1 +2 `)

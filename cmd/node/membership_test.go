@@ -124,8 +124,9 @@ func TestCommandAndLibraryVoteForTheSameFine(t *testing.T) {
 	c := newCluster(t, 3, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))
 	alice := terminalsOf(t, c)[0]
 	c.Stop("member3")
-	alice.until("status", "--replace member3 --deposit TXID:INDEX")
-	alice.run("member remove member3 --fine --weaken --yes", cli.ExitOK, "fine +5% of the bond", "all funds are lost")
+	alice.until("status", "--replace member3")
+	alice.run("member remove member3 --fine --weaken --yes", cli.ExitOK, "fine +5% of the bond", "all funds are lost",
+		"the bond of member3 returns to "+c.Config("member3").RefundAddress)
 	if err := c.Member("member2").Remove(t.Context(), "member3", frostfed.WithFine()); err != nil {
 		t.Fatal(err)
 	}
@@ -133,26 +134,19 @@ func TestCommandAndLibraryVoteForTheSameFine(t *testing.T) {
 	alice.until("member bonds", `^member3 .*0\.00050000`)
 }
 
-func TestADepositIsCheckedBeforeEachApproval(t *testing.T) {
+// TestDepositAddressIsShownOnlyAfterTheAdmission checks rule B1.
+func TestDepositAddressIsShownOnlyAfterTheAdmission(t *testing.T) {
 	level.Need(t, level.CI)
-	c := newCluster(t, 4, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))
+	c := newCluster(t, 2, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))
 	all := terminalsOf(t, c)
-	alice, bob := all[0], all[1]
-	erin, card := alice.invite(c, "erin")
+	erin, card := all[0].invite(c, "erin")
+	show := func() outcome { return execute(t, c.Config("erin").Dir, "", "member", "bonds") }
+	show().want(t, cli.ExitNotReady, "pay nothing yet")
+	all[0].run("member admit --yes "+card, cli.ExitOK, c.Config("erin").RefundAddress)
+	all[1].run("member admit --yes "+card, cli.ExitOK, "its operator pays the deposit")
 	deposit, err := erin.DepositAddress(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	admit := "member admit --yes " + card + " --deposit " + c.Send(deposit.Address, deposit.Amount).String()
-	c.Mine(5)
-	alice.run(admit, cli.ExitError, "hint: .*6 blocks deep")
-	blocks := c.Mine(1)
-	number := alice.proposalOf(alice.run(admit, cli.ExitOK))
-	bob.until("proposal show "+number, "^deposit check +ok")
-
-	if err := c.Regtest().Invalidate(blocks[0]); err != nil {
-		t.Fatal(err)
-	}
-	bob.until("proposal show "+number, "^PROBLEM +this member's node does not confirm the deposit")
-	bob.run(bob.hintOf(bob.run("proposal approve --yes "+number, cli.ExitRefused)), cli.ExitOK, "^no +member2")
+	show().want(t, cli.ExitOK, "^pay to +"+deposit.Address)
 }

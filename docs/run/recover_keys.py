@@ -20,6 +20,7 @@ ORDER = 0xFFFFFFFFFFFFFFFFFFFFFFFFFFFFFFFEBAAEDCE6AF48A03BBFD25E8CD0364141
 G = bytes.fromhex("0279be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798")
 BASE58 = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
 SCAN_BEYOND = 1000  # addresses after a branch's count
+RENEWALS = 128  # of the bonds, after the file was written
 
 
 # Notation
@@ -41,8 +42,12 @@ def sha256(data):
     return hashlib.sha256(data).digest()
 
 
+def tagged_bytes(tag, message):
+    return sha256(2 * sha256(tag.encode()) + message)
+
+
 def tagged_hash(tag, message):
-    return number(sha256(2 * sha256(tag.encode()) + message)) % ORDER
+    return number(tagged_bytes(tag, message)) % ORDER
 
 
 def add(a, b):
@@ -205,10 +210,33 @@ def public_descriptors(recovery):
         for holder in bonds["holders"] if key["treasury"] else []:
             xpub = find_xpub(key["branches"][0]["descriptor"])
             yield f"tr({xpub}/3/0,and_v(v:pk({holder['bond_key']}),older({bonds['deposit_delay']})))", None
-    for state in bonds["states"]:
+    numbers = [number(bytes.fromhex(state["transition"])[98:102]) for state in bonds["states"]]
+    for state, transition_number in zip(bonds["states"], numbers):
         for output in state["outputs"]:
-            if output["kind"] != "refund":
-                yield output["descriptor"], None
+            yield output["descriptor"].split("#")[0], None
+        if transition_number < max(numbers):  # the file has its successor
+            continue
+        xpub = find_xpub(state["outputs"][0]["descriptor"])
+        raw = decode_xpub(xpub)
+        for chain_code in renewals(bytes.fromhex(state["transition"])):
+            renewed = base58check(raw[:13] + chain_code + raw[45:])
+            for output in state["outputs"]:
+                if output["kind"] != "refund":
+                    yield output["descriptor"].split("#")[0].replace(xpub, renewed), None
+
+
+def renewals(transition):
+    """Yield the chain codes of the renewals that can follow a transition."""
+    key, first, end = transition[65:98], number(transition[98:102]), 106
+    for size in (64, 149):  # skip the members and the bonds; each is a name and this many bytes
+        count, end = transition[end], end + 1
+        for _ in range(count):
+            end += 1 + transition[end] + size
+    digest = tagged_bytes("frostfed/v1/bond/descriptor", transition)
+    for i in range(1, RENEWALS + 1):
+        renewal = transition[:33] + digest + key + u32(first + i) + transition[102:end] + b"\x00"  # no refunds
+        digest = tagged_bytes("frostfed/v1/bond/descriptor", renewal)
+        yield tagged_bytes("frostfed/v1/bond/chain code", key + digest)
 
 
 def find_xpub(descriptor):

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/btcsuite/btcd/wire/v2"
-
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/base/logging"
@@ -38,102 +36,44 @@ func queryBonds[T any](ctx context.Context, m *Member, f func(t turn, m *bonds.M
 	return queryMoney(ctx, m, func(t turn) (T, error) { return f(t, t.Bitcoin.Bonds) })
 }
 
-// A Deposit describes the payment that a node must make for its bond.
-type Deposit struct {
-	bond.Output
+// ErrNoDepositDue means that a node must not pay a deposit.
+var ErrNoDepositDue = errors.New("this node owes no deposit")
 
-	// Amount is the smallest payment that counts. It must be in a single output.
-	Amount bitcoin.Sat
-}
-
-// DepositAddress returns where the owner of a card pays its deposit. A founder waits until the founding is complete. A
-// newcomer that cannot follow the log yet goes by its invitation.
-func (bs Bonds) DepositAddress(ctx context.Context, card *membership.Card) (Deposit, error) {
+// DepositAddress returns where this node pays its deposit, and the smallest amount. It waits until the members watch
+// that address, which is after the founding or the node's admission. The error can wrap [ErrNoDepositDue].
+func (bs Bonds) DepositAddress(ctx context.Context) (string, bitcoin.Sat, error) {
 	if !bs.m.hasBonds() {
-		return Deposit{}, ErrNoBonds
+		return "", 0, ErrNoBonds
 	}
-	var deposit Deposit
-	err := bs.m.await(ctx, func(t turn) (done bool, err error) {
-		_, hasKey := t.Bitcoin.Chain.CurrentKey()
-		switch invitation := bs.m.cfg.Core.Invitation; {
-		case hasKey && t.IsTrusted():
-			deposit.Output, err = t.Bitcoin.Bonds.DepositAddress(card)
-		case invitation != nil:
-			deposit.Output, err = bonds.InvitedDepositAddress(invitation, card)
-		default:
+	var address string
+	var amount bitcoin.Sat
+	err := bs.m.await(ctx, func(t turn) (bool, error) {
+		if !t.IsTrusted() {
 			return false, nil
 		}
-		deposit.Amount = t.Bitcoin.Bonds.Params().Deposit()
-		return true, err
+		for _, s := range t.Bitcoin.Bonds.Bonds() {
+			if s.ID != t.self || s.IsFormer {
+				continue
+			}
+			if s.Stage != bonds.Missing {
+				return true, fmt.Errorf("%w: its bond is in the stage %v", ErrNoDepositDue, s.Stage)
+			}
+			address, amount = s.DepositAddress, t.Bitcoin.Bonds.Params().Deposit()
+		}
+		return address != "", nil
 	})
-	if err != nil {
-		return Deposit{}, bs.m.explain(err)
-	}
-	return deposit, nil
+	return address, amount, bs.m.explain(err)
 }
 
-// AdmitWithDeposit is [Member.Admit] for a node that has paid its deposit. This member's own Bitcoin node must show the
-// output as unspent and bond.Confirmations deep. Otherwise the error wraps bonds.ErrDeposit.
-func (bs Bonds) AdmitWithDeposit(ctx context.Context, card *membership.Card, replaces string, at wire.OutPoint) error {
-	deposit, err := bs.DepositToAdmit(ctx, card, at)
+// Close approves the closing of the federation, and waits for the decision. reserveTo receives the fee reserve.
+func (bs Bonds) Close(ctx context.Context, reserveTo string) error {
+	proposal, err := queryBonds(ctx, bs.m, func(_ turn, m *bonds.Module) ([]byte, error) {
+		return bonds.CloseProposal(m.Federation().Network, reserveTo)
+	})
 	if err != nil {
 		return err
 	}
-	return bs.m.admit(ctx, card, replaces, deposit)
-}
-
-// DepositToAdmit is [Bonds.VerifyDeposit] for an approval that may come after the decision. It returns nil if the node
-// has been admitted and lacks no deposit, because a transition may then have spent the output.
-func (bs Bonds) DepositToAdmit(ctx context.Context, card *membership.Card, at wire.OutPoint) (*bond.Deposit, error) {
-	deposit, err := bs.VerifyDeposit(ctx, card, at)
-	return queryBonds(ctx, bs.m, func(t turn, _ *bonds.Module) (*bond.Deposit, error) {
-		if _, isAdmitted := t.activeNode(card.NodeID()); !isAdmitted {
-			return &deposit, err
-		}
-		waits := t.waits()
-		missing, _ := findWait(waits, bonds.WaitDeposit)
-		_, isImporting := findWait(waits, chain.WaitImport)
-		if !isImporting && slices.Contains(missing.Members, card.NodeID()) {
-			return nil, fmt.Errorf("%s is %w, and without this deposit", card.Name, membership.ErrAdmitted)
-		}
-		return nil, nil
-	})
-}
-
-// VerifyDeposit returns the deposit that an admission can name, under the conditions of [Bonds.AdmitWithDeposit].
-func (bs Bonds) VerifyDeposit(ctx context.Context, card *membership.Card, at wire.OutPoint) (bond.Deposit, error) {
-	if !bs.m.hasBonds() {
-		return bond.Deposit{}, ErrNoBonds
-	}
-	utxo, err := bs.lookUp(ctx, at)
-	if err != nil {
-		return bond.Deposit{}, err
-	}
-	return queryBonds(ctx, bs.m, func(_ turn, m *bonds.Module) (bond.Deposit, error) {
-		return m.MatchDeposit(card, at, utxo)
-	})
-}
-
-// lookUp returns the output of a deposit, if this member's Bitcoin node shows it as unspent and deep enough.
-func (bs Bonds) lookUp(ctx context.Context, at wire.OutPoint) (chain.UTXO, error) {
-	return callNode(ctx, bs.m, func(node chain.Node) (chain.UTXO, error) { return lookUpDeposit(node, at) })
-}
-
-func lookUpDeposit(node chain.Node, at wire.OutPoint) (chain.UTXO, error) {
-	status, err := node.Status()
-	if err != nil {
-		return chain.UTXO{}, fmt.Errorf("%w: %w", ErrBitcoinNode, err)
-	}
-	utxo, isUnspent, err := node.Unspent(at)
-	switch depth := int(status.Height) - int(utxo.Height) + 1; {
-	case err != nil:
-		return utxo, fmt.Errorf("look up the deposit: %w: %w", ErrBitcoinNode, err)
-	case !isUnspent:
-		return utxo, fmt.Errorf("%w: %v is spent or unconfirmed", bonds.ErrDeposit, at)
-	case depth < bond.Confirmations:
-		return utxo, fmt.Errorf("%w: %v has %d of %d confirmations", bonds.ErrDeposit, at, depth, bond.Confirmations)
-	}
-	return utxo, nil
+	return bs.m.decide(ctx, bonds.Name, proposal)
 }
 
 // ErrBitcoinNode means that this member's Bitcoin node has not returned the data that a call needs.
@@ -163,7 +103,12 @@ type BondStatus struct {
 	Reserve bonds.Reserve
 
 	// Nodes holds each member and applicant, and each former node until its refund is final.
-	Nodes []bonds.Status
+	Nodes   []bonds.Status
+	Returns []bonds.Return
+
+	// ReserveTo and IsClosed are the results of [bonds.Module.Closing].
+	ReserveTo string
+	IsClosed  bool
 
 	// Transitions is the number of transitions that [Bonds.ProvenTransition] can prove.
 	Transitions int
@@ -173,6 +118,8 @@ type BondStatus struct {
 func (bs Bonds) Status(ctx context.Context) (BondStatus, error) {
 	return queryBonds(ctx, bs.m, func(_ turn, m *bonds.Module) (BondStatus, error) {
 		s := BondStatus{Params: m.Params(), Reserve: m.Reserve(), Nodes: m.Bonds(), Transitions: len(m.History())}
+		s.Returns = m.Returns()
+		s.ReserveTo, s.IsClosed = m.Closing()
 		return s, nil
 	})
 }
@@ -234,7 +181,7 @@ func changesClaims(event module.Event) bool {
 	switch e := event.(type) {
 	case wallet.Booked:
 		return e.Entry.Account == bonds.Name
-	case bonds.TransitionBuilt, replica.Gap, replica.Switched:
+	case bonds.TransitionBuilt, membership.Admitted, replica.Gap, replica.Switched:
 		return true
 	}
 	return false

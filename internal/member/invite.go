@@ -2,7 +2,6 @@ package member
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -30,19 +29,5 @@ func (m *Member) Invite(ctx context.Context) (*membership.Invitation, error) {
 	addrs = slices.DeleteFunc(addrs, func(addr string) bool { return len(addr) > membership.MaxInvitationAddrSize })
 	cards := protocols.Map(status.Members, func(p Peer) *membership.Card { return p.Card })
 	addrs = addrs[:min(len(addrs), membership.MaxInvitationAddrs)]
-	invitation, err := membership.NewInvitation(m.Charter, status.Committee.Number, cards, addrs)
-	if err != nil {
-		return nil, err
-	}
-	if status.Committee.Number == 0 {
-		return invitation, nil // There is no key yet, and its ceremony may be waiting for the invited node.
-	}
-	// With bonds, the invitation names the key under which the newcomer pays its deposit.
-	deposit, err := m.Bonds().DepositAddress(ctx, m.Card)
-	if errors.Is(err, ErrNoBonds) {
-		return invitation, nil
-	} else if err != nil {
-		return nil, err
-	}
-	return invitation.WithTreasury(deposit.Lock.Key), nil
+	return membership.NewInvitation(m.Charter, status.Committee.Number, cards, addrs)
 }

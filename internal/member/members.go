@@ -3,8 +3,6 @@ package member
 import (
 	"context"
 
-	"github.com/frostfed/frostfed/bitcoin/bond"
-	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -12,11 +10,6 @@ import (
 // Admit votes to admit the node that a card describes, and waits for the decision. If replaces is not empty, the
 // applicant takes the place of the member with that name.
 func (m *Member) Admit(ctx context.Context, card *membership.Card, replaces string) error {
-	return m.admit(ctx, card, replaces, nil)
-}
-
-// admit is Admit with an optional deposit.
-func (m *Member) admit(ctx context.Context, card *membership.Card, replaces string, deposit *bond.Deposit) error {
 	replaced, err := query(ctx, m, func(t turn) (membership.Node, error) {
 		if replaces == "" {
 			return membership.Node{}, nil
@@ -25,9 +18,6 @@ func (m *Member) admit(ctx context.Context, card *membership.Card, replaces stri
 	})
 	if err != nil {
 		return err
-	}
-	if deposit != nil {
-		return m.decide(ctx, membership.Name, bonds.AdmitProposal(card, replaced.ID, *deposit))
 	}
 	return m.decide(ctx, membership.Name, membership.AdmitProposal(card, replaced.ID))
 }

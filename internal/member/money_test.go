@@ -472,9 +472,9 @@ func TestOutsiderVerifiesTheProofOfTheFirstTransition(t *testing.T) {
 			b.wantWait(b.nodes[0], bonds.WaitDeposit)
 			var deposits []*wire.TxOut
 			for _, n := range b.founders {
-				deposit, err := n.Bonds().DepositAddress(b.context(), n.card)
+				address, amount, err := n.Bonds().DepositAddress(b.context())
 				b.must(err)
-				deposits = append(deposits, market.Output(deposit.Script, deposit.Amount))
+				deposits = append(deposits, market.Output(b.script(address), amount))
 			}
 			b.change(func(m *market.Market) { m.PayMany(deposits...) })
 			b.mine(bond.Confirmations)

@@ -5,7 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -27,19 +31,22 @@ type Preview struct {
 	// which former members could sign after the change, at most helped by as many members as may be faulty.
 	HasMajorityKeys bool
 	Exposed         []string
+
+	// Unpaid is the only field of the preview of a closing: the funds that the federation holds besides the bonds.
+	Unpaid bitcoin.Sat
 }
 
-// Preview returns the preview of a change of members, and nil for any other change. The error is that of the module's
-// Check, so it matches [module.ErrDecided] if there is nothing left to approve.
+// Preview returns the preview of a change of members or a closing, and nil for any other change. The error is that of
+// the module's Check, so it matches [module.ErrDecided] if there is nothing left to approve.
 func (m *Member) Preview(ctx context.Context, c Change) (*Preview, error) {
 	return query(ctx, m, func(t turn) (*Preview, error) {
 		if !t.Replica.Committee().Has(t.self) && !t.isDecided(c) {
 			return nil, ErrNotMember
 		}
-		if err := t.Replica.Check(c.Module, c.Body); err != nil || c.Module != membership.Name {
+		if err := t.Replica.Check(c.Module, c.Body); err != nil || !hasPreview(c.Module) {
 			return nil, err
 		}
-		p := t.preview(0, c.Body)
+		p := t.preview(c.Module, 0, c.Body)
 		return p, p.Err
 	})
 }
@@ -54,14 +61,20 @@ func (m *Member) PreviewLeave(ctx context.Context) (*Preview, error) {
 	})
 }
 
-// preview returns the preview of a proposal to the membership module. id is 0 unless the proposal is open.
-func (v view) preview(id module.ProposalID, proposal []byte) *Preview {
+func hasPreview(moduleName string) bool {
+	return moduleName == membership.Name || moduleName == bonds.Name
+}
+
+// preview returns the preview of a proposal to a module that has one. id is 0 unless the proposal is open.
+func (v view) preview(moduleName string, id module.ProposalID, proposal []byte) *Preview {
+	if moduleName == bonds.Name {
+		return &Preview{Unpaid: v.Bitcoin.Wallet.Balance(treasury.Name) + v.Bitcoin.Wallet.Balance(hub.Name)}
+	}
 	change, err := v.Membership.Preview(module.Motion{Kind: module.Proposal, ID: id, Body: proposal})
 	if err != nil {
 		return &Preview{Err: err}
 	}
 	p := v.newPreview(change)
-	p.HasBonds = v.Bitcoin != nil && v.Bitcoin.Bonds != nil
 	p.Silence = time.Duration(v.MembershipReactor.Silence(change.Remove)) * time.Millisecond
 	if change.Fine { // the module accepts a fine only with bonds
 		p.FinePoints = v.Bitcoin.Bonds.Params().Fines.Silence
@@ -71,6 +84,7 @@ func (v view) preview(id module.ProposalID, proposal []byte) *Preview {
 
 func (v view) newPreview(change membership.Preview) *Preview {
 	p := &Preview{Preview: change, Absent: v.absent()}
+	p.HasBonds = v.Bitcoin != nil && v.Bitcoin.Bonds != nil
 	after := protocols.Map(change.After, (*membership.Card).NodeID)
 	for _, key := range v.Keys.Keys() {
 		p.HasMajorityKeys = p.HasMajorityKeys || key.Majority

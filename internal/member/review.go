@@ -11,7 +11,6 @@ import (
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/treasury"
-	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -50,8 +49,8 @@ func (t turn) review(stored archive.Proposal) Proposal {
 		}
 		p.IsSpend = b.Approval.IsSpend(p.ID) || isSpend(p.Module, p.Body)
 	}
-	if p.Module == membership.Name {
-		p.Preview = t.preview(p.ID, p.Body)
+	if hasPreview(p.Module) {
+		p.Preview = t.preview(p.Module, p.ID, p.Body)
 	}
 	p.Wait = t.votesWait(p)
 	if !slices.Contains(p.Wait.Members, t.self) || p.Objection != "" {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/modules/bonds"
@@ -34,7 +35,17 @@ func (s *service) GetBondStatus(ctx context.Context, _ *pb.GetBondStatusRequest)
 		RenewalFeeSat:       int64(reserve.RenewalFee),
 		RenewalHeight:       int32(reserve.RenewalHeight),
 		TransitionCount:     int32(b.Transitions),
+		Returns:             protocols.Map(b.Returns, newReturn),
+		ClosingAddress:      b.ReserveTo,
+		Closed:              b.IsClosed,
 	}, nil
+}
+
+func newReturn(r bonds.Return) *pb.BondStatus_Return {
+	return &pb.BondStatus_Return{
+		Owner: r.Owner, Outpoint: r.OutPoint.String(), ValueSat: int64(r.Value), Address: r.Address,
+		Reason: r.Reason, Until: r.Until,
+	}
 }
 
 func (s *service) ListBonds(ctx context.Context, request *pb.ListBondsRequest) (*pb.ListBondsResponse, error) {
@@ -48,12 +59,12 @@ func (s *service) ListBonds(ctx context.Context, request *pb.ListBondsRequest) (
 	}
 	// A node can be admitted again while its old bond awaits its refund, so the name alone is no cursor.
 	cursor := func(b *pb.Bond) string { return b.Member.Name + b.Outpoint }
-	p.addByName(protocols.Map(b.Nodes, newBond), cursor)
+	p.addByName(protocols.Map(b.Nodes, func(n bonds.Status) *pb.Bond { return newBond(n, b.Params.Deposit()) }), cursor)
 	return &pb.ListBondsResponse{Bonds: p.items, NextPageToken: p.next}, nil
 }
 
-func newBond(b bonds.Status) *pb.Bond {
-	return &pb.Bond{
+func newBond(b bonds.Status, deposit bitcoin.Sat) *pb.Bond {
+	out := &pb.Bond{
 		Member:     &pb.MemberRef{Name: memberName(b.ID), DisplayName: b.Name},
 		BondKey:    b.BondKey[:],
 		Stage:      enumOf[pb.Bond_Stage]("STAGE_", b.Stage.String()),
@@ -64,45 +75,14 @@ func newBond(b bonds.Status) *pb.Bond {
 		ExitHeight: int32(b.ExitHeight),
 		Offence:    enumOf[pb.Bond_Offence]("OFFENCE_", b.Offence.String()),
 		FineSat:    int64(b.Fine),
-	}
-}
 
-func (s *service) GetDepositAddress(
-	ctx context.Context, request *pb.GetDepositAddressRequest,
-) (_ *pb.DepositAddress, err error) {
-	card := s.member.Card
-	if request.GetCard() != "" {
-		if card, err = parseCard(request.Card); err != nil {
-			return nil, err
-		}
+		RefundAddress:  b.RefundAddress,
+		DepositAddress: b.DepositAddress,
 	}
-	d, err := s.member.Bonds().DepositAddress(ctx, card)
-	if err != nil {
-		return nil, err
+	if b.DepositAddress != "" {
+		out.DepositUri = fmt.Sprintf("bitcoin:%s?amount=%d.%08d", b.DepositAddress, deposit/1e8, deposit%1e8)
 	}
-	return &pb.DepositAddress{
-		Address: d.Address, AmountSat: int64(d.Amount), OutputDescriptor: d.Descriptor(), TreasuryKey: d.Lock.Key[:],
-	}, nil
-}
-
-func (s *service) VerifyDeposit(ctx context.Context, request *pb.VerifyDepositRequest) (*pb.Deposit, error) {
-	card, err := parseCard(request.GetCard())
-	if err != nil {
-		return nil, err
-	}
-	at, err := parseOutPoint(request.GetOutpoint())
-	if err != nil {
-		return nil, err
-	}
-	deposit, err := s.member.Bonds().VerifyDeposit(ctx, card, at)
-	if err != nil {
-		return nil, err
-	}
-	return newDeposit(deposit), nil
-}
-
-func newDeposit(d bond.Deposit) *pb.Deposit {
-	return &pb.Deposit{Outpoint: d.OutPoint.String(), TreasuryKey: d.Key[:]}
+	return out
 }
 
 func (s *service) GetTransition(ctx context.Context, request *pb.GetTransitionRequest) (*pb.Transition, error) {

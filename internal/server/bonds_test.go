@@ -41,22 +41,22 @@ func (b *bank) testBonds(t *testing.T) {
 	cfg.Dir = filepath.Join(t.TempDir(), "erin")
 	card, err := frostfed.Init(cfg, "erin")
 	must(t, "Init", err)
-	where := call(t, b.one.GetDepositAddress, &pb.GetDepositAddressRequest{Card: string(card)})
-	own := call(t, b.one.GetDepositAddress, new(pb.GetDepositAddressRequest))
-	verify := func(to *pb.DepositAddress) *pb.VerifyDepositRequest {
-		paid := b.Send(to.Address, bitcoin.Sat(to.AmountSat))
-		return &pb.VerifyDepositRequest{Card: string(card), Outpoint: paid.String()}
-	}
-	right, wrong := verify(where), verify(own)
-	b.Mine(5)
-	refusePrecondition(t, b.one.VerifyDeposit, right, pb.ErrorInfo_REASON_BAD_DEPOSIT)
-	b.Mine(1)
-	refusePrecondition(t, b.one.VerifyDeposit, wrong, pb.ErrorInfo_REASON_BAD_DEPOSIT)
-	admit := &pb.Proposal_AdmitMember{Card: string(card), Deposit: call(t, b.one.VerifyDeposit, right)}
+	admit := &pb.Proposal_AdmitMember{Card: string(card)}
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}})
+	missing := &pb.ListBondsRequest{Filter: "stage = STAGE_MISSING"}
+	erin := until(t, b.one.ListBonds, missing, func(r *pb.ListBondsResponse) bool { return len(r.Bonds) == 1 }).Bonds[0]
+	if want := "bitcoin:" + erin.DepositAddress + "?amount=0.01050000"; erin.DepositUri != want {
+		t.Errorf("the URI of the deposit = %s, want %s", erin.DepositUri, want)
+	}
+	short, right := b.Send(erin.DepositAddress, bondAmount), b.Send(erin.DepositAddress, 1_050_000)
+	b.Mine(1)
+	returns := call(t, b.one.GetBondStatus, new(pb.GetBondStatusRequest)).Returns
+	if len(returns) != 1 || returns[0].Outpoint != short.String() || returns[0].Address != cfg.RefundAddress {
+		t.Errorf("returns = %v, want the short deposit %v to %s", returns, short, cfg.RefundAddress)
+	}
 	deposited := &pb.ListBondsRequest{Filter: "stage = STAGE_DEPOSITED"}
 	until(t, b.one.ListBonds, deposited, func(r *pb.ListBondsResponse) bool {
-		return len(r.Bonds) == 1 && r.Bonds[0].Outpoint == right.Outpoint
+		return len(r.Bonds) == 1 && r.Bonds[0].Outpoint == right.String()
 	})
 }
 

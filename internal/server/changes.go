@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"
@@ -38,6 +37,14 @@ func (r roster) encodeChange(p *pb.Proposal) (moduleName string, body []byte, er
 	case *pb.Proposal_RemoveMember_:
 		body, err = encodeRemoval(change.RemoveMember)
 		return membership.Name, body, err
+	case *pb.Proposal_CloseFederation_:
+		if !r.hasBonds {
+			return "", nil, member.ErrNoBonds
+		}
+		if body, err = bonds.CloseProposal(r.network, change.CloseFederation.GetReserveAddress()); err != nil {
+			return "", nil, invalid("reserve_address: %v", err)
+		}
+		return bonds.Name, body, nil
 	case *pb.Proposal_RotateShares_:
 		committee := change.RotateShares.GetCommittee()
 		if committee < 0 || committee == 0 && r.committee.Number > 0 || committee > math.MaxUint32 {
@@ -83,15 +90,7 @@ func encodeAdmission(admit *pb.Proposal_AdmitMember) ([]byte, error) {
 			return nil, err
 		}
 	}
-	if admit.GetDeposit() == nil {
-		return membership.AdmitProposal(card, replaces), nil
-	}
-	var deposit bond.Deposit
-	if deposit.OutPoint, err = parseOutPoint(admit.Deposit.GetOutpoint()); err != nil {
-		return nil, err
-	}
-	deposit.Key, err = parseTreasuryKey(admit.Deposit.GetTreasuryKey())
-	return bonds.AdmitProposal(card, replaces, deposit), err
+	return membership.AdmitProposal(card, replaces), nil
 }
 
 func encodeRemoval(remove *pb.Proposal_RemoveMember) ([]byte, error) {
@@ -123,6 +122,11 @@ func (r roster) setChange(p *pb.Proposal, moduleName string, body []byte) {
 		if parsed, err := membership.ParseProposal(body); err == nil {
 			setMembershipChange(p, parsed)
 		}
+	case bonds.Name:
+		if address, err := bonds.ParseProposal(r.network, body); err == nil {
+			closing := &pb.Proposal_CloseFederation{ReserveAddress: address}
+			p.Change = &pb.Proposal_CloseFederation_{CloseFederation: closing}
+		}
 	case keys.Name:
 		if parsed, err := keys.ParseProposal(body); err == nil {
 			setKeyChange(p, parsed)
@@ -146,9 +150,6 @@ func setMembershipChange(p *pb.Proposal, r membership.Proposal) {
 		admit := &pb.Proposal_AdmitMember{Card: r.Admit.String()}
 		if r.Remove != "" {
 			admit.Replaces = memberName(r.Remove)
-		}
-		if deposit, err := bonds.DecodeDeposit(r.Deposit); err == nil {
-			admit.Deposit = newDeposit(deposit)
 		}
 		p.Change = &pb.Proposal_AdmitMember_{AdmitMember: admit}
 	case r.Remove != "":

@@ -140,7 +140,7 @@ func TestEveryStateHasAnEnumValue(t *testing.T) {
 func TestEveryStateOfMoneyHasAnEnumValue(t *testing.T) {
 	wantValues[pb.Payout_State](t, "STATE_", treasury.Queued, treasury.Cancelled)
 	wantValues[pb.Payment_State](t, "STATE_", wallet.Pending, wallet.Conflicted) // the wallet forgets ended payments
-	wantValues[pb.Bond_Stage](t, "STAGE_", bonds.Missing, bonds.Refunded)
+	wantValues[pb.Bond_Stage](t, "STAGE_", bonds.Missing, bonds.None)
 	wantValues[pb.Bond_Offence](t, "OFFENCE_", bond.NoOffence, bond.Equivocation)
 	wantValues[pb.PoolUtxo_State](t, "STATE_", pool.Undecided, pool.Page)
 	for problem := hub.NoProblem; problem <= hub.ProblemTooLarge; problem++ {

@@ -87,8 +87,8 @@ var classes = []class{
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_NOT_APPROVED, "agree with the other operators first", []error{
 		member.ErrRefused, member.ErrAbandoned, member.ErrOtherTable,
 	}},
-	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_BAD_DEPOSIT, "compare it with GetDepositAddress", []error{
-		bonds.ErrDeposit, bonds.ErrDepositKey,
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REFUND_ADDRESS, "ask the newcomer for a new card", []error{
+		bonds.ErrRefundAddress,
 	}},
 	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_REQUEST_ID_REUSED, "use a new request_id for new content", []error{
 		archive.ErrReused, signer.ErrIdempotency, replica.ErrKeyInUse, replica.ErrAlreadyOpen,

@@ -261,6 +261,6 @@ func TestCallsForMoneyNeedItInTheCharter(t *testing.T) {
 	refusePrecondition(t, c.GetBalance, new(pb.GetBalanceRequest), reason)
 	refusePrecondition(t, c.Approve, payout("a", pay("ann", 10_000)), reason)
 	refusePrecondition(t, c.ListLedgerEntries, new(pb.ListLedgerEntriesRequest), reason)
-	refusePrecondition(t, c.GetDepositAddress, new(pb.GetDepositAddressRequest), reason)
+	refusePrecondition(t, c.GetBondStatus, new(pb.GetBondStatusRequest), reason)
 	refusePrecondition(t, c.GetMiner, &pb.GetMinerRequest{Name: "miners/ben"}, reason)
 }

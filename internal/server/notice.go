@@ -7,7 +7,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -28,8 +27,7 @@ func (r roster) notice(n membership.Notice) *pb.Notice {
 	}
 	if r.hasBonds {
 		remove.Text += " (if they all add --fine, it pays the fine for silence)"
-		admit.Text += fmt.Sprintf(", once its deposit has %d confirmations", bond.Confirmations)
-		admit.Command += " --deposit TXID:INDEX"
+		admit.Text += ", and the newcomer pays its deposit"
 	}
 	out.Steps = []*pb.Notice_Step{
 		{Text: "To replace it, which keeps the threshold, invite a newcomer", Command: "frostfed member invite"}, admit,

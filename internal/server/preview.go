@@ -26,9 +26,6 @@ func (s *service) previewProposal(ctx context.Context, r roster, given *pb.Propo
 		stays := func(id module.MemberID) bool { return memberName(id) != remove.Member }
 		remove.RemainingCount = int32(protocols.Count(r.staying, stays))
 	}
-	if err := s.completeDeposit(ctx, out.GetAdmitMember()); err != nil {
-		return nil, err
-	}
 	change, err := r.change(out)
 	if err != nil {
 		return nil, err
@@ -42,26 +39,6 @@ func (s *service) previewProposal(ctx context.Context, r roster, given *pb.Propo
 	}
 	out.Preview = previewOf(out, members)
 	return out, nil
-}
-
-// completeDeposit looks up the deposit of admit if it has only an outpoint. admit may be nil.
-func (s *service) completeDeposit(ctx context.Context, admit *pb.Proposal_AdmitMember) error {
-	if admit.GetDeposit() == nil || len(admit.Deposit.TreasuryKey) > 0 {
-		return nil
-	}
-	card, err := parseCard(admit.Card)
-	if err != nil {
-		return err
-	}
-	at, err := parseOutPoint(admit.Deposit.Outpoint)
-	if err != nil {
-		return err
-	}
-	deposit, err := s.member.Bonds().DepositToAdmit(ctx, card, at)
-	if admit.Deposit = nil; deposit != nil {
-		admit.Deposit = newDeposit(*deposit)
-	}
-	return err
 }
 
 // previewOf returns the consequences that the change in p does not show by itself, or nil. members is the member's
@@ -79,6 +56,13 @@ func previewOf(p *pb.Proposal, members *member.Preview) *pb.Preview {
 		}
 		return warningOnly("Later committees cannot sign with this key. Move its funds first, and treat any later " +
 			"payment to its addresses as lost.")
+	case *pb.Proposal_CloseFederation_:
+		out := warningOnly("All bonds return to their owners, and nobody can be admitted again. This cannot be undone.")
+		if members != nil && members.Unpaid > 0 {
+			out.Warnings = append(out.Warnings, fmt.Sprintf("The treasury and any pool still hold %v. Pay that out "+
+				"first, because members without bonds have nothing to lose.", members.Unpaid))
+		}
+		return out
 	case *pb.Proposal_AbandonPayment_:
 		return warningOnly("The payees will be paid again. If the lost input ever returns, they can be paid twice.")
 	}
@@ -121,6 +105,15 @@ func membersPreview(p *member.Preview) *pb.Preview {
 	}
 	fact("tolerates", "%d malicious (now %d), or %d absent (now %d)", protocols.MaxFaulty(n),
 		protocols.MaxFaulty(before), n-protocols.Threshold(n), before-protocols.Threshold(before))
+	if p.HasBonds {
+		if p.Admit != nil {
+			fact("deposit", "%s pays it after the admission; its refund address is %s",
+				p.Admit.Name, p.Admit.Refund.Address)
+		}
+		for _, card := range slices.Concat(going, p.Waiting) {
+			fact("refund", "the bond of %s returns to %s", card.Name, card.Refund.Address)
+		}
+	}
 	if p.Fine {
 		fact("fine", "%g%% of the bond, for silence", float64(p.FinePoints)/100)
 	}
@@ -142,9 +135,6 @@ func membersPreview(p *member.Preview) *pb.Preview {
 			warn("%s stays, but does not answer. No change completes until it returns, or is replaced or removed. "+
 				"Signing may halt if another member stops before that.", card.Name)
 		}
-	}
-	if p.HasBonds && p.Admit != nil && len(p.Deposit) == 0 {
-		warn("This admission names no deposit. The members will not see a deposit that has been paid already.")
 	}
 	if len(p.Exposed) > 0 {
 		warn("Old shares stay valid. All former members and %d of the next committee could together sign "+

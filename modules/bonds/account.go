@@ -7,8 +7,8 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/echo"
@@ -20,6 +20,7 @@ import (
 // confirmed transitions alone determine which bonds exist.
 type account struct {
 	holder    bond.Holder
+	refund    memberkey.RefundAddress
 	admission uint64          // see membership.Node.Admission
 	replaces  module.MemberID // the member whose place the node was admitted to take, or empty
 
@@ -30,11 +31,15 @@ type account struct {
 	leftAt   bitcoin.Height // the chain's MaxHeight at that time
 	offence  bond.Offence   // the offence with the highest fine
 
-	// addresses holds the watched scripts of the node's deposits, oldest first. It is empty for a former node.
+	// addresses holds every script that was offered for a deposit with this bond key, oldest first, unless a later
+	// admission has taken them over. They stay watched. key is the treasury key of the last script, or zero.
 	addresses [][]byte
+	key       [33]byte
 
-	// deposit is the usable deposit of this node with the most confirmations at the last scan, or zero.
+	// The last scan has sorted the UTXOs at these addresses. deposit is the UTXO that will become the node's bond, or
+	// zero. surplus holds the largest of the others, largest first.
 	deposit wire.OutPoint
+	surplus []wire.OutPoint
 }
 
 func holderOf(card *membership.Card) bond.Holder {
@@ -48,7 +53,8 @@ func (a *account) owns(b bond.Bond) bool { return b.Admission == a.admission && 
 
 func (a *account) form(c *codec.Codec) {
 	codec.Bytes(c, 1, &a.holder.Name)
-	c.Fixed(a.holder.Identity[:], a.holder.BondKey[:])
+	c.Fixed(a.holder.Identity[:], a.holder.BondKey[:], a.key[:], a.refund.Signature[:])
+	codec.Bytes(c, 1, &a.refund.Address)
 	codec.Int(c, 8, &a.admission)
 	codec.Bytes(c, 1, &a.replaces)
 	c.Bool(&a.hasCause)
@@ -58,6 +64,7 @@ func (a *account) form(c *codec.Codec) {
 	codec.Int(c, 1, &a.offence)
 	codec.List(c, 4, &a.addresses, func(script *[]byte) { codec.Bytes(c, 1, script) })
 	bitcoin.FormOutPoint(c, &a.deposit)
+	codec.List(c, 1, &a.surplus, func(at *wire.OutPoint) { bitcoin.FormOutPoint(c, at) })
 }
 
 // active returns the account of a member or an applicant, or nil.
@@ -71,18 +78,9 @@ func (s *state) active(id module.MemberID) *account {
 	})
 }
 
-// ownerOf returns the account that a bond belongs to, or nil if that account has been closed.
+// ownerOf returns the account that a bond belongs to. Every bond of a transition has one.
 func (s *state) ownerOf(b bond.Bond) *account {
 	return protocols.Find(s.accounts, func(a *account) bool { return a.owns(b) })
-}
-
-// closeAccounts deletes the accounts of former nodes whose bonds no reorganisation can restore.
-func (m *Module) closeAccounts() {
-	if len(m.payments) == 0 {
-		before := len(m.accounts)
-		m.accounts = slices.DeleteFunc(m.accounts, func(a *account) bool { return a.isFormer && !m.hasBond(a) })
-		m.revision += uint64(before - len(m.accounts))
-	}
 }
 
 // escrow adapts the module to membership.Escrow.
@@ -102,32 +100,24 @@ func (m *Module) isLocked(a *account) bool {
 	return deep != nil && slices.ContainsFunc(deep.Descriptor.Bonds, a.owns) && m.hasBond(a)
 }
 
-// CheckDeposit accepts an admission without a deposit, because the applicant can pay afterwards (B1).
-func (m escrow) CheckDeposit(raw []byte) error {
-	if len(raw) == 0 {
-		return nil
+// CheckApplicant refuses a node whose bond could not be locked or returned.
+func (m escrow) CheckApplicant(card *membership.Card) error {
+	if m.isClosing() {
+		return ErrClosed
 	}
-	deposit, err := DecodeDeposit(raw)
-	if err != nil {
-		return err
-	}
-	if _, isLive := m.chain.Key(deposit.Key); !isLive {
-		return ErrDepositKey
-	}
-	return nil
+	return CheckCard(m.federation.Network, card)
 }
 
-// Admitted opens an account, and asks the chain module to look for the applicant's deposit.
-func (m escrow) Admitted(applicant membership.Node, raw []byte) {
-	a := &account{holder: holderOf(applicant.Card), admission: applicant.Admission, replaces: applicant.Replaces}
-	m.accounts, m.scanned = append(m.accounts, a), 0
-	m.revision++
-	if deposit, err := DecodeDeposit(raw); err == nil {
-		if watch, ok := m.watchDeposits(a, deposit.Key); ok {
-			m.chain.RequestImport(watch, deposit.OutPoint)
+// Admitted opens an account.
+func (m escrow) Admitted(n membership.Node) {
+	a := &account{holder: holderOf(n.Card), refund: n.Card.Refund, admission: n.Admission, replaces: n.Replaces}
+	for _, earlier := range m.accounts {
+		if earlier.holder.BondKey == a.holder.BondKey { // both admissions derive the same scripts
+			a.addresses, a.key, earlier.addresses = earlier.addresses, earlier.key, nil
 		}
 	}
-	m.watchDeposits(a, m.key)
+	m.accounts, m.scanned = append(m.accounts, a), 0
+	m.revision++
 }
 
 // Removing records why a node is being removed, and whether it is now a former node.
@@ -136,7 +126,7 @@ func (m escrow) Removing(node membership.Node, isFormer bool) {
 	if a == nil {
 		return
 	}
-	a.hasCause = true
+	a.hasCause, a.isFormer, m.scanned = true, a.isFormer || isFormer, 0
 	for _, cause := range node.Causes {
 		if cause.Reason == membership.Left && !a.hasLeft {
 			a.hasLeft, a.leftAt = true, m.chain.MaxHeight()
@@ -148,12 +138,6 @@ func (m escrow) Removing(node membership.Node, isFormer bool) {
 			}
 		}
 	}
-	if isFormer {
-		for _, script := range a.addresses {
-			m.chain.UnwatchScript(script)
-		}
-		a.isFormer, a.addresses, a.deposit = true, nil, wire.OutPoint{}
-	}
 }
 
 // IsUnbonded reports whether a node could pay a deposit and has neither a bond nor a deposit in a block (B8).
@@ -163,7 +147,12 @@ func (m escrow) IsUnbonded(id module.MemberID) bool {
 }
 
 func (m *Module) owesDeposit(a *account) bool {
-	return m.key != [33]byte{} && !a.isFormer && !a.hasLeft && a.deposit == wire.OutPoint{} && !m.hasBond(a)
+	return m.key != [33]byte{} && a.deposit == wire.OutPoint{} && m.needsBond(a)
+}
+
+// needsBond reports whether a node wants to stay, and has no bond.
+func (m *Module) needsBond(a *account) bool {
+	return !a.isFormer && !a.hasLeft && !m.isClosing() && !m.hasBond(a)
 }
 
 // offenceOf returns the offence for which a cause of removal is fined (B5).
@@ -186,10 +175,4 @@ func (m *Module) worse(a, b bond.Offence) bond.Offence {
 		return lesser
 	}
 	return graver
-}
-
-// isFinal reports whether a node's bond is unspent, and no reorganisation can turn it back into a deposit.
-func (m *Module) isFinal(a *account) bool {
-	final := m.lastAtDepth(chain.FinalDepth)
-	return final != nil && slices.ContainsFunc(final.Descriptor.Bonds, a.owns) && m.hasBond(a)
 }

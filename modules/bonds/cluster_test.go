@@ -64,6 +64,7 @@ func newWorld(t testing.TB, founders int, change ...func(*bonds.Params)) *world 
 	_, genesis := w.market.Tip()
 	cfg := moduletest.Config{
 		Founders: founders, Modules: []membership.ModuleSpec{{Name: bonds.Name, Version: 1, Params: w.params.Encode()}},
+		RefundAddress: func(name string) string { return market.Address("wallet of " + name) },
 	}
 	w.Cluster = moduletest.New(t, cfg, func(base *moduletest.Base) (*app, []module.Instance) {
 		a := &app{chain: chain.New(base.Keys, bitcoin.Regtest, chain.Params{BirthdayHash: genesis, Margin: 1})}
@@ -144,11 +145,22 @@ func (w *world) must(err error) {
 	}
 }
 
+// address returns a node's deposit address under the current key, whether it is offered or not.
+func (w *world) address(m *member) bond.Output {
+	w.t.Helper()
+	key, _ := w.app().chain.CurrentKey()
+	address, err := w.app().bonds.Federation().DepositLock(key.PublicKey(), m.Card.Bond).Output()
+	w.must(err)
+	return address
+}
+
 // deposit puts a node's deposit into the mempool.
 func (w *world) deposit(m *member) bond.Deposit {
 	w.t.Helper()
-	address, err := w.app().bonds.DepositAddress(m.Card)
-	w.must(err)
+	address := w.address(m)
+	if shown := w.status(m).DepositAddress; shown != address.Address {
+		w.t.Fatalf("deposit address of %v = %q, want %s", m, shown, address.Address)
+	}
 	return bond.Deposit{OutPoint: w.market.Pay(address.Script, w.params.Deposit()), Key: address.Lock.Key}
 }
 
@@ -162,10 +174,9 @@ func (w *world) donate(value bitcoin.Sat) wire.OutPoint {
 // apply returns an applicant whose deposit has six confirmations, so the transition that takes it is in the mempool.
 func (w *world) apply() (*member, bond.Deposit) {
 	w.t.Helper()
-	m := w.NewNode()
+	m := w.Admit()
 	deposit := w.deposit(m)
 	w.mine(6)
-	w.MustDecide(membership.Name, bonds.AdmitProposal(m.Card, "", deposit))
 	return m, deposit
 }
 
@@ -260,12 +271,32 @@ func (w *world) exit(m *member, claims []bond.UTXO, path bitcoin.Path) *wire.Msg
 
 func (w *world) claims(m *member) []bond.UTXO { return w.app().bonds.Claims(m.Card.Bond) }
 
-// refunded returns what the chain has paid to the refund address of a node.
+// refunded returns the sum of the outputs that the chain has returned to a node's wallet, with their fees. It first
+// mines the returns in the mempool.
 func (w *world) refunded(m *member) bitcoin.Sat {
 	w.t.Helper()
-	output, err := w.app().bonds.Federation().RefundLock(m.Card.Bond).Output()
-	w.must(err)
-	return w.market.Balance(output.Script)
+	return w.returnedTo("wallet of " + m.Card.Name)
+}
+
+func (w *world) returnedTo(payee string) (sum bitcoin.Sat) {
+	w.t.Helper()
+	isOther := func(tx *wire.MsgTx) bool { return !slices.Equal(tx.TxOut[0].PkScript, market.Script(payee)) }
+	if txs := slices.DeleteFunc(w.market.Mempool(), isOther); len(txs) > 0 {
+		w.mineTx(txs...)
+	}
+	for height := range w.market.Height() {
+		for _, tx := range w.market.BlockAt(height + 1).Transactions[1:] {
+			if isOther(tx) {
+				continue
+			}
+			spent, _ := w.market.TXO(tx.TxIn[0].PreviousOutPoint)
+			if fee := spent.Value - bitcoin.Sat(tx.TxOut[0].Value); fee > bitcoin.Sat(30*market.Size(tx)) {
+				w.t.Errorf("the return of %v to the %s pays a fee of %v", spent.Value, payee, fee)
+			}
+			sum += spent.Value
+		}
+	}
+	return sum
 }
 
 // verify acts as an outsider who has the charter, the encoded proofs and the block headers. It fails unless the history
@@ -291,7 +322,8 @@ func (w *world) verify(length int) []bond.Verified {
 	if err != nil || len(history) != length {
 		w.t.Fatalf("an outsider verifies %d transitions with error %v, want %d", len(history), err, length)
 	}
-	if utxo, _ := w.market.TXO(history[length-1].OutPoint()); utxo.SpentAt != 0 {
+	last := history[length-1]
+	if utxo, _ := w.market.TXO(last.OutPoint()); utxo.SpentAt != 0 && !last.Descriptor.IsLast() {
 		w.t.Fatalf("the state output of the last verified transition is spent at height %d", utxo.SpentAt)
 	}
 

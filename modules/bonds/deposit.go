@@ -1,138 +1,50 @@
 package bonds
 
 import (
-	"bytes"
 	"cmp"
-	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
-	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/modules/chain"
-	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// maxAddresses is the number of deposit addresses that are watched for a node whose bond is final. A node gets a new
-// address with each treasury key. For a node without a final bond, all addresses stay watched, because its deposit may
-// be on the way to any of them, or a reorganisation may move the deposit to another block.
-const maxAddresses = 4
+// maxSurplus is the number of a node's unusable deposits that are shown and returned at a time. The limit is needed
+// because anybody can pay to a deposit address.
+const maxSurplus = 4
 
-// Errors about deposits.
-var (
-	ErrNoKey      = errors.New("bonds: there is no treasury key to pay to")
-	ErrDepositKey = errors.New("bonds: the deposit is not under a live treasury key")
-	ErrDeposit    = errors.New("bonds: the output cannot serve as a deposit")
-)
-
-// DepositAddress returns the address to which the owner of card pays its deposit: at least Params.Deposit(), in a
-// single output. The address is derived from the current treasury key. The error is [ErrNoKey] until the founding
-// ceremony is complete.
-func (m *Module) DepositAddress(card *membership.Card) (bond.Output, error) {
-	return depositAddress(m.federation, m.key, card)
-}
-
-// InvitedDepositAddress is [Module.DepositAddress] for a node that cannot follow the log yet. The invitation must name
-// a treasury key; see [membership.Invitation.WithTreasury]. Errors are [ErrNoKey] and those of [FederationOf].
-func InvitedDepositAddress(invitation *membership.Invitation, card *membership.Card) (bond.Output, error) {
-	federation, err := FederationOf(invitation.Charter)
-	if err != nil {
-		return bond.Output{}, err
+// offerAddresses watches an address under the current treasury key for each node that owes a deposit (B1).
+func (m *Module) offerAddresses() {
+	if key, ok := m.chain.CurrentKey(); ok {
+		m.key = key.PublicKey()
 	}
-	return depositAddress(federation, invitation.Treasury, card)
-}
-
-func depositAddress(f *bond.Federation, key [33]byte, card *membership.Card) (bond.Output, error) {
-	if key == [33]byte{} {
-		return bond.Output{}, ErrNoKey
-	}
-	return f.DepositLock(key, card.Bond).Output()
-}
-
-// MatchDeposit returns the deposit for an admission, given an output as chain.Node.Unspent shows it. It returns an
-// error that wraps [ErrDeposit] if the output is not the card's deposit under a live key, or is too small or too old.
-func (m *Module) MatchDeposit(card *membership.Card, at wire.OutPoint, utxo chain.UTXO) (bond.Deposit, error) {
-	switch {
-	case utxo.Value < m.params.Deposit():
-		return bond.Deposit{}, fmt.Errorf("%w: it has %v and needs %v", ErrDeposit, utxo.Value, m.params.Deposit())
-	case m.isExpired(utxo.Height):
-		return bond.Deposit{}, fmt.Errorf("%w: it is older than half its delay", ErrDeposit)
-	}
-	for _, key := range m.chain.TreasuryKeys() {
-		address, err := depositAddress(m.federation, key, card)
-		if err == nil && bytes.Equal(address.Script, utxo.Script) {
-			return bond.Deposit{OutPoint: at, Key: key}, nil
-		}
-	}
-	return bond.Deposit{}, fmt.Errorf("%w: it does not pay a deposit address of %s", ErrDeposit, card.Name)
-}
-
-// AdmitProposal returns the proposal to the module membership that admits a node which has paid a deposit. A node that
-// pays after its admission needs only [membership.AdmitProposal].
-func AdmitProposal(card *membership.Card, replaces module.MemberID, deposit bond.Deposit) []byte {
-	return membership.AdmitProposalWithDeposit(card, replaces, codec.Write(depositForm(&deposit)))
-}
-
-// DecodeDeposit reads membership.Proposal.Deposit, or returns [ErrMalformed].
-func DecodeDeposit(raw []byte) (bond.Deposit, error) {
-	var deposit bond.Deposit
-	if !codec.Read(raw, depositForm(&deposit)) {
-		return bond.Deposit{}, ErrMalformed
-	}
-	return deposit, nil
-}
-
-func depositForm(d *bond.Deposit) func(*codec.Codec) {
-	return func(c *codec.Codec) {
-		bitcoin.FormOutPoint(c, &d.OutPoint)
-		c.Fixed(d.Key[:])
-	}
-}
-
-// followKey watches each node's deposit address under a new treasury key.
-func (m *Module) followKey() {
-	key, ok := m.chain.CurrentKey()
-	if !ok || key.PublicKey() == m.key {
-		return
-	}
-	m.key = key.PublicKey()
 	for _, a := range m.accounts {
-		if !a.isFormer {
-			m.watchDeposits(a, m.key)
+		if a.key == m.key || !m.owesDeposit(a) {
+			continue
+		}
+		if address, err := m.federation.DepositLock(m.key, a.holder.BondKey).Output(); err == nil {
+			m.chain.WatchScript(chain.Watch{Script: address.Script, Owner: Name, Key: m.key, Path: bond.DepositPath})
+			a.addresses, a.key = append(a.addresses, address.Script), m.key
 		}
 	}
 }
 
-// watchDeposits watches a node's deposit address under a treasury key. It returns false if the key is zero.
-func (m *Module) watchDeposits(a *account, key [33]byte) (chain.Watch, bool) {
-	if key == [33]byte{} {
-		return chain.Watch{}, false
+// depositAddress returns the watched address to which a node must pay, or "" if it owes no deposit.
+func (m *Module) depositAddress(a *account) string {
+	if !m.owesDeposit(a) || a.key != m.key {
+		return ""
 	}
-	address, err := m.federation.DepositLock(key, a.holder.BondKey).Output()
-	if err != nil {
-		return chain.Watch{}, false
-	}
-	watch := chain.Watch{Script: address.Script, Owner: Name, Key: key, Path: bond.DepositPath}
-	if !slices.ContainsFunc(a.addresses, func(script []byte) bool { return bytes.Equal(script, watch.Script) }) {
-		m.chain.WatchScript(watch)
-		a.addresses = append(a.addresses, watch.Script)
-	}
-	for len(a.addresses) > maxAddresses && m.isFinal(a) {
-		m.chain.UnwatchScript(a.addresses[0])
-		a.addresses = a.addresses[1:]
-	}
-	return watch, true
+	address, _ := bitcoin.EncodeAddress(m.federation.Network, a.addresses[len(a.addresses)-1]) // it is a Taproot script
+	return address
 }
 
-// scan finds each node's deposit, and the largest donations.
+// scan finds each node's deposit and surplus, and the largest donations.
 func (m *Module) scan() {
 	payers := make(map[string]*account)
 	for _, a := range m.accounts {
-		a.deposit = wire.OutPoint{}
+		a.deposit, a.surplus = wire.OutPoint{}, nil
 		for _, script := range a.addresses {
 			payers[string(script)] = a
 		}
@@ -147,16 +59,49 @@ func (m *Module) scan() {
 	}
 }
 
-// considerDeposit makes output the deposit of a if it is usable and has more confirmations than the present deposit. A
-// deposit does not expire while a transition is spending it.
+// considerDeposit keeps the usable output with the most confirmations as the deposit of a. All others are surplus.
 func (m *Module) considerDeposit(a *account, output chain.Output) {
-	_, isReserved := m.wallet.ReservedBy(output.OutPoint)
-	if output.Value < m.params.Deposit() || m.isExpired(output.Height) && !isReserved {
+	if !m.isUsable(output) || !m.needsBond(a) {
+		m.considerSurplus(a, output)
 		return
 	}
-	if best, ok := m.chain.Output(a.deposit); !ok || output.Height < best.Height {
+	switch best, ok := m.chain.Output(a.deposit); {
+	case !ok:
 		a.deposit = output.OutPoint
+	case output.Height < best.Height:
+		a.deposit = output.OutPoint
+		m.considerSurplus(a, best)
+	default:
+		m.considerSurplus(a, output)
 	}
+}
+
+// isUsable reports whether a deposit can become a bond. It does not expire while a transition is spending it.
+func (m *Module) isUsable(output chain.Output) bool {
+	if output.Value < m.params.Deposit() {
+		return false
+	}
+	if p, isReserved := m.wallet.ReservedBy(output.OutPoint); isReserved {
+		return m.isTransition(p)
+	}
+	return !m.isExpired(output.Height)
+}
+
+// considerSurplus keeps the largest outputs that a return may spend.
+func (m *Module) considerSurplus(a *account, output chain.Output) {
+	if output.Value < minReturn {
+		return
+	}
+	if p, isReserved := m.wallet.ReservedBy(output.OutPoint); isReserved && m.isTransition(p) {
+		return
+	}
+	value := func(at wire.OutPoint) bitcoin.Sat {
+		output, _ := m.chain.Output(at)
+		return output.Value
+	}
+	a.surplus = append(a.surplus, output.OutPoint)
+	slices.SortStableFunc(a.surplus, func(x, y wire.OutPoint) int { return cmp.Compare(value(y), value(x)) })
+	a.surplus = a.surplus[:min(len(a.surplus), maxSurplus)]
 }
 
 // considerDonation keeps the largest donations that are worth their fee.
@@ -182,7 +127,7 @@ func (m *Module) age(height bitcoin.Height) int { return int(m.chain.MaxHeight()
 // newBond returns the bond that a node's deposit can become now.
 func (m *Module) newBond(a *account) (bond.Bond, bool) {
 	output, ok := m.chain.Output(a.deposit)
-	if !ok || a.hasLeft || m.hasBond(a) || m.isExpired(output.Height) ||
+	if !ok || !m.needsBond(a) || m.isExpired(output.Height) ||
 		m.chain.Depth(output.Height) < bond.Confirmations || !m.wallet.IsFree(output) {
 		return bond.Bond{}, false
 	}

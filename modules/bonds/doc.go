@@ -1,15 +1,16 @@
 // Package bonds makes membership depend on bitcoin that each member has locked. It is optional.
 //
-// A node pays a deposit to an address of the federation. A transaction called a transition turns the deposit into a
-// bond, and only then does an applicant receive shares. After a member has left, a transition refunds its bond, less
-// any fine. If the federation stops, each member withdraws its bond alone. Package bitcoin/bond has the scripts and
-// transactions, and all that an outsider needs to verify them. The rules B1 to B12 are in docs/spec/bonds.md.
+// An admitted node pays a deposit to an address of the federation. A transaction called a transition turns the deposit
+// into a bond, and only then does the applicant receive shares. After a member has left, a transition refunds its bond,
+// less any fine, and a further payment returns the refund to the address on the member's card. If the federation stops,
+// each member withdraws its bond alone. Package bitcoin/bond has the scripts and transactions, and all that an outsider
+// needs to verify them. The rules B1 to B14 are in docs/spec/bonds.md.
 //
 // The [Module] remembers only what the chain cannot tell: which nodes there are, and what they have done wrong. The
 // next transition follows from these facts and from the newest transition in the chain. So it does not matter which
 // attempt of a transition confirms, or how often a reorganisation replaces it. Transitions are payments of package
 // wallet, which signs and broadcasts them and bumps their fees.
 //
-// The module has no proposals. Its one finding says that the next transition is due, and its one statement is a
-// founder's endorsement of the first descriptor.
+// The module's one proposal closes the federation. Its one finding says that the next transition is due, and its one
+// statement is a founder's endorsement of the first descriptor.
 package bonds

@@ -63,13 +63,15 @@ func FuzzRestore(f *testing.F) {
 
 func FuzzDecode(f *testing.F) {
 	f.Add(testParams().Encode())
-	f.Add(make([]byte, 36+33))
+	f.Add(append([]byte{0, 20}, make([]byte, 20)...))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		if params, err := bonds.DecodeParams(raw); err == nil && !bytes.Equal(params.Encode(), raw) {
 			t.Errorf("DecodeParams(%x) = %+v, which has another encoding", raw, params)
 		}
-		if _, err := bonds.DecodeDeposit(raw); (err == nil) != (len(raw) == 36+33) {
-			t.Errorf("DecodeDeposit of %d bytes: error %v", len(raw), err)
+		if address, err := bonds.ParseProposal(bitcoin.Regtest, raw); err == nil {
+			if again, _ := bonds.CloseProposal(bitcoin.Regtest, address); !bytes.Equal(again, raw) {
+				t.Errorf("ParseProposal(%x) = %s, which has another encoding", raw, address)
+			}
 		}
 	})
 }

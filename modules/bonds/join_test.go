@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -60,8 +59,8 @@ func TestFounderThatNeverPaysIsRemovedOrReplaced(t *testing.T) {
 		want := 3
 		if isReplaced {
 			replacement := w.NewNode()
-			w.MustDecide(membership.Name,
-				bonds.AdmitProposal(replacement.Card, w.Members[3].ID, w.deposit(replacement)))
+			w.MustDecide(membership.Name, membership.AdmitProposal(replacement.Card, w.Members[3].ID))
+			w.deposit(replacement)
 			want++
 		} else {
 			w.Remove(w.Members[3])
@@ -103,69 +102,6 @@ func TestNewcomerHasAnInputAndAnOutput(t *testing.T) {
 	if moves.Key == admits.Key || len(moves.Members) != 5 || !slices.Equal(moves.Bonds, admits.Bonds) {
 		t.Errorf("transition 2 = %+v, want the same five bonds under the key of five members", moves)
 	}
-}
-
-// TestInvitedNodePaysToAnOlderKey checks rule B1: the invitation alone gives a node its deposit address, and the
-// deposit counts although the key has changed since.
-func TestInvitedNodePaysToAnOlderKey(t *testing.T) {
-	w := newBonded(t, 4)
-	newcomer := w.NewNode()
-	invitation, err := membership.NewInvitation(w.Charter, 1, w.Charter.Founders, nil)
-	w.must(err)
-	if _, err := bonds.InvitedDepositAddress(invitation, newcomer.Card); !errors.Is(err, bonds.ErrNoKey) {
-		t.Errorf("address from an invitation without a key: error %v, want %v", err, bonds.ErrNoKey)
-	}
-	key, _ := w.app().chain.CurrentKey()
-	invitation, err = membership.ParseInvitation(invitation.WithTreasury(key.PublicKey()).String())
-	w.must(err)
-	address, err := bonds.InvitedDepositAddress(invitation, newcomer.Card)
-	w.must(err)
-
-	w.Rotate()
-	at := w.market.Pay(address.Script, w.params.Deposit()+5)
-	w.mine(6)
-	utxo, _, err := w.node.Unspent(at)
-	w.must(err)
-	if _, err := w.app().bonds.MatchDeposit(w.Members[0].Card, at, utxo); !errors.Is(err, bonds.ErrDeposit) {
-		t.Errorf("MatchDeposit for another card: error %v, want %v", err, bonds.ErrDeposit)
-	}
-	deposit, err := w.app().bonds.MatchDeposit(newcomer.Card, at, utxo)
-	w.must(err)
-	w.MustDecide(membership.Name, bonds.AdmitProposal(newcomer.Card, "", deposit))
-	w.mine(6)
-	w.wantMember(newcomer, true, "six blocks after its transition")
-	joined := w.verify(3)[2].Joined
-	if len(joined) != 1 || joined[0].Deposit.Key != key.PublicKey() || joined[0].Value != amount+5 {
-		t.Errorf("an outsider sees the new bonds %+v, want a bond of %v from the older key", joined, amount+5)
-	}
-}
-
-// TestUnusableDepositsAreLeftAlone checks rule B1: no transition spends a deposit that is too small, too old or of a
-// node that was not admitted, and its owner takes it back after the delay without pausing anybody.
-func TestUnusableDepositsAreLeftAlone(t *testing.T) {
-	w := newBonded(t, 4, func(p *bonds.Params) { p.Renewal, p.Delay = 100, 120 })
-	old, small, outsider := w.NewNode(), w.NewNode(), w.NewNode()
-	oldDeposit, foreign := w.deposit(old), w.deposit(outsider)
-	w.mine(25)
-	w.MustDecide(membership.Name, bonds.AdmitProposal(old.Card, "", oldDeposit))
-	w.MustDecide(membership.Name, bonds.AdmitProposal(small.Card, "", foreign))
-	address, err := w.app().bonds.DepositAddress(small.Card)
-	w.must(err)
-	w.market.Pay(address.Script, w.params.Deposit()-1)
-	w.mine(6)
-	w.wantNoTransition("for unusable deposits")
-	w.wantStage(old, bonds.Missing, "with a deposit at half its delay")
-	w.wantStage(small, bonds.Missing, "with a small deposit and another node's deposit")
-
-	unknownKey := bond.Deposit{OutPoint: foreign.OutPoint, Key: outsider.Card.Host}
-	proposal := w.Decide(membership.Name, bonds.AdmitProposal(outsider.Card, "", unknownKey))
-	if !errors.Is(proposal.Err, bonds.ErrDepositKey) {
-		t.Errorf("admission with a deposit under a foreign key: error %v, want %v", proposal.Err, bonds.ErrDepositKey)
-	}
-
-	w.mine(19)
-	w.mineTx(w.exit(old, w.claims(old), bond.DepositPath))
-	w.verify(1)
 }
 
 // TestDoubleSpentDepositAdmitsNobody checks rules B4 and B6: when a reorganisation double-spends a deposit, the
@@ -236,19 +172,19 @@ func TestOnlyFoundersEndorse(t *testing.T) {
 	}
 }
 
-// TestOnlyAMissingDepositTimesOut checks rule B8: an applicant without a deposit is dropped after six hours, and an
+// TestOnlyAMissingDepositTimesOut checks rule B8: an applicant without a deposit is dropped after five days, and an
 // applicant that waits for confirmations or for its transition is never dropped.
 func TestOnlyAMissingDepositTimesOut(t *testing.T) {
 	w := newBonded(t, 4)
 	idle, payer := w.Admit(), w.Admit()
-	w.Run(5 * moduletest.Hour)
+	w.Run(5*moduletest.Day - moduletest.Hour)
 	w.deposit(payer)
 	w.mine(1)
-	w.wantStage(idle, bonds.Missing, "after five hours")
+	w.wantStage(idle, bonds.Missing, "an hour before the time-out")
 	w.Run(2 * moduletest.Hour)
 	dropped := moduletest.Only[membership.Dropped](w.Events)
 	if len(dropped) != 1 || dropped[0].Card.Name != idle.Card.Name || dropped[0].Cause.Reason != membership.Unbonded {
-		t.Fatalf("dropped after seven hours: %+v, want only %v as unbonded", dropped, idle)
+		t.Fatalf("dropped after the time-out: %+v, want only %v as unbonded", dropped, idle)
 	}
 	w.mine(5)
 	w.Run(7 * moduletest.Hour)

@@ -16,9 +16,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Errors for statements, motions and deposits that the module refuses.
+// Errors for statements and motions that the module refuses.
 var (
-	ErrMalformed = errors.New("bonds: malformed statement, motion or deposit")
+	ErrMalformed = errors.New("bonds: malformed statement or motion")
 	ErrStale     = errors.New("bonds: the statement or motion is for another transition")
 )
 
@@ -64,12 +64,21 @@ var _ interface {
 
 // state is the part of a Module that a snapshot holds directly.
 type state struct {
-	// accounts has an element for each member and applicant, in the order of their admission. It also keeps former
-	// nodes until their refunds are final.
+	// accounts has an element for each founder and each admission, oldest first. None is ever deleted, because a late
+	// deposit must still find its owner (B1).
 	accounts []*account
 
-	// payments holds the transitions that the wallet has not ended, oldest first.
+	// payments holds the transitions that the wallet has not ended, oldest first. Every other payment of this module is
+	// a return.
 	payments []wallet.PaymentID
+
+	// refunding holds the numbers of the transitions with a refund whose return is not final, in ascending order. The
+	// wallet's call of Confirmed adds to it, and EndEntry deletes from it.
+	refunding []uint32
+
+	// reserveTo is the address that receives the fee reserve. It is empty until the operators close the federation, and
+	// never changes afterwards.
+	reserveTo string
 
 	// firsts holds the hashes of the descriptors of all transitions that are, or can still become, the first transition
 	// in the chain.
@@ -78,13 +87,13 @@ type state struct {
 	// donations holds the largest donations that were free at the last scan, largest first.
 	donations []bond.Donation
 
-	// key is the treasury key under which every node's deposit address is watched. It is zero before the first key.
+	// key is the treasury key under which deposit addresses are offered. It is zero before the first key.
 	key [33]byte
 
 	// scanned is the chain's revision at the last scan of its outputs. It is 0 if an account has changed since.
 	scanned uint64
 
-	// revision increases when an account is opened or closed, and when a transition gets an attempt or ends.
+	// revision increases when an account is opened, a transition gets an attempt or ends, or refunding shrinks.
 	revision uint64
 }
 
@@ -101,7 +110,7 @@ func New(charter *membership.Charter, members Membership, keys Keys, chain *chai
 	}
 	m.builder = m.federation.NewBuilder()
 	for _, card := range charter.Founders {
-		m.accounts = append(m.accounts, &account{holder: holderOf(card)})
+		m.accounts = append(m.accounts, &account{holder: holderOf(card), refund: card.Refund})
 	}
 	members.SetGate(escrow{m})
 	chain.WatchBranch(Name, bond.DonationPath.Branch, bond.DonationPath.Index+1)
@@ -118,14 +127,20 @@ func (m *Module) Federation() *bond.Federation { return m.federation }
 // Params returns the settings from the charter.
 func (m *Module) Params() Params { return m.params }
 
-// Check returns an error unless a motion is the finding for a transition that can begin now.
+// Check returns an error unless a motion closes the federation, or is the finding for a transition that can begin now.
 func (m *Module) Check(view module.View, p module.Motion) error {
+	if p.Kind == module.Proposal {
+		return m.checkClose(p.Body)
+	}
 	_, _, err := m.checkFinding(view, p)
 	return err
 }
 
-// Decide begins a transition.
+// Decide closes the federation, or begins a transition.
 func (m *Module) Decide(env module.Env, p module.Motion) error {
+	if p.Kind == module.Proposal {
+		return m.close(p.Body)
+	}
 	terms, first, err := m.checkFinding(env, p)
 	if err != nil {
 		return err
@@ -140,16 +155,17 @@ func (m *Module) Decide(env module.Env, p module.Motion) error {
 	return nil
 }
 
-// EndEntry watches the deposit addresses under a new treasury key, and looks for deposits and donations if the chain
-// has changed.
-func (m *Module) EndEntry(module.Env) {
+// EndEntry looks for deposits and donations if the chain or an account has changed. It then offers an address to each
+// node that owes a deposit, and begins the returns that are due.
+func (m *Module) EndEntry(env module.Env) {
 	if m.scanned == m.chain.Revision() {
 		return
 	}
 	m.scanned = m.chain.Revision()
-	m.followKey()
 	m.scan()
-	m.closeAccounts()
+	m.offerAddresses()
+	m.forgetRefunds()
+	m.beginReturns(env)
 }
 
 // Store writes what has changed in this entry into blobs.
@@ -172,7 +188,7 @@ func (m *Module) Load(view module.View) error {
 	return nil
 }
 
-// Snapshot returns the state without the content of its blobs. It has about 200 bytes for each node.
+// Snapshot returns the state without the content of its blobs. It has about 350 bytes for each admission.
 func (m *Module) Snapshot() []byte {
 	s := snapshot{m.state, m.history.Blobs(), m.exits.Blobs(), m.endorsements.Blobs()}
 	return codec.Write(s.form)
@@ -201,6 +217,8 @@ func (s *snapshot) form(c *codec.Codec) {
 	codec.List(c, 4, &s.accounts, func(a **account) { codec.New(c, a).form(c) })
 	codec.List(c, 4, &s.payments, func(id *wallet.PaymentID) { codec.Int(c, 8, id) })
 	codec.List(c, 1, &s.donations, func(d *bond.Donation) { d.Form(c) })
+	codec.List(c, 4, &s.refunding, func(number *uint32) { codec.Int(c, 4, number) })
+	codec.Bytes(c, 1, &s.reserveTo)
 	c.Fixed(s.key[:])
 	codec.Int(c, 8, &s.scanned, &s.revision)
 	for _, hashes := range []*[]module.Hash{&s.firsts, &s.history, &s.exits, &s.endorsements} {

@@ -17,11 +17,11 @@ import (
 // The kinds of this module's entries in the ledger. Deposits and donations have the kind wallet.KindDeposit.
 const (
 	KindTransition = "bond_transition" // the fee of a transition; the reference is its number
-	KindRefund     = "bond_refund"     // the reference is the holder's name
+	KindRefund     = "bond_refund"     // a return; the reference is Return.Owner
 	KindExit       = "bond_exit"       // an owner has withdrawn a bond or a deposit after its time lock
 )
 
-// A note is the content of wallet.Attempt.Note. With 128 members, bonds and refunds it has 60 kB.
+// A note is the wallet.Attempt.Note of a transition. With 128 members, bonds and refunds it has 60 kB.
 type note struct {
 	descriptor *bond.Descriptor
 	donations  []bond.Donation
@@ -66,17 +66,24 @@ func (m *Module) attempt(t bond.Transition, quote wallet.Quote) (wallet.Attempt,
 	n := note{t.Descriptor, t.Donations}
 	a := wallet.Attempt{Tx: tx, Note: codec.Write(n.form)}
 	for i, in := range m.federation.Inputs(t) {
-		a.Inputs = append(a.Inputs, wallet.Input{
-			OutPoint: in.OutPoint, Value: in.Value, Script: scripts[i].Script,
-			Key: in.Lock.Key, Tweaks: scripts[i].Tweaks, XOnly: scripts[i].XOnly,
-		})
+		a.Inputs = append(a.Inputs, inputOf(in, scripts[i]))
 	}
-	for i, out := range m.federation.Outputs(&bond.State{Descriptor: t.Descriptor})[:1+len(t.Descriptor.Bonds)] {
+	for i, out := range m.federation.Outputs(&bond.State{Descriptor: t.Descriptor}) {
 		watch := chain.Watch{Script: tx.TxOut[i].PkScript, Owner: Name, Key: out.Lock.Key, Path: out.Lock.Path}
 		a.Change = append(a.Change, watch)
 	}
 	return a, nil
 }
+
+func inputOf(u bond.UTXO, script bond.Output) wallet.Input {
+	return wallet.Input{
+		OutPoint: u.OutPoint, Value: u.Value, Script: script.Script,
+		Key: u.Lock.Key, Tweaks: script.Tweaks, XOnly: script.XOnly,
+	}
+}
+
+// isTransition reports whether a payment of this module is a transition, and not a return.
+func (s *state) isTransition(p wallet.Payment) bool { return slices.Contains(s.payments, p.ID) }
 
 // owner adapts the module to wallet.Owner.
 type owner struct{ *Module }
@@ -89,6 +96,9 @@ func (m owner) Bump(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error
 // Rebuild returns the newest attempt without the bonds, deposits and donations that are no longer unspent (B6). It adds
 // new donations, so a donation can rescue a transition whose fee has used up the fee reserve.
 func (m owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
+	if a := p.Newest(); !m.isTransition(p) {
+		return m.returnAttempt(a.Inputs[0], a.Tx.TxOut[0].PkScript, string(a.Note), quote)
+	}
 	n := noteOf(p.Newest())
 	t := bond.Transition{Descriptor: n.descriptor, Donations: m.withDonations(n.donations)}
 	if n.descriptor.Number > 0 {
@@ -113,6 +123,9 @@ func (m owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, er
 
 // Attempted announces an attempt, and asks the founders to endorse it if it can become the first transition.
 func (m owner) Attempted(env module.Env, p wallet.Payment) {
+	if !m.isTransition(p) {
+		return
+	}
 	state := stateOf(p.Newest())
 	if hash := state.Descriptor.Hash(); state.Descriptor.Number == 0 && !slices.Contains(m.firsts, hash) {
 		m.firsts = append(m.firsts, hash)
@@ -123,13 +136,22 @@ func (m owner) Attempted(env module.Env, p wallet.Payment) {
 
 // Confirmed extends the history by the attempt that is in the block, whichever that is.
 func (m owner) Confirmed(env module.Env, p wallet.Payment) {
+	if !m.isTransition(p) {
+		return
+	}
 	r := &record{State: stateOf(p.Mined()), Height: p.Height, donations: noteOf(p.Mined()).donations}
 	m.history.Set(recordKey(int(r.Descriptor.Number)), r)
+	if i, ok := slices.BinarySearch(m.refunding, r.Descriptor.Number); !ok && len(r.Descriptor.Refunds) > 0 {
+		m.refunding = slices.Insert(m.refunding, i, r.Descriptor.Number)
+	}
 	env.Emit(TransitionConfirmed{State: r.State, Height: r.Height})
 }
 
 // Unconfirmed undoes Confirmed.
 func (m owner) Unconfirmed(env module.Env, p wallet.Payment) {
+	if !m.isTransition(p) {
+		return
+	}
 	state := stateOf(p.Mined())
 	m.history.Delete(recordKey(int(state.Descriptor.Number)))
 	env.Emit(TransitionUnconfirmed{State: state})
@@ -138,6 +160,9 @@ func (m owner) Unconfirmed(env module.Env, p wallet.Payment) {
 // Ended stops watching the scripts of a transition. After a reorganisation another payment can have the same
 // descriptor, and its scripts must stay watched.
 func (m owner) Ended(_ module.Env, p wallet.Payment) {
+	if !m.isTransition(p) {
+		return
+	}
 	m.payments = slices.DeleteFunc(m.payments, func(id wallet.PaymentID) bool { return id == p.ID })
 	m.revision++
 	open := m.openAttempts()
@@ -164,17 +189,14 @@ func (m *Module) openAttempts() (attempts []wallet.Attempt) {
 	return attempts
 }
 
-// Describe returns ledger memos for the fee and for each refund. Entry fees and fines stay in the module's account,
-// so they produce no ledger entries.
+// Describe returns the ledger's memo. All outputs of a transition stay in the module's account, so its entry has only a
+// fee.
 func (m owner) Describe(p wallet.Payment) []wallet.Memo {
-	d := noteOf(p.Mined()).descriptor
-	memos := []wallet.Memo{{Kind: KindTransition, Reference: strconv.FormatUint(uint64(d.Number), 10)}}
-	for _, r := range d.Refunds {
-		if amount := m.params.Repayment(r); amount > 0 {
-			memos = append(memos, wallet.Memo{Kind: KindRefund, Reference: r.Name, Amount: amount})
-		}
+	if !m.isTransition(p) {
+		return []wallet.Memo{{Kind: KindRefund, Reference: string(p.Mined().Note)}}
 	}
-	return memos
+	number := noteOf(p.Mined()).descriptor.Number
+	return []wallet.Memo{{Kind: KindTransition, Reference: strconv.FormatUint(uint64(number), 10)}}
 }
 
 // Spent accepts a transaction that spends bonds and deposits whose time locks have ended, because their owners may

@@ -75,6 +75,9 @@ func (m *Module) nextPayment(committee module.Committee) (wallet.Terms, wallet.A
 
 // plan returns the transition that is due (B3).
 func (m *Module) plan(committee module.Committee) (bond.Transition, error) {
+	if m.hasEnded() {
+		return bond.Transition{}, errNotDue
+	}
 	last := m.last()
 	if err := m.checkIdle(last); err != nil {
 		return bond.Transition{}, err
@@ -84,13 +87,14 @@ func (m *Module) plan(committee module.Committee) (bond.Transition, error) {
 		return bond.Transition{}, errKey
 	}
 	d := &bond.Descriptor{Federation: m.federation.ID, Key: [33]byte(key.Public), Committee: committee.Number}
-	m.listBonds(d, last)
+	isLast := m.isClosing() && m.openPayment() == 0
+	m.listBonds(d, last, isLast)
 	t := bond.Transition{Descriptor: d}
 	switch {
 	case last == nil && (len(d.Bonds) == 0 || len(m.awaitedMembers(committee)) > 0):
 		return bond.Transition{}, errFounders
 	case last == nil:
-	case d.Key == last.Descriptor.Key && slices.Equal(d.Bonds, last.Descriptor.Bonds) &&
+	case !isLast && d.Key == last.Descriptor.Key && slices.Equal(d.Bonds, last.Descriptor.Bonds) &&
 		m.age(last.Height) < int(m.params.Renewal):
 		return bond.Transition{}, errNotDue
 	case m.chain.Depth(last.Height) < bond.Confirmations:
@@ -99,7 +103,7 @@ func (m *Module) plan(committee module.Committee) (bond.Transition, error) {
 		t.Previous, d.Number, d.Previous = &last.State, last.Descriptor.Number+1, last.Descriptor.Hash()
 	}
 	for _, id := range committee.Members {
-		if a := m.active(id); a != nil {
+		if a := m.active(id); a != nil && !isLast {
 			d.Members = append(d.Members, a.holder)
 		}
 	}
@@ -126,14 +130,12 @@ func (m *Module) checkIdle(last *record) error {
 }
 
 // listBonds fills in the bonds and refunds that follow the last transition, which may be nil.
-func (m *Module) listBonds(d *bond.Descriptor, last *record) {
+func (m *Module) listBonds(d *bond.Descriptor, last *record, refundAll bool) {
 	if last != nil {
 		for i, b := range last.Descriptor.Bonds {
 			switch a := m.ownerOf(b); {
 			case !m.isUnspent(last.BondOutPoint(i)): // its owner has exited (B6)
-			case a == nil:
-				d.Refunds = append(d.Refunds, bond.Refund{Bond: b})
-			case m.isRefundDue(a):
+			case refundAll || m.isRefundDue(a):
 				d.Refunds = append(d.Refunds, bond.Refund{Bond: b, Offence: a.offence})
 			default:
 				d.Bonds = append(d.Bonds, b)

@@ -29,6 +29,7 @@ type Reactor struct {
 
 var _ interface {
 	module.Reactor
+	module.Describer
 	module.Waiter
 } = (*Reactor)(nil)
 
@@ -70,5 +71,14 @@ func (r *Reactor) endorse(self module.MemberID) (statements [][]byte) {
 	return statements
 }
 
-// Review refuses everything, because the module has no proposals.
-func (r *Reactor) Review(module.Local, module.Motion) error { return ErrMalformed }
+// Review leaves the closing to the operator.
+func (r *Reactor) Review(module.Local, module.Motion) error { return module.ErrUndecided }
+
+// Describe returns one line about a proposal.
+func (r *Reactor) Describe(proposal []byte) string {
+	reserveTo, err := ParseProposal(r.state.federation.Network, proposal)
+	if err != nil {
+		return err.Error()
+	}
+	return "close the federation: refund all bonds, and send the fee reserve to " + reserveTo
+}

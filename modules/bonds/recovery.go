@@ -12,19 +12,24 @@ import (
 // Revision increases whenever the result of [Module.Holders] or [Module.States] changes.
 func (m *Module) Revision() uint64 { return m.revision }
 
-// Holders returns the members, the applicants, and the former members whose refunds are not final.
-func (m *Module) Holders() []bond.Holder {
-	return protocols.Map(m.accounts, func(a *account) bond.Holder { return a.holder })
+// Holders returns the node of each admission, oldest first.
+func (m *Module) Holders() []bond.Owner {
+	return protocols.Map(m.accounts, func(a *account) bond.Owner {
+		return bond.Owner{Holder: a.holder, Refund: a.refund}
+	})
 }
 
-// States returns the transitions whose state outputs are or can become unspent, oldest first: the last final
-// transition, and every attempt at a later transition. The caller must not modify their descriptors.
+// States returns the transitions whose outputs are or can become unspent, oldest first: those with refunds whose return
+// is not final, the last final transition, and every attempt at a later transition. The caller must not modify their
+// descriptors.
 func (m *Module) States() []bond.State {
 	open := protocols.Map(m.openAttempts(), stateOf)
+	var final []bond.State
 	for r := m.last(); r != nil; r = m.record(int(r.Descriptor.Number) - 1) {
-		if !slices.ContainsFunc(open, func(s bond.State) bool { return s.TxID == r.TxID }) {
-			return slices.Insert(open, 0, r.State)
+		isOpen := slices.ContainsFunc(open, func(s bond.State) bool { return s.TxID == r.TxID })
+		if !isOpen && (len(final) == 0 || slices.Contains(m.refunding, r.Descriptor.Number)) {
+			final = slices.Insert(final, 0, r.State)
 		}
 	}
-	return open
+	return append(final, open...)
 }

@@ -21,12 +21,14 @@ const (
 	Deposited                  // its deposit is in a block, and waits for confirmations or a transition
 	Locked                     // its bond is in a block
 	RefundDue                  // the next transition refunds its bond
-	Refunded                   // a block holds its refund
+	Returning                  // a block holds its refund, which is on the way to its refund address
+	Refunded                   // its refund has left the federation, or a fine has left nothing
+	None                       // it has no bond, and needs none
 )
 
 // String returns the name of the stage in snake_case.
 func (s Stage) String() string {
-	return [...]string{"unknown", "missing", "deposited", "locked", "refund_due", "refunded"}[s]
+	return [...]string{"unknown", "missing", "deposited", "locked", "refund_due", "returning", "refunded", "none"}[s]
 }
 
 // A Status describes the bond of one node.
@@ -35,16 +37,23 @@ type Status struct {
 	bond.Holder
 	Stage Stage
 
+	// DepositAddress is where the node must pay at least Params.Deposit(), in a single output. It is empty except in
+	// the stage Missing, and until the founding ceremony is complete.
+	DepositAddress string
+
+	// RefundAddress is the address on the node's card.
+	RefundAddress string
+
 	// IsFormer is true for a node that has departed or was dropped.
 	IsFormer bool
 
 	// OutPoint, Value and Height describe the deposit, the bond or the refund, according to the stage. They are zero in
-	// the stage Missing. OutPoint and Value are also zero if a fine has left nothing to refund.
+	// the stages Missing and None. OutPoint and Value are also zero if a fine has left nothing to refund.
 	OutPoint wire.OutPoint
 	Value    bitcoin.Sat
 	Height   bitcoin.Height
 
-	// ExitHeight is the first block in which the owner can spend that output alone.
+	// ExitHeight is the first block in which the owner can spend that output alone, or 0 if it is spent.
 	ExitHeight bitcoin.Height
 
 	// Offence is the reason for the fine that is deducted from the node's refund, and Fine is the amount.
@@ -56,32 +65,36 @@ type Status struct {
 // until its refund is final.
 func (m *Module) Bonds() []Status {
 	var list []Status
+	refunds := m.refunds()
 	for _, a := range m.accounts {
-		if s := m.status(a); s.Stage != Missing || !a.isFormer {
+		if s := m.status(a, refunds); s.Stage != None || !a.isFormer {
 			list = append(list, s)
 		}
 	}
 	return list
 }
 
-func (m *Module) status(a *account) Status {
+func (m *Module) status(a *account, refunds []refund) Status {
 	s := Status{ID: a.id(), Holder: a.holder, Stage: Missing, IsFormer: a.isFormer, Offence: a.offence}
+	s.DepositAddress, s.RefundAddress = m.depositAddress(a), a.refund.Address
 	if m.hasBond(a) {
 		last := m.last()
 		s.Stage, s.Height = Locked, last.Height
-		if m.isRefundDue(a) {
+		if m.isRefundDue(a) || m.isClosing() {
 			s.Stage = RefundDue
 		}
 		s.describe(m.federation.Outputs(&last.State)[1+slices.IndexFunc(last.Descriptor.Bonds, a.owns)])
 		s.Fine = m.params.Fine(a.offence, s.Value)
-	} else if r, refund := m.refundOf(a); r != nil {
-		s.Stage, s.Height = Refunded, r.Height
-		s.Offence, s.Fine = refund.Offence, refund.Value-m.params.Repayment(refund)
-		for _, output := range m.federation.Outputs(&r.State) {
-			if output.Lock == m.federation.RefundLock(a.holder.BondKey) {
-				s.describe(output)
-			}
+	} else if i := slices.IndexFunc(refunds, func(r refund) bool { return a.owns(r.Bond) }); i >= 0 {
+		r := refunds[i]
+		s.Stage, s.Height, s.Offence, s.Fine = Refunded, r.transition.Height, r.Offence, r.Value-r.output.Value
+		s.OutPoint, s.Value = r.output.OutPoint, r.output.Value
+		if m.isUnspent(s.OutPoint) {
+			s.Stage = Returning
+			s.describe(r.output)
 		}
+	} else if !m.needsBond(a) {
+		s.Stage = None
 	} else if output, ok := m.chain.Output(a.deposit); ok {
 		s.Stage, s.Height = Deposited, output.Height
 		lock := m.federation.DepositLock(output.Key, a.holder.BondKey)
@@ -92,18 +105,6 @@ func (m *Module) status(a *account) Status {
 
 func (s *Status) describe(u bond.UTXO) {
 	s.OutPoint, s.Value, s.ExitHeight = u.OutPoint, u.Value, s.Height+bitcoin.Height(u.Lock.Delay)
-}
-
-// refundOf returns the transition in the chain that has refunded a node, or nil.
-func (m *Module) refundOf(a *account) (*record, bond.Refund) {
-	for r := m.last(); r != nil && m.isRefundDue(a); r = m.record(int(r.Descriptor.Number) - 1) {
-		for _, refund := range r.Descriptor.Refunds {
-			if a.owns(refund.Bond) {
-				return r, refund
-			}
-		}
-	}
-	return nil, bond.Refund{}
 }
 
 // maxClaimedDeposits is the largest number of unspent deposits that Claims returns. The limit is needed because anybody
@@ -165,8 +166,8 @@ const lowReserve = 4
 
 // A Reserve describes the money that pays the fees of transitions (B9).
 type Reserve struct {
-	// Address receives donations to the reserve. It is empty until the founding ceremony is complete. Each treasury key
-	// has a new address, and older addresses keep working.
+	// Address receives donations to the reserve. It is empty until the founding ceremony is complete, and after the
+	// last transition. Each treasury key has a new address, and older addresses keep working.
 	Address string
 
 	// Value is the value of the state output, which holds the reserve. Donations is the amount that the next transition
@@ -174,7 +175,7 @@ type Reserve struct {
 	Value, Donations bitcoin.Sat
 
 	// RenewalFee is the fee of a renewal at the present fee rate, and RenewalHeight is the height at which the next
-	// renewal is due. Both are 0 before the first transition.
+	// renewal is due. Both are 0 before the first transition, and after the last.
 	RenewalFee    bitcoin.Sat
 	RenewalHeight bitcoin.Height
 }
@@ -194,7 +195,7 @@ func (m *Module) Reserve() Reserve {
 // donationAddress derives [Reserve.Address], which takes several scalar multiplications.
 func (m *Module) donationAddress() string {
 	output, err := m.federation.DonationLock(m.key).Output()
-	if err != nil { // there is no key yet
+	if err != nil || m.hasEnded() { // an error means that there is no key yet
 		return ""
 	}
 	return output.Address
@@ -205,7 +206,7 @@ func (m *Module) reserveAmounts() (r Reserve) {
 	for _, d := range m.donations {
 		r.Donations += d.Value
 	}
-	if last := m.last(); last != nil {
+	if last := m.last(); last != nil && !last.Descriptor.IsLast() {
 		rate, _ := m.chain.FeeRate()
 		renewal := bond.Transition{Previous: &last.State, Descriptor: &bond.Descriptor{Bonds: last.Descriptor.Bonds}}
 		_, weight := m.federation.Measure(renewal)

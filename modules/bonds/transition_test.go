@@ -41,6 +41,9 @@ func TestRenewalNeedsNoOperatorAndNoCeremony(t *testing.T) {
 	if renewed.Height != old.Height+40 || renewed.Descriptor.Key != old.Descriptor.Key {
 		t.Errorf("renewal at height %d after %d, want the same key after 40 blocks", renewed.Height, old.Height)
 	}
+	if got, want := renewed.Descriptor, old.Descriptor.Renewal(); got.Hash() != want.Hash() {
+		t.Errorf("renewal = %+v, but an old recovery file expects %+v", got, want)
+	}
 	finding := w.History(bonds.Name)[len(w.History(bonds.Name))-1].Body
 	if err := w.Find(bonds.Name, finding); !errors.Is(err, bonds.ErrStale) {
 		t.Errorf("the finding of the last transition again: error %v, want %v", err, bonds.ErrStale)
@@ -102,6 +105,7 @@ func TestReorganisationsRefundOnce(t *testing.T) {
 
 	w.reorg(int(w.market.Height()-fork), bumped, onBumped)
 	w.verify(3)
+	w.mine(1)
 	w.wantStage(leaver, bonds.Refunded, "after the second reorganisation")
 	w.wantNoTransition("when the refund is back in the chain")
 	for range 4 { // until the transitions of both branches have ended

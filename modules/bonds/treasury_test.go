@@ -20,8 +20,7 @@ func (w *world) firstAddress() []byte {
 	return address.Script
 }
 
-// payOut decides a payout, and fails unless the next block pays it.
-func (w *world) payOut(payee string, value bitcoin.Sat) {
+func (w *world) decidePayout(payee string, value bitcoin.Sat) {
 	w.t.Helper()
 	payees := []bitcoin.Payee{{Script: market.Script(payee), Amount: value}}
 	list, err := bitcoin.NewPayoutList(bitcoin.Regtest, payee, payees)
@@ -29,6 +28,12 @@ func (w *world) payOut(payee string, value bitcoin.Sat) {
 	proposal, err := treasury.PayoutProposal(list, nil)
 	w.must(err)
 	w.MustDecide(treasury.Name, proposal)
+}
+
+// payOut decides a payout, and fails unless the next block pays it.
+func (w *world) payOut(payee string, value bitcoin.Sat) {
+	w.t.Helper()
+	w.decidePayout(payee, value)
 	w.mine(1)
 	if got := w.market.Balance(market.Script(payee)); got != value {
 		w.t.Fatalf("the payee %q has %v after one block, want %v", payee, got, value)
@@ -74,12 +79,13 @@ func TestFirstAddressOutlivesRenewalsAndReplacements(t *testing.T) {
 	}
 	for _, founder := range replaced {
 		successor := w.NewNode()
-		w.MustDecide(membership.Name, bonds.AdmitProposal(successor.Card, founder.ID, w.deposit(successor)))
+		w.MustDecide(membership.Name, membership.AdmitProposal(successor.Card, founder.ID))
+		w.deposit(successor)
 		for range 3 { // the deposit, the bond, and the refund
 			w.mine(6)
 		}
 		founder.Stop()
-		w.wantStage(founder, bonds.Refunded, "after its replacement")
+		w.wantStage(founder, bonds.Returning, "after its replacement")
 		w.mine(34)
 		w.mine(6) // a renewal
 	}

@@ -40,9 +40,10 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	m := r.state
 
 	if ids, names := m.nodes(m.owesDeposit); len(ids) > 0 {
-		add(WaitDeposit, ids, "a block holds a deposit of at least %v from each of: %s", m.params.Deposit(), names)
+		add(WaitDeposit, ids, "a block holds a deposit of at least %v from each of: %s%s",
+			m.params.Deposit(), names, m.unusableDeposits())
 	}
-	isPending := func(a *account) bool { return m.isUnspent(a.deposit) && !a.hasLeft && !m.hasBond(a) }
+	isPending := func(a *account) bool { return m.isUnspent(a.deposit) && m.needsBond(a) }
 	if ids, names := m.nodes(isPending); len(ids) > 0 {
 		add(WaitBond, nil, "a transition spends the deposits of these nodes, which need %d confirmations: %s",
 			bond.Confirmations, names)
@@ -60,6 +61,8 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 			m.last().OutPoint())
 	case errors.Is(err, errReserve):
 		add(WaitReserve, nil, "fees fall or somebody donates to %s (%v)", m.donationAddress(), err)
+	case errors.Is(err, errNotDue) && m.isClosing() && !m.hasEnded():
+		add(WaitTransition, nil, "payment %d confirms; the last transition then refunds all bonds", m.openPayment())
 	case errors.Is(err, errNotDue), errors.Is(err, errOpen), errors.Is(err, errFounders), m.key == [33]byte{}:
 		// Nothing is due, or another wait explains the delay.
 	default:
@@ -76,6 +79,18 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		}
 	}
 	return waits
+}
+
+// unusableDeposits returns a remark on the largest payment of each node that has paid, and still owes a deposit.
+func (m *Module) unusableDeposits() string {
+	var remarks strings.Builder
+	for _, a := range m.accounts {
+		if len(a.surplus) > 0 && m.owesDeposit(a) {
+			output, _ := m.chain.Output(a.surplus[0])
+			fmt.Fprintf(&remarks, "; %s gets back the %s", a.holder.Name, m.whySurplus(a, output))
+		}
+	}
+	return remarks.String()
 }
 
 // nodes returns the IDs of the accounts for which the predicate fits returns true, and their names separated by commas.

@@ -16,15 +16,19 @@ import (
 )
 
 const (
-	cardPrefix  = "frostcard1:"
-	cardVersion = 1
-	tagCard     = "frostfed/v1/card"
+	cardPrefix = "frostcard1:"
+	tagCard    = "frostfed/v1/card"
 
-	maxNameSize = 32
-	maxAddrSize = 128
+	// The first byte of a card says whether it has a refund address.
+	plainCard, cardWithRefund = 1, 2
+
+	maxRefundSize = 90 // the longest address of BIP 173
+	maxNameSize   = 32
+	maxAddrSize   = 128
 
 	// maxCardSize is the size of a card with the longest name and addresses.
-	maxCardSize = 1 + 1 + maxNameSize + 32 + 33 + 32 + 32 + 8 + 1 + MaxCardAddrs*(1+maxAddrSize) + 3*64
+	maxCardSize = 1 + 1 + maxNameSize + 32 + 33 + 32 + 32 + 8 + 1 + MaxCardAddrs*(1+maxAddrSize) + 3*64 +
+		1 + maxRefundSize + 64
 )
 
 // MaxCardAddrs is the largest number of addresses on a card.
@@ -58,6 +62,10 @@ type Card struct {
 	// Bond is the x-only secp256k1 key that owns the member's bond, if the federation has bonds.
 	Bond [32]byte
 
+	// Refund is the address in the operator's own wallet to which the bond returns. Only a federation with bonds
+	// requires it, and checks that it is an address of its network.
+	Refund memberkey.RefundAddress
+
 	// Issued is when the node made the card, in Unix seconds by its own clock.
 	Issued uint64
 
@@ -80,6 +88,24 @@ func NewCard(keys *memberkey.Keys, name string, issued uint64, addrs []string, r
 		Issued:   issued,
 		Addrs:    slices.Clone(addrs),
 	}
+	return c.sign(keys, random)
+}
+
+// WithRefundAddress returns a copy of the card that names a refund address, or the card itself if address is empty. The
+// other arguments and the errors are those of [NewCard].
+func (c *Card) WithRefundAddress(keys *memberkey.Keys, address string, random func() [32]byte) (_ *Card, err error) {
+	if address == "" {
+		return c, nil
+	}
+	named := *c
+	if named.Refund, err = keys.SignRefundAddress(address, random()); err != nil {
+		return nil, err
+	}
+	return named.sign(keys, random)
+}
+
+// sign checks the fields of a new card, and adds its signatures.
+func (c *Card) sign(keys *memberkey.Keys, random func() [32]byte) (*Card, error) {
 	if err := c.checkFields(); err != nil {
 		return nil, err
 	}
@@ -190,6 +216,8 @@ func (c *Card) verify() error {
 		return fmt.Errorf("%w (host key)", ErrCardSignature)
 	case !memberkey.Verify(c.compressedBond(), digest[:], c.bondSig[:]):
 		return fmt.Errorf("%w (bond key)", ErrCardSignature)
+	case c.Refund.Address != "" && !c.Refund.IsSignedBy(c.Bond):
+		return fmt.Errorf("%w (refund address)", ErrCardSignature)
 	}
 	return nil
 }
@@ -197,6 +225,9 @@ func (c *Card) verify() error {
 func (c *Card) checkFields() error {
 	if err := CheckName(c.Name); err != nil {
 		return err
+	}
+	if c.Refund.Address != "" && !isWord(c.Refund.Address, maxRefundSize) {
+		return fmt.Errorf("%w: the refund address is not a Bitcoin address", ErrCard)
 	}
 	if len(c.Addrs) > MaxCardAddrs {
 		return fmt.Errorf("%w: it has %d addresses, and the limit is %d", ErrCard, len(c.Addrs), MaxCardAddrs)
@@ -231,7 +262,16 @@ func hasSmallOrder(key [32]byte) bool {
 func (c *Card) digest() module.Hash { return module.Sum(tagCard, codec.Write(c.signedForm)) }
 
 func (c *Card) signedForm(k *codec.Codec) {
-	k.Const(cardVersion)
+	kind := plainCard
+	if c.Refund.Address != "" {
+		kind = cardWithRefund
+	}
+	codec.Int(k, 1, &kind)
+	if kind != plainCard {
+		codec.Bytes(k, 1, &c.Refund.Address)
+		k.Fixed(c.Refund.Signature[:])
+		k.Check(kind == cardWithRefund && c.Refund.Address != "")
+	}
 	codec.Bytes(k, 1, &c.Name)
 	k.Fixed(c.Identity[:], c.Host[:], c.Overlay[:], c.Bond[:])
 	codec.Int(k, 8, &c.Issued)

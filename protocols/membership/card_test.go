@@ -162,3 +162,25 @@ func FuzzParseCard(f *testing.F) {
 		}
 	})
 }
+
+// TestNobodyElseCanChangeTheRefundAddress checks rule B13.
+func TestNobodyElseCanChangeTheRefundAddress(t *testing.T) {
+	random := func() [32]byte { return [32]byte{} }
+	card, err := cardOf(0).WithRefundAddress(keysOf(0), "home", random)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if parsed, err := ParseCard(card.String()); err != nil || parsed.Refund != card.Refund {
+		t.Fatalf("ParseCard = %+v, %v; want the refund address", parsed, err)
+	}
+	for _, address := range []string{"", "thief"} {
+		card.Refund.Address = address
+		if _, err := ParseCard(card.String()); !errors.Is(err, ErrCardSignature) {
+			t.Errorf("card with the refund address %q: error %v, want %v", address, err, ErrCardSignature)
+		}
+	}
+	// A rescue relies on the address's own signature, so not even the card's owner may leave it invalid.
+	if _, err := card.sign(keysOf(0), random); err != nil || !errors.Is(card.verify(), ErrCardSignature) {
+		t.Errorf("signed card with an unsigned refund address: errors %v and %v", err, card.verify())
+	}
+}

@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-var errBadDeposit = errors.New("bad deposit")
+var errBadApplicant = errors.New("bad applicant")
 
 // A fakeEscrow lets everybody enter who is not unbonded, and records what it is told.
 type fakeEscrow struct {
@@ -20,36 +20,34 @@ type fakeEscrow struct {
 func (e *fakeEscrow) MayEnter(id module.MemberID) bool   { return !e.IsUnbonded(id) }
 func (e *fakeEscrow) IsUnbonded(id module.MemberID) bool { return slices.Contains(e.unbonded, id) }
 
-func (e *fakeEscrow) CheckDeposit(deposit []byte) error {
-	if string(deposit) == "bad" {
-		return errBadDeposit
+func (e *fakeEscrow) CheckApplicant(card *Card) error {
+	if card.Name == "node5" {
+		return errBadApplicant
 	}
 	return nil
 }
 
-func (e *fakeEscrow) Admitted(n Node, deposit []byte) {
-	e.calls = append(e.calls, fmt.Sprintf("admitted %s with %s", n.Card.Name, deposit))
+func (e *fakeEscrow) Admitted(n Node) {
+	e.calls = append(e.calls, "admitted "+n.Card.Name)
 }
 
 func (e *fakeEscrow) Removing(n Node, isFormer bool) {
 	e.calls = append(e.calls, fmt.Sprintf("removing %s %v %t", n.Card.Name, n.Causes, isFormer))
 }
 
-// TestEscrowLearnsOfDepositsAndCauses checks rules M2 and M3: only a federation with bonds accepts a deposit, and it
-// also accepts a proof against a former node.
-func TestEscrowLearnsOfDepositsAndCauses(t *testing.T) {
+// TestEscrowLearnsOfApplicantsAndCauses checks rules M2 and M3: the escrow can refuse an applicant, and a federation
+// with bonds accepts a proof against a former node.
+func TestEscrowLearnsOfApplicantsAndCauses(t *testing.T) {
 	b, escrow := newBench(t, 4), new(fakeEscrow)
-	replacement := proposal(AdmitProposalWithDeposit(cardOf(4), idOf(3), []byte("UTXO")))
-	b.wantRefusal("a deposit without bonds", replacement, ErrMalformed)
 	b.m.SetGate(escrow)
-	b.wantRefusal("a bad deposit", proposal(AdmitProposalWithDeposit(cardOf(4), "", []byte("bad"))), errBadDeposit)
-	b.decide(replacement)
+	b.wantRefusal("an applicant that the escrow refuses", admit(5), errBadApplicant)
+	b.decide(replace(3, 4))
 	b.complete()
 	b.apply(0, b.proofAgainst(3).encode())
 	b.wantTarget()
 	b.leave(2)
 	want := []string{
-		"admitted node4 with UTXO",
+		"admitted node4",
 		"removing node3 [replaced] true",
 		"removing node3 [replaced cheated (equivocation)] true",
 		"removing node2 [left] false",

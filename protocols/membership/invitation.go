@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -24,7 +23,7 @@ const (
 	MaxInvitationAddrSize = 255
 
 	maxInvitationSize = MaxCharterSize + 4 + 1 + protocols.MaxMembers*(1+maxCardSize) +
-		1 + MaxInvitationAddrs*(1+MaxInvitationAddrSize) + 33 + checksumSize
+		1 + MaxInvitationAddrs*(1+MaxInvitationAddrSize) + checksumSize
 )
 
 // ErrInvitation is wrapped by all errors about invalid invitations.
@@ -47,10 +46,6 @@ type Invitation struct {
 
 	// Addrs holds multiaddrs of members, each ending in /p2p/ and a peer ID. They may be newer than those in the cards.
 	Addrs []string
-
-	// Treasury is the treasury key at the time of the invitation, from which the address of the new node's deposit
-	// follows. It is zero unless [Invitation.WithTreasury] has set it.
-	Treasury [33]byte
 }
 
 // NewInvitation returns the invitation with these contents. An error wraps [ErrInvitation].
@@ -62,23 +57,16 @@ func NewInvitation(charter *Charter, number uint32, members []*Card, addrs []str
 	return v, nil
 }
 
-// WithTreasury returns a copy of the invitation that names a treasury key.
-func (v *Invitation) WithTreasury(key [33]byte) *Invitation {
-	named := *v
-	named.Treasury = key
-	return &named
-}
-
 // Committee returns the committee that the invitation names.
 func (v *Invitation) Committee() module.Committee {
 	return module.NewCommittee(v.Charter.ID(), v.Number, idsOf(v.Members))
 }
 
-// Fingerprint returns a hash of 128 bits, for operators to read to each other. It covers the federation, the
-// committee's number and members, and the treasury key, so it is the same in the invitations of all members.
+// Fingerprint returns a hash of 128 bits, for operators to read to each other. It covers the federation and the
+// committee's number and members, so it is the same in the invitations of all members.
 func (v *Invitation) Fingerprint() string {
 	id := v.Committee().ID
-	sum := module.Sum(tagFingerprint, slices.Concat(id[:], v.Treasury[:]))
+	sum := module.Sum(tagFingerprint, id[:])
 	return fmt.Sprintf("%x %x %x %x", sum[0:4], sum[4:8], sum[8:12], sum[12:16])
 }
 
@@ -145,10 +133,6 @@ func (v *Invitation) form(k *codec.Codec) {
 	codec.Int(k, 4, &v.Number)
 	codec.List(k, 1, &v.Members, func(card **Card) { v.memberForm(k, card) })
 	codec.List(k, 1, &v.Addrs, func(addr *string) { codec.Bytes(k, 1, addr) })
-	if k.More(v.Treasury != [33]byte{}) {
-		k.Fixed(v.Treasury[:])
-		k.Check(memberkey.ValidPublic(v.Treasury[:]))
-	}
 }
 
 // memberForm encodes a founder as its position in the charter, counted from 1, and any other member as 0 followed by

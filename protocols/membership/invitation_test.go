@@ -36,14 +36,6 @@ func TestInvitationNamesARecentCommittee(t *testing.T) {
 	}
 }
 
-// An inviter that could name its own key unnoticed would receive the newcomer's deposit.
-func TestFingerprintCoversTheTreasuryKey(t *testing.T) {
-	genuine := testInvitation(t).WithTreasury(cardOf(1).Host)
-	if got := genuine.WithTreasury(cardOf(5).Host).Fingerprint(); got == genuine.Fingerprint() {
-		t.Errorf("fingerprint with another treasury key = %s, want a different one", got)
-	}
-}
-
 func TestDamagedInvitationIsRefused(t *testing.T) {
 	text := testInvitation(t).String()
 	for i := range text {

@@ -32,7 +32,7 @@ type Timeouts struct {
 	// is a week.
 	MemberDeposit protocols.Time
 
-	// ApplicantDeposit is MemberDeposit for an applicant. The default is six hours.
+	// ApplicantDeposit is MemberDeposit for an applicant. The default is five days.
 	ApplicantDeposit protocols.Time
 }
 
@@ -42,7 +42,7 @@ func (t Timeouts) withDefaults() Timeouts {
 		MemberSteps:      cmp.Or(max(0, t.MemberSteps), 3*day),
 		ApplicantSteps:   cmp.Or(max(0, t.ApplicantSteps), 6*hour),
 		MemberDeposit:    cmp.Or(max(0, t.MemberDeposit), 7*day),
-		ApplicantDeposit: cmp.Or(max(0, t.ApplicantDeposit), 6*hour),
+		ApplicantDeposit: cmp.Or(max(0, t.ApplicantDeposit), 5*day),
 	}
 }
 

@@ -201,12 +201,10 @@ func (l *life) auditBonds() []wire.OutPoint {
 	if depth := int(l.height()-rows[len(rows)-1].Height) + 1; depth < bond.Confirmations {
 		l.Mine(bond.Confirmations - depth)
 	}
-	history, federation := l.history(), l.federation()
-	for _, transition := range history {
-		for _, refund := range transition.Descriptor.Refunds {
-			l.outside[string(must(federation.RefundLock(refund.BondKey).Output()).Script)] = true
-		}
+	for _, name := range l.everybody {
+		l.outside[string(must(bitcoin.ParseAddress(bitcoin.Regtest, l.Config(name).RefundAddress)))] = true
 	}
+	history := l.history()
 	last := history[len(history)-1]
 	outputs := []wire.OutPoint{last.OutPoint()}
 	var bonded, members []string
@@ -230,7 +228,8 @@ func (l *life) auditAll() {
 	l.audit(map[string][]wire.OutPoint{bonds.Name: bonded, hub.Name: l.auditAccounts()})
 }
 
-// end switches all members off. A keeper then pays the miners, and each member and former member takes its bond.
+// end switches all members off. A keeper then pays the miners, and each member takes its bond. Former members have
+// their refunds already.
 func (l *life) end() {
 	ctx := l.t.Context()
 	l.awaitPayments(0)
@@ -271,6 +270,12 @@ func (l *life) end() {
 	}
 
 	for _, name := range l.everybody {
+		if !slices.Contains(remaining, name) {
+			if got := l.received(l.Config(name).RefundAddress); got >= l.terms.Amount || got < l.terms.Amount-1000 {
+				l.t.Errorf("the wallet of %s has %d sat, want its bond less a small fee", name, got)
+			}
+			continue
+		}
 		exits := l.exit(name)
 		l.check("exit as "+name, exits[0].Err)
 		l.Mine(1)

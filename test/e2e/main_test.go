@@ -74,7 +74,7 @@ func (f *federation) add(names ...string) {
 	f.T.Helper()
 	for _, name := range names {
 		m := f.process(name)
-		m.Init(f.Node, f.Node.Addr, "--listen", freeMultiaddr(f.T))
+		m.Init(f.Node, f.Node.Addr, "--listen", freeMultiaddr(f.T), "--refund-address", daemons.Payee(name))
 		f.Members = append(f.Members, m)
 	}
 }

@@ -134,9 +134,9 @@ func TestCheatingMemberIsFined(t *testing.T) {
 	w.reorganise(6)
 	w.AwaitBroadcast()
 	w.Mine(6)
-	l.auditAll()
-	exit := l.exit(name)[0]
-	w.check("exit", exit.Err)
+	w.awaitPayments(0)
 	w.Mine(1)
-	w.wantReceived(w.outsider(name), 800_000-bitcoin.Sat(w.fee(exit.Tx)))
+	l.auditAll()
+	refunds := w.rows(bonds.KindRefund)
+	w.wantReceived(cfg.RefundAddress, 800_000-bitcoin.Sat(w.fee(w.mined(refunds[len(refunds)-1].TxID))))
 }

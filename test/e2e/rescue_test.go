@@ -38,7 +38,8 @@ var rescuers = []string{"alice", "bob", "erin"}
 
 // TestRescueRecoversEverySatoshiFromFirstBackups takes a federation of daemons with bonds and a pool through three
 // changes of members, and then deletes all data folders. What is left is the backup that each node made before its
-// first start, and one member's copy of the recovery file. All commands after that are taken from the guides.
+// first start, and a recovery file from before the last renewal of the bonds (B10). All commands after that are taken
+// from the guides.
 func TestRescueRecoversEverySatoshiFromFirstBackups(t *testing.T) {
 	level.Need(t, level.CI)
 	if _, err := kit.FindBitcoind(); err != nil {
@@ -51,29 +52,25 @@ func TestRescueRecoversEverySatoshiFromFirstBackups(t *testing.T) {
 	d := &drill{federation: f, tracker: newTracker(t, f.Node), safe: t.TempDir()}
 	d.found()
 	d.changeMembers()
+	d.admit("grace", rescuers)
+	old := d.outdateRecoveryFile()
 	d.fillBranches()
 	d.destroy()
+	if err := os.WriteFile(filepath.Join(d.safe, "recovery.json"), old, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	d.Node.Mine(t, 100) // the pool's last reward matures, and no delay of a bond ends
 
 	d.recoverWithoutFrostfed()
 	d.exportKeys()
 	d.rescueTreasury()
 	d.refundBonds("frank")
-	for _, owner := range []string{"alice", "bob", "erin", "grace", "carol", "dave"} {
-		if err := d.exit(owner); err != nil {
-			t.Errorf("%s cannot take the refund: %v", owner, err)
-		}
-	}
-	for _, owner := range []string{"frank", "heidi"} {
-		if err := d.exit(owner); err == nil || !strings.Contains(err.Error(), "non-BIP68-final") {
-			t.Errorf("the exit of %s before the delay returns %v, want the node to refuse it as not final", owner, err)
-		}
+	if err := d.exit("frank"); err == nil || !strings.Contains(err.Error(), "non-BIP68-final") {
+		t.Errorf("the exit of frank before the delay returns %v, want the node to refuse it as not final", err)
 	}
 	d.Node.Mine(t, drillDelay)
-	for _, owner := range []string{"frank", "heidi"} {
-		if err := d.exit(owner); err != nil {
-			t.Errorf("%s cannot exit alone after the delay: %v", owner, err)
-		}
+	if err := d.exit("frank"); err != nil {
+		t.Errorf("frank cannot exit alone after the delay: %v", err)
 	}
 	d.Node.Mine(t, 1)
 	d.wantEverythingBack()
@@ -168,8 +165,9 @@ func (d *drill) wantWalletToSpendAll(g *guide, wallet string) {
 	for _, in := range tx.TxIn {
 		delete(before.unspent, in.PreviousOutPoint)
 	}
-	// The key cannot spend the invoice and two refunds, and the recovery file does not name heidi.
-	if got, want := before.sum(), daemons.PayeeAmount+2*drillBond+drillBond+drillEntryFee; got != want {
+	// The key cannot spend the invoice and two refunds.
+	refunds := before.at(d.t, daemons.Payee("carol")) + before.at(d.t, daemons.Payee("dave"))
+	if got, want := before.sum(), daemons.PayeeAmount+refunds; got != want {
 		d.t.Errorf("the wallet %s leaves %d sat in %d UTXOs, want %d sat", wallet, got, len(before.unspent), want)
 	}
 	g.run("bitcoin-cli unloadwallet " + wallet)
@@ -256,12 +254,12 @@ func (d *drill) wantEverythingBack() {
 	accounted := end.fees + end.at(d.t, daemons.Payee("treasury")) + daemons.PayeeAmount
 	for _, m := range d.Members {
 		owed := drillBond
-		if m.Name == "grace" || m.Name == "heidi" { // their deposits never became bonds
+		if m.Name == "grace" { // her deposit never became a bond
 			owed += drillEntryFee
 		}
 		got := end.at(d.t, daemons.Payee(m.Name))
-		if accounted += got; got >= owed || got < owed-2*ownerFee {
-			d.t.Errorf("%s has %d sat, want %d less the fees of at most two transactions", m.Name, got, owed)
+		if accounted += got; got >= owed || got < owed-ownerFee {
+			d.t.Errorf("%s has %d sat, want %d less the fee of one transaction", m.Name, got, owed)
 		}
 	}
 	const mostFees = 30_000 // of the whole history

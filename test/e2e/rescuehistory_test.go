@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -17,7 +18,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
-// The terms of the drill's bonds. The delays are longer than the federation's history, so no renewal is due.
+// The terms of the drill's bonds. The delays are so long that no renewal is due before the drill asks for one.
 const (
 	drillBond     bitcoin.Sat = 1_000_000
 	drillEntryFee bitcoin.Sat = 50_000
@@ -34,8 +35,8 @@ type drill struct {
 	// safe is the folder that survives the disaster.
 	safe string
 
-	// firstAddress is a receiving address of the first key.
-	firstAddress string
+	// firstAddress and firstPool are a receiving address and the pool's address of the first key.
+	firstAddress, firstPool string
 
 	// bondedKey is the treasury key that held the bonds when awaitBonds last returned.
 	bondedKey string
@@ -77,7 +78,7 @@ func (d *drill) found() {
 	d.awaitBonds("alice", "bob", "carol", "dave")
 	d.firstAddress = d.address("wallet", "address")
 	d.pay(d.firstAddress, 50_000_000)
-	d.findBlock()
+	d.firstPool = d.address("pool", "address")
 }
 
 // address returns the first address that a command prints at the first founder.
@@ -85,9 +86,9 @@ func (d *drill) address(args ...string) string {
 	return d.Members[0].Await(regtestAddress.String(), args...)[0]
 }
 
-// deposit pays the deposit of a running node, and returns its outpoint.
-func (d *drill) deposit(m *daemons.Member) string {
-	return d.pay(m.Await(regtestAddress.String(), "member", "bonds", "--deposit")[0], drillBond+drillEntryFee).String()
+// deposit pays the deposit of a running node.
+func (d *drill) deposit(m *daemons.Member) {
+	d.pay(m.Await(`^pay to +(\w+)`, "member", "bonds")[1], drillBond+drillEntryFee)
 }
 
 // invite starts a newcomer, and returns the file with its card.
@@ -99,14 +100,13 @@ func (d *drill) invite(name string) (m *daemons.Member, card string) {
 	return m, d.write(name+".card", m.Run("admin", "card"))
 }
 
-// admit has a newcomer pay its deposit, and the voters admit it.
-func (d *drill) admit(name string, voters []string, flags ...string) {
+// admit has the voters admit a newcomer.
+func (d *drill) admit(name string, voters []string, flags ...string) *daemons.Member {
 	m, card := d.invite(name)
-	outpoint := d.deposit(m)
-	d.Node.Mine(d.t, bond.Confirmations)
 	for _, voter := range voters {
-		d.member(voter).Await("", append([]string{"member", "admit", "-y", card, "--deposit", outpoint}, flags...)...)
+		d.member(voter).Await("", append([]string{"member", "admit", "-y", card}, flags...)...)
 	}
+	return m
 }
 
 // awaitBonds mines until a transition has moved the bonds of exactly the named nodes to a new committee's key.
@@ -165,40 +165,56 @@ func (d *drill) isSettled() bool {
 }
 
 // findBlock mines a block for the pool, and waits until the members have agreed on its owners.
-func (d *drill) findBlock() {
-	d.reward(d.address("pool", "address"))
+func (d *drill) findBlock(address string) {
+	d.reward(address)
 	d.Mine(1)
 	d.Members[0].Await(`^undecided +0\.00000000 BTC`, "pool", "status")
 }
 
 // changeMembers takes the federation through a join, a departure and a replacement.
 func (d *drill) changeMembers() {
-	d.admit("erin", []string{"alice", "bob", "carol"})
+	d.deposit(d.admit("erin", []string{"alice", "bob", "carol"}))
 	d.awaitBonds("alice", "bob", "carol", "dave", "erin")
 
 	d.member("dave").Run("member", "leave", "--yes")
 	d.awaitBonds("alice", "bob", "carol", "erin")
 	d.member("dave").Kill()
 
-	d.admit("frank", []string{"alice", "bob", "erin"}, "--replace", "carol")
+	d.deposit(d.admit("frank", []string{"alice", "bob", "erin"}, "--replace", "carol"))
 	d.awaitBonds("alice", "bob", "erin", "frank")
 	d.member("carol").Kill()
+	d.mineWhileShown("returning")
+}
+
+// outdateRecoveryFile has the members renew the bonds, and returns the recovery file from before that.
+func (d *drill) outdateRecoveryFile() []byte {
+	d.Members[0].Await(`^grace +missing`, "member", "bonds")
+	old := readFile(d.t, filepath.Join(d.Members[0].Dir, "recovery.json"))
+	due := d.Members[0].Await(`^next renewal +at block (\d+)`, "member", "bonds")
+	d.Node.Mine(d.t, must(strconv.Atoi(due[1]))-int(d.height()))
+	d.mineWhileShown(due[0])
+	return old
+}
+
+// mineWhileShown mines the members' transactions until 'member bonds' no longer shows a text.
+func (d *drill) mineWhileShown(shown string) {
+	kit.Eventually(d.t, fmt.Sprintf("the bonds do not show %q", shown), func(context.Context) error {
+		d.advance()
+		if text := d.Members[0].Run("member", "bonds"); strings.Contains(text, shown) {
+			return fmt.Errorf("the bonds are %s", text)
+		}
+		return nil
+	})
 }
 
 // fillBranches leaves money on every branch of the newest key, and on the first key. It also leaves the deposit of an
-// applicant, and the deposit of a newcomer that the members do not know.
+// applicant.
 func (d *drill) fillBranches() {
 	d.payByInbox("invoice", d.Running()[:3]) // leaves change
-	d.findBlock()
+	d.findBlock(d.firstPool)
+	d.findBlock(d.address("pool", "address"))
 
-	grace, card := d.invite("grace")
-	for _, voter := range []string{"alice", "bob", "erin"} {
-		d.member(voter).Run("member", "admit", "-y", card)
-	}
-	d.Members[0].Await(`^grace +missing`, "member", "bonds")
-	d.deposit(grace)
-	heidi, _ := d.invite("heidi")
-	d.deposit(heidi)
+	d.deposit(d.member("grace"))
 
 	d.pay(d.address("wallet", "address"), 20_000_000)
 	d.pay(d.firstAddress, 3_000_000)

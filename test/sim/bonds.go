@@ -34,6 +34,9 @@ type escrow struct {
 	// transitions holds every attempt of a transition.
 	transitions []bond.State
 
+	// refunds holds the outputs of these attempts that are refunds.
+	refunds []bond.UTXO
+
 	// causes holds why nodes were removed.
 	causes []cause
 }
@@ -76,7 +79,7 @@ func (s *escrow) owesDeposit(n *Node) bool {
 }
 
 // tend pays the deposits that are owed, to the address that an honest member shows. Faulty nodes pay too, so that they
-// can stay.
+// can stay. Every third node also makes a payment that is too small.
 func (s *escrow) tend() {
 	if s == nil {
 		return
@@ -87,10 +90,24 @@ func (s *escrow) tend() {
 		if member == nil {
 			return
 		}
-		if address, err := member.Core.Bitcoin.Bonds.DepositAddress(n.Card); err == nil {
-			value := bondParams().Deposit()
-			s.deposits[n] = w.Deposit(address.Script, value)
-			s.claims = append(s.claims, bond.UTXO{OutPoint: s.deposits[n], Value: value, Lock: address.Lock})
+		modules := member.Core.Bitcoin
+		shown := protocols.Find(modules.Bonds.Bonds(), func(b bonds.Status) bool { return b.ID == n.ID && !b.IsFormer })
+		if shown.DepositAddress == "" {
+			continue
+		}
+		key, _ := modules.Chain.CurrentKey()
+		lock := s.federation().DepositLock(key.PublicKey(), n.Card.Bond)
+		pay := func(value bitcoin.Sat) wire.OutPoint {
+			at := w.Deposit(must(bitcoin.ParseAddress(bitcoin.Regtest, shown.DepositAddress)), value)
+			s.claims = append(s.claims, bond.UTXO{OutPoint: at, Value: value, Lock: lock})
+			return at
+		}
+		s.deposits[n] = pay(bondParams().Deposit())
+		if slices.Index(w.Nodes, n)%3 == 1 {
+			short := pay(bondParams().Deposit() - 1)
+			s.require(fmt.Sprintf("the short deposit of %v is returned", n), paymentLimit, func() bool {
+				return !s.isUnspent(short) && !s.market.InMempool(short.Hash)
+			}).ignoresPauses = true
 		}
 	}
 }
@@ -120,7 +137,9 @@ func (s *escrow) record(event module.Event) {
 		s.requireRefund(w.byID[event.Card.NodeID()])
 	case bonds.TransitionBuilt:
 		s.transitions = append(s.transitions, event.State)
-		s.claims = append(s.claims, s.federation().Outputs(&event.State)...)
+		outputs := s.federation().Outputs(&event.State)
+		s.claims = append(s.claims, outputs...)
+		s.refunds = append(s.refunds, outputs[1+len(event.Descriptor.Bonds):]...)
 		w.After(0, func() { s.checkTransition(event.State) }) // The wallet's event for the attempt may come later.
 	}
 }
@@ -150,7 +169,8 @@ func (s *escrow) requireEntry(n *Node) {
 }
 
 func (s *escrow) requireRefund(n *Node) {
-	isRefunded := func() bool { return !s.hasBond(n) }
+	isOwed := func(u bond.UTXO) bool { return u.Lock.Owner == n.Card.Bond && s.isUnspent(u.OutPoint) }
+	isRefunded := func() bool { return !s.hasBond(n) && !slices.ContainsFunc(s.refunds, isOwed) }
 	s.require(fmt.Sprintf("%v is refunded (L5)", n), paymentLimit, isRefunded).ignoresPauses = true
 }
 
@@ -160,6 +180,7 @@ func (s *escrow) checkTarget(target []module.MemberID) {
 		isDeepBond := func(u bond.UTXO) bool {
 			seen := s.txs[u.OutPoint.Hash]
 			return u.Lock.Path == bond.BondPath && u.Lock.Owner == n.Card.Bond && seen != nil &&
+				!slices.Contains(s.refunds, u) &&
 				max(seen.deepest, s.market.Depth(u.OutPoint.Hash)) >= bond.Confirmations
 		}
 		if !slices.ContainsFunc(s.claims, isDeepBond) {
@@ -189,7 +210,7 @@ func (s *escrow) checkTransition(state bond.State) {
 				if bytes.Equal(out.PkScript, must(u.Lock.Output()).Script) {
 					got = bitcoin.Sat(out.Value)
 				}
-				if u.Lock.Path != bond.BondPath && !w.ledger.hasLeft(n) && !s.hasCause(n, membership.Left) {
+				if slices.Contains(s.refunds, u) && !w.ledger.hasLeft(n) && !s.hasCause(n, membership.Left) {
 					w.failf("transition %v refunds %v before it has gone", state.TxID, n)
 				}
 			}
@@ -203,6 +224,24 @@ func (s *escrow) checkTransition(state bond.State) {
 		}
 	}
 }
+
+// checkReturn checks that an attempt of the bonds is a transition, or pays a deposit or a refund to its owner's wallet
+// (S6).
+func (s *escrow) checkReturn(t *attempt) {
+	if slices.ContainsFunc(s.transitions, func(state bond.State) bool { return state.TxID == t.id }) {
+		return
+	}
+	u := protocols.Find(s.claims, func(u bond.UTXO) bool { return spends(t.tx, u.OutPoint) })
+	owner := protocols.Find(s.world.Nodes, func(n *Node) bool { return n.Card.Bond == u.Lock.Owner })
+	isOwed := u.Lock.Path == bond.DepositPath || slices.Contains(s.refunds, u)
+	if !isOwed || len(t.tx.TxIn) != 1 || !bytes.Equal(t.tx.TxOut[0].PkScript, walletScript(owner)) ||
+		bitcoin.Sat(t.tx.TxOut[0].Value) != u.Value-t.fee {
+		s.world.failf("S6: attempt %v of %v is neither a transition nor a return to an owner", t.id, t.payment)
+	}
+}
+
+// walletScript returns the script of a node's refund address.
+func walletScript(n *Node) []byte { return market.Script("wallet of " + n.Card.Name) }
 
 func (s *escrow) hasCause(n *Node, reason membership.Reason) bool {
 	return slices.Contains(s.causes, cause{n, reason})

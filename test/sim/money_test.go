@@ -227,9 +227,11 @@ func TestMemberThatRefusesEverythingIsVotedOutAndRefunded(t *testing.T) {
 	refuser.SwitchOff()
 	wantPaid(t, w, payout)
 	wantSwept(t, w)
-	refund := must(w.economy.escrow.federation().RefundLock(refuser.Card.Bond).Output())
-	if got := w.economy.received(refund.Script); got != bondParams().Amount {
-		t.Errorf("the refund is %v, want the whole bond of %v", got, bondParams().Amount)
+	w.Until("the refund is in the member's wallet", Hour, func() bool {
+		return w.economy.received(walletScript(refuser)) > 0
+	})
+	if got := w.economy.received(walletScript(refuser)); got < bondParams().Amount-1000 {
+		t.Errorf("the refund is %v, want the whole bond of %v less a fee", got, bondParams().Amount)
 	}
 }
 

@@ -80,7 +80,7 @@ func (p *payment) conflictDepth() int {
 	return p.audit.conflictDepth(p.conflict, chainhash.Hash{})
 }
 
-// isExempt reports whether the payment continues during a pause, because it is a transition of the bonds or a renewal.
+// isExempt reports whether the payment continues during a pause, because it belongs to the bonds or is a renewal.
 func (p *payment) isExempt() bool {
 	first := p.attempts[0]
 	return p.owner == bonds.Name || p.owner == hub.Name && p.audit.pool.isRenewal(first)
@@ -115,6 +115,9 @@ func (a *audit) addAttempt(state wallet.Payment) {
 		w.Entries()-1, len(p.attempts)+1, p, t.id, len(t.tx.TxIn), len(t.tx.TxOut), t.fee, market.Size(t.tx))
 	if !spends(t.tx, p.conflict) {
 		w.failf("I1: attempt %v of %v lacks the input that the other attempts share", t.id, p)
+	}
+	if p.owner == bonds.Name {
+		w.After(0, func() { a.escrow.checkReturn(t) }) // The event of a transition comes later.
 	}
 	a.checkForm(t)
 	a.followCancellation(t, state)

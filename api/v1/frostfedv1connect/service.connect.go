@@ -161,12 +161,6 @@ const (
 	MemberServiceGetBondStatusProcedure = "/frostfed.v1.MemberService/GetBondStatus"
 	// MemberServiceListBondsProcedure is the fully-qualified name of the MemberService's ListBonds RPC.
 	MemberServiceListBondsProcedure = "/frostfed.v1.MemberService/ListBonds"
-	// MemberServiceGetDepositAddressProcedure is the fully-qualified name of the MemberService's
-	// GetDepositAddress RPC.
-	MemberServiceGetDepositAddressProcedure = "/frostfed.v1.MemberService/GetDepositAddress"
-	// MemberServiceVerifyDepositProcedure is the fully-qualified name of the MemberService's
-	// VerifyDeposit RPC.
-	MemberServiceVerifyDepositProcedure = "/frostfed.v1.MemberService/VerifyDeposit"
 	// MemberServiceGetTransitionProcedure is the fully-qualified name of the MemberService's
 	// GetTransition RPC.
 	MemberServiceGetTransitionProcedure = "/frostfed.v1.MemberService/GetTransition"
@@ -328,16 +322,10 @@ type MemberServiceClient interface {
 	Pause(context.Context, *v1.PauseRequest) (*v1.PauseResponse, error)
 	// Ends this member's pause, and returns when that is on its disk.
 	Resume(context.Context, *v1.ResumeRequest) (*v1.ResumeResponse, error)
-	// Returns the terms of the bonds, and their fee reserve.
+	// Returns the terms of the bonds, their fee reserve, and the money that is on the way back to its owners.
 	GetBondStatus(context.Context, *v1.GetBondStatusRequest) (*v1.BondStatus, error)
 	// Lists the bonds, ordered by the resource name of the owner ("members/{peer ID}").
 	ListBonds(context.Context, *v1.ListBondsRequest) (*v1.ListBondsResponse, error)
-	// Returns the address to which a node pays the deposit for its bond. The call also works on a new node that has an
-	// invitation and has not been admitted yet.
-	GetDepositAddress(context.Context, *v1.GetDepositAddressRequest) (*v1.DepositAddress, error)
-	// Checks with this member's Bitcoin node that an output is the deposit of a new member, is unspent, and has at least
-	// 6 confirmations. Call it before you propose the admission, and before you vote for it.
-	VerifyDeposit(context.Context, *v1.VerifyDepositRequest) (*v1.Deposit, error)
 	// Returns a bond transition (a transaction that locks, renews or refunds bonds) with its proof, once the transition
 	// has 6 confirmations. To build the proof, the member reads blocks from its Bitcoin node.
 	GetTransition(context.Context, *v1.GetTransitionRequest) (*v1.Transition, error)
@@ -703,20 +691,6 @@ func NewMemberServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
-		getDepositAddress: connect.NewClient[v1.GetDepositAddressRequest, v1.DepositAddress](
-			httpClient,
-			baseURL+MemberServiceGetDepositAddressProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("GetDepositAddress")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		verifyDeposit: connect.NewClient[v1.VerifyDepositRequest, v1.Deposit](
-			httpClient,
-			baseURL+MemberServiceVerifyDepositProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("VerifyDeposit")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
 		getTransition: connect.NewClient[v1.GetTransitionRequest, v1.Transition](
 			httpClient,
 			baseURL+MemberServiceGetTransitionProcedure,
@@ -839,8 +813,6 @@ type memberServiceClient struct {
 	resume                 *connect.Client[v1.ResumeRequest, v1.ResumeResponse]
 	getBondStatus          *connect.Client[v1.GetBondStatusRequest, v1.BondStatus]
 	listBonds              *connect.Client[v1.ListBondsRequest, v1.ListBondsResponse]
-	getDepositAddress      *connect.Client[v1.GetDepositAddressRequest, v1.DepositAddress]
-	verifyDeposit          *connect.Client[v1.VerifyDepositRequest, v1.Deposit]
 	getTransition          *connect.Client[v1.GetTransitionRequest, v1.Transition]
 	listTransitions        *connect.Client[v1.ListTransitionsRequest, v1.ListTransitionsResponse]
 	getExitData            *connect.Client[v1.GetExitDataRequest, v1.ExitData]
@@ -1264,24 +1236,6 @@ func (c *memberServiceClient) ListBonds(ctx context.Context, req *v1.ListBondsRe
 	return nil, err
 }
 
-// GetDepositAddress calls frostfed.v1.MemberService.GetDepositAddress.
-func (c *memberServiceClient) GetDepositAddress(ctx context.Context, req *v1.GetDepositAddressRequest) (*v1.DepositAddress, error) {
-	response, err := c.getDepositAddress.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// VerifyDeposit calls frostfed.v1.MemberService.VerifyDeposit.
-func (c *memberServiceClient) VerifyDeposit(ctx context.Context, req *v1.VerifyDepositRequest) (*v1.Deposit, error) {
-	response, err := c.verifyDeposit.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
 // GetTransition calls frostfed.v1.MemberService.GetTransition.
 func (c *memberServiceClient) GetTransition(ctx context.Context, req *v1.GetTransitionRequest) (*v1.Transition, error) {
 	response, err := c.getTransition.CallUnary(ctx, connect.NewRequest(req))
@@ -1503,16 +1457,10 @@ type MemberServiceHandler interface {
 	Pause(context.Context, *v1.PauseRequest) (*v1.PauseResponse, error)
 	// Ends this member's pause, and returns when that is on its disk.
 	Resume(context.Context, *v1.ResumeRequest) (*v1.ResumeResponse, error)
-	// Returns the terms of the bonds, and their fee reserve.
+	// Returns the terms of the bonds, their fee reserve, and the money that is on the way back to its owners.
 	GetBondStatus(context.Context, *v1.GetBondStatusRequest) (*v1.BondStatus, error)
 	// Lists the bonds, ordered by the resource name of the owner ("members/{peer ID}").
 	ListBonds(context.Context, *v1.ListBondsRequest) (*v1.ListBondsResponse, error)
-	// Returns the address to which a node pays the deposit for its bond. The call also works on a new node that has an
-	// invitation and has not been admitted yet.
-	GetDepositAddress(context.Context, *v1.GetDepositAddressRequest) (*v1.DepositAddress, error)
-	// Checks with this member's Bitcoin node that an output is the deposit of a new member, is unspent, and has at least
-	// 6 confirmations. Call it before you propose the admission, and before you vote for it.
-	VerifyDeposit(context.Context, *v1.VerifyDepositRequest) (*v1.Deposit, error)
 	// Returns a bond transition (a transaction that locks, renews or refunds bonds) with its proof, once the transition
 	// has 6 confirmations. To build the proof, the member reads blocks from its Bitcoin node.
 	GetTransition(context.Context, *v1.GetTransitionRequest) (*v1.Transition, error)
@@ -1874,20 +1822,6 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
-	memberServiceGetDepositAddressHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceGetDepositAddressProcedure,
-		svc.GetDepositAddress,
-		connect.WithSchema(memberServiceMethods.ByName("GetDepositAddress")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceVerifyDepositHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceVerifyDepositProcedure,
-		svc.VerifyDeposit,
-		connect.WithSchema(memberServiceMethods.ByName("VerifyDeposit")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
 	memberServiceGetTransitionHandler := connect.NewUnaryHandlerSimple(
 		MemberServiceGetTransitionProcedure,
 		svc.GetTransition,
@@ -2054,10 +1988,6 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 			memberServiceGetBondStatusHandler.ServeHTTP(w, r)
 		case MemberServiceListBondsProcedure:
 			memberServiceListBondsHandler.ServeHTTP(w, r)
-		case MemberServiceGetDepositAddressProcedure:
-			memberServiceGetDepositAddressHandler.ServeHTTP(w, r)
-		case MemberServiceVerifyDepositProcedure:
-			memberServiceVerifyDepositHandler.ServeHTTP(w, r)
 		case MemberServiceGetTransitionProcedure:
 			memberServiceGetTransitionHandler.ServeHTTP(w, r)
 		case MemberServiceListTransitionsProcedure:
@@ -2273,14 +2203,6 @@ func (UnimplementedMemberServiceHandler) GetBondStatus(context.Context, *v1.GetB
 
 func (UnimplementedMemberServiceHandler) ListBonds(context.Context, *v1.ListBondsRequest) (*v1.ListBondsResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ListBonds is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) GetDepositAddress(context.Context, *v1.GetDepositAddressRequest) (*v1.DepositAddress, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.GetDepositAddress is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) VerifyDeposit(context.Context, *v1.VerifyDepositRequest) (*v1.Deposit, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.VerifyDeposit is not implemented"))
 }
 
 func (UnimplementedMemberServiceHandler) GetTransition(context.Context, *v1.GetTransitionRequest) (*v1.Transition, error) {

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -63,8 +64,10 @@ func (d Dir) CheckVersion() error {
 }
 
 // Init makes a new member in the folder, and returns its card. It encrypts a fresh seed with the passphrase, at the
-// scrypt cost 2^workFactor. It never overwrites a seed.
-func (d Dir) Init(name string, network peering.Network, passphrase []byte, workFactor int) (*membership.Card, error) {
+// scrypt cost 2^workFactor. It never overwrites a seed. refund is the card's refund address, and may be empty.
+func (d Dir) Init(
+	name, refund string, network peering.Network, passphrase []byte, workFactor int,
+) (*membership.Card, error) {
 	if d == "" {
 		return nil, errors.New("no data folder was given")
 	}
@@ -81,7 +84,7 @@ func (d Dir) Init(name string, network peering.Network, passphrase []byte, workF
 	if err != nil {
 		return nil, err
 	}
-	card, err := newCard(keys, name, network)
+	card, err := newCard(keys, name, refund, network)
 	if err != nil {
 		return nil, err
 	}
@@ -103,14 +106,21 @@ func (d Dir) Init(name string, network peering.Network, passphrase []byte, workF
 }
 
 // RenewCard returns the member's card. If the member belongs to no federation yet, and the card's addresses no longer
-// follow from the network, it calls passphrase and replaces the card first.
-func (d Dir) RenewCard(network peering.Network, passphrase func() ([]byte, error)) (*membership.Card, error) {
+// follow from the network or refund names another refund address, it calls passphrase and replaces the card first.
+func (d Dir) RenewCard(
+	refund string, network peering.Network, passphrase func() ([]byte, error),
+) (*membership.Card, error) {
 	card, err := d.Card()
 	if err != nil {
 		return nil, err
 	}
 	addrs, err := network.CardAddrs()
-	if _, noCharter := d.Charter(); err != nil || noCharter == nil || slices.Equal(addrs, card.Addrs) {
+	refund = cmp.Or(refund, card.Refund.Address)
+	switch _, noCharter := d.Charter(); {
+	case noCharter == nil && refund != card.Refund.Address:
+		return nil, hint.Add(errors.New("the refund address cannot change after the member has founded or joined"),
+			"make a new member with that address, and have it admitted in place of this one")
+	case err != nil || noCharter == nil || slices.Equal(addrs, card.Addrs) && refund == card.Refund.Address:
 		return card, err
 	}
 	phrase, err := passphrase()
@@ -122,7 +132,7 @@ func (d Dir) RenewCard(network peering.Network, passphrase func() ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	if card, err = newCard(keys, card.Name, network); err != nil {
+	if card, err = newCard(keys, card.Name, refund, network); err != nil {
 		return nil, err
 	}
 	return card, durable.Replace(d.path(cardFile), []byte(card.String()+"\n"), 0o600)
@@ -137,7 +147,7 @@ func (d Dir) CheckInit(name string, network peering.Network) error {
 	seed := random() // for a card that is thrown away
 	keys, err := memberkey.Derive(seed[:], 0)
 	if err == nil {
-		_, err = newCard(keys, name, network)
+		_, err = newCard(keys, name, "", network)
 	}
 	return hint.Join(err, d.CheckWriters())
 }
@@ -160,12 +170,16 @@ func (d Dir) PublicPath() string { return d.path(publicDir) }
 // UnneededPath returns the path of the list of public files that wait for their deletion.
 func (d Dir) UnneededPath() string { return d.path(unneededFile) }
 
-func newCard(keys *memberkey.Keys, name string, network peering.Network) (*membership.Card, error) {
+func newCard(keys *memberkey.Keys, name, refund string, network peering.Network) (*membership.Card, error) {
 	addrs, err := network.CardAddrs()
 	if err != nil {
 		return nil, err
 	}
-	return membership.NewCard(keys, name, uint64(time.Now().Unix()), addrs, random)
+	card, err := membership.NewCard(keys, name, uint64(time.Now().Unix()), addrs, random)
+	if err != nil {
+		return nil, err
+	}
+	return card.WithRefundAddress(keys, refund, random)
 }
 
 func random() (out [32]byte) {

@@ -27,10 +27,6 @@ func (d Dir) Rejoin(invitation *membership.Invitation, recoveryCopy string) erro
 	if err := d.CheckFresh(invitation, recoveryCopy); err != nil {
 		return err
 	}
-	// Exit finds the member's deposit by the key in its first invitation.
-	if old, _ := d.Invitation(); old != nil && old.Treasury != [33]byte{} {
-		invitation = invitation.WithTreasury(old.Treasury)
-	}
 	// The mark comes last, so a crash cannot leave it beside an old invitation.
 	if err := d.Join(invitation); err != nil {
 		return err
@@ -72,6 +68,9 @@ func (d Dir) CheckFresh(invitation *membership.Invitation, recoveryCopy string) 
 	}
 	return nil
 }
+
+// Recovery returns the folder's recovery file, or nil if none has been written.
+func (d Dir) Recovery() (*recovery.File, error) { return readRecovery(d.path(recoveryfile.Name)) }
 
 // readRecovery returns the recovery file at a path, or nil if none has been written there.
 func readRecovery(path string) (*recovery.File, error) {

@@ -30,6 +30,9 @@ func Found(ctx context.Context, c member.Config, p Founding, cards []*membership
 	if err != nil {
 		return err
 	}
+	if err := checkCards(charter.Plan(), charter.Founders...); err != nil {
+		return err
+	}
 	return c.Dir.Found(charter)
 }
 
@@ -41,12 +44,22 @@ func Adopt(ctx context.Context, c member.Config, charter *membership.Charter) er
 	if err := checkBirthday(ctx, c.Chain, charter.Plan()); err != nil {
 		return err
 	}
+	if err := checkCards(charter.Plan(), charter.Founders...); err != nil {
+		return err
+	}
 	return c.Dir.Found(charter)
 }
 
 // Join makes the member a node of the invitation's federation. Repeating the call does nothing.
 func Join(c member.Config, invitation *membership.Invitation) error {
 	if err := c.CheckModules(invitation.Charter.Modules); err != nil {
+		return err
+	}
+	card, err := c.Dir.Card()
+	if err != nil {
+		return err
+	}
+	if err := checkCards(invitation.Charter.Plan(), card); err != nil {
 		return err
 	}
 	if old, _ := c.Dir.Invitation(); old != nil && old.String() == invitation.String() {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/chainnode"
 	"github.com/frostfed/frostfed/internal/member/datadir"
@@ -22,7 +23,6 @@ import (
 type ExitOrder struct {
 	To      string
 	FeeRate bitcoin.SatPerKWU
-	Outputs []wire.OutPoint
 	Claims  []bond.UTXO
 }
 
@@ -133,27 +133,10 @@ func (s *claimSearch) run(dir datadir.Dir, order ExitOrder) (err error) {
 		}
 	}
 
-	locks := []bond.Lock{s.federation.RefundLock(s.owner)}
-	if invitation, err := dir.Invitation(); err != nil {
-		return err
-	} else if invitation != nil && invitation.Treasury != [33]byte{} {
-		locks = append(locks, s.federation.DepositLock(invitation.Treasury, s.owner))
-	}
-	for _, claim := range claims {
-		if !slices.Contains(locks, claim.Lock) {
-			locks = append(locks, claim.Lock)
-		}
-	}
-	for _, at := range order.Outputs {
-		if err := s.try(at, locks...); err != nil {
-			return err
-		}
-	}
-
-	// Only a bond or a deposit of the full amount rules out a refund. Dust from a third party must not hide the refund.
+	// Only a bond or a deposit of the full amount ends the search, so dust from a third party cannot hide the bond.
 	isFull := func(c unspentClaim) bool { return c.Value >= s.federation.Terms.Amount }
-	if len(claims) > 0 && !slices.ContainsFunc(s.found, isFull) {
-		if err := s.scanForRefund(lastSeen - min(lastSeen, chain.FinalDepth)); err != nil {
+	if lastSeen > 0 && !slices.ContainsFunc(s.found, isFull) {
+		if err := s.scan(dir, lastSeen-min(lastSeen, chain.FinalDepth)); err != nil {
 			return err
 		}
 	}
@@ -163,8 +146,8 @@ func (s *claimSearch) run(dir datadir.Dir, order ExitOrder) (err error) {
 	return nil
 }
 
-// try adds an output if it is unspent, and has one of the locks with this member as its owner.
-func (s *claimSearch) try(at wire.OutPoint, locks ...bond.Lock) error {
+// try adds an output if it is unspent, and has a lock with this member as its owner.
+func (s *claimSearch) try(at wire.OutPoint, lock bond.Lock) error {
 	utxo, isUnspent, err := s.node.Unspent(at)
 	if err != nil {
 		return fmt.Errorf("look up %v: %w", at, err)
@@ -172,22 +155,28 @@ func (s *claimSearch) try(at wire.OutPoint, locks ...bond.Lock) error {
 	if !isUnspent || slices.ContainsFunc(s.found, func(c unspentClaim) bool { return c.OutPoint == at }) {
 		return nil
 	}
-	for _, lock := range locks {
-		output, err := lock.Output()
-		if err == nil && lock.Owner == s.owner && bytes.Equal(output.Script, utxo.Script) {
-			s.found = append(s.found, unspentClaim{bond.UTXO{OutPoint: at, Value: utxo.Value, Lock: lock}, utxo.Height})
-		}
+	output, err := lock.Output()
+	if err == nil && lock.Owner == s.owner && bytes.Equal(output.Script, utxo.Script) {
+		s.found = append(s.found, unspentClaim{bond.UTXO{OutPoint: at, Value: utxo.Value, Lock: lock}, utxo.Height})
 	}
 	return nil
 }
 
-// scanForRefund reads the blocks from a height on. A member is refunded after it has stopped following the log, so its
-// claims lack the refund. Anybody can pay the same script, so the scan does not stop at the first such output.
-func (s *claimSearch) scanForRefund(from bitcoin.Height) error {
-	lock := s.federation.RefundLock(s.owner)
-	refund, err := lock.Output()
+// scan reads the blocks from a height on, for outputs that the member has not recorded: its deposit, and its bond
+// after later renewals. Their scripts follow from the recovery file.
+func (s *claimSearch) scan(dir datadir.Dir, from bitcoin.Height) error {
+	file, err := dir.Recovery()
+	if file == nil {
+		return err
+	}
+	isForeign := func(lock bond.Lock) bool { return lock.Owner != s.owner }
+	outputs, err := bond.Derive(slices.DeleteFunc(file.BondLocks(s.owner), isForeign))
 	if err != nil {
 		return err
+	}
+	locks := make(map[string]bond.Lock)
+	for _, output := range outputs {
+		locks[string(output.Script)] = output.Lock
 	}
 	for height := from; height <= s.status.Height; height++ {
 		var block *wire.MsgBlock
@@ -196,11 +185,13 @@ func (s *claimSearch) scanForRefund(from bitcoin.Height) error {
 			block, err = s.node.Block(hash)
 		}
 		if err != nil {
-			return fmt.Errorf("search block %d for the refund: %w", height, err)
+			return hint.Add(fmt.Errorf("search block %d for the bond: %w", height, err),
+				"with a pruned node, use 'frostfed rescue bond exit', which needs no old blocks")
 		}
 		for _, tx := range block.Transactions {
 			for i, out := range tx.TxOut {
-				if !bytes.Equal(out.PkScript, refund.Script) {
+				lock, ok := locks[string(out.PkScript)]
+				if !ok {
 					continue
 				}
 				if err := s.try(wire.OutPoint{Hash: tx.TxHash(), Index: uint32(i)}, lock); err != nil {

@@ -70,6 +70,9 @@ func (f Founder) Start(ctx context.Context, p Founding, founders int, show func(
 	if plan.Modules, err = moduleSpecs(ctx, f.Config, p); err != nil {
 		return err
 	}
+	if err := checkCards(plan, card); err != nil { // before the others get the code
+		return err
+	}
 	meeting, err := founding.NewMeeting(hostID, self, plan, secret)
 	if err != nil {
 		return err
@@ -300,6 +303,9 @@ func (f Founder) takeStep(ctx context.Context, founder *founding.Founder, card *
 			return err
 		}
 		if err := checkBirthday(ctx, f.Chain, founder.Plan()); err != nil {
+			return err
+		}
+		if err := checkCards(founder.Plan(), card); err != nil {
 			return err
 		}
 		founder.Enter(card)

@@ -91,3 +91,19 @@ func checkBirthday(ctx context.Context, b backend.Backend, plan membership.Plan)
 	}
 	return err
 }
+
+// checkCards returns an error if the federation has bonds, and a card has no valid refund address.
+func checkCards(plan membership.Plan, cards ...*membership.Card) error {
+	if terms, err := member.ParamsOf(plan.Modules, bonds.Name, bonds.DecodeParams); terms == nil {
+		return err
+	}
+	network, err := bitcoin.ParseNetwork(plan.Network)
+	if err != nil {
+		return err
+	}
+	var problems []error
+	for _, card := range cards {
+		problems = append(problems, bonds.CheckCard(network, card))
+	}
+	return errors.Join(problems...)
+}

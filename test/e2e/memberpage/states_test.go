@@ -141,7 +141,8 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 	rest.GetCreatePayout().Order.Context = []byte(markup)
 	all := []*pb.Proposal{rest}
 	for _, text := range []string{
-		`admitMember: {card: "frostcard1:xyz", replaces: "members/x", deposit: {outpoint: "` + txid + `:0"}}`,
+		`admitMember: {card: "frostcard1:xyz", replaces: "members/x"}`,
+		`closeFederation: {reserveAddress: "bcrt1qxyz"}`,
 		`removeMember: {member: "members/x"}`,
 		`rotateShares: {}`,
 		`createKey: {keyId: "ssh", suite: "SUITE_ED25519"}`,

@@ -41,6 +41,9 @@ type Config struct {
 	// Holds and Unchecked are the first values of the cluster's fields with these names.
 	Holds     Holds
 	Unchecked bool
+
+	// RefundAddress returns the refund address for the card of the node with a name. It may be nil.
+	RefundAddress func(name string) string
 }
 
 // Holds keeps changes of the committee from completing, including the founding.
@@ -156,7 +159,11 @@ func (c *Cluster[T]) addMember() *Member[T] {
 	index := len(c.Members)
 	seed := sha256.Sum256(fmt.Append(nil, "member", index))
 	secrets := must(memberkey.Derive(seed[:], 0))
-	card := must(membership.NewCard(secrets, fmt.Sprintf("m%x", seed[:2]), 0, nil, func() [32]byte { return seed }))
+	aux := func() [32]byte { return seed }
+	card := must(membership.NewCard(secrets, fmt.Sprintf("m%x", seed[:2]), 0, nil, aux))
+	if c.cfg.RefundAddress != nil {
+		card = must(card.WithRefundAddress(secrets, c.cfg.RefundAddress(card.Name), aux))
+	}
 	m := &Member[T]{
 		Base:    Base{Index: index, ID: card.NodeID(), Card: card, Secrets: secrets, Charter: c.Charter},
 		cluster: c, disk: make(map[string]map[string][]byte),

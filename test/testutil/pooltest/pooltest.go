@@ -90,7 +90,11 @@ func New(t testing.TB) *Federation {
 	for _, k := range founders {
 		random := func() [32]byte { return [32]byte{1} }
 		addresses := []string{"/ip4/192.0.2.1/tcp/1"}
-		cards = append(cards, must(membership.NewCard(k.keys(), string(k), 1, addresses, random)))
+		card := must(membership.NewCard(k.keys(), string(k), 1, addresses, random))
+		if k == "bob" { // readers must skip both kinds of card
+			card = must(card.WithRefundAddress(k.keys(), "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", random))
+		}
+		cards = append(cards, card)
 	}
 	modules := []membership.ModuleSpec{{Name: "hub", Version: 1, Params: []byte("terms")}}
 	charter := must(membership.NewCharter("northpool", "regtest", cards, modules))

@@ -168,6 +168,7 @@ var knownErrors = []struct {
 	{frostfed.ErrDatabaseLost, ExitConfig, "see docs/run/recover.md for 'frostfed join --restored' and the rescue"},
 	{frostfed.ErrPassphrase, ExitError, "check the passphrase; the seed cannot be used without it"},
 	{frostfed.ErrLocked, ExitError, "if that process is this member's daemon, 'frostfed admin stop' ends it"},
+	{frostfed.ErrRefundAddress, ExitError, refundAddressHint},
 	{frostfed.ErrBirthday, ExitError, "check that the Bitcoin nodes of all founders have synced to the same chain"},
 	{frostfed.ErrModules, ExitConfig, "run the same program and version as the other members"},
 	{backup.ErrPassphrase, ExitError, "give the passphrase that the member had when the backup was made"},

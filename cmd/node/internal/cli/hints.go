@@ -9,6 +9,9 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 )
 
+const refundAddressHint = "the card's owner runs 'frostfed admin card --refund-address ADDRESS' with an address of " +
+	"their own wallet; then repeat this with the new card"
+
 // reasonHints maps the API's error reasons to hints. They replace the API's own hints, which refer to API calls instead
 // of commands.
 var reasonHints = map[pb.ErrorInfo_Reason]string{
@@ -23,7 +26,7 @@ var reasonHints = map[pb.ErrorInfo_Reason]string{
 	pb.ErrorInfo_REASON_PAYOUT_ID_USED:  "'frostfed payout list' shows that payout; a further payment needs a new ID",
 	pb.ErrorInfo_REASON_POLICY:          "check the spend against 'frostfed wallet limits' and the validator",
 	pb.ErrorInfo_REASON_NOT_APPROVED:    "'frostfed proposal list --all' shows the votes",
-	pb.ErrorInfo_REASON_BAD_DEPOSIT:     "see 'frostfed member bonds --deposit', or wait until it is 6 blocks deep",
+	pb.ErrorInfo_REASON_REFUND_ADDRESS:  refundAddressHint,
 	pb.ErrorInfo_REASON_BITCOIN_NODE:    "'frostfed doctor' checks this member's Bitcoin node",
 
 	pb.ErrorInfo_REASON_REQUEST_ID_REUSED: "give a new --request-id for new content",

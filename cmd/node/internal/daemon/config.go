@@ -48,5 +48,5 @@ func limits(f config.File) frostfed.Limits {
 // RenewCard returns the member's card. Until the member belongs to a federation, it first replaces a card whose
 // addresses differ from the file's. Only then does it call passphrase.
 func RenewCard(dir string, f config.File, passphrase func() ([]byte, error)) (*membership.Card, error) {
-	return datadir.Dir(dir).RenewCard(peering.Network{Peering: f.Peering}, passphrase)
+	return datadir.Dir(dir).RenewCard("", peering.Network{Peering: f.Peering}, passphrase)
 }

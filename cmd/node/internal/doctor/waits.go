@@ -73,7 +73,7 @@ var remedies = []remedy{
 	when(Warning, "pay into an address from 'frostfed wallet address', or use 'frostfed payout cancel'",
 		pb.Wait_REASON_FUNDS),
 	when(Warning, "wait for lower fees, or for more payouts to share the fee", pb.Wait_REASON_TOO_SMALL),
-	when(Warning, "the operators of these nodes must pay the amount that 'frostfed member bonds --deposit' shows",
+	when(Warning, "each of these nodes pays once, as its 'frostfed member bonds' shows, and then waits for a block",
 		pb.Wait_REASON_DEPOSIT_MISSING),
 	when(Warning, "'frostfed member bonds' shows the fee reserve, and the address for donations to it",
 		pb.Wait_REASON_TRANSITION_DUE, pb.Wait_REASON_FEE_RESERVE_LOW),

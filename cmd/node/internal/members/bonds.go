@@ -13,55 +13,31 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/verify"
 )
 
-// showDeposit prints the deposit of the node whose card is in a file, or of this node if cardFile is empty.
-func showDeposit(ctx context.Context, a *cli.App, c cli.MemberClient, cardFile string) error {
-	request := new(pb.GetDepositAddressRequest)
-	if cardFile != "" {
-		card, err := cli.ReadCardFile(a, cardFile)
-		if err != nil {
-			return err
-		}
-		request.Card = card.String()
-	}
-	d, err := c.GetDepositAddress(ctx, request)
-	if err != nil {
-		return err
-	}
-	return a.Show(d, func(w io.Writer) {
-		cli.Fields(w, [][2]string{
-			{"address", d.Address},
-			{"amount", cli.Amount(d.AmountSat) + " or more, in a single output"},
-			{"descriptor", d.OutputDescriptor},
-		})
-		fmt.Fprintln(w, "\nnext: pay it. A newcomer then sends its card and the outpoint (TXID:INDEX) "+
-			"to the members. Keep the outpoint.")
-	})
-}
-
 // bondsView is all that "member bonds" shows.
 type bondsView struct {
+	self        string // the resource name of this node
 	status      *pb.BondStatus
 	bonds       *pb.ListBondsResponse
 	transitions *pb.ListTransitionsResponse
 }
 
 func memberBondsCmd(a *cli.App) *cobra.Command {
-	var folder, card string
-	var deposit bool
+	var folder string
 	cmd := &cobra.Command{
 		Use:   "bonds",
-		Short: "Show the bonds and their history, or where to pay the deposit for a bond",
+		Short: "Show the bonds, where to pay a deposit, and what is being returned",
 		Long: `Show the terms of the bonds, the fee reserve, each node's bond, and the newest
 transitions. A transition is a transaction that locks, renews or refunds bonds.
 
---deposit shows the address and the amount that this node must pay, in a single output. The
-federation turns the deposit into a bond, which is the member's collateral. If the deposit
-never becomes a bond, you can reclaim it with 'frostfed member exit'. A founder's deposit
-address exists only after the founders have generated their first key.
+If this node owes a deposit, the command first shows where to pay it. That address exists
+once the founders have generated their first key, or the members have admitted this node.
+Refunds and short, double or late deposits return to the refund address on their owner's
+card. The command lists them until they have confirmed.
 
 --export writes the charter and the proof of each transition into a folder, as input for
 'frostfed verify federation'. It also writes the file exit.claims, which lets
@@ -69,17 +45,10 @@ address exists only after the founders have generated their first key.
 contains a secret. Repeat the command to bring the folder up to date.
 
 JSON: status, bonds and history, which are BondStatus, ListBondsResponse and
-ListTransitionsResponse of the API. With --export: folder, federationId, proofs.
-With --deposit: DepositAddress of the API.`,
+ListTransitionsResponse of the API. With --export: folder, federationId, proofs.`,
 		Example: `  frostfed member bonds
-  frostfed member bonds --deposit
   frostfed member bonds --export ./bonds`,
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
-			if deposit {
-				return showDeposit(ctx, a, c, card)
-			} else if card != "" {
-				return cli.Usage(errors.New("--card needs --deposit"), "")
-			}
 			v, err := viewBonds(ctx, c)
 			if err != nil {
 				return err
@@ -91,14 +60,20 @@ With --deposit: DepositAddress of the API.`,
 		}),
 	}
 	cmd.Flags().StringVar(&folder, "export", "", "folder to which the public files are written")
-	cmd.Flags().BoolVar(&deposit, "deposit", false, "show where to pay the deposit for a bond")
-	cmd.Flags().StringVar(&card, "card", "", "with --deposit, the card `FILE` of another node that will pay")
-	cmd.MarkFlagsMutuallyExclusive("deposit", "export")
 	return cmd
 }
 
 func viewBonds(ctx context.Context, c cli.MemberClient) (v bondsView, err error) {
-	if v.status, err = c.GetBondStatus(ctx, &pb.GetBondStatusRequest{}); err != nil {
+	member, err := c.GetStatus(ctx, &pb.GetStatusRequest{})
+	if err != nil {
+		return v, err
+	}
+	v.self = member.Self.GetName()
+	v.status, err = c.GetBondStatus(ctx, &pb.GetBondStatusRequest{})
+	if member.Role == pb.Role_ROLE_OUTSIDER && !cli.HasReason(err, pb.ErrorInfo_REASON_NOT_IN_CHARTER) {
+		return v, cli.NotReady(errors.New("this node has not seen its admission, so it has no deposit address yet"),
+			"pay nothing yet; the members first run 'frostfed member admit CARD'")
+	} else if err != nil {
 		return v, err
 	}
 	if v.bonds, err = cli.AllPages(ctx, c.ListBonds, &pb.ListBondsRequest{}); err != nil {
@@ -111,20 +86,47 @@ func viewBonds(ctx context.Context, c cli.MemberClient) (v bondsView, err error)
 // shownTransitions is the number of transitions that are printed without --json.
 const shownTransitions = 10
 
+// printDeposit tells the operator how to pay, and reports whether this node owes a deposit.
+func (v bondsView) printDeposit(w io.Writer) bool {
+	own := protocols.Find(v.bonds.Bonds, func(b *pb.Bond) bool {
+		return b.Member.GetName() == v.self && b.Stage == pb.Bond_STAGE_MISSING
+	})
+	switch {
+	case own == nil:
+		return false
+	case own.DepositAddress == "":
+		fmt.Fprint(w, "Your deposit address appears here once all founders have been online together.\n\n")
+		return true
+	}
+	cli.Fields(w, [][2]string{
+		{"pay to", own.DepositAddress},
+		{"amount", cli.Amount(v.status.BondSat+v.status.EntryFeeSat) + " or more, in a single output"},
+		{"URI", own.DepositUri},
+		{"returns to", own.RefundAddress},
+	})
+	fmt.Fprint(w, "\nnext: pay the whole amount once. The payment appears below after its first confirmation.\n\n")
+	return true
+}
+
 func (v bondsView) print(w io.Writer) {
 	s := v.status
+	donations := s.ReserveAddress
+	if v.printDeposit(w) {
+		donations = "" // a deposit that went there by mistake would not be returned
+	}
 	reserve := cli.Amount(s.ReserveSat + s.DonationsSat)
 	if s.ReserveLow {
 		reserve += ", which is LOW: a renewal costs " + cli.Amount(s.RenewalFeeSat)
 	}
 	cli.Fields(w, [][2]string{
+		{"federation", closingText(s)},
 		{"bond", fmt.Sprintf("%s, and an entry fee of %s", cli.Amount(s.BondSat), cli.Amount(s.EntryFeeSat))},
 		{"exit delay", fmt.Sprintf("%d blocks for a bond, %d for a deposit", s.ExitDelayBlocks, s.DepositDelayBlocks)},
 		{"fines", fmt.Sprintf("%s for silence, %s for a fault, %s for equivocation",
 			cli.Amount(s.SilenceFineSat), cli.Amount(s.FaultFineSat), cli.Amount(s.EquivocationFineSat))},
 		{"next renewal", cli.UnlessZero(s.RenewalHeight, func(h int32) string { return "at block " + cli.Count(h) })},
 		{"fee reserve", reserve},
-		{"donate to", s.ReserveAddress},
+		{"donate to", donations},
 	})
 	var rows [][]string
 	for _, b := range v.bonds.Bonds {
@@ -134,6 +136,13 @@ func (v bondsView) print(w io.Writer) {
 		})
 	}
 	cli.TableBelow(w, "MEMBER STAGE BTC FINE EXIT-FROM OUTPOINT", rows)
+	for _, r := range s.Returns {
+		fmt.Fprintln(w)
+		cli.Fields(w, [][2]string{
+			{"returning", fmt.Sprintf("%s (%s: %s)", cli.Amount(r.ValueSat), r.Owner, r.Reason)},
+			{"from", r.Outpoint}, {"to", r.Address}, {"waits until", r.Until},
+		})
+	}
 	rows = nil
 	all := v.transitions.Transitions
 	for _, t := range all[max(0, len(all)-shownTransitions):] {

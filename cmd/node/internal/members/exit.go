@@ -23,7 +23,6 @@ type exitFlags struct {
 	phrase     cli.PhraseFlags
 	node       cli.ChainFlags
 	to, claims string
-	outputs    []string
 	feeRate    float64
 	send       bool
 }
@@ -36,11 +35,9 @@ func memberExitCmd(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "exit --to ADDRESS",
 		Short: "Withdraw your bond, deposit or refund without the other members",
-		Long: `Withdraw this member's money without the federation and without a daemon. The command can
-spend three kinds of output: the refund of a member that has left, a deposit that never
-became a bond, and a bond whose time lock (the exit delay) has expired because the
-federation did not renew it. If the federation still works, run 'frostfed member leave'
-first.
+		Long: `Withdraw this member's money without the federation and without a daemon. The command spends
+each bond, deposit and refund whose time lock has expired. You need it only if the
+federation has stopped, because a working federation returns your money by itself.
 
 The command needs the data folder, the passphrase and a Bitcoin node. Without --send
 it only prints the signed transactions. If the fee was too low, repeat the command with a
@@ -50,8 +47,7 @@ that an output is still time-locked.
 JSON: exits (outpoint, amountSat, validFromHeight, state, error, txid, tx). A state
 is ready, sent, locked, rejected or dust.`,
 		Example: `  frostfed member exit --to bc1q...
-  frostfed member exit --to bc1q... --fee-rate 8.5 --send
-  frostfed member exit --to bc1q... --output 4f1c...:0 --send    # a deposit that was never admitted`,
+  frostfed member exit --to bc1q... --fee-rate 8.5 --send`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("fee-rate") && !(f.feeRate >= 0.1 && f.feeRate <= maxExitFeeRate) {
 				return cli.Usage(fmt.Errorf("--fee-rate %g is out of range", f.feeRate), "give 0.1 to 10000 sat/vB")
@@ -59,8 +55,8 @@ is ready, sent, locked, rejected or dust.`,
 			exits, err := signExits(cmd.Context(), a, f)
 			switch {
 			case errors.Is(err, frostfed.ErrNothingToExit):
-				return cli.Hinted(err, "name a deposit with --output; if the bond has moved while this member was "+
-					"offline, give the file exit.claims from 'frostfed member bonds --export' as --claims")
+				return cli.Hinted(err, "look for a refund in your wallet; if the members have changed since this "+
+					"member last ran, give the file exit.claims from 'frostfed member bonds --export' as --claims")
 			case errors.Is(err, bitcoin.ErrFeeRate):
 				return cli.Usage(err, "give --fee-rate in sat/vB")
 			case err != nil:
@@ -73,7 +69,6 @@ is ready, sent, locked, rejected or dust.`,
 	flags.StringVar(&f.to, "to", "", "address of your own wallet")
 	flags.Float64Var(&f.feeRate, "fee-rate", 0, "fee rate in sat/vB (default the Bitcoin node's estimate)")
 	flags.BoolVar(&f.send, "send", false, "broadcast the transactions that are valid already")
-	flags.StringArrayVar(&f.outputs, "output", nil, "`TXID:INDEX` of a further deposit or refund to spend (repeatable)")
 	flags.StringVar(&f.claims, "claims", "", "`FILE` exit.claims from another member; it need not be trusted")
 	cli.Require(cmd, "to")
 	f.phrase.Add(cmd)
@@ -123,13 +118,6 @@ func exitOrder(a *cli.App, f exitFlags, networkName string) (frostfed.ExitOrder,
 	}
 	if _, err := bitcoin.ParseDefinedAddress(network, f.to); err != nil {
 		return order, cli.Usage(fmt.Errorf("--to: %w", err), "give an address of your own wallet on %s", networkName)
-	}
-	for _, text := range f.outputs {
-		output, err := wire.NewOutPointFromString(text)
-		if err != nil {
-			return order, cli.Usage(fmt.Errorf("--output %q: %w", text, err), "give TXID:INDEX")
-		}
-		order.Outputs = append(order.Outputs, *output)
 	}
 	if f.claims != "" {
 		raw, err := a.ReadFile(f.claims, 64<<20)

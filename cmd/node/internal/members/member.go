@@ -17,6 +17,7 @@ func Cmd(a *cli.App) *cobra.Command {
 		memberHistoryCmd(a),
 		memberEvidenceCmd(a),
 		memberBondsCmd(a),
+		memberCloseCmd(a),
 		memberExitCmd(a),
 	)
 }

@@ -131,7 +131,7 @@ JSON: Invitation of the API.`,
 }
 
 func memberAdmitCmd(a *cli.App) *cobra.Command {
-	var deposit, replace string
+	var replace string
 	var c vote.Consent
 	cmd := &cobra.Command{
 		Use:   "admit CARD",
@@ -139,13 +139,11 @@ func memberAdmitCmd(a *cli.App) *cobra.Command {
 		Long: `Vote to admit the node that CARD describes. CARD is the card's text or a file that
 contains it. The new member receives a share of every key, so first confirm the card's
 fingerprint with its operator. The node becomes a member once its daemon is running and
-has received its shares. In a federation with bonds, its bond must be locked first.
+has received its shares. In a federation with bonds, it pays its deposit after this vote.
 All of the federation's addresses and public keys stay valid.`,
 		Example: `  frostfed member admit frank.card
-  frostfed member admit frank.card --replace dave --wait
-  frostfed member admit frank.card --deposit 9f3c...e1:0`,
+  frostfed member admit frank.card --replace dave --wait`,
 	}
-	cmd.Flags().StringVar(&deposit, "deposit", "", "with bonds: the `TXID:INDEX` of the deposit that the newcomer paid")
 	cmd.Flags().StringVar(&replace, "replace", "", "the `MEMBER` that leaves when the newcomer enters")
 	cli.AddYesFlag(cmd, &c.Yes)
 	return vote.WithVote(a, cmd, "the newcomer is a member", func(s *vote.Session, args []string) error {
@@ -162,9 +160,6 @@ All of the federation's addresses and public keys stay valid.`,
 				return err
 			}
 			admit.Replaces = old.Name
-		}
-		if deposit != "" {
-			admit.Deposit = &pb.Deposit{Outpoint: deposit}
 		}
 		change := &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}}
 		p, err := s.PreviewAndDecide(change, c, "Vote to admit "+card.Name+"?")
@@ -184,6 +179,10 @@ All of the federation's addresses and public keys stay valid.`,
 			case err != nil:
 				return "", err
 			case m.Role == pb.Role_ROLE_APPLICANT:
+				if _, err := s.Member.GetBondStatus(s.Ctx, &pb.GetBondStatusRequest{}); err == nil {
+					return card.Name + " is admitted, and becomes a member once it runs and its bond is locked; " +
+						"its operator pays the deposit that 'frostfed member bonds' shows", nil
+				}
 				return card.Name + " is admitted, and becomes a member once it runs and has its shares", nil
 			case m.Role == pb.Role_ROLE_DEPARTED:
 				return "", cli.Hinted(fmt.Errorf("%s was dropped", card.Name), "'frostfed member list' shows the cause")

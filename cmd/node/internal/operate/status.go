@@ -219,7 +219,7 @@ var waitHints = map[pb.Wait_Reason]string{
 	pb.Wait_REASON_FUNDS:           "frostfed wallet address --help",
 	pb.Wait_REASON_AT_LIMIT:        "frostfed payout bump --help",
 	pb.Wait_REASON_REORGANISED:     "frostfed wallet abandon --help",
-	pb.Wait_REASON_DEPOSIT_MISSING: "frostfed member bonds --deposit",
+	pb.Wait_REASON_DEPOSIT_MISSING: "frostfed member bonds",
 	pb.Wait_REASON_FEE_RESERVE_LOW: "frostfed member bonds",
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/rescue"
 )
@@ -21,32 +20,14 @@ func rescueBondCmd(a *cli.App) *cobra.Command {
 	cmd.Long = `Return each bond and each deposit to its owner when the daemons no longer work.
 
 If t operators have their backups, the bonds can be returned immediately: the operators run the
-subcommand 'plan' and sign the refunds with 'frostfed rescue sign', and each owner then withdraws
-its refund with the subcommand 'exit'. With fewer than t backups, each owner must wait until the
+subcommand 'plan' and sign the refunds with 'frostfed rescue sign'. Each refund goes to the
+address on its owner's card. With fewer than t backups, each owner must wait until the
 time lock of its bond expires, and then withdraw the bond with 'exit'. Follow docs/run/rescue.md.`
 	return cmd
 }
 
-func cardsFlag(cmd *cobra.Command, cards *[]string) {
-	cmd.Flags().StringArrayVar(cards, "card", nil,
-		"`FILE` with the card of a further owner, such as a newcomer that was never admitted")
-}
-
-// cardOwners reads the cards of the flag --card.
-func (r *rescuer) cardOwners(cards []string) (owners []bond.Holder, _ error) {
-	for _, name := range cards {
-		card, err := cli.CardArgument(r.App, name)
-		if err != nil {
-			return nil, err
-		}
-		owners = append(owners, bond.Holder{BondKey: card.Bond})
-	}
-	return owners, nil
-}
-
 func rescueBondDescriptorsCmd(a *cli.App) *cobra.Command {
 	r := &rescuer{App: a}
-	var cards []string
 	cmd := &cobra.Command{
 		Use:   "descriptors",
 		Short: "Print the descriptors with which a Bitcoin node finds the bonds",
@@ -54,30 +35,25 @@ func rescueBondDescriptorsCmd(a *cli.App) *cobra.Command {
 descriptors cover the bonds, deposits and refunds of the members and applicants, and the
 state output, which holds the fee reserve. They contain no secret.
 
-The recovery file does not list nodes that were never admitted, or members that left long
-ago. To include the outputs of such a node, its operator passes the node's backup with
---backup, and anybody else passes the node's card with --card.`,
+They also cover the next 128 renewals of the bonds, but no later change of members. A node
+that was admitted after the recovery file was written finds its deposit with --backup.`,
 		Example: `  frostfed rescue bond descriptors --recovery recovery.json > bond-descriptors.json
   bitcoin-cli -rpcclienttimeout=0 -stdin scantxoutset start < bond-descriptors.json > bond-scan.json`,
 	}
-	cardsFlag(cmd, &cards)
-	r.addBackupFlags(cmd, "your own backup `FILE`, to cover your own deposits and refunds")
+	r.addBackupFlags(cmd, "your own backup `FILE`, to cover your own deposits")
 	return r.command(cmd, func(ctx context.Context, _ []string) error {
 		federation, err := r.federation()
 		if err != nil {
 			return err
 		}
-		owners, err := r.cardOwners(cards)
-		if err != nil {
-			return err
-		}
+		var owners [][32]byte
 		if r.backupFile != "" {
 			b, err := r.openBackup(ctx)
 			if err != nil {
 				return err
 			}
 			b.Wipe()
-			owners = append(owners, bond.Holder{BondKey: b.Card.Bond})
+			owners = append(owners, b.Card.Bond)
 		}
 		descriptors, err := federation.BondDescriptors(owners...)
 		if err != nil {
@@ -91,7 +67,6 @@ ago. To include the outputs of such a node, its operator passes the node's backu
 func rescueBondPlanCmd(a *cli.App) *cobra.Command {
 	r := &rescuer{App: a}
 	var order rescue.Order
-	var cards []string
 	var scanFile string
 	var feeRate float64
 	var highFee bool
@@ -102,8 +77,8 @@ func rescueBondPlanCmd(a *cli.App) *cobra.Command {
 and one plan for the state output, which holds the fee reserve. The command needs no
 secret, and broadcasts nothing. Continue with 'frostfed rescue sign'.
 
-A bond or a deposit can be sent only to its owner's refund address, which each signer
-derives from the script of the output being spent. The transaction fee comes out of the
+A bond or a deposit can be sent only to its owner's refund address, on which each signer
+verifies the owner's signature. The transaction fee comes out of the
 refund and is at most a tenth of the amount, even with --allow-high-fee. No fine is
 deducted. Only the fee reserve is sent to the address given with --to.
 
@@ -117,7 +92,6 @@ JSON: as for 'frostfed rescue plan'. A refund also has an owner.`,
 	f.Float64Var(&feeRate, "fee-rate", 0, "fee rate in sat/vB")
 	f.StringSliceVar(&order.Operators, "signers", nil, "`NAMES` of the members whose operators can sign")
 	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or more than a tenth of the funds")
-	cardsFlag(cmd, &cards)
 	cli.Require(cmd, "scan", "to", "fee-rate", "signers")
 	return r.command(cmd, func(_ context.Context, args []string) (err error) {
 		if order.FeeRate, err = cli.ParseFeeRate(feeRate); err != nil {
@@ -127,15 +101,11 @@ JSON: as for 'frostfed rescue plan'. A refund also has an owner.`,
 		if err != nil {
 			return err
 		}
-		owners, err := r.cardOwners(cards)
-		if err != nil {
-			return err
-		}
 		scan, err := r.scan(scanFile)
 		if err != nil {
 			return err
 		}
-		refunds, err := federation.Refunds(scan, order, owners...)
+		refunds, err := federation.Refunds(scan, order)
 		if err != nil {
 			return err
 		}
@@ -156,9 +126,8 @@ func rescueBondExitCmd(a *cli.App) *cobra.Command {
 		Short: "Withdraw your own refund, bond or deposit, using only your backup",
 		Long: `Sign a transaction for each of your refunds, bonds and deposits in the result of the UTXO
 scan, and write the transactions into FOLDER. The command needs no other member, and
-broadcasts nothing. A refund can be spent after one block. A bond or a deposit can be
-spent after its time lock has expired; the command shows the first block height at which
-that is possible.
+broadcasts nothing. An output can be spent after its time lock has expired; the command
+shows the first block height at which that is possible.
 
 If the fee was too low, repeat the command with a higher --fee-rate.
 

@@ -263,7 +263,7 @@ func printPlans(w io.Writer, plans []rescuePlan) {
 		rows = append(rows, [2]string{"spends", fmt.Sprintf("%s in %d UTXOs", cli.Amount(int64(p.TotalSat)), p.Inputs)})
 		if p.Owner != "" {
 			rows = append(rows,
-				[2]string{"refunds", p.Owner + "; only the key that owns this UTXO can spend the refund"})
+				[2]string{"refunds", p.Owner + "; the key that owns this UTXO has signed the address"})
 		}
 		for _, out := range p.Outputs {
 			rows = append(rows, [2]string{"pays", cli.Amount(int64(out.AmountSat)) + " to " + out.Address})

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -170,6 +171,7 @@ JSON: federation, name, network, founders, threshold, birthday, bonds, pool.`,
 // CardCmd returns the command 'frostfed admin card'.
 func CardCmd(a *cli.App) *cobra.Command {
 	var phrase cli.PhraseFlags
+	var refund string
 	cmd := &cobra.Command{
 		Use:   "card",
 		Short: "Print this member's card",
@@ -179,22 +181,27 @@ other operators know that it comes from you.
 
 If the member's addresses have changed, for example through the setting listen or
 announce, and the member has not founded or joined a federation yet, the command signs a
-new card. It needs the passphrase only in that case.
+new card. It does the same for --refund-address. Only then does it need the passphrase.
 
-JSON: card, fingerprint, name, peerId, addresses.`,
+JSON: card, fingerprint, name, peerId, addresses, refundAddress.`,
 		Example: "  frostfed admin card > alice.card",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dir, file, err := a.LoadConfig()
 			if err != nil {
 				return err
 			}
-			card, err := renewCard(cmd.Context(), a, dir, file, phrase)
+			if err := checkRefundAddress(file.Network, refund); err != nil {
+				return err
+			}
+			passphrase := func() ([]byte, error) { return a.Passphrase(cmd.Context(), phrase, false) }
+			card, err := datadir.Dir(dir).RenewCard(refund, peering.Network{Peering: file.Peering}, passphrase)
 			if err != nil {
 				return err
 			}
 			result := map[string]any{
 				"card": card.String(), "name": card.Name, "peerId": peer.ID(card.NodeID()).String(),
 				"addresses": append([]string{}, card.Addrs...), "fingerprint": cli.CardFingerprint(card),
+				"refundAddress": card.Refund.Address,
 			}
 			return a.Show(result, func(w io.Writer) {
 				fmt.Fprintln(w, card)
@@ -202,8 +209,29 @@ JSON: card, fingerprint, name, peerId, addresses.`,
 			})
 		},
 	}
+	addRefundFlag(cmd, &refund)
 	phrase.Add(cmd)
 	return cmd
+}
+
+func addRefundFlag(cmd *cobra.Command, address *string) {
+	cmd.Flags().StringVar(address, "refund-address", "",
+		"needed with bonds: the `ADDRESS` in your own wallet to which your bond returns")
+}
+
+// checkRefundAddress checks the value of --refund-address, which may be empty.
+func checkRefundAddress(networkName, address string) error {
+	if address == "" {
+		return nil
+	}
+	network, err := bitcoin.ParseNetwork(networkName)
+	if err != nil {
+		return err
+	}
+	if _, err := bitcoin.ParseDefinedAddress(network, address); err != nil {
+		return cli.Usage(fmt.Errorf("--refund-address: %w", err), "give an address of your own wallet on %v", network)
+	}
+	return nil
 }
 
 // renewCard is daemon.RenewCard with the passphrase that the flags name.

@@ -353,7 +353,7 @@ func (f *foundRun) showFounded() error {
 		}
 		fmt.Fprintf(w, "The federation %s is founded. Next: %s\n", cli.Clean(view.Name), f.Next("run"))
 		if view.Bonds != nil {
-			fmt.Fprintf(w, "Then pay your deposit: %s\n", f.Next("member bonds --deposit"))
+			fmt.Fprintf(w, "Once all founders run, this shows where to pay your deposit: %s\n", f.Next("member bonds"))
 		}
 		fmt.Fprintf(w, "Before it holds funds, set recovery_copy in config.toml and make a backup: %s\n",
 			f.Next("backup create FILE"))

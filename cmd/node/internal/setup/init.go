@@ -28,7 +28,7 @@ type initFlags struct {
 	port                    uint16
 	listen, announce, seeds []string
 	lan                     bool
-	proxy                   string
+	proxy, refund           string
 	chain                   config.Chain
 	workFactor              int
 	phrase                  cli.PhraseFlags
@@ -74,6 +74,7 @@ JSON: dir, config, name, network, card.`,
 	flags.StringVar(&f.chain.User, "chain-user", "", "RPC user")
 	flags.StringVar(&f.chain.PasswordFile, "chain-password-file", "", "file whose first line is the RPC password")
 	flags.StringVar(&f.chain.CertFile, "chain-cert-file", "", "TLS certificate of the Bitcoin node")
+	addRefundFlag(cmd, &f.refund)
 	cli.AddWorkFactorFlag(cmd, &f.workFactor)
 	f.phrase.Add(cmd)
 	cmd.MarkFlagsMutuallyExclusive("port", "listen", "proxy")
@@ -93,6 +94,9 @@ func initMember(cmd *cobra.Command, a *cli.App, f initFlags) error {
 	if err := hint.Join(cli.CheckWorkFactor(f.workFactor), file.Validate()); err != nil {
 		return cli.WithCode(err, cli.ExitUsage)
 	}
+	if err := checkRefundAddress(f.network, f.refund); err != nil {
+		return err
+	}
 	if err := datadir.Dir(dir).CheckInit(f.name, peering.Network{Peering: file.Peering}); err != nil {
 		return err
 	}
@@ -101,7 +105,7 @@ func initMember(cmd *cobra.Command, a *cli.App, f initFlags) error {
 	}
 
 	cfg := daemon.Config(dir, file)
-	cfg.WorkFactor = f.workFactor
+	cfg.WorkFactor, cfg.RefundAddress = f.workFactor, f.refund
 	if cfg.Passphrase, err = a.Passphrase(cmd.Context(), f.phrase, true); err != nil {
 		return err
 	}
@@ -123,6 +127,7 @@ func initMember(cmd *cobra.Command, a *cli.App, f initFlags) error {
 			{"member", f.name + " on " + f.network},
 			{"folder", dir},
 			{"addresses", describeAddresses(parsed)},
+			{"refund address", f.refund},
 			{"Bitcoin node", describeLogin(file.Chain)},
 		})
 		fmt.Fprintf(w, "\nNext, run one of these commands:\n")

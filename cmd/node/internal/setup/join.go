@@ -38,8 +38,8 @@ members, the command asks once whether to use the public IPFS network. It asks o
 terminal; scripts answer with --public-network.
 
 Afterwards start 'frostfed run'. This node becomes a member after enough members have run
-'frostfed member admit' with its card. In a federation with bonds, this node must first
-pay a deposit; see 'frostfed member bonds --deposit'.
+'frostfed member admit' with its card. In a federation with bonds, this node must then
+pay the deposit that 'frostfed member bonds' shows.
 
 A member whose data folder was restored, or whose database was lost, joins again with
 --restored and a fresh invitation. It needs no admission. The command asks you to confirm
@@ -92,13 +92,11 @@ JSON: members, committeeFingerprint; without --restored also charter, card, fing
 				fmt.Fprintf(w, "  - Set recovery_copy in config.toml, and make a backup: %s\n",
 					a.Next("backup create FILE"))
 				fmt.Fprintf(w, "  - Start your member, and keep it running: %s\n", a.Next("run"))
-				if view.Bonds != nil {
-					fmt.Fprintf(w, "  - Pay your deposit: %s\n", a.Next("member bonds --deposit"))
-					fmt.Fprintln(w, "  - Send your card and the deposit's outpoint to the members. They run: "+
-						"frostfed member admit CARD --deposit TXID:INDEX")
-					return
-				}
 				fmt.Fprintln(w, "  - Send your card to the members. They run: frostfed member admit CARD")
+				if view.Bonds != nil {
+					fmt.Fprintf(w, "  - Once they have, pay your deposit within five days: %s\n",
+						a.Next("member bonds"))
+				}
 			})
 		},
 	}

@@ -16,6 +16,7 @@ import (
 )
 
 type historyResult struct {
+	Closed       bool         `json:"closed"`
 	FederationID string       `json:"federationId"`
 	Name         string       `json:"name"`
 	Network      string       `json:"network"`
@@ -63,7 +64,7 @@ at any time), released (the federation has left it for its owner to spend) or sp
 check does not prove that the members' keys are held by different people.
 
 JSON: federationId, name, network, transition, txid, height, committee, members,
-treasuryKey, lockedSat, reserveSat, tipHeight, tipHash, bonds.`,
+treasuryKey, lockedSat, reserveSat, tipHeight, tipHash, bonds, closed.`,
 		Example: `  frostfed verify federation ./bonds --federation 8bac54ab...
   frostfed verify federation ./bonds --charter charter.toml --json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -116,6 +117,9 @@ func newHistoryResult(charter *membership.Charter, h *verify.History) historyRes
 		Committee: d.Committee, TreasuryKey: hex.EncodeToString(d.Key[:]), ReserveSat: int64(last.Reserve),
 		TipHeight: h.Tip.Height, TipHash: h.Tip.Hash.String(),
 	}
+	if r.Closed = d.IsLast(); r.Closed {
+		r.ReserveSat = 0
+	}
 	for _, m := range d.Members {
 		r.Members = append(r.Members, m.Name)
 	}
@@ -141,11 +145,15 @@ func newHistoryResult(charter *membership.Charter, h *verify.History) historyRes
 }
 
 func (r historyResult) print(w io.Writer) {
+	committee := fmt.Sprintf("%d at that time, with the members %v", r.Committee, r.Members)
+	if r.Closed {
+		committee = fmt.Sprintf("%d has closed the federation", r.Committee)
+	}
 	cli.Fields(w, [][2]string{
 		{"federation", r.Name + " on " + r.Network},
 		{"id", r.FederationID},
 		{"transition", fmt.Sprintf("%d is the newest, in block %d: %s", r.Transition, r.Height, r.TxID)},
-		{"committee", fmt.Sprintf("%d at that time, with the members %v", r.Committee, r.Members)},
+		{"committee", committee},
 		{"treasury key", r.TreasuryKey},
 		{"locked", cli.Amount(r.LockedSat) + " in bonds, and a fee reserve of " + cli.Amount(r.ReserveSat)},
 		{"checked up to", fmt.Sprintf("block %d, %s", r.TipHeight, r.TipHash)},

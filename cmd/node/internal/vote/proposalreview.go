@@ -98,28 +98,7 @@ func (r *Review) examineAdmission(
 	r.details = cardFields(card)
 	r.add("note", "the newcomer gets a share of every key: compare the fingerprint with its operator")
 	if admit.Replaces != "" {
-		if err := r.addMember(ctx, c, "replaces", admit.Replaces); err != nil {
-			return err
-		}
-	}
-	if admit.Deposit == nil {
-		if _, err := c.GetBondStatus(ctx, &pb.GetBondStatusRequest{}); err == nil {
-			r.add("deposit", "none yet; the newcomer must pay it after the admission")
-		}
-		return nil
-	}
-	r.add("deposit", admit.Deposit.Outpoint)
-	if r.State != pb.Proposal_STATE_OPEN {
-		return nil
-	}
-	found, err := c.VerifyDeposit(ctx, &pb.VerifyDepositRequest{Card: admit.Card, Outpoint: admit.Deposit.Outpoint})
-	switch {
-	case err != nil:
-		r.problem = "this member's node does not confirm the deposit: " + cli.PlainError(err)
-	case string(found.TreasuryKey) != string(admit.Deposit.TreasuryKey):
-		r.problem = "the deposit was paid under another treasury key than the proposal names"
-	default:
-		r.add("deposit check", "ok: this member's node has it unspent and 6 blocks deep")
+		return r.addMember(ctx, c, "replaces", admit.Replaces)
 	}
 	return nil
 }

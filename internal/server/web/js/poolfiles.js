@@ -190,7 +190,10 @@ function readCharter(r) {
   r.expect(6);
   const name = text(r.prefixed(1)), network = text(r.prefixed(1));
   const founders = r.list(1, () => {
-    r.bytes(1); // the card's version
+    if (r.int(1) === 2) { // the card has a signed refund address
+      r.prefixed(1);
+      r.bytes(64);
+    }
     r.prefixed(1); // its name
     const identity = r.bytes(32);
     r.bytes(105); // other keys and the date

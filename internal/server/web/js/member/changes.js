@@ -75,13 +75,14 @@ const CHANGES = {
     effect: 'The newcomer gets a share of every key, and a vote.',
     body: html`${facts(
       p.description && ['Description', foreign(p.description)],
-      ['Card', mono(c.card)],
-      c.deposit && ['Deposit', html`${mono(c.deposit.outpoint)}<br>${lookUp(p, async () => {
-        await call('VerifyDeposit', { card: c.card, outpoint: c.deposit.outpoint });
-        return html`<span class="good">Your Bitcoin node confirms this deposit.</span>`;
-      })}`])}
+      ['Card', mono(c.card)])}
       <p class="soft">Anybody can choose any name. Compare the whole card with the newcomer, over a channel that you
         trust.</p>`,
+  }),
+  closeFederation: c => ({
+    title: 'Close the federation',
+    effect: 'A last transaction refunds all bonds.',
+    body: facts(['The fee reserve goes to', mono(c.reserveAddress)]),
   }),
   removeMember: c => ({
     title: html`Remove ${member(c.member)}`,

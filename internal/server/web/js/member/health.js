@@ -15,7 +15,7 @@ const PROBLEMS = {
   REASON_PROOF_TOO_LARGE: ['A member has cheated', 'member evidence'],
   REASON_FEE_RESERVE_LOW: ['The fee reserve of the bonds is low', 'member bonds'],
   REASON_STATE_OUTPUT_SPENT: ['The bonds can no longer be renewed', 'member bonds'],
-  REASON_DEPOSIT_MISSING: ['A deposit is missing', 'member bonds --deposit'],
+  REASON_DEPOSIT_MISSING: ['A deposit is missing', 'member bonds'],
 };
 
 /** Returns the first line of the page: its tone, its text, and the explanation below it. */

@@ -1,0 +1,56 @@
+package members
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+)
+
+func memberCloseCmd(a *cli.App) *cobra.Command {
+	var c vote.Consent
+	cmd := &cobra.Command{
+		Use:   "close ADDRESS",
+		Short: "Vote to close the federation and refund all bonds",
+		Long: `Vote to close a federation with bonds. Once no other payment is unconfirmed, each bond
+returns to the refund address on its owner's card, and the fee reserve goes to ADDRESS.
+All operators must give the same address.
+
+This cannot be undone, so first pay the miners and empty the treasury, as
+docs/run/members.md describes. Keep the members running until 'frostfed member bonds'
+shows that the federation is closed.`,
+		Example: "  frostfed member close bc1q... --wait",
+	}
+	cli.AddYesFlag(cmd, &c.Yes)
+	return vote.WithVote(a, cmd, "all bonds have returned", func(s *vote.Session, args []string) error {
+		closing := &pb.Proposal_CloseFederation{ReserveAddress: args[0]}
+		change := &pb.Proposal{Change: &pb.Proposal_CloseFederation_{CloseFederation: closing}}
+		question := fmt.Sprintf("Vote to close the federation, and to send the fee reserve to %s?", args[0])
+		p, err := s.PreviewAndDecide(change, c, question)
+		if err != nil {
+			return err
+		}
+		return s.ShowEffect(p, "The federation is "+closedText+".", func() (string, error) {
+			if status, err := s.Member.GetBondStatus(s.Ctx, &pb.GetBondStatusRequest{}); err != nil || status.Closed {
+				return "", err
+			}
+			return "the federation is closing; keep this member running, and see 'frostfed member bonds'", nil
+		})
+	})
+}
+
+const closedText = "closed; the members may stop after six more blocks"
+
+// closingText describes the progress of the closing, or is empty.
+func closingText(s *pb.BondStatus) string {
+	switch {
+	case s.Closed:
+		return closedText
+	case s.ClosingAddress != "":
+		return "closing; keep the members running. The fee reserve goes to " + s.ClosingAddress
+	}
+	return ""
+}

@@ -1,0 +1,85 @@
+package bonds_test
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/sim/market"
+)
+
+func (w *world) closeProposal(heir string) []byte {
+	w.t.Helper()
+	proposal, err := bonds.CloseProposal(bitcoin.Regtest, market.Address(heir))
+	w.must(err)
+	return proposal
+}
+
+func (w *world) wantClosed() {
+	w.t.Helper()
+	_, isDone := w.app().bonds.Closing()
+	if rest, waits := w.app().wallet.Balance(bonds.Name), w.Members[0].Waits(); !isDone || rest > 0 || len(waits) > 0 {
+		w.t.Fatalf("closed: %t, with %v and the waits %v; want nothing left", isDone, rest, waits)
+	}
+}
+
+// TestClosingReturnsEverything checks rule B14: the last transition waits for an open payout while renewals go on, and
+// the bonds and the reserve are returned once, although a reorganisation replaces that transition.
+func TestClosingReturnsEverything(t *testing.T) {
+	w := newBonded(t, 2)
+	w.Unchecked = false
+	w.market.Pay(w.firstAddress(), 10_000_000)
+	w.mine(6)
+	w.decidePayout("payee", 10_000)
+	w.MustDecide(bonds.Name, w.closeProposal("heir"))
+	w.wantNoTransition("while a payout is unconfirmed")
+	w.wantWait(bonds.WaitTransition, true, "while a payout is unconfirmed")
+	w.idle(28)
+	w.mine(6)
+	if renewal := w.verify(2)[1].Descriptor; len(renewal.Bonds) != 2 {
+		t.Fatalf("the transition beside the payout is %+v, want a renewal", renewal)
+	}
+
+	cheap := w.pending()
+	w.bump(3)
+	w.mine(1)
+	if _, isDone := w.app().bonds.Closing(); isDone {
+		t.Error("the closing is done before the returns have confirmed")
+	}
+	w.mine(1)
+	w.reorg(2, cheap)
+	w.mine(50)
+	w.wantClosed()
+	for _, m := range w.Members {
+		w.wantRefunded(m, amount)
+	}
+	if last := w.verify(3)[2]; !last.Descriptor.IsLast() || w.returnedTo("heir") != last.Reserve {
+		t.Errorf("the heir has %v after %+v, want the reserve of %v", w.returnedTo("heir"), last, last.Reserve)
+	}
+}
+
+// TestClosingBeforeTheFirstTransition checks rule B14: founders that give up get back their deposits, and the decision
+// is final.
+func TestClosingBeforeTheFirstTransition(t *testing.T) {
+	w := newWorld(t, 2)
+	w.deposit(w.Members[0])
+	w.donate(30_000)
+	w.mine(6)
+	w.MustDecide(bonds.Name, w.closeProposal("heir"))
+	w.wantRefunded(w.Members[0], w.params.Deposit())
+	if got := w.returnedTo("heir"); got != 30_000 {
+		t.Errorf("the heir has %v, want the donation", got)
+	}
+	w.wantClosed()
+	for name, proposal := range map[string][]byte{
+		bonds.Name: w.closeProposal("thief"), membership.Name: membership.AdmitProposal(w.NewNode().Card, ""),
+	} {
+		err := w.Members[0].Check(name, module.Proposal, proposal)
+		if !errors.Is(err, bonds.ErrClosed) || errors.Is(err, module.ErrDecided) {
+			t.Errorf("proposal to %s after the closing: error %v, want %v", name, err, bonds.ErrClosed)
+		}
+	}
+}
