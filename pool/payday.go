@@ -75,7 +75,7 @@ func (l Limit) PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.
 	}
 	fanOut := rate.Fee(weightOf(len(inputs), len(p.Pages)+min(1, len(p.Carry))))
 	overhead := fanOut + bitcoin.Sat(len(p.Pages))*rate.Fee(weightOf(1, 0))
-	if paid := p.paid(); overhead > percent(1, paid) {
+	if paid := p.paid(); overhead > terms.maxOverhead(paid) {
 		return nil, fmt.Errorf("%w: %d sat for paying %d", ErrOverhead, overhead, paid)
 	}
 	return p, nil
@@ -143,6 +143,14 @@ func newPayday(inputs []UTXO, choose func(balances Table) []Account) (*Payday, e
 	// The pages must follow from the final amounts alone, because RebuildPayday knows nothing else.
 	payees = largestFirst(payees, Account.Payable)
 	return &Payday{Inputs: inputs, Pages: paginate(payees), Carry: carry}, nil
+}
+
+// maxOverhead returns how much of a payday may go to fees other than those for the payees' own outputs.
+func (t Terms) maxOverhead(paid bitcoin.Sat) bitcoin.Sat {
+	if t == t.Closing() {
+		return percent(5, paid)
+	}
+	return percent(1, paid)
 }
 
 // withinPaydayLimits returns the longest prefix of the payees that one payday may pay.

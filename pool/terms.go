@@ -33,6 +33,13 @@ type Terms struct {
 // DefaultTerms returns the terms for mainnet: four weeks, one week and half a year.
 func DefaultTerms() Terms { return Terms{WillDelay: 4032, RungDelay: 1008, IdleAfter: 26_280} }
 
+// Closing returns the terms for the paydays of a pool whose balances will not grow. Every account is idle, and the
+// overhead may be 5 % of the total paid. No charter can have these terms.
+func (t Terms) Closing() Terms {
+	t.IdleAfter = 0
+	return t
+}
+
 // Validate returns an error if a period is 0, or if BIP 68 cannot express the lock time of the last rung.
 func (t Terms) Validate() error {
 	switch {

@@ -169,6 +169,8 @@ type Pool struct {
 	StatementId string `protobuf:"bytes,4,opt,name=statement_id,json=statementId,proto3" json:"statement_id,omitempty"`
 	// The least number of blocks between two paydays.
 	PaydayBlocks int32 `protobuf:"varint,5,opt,name=payday_blocks,json=paydayBlocks,proto3" json:"payday_blocks,omitempty"`
+	// Whether the operators have closed the pool, so that paydays also pay small balances.
+	Closing bool `protobuf:"varint,20,opt,name=closing,proto3" json:"closing,omitempty"`
 	// The age in blocks at which the federation moves a UTXO to a new output, which restarts the time lock of its last
 	// will.
 	RenewalBlocks int32 `protobuf:"varint,6,opt,name=renewal_blocks,json=renewalBlocks,proto3" json:"renewal_blocks,omitempty"`
@@ -247,6 +249,13 @@ func (x *Pool) GetPaydayBlocks() int32 {
 		return x.PaydayBlocks
 	}
 	return 0
+}
+
+func (x *Pool) GetClosing() bool {
+	if x != nil {
+		return x.Closing
+	}
+	return false
 }
 
 func (x *Pool) GetRenewalBlocks() int32 {
@@ -1325,13 +1334,14 @@ var File_frostfed_v1_pool_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v1/pool.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\x83\x03\n" +
+	"\x16frostfed/v1/pool.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\x9d\x03\n" +
 	"\x04Pool\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12,\n" +
 	"\x12next_payday_height\x18\x02 \x01(\x05R\x10nextPaydayHeight\x12'\n" +
 	"\x0fpayday_proposal\x18\x03 \x01(\tR\x0epaydayProposal\x12!\n" +
 	"\fstatement_id\x18\x04 \x01(\tR\vstatementId\x12#\n" +
-	"\rpayday_blocks\x18\x05 \x01(\x05R\fpaydayBlocks\x12%\n" +
+	"\rpayday_blocks\x18\x05 \x01(\x05R\fpaydayBlocks\x12\x18\n" +
+	"\aclosing\x18\x14 \x01(\bR\aclosing\x12%\n" +
 	"\x0erenewal_blocks\x18\x06 \x01(\x05R\rrenewalBlocks\x12*\n" +
 	"\x11will_delay_blocks\x18\a \x01(\x05R\x0fwillDelayBlocks\x12(\n" +
 	"\x10cut_basis_points\x18\b \x01(\x05R\x0ecutBasisPoints\x12\x1f\n" +

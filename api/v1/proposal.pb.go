@@ -210,6 +210,7 @@ type Proposal struct {
 	//	*Proposal_AdmitMember_
 	//	*Proposal_RemoveMember_
 	//	*Proposal_CloseFederation_
+	//	*Proposal_ClosePool_
 	//	*Proposal_RotateShares_
 	//	*Proposal_CreateKey_
 	//	*Proposal_RetireKey_
@@ -426,6 +427,15 @@ func (x *Proposal) GetCloseFederation() *Proposal_CloseFederation {
 	return nil
 }
 
+func (x *Proposal) GetClosePool() *Proposal_ClosePool {
+	if x != nil {
+		if x, ok := x.Change.(*Proposal_ClosePool_); ok {
+			return x.ClosePool
+		}
+	}
+	return nil
+}
+
 func (x *Proposal) GetRotateShares() *Proposal_RotateShares {
 	if x != nil {
 		if x, ok := x.Change.(*Proposal_RotateShares_); ok {
@@ -571,6 +581,11 @@ type Proposal_CloseFederation_ struct {
 	CloseFederation *Proposal_CloseFederation `protobuf:"bytes,50,opt,name=close_federation,json=closeFederation,proto3,oneof"`
 }
 
+type Proposal_ClosePool_ struct {
+	// Pay out the pool's small balances.
+	ClosePool *Proposal_ClosePool `protobuf:"bytes,51,opt,name=close_pool,json=closePool,proto3,oneof"`
+}
+
 type Proposal_RotateShares_ struct {
 	// Renew all shares.
 	RotateShares *Proposal_RotateShares `protobuf:"bytes,22,opt,name=rotate_shares,json=rotateShares,proto3,oneof"`
@@ -646,6 +661,8 @@ func (*Proposal_AdmitMember_) isProposal_Change() {}
 func (*Proposal_RemoveMember_) isProposal_Change() {}
 
 func (*Proposal_CloseFederation_) isProposal_Change() {}
+
+func (*Proposal_ClosePool_) isProposal_Change() {}
 
 func (*Proposal_RotateShares_) isProposal_Change() {}
 
@@ -1266,6 +1283,43 @@ func (x *Proposal_RemoveMember) GetFine() bool {
 	return false
 }
 
+// Closes the pool: a payday is due at once, and all later paydays also pay small balances. This cannot be undone.
+type Proposal_ClosePool struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Proposal_ClosePool) Reset() {
+	*x = Proposal_ClosePool{}
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Proposal_ClosePool) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Proposal_ClosePool) ProtoMessage() {}
+
+func (x *Proposal_ClosePool) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Proposal_ClosePool.ProtoReflect.Descriptor instead.
+func (*Proposal_ClosePool) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 2}
+}
+
 // Closes a federation with bonds. Once no other payment is unconfirmed, a last transition refunds all bonds. This
 // cannot be undone, and no node can be admitted afterwards.
 type Proposal_CloseFederation struct {
@@ -1278,7 +1332,7 @@ type Proposal_CloseFederation struct {
 
 func (x *Proposal_CloseFederation) Reset() {
 	*x = Proposal_CloseFederation{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[11]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1290,7 +1344,7 @@ func (x *Proposal_CloseFederation) String() string {
 func (*Proposal_CloseFederation) ProtoMessage() {}
 
 func (x *Proposal_CloseFederation) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[11]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1303,7 +1357,7 @@ func (x *Proposal_CloseFederation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_CloseFederation.ProtoReflect.Descriptor instead.
 func (*Proposal_CloseFederation) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 2}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 3}
 }
 
 func (x *Proposal_CloseFederation) GetReserveAddress() string {
@@ -1324,7 +1378,7 @@ type Proposal_RotateShares struct {
 
 func (x *Proposal_RotateShares) Reset() {
 	*x = Proposal_RotateShares{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[12]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1336,7 +1390,7 @@ func (x *Proposal_RotateShares) String() string {
 func (*Proposal_RotateShares) ProtoMessage() {}
 
 func (x *Proposal_RotateShares) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[12]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1349,7 +1403,7 @@ func (x *Proposal_RotateShares) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_RotateShares.ProtoReflect.Descriptor instead.
 func (*Proposal_RotateShares) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 3}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 4}
 }
 
 func (x *Proposal_RotateShares) GetCommittee() int64 {
@@ -1377,7 +1431,7 @@ type Proposal_CreateKey struct {
 
 func (x *Proposal_CreateKey) Reset() {
 	*x = Proposal_CreateKey{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[13]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1389,7 +1443,7 @@ func (x *Proposal_CreateKey) String() string {
 func (*Proposal_CreateKey) ProtoMessage() {}
 
 func (x *Proposal_CreateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[13]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1402,7 +1456,7 @@ func (x *Proposal_CreateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_CreateKey.ProtoReflect.Descriptor instead.
 func (*Proposal_CreateKey) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 4}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 5}
 }
 
 func (x *Proposal_CreateKey) GetKeyId() string {
@@ -1445,7 +1499,7 @@ type Proposal_RetireKey struct {
 
 func (x *Proposal_RetireKey) Reset() {
 	*x = Proposal_RetireKey{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[14]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1457,7 +1511,7 @@ func (x *Proposal_RetireKey) String() string {
 func (*Proposal_RetireKey) ProtoMessage() {}
 
 func (x *Proposal_RetireKey) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[14]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1470,7 +1524,7 @@ func (x *Proposal_RetireKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_RetireKey.ProtoReflect.Descriptor instead.
 func (*Proposal_RetireKey) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 5}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 6}
 }
 
 func (x *Proposal_RetireKey) GetKey() string {
@@ -1494,7 +1548,7 @@ type Proposal_UpgradeModule struct {
 
 func (x *Proposal_UpgradeModule) Reset() {
 	*x = Proposal_UpgradeModule{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[15]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1506,7 +1560,7 @@ func (x *Proposal_UpgradeModule) String() string {
 func (*Proposal_UpgradeModule) ProtoMessage() {}
 
 func (x *Proposal_UpgradeModule) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[15]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1519,7 +1573,7 @@ func (x *Proposal_UpgradeModule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_UpgradeModule.ProtoReflect.Descriptor instead.
 func (*Proposal_UpgradeModule) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 6}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 7}
 }
 
 func (x *Proposal_UpgradeModule) GetModule() string {
@@ -1549,7 +1603,7 @@ type Proposal_ModuleProposal struct {
 
 func (x *Proposal_ModuleProposal) Reset() {
 	*x = Proposal_ModuleProposal{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[16]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1561,7 +1615,7 @@ func (x *Proposal_ModuleProposal) String() string {
 func (*Proposal_ModuleProposal) ProtoMessage() {}
 
 func (x *Proposal_ModuleProposal) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[16]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1574,7 +1628,7 @@ func (x *Proposal_ModuleProposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_ModuleProposal.ProtoReflect.Descriptor instead.
 func (*Proposal_ModuleProposal) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 7}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 8}
 }
 
 func (x *Proposal_ModuleProposal) GetModule() string {
@@ -1605,7 +1659,7 @@ type Proposal_CreatePayout struct {
 
 func (x *Proposal_CreatePayout) Reset() {
 	*x = Proposal_CreatePayout{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[17]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1617,7 +1671,7 @@ func (x *Proposal_CreatePayout) String() string {
 func (*Proposal_CreatePayout) ProtoMessage() {}
 
 func (x *Proposal_CreatePayout) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[17]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1630,7 +1684,7 @@ func (x *Proposal_CreatePayout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_CreatePayout.ProtoReflect.Descriptor instead.
 func (*Proposal_CreatePayout) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 8}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 9}
 }
 
 func (x *Proposal_CreatePayout) GetPayoutId() string {
@@ -1659,7 +1713,7 @@ type Proposal_Cancel struct {
 
 func (x *Proposal_Cancel) Reset() {
 	*x = Proposal_Cancel{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[18]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1671,7 +1725,7 @@ func (x *Proposal_Cancel) String() string {
 func (*Proposal_Cancel) ProtoMessage() {}
 
 func (x *Proposal_Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[18]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1684,7 +1738,7 @@ func (x *Proposal_Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_Cancel.ProtoReflect.Descriptor instead.
 func (*Proposal_Cancel) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 9}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 10}
 }
 
 func (x *Proposal_Cancel) GetTarget() string {
@@ -1705,7 +1759,7 @@ type Proposal_ResumeSpending struct {
 
 func (x *Proposal_ResumeSpending) Reset() {
 	*x = Proposal_ResumeSpending{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[19]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1717,7 +1771,7 @@ func (x *Proposal_ResumeSpending) String() string {
 func (*Proposal_ResumeSpending) ProtoMessage() {}
 
 func (x *Proposal_ResumeSpending) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[19]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1730,7 +1784,7 @@ func (x *Proposal_ResumeSpending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_ResumeSpending.ProtoReflect.Descriptor instead.
 func (*Proposal_ResumeSpending) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 10}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 11}
 }
 
 func (x *Proposal_ResumeSpending) GetTxid() string {
@@ -1752,7 +1806,7 @@ type Proposal_AbandonPayment struct {
 
 func (x *Proposal_AbandonPayment) Reset() {
 	*x = Proposal_AbandonPayment{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[20]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1764,7 +1818,7 @@ func (x *Proposal_AbandonPayment) String() string {
 func (*Proposal_AbandonPayment) ProtoMessage() {}
 
 func (x *Proposal_AbandonPayment) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[20]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1777,7 +1831,7 @@ func (x *Proposal_AbandonPayment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_AbandonPayment.ProtoReflect.Descriptor instead.
 func (*Proposal_AbandonPayment) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 11}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 12}
 }
 
 func (x *Proposal_AbandonPayment) GetPayment() string {
@@ -1802,7 +1856,7 @@ type Proposal_BumpFee struct {
 
 func (x *Proposal_BumpFee) Reset() {
 	*x = Proposal_BumpFee{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[21]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1814,7 +1868,7 @@ func (x *Proposal_BumpFee) String() string {
 func (*Proposal_BumpFee) ProtoMessage() {}
 
 func (x *Proposal_BumpFee) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[21]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1827,7 +1881,7 @@ func (x *Proposal_BumpFee) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_BumpFee.ProtoReflect.Descriptor instead.
 func (*Proposal_BumpFee) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 12}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 13}
 }
 
 func (x *Proposal_BumpFee) GetPayment() string {
@@ -1856,7 +1910,7 @@ type Proposal_ImportOutputs struct {
 
 func (x *Proposal_ImportOutputs) Reset() {
 	*x = Proposal_ImportOutputs{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[22]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1868,7 +1922,7 @@ func (x *Proposal_ImportOutputs) String() string {
 func (*Proposal_ImportOutputs) ProtoMessage() {}
 
 func (x *Proposal_ImportOutputs) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[22]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1881,7 +1935,7 @@ func (x *Proposal_ImportOutputs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_ImportOutputs.ProtoReflect.Descriptor instead.
 func (*Proposal_ImportOutputs) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 13}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 14}
 }
 
 func (x *Proposal_ImportOutputs) GetOutputs() []*Proposal_ImportOutputs_Output {
@@ -1905,7 +1959,7 @@ type Proposal_Sweep struct {
 
 func (x *Proposal_Sweep) Reset() {
 	*x = Proposal_Sweep{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1917,7 +1971,7 @@ func (x *Proposal_Sweep) String() string {
 func (*Proposal_Sweep) ProtoMessage() {}
 
 func (x *Proposal_Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1930,7 +1984,7 @@ func (x *Proposal_Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_Sweep.ProtoReflect.Descriptor instead.
 func (*Proposal_Sweep) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 14}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 15}
 }
 
 func (x *Proposal_Sweep) GetOutpoints() []string {
@@ -1962,7 +2016,7 @@ type Proposal_Payday struct {
 
 func (x *Proposal_Payday) Reset() {
 	*x = Proposal_Payday{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[24]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1974,7 +2028,7 @@ func (x *Proposal_Payday) String() string {
 func (*Proposal_Payday) ProtoMessage() {}
 
 func (x *Proposal_Payday) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[24]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1987,7 +2041,7 @@ func (x *Proposal_Payday) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_Payday.ProtoReflect.Descriptor instead.
 func (*Proposal_Payday) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 15}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 16}
 }
 
 func (x *Proposal_Payday) GetHeight() int32 {
@@ -2028,7 +2082,7 @@ type Proposal_ImportOutputs_Output struct {
 
 func (x *Proposal_ImportOutputs_Output) Reset() {
 	*x = Proposal_ImportOutputs_Output{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[25]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2040,7 +2094,7 @@ func (x *Proposal_ImportOutputs_Output) String() string {
 func (*Proposal_ImportOutputs_Output) ProtoMessage() {}
 
 func (x *Proposal_ImportOutputs_Output) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[25]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2053,7 +2107,7 @@ func (x *Proposal_ImportOutputs_Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_ImportOutputs_Output.ProtoReflect.Descriptor instead.
 func (*Proposal_ImportOutputs_Output) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 13, 0}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 14, 0}
 }
 
 func (x *Proposal_ImportOutputs_Output) GetOutpoint() string {
@@ -2088,7 +2142,7 @@ var File_frostfed_v1_proposal_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\n" +
-	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf7\x1a\n" +
+	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc6\x1b\n" +
 	"\bProposal\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Proposal.StateR\x05state\x12\x16\n" +
@@ -2116,7 +2170,9 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\apreview\x18( \x01(\v2\x14.frostfed.v1.PreviewR\apreview\x12F\n" +
 	"\fadmit_member\x18\x14 \x01(\v2!.frostfed.v1.Proposal.AdmitMemberH\x00R\vadmitMember\x12I\n" +
 	"\rremove_member\x18\x15 \x01(\v2\".frostfed.v1.Proposal.RemoveMemberH\x00R\fremoveMember\x12R\n" +
-	"\x10close_federation\x182 \x01(\v2%.frostfed.v1.Proposal.CloseFederationH\x00R\x0fcloseFederation\x12I\n" +
+	"\x10close_federation\x182 \x01(\v2%.frostfed.v1.Proposal.CloseFederationH\x00R\x0fcloseFederation\x12@\n" +
+	"\n" +
+	"close_pool\x183 \x01(\v2\x1f.frostfed.v1.Proposal.ClosePoolH\x00R\tclosePool\x12I\n" +
 	"\rrotate_shares\x18\x16 \x01(\v2\".frostfed.v1.Proposal.RotateSharesH\x00R\frotateShares\x12@\n" +
 	"\n" +
 	"create_key\x18\x17 \x01(\v2\x1f.frostfed.v1.Proposal.CreateKeyH\x00R\tcreateKey\x12@\n" +
@@ -2139,7 +2195,8 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\fRemoveMember\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12'\n" +
 	"\x0fremaining_count\x18\x02 \x01(\x05R\x0eremainingCount\x12\x12\n" +
-	"\x04fine\x18\x03 \x01(\bR\x04fine\x1a:\n" +
+	"\x04fine\x18\x03 \x01(\bR\x04fine\x1a\v\n" +
+	"\tClosePool\x1a:\n" +
 	"\x0fCloseFederation\x12'\n" +
 	"\x0freserve_address\x18\x01 \x01(\tR\x0ereserveAddress\x1a,\n" +
 	"\fRotateShares\x12\x1c\n" +
@@ -2243,7 +2300,7 @@ func file_frostfed_v1_proposal_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_proposal_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_frostfed_v1_proposal_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_frostfed_v1_proposal_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_frostfed_v1_proposal_proto_goTypes = []any{
 	(Vote)(0),                             // 0: frostfed.v1.Vote
 	(Proposal_State)(0),                   // 1: frostfed.v1.Proposal.State
@@ -2258,73 +2315,75 @@ var file_frostfed_v1_proposal_proto_goTypes = []any{
 	(*WaitProposalRequest)(nil),           // 10: frostfed.v1.WaitProposalRequest
 	(*Proposal_AdmitMember)(nil),          // 11: frostfed.v1.Proposal.AdmitMember
 	(*Proposal_RemoveMember)(nil),         // 12: frostfed.v1.Proposal.RemoveMember
-	(*Proposal_CloseFederation)(nil),      // 13: frostfed.v1.Proposal.CloseFederation
-	(*Proposal_RotateShares)(nil),         // 14: frostfed.v1.Proposal.RotateShares
-	(*Proposal_CreateKey)(nil),            // 15: frostfed.v1.Proposal.CreateKey
-	(*Proposal_RetireKey)(nil),            // 16: frostfed.v1.Proposal.RetireKey
-	(*Proposal_UpgradeModule)(nil),        // 17: frostfed.v1.Proposal.UpgradeModule
-	(*Proposal_ModuleProposal)(nil),       // 18: frostfed.v1.Proposal.ModuleProposal
-	(*Proposal_CreatePayout)(nil),         // 19: frostfed.v1.Proposal.CreatePayout
-	(*Proposal_Cancel)(nil),               // 20: frostfed.v1.Proposal.Cancel
-	(*Proposal_ResumeSpending)(nil),       // 21: frostfed.v1.Proposal.ResumeSpending
-	(*Proposal_AbandonPayment)(nil),       // 22: frostfed.v1.Proposal.AbandonPayment
-	(*Proposal_BumpFee)(nil),              // 23: frostfed.v1.Proposal.BumpFee
-	(*Proposal_ImportOutputs)(nil),        // 24: frostfed.v1.Proposal.ImportOutputs
-	(*Proposal_Sweep)(nil),                // 25: frostfed.v1.Proposal.Sweep
-	(*Proposal_Payday)(nil),               // 26: frostfed.v1.Proposal.Payday
-	(*Proposal_ImportOutputs_Output)(nil), // 27: frostfed.v1.Proposal.ImportOutputs.Output
-	(*MemberRef)(nil),                     // 28: frostfed.v1.MemberRef
-	(*Wait)(nil),                          // 29: frostfed.v1.Wait
-	(*timestamppb.Timestamp)(nil),         // 30: google.protobuf.Timestamp
-	(*OrderConflict)(nil),                 // 31: frostfed.v1.OrderConflict
-	(*Preview)(nil),                       // 32: frostfed.v1.Preview
-	(*AddressQuota)(nil),                  // 33: frostfed.v1.AddressQuota
-	(*durationpb.Duration)(nil),           // 34: google.protobuf.Duration
-	(Suite)(0),                            // 35: frostfed.v1.Suite
-	(*Order)(nil),                         // 36: frostfed.v1.Order
+	(*Proposal_ClosePool)(nil),            // 13: frostfed.v1.Proposal.ClosePool
+	(*Proposal_CloseFederation)(nil),      // 14: frostfed.v1.Proposal.CloseFederation
+	(*Proposal_RotateShares)(nil),         // 15: frostfed.v1.Proposal.RotateShares
+	(*Proposal_CreateKey)(nil),            // 16: frostfed.v1.Proposal.CreateKey
+	(*Proposal_RetireKey)(nil),            // 17: frostfed.v1.Proposal.RetireKey
+	(*Proposal_UpgradeModule)(nil),        // 18: frostfed.v1.Proposal.UpgradeModule
+	(*Proposal_ModuleProposal)(nil),       // 19: frostfed.v1.Proposal.ModuleProposal
+	(*Proposal_CreatePayout)(nil),         // 20: frostfed.v1.Proposal.CreatePayout
+	(*Proposal_Cancel)(nil),               // 21: frostfed.v1.Proposal.Cancel
+	(*Proposal_ResumeSpending)(nil),       // 22: frostfed.v1.Proposal.ResumeSpending
+	(*Proposal_AbandonPayment)(nil),       // 23: frostfed.v1.Proposal.AbandonPayment
+	(*Proposal_BumpFee)(nil),              // 24: frostfed.v1.Proposal.BumpFee
+	(*Proposal_ImportOutputs)(nil),        // 25: frostfed.v1.Proposal.ImportOutputs
+	(*Proposal_Sweep)(nil),                // 26: frostfed.v1.Proposal.Sweep
+	(*Proposal_Payday)(nil),               // 27: frostfed.v1.Proposal.Payday
+	(*Proposal_ImportOutputs_Output)(nil), // 28: frostfed.v1.Proposal.ImportOutputs.Output
+	(*MemberRef)(nil),                     // 29: frostfed.v1.MemberRef
+	(*Wait)(nil),                          // 30: frostfed.v1.Wait
+	(*timestamppb.Timestamp)(nil),         // 31: google.protobuf.Timestamp
+	(*OrderConflict)(nil),                 // 32: frostfed.v1.OrderConflict
+	(*Preview)(nil),                       // 33: frostfed.v1.Preview
+	(*AddressQuota)(nil),                  // 34: frostfed.v1.AddressQuota
+	(*durationpb.Duration)(nil),           // 35: google.protobuf.Duration
+	(Suite)(0),                            // 36: frostfed.v1.Suite
+	(*Order)(nil),                         // 37: frostfed.v1.Order
 }
 var file_frostfed_v1_proposal_proto_depIdxs = []int32{
 	1,  // 0: frostfed.v1.Proposal.state:type_name -> frostfed.v1.Proposal.State
-	28, // 1: frostfed.v1.Proposal.author:type_name -> frostfed.v1.MemberRef
-	28, // 2: frostfed.v1.Proposal.yes_voters:type_name -> frostfed.v1.MemberRef
-	28, // 3: frostfed.v1.Proposal.no_voters:type_name -> frostfed.v1.MemberRef
-	29, // 4: frostfed.v1.Proposal.wait:type_name -> frostfed.v1.Wait
-	30, // 5: frostfed.v1.Proposal.create_time:type_name -> google.protobuf.Timestamp
-	30, // 6: frostfed.v1.Proposal.expire_time:type_name -> google.protobuf.Timestamp
-	30, // 7: frostfed.v1.Proposal.end_time:type_name -> google.protobuf.Timestamp
-	29, // 8: frostfed.v1.Proposal.own_wait:type_name -> frostfed.v1.Wait
+	29, // 1: frostfed.v1.Proposal.author:type_name -> frostfed.v1.MemberRef
+	29, // 2: frostfed.v1.Proposal.yes_voters:type_name -> frostfed.v1.MemberRef
+	29, // 3: frostfed.v1.Proposal.no_voters:type_name -> frostfed.v1.MemberRef
+	30, // 4: frostfed.v1.Proposal.wait:type_name -> frostfed.v1.Wait
+	31, // 5: frostfed.v1.Proposal.create_time:type_name -> google.protobuf.Timestamp
+	31, // 6: frostfed.v1.Proposal.expire_time:type_name -> google.protobuf.Timestamp
+	31, // 7: frostfed.v1.Proposal.end_time:type_name -> google.protobuf.Timestamp
+	30, // 8: frostfed.v1.Proposal.own_wait:type_name -> frostfed.v1.Wait
 	0,  // 9: frostfed.v1.Proposal.own_vote:type_name -> frostfed.v1.Vote
-	31, // 10: frostfed.v1.Proposal.conflicts:type_name -> frostfed.v1.OrderConflict
-	32, // 11: frostfed.v1.Proposal.preview:type_name -> frostfed.v1.Preview
+	32, // 10: frostfed.v1.Proposal.conflicts:type_name -> frostfed.v1.OrderConflict
+	33, // 11: frostfed.v1.Proposal.preview:type_name -> frostfed.v1.Preview
 	11, // 12: frostfed.v1.Proposal.admit_member:type_name -> frostfed.v1.Proposal.AdmitMember
 	12, // 13: frostfed.v1.Proposal.remove_member:type_name -> frostfed.v1.Proposal.RemoveMember
-	13, // 14: frostfed.v1.Proposal.close_federation:type_name -> frostfed.v1.Proposal.CloseFederation
-	14, // 15: frostfed.v1.Proposal.rotate_shares:type_name -> frostfed.v1.Proposal.RotateShares
-	15, // 16: frostfed.v1.Proposal.create_key:type_name -> frostfed.v1.Proposal.CreateKey
-	16, // 17: frostfed.v1.Proposal.retire_key:type_name -> frostfed.v1.Proposal.RetireKey
-	17, // 18: frostfed.v1.Proposal.upgrade_module:type_name -> frostfed.v1.Proposal.UpgradeModule
-	18, // 19: frostfed.v1.Proposal.module_proposal:type_name -> frostfed.v1.Proposal.ModuleProposal
-	19, // 20: frostfed.v1.Proposal.create_payout:type_name -> frostfed.v1.Proposal.CreatePayout
-	20, // 21: frostfed.v1.Proposal.cancel:type_name -> frostfed.v1.Proposal.Cancel
-	21, // 22: frostfed.v1.Proposal.resume_spending:type_name -> frostfed.v1.Proposal.ResumeSpending
-	22, // 23: frostfed.v1.Proposal.abandon_payment:type_name -> frostfed.v1.Proposal.AbandonPayment
-	24, // 24: frostfed.v1.Proposal.import_outputs:type_name -> frostfed.v1.Proposal.ImportOutputs
-	33, // 25: frostfed.v1.Proposal.raise_address_quota:type_name -> frostfed.v1.AddressQuota
-	25, // 26: frostfed.v1.Proposal.sweep:type_name -> frostfed.v1.Proposal.Sweep
-	26, // 27: frostfed.v1.Proposal.payday:type_name -> frostfed.v1.Proposal.Payday
-	23, // 28: frostfed.v1.Proposal.bump_fee:type_name -> frostfed.v1.Proposal.BumpFee
-	2,  // 29: frostfed.v1.ApproveRequest.proposal:type_name -> frostfed.v1.Proposal
-	2,  // 30: frostfed.v1.CreateProposalRequest.proposal:type_name -> frostfed.v1.Proposal
-	2,  // 31: frostfed.v1.ListProposalsResponse.proposals:type_name -> frostfed.v1.Proposal
-	34, // 32: frostfed.v1.WaitProposalRequest.timeout:type_name -> google.protobuf.Duration
-	35, // 33: frostfed.v1.Proposal.CreateKey.suite:type_name -> frostfed.v1.Suite
-	36, // 34: frostfed.v1.Proposal.CreatePayout.order:type_name -> frostfed.v1.Order
-	27, // 35: frostfed.v1.Proposal.ImportOutputs.outputs:type_name -> frostfed.v1.Proposal.ImportOutputs.Output
-	36, // [36:36] is the sub-list for method output_type
-	36, // [36:36] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	14, // 14: frostfed.v1.Proposal.close_federation:type_name -> frostfed.v1.Proposal.CloseFederation
+	13, // 15: frostfed.v1.Proposal.close_pool:type_name -> frostfed.v1.Proposal.ClosePool
+	15, // 16: frostfed.v1.Proposal.rotate_shares:type_name -> frostfed.v1.Proposal.RotateShares
+	16, // 17: frostfed.v1.Proposal.create_key:type_name -> frostfed.v1.Proposal.CreateKey
+	17, // 18: frostfed.v1.Proposal.retire_key:type_name -> frostfed.v1.Proposal.RetireKey
+	18, // 19: frostfed.v1.Proposal.upgrade_module:type_name -> frostfed.v1.Proposal.UpgradeModule
+	19, // 20: frostfed.v1.Proposal.module_proposal:type_name -> frostfed.v1.Proposal.ModuleProposal
+	20, // 21: frostfed.v1.Proposal.create_payout:type_name -> frostfed.v1.Proposal.CreatePayout
+	21, // 22: frostfed.v1.Proposal.cancel:type_name -> frostfed.v1.Proposal.Cancel
+	22, // 23: frostfed.v1.Proposal.resume_spending:type_name -> frostfed.v1.Proposal.ResumeSpending
+	23, // 24: frostfed.v1.Proposal.abandon_payment:type_name -> frostfed.v1.Proposal.AbandonPayment
+	25, // 25: frostfed.v1.Proposal.import_outputs:type_name -> frostfed.v1.Proposal.ImportOutputs
+	34, // 26: frostfed.v1.Proposal.raise_address_quota:type_name -> frostfed.v1.AddressQuota
+	26, // 27: frostfed.v1.Proposal.sweep:type_name -> frostfed.v1.Proposal.Sweep
+	27, // 28: frostfed.v1.Proposal.payday:type_name -> frostfed.v1.Proposal.Payday
+	24, // 29: frostfed.v1.Proposal.bump_fee:type_name -> frostfed.v1.Proposal.BumpFee
+	2,  // 30: frostfed.v1.ApproveRequest.proposal:type_name -> frostfed.v1.Proposal
+	2,  // 31: frostfed.v1.CreateProposalRequest.proposal:type_name -> frostfed.v1.Proposal
+	2,  // 32: frostfed.v1.ListProposalsResponse.proposals:type_name -> frostfed.v1.Proposal
+	35, // 33: frostfed.v1.WaitProposalRequest.timeout:type_name -> google.protobuf.Duration
+	36, // 34: frostfed.v1.Proposal.CreateKey.suite:type_name -> frostfed.v1.Suite
+	37, // 35: frostfed.v1.Proposal.CreatePayout.order:type_name -> frostfed.v1.Order
+	28, // 36: frostfed.v1.Proposal.ImportOutputs.outputs:type_name -> frostfed.v1.Proposal.ImportOutputs.Output
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_proposal_proto_init() }
@@ -2341,6 +2400,7 @@ func file_frostfed_v1_proposal_proto_init() {
 		(*Proposal_AdmitMember_)(nil),
 		(*Proposal_RemoveMember_)(nil),
 		(*Proposal_CloseFederation_)(nil),
+		(*Proposal_ClosePool_)(nil),
 		(*Proposal_RotateShares_)(nil),
 		(*Proposal_CreateKey_)(nil),
 		(*Proposal_RetireKey_)(nil),
@@ -2362,7 +2422,7 @@ func file_frostfed_v1_proposal_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_proposal_proto_rawDesc), len(file_frostfed_v1_proposal_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   26,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

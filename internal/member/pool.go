@@ -70,6 +70,8 @@ type PoolStatus struct {
 	NextPayday bitcoin.Height
 	Draft      *hub.Payday
 
+	IsClosing bool
+
 	// Statement is the newest statement that this process has published, or nil. The caller must not modify it.
 	Statement *pool.Statement
 }
@@ -77,7 +79,7 @@ type PoolStatus struct {
 // Status returns the present state of the pool.
 func (pl Pool) Status(ctx context.Context) (PoolStatus, error) {
 	return queryPool(ctx, pl.m, func(t turn, m *hub.Module) (PoolStatus, error) {
-		p := PoolStatus{Params: m.Params(), NextPayday: m.NextPayday()}
+		p := PoolStatus{Params: m.Params(), NextPayday: m.NextPayday(), IsClosing: m.IsClosing()}
 		p.Address, _ = m.Address()
 		p.Statement, _ = t.Bitcoin.HubReactor.Statement()
 		if draft, ok := m.Draft(); ok {

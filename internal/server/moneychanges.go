@@ -49,6 +49,8 @@ func (r roster) encodeMoneyChange(p *pb.Proposal) (moduleName string, body []byt
 			return "", nil, invalid("fee_rate_sat_per_kvb must be from 1 to %d", perKVB(bitcoin.MaxFeeRate))
 		}
 		return wallet.Name, wallet.BumpProposal(wallet.PaymentID(id), bitcoin.SatPerKWU((rate+3)/4)), err
+	case *pb.Proposal_ClosePool_:
+		return hub.Name, hub.CloseProposal(), nil
 	case *pb.Proposal_ImportOutputs_:
 		body, err = encodeImports(change.ImportOutputs.GetOutputs())
 		return chain.Name, body, err
@@ -93,7 +95,10 @@ func (r roster) setMoneyChange(p *pb.Proposal, moduleName string, body []byte) {
 			p.Change = &pb.Proposal_ImportOutputs_{ImportOutputs: change}
 		}
 	case hub.Name:
-		parsed, _ := hub.ParseProposal(body) // a malformed proposal has no payday
+		parsed, _ := hub.ParseProposal(body) // a malformed proposal has neither field
+		if parsed.Close {
+			p.Change = &pb.Proposal_ClosePool_{ClosePool: new(pb.Proposal_ClosePool)}
+		}
 		if d := parsed.Payday; d != nil {
 			p.Change = &pb.Proposal_Payday_{Payday: &pb.Proposal_Payday{
 				Height: clamp(d.Height), PayeeCount: int32(d.Payees), AmountSat: int64(d.Amount),

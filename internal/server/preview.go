@@ -56,6 +56,9 @@ func previewOf(p *pb.Proposal, members *member.Preview) *pb.Preview {
 		}
 		return warningOnly("Later committees cannot sign with this key. Move its funds first, and treat any later " +
 			"payment to its addresses as lost.")
+	case *pb.Proposal_ClosePool_:
+		return warningOnly("From now on, small miners are paid even if that costs about 15 % of their balances. " +
+			"This cannot be undone, so stop mining first.")
 	case *pb.Proposal_CloseFederation_:
 		out := warningOnly("All bonds return to their owners, and nobody can be admitted again. This cannot be undone.")
 		if members != nil && members.Unpaid > 0 {

@@ -72,6 +72,9 @@ type state struct {
 
 	header header
 
+	// closing is set for good when a closeProposal is decided.
+	closing bool
+
 	// changed is true if the current entry has made a change that EndEntry must process. blocked is true if the wallet
 	// refused new payments when EndEntry last checked. revision counts how often EndEntry has processed changes.
 	changed, blocked bool
@@ -89,6 +92,7 @@ func (s *state) form(c *codec.Codec) {
 	s.header.form(c)
 	c.Bool(&s.changed)
 	c.Bool(&s.blocked)
+	c.Bool(&s.closing)
 	codec.Int(c, 8, &s.revision)
 }
 
@@ -138,7 +142,7 @@ func decodeMotion(p module.Motion) message {
 		if p.Kind == module.Finding {
 			return body
 		}
-	case *paydayDraft:
+	case *paydayDraft, *closeProposal:
 		if p.Kind == module.Proposal {
 			return body
 		}
@@ -156,11 +160,13 @@ func (m *Module) Check(_ module.View, p module.Motion) error {
 		_, err = m.checkRenewal(body.utxo)
 	case *paydayDraft:
 		_, _, err = m.checkPayday(p)
+	case *closeProposal:
+		err = m.checkClose()
 	}
 	return err
 }
 
-// Decide stores a chunk of a table, or begins a renewal or a payday.
+// Decide stores a chunk of a table, begins a renewal or a payday, or closes the pool.
 func (m *Module) Decide(env module.Env, p module.Motion) error {
 	switch body := decodeMotion(p).(type) {
 	case *credit:
@@ -169,6 +175,8 @@ func (m *Module) Decide(env module.Env, p module.Motion) error {
 		return m.decideRenewal(env, body.utxo)
 	case *paydayDraft:
 		return m.decidePayday(env, p)
+	case *closeProposal:
+		return m.decideClose()
 	}
 	return ErrMalformed
 }

@@ -240,7 +240,10 @@ func (r *Reactor) spendOfDraft(proposal module.Motion) (approval.Spend, bool) {
 
 // Describe returns one line about a proposal.
 func (r *Reactor) Describe(proposal []byte) string {
-	if body, ok := decode(proposal).(*paydayDraft); ok {
+	switch body := decode(proposal).(type) {
+	case *closeProposal:
+		return "close the pool: from now on, paydays also pay small balances"
+	case *paydayDraft:
 		return fmt.Sprintf("pay %v to %d miners, as drafted at block %d", body.amount, body.count, body.height)
 	}
 	return ErrMalformed.Error()

@@ -28,6 +28,7 @@ const (
 	opRenew                   // finding
 	opPayday                  // draft
 	opLimit                   // statement
+	opClose                   // proposal
 )
 
 // A message is the body of a statement, a finding or a proposal.
@@ -52,6 +53,8 @@ func decode(raw []byte) message {
 		m = new(certificate)
 	case opCredit:
 		m = new(credit)
+	case opClose:
+		m = new(closeProposal)
 	case opRenew:
 		m = new(renewal)
 	case opPayday:
@@ -129,13 +132,19 @@ func (f *renewal) form(c *codec.Codec) {
 
 // A Proposal is the content of a proposal to this module.
 type Proposal struct {
+	// Close is true for a [CloseProposal].
+	Close bool
+
 	// Payday is set for a payday. Its fields Proposal and Inputs are zero, because only the state holds them.
 	Payday *Payday
 }
 
 // ParseProposal decodes a proposal, or returns [ErrMalformed]. It does not check the proposal against the state.
 func ParseProposal(body []byte) (Proposal, error) {
-	if m, ok := decode(body).(*paydayDraft); ok {
+	switch m := decode(body).(type) {
+	case *closeProposal:
+		return Proposal{Close: true}, nil
+	case *paydayDraft:
 		return Proposal{Payday: &Payday{Height: m.height, Payees: m.count, Amount: m.amount}}, nil
 	}
 	return Proposal{}, ErrMalformed

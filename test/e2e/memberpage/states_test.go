@@ -142,6 +142,7 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 	all := []*pb.Proposal{rest}
 	for _, text := range []string{
 		`admitMember: {card: "frostcard1:xyz", replaces: "members/x"}`,
+		`closePool: {}`,
 		`closeFederation: {reserveAddress: "bcrt1qxyz"}`,
 		`removeMember: {member: "members/x"}`,
 		`rotateShares: {}`,

@@ -18,7 +18,7 @@ import (
 func Cmd(a *cli.App) *cobra.Command {
 	return cli.Group("pool", "Credit and pay the miners of a mining pool",
 		poolStatusCmd(a), poolAddressCmd(a), poolMinerCmd(a),
-		poolRewardsCmd(a), poolCorrectCmd(a), poolKeepCmd(a))
+		poolRewardsCmd(a), poolCorrectCmd(a), poolCloseCmd(a), poolKeepCmd(a))
 }
 
 func poolStatusCmd(a *cli.App) *cobra.Command {
@@ -70,6 +70,9 @@ func printPool(w io.Writer, p *pb.Pool, utxos []*pb.PoolUtxo) {
 		payday = "waits for votes as proposal " + cli.IDOf(p.PaydayProposal)
 	} else if p.NextPaydayHeight > 0 {
 		payday = fmt.Sprintf("at block %d or later", p.NextPaydayHeight)
+	}
+	if p.Closing {
+		payday += "; the pool is closed, so small balances are paid too"
 	}
 	cli.Fields(w, [][2]string{
 		{"address", p.Address},

@@ -79,6 +79,10 @@ const CHANGES = {
       <p class="soft">Anybody can choose any name. Compare the whole card with the newcomer, over a channel that you
         trust.</p>`,
   }),
+  closePool: () => ({
+    title: 'Close the pool',
+    body: html`<p>A payday is due at once, and also pays small balances.</p>`,
+  }),
   closeFederation: c => ({
     title: 'Close the federation',
     effect: 'A last transaction refunds all bonds.',

@@ -1,0 +1,30 @@
+package pool
+
+import (
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+)
+
+func poolCloseCmd(a *cli.App) *cobra.Command {
+	var c vote.Consent
+	cmd := &cobra.Command{
+		Use:   "close",
+		Short: "Vote to pay out the small balances of a pool that has stopped mining",
+		Long: `Vote to close the pool. A payday is then due at once. It and all later paydays pay each
+miner whose output costs at most 10 % of its balance, instead of 1 %. This cannot be
+undone.`,
+		Example: "  frostfed pool close",
+	}
+	cli.AddYesFlag(cmd, &c.Yes)
+	return vote.WithVote(a, cmd, "the members have decided", func(s *vote.Session, _ []string) error {
+		change := &pb.Proposal{Change: &pb.Proposal_ClosePool_{ClosePool: new(pb.Proposal_ClosePool)}}
+		p, err := s.PreviewAndDecide(change, c, "Vote to close the pool?")
+		if err != nil {
+			return err
+		}
+		return s.ShowDecision(p, "The pool is closed. 'frostfed pool status' shows what is left to pay.")
+	})
+}
