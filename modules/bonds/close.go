@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -64,20 +63,6 @@ func (m *Module) hasEnded() bool {
 		return last.Descriptor.IsLast()
 	}
 	return m.isClosing() && len(m.payments) == 0
-}
-
-// unneededReserve returns the state output and the free donations, once no transition needs them.
-func (m *Module) unneededReserve() (list []bond.UTXO) {
-	if !m.hasEnded() {
-		return nil
-	}
-	if last := m.last(); last != nil {
-		list = append(list, m.federation.Outputs(&last.State)[0])
-	}
-	for _, d := range m.donations {
-		list = append(list, bond.UTXO{OutPoint: d.OutPoint, Value: d.Value, Lock: m.federation.DonationLock(d.Key)})
-	}
-	return list
 }
 
 // Closing returns the address that receives the fee reserve, or "" unless the operators have closed the federation.

@@ -50,11 +50,16 @@ func (m *Module) scan() {
 		}
 	}
 	m.donations = nil
-	for output := range m.chain.Unspent(Name) {
-		if a := payers[string(output.Script)]; a != nil {
-			m.considerDeposit(a, output)
-		} else if output.Path == bond.DonationPath {
-			m.considerDonation(output)
+	for _, key := range m.chain.TreasuryKeys() {
+		for output := range m.chain.Largest(Name, key) {
+			if output.Value < minValue {
+				break
+			}
+			if a := payers[string(output.Script)]; a != nil {
+				m.considerDeposit(a, output)
+			} else if output.Path == bond.DonationPath {
+				m.considerDonation(output)
+			}
 		}
 	}
 }
@@ -84,14 +89,11 @@ func (m *Module) isUsable(output chain.Output) bool {
 	if p, isReserved := m.wallet.ReservedBy(output.OutPoint); isReserved {
 		return m.isTransition(p)
 	}
-	return !m.isExpired(output.Height)
+	return !m.isExpired(output.Height) && !m.chain.IsRetired(output.Key)
 }
 
 // considerSurplus keeps the largest outputs that a return may spend.
 func (m *Module) considerSurplus(a *account, output chain.Output) {
-	if output.Value < minReturn {
-		return
-	}
 	if p, isReserved := m.wallet.ReservedBy(output.OutPoint); isReserved && m.isTransition(p) {
 		return
 	}

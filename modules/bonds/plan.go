@@ -176,7 +176,8 @@ func (m *Module) awaitedMembers(committee module.Committee) (ids []module.Member
 func (m *Module) withDonations(earlier []bond.Donation) []bond.Donation {
 	list := slices.DeleteFunc(slices.Clone(earlier), func(d bond.Donation) bool { return !m.isUnspent(d.OutPoint) })
 	for _, d := range m.donations {
-		if output, ok := m.chain.Output(d.OutPoint); ok && m.wallet.IsFree(output) && len(list) < bond.MaxDonations {
+		output, ok := m.chain.Output(d.OutPoint)
+		if ok && m.wallet.IsFree(output) && !m.chain.IsRetired(d.Key) && len(list) < bond.MaxDonations {
 			list = append(list, d)
 		}
 	}

@@ -16,8 +16,12 @@ import (
 )
 
 const (
-	// minReturn is the value of the smallest output that is worth the fee of its return at about 1 sat/vB.
-	minReturn bitcoin.Sat = 1000
+	// minValue is the value of the smallest output that is worth the fee of its return at about 1 sat/vB. The module
+	// does not look at smaller outputs, so dust costs it no time.
+	minValue bitcoin.Sat = 1000
+
+	// reserveName is the owner of the fee reserve. No name of a node has a space.
+	reserveName = "fee reserve"
 
 	// No return begins while the module has this many unconfirmed payments. Anybody can cause small returns, so they
 	// leave room for returns of at least bond.MinAmount, which leave room for transitions.
@@ -43,7 +47,7 @@ func CheckCard(network bitcoin.Network, card *membership.Card) error {
 type Return struct {
 	bond.UTXO
 
-	// Owner is the name of a node, or "fee reserve", which no node can be called.
+	// Owner is the name of a node, or "fee reserve".
 	Owner   string
 	Address string
 
@@ -67,15 +71,23 @@ func (m *Module) Returns() []Return {
 // dueReturns is [Module.Returns] without Return.Until.
 func (m *Module) dueReturns() (returns []Return) {
 	add := func(u bond.UTXO, owner, address, reason string) {
-		if u.Value >= minReturn && m.isUnspent(u.OutPoint) {
+		if u.Value >= minValue && m.isUnspent(u.OutPoint) {
 			returns = append(returns, Return{UTXO: u, Owner: owner, Address: address, Reason: reason})
 		}
 	}
 	for _, r := range m.refunds() {
 		add(r.output, r.Name, m.ownerOf(r.Bond).refund.Address, "refund")
 	}
-	for _, u := range m.unneededReserve() {
-		add(u, "fee reserve", m.reserveTo, "closing")
+	if last := m.last(); last != nil && m.hasEnded() {
+		add(m.federation.Outputs(&last.State)[0], reserveName, m.reserveTo, "closing")
+	}
+	for _, d := range m.donations {
+		u := bond.UTXO{OutPoint: d.OutPoint, Value: d.Value, Lock: m.federation.DonationLock(d.Key)}
+		if m.hasEnded() {
+			add(u, reserveName, m.reserveTo, "closing")
+		} else if m.chain.IsRetired(d.Key) { // former members could spend it from under each transition
+			add(u, reserveName, m.donationAddress(), "donation to a retired key")
+		}
 	}
 	for _, a := range m.accounts {
 		for _, at := range a.surplus {
@@ -95,6 +107,8 @@ func (m *Module) whySurplus(a *account, output chain.Output) string {
 		return fmt.Sprintf("deposit that is %v short", m.params.Deposit()-output.Value)
 	case a.isFormer || a.hasLeft || m.isClosing():
 		return "deposit that is no longer needed"
+	case m.chain.IsRetired(output.Key):
+		return "deposit to a retired key"
 	case m.isExpired(output.Height):
 		return "expired deposit"
 	}

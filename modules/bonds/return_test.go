@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
@@ -144,4 +145,24 @@ func TestAdmissionNeedsARefundAddress(t *testing.T) {
 			t.Errorf("admission with the refund address %q: error %v, want %v", address, err, bonds.ErrRefundAddress)
 		}
 	}
+}
+
+// TestPaymentsToARetiredKeyStayOutOfTransitions checks rules B1 and B9: former members could spend them, and so break
+// one transition after another.
+func TestPaymentsToARetiredKeyStayOutOfTransitions(t *testing.T) {
+	w := newBonded(t, 2)
+	applicant := w.Admit()
+	w.deposit(applicant)
+	donation := w.donate(500_000)
+	w.Rotate()
+	w.MustDecide(keys.Name, keys.RetireProposal("treasury/1"))
+	w.mine(6)
+	w.wantRefunded(applicant, w.params.Deposit())
+	w.mine(6)
+	w.Rotate()
+	if tx := w.pending(); spends(tx, donation) || tx.TxOut[0].Value < 500_000 {
+		t.Errorf("the reserve is %d sat, want the donation in it by way of the current key", tx.TxOut[0].Value)
+	}
+	w.mine(6)
+	w.verify(3)
 }
