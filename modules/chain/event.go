@@ -39,7 +39,7 @@ type RetiredKeyPaid struct {
 type ImportEnded struct {
 	OutPoint wire.OutPoint
 
-	// Proposal is the ID of the operator's proposal, or 0 if a module started the import.
+	// Proposal is the ID of the operator's proposal.
 	Proposal module.ProposalID
 
 	// Found is true if the output is unspent and has the expected script. The state then tracks it.

@@ -15,7 +15,7 @@ func busyCluster(tb testing.TB) *cluster {
 	c := newCluster(tb)
 	payment := payTx(c.to(0, 10_000), c.to(1, 20_000))
 	c.show(c.chain.mine(payment).mine(spendTx([]wire.OutPoint{outPoint(payment, 0)})))
-	c.RequestImport(Watch{Script: foreignScript(1), Owner: owner}, wire.OutPoint{})
+	c.beginImport(pendingImport{watch: Watch{Script: foreignScript(1), Owner: owner}, outPoint: wire.OutPoint{}})
 	c.endEntry()
 	return c
 }

@@ -1,7 +1,6 @@
 package chain
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 
@@ -12,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// MaxImports is the largest number of outputs whose import by operators can be pending at a time.
+// MaxImports is the largest number of outputs whose import can be pending at a time.
 const MaxImports = 100
 
 // An Import identifies an output that the state has missed, and the address that it pays.
@@ -52,7 +51,7 @@ func ParseProposal(body []byte) ([]Import, error) {
 // A pendingImport is an output that the members have yet to look up in their nodes.
 type pendingImport struct {
 	number   uint64
-	proposal module.ProposalID // 0 if a module started the import
+	proposal module.ProposalID
 	outPoint wire.OutPoint
 	watch    Watch
 }
@@ -62,22 +61,6 @@ func (p *pendingImport) form(c *codec.Codec) {
 	codec.Int(c, 8, &p.proposal)
 	bitcoin.FormOutPoint(c, &p.outPoint)
 	p.watch.form(c)
-}
-
-// RequestImport makes the members look up whether the output op is unspent and pays w.Script. If so, the state tracks
-// the output and calls [Observer.Imported]. In either case the script is watched from then on, so an output that
-// confirms later is tracked too (C4).
-//
-// RequestImport does nothing if the same import is pending, or if the script is longer than MaxScriptSize. The caller
-// must bound the number of its pending imports.
-func (m *Module) RequestImport(w Watch, op wire.OutPoint) {
-	isPending := slices.ContainsFunc(m.imports, func(p pendingImport) bool {
-		return p.outPoint == op && bytes.Equal(p.watch.Script, w.Script)
-	})
-	if !isPending && len(w.Script) <= MaxScriptSize {
-		w.Script = bytes.Clone(w.Script)
-		m.beginImport(pendingImport{outPoint: op, watch: w})
-	}
 }
 
 func (m *Module) beginImport(p pendingImport) {
@@ -97,13 +80,7 @@ func (m *Module) prepareImport(p module.Motion) (action, error) {
 	if err != nil {
 		return nil, err
 	}
-	count := len(imports)
-	for _, pending := range m.imports {
-		if pending.proposal != 0 {
-			count++
-		}
-	}
-	if count > MaxImports {
+	if len(imports)+len(m.imports) > MaxImports {
 		return nil, fmt.Errorf("%w: at most %d outputs can be imported at a time", ErrLimit, MaxImports)
 	}
 	for _, i := range imports {

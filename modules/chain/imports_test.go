@@ -59,12 +59,12 @@ func TestSpendDuringAnImportIsNotMissed(t *testing.T) {
 	watch := Watch{Script: foreignScript(1), Owner: owner}
 	deposit := payTx(wire.NewTxOut(10_000, watch.Script))
 	c.mine(deposit)
-	c.RequestImport(watch, outPoint(deposit, 0))
+	c.beginImport(pendingImport{watch: watch, outPoint: outPoint(deposit, 0)})
 	answer := c.members[0].findings()[0]
 	c.mine(spendTx([]wire.OutPoint{outPoint(deposit, 0)}))
 	c.wantBalance(0)
 
-	c.RequestImport(watch, outPoint(deposit, 0))
+	c.beginImport(pendingImport{watch: watch, outPoint: outPoint(deposit, 0)})
 	if err := c.Check(c.env, asFinding(answer)); !errors.Is(err, ErrStale) {
 		t.Errorf("Check of an answer for an earlier tip = %v, want %v", err, ErrStale)
 	}
@@ -72,7 +72,7 @@ func TestSpendDuringAnImportIsNotMissed(t *testing.T) {
 
 func TestMemberGivesNoAnswerIfItsNodeMovesDuringTheLookUp(t *testing.T) {
 	c := newCluster(t)
-	c.RequestImport(Watch{Script: foreignScript(1), Owner: owner}, wire.OutPoint{})
+	c.beginImport(pendingImport{watch: Watch{Script: foreignScript(1), Owner: owner}, outPoint: wire.OutPoint{}})
 	m := c.members[0]
 	m.onUnspent = func() { m.chain = m.chain.mine() }
 	if findings := m.findings(); findings != nil {
@@ -85,24 +85,20 @@ func TestImportedOutputLeavesAndReturnsWithItsBlock(t *testing.T) {
 	watch := Watch{Script: foreignScript(1), Owner: owner}
 	deposit := payTx(wire.NewTxOut(10_000, watch.Script), c.to(0, 500))
 	c.show(c.chain.mine(deposit).mine())
-	c.RequestImport(watch, outPoint(deposit, 0))
-	c.RequestImport(watch, outPoint(deposit, 0))
+	c.beginImport(pendingImport{watch: watch, outPoint: outPoint(deposit, 0)})
 	c.settle()
 	c.wantBalance(10_500)
 	c.show(genesis.mineEmpty(3))
 	c.wantBalance(0)
 	c.mine(deposit)
 	c.wantBalance(10_500)
-	if events := eventsOf[ImportEnded](c); len(events) != 1 {
-		t.Errorf("the same import was answered %d times", len(events))
-	}
 }
 
 // TestImportWaitsForFailingNodesWhileBlocksGoOn checks rule C4 with two members whose look-ups of outputs fail.
 func TestImportWaitsForFailingNodesWhileBlocksGoOn(t *testing.T) {
 	c := newCluster(t)
 	c.members[0].lacksOutputs, c.members[1].lacksOutputs = true, true
-	c.RequestImport(Watch{Script: foreignScript(1), Owner: owner}, wire.OutPoint{})
+	c.beginImport(pendingImport{watch: Watch{Script: foreignScript(1), Owner: owner}, outPoint: wire.OutPoint{}})
 	c.settle()
 	c.mine()
 	c.wantTip(c.chain)
