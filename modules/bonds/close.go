@@ -1,10 +1,13 @@
 package bonds
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -27,23 +30,34 @@ func ParseProposal(network bitcoin.Network, body []byte) (reserveTo string, _ er
 	return bitcoin.EncodeAddress(network, body)
 }
 
-func (m *Module) checkClose(body []byte) error {
-	switch reserveTo, err := ParseProposal(m.federation.Network, body); {
+// checkClose checks a closing (B14). It derives the module's own scripts only while the proposal is being opened,
+// because a faulty member could keep many proposals open.
+func (m *Module) checkClose(p module.Motion) error {
+	switch reserveTo, err := ParseProposal(m.federation.Network, p.Body); {
 	case err != nil:
 		return err
 	case reserveTo == m.reserveTo:
 		return module.Decided(ErrClosed)
 	case m.isClosing():
 		return fmt.Errorf("%w, and the fee reserve goes to %s", ErrClosed, m.reserveTo)
+	case p.ID == 0 && (m.isDepositScript(p.Body) || m.isDonationScript(p.Body)):
+		return fmt.Errorf("%w: it receives deposits or donations; name an address of a wallet", bitcoin.ErrAddress)
 	}
 	return nil
 }
 
-func (m *Module) close(body []byte) error {
-	if err := m.checkClose(body); err != nil {
+func (m *Module) isDonationScript(script []byte) bool {
+	return slices.ContainsFunc(m.chain.TreasuryKeys(), func(key [33]byte) bool {
+		output, _ := m.federation.DonationLock(key).Output() // a treasury key is on the curve
+		return bytes.Equal(output.Script, script)
+	})
+}
+
+func (m *Module) close(p module.Motion) error {
+	if err := m.checkClose(p); err != nil {
 		return err
 	}
-	m.reserveTo, _ = ParseProposal(m.federation.Network, body)
+	m.reserveTo, _ = ParseProposal(m.federation.Network, p.Body)
 	m.scanned = 0
 	return nil
 }
@@ -66,7 +80,16 @@ func (m *Module) hasEnded() bool {
 }
 
 // Closing returns the address that receives the fee reserve, or "" unless the operators have closed the federation.
-// isDone is true once blocks hold the last transition and all returns.
+// isDone is true once blocks hold the last transition and the returns that are worth waiting for (B14).
 func (m *Module) Closing() (reserveTo string, isDone bool) {
-	return m.reserveTo, m.hasEnded() && len(m.dueReturns()) == 0 && len(m.wallet.Unconfirmed(Name)) == 0
+	isIdle := m.hasEnded() && len(m.wallet.Unconfirmed(Name)) == 0
+	return m.reserveTo, isIdle && !slices.ContainsFunc(m.dueReturns(), m.delaysClosing)
+}
+
+// delaysClosing reports whether the members must keep running for a return. Anybody can cause a small return whose fee
+// never falls far enough.
+func (m *Module) delaysClosing(r Return) bool {
+	script, isPayable := m.payee(r)
+	rate, _ := m.chain.FeeRate()
+	return isPayable && (r.Lock.Path == bond.BondPath || r.Value >= bond.MinAmount || r.isWorthItsFee(script, rate))
 }

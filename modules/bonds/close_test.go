@@ -83,3 +83,64 @@ func TestClosingBeforeTheFirstTransition(t *testing.T) {
 		}
 	}
 }
+
+// TestClosingRefusesTheAddressForDonations checks rule B14: the reserve would pay itself in each block, until the fees
+// had used it up.
+func TestClosingRefusesTheAddressForDonations(t *testing.T) {
+	w := newWorld(t, 2)
+	old := w.app().bonds.Reserve().Address
+	w.Rotate()
+	for _, address := range []string{old, w.app().bonds.Reserve().Address} {
+		proposal, err := bonds.CloseProposal(bitcoin.Regtest, address)
+		w.must(err)
+		if err := w.Members[0].Check(bonds.Name, module.Proposal, proposal); !errors.Is(err, bitcoin.ErrAddress) {
+			t.Errorf("closing to %s: error %v, want %v", address, err, bitcoin.ErrAddress)
+		}
+	}
+}
+
+// TestClosingWaitsOnlyForReturnsThatMatter checks rule B14: a fee spike delays the end for a deposit, but a stranger's
+// payment that is not worth its fee does not.
+func TestClosingWaitsOnlyForReturnsThatMatter(t *testing.T) {
+	w := newWorld(t, 2)
+	script := w.address(w.Members[0]).Script
+	w.market.Pay(script, 1000)
+	large := w.market.Pay(script, 100_000)
+	w.mine(1)
+	w.market.SetFeeRate(bitcoin.PerVByte(200))
+	w.mine(1)
+	w.mine(6)
+	w.MustDecide(bonds.Name, w.closeProposal("heir"))
+	w.wantReturn(large, "short", "the fee falls")
+	if _, isDone := w.app().bonds.Closing(); isDone {
+		t.Error("the closing is done while a large deposit waits")
+	}
+	w.market.SetFeeRate(bitcoin.PerVByte(2))
+	w.mine(1)
+	w.wantRefunded(w.Members[0], 100_000)
+	if _, isDone := w.app().bonds.Closing(); !isDone {
+		t.Errorf("the closing waits for %d returns, want none", len(w.app().bonds.Returns()))
+	}
+}
+
+// TestNoReturnPaysADepositAddress checks rules B13 and B14. Such a return would cause the next one, so a dropped
+// applicant could make the members sign in each block, and keep them from ever closing.
+func TestNoReturnPaysADepositAddress(t *testing.T) {
+	w := newWorld(t, 2)
+	node := w.NewNode()
+	address := w.address(node)
+	card, err := node.Card.WithRefundAddress(node.Secrets, address.Address, func() [32]byte { return [32]byte{} })
+	w.must(err)
+	w.MustDecide(membership.Name, membership.AdmitProposal(card, ""))
+	w.Remove(node)
+	at := w.market.Pay(address.Script, amount)
+	w.MustDecide(bonds.Name, w.closeProposal("heir"))
+	for range 12 {
+		w.mine(1)
+	}
+	_, isDone := w.app().bonds.Closing()
+	if left := w.app().wallet.Balance(bonds.Name); !isDone || left != amount {
+		t.Fatalf("closed: %t, with %v left; want true and %v", isDone, left, amount)
+	}
+	w.wantReturn(at, "short", "exits")
+}

@@ -130,7 +130,7 @@ func (m *Module) Params() Params { return m.params }
 // Check returns an error unless a motion closes the federation, or is the finding for a transition that can begin now.
 func (m *Module) Check(view module.View, p module.Motion) error {
 	if p.Kind == module.Proposal {
-		return m.checkClose(p.Body)
+		return m.checkClose(p)
 	}
 	_, _, err := m.checkFinding(view, p)
 	return err
@@ -139,7 +139,7 @@ func (m *Module) Check(view module.View, p module.Motion) error {
 // Decide closes the federation, or begins a transition.
 func (m *Module) Decide(env module.Env, p module.Motion) error {
 	if p.Kind == module.Proposal {
-		return m.close(p.Body)
+		return m.close(p)
 	}
 	terms, first, err := m.checkFinding(env, p)
 	if err != nil {

@@ -1,6 +1,7 @@
 package bonds
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -136,15 +137,14 @@ func (m *Module) planReturn(r Return) (_ wallet.Attempt, until string) {
 	if r.Value < bond.MinAmount {
 		limit = maxSmallReturns
 	}
-	script, badAddress := bitcoin.ParseDefinedAddress(m.federation.Network, r.Address)
-	weight := bitcoin.SignedWeight(&wire.MsgTx{TxIn: make([]*wire.TxIn, 1), TxOut: []*wire.TxOut{{PkScript: script}}})
+	script, isPayable := m.payee(r)
 	quote, noRate := m.wallet.Quote()
 	switch output, _ := m.chain.Output(r.OutPoint); {
-	case badAddress != nil:
-		return wallet.Attempt{}, "its owner exits, because the card has no valid refund address"
+	case !isPayable:
+		return wallet.Attempt{}, "its owner exits, because the address is invalid or is a deposit address"
 	case !m.wallet.IsMature(output):
 		return wallet.Attempt{}, "it has enough confirmations"
-	case noRate != nil || quote.Rate.Fee(weight) > bond.MaxReturnFee(r.Value):
+	case noRate != nil || !r.isWorthItsFee(script, quote.Rate):
 		return wallet.Attempt{}, fmt.Sprintf("the fee falls to %v", bond.MaxReturnFee(r.Value))
 	case len(m.wallet.Unconfirmed(Name)) >= limit:
 		return wallet.Attempt{}, "other returns confirm"
@@ -154,6 +154,23 @@ func (m *Module) planReturn(r Return) (_ wallet.Attempt, until string) {
 		return wallet.Attempt{}, fmt.Sprintf("this problem is resolved: %v", err)
 	}
 	return first, ""
+}
+
+// payee returns the scriptPubKey of a return's address, and whether the return may pay it. A payment to a deposit
+// address would be returned in turn, in each block, until the fees had used it up.
+func (m *Module) payee(r Return) (script []byte, isPayable bool) {
+	script, isValid := bitcoin.DefinedScript(m.federation.Network, r.Address)
+	return script, isValid && !m.isDepositScript(script)
+}
+
+func (s *state) isDepositScript(script []byte) bool {
+	isSame := func(offered []byte) bool { return bytes.Equal(offered, script) }
+	return slices.ContainsFunc(s.accounts, func(a *account) bool { return slices.ContainsFunc(a.addresses, isSame) })
+}
+
+func (r Return) isWorthItsFee(to []byte, rate bitcoin.SatPerKWU) bool {
+	weight := bitcoin.SignedWeight(&wire.MsgTx{TxIn: make([]*wire.TxIn, 1), TxOut: []*wire.TxOut{{PkScript: to}}})
+	return rate.Fee(weight) <= bond.MaxReturnFee(r.Value)
 }
 
 func (m *Module) firstReturn(r Return, to []byte, quote wallet.Quote) (wallet.Attempt, error) {
