@@ -49,8 +49,10 @@ func (f federation) sign(
 	if r.State != want {
 		t.Fatalf("WaitSigningRequest = {%v}, want %v", r, want)
 	}
-	wantEqual(t, "the signing request", &pb.SigningRequest{Key: r.Key, Context: r.Context, Payload: r.Payload},
-		request.SigningRequest)
+	if want == pb.SigningRequest_STATE_SIGNED { // other outcomes keep only hashes (G10)
+		wantEqual(t, "the signing request", &pb.SigningRequest{Key: r.Key, Context: r.Context, Payload: r.Payload},
+			request.SigningRequest)
+	}
 	return r
 }
 
