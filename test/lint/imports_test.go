@@ -83,6 +83,8 @@ var layers = map[string]layer{
 	"frostfedtest": {imports: ". bitcoin/... modules/... pool protocols/module internal/member/datadir/keystore"},
 	"examples":     {imports: ". api/... bitcoin pool frostfedtest protocols/module"},
 	"test":         {imports: everything + "test/..."},
+
+	"examples/blocks": {imports: machine + "p2p protocols/acked protocols/echo protocols/frost/..."},
 }
 
 // layerOf returns the layer of a folder. A folder outside the table may import only internal/base.

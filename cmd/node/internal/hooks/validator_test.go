@@ -100,7 +100,7 @@ func TestPayoutIsPaidWhenProgramsApproveIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.AwaitBroadcast()
-	want := `"spend":"payout","reference":"week-1","outputs":[{"address":"` + payee + `","amountSat":50000}]`
+	want := `"reference":"week-1","spend":"payout","outputs":[{"address":"` + payee + `","amountSat":50000}]`
 	if got, err := os.ReadFile(seen); err != nil || !strings.Contains(string(got), want) {
 		t.Errorf("the program has read %s, %v; want %s in it", got, err, want)
 	}
