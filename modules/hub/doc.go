@@ -18,9 +18,9 @@
 // invalidates its will.
 //
 // Package pool has all arithmetic and the file formats, and the wallet signs, sends and bumps the transactions. The hub
-// uses nothing of the other modules that a third party's module could not use.
+// uses nothing that a third party's module could not use, except its exemptions from a pause (G17).
 //
-// The rules P1 to P20 are in docs/spec/hub.md.
+// The rules P1 to P21 are in docs/spec/hub.md.
 //
 // This package is a building block of package frostfed, and its API may change.
 package hub

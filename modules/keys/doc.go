@@ -14,7 +14,7 @@
 //
 // The [Reactor] plays one member's part in a ceremony, and gives its shares to the signing protocol.
 //
-// The rules K1 to K9 are in docs/spec/keys.md.
+// The rules K1 to K11 are in docs/spec/keys.md.
 //
 // This package is a building block of package frostfed, and its API may change.
 package keys

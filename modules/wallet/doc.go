@@ -15,7 +15,7 @@
 //
 // The [Reactor] signs and broadcasts for one member, and votes for fee bumps.
 //
-// The rules W1 to W21 are in docs/spec/wallet.md.
+// The rules W1 to W23 are in docs/spec/wallet.md.
 //
 // This package is a building block of package frostfed, and its API may change.
 package wallet
