@@ -86,18 +86,6 @@ func (w *World[M, O]) Until(d protocols.Time, done func() bool) {
 	})
 }
 
-// Calm advances the clock until no member has sent a message for d milliseconds.
-func (w *World[M, O]) Calm(d protocols.Time) {
-	w.Helper()
-	end := w.Now + 3_600_000
-	for w.busy = true; w.busy; {
-		w.busy = false
-		if w.Until(d, func() bool { return w.busy }); w.Now > end {
-			w.Fatal("a member still sends messages after an hour")
-		}
-	}
-}
-
 // Quiet reports whether no event is pending and no machine has a deadline.
 func (w *World[M, O]) Quiet() bool {
 	next, _ := w.deadline()

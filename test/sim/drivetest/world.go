@@ -48,7 +48,6 @@ type World[M Machine[O], O any] struct {
 	Fault func(i int, f protocols.Fault) // if nil, no fault may be reported
 
 	last map[[2]int]protocols.Time // by link: when its newest message arrives
-	busy bool                      // a member has sent a message
 }
 
 // Node is a member: its disk, and its current process.
@@ -117,7 +116,7 @@ func (w *World[M, O]) Do(i int, e protocols.Effects[O]) {
 			if to < 0 || to == i {
 				w.Fatalf("%s sends to %q", n.ID, env.To)
 			}
-			if w.busy = true; w.Send != nil {
+			if w.Send != nil {
 				w.Send(i, to, env)
 			} else {
 				w.Carry(i, to, env.Body)
