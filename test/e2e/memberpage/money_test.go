@@ -58,7 +58,7 @@ func TestOperatorCancelsASweep(t *testing.T) {
 	p.CheckLayout("cancelling")
 	p.cluster.AwaitBroadcast()
 	p.cluster.Mine(1)
-	p.AwaitText("cancellation confirmed")
+	p.AwaitText("Cancellation confirmed")
 }
 
 func lostAnswerReservesOneAddress(p page) {

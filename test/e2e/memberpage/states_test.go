@@ -175,7 +175,7 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 		Name: hostile.Name, DisplayName: hostile.DisplayName, Role: pb.Role_ROLE_LEAVING,
 		Causes: []pb.Member_Cause{pb.Member_CAUSE_CHEATED}, Reachability: pb.Member_REACHABILITY_SILENT,
 	}}})
-	p.AwaitText("17 proposals wait for you.", "Pay “"+markup+"”", "all the rest of the treasury", "lacks this version",
+	p.AwaitText("18 proposals wait for you.", "Pay “"+markup+"”", "all the rest of the treasury", "lacks this version",
 		"Not verified")
 	p.WantNoText("The page cannot show this proposal", "undefined", "NaN")
 	p.CheckLayout("kinds")
