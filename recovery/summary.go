@@ -89,14 +89,22 @@ func (s Summary) Covers(older Summary) error {
 	for _, old := range older.keys {
 		key, ok := keys[string(old.Public)]
 		switch {
+		case slices.ContainsFunc(s.keys, old.hasNamesake):
+			return fmt.Errorf("%w: it gives the name %.64q to another key", ErrNotCovered, old.Name)
 		case !ok && !old.Treasury && retiredSigners >= MaxRetiredSigners:
-		case !ok || key.Treasury != old.Treasury:
+		case !ok || key.Treasury != old.Treasury || key.Name != old.Name:
 			return fmt.Errorf("%w: it lacks the key %.64q", ErrNotCovered, old.Name)
 		case slices.ContainsFunc(old.Branches, key.lacks):
 			return fmt.Errorf("%w: it lacks addresses of the key %.64q", ErrNotCovered, old.Name)
 		}
 	}
 	return nil
+}
+
+// hasNamesake reports whether other is a different key with the same name. No signature covers a name, and the signers
+// of a rescue choose a key by it.
+func (k keyJSON) hasNamesake(other keyJSON) bool {
+	return other.Name == k.Name && !bytes.Equal(other.Public, k.Public)
 }
 
 // lacks reports whether a branch has an address that the key does not list.

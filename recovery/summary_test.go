@@ -18,6 +18,8 @@ func TestForgedNewerFileDoesNotCoverTheGenuineFile(t *testing.T) {
 			f.Keys[3].Treasury, f.Bonds.States = true, nil
 			f.Keys = slices.Delete(f.Keys, 1, 2)
 		},
+		"swapped names":   func(f *File) { f.Keys[2].Name, f.Keys[3].Name = f.Keys[3].Name, f.Keys[2].Name },
+		"a renamed key":   func(f *File) { f.Keys[3].Name = "test" },
 		"no signer key":   func(f *File) { f.Keys = f.Keys[:3] },
 		"fewer addresses": func(f *File) { f.Keys[1].Branches[0].Count = 1 },
 		"fewer branches":  func(f *File) { f.Keys[1].Branches = f.Keys[1].Branches[1:] },
@@ -48,7 +50,7 @@ func TestFullListOfRetiredKeysMayDropOnlyASignerKey(t *testing.T) {
 		full.keys = append(full.keys, keyJSON{Retired: true, Public: []byte{byte(i)}})
 	}
 	for isTreasury, want := range map[bool]error{false: nil, true: ErrNotCovered} {
-		older := Summary{keys: []keyJSON{{Treasury: isTreasury, Public: []byte("dropped")}}}
+		older := Summary{keys: []keyJSON{{Name: "old", Treasury: isTreasury, Public: []byte("dropped")}}}
 		if err := full.Covers(older); !errors.Is(err, want) {
 			t.Errorf("dropping a key with Treasury = %t: Covers = %v, want %v", isTreasury, err, want)
 		}
