@@ -10,7 +10,11 @@ import (
 // A request with a reference is sent and reviewed like any other. But an approval lets the member vote for the
 // request's binding, and only the binding lets it sign (G15).
 
-const reasonSuperseded = "the reference is bound to another payload"
+// The reasons of the verdicts that a binding imposes.
+const (
+	reasonBound      = "only because the reference is bound to this payload"
+	reasonSuperseded = "the reference is bound to another payload"
+)
 
 // A Winner is the request to which the log has bound a reference.
 type Winner struct {
@@ -72,11 +76,11 @@ func (r *Reactor) followBinding(local module.Local, fx *module.Effects, e *entry
 		return false
 	}
 	e.review.interrupt(fx)
-	if s == won {
-		answer(fx, e, Verdict{Vote: Approve})
-	} else {
+	if s == lost {
 		// Refusals would end the request before a proposer that is behind in the log learns of the winner.
 		answer(fx, e, Verdict{Later, reasonSuperseded})
+	} else if e.review.verdict.Vote != Approve {
+		answer(fx, e, Verdict{Approve, reasonBound})
 	}
 	return true
 }

@@ -101,6 +101,9 @@ func TestBindingReplacesVerdicts(t *testing.T) {
 	c.decide(motion, c.nodes[3:6]...)
 	c.run(minute)
 	heir.wantSignature(id)
+	if got := verdictOf(heir.wantState(id, Signed), c.nodes[3]); got != (Verdict{Approve, reasonBound}) {
+		t.Errorf("verdict of a member that has refused = %+v, want the binding as its reason", got)
+	}
 	if len(heir.asked) != 1 {
 		t.Errorf("%s has asked its validator %d times, want only before the decision", heir.id, len(heir.asked))
 	}
@@ -139,6 +142,9 @@ func TestVoteIsOnlyForTheApprovedRequest(t *testing.T) {
 	voter.jump = DefaultLifetime
 	wantVote("after the deadline", voter, motion, false)
 	voter.jump = 0
+	voter.reactor.cfg.PauseOf = func(module.MemberID) (string, bool) { return "", true }
+	wantVote("during a pause (G17)", voter, motion, false)
+	voter.reactor.cfg.PauseOf = nil
 	proposer.cancel(id)
 	c.run(hop)
 	wantVote("after the cancellation", voter, motion, false)

@@ -108,6 +108,30 @@ func TestAnApprovalOverridesNoPause(t *testing.T) {
 	c.nodes[0].wantState(id, Signed)
 }
 
+// TestProposerLearnsOfAPauseAfterAnApproval checks rules G17 and G18: the log is not needed for that, and the operator
+// need not answer again.
+func TestProposerLearnsOfAPauseAfterAnApproval(t *testing.T) {
+	c, isPaused := newManualCluster(t), false
+	id, n := c.nodes[0].propose(hashRequest("a")), c.nodes[2]
+	n.reactor.cfg.PauseOf = func(module.MemberID) (string, bool) { return "", isPaused }
+	c.run(hop)
+	n.answer(id, Approve, nil)
+	c.run(second)
+	isPaused = true
+	n.settle()
+	c.nodes[0].answer(id, Approve, nil)
+	c.nodes[1].answer(id, Approve, nil)
+	c.run(minute)
+	want := Verdict{Later, "waiting until the operator ends the pause"}
+	if got := verdictOf(c.nodes[0].wantState(id, Open), n); got != want {
+		t.Errorf("verdict of the paused member = %+v, want %+v", got, want)
+	}
+	isPaused = false
+	n.settle()
+	c.run(minute)
+	c.nodes[0].wantState(id, Signed)
+}
+
 // TestAWatcherMissesNoQuestion checks rule G18 for a request that becomes a question after a later request has.
 func TestAWatcherMissesNoQuestion(t *testing.T) {
 	c := newManualCluster(t)

@@ -28,7 +28,7 @@ type review struct {
 	question uint64
 
 	// verdict is the verdict that this member last sent to the proposer. Once it is Approve or Refuse, only a
-	// binding changes it.
+	// binding changes it, except that a pause turns Approve into Later.
 	verdict Verdict
 
 	// retryAt is when the validator may be asked again, and backoff is the delay that led to that time.
@@ -105,7 +105,11 @@ func (r *Reactor) checkQuota(request *Request) error {
 func (r *Reactor) obstacle(local module.Local, e *entry) module.Wait {
 	if r.cfg.PauseOf != nil {
 		if reason, isPaused := r.cfg.PauseOf(local.Self()); isPaused {
-			return module.Wait{Reason: WaitPaused, Until: fmt.Sprintf("the operator ends the pause %q", reason)}
+			wait := module.Wait{Reason: WaitPaused, Until: "the operator ends the pause"}
+			if reason != "" {
+				wait.Until += fmt.Sprintf(" %q", reason)
+			}
+			return wait
 		}
 	}
 	committee := local.Committee()
@@ -123,6 +127,9 @@ func (r *Reactor) obstacle(local module.Local, e *entry) module.Wait {
 // advanceReview takes the next step towards this member's verdict.
 func (r *Reactor) advanceReview(local module.Local, fx *module.Effects, e *entry) {
 	v := e.review
+	if v.verdict.Vote == Approve && r.obstacle(local, e).Reason == WaitPaused {
+		v.verdict = Verdict{} // Without a quorum, only a new verdict tells the proposer of the pause (G17).
+	}
 	if r.followBinding(local, fx, e) || v.decided() || v.ticket != 0 {
 		return
 	}

@@ -13,7 +13,7 @@ import (
 // Validate asks the application's validator about a request. The driver must answer each such event with exactly one
 // call of [Reactor.Verdict], even after [ValidationCancelled]. The receiver owns all slices.
 //
-// The validator can be asked about one request several times: after Later, and after a restart (G3).
+// The validator can be asked about one request several times: after Later, a restart (G3) or a pause (G17).
 type Validate struct {
 	Ticket  Ticket
 	Request Request
@@ -44,7 +44,7 @@ type Ticket uint64
 type Vote uint8
 
 const (
-	// Approve lets this member sign the request until it ends.
+	// Approve lets this member sign the request until it ends or the member pauses.
 	Approve Vote = iota + 1
 
 	// Refuse keeps this member from signing. The validator is not asked again by this process.

@@ -33,8 +33,8 @@ func TestKeyThatSignsOnceObeysPausesAndServesNoModule(t *testing.T) {
 	f.Run(10_000)
 	f.setPaused(0, true) // after it has approved
 	f.setPaused(1, false)
-	if open := m.Replica.Local(f.Now, signer.Name).Proposals(); len(open) != 1 || len(open[0].Yes) != 1 {
-		t.Fatalf("%d proposals are open, want one that lacks the vote of the paused member", len(open))
+	if open := m.Replica.Local(f.Now, signer.Name).Proposals(); len(open) > 0 || len(f.results) > 0 {
+		t.Fatalf("%d proposals are open and %d requests have ended, want none", len(open), len(f.results))
 	}
 	f.setPaused(0, false)
 	waits := fmt.Sprint(m.Waits(f.Now))
