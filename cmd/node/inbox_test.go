@@ -93,5 +93,6 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	_, err = c.Members()[0].Client().WaitSigningRequest(t.Context(),
 		&pb.WaitSigningRequestRequest{Name: stream.Msg().Name})
 	check(err)
-	alice.run("sign show "+id, cli.ExitOK, "^state +refused", "^member2 +refuse +the operator has refused")
+	alice.run("sign show "+id, cli.ExitOK, "^state +refused", "^member2 +refuse +the operator has refused",
+		"^signs +.no longer stored")
 }

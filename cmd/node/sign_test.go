@@ -124,7 +124,7 @@ func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 	id := alice.capture(alice.timesOut(slow, "stopped waiting").stderr, `'--request-id (\w+)'`)
 	request := alice.capture(alice.run(slow+" --no-wait --request-id "+id, cli.ExitOK).stdout, `^request +(\w{8})`)
 	alice.run("sign cancel "+request, cli.ExitOK, "^state +cancelled")
-	alice.run(alice.hintOf(alice.run("sign show xyz", cli.ExitError)), cli.ExitOK, request)
+	alice.run(alice.hintOf(alice.run("sign show xyz", cli.ExitError, "only its proposer")), cli.ExitOK, request)
 	alice.wantJSON("key list", "key show bridge", "key new bridge", "sign list", "sign show "+request)
 
 	all[0].run("key retire releases", cli.ExitError, "WARNING: Later committees cannot sign", "not confirmed")

@@ -80,6 +80,7 @@ func vouchCmd(a *cli.App) *cobra.Command {
 after it was restored from a backup, or when it sees votes from another running copy of
 itself. After a restore, it resumes voting automatically once the replicated log has
 advanced. After it has seen another copy, it resumes only through this command.
+After an ordinary restart, it resumes by itself once enough members are reachable.
 
 After a restore, use this command only if the log cannot advance without this member. In
 both cases, make sure that no other copy of the member is running. The member may cast a

@@ -91,7 +91,8 @@ func printProposals(w io.Writer, proposals []*pb.Proposal) {
 // proposalName accepts only a number. A payout ID would be ambiguous, because two proposals can share it.
 func proposalName(number string) (string, error) {
 	if _, err := strconv.ParseUint(number, 10, 64); err != nil {
-		return "", cli.Usage(fmt.Errorf("%q is not the number of a proposal", number), "see 'frostfed proposal list'")
+		return "", cli.Usage(fmt.Errorf("%q is not the number of a proposal", number),
+			"give a number or an ID exactly as 'frostfed proposal list' shows it")
 	}
 	return "proposals/" + number, nil
 }

@@ -45,13 +45,16 @@ func PrintWaitingRequests(w io.Writer, requests []*pb.SigningRequest) {
 	cli.Table(w, "ID KEY FROM EXPIRES SIGNS", rows)
 }
 
-// SigningSummary returns the beginning of what a request signs, for a row of a table.
+// SigningSummary returns a request's reference and the beginning of what it signs, for a row of a table.
 func SigningSummary(r *pb.SigningRequest) string {
 	subject := signingSubject(r)
 	if r.GetPsbt() != nil {
-		return "a transaction (PSBT)"
+		subject = "a transaction (PSBT)"
 	} else if short := fmt.Sprintf("%.50s", subject); short != subject {
-		return short + "..."
+		subject = short + "..."
+	}
+	if r.Reference != "" { // in ASCII, so that a second spelling stands out (G14)
+		return fmt.Sprintf("for %+q: %s", r.Reference, subject)
 	}
 	return subject
 }
@@ -131,7 +134,10 @@ func FindSigning(ctx context.Context, c cli.MemberClient, id string) (*pb.Signin
 			found = append(found, r)
 		}
 	}
-	if len(found) != 1 {
+	if len(found) == 0 {
+		return nil, cli.Hinted(fmt.Errorf("this member has no signing request whose ID begins with %q", id),
+			"only its proposer keeps a request that has ended; see 'frostfed sign list'")
+	} else if len(found) > 1 {
 		return nil, cli.Hinted(fmt.Errorf("%d signing requests have an ID that begins with %q", len(found), id),
 			"see 'frostfed sign list'")
 	}
@@ -190,6 +196,9 @@ func SigningWait(r *pb.SigningRequest) string {
 }
 
 func signingSubject(r *pb.SigningRequest) string {
+	if r.EndTime != nil && r.State != pb.SigningRequest_STATE_SIGNED {
+		return "(no longer stored)" // G10
+	}
 	switch payload := r.Payload.(type) {
 	case *pb.SigningRequest_Bip340_:
 		return fmt.Sprintf("hash %x", payload.Bip340.Message)
