@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
@@ -45,6 +46,18 @@ func TestFirstTransitionWaitsForAllFounders(t *testing.T) {
 	}
 	if waits := w.Members[0].Waits(); len(waits) > 0 {
 		t.Errorf("waits after the first transition = %v, want none", waits)
+	}
+}
+
+// TestApplicantDoesNotWaitForSignatures checks rule W20 for the transition that locks an applicant's bond.
+func TestApplicantDoesNotWaitForSignatures(t *testing.T) {
+	w := newBonded(t, 2)
+	applicant := w.Admit()
+	w.deposit(applicant)
+	w.mine(6)
+	isUnconfirmed := func(wait module.Wait) bool { return wait.Reason == wallet.WaitUnconfirmed }
+	if waits := applicant.Waits(); !slices.ContainsFunc(waits, isUnconfirmed) {
+		t.Errorf("the applicant waits for %v, want the confirmation of %v", waits, w.pending().TxID())
 	}
 }
 

@@ -268,7 +268,10 @@ func TestMarketAboveFeeMaxRaisesNoFee(t *testing.T) {
 	w.market.SetFeeRate(bitcoin.PerVByte(600))
 	w.idle(4)
 	w.wantAttempts("during the spike", id, 1)
-	w.wantWait("during the spike", id, wallet.WaitAtLimit)
+	wait := w.wantWait("during the spike", id, wallet.WaitAtLimit)
+	if !strings.Contains(wait.Until, "confirms at 2.0 sat/vB") || !strings.Contains(wait.Until, "changes: fee_max") {
+		t.Errorf("the payment waits until %q, want its fee rate and the limit (W20)", wait.Until)
+	}
 	w.market.SetFeeRate(bitcoin.PerVByte(2))
 	w.mine(2)
 	w.wantPaid("alice", 300_000)

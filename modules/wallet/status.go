@@ -3,6 +3,7 @@ package wallet
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -97,6 +98,9 @@ func (r *Reactor) wait(local module.Local, p Payment) module.Wait {
 func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 	g, refusal := r.progressOf(p), r.maySign(local, p)
 	if !g.isSigned() {
+		if !local.Committee().Has(local.Self()) { // only members learn whether it is signed
+			return module.Wait{Reason: WaitUnconfirmed, Until: "its transaction confirms"}
+		}
 		if refusal != nil {
 			return r.refusalWait(local, refusal)
 		}
@@ -106,7 +110,8 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 		until := fmt.Sprintf("%d members sign", local.Committee().Threshold())
 		return r.membersWait(local, WaitSignature, until, p.ignoresPauses())
 	}
-	until := "its transaction confirms"
+	rate := float64(p.Newest().Fee()) / float64(p.Newest().Weight().VBytes())
+	until := fmt.Sprintf("its transaction confirms at %.1f sat/vB", rate)
 	if g.Refusal != nil {
 		until += fmt.Sprintf(" (this member's node refuses %v: %v)", g.Sent, g.Refusal)
 	}
@@ -114,7 +119,8 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 	case errors.Is(err, ErrNotDue):
 		until += fmt.Sprintf(", or its fee is bumped after block %d", p.NextBump)
 	case err != nil:
-		return module.Wait{Reason: WaitAtLimit, Until: until + ", or the market or this limit moves: " + err.Error()}
+		limit := strings.TrimPrefix(err.Error(), ErrAtLimit.Error()+": ") // the reason says that already
+		return module.Wait{Reason: WaitAtLimit, Until: until + ", or this changes: " + limit}
 	case refusal != nil:
 		return r.refusalWait(local, refusal)
 	case !r.cfg.Chain.AtTip():
