@@ -111,7 +111,7 @@ func TestClosingWaitsOnlyForReturnsThatMatter(t *testing.T) {
 	w.mine(1)
 	w.mine(6)
 	w.MustDecide(bonds.Name, w.closeProposal("heir"))
-	w.wantReturn(large, "short", "the fee falls")
+	w.wantReturn(large, "no longer needed", "the fee falls")
 	if _, isDone := w.app().bonds.Closing(); isDone {
 		t.Error("the closing is done while a large deposit waits")
 	}
@@ -142,5 +142,5 @@ func TestNoReturnPaysADepositAddress(t *testing.T) {
 	if left := w.app().wallet.Balance(bonds.Name); !isDone || left != amount {
 		t.Fatalf("closed: %t, with %v left; want true and %v", isDone, left, amount)
 	}
-	w.wantReturn(at, "short", "exits")
+	w.wantReturn(at, "no longer needed", "exits")
 }

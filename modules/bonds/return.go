@@ -104,10 +104,10 @@ func (m *Module) dueReturns() (returns []Return) {
 // whySurplus returns why an output at a node's deposit address does not become its bond.
 func (m *Module) whySurplus(a *account, output chain.Output) string {
 	switch {
-	case output.Value < m.params.Deposit():
-		return fmt.Sprintf("deposit that is %v short", m.params.Deposit()-output.Value)
-	case a.isFormer || a.hasLeft || m.isClosing():
+	case !m.needsBond(a):
 		return "deposit that is no longer needed"
+	case output.Value < m.params.Deposit():
+		return fmt.Sprintf("deposit that is %v short, and cannot be topped up", m.params.Deposit()-output.Value)
 	case m.chain.IsRetired(output.Key):
 		return "deposit to a retired key"
 	case m.isExpired(output.Height):

@@ -40,7 +40,8 @@ func TestShortAndDoubleDepositsAreShownAndReturned(t *testing.T) {
 	stingy, eager := w.Members[0], w.Members[1]
 	eager.Pause("strike")
 	w.market.PayMany(slices.Repeat([]*wire.TxOut{market.Output(w.address(stingy).Script, 1000)}, 10)...)
-	short := w.market.Pay(w.address(stingy).Script, amount)
+	script := w.address(stingy).Script
+	short := w.market.Pay(script, amount)
 	w.deposit(eager)
 	w.mine(1)
 	if address := w.status(eager).DepositAddress; address != "" {
@@ -62,6 +63,9 @@ func TestShortAndDoubleDepositsAreShownAndReturned(t *testing.T) {
 	if joined := w.verify(1)[0].Joined; len(joined) != 2 {
 		t.Errorf("the first transition bonds %v, want both founders", owners(joined))
 	}
+	extra := w.market.Pay(script, entryFee)
+	w.mine(1)
+	w.wantReturn(extra, "no longer needed", "confirmations") // "short" would ask a bonded member to pay more
 }
 
 // TestLateDepositIsReturned checks rules B1 and B13: an address stays watched long after its node was dropped and its

@@ -69,8 +69,8 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		add(WaitTransition, nil, "this problem is resolved: %v", err)
 	}
 	if reserve.IsLow() && !errors.Is(err, errReserve) {
-		add(WaitReserve, nil, "somebody donates to %s: the reserve has %v, and a renewal costs %v",
-			m.donationAddress(), reserve.Value+reserve.Donations, reserve.RenewalFee)
+		add(WaitReserve, nil, "fees fall or somebody donates to %s: the reserve has %v, and %d renewals cost %v",
+			m.donationAddress(), reserve.Value+reserve.Donations, lowReserve, lowReserve*reserve.RenewalFee)
 	}
 
 	if first := m.record(0); first != nil {
