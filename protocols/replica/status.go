@@ -151,7 +151,7 @@ func (r *Replica) logWaits(now protocols.Time) []module.Wait {
 		owing := slices.DeleteFunc(slices.Clone(committee.Members), func(id module.MemberID) bool {
 			return !slices.ContainsFunc(open, func(p *proposal) bool { return p.votes[id] == 0 })
 		})
-		add(WaitVotes, fmt.Sprintf("members vote on the open proposals (%d)", len(open)), owing...)
+		add(WaitVotes, "members vote on the open proposals", owing...)
 	}
 	if r.state.slot+1 == r.lineage.releaseLength(r.cfg.Self) {
 		add(WaitRelease, fmt.Sprintf("committee %d decides its first entry", committee.Number))
