@@ -62,7 +62,8 @@ var remedies = []remedy{
 		pb.Wait_REASON_CHAIN_BEHIND, pb.Wait_REASON_NODE_BEHIND, pb.Wait_REASON_CHAIN_FORK),
 	when(Warning, "ask payers for larger amounts; 'frostfed wallet import' adds a payment that was ignored",
 		pb.Wait_REASON_DUST_FLOOD),
-	when(Warning, "wait for lower fees, or have t operators raise policy.fee_max", pb.Wait_REASON_AT_LIMIT),
+	when(Warning, "wait for lower fees; t operators lift fee_max by raising policy.fee_max and restarting, "+
+		"and a payout's ceiling with 'frostfed payout bump'", pb.Wait_REASON_AT_LIMIT),
 	when(Warning, "'frostfed payout list' shows the payouts; do not pay them in another way",
 		pb.Wait_REASON_REORGANISED, pb.Wait_REASON_REPLACED, pb.Wait_REASON_TOO_MANY_PAYMENTS),
 	when(Warning, "see the findings about spending and pauses", pb.Wait_REASON_SPENDING_HELD, pb.Wait_REASON_WALLET,

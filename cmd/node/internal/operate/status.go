@@ -103,6 +103,9 @@ func unhealthyHint(status *pb.Status) string {
 	} else if role == pb.Role_ROLE_DEPARTED {
 		return "'frostfed member list' shows why it has departed, and 'frostfed admin stop' ends its daemon"
 	}
+	if status.HealthWait.GetReason() == pb.Wait_REASON_APPLICANT_AT_GATE {
+		return "keep this node running until its bond is locked; 'frostfed member bonds' shows whether it must pay"
+	}
 	return "'frostfed member list' shows who answers, and 'frostfed doctor' looks for local causes"
 }
 
@@ -209,6 +212,7 @@ func (o *overview) print(w io.Writer, verdict string) {
 // waitHints names the command that helps with a wait, if the operator can do something about it.
 var waitHints = map[pb.Wait_Reason]string{
 	pb.Wait_REASON_QUORUM:          "frostfed member list",
+	pb.Wait_REASON_VOTES:           "frostfed proposal list",
 	pb.Wait_REASON_NOT_VOTING:      "frostfed admin vouch --help",
 	pb.Wait_REASON_BITCOIN_NODE:    "frostfed doctor",
 	pb.Wait_REASON_OWN_CLOCK:       "frostfed doctor",
@@ -217,7 +221,7 @@ var waitHints = map[pb.Wait_Reason]string{
 	pb.Wait_REASON_DAILY_LIMIT:     "frostfed wallet limits",
 	pb.Wait_REASON_UPGRADE:         "frostfed doctor --preflight --help",
 	pb.Wait_REASON_FUNDS:           "frostfed wallet address --help",
-	pb.Wait_REASON_AT_LIMIT:        "frostfed payout bump --help",
+	pb.Wait_REASON_AT_LIMIT:        "frostfed doctor",
 	pb.Wait_REASON_REORGANISED:     "frostfed wallet abandon --help",
 	pb.Wait_REASON_DEPOSIT_MISSING: "frostfed member bonds",
 	pb.Wait_REASON_FEE_RESERVE_LOW: "frostfed member bonds",
@@ -258,9 +262,13 @@ func (o *overview) walletFields() [][2]string {
 	} else if !o.wallet.Node.GetSynced() {
 		node += ", not synced " + o.wallet.Node.GetProgress()
 	}
+	rate := cli.UnlessZero(o.wallet.FeeRateSatPerKvb, cli.FeeRateText)
+	if rate != "" && o.wallet.FeeRateSatPerKvb == o.wallet.FeeMaxSatPerKvb {
+		rate += " or more; the market has reached fee_max"
+	}
 	rows := [][2]string{
 		{"chain", fmt.Sprintf("block %d; %s", o.wallet.Height, node)},
-		{"fee rate", cli.UnlessZero(o.wallet.FeeRateSatPerKvb, cli.FeeRateText)},
+		{"fee rate", rate},
 		{"spending held", o.wallet.HoldDescription},
 	}
 	for _, spend := range o.wallet.UnknownSpends {

@@ -301,6 +301,9 @@ func refusedTransaction(p *pb.Payout, answer *pb.NodeAnswer) error {
 // payoutStateText describes the state of a payout, and mentions it if the Bitcoin node has rejected the transaction.
 func payoutStateText(p *pb.Payout) string {
 	state := cli.EnumText(p.State, "STATE_")
+	if p.State == pb.Payout_STATE_PAYING && p.Cancellation == pb.Cancellation_CANCELLATION_SUCCEEDED {
+		state = "replaced"
+	}
 	if p.State != pb.Payout_STATE_CANCELLED {
 		state += cancellationText[p.Cancellation]
 	}

@@ -241,6 +241,9 @@ func ProposalTitle(p *pb.Proposal) string {
 
 // OrderSummary describes an order in one line.
 func OrderSummary(order *pb.Order) string {
+	if len(order.GetPayees()) == 0 && order.GetRestAddress() != "" {
+		return "ALL THAT IS LEFT to " + order.RestAddress
+	}
 	text := fmt.Sprintf("%s to %d addresses", cli.Amount(PayeeTotal(order.GetPayees())), len(order.GetPayees()))
 	if len(order.GetPayees()) == 1 {
 		text = strings.TrimSuffix(text, "es")
