@@ -139,7 +139,11 @@ func (f *Federation) planRefund(scan *Scan, utxo UTXO, lock bond.Lock, reserve [
 	if inputs[0].hasOwner() && fee > bond.MaxReturnFee(utxo.Amount) {
 		return nil, ErrRefundFee
 	}
-	return f.NewPlan(order.Operators, inputs, outputs)
+	job, err := f.NewPlan(order.Operators, inputs, outputs)
+	if err == nil && order.LeaveCostly && job.isCostly() {
+		return nil, ErrCostly
+	}
+	return job, err
 }
 
 // refundScript returns the name of a bond key's owner, and the scriptPubKey of its newest refund address. The bond key

@@ -40,6 +40,15 @@ type Key struct {
 	branches []recovery.Branch
 }
 
+// PublicKey returns the 32 bytes of BIP 340 for a Bitcoin key, and otherwise the encoding of RFC 9591.
+func (k *Key) PublicKey() []byte {
+	public := k.Public
+	if k.suite == reshare.Bitcoin || public[0] == 0 {
+		return public[1:]
+	}
+	return public[:]
+}
+
 // A Holder is a member with a share of a key.
 type Holder struct {
 	Name        string // see [recovery.File.MemberName]

@@ -197,6 +197,8 @@ func (j *Job) Needs(o *Operator) bool { return j.position(o.host.Public()) >= 0 
 // highFeeRate equals the default limit on the fee rate that a running member pays.
 var highFeeRate = bitcoin.PerVByte(500)
 
+func (j *Job) isCostly() bool { return j.Fee > j.Total/10 }
+
 // CheckFees returns an error if any job pays more than 500 sat/vB, or more than a tenth of its inputs. Such a fee is
 // probably a mistake, but may be justified in a race against a thief. Each job is judged alone, because a planner can
 // add a job whose inputs do not exist.
@@ -205,7 +207,7 @@ func CheckFees(jobs []*Job) error {
 		if j.Fee > highFeeRate.Fee(j.Weight) {
 			return fmt.Errorf("the fee rate of %v is above %v", j.FeeRate(), highFeeRate)
 		}
-		if j.Fee > j.Total/10 {
+		if j.isCostly() {
 			return fmt.Errorf("the fee of one plan takes %d %% of its %v", j.Fee*100/j.Total, j.Total)
 		}
 	}

@@ -16,6 +16,7 @@ const coinbaseMaturity = 100
 var (
 	ErrImmature     = errors.New("immature coinbase")
 	ErrDust         = errors.New("worth less than the fee to spend it")
+	ErrCostly       = errors.New("the fee would take over a tenth; lower the fee rate, or allow a high fee")
 	ErrLeftToMiners = errors.New("left to the miners' last wills")
 	ErrForeign      = errors.New("not at an ordinary address of a key in the recovery file")
 )
@@ -30,6 +31,10 @@ type Order struct {
 
 	// LeavePool leaves out the UTXOs of a mining pool, so that their last wills stay valid.
 	LeavePool bool
+
+	// LeaveCostly leaves out each plan whose fee exceeds a tenth of its inputs. Anybody can cause such a plan with a
+	// small payment, and it would make [CheckFees] fail for all plans.
+	LeaveCostly bool
 }
 
 // A Sweep moves the UTXOs of a scan to one address.
@@ -72,19 +77,27 @@ func (f *Federation) Sweep(scan *Scan, order Order) (*Sweep, error) {
 				outputs[0].Amount += c.input.Amount
 			}
 			if outputs[0].Amount -= order.FeeRate.Fee(Weight(inputs, outputs)); outputs[0].Amount < kind.Dust() {
-				for _, c := range batch {
-					s.LeftOut = append(s.LeftOut, LeftOut{c.utxo, ErrDust})
-				}
+				s.leaveOut(batch, ErrDust)
 				continue
 			}
 			job, err := f.NewPlan(order.Operators, inputs, outputs)
 			if err != nil {
 				return nil, err
 			}
+			if order.LeaveCostly && job.isCostly() {
+				s.leaveOut(batch, ErrCostly)
+				continue
+			}
 			s.Jobs = append(s.Jobs, job)
 		}
 	}
 	return s, nil
+}
+
+func (s *Sweep) leaveOut(batch []candidate, reason error) {
+	for _, c := range batch {
+		s.LeftOut = append(s.LeftOut, LeftOut{c.utxo, reason})
+	}
 }
 
 // checkOrder returns the scriptPubKey of the address of a valid order.

@@ -183,6 +183,15 @@ func TestUnusualFeesAreNoticed(t *testing.T) {
 			t.Errorf("%v at %d sat/vB: got %v, want an error: %t", c.amount, c.rate, err, c.high)
 		}
 	}
+
+	// X2: a small payment to another committee's key does not make the check fail.
+	o := order(everybody())
+	o.LeaveCostly = true
+	utxos := []UTXO{utxoAt(currentKey, bitcoin.Receive, 0, 9_900), utxoAt(retiredKey, bitcoin.Receive, 0, 9_800)}
+	s := must(federation().Sweep(&Scan{UTXOs: utxos}, o))
+	if len(s.Jobs) != 1 || CheckFees(s.Jobs) != nil || !errors.Is(s.LeftOut[0].Reason, ErrCostly) {
+		t.Errorf("%d plans leave out %v, want one plan with a usual fee, and %v", len(s.Jobs), s.LeftOut, ErrCostly)
+	}
 }
 
 func TestABadScanIsRefused(t *testing.T) {

@@ -151,6 +151,11 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 	}
 	plan("@first", " --fee-rate 501").want(t, cli.ExitError, "above 500 sat/vB", "--allow-high-fee")
 	plan("@high", " --fee-rate 501 --allow-high-fee").want(t, cli.ExitOK)
+	scan, err := os.ReadFile(w.path("scan.json"))
+	w.must(err)
+	w.must(os.WriteFile(w.path("small.json"), []byte(strings.Replace(string(scan), "1.0,", "0.00005,", 1)), 0o600))
+	plan("@small", " --scan @small.json").want(t, cli.ExitError, `^1 +0\.00005000 +the fee would take over a tenth`)
+	plan("@small", " --scan @small.json --allow-high-fee").want(t, cli.ExitOK)
 	plan("@first", " --to bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4").want(t, cli.ExitError, "is for mainnet")
 	plan("@first", " --leave-pool").want(t, cli.ExitError, `^1 +1\.00000000 +left to the miners`, "for each reason")
 	w.run("", "plan @first --scan @scan.json --signers alice --fee-rate 10 --to "+rescueAddress).
@@ -188,7 +193,8 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 	const message = " --key ca --message @next"
 	w.must(os.WriteFile(w.path("next"), []byte("our next key"), 0o600))
 	plan("@third", message).want(t, cli.ExitUsage, "not allowed for a message")
-	w.run("", "plan @third --signers alice,bob"+message).want(t, cli.ExitOK, "^signs +the message")
+	w.run("", "plan @third --signers alice,bob"+message).want(t, cli.ExitOK, "^signs +the message",
+		fmt.Sprintf("^public key +%x$", w.ca), "same --key, .* --message")
 	for _, flags := range []string{"@third", "@third --key ca --message @scan.json", "@high" + message} {
 		w.run("y\n", "sign --backup @alice "+flags).want(t, cli.ExitError, "does not match")
 	}

@@ -105,6 +105,7 @@ JSON: as for 'frostfed rescue plan'. A refund also has an owner.`,
 		if err != nil {
 			return err
 		}
+		order.LeaveCostly = !highFee
 		refunds, err := federation.Refunds(scan, order)
 		if err != nil {
 			return err

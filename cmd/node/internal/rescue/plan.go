@@ -94,8 +94,8 @@ by reason. With --json, it lists each of them.
 With --key and --message instead of --scan, --to and --fee-rate, the plan moves no funds.
 A signer key of any suite then signs the message.
 
-JSON: plans (name, id, keys, signers, inputs, totalSat, feeSat, outputs, messageSha256),
-leftOut (outpoint, amountSat, reason).`,
+JSON: plans (name, id, keys, signers, inputs, totalSat, feeSat, outputs, messageSha256,
+publicKey), leftOut (outpoint, amountSat, reason).`,
 		Example: `  frostfed rescue plan rescue-1 --recovery recovery.json --scan scan.json \
       --to bc1q... --fee-rate 12 --signers alice,bob,carol`,
 	}
@@ -129,6 +129,7 @@ leftOut (outpoint, amountSat, reason).`,
 		if err != nil {
 			return err
 		}
+		order.LeaveCostly = !highFee
 		sweep, err := federation.Sweep(scan, order)
 		if err != nil {
 			return err
@@ -197,8 +198,11 @@ func (r *rescuer) showSweep(federation *rescue.Federation, sweep *rescue.Sweep, 
 		printRecoveryFile(w, federation.File)
 		printPlans(w, result.Plans)
 		PrintLeftOut(w, sweep.LeftOut)
-		fmt.Fprintf(w, "\nGive each signer a copy of the folder %s. Each runs 'frostfed rescue sign'.\n",
-			cli.Clean(folder))
+		next := "'frostfed rescue sign'"
+		if sweep.Jobs[0].Plan.IsMessage() {
+			next += "\nwith the same --key, and with its own copy of the message as --message"
+		}
+		fmt.Fprintf(w, "\nGive each signer a copy of the folder %s. Each runs %s.\n", cli.Clean(folder), next)
 	})
 	warnAboutMiners(r.Err, sweep.Jobs)
 	if sweep.Unlisted > 0 {

@@ -209,6 +209,7 @@ type rescuePlan struct {
 	Owner    string         `json:"owner,omitempty"` // of the bond or the deposit that the plan refunds
 
 	MessageSHA256 string `json:"messageSha256,omitempty"`
+	PublicKey     string `json:"publicKey,omitempty"` // of the key that signs the message
 
 	feeRate bitcoin.SatPerKWU
 }
@@ -227,6 +228,7 @@ func describePlans(jobs []*rescue.Job) []rescuePlan {
 		}
 		if j.Plan.IsMessage() {
 			p.MessageSHA256 = fmt.Sprintf("%x", sha256.Sum256(j.Plan.Message))
+			p.PublicKey = fmt.Sprintf("%x", j.Keys[0].PublicKey())
 		}
 		for _, key := range j.Keys {
 			p.Keys = append(p.Keys, key.Name)
@@ -257,6 +259,7 @@ func printPlans(w io.Writer, plans []rescuePlan) {
 		}
 		fmt.Fprintln(w)
 		if p.MessageSHA256 != "" {
+			rows = append(rows, [2]string{"public key", p.PublicKey})
 			cli.Fields(w, append(rows, [2]string{"signs", "the message with the SHA-256 " + p.MessageSHA256}))
 			continue
 		}
