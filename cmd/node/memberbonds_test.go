@@ -80,3 +80,13 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 	mine(1)
 	verify().want(t, cli.ExitOK, `^member1 .* spent`, `^member2 .* expired`)
 }
+
+func TestAClosingFederationHandsOutNoAddress(t *testing.T) {
+	t.Parallel()
+	all := terminalsOf(t, newCluster(t, 2, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000))))
+	all[0].run("wallet address --label shop", cli.ExitOK)
+	together(all, "member close --yes "+rescueAddress)
+	all[0].until("status", "^state +closing")
+	all[0].run("wallet address", cli.ExitError, "have closed the federation")
+	all[0].run("wallet address --label shop", cli.ExitError, "have closed the federation")
+}

@@ -47,11 +47,11 @@ func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 		check(err)
 		return raw
 	}
-	together(all, "key new releases --suite ed25519 --wait", "The key can sign")
+	together(all, "key new releases --suite ed25519 --majority --wait", "The key can sign")
 	together(all, "key new bridge --wait", "The key can sign")
 	alice.run("key new x --suite rsa", cli.ExitUsage)
 	alice.run(alice.hintOf(alice.run("key new bridge --suite p256", cli.ExitError)), cli.ExitOK,
-		"bridge +signer +bitcoin")
+		"bridge +signer +bitcoin +2 of 2 +usable", "releases .* 2 of 2, majority +usable")
 	alice.run(alice.hintOf(alice.run("sign message hello --key nothing", cli.ExitError)), cli.ExitOK, "releases")
 
 	// The public key survives a rotation of the shares.

@@ -41,9 +41,32 @@ func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
 	alice.until("status --timeout 300ms", "3 reachable").want(t, cli.ExitNotReady, "^health +NOT OK")
 	carol.until("status --timeout 300ms", "frostfed admin vouch").want(t, cli.ExitNotReady, "not voting")
 
+	c.Stop("member2")
+	carol.until("status --timeout 300ms", "3 members are reachable") // although this member cannot list its keys
+	c.Start("member2")
+
 	carol.run("admin vouch", cli.ExitError, "not confirmed")
 	carol.run("admin vouch --yes", cli.ExitOK)
 	alice.run("status --timeout 1m", cli.ExitOK)
+}
+
+// This tests how rule K11 is shown.
+func TestStatusWithoutAQuorum(t *testing.T) {
+	status := &pb.Status{
+		Committee: &pb.Committee{Members: []*pb.MemberRef{{}, {}, {}, {}, {}}, Threshold: 4, ReachableCount: 3},
+		Waits:     []*pb.Wait{{Reason: pb.Wait_REASON_NOT_VOTING}, {Reason: pb.Wait_REASON_QUORUM}},
+	}
+	r := responses{
+		"CheckHealth": &pb.CheckHealthResponse{Status: status},
+		"GetStatus":   status,
+		"ListKeys":    &pb.ListKeysResponse{Keys: []*pb.Key{{}, {Majority: true, State: pb.Key_STATE_USABLE}}},
+	}
+	r.execute(t, "", "key list").want(t, cli.ExitOK, "4 of 5 ", "3 of 5, majority")
+	r.execute(t, "", "status").want(t, cli.ExitNotReady, "^majority keys +still sign with 3 of 5")
+	status.Committee.ReachableCount = 2
+	if out := r.execute(t, "", "status").stdout; strings.Contains(out, "vouch") || strings.Contains(out, "still sign") {
+		t.Errorf("with 2 of 5 members, status suggests vouching or signing:\n%s", out)
+	}
 }
 
 func TestEventsAreFollowedUntilAnInterrupt(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -23,7 +24,8 @@ func (m *Member) Wallet() Wallet { return Wallet{m} }
 
 // NewAddress reserves a receiving address, and returns it once the reservation is committed. It first waits until
 // this member is ready. A request ID and a label give one address at all members until its key is retired. If both are
-// empty, the address is new. The errors are those of [treasury.ReserveStatement], and treasury.ErrQuota.
+// empty, the address is new. The errors are those of [treasury.ReserveStatement], treasury.ErrQuota, and
+// [bonds.ErrClosed] once the operators have decided to close the federation.
 func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasury.Address, error) {
 	if requestID == "" && label == "" {
 		requestID = rand.Text()
@@ -38,6 +40,11 @@ func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasu
 	var address treasury.Address
 	a := &act{start: func(t turn) (replica.Ticket, error) { return t.Replica.Submit(t.now, treasury.Name, statement) }}
 	err = w.m.perform(ctx, a, func(t turn) (isReserved bool, err error) {
+		if w.m.hasBonds() && a.ticket == 0 { // no error may follow the submission
+			if reserveTo, _ := t.Bitcoin.Bonds.Closing(); reserveTo != "" {
+				return true, fmt.Errorf("%w, so it hands out no address", bonds.ErrClosed)
+			}
+		}
 		if address, isReserved = t.Bitcoin.Treasury.Reservation(requestID, label); !isReserved {
 			return a.step(t)
 		}

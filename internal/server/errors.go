@@ -103,6 +103,7 @@ var classes = []class{
 		replica.ErrNotAuthor, signer.ErrNotProposer,
 	}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED, "reject it instead", []error{replica.ErrBacked}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED, "use another federation", []error{bonds.ErrClosed}},
 	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_NAME_TAKEN, "remove that node, then admit it again", []error{
 		membership.ErrAdmitted,
 	}},

@@ -15,6 +15,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+	"github.com/frostfed/frostfed/modules/keys"
 )
 
 // KeyCmd returns the command 'frostfed key'.
@@ -77,11 +78,15 @@ JSON: ListKeysResponse of the API.`,
 			if err != nil {
 				return err
 			}
+			n, err := committeeSize(ctx, c)
+			if err != nil {
+				return err
+			}
 			var rows [][]string
 			for _, k := range res.Keys {
 				rows = append(rows, []string{
 					cli.IDOf(k.Name), cli.EnumText(k.Kind, "KIND_"), cli.EnumText(k.Suite, "SUITE_"),
-					optionsText(k), cli.EnumText(k.State, "STATE_"), hex.EncodeToString(k.PublicKey),
+					optionsText(k, n), cli.EnumText(k.State, "STATE_"), hex.EncodeToString(k.PublicKey),
 				})
 			}
 			return a.Show(res, func(w io.Writer) { cli.Table(w, "NAME KIND SUITE SIGNING STATE KEY", rows) })
@@ -108,6 +113,10 @@ JSON: key and addresses (Key and ListAddressesResponse of the API).`,
 			if err != nil {
 				return err
 			}
+			n, err := committeeSize(ctx, c)
+			if err != nil {
+				return err
+			}
 			var derived *pb.ListAddressesResponse
 			if key.OutputDescriptor != "" {
 				req := &pb.ListAddressesRequest{Parent: key.Name, PageSize: addresses}
@@ -116,7 +125,7 @@ JSON: key and addresses (Key and ListAddressesResponse of the API).`,
 				}
 			}
 			return a.Show(cli.JSONParts{"key": key, "addresses": derived}, func(w io.Writer) {
-				printKey(w, key, derived.GetAddresses())
+				printKey(w, key, n, derived.GetAddresses())
 			})
 		}),
 	}
@@ -124,22 +133,27 @@ JSON: key and addresses (Key and ListAddressesResponse of the API).`,
 	return cmd
 }
 
-// optionsText returns the key's threshold and whether it signs once, without spaces.
-func optionsText(key *pb.Key) string {
-	text := "two-thirds"
+func committeeSize(ctx context.Context, c cli.MemberClient) (int, error) {
+	status, err := c.GetStatus(ctx, &pb.GetStatusRequest{})
+	return len(status.GetCommittee().GetMembers()), err
+}
+
+// optionsText returns the key's threshold in a committee of n members, and its options.
+func optionsText(key *pb.Key, n int) string {
+	text := fmt.Sprintf("%d of %d", keys.Options{Majority: key.Majority}.Threshold(n), n)
 	if key.Majority {
-		text = "majority"
+		text += ", majority"
 	}
 	if key.Once {
-		text += ",once"
+		text += ", once"
 	}
 	return text
 }
 
-func printKey(w io.Writer, key *pb.Key, addresses []*pb.Address) {
+func printKey(w io.Writer, key *pb.Key, n int, addresses []*pb.Address) {
 	rows := [][2]string{
 		{"name", cli.IDOf(key.Name)}, {"kind", cli.EnumText(key.Kind, "KIND_")},
-		{"suite", cli.EnumText(key.Suite, "SUITE_")}, {"signing", optionsText(key)},
+		{"suite", cli.EnumText(key.Suite, "SUITE_")}, {"signing", optionsText(key, n)},
 		{"state", cli.EnumText(key.State, "STATE_")}, {"public key", hex.EncodeToString(key.PublicKey)},
 		{"first committee", cli.UnlessZero(key.FirstCommittee, cli.Count)}, {"descriptor", key.OutputDescriptor},
 	}

@@ -119,7 +119,7 @@ func (v bondsView) print(w io.Writer) {
 		reserve += ", which is LOW: a renewal costs " + cli.Amount(s.RenewalFeeSat)
 	}
 	cli.Fields(w, [][2]string{
-		{"federation", closingText(s)},
+		{"federation", ClosingText(s)},
 		{"bond", fmt.Sprintf("%s, and an entry fee of %s", cli.Amount(s.BondSat), cli.Amount(s.EntryFeeSat))},
 		{"exit delay", fmt.Sprintf("%d blocks for a bond, %d for a deposit", s.ExitDelayBlocks, s.DepositDelayBlocks)},
 		{"fines", fmt.Sprintf("%s for silence, %s for a fault, %s for equivocation",

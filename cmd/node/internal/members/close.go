@@ -44,12 +44,12 @@ shows that the federation is closed.`,
 
 const closedText = "closed; the members may stop after six more blocks"
 
-// closingText describes the progress of the closing, or is empty.
-func closingText(s *pb.BondStatus) string {
+// ClosingText describes the progress of the closing, or is empty.
+func ClosingText(s *pb.BondStatus) string {
 	switch {
-	case s.Closed:
+	case s.GetClosed():
 		return closedText
-	case s.ClosingAddress != "":
+	case s.GetClosingAddress() != "":
 		return "closing; keep the members running. The fee reserve goes to " + s.ClosingAddress
 	}
 	return ""

@@ -14,8 +14,10 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/members"
 	"github.com/frostfed/frostfed/cmd/node/internal/pay"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+	"github.com/frostfed/frostfed/modules/keys"
 )
 
 // An overview is all that the command status shows. wallet and balance are nil in a federation without bitcoin.
@@ -26,6 +28,8 @@ type overview struct {
 	signing []*pb.SigningRequest // that await the operator
 	wallet  *pb.WalletStatus
 	balance *pb.Balance
+	bonds   *pb.BondStatus // nil without bonds
+	keys    []*pb.Key      // read only while the log lacks a quorum
 }
 
 // StatusCmd returns the command 'frostfed status'.
@@ -121,13 +125,40 @@ func (o *overview) read(ctx context.Context, c cli.MemberClient) (err error) {
 	if o.signing, err = vote.WaitingRequests(ctx, c); err != nil {
 		return err
 	}
+	if o.lacksQuorum() {
+		// A member that is catching up neither lists keys nor signs (K11), and its waits say so.
+		brief, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		if list, err := cli.AllPages(brief, c.ListKeys, &pb.ListKeysRequest{}); err == nil {
+			o.keys = list.Keys
+		}
+	}
 	if o.wallet, err = c.GetWalletStatus(ctx, &pb.GetWalletStatusRequest{}); err == nil {
 		o.balance, err = c.GetBalance(ctx, &pb.GetBalanceRequest{})
+	}
+	if err == nil {
+		o.bonds, err = c.GetBondStatus(ctx, &pb.GetBondStatusRequest{})
 	}
 	if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_IN_CHARTER) || err != nil && !o.status.Ready {
 		return nil // a newcomer has no balance yet
 	}
 	return err
+}
+
+func (o *overview) lacksQuorum() bool {
+	return slices.ContainsFunc(o.status.Waits, func(w *pb.Wait) bool { return w.Reason == pb.Wait_REASON_QUORUM })
+}
+
+// majorityLine says that majority keys sign without a quorum of the log (K11). It is empty unless enough members for
+// such a key are reachable.
+func (o *overview) majorityLine() string {
+	n := len(o.status.Committee.GetMembers())
+	t := keys.Options{Majority: true}.Threshold(n)
+	signs := func(k *pb.Key) bool { return k.Majority && !k.Once && k.State == pb.Key_STATE_USABLE }
+	if int(o.status.Committee.GetReachableCount()) < t || !slices.ContainsFunc(o.keys, signs) {
+		return ""
+	}
+	return fmt.Sprintf("still sign with %d of %d members, except keys that sign once", t, n)
 }
 
 // maxStatusText bounds each text of the overview, in characters. Lists of members and the errors of other programs can
@@ -160,9 +191,11 @@ func (o *overview) print(w io.Writer, verdict string) {
 	rows := [][2]string{
 		{"health", verdict},
 		{"federation", fmt.Sprintf("%s on %s, ID %s", s.FederationDisplayName, s.Network, cli.Short(s.FederationId))},
+		{"state", members.ClosingText(o.bonds)},
 		{"this node", fmt.Sprintf("%s (%s)", s.Self.GetDisplayName(), cli.EnumText(s.Role, "ROLE_"))},
 		{"committee", fmt.Sprintf("number %d: %d of %d must approve, %d reachable", committee.GetNumber(),
 			committee.GetThreshold(), len(committee.GetMembers()), committee.GetReachableCount())},
+		{"majority keys", o.majorityLine()},
 		{"members", o.memberLine()},
 		{"next members", cli.RefNames(committee.GetNextMembers())},
 		{"public network", networkLine(s.Peering)},
@@ -203,6 +236,9 @@ func (o *overview) print(w io.Writer, verdict string) {
 	}
 	for _, wait := range s.Waits {
 		fmt.Fprintf(w, "  %s\n", shorten(cli.Clean(cli.WaitText(wait))))
+		if wait.Reason == pb.Wait_REASON_NOT_VOTING && o.lacksQuorum() {
+			continue // vouching cannot replace the missing members, and their return usually ends this wait
+		}
 		if next := waitHints[wait.Reason]; next != "" {
 			fmt.Fprintf(w, "    see '%s'\n", next)
 		}
