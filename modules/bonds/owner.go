@@ -55,6 +55,9 @@ func (m *Module) withExits(quote wallet.Quote) wallet.Quote {
 // attempt builds a transition at the fee of a quote.
 func (m *Module) attempt(t bond.Transition, quote wallet.Quote) (wallet.Attempt, error) {
 	reserve, weight := m.federation.Measure(t)
+	if t.Previous != nil && isRenewal(t.Previous.Descriptor, t.Descriptor) {
+		quote = quote.Patient() // any other transition holds up a node, or takes the bonds from an older key
+	}
 	fee, err := m.withExits(quote).Fee(weight, budget(reserve))
 	if err != nil {
 		return wallet.Attempt{}, err
@@ -73,6 +76,11 @@ func (m *Module) attempt(t bond.Transition, quote wallet.Quote) (wallet.Attempt,
 		a.Change = append(a.Change, watch)
 	}
 	return a, nil
+}
+
+// isRenewal reports whether next keeps the key and the bonds of last.
+func isRenewal(last, next *bond.Descriptor) bool {
+	return next.Key == last.Key && slices.Equal(next.Bonds, last.Bonds)
 }
 
 func inputOf(u bond.UTXO, script bond.Output) wallet.Input {

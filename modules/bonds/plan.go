@@ -94,8 +94,7 @@ func (m *Module) plan(committee module.Committee) (bond.Transition, error) {
 	case last == nil && (len(d.Bonds) == 0 || len(m.awaitedMembers(committee)) > 0):
 		return bond.Transition{}, errFounders
 	case last == nil:
-	case !isLast && d.Key == last.Descriptor.Key && slices.Equal(d.Bonds, last.Descriptor.Bonds) &&
-		m.age(last.Height) < int(m.params.Renewal):
+	case !isLast && isRenewal(last.Descriptor, d) && m.age(last.Height) < int(m.params.Renewal):
 		return bond.Transition{}, errNotDue
 	case m.chain.Depth(last.Height) < bond.Confirmations:
 		return bond.Transition{}, errShallow

@@ -5,6 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/test/sim/market"
 )
 
 // TestPageDoesNotBidItsBudgetInVain checks rules P11 and W13: only the approach of its will makes a page bid a budget
@@ -28,5 +29,34 @@ func TestPageDoesNotBidItsBudgetInVain(t *testing.T) {
 		w.market.SetFeeRate(bitcoin.PerVByte(2))
 		w.mine(2)
 		w.wantPaid("miner0", 8000, 2)
+	}
+}
+
+// TestPageWaitsOutAShortSpike checks rules P11 and W13, for a page that begins in a spike which its budget could pay.
+func TestPageWaitsOutAShortSpike(t *testing.T) {
+	spike := bitcoin.PerVByte(40)
+	for name, c := range map[string]struct {
+		next        func(*world)
+		least, most bitcoin.Sat
+	}{
+		"the spike ends":  {func(w *world) { w.market.SetFeeRate(bitcoin.PerVByte(2)) }, 7840, 8000},
+		"the spike lasts": {func(w *world) { w.skip(wallet.SpikeBlocks) }, 6000, 7000},
+		"operators bump": {func(w *world) {
+			w.MustDecide(wallet.Name, wallet.BumpProposal(w.payments()[0].ID, spike))
+		}, 6000, 7000},
+	} {
+		w := newWorld(t, setup{unchecked: true})
+		w.reward(50*8000, equalMiners(50))
+		w.skip(99)
+		w.market.Mine(1) // the fan-out
+		w.market.SetFeeRate(spike)
+		w.mine(4)
+		w.wantUnpaid("miner0")
+		w.wantWait(0, wallet.WaitAtLimit)
+		c.next(w)
+		w.mine(3)
+		if got := w.market.Balance(market.Script("miner0")); got < c.least || got > c.most {
+			t.Errorf("%s: the miner has %v, want %v to %v", name, got, c.least, c.most)
+		}
 	}
 }

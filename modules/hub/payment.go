@@ -93,6 +93,9 @@ func (m *Module) attempt(n note, inputs []wire.OutPoint, quote wallet.Quote) (wa
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
+	if n.kind != cancel { // a cancellation races the fan-out
+		quote = quote.Patient()
+	}
 	weight := plan.Weight()
 	fee, err := m.withWills(quote, inputs).Fee(weight, plan.Budget())
 	if err != nil {

@@ -95,6 +95,9 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 	if n.isSweep && m.canWait(p) {
 		return b.withChange(min(consolidationRate.Fee(b.attempt(0).Weight()), b.spare()-bitcoin.P2TR.Dust()))
 	}
+	if n.isSweep && !m.delaysPayout(p) {
+		b.quote = quote.Patient()
+	}
 	return b.build(func() []chain.Output { return largestFirst(m.wallet.Spendable(Name)) })
 }
 
@@ -148,8 +151,7 @@ func (b *builder) build(moreUTXOs func() []chain.Output) (wallet.Attempt, error)
 		b.note.shares[0].amount = b.payees[0].Amount
 		return b.attempt(), nil
 	case b.note.isSweep:
-		budget := max(b.spare()/sweepBudgetDivisor, b.quote.Rate.Fee(b.attempt(0).Weight()))
-		return b.withChange(min(budget, b.spare()-bitcoin.P2TR.Dust()))
+		return b.withChange(min(b.spare()/sweepBudgetDivisor, b.spare()-bitcoin.P2TR.Dust()))
 	}
 
 	attempt, err := b.atQuote()

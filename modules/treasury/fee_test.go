@@ -6,18 +6,25 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
 )
 
-// TestSweepOfAnOlderKeyPaysTheMarket checks rule T11: even if that takes more than a quarter of a stranger's payment.
-func TestSweepOfAnOlderKeyPaysTheMarket(t *testing.T) {
-	w := newWorld(t, options{})
-	old := w.script(bitcoin.Receive, 0)
-	w.Rotate()
-	w.fundAt(old, 1200)
-	w.setRate(4)
-	w.step(3)
-	if sweeps := w.ledger(treasury.KindSweep); len(sweeps) != 1 || sweeps[0].Fee != 4*111 {
-		t.Errorf("sweeps = %+v, want one at 4 sat/vB", sweeps)
+// TestSweepOfAnOlderKeyKeepsItsValueInASpike checks rules T11 and W13: the sweep follows the market at once only if
+// that is cheap, and never for more than a quarter of its value.
+func TestSweepOfAnOlderKeyKeepsItsValueInASpike(t *testing.T) {
+	const market = 100 * 111
+	for value, want := range map[bitcoin.Sat][2]bool{btc: {true, true}, 50_000: {false, true}, 12_000: {}} {
+		w, old := rotatedWorld(t, options{})
+		w.Unchecked = true
+		w.fundAt(old, value)
+		w.setRate(100)
+		for i, blocks := range []int{4, wallet.SpikeBlocks} {
+			w.mine(blocks)
+			if sweep, _ := w.node().wallet.Payment(1); (sweep.Newest().Fee() >= market) != want[i] {
+				t.Errorf("after %d blocks the sweep of %v bids %v; want the market's fee: %t",
+					blocks, value, sweep.Newest().Fee(), want[i])
+			}
+		}
 	}
 }
 

@@ -16,6 +16,15 @@ const maxPinWeight bitcoin.Weight = 4 * 1000
 // urgentBlocks is the number of blocks before the end of a time lock in which a payment may bid its whole budget.
 const urgentBlocks = 1008
 
+// SpikeBlocks is the number of blocks for which a payment that is not urgent waits for lower fees: about six hours.
+const SpikeBlocks = 36
+
+// While it waits, a payment bids at most its budget divided by patientDivisor, or calmRate (2 sat/vB) if that is more.
+const (
+	patientDivisor                   = 10
+	calmRate       bitcoin.SatPerKWU = 500
+)
+
 // Errors of [Module.Quote], [Module.QuoteReplacement] and [Quote.Fee].
 var (
 	ErrNoFeeRate = errors.New("wallet: too few members have reported a fee rate")
@@ -35,10 +44,22 @@ type Quote struct {
 	// outbid is as in Payment.
 	outbid bitcoin.Sat
 
-	// height is the chain's MaxHeight. isUrgent is set by WithLock.
-	height           bitcoin.Height
-	isBump, isUrgent bool
+	// height is the chain's MaxHeight. patientUntil is the height from which Patient has no effect.
+	height, patientUntil bitcoin.Height
+
+	// isUrgent is set by WithLock, and isPatient by Patient.
+	isBump, isUrgent, isPatient bool
 }
+
+// Patient returns the quote for a payment that can wait out a short spike. In its first [SpikeBlocks] blocks it has
+// only a tenth of its budget, unless a time lock is about to end or the operators ask for a fee rate.
+func (q Quote) Patient() Quote {
+	q.isPatient = true
+	return q
+}
+
+// patientUntil returns the height at which a payment has waited long enough for lower fees.
+func (p Payment) patientUntil() bitcoin.Height { return p.Attempts[0].Since + SpikeBlocks }
 
 // WithLock returns the quote for a payment that must confirm before a last will or an exit opens, which is delay
 // blocks after the height of its input. In the last 1,008 of these blocks, or the last quarter if that is less, the
@@ -66,7 +87,8 @@ func (m *Module) Quote() (Quote, error) {
 	if rate == 0 {
 		return Quote{}, ErrNoFeeRate
 	}
-	return Quote{Rate: rate, Max: m.chain.FeeMax(), height: m.chain.MaxHeight()}, nil
+	height := m.chain.MaxHeight()
+	return Quote{Rate: rate, Max: m.chain.FeeMax(), height: height, patientUntil: height + SpikeBlocks}, nil
 }
 
 // QuoteReplacement returns the quote for an attempt that will be passed to AddAttempt. Such an attempt pays at least
@@ -75,7 +97,7 @@ func (m *Module) Quote() (Quote, error) {
 func (m *Module) QuoteReplacement(p Payment) (Quote, error) {
 	quote, err := m.Quote()
 	quote.replacedFee, quote.replacedWeight = p.Newest().Fee(), p.Newest().Weight()
-	quote.outbid = quote.replacedFee
+	quote.outbid, quote.patientUntil = quote.replacedFee, p.patientUntil()
 	return quote, err
 }
 
@@ -111,6 +133,10 @@ func (q Quote) Fee(weight bitcoin.Weight, budget bitcoin.Sat) (bitcoin.Sat, erro
 // limit returns the highest fee of the attempt, and the name of the rule that sets it.
 func (q Quote) limit(weight bitcoin.Weight, budget bitcoin.Sat) (limit bitcoin.Sat, name string) {
 	limit, name = budget, "the budget"
+	isWaiting := q.isPatient && !q.isUrgent && q.height < q.patientUntil
+	if part := max(budget/patientDivisor, calmRate.Fee(weight)); isWaiting && part < limit {
+		limit, name = part, fmt.Sprintf("the budget before block %d", q.patientUntil)
+	}
 	if most := q.outbid + q.Max.Fee(weight); most < limit {
 		limit, name = most, "fee_max"
 	}

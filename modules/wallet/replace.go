@@ -1,7 +1,6 @@
 package wallet
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -48,7 +47,10 @@ func (m *Module) bumpTo(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
 	if err != nil {
 		return Attempt{}, err
 	}
-	quote.Rate, quote.outbid, quote.isBump = cmp.Or(rate, quote.Rate), p.outbid, true
+	quote.outbid, quote.isBump = p.outbid, true
+	if rate != 0 {
+		quote.Rate, quote.patientUntil = rate, 0
+	}
 	bounds := quote
 	bounds.isUrgent = true // only the owner knows its time locks
 	if _, err := bounds.Fee(newest.Weight(), bitcoin.MaxMoney); err != nil {
@@ -102,6 +104,7 @@ func (m *Module) rebuild(p Payment) (Attempt, error) {
 	if err != nil {
 		return Attempt{}, err
 	}
+	quote.patientUntil = p.patientUntil()
 	next, err := m.owners[p.Owner].Rebuild(p, quote)
 	if err != nil {
 		return Attempt{}, err
