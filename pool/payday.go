@@ -48,8 +48,8 @@ func (l Limit) Allows(p *Payday) bool {
 		(l.Payee == 0 || !slices.ContainsFunc(p.Payees(), func(a Account) bool { return a.Amount > l.Payee }))
 }
 
-// PlanPayday is like the function [PlanPayday], but stays within the limit. It serves the largest balances first, and
-// leaves what it cannot pay of a balance in the carry.
+// PlanPayday is like the function [PlanPayday], but stays within the limit. It cuts the largest balances down to one
+// amount, and leaves their rest in the carry. No payee is cut below its [Threshold] to make room for a smaller payee.
 func (l Limit) PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.Height, terms Terms) (*Payday, error) {
 	isWorthPaying := func(a Account) bool {
 		limit := percent(1, a.Amount)
@@ -60,8 +60,11 @@ func (l Limit) PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.
 	}
 	p, err := newPayday(inputs, func(balances Table) (payees []Account) {
 		left := cmp.Or(l.Total, bitcoin.MaxMoney)
-		for _, a := range largestFirst(balances, isWorthPaying) {
-			if a.Amount = min(a.Amount, left, cmp.Or(l.Payee, left)); isWorthPaying(a) {
+		due := withinPaydayLimits(largestFirst(balances, isWorthPaying))
+		share := equalShare(due, left)
+		for _, a := range due {
+			least, _ := Threshold(a.ID, rate)
+			if a.Amount = min(a.Amount, max(share, least), left, cmp.Or(l.Payee, left)); isWorthPaying(a) {
 				payees, left = append(payees, a), left-a.Amount
 			}
 		}
@@ -79,6 +82,17 @@ func (l Limit) PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.
 		return nil, fmt.Errorf("%w: %d sat for paying %d", ErrOverhead, overhead, paid)
 	}
 	return p, nil
+}
+
+// equalShare returns the highest limit for one payee at which the payees, sorted largest first, get at most total.
+func equalShare(payees []Account, total bitcoin.Sat) bitcoin.Sat {
+	for i, a := range slices.Backward(payees) {
+		if share := total / bitcoin.Sat(i+1); a.Amount > share {
+			return share
+		}
+		total -= a.Amount
+	}
+	return bitcoin.MaxMoney
 }
 
 // outputFee returns the fee for an account's own output at a fee rate, but at least at 1 sat/vB. A lower rate would

@@ -351,3 +351,20 @@ func TestLimitedPaydayKeepsTheRestAndCanBeRebuilt(t *testing.T) {
 		}
 	}
 }
+
+// TestLargeBalancesDoNotUseUpALimit checks rule P9, also for a limit that is too low to pay everybody.
+func TestLargeBalancesDoNotUseUpALimit(t *testing.T) {
+	table := tableOf(100, each(10_000))
+	table[0].Amount, table[1].Amount = 9_000_000, 5_000_000
+	inputs := []UTXO{utxoOf(1, table)}
+	want := slices.Clone(table)
+	want[0].Amount, want[1].Amount = 510_000, 510_000
+	p := must(Limit{Total: 2_000_000}.PlanPayday(inputs, bitcoin.MinFeeRate, 10, testTerms))
+	if !slices.Equal(p.Payees(), want) {
+		t.Errorf("payees = %v, want %v", p.Payees(), want)
+	}
+	p = must(Limit{Total: 100_000}.PlanPayday(inputs, bitcoin.MinFeeRate, 10, testTerms))
+	if p.paid() < 95_000 || p.paid() > 100_000 {
+		t.Errorf("a limit of 100000 sat pays %v, want nearly that much", p.paid())
+	}
+}

@@ -15,11 +15,12 @@ import (
 func TestLimitSlowsPaydays(t *testing.T) {
 	for name, c := range map[string]struct {
 		limits approval.Limits
+		first  bitcoin.Sat // what the large miner gets on the first day
 		others bitcoin.Sat // what other modules use of the daily limit
 	}{
-		"daily": {approval.Limits{Daily: 3 * btc}, btc},
-		"spend": {approval.Limits{Spend: 2 * btc}, 0},
-		"payee": {approval.Limits{Payee: 2 * btc}, 0},
+		"daily": {approval.Limits{Daily: 3 * btc}, btc, btc},
+		"spend": {approval.Limits{Spend: 2 * btc}, btc, 0},
+		"payee": {approval.Limits{Payee: 2 * btc}, 2 * btc, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, setup{unchecked: name != "spend", limits: c.limits})
@@ -31,13 +32,13 @@ func TestLimitSlowsPaydays(t *testing.T) {
 			}
 			w.reward(4*btc, weights{"whale": 3, "alice": 1})
 			w.skip(99)
-			w.wantBalance("whale", hub.Balance{InFlight: 2 * btc, Credited: btc})
+			w.wantBalance("whale", hub.Balance{InFlight: c.first, Credited: 3*btc - c.first})
 			w.wantWait(0, hub.WaitLimit)
 			w.mine(2)
-			w.wantPaid("whale", 2*btc, 1)
+			w.wantPaid("whale", c.first, 1)
+			w.wantPaid("alice", btc, 1)
 			w.skip(wallet.OutflowBlocks)
 			w.mine(2)
-			w.wantPaid("alice", btc, 1)
 			if got := w.market.Balance(market.Script("whale")); got < 3*btc-10_000 {
 				t.Errorf("after two days the large miner has %v, want 3 BTC less fees", got)
 			}
