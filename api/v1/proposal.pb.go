@@ -1283,7 +1283,7 @@ func (x *Proposal_RemoveMember) GetFine() bool {
 	return false
 }
 
-// Closes the pool: a payday is due at once, and all later paydays also pay small balances. This cannot be undone.
+// Closes the pool: all later paydays also pay small balances. This cannot be undone.
 type Proposal_ClosePool struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields

@@ -122,3 +122,12 @@ func TestVoidDraftDoesNotShortenTheDayForCorrections(t *testing.T) {
 	w.mine(3)
 	w.wantUnpaid("thief")
 }
+
+// TestClosingDoesNotShortenTheDayForCorrections checks rule P21.
+func TestClosingDoesNotShortenTheDayForCorrections(t *testing.T) {
+	w, _ := cancelledWorld(t)
+	w.skip(wallet.FinalDepth)
+	w.MustDecide(hub.Name, hub.CloseProposal())
+	w.mine(3)
+	w.wantUnpaid("thief")
+}

@@ -24,12 +24,12 @@ func (m *Module) checkClose() error {
 	return nil
 }
 
-// decideClose makes a payday due at once, which also replaces an open draft.
+// decideClose leaves the time of the next payday alone, because operators may need it for corrections (P21).
 func (m *Module) decideClose() error {
 	if err := m.checkClose(); err != nil {
 		return err
 	}
-	m.closing, m.nextPayday, m.changed = true, m.chain.MaxHeight(), true
+	m.closing, m.changed = true, true
 	return nil
 }
 

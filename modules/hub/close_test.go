@@ -19,7 +19,7 @@ func TestClosingPaysTheSmallBalances(t *testing.T) {
 
 	w.MustDecide(hub.Name, hub.CloseProposal())
 	w.Members[0].Restart()
-	w.sync()
+	w.skip(int(w.hub().NextPayday() - w.market.Height()))
 	w.mine(1) // the fan-out
 	w.mine(1) // its page
 	w.wantPaid("bob", 5000, 10)

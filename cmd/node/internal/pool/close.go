@@ -13,9 +13,8 @@ func poolCloseCmd(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "close",
 		Short: "Vote to pay out the small balances of a pool that has stopped mining",
-		Long: `Vote to close the pool. A payday is then due at once. It and all later paydays pay each
-miner whose output costs at most 10 % of its balance, instead of 1 %. This cannot be
-undone.`,
+		Long: `Vote to close the pool. All later paydays pay each miner whose output costs at most 10 %
+of its balance, instead of 1 %. This cannot be undone.`,
 		Example: "  frostfed pool close",
 	}
 	cli.AddYesFlag(cmd, &c.Yes)

@@ -81,7 +81,7 @@ const CHANGES = {
   }),
   closePool: () => ({
     title: 'Close the pool',
-    body: html`<p>A payday is due at once, and also pays small balances.</p>`,
+    body: html`<p>All later paydays also pay small balances.</p>`,
   }),
   closeFederation: c => ({
     title: 'Close the federation',
