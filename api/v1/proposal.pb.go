@@ -1320,7 +1320,7 @@ func (*Proposal_ClosePool) Descriptor() ([]byte, []int) {
 	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 2}
 }
 
-// Closes a federation with bonds. Once no other payment is unconfirmed, a last transition refunds all bonds. This
+// Closes a federation with bonds. Once no payout or payday is under way, a last transition refunds all bonds. This
 // cannot be undone, and no node can be admitted afterwards.
 type Proposal_CloseFederation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`

@@ -167,7 +167,7 @@ const (
 	Wait_REASON_DEPOSIT_MISSING Wait_Reason = 65
 	// Deposits are in a block, and have not become bonds yet.
 	Wait_REASON_DEPOSIT_PENDING Wait_Reason = 66
-	// A bond transition is due, and cannot begin yet.
+	// A bond transition is due and cannot begin yet, or a closing waits for the treasury.
 	Wait_REASON_TRANSITION_DUE Wait_Reason = 67
 	// The fee reserve of the bonds is low. Somebody must donate.
 	Wait_REASON_FEE_RESERVE_LOW Wait_Reason = 68

@@ -8,8 +8,6 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
-	"github.com/frostfed/frostfed/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -65,11 +63,22 @@ func (m *Module) close(p module.Motion) error {
 // isClosing reports whether the operators have decided to close the federation.
 func (s *state) isClosing() bool { return s.reserveTo != "" }
 
-// openPayment returns an unconfirmed payment of another module, or 0. The last transition waits for such payments,
-// because the bonds are the reason for members to go on signing.
-func (m *Module) openPayment() wallet.PaymentID {
-	return protocols.Find(m.wallet.Unconfirmed(""), func(p wallet.Payment) bool { return p.Owner != Name }).ID
+// awaitedPayment returns the end of the sentence "The last transition waits until", or "". It waits for other modules,
+// because the bonds are the reason for members to go on signing. It waits for no sweep, which anybody can cause.
+func (m *Module) awaitedPayment() string {
+	for _, p := range m.wallet.Unconfirmed("") {
+		if p.Owner != Name && !m.treasury.IsSweep(p) {
+			return fmt.Sprintf("payment %d confirms", p.ID)
+		}
+	}
+	if id, ok := m.treasury.FirstQueued(); ok {
+		return fmt.Sprintf("payout %q is paid, or the operators cancel it", id)
+	}
+	return ""
 }
+
+// hasFundsLeft reports whether the treasury holds too much for the members to stop.
+func (m *Module) hasFundsLeft() bool { return m.treasury.Remaining() >= bond.MinAmount }
 
 // hasEnded reports whether the federation is closing, and needs no further transition.
 func (m *Module) hasEnded() bool {
@@ -80,9 +89,10 @@ func (m *Module) hasEnded() bool {
 }
 
 // Closing returns the address that receives the fee reserve, or "" unless the operators have closed the federation.
-// isDone is true once blocks hold the last transition and the returns that are worth waiting for (B14).
+// isDone is true once blocks hold the last transition and the returns that are worth waiting for, and the treasury is
+// paid out (B14).
 func (m *Module) Closing() (reserveTo string, isDone bool) {
-	isIdle := m.hasEnded() && len(m.wallet.Unconfirmed(Name)) == 0
+	isIdle := m.hasEnded() && len(m.wallet.Unconfirmed(Name)) == 0 && !m.hasFundsLeft()
 	return m.reserveTo, isIdle && !slices.ContainsFunc(m.dueReturns(), m.delaysClosing)
 }
 

@@ -2,10 +2,13 @@ package bonds_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
@@ -31,7 +34,7 @@ func (w *world) wantClosed() {
 func TestClosingReturnsEverything(t *testing.T) {
 	w := newBonded(t, 2)
 	w.Unchecked = false
-	w.market.Pay(w.firstAddress(), 10_000_000)
+	w.market.Pay(w.firstAddress(), 50_000)
 	w.mine(6)
 	w.decidePayout("payee", 10_000)
 	w.MustDecide(bonds.Name, w.closeProposal("heir"))
@@ -143,4 +146,60 @@ func TestNoReturnPaysADepositAddress(t *testing.T) {
 		t.Fatalf("closed: %t, with %v left; want true and %v", isDone, left, amount)
 	}
 	w.wantReturn(at, "no longer needed", "exits")
+}
+
+// TestLastTransitionWaitsForAQueuedPayout checks rule B14.
+func TestLastTransitionWaitsForAQueuedPayout(t *testing.T) {
+	w := newBonded(t, 2)
+	w.market.Pay(w.firstAddress(), 50_000)
+	w.mine(1)
+	w.decidePayout("payee", 40_000)
+	w.MustDecide(bonds.Name, w.closeProposal("heir"))
+	w.wantNoTransition("while a payout is queued")
+	if wait := w.wantWait(bonds.WaitTransition, true, "for the payout"); !strings.Contains(wait.Until, `"payee"`) {
+		t.Errorf("the closing waits until %s, want it to name the payout", wait.Until)
+	}
+	w.mine(5)
+	w.mine(1) // the payout
+	w.mine(1) // the last transition
+	w.wantStage(w.Members[0], bonds.Returning, "after the payout")
+}
+
+// TestLastTransitionWaitsForNoSweep checks rule B14: a stranger could cause a sweep in each block.
+func TestLastTransitionWaitsForNoSweep(t *testing.T) {
+	w := newBonded(t, 2)
+	w.market.Pay(w.firstAddress(), 2000)
+	w.Rotate()
+	w.mine(6)
+	w.Approve(w.Proposals(treasury.Name)[0])
+	sweep := w.pending().TxHash()
+	w.MustDecide(bonds.Name, w.closeProposal("heir"))
+	if txs := w.market.Mempool(); len(txs) != 2 || !w.market.InMempool(sweep) {
+		t.Errorf("the mempool has %d transactions, want the sweep and the last transition", len(txs))
+	}
+}
+
+// TestClosingOverlooksNoMoney checks rule B14, for an immature donation and for a payment to a retired key.
+func TestClosingOverlooksNoMoney(t *testing.T) {
+	w := newWorld(t, 2)
+	old := w.firstAddress()
+	w.Rotate()
+	w.MustDecide(keys.Name, keys.RetireProposal(keys.TreasuryPrefix+"1"))
+	donation := w.donate(30_000)
+	w.mine(1)
+	w.MustDecide(bonds.Name, w.closeProposal("heir"))
+	w.wantReturn(donation, "closing", "confirmations")
+	if _, isDone := w.app().bonds.Closing(); isDone {
+		t.Error("the closing is done while a donation is immature")
+	}
+	w.mine(5)
+	w.mine(1)
+	w.wantClosed()
+
+	w.market.Pay(old, amount)
+	w.mine(6)
+	w.wantWait(bonds.WaitTransition, true, "with money at a retired key")
+	if _, isDone := w.app().bonds.Closing(); isDone {
+		t.Error("the closing is done while a retired key holds money")
+	}
 }

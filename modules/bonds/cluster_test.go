@@ -74,7 +74,7 @@ func newWorld(t testing.TB, founders int, change ...func(*bonds.Params)) *world 
 			Chain: a.watcher, Node: w.node, Pauses: base.Pauses,
 		})
 		a.treasury = treasury.New(a.chain, a.wallet)
-		a.bonds = bonds.New(base.Charter, base.Membership, base.Keys, a.chain, a.wallet, w.params)
+		a.bonds = bonds.New(base.Charter, base.Membership, base.Keys, a.chain, a.wallet, a.treasury, w.params)
 		reactor := bonds.NewReactor(a.bonds, bonds.ReactorConfig{Chain: a.watcher, Host: &base.Secrets.Host})
 		return a, []module.Instance{
 			{Module: a.chain, Reactor: a.watcher}, {Module: a.wallet, Reactor: a.signer}, {Module: a.treasury},

@@ -109,7 +109,7 @@ func (m *Module) considerSurplus(a *account, output chain.Output) {
 // considerDonation keeps the largest donations that are worth their fee.
 func (m *Module) considerDonation(output chain.Output) {
 	rate, _ := m.chain.FeeRate()
-	if output.Value <= bitcoin.InputFee(rate) || !m.wallet.IsFree(output) {
+	if output.Value <= bitcoin.InputFee(rate) || !m.wallet.IsFree(output) && !m.hasEnded() {
 		return
 	}
 	m.donations = append(m.donations, bond.Donation{OutPoint: output.OutPoint, Value: output.Value, Key: output.Key})

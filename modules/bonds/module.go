@@ -32,6 +32,13 @@ type Keys interface {
 	Treasury() (keys.Key, bool)
 }
 
+// Treasury is what a closing needs of the module treasury.
+type Treasury interface {
+	FirstQueued() (payoutID string, ok bool)
+	IsSweep(p wallet.Payment) bool
+	Remaining() bitcoin.Sat
+}
+
 // Module is the replicated state of the bonds. It must come after the wallet in the list of modules.
 type Module struct {
 	federation *bond.Federation
@@ -39,9 +46,10 @@ type Module struct {
 	params     Params
 	builder    *bond.Builder
 
-	keys   Keys
-	chain  *chain.Module
-	wallet *wallet.Module
+	keys     Keys
+	chain    *chain.Module
+	wallet   *wallet.Module
+	treasury Treasury
 
 	state
 
@@ -84,7 +92,8 @@ type state struct {
 	// in the chain.
 	firsts []module.Hash
 
-	// donations holds the largest donations that were free at the last scan, largest first.
+	// donations holds the largest donations that were free at the last scan, largest first. After the last
+	// transition it also holds immature and reserved donations.
 	donations []bond.Donation
 
 	// key is the treasury key under which deposit addresses are offered. It is zero before the first key.
@@ -100,10 +109,10 @@ type state struct {
 // New returns the module of a federation without transitions, and registers it with the modules below. The params must
 // have passed [Params.Check].
 func New(charter *membership.Charter, members Membership, keys Keys, chain *chain.Module, wallet *wallet.Module,
-	params Params) *Module {
+	treasury Treasury, params Params) *Module {
 	m := &Module{
 		federation: newFederation(charter, chain.Network(), params.Terms), founders: charter.Committee().Members,
-		params: params, keys: keys, chain: chain, wallet: wallet,
+		params: params, keys: keys, chain: chain, wallet: wallet, treasury: treasury,
 		history:      blobmap.WithForm(func(r **record, c *codec.Codec) { codec.New(c, r).form(c) }),
 		exits:        blobmap.WithForm(func(height *bitcoin.Height, c *codec.Codec) { codec.Int(c, 4, height) }),
 		endorsements: blobmap.WithForm((*bond.Endorsement).Form),

@@ -87,7 +87,7 @@ func (m *Module) plan(committee module.Committee) (bond.Transition, error) {
 		return bond.Transition{}, errKey
 	}
 	d := &bond.Descriptor{Federation: m.federation.ID, Key: [33]byte(key.Public), Committee: committee.Number}
-	isLast := m.isClosing() && m.openPayment() == 0
+	isLast := m.isClosing() && m.awaitedPayment() == ""
 	m.listBonds(d, last, isLast)
 	t := bond.Transition{Descriptor: d}
 	switch {

@@ -60,7 +60,9 @@ type Return struct {
 func (m *Module) Returns() []Return {
 	returns := m.dueReturns()
 	for i, r := range returns {
-		if p, isReserved := m.wallet.ReservedBy(r.OutPoint); isReserved {
+		if p, isReserved := m.wallet.ReservedBy(r.OutPoint); isReserved && !p.State.IsUnconfirmed() {
+			returns[i].Until = fmt.Sprintf("block %d makes payment %d final", p.Height+chain.FinalDepth-1, p.ID)
+		} else if isReserved {
 			returns[i].Until = fmt.Sprintf("transaction %v confirms", p.Newest().TxID)
 		} else if _, returns[i].Until = m.planReturn(r); returns[i].Until == "" {
 			returns[i].Until = "the next block arrives"

@@ -18,7 +18,7 @@ const (
 	// WaitBond means that deposits are in a block and have not become bonds yet.
 	WaitBond = "deposit_pending"
 
-	// WaitTransition means that a transition is due and cannot begin yet. The wait ends without the operators.
+	// WaitTransition means that a transition is due and cannot begin yet, or that a closing waits for the treasury.
 	WaitTransition = "transition_due"
 
 	// WaitReserve means that the fee reserve is low, or cannot pay for a transition. Somebody must donate.
@@ -62,7 +62,10 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	case errors.Is(err, errReserve):
 		add(WaitReserve, nil, "fees fall or somebody donates to %s (%v)", m.donationAddress(), err)
 	case errors.Is(err, errNotDue) && m.isClosing() && !m.hasEnded():
-		add(WaitTransition, nil, "payment %d confirms; the last transition then refunds all bonds", m.openPayment())
+		add(WaitTransition, nil, "%s; the last transition then refunds all bonds", m.awaitedPayment())
+	case m.hasEnded() && m.hasFundsLeft():
+		add(WaitTransition, nil, "the operators complete the closing: they approve any sweep of a retired key, and "+
+			"pay out the treasury's remaining %v", m.treasury.Remaining())
 	case errors.Is(err, errNotDue), errors.Is(err, errOpen), errors.Is(err, errFounders), m.key == [33]byte{}:
 		// Nothing is due, or another wait explains the delay.
 	default:

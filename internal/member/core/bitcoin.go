@@ -153,7 +153,7 @@ func (c *Core) bondsModule(b *Bitcoin) ([]module.Instance, error) {
 	if !ok || err != nil {
 		return nil, err
 	}
-	b.Bonds = bonds.New(c.cfg.Charter, c.Membership, c.Keys, b.Chain, b.Wallet, params)
+	b.Bonds = bonds.New(c.cfg.Charter, c.Membership, c.Keys, b.Chain, b.Wallet, b.Treasury, params)
 	b.BondsReactor = bonds.NewReactor(b.Bonds, bonds.ReactorConfig{Chain: b.ChainReactor, Host: &c.cfg.Keys.Host})
 	return []module.Instance{{Module: b.Bonds, Reactor: b.BondsReactor}}, nil
 }

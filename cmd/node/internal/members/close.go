@@ -15,7 +15,7 @@ func memberCloseCmd(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "close ADDRESS",
 		Short: "Vote to close the federation and refund all bonds",
-		Long: `Vote to close a federation with bonds. Once no other payment is unconfirmed, each bond
+		Long: `Vote to close a federation with bonds. Once no payout or payday is under way, each bond
 returns to the refund address on its owner's card, and the fee reserve goes to ADDRESS.
 All operators must give the same address.
 
@@ -50,7 +50,7 @@ func ClosingText(s *pb.BondStatus) string {
 	case s.GetClosed():
 		return closedText
 	case s.GetClosingAddress() != "":
-		return "closing; keep the members running. The fee reserve goes to " + s.ClosingAddress
+		return "closing; keep the members running, and empty the treasury. The fee reserve goes to " + s.ClosingAddress
 	}
 	return ""
 }

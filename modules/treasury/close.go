@@ -1,0 +1,34 @@
+package treasury
+
+import (
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/wallet"
+)
+
+// This file tells the closing of a federation what the treasury has left to do (B14).
+
+// FirstQueued returns the ID of the first payout that has rows in no payment yet, or false.
+func (m *Module) FirstQueued() (string, bool) {
+	queue := m.book.queue()
+	if len(queue) == 0 {
+		return "", false
+	}
+	return m.book.get(queue[0]).id, true
+}
+
+// IsSweep reports whether a payment of any owner is a sweep of the treasury.
+func (m *Module) IsSweep(p wallet.Payment) bool { return p.Owner == Name && isSweep(p) }
+
+// Remaining returns the value of the UTXOs that are worth sweeping when fees are low. It includes immature and reserved
+// UTXOs, and those at retired keys.
+func (m *Module) Remaining() (sum bitcoin.Sat) {
+	for _, key := range m.chain.TreasuryKeys() {
+		for utxo := range m.chain.Largest(Name, key) {
+			if !isWorthwhile(utxo, consolidationRate) {
+				break
+			}
+			sum += utxo.Value
+		}
+	}
+	return sum
+}
