@@ -94,7 +94,7 @@ func TestBondsReturnAfterAReplacementAndAClosing(t *testing.T) {
 	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.CloseFederation(ctx, addressOf("heir")) })
 	for range 2 { // the last transition, and the returns
 		c.AwaitBroadcast()
-		c.Mine(1)
+		c.Mine(6)
 	}
 	for _, name := range c.Names() {
 		wantReturned(t, c, name, c.Config(name).RefundAddress, bondAmount)

@@ -70,9 +70,18 @@ func (c *Cluster) confirmTransition() {
 		c.AwaitBroadcast()
 		c.Mine(1)
 	}
+	c.Mine(safeDepth - 1)
+}
+
+// confirmReturns mines the returns that follow a transition with refunds.
+func (c *Cluster) confirmReturns() {
+	c.t.Helper()
+	if !c.hasBonds() {
+		return
+	}
 	returns, err := c.oldest().Wallet().Unconfirmed(c.t.Context())
 	if c.check("list the unconfirmed payments", err); len(returns) > 0 {
 		c.AwaitBroadcast()
+		c.Mine(1)
 	}
-	c.Mine(safeDepth - 1)
 }

@@ -238,6 +238,7 @@ func (c *Cluster) AwaitDeparture(name string) {
 		c.Stop(name)
 	}
 	c.confirmTransition()
+	c.confirmReturns()
 }
 
 // Stop closes a member. Its data folder stays, and its keys stop working.

@@ -52,8 +52,11 @@ func TestClosingReturnsEverything(t *testing.T) {
 	if _, isDone := w.app().bonds.Closing(); isDone {
 		t.Error("the closing is done before the returns have confirmed")
 	}
+	w.mine(4)
+	w.wantNoTransition("while the last transition has five confirmations") // and no return (B13)
 	w.mine(1)
-	w.reorg(2, cheap)
+	w.mine(1)
+	w.reorg(7, cheap)
 	w.mine(50)
 	w.wantClosed()
 	for _, m := range w.Members {

@@ -144,7 +144,8 @@ func (m *Module) planReturn(r Return) (_ wallet.Attempt, until string) {
 	switch output, _ := m.chain.Output(r.OutPoint); {
 	case !isPayable:
 		return wallet.Attempt{}, "its owner exits, because the address is invalid or is a deposit address"
-	case !m.wallet.IsMature(output):
+	case !m.wallet.IsMature(output) || m.chain.Depth(output.Height) < bond.Confirmations:
+		// If a reorganisation undid the transition, the payee of its return could pin it.
 		return wallet.Attempt{}, "it has enough confirmations"
 	case noRate != nil || !r.isWorthItsFee(script, quote.Rate):
 		return wallet.Attempt{}, fmt.Sprintf("the fee falls to %v", bond.MaxReturnFee(r.Value))

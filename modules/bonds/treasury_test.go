@@ -64,6 +64,7 @@ func TestPaymentsContinueDuringEveryChange(t *testing.T) {
 	w.mine(4)
 	w.payOut("beside the refund", 10_000)
 	w.mine(5)
+	w.mine(1) // the return
 	w.wantStage(w.Members[0], bonds.Refunded, "in the end")
 	w.verify(4)
 }

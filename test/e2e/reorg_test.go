@@ -131,7 +131,7 @@ func TestCheatingMemberIsFined(t *testing.T) {
 		w.check("sign", err)
 	}
 	w.AwaitDeparture(name)
-	w.reorganise(6)
+	w.reorganise(7) // the transition and its return
 	w.AwaitBroadcast()
 	w.Mine(6)
 	w.awaitPayments(0)
