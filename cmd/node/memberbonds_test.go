@@ -60,7 +60,9 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 	verify().want(t, cli.ExitOK, `^member1 .* expired`, `^locked +0\.00000000 BTC`)
 
 	check(os.Remove(filepath.Join(cfg.Dir, "claims.bin")))
-	exit("--fee-rate", "2").want(t, cli.ExitError, "--claims")
+	exit("--fee-rate", "2").want(t, cli.ExitOK, "^state +ready") // as after a restore (B10)
+	check(os.Remove(filepath.Join(cfg.Dir, "recovery.json")))
+	exit("--fee-rate", "2").want(t, cli.ExitError, "has no recovery.json")
 	claims := filepath.Join(folder, "exit.claims")
 	exit("--fee-rate", "2", "--claims", claims).want(t, cli.ExitOK, "^state +ready", "nothing was sent")
 	mine(1)

@@ -62,11 +62,16 @@ func Exit(ctx context.Context, c member.Config, order ExitOrder) ([]ExitTx, erro
 	if err != nil {
 		return nil, err
 	}
+	params, err := member.ParamsOf(charter.Modules, chain.Name, chain.DecodeParams)
+	if err != nil {
+		return nil, err
+	}
 	owner := keys.Bond.Public()
 	s := &claimSearch{
 		node:       chainnode.New(ctx, c.Chain, federation.Network),
 		federation: federation,
 		owner:      [32]byte(owner[1:]),
+		birthday:   params.Birthday,
 	}
 	if err := s.run(c.Dir, order); err != nil {
 		return nil, err
@@ -106,6 +111,7 @@ type claimSearch struct {
 	node       chain.Node
 	federation *bond.Federation
 	owner      [32]byte
+	birthday   bitcoin.Height // where the search begins if the folder has no claims, as after a restore
 
 	status chain.NodeStatus
 	found  []unspentClaim
@@ -135,8 +141,8 @@ func (s *claimSearch) run(dir datadir.Dir, order ExitOrder) (err error) {
 
 	// Only a bond or a deposit of the full amount ends the search, so dust from a third party cannot hide the bond.
 	isFull := func(c unspentClaim) bool { return c.Value >= s.federation.Terms.Amount }
-	if lastSeen > 0 && !slices.ContainsFunc(s.found, isFull) {
-		if err := s.scan(dir, lastSeen-min(lastSeen, chain.FinalDepth)); err != nil {
+	if !slices.ContainsFunc(s.found, isFull) {
+		if err := s.scan(dir, max(s.birthday, lastSeen-min(lastSeen, chain.FinalDepth))); err != nil {
 			return err
 		}
 	}
@@ -166,7 +172,10 @@ func (s *claimSearch) try(at wire.OutPoint, lock bond.Lock) error {
 // after later renewals. Their scripts follow from the recovery file.
 func (s *claimSearch) scan(dir datadir.Dir, from bitcoin.Height) error {
 	file, err := dir.Recovery()
-	if file == nil {
+	if file == nil && err == nil && len(s.found) == 0 {
+		return hint.Add(errors.New("cannot search for the bond: the data folder has no recovery.json"),
+			"copy that file into the folder, from your backup or from any member")
+	} else if file == nil {
 		return err
 	}
 	isForeign := func(lock bond.Lock) bool { return lock.Owner != s.owner }
