@@ -10,6 +10,7 @@ import { payouts } from './member/payouts.js';
 import { ledger } from './member/ledger.js';
 import { balance, receive, signing } from './member/wallet.js';
 import { keys, members } from './member/federation.js';
+import { bonds } from './member/bonds.js';
 
 const alone = (title, body) => html`<main class="alone"><h1>${title}</h1>${body}</main>`;
 
@@ -47,7 +48,7 @@ function overview() {
     <main class="grid">
       <div class="now">${headline()}<div ?inert=${stale}>${problems()}${proposals()}${waits()}</div></div>
       <div class="books" ?inert=${stale}>${payouts()}${ledger()}</div>
-      <div class="side" ?inert=${stale}>${balance()}${receive()}${members()}${signing()}${keys()}</div>
+      <div class="side" ?inert=${stale}>${balance()}${receive()}${members()}${bonds()}${signing()}${keys()}</div>
     </main>`;
 }
 

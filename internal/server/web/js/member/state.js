@@ -14,6 +14,7 @@ export const state = {
   status: null, members: [], keys: [], proposals: [],
   requests: [], requestCount: 0, // the requests to sign that are shown, and the number of all that wait
   wallet: null, balance: null, address: null, openPayouts: [], payments: [], payouts: {}, ledger: {},
+  bondStatus: null, bonds: [], // null without bonds
   payoutRows: ROWS, ledgerRows: ROWS, // raised by "Show more"
   loaded: Date.now(), // when the answers came
   failure: null, // the error of the last load, if it has failed
@@ -60,7 +61,9 @@ async function loadMoney(status) {
     }),
     due ? findAddress(status.self, wallet) : state.address,
   ]);
-  return { wallet, balance, openPayouts, payments, payouts, ledger, address };
+  const [bondStatus, bonds] = balance.accounts.some(a => a.account === 'bonds')
+    ? await Promise.all([call('GetBondStatus'), listAll('ListBonds', 'bonds')]) : [null, []];
+  return { wallet, balance, openPayouts, payments, payouts, ledger, address, bondStatus, bonds };
 }
 
 /** Returns the requests to sign that wait for the operator. A request never changes, so it is decoded only once. */

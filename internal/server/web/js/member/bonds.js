@@ -1,0 +1,29 @@
+// Each node's deposit or bond, and the money that is on the way back to its owner.
+import { html } from '../../third_party/lit-html/lit-html.js';
+import { btc, capital } from '../format.js';
+import { state } from './state.js';
+import { badge, enumText, foreign, mono, sum } from './parts.js';
+
+const STAGES = { STAGE_MISSING: 'deposit missing', STAGE_DEPOSITED: 'deposit arrived' };
+
+const bondRow = (b, deposit) => html`<li>
+  <span class="grow"><b>${foreign(b.member.displayName)}</b>
+    ${badge(STAGES[b.stage] ?? enumText(b.stage), b.stage === 'STAGE_MISSING' ? 'act' : '')}
+    ${b.depositAddress ? html`<small>Must pay ${btc(deposit, false)} BTC in one output to
+      ${mono(b.depositAddress)}</small>` : ''}</span>
+  ${b.outpoint ? btc(b.valueSat) : ''}</li>`;
+
+const returnRow = r => html`<li>
+  <span class="grow"><b>${foreign(r.owner)}</b> ${badge('return')}
+    <small>${capital(r.reason)}, to ${mono(r.address)}. It waits until
+      <span class="break">${foreign(r.until)}</span>.</small></span>
+  ${btc(r.valueSat)}</li>`;
+
+export function bonds() {
+  if (!state.bondStatus) return '';
+  const { bondSat, entryFeeSat, returns, closed, closingAddress } = state.bondStatus;
+  return html`<section class="bonds" aria-labelledby="bonds-title">
+    <div class="head"><h2 id="bonds-title">Bonds</h2>${closingAddress ? badge(closed ? 'closed' : 'closing') : ''}</div>
+    <ul class="lines">${state.bonds.map(b => bondRow(b, sum([bondSat, entryFeeSat])))}${returns.map(returnRow)}</ul>
+  </section>`;
+}

@@ -1,0 +1,35 @@
+package memberpage
+
+import (
+	"context"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/test/e2e/browser"
+)
+
+// TestPageShowsDepositsAndReturns checks rules B1 and B13, with the address that the page shows.
+func TestPageShowsDepositsAndReturns(t *testing.T) {
+	terms := bonds.DefaultParams(1_000_000)
+	p := newPage(t, frostfedtest.WithBonds(terms))
+	cfg := p.cluster.Config("erin")
+	card, err := frostfed.Init(cfg, "erin")
+	p.check("init", err)
+	p.cluster.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Admit(ctx, card) })
+	p.logIn("alice", pb.Right_RIGHT_READ)
+	p.AwaitText("Locked", "Deposit missing", "0.01050000")
+
+	shown := browser.Eval[string](p.Browser, `document.querySelector('.bonds .mono').textContent`)
+	p.cluster.Send(shown, terms.Amount)
+	p.cluster.Mine(1)
+	p.AwaitText("Deposit missing", "sat short", cfg.RefundAddress, "enough confirmations")
+	p.CheckLayout("bonds")
+
+	p.cluster.Send(shown, terms.Deposit())
+	p.cluster.Mine(1)
+	p.AwaitText("Deposit arrived")
+	p.WantNoText(shown)
+}
