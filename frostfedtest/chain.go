@@ -199,7 +199,7 @@ func (c *Cluster) AwaitBroadcast() []*wire.MsgTx {
 	for {
 		txs, err := member.Wallet().Unconfirmed(c.t.Context())
 		c.check("list the unconfirmed payments", err)
-		if len(txs) > 0 && !slices.ContainsFunc(txs, isMissing) {
+		if txs = withoutChildren(txs); len(txs) > 0 && !slices.ContainsFunc(txs, isMissing) {
 			return txs
 		}
 		if !repeat.Pause(ctx, pollInterval) {
@@ -208,6 +208,18 @@ func (c *Cluster) AwaitBroadcast() []*wire.MsgTx {
 				len(txs), ctx.Err(), status.Waits)
 		}
 	}
+}
+
+// withoutChildren omits the transactions that spend an output of another of txs. That happens after a reorganisation,
+// and members broadcast such a child only when its parent has confirmed again.
+func withoutChildren(txs []*wire.MsgTx) []*wire.MsgTx {
+	rest := slices.Clone(txs)
+	for _, parent := range txs {
+		txid := parent.TxHash()
+		spends := func(in *wire.TxIn) bool { return in.PreviousOutPoint.Hash == txid }
+		rest = slices.DeleteFunc(rest, func(tx *wire.MsgTx) bool { return slices.ContainsFunc(tx.TxIn, spends) })
+	}
+	return rest
 }
 
 // Pay has all members approve an order, and mines until the payout is confirmed. The treasury must have enough funds.
