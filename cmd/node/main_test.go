@@ -91,15 +91,19 @@ func ports(t *testing.T, ts *testscript.TestScript, names []string) {
 
 // until PATTERN COMMAND... repeats the command until its output matches.
 func until(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) < 2 {
-		ts.Fatalf("usage: until PATTERN COMMAND...")
+	if len(args) < 2 {
+		ts.Fatalf("usage: [!] until PATTERN COMMAND...")
+	}
+	output := "stdout"
+	if neg { // the command must fail instead
+		output = "stderr"
 	}
 	pattern := regexp.MustCompile(args[0])
 	over := time.After(90 * time.Second)
 	again := time.NewTicker(50 * time.Millisecond)
 	defer again.Stop()
 	for {
-		if err := ts.Exec(args[1], args[2:]...); err == nil && pattern.MatchString(ts.ReadFile("stdout")) {
+		if err := ts.Exec(args[1], args[2:]...); (err != nil) == neg && pattern.MatchString(ts.ReadFile(output)) {
 			return
 		}
 		select {

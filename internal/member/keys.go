@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
@@ -25,9 +26,15 @@ func (m *Member) Keys(ctx context.Context) ([]keys.Key, error) {
 	})
 }
 
-// DecidedKeys is [Member.Keys], followed by a key without a public key for each key that will be made.
+// maxListWait is how long a list waits for the member to catch up. A restored member without a quorum never does.
+const maxListWait = 10 * time.Second
+
+// DecidedKeys is [Member.Keys], followed by a key without a public key for each key that will be made. After
+// maxListWait it returns an error that says what the member waits for.
 func (m *Member) DecidedKeys(ctx context.Context) ([]keys.Key, error) {
-	if err := m.catchUp(ctx); err != nil {
+	brief, cancel := context.WithTimeout(ctx, maxListWait)
+	defer cancel()
+	if err := m.catchUp(brief); err != nil {
 		return nil, err
 	}
 	return query(ctx, m, func(t turn) ([]keys.Key, error) {
