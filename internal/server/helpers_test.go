@@ -34,7 +34,8 @@ func newFederation(t *testing.T) federation {
 
 	return federation{frostfedtest.NewCluster(t, 4, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 		cfg.Dir, cfg.ServeAPI, cfg.Validator = filepath.Join(root, name), true, validate
-		cfg.Modules = []module.Instance{{Module: notes{}, Reactor: notes{}, Blank: func() module.Module { return notes{} }}}
+		blank := func() module.Module { return notes{} }
+		cfg.Modules = []module.Instance{{Module: notes{}, Reactor: notes{}, Blank: blank}}
 	}))}
 }
 

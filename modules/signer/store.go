@@ -30,7 +30,7 @@ const (
 	shelfRequest     = shelf + "r/" // serial number; the value is the request
 	shelfID          = shelf + "i/" // ID; the value is the serial number
 	shelfIdempotency = shelf + "k/" // hash of the key, if any, and inverted serial number; the value is as before
-	shelfDate        = shelf + "d/" // confirmed date of the end or 0, "/", serial number; the value lists the other keys
+	shelfDate        = shelf + "d/" // confirmed date of the end or 0, "/", serial number; holds the other keys
 )
 
 // maxPruned is how many requests one call of prune handles, so that a day's requests cannot stall the driver.

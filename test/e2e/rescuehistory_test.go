@@ -191,7 +191,7 @@ func (d *drill) outdateRecoveryFile() []byte {
 	d.Members[0].Await(`^grace +missing`, "member", "bonds")
 	old := readFile(d.t, filepath.Join(d.Members[0].Dir, "recovery.json"))
 	due := d.Members[0].Await(`^next renewal +at block (\d+)`, "member", "bonds")
-	d.Node.Mine(d.t, must(strconv.Atoi(due[1]))-int(d.height()))
+	d.Node.Mine(d.t, must(strconv.Atoi(due[1]))-d.height())
 	d.mineWhileShown(due[0])
 	return old
 }

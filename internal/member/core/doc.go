@@ -1,7 +1,7 @@
 // Package core wires the protocols and modules of one member into a single deterministic machine. It routes inputs to
 // the parts and collects their effects. No service runs before [Core.IsTrusted].
 //
-//	peers ── Log ──────────── replica ── applies entries to ── membership, keys, pause, signer, [Bitcoin], other modules
+//	peers ── Log ──────────── replica ── applies entries to ── membership, keys, pause, signer, [Bitcoin], others
 //	  ├───── Echo, Module ─── services (reactors with messages of their own, such as key generation)
 //	  └───── Sign ─────────── signing sessions, one set for each committee
 //
