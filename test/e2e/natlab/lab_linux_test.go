@@ -82,6 +82,14 @@ func TestPunch(t *testing.T) {
 	}
 	l := newLab(t, "punch", 5*time.Millisecond, sites...)
 	for _, family := range families {
+		// All pairs share one listener on each host. A pair that closed its own would reset the others' connections.
+		for _, site := range sites[1:] {
+			listener, err := l.Host(site.Name).listen(family.v6, Port)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer listener.Close()
+		}
 		met := make([][]bool, len(claims)) // below the diagonal
 		var all sync.WaitGroup
 		for i, a := range claims {

@@ -208,7 +208,7 @@ func (l *Lab) ProbeTCP(site, first, second string, v6 bool) (Behaviour, error) {
 }
 
 // Punch tries TCP hole punching between the hosts of two sites. Both hosts dial at once, using the addresses that a
-// public third site has observed. Punch reports whether they connected.
+// public third site has observed. Both must be listening on Port. Punch reports whether they connected.
 func (l *Lab) Punch(one, other, witness string, v6 bool) (bool, error) {
 	listener, err := l.Host(witness).listen(v6, 0)
 	if err != nil {
@@ -218,11 +218,6 @@ func (l *Lab) Punch(one, other, witness string, v6 bool) (bool, error) {
 	ends := []*Node{l.Host(one), l.Host(other)}
 	var seen []string
 	for _, end := range ends {
-		own, err := end.listen(v6, Port)
-		if err != nil {
-			return false, err
-		}
-		defer own.Close()
 		c, err := end.dial(v6, Port, listener.Addr().String(), probeTimeout)
 		if err != nil {
 			return false, err
