@@ -85,6 +85,7 @@ func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 }
 
 func TestMemberSignsAgainFromTheLibrarysBackup(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 4)
 	public := c.Key("k").PublicKey()
