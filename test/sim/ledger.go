@@ -129,7 +129,7 @@ func (l *ledger) observe(n *Node, batch core.Effects) {
 			}
 		}
 	}
-	if hasApplied && n.IsHonest() {
+	if hasApplied && n.IsHonest() && w.cfg.ProcessorTime == nil {
 		l.checkShares(n)
 		n.checkWaits()
 		if w.economy != nil && n.isCaughtUp() {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -137,7 +138,7 @@ func (net *network) connect(l *link) {
 		}
 		c.isOpen = true
 		for end, n := range l.ends {
-			net.deliver(l, end, 0, func(m machine) { n.carryOut(m.LinkUp(n.Now(), l.ends[1-end].ID)) })
+			net.deliver(l, end, 0, func(m machine) core.Effects { return m.LinkUp(n.Now(), l.ends[1-end].ID) })
 		}
 	})
 }
@@ -149,7 +150,7 @@ func (net *network) disconnect(l *link) {
 	for end, n := range l.ends {
 		if c.isOpen && n.process == c.processes[end] {
 			delay := w.draw(w.cfg.Latency) + w.draw(w.cfg.Detection)
-			net.deliver(l, end, delay, func(m machine) { n.carryOut(m.LinkDown(n.Now(), l.ends[1-end].ID)) })
+			net.deliver(l, end, delay, func(m machine) core.Effects { return m.LinkDown(n.Now(), l.ends[1-end].ID) })
 		}
 	}
 	l.connection = nil
@@ -166,16 +167,19 @@ func (net *network) send(from *Node, frame protocols.Envelope) {
 	w.Frames++
 	w.Bytes += len(frame.Body)
 	body := bytes.Clone(frame.Body)
-	net.deliver(l, slices.Index(l.ends[:], to), w.draw(w.cfg.Latency), func(m machine) {
-		if !c.isCut {
-			to.carryOut(m.Step(to.Now(), from.ID, frame.Protocol, body))
-		}
+	from.transmit(l, frame, func() {
+		net.deliver(l, slices.Index(l.ends[:], to), w.draw(w.cfg.Latency), func(m machine) core.Effects {
+			if c.isCut {
+				return core.Effects{}
+			}
+			return m.Step(to.Now(), from.ID, frame.Protocol, body)
+		})
 	})
 }
 
 // deliver gives an input to the process at one end of a link, after a delay and after all earlier inputs of that link.
-func (net *network) deliver(l *link, end int, delay Time, input func(machine)) {
+func (net *network) deliver(l *link, end int, delay Time, input func(machine) core.Effects) {
 	now, n := net.world.Now(), l.ends[end]
 	l.lastArrival[end] = max(l.lastArrival[end], now+delay)
-	n.after(l.lastArrival[end]-now, func() { input(n.process.machine) })
+	n.after(l.lastArrival[end]-now, func() { n.receive(input) })
 }

@@ -41,6 +41,7 @@ func RandomConfig(seed uint64) Config {
 		}
 		cfg.Tuning.Heartbeat = 2 * Minute
 	}
+	cfg.Uplink = []int{0, 0, 10 * Mbit, 100 * Mbit}[random.IntN(4)]
 	return cfg
 }
 

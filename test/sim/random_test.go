@@ -18,8 +18,8 @@ func TestRandomWorlds(t *testing.T) {
 			cfg := RandomConfig(seed)
 			cfg.Trace = *trace
 			w := Play(t, cfg)
-			t.Logf("%d founders, line: %v, %d committees, %d entries, %d frames, %v",
-				cfg.Founders, cfg.Line, w.Committee().Number, w.Entries(), w.Frames, duration(w.Now()))
+			t.Logf("%d founders, line: %v, %d Mbit/s, %d committees, %d entries, %d frames, %v",
+				cfg.Founders, cfg.Line, cfg.Uplink/Mbit, w.Committee().Number, w.Entries(), w.Frames, duration(w.Now()))
 		})
 	}
 }

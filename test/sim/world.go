@@ -48,6 +48,14 @@ type Config struct {
 	// Latency is the time that a frame takes over one link. The default is 10 to 50 ms.
 	Latency Range
 
+	// Uplink is the bandwidth in bits per second that all frames of one node share. The default is no limit.
+	Uplink int
+
+	// ProcessorTime, if set, returns the processor time of the calling thread. Honest nodes then need as much virtual
+	// time as they really compute, and the world skips its checks of shares, nonces and waits. Such a world is not
+	// reproducible, so only benchmarks use it.
+	ProcessorTime func() time.Duration
+
 	// Detection is the time after which a node notices that a link is dead, in addition to the latency.
 	Detection Range
 
@@ -103,6 +111,9 @@ type World struct {
 	goals   goals
 	economy *economy // nil without money
 
+	// savedTime is the processor time that cachedVerify has saved.
+	savedTime time.Duration
+
 	// isStopped keeps all nodes from starting.
 	isStopped bool
 
@@ -119,7 +130,7 @@ type World struct {
 // New starts the founders of a federation. [World.Settle] waits for the end of the founding.
 func New(t testing.TB, cfg Config) *World {
 	w := &World{t: t, cfg: cfg.withDefaults(), release: 1, random: rand.New(rand.NewPCG(cfg.Seed, 0))}
-	w.cfg.Tuning.Verify = cachedVerify()
+	w.cfg.Tuning.Verify = w.cachedVerify()
 	w.byID, w.nonces = make(map[module.MemberID]*Node), wiretap.NewNonces()
 	w.network = network{world: w, links: make(map[[2]*Node]*link)}
 	for range cfg.Founders {
@@ -143,14 +154,21 @@ func New(t testing.TB, cfg Config) *World {
 }
 
 // cachedVerify returns a protocols.VerifyIdentity that checks each signature once for all nodes.
-func cachedVerify() protocols.Verify {
-	results := make(map[[sha256.Size]byte]bool)
+func (w *World) cachedVerify() protocols.Verify {
+	type result struct {
+		isValid bool
+		took    time.Duration
+	}
+	results := make(map[[sha256.Size]byte]result)
 	return func(member module.MemberID, preimage, signature []byte) bool {
 		key := sha256.Sum256(named(string(member), named(string(signature), preimage)))
-		if _, isKnown := results[key]; !isKnown {
-			results[key] = protocols.VerifyIdentity(member, preimage, signature)
+		r, isKnown := results[key]
+		w.savedTime += r.took
+		if !isKnown {
+			r.took = w.timed(func() { r.isValid = protocols.VerifyIdentity(member, preimage, signature) })
+			results[key] = r
 		}
-		return results[key]
+		return r.isValid
 	}
 }
 
@@ -159,6 +177,9 @@ func (w *World) Now() Time { return w.clock.Now }
 
 // After calls f after a delay.
 func (w *World) After(delay Time, f func()) { w.clock.Queue.Plan(w.Now()+delay, f) }
+
+// until returns the delay until the millisecond of an exact time, or 0 if that has passed.
+func (w *World) until(t time.Duration) Time { return max(0, Time(t.Milliseconds())-w.Now()) }
 
 // Run lets time pass.
 func (w *World) Run(d Time) {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/internal/member/drive"
 )
 
 // processorTime returns the time that this process has computed. Unlike wall time, it holds on a busy machine.
@@ -21,18 +20,13 @@ func processorTime(b *testing.B) time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// reportTime reports the processor time since start, for one member and one repetition.
-func reportTime(b *testing.B, start time.Duration, members int) {
-	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(1000*(processorTime(b)-start).Seconds()/float64(b.N*members), "cpu-ms")
-}
-
 // benchmark reports what a step costs one member.
 func (s step) benchmark(b *testing.B, f *federation) {
 	f.TB = b
 	start := processorTime(b)
 	c := s.measure(f, b.N)
-	reportTime(b, start, len(f.Nodes))
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(1000*(processorTime(b)-start).Seconds()/float64(b.N*len(f.Nodes)), "cpu-ms")
 	b.ReportMetric(c.written, "written-B")
 	b.ReportMetric(c.sent, "sent-B")
 	b.ReportMetric(c.allocated, "allocated-B")
@@ -55,23 +49,5 @@ func BenchmarkHistory(b *testing.B) {
 				})
 			}
 		})
-	}
-}
-
-// BenchmarkSize reports the cost of the founding with one signer key, and of a step, for each size.
-func BenchmarkSize(b *testing.B) {
-	for _, n := range sizes {
-		b.Run(fmt.Sprintf("n=%d/step=founding", n), func(b *testing.B) {
-			begin := processorTime(b)
-			for b.Loop() {
-				start(b, make([]drive.Disk, n), 0, core.Tuning{}, nil).found()
-			}
-			reportTime(b, begin, n)
-		})
-		for _, s := range []step{entry, signature} {
-			b.Run(fmt.Sprintf("n=%d/step=%s", n, s.name), func(b *testing.B) {
-				s.benchmark(b, newFederation(b, n, 1, core.Tuning{}))
-			})
-		}
 	}
 }

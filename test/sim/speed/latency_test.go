@@ -2,7 +2,6 @@ package speed
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"testing"
 
@@ -91,16 +90,12 @@ type condition struct {
 	dead   string // which f members are dead: "none", "neighbours" in the order of leaders, or "random"
 }
 
-// conditions begins with the three that the test uses.
-var conditions = []condition{
-	{0, "none"}, {0, "neighbours"}, {roundTrip / 4, "random"},
-	{0, "random"}, {roundTrip / 4, "none"}, {roundTrip / 4, "neighbours"},
-}
+var conditions = []condition{{0, "none"}, {0, "neighbours"}, {roundTrip / 4, "random"}}
 
 func (c condition) String() string { return fmt.Sprintf("jitter=%dms/dead=%s", c.jitter, c.dead) }
 
-func (c condition) federation(tb testing.TB, n int, seed uint64) *federation {
-	f := newFederation(tb, n, seed, core.Tuning{})
+func (c condition) federation(tb testing.TB, n int) *federation {
+	f := newFederation(tb, n, 1, core.Tuning{})
 	f.jitter = c.jitter
 	switch c.dead {
 	case "neighbours":
@@ -128,9 +123,9 @@ func TestRoundTrips(t *testing.T) {
 		if n > 7 && !level.AtLeast(level.Long) {
 			break
 		}
-		for _, c := range conditions[:3] {
+		for _, c := range conditions {
 			t.Run(fmt.Sprintf("n=%d/%v", n, c), func(t *testing.T) {
-				f := c.federation(t, n, 1)
+				f := c.federation(t, n)
 				for _, op := range operations {
 					count := 4
 					if op.name == "last-vote" && c.dead == "neighbours" {
@@ -145,54 +140,4 @@ func TestRoundTrips(t *testing.T) {
 			})
 		}
 	}
-}
-
-// BenchmarkRoundTrips reports percentiles. Give it a number of repetitions, as in -benchtime 200x.
-func BenchmarkRoundTrips(b *testing.B) {
-	const perFederation = 50 // repetitions, after which other members are dead
-	for _, n := range sizes {
-		for _, c := range conditions {
-			for _, op := range operations {
-				b.Run(fmt.Sprintf("n=%d/%v/op=%s", n, c, op.name), func(b *testing.B) {
-					var trips []float64
-					for len(trips) < b.N {
-						f := c.federation(b, n, uint64(len(trips)))
-						trips = append(trips, op.measure(f, min(perFederation, b.N-len(trips)))...)
-					}
-					b.ReportMetric(0, "ns/op")
-					b.ReportMetric(percentile(trips, 50), "p50-trips")
-					b.ReportMetric(percentile(trips, 99), "p99-trips")
-				})
-			}
-		}
-	}
-}
-
-// BenchmarkUnnoticedFailure reports the first signature and the first decision after the next f leaders have fallen
-// silent with their links still open, as after a power cut. The decision waits for time-outs, so its unit is seconds.
-func BenchmarkUnnoticedFailure(b *testing.B) {
-	for _, n := range sizes {
-		b.Run(fmt.Sprint("n=", n), func(b *testing.B) {
-			var signing, deciding float64
-			for b.Loop() {
-				f := newFederation(b, n, 1, core.Tuning{})
-				id := f.open(1)[0]
-				leader := f.Index(f.Nodes[0].M.Replica.Status(f.Now).Leader)
-				for i := range protocols.MaxFaulty(n) {
-					f.Stop((leader + i) % n)
-				}
-				signing = f.sign(f.living()[0])
-				f.vote(id, f.living()...)
-				deciding = f.awaitDecision(id)
-			}
-			b.ReportMetric(0, "ns/op")
-			b.ReportMetric(signing, "sign-trips")
-			b.ReportMetric(deciding*float64(roundTrip)/float64(second), "decide-s")
-		})
-	}
-}
-
-// percentile returns the least value that p percent of the values do not exceed.
-func percentile(values []float64, p float64) float64 {
-	return slices.Sorted(slices.Values(values))[int(math.Ceil(p*float64(len(values))/100))-1]
 }

@@ -1,0 +1,114 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+const (
+	// commitTime is how long a durable write takes.
+	commitTime = 2 * time.Millisecond
+
+	// readInterval is the least time between two batches that begin because of frames. It makes nodes a little slower
+	// than real members, and large worlds much cheaper to simulate.
+	readInterval Time = 5
+)
+
+// A processor makes the work of an honest process take virtual time; see [Config.ProcessorTime]. It has one core for
+// the event loop and one for jobs. As in a member, the frames that arrive during a batch share the next batch.
+type processor struct {
+	// inbox holds the inputs from links that wait for the next batch.
+	inbox []func(machine) core.Effects
+
+	// lastRead is when a batch last took inputs.
+	lastRead Time
+
+	// loopBusyUntil and jobsBusyUntil are when the two cores have done their work, on the world's clock.
+	loopBusyUntil, jobsBusyUntil time.Duration
+
+	// used is the processor time of both cores.
+	used time.Duration
+}
+
+// timed calls f, and returns the processor time that it would take without the world's cache of signatures. That is 0
+// in a world in which computing is free.
+func (w *World) timed(f func()) time.Duration {
+	clock := w.cfg.ProcessorTime
+	if clock == nil {
+		f()
+		return 0
+	}
+	start := clock() + w.savedTime
+	f()
+	return clock() + w.savedTime - start
+}
+
+// compute calls f in the event loop.
+func (n *Node) compute(f func()) {
+	p, took := n.process.processor, n.world.timed(f)
+	if p != nil {
+		p.used += took
+		p.loopBusyUntil = max(p.loopBusyUntil, duration(n.world.Now())) + took
+	}
+}
+
+// receive handles an input from a link, at once unless the process has a processor.
+func (n *Node) receive(input func(machine) core.Effects) {
+	w, p := n.world, n.process.processor
+	if p == nil {
+		n.carryOut(input(n.process.machine))
+		return
+	}
+	p.inbox = append(p.inbox, input)
+	n.tickAt = p.nextBatch(w, n.tickAt)
+}
+
+// nextBatch returns when a process with the given deadline begins its next batch.
+func (p *processor) nextBatch(w *World, deadline Time) Time {
+	if len(p.inbox) > 0 {
+		deadline = min(deadline, p.lastRead+readInterval)
+	}
+	return max(deadline, w.Now()+w.until(p.loopBusyUntil))
+}
+
+// runBatch gives the process its waiting inputs and a tick.
+func (n *Node) runBatch(now Time) (out core.Effects) {
+	m, p := n.process.machine, n.process.processor
+	if p == nil || len(p.inbox) == 0 {
+		return m.Tick(now)
+	}
+	for _, input := range p.inbox {
+		out.Append(input(m))
+	}
+	p.inbox, p.lastRead = nil, n.world.Now()
+	out.Append(m.Tick(now))
+	return out
+}
+
+// schedule plans the frames and the jobs of a batch for the time at which the loop has computed and committed it. It
+// returns the rest of the batch.
+func (p *processor) schedule(n *Node, batch core.Effects) core.Effects {
+	w, frames := n.world, batch.Send
+	p.loopBusyUntil = max(p.loopBusyUntil, duration(w.Now()))
+	if protocols.MustSync(batch.Persist) {
+		p.loopBusyUntil += commitTime
+	}
+	n.after(w.until(p.loopBusyUntil), func() {
+		for _, frame := range frames {
+			w.network.send(n, frame)
+		}
+	})
+	for _, job := range batch.Work {
+		var result any
+		took := w.timed(func() { result = job.Run() })
+		p.used += took
+		p.jobsBusyUntil = max(p.jobsBusyUntil, p.loopBusyUntil) + took
+		n.after(w.until(p.jobsBusyUntil), func() {
+			n.Do(func(now Time) core.Effects { return n.process.machine.Done(now, job.ID, result) })
+		})
+	}
+	batch.Send, batch.Work = nil, nil
+	return batch
+}

@@ -1,0 +1,191 @@
+//go:build linux || darwin
+
+package sim
+
+import (
+	"crypto/sha256"
+	"flag"
+	"fmt"
+	"runtime"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/sim/wiretap"
+)
+
+var (
+	sizes     = flag.String("members", "4", "sizes of the federations in benchmarks, such as 4,16")
+	bandwidth = flag.Int("uplink", 100, "each member's uplink in benchmarks, in Mbit/s")
+)
+
+// BenchmarkScale reports the cost of each step in the life of a federation whose round trips take 100 ms.
+func BenchmarkScale(b *testing.B) {
+	forSizes(b, func(m *measured) {
+		m.step("founding", func() { m.awaitKey("treasury/1") })
+		m.step("key", func() {
+			m.NewKey("k", keys.Bitcoin, keys.Options{})
+			m.awaitKey("k")
+		})
+		m.step("replacement", m.replace)
+		m.sign() // Members open their new shares when they first need them.
+		m.Run(aftermath)
+		m.step("signature", m.sign)
+
+		faulty := m.Members()[1:][:m.Committee().MaxFaulty()]
+		for _, n := range faulty { // They freeze with open links, and nobody has noticed yet.
+			n.process.processor.loopBusyUntil = duration(m.Now() + Day)
+			n.tickAt = protocols.Never
+		}
+		m.step("signature-silent", m.sign)
+
+		for _, n := range faulty {
+			m.Corrupt(n, WithholdSignatures)
+		}
+		m.Run(10 * Second)
+		m.step("signature-disrupted", m.sign)
+
+		together := spoilEachSession()
+		for _, n := range faulty {
+			n.agent.tactics = []Tactic{together}
+		}
+		m.step("signature-coordinated", m.sign)
+	})
+}
+
+// BenchmarkInheritance reports the cost of replacing a member of a federation that has 100 keys.
+func BenchmarkInheritance(b *testing.B) {
+	const inherited = 100
+	forSizes(b, func(m *measured) {
+		for m.Settle(); len(m.ledger.keys) < inherited; m.Settle() {
+			if count := len(m.ledger.keys); count < inherited-keys.MaxKeys {
+				m.Rotate() // adds a treasury key
+			} else {
+				m.NewKey(fmt.Sprint("k", count), keys.Bitcoin, keys.Options{})
+			}
+		}
+		m.Run(10 * Minute) // The members' budgets in the log recover (R8).
+		m.step("replacement", m.replace)
+	})
+}
+
+// spoilEachSession returns the worst tactic against ROAST, for all faulty nodes together: in each session, only one of
+// them withholds its partial signature, so that the others are asked again.
+func spoilEachSession() Tactic {
+	isSpoiled := make(map[string]bool) // by the signers and their nonces
+	return Tactic{Name: "spoil each session", send: func(a *agent, m *message) {
+		answer, ok := parseSigning(m.protocol, m.body)
+		if !ok || answer.kind != wiretap.PSig {
+			WithholdSignatures.send(a, m)
+			return
+		}
+		for _, received := range a.received {
+			request, ok := parseSigning(received.Protocol, received.Body)
+			if !ok || sha256.Sum256(received.Body[committeeSize:]) != [sha256.Size]byte(answer.rest) {
+				continue
+			}
+			if session := string(request.rest[sha256.Size:]); !isSpoiled[session] {
+				isSpoiled[session], m.body = true, nil
+			}
+		}
+	}}
+}
+
+// aftermath is the time after a step in which bytes and processor time still count for that step.
+const aftermath = 2 * Second
+
+// A measured world charges for bandwidth and processor time.
+type measured struct {
+	*World
+	b *testing.B
+
+	// usable counts for each key the members that can use it.
+	usable map[string]int
+}
+
+// forSizes calls run with a new world of each size.
+func forSizes(b *testing.B, run func(*measured)) {
+	for size := range strings.SplitSeq(*sizes, ",") {
+		b.Run("n="+size, func(b *testing.B) {
+			runtime.LockOSThread()
+			defer runtime.UnlockOSThread()
+			m := &measured{b: b, usable: make(map[string]int), World: New(b, Config{
+				Founders: must(strconv.Atoi(size)), Latency: Range{50, 50}, Uplink: *bandwidth * Mbit,
+				ProcessorTime: threadTime, Trace: *trace,
+			})}
+			m.OnEvent = func(n *Node, event module.Event) {
+				if event, ok := event.(replica.Opened); ok {
+					n.review(event.Proposal) // The first attempt to vote has failed unless this node was the fastest.
+				}
+				if event, ok := event.(keys.KeyUsable); ok && n.IsMember() {
+					m.usable[event.Key.Name]++
+				}
+			}
+			run(m)
+		})
+	}
+}
+
+func threadTime() time.Duration {
+	var t unix.Timespec
+	if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t); err != nil {
+		panic(err)
+	}
+	return time.Duration(t.Nano())
+}
+
+// step calls do once, because each step builds on the previous steps. It reports the virtual time, the bytes that the
+// mean and the busiest honest member send, the mean member's processor time, and the simulation's own processor time.
+func (m *measured) step(name string, do func()) {
+	isMeasured := func(n *Node) bool {
+		return n.isCorrect() && m.until(n.process.processor.loopBusyUntil) < Hour // not frozen
+	}
+	for _, n := range filter(m.Members(), isMeasured) {
+		n.uplink.sent, n.process.processor.used = 0, 0
+		n.uplink.sentOnOverlay = 0
+	}
+	start, hostStart := m.Now(), threadTime()
+	do()
+	took := duration(m.Now() - start)
+	m.Run(aftermath)
+	host, members := threadTime()-hostStart, filter(m.Members(), isMeasured)
+	var sent, most, overlay int
+	var used time.Duration
+	for _, n := range members {
+		sent, most, used = sent+n.uplink.sent, max(most, n.uplink.sent), used+n.process.processor.used
+		overlay += n.uplink.sentOnOverlay
+	}
+	m.b.Run("step="+name, func(b *testing.B) {
+		b.ReportMetric(0, "ns/op")
+		b.ReportMetric(took.Seconds(), "virtual-s")
+		b.ReportMetric(float64(sent/len(members)), "sent-B")
+		b.ReportMetric(float64(overlay/len(members)), "overlay-B") // a part of sent-B, mostly periodic link states
+		b.ReportMetric(float64(most), "busiest-B")
+		b.ReportMetric(used.Seconds()/float64(len(members)), "cpu-s")
+		b.ReportMetric(host.Seconds(), "host-s")
+	})
+}
+
+// awaitKey lets time pass until every member can use a key.
+func (m *measured) awaitKey(name string) {
+	m.Until("all members can use "+name, Hour, func() bool { return m.usable[name] == m.cfg.Founders })
+}
+
+// replace takes from the newcomer's start and the proposal, on which operators vote at once, to the new treasury key.
+func (m *measured) replace() {
+	m.Join(m.Members()[0])
+	m.awaitKey(fmt.Sprint("treasury/", m.Committee().Number+1))
+}
+
+func (m *measured) sign() {
+	s := m.Sign(m.Members()[0], "k")
+	m.Until("the message is signed", Hour, func() bool { return s.State == signer.Signed })
+}
