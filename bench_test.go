@@ -1,3 +1,5 @@
+//go:build unix
+
 package frostfed_test
 
 import (
@@ -5,7 +7,9 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
@@ -38,7 +42,8 @@ func BenchmarkSign(b *testing.B) {
 
 // BenchmarkFlood has 600 callers share b.N signatures by four members, and fails if any call does (G6). It reports the
 // heap of the process after a tenth of them and at the end, which should be the same (G10). The members' caches are
-// full after about 1,000 signatures, so run it with -benchtime 20000x or more.
+// full after about 1,000 signatures, so run it with -benchtime 20000x or more. The rate is per processor second of all
+// members together.
 func BenchmarkFlood(b *testing.B) {
 	key := frostfedtest.NewCluster(b, 4).Key("benchmark")
 	flood := func(count int, unit string) {
@@ -63,6 +68,17 @@ func BenchmarkFlood(b *testing.B) {
 		b.ReportMetric(float64(stats.HeapAlloc)/(1<<20), unit)
 	}
 	b.ResetTimer()
+	start := processorTime(b)
 	flood(b.N/10, "MiB-at-tenth")
 	flood(b.N-b.N/10, "MiB-at-end")
+	b.ReportMetric(float64(b.N)/(processorTime(b)-start).Seconds(), "signatures/cpu-s")
+}
+
+// processorTime returns the time that this process has computed.
+func processorTime(b *testing.B) time.Duration {
+	var usage syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
+		b.Fatal(err)
+	}
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

@@ -57,12 +57,12 @@ func (r *Reactor) standing(e *entry) standing {
 }
 
 // threshold returns how many members must approve an open request. A binding needs the threshold of the log (G15).
-func (r *Reactor) threshold(committee module.Committee, e *entry) int {
+func (r *Reactor) threshold(local *moment, e *entry) int {
 	if !r.isSignable(e) {
-		return committee.Threshold()
+		return local.committee.Threshold()
 	}
-	key, _ := r.key(&e.Request) // without its key, the request is about to end
-	return key.Threshold(len(committee.Members))
+	key, _ := local.key(e) // without its key, the request is about to end
+	return key.Threshold(len(local.committee.Members))
 }
 
 // isSignable reports whether the bindings allow a signature for an open request (G14).
@@ -70,9 +70,9 @@ func (r *Reactor) isSignable(e *entry) bool { return e.Reference == "" || r.stan
 
 // followBinding reports whether the log has decided about a request. The decision then replaces this member's verdict,
 // even a refusal (G16).
-func (r *Reactor) followBinding(local module.Local, fx *module.Effects, e *entry) bool {
+func (r *Reactor) followBinding(local *moment, fx *module.Effects, e *entry) bool {
 	s := r.standing(e)
-	if s != won && s != lost || r.obstacle(local, e).Reason != "" {
+	if s != won && s != lost || local.obstacle(e).Reason != "" {
 		return false
 	}
 	e.review.interrupt(fx)
@@ -87,7 +87,7 @@ func (r *Reactor) followBinding(local module.Local, fx *module.Effects, e *entry
 
 // advanceBinding notes whether this member votes for the binding of an open request, and whether it proposes it. It
 // reports whether either has changed.
-func (r *Reactor) advanceBinding(local module.Local, e *entry) (changed bool) {
+func (r *Reactor) advanceBinding(local *moment, e *entry) (changed bool) {
 	v := e.review
 	if r.standing(e) != unbound || v.plan == nil {
 		return false
@@ -99,10 +99,10 @@ func (r *Reactor) advanceBinding(local module.Local, e *entry) (changed bool) {
 		}
 		v.proposal = codec.Write(p.form)
 	}
-	if isApproved := r.isApproved(local, e); isApproved != v.votesYes {
+	if isApproved := local.isApproved(e); isApproved != v.votesYes {
 		v.votesYes, changed = isApproved, true
 	}
-	if c := local.Committee(); e.own != nil && !v.isProposed && len(e.own.voters(c, Approve)) >= c.Threshold() {
+	if c := local.committee; e.own != nil && !v.isProposed && len(e.own.voters(c, Approve)) >= c.Threshold() {
 		v.isProposed, changed = true, true
 	}
 	return changed
@@ -129,7 +129,7 @@ func (r *Reactor) Review(local module.Local, motion module.Motion) error {
 		return err
 	}
 	e := r.byID[p.request]
-	if e == nil || e.Proposer != motion.Author || e.Deadline != motion.Deadline || !r.isApproved(local, e) ||
+	if e == nil || e.Proposer != motion.Author || e.Deadline != motion.Deadline || !r.freeze(local).isApproved(e) ||
 		!bytes.Equal(motion.Body, e.review.proposal) {
 		return module.ErrUndecided
 	}

@@ -240,22 +240,22 @@ func (o *ownRequest) handleAnswer(from module.MemberID, m message) {
 
 // advanceOwn ends an open request of this member if it can no longer be signed (G7). Otherwise it verifies the
 // signatures that other members have sent.
-func (r *Reactor) advanceOwn(local module.Local, fx *module.Effects, e *entry) {
-	committee := local.Committee()
+func (r *Reactor) advanceOwn(local *moment, fx *module.Effects, e *entry) {
+	committee := local.committee
 	refusals := len(e.own.voters(committee, Refuse))
 	if r.standing(e) == won && !e.own.isDeadlineRefused(committee) {
 		refusals = 0 // Honest members take them back when they see the binding (G16).
 	}
-	switch _, hasKey := r.key(&e.Request); {
+	switch _, hasKey := local.key(e); {
 	case r.standing(e) == lost:
 		r.finish(local, fx, e, Superseded, reasonSuperseded)
 	case dateOf(local) >= e.Deadline:
 		r.finish(local, fx, e, Expired, "the deadline has passed")
-	case !committee.Has(local.Self()):
+	case !local.isMember:
 		r.finish(local, fx, e, Failed, ErrNotMember.Error())
 	case !hasKey:
 		r.finish(local, fx, e, Failed, "the key has been retired")
-	case refusals > len(committee.Members)-r.threshold(committee, e):
+	case refusals > 0 && refusals > len(committee.Members)-r.threshold(local, e):
 		reason := fmt.Sprintf("%d of %d members refused", refusals, len(committee.Members))
 		if e.own.isDeadlineRefused(committee) {
 			reason += ", because the deadline is out of range by their clocks; check this member's clock"
@@ -287,7 +287,7 @@ func (o *ownRequest) voters(committee module.Committee, vote Vote) (members []mo
 // not approved the request takes no part in signing, and gets the result in this way (G4).
 func (r *Reactor) verifyOffer(committee module.Committee, fx *module.Effects, e *entry) {
 	own, plan := e.own, e.review.plan
-	if own.verifying || plan == nil {
+	if own.verifying || plan == nil || len(own.offered) == 0 {
 		return
 	}
 	for _, member := range committee.Members {

@@ -1,8 +1,8 @@
 package signer
 
 import (
-	"bytes"
 	"cmp"
+	"math"
 	"slices"
 	"sort"
 	"strconv"
@@ -167,10 +167,15 @@ func (r *Reactor) handleMessage(local module.Local, fx *module.Effects, in modul
 
 // Advance implements [module.Service].
 func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, deadline protocols.Time) {
-	local, deadline = freeze(local), protocols.Never
+	return r.advance(r.freeze(local))
+}
+
+func (r *Reactor) advance(local *moment) (fx module.Effects, changed bool, deadline protocols.Time) {
+	now, date, deadline := local.Now(), dateOf(local), protocols.Never
+	firstEnd := int64(math.MaxInt64)
 	r.store.prune(local.ConfirmedDate(), &fx) // first, because the shelf does not show the effects of this call
 	for _, e := range slices.Clone(r.open) {
-		if dateOf(local) < e.Deadline {
+		if date < e.Deadline {
 			r.advanceReview(local, &fx, e)
 		} else if e.own == nil {
 			r.remove(&fx, e)
@@ -180,8 +185,11 @@ func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, 
 		}
 		if e.review != nil {
 			changed = r.advanceBinding(local, e) || changed
-			deadline = min(deadline, clockAt(local, e.Deadline), e.review.deadline(local.Now()))
+			firstEnd, deadline = min(firstEnd, e.Deadline), min(deadline, e.review.deadline(now))
 		}
+	}
+	if len(r.open) > 0 {
+		deadline = min(deadline, clockAt(local, firstEnd))
 	}
 	r.pruneAnswers(local, &fx)
 	if committee := local.Committee(); committee.ID != r.announced {
@@ -196,17 +204,6 @@ func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, 
 // the calls of a member that starts without peers would never end.
 func dateOf(local module.Local) int64 { return cmp.Or(local.ConfirmedDate(), local.Date()) }
 
-// A moment is a module.Local whose dates stand still, so that a pass over all requests reads the clocks only once.
-type moment struct {
-	module.Local
-	date, confirmedDate int64
-}
-
-func freeze(local module.Local) *moment { return &moment{local, local.Date(), local.ConfirmedDate()} }
-
-func (m *moment) Date() int64          { return m.date }
-func (m *moment) ConfirmedDate() int64 { return m.confirmedDate }
-
 // clockAt converts a future wall-clock time to the monotonic clock. The result is at most a minute from now, because
 // the wall clock can jump.
 func clockAt(local module.Local, date int64) protocols.Time {
@@ -216,12 +213,6 @@ func clockAt(local module.Local, date int64) protocols.Time {
 func otherMembers(local module.Local) []module.MemberID {
 	members := slices.Clone(local.Committee().Members)
 	return slices.DeleteFunc(members, func(id module.MemberID) bool { return id == local.Self() })
-}
-
-// key returns the key of a request, if this member's state has it and it is usable.
-func (r *Reactor) key(request *Request) (keys.Key, bool) {
-	key, ok := r.cfg.Keys.Key(request.Key)
-	return key, ok && key.Usable && bytes.Equal(key.Public, request.PublicKey)
 }
 
 // add stores an open request whose position is higher than all others.

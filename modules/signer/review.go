@@ -3,6 +3,7 @@ package signer
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
@@ -100,48 +101,24 @@ func (r *Reactor) checkQuota(request *Request) error {
 	return nil
 }
 
-// obstacle returns what keeps this member from validating and signing a request in the present state of the log. The
-// reason is empty if nothing does.
-func (r *Reactor) obstacle(local module.Local, e *entry) module.Wait {
-	if r.cfg.PauseOf != nil {
-		if reason, isPaused := r.cfg.PauseOf(local.Self()); isPaused {
-			wait := module.Wait{Reason: WaitPaused, Until: "the operator ends the pause"}
-			if reason != "" {
-				wait.Until += fmt.Sprintf(" %q", reason)
-			}
-			return wait
-		}
-	}
-	committee := local.Committee()
-	switch _, hasKey := r.key(&e.Request); {
-	case r.cfg.IsCatchingUp != nil && r.cfg.IsCatchingUp() && committee.Has(local.Self()):
-		return module.Wait{Reason: WaitOldState, Until: "this member has caught up with the log"}
-	case !committee.Has(local.Self()) || !committee.Has(e.Proposer):
-		return module.Wait{Reason: WaitMembership, Until: "the log shows the proposer and this node as members"}
-	case !hasKey:
-		return module.Wait{Reason: WaitKey, Until: "the log shows the key as usable"}
-	}
-	return module.Wait{}
-}
-
 // advanceReview takes the next step towards this member's verdict.
-func (r *Reactor) advanceReview(local module.Local, fx *module.Effects, e *entry) {
+func (r *Reactor) advanceReview(local *moment, fx *module.Effects, e *entry) {
 	v := e.review
-	if v.verdict.Vote == Approve && r.obstacle(local, e).Reason == WaitPaused {
+	if v.verdict.Vote == Approve && local.common.Reason == WaitPaused {
 		v.verdict = Verdict{} // Without a quorum, only a new verdict tells the proposer of the pause (G17).
 	}
 	if r.followBinding(local, fx, e) || v.decided() || v.ticket != 0 {
 		return
 	}
-	if wait := r.obstacle(local, e); wait.Reason != "" {
+	if wait := local.obstacle(e); wait.Reason != "" {
 		answer(fx, e, Verdict{Later, "waiting until " + wait.Until})
-		if _, hasKey := r.key(&e.Request); hasKey && e.own != nil && v.plan == nil {
-			r.decode(fx, e) // The others may sign all the same, and the proposer needs the plan to learn the outcome.
+		if _, hasKey := local.key(e); hasKey && e.own != nil && v.plan == nil {
+			r.decode(local, fx, e) // The others may still sign, and the proposer needs the plan to learn that.
 		}
 		return
 	}
 	if v.plan == nil {
-		r.decode(fx, e)
+		r.decode(local, fx, e)
 	}
 	switch {
 	case v.plan == nil: // a job is decoding the payload, or it was refused
@@ -161,13 +138,13 @@ func (r *Reactor) advanceReview(local module.Local, fx *module.Effects, e *entry
 
 // decode computes the plan of a request whose key is known, or refuses the request. A PSBT is decoded by a job, and
 // each proposer has at most one such job.
-func (r *Reactor) decode(fx *module.Effects, e *entry) {
-	key, _ := r.key(&e.Request)
+func (r *Reactor) decode(local *moment, fx *module.Effects, e *entry) {
+	key, _ := local.key(e)
 	if key.Kind != keys.Signer {
 		answer(fx, e, Verdict{Refuse, ErrTreasuryKey.Error()})
 		return
 	}
-	if err := checkReference(key, e.Reference); err != nil {
+	if err := checkReference(*key, e.Reference); err != nil {
 		answer(fx, e, Verdict{Refuse, err.Error()})
 		return
 	}
@@ -176,7 +153,7 @@ func (r *Reactor) decode(fx *module.Effects, e *entry) {
 		err  error
 	}
 	run := func() (d decoded) {
-		d.plan, d.err = newPlan(key, e.Payload)
+		d.plan, d.err = newPlan(*key, e.Payload)
 		return d
 	}
 	accept := func(fx *module.Effects, d decoded) {
@@ -250,19 +227,20 @@ func repeatAnswer(fx *module.Effects, e *entry) {
 }
 
 // isApproved reports whether this member has approved an open request, and may act on that now.
-func (r *Reactor) isApproved(local module.Local, e *entry) bool {
+func (m *moment) isApproved(e *entry) bool {
 	// The deadline is checked here too, because Advance is not called while this member catches up with the log.
 	// The wall clock counts as well, because the confirmed date stands still while the machine is suspended.
-	isDue := max(local.Date(), dateOf(local)) < e.Deadline
-	return e.review.verdict.Vote == Approve && isDue && r.obstacle(local, e).Reason == ""
+	isDue := max(m.date, m.confirmedDate) < e.Deadline
+	return e.review.verdict.Vote == Approve && isDue && m.obstacle(e).Reason == ""
 }
 
 // Signing implements [module.Signer]. It lists the open requests that this member has approved, unless they lack their
 // binding.
 func (r *Reactor) Signing(local module.Local) (tasks []module.SigningTask) {
-	local = freeze(local)
+	m := r.freeze(local)
+	tasks = slices.Grow(tasks, len(r.open))
 	for _, e := range r.open {
-		if v := e.review; v.signatures == nil && r.isApproved(local, e) && r.isSignable(e) {
+		if v := e.review; v.signatures == nil && m.isApproved(e) && r.isSignable(e) {
 			tasks = append(tasks, module.SigningTask{
 				ID: e.ID, Key: e.PublicKey, Items: v.plan.items, Coordinator: e.Proposer,
 			})

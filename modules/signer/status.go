@@ -205,14 +205,14 @@ func (r *Reactor) status(local module.Local, e *entry) Status {
 // wait returns what an open request is waiting for.
 func (r *Reactor) wait(local module.Local, e *entry) module.Wait {
 	if e.own != nil {
-		t := r.threshold(local.Committee(), e)
+		t := r.threshold(r.freeze(local), e)
 		wait := e.own.wait(local.Committee(), t)
 		if wait.Reason == WaitSignatures && !r.isSignable(e) {
 			wait.Reason, wait.Until = WaitBinding, fmt.Sprintf("the log has %d votes to bind the reference", t)
 		}
 		return wait
 	}
-	if obstacle := r.obstacle(local, e); obstacle.Reason != "" {
+	if obstacle := r.freeze(local).obstacle(e); obstacle.Reason != "" {
 		return obstacle
 	}
 	switch v := e.review; {

@@ -34,8 +34,9 @@ type sessions struct {
 	isHeld    func(*reactor, module.SigningTask) bool
 	mayUse    func(r *reactor, public []byte) bool
 
-	keyIDs map[string][32]byte   // by public key: the keys that were added to machine
-	tasks  map[module.Hash]*task // the signing tasks that reactors listed at the last update
+	keyIDs  map[string][32]byte   // by public key: the keys that were added to machine
+	tasks   map[module.Hash]*task // the signing tasks that reactors listed at the last update
+	updates uint64                // the number of calls of update
 
 	// resent holds the members whose announcement was answered since they were last reported up. An answer is much
 	// larger than an announcement, so a member gets only one.
@@ -45,6 +46,7 @@ type sessions struct {
 // A task is a module.SigningTask that a reactor lists.
 type task struct {
 	owner   *reactor
+	listed  uint64            // sessions.updates when the owner last listed it
 	started bool              // whether the machine has been told to sign it
 	failure string            // why the machine has given up; empty if it has not
 	missing []module.MemberID // the signers that the newest session of this coordinator waits for
@@ -54,25 +56,42 @@ type signEffects = protocols.Effects[sign.Event]
 
 // update starts the signing tasks that are new, and cancels the tasks that are no longer listed or are held.
 func (s *sessions) update(now protocols.Time, signers []*reactor) (fx signEffects) {
-	previous := s.tasks
-	s.tasks = make(map[module.Hash]*task)
+	s.updates++
+	listed := 0
 	for _, r := range signers {
 		for _, wanted := range r.signer.Signing(r.local(now)) {
 			if s.isHeld(r, wanted) {
 				continue
 			}
-			t := previous[wanted.ID]
+			t := s.tasks[wanted.ID]
 			if t == nil {
 				t = &task{owner: r}
+				s.tasks[wanted.ID] = t
 			}
-			delete(previous, wanted.ID)
-			s.tasks[wanted.ID] = t
+			if t.listed != s.updates {
+				t.listed = s.updates
+				listed++
+			}
 			if !t.started {
 				fx.Append(s.start(now, t, wanted))
 			}
 		}
 	}
-	for _, id := range protocols.SortedIDs(previous) {
+	if listed < len(s.tasks) {
+		fx.Append(s.cancelUnlisted(now))
+	}
+	return fx
+}
+
+func (s *sessions) cancelUnlisted(now protocols.Time) (fx signEffects) {
+	unlisted := make(map[module.Hash]bool)
+	for id, t := range s.tasks {
+		if t.listed != s.updates {
+			unlisted[id] = true
+		}
+	}
+	for _, id := range protocols.SortedIDs(unlisted) {
+		delete(s.tasks, id)
 		fx.Append(s.machine.Cancel(now, id))
 	}
 	return fx
@@ -191,7 +210,7 @@ func (c *Core) openSessions(now protocols.Time, committee module.Committee, out 
 	}
 	c.sessions = &sessions{
 		committee: committee, machine: machine, share: c.keysReactor.Share, isHeld: c.isHeld, mayUse: c.mayUse,
-		keyIDs: make(map[string][32]byte), resent: make(map[module.MemberID]bool),
+		keyIDs: make(map[string][32]byte), tasks: make(map[module.Hash]*task), resent: make(map[module.MemberID]bool),
 	}
 	for _, id := range committee.Members {
 		if c.up[id] {
