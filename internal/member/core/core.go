@@ -94,14 +94,15 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 	if _, err := io.ReadFull(cfg.Rand, nonce[:]); err != nil {
 		return nil, Effects{}, fmt.Errorf("draw the nonce of this process: %w", err)
 	}
+	signatures := &signatureCache{self: c.self, identity: cfg.Keys.Identity, check: cfg.Tuning.Verify}
 	log, logEffects, err := replica.New(replica.Config{
 		Self:             c.self,
 		Founders:         cfg.Charter.Committee(),
 		Recent:           cfg.Recent(),
 		Charter:          protocols.Map(cfg.Charter.Modules, moduleVersion),
 		Modules:          instances,
-		Sign:             c.sign,
-		Verify:           c.cfg.Tuning.Verify,
+		Sign:             signatures.sign,
+		Verify:           signatures.verify,
 		Date:             cfg.Date,
 		ConfirmedDate:    cfg.ConfirmedDate,
 		Estimate:         c.estimate,

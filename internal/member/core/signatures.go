@@ -1,0 +1,50 @@
+package core
+
+import (
+	"crypto/ed25519"
+	"crypto/sha256"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// maxKnownSignatures covers the commands and votes of two entries in the largest committee.
+const maxKnownSignatures = 2 * 3 * protocols.MaxMembers
+
+// A signatureCache remembers the identity signatures that the log has recently made or verified. The same command
+// arrives from its author, after each greeting and with an entry, and verifying is most of the log's work. The cache is
+// not safe for concurrent use.
+type signatureCache struct {
+	self     module.MemberID
+	identity ed25519.PrivateKey
+	check    protocols.Verify
+	valid    map[signedBytes]bool // emptied when it is full
+}
+
+type signedBytes struct {
+	signer    module.MemberID
+	hash      [sha256.Size]byte // of the preimage
+	signature string
+}
+
+func (c *signatureCache) sign(preimage []byte) ([64]byte, error) {
+	signature := ed25519.Sign(c.identity, preimage)
+	c.add(signedBytes{c.self, sha256.Sum256(preimage), string(signature)})
+	return [64]byte(signature), nil
+}
+
+// verify gives the same answers as check.
+func (c *signatureCache) verify(signer module.MemberID, preimage, signature []byte) bool {
+	signed := signedBytes{signer, sha256.Sum256(preimage), string(signature)}
+	if !c.valid[signed] && c.check(signer, preimage, signature) {
+		c.add(signed)
+	}
+	return c.valid[signed]
+}
+
+func (c *signatureCache) add(signed signedBytes) {
+	if c.valid == nil || len(c.valid) == maxKnownSignatures {
+		c.valid = make(map[signedBytes]bool)
+	}
+	c.valid[signed] = true
+}
