@@ -25,7 +25,7 @@ func (m *Map[V]) Store(env module.Env) {
 
 // merge joins small adjacent leaves, so that the number of blobs shrinks with the number of items.
 func (m *Map[V]) merge() {
-	var merged []*leaf[V]
+	merged := make([]*leaf[V], 0, len(m.leaves))
 	for _, l := range m.leaves {
 		if last := len(merged) - 1; last >= 0 && merged[last].size+l.size < mergeSize {
 			merged[last] = newLeaf(slices.Concat(merged[last].items, l.items))

@@ -74,7 +74,7 @@ func FuzzBinding(f *testing.F) {
 	})
 }
 
-// BenchmarkEntryWithABinding measures the work of the module and of the log for one more binding.
+// BenchmarkEntryWithABinding measures the module's work for one more binding. replica.BenchmarkSeal has the log's.
 func BenchmarkEntryWithABinding(b *testing.B) {
 	for _, count := range []int{1000, 100_000} {
 		b.Run(fmt.Sprint(count), func(b *testing.B) {
@@ -92,12 +92,9 @@ func BenchmarkEntryWithABinding(b *testing.B) {
 			for b.Loop() {
 				bind()
 				m.Store(env)
-				listed := make(map[module.Hash][]byte)
-				for _, hash := range m.Blobs() {
-					listed[hash] = env.blobs[hash]
-				}
-				env.blobs = listed
-				env.PutBlob(m.Snapshot())
+				m.Blobs()
+				m.Snapshot()
+				clear(env.blobs)
 			}
 		})
 	}

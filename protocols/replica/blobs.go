@@ -29,6 +29,17 @@ func (s blobSet) has(hash module.Hash) bool {
 	return ok
 }
 
+// subset returns a new set of the blobs that have one of the hashes.
+func (s blobSet) subset(hashes []module.Hash) blobSet {
+	subset := make(blobSet, len(hashes))
+	for _, hash := range hashes {
+		if content, ok := s[hash]; ok {
+			subset[hash] = content
+		}
+	}
+	return subset
+}
+
 // missing returns the hashes that are not in the set.
 func (s blobSet) missing(hashes []module.Hash) []module.Hash {
 	return slices.DeleteFunc(slices.Clone(hashes), s.has)

@@ -278,7 +278,9 @@ func (e env) PutBlob(content []byte) module.Hash {
 	if len(content) > module.MaxBlobSize {
 		panic(fmt.Sprintf("module %q puts a blob of %d bytes", e.name, len(content)))
 	}
-	return e.state.blobs.add(content)
+	hash := e.state.blobs.add(content)
+	e.state.put = append(e.state.put, hash)
+	return hash
 }
 
 func (e env) Draft(body []byte) module.ProposalID {

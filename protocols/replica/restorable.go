@@ -26,7 +26,7 @@ func (s *state) checkRestorable(instance module.Instance) error {
 			return err
 		}
 		if cache, ok := blank.(module.BlobCache); ok {
-			if err := cache.Load(view{s, m.Name()}); err != nil {
+			if err := cache.Load(s.loadingView(m)); err != nil {
 				return err
 			}
 		}

@@ -90,7 +90,7 @@ func (im *image) form(c *codec.Codec) {
 
 // encode returns the image of the state.
 func (s *state) encode() chunked {
-	im := image{logState: s.logState, blobs: protocols.SortedIDs(s.blobs)}
+	im := image{logState: s.logState, blobs: s.listing.sorted}
 	for _, v := range s.versions.inForce {
 		im.modules = append(im.modules, moduleImage{v, s.installed[v.Name].Snapshot()})
 	}
@@ -158,7 +158,7 @@ func (s *state) restore(hash module.Hash, blobs blobSet) error {
 	for _, body := range s.proposals.bodies() {
 		body.load(blobs)
 	}
-	s.blobs = blobs // seal keeps a copy with those that the modules list.
+	s.blobs, s.put, s.listing = blobs.subset(im.blobs), im.blobs, listing{}
 	s.versions.inForce = protocols.Map(im.modules, func(m moduleImage) ModuleVersion { return m.ModuleVersion })
 	return contain(func() error {
 		for _, m := range im.modules {
@@ -168,7 +168,7 @@ func (s *state) restore(hash module.Hash, blobs blobSet) error {
 		}
 		for _, m := range s.modules() {
 			if cache, ok := m.(module.BlobCache); ok {
-				if err := cache.Load(view{s, m.Name()}); err != nil {
+				if err := cache.Load(s.loadingView(m)); err != nil {
 					return fmt.Errorf("load the blobs of module %q: %w", m.Name(), err)
 				}
 			}

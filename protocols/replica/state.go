@@ -23,8 +23,10 @@ type state struct {
 
 	// blobs holds the content of the blobs that the modules list. During an entry it also holds those put since.
 	blobs blobSet
+	put   []module.Hash // the blobs that were added since the last seal
 
 	// The following fields are derived from the others, by seal.
+	listing listing          // the keys of blobs
 	encoded chunked          // the image; see snapshot.go
 	hash    module.Hash      // what the next entry must have as its PrevState
 	next    module.Committee // what the next entry must name; the zero value if no committee is ready (M6)
@@ -109,23 +111,30 @@ func (s *state) module(name string) (module.Module, error) {
 
 // seal drops the blobs that no module lists, and computes the derived fields. It ends every change of the state.
 func (s *state) seal() {
-	listed := make(blobSet)
+	s.relist()
 	s.next = module.Committee{}
 	for _, m := range s.modules() {
-		for _, hash := range blobsOf(m) {
-			content, ok := s.blobs[hash]
-			if !ok {
-				panic(fmt.Sprintf("module %q lists blob %v, which it has not put", m.Name(), hash))
-			}
-			listed[hash] = content
-		}
 		if governor, ok := m.(module.Governor); ok && len(governor.NextMembers()) > 0 {
 			s.next = module.NewCommittee(s.committee.Federation, s.committee.Number+1, governor.NextMembers())
 		}
 	}
-	s.blobs = listed
 	s.encoded = s.encode()
 	s.hash = hashBlob(s.encoded.root())
+}
+
+// relist drops the blobs that no module lists. It panics if a module lists a blob that it has not put.
+func (s *state) relist() {
+	added, removed := s.listing.update(slices.Concat(protocols.Map(s.modules(), blobsOf)...))
+	if missing := s.blobs.missing(added); len(missing) > 0 {
+		m := protocols.Find(s.modules(), func(m module.Module) bool { return slices.Contains(blobsOf(m), missing[0]) })
+		panic(fmt.Sprintf("module %q lists blob %v, which it has not put", m.Name(), missing[0]))
+	}
+	for _, hash := range append(removed, s.put...) {
+		if s.listing.counts[hash] == 0 {
+			delete(s.blobs, hash)
+		}
+	}
+	s.put = nil
 }
 
 // blobsOf returns the hashes of the blobs that a module lists.
@@ -242,3 +251,15 @@ func (v view) Blob(hash module.Hash) []byte {
 	}
 	return v.state.blobs[hash]
 }
+
+// A loadingView is the view of a module that reads all its blobs. It asks for their list once, and not for each blob.
+type loadingView struct {
+	view
+	blobs blobSet
+}
+
+func (s *state) loadingView(m module.Module) loadingView {
+	return loadingView{view{s, m.Name()}, s.blobs.subset(blobsOf(m))}
+}
+
+func (v loadingView) Blob(hash module.Hash) []byte { return v.blobs[hash] }

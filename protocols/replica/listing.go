@@ -1,0 +1,54 @@
+package replica
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A listing follows the blobs that the modules list. An entry changes few of them, so only the differences are looked
+// up and sorted. The zero value is empty.
+type listing struct {
+	hashes []module.Hash       // the argument of the last update
+	counts map[module.Hash]int // how often each occurs in hashes; never 0
+	sorted []module.Hash       // the keys of counts, in ascending order
+}
+
+// update replaces the list, and takes ownership of hashes. It returns the hashes that are new and those that are gone.
+func (l *listing) update(hashes []module.Hash) (added, removed []module.Hash) {
+	if l.counts == nil {
+		l.counts = make(map[module.Hash]int)
+	}
+	// Each element of either list is matched or counted, so the order of the lists affects only the speed.
+	var unmatched []module.Hash
+	for old, rest := l.hashes, hashes; len(old)+len(rest) > 0; {
+		switch {
+		case len(old) > 0 && len(rest) > 0 && old[0] == rest[0]:
+			old, rest = old[1:], rest[1:]
+		case len(old) == 0 || len(rest) > 0 && l.counts[rest[0]] == 0:
+			if l.counts[rest[0]]++; l.counts[rest[0]] == 1 {
+				added = append(added, rest[0])
+			}
+			rest = rest[1:]
+		default:
+			unmatched, old = append(unmatched, old[0]), old[1:]
+		}
+	}
+	for _, hash := range unmatched {
+		if l.counts[hash]--; l.counts[hash] == 0 {
+			delete(l.counts, hash)
+			i, _ := slices.BinarySearchFunc(l.sorted, hash, compareHashes)
+			l.sorted, removed = slices.Delete(l.sorted, i, i+1), append(removed, hash)
+		}
+	}
+	slices.SortFunc(added, compareHashes) // The first update then only appends.
+	for _, hash := range added {
+		i, _ := slices.BinarySearchFunc(l.sorted, hash, compareHashes)
+		l.sorted = slices.Insert(l.sorted, i, hash)
+	}
+	l.hashes = hashes
+	return added, removed
+}
+
+func compareHashes(a, b module.Hash) int { return bytes.Compare(a[:], b[:]) }
