@@ -38,7 +38,7 @@ you can run other frostfed commands on their folders.
 Release builds leave out the demos, because the demos contain code that cheats and mines
 blocks. Run them from the source code: 'go run ./cmd/node demo'.
 
-JSON: one object for each line, with event (step, fact, done or kept), text,
+JSON: one object for each line, with event (step, progress, fact, done or kept), text,
 seconds, and for kept the members' dirs.`,
 		Example: `  frostfed demo
   frostfed demo --keep --dir ./demo
@@ -46,7 +46,7 @@ seconds, and for kept the members' dirs.`,
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return runDemo(cmd.Context(), a, demo.Tour, keep) }
 	cmd.Flags().BoolVar(&keep, "keep", false, keepUsage)
-	cmd.AddCommand(demoPoolCmd(a), demoByzantineCmd(a), demoMultihopCmd(a), demoNetworkCmd(a))
+	cmd.AddCommand(demoPoolCmd(a), demoByzantineCmd(a), demoMultihopCmd(a), demoNetworkCmd(a), demoScaleCmd(a))
 	return cmd
 }
 
@@ -123,6 +123,30 @@ All numbers are counted during the run. The demo needs no root and no internet.`
 	}
 }
 
+func demoScaleCmd(a *cli.App) *cobra.Command {
+	var members int
+	cmd := &cobra.Command{
+		Use:   "scale",
+		Short: "See the time and the bytes that a large federation needs",
+		Long: `The members found a federation, generate a key, sign, replace a member, and sign again.
+The demo prints the time of each step, and the bytes in the frames of the mean member.
+
+All members share this machine's processors, so a large federation is much slower here
+than on separate machines. A step fails if it waits for more than two minutes.`,
+		Example: `  frostfed demo scale --members 31`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if members < demo.MinMembers || members > demo.MaxMembers {
+				err := fmt.Errorf("--members is %d", members)
+				return cli.Usage(err, "give %d to %d", demo.MinMembers, demo.MaxMembers)
+			}
+			scenario := func(ctx context.Context, o demo.Options) error { return demo.Scale(ctx, o, members) }
+			return runDemo(cmd.Context(), a, scenario, false)
+		},
+	}
+	cmd.Flags().IntVar(&members, "members", 16, "number of members")
+	return cmd
+}
+
 // runDemo runs a demo and prints its events. It ignores FROSTFED_DIR, because that folder holds a real member.
 func runDemo(
 	ctx context.Context, a *cli.App, scenario func(context.Context, demo.Options) error, keep bool,
@@ -145,6 +169,8 @@ func printDemoEvent(w io.Writer, e demo.Event) {
 	switch e.Kind {
 	case demo.KindStep:
 		fmt.Fprintf(w, "%4.1fs  %s\n", e.Time, e.Text)
+	case demo.KindProgress:
+		fmt.Fprintf(w, "       … %s\n", e.Text)
 	case demo.KindFact:
 		fmt.Fprintf(w, "       ✓ %s\n", cli.Clean(e.Text))
 	case demo.KindDone:

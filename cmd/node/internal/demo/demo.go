@@ -66,10 +66,11 @@ type Kind string
 
 // The kinds of events.
 const (
-	KindStep Kind = "step" // a step begins
-	KindFact Kind = "fact" // a result of the step, which has been checked
-	KindDone Kind = "done" // all checks have passed
-	KindKept Kind = "kept" // the members keep running
+	KindStep     Kind = "step"     // a step begins
+	KindProgress Kind = "progress" // the step is still running
+	KindFact     Kind = "fact"     // a result of the step, which has been checked
+	KindDone     Kind = "done"     // all checks have passed
+	KindKept     Kind = "kept"     // the members keep running
 )
 
 // A stage holds what all demos need.

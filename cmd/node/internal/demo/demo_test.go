@@ -51,6 +51,11 @@ func TestEachLayerOfTheNetworkDoesItsJob(t *testing.T) {
 	run(t, demo.Network)
 }
 
+func TestAKeySignsBeforeAndAfterAReplacement(t *testing.T) {
+	level.Need(t, level.CI)
+	run(t, func(ctx context.Context, o demo.Options) error { return demo.Scale(ctx, o, demo.MinMembers) })
+}
+
 func TestAnInterruptedDemoReportsOnlyTheInterruption(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()

@@ -1,0 +1,126 @@
+package demo
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/base/repeat"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// The sizes that [Scale] accepts.
+const (
+	MinMembers = 4
+	MaxMembers = 100
+)
+
+// progressInterval is the time between two reports about a step that is still running.
+const progressInterval = 3 * time.Second
+
+// A crowd is a federation of any size whose steps are measured.
+type crowd struct {
+	*stage
+	size int
+	key  *frostfed.Key
+
+	// began is when the current step began, and sent counts the bytes in all members' frames since then.
+	began time.Time
+	sent  atomic.Int64
+
+	// stopProgress returns once the current step reports no more progress.
+	stopProgress func()
+}
+
+// Scale runs a demo in which the given number of members found a federation, sign, and replace a member. It reports
+// the time and the bytes of each step.
+func Scale(ctx context.Context, options Options, members int) error {
+	c := &crowd{stage: newStage(ctx, options), size: members}
+	c.begin("%d members start on %d shared cores, connect, and generate their first key", members, runtime.NumCPU())
+	defer func() { c.stopProgress() }()
+	steps := []func() error{c.endFounding, c.generate, c.sign, c.replace, c.sign}
+	return c.play(members, nil, steps, frostfedtest.WithConfig(c.configure))
+}
+
+func (c *crowd) configure(name string, cfg *frostfed.Config) {
+	c.hosts.attach(name, cfg, func(_ protocols.NodeID, _ protocols.Protocol, frame []byte) bool {
+		c.sent.Add(int64(len(frame)))
+		return true
+	}, nil)
+}
+
+// begin begins a step, and reports its progress until finish is called.
+func (c *crowd) begin(format string, args ...any) {
+	c.step(format, args...)
+	c.began = time.Now()
+	c.sent.Store(0)
+	ctx, cancel := context.WithCancel(c.lifetime)
+	var reporter sync.WaitGroup
+	reporter.Go(func() {
+		for repeat.Pause(ctx, progressInterval) {
+			c.report(Event{Kind: KindProgress, Text: c.cost()})
+		}
+	})
+	c.stopProgress = func() {
+		cancel()
+		reporter.Wait()
+	}
+}
+
+// finish reports the checked result of a step, with its cost.
+func (c *crowd) finish(format string, args ...any) {
+	c.stopProgress()
+	c.fact("%s: %s", fmt.Sprintf(format, args...), c.cost())
+}
+
+func (c *crowd) cost() string {
+	kB := float64(c.sent.Load()) / float64(c.size) / 1000
+	return fmt.Sprintf("%.2f s, %.1f kB sent per member", time.Since(c.began).Seconds(), kB)
+}
+
+func (c *crowd) endFounding() error {
+	status, err := c.status()
+	if err == nil {
+		c.finish("a federation of %s", committee(status))
+	}
+	return err
+}
+
+func (c *crowd) generate() error {
+	c.begin("They vote for a signer key, and generate it")
+	c.key = c.Key("notary")
+	c.finish("all members have the key %x...", c.key.PublicKey()[:8])
+	return nil
+}
+
+func (c *crowd) sign() error {
+	c.begin("The members sign a message with that key")
+	hash := sha256.Sum256([]byte(list(c.Names())))
+	raw, err := c.key.Sign(c.ctx, hash[:])
+	if err != nil {
+		return err
+	}
+	public, keyErr := schnorr.ParsePubKey(c.key.PublicKey())
+	signature, err := schnorr.ParseSignature(raw)
+	if keyErr != nil || err != nil || !signature.Verify(hash[:], public) {
+		return errors.Join(keyErr, err, fmt.Errorf("btcec refuses the signature %x", raw))
+	}
+	c.finish("btcec accepts the %d-byte signature", len(raw))
+	return nil
+}
+
+func (c *crowd) replace() error {
+	old := c.Names()[c.size-1]
+	c.begin("They replace %s, and reshare their keys", old)
+	c.finish("%s has taken its place", c.Replace(old))
+	return nil
+}
