@@ -5,8 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"testing"
 
 	"github.com/frostfed/frostfed/test/e2e/daemons"
@@ -41,18 +39,16 @@ func BenchmarkIdleMember(b *testing.B) {
 	f.Fund(1)
 	f.Pay("first")
 
-	var status []byte
-	for b.Loop() {
-		status, err = os.ReadFile(fmt.Sprintf("/proc/%d/status", f.Members[1].Process.Cmd.Process.Pid))
+	info, err := os.Stat(release)
+	if err != nil {
+		b.Fatal(err)
 	}
-	info, statErr := os.Stat(release)
-	if err != nil || statErr != nil {
-		b.Fatalf("read the sizes: %v, %v", err, statErr)
+	var resident, private int
+	for b.Loop() {
+		resident, private = f.Members[1].Memory("VmRSS"), f.Members[1].Memory("RssAnon")
 	}
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(float64(info.Size())/1e6, "MB-binary")
-	for field, unit := range map[string]string{"VmRSS": "MB-resident", "RssAnon": "MB-private"} {
-		kiB, _ := strconv.ParseFloat(string(regexp.MustCompile(field + `:\s+(\d+)`).FindSubmatch(status)[1]), 64)
-		b.ReportMetric(kiB*1024/1e6, unit)
-	}
+	b.ReportMetric(float64(resident)/1e6, "MB-resident")
+	b.ReportMetric(float64(private)/1e6, "MB-private")
 }

@@ -2,7 +2,6 @@ package wan
 
 import (
 	"fmt"
-	"runtime"
 	"slices"
 	"time"
 
@@ -144,21 +143,4 @@ func (f *federation) measureIdle(r row, meanwhile func()) {
 	toMB := float64(24*time.Hour) / float64(length) / float64(len(f.Running())) / 1e6 // for one member and a day
 	f.report(r, fmt.Sprintf("%.0f MB in the quietest %.0f s; %.0f MB in all %.0f s", float64(slices.Min(sent))*toMB,
 		length.Seconds(), float64(sum)/float64(len(sent))*toMB, length.Seconds()*float64(len(sent))))
-}
-
-// measureStart reports how long a new federation takes until it has signed.
-func (f *federation) measureStart() {
-	healthy, bytes := time.Since(f.started), f.sent()
-	f.newKey()
-	took := samples{f.sign()}
-	first := time.Since(f.started)
-	for range min(messages, 10) - 1 {
-		took = append(took, f.sign())
-	}
-	f.results.note(fmt.Sprintf(
-		"%d daemons were started one after the other on %d cores. After %.0f s and %.1f MB each, they were fully\n"+
-			"connected and had their treasury key. After %.0f s they had a signer key and a signature.\n"+
-			"Message to signature: %v.",
-		len(f.Members), runtime.NumCPU(), healthy.Seconds(), float64(bytes)/1e6/float64(len(f.Members)),
-		first.Seconds(), took))
 }

@@ -2,6 +2,7 @@
 //
 //	make wan
 //	make wan WAN='-sizes 16 -cases idle -idle 1h'
+//	make wan WAN='-sizes 31 -cases life'
 //
 // Each member is a process at its own site of a laboratory of package natlab, whose backbone delays and counts every
 // packet. So TCP behaves as it does over a long line, and the byte counts include the headers of TCP and IP. All
@@ -14,5 +15,5 @@
 //	idle     the traffic of idle members, at the largest size only
 //	slow     messages and payouts while f consecutive leaders have long round trips
 //	dead     the same after their machines are switched off; with idle, also the idle traffic afterwards
-//	large    a large federation connects and signs
+//	life     a federation is founded, signs, pays and replaces a member; it prints a table of its own
 package wan

@@ -24,11 +24,15 @@ import (
 // pollEvery is the resolution of the times that end with a state for which the API has no event.
 const pollEvery = 10 * time.Millisecond
 
+// newcomer is the site and the name of the member that joins later.
+const newcomer = "new"
+
 // A federation is daemons with public addresses and default network settings.
 type federation struct {
 	*daemons.Federation // its members are in the order in which they lead
 	lab                 *natlab.Lab
 	results             *table
+	scratch, rpc        string // the folder for all data, and the address of the Bitcoin node
 
 	started   time.Time // when the first daemon was started
 	threshold int
@@ -39,7 +43,7 @@ type federation struct {
 // newFederation founds a federation. It returns when all members are connected directly and the log moves.
 func newFederation(t *testing.T, n int, results *table) *federation {
 	f := &federation{Federation: &daemons.Federation{T: t}, results: results}
-	var sites []natlab.Site
+	sites := []natlab.Site{{Name: newcomer, V4: natlab.Public}}
 	for i := range n {
 		sites = append(sites, natlab.Site{Name: fmt.Sprint("m", i), V4: natlab.Public})
 	}
@@ -48,17 +52,9 @@ func newFederation(t *testing.T, n int, results *table) *federation {
 	f.lab, err = natlab.New(filepath.Base(scratch)[:4], rtt/2, sites...)
 	f.must(err)
 	t.Cleanup(func() { f.must(f.lab.Close()) })
-	rpc := f.startNode(filepath.Join(scratch, "bitcoin"))
-
-	approveAll, err := exec.LookPath("true") // a validator that costs next to no time
-	f.must(err)
-	program := filepath.Join(os.Getenv(scratchEnv), "frostfed")
-	for _, site := range sites {
-		m, host := daemons.NewMember(t, program, site.Name, filepath.Join(scratch, site.Name)), f.lab.Host(site.Name)
-		m.StartBy = func(cmd *exec.Cmd) error { return startOrdinary(host, cmd) }
-		m.Init(f.Node, rpc, "--listen", fmt.Sprintf("/ip4/%s/tcp/9470", host.V4))
-		m.Configure("external", fmt.Sprintf("['%s']", approveAll))
-		f.Members = append(f.Members, m)
+	f.scratch, f.rpc = scratch, f.startNode(filepath.Join(scratch, "bitcoin"))
+	for _, site := range sites[1:] {
+		f.Members = append(f.Members, f.enrol(site.Name))
 	}
 	f.FoundByFiles()
 	f.started = time.Now()
@@ -84,6 +80,18 @@ func newFederation(t *testing.T, n int, results *table) *federation {
 		return f.Members[slices.IndexFunc(f.Members, func(m *daemons.Member) bool { return m.Name == ref.DisplayName })]
 	})
 	return f
+}
+
+// enrol makes the data folder of the member at a site.
+func (f *federation) enrol(name string) *daemons.Member {
+	approveAll, err := exec.LookPath("true") // a validator that costs next to no time
+	f.must(err)
+	program := filepath.Join(os.Getenv(scratchEnv), "frostfed")
+	m, host := daemons.NewMember(f.T, program, name, filepath.Join(f.scratch, name)), f.lab.Host(name)
+	m.StartBy = func(cmd *exec.Cmd) error { return startOrdinary(host, cmd) }
+	m.Init(f.Node, f.rpc, "--listen", fmt.Sprintf("/ip4/%s/tcp/9470", host.V4))
+	m.Configure("external", fmt.Sprintf("['%s']", approveAll))
+	return m
 }
 
 // startNode starts the Bitcoin node on the backbone, where its traffic is neither delayed nor counted. It returns the

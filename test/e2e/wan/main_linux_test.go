@@ -20,7 +20,7 @@ var (
 	measure = flag.Bool("measure", false, "measure, with the settings of the flags below")
 
 	sizes = flag.String("sizes", "5,16", "numbers of members")
-	cases = flag.String("cases", "key,healthy,idle,slow,dead,large", "the cases to run")
+	cases = flag.String("cases", "key,healthy,idle,slow,dead,life", "the cases to run")
 	idle  = flag.Duration("idle", 45*time.Second, "least time for which idle traffic is counted")
 )
 
@@ -31,7 +31,6 @@ const (
 
 // The sizes of a measurement. TestMeasure lowers them unless it runs with -measure.
 var (
-	large    = 31               // members in the case large
 	messages = 100              // in the cases slow and dead; the case healthy takes a quarter
 	payouts  = 16               // likewise
 	keys     = 3                // in the case key
@@ -106,7 +105,7 @@ func TestMeasure(t *testing.T) {
 	}
 	if !*measure { // every case runs once, to show that the measurement works
 		level.Need(t, level.Long)
-		*sizes, large, messages, payouts, keys, settle, *idle = "4", 4, 2, 1, 1, 0, time.Second
+		*sizes, messages, payouts, keys, settle, *idle = "4", 2, 1, 1, 0, time.Second
 	}
 	for name := range strings.SplitSeq(*cases, ",") {
 		if !slices.Contains(strings.Split(flag.Lookup("cases").DefValue, ","), name) {
@@ -122,9 +121,14 @@ func TestMeasure(t *testing.T) {
 		results.sizes = append(results.sizes, n)
 	}
 	slices.Sort(results.sizes)
-	defer func() { fmt.Print(results) }() // also the part before a failure
+	if wanted("life") {
+		for _, n := range results.sizes {
+			t.Run(fmt.Sprint("life/", n), func(t *testing.T) { newFederation(t, n, results).measureLife() })
+		}
+	}
+	if *cases != "life" {
+		defer func() { fmt.Print(results) }() // also the part before a failure
 
-	if *cases != "large" {
 		// The smaller federations are measured while the largest is idle, which saves time and lengthens that window.
 		last := len(results.sizes) - 1
 		smaller := func() {
@@ -138,8 +142,5 @@ func TestMeasure(t *testing.T) {
 		}
 		n := results.sizes[last]
 		t.Run(strconv.Itoa(n), func(t *testing.T) { newFederation(t, n, results).measure(smaller) })
-	}
-	if wanted("large") {
-		t.Run("LargeFederationSigns", func(t *testing.T) { newFederation(t, large, results).measureStart() })
 	}
 }

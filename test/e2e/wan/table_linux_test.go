@@ -54,7 +54,6 @@ type table struct {
 	began time.Time
 	sizes []int                     // of the columns
 	cells [len(rows)]map[int]string // by row and size
-	notes []string                  // paragraphs below the table
 }
 
 func (t *table) set(r row, size int, cell string) {
@@ -64,8 +63,6 @@ func (t *table) set(r row, size int, cell string) {
 	t.cells[r][size] = cell
 	fmt.Fprintf(os.Stderr, "%4.0f s, %d members: %s: %s\n", time.Since(t.began).Seconds(), size, rows[r].label, cell)
 }
-
-func (t *table) note(text string) { t.notes = append(t.notes, text) }
 
 // String returns Markdown.
 func (t *table) String() string {
@@ -88,9 +85,6 @@ func (t *table) String() string {
 	const legend = "\nTimes are in round trips of %v: the median, the 99th percentile or the maximum, and the\n" +
 		"number of samples. A slow member has round trips of %v. All daemons shared %d cores.\n"
 	fmt.Fprintf(&b, legend, rtt, slowRTT, runtime.NumCPU())
-	for _, text := range t.notes {
-		fmt.Fprintf(&b, "\n%s\n", text)
-	}
 	return b.String() + "\n"
 }
 

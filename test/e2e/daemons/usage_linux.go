@@ -1,0 +1,35 @@
+package daemons
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// ProcessorTime returns the processor time that the running process has used, to 10 ms.
+func (m *Member) ProcessorTime() time.Duration {
+	const user, system = 11, 12 // places after the program's name
+	ticks := m.readProc("stat", ") ", user) + m.readProc("stat", ") ", system)
+	return time.Duration(ticks) * 10 * time.Millisecond
+}
+
+// Memory returns a field of the running process's /proc/PID/status in bytes, such as VmHWM, the peak of its resident
+// memory.
+func (m *Member) Memory(field string) int { return 1024 * m.readProc("status", field+":", 0) }
+
+// readProc returns the number at a place after a marker, in a file of the running process.
+func (m *Member) readProc(file, marker string, place int) int {
+	m.t.Helper()
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", m.Process.Cmd.Process.Pid, file))
+	_, rest, ok := strings.Cut(string(text), marker)
+	if !ok {
+		m.t.Fatalf("the %s of %s lacks %q: %v", file, m.Name, marker, err)
+	}
+	number, err := strconv.Atoi(strings.Fields(rest)[place])
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return number
+}

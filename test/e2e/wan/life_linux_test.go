@@ -1,0 +1,80 @@
+package wan
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+)
+
+// measureLife takes a federation that has just been founded through a signature, a payout and a replacement. It prints
+// a row of a table after each step. The costs are means over the members that stay.
+func (f *federation) measureLife() {
+	n := len(f.Members)
+	staying, old := slices.Clone(f.Members[:n-1]), f.Members[n-1]
+	fmt.Printf("\n| %d daemons | time | a member sends | its processor time | its peak memory |\n", n)
+	fmt.Println("|---|--:|--:|--:|--:|")
+	began := f.started
+	var sentBefore, usedBefore float64
+	report := func(step string) {
+		var sent, used, peak float64
+		for _, m := range staying {
+			sent += float64(f.lab.Sent(m.Name)) / float64(n-1)
+			used += m.ProcessorTime().Seconds() / float64(n-1)
+			peak += float64(m.Memory("VmHWM")) / float64(n-1)
+		}
+		fmt.Printf("| %s | %.1f s | %.0f kB | %.2f s | %.0f MB |\n",
+			step, time.Since(began).Seconds(), (sent-sentBefore)/1e3, used-usedBefore, peak/1e6)
+		began, sentBefore, usedBefore = time.Now(), sent, used
+	}
+	report("start one after the other, connect and found")
+	f.newKey()
+	report("vote for a key, and generate it")
+	for range 10 {
+		f.sign()
+	}
+	report("make ten signatures, one after the other")
+	f.Fund(1)
+	report("follow 101 blocks")
+	f.Pay("payout")
+	report("approve, sign and confirm a payout")
+	f.replace(old)
+	f.sign()
+	report("replace a member, and sign again")
+	began, sentBefore, usedBefore = f.started, 0, 0
+	report("all steps")
+}
+
+// replace returns when a newcomer has a member's place at all members, and that member is switched off. The newcomer
+// makes the next request to sign.
+func (f *federation) replace(old *daemons.Member) {
+	f.T.Helper()
+	m := f.enrol(newcomer)
+	m.Run("join", strings.TrimSpace(f.Members[0].Run("member", "invite")))
+	admit := &pb.Proposal_AdmitMember{
+		Card: strings.TrimSpace(m.Run("admin", "card")), Replaces: "members/" + old.PeerID().String(),
+	}
+	b := f.open(&pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}})[0]
+	m.Start()
+	f.must(vote(f.context(), b.last, b.proposal))
+
+	f.Members = slices.DeleteFunc(f.Members, func(other *daemons.Member) bool { return other == old })
+	f.Members = slices.Insert(f.Members, (f.serial+1)%f.threshold, m)
+	isNewcomer := func(ref *pb.MemberRef) bool { return ref.DisplayName == newcomer }
+	for _, m := range f.Members {
+		f.poll(m.Name+" has the new committee", func(ctx context.Context) (bool, error) {
+			status, err := m.API.GetStatus(ctx, new(pb.GetStatusRequest))
+			if slices.ContainsFunc(status.GetCommittee().GetMembers(), isNewcomer) {
+				return true, nil
+			}
+			f.rest() // asking often would add to the load
+			return false, errors.Join(err, fmt.Errorf("it waits for %v", status.GetWaits()))
+		})
+	}
+	old.Kill()
+}
