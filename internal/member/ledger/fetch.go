@@ -18,9 +18,10 @@ const WaitRows = "ledger_rows"
 const FaultMessage = "bad_ledger_message"
 
 const (
-	// patience is how long a member waits for an answer before it also asks the next member, and how long it leaves a
-	// member alone that had no rows. In milliseconds.
-	patience protocols.Time = 2000
+	// patience is the least time that a member waits for an answer before it also asks the next member, and how long it
+	// leaves a member alone that had no rows. maxPatience is the longest such wait. In milliseconds.
+	patience    protocols.Time = 2000
+	maxPatience protocols.Time = 30_000
 
 	// serveRate bounds the bytes that one peer can make a member read and send in a second, after the first serveBurst.
 	// It is a quarter of what package acked sends to a peer, so votes and signatures keep the rest.
@@ -60,9 +61,8 @@ type Fetcher struct {
 	// lacking is the last head that a scan has not found in the file. It is zero while the journal is complete.
 	lacking wallet.Head
 
-	// source is the member whose turn began at the time since, or nil.
+	// source is the member whose turn it is, or nil.
 	source *peer
-	since  protocols.Time
 
 	// err is why the last rows from a peer could not be written, or nil.
 	err error
@@ -78,6 +78,9 @@ type peer struct {
 	answer    []byte
 	notBefore protocols.Time
 
+	// askedAt is when the last question was sent, and took is how long the last rows needed to arrive.
+	askedAt, took protocols.Time
+
 	// waited is the length of all the peer's turns since the journal was last complete.
 	waited protocols.Time
 
@@ -85,6 +88,10 @@ type peer struct {
 	wanted wallet.Head
 	budget protocols.Bucket // in bytes
 }
+
+// turn returns how long this member waits for the peer alone. It follows the peer's last answer. With a fixed time, a
+// thin line would carry each chunk once from every member.
+func (p *peer) turn() protocols.Time { return min(max(2*p.took, patience), maxPatience) }
 
 // The results of jobs.
 type (
@@ -143,7 +150,7 @@ func (f *Fetcher) receive(now protocols.Time, p *peer, body []byte, out *module.
 	case len(m.rows) == 0:
 		p.asked, p.notBefore = wallet.Head{}, now+patience
 	default:
-		p.answer = m.rows
+		p.answer, p.took = m.rows, now-p.askedAt
 	}
 }
 
@@ -208,12 +215,12 @@ func (f *Fetcher) fetch(local module.Local, out *module.Effects) (deadline proto
 func (f *Fetcher) ask(local module.Local, out *module.Effects) (deadline protocols.Time) {
 	now := local.Now()
 	if p := f.source; p != nil {
-		if p.isUp && p.asked == f.lacking && now < f.since+patience {
-			return f.since + patience
+		if p.isUp && p.asked == f.lacking && now < p.askedAt+p.turn() {
+			return p.askedAt + p.turn()
 		}
-		p.waited += 1 + now - f.since
+		p.waited += 1 + now - p.askedAt
 	}
-	f.source, f.since, deadline = nil, now, protocols.Never
+	f.source, deadline = nil, protocols.Never
 	for _, id := range local.Committee().Members {
 		switch p := f.peers[id]; {
 		case p == nil || !p.isUp || p.asked.Rows > 0:
@@ -226,9 +233,9 @@ func (f *Fetcher) ask(local module.Local, out *module.Effects) (deadline protoco
 	if f.source == nil {
 		return deadline
 	}
-	f.source.asked = f.lacking
+	f.source.asked, f.source.askedAt = f.lacking, now
 	(&message{end: f.lacking}).sendTo(f.source.id, out)
-	return now + patience
+	return now + f.source.turn()
 }
 
 // serve answers the peer that has used the least of its budget. Every question costs a whole chunk, which is what it

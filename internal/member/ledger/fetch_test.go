@@ -178,6 +178,24 @@ func TestLateAnswersCount(t *testing.T) {
 	a.wantComplete(t)
 }
 
+// TestThinLineCarriesFewChunksTwice checks rule W23: once a member's speed is known, it alone is asked for a chunk.
+func TestThinLineCarriesFewChunksTwice(t *testing.T) {
+	net, a := newNetwork(t, newHistory(2000, 1))
+	var freeAt protocols.Time
+	net.tamper = func(_ module.MemberID, m *message) protocols.Time {
+		if !m.isAnswer {
+			return tick
+		}
+		freeAt = max(freeAt, net.now) + 3*patience
+		return freeAt - net.now
+	}
+	net.run(100 * patience)
+	a.wantComplete(t)
+	if extra := net.nodes["b"].sent + net.nodes["c"].sent + net.nodes["d"].sent - len(net.data); extra > 4*chunkSize {
+		t.Errorf("%d bytes were sent twice, want at most four chunks", extra)
+	}
+}
+
 // TestOnlyDamagedRowsAreFetchedAgain checks rule W23, for damage that a query finds and for damage before a start.
 func TestOnlyDamagedRowsAreFetchedAgain(t *testing.T) {
 	net, a := newNetwork(t, newHistory(1000, 1))
