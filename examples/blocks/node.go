@@ -138,7 +138,7 @@ func (n *node) onNetwork(event p2p.Event) {
 	case p2p.Frame:
 		n.onLinks(n.links.Step(n.now(), event.From, event.Protocol, event.Body))
 	case p2p.PeerUp:
-		n.links.PeerUp(n.now(), event.ID)
+		n.links.LinkUp(n.now(), event.ID)
 		n.onSigner(n.signer.PeerUp(n.now(), event.ID))
 	case p2p.PeerDown:
 		n.links.PeerDown(n.now(), event.ID)

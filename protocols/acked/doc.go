@@ -25,6 +25,8 @@
 //	data    several small messages or a fragment of a large message, and an acknowledgement
 //	ack     only an acknowledgement: the next expected frame, and the later frames that have arrived
 //	quiet   like data, but acknowledged only by the next frame that the peer sends anyway
+//	poll    asks which frames have arrived
+//	report  the acknowledgement that answers a poll
 //
 // Quiet frames carry messages whose loss the sender detects by other means ([Machine.SendQuietly]). They have no
 // retransmission timer. A lost quiet frame is resent when a later frame of its stream has arrived, or after a
@@ -51,11 +53,12 @@
 //
 // # Time-outs
 //
-// One timer runs for each peer that is up and owes a response. When the timer fires, all frames that the peer has not
-// acknowledged are resent, and the time-out doubles, up to 30 seconds. The first time-out follows the measured round
-// trips ([protocols.Estimate]), and is at least a second. A new acknowledgement resets the back-off. So does
-// [Machine.PeerUp], which also resends at once. A frame is also resent, once, when the peer has received three later
-// frames of its stream.
+// One timer runs for each peer that is up and owes a response. When it fires on a direct link ([Machine.LinkUp]), the
+// peer is polled, and only the frames that it lacks are resent. So each byte crosses a working link once, however slow
+// the link is. On any other path ([Machine.PeerUp]) all unacknowledged frames are resent. The first time-out follows
+// the measured round trips ([protocols.Estimate]) and is at least a second. It doubles up to 30 seconds, until a new
+// acknowledgement or a new path resets it. A frame is also resent, once, when the peer has received three later frames
+// of its stream.
 //
 // After 15 seconds without a response, or up to 30 on a slow path, the machine emits [Stalled], and it emits
 // [Recovered] at the next response. Stats.Attempts counts the time-outs, for a caller that chooses between several

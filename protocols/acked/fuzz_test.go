@@ -24,6 +24,8 @@ func seeds() [][]byte {
 		frame{kind: kindAck, incarnations: incarnationsOf(7, 9), ack: 3, held: 1}.encode(),
 		data,
 		append([]byte{kindQuiet}, data[1:]...),
+		frame{kind: kindPoll, incarnations: incarnationsOf(7, 9), poll: 1}.encode(),
+		frame{kind: kindReport, incarnations: incarnationsOf(7, 9), poll: 1}.encode(),
 		data[:len(data)-1],
 		append(bytes.Clone(data), 0),
 		{},
@@ -60,7 +62,8 @@ func TestDecodeErrors(t *testing.T) {
 	}{
 		{"empty", nil},
 		{"kind 0", with(hello, 0, 0)},
-		{"kind 5", with(hello, 0, 5)},
+		{"kind 7", with(ack, 0, 7)},
+		{"poll 0", append(with(ack, 0, kindPoll), 0)},
 		{"no sender incarnation", with(hello, 1, zero...)},
 		{"pong without a receiver", with(hello, 9, zero...)},
 		{"hello short", hello[:len(hello)-1]},
@@ -152,4 +155,5 @@ func FuzzStep(f *testing.F) {
 func TestWireForm(t *testing.T) {
 	wireform.Hold(t, seeds()[:4], protocols.Acknowledged()...)
 	t.Run("quiet", func(t *testing.T) { wireform.Hold(t, seeds()[4:5], protocols.Log) })
+	t.Run("poll", func(t *testing.T) { wireform.Hold(t, seeds()[5:7], protocols.Acknowledged()...) })
 }

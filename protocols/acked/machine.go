@@ -37,7 +37,7 @@ const (
 )
 
 // Durations in milliseconds. resendMin and resendMax are the floor and the cap of the wait for an acknowledgement. The
-// floor is that of RFC 6298: a time-out repeats a whole window, which would congest a thin line if it came too early.
+// floor is that of RFC 6298: a time-out can repeat a whole window, which congests a thin line if it comes too early.
 // stallAfter is the least silence after which Stalled is reported, and resumeMin the least time between two Resumed
 // that follow an overflow.
 const (
@@ -55,7 +55,7 @@ const (
 	FaultNotPeer         = "not_peer"          // a frame from a node that is not a peer
 	FaultUnknownProtocol = "unknown_protocol"  // a frame on a protocol not in Config.Protocols
 	FaultMalformed       = "malformed_frame"   // a frame that does not decode
-	FaultBadAck          = "bad_ack"           // acknowledges frames never sent
+	FaultBadAck          = "bad_ack"           // acknowledges frames or polls never sent
 	FaultWindow          = "beyond_window"     // more frames in flight than allowed
 	FaultOversized       = "oversized_message" // fragments that add up to more than MaxMessage
 )
@@ -232,13 +232,19 @@ func (m *Machine) Deadline() protocols.Time {
 	return d
 }
 
-// PeerUp marks id as reachable. The next Tick resends all frames that it has not acknowledged. Unknown peers are
-// ignored.
-func (m *Machine) PeerUp(now protocols.Time, id protocols.NodeID) {
+// PeerUp marks id as reachable on a path that may lose and reorder frames. The next Tick resends all frames that it has
+// not acknowledged, and so does each time-out. Unknown peers are ignored.
+func (m *Machine) PeerUp(now protocols.Time, id protocols.NodeID) { m.setUp(now, id, false) }
+
+// LinkUp is PeerUp for a direct link, which may lose frames but keeps their order within each protocol. A time-out then
+// resends only the frames that the peer reports as missing. Frames out of order cause needless copies, and no harm.
+func (m *Machine) LinkUp(now protocols.Time, id protocols.NodeID) { m.setUp(now, id, true) }
+
+func (m *Machine) setUp(now protocols.Time, id protocols.NodeID, direct bool) {
 	m.now = now
 	if p := m.peers[id]; p != nil {
 		p.estimate, p.late = protocols.Estimate{}, 0 // the route may have changed
-		p.up, p.dirty = true, true
+		p.up, p.direct, p.dirty = true, direct, true
 		p.resendAt, p.attempts = protocols.Never, 0
 		p.repeat()
 	}

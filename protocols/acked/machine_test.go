@@ -65,7 +65,7 @@ func TestSendPanics(t *testing.T) {
 
 func TestSizes(t *testing.T) {
 	for _, size := range []int{
-		1, maxSegments - segmentHeader - 1, maxSegments - segmentHeader, maxSegments - segmentHeader + 1, MaxFrame,
+		1, fillBytes - segmentHeader - 1, fillBytes - segmentHeader, fillBytes - segmentHeader + 1, MaxFrame,
 		3 * MaxFrame, MaxMessage,
 	} {
 		p := newPair(t)
@@ -115,7 +115,7 @@ func TestSelectiveResend(t *testing.T) {
 		lost = lost || hit
 		return hit
 	}
-	p.send(p.alice, "bob", bytes.Repeat([]byte{1}, 200<<10)) // four frames
+	p.send(p.alice, "bob", bytes.Repeat([]byte{1}, 3*fillBytes)) // four frames
 	p.Run(0)
 	if len(bodies(p.events["bob"])) != 0 {
 		t.Fatal("the message was delivered although a frame is missing")
@@ -371,6 +371,10 @@ func TestFaults(t *testing.T) {
 		{
 			"selectively acknowledges an unsent frame", "mallory", protocols.Echo,
 			[][]byte{frame{kind: kindAck, incarnations: incarnationsOf(7, 9), held: 1}.encode()}, FaultBadAck,
+		},
+		{
+			"answers an unsent poll", "mallory", protocols.Echo,
+			[][]byte{frame{kind: kindReport, incarnations: incarnationsOf(7, 9), poll: 1}.encode()}, FaultBadAck,
 		},
 		{"beyond the window", "mallory", protocols.Echo, [][]byte{data(window, one)}, FaultWindow},
 		{"oversized", "mallory", protocols.Echo, oversized, FaultOversized},

@@ -12,8 +12,9 @@ type peer struct {
 	self    uint64    // this node's incarnation in this conversation
 	streams []*stream // in the order of Config.Protocols
 
-	up    bool
-	dirty bool // frames may be ready to send
+	up     bool
+	direct bool // set by LinkUp and cleared by PeerUp: the path keeps the order of each stream
+	dirty  bool // frames may be ready to send
 
 	// These fields hold the handshake. An incarnation is accepted only when it responds to a challenge, so a delayed
 	// frame of an earlier incarnation can never displace the current incarnation.
@@ -35,6 +36,10 @@ type peer struct {
 	attempts int            // time-outs since the last response
 	since    protocols.Time // when the peer began to owe a response, or last sent one
 	stalled  bool
+
+	// fragmentAt is when a new fragment of a large message last arrived on a direct link. The peer's acknowledgements
+	// wait behind the rest of that message, so the peer is not stalled.
+	fragmentAt protocols.Time
 
 	now protocols.Time // time of the last input
 
@@ -82,13 +87,18 @@ func (p *peer) step(now protocols.Time, l *stream, f frame, e *Effects) {
 		p.challenge()
 		return
 	}
-	if !l.acknowledged(p, f.ack, f.held, e) {
+	if f.kind == kindReport && f.poll > l.polls || !l.acknowledged(p, f.ack, f.held, e) {
 		e.Blame(p.id, FaultBadAck, "")
 		return
 	}
 	p.resume(now, e)
-	if f.hasSegments() {
+	switch {
+	case f.hasSegments():
 		l.receive(p, f, e)
+	case f.kind == kindPoll:
+		l.polled = f.poll
+	case f.kind == kindReport && l.markLost(f.poll):
+		p.resendAt, p.attempts = protocols.Never, 0 // the line is not congested, so the back-off starts again
 	}
 }
 
@@ -162,6 +172,20 @@ func (p *peer) progress(now protocols.Time, e *Effects) {
 	}
 }
 
+// timeOut repeats the challenge. It polls the streams of a direct link, and resends their frames on any other path.
+func (p *peer) timeOut(e *Effects) {
+	p.attempts++
+	p.resendAt = protocols.Never
+	if !p.direct {
+		p.repeat()
+		return
+	}
+	p.hello = p.hello || p.ping != 0
+	for _, l := range p.streams {
+		l.sendPoll(p, e)
+	}
+}
+
 // repeat marks the challenge and all unacknowledged frames for resending.
 func (p *peer) repeat() {
 	p.hello = p.hello || p.ping != 0
@@ -203,7 +227,9 @@ func (p *peer) resendAfter() protocols.Time {
 }
 
 // stallAt returns when Stalled is due if the peer stays silent. At least three time-outs come before it (E4).
-func (p *peer) stallAt() protocols.Time { return p.since + max(6*p.estimate.Bound(), stallAfter) }
+func (p *peer) stallAt() protocols.Time {
+	return max(p.since, p.fragmentAt) + max(6*p.estimate.Bound(), stallAfter)
+}
 
 func (p *peer) tick(now protocols.Time, e *Effects) {
 	p.now = now
@@ -216,9 +242,7 @@ func (p *peer) tick(now protocols.Time, e *Effects) {
 	}
 	ready := p.dirty || now >= p.freeAt // otherwise no stream has anything to send
 	if now >= p.resendAt {
-		p.attempts++
-		p.resendAt = protocols.Never
-		p.repeat()
+		p.timeOut(e)
 		ready = true
 	}
 	p.resume(now, e)

@@ -17,7 +17,8 @@ type stream struct {
 	cut      int        // bytes of queue[0] that are already packed
 	base     uint64     // first frame not acknowledged
 	flight   []flight
-	inFlight int // message bytes in flight
+	inFlight int    // message bytes in flight
+	polls    uint64 // number of polls sent
 
 	// Receiving.
 	expect  uint64            // next frame to deliver
@@ -25,6 +26,7 @@ type stream struct {
 	partial []byte            // the fragments of an incomplete message
 	discard bool              // the current message is too large: skip to its end
 	ackDue  bool
+	polled  uint64 // the poll that the next transmit answers, or 0
 }
 
 // outgoing is a message to send.
@@ -43,6 +45,7 @@ type flight struct {
 	due      bool // to be sent with the next transmit
 	sent     bool
 	sentAt   protocols.Time // time of the first transmission
+	polls    uint64         // stream.polls at the last transmission
 	resent   bool
 	held     bool // the receiver has selectively acknowledged it
 }
@@ -61,7 +64,8 @@ func (l *stream) transmit(p *peer, e *Effects) {
 	if l.isIdle() {
 		return
 	}
-	f := frame{incarnations: incarnationsOf(p.self, p.incarnation), ack: l.expect, held: l.heldBits()}
+	l.sendReport(p, e)
+	f := l.header(p)
 	for i := range l.flight {
 		fl := &l.flight[i]
 		if !fl.due {
@@ -75,7 +79,7 @@ func (l *stream) transmit(p *peer, e *Effects) {
 		} else {
 			fl.sentAt = p.now
 		}
-		fl.due, fl.sent = false, true
+		fl.due, fl.sent, fl.polls = false, true, l.polls
 		f.kind, f.seq, f.segments = kindData, l.base+uint64(i), fl.segments
 		if fl.quiet {
 			f.kind = kindQuiet
@@ -90,6 +94,11 @@ func (l *stream) transmit(p *peer, e *Effects) {
 	}
 }
 
+// header returns a frame without a kind that acknowledges all that has arrived.
+func (l *stream) header(p *peer) frame {
+	return frame{incarnations: incarnationsOf(p.self, p.incarnation), ack: l.expect, held: l.heldBits()}
+}
+
 // isIdle reports whether nothing is due. That is the common case, because every input makes the member check all
 // streams.
 func (l *stream) isIdle() bool {
@@ -98,7 +107,7 @@ func (l *stream) isIdle() bool {
 			return false
 		}
 	}
-	return !l.ackDue
+	return !l.ackDue && l.polled == 0
 }
 
 // pack fills one frame from the queue with complete messages, followed by the start of the first message that does not
@@ -107,7 +116,7 @@ func (l *stream) pack() {
 	// Quiet frames may fill only half of the window, so that there is always room for a frame that elicits an
 	// acknowledgement.
 	fl := flight{due: true, quiet: len(l.flight) < window/2 && l.inFlight < flightBytes/2}
-	room := maxSegments
+	room := fillBytes
 	for len(l.queue) > 0 && room > segmentHeader {
 		rest := l.queue[0].body[l.cut:]
 		fl.quiet = fl.quiet && l.queue[0].quiet
@@ -138,8 +147,9 @@ func (l *stream) acknowledged(p *peer, ack, held uint64, e *Effects) bool {
 	}
 	for _, fl := range l.flight[:n] {
 		// Only frames that were sent once give a round-trip sample, because an acknowledgement does not identify the
-		// copy that it responds to (Karn and Partridge, 1987).
-		if fl.sent && !fl.resent && !fl.held && !fl.quiet {
+		// copy that it responds to (Karn and Partridge, 1987). Nor does a frame give one that has outlasted a
+		// time-out: its first acknowledgement may have been lost, or the peer was paused.
+		if fl.sent && !fl.resent && fl.polls == l.polls && !fl.held && !fl.quiet {
 			p.measure(p.now - fl.sentAt)
 		}
 		l.inFlight -= fl.bytes
@@ -199,6 +209,9 @@ func (l *stream) receive(p *peer, f frame, e *Effects) {
 			p.early += cost
 		}
 	default:
+		if p.direct && f.segments[len(f.segments)-1].more {
+			p.fragmentAt = p.now
+		}
 		l.accept(p, f.segments, e)
 		for next := &l.early[l.expect%window]; *next != nil; next = &l.early[l.expect%window] {
 			segs := *next
@@ -225,7 +238,7 @@ func (l *stream) accept(p *peer, segs []segment, e *Effects) {
 			e.Out = append(e.Out, Received{p.id, l.protocol, append(l.partial, s.data...)})
 			l.partial = nil
 		default:
-			// The message is copied, so that a small message does not keep its 64 KiB frame in memory.
+			// The message is copied, so that a small message does not keep its whole frame in memory.
 			e.Out = append(e.Out, Received{p.id, l.protocol, bytes.Clone(s.data)})
 		}
 	}

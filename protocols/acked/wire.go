@@ -10,14 +10,18 @@ import (
 
 // Sizes in bytes.
 const (
-	// MaxFrame is the size of the largest frame that is given to the transport.
+	// MaxFrame is the size of the largest frame that is accepted.
 	MaxFrame = 64 << 10
-	// MaxMessage is the largest message; it travels as 17 frames.
+	// MaxMessage is the largest message.
 	MaxMessage = 1 << 20
 
 	dataHeader    = 1 + 8 + 9 + 5 + 9     // the maximum sizes of kind, incarnations, ack, held and seq
 	segmentHeader = 1 + 2                 // more, length
 	maxSegments   = MaxFrame - dataHeader // room for segments in one data frame
+
+	// fillBytes is how much of that room a sender uses. Only a whole frame shows progress, and a full one would outlast
+	// the time-outs on a thin line. Package sealed adds little padding to this size.
+	fillBytes = 16_000
 
 	// window is the number of frames in flight on one stream. The held bitmap has a bit for each of them but the first,
 	// so window must not exceed 33.
@@ -26,18 +30,22 @@ const (
 
 // Frame kinds. The values are part of the wire format.
 const (
-	kindHello = 1 // the handshake: incarnations, a challenge and a response
-	kindAck   = 2 // acknowledgement alone
-	kindData  = 3 // acknowledgement and messages
-	kindQuiet = 4 // like kindData, but the sender does not wait for an acknowledgement
+	kindHello  = 1 // the handshake: incarnations, a challenge and a response
+	kindAck    = 2 // acknowledgement alone
+	kindData   = 3 // acknowledgement and messages
+	kindQuiet  = 4 // like kindData, but the sender does not wait for an acknowledgement
+	kindPoll   = 5 // like kindAck, and asks for a report
+	kindReport = 6 // like kindAck, and written after the poll with the same number had arrived
 )
 
-// A frame is one of four kinds; all integers are big-endian.
+// A frame is one of six kinds; all integers are big-endian.
 //
-//	hello: kind u8=1 | from u64 | to u64 | ping u64 | pong u64
-//	ack:   kind u8=2 | incarnations u64 | ack number | held number
-//	data:  kind u8=3 | incarnations u64 | ack number | held number | seq number | segment...
-//	quiet: kind u8=4 | as data
+//	hello:  kind u8=1 | from u64 | to u64 | ping u64 | pong u64
+//	ack:    kind u8=2 | incarnations u64 | ack number | held number
+//	data:   kind u8=3 | incarnations u64 | ack number | held number | seq number | segment...
+//	quiet:  kind u8=4 | as data
+//	poll:   kind u8=5 | as ack | poll number
+//	report: kind u8=6 | as poll
 //
 //	segment: more u8 | length u16 | that many bytes
 //
@@ -49,7 +57,7 @@ const (
 //
 // ack is the sequence number of the next frame that the receiver expects; all earlier frames were delivered. Bit i of
 // held is set if frame ack+1+i is buffered. seq counts the data frames of one stream and one pair of incarnations,
-// from 0. ack and seq are below 2^63.
+// from 0. ack and seq are below 2^63. poll counts the polls of a stream likewise, from 1.
 //
 // A segment holds at least one byte. more is 1 if the message continues in the next data frame, and the segment must
 // then be the last of its frame. more is 0 if the segment completes its message.
@@ -61,6 +69,7 @@ type frame struct {
 	ack          uint64
 	held         uint64
 	seq          uint64
+	poll         uint64
 	segments     []segment
 }
 
@@ -99,7 +108,11 @@ func (f *frame) form(c *codec.Codec) {
 	codec.Int(c, 8, &f.incarnations)
 	codec.Number(c, &f.ack)
 	codec.Number(c, &f.held)
-	c.Check((f.kind == kindAck || f.hasSegments()) && f.ack < maxSeq && f.held>>(window-1) == 0)
+	c.Check(f.kind >= kindAck && f.kind <= kindReport && f.ack < maxSeq && f.held>>(window-1) == 0)
+	if f.kind == kindPoll || f.kind == kindReport {
+		codec.Number(c, &f.poll)
+		c.Check(f.poll != 0)
+	}
 	if !f.hasSegments() {
 		return
 	}

@@ -133,11 +133,15 @@ func (m *Machine) setPath(now protocols.Time, p *peer, path Path) {
 	// A peer that gains a direct link stays up. A peer that loses its link must answer again first, because it may have
 	// crashed, which the overlay learns only seconds later.
 	p.path, p.received, p.probeAt = path, p.received && path == Direct, protocols.Never
-	if path == Unreachable {
+	switch path {
+	case Unreachable:
 		m.acked.PeerDown(now, p.id)
 		return
+	case Direct:
+		m.acked.LinkUp(now, p.id)
+	case Forwarded:
+		m.acked.PeerUp(now, p.id)
 	}
-	m.acked.PeerUp(now, p.id)
 	m.announce(now, p) // its acknowledgement shows that the path works
 }
 

@@ -1,0 +1,39 @@
+package acked
+
+// A time-out cannot tell a lost frame from one that waits for a thin line, where a second copy makes the wait longer.
+// But a direct link keeps the order of a stream, so a small poll arrives after all earlier frames that arrive at all.
+// The frames that the peer's report does not acknowledge are lost, and only they are resent (E4). The idea is that of
+// POLL and STAT in ITU-T Q.2110.
+
+// sendPoll asks the peer which of the unacknowledged frames it has.
+func (l *stream) sendPoll(p *peer, e *Effects) {
+	if len(l.flight) == 0 {
+		return
+	}
+	l.polls++
+	f := l.header(p)
+	f.kind, f.poll = kindPoll, l.polls
+	p.send(e, l.protocol, f)
+}
+
+// sendReport answers the last poll, unless that has been done.
+func (l *stream) sendReport(p *peer, e *Effects) {
+	if l.polled == 0 {
+		return
+	}
+	f := l.header(p)
+	f.kind, f.poll = kindReport, l.polled
+	l.polled, l.ackDue = 0, false
+	p.send(e, l.protocol, f)
+}
+
+// markLost marks for resending the frames that were sent before a poll, and that its report has left unacknowledged. It
+// reports whether there were any.
+func (l *stream) markLost(poll uint64) (found bool) {
+	for i := range l.flight {
+		if fl := &l.flight[i]; !fl.due && !fl.held && fl.polls < poll {
+			fl.due, found = true, true
+		}
+	}
+	return found
+}
