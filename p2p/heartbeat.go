@@ -39,9 +39,10 @@ const (
 	statusCloned = 1
 
 	// A connection is given up after maxMisses unanswered heartbeats. If frames of the member keep arriving, the member
-	// is probably overloaded, and a new connection would add to its load. It then gets maxBusyMisses.
+	// or its line is overloaded, and a new connection would add to the load. It then gets maxBusyMisses, about three
+	// minutes, because a heartbeat waits behind all frames in flight.
 	maxMisses     = 2
-	maxBusyMisses = 4
+	maxBusyMisses = 6
 )
 
 var errHeartbeat = errors.New("malformed heartbeat")

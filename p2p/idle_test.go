@@ -232,11 +232,11 @@ func TestMemberThatSendsButAnswersLateKeepsItsConnectionLonger(t *testing.T) {
 				<-time.After(time.Second)
 			}
 		}
-		if sendFor(40); conn.IsClosed() {
-			t.Error("alice has closed the connection within 40 s, although bob's frames arrive")
+		if sendFor(180); conn.IsClosed() {
+			t.Error("alice has closed the connection within 180 s, although bob's frames arrive")
 		}
-		if sendFor(40); !conn.IsClosed() {
-			t.Error("the connection is open after 80 s without an answer, want it closed")
+		if sendFor(80); !conn.IsClosed() {
+			t.Error("the connection is open after 260 s without an answer, want it closed")
 		}
 	})
 }

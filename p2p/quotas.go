@@ -233,6 +233,15 @@ func (s socket) Close() error {
 	return s.Conn.Close()
 }
 
+// SetWriteDeadline extends yamux's deadline for a member, because a thin line can block a write for much longer.
+// Heartbeats and keep-alives end a connection that is dead.
+func (s socket) SetWriteDeadline(deadline time.Time) error {
+	if s.peer.conn.q.isMember(s.peer.Peer()) && !deadline.IsZero() {
+		deadline = deadline.Add(2 * time.Minute)
+	}
+	return s.Conn.SetWriteDeadline(deadline)
+}
+
 // Read reads, and then waits for the rate limiter. Further bytes stay in the kernel's buffer meanwhile.
 func (s socket) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b[:min(len(b), nonMembersBytes)])

@@ -29,6 +29,7 @@ import (
 // listener is refused, and packets to a black hole are lost.
 type internet struct {
 	delay time.Duration // of each packet, one way
+	rate  int           // bytes per second in each direction of a new connection; 0 means no limit
 	hole  func(netip.AddrPort) bool
 	sent  atomic.Int64 // bytes that all hosts would have sent over TCP and IPv4; see wireSize
 
@@ -207,6 +208,7 @@ func (n *internet) dial(ctx context.Context, from, to netip.AddrPort) (net.Conn,
 	}
 	one, other := newPipe(n.delay), newPipe(n.delay)
 	one.sent, other.sent = &n.sent, &n.sent
+	one.rate, other.rate = n.rate, n.rate
 	n.pipes = append(n.pipes, one, other)
 	select {
 	case l.waiting <- &virtualConn{in: other, out: one, local: to, remote: from}:
@@ -303,6 +305,7 @@ func (c *virtualConn) SetWriteDeadline(time.Time) error { return nil } // a writ
 // pipe is one direction of a connection.
 type pipe struct {
 	delay     time.Duration
+	rate      int
 	forgotten atomic.Bool
 	sent      *atomic.Int64 // the internet's
 
@@ -311,6 +314,7 @@ type pipe struct {
 	packets  []packet
 	err      error // after the last packet
 	deadline time.Time
+	freeAt   time.Time // when the line has carried all earlier packets
 }
 
 type packet struct {
@@ -347,7 +351,11 @@ func (p *pipe) write(b []byte) (int, error) {
 	if p.err != nil {
 		return 0, syscall.EPIPE
 	}
-	if due := time.Now().Add(p.delay); !p.forgotten.Load() {
+	p.freeAt = time.Now().Add(max(0, time.Until(p.freeAt)))
+	if p.rate > 0 {
+		p.freeAt = p.freeAt.Add(time.Duration(len(b)) * time.Second / time.Duration(p.rate))
+	}
+	if due := p.freeAt.Add(p.delay); !p.forgotten.Load() {
 		p.packets = append(p.packets, packet{due, bytes.Clone(b)})
 		p.wakeAt(due)
 	}

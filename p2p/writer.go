@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/multiformats/go-multistream"
 
+	"github.com/frostfed/frostfed/p2p/internal/peers"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -72,7 +73,7 @@ func (h *Host) send(to protocols.NodeID, p protocols.Protocol, body []byte) (rea
 
 // batchSize is the size at which a writer stops joining queued frames into one write. Larger batches gain little
 // throughput, and would delay heartbeats.
-const batchSize = 16 << 10
+const batchSize = 8 << 10
 
 // buffers is shared by all writers. With 128 members, a buffer of 80 KiB for each member and protocol would cost about
 // 60 MiB.
@@ -131,7 +132,7 @@ type outbound struct {
 	s  network.Stream
 }
 
-// send writes b within the write deadline. If the existing stream has broken, send tries once more on a new stream. A
+// send writes b to the member. If the existing stream has broken, send tries once more on a new stream. A
 // partly written frame on the old stream is discarded by the peer, so only frames that the peer had read completely can
 // arrive twice.
 func (o *outbound) send(ctx context.Context, b []byte) error {
@@ -153,15 +154,29 @@ func (o *outbound) try(ctx context.Context, b []byte) error {
 			return err
 		}
 	}
-	err := o.s.SetWriteDeadline(time.Now().Add(o.h.timeout(o.l, o.h.timing.write)))
-	if err == nil {
-		_, err = o.s.Write(b)
-	}
-	if err != nil {
+	if err := o.writeAll(ctx, b); err != nil {
 		o.reset()
 		return fmt.Errorf("write to %s: %w", o.id, err)
 	}
 	return nil
+}
+
+// writeAll writes b to the open stream. On a thin line the stream's window can stay closed for longer than any fixed
+// time, and a reset would discard bytes that have crossed the line. So a time-out counts only if nothing was written
+// and nothing has arrived from the member meanwhile, or if there is a better connection.
+func (o *outbound) writeAll(ctx context.Context, b []byte) error {
+	for {
+		start := time.Now()
+		if err := o.s.SetWriteDeadline(start.Add(o.h.timeout(o.l, o.h.timing.write))); err != nil {
+			return err
+		}
+		n, err := o.s.Write(b)
+		isMoving := n > 0 || o.l.seenSince(start)
+		if !peers.IsTimeout(err) || !isMoving || ctx.Err() != nil || o.h.paths.Replaced(o.s.Conn()) {
+			return err
+		}
+		b = b[n:]
+	}
 }
 
 // open opens a stream on an existing connection. Protocol negotiation is lazy, so a refusal shows only in a later
