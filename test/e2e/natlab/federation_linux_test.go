@@ -63,7 +63,7 @@ func newFederation(t *testing.T, name string, v6 bool, access map[string]Access,
 	f.Node.Prepare(t)
 	f.StartNode()
 	f.rpc = netip.AddrPortFrom(backbone.addr(v6), 18443).String()
-	backbone.Forward(t, f.rpc, f.Node.Addr)
+	backbone.Forward(t, f.rpc, backbone, f.Node.Addr)
 	for _, name := range names {
 		m := daemons.NewMember(t, frostfed(t), name, filepath.Join(scratch, name))
 		if m.StartBy = f.lab.Host(name).Start; name == relaySite {

@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// Forward passes TCP connections from one address of the node to another, until the test ends.
-func (n *Node) Forward(t testing.TB, from, to string) {
+// Forward passes TCP connections from an address of the node to an address of a target, until the test ends. They
+// bypass the network between the two nodes.
+func (n *Node) Forward(t testing.TB, from string, target *Node, to string) {
 	t.Helper()
 	var listener net.Listener
 	if err := n.Do(func() (err error) {
@@ -26,7 +27,7 @@ func (n *Node) Forward(t testing.TB, from, to string) {
 			}
 			go func() {
 				defer in.Close()
-				out, err := n.DialContext(context.Background(), "tcp", to)
+				out, err := target.DialContext(context.Background(), "tcp", to)
 				if err != nil {
 					return
 				}

@@ -105,7 +105,7 @@ func (f *federation) startNode(dir string) string {
 	f.Node.Prepare(f.T)
 	f.StartNode()
 	address := net.JoinHostPort(backbone.V4.String(), "18443")
-	backbone.Forward(f.T, address, f.Node.Addr)
+	backbone.Forward(f.T, address, backbone, f.Node.Addr)
 	return address
 }
 

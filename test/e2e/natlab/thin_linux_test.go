@@ -1,0 +1,60 @@
+package natlab
+
+import (
+	"os/exec"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/internal/base/repeat"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// sentUntilQuiet waits until the members send little, and returns the bytes that they have sent since their start.
+func (f *federation) sentUntilQuiet() int64 {
+	const little = 30_000
+	for before, begin := int64(0), time.Now(); time.Since(begin) < 2*time.Minute; {
+		var sent int64
+		for _, m := range f.Members {
+			sent += f.lab.Sent(m.Name)
+		}
+		if sent-before < little || !repeat.Pause(f.T.Context(), 2*time.Second) {
+			return sent
+		}
+		before = sent
+	}
+	f.T.Fatal("the members are still sending after two minutes")
+	return 0
+}
+
+// TestThinUplinksCarryEachByteOnce checks rule E4 through all layers. TCP loses nothing, so a payout costs about the
+// same bytes at 1 Mbit/s as on fast links, and no connection is given up. The times are only logged, because they
+// depend on the machine's load.
+func TestThinUplinksCarryEachByteOnce(t *testing.T) {
+	level.Need(t, level.Long)
+	f := newFederation(t, "thin", false, onServers("alice", "bob", "carol", "dave", "erin"))
+	f.rpc = f.Node.Addr // A member's Bitcoin node is not behind its uplink.
+	for _, m := range f.Members {
+		f.lab.Host(m.Name).Forward(t, f.rpc, f.lab.Backbone, f.rpc)
+	}
+	f.initDefault()
+	f.run(8)
+	pay := func(links string) int64 {
+		before, downs := f.sentUntilQuiet(), f.logged("member down")
+		took, ok := f.tryPay(links, 2_000, 90*time.Second)
+		sent := f.sentUntilQuiet() - before
+		t.Logf("%s links: %v, %.2f MB", links, took, float64(sent)/1e6)
+		if lost := f.logged("member down") - downs; !ok || lost > 0 {
+			t.Fatalf("paid: %v, with %d connections lost; want a payout and no loss", ok, lost)
+		}
+		f.Mine(1)
+		return sent
+	}
+	fast := pay("fast")
+	for _, m := range f.Members {
+		f.must(f.lab.site(m.Name).router.run(exec.Command("tc", "qdisc", "add", "dev", "wan0", "root",
+			"tbf", "rate", "1mbit", "burst", "8k", "latency", "300ms")))
+	}
+	if thin := pay("thin"); thin > fast*3/2 {
+		t.Errorf("the payout costs %d bytes on thin links, want at most 1.5 times the %d of fast links", thin, fast)
+	}
+}
