@@ -28,7 +28,7 @@ func Encrypt(plain, passphrase []byte, workFactor int) ([]byte, error) {
 	if err := process.CheckMemory("encrypting the seed", scryptMemory(uint8(workFactor))); err != nil {
 		return nil, err
 	}
-	defer debug.FreeOSMemory() // a decryption may follow, with a buffer of its own
+	defer freeScryptMemory(uint8(workFactor))
 
 	var out bytes.Buffer
 	text := armor.NewWriter(&out)
@@ -48,11 +48,11 @@ func Encrypt(plain, passphrase []byte, workFactor int) ([]byte, error) {
 // Decrypt is the inverse of [Encrypt]. It returns ErrPassphrase, ErrDamaged, or an error if this process lacks the
 // memory for scrypt. The caller wipes the result.
 func Decrypt(text, passphrase []byte) ([]byte, error) {
-	body, err := dearmor(text)
+	body, workFactor, err := dearmor(text)
 	if err != nil {
 		return nil, err
 	}
-	defer debug.FreeOSMemory() // otherwise the buffer of scrypt sets the size of the heap for minutes
+	defer freeScryptMemory(workFactor)
 	identity, err := age.NewScryptIdentity(string(passphrase))
 	if err != nil {
 		return nil, ErrPassphrase
@@ -74,21 +74,28 @@ func Decrypt(text, passphrase []byte) ([]byte, error) {
 }
 
 // dearmor returns the age file in an armored text, if this process has the memory to decrypt it.
-func dearmor(text []byte) ([]byte, error) {
-	body, err := io.ReadAll(armor.NewReader(bytes.NewReader(text)))
+func dearmor(text []byte) (body []byte, workFactor uint8, err error) {
+	body, err = io.ReadAll(armor.NewReader(bytes.NewReader(text)))
 	if err != nil {
-		return nil, ErrDamaged
+		return nil, 0, ErrDamaged
 	}
 	head, err := age.ExtractHeader(bytes.NewReader(body))
 	var salt string
-	var workFactor uint8
 	if err == nil {
 		_, err = fmt.Sscanf(string(head), "age-encryption.org/v1\n-> scrypt %s %d\n", &salt, &workFactor)
 	}
 	if err != nil {
-		return nil, ErrDamaged
+		return nil, 0, ErrDamaged
 	}
-	return body, process.CheckMemory("decrypting the seed", scryptMemory(workFactor))
+	return body, workFactor, process.CheckMemory("decrypting the seed", scryptMemory(workFactor))
+}
+
+// freeScryptMemory collects scrypt's buffer, which would otherwise set the size of the heap for minutes. A small buffer
+// is not worth a collection of the whole program's heap.
+func freeScryptMemory(workFactor uint8) {
+	if scryptMemory(workFactor) >= 16<<20 {
+		debug.FreeOSMemory()
+	}
 }
 
 // scryptMemory returns the bytes that scrypt allocates with the parameters of age: 256 MiB for WorkDefault.

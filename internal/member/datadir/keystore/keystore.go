@@ -144,7 +144,7 @@ func Check(dir string) error {
 	defer f.Close()
 	text, err := io.ReadAll(io.LimitReader(f, maxFile))
 	if err == nil {
-		_, err = dearmor(text)
+		_, _, err = dearmor(text)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %s", err, f.Name())
