@@ -83,6 +83,13 @@ func ParseCharter(text []byte) (*Charter, error) {
 	return NewCharter(file.Name, file.Network, founders, modules)
 }
 
+// IsWithdrawnCharter reports whether [ParseCharter] returns [ErrWithdrawnVersion] for text. It verifies no card.
+func IsWithdrawnCharter(text []byte) bool {
+	var file charterFile
+	_ = toml.Unmarshal(text, &file) // other versions have other keys
+	return file.Version == withdrawnCharterVersion
+}
+
 // withPosition adds the line to an error of the TOML library, which leaves it out of the message.
 func withPosition(err error) error {
 	if strict, ok := errors.AsType[*toml.StrictMissingError](err); ok && len(strict.Errors) > 0 {

@@ -57,8 +57,8 @@ func (d Dir) path(name string) string { return filepath.Join(string(d), name) }
 // CheckVersion returns an error that wraps membership.ErrWithdrawnVersion if the folder is one of frostfed 0.1.0, and
 // ignores every other problem. Init, Keys and Card call it, so the library refuses such a folder before it writes.
 func (d Dir) CheckVersion() error {
-	if _, err := d.Charter(); errors.Is(err, membership.ErrWithdrawnVersion) {
-		return fmt.Errorf("data folder %s: %w", d, err)
+	if text, err := d.read(charterFile, ErrNoFederation); err == nil && membership.IsWithdrawnCharter(text) {
+		return fmt.Errorf("data folder %s: %w", d, membership.ErrWithdrawnVersion)
 	}
 	return nil
 }
