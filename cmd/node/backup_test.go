@@ -124,6 +124,7 @@ func TestFirstBackupOpensTheSharesOfLaterCommitteesAndOfRetiredKeys(t *testing.T
 }
 
 func TestRestoredMemberRejoinsAbstainsAndThenSignsAgain(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := newCluster(t, 4)
 	cfg := c.Config("member1")

@@ -91,6 +91,7 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 }
 
 func TestAdmissionThatForgetsToReplaceADeadMemberIsRepaired(t *testing.T) {
+	level.Need(t, level.CI)
 	c := newCluster(t, 3)
 	voters := terminalsOf(t, c)[:2]
 	alice := voters[0]

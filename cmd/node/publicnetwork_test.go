@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // ipfsSeed starts a server of the public DHT on this machine, and returns its address.
@@ -47,6 +48,7 @@ func initWithSeed(t *testing.T, name, seed string) (dir, passphraseFlag string) 
 }
 
 func TestFoundersMeetThroughAnIPFSNodeOnlyWithConsent(t *testing.T) {
+	level.Need(t, level.CI)
 	seed := ipfsSeed(t)
 	alice, alicePhrase := initWithSeed(t, "alice", seed)
 	bob, bobPhrase := initWithSeed(t, "bob", seed)

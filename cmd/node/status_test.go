@@ -13,9 +13,11 @@ import (
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
+	level.Need(t, level.CI)
 	c := newCluster(t, 4)
 	all := terminalsOf(t, c)
 	alice, carol := all[0], all[2]

@@ -12,6 +12,8 @@ import (
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 
 	"pgregory.net/rapid"
+
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // interpolate returns the secret that the shares of ids determine.
@@ -37,7 +39,7 @@ func interpolate(ids []int, share func(id int) secp.Scalar) secp.Scalar {
 // secret share, and recovery gives the same output again.
 func TestSessionWithAndWithoutCoordinator(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		n := rapid.IntRange(1, 6).Draw(rt, "n")
+		n := rapid.IntRange(1, level.Pick(3, 6, 6)).Draw(rt, "n")
 		threshold := rapid.IntRange(1, n).Draw(rt, "t")
 		f := newFixture(t, threshold, n, rapid.Int().Draw(rt, "seed"))
 		dealings := f.dealAll(t)

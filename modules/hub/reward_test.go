@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // wantTreasury fails unless the treasury has a number of UTXOs, all of which the wallet can sign for.
@@ -183,6 +184,7 @@ func TestTableMustAddUpToItsReward(t *testing.T) {
 // TestLargeTableArrivesDespiteAFaultyMemberAndARestart checks rules P4 and P5: members go on with the chunk that is
 // missing.
 func TestLargeTableArrivesDespiteAFaultyMemberAndARestart(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newWorld(t, setup{})
 	op, block := w.mineReward(btc)
 	w.read()

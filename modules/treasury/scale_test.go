@@ -79,6 +79,7 @@ func TestNoNumberOfUnsettledPayoutsHoldsUpTheNext(t *testing.T) {
 
 // TestLimitOfUnconfirmedPaymentsIsNamed checks rule T12.
 func TestLimitOfUnconfirmedPaymentsIsNamed(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newWorld(t, options{founders: 2})
 	w.Unchecked = true
 	w.fund(repeat(1000, wallet.MaxUnconfirmed+10)...)

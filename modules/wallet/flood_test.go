@@ -10,11 +10,13 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestFloodSparesPaymentsAndNothingElse checks rules C8 and W10. A reorganisation puts a flood before the small UTXO
 // that a payment spends. The payment must still be recognised, or operators would abandon it and pay again.
 func TestFloodSparesPaymentsAndNothingElse(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newWorldWith(t, moduletest.Config{Founders: 2}, false)
 	bond := w.deposit(bank, 100_000)
 	small := w.market.Tx(w.fund(shop, 650)[0].Hash)

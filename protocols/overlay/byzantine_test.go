@@ -101,10 +101,7 @@ func (w *world) honestPath(from, to int, bad map[int]bool) (connected bool) {
 //   - one of b+1 disjoint routes in the sender's view delivers the frame;
 //   - no honest member is blamed, and no member delivers a body that was not sent.
 func TestByzantineForwarders(t *testing.T) {
-	runs := 4
-	if level.AtLeast(level.Long) {
-		runs = 40
-	}
+	runs := level.Pick(1, 4, 40)
 	var flooded, routed int
 	for run := range runs {
 		for _, behaviour := range behaviours {

@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/drivetest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // This file has attacks that depend on an exact order of messages, which random runs do not find.
@@ -142,6 +143,7 @@ func TestFaultyPeerCannotSlowSnapshot(t *testing.T) {
 
 // TestLargeEntriesAreDeletedSooner checks rule R9: faulty members cannot make a node keep an hour of full entries.
 func TestLargeEntriesAreDeletedSooner(t *testing.T) {
+	level.Need(t, level.CI)
 	cfg, h, proof := Config{}.withDefaults(), newHistory(), make([]byte, MaxCommandSize)
 	most, least := 0, int(cfg.KeepEntries)
 	for slot := range 3 * cfg.KeepEntries {

@@ -36,6 +36,7 @@ func bold(m Matrix) string {
 // A pattern that binds the session to the intended member resists reading, forgery, replay and misdirection with every
 // random seed. It delivers all messages unless mallory blocks everything.
 func TestIntendedMemberIsSafe(t *testing.T) {
+	level.Need(t, level.CI)
 	silenced := []string{"drop all", "misroute", "swap keys"}
 	for seed := range level.Pick[uint64](1, 5, 50) {
 		for _, p := range Patterns() {

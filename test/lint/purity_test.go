@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -33,11 +34,27 @@ func isBelow(path string, prefixes []string) bool {
 	return slices.ContainsFunc(prefixes, func(p string) bool { return path == p || strings.HasPrefix(path, p+"/") })
 }
 
-// sources calls f for each Go file of the module except tests, with its folder relative to the root.
-func sources(t *testing.T, f func(dir string, set *token.FileSet, file *ast.File)) {
+// sources calls visit for each Go file of the module except tests, with its folder relative to the root.
+func sources(t *testing.T, visit func(dir string, set *token.FileSet, file *ast.File)) {
 	t.Helper()
-	set := token.NewFileSet()
-	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+	files, err := parseSources()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range files {
+		visit(f.dir, fileSet, f.File)
+	}
+}
+
+type sourceFile struct {
+	*ast.File
+	dir string
+}
+
+var fileSet = token.NewFileSet()
+
+var parseSources = sync.OnceValues(func() (files []sourceFile, err error) {
+	err = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
 		}
@@ -45,17 +62,15 @@ func sources(t *testing.T, f func(dir string, set *token.FileSet, file *ast.File
 		if err != nil {
 			return err
 		}
-		file, err := parser.ParseFile(set, path, nil, parser.SkipObjectResolution)
+		file, err := parser.ParseFile(fileSet, path, nil, parser.SkipObjectResolution)
 		if err != nil {
 			return err
 		}
-		f(filepath.ToSlash(rel), set, file)
+		files = append(files, sourceFile{file, filepath.ToSlash(rel)})
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+	return files, err
+})
 
 func imports(file *ast.File) []string {
 	var out []string

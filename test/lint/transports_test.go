@@ -5,11 +5,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // An unused transport adds to the attack surface of a program, and to the time that its first build takes. A single
 // import of libp2p's root package links all of them.
 func TestNoUnusedTransportIsLinked(t *testing.T) {
+	level.Need(t, level.CI)
 	const transports = "github.com/libp2p/go-libp2p/p2p/transport/"
 	want := []string{"quic", "quicreuse", "tcp", "tcpreuse", "websocket"}
 	for _, build := range []string{"-test ./...", "-tags=release ./cmd/node"} {

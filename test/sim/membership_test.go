@@ -12,6 +12,7 @@ import (
 // TestNewcomerReleasesALeaverOrACheat checks rules M2 and M4: one of four members keeps its seat although it should
 // go, and an admission ends the wait too_few_members without any help from that member.
 func TestNewcomerReleasesALeaverOrACheat(t *testing.T) {
+	level.Need(t, level.CI)
 	for name, lose := range map[string]func(*World, *Node){
 		"leaver": (*World).Leave,
 		"cheat": func(w *World, n *Node) {
@@ -37,6 +38,7 @@ func TestNewcomerReleasesALeaverOrACheat(t *testing.T) {
 // TestOverdueMemberIsReplacedDespiteASecondReplacement checks rules M3 and M4: a replacement ends the wait
 // member_overdue, and another one during its ceremony does not put the dead member back into the target.
 func TestOverdueMemberIsReplacedDespiteASecondReplacement(t *testing.T) {
+	level.Need(t, level.CI)
 	w := found(t, Config{Founders: 4, Tuning: impatient, Jobs: Range{3 * Second, 3 * Second}, IgnoreAlerts: true})
 	other, dead := w.Nodes[2], w.Nodes[3]
 	isWaiting := func() bool { return w.Nodes[0].waitsFor(membership.WaitOverdue) }

@@ -238,6 +238,7 @@ func TestMemberThatRefusesEverythingIsVotedOutAndRefunded(t *testing.T) {
 // TestPausesStopPaydaysAndPayoutsButNoRenewal checks that two paused members of four stop all spending, although the
 // faulty member approves and signs, and that no will opens meanwhile.
 func TestPausesStopPaydaysAndPayoutsButNoRenewal(t *testing.T) {
+	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Money{Pool: true})
 	renewals := collect[hub.RenewalBegun](w, w.Nodes[1])
 	miner := w.MineReward()
@@ -291,6 +292,7 @@ func TestKeeperPaysTheMinersWheneverAllMembersDie(t *testing.T) {
 // TestMembersReturnAfterWillsAndAnExit checks that members who were off until all locks opened read the chain before
 // they sign, pause for nothing, and take a new deposit from the member that has exited.
 func TestMembersReturnAfterWillsAndAnExit(t *testing.T) {
+	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Money{Bonds: true, Pool: true})
 	faulty, miner := w.Nodes[0], w.MineReward()
 	w.Corrupt(faulty, Exit)
@@ -307,6 +309,7 @@ func TestMembersReturnAfterWillsAndAnExit(t *testing.T) {
 // TestWorstPinIsOutbidAndFeesStopAtTheCeiling checks that a payment confirms within 16 blocks although the market has
 // doubled and a payee attaches the largest pin, and that its fee does not run away while no block takes it.
 func TestWorstPinIsOutbidAndFeesStopAtTheCeiling(t *testing.T) {
+	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Money{})
 	faulty := w.Nodes[0]
 	w.Corrupt(faulty, Pin)

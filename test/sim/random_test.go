@@ -4,6 +4,8 @@ import (
 	"flag"
 	"fmt"
 	"testing"
+
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 var (
@@ -25,6 +27,7 @@ func TestRandomWorlds(t *testing.T) {
 }
 
 func TestRandomWorldsWithOutages(t *testing.T) {
+	level.Need(t, level.CI)
 	for seed := *start; seed < *start+*seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
@@ -39,6 +42,7 @@ func TestRandomWorldsWithOutages(t *testing.T) {
 }
 
 func TestRandomWorldsWithMoney(t *testing.T) {
+	level.Need(t, level.CI)
 	for seed := *start; seed < *start+*seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

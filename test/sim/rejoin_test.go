@@ -40,6 +40,7 @@ func TestRestoredMemberCompletesAKeyGeneration(t *testing.T) {
 
 // TestExpelledMemberStopsReadingTheLog checks that a member that was voted out does not see proposals weeks later.
 func TestExpelledMemberStopsReadingTheLog(t *testing.T) {
+	level.Need(t, level.CI)
 	_, day, tuning := timeouts()
 	w := found(t, Config{Founders: 5, Tuning: tuning})
 	expelled := w.Nodes[4]
