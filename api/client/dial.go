@@ -44,8 +44,13 @@ type Client struct {
 	frostfedv1connect.AdminServiceClient
 }
 
+// maxCalls is below the number of calls that a member serves at once for one token. The margin is for calls that have
+// ended here, but not yet there.
+const maxCalls = 100
+
 // Dial returns a client of a target. Like [New], it connects for each call, so there is nothing to close. It sends the
-// token only over a socket, over loopback or over TLS, uses no proxy, and follows no redirect.
+// token only over a socket, over loopback or over TLS, uses no proxy, and follows no redirect. While 100 calls or streams
+// are in progress, further calls wait until their contexts end or there is room.
 func Dial(t Target, options ...connect.ClientOption) (*Client, error) {
 	transport, base := &http.Transport{DisableKeepAlives: true}, t.Address
 	if filepath.IsAbs(t.Address) {
@@ -53,6 +58,7 @@ func Dial(t Target, options ...connect.ClientOption) (*Client, error) {
 	} else if err := checkURL(t.Address); err != nil {
 		return nil, err
 	}
+	transport.MaxConnsPerHost = maxCalls
 	if t.CertFile != "" {
 		file, err := os.ReadFile(t.CertFile)
 		if err != nil {

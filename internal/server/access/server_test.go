@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,6 +19,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/filemode"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/server/httpd"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
@@ -181,4 +184,30 @@ func TestServerCopiesItsHosts(t *testing.T) {
 	if clear(hosts); f.cfg.Hosts[0] == "" {
 		t.Error("the caller has changed the hosts of a running server")
 	}
+}
+
+func TestClientThatIsTooFastWaits(t *testing.T) {
+	f := start(t)
+	c := f.remote(f.token("shop", pb.Right_RIGHT_READ))
+	ctx, cancel := context.WithCancel(t.Context())
+	var calls sync.WaitGroup
+	var served atomic.Int32
+	for range httpd.MaxCalls + 32 {
+		calls.Go(func() {
+			stream, err := c.StreamEvents(ctx, new(pb.StreamEventsRequest))
+			if err == nil && !stream.Receive() {
+				err = stream.Err()
+			}
+			if err != nil && ctx.Err() == nil {
+				t.Errorf("a call failed with %v, want it to wait", err)
+				cancel()
+			}
+			// The first streams stay open, so that the others pass one at a time.
+			if served.Add(1) >= 100 && err == nil {
+				_ = stream.Close()
+			}
+		})
+	}
+	calls.Wait()
+	cancel()
 }
