@@ -14,7 +14,7 @@ const quietTime protocols.Time = 5_000
 // A freshness says how far this process can rely on its state being recent (K11). Only updateFreshness changes it.
 type freshness struct {
 	slot       uint64         // the number of entries that have been applied
-	quietSince protocols.Time // when slot last changed, or the start of the process
+	quietSince protocols.Time // when slot last changed or a snapshot was on its way, or the start of the process
 
 	// isCurrent is never reset. usesStored is true while a member that is not current acts all the same.
 	isCurrent, usesStored bool
@@ -25,7 +25,7 @@ type freshness struct {
 func (c *Core) IsCurrent() bool { return c.freshness.isCurrent }
 
 // IsCatchingUp reports whether this member must neither sign nor hand out a key, because a newer state may be about to
-// arrive. Only entries prolong that, and no peer can forge one.
+// arrive. Only certified entries and snapshots prolong that, and no peer can forge one.
 func (c *Core) IsCatchingUp() bool { return !c.freshness.isCurrent && !c.freshness.usesStored }
 
 func (c *Core) updateFreshness(now protocols.Time) {
@@ -33,7 +33,7 @@ func (c *Core) updateFreshness(now protocols.Time) {
 	if f.isCurrent = f.isCurrent || c.Replica.Local(now, replica.Name).LastCommand() != protocols.Never; f.isCurrent {
 		return
 	}
-	if slot := c.Replica.Slot(); slot != f.slot {
+	if slot := c.Replica.Slot(); slot != f.slot || c.Replica.IsDownloading() {
 		f.slot, f.quietSince = slot, now
 	}
 	quietAt := f.quietSince + quietTime
