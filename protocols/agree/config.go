@@ -21,6 +21,9 @@ type Config struct {
 
 	Host Host
 
+	// Parts lets messages leave out what their receivers have (A15). It may be nil, but only at all members.
+	Parts Parts
+
 	// Estimate provides the round-trip times from which the time-outs are computed, and by which slow leaders are
 	// skipped (A6, A7). It may be nil.
 	Estimate protocols.Estimator
@@ -40,6 +43,16 @@ type Host interface {
 
 	// Valid validates an entry by rules that give the same answer at every member.
 	Valid(now protocols.Time, entry []byte) Validity
+}
+
+// Parts knows the sections of entries that reach the members outside the agreement. The caller also passes each such
+// part to [Machine.Supply] when it arrives.
+type Parts interface {
+	// Split cuts an entry into parts, none of them empty. An entry with more than MaxParts is sent whole.
+	Split(entry []byte) [][]byte
+
+	// Find returns the part with this [HashPart], or nil. The machine keeps the bytes.
+	Find(hash [32]byte) []byte
 }
 
 // Validity is the answer of [Host.Valid].

@@ -40,8 +40,9 @@
 // An entry takes three message delays, 2n(n-1) messages, and at most 2t signature checks at each member. Any number of
 // unreachable leaders in a row adds one message delay and n(n-1) small messages.
 //
-// For each member the machine holds the latest votes in three slots, each slot with at most one proposal: 812 kB in
-// all. A faulty member that names distant slots or rounds replaces only its own votes.
+// For each member the machine holds the latest votes in three slots, each slot with at most one proposal, and the
+// parts of three outlines in each direction: at most 2.5 MB. A faulty member that names distant slots or rounds
+// replaces only its own votes.
 //
 // # Sources
 //

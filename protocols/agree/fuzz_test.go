@@ -76,6 +76,10 @@ func FuzzStep(f *testing.F) {
 	}
 	f.Add(first, decision(0, withCertificate(entryA, kindPrecommit, 0, 0, 0, 2, 3)).encode(), []byte{0x00, 0x33, 0x21})
 	f.Add(first, roundChange(0, 5, nil).encode(), []byte{0x00, 0x04, 0x21, 0x31})
+	for _, k := range []kind{kindPrevote, kindRoundChange, kindDecision} {
+		msg := largeMessages()[k]
+		f.Add(outlined(msg).encode(), partMessage(largeCommand(1)).encode(), []byte{0x00, 0x20, 0x02, 0x31, 0x00})
+	}
 	f.Fuzz(func(t *testing.T, a, b, script []byte) {
 		n := alone(t)
 		w := n.w
@@ -91,6 +95,11 @@ func FuzzStep(f *testing.F) {
 			}
 			n.do(n.M.Step(w.Now, from, bytes.Clone([][]byte{a, b}[s&1])))
 			n.tick()
+			for _, p := range n.M.peers {
+				if len(p.assemblies) > 3 || len(p.offers) > 3 {
+					t.Fatalf("a peer has %d assemblies and %d offers, want at most 3", len(p.assemblies), len(p.offers))
+				}
+			}
 			held := 0
 			for _, ballot := range slices.Concat(n.M.ballots[:]...) {
 				if x := ballot.proposal; x != nil {

@@ -119,9 +119,8 @@ func (m *Machine) sendDecision(to int, out *Effects) {
 // a fork.
 func (m *Machine) handleDecision(from int, msg *message, out *Effects) {
 	isOpen := msg.slot == m.slot
-	isFork := m.last != nil && msg.slot == m.slot-1 && msg.entry.hash != m.last.hash && !m.guard.forked
 	switch {
-	case !isOpen && !isFork:
+	case !isOpen && !m.isFork(msg):
 	case !m.checkCertificate(from, kindPrecommit, msg.slot, msg.entry, out):
 	case isOpen:
 		m.decide(msg.entry, out)
@@ -130,4 +129,9 @@ func (m *Machine) handleDecision(from int, msg *message, out *Effects) {
 		m.saveGuard(out)
 		out.Out = append(out.Out, Forked{Slot: msg.slot})
 	}
+}
+
+// isFork reports whether a decision contradicts the last one, and no fork is known yet.
+func (m *Machine) isFork(msg *message) bool {
+	return m.last != nil && msg.slot == m.slot-1 && msg.entry.hash != m.last.hash && !m.guard.forked
 }

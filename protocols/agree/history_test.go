@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestHistories checks rules A1, A4 and A9 in random runs. Committees of 1 to 10 members go through crashes,
+// TestHistories checks rules A1, A4, A9 and A15 in random runs. Committees of 1 to 10 members go through crashes,
 // partitions, an older disk and up to f Byzantine members. No honest member may vote twice, decide differently or be
 // blamed, and once the network is calm every command must be decided while the attack goes on. To repeat a run:
 //
@@ -29,6 +29,7 @@ func runHistory(t *testing.T, seed uint64, total *tally) {
 	n := []int{4, 4, 7, 4, 5, 6, 3, 10, 2, 1}[seed%10]
 	w := newWorld(t, seed, n)
 	w.maxDelay, w.lossOneIn = 1+w.Rand.IntN(300), 3+w.Rand.IntN(20)
+	w.hasParts = seed%3 == 0
 	for range w.Rand.IntN(protocols.MaxFaulty(n) + 1) {
 		a := &attacker{node: w.nodes[w.Rand.IntN(n)]}
 		a.byzantine = a.distort
@@ -127,6 +128,9 @@ func (a *attacker) distort(to int, body []byte) {
 	if a.slot != a.M.slot {
 		a.slot, a.manner = a.M.slot, r.IntN(7)
 	}
+	if kind(body[0]) == kindPart && r.IntN(2) == 0 {
+		return
+	}
 	switch a.manner {
 	case 0: // silent
 		return
@@ -182,7 +186,7 @@ func (a *attacker) flap(victim *node) {
 func (a *attacker) sendNonsense(to int) {
 	r := a.w.Rand
 	slot, round := a.M.slot+uint64(r.IntN(5)), a.M.round+uint32(r.IntN(1000))
-	x := a.state.entry(1, 9999)
+	x, large := a.state.entry(1, 9999), a.state.largeEntry(1, 9999)
 	messages := []*message{
 		roundChange(slot, round, nil),
 		roundChange(slot, round, forged(x, a.M.quorum)),
@@ -192,6 +196,9 @@ func (a *attacker) sendNonsense(to int) {
 		greeting(slot+uint64(r.IntN(1000)), hash{}, vote{}),
 		greeting(a.M.slot, hash{1}, vote{}),
 		decision(slot, forged(x, a.M.quorum)),
+		a.M.outlined(decision(slot, forged(large, a.M.quorum))),
+		a.M.outlined(roundChange(slot, round, forged(large, a.M.quorum))),
+		partMessage(largeCommand(9999)),
 	}
 	a.w.send(a.node, to, messages[r.IntN(len(messages))].encode())
 }

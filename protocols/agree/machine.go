@@ -32,6 +32,7 @@ type Machine struct {
 	roundEnd     protocols.Time // when the round times out, or Never while its timer does not run
 	failedRounds int            // rounds that timed out although their leader was reachable
 	prepared     *entry         // the entry with the latest prevote certificate, or nil; never older than the lock
+	proposed     []byte         // the new entry that this member has proposed, or nil
 
 	remindAt protocols.Time // when to greet the peers that may have missed the last decision, or Never
 	askAt    protocols.Time // when to greet the peers that are one slot ahead, or Never
@@ -57,6 +58,10 @@ type peer struct {
 	latestStored bool // latest is in the records
 
 	doubleVote *doubleVote // the peer's first verified double vote, or nil (A12)
+
+	// The latest outlines to and from the peer, at most one for each kind of message (A15).
+	offers     []offer
+	assemblies []*assembly
 
 	// These flags keep a faulty peer from making this member send the same message repeatedly. PeerUp clears all of
 	// them, and Machine.advance clears the first two.
@@ -121,6 +126,9 @@ func (m *Machine) PeerUp(now protocols.Time, id protocols.NodeID) Effects {
 	if i, ok := m.index[id]; ok && i != m.self {
 		p := &m.peers[i]
 		p.up, p.asked, p.sentDecision, p.resentRoundChange = true, false, false, false
+		for _, a := range p.assemblies {
+			a.isAsked = false
+		}
 		m.greet(i, &out)
 		m.resend(i, &out)
 	}
@@ -153,18 +161,31 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		out.Blame(from, FaultMalformed, err.Error())
 		return out
 	}
-	switch msg.kind {
-	case kindPrevote, kindPrecommit:
-		m.handleVote(i, msg, &out)
-	case kindRoundChange:
-		m.handleRoundChange(i, msg, &out)
-	case kindGreeting:
-		m.handleGreeting(i, msg, &out)
-	case kindDecision:
-		m.handleDecision(i, msg, &out)
+	if msg.outline != nil {
+		m.handleOutline(i, msg, &out)
+	} else {
+		m.handle(i, msg, &out)
 	}
 	m.saveLatestVotes(&out)
 	return out
+}
+
+// handle handles a message that has a complete entry or none.
+func (m *Machine) handle(from int, msg *message, out *Effects) {
+	switch msg.kind {
+	case kindPrevote, kindPrecommit:
+		m.handleVote(from, msg, out)
+	case kindRoundChange:
+		m.handleRoundChange(from, msg, out)
+	case kindGreeting:
+		m.handleGreeting(from, msg, out)
+	case kindDecision:
+		m.handleDecision(from, msg, out)
+	case kindWant:
+		m.handleWant(from, msg, out)
+	case kindPart:
+		m.handlePart(msg.part, out)
+	}
 }
 
 // Tick casts votes, runs the timers and decides at most one slot. Call it when the clock reaches Deadline, and when the
@@ -174,6 +195,7 @@ func (m *Machine) Tick(now protocols.Time) Effects {
 	var out Effects
 	for m.act(&out) {
 	}
+	m.askForParts(&out)
 	m.askForDecision(&out)
 	m.remind(&out)
 	m.saveLatestVotes(&out)
@@ -221,7 +243,9 @@ func (m *Machine) wakeAt(t protocols.Time) { m.wake = min(m.wake, t) }
 
 // send sends a message to a peer, if the peer is reachable.
 func (m *Machine) send(to int, msg *message, out *Effects) {
-	if m.peers[to].up {
+	if p := &m.peers[to]; p.up {
+		msg = m.outlined(msg)
+		p.noteOffer(msg)
 		out.Send = append(out.Send, m.envelope(to, msg.encode()))
 	}
 }

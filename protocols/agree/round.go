@@ -1,6 +1,10 @@
 package agree
 
-import "github.com/frostfed/frostfed/protocols"
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+)
 
 // leader returns the member that proposes in a round.
 func (m *Machine) leader(slot uint64, round uint32) int {
@@ -71,10 +75,16 @@ func (m *Machine) propose() *entry {
 		}
 		return m.prepared
 	}
-	data := m.cfg.Host.Propose(m.now)
+	// A leader keeps to its entry, because the peers have fetched it meanwhile. Otherwise a faulty member could give
+	// each leader a new part in each round, too large to be passed on within any time-out (A15).
+	data := m.proposed
+	if data == nil {
+		data = m.cfg.Host.Propose(m.now)
+	}
 	if len(data) == 0 || len(data) > MaxEntry || m.cfg.Host.Valid(m.now, data) != Yes {
 		return nil
 	}
+	m.proposed = data
 	return newEntry(data)
 }
 
@@ -148,9 +158,11 @@ func (m *Machine) cast(kind kind, x *entry, out *Effects) bool {
 		}
 	}
 	m.saveBallot(out)
-	body := own.message(kind).encode() // once for all peers, because a proposal is large
-	for i, p := range m.peers {
-		if p.up {
+	msg := m.outlined(own.message(kind))
+	body := msg.encode() // once for all peers, because a proposal is large
+	for i := range m.peers {
+		if p := &m.peers[i]; p.up {
+			p.noteOffer(msg)
 			// Votes need no acknowledgement. A lost vote leads to a ROUND-CHANGE or a greeting, which is acknowledged
 			// and makes the transport repeat what was lost.
 			envelope := m.envelope(i, body)
@@ -175,13 +187,14 @@ func (m *Machine) advance(decided uint64, x *entry, out *Effects) {
 		clear(past)
 		m.ballots[window-1] = past
 	}
-	m.slot, m.last = decided+1, x
+	m.slot, m.last, m.proposed = decided+1, x, nil
 	m.round, m.roundStart, m.roundEnd, m.failedRounds, m.prepared = 0, m.now, protocols.Never, 0, nil
 	m.backoff.relax(m.slot)
 	m.remindAt, m.askAt, m.wake = m.now+m.firstTimeout(), protocols.Never, m.now
 	for i := range m.peers {
 		p := &m.peers[i]
 		p.asked, p.sentDecision = false, false
+		p.assemblies = slices.DeleteFunc(p.assemblies, func(a *assembly) bool { return a.msg.slot < m.slot })
 		// A peer that has left the deciding round runs no timer. If faulty members withheld their votes from that peer,
 		// it would not learn of the decision in any other way.
 		hasLeft := p.leftSlot == decided && p.leftRound > x.round

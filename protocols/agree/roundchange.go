@@ -107,6 +107,11 @@ func (m *Machine) mayMissLock() bool {
 			return true
 		}
 	}
+	for _, a := range m.assemblies {
+		if a.msg.kind == kindRoundChange && !a.isDone && m.needsEntry(a.msg) {
+			return true
+		}
+	}
 	return false
 }
 
@@ -138,7 +143,7 @@ func (m *Machine) handleRoundChange(from int, msg *message, out *Effects) {
 		p.resentRoundChange = true
 		m.sendRoundChange(from, out)
 	}
-	if isNew && msg.entry != nil && (m.prepared == nil || msg.entry.round > m.prepared.round) {
+	if msg.entry != nil && (m.prepared == nil || msg.entry.round > m.prepared.round) {
 		m.adoptCertificate(from, msg.entry, out)
 	}
 }

@@ -21,6 +21,7 @@ const (
 const (
 	tagVote  = "frostfed/v1/agreement vote"
 	tagEntry = "frostfed/v1/agreement entry"
+	tagPart  = "frostfed/v1/agreement part"
 )
 
 // A kind is the first byte of a message.
@@ -32,9 +33,11 @@ const (
 	kindRoundChange kind = 3
 	kindGreeting    kind = 4
 	kindDecision    kind = 5
+	kindWant        kind = 6
+	kindPart        kind = 7
 )
 
-// A message has one of five forms. Integers are big-endian, a "number" is a varint (codec.Number), and "u8+bytes" is a
+// A message has one of seven forms. Integers are big-endian, a "number" is a varint (codec.Number), and "u8+bytes" is a
 // length followed by that many bytes.
 //
 //	PREVOTE       kind u8=1 | slot number | round number | hash [32] | sig [64] | optional entry
@@ -42,9 +45,14 @@ const (
 //	ROUND-CHANGE  kind u8=3 | slot number | round number | optional entry
 //	GREETING      kind u8=4 | slot number | last [32] | optional vote
 //	DECISION      kind u8=5 | slot number | entry
+//	WANT          kind u8=6 | slot number | hash [32] | count u8 | part's hash [32] for each part
+//	PART          kind u8=7 | slot number | MinNamedPart to MaxEntry bytes
 //
-//	vote   kind u8, 1 or 2 | slot u64 | round u32 | hash [32] | sig [64]
-//	entry  round u32 | signers [16] | sig [64] for each signer | 1 to MaxEntry bytes
+//	vote     kind u8, 1 or 2 | slot u64 | round u32 | hash [32] | sig [64]
+//	entry    round u32 | signers [16] | sig [64] for each signer | u8=0 and 1 to MaxEntry bytes, or u8=1 and outline
+//	outline  hash [32] | count u8 | for each part: size u24, and its bytes or, from MinNamedPart on, its hash [32]
+//
+// Proofs and records always have the entry's bytes, and omit the u8 before them.
 //
 // hash is the tagged hash (BIP 340) of the entry's bytes under tagEntry. Bit i%8 of byte i/8 of signers stands for
 // member i. An entry's signatures are precommits in a DECISION, and prevotes elsewhere. Only a PREVOTE may carry an
@@ -58,6 +66,10 @@ type message struct {
 	entry *entry // the leader's PREVOTE, a ROUND-CHANGE to the leader of its round, DECISION
 	last  hash   // GREETING: the hash of the entry before the open slot, or zero
 	shown vote   // GREETING: a vote of the receiver, normally the latest that the sender holds
+
+	outline outline // if set, it travels in place of the entry's data
+	wanted  []hash  // WANT: parts of the entry that the vote's hash names
+	part    []byte  // PART
 }
 
 // A vote is a prevote or a precommit. The zero value stands for no vote.
@@ -135,11 +147,20 @@ func (x *entry) certified() bool { return len(x.sigs) > 0 }
 
 // form reads all remaining bytes.
 func (x *entry) form(c *codec.Codec) {
+	x.certificateForm(c)
+	x.dataForm(c)
+}
+
+func (x *entry) certificateForm(c *codec.Codec) {
 	codec.Int(c, 4, &x.round)
 	c.Fixed(x.signers[:])
 	c.Next(SignatureSize*x.signers.Len(), &x.sigs)
+	c.Check(x.certified() || x.round == 0)
+}
+
+func (x *entry) dataForm(c *codec.Codec) {
 	c.Rest(&x.data)
-	c.Check((x.certified() || x.round == 0) && len(x.data) > 0 && len(x.data) <= MaxEntry)
+	c.Check(len(x.data) > 0 && len(x.data) <= MaxEntry)
 	if c.Reading() {
 		x.hash = hashEntry(x.data)
 	}
@@ -166,13 +187,13 @@ func (m *message) form(c *codec.Codec) {
 		codec.Number(c, &m.round)
 		c.Fixed(m.hash[:], m.sig[:])
 		if m.kind == kindPrevote && c.More(m.entry != nil) {
-			codec.New(c, &m.entry).form(c)
+			m.entryForm(c)
 			c.Check(m.entry.hash == m.hash)
 		}
 	case kindRoundChange:
 		codec.Number(c, &m.round)
 		if c.More(m.entry != nil) {
-			codec.New(c, &m.entry).form(c)
+			m.entryForm(c)
 			c.Check(m.entry.certified())
 		}
 	case kindGreeting:
@@ -181,9 +202,28 @@ func (m *message) form(c *codec.Codec) {
 			m.shown.form(c)
 		}
 	case kindDecision:
-		codec.New(c, &m.entry).form(c)
+		m.entryForm(c)
 		c.Check(m.entry.certified())
+	case kindWant:
+		c.Fixed(m.hash[:])
+		codec.List(c, 1, &m.wanted, func(h *hash) { c.Fixed(h[:]) })
+	case kindPart:
+		c.Rest(&m.part)
+		c.Check(len(m.part) >= MinNamedPart && len(m.part) <= MaxEntry)
 	default:
 		c.Check(false)
+	}
+}
+
+func (m *message) entryForm(c *codec.Codec) {
+	x := codec.New(c, &m.entry)
+	x.certificateForm(c)
+	isOutlined := m.outline != nil
+	c.Bool(&isOutlined)
+	if isOutlined {
+		c.Fixed(x.hash[:])
+		m.outline.form(c)
+	} else {
+		x.dataForm(c)
 	}
 }

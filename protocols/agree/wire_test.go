@@ -29,8 +29,10 @@ func samples() []sample {
 	prevote, precommit := vote{kindPrevote, 258, 3, plain.hash, sig}, vote{kindPrecommit, 258, 3, plain.hash, sig}
 
 	h, s := hex.EncodeToString(plain.hash[:]), hex.EncodeToString(sig[:])
-	plainHex := " 00000000 00000000000000000000000000000000 656e747279"
-	certifiedHex := " 00000002 01020000000000000000000000000000 " + s + s + " 656e747279"
+	plainHex := " 00000000 00000000000000000000000000000000 00 656e747279"
+	certifiedHex := " 00000002 01020000000000000000000000000000 " + s + s + " 00 656e747279"
+	parts := outline{{size: 1, data: []byte{9}}, {size: MinNamedPart, hash: plain.hash}}
+	outlinedHex := " 00000000 00000000000000000000000000000000 01 " + h + " 02 000001 09 000100 " + h
 	return []sample{
 		{&message{vote: prevote}, "01 8202 03 " + h + s},
 		{&message{vote: prevote, entry: plain}, "01 8202 03 " + h + s + plainHex},
@@ -41,6 +43,9 @@ func samples() []sample {
 		{greeting(258, plain.hash, vote{}), "04 8202 " + h},
 		{greeting(258, plain.hash, precommit), "04 8202 " + h + " 02 0000000000000102 00000003 " + h + s},
 		{decision(258, certified), "05 8202" + certifiedHex},
+		{&message{vote: prevote, entry: plain, outline: parts}, "01 8202 03 " + h + s + outlinedHex},
+		{wantMessage(plain, plain.hash), "06 00 " + h + " 01 " + h},
+		{partMessage(bytes.Repeat(sig[:], 4)), "07 00 " + s + s + s + s},
 	}
 }
 
@@ -69,7 +74,15 @@ func TestEncodingsAreAsDocumented(t *testing.T) {
 
 // TestMalformedMessagesDoNotDecode checks rule A14.
 func TestMalformedMessagesDoNotDecode(t *testing.T) {
+	outlined := func(parts ...part) []byte {
+		msg := proposal(0, 0, 0, entryA)
+		msg.outline = parts
+		return msg.encode()
+	}
 	for what, raw := range map[string][]byte{
+		"an oversized outline":           outlined(part{size: MaxEntry}, part{size: MinNamedPart}),
+		"an empty part":                  outlined(part{size: MinNamedPart}, part{}),
+		"too many parts":                 outlined(slices.Repeat(outline{{size: MinNamedPart}}, MaxParts+1)...),
 		"nothing":                        nil,
 		"an unknown kind":                {9, 0},
 		"a prevote for another entry":    (&message{vote: vote{kind: kindPrevote}, entry: entryA}).encode(),

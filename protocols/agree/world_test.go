@@ -66,7 +66,14 @@ func decision(slot uint64, x *entry) *message {
 	return &message{vote: vote{kind: kindDecision, slot: slot}, entry: x}
 }
 
+func wantMessage(x *entry, parts ...hash) *message {
+	return &message{vote: vote{kind: kindWant, hash: x.hash}, wanted: parts}
+}
+
+func partMessage(data []byte) *message { return &message{vote: vote{kind: kindPart}, part: data} }
+
 // A state is a toy application. Its entries are: checksum of all earlier entries u64 | salt u32 | commands u32 each.
+// A command may be repeated, which makes it large.
 type state struct {
 	slot     uint64
 	checksum uint64
@@ -85,7 +92,7 @@ func commandsOf(entry []byte) (commands []uint32) {
 	for c := range slices.Chunk(entry[12:], 4) {
 		commands = append(commands, binary.BigEndian.Uint32(c))
 	}
-	return commands
+	return slices.Compact(commands)
 }
 
 func (s *state) valid(entry []byte) bool {
@@ -125,6 +132,7 @@ type node struct {
 	state    state
 	log      [][]byte            // the proofs of all decided slots; also on disk
 	known    []uint32            // the commands that have reached this member
+	parts    map[hash][]byte     // some of them, so that the others must be fetched
 	restored bool                // Config.Restored at this start
 	estimate protocols.Estimator // Config.Estimate at the next start
 	fresh    uint32              // commands from this number on were made after this process started
@@ -144,8 +152,27 @@ func (n *node) Propose(protocols.Time) []byte {
 	if len(pending) == 0 {
 		return nil
 	}
+	if n.w.hasParts {
+		return n.state.largeEntry(uint32(n.i), pending...).data
+	}
 	return n.state.entry(uint32(n.i), pending...).data
 }
+
+// largeCommand returns a command as a part that outlines name.
+func largeCommand(c uint32) []byte {
+	return bytes.Repeat(binary.BigEndian.AppendUint32(nil, c), MinNamedPart/4)
+}
+
+func (s *state) largeEntry(salt uint32, commands ...uint32) *entry {
+	return newEntry(slices.Concat(s.entry(salt).data, slices.Concat(protocols.Map(commands, largeCommand)...)))
+}
+
+func (n *node) Split(entry []byte) [][]byte {
+	header := min(len(entry), 12)
+	return slices.AppendSeq([][]byte{entry[:header]}, slices.Chunk(entry[header:], MinNamedPart))
+}
+
+func (n *node) Find(h [32]byte) []byte { return n.parts[h] }
 
 func (n *node) Valid(_ protocols.Time, entry []byte) Validity {
 	switch {
@@ -165,6 +192,7 @@ func (n *node) config() Config {
 		Members:  n.w.members(),
 		Log:      logID,
 		Host:     n,
+		Parts:    n,
 		Estimate: n.estimate,
 		Restored: n.restored,
 		Sign:     func(p []byte) ([64]byte, error) { return [64]byte(drivetest.Sign(n.ID, p)), nil },
@@ -181,6 +209,7 @@ func (n *node) start() { n.startAs(false) }
 func (n *node) startAs(restored bool) {
 	w := n.w
 	n.crash, n.known, n.restored, n.fresh = noCrash, nil, restored, uint32(len(w.commands)+1)
+	n.parts = make(map[hash][]byte)
 	involved := func(from, to int) bool { return from == n.i || to == n.i }
 	w.Lose(involved)
 	w.held = slices.DeleteFunc(w.held, func(e drivetest.Event) bool { return involved(e.From, e.To) })
@@ -350,6 +379,7 @@ type world struct {
 	commands []uint32
 	decided  map[uint64][]byte
 
+	hasParts  bool                                  // commands are large
 	maxDelay  int                                   // of a message, in milliseconds
 	lossOneIn int                                   // how rarely a quiet message is lost; 0 for never
 	cut       [][]bool                              // the links that are down
@@ -474,6 +504,9 @@ func (w *world) submitTo(nodes ...*node) {
 func (w *world) deliver(n *node, command uint32) {
 	w.After(w.Delay(n.i, n.i), n.i, func() {
 		n.known = append(n.known, command)
+		if w.hasParts && w.Rand.IntN(3) > 0 {
+			n.parts[HashPart(largeCommand(command))] = largeCommand(command)
+		}
 		if w.nodes[n.i] == n { // Otherwise a second process has taken its place.
 			n.tick()
 		}

@@ -40,6 +40,14 @@ func FuzzStep(f *testing.F) {
 	f.Add(c.Nodes[1].M.Successions(idOf(1), 0, answerSize))
 	want, pruned := c.status(1).State, encode(c.Nodes[2].M.server.extent(idOf(1)))
 	member := c.Nodes[1].Disk.Shuffled(c.Rand)
+	c.drop = func(_, to int, m message) bool { // An outline for the member's open slot, and the part that it lacks.
+		if to == 1 && m.kind == msgAgreement && len(m.body) > 200 {
+			f.Add(encode(m))
+		}
+		return m.kind == msgAgreement && m.body[0] == 2 // Without precommits, no message can change the state.
+	}
+	c.equivocate(2, 300)
+	c.Run(2 * second)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, records := range [][]protocols.Record{member, nil} {
 			r, _, err := New(c.config(1), records)

@@ -18,6 +18,12 @@ const (
 	relayCost = authorRate
 )
 
+// An author can revise its command while a leader proposes it, so a member keeps the last few versions (A15).
+const (
+	keptVersions     = 8
+	keptVersionBytes = 2 * MaxCommandSize
+)
+
 // A mempool holds the commands that are waiting for an entry, at most one for each member. The index is the author.
 type mempool []authorQueue
 
@@ -36,6 +42,32 @@ type authorQueue struct {
 
 	// budget limits the rate at which this member proposes the author's commands. It is never negative.
 	budget protocols.Bucket
+
+	// recent holds the commands that the author itself has sent and that an outline may name, oldest first. Their
+	// sequence numbers are above applied.
+	recent []encodedCommand
+}
+
+// An encodedCommand is a command as a part of an entry.
+type encodedCommand struct {
+	seq  uint64
+	hash [32]byte // agree.HashPart of data
+	data []byte
+}
+
+// remember keeps the encoding of a command, and drops the oldest ones beyond the limits.
+func (q *authorQueue) remember(seq uint64, data []byte) {
+	if seq <= q.applied || len(data) < agree.MinNamedPart {
+		return
+	}
+	q.recent = append(q.recent, encodedCommand{seq: seq, hash: agree.HashPart(data), data: data})
+	size := 0
+	for i, c := range slices.Backward(q.recent) {
+		if size += len(c.data); size > keptVersionBytes || len(q.recent)-i > keptVersions {
+			q.recent = slices.Delete(q.recent, 0, i+1)
+			return
+		}
+	}
 }
 
 // hasNext reports whether the queue holds a command that can go into the next entry.
@@ -53,6 +85,7 @@ func newMempool(seqs []uint64) mempool {
 // advance records that the author's commands up to seq have been applied.
 func (q *authorQueue) advance(seq uint64) {
 	q.applied = seq
+	q.recent = slices.DeleteFunc(q.recent, func(c encodedCommand) bool { return c.seq <= seq })
 	if q.cmd != nil && q.cmd.Seq <= seq {
 		q.cmd = nil
 	}

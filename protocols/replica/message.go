@@ -9,6 +9,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// largeMessage is the size in bytes above which a replica avoids sending the same content again (R6, R9).
+const largeMessage = 16 << 10
+
 // A message is what one replica sends to another.
 type message struct {
 	kind   messageKind
@@ -20,6 +23,10 @@ func (m *message) form(c *codec.Codec) {
 	codec.Int(c, 1, &m.kind)
 	codec.Number(c, &m.number)
 	c.Rest(&m.body)
+}
+
+func (m message) equals(other message) bool {
+	return m.kind == other.kind && m.number == other.number && slices.Equal(m.body, other.body)
 }
 
 // send adds the message to out, once for each receiver.
@@ -110,6 +117,11 @@ type peer struct {
 	isUp   bool             // whether the driver has reported it as reachable
 	extent                  // of its history, as it last claimed
 	budget protocols.Bucket // limits what it can download from this node
+
+	// answered is its last request that got a large answer. The server ignores a repetition until repeatAt, while the
+	// answer may still be on its way. PeerUp resets repeatAt.
+	answered message
+	repeatAt protocols.Time
 
 	// told is the length in the last extent that the server has made for it.
 	told uint64

@@ -93,8 +93,10 @@ func (r *Replica) needsCommand(findings []module.Hash, ops []Op) bool {
 	isRetracted := func(finding module.Hash) bool {
 		return !slices.Contains(findings, finding) && r.state.checkFinding(r.history.blobs.content[finding]) == nil
 	}
-	return !isSubsequence(ops, sent.Ops) || slices.ContainsFunc(findings, isNew) ||
-		slices.ContainsFunc(sent.Findings, isRetracted)
+	adds := !isSubsequence(ops, sent.Ops) || slices.ContainsFunc(findings, isNew)
+	// A new version would carry all operations to all members again, so additions to a large command wait for the next.
+	waits := sizeOf(sent.Ops) > largeMessage && isSubsequence(sent.Ops, ops)
+	return adds && !waits || slices.ContainsFunc(sent.Findings, isRetracted)
 }
 
 // isSubsequence reports whether whole has the operations of part in the same order. The order matters because a later
@@ -126,7 +128,9 @@ func (r *Replica) sendCommand(now protocols.Time, d desire, ops []Op, out *Effec
 	}
 	s.pending = cmd
 	r.mempool.add(now, cmd, true)
-	s.message(msgCommand, codec.Write(cmd.form)).send(out, r.peers.reachable(s.committee.Has)...)
+	encoded := codec.Write(cmd.form)
+	r.mempool[s.self].remember(cmd.Seq, encoded)
+	s.message(msgCommand, encoded).send(out, r.peers.reachable(s.committee.Has)...)
 	return nil
 }
 

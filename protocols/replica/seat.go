@@ -89,6 +89,7 @@ func (r *Replica) takeSeat(now protocols.Time, out *Effects) error {
 		Sign:     r.cfg.Sign,
 		Verify:   r.cfg.Verify,
 		Host:     host{r},
+		Parts:    host{r},
 		Estimate: r.cfg.Estimate,
 		Restored: r.isRestored && !r.isVouched,
 	}
@@ -116,12 +117,13 @@ func (r *Replica) takeSeat(now protocols.Time, out *Effects) error {
 	return nil
 }
 
-// greet sends a member what it may have missed of this committee: the last votes and the pending command.
+// greet sends a member what it may have missed of this committee: the pending command, and then the last votes,
+// which may name that command.
 func (r *Replica) greet(now protocols.Time, id module.MemberID, out *Effects) {
-	r.handleAgreement(r.seat.agreement.PeerUp(now, id), out)
 	if r.seat.pending != nil {
 		r.seat.message(msgCommand, codec.Write(r.seat.pending.form)).send(out, id)
 	}
+	r.handleAgreement(r.seat.agreement.PeerUp(now, id), out)
 }
 
 // handleCommitteeMessage handles a message for the current committee, and drops a message for any other committee. The
@@ -159,7 +161,12 @@ func (r *Replica) handleCommand(now protocols.Time, from module.MemberID, body [
 		out.Blame(from, FaultBadCommand, err.Error())
 		return
 	}
-	r.mempool.add(now, &cmd, from == r.state.committee.Members[cmd.Author])
+	fromAuthor := from == r.state.committee.Members[cmd.Author]
+	r.mempool.add(now, &cmd, fromAuthor)
+	if fromAuthor {
+		r.mempool[cmd.Author].remember(cmd.Seq, body)
+	}
+	r.handleAgreement(r.seat.agreement.Supply(now, body), out)
 }
 
 // handleAgreement adds the effects of the agreement to out and commits the entry that it has decided.
@@ -201,7 +208,7 @@ func (r *Replica) handleAgreement(effects agree.Effects, out *Effects) {
 // share one entry. The delay is short because an operator's call blocks until its vote is in the log.
 const voteDelay protocols.Time = 200
 
-// host implements agree.Host. It is a separate type to keep these methods out of the API of Replica.
+// host implements agree.Host and agree.Parts. It is a separate type to keep these methods out of the API of Replica.
 type host struct{ r *Replica }
 
 // nextEntryTime returns when the next entry should be proposed, or protocols.Never if there is nothing to propose.
@@ -253,4 +260,30 @@ func (h host) Valid(_ protocols.Time, data []byte) agree.Validity {
 		return agree.Never
 	}
 	return agree.Yes
+}
+
+// Split cuts an entry into its header and its commands, which their authors have sent to all members.
+func (host) Split(data []byte) [][]byte {
+	var entry Entry
+	if !codec.Read(data, entry.form) {
+		return [][]byte{data}
+	}
+	parts, rest := [][]byte{data[:entryOverhead]}, data[entryOverhead:]
+	for _, cmd := range entry.Commands {
+		size := cmd.size()
+		parts, rest = append(parts, rest[:size]), rest[size:]
+	}
+	return parts
+}
+
+// Find returns an encoded command that has come from its author, or nil.
+func (h host) Find(hash [32]byte) []byte {
+	for _, q := range h.r.mempool {
+		for _, c := range q.recent {
+			if c.hash == hash {
+				return c.data
+			}
+		}
+	}
+	return nil
 }

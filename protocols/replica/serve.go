@@ -14,6 +14,9 @@ const (
 
 	// answerSize is the size in bytes at which a node stops adding items to an answer.
 	answerSize = 256 << 10
+
+	// repeatAfter is the longest time for which a node assumes that a large answer is still on its way.
+	repeatAfter = 30 * second
 )
 
 // A server answers the requests of peers that are behind (R9). It also works after a halt.
@@ -22,14 +25,20 @@ type server struct {
 	lineage  *lineage
 	peers    peerTable
 	readable func(module.MemberID) uint64 // Replica.readable
+	estimate protocols.Estimator          // may be nil
 
 	announced uint64 // length of the history when peers were last told, or 0 if the state has changed since
 }
 
 // handle answers a request if the peer is within its budget. It returns false if the request is malformed.
 func (s *server) handle(now protocols.Time, from module.MemberID, m message, out *Effects) bool {
-	budget := &s.peers.get(from).budget
-	if budget.Left(now) <= 0 {
+	p := s.peers.get(from)
+	if p.budget.Left(now) <= 0 {
+		return true
+	}
+	// On a slow link a request times out before its answer has arrived. Each further copy would delay the next answer,
+	// and so cause even more copies.
+	if now < p.repeatAt && m.equals(p.answered) && s.estimate != nil && s.estimate(from).Owes {
 		return true
 	}
 	var answer message
@@ -44,7 +53,10 @@ func (s *server) handle(now protocols.Time, from module.MemberID, m message, out
 	default:
 		return false
 	}
-	budget.Spend(now, int64(len(answer.body)))
+	p.budget.Spend(now, int64(len(answer.body)))
+	if len(answer.body) > largeMessage {
+		p.answered, p.repeatAt = m, now+repeatAfter
+	}
 	answer.send(out, from)
 	return true
 }

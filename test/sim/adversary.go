@@ -85,6 +85,12 @@ type agent struct {
 	firstCommands map[commandName]command
 	relays        []replica.Op
 
+	// parts holds the large commands that the Core has sent or received, by the hash that names them in an outline.
+	parts map[[32]byte][]byte
+
+	// lastOutline is the newest proposal of another node that has an outline.
+	lastOutline peers.Received
+
 	// digests maps each batch of signatures to the digest that the node sent in its READY message for that batch.
 	digests map[string][]byte
 
@@ -120,7 +126,7 @@ func (w *World) Corrupt(n *Node, tactics ...Tactic) {
 		n.agent = &agent{
 			world: w, node: n, transportDisk: drive.Disk{},
 			proposals: make(map[round][]byte), firstCommands: make(map[commandName]command),
-			digests: make(map[string][]byte),
+			digests: make(map[string][]byte), parts: make(map[[32]byte][]byte),
 		}
 		n.flush(len(n.deferred))
 		for key, value := range n.disk {
@@ -168,6 +174,10 @@ func (a *agent) move() {
 func (a *agent) remember(m peers.Received) {
 	const memory = 2000
 	m.Body = bytes.Clone(m.Body)
+	a.rememberPart(m.Protocol, m.Body)
+	if _, _, ok := parseOutline(m.Protocol, m.Body); ok {
+		a.lastOutline = m
+	}
 	if len(a.received) < memory {
 		a.received = append(a.received, m)
 	} else {
@@ -186,6 +196,10 @@ func (a *agent) remember(m peers.Received) {
 
 // intercept takes a message of the Core, and sends what the tactics make of it.
 func (a *agent) intercept(m message) {
+	a.rememberPart(m.protocol, m.body)
+	if v, o, ok := parseOutline(m.protocol, m.body); ok {
+		m.body = a.expand(v, o)
+	}
 	if cmd, number, ok := parseCommand(m.protocol, m.body); ok {
 		committee := a.committee(number)
 		a.lastCommand, a.lastCommandFrom = cmd, committee.ID

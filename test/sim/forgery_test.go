@@ -61,7 +61,7 @@ func TestRestoredFounderGivesFormerMembersNoShareOfALaterKey(t *testing.T) {
 		}})
 	}
 	forged.commands[0].Ops = []replica.Op{openOp(membership.Name, membership.RotateProposal(w.ledger.committee.Number))}
-	proof := make([]byte, noCertificate)
+	proof := make([]byte, noCertificate-1) // A proof lacks the byte that tells an entry from an outline.
 	proof[4] = 0b1110
 	v := vote{kind: precommit, round: round{slot: slot}}.proposing(forged.encode())
 	for _, n := range formers {

@@ -140,13 +140,15 @@ const (
 	prevote         = 1
 	precommit       = 2
 	kindRoundChange = 3
+	kindWant        = 6
+	kindPart        = 7
 )
 
 const (
 	maxEntry = agree.MaxEntry
 
-	// noCertificate is the number of zero bytes before an entry that is proposed for the first time.
-	noCertificate = 4 + protocols.MaxMembers/8
+	// noCertificate is the number of zero bytes before a whole entry that is proposed for the first time.
+	noCertificate = 4 + protocols.MaxMembers/8 + 1
 )
 
 // A vote is a prevote or a precommit.

@@ -1,0 +1,241 @@
+package replica
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// This file checks that large content crosses a link once, and that nobody can exploit the rules for that.
+
+const largeSize = 2 * largeMessage
+
+// submitPadded has a member's operator submit a statement of the given size that leaves no trace.
+func (c *cluster) submitPadded(i, size int) Ticket {
+	return c.must(c.Nodes[i].M.Submit(c.Now, vaultName, []byte(vaultClear+strings.Repeat("x", size))))
+}
+
+// isPart reports whether a message is a PART of package agree.
+func isPart(m message) bool { return m.kind == msgAgreement && m.body[0] == 7 }
+
+// TestCommandsCrossEachLinkOnce checks rules A15 and R6, also when rounds fail and authors have more to say.
+func TestCommandsCrossEachLinkOnce(t *testing.T) {
+	const n = 4
+	c := newCluster(t, n, 1)
+	c.startAll()
+	clear(c.sent)
+	until := c.Now + 4*second
+	c.drop = func(_, to int, m message) bool { // Member 3 gets no precommits, and at first nobody does.
+		return m.kind == msgAgreement && m.body[0] == 2 && (c.Now < until || to == 3)
+	}
+	var last Ticket
+	for _, size := range []int{largeSize, 1, 2, 3} {
+		for i := range n {
+			last = c.submitPadded(i, size)
+		}
+		c.Run(20)
+	}
+	c.confirmed(n-1, last)
+	c.waitIdle()
+	if got, once := c.sent[msgAgreement].bytes+c.sent[msgCommand].bytes, n*(n-1)*largeSize; got > once+largeSize {
+		t.Errorf("the members sent %d bytes, want little more than %d", got, once)
+	}
+}
+
+// TestRevisedCommandNeedsNoRequest checks rule A15 for a leader that proposes a version which its peers have replaced.
+func TestRevisedCommandNeedsNoRequest(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	c.drop = func(from, to int, m message) bool {
+		if isPart(m) {
+			t.Errorf("member %d sends member %d a part, want none", from, to)
+		}
+		return false
+	}
+	for size := range 4 {
+		c.submitPadded(0, 1000+size)
+		c.submitPadded(1, 1000+size)
+		c.Run(1)
+	}
+	c.waitIdle()
+}
+
+// TestVersionsOfACommandAreBounded checks rule A15.
+func TestVersionsOfACommandAreBounded(t *testing.T) {
+	for size, want := range map[int]int{1000: keptVersions, MaxCommandSize: 2} {
+		var q authorQueue
+		for range 10 {
+			q.remember(1, make([]byte, size))
+		}
+		kept := len(q.recent)
+		if q.advance(1); kept != want || len(q.recent) > 0 {
+			t.Errorf("%d bytes: %d versions, and %d once applied; want %d and 0", size, kept, len(q.recent), want)
+		}
+	}
+}
+
+// equivocate gives each running member another large version of a faulty member's next command.
+func (c *cluster) equivocate(bad, size int) {
+	for to := range c.members {
+		if c.Up(to) && c.Nodes[bad].M.seat != nil {
+			c.inject(bad, c.forge(bad, nil, vaultOp(vaultClear, fmt.Sprintf("%*d %d", size, to, c.Now))), to)
+		}
+	}
+}
+
+// TestEquivocatingAuthorSpoilsNoRound checks rule A15. If honest leaders lost their rounds to the fetching of parts,
+// faulty leaders would choose all entries. The time-out is as short as rule A7 allows.
+func TestEquivocatingAuthorSpoilsNoRound(t *testing.T) {
+	const bad, rtt = 0, 100
+	c := newCluster(t, 4, 1)
+	c.Delay = func(int, int) protocols.Time { return rtt / 2 }
+	c.configure = func(_ int, cfg *Config) {
+		cfg.Estimate = func(protocols.NodeID) protocols.Estimate { return protocols.Estimate{Measured: true, RTT: rtt} }
+	}
+	c.startAll()
+	c.faulty[bad] = true
+	c.drop = func(from, _ int, m message) bool { // It casts no votes.
+		return from == bad && m.kind == msgAgreement && m.body[0] <= 2
+	}
+	for range 4 {
+		leader, slot := c.Index(c.status(1).Leader), len(c.states)
+		c.equivocate(bad, 1000)
+		if c.Run(4*rtt + 1); leader != bad && len(c.states) == slot {
+			t.Errorf("leader %d has no entry after four round trips", leader)
+		}
+		c.waitIdle()
+	}
+}
+
+// TestWithheldPartsStallNobody checks rule A15. A faulty member equivocates all the time, and gives parts to just
+// enough members for a decision. The victim restarts, catches up, is restored, and goes through a switch.
+func TestWithheldPartsStallNobody(t *testing.T) {
+	const bad, victim = 0, 3
+	for seed := range seeds(2) {
+		c := newCluster(t, 4, seed)
+		c.startAll()
+		backup, withheld := maps.Clone(c.Nodes[victim].Disk), 0
+		c.drop = func(from, to int, m message) bool {
+			if from != bad || to != victim {
+				return false
+			}
+			if isPart(m) {
+				withheld++
+			}
+			return isPart(m) || m.kind == msgEntries
+		}
+		var attack func()
+		attack = func() {
+			c.equivocate(bad, 1000)
+			c.After(protocols.Time(500+c.Rand.IntN(1000)), bad, attack)
+		}
+		attack()
+		for _, event := range []func(){
+			func() { c.stop(victim); c.start(victim) },
+			func() { c.stop(victim); c.Run(5 * second); c.start(victim) },
+			func() { c.restore(victim, backup) },
+			func() {
+				c.change(admitProposal(idOf(c.addApplicant(1)), idOf(1)), 1, 2, 3)
+				c.waitCommittee(0, 2, 3, 4)
+			},
+		} {
+			event()
+			c.Run(3 * second)
+			start := c.Now
+			if err := c.confirmed(victim, c.submitPadded(victim, 1000)).Err; err != nil || c.Now-start > 5*second {
+				t.Errorf("seed %d: the victim's statement ended with %v after %d ms", seed, err, c.Now-start)
+			}
+		}
+		if withheld == 0 {
+			t.Errorf("seed %d: no part was withheld", seed)
+		}
+	}
+}
+
+// limitUplinks gives each member an uplink of 1 Mbit/s. It carries one message at a time, which is the worst order: the
+// first receiver of a command has it long before the last.
+func (c *cluster) limitUplinks() {
+	free := make([]protocols.Time, len(c.members))
+	c.Send = func(from, to int, envelope protocols.Envelope) {
+		free[from] = max(free[from], c.Now) + protocols.Time(len(envelope.Body)/125)
+		c.After(free[from]-c.Now, from, func() { c.deliver(from, to, envelope) })
+	}
+}
+
+// TestLogAdvancesOnSlowUplinks checks rules A7 and A15 with a command whose every copy takes longer than a time-out.
+func TestLogAdvancesOnSlowUplinks(t *testing.T) {
+	const n, size = 5, 200_000
+	for author := range level.Pick(1, n, n) {
+		c := newCluster(t, n, 1)
+		c.startAll()
+		c.limitUplinks()
+		clear(c.sent)
+		start := c.Now
+		c.confirmed(author, c.submitPadded(author, size))
+		c.waitCaughtUp()
+		took := c.Now - start
+		c.waitIdle()
+		copies := (c.sent[msgAgreement].bytes + c.sent[msgCommand].bytes) / size
+		if took > 8*second || copies > 6 { // The author's four copies take 6.4 s.
+			t.Errorf("author %d: %d ms and %d copies, want at most 8 s and 6 copies", author, took, copies)
+		}
+	}
+}
+
+// TestEquivocatingAuthorOnSlowUplinks checks rule A15. A faulty member with a fast link keeps giving each member
+// another large command, and casts no votes. At worst each leader uploads one of them to each peer.
+func TestEquivocatingAuthorOnSlowUplinks(t *testing.T) {
+	level.Need(t, level.CI)
+	const bad, size = 0, 200_000
+	for _, n := range sizes() {
+		c := newCluster(t, n, 1)
+		c.startAll()
+		c.limitUplinks()
+		c.drop = func(from, _ int, m message) bool { return from == bad && m.kind == msgAgreement && m.body[0] <= 2 }
+		var attack func()
+		attack = func() {
+			c.equivocate(bad, size)
+			c.After(4*second, bad, attack)
+		}
+		attack()
+		for range 3 {
+			c.Run(second)
+			start := c.Now
+			c.confirmed(1, c.submitPadded(1, 1))
+			if got, most := c.Now-start, protocols.Time(n*(n-1)*size/125); got > most {
+				t.Errorf("%d members: an honest statement took %d ms, want at most %d ms", n, got, most)
+			}
+		}
+	}
+}
+
+// TestAnswerOnItsWayIsNotRepeated checks rule R9.
+func TestAnswerOnItsWayIsNotRepeated(t *testing.T) {
+	c, owes := newCluster(t, 4, 1), false
+	c.configure = func(_ int, cfg *Config) {
+		cfg.Estimate = func(protocols.NodeID) protocols.Estimate { return protocols.Estimate{Owes: owes} }
+	}
+	c.startAll()
+	c.confirmed(0, c.submitPadded(0, largeSize))
+	r := c.Nodes[0].M
+	for _, step := range []struct {
+		when    string
+		do      func()
+		answers int
+	}{
+		{"at first", func() { owes = true }, 1},
+		{"after a time-out", func() { c.Now += minFetchTimeout }, 0},
+		{"after a new connection", func() { r.PeerUp(c.Now, idOf(1)) }, 1},
+		{"much later", func() { c.Now += repeatAfter }, 1},
+		{"after the acknowledgement", func() { owes = false }, 1},
+	} {
+		step.do()
+		if got := len(receivers(c.stepWith(r, 1, message{kind: msgEntryRequest}), msgEntries)); got != step.answers {
+			t.Errorf("%s: %d answers, want %d", step.when, got, step.answers)
+		}
+	}
+}
