@@ -30,14 +30,23 @@ type Estimate struct {
 	// since OwesSince.
 	Owes      bool
 	OwesSince Time
+
+	observedAt Time // of the latest round trip
 }
 
-// Observe adds a measured round trip, as in section 2 of RFC 6298.
-func (e *Estimate) Observe(rtt Time) {
-	if !e.Measured {
-		e.Measured, e.RTT, e.Deviation = true, rtt, rtt/2
+// staleAfter is the age in milliseconds from which an estimate yields to a single faster round trip.
+const staleAfter = 10_000
+
+// Observe adds a round trip that was measured at now, as in section 2 of RFC 6298. Smoothing takes dozens of round
+// trips to forget a slow period, which can be days in a quiet federation. So a stale estimate starts again if that
+// lowers its bound.
+func (e *Estimate) Observe(now, rtt Time) {
+	fresh := Estimate{Measured: true, RTT: rtt, Deviation: rtt / 2, observedAt: now}
+	if !e.Measured || now-e.observedAt >= staleAfter && fresh.Bound() < e.Bound() {
+		*e = fresh
 		return
 	}
+	e.observedAt = now
 	e.Deviation += (max(rtt-e.RTT, e.RTT-rtt) - e.Deviation) / 4
 	e.RTT += (rtt - e.RTT) / 8
 }
@@ -95,14 +104,21 @@ type Pace struct {
 // lags if its round trip is more than twice the quorum's, or if it has owed an acknowledgement for Bound. Waiting for
 // such a peer takes longer than turning to the next member.
 func (p Pace) LagsFrom(peer NodeID) Time {
-	if p.estimate == nil {
-		return Never
+	if p.estimate != nil {
+		if e := p.estimate(peer); e.Measured && e.RTT > 2*p.rtt+MinBound/2 {
+			return 0
+		}
 	}
-	switch e := p.estimate(peer); {
-	case e.Measured && e.RTT > 2*p.rtt+MinBound/2:
-		return 0
-	case e.Owes:
-		return e.OwesSince + p.Bound
+	return p.SilentFrom(peer, p.Bound)
+}
+
+// SilentFrom returns when a peer will have owed an acknowledgement for the time patience. It returns Never if the peer
+// owes none, or if no quorum is measured.
+func (p Pace) SilentFrom(peer NodeID, patience Time) Time {
+	if p.estimate != nil {
+		if e := p.estimate(peer); e.Owes {
+			return e.OwesSince + patience
+		}
 	}
 	return Never
 }

@@ -17,11 +17,24 @@ func TestEstimateFollowsRoundTrips(t *testing.T) {
 		{1, 100, MinBound, MinBound}, {3_600_000, 1, MaxBound, MaxBound},
 	} {
 		for range step.times {
-			e.Observe(step.rtt)
+			e.Observe(0, step.rtt)
 		}
 		if got := e.Bound(); got < step.least || got > step.most {
 			t.Errorf("bound after %d round trips of %d ms = %d ms, want %d to %d ms",
 				step.times, step.rtt, got, step.least, step.most)
+		}
+	}
+}
+
+// TestStaleEstimateYieldsOnlyToAFasterRoundTrip checks rule E1.
+func TestStaleEstimateYieldsOnlyToAFasterRoundTrip(t *testing.T) {
+	for _, c := range []struct{ age, rtt, want Time }{
+		{staleAfter - 1, 200, 900}, {staleAfter, 200, 200}, {staleAfter, 1800, 1100},
+	} {
+		var e Estimate
+		e.Observe(5, 1000)
+		if e.Observe(5+c.age, c.rtt); e.RTT != c.want {
+			t.Errorf("RTT after 1000 ms and, %d ms later, %d ms = %d ms, want %d ms", c.age, c.rtt, e.RTT, c.want)
 		}
 	}
 }

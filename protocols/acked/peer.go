@@ -207,7 +207,7 @@ func (p *peer) owes() bool { return p.ping != 0 || p.waiting() }
 
 // measure records the round-trip time of a frame that was sent once.
 func (p *peer) measure(rtt protocols.Time) {
-	p.estimate.Observe(rtt)
+	p.estimate.Observe(p.now, rtt)
 	p.late = 0
 }
 

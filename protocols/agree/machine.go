@@ -27,12 +27,13 @@ type Machine struct {
 	ballots [window][]ballot
 
 	// The state of the open slot. advance resets it.
-	round        uint32         // never decreases
-	roundStart   protocols.Time // when this member entered the round
-	roundEnd     protocols.Time // when the round times out, or Never while its timer does not run
-	failedRounds int            // rounds that timed out although their leader was reachable
-	prepared     *entry         // the entry with the latest prevote certificate, or nil; never older than the lock
-	proposed     []byte         // the new entry that this member has proposed, or nil
+	round         uint32         // never decreases
+	roundStart    protocols.Time // when this member entered the round
+	roundEnd      protocols.Time // when the round times out, or Never while its timer does not run
+	failedRounds  int            // rounds that timed out although their leader was reachable
+	roundFailedAt protocols.Time // when failedRounds last grew
+	prepared      *entry         // the entry with the latest prevote certificate, or nil; never older than the lock
+	proposed      []byte         // the new entry that this member has proposed, or nil
 
 	remindAt protocols.Time // when to greet the peers that may have missed the last decision, or Never
 	askAt    protocols.Time // when to greet the peers that are one slot ahead, or Never
@@ -193,6 +194,7 @@ func (m *Machine) handle(from int, msg *message, out *Effects) {
 func (m *Machine) Tick(now protocols.Time) Effects {
 	m.now, m.wake = now, protocols.Never
 	var out Effects
+	m.forgetOldFailures()
 	for m.act(&out) {
 	}
 	m.askForParts(&out)

@@ -78,6 +78,7 @@ func (m *Machine) roundRequestedBy(count int) uint32 {
 func (m *Machine) requestRound(round uint32, out *Effects) {
 	if m.roundEnd != protocols.Never && !m.isSkipped(m.leader(m.slot, m.round)) {
 		m.failedRounds++
+		m.roundFailedAt = m.now
 	}
 	m.own().roundChange, m.roundEnd = round, protocols.Never
 	m.saveBallot(out)

@@ -9,6 +9,10 @@ const (
 
 	// maxDoublings limits the backoff, because faulty members can make rounds of honest leaders fail.
 	maxDoublings = 3
+
+	// forgetAfter is the time in milliseconds after which failed rounds no longer lengthen the time-outs. It is much
+	// longer than any round, so nothing is forgotten while rounds keep failing.
+	forgetAfter = 10 * maxTimeout
 )
 
 // A backoff lengthens the time-outs when the round-trip estimates have proved too low (A7). Faulty members can cause
@@ -16,9 +20,11 @@ const (
 // across slots. If it were reset in each slot, the time-out would be too short for the honest leaders in every slot,
 // and the faulty leaders would choose all entries.
 type backoff struct {
-	doublings int    // how often every time-out is doubled; slow leaders are skipped only while it is 0
+	doublings int    // how often every time-out is doubled; while it is not 0, leaders get more patience
 	failed    []bool // by member: a round that it led has failed since the slot named by since
 	since     uint64 // the slot in which the present period of observation began
+
+	failedAt protocols.Time // when a member was last added to failed
 }
 
 // restart begins a new period of observation.
@@ -34,13 +40,24 @@ func (b *backoff) relax(slot uint64) {
 	}
 }
 
+// forgetOldFailures returns to the shortest time-outs when the trouble has passed. Counting slots is not enough,
+// because a quiet log can take days for 2n slots.
+func (m *Machine) forgetOldFailures() {
+	if m.now-m.backoff.failedAt >= forgetAfter {
+		m.backoff.restart(m.slot, 0)
+	}
+	if m.now-m.roundFailedAt >= forgetAfter {
+		m.failedRounds = 0
+	}
+}
+
 // noteFailedLeaders is called before this member enters a later round. If the rounds of more than f connected leaders
 // have failed, an honest leader was not given enough time.
 func (m *Machine) noteFailedLeaders(next uint32) {
 	b := &m.backoff
 	for i := range min(next-m.round, uint32(len(m.peers))) {
-		if leader := m.leader(m.slot, m.round+i); leader == m.self || m.peers[leader].up {
-			b.failed[leader] = true
+		if leader := m.leader(m.slot, m.round+i); !b.failed[leader] && (leader == m.self || m.peers[leader].up) {
+			b.failed[leader], b.failedAt = true, m.now
 		}
 	}
 	if protocols.Count(b.failed, func(failed bool) bool { return failed }) > m.maxFaulty {
@@ -70,9 +87,10 @@ func (m *Machine) isSkipped(leader int) bool { return m.skipFrom(leader) <= m.no
 // that is down or lags, but only while a quorum does neither. Without such a quorum, this member is probably cut off or
 // overloaded itself, or has just started, and knows nothing about its peers.
 func (m *Machine) skipFrom(leader int) protocols.Time {
-	var pace protocols.Pace // with the zero pace, no peer counts as slow
-	if m.backoff.doublings == 0 {
-		pace = m.pace()
+	pace := m.pace()
+	var patience protocols.Time
+	if m.backoff.doublings > 0 {
+		patience = m.firstTimeout()
 	}
 	lagsFrom := func(i int) protocols.Time {
 		switch {
@@ -80,6 +98,9 @@ func (m *Machine) skipFrom(leader int) protocols.Time {
 			return protocols.Never
 		case !m.peers[i].up:
 			return 0
+		case m.backoff.doublings > 0:
+			// The estimates have proved wrong, but a peer that is silent for a whole time-out has had its turn.
+			return pace.SilentFrom(m.cfg.Members[i], patience)
 		}
 		return pace.LagsFrom(m.cfg.Members[i])
 	}

@@ -107,3 +107,30 @@ func TestArbitraryEstimatesDoNotStopTheLog(t *testing.T) {
 		}
 	}
 }
+
+// TestTimeoutForgetsOldFailures checks rule A7, also for a slot that stays open because its work has gone.
+func TestTimeoutForgetsOldFailures(t *testing.T) {
+	n := alone(t)
+	first := n.M.timeout()
+	n.w.Now = 2 * forgetAfter
+	n.M.Tick(n.w.Now)
+	n.known = nil
+	n.enter(2)
+	for _, c := range []struct{ after, want protocols.Time }{{forgetAfter - 1, 4 * first}, {forgetAfter, first}} {
+		if n.M.Tick(n.w.Now + c.after); n.M.timeout() != c.want {
+			t.Errorf("time-out %d ms after two failed leaders = %d ms, want %d ms", c.after, n.M.timeout(), c.want)
+		}
+	}
+}
+
+// TestSilentLeaderIsSkippedDuringABackoff checks rule A7: silent leaders in a row share one doubled time-out.
+func TestSilentLeaderIsSkippedDuringABackoff(t *testing.T) {
+	m := alone(t).M
+	m.backoff.doublings = 2
+	m.cfg.Estimate = func(id protocols.NodeID) protocols.Estimate {
+		return protocols.Estimate{Measured: true, Owes: id == name(0)}
+	}
+	if got, want := m.skipFrom(0), protocols.Time(4*minTimeout); got != want {
+		t.Errorf("the leader is skipped after %d ms, want %d ms", got, want)
+	}
+}

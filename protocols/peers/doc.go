@@ -38,7 +38,7 @@
 // A peer is up if there is a link or a route to it, a frame has arrived from it since then, and it has not left a
 // message unacknowledged for 15 seconds. A route alone proves nothing, because a faulty forwarder can claim a link to a
 // dead node. A forwarded peer that has been silent for 10 seconds is probed, so its failure shows within 25 seconds
-// even in an idle federation. A slow path gets up to 15 seconds more. Idle direct links are not probed: the driver must
+// even in an idle federation. A slow path gets up to 15 seconds more. Fast direct links are not probed: the driver must
 // watch them and call [Machine.LinkDown], as package p2p does with its heartbeat.
 //
 // # Persistence

@@ -182,6 +182,12 @@ func (m *Machine) Tick(now protocols.Time) Effects {
 			p.remindAt, p.resend = protocols.Never, true
 			m.update(now, p, &e)
 		}
+		if now >= p.remeasureAt {
+			p.remeasureAt = protocols.Never
+			if m.isSlow(p) {
+				m.announce(now, p)
+			}
+		}
 		if now >= p.probeAt {
 			p.probeAt = protocols.Never // package acked repeats the probe until the peer answers
 			m.announce(now, p)
@@ -202,7 +208,7 @@ func (m *Machine) Deadline() protocols.Time {
 		deadline = min(deadline, m.mesh.overlay.Deadline(), m.mesh.sealed.Deadline())
 	}
 	for _, p := range m.peers {
-		deadline = min(deadline, p.probeAt, p.remindAt)
+		deadline = min(deadline, p.probeAt, p.remeasureAt, p.remindAt)
 		if m.canForward(p) && !p.inOverlay {
 			deadline = min(deadline, p.joinAt)
 		}

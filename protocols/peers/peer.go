@@ -14,6 +14,9 @@ const (
 	// forwarding.
 	probeAfter = 10_000
 
+	// remeasureAfter is the time in milliseconds after which this node probes a peer whose estimate is high (E1).
+	remeasureAfter = 4 * 60_000
+
 	// remindEvery is the time in milliseconds between Up events for a neighbour with a different roster. A single event
 	// is not enough, because a node can overtake its neighbour in the log and end up with the same roster that it had
 	// before.
@@ -38,6 +41,9 @@ type peer struct {
 
 	// probeAt is when a forwarded peer is probed. It is Never for other peers, and while a probe is unanswered.
 	probeAt protocols.Time
+
+	// remeasureAt is when the peer is probed if its estimate is still high, or Never. receiveFrame sets it.
+	remeasureAt protocols.Time
 
 	// discarded is true if messages were discarded because the peer was outside the roster.
 	discarded bool
@@ -70,7 +76,9 @@ func (m *Machine) peer(id protocols.NodeID) *peer {
 func (m *Machine) addPeer(id protocols.NodeID) *peer {
 	i, ok := m.search(id)
 	if !ok {
-		m.peers = slices.Insert(m.peers, i, &peer{id: id, probeAt: protocols.Never, remindAt: protocols.Never})
+		m.peers = slices.Insert(m.peers, i, &peer{
+			id: id, probeAt: protocols.Never, remeasureAt: protocols.Never, remindAt: protocols.Never,
+		})
 		m.startConversation(m.peers[i])
 	}
 	return m.peers[i]
@@ -153,7 +161,14 @@ func (m *Machine) receiveFrame(now protocols.Time, p *peer, protocol protocols.P
 	}
 	m.update(now, p, e)
 	m.handleAcked(now, m.acked.Step(now, p.id, protocol, frame), e)
+	if p.remeasureAt == protocols.Never && m.isSlow(p) {
+		p.remeasureAt = now + remeasureAfter
+	}
 }
+
+// isSlow reports whether a peer's estimate causes longer time-outs than no estimate would. An idle node measures
+// nothing, so without a probe such an estimate would outlast its cause.
+func (m *Machine) isSlow(p *peer) bool { return m.Estimate(p.id).Bound() > protocols.InitialBound }
 
 func (m *Machine) handleAcked(now protocols.Time, effects acked.Effects, e *Effects) {
 	e.Faults = append(e.Faults, effects.Faults...)
