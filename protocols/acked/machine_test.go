@@ -338,8 +338,8 @@ func TestRapidRestartsAreRateLimited(t *testing.T) {
 		m.Tick(now)
 		resumed += count[Resumed](greet(m, "mallory", incarnation))
 	}
-	if resumed != seconds-1 {
-		t.Fatalf("Resumed %d times in %d seconds, want %d", resumed, seconds, seconds-1)
+	if resumed != seconds { // The first restart does not wait for a second after the first contact.
+		t.Fatalf("Resumed %d times in %d seconds, want %d", resumed, seconds, seconds)
 	}
 }
 

@@ -24,7 +24,7 @@ type peer struct {
 	hello       bool           // a hello is due
 	pong        uint64         // the response to put into that hello, or 0
 	pongTo      uint64         // the incarnation that sent the challenge
-	acceptedAt  protocols.Time // when incarnation was accepted
+	restartAt   protocols.Time // the earliest time at which another incarnation is accepted
 
 	// These fields hold the outbox of all streams together.
 	messages, bytes int
@@ -109,7 +109,7 @@ func (p *peer) handleHello(now protocols.Time, f frame, e *Effects) {
 	}
 	switch {
 	case p.ping != 0 && f.pong == p.ping && f.to == p.self:
-		if f.from != p.incarnation && p.incarnation != 0 && now < p.acceptedAt+resendMin {
+		if f.from != p.incarnation && now < p.restartAt {
 			// Resumed makes the protocols above resend many messages, so a peer could amplify traffic by restarting
 			// rapidly. The challenge stays open, and the timer repeats it.
 			return
@@ -140,10 +140,11 @@ func (p *peer) challenge() {
 // on earlier messages.
 func (p *peer) acceptIncarnation(now protocols.Time, incarnation uint64, e *Effects) {
 	first := p.incarnation == 0
-	p.incarnation, p.acceptedAt = incarnation, now
+	p.incarnation = incarnation
 	if first {
 		return
 	}
+	p.restartAt = now + resendMin
 	for i, l := range p.streams {
 		p.streams[i] = &stream{protocol: l.protocol}
 	}
