@@ -3,10 +3,12 @@
 package sim
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"flag"
 	"fmt"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,9 +16,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/acked"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/wiretap"
@@ -41,23 +45,23 @@ func BenchmarkScale(b *testing.B) {
 		m.step("signature", m.sign)
 
 		faulty := m.Members()[1:][:m.Committee().MaxFaulty()]
+		m.disrupt("signature-disrupted", func(n *Node, _ string) bool { return slices.Contains(faulty, n) })
+
+		// The worst case for ROAST: each of the first f sessions has exactly one faulty signer.
+		spoiled := make(map[string]bool)
+		m.disrupt("signature-adaptive", func(n *Node, session string) bool {
+			if spoiled[session] || len(spoiled) == len(faulty) || n.ID == m.Committee().Members[0] {
+				return false
+			}
+			spoiled[session] = true
+			return true
+		})
+
 		for _, n := range faulty { // They freeze with open links, and nobody has noticed yet.
 			n.process.processor.loopBusyUntil = duration(m.Now() + Day)
 			n.tickAt = protocols.Never
 		}
 		m.step("signature-silent", m.sign)
-
-		for _, n := range faulty {
-			m.Corrupt(n, WithholdSignatures)
-		}
-		m.Run(10 * Second)
-		m.step("signature-disrupted", m.sign)
-
-		together := spoilEachSession()
-		for _, n := range faulty {
-			n.agent.tactics = []Tactic{together}
-		}
-		m.step("signature-coordinated", m.sign)
 	})
 }
 
@@ -77,26 +81,34 @@ func BenchmarkInheritance(b *testing.B) {
 	})
 }
 
-// spoilEachSession returns the worst tactic against ROAST, for all faulty nodes together: in each session, only one of
-// them withholds its partial signature, so that the others are asked again.
-func spoilEachSession() Tactic {
-	isSpoiled := make(map[string]bool) // by the signers and their nonces
-	return Tactic{Name: "spoil each session", send: func(a *agent, m *message) {
-		answer, ok := parseSigning(m.protocol, m.body)
-		if !ok || answer.kind != wiretap.PSig {
-			WithholdSignatures.send(a, m)
-			return
-		}
-		for _, received := range a.received {
-			request, ok := parseSigning(received.Protocol, received.Body)
-			if !ok || sha256.Sum256(received.Body[committeeSize:]) != [sha256.Size]byte(answer.rest) {
-				continue
-			}
-			if session := string(request.rest[sha256.Size:]); !isSpoiled[session] {
-				isSpoiled[session], m.body = true, nil
+// A spoiler is a process that offers nonces, but may turn deaf to signing when it is asked for a partial signature. It
+// still acknowledges all frames. Unlike a Tactic it needs no restart, which is costly in a large world.
+type spoiler struct {
+	machine
+	spoils func(session string) bool // the session is given by its signers and their nonces
+	isDeaf bool
+}
+
+func (s *spoiler) Step(now Time, from module.MemberID, p protocols.Protocol, frame []byte) core.Effects {
+	for _, message := range acked.Messages(frame) {
+		if m, ok := parseSigning(p, message); ok {
+			s.isDeaf = s.isDeaf || m.kind == wiretap.Sign && s.spoils(string(m.rest[sha256.Size:]))
+			if s.isDeaf && m.kind != wiretap.Done {
+				frame[bytes.Index(frame, message)+committeeSize+1]++ // It now names an unknown request.
 			}
 		}
-	}}
+	}
+	return s.machine.Step(now, from, p, frame)
+}
+
+// disrupt measures a signature while the members for which spoils returns true withhold their partial signatures.
+func (m *measured) disrupt(name string, spoils func(n *Node, session string) bool) {
+	for _, n := range m.Members() {
+		honest := n.process.machine
+		n.process.machine = &spoiler{machine: honest, spoils: func(session string) bool { return spoils(n, session) }}
+		defer func() { n.process.machine = honest }()
+	}
+	m.step(name, m.sign)
 }
 
 // aftermath is the time after a step in which bytes and processor time still count for that step.
@@ -143,7 +155,7 @@ func threadTime() time.Duration {
 }
 
 // step calls do once, because each step builds on the previous steps. It reports the virtual time, the bytes that the
-// mean and the busiest honest member send, the mean member's processor time, and the simulation's own processor time.
+// mean and the busiest member send, the mean member's processor time, and the simulation's own processor time.
 func (m *measured) step(name string, do func()) {
 	isMeasured := func(n *Node) bool {
 		return n.isCorrect() && m.until(n.process.processor.loopBusyUntil) < Hour // not frozen

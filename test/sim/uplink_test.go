@@ -11,7 +11,7 @@ func TestConnectionsShareAnUplink(t *testing.T) {
 	const packetsPerSecond = 100
 	w := &World{t: t, cfg: Config{Uplink: packetsPerSecond * 8 * (packetSize + packetOverhead)}}
 	n := &Node{world: w, tickAt: protocols.Never}
-	w.Nodes = []*Node{n}
+	w.Nodes, w.agenda = []*Node{n}, make(map[Time][]func())
 	got := make(map[string]Time)
 	send := func(name string, l *link, packets int) {
 		n.transmit(l, protocols.Envelope{Body: make([]byte, packets*packetSize)}, func() { got[name] = w.Now() })

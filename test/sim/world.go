@@ -101,8 +101,12 @@ type World struct {
 	t       testing.TB
 	cfg     Config
 	random  *rand.Rand
-	clock   drive.Clock[func()]
 	journal []string
+
+	// clock holds one event for each time in agenda, which holds the calls for that time, oldest first.
+	// A large world has too many frames in flight to keep them in one sorted queue.
+	clock  drive.Clock[Time]
+	agenda map[Time][]func()
 
 	byID    map[module.MemberID]*Node
 	network network
@@ -132,6 +136,7 @@ func New(t testing.TB, cfg Config) *World {
 	w := &World{t: t, cfg: cfg.withDefaults(), release: 1, random: rand.New(rand.NewPCG(cfg.Seed, 0))}
 	w.cfg.Tuning.Verify = w.cachedVerify()
 	w.byID, w.nonces = make(map[module.MemberID]*Node), wiretap.NewNonces()
+	w.agenda = make(map[Time][]func())
 	w.network = network{world: w, links: make(map[[2]*Node]*link)}
 	for range cfg.Founders {
 		w.addNode().isAdmitted = true
@@ -176,7 +181,13 @@ func (w *World) cachedVerify() protocols.Verify {
 func (w *World) Now() Time { return w.clock.Now }
 
 // After calls f after a delay.
-func (w *World) After(delay Time, f func()) { w.clock.Queue.Plan(w.Now()+delay, f) }
+func (w *World) After(delay Time, f func()) {
+	at := w.Now() + delay
+	calls, isPlanned := w.agenda[at]
+	if w.agenda[at] = append(calls, f); !isPlanned {
+		w.clock.Queue.Plan(at, at)
+	}
+}
 
 // until returns the delay until the millisecond of an exact time, or 0 if that has passed.
 func (w *World) until(t time.Duration) Time { return max(0, Time(t.Milliseconds())-w.Now()) }
@@ -198,7 +209,17 @@ func (w *World) Until(what string, limit Time, done func() bool) Time {
 }
 
 func (w *World) run(limit Time, done func() bool) bool {
-	return w.clock.Until(w.Now()+limit, done, w.nextTick, func(event func()) { event() })
+	return w.clock.Until(w.Now()+limit, done, w.nextTick, func(at Time) {
+		for len(w.agenda[at]) > 0 {
+			call := w.agenda[at][0]
+			w.agenda[at] = w.agenda[at][1:]
+			if call(); len(w.agenda[at]) > 0 && done() {
+				w.clock.Queue.Plan(at, at)
+				return
+			}
+		}
+		delete(w.agenda, at)
+	})
 }
 
 // nextTick returns the earliest deadline of all processes, and the function that serves it.
