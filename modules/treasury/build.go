@@ -67,6 +67,9 @@ func (m *Module) firstAttempt(n note, utxos []chain.Output) (wallet.Attempt, err
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
+	if n.isSweep && !m.isSweepNeeded() {
+		quote = quote.Patient() // the member with the deciding vote chooses the moment
+	}
 	n.change = m.nextChange
 	b, err := m.newBuilder(n, nil, quote)
 	if err != nil {

@@ -98,12 +98,17 @@ func (o owner) Purpose(p wallet.Payment) string {
 // Cancel returns an attempt that moves only the conflict input of a sweep, and as many of its other inputs as the fee
 // needs (T11).
 func (o owner) Cancel(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
+	// Above the rate at which the sweep would exceed its budget, the sweep cannot confirm, so there is no race to win.
+	sweep := p.Attempts[0]
+	budget := (bitcoin.Sat(sweep.Tx.TxOut[0].Value) + sweep.Fee()) / sweepBudgetDivisor
+	quote.Max = min(quote.Max, bitcoin.SatPerKWU(budget)*1000/bitcoin.SatPerKWU(sweep.Weight()))
+
 	b, err := o.m.newBuilder(note{change: noteOf(p.Newest()).change}, nil, quote)
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
 	var others []chain.Output
-	for _, in := range o.m.wallet.Remaining(p.Attempts[0]) {
+	for _, in := range o.m.wallet.Remaining(sweep) {
 		if utxo, _ := o.m.chain.Output(in.OutPoint); in.OutPoint != p.Conflict {
 			others = append(others, utxo)
 		} else {

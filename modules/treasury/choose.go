@@ -98,7 +98,7 @@ func (m *Module) mixesRetiredKey(utxos []chain.Output) bool {
 }
 
 // isUnreliableSweep reports whether p is a sweep that may never confirm, so that no payout waits for it: former members
-// can replace it, or it pays less than the market's rate and is no longer worth sweeping.
+// can replace it, or it pays less than the market's rate and is cancelled or no longer worth sweeping.
 func (m *Module) isUnreliableSweep(p wallet.Payment) bool {
 	if !noteOf(p.Attempts[0]).isSweep {
 		return false
@@ -112,5 +112,6 @@ func (m *Module) isUnreliableSweep(p wallet.Payment) bool {
 	}
 	rate, _ := m.chain.FeeRate()
 	weight := a.Weight()
-	return a.Fee() < rate.Fee(weight) && (rate+bitcoin.PerVByte(1)).Fee(weight) > moved/sweepBudgetDivisor
+	return a.Fee() < rate.Fee(weight) &&
+		(a.Cancels || (rate+bitcoin.PerVByte(1)).Fee(weight) > moved/sweepBudgetDivisor)
 }

@@ -76,3 +76,33 @@ func TestConsolidationIgnoresAPayoutThatWaitsForOtherChange(t *testing.T) {
 		t.Errorf("the consolidation bids %v, want its first fee of %v", sweep.Newest().Fee(), sweep.Attempts[0].Fee())
 	}
 }
+
+// TestLateVoteDoesNotSweepInASpike checks rules T11 and W13: the member with the deciding vote chooses the moment.
+func TestLateVoteDoesNotSweepInASpike(t *testing.T) {
+	w, old := rotatedWorld(t, options{validate: always(approval.Later)})
+	w.fundAt(old, repeat(30_000, 10)...)
+	w.setRate(100)
+	w.Approve(w.Proposals(treasury.Name)[0])
+	w.mine(4)
+	w.setRate(2)
+	w.step(2)
+	if sweeps := w.ledger(treasury.KindSweep); len(sweeps) != 1 || sweeps[0].Fee > 3000 {
+		t.Errorf("sweeps = %+v, want one that costs at most 1 %%", sweeps)
+	}
+}
+
+// TestCancelledSweepKeepsItsValueInASpike checks rule T11. No payout waits for the stuck cancellation.
+func TestCancelledSweepKeepsItsValueInASpike(t *testing.T) {
+	w, old := rotatedWorld(t, options{})
+	w.fundAt(old, 12_000)
+	w.setRate(100)
+	w.MustDecide(wallet.Name, wallet.CancelProposal(1))
+	w.pay(listWithRest("all"))
+	w.step(4)
+	w.wantState("all", treasury.Confirmed)
+	w.setRate(2)
+	w.step(1)
+	if got := w.ledger(wallet.KindCancellation); len(got) != 1 || got[0].Fee > 3000 {
+		t.Errorf("cancellations = %+v, want one that costs at most a quarter", got)
+	}
+}

@@ -32,8 +32,8 @@ type sweepState struct {
 	draft module.ProposalID
 	utxos []wire.OutPoint
 
-	// isRoutine is true if the draft is a consolidation that no payout needs.
-	isRoutine bool
+	// isNeeded is true if the draft was opened for a payout that needs too many inputs.
+	isNeeded bool
 
 	// notBefore is the lowest height at which the module may open the next sweep proposal.
 	notBefore bitcoin.Height
@@ -74,11 +74,15 @@ func (m *Module) sweepable(named []wire.OutPoint) (utxos []chain.Output, err err
 			utxos = append(utxos, utxo)
 		}
 	}
-	if !isWorthSweeping(utxos, rate) || m.mixesRetiredKey(utxos) || m.sweep.isRoutine && rate > consolidationRate {
+	if !isWorthSweeping(utxos, rate) || m.mixesRetiredKey(utxos) ||
+		!m.isSweepNeeded() && utxos[0].Key == m.conditions().key && rate > consolidationRate {
 		return nil, ErrSweep
 	}
 	return utxos, nil
 }
+
+// isSweepNeeded reports whether a payout may be waiting for the draft.
+func (m *Module) isSweepNeeded() bool { return m.sweep.isNeeded && len(m.book.queue()) > 0 }
 
 func sweepFee(utxos []chain.Output, rate bitcoin.SatPerKWU) bitcoin.Sat {
 	return rate.Fee(txWeight(len(utxos), changeWeight))
@@ -123,6 +127,5 @@ func (m *Module) updateSweep(env module.Env, s *pass) {
 	for _, utxo := range utxos {
 		r.UTXOs = append(r.UTXOs, utxo.OutPoint)
 	}
-	m.sweep = sweepState{draft: env.Draft(codec.Write(r.form)), utxos: r.UTXOs}
-	m.sweep.isRoutine = !s.wantsSweep && utxos[0].Key == m.conditions().key
+	m.sweep = sweepState{draft: env.Draft(codec.Write(r.form)), utxos: r.UTXOs, isNeeded: s.wantsSweep}
 }
