@@ -30,15 +30,6 @@ var (
 	ErrOverhead = errors.New("the transactions' overhead would exceed 1 % of the total paid")
 )
 
-// PlanPayday chooses the payees among the owners of 1 to [MaxPaydayInputs] UTXOs.
-//
-// An account is paid if it is payable and its own output costs at most 1 % of its balance at the fee rate, or 10 % if
-// it has had no credit for terms.IdleAfter blocks at this height. The largest of these accounts are paid, up to
-// [MaxPaydayPayees] and [MaxPaydayOutputSize]. An error wraps [ErrNoPayees], [ErrOverhead] or [ErrTable].
-func PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.Height, terms Terms) (*Payday, error) {
-	return Limit{}.PlanPayday(inputs, rate, height, terms)
-}
-
 // A Limit bounds what one payday pays in total and to each payee, before fees. An amount of 0 means no limit.
 type Limit struct{ Total, Payee bitcoin.Sat }
 
@@ -48,9 +39,15 @@ func (l Limit) Allows(p *Payday) bool {
 		(l.Payee == 0 || !slices.ContainsFunc(p.Payees(), func(a Account) bool { return a.Amount > l.Payee }))
 }
 
-// PlanPayday is like the function [PlanPayday], but stays within the limit. It cuts the largest balances down to one
-// amount, and leaves their rest in the carry. No payee is cut below its [Threshold] to make room for a smaller payee.
-func (l Limit) PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.Height, terms Terms) (*Payday, error) {
+// PlanPayday chooses the payees among the owners of 1 to [MaxPaydayInputs] UTXOs.
+//
+// An account is paid if it is payable and its own output costs at most 1 % of its balance at the fee rate, or 10 % if
+// it has had no credit for terms.IdleAfter blocks at this height. The largest of these accounts are paid, up to
+// [MaxPaydayPayees] and [MaxPaydayOutputSize]. An error wraps [ErrNoPayees], [ErrOverhead] or [ErrTable].
+//
+// To stay within the limit, it cuts the largest balances down to one amount, and leaves their rest in the carry. No
+// payee is cut below its [Threshold] to make room for a smaller payee.
+func PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.Height, terms Terms, l Limit) (*Payday, error) {
 	isWorthPaying := func(a Account) bool {
 		limit := percent(1, a.Amount)
 		if uint64(height) >= uint64(a.Credited)+uint64(terms.IdleAfter) {

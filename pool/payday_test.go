@@ -67,7 +67,7 @@ func pay(t *testing.T, p *Payment, fee bitcoin.Sat) *Transaction {
 
 func plan(t *testing.T, satPerVByte int64, inputs ...UTXO) *Payday {
 	t.Helper()
-	p, err := PlanPayday(inputs, bitcoin.PerVByte(satPerVByte), 10, testTerms)
+	p, err := PlanPayday(inputs, bitcoin.PerVByte(satPerVByte), 10, testTerms, Limit{})
 	if err != nil {
 		t.Fatalf("PlanPayday at %d sat/vB: %v", satPerVByte, err)
 	}
@@ -106,7 +106,7 @@ func TestEverySatoshiKeepsItsOwnerThroughRandomHistories(t *testing.T) {
 				waiting, credited = append(waiting, utxoOf(step, table)), Join(credited, table)
 			case action == 2:
 				rate := bitcoin.LowestFeeRate << random.IntN(8)
-				p, err := PlanPayday(waiting, rate, bitcoin.Height(random.IntN(2000)), testTerms)
+				p, err := PlanPayday(waiting, rate, bitcoin.Height(random.IntN(2000)), testTerms, Limit{})
 				if errors.Is(err, ErrNoPayees) || errors.Is(err, ErrOverhead) {
 					continue
 				}
@@ -253,7 +253,7 @@ func TestPaydayThreshold(t *testing.T) {
 		{Account{miner(0), 619, 4000}, false},
 	} {
 		inputs := []UTXO{utxoOf(1, NewTable([]Account{rich, c.account}))}
-		p := must(PlanPayday(inputs, bitcoin.PerVByte(2), 5000, testTerms))
+		p := must(PlanPayday(inputs, bitcoin.PerVByte(2), 5000, testTerms, Limit{}))
 		if paid := p.Payees().Find(c.account.ID).Amount > 0; paid != c.paid {
 			t.Errorf("%v at height 5000 and 2 sat/vB: paid = %t, want %t", c.account, paid, c.paid)
 		}
@@ -269,14 +269,14 @@ func TestLargestPayeeFillsACarryThatWouldBeDust(t *testing.T) {
 
 func TestNoPaydaySaysWhy(t *testing.T) {
 	for amount, want := range map[bitcoin.Sat]error{3000: ErrNoPayees, 17_899: ErrOverhead, 17_900: nil} {
-		_, err := PlanPayday([]UTXO{utxoOf(1, tableOf(1, each(amount)))}, bitcoin.MinFeeRate, 10, testTerms)
+		_, err := PlanPayday([]UTXO{utxoOf(1, tableOf(1, each(amount)))}, bitcoin.MinFeeRate, 10, testTerms, Limit{})
 		if !errors.Is(err, want) {
 			t.Errorf("a payday for one balance of %d sat: %v, want %v", amount, err, want)
 		}
 	}
 	wrong := utxoOf(1, tableOf(1, each(1e6)))
 	wrong.Value++
-	_, planErr := PlanPayday([]UTXO{wrong}, bitcoin.MinFeeRate, 10, testTerms)
+	_, planErr := PlanPayday([]UTXO{wrong}, bitcoin.MinFeeRate, 10, testTerms, Limit{})
 	_, pageErr := PayPage(wrong)
 	_, renewErr := Renew(wrong, poolKey.script())
 	_, willErr := NewWill(wrong, testTerms)
@@ -322,7 +322,7 @@ func TestTheThresholdIsTheSmallestBalanceThatAPaydayPays(t *testing.T) {
 			threshold, _ := Threshold(miner(i), rate)
 			for amount, want := range map[bitcoin.Sat]bool{threshold - 1: false, threshold: true} {
 				table := NewTable([]Account{{miner(i), amount, 1}, {miner(9), 100_000_000, 1}})
-				plan := must(PlanPayday([]UTXO{utxoOf(1, table)}, rate, 2, testTerms))
+				plan := must(PlanPayday([]UTXO{utxoOf(1, table)}, rate, 2, testTerms, Limit{}))
 				if got := plan.Payees().Find(miner(i)).Amount > 0; got != want {
 					t.Errorf("%d sat at %v: paid is %t, but the threshold is %d", amount, rate, got, threshold)
 				}
@@ -342,7 +342,7 @@ func TestLimitedPaydayKeepsTheRestAndCanBeRebuilt(t *testing.T) {
 	}
 	inputs := []UTXO{utxoOf(1, table)}
 	for _, limit := range []Limit{{Payee: 9000}, {Total: 4_507_000, Payee: 10_300}, {Total: table.Sum() - 1}} {
-		p := must(limit.PlanPayday(inputs, bitcoin.MinFeeRate, 10, testTerms))
+		p := must(PlanPayday(inputs, bitcoin.MinFeeRate, 10, testTerms, limit))
 		if !limit.Allows(p) || p.Carry.Sum() < poolDust || !slices.Equal(Join(p.Payees(), p.Carry), table) {
 			t.Errorf("%+v: %v are paid and %v carried, of %v", limit, p.paid(), p.Carry.Sum(), table.Sum())
 		}
@@ -359,12 +359,32 @@ func TestLargeBalancesDoNotUseUpALimit(t *testing.T) {
 	inputs := []UTXO{utxoOf(1, table)}
 	want := slices.Clone(table)
 	want[0].Amount, want[1].Amount = 510_000, 510_000
-	p := must(Limit{Total: 2_000_000}.PlanPayday(inputs, bitcoin.MinFeeRate, 10, testTerms))
+	p := must(PlanPayday(inputs, bitcoin.MinFeeRate, 10, testTerms, Limit{Total: 2_000_000}))
 	if !slices.Equal(p.Payees(), want) {
 		t.Errorf("payees = %v, want %v", p.Payees(), want)
 	}
-	p = must(Limit{Total: 100_000}.PlanPayday(inputs, bitcoin.MinFeeRate, 10, testTerms))
+	p = must(PlanPayday(inputs, bitcoin.MinFeeRate, 10, testTerms, Limit{Total: 100_000}))
 	if p.paid() < 95_000 || p.paid() > 100_000 {
 		t.Errorf("a limit of 100000 sat pays %v, want nearly that much", p.paid())
+	}
+}
+
+// TestLimitIsUsedAndNeverExceeded checks rule P9 for random balances, limits and fee rates.
+func TestLimitIsUsedAndNeverExceeded(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 1))
+	upTo := func(bits int) bitcoin.Sat { return 1 + bitcoin.Sat(random.Int64N(1<<random.IntN(bits))) }
+	table := tableOf(60, each(1))
+	for range 300 {
+		for i := range table {
+			table[i].Amount = upTo(28)
+		}
+		inputs, rate := []UTXO{utxoOf(1, table)}, bitcoin.PerVByte(int64(upTo(4)))
+		limit := Limit{Total: 500_000 + upTo(30), Payee: 100_000 + upTo(30)}
+		due := must(PlanPayday(inputs, rate, 10, testTerms, Limit{Payee: limit.Payee})).paid()
+		p := must(PlanPayday(inputs, rate, 10, testTerms, limit))
+		if !limit.Allows(p) || p.paid() < min(due, limit.Total)*9/10 ||
+			!slices.Equal(Join(p.Payees(), p.Carry), table) {
+			t.Fatalf("%+v at %v: %v of %v are paid, and %v carried", limit, rate, p.paid(), due, p.Carry.Sum())
+		}
 	}
 }

@@ -91,7 +91,7 @@ func (m *Module) draftPayday(env module.Env) {
 	}
 	m.nextPayday = now + bitcoin.Height(m.params.PaydayEvery)
 	rate, _ := m.chain.FeeRate()
-	plan, err := pool.PlanPayday(m.draftedUTXOs(p, p.inputs), rate, now, m.paydayTerms())
+	plan, err := pool.PlanPayday(m.draftedUTXOs(p, p.inputs), rate, now, m.paydayTerms(), pool.Limit{})
 	if err != nil {
 		if m.skipped = skipNoPayees; errors.Is(err, pool.ErrOverhead) {
 			m.skipped = skipOverhead
@@ -100,7 +100,7 @@ func (m *Module) draftPayday(env module.Env) {
 	}
 	if limit := m.paydayLimit(env.Committee()); !limit.Allows(plan) {
 		m.skipped = skipLimit
-		if plan, err = limit.PlanPayday(plan.Inputs, rate, now, m.paydayTerms()); err != nil {
+		if plan, err = pool.PlanPayday(plan.Inputs, rate, now, m.paydayTerms(), limit); err != nil {
 			return
 		}
 	}

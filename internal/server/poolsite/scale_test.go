@@ -85,7 +85,7 @@ func (p *largePool) day() (weight bitcoin.Weight, payees int) {
 		inputs = append(inputs, p.newReward())
 	}
 	p.height += bitcoin.Height(params.PaydayEvery)
-	payment := must(pool.PlanPayday(inputs, rate, p.height, params.Terms)).FanOut(p.Key.Script())
+	payment := must(pool.PlanPayday(inputs, rate, p.height, params.Terms, pool.Limit{})).FanOut(p.Key.Script())
 	weight = payment.Weight()
 	fanOut := must(payment.Build(3, rate.Fee(weight)))
 	p.carry, p.pages = nil, nil
