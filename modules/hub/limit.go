@@ -48,7 +48,8 @@ func (s *state) setLimit(member module.MemberID, limit limitStatement) {
 }
 
 // paydayLimit returns the highest total and the highest amount for one payee that t members allow. It takes each by
-// itself, so that f faulty members can push neither below the limits of all honest members.
+// itself, so that f faulty members can push neither below the limits of all honest members. The backoff lowers
+// them further, but not below what every member allows.
 func (s *state) paydayLimit(committee module.Committee) pool.Limit {
 	var totals, payees []bitcoin.Sat
 	for _, member := range committee.Members {
@@ -56,10 +57,36 @@ func (s *state) paydayLimit(committee module.Committee) pool.Limit {
 		totals = append(totals, cmp.Or(l.Total, bitcoin.MaxMoney))
 		payees = append(payees, cmp.Or(l.Payee, bitcoin.MaxMoney))
 	}
-	slices.Sort(totals)
-	slices.Sort(payees)
-	i := len(committee.Members) - committee.Threshold()
-	return pool.Limit{Total: totals[i], Payee: payees[i]}
+	choose := func(limits []bitcoin.Sat, backoff bitcoin.Sat) bitcoin.Sat {
+		slices.Sort(limits)
+		return max(limits[0], min(limits[len(limits)-committee.Threshold()], cmp.Or(backoff, bitcoin.MaxMoney)))
+	}
+	return pool.Limit{Total: choose(totals, s.backoff.Total), Payee: choose(payees, s.backoff.Payee)}
+}
+
+// backOff halves the next draft after p has lacked votes, because a member may state a high limit and never vote. It
+// cuts no payee below the amount that is worth its fee.
+func (m *Module) backOff(p payday) {
+	if !m.hasLackedVotes { // A pause or an outage also costs a draft.
+		m.hasLackedVotes = true
+		return
+	}
+	rate, _ := m.chain.FeeRate()
+	m.backoff = pool.Limit{Total: p.amount / 2}
+	for _, a := range m.tables.get(p.payees) {
+		least, _ := pool.Threshold(a.ID, rate)
+		m.backoff.Payee = max(m.backoff.Payee, a.Amount/2, least)
+	}
+}
+
+// relaxBackoff lets paydays grow again after each decision, because the missing member may have returned.
+func (s *state) relaxBackoff() {
+	if s.skipped != skipLimit {
+		s.hasLackedVotes, s.backoff = false, pool.Limit{}
+		return
+	}
+	s.backoff.Total = min(2*s.backoff.Total, bitcoin.MaxMoney)
+	s.backoff.Payee = min(2*s.backoff.Payee, bitcoin.MaxMoney)
 }
 
 // limitStatements returns this member's limit if the state lacks it.

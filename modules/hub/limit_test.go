@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestLimitSlowsPaydays checks rules P9 and P20: what exceeds a limit is paid on the next day. One member's tiny limit
@@ -58,4 +59,56 @@ func TestRefusedPaydayIsReported(t *testing.T) {
 		m.Vote(w.Proposals(hub.Name)[0], false)
 	}
 	w.wantWait(3, approval.WaitRefused)
+}
+
+// TestUnequalLimitsDoNotStopPaydays checks rule P9. The last member never votes, whatever limits it states.
+func TestUnequalLimitsDoNotStopPaydays(t *testing.T) {
+	for name, limits := range map[string][4]approval.Limits{
+		"one low limit":  {{Spend: btc}},
+		"crossed limits": {{Spend: 2 * btc}, {Payee: btc}},
+		"misleading":     {{Spend: btc}, {}, {}, {Payee: 1}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			params := testParams
+			params.RenewAfter, params.Terms.WillDelay = 250, 300 // no renewal voids a draft
+			w := newWorld(t, setup{params: params, unchecked: name != "misleading"})
+			for i, m := range w.Members {
+				if err := m.App.approval.SetLimits(limits[i]); err != nil {
+					t.Fatal(err)
+				}
+			}
+			w.pause(3)
+			w.reward(4*btc, weights{"whale": 3, "alice": 1})
+			w.skip(99)
+			for range 3 {
+				w.skip(int(testParams.PaydayEvery))
+			}
+			w.mine(2)
+			if got := w.market.Balance(market.Script("alice")); got < btc/2-10_000 {
+				t.Errorf("after three days the small miner has %v, want half a bitcoin or more", got)
+			}
+		})
+	}
+}
+
+// TestPaydaysRecoverFromTheBackoff checks rule P9: one member's tiny limit gains no lasting power from a pause.
+func TestPaydaysRecoverFromTheBackoff(t *testing.T) {
+	level.Need(t, level.CI)
+	w := newWorld(t, setup{unchecked: true})
+	if err := w.Members[3].App.approval.SetLimits(approval.Limits{Spend: 1}); err != nil {
+		t.Fatal(err)
+	}
+	w.pause(0)
+	w.reward(btc, weights{"alice": 1})
+	w.skip(99)
+	for day := range 5 { // all and a half are drafted, and then a quarter, a half and the rest are paid
+		if w.skip(int(testParams.PaydayEvery)); day > 1 {
+			w.unpause()
+			w.sync()
+			w.mine(2)
+		}
+	}
+	if got := w.market.Balance(market.Script("alice")); got < btc-10_000 {
+		t.Errorf("after three paydays the miner has %v, want 1 BTC less fees", got)
+	}
 }

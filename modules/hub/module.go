@@ -67,6 +67,11 @@ type state struct {
 	// limits holds the last limitStatement of each member of the committee that has made one.
 	limits []memberLimit
 
+	// hasLackedVotes is true if a draft was refused or has expired since the last payday that paid all that was due.
+	// Each further such draft sets backoff, which bounds the next draft, to half of its amounts.
+	hasLackedVotes bool
+	backoff        pool.Limit
+
 	// queued is what [Module.Queued] returns.
 	queued bitcoin.Sat
 
@@ -88,7 +93,8 @@ func (s *state) form(c *codec.Codec) {
 	codec.Int(c, 4, &s.nextPayday)
 	codec.Int(c, 1, &s.skipped)
 	codec.List(c, 1, &s.limits, func(l *memberLimit) { l.form(c) })
-	codec.Int(c, 8, &s.queued)
+	c.Bool(&s.hasLackedVotes)
+	codec.Int(c, 8, &s.backoff.Total, &s.backoff.Payee, &s.queued)
 	s.header.form(c)
 	c.Bool(&s.changed)
 	c.Bool(&s.blocked)

@@ -69,6 +69,9 @@ func (m *Module) draftPayday(env module.Env) {
 	now := m.chain.MaxHeight()
 	switch p, ok := m.payday(m.draft); {
 	case ok && (now >= m.nextPayday || m.checkInputs(p) != nil):
+		if now >= m.nextPayday {
+			m.backOff(p)
+		}
 		env.Withdraw(m.draft)
 		env.Emit(PaydayVoided{Proposal: m.draft})
 		m.draft = 0
@@ -77,6 +80,7 @@ func (m *Module) draftPayday(env module.Env) {
 		}
 	case ok && !env.IsOpen(m.draft): // Members have refused it, so the next draft waits for the next day.
 		m.draft, m.skipped = 0, skipRefused
+		m.backOff(p)
 	}
 	if now < m.nextPayday || m.blocked {
 		return
@@ -101,6 +105,7 @@ func (m *Module) draftPayday(env module.Env) {
 	if limit := m.paydayLimit(env.Committee()); !limit.Allows(plan) {
 		m.skipped = skipLimit
 		if plan, err = pool.PlanPayday(plan.Inputs, rate, now, m.paydayTerms(), limit); err != nil {
+			m.backoff = pool.Limit{} // Otherwise no payday would ever relax it.
 			return
 		}
 	}
@@ -196,6 +201,7 @@ func (m *Module) decidePayday(env module.Env, motion module.Motion) error {
 		m.setRewardState(op, pool.Carry)
 	}
 	m.draft, m.nextPayday = 0, m.chain.MaxHeight()+bitcoin.Height(m.params.PaydayEvery)
+	m.relaxBackoff()
 	env.Emit(PaydayDecided{Payday: p.export(), Payment: p.payment})
 	return nil
 }
