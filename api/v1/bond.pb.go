@@ -195,7 +195,7 @@ type BondStatus struct {
 	Returns []*BondStatus_Return `protobuf:"bytes,17,rep,name=returns,proto3" json:"returns,omitempty"`
 	// The address that receives the fee reserve. It is empty unless the operators have closed the federation.
 	ClosingAddress string `protobuf:"bytes,18,opt,name=closing_address,json=closingAddress,proto3" json:"closing_address,omitempty"`
-	// Whether blocks hold the last transition and all returns, and the treasury is paid out.
+	// Whether blocks hold the last transition and all returns, and the treasury and the pool are paid out.
 	Closed        bool `protobuf:"varint,19,opt,name=closed,proto3" json:"closed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

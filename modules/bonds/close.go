@@ -77,8 +77,20 @@ func (m *Module) awaitedPayment() string {
 	return ""
 }
 
-// hasFundsLeft reports whether the treasury holds too much for the members to stop.
-func (m *Module) hasFundsLeft() bool { return m.treasury.Remaining() >= bond.MinAmount }
+// SetPool makes [Module.Closing] wait for the paydays of a pool. owed returns what they have yet to pay.
+func (m *Module) SetPool(owed func() bitcoin.Sat) { m.owedToMiners = owed }
+
+// awaitedFunds returns the end of the sentence "The members must run until", or "" if the treasury and the pool are
+// paid out.
+func (m *Module) awaitedFunds() string {
+	if left := m.treasury.Remaining(); left >= bond.MinAmount {
+		return fmt.Sprintf("the operators approve any sweep of a retired key, and pay out the treasury's %v", left)
+	}
+	if m.owedToMiners != nil && m.owedToMiners() >= bond.MinAmount {
+		return fmt.Sprintf("the operators have closed the pool, and paydays have paid its %v", m.owedToMiners())
+	}
+	return ""
+}
 
 // hasEnded reports whether the federation is closing, and needs no further transition.
 func (m *Module) hasEnded() bool {
@@ -89,11 +101,11 @@ func (m *Module) hasEnded() bool {
 }
 
 // Closing returns the address that receives the fee reserve, or "" unless the operators have closed the federation.
-// isDone is true once blocks hold the last transition and the returns that are worth waiting for, and the treasury is
-// paid out (B14).
+// isDone is true once blocks hold the last transition and the returns that are worth waiting for, and the treasury and
+// the pool are paid out (B14).
 func (m *Module) Closing() (reserveTo string, isDone bool) {
-	isIdle := m.hasEnded() && len(m.wallet.Unconfirmed(Name)) == 0 && !m.hasFundsLeft()
-	return m.reserveTo, isIdle && !slices.ContainsFunc(m.dueReturns(), m.delaysClosing)
+	return m.reserveTo, m.hasEnded() && m.awaitedFunds() == "" &&
+		!slices.ContainsFunc(m.dueReturns(), m.delaysClosing)
 }
 
 // delaysClosing reports whether the members must keep running for a return. Anybody can cause a small return whose fee

@@ -39,7 +39,7 @@ func TestClosingReturnsEverything(t *testing.T) {
 	w.decidePayout("payee", 10_000)
 	w.MustDecide(bonds.Name, w.closeProposal("heir"))
 	w.wantNoTransition("while a payout is unconfirmed")
-	w.wantWait(bonds.WaitTransition, true, "while a payout is unconfirmed")
+	w.wantWait(bonds.WaitClosing, true, "while a payout is unconfirmed")
 	w.idle(28)
 	w.mine(6)
 	if renewal := w.verify(2)[1].Descriptor; len(renewal.Bonds) != 2 {
@@ -159,7 +159,7 @@ func TestLastTransitionWaitsForAQueuedPayout(t *testing.T) {
 	w.decidePayout("payee", 40_000)
 	w.MustDecide(bonds.Name, w.closeProposal("heir"))
 	w.wantNoTransition("while a payout is queued")
-	if wait := w.wantWait(bonds.WaitTransition, true, "for the payout"); !strings.Contains(wait.Until, `"payee"`) {
+	if wait := w.wantWait(bonds.WaitClosing, true, "for the payout"); !strings.Contains(wait.Until, `"payee"`) {
 		t.Errorf("the closing waits until %s, want it to name the payout", wait.Until)
 	}
 	w.mine(5)
@@ -182,7 +182,7 @@ func TestLastTransitionWaitsForNoSweep(t *testing.T) {
 	}
 }
 
-// TestClosingOverlooksNoMoney checks rule B14, for an immature donation and for a payment to a retired key.
+// TestClosingOverlooksNoMoney checks rule B14, for an immature donation, a pool and a payment to a retired key.
 func TestClosingOverlooksNoMoney(t *testing.T) {
 	w := newWorld(t, 2)
 	old := w.firstAddress()
@@ -199,10 +199,31 @@ func TestClosingOverlooksNoMoney(t *testing.T) {
 	w.mine(1)
 	w.wantClosed()
 
+	owed := bitcoin.Sat(amount)
+	w.app().bonds.SetPool(func() bitcoin.Sat { return owed })
+	if _, isDone := w.app().bonds.Closing(); isDone {
+		t.Error("the closing is done while miners are unpaid")
+	}
+	owed = 0
+
 	w.market.Pay(old, amount)
 	w.mine(6)
-	w.wantWait(bonds.WaitTransition, true, "with money at a retired key")
+	w.wantWait(bonds.WaitClosing, true, "with money at a retired key")
 	if _, isDone := w.app().bonds.Closing(); isDone {
 		t.Error("the closing is done while a retired key holds money")
+	}
+}
+
+// TestClosingWaitsForNoStuckSmallReturn checks rule B14, for a stranger's payment whose return began at a low fee rate.
+func TestClosingWaitsForNoStuckSmallReturn(t *testing.T) {
+	w := newWorld(t, 2)
+	at := w.market.Pay(w.address(w.Members[0]).Script, 3000)
+	w.mine(6)
+	w.market.SetFeeRate(bitcoin.PerVByte(5))
+	w.mine(1)
+	w.MustDecide(bonds.Name, w.closeProposal("heir"))
+	w.wantReturn(at, "no longer needed", "transaction")
+	if _, isDone := w.app().bonds.Closing(); !isDone {
+		t.Error("the closing waits for a return that cannot confirm")
 	}
 }

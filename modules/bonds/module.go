@@ -51,6 +51,9 @@ type Module struct {
 	wallet   *wallet.Module
 	treasury Treasury
 
+	// owedToMiners is nil without a pool; see SetPool.
+	owedToMiners func() bitcoin.Sat
+
 	state
 
 	// history holds the transitions that are in the chain, by recordKey, without gaps. Only the wallet's calls of

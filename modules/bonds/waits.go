@@ -18,8 +18,11 @@ const (
 	// WaitBond means that deposits are in a block and have not become bonds yet.
 	WaitBond = "deposit_pending"
 
-	// WaitTransition means that a transition is due and cannot begin yet, or that a closing waits for the treasury.
+	// WaitTransition means that a transition is due and cannot begin yet.
 	WaitTransition = "transition_due"
+
+	// WaitClosing means that the closing of the federation waits for the treasury or the pool.
+	WaitClosing = "closing"
 
 	// WaitReserve means that the fee reserve is low, or cannot pay for a transition. Somebody must donate.
 	WaitReserve = "fee_reserve_low"
@@ -62,10 +65,9 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	case errors.Is(err, errReserve):
 		add(WaitReserve, nil, "fees fall or somebody donates to %s (%v)", m.donationAddress(), err)
 	case errors.Is(err, errNotDue) && m.isClosing() && !m.hasEnded():
-		add(WaitTransition, nil, "%s; the last transition then refunds all bonds", m.awaitedPayment())
-	case m.hasEnded() && m.hasFundsLeft():
-		add(WaitTransition, nil, "the operators complete the closing: they approve any sweep of a retired key, and "+
-			"pay out the treasury's remaining %v", m.treasury.Remaining())
+		add(WaitClosing, nil, "%s; the last transition then refunds all bonds", m.awaitedPayment())
+	case m.hasEnded() && m.awaitedFunds() != "":
+		add(WaitClosing, nil, "%s", m.awaitedFunds())
 	case errors.Is(err, errNotDue), errors.Is(err, errOpen), errors.Is(err, errFounders), m.key == [33]byte{}:
 		// Nothing is due, or another wait explains the delay.
 	default:

@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -17,6 +18,23 @@ func CloseProposal() []byte { return encode(new(closeProposal)) }
 // IsClosing reports whether the operators have closed the pool.
 func (m *Module) IsClosing() bool { return m.closing }
 
+// isTooSmall reports whether the last payday was skipped because it was not worth its fees.
+func (s *state) isTooSmall() bool { return s.skipped == skipNoPayees || s.skipped == skipOverhead }
+
+// Owed returns the value of the pool's UTXOs. It leaves out a carry that not even a closed pool's last try could pay,
+// because its balances may never be worth their fees (B14).
+func (m *Module) Owed() (sum bitcoin.Sat) {
+	isExhausted := m.closing && m.isTooSmall()
+	for _, r := range m.records.All() {
+		utxo, exists := m.unspent(r.outPoint)
+		_, isHeld := m.cancelledIn(r)
+		if isLeft := isExhausted && r.state == pool.Carry && m.wallet.IsFree(utxo) && !isHeld; exists && !isLeft {
+			sum += r.value
+		}
+	}
+	return sum
+}
+
 func (m *Module) checkClose() error {
 	if m.closing {
 		return module.ErrDecided
@@ -30,6 +48,9 @@ func (m *Module) decideClose() error {
 		return err
 	}
 	m.closing, m.changed = true, true
+	if m.isTooSmall() { // under the old terms
+		m.skipped = notSkipped
+	}
 	return nil
 }
 

@@ -32,3 +32,18 @@ func TestClosingPaysTheSmallBalances(t *testing.T) {
 		t.Errorf("a second closing gave %v, want ErrDecided", err)
 	}
 }
+
+// TestClosedPoolOwesNoUnpayableCarry checks rule B14: the carry counts until a payday has tried the closing's terms.
+func TestClosedPoolOwesNoUnpayableCarry(t *testing.T) {
+	w := newWorld(t, setup{unchecked: true})
+	w.reward(btc, weights{"alice": uint64(btc) - 1800, "bob": 600, "carol": 600, "dave": 600})
+	w.skip(99)
+	w.mine(2)
+	w.skipTo(w.hub().NextPayday())
+	w.MustDecide(hub.Name, hub.CloseProposal())
+	before := w.hub().Owed()
+	w.skipTo(w.hub().NextPayday())
+	if after := w.hub().Owed(); before != 1800 || after != 0 || len(w.hub().UTXOs()) != 1 {
+		t.Errorf("the pool owes %v and then %v of %+v, want its carry and then nothing", before, after, w.hub().UTXOs())
+	}
+}

@@ -175,7 +175,7 @@ func (r *Reactor) paydayWaits(local module.Local, l *waitList) {
 		l.addf(WaitLimit, slices.DeleteFunc(slices.Clone(local.Committee().Members), unlimited),
 			"the paydays from block %d on pay what limits have held back; operators can raise their limits",
 			m.nextPayday)
-	case m.skipped != notSkipped && l.count[WaitPayday] > 0:
+	case m.isTooSmall() && l.count[WaitPayday] > 0:
 		cause := map[skip]error{skipNoPayees: pool.ErrNoPayees, skipOverhead: pool.ErrOverhead}[m.skipped]
 		l.addf(WaitTooSmall, nil, "balances grow or fees fall; the last payday was skipped because %v", cause)
 	}

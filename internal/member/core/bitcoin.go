@@ -169,6 +169,9 @@ func (c *Core) hubModule(b *Bitcoin) ([]module.Instance, error) {
 		return nil, ErrNoPublisher
 	}
 	b.Hub = hub.New(c.cfg.Charter, b.Chain, b.Wallet, params)
+	if b.Bonds != nil {
+		b.Bonds.SetPool(b.Hub.Owed)
+	}
 	b.HubReactor = hub.NewReactor(b.Hub, hub.ReactorConfig{
 		Chain: b.ChainReactor, Wallet: b.WalletReactor, Approval: b.Approval, Node: c.cfg.Bitcoin.Node, Sign: c.sign,
 		Source: pool.Source, Publisher: pool.Publisher, MaxAccounts: pool.MaxAccounts, PublishDelay: pool.PublishDelay,

@@ -78,6 +78,8 @@ var remedies = []remedy{
 		pb.Wait_REASON_DEPOSIT_MISSING),
 	when(Warning, "'frostfed member bonds' shows the fee reserve, and the address for donations to it",
 		pb.Wait_REASON_TRANSITION_DUE, pb.Wait_REASON_FEE_RESERVE_LOW),
+	when(Warning, "keep the members running, and finish the steps of 'Close a federation' in docs/run/members.md",
+		pb.Wait_REASON_CLOSING),
 	when(Warning, "check that t members' pool nodes agree about the reward; see docs/run/pools.md",
 		pb.Wait_REASON_UNDECIDED, pb.Wait_REASON_CORRECTION),
 	when(Warning, "compare clocks with that member's operator, and enable NTP", pb.Wait_REASON_PEER_CLOCK),
