@@ -131,6 +131,8 @@ const (
 	Wait_REASON_IMPORT Wait_Reason = 49
 	// Small payments are ignored, because the federation is flooded with outputs.
 	Wait_REASON_DUST_FLOOD Wait_Reason = 50
+	// Somebody has paid a retired key in the last 1,008 blocks. The operators must give that payer a current address.
+	Wait_REASON_RETIRED_KEY_PAID Wait_Reason = 123
 	// A payment or its fee bump cannot be signed until enough members are allowed to sign.
 	Wait_REASON_SIGNATURE Wait_Reason = 51
 	// A payment is signed, and is not confirmed yet.
@@ -259,6 +261,7 @@ var (
 		48:  "REASON_FEE_REPORTS",
 		49:  "REASON_IMPORT",
 		50:  "REASON_DUST_FLOOD",
+		123: "REASON_RETIRED_KEY_PAID",
 		51:  "REASON_SIGNATURE",
 		52:  "REASON_UNCONFIRMED",
 		53:  "REASON_AT_LIMIT",
@@ -348,6 +351,7 @@ var (
 		"REASON_FEE_REPORTS":          48,
 		"REASON_IMPORT":               49,
 		"REASON_DUST_FLOOD":           50,
+		"REASON_RETIRED_KEY_PAID":     123,
 		"REASON_SIGNATURE":            51,
 		"REASON_UNCONFIRMED":          52,
 		"REASON_AT_LIMIT":             53,
@@ -489,12 +493,12 @@ var File_frostfed_v1_wait_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xfd\x11\n" +
+	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\x9a\x12\n" +
 	"\x04Wait\x120\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x18.frostfed.v1.Wait.ReasonR\x06reason\x12!\n" +
 	"\fending_event\x18\x02 \x01(\tR\vendingEvent\x120\n" +
 	"\amembers\x18\x03 \x03(\v2\x16.frostfed.v1.MemberRefR\amembers\x12#\n" +
-	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\xc8\x10\n" +
+	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\xe5\x10\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rREASON_MODULE\x10\x01\x12\x14\n" +
@@ -549,7 +553,8 @@ const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\x1aREASON_DEEP_REORGANISATION\x10/\x12\x16\n" +
 	"\x12REASON_FEE_REPORTS\x100\x12\x11\n" +
 	"\rREASON_IMPORT\x101\x12\x15\n" +
-	"\x11REASON_DUST_FLOOD\x102\x12\x14\n" +
+	"\x11REASON_DUST_FLOOD\x102\x12\x1b\n" +
+	"\x17REASON_RETIRED_KEY_PAID\x10{\x12\x14\n" +
 	"\x10REASON_SIGNATURE\x103\x12\x16\n" +
 	"\x12REASON_UNCONFIRMED\x104\x12\x13\n" +
 	"\x0fREASON_AT_LIMIT\x105\x12\x16\n" +

@@ -6,7 +6,6 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/modules/keys"
-	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // A watchedKey is a usable treasury key with its watched addresses.
@@ -112,24 +111,5 @@ func (m *Module) followKeys() {
 			m.revision++
 		}
 		i++
-	}
-}
-
-// reportRetired emits RetiredKeyPaid if a third party pays a retired key in block (C10).
-func (m *Module) reportRetired(env module.Env, block *Block) {
-	var paid RetiredKeyPaid
-	for _, tx := range block.Txs {
-		for _, output := range tx.Creates {
-			if len(tx.Spends) > 0 || !m.IsRetired(output.Key) {
-				continue
-			}
-			paid.Total += output.Value
-			if output.Value > paid.Largest.Value {
-				paid.Largest = output
-			}
-		}
-	}
-	if paid.Total > 0 {
-		env.Emit(paid)
 	}
 }

@@ -88,6 +88,9 @@ type state struct {
 	// treasury holds the usable treasury keys, oldest first.
 	treasury []*watchedKey
 
+	// stray is the payment to a retired key that the status names, or zero. Only reportRetired changes it.
+	stray strayPayment
+
 	// partial holds the decided parts of a next block that does not fit into one finding.
 	partial partialBlock
 
@@ -127,6 +130,7 @@ func (s *state) form(c *codec.Codec) {
 		codec.Number(c, &s.outliers[i])
 	}
 	codec.List(c, 4, &s.treasury, func(k **watchedKey) { codec.New(c, k).form(c) })
+	s.stray.form(c)
 	s.partial.form(c)
 	codec.List(c, 4, &s.imports, func(p *pendingImport) { p.form(c) })
 	codec.List(c, 1, &s.reports, func(r *memberReport) { r.form(c) })

@@ -22,6 +22,7 @@ const (
 	WaitFees       = "fee_reports"         // too few members have reported fees
 	WaitImport     = "import"              // members must look up an output
 	WaitFlood      = "dust_flood"          // small payments are ignored
+	WaitRetired    = "retired_key_paid"    // a payer still uses an address of a retired key
 )
 
 // ErrNotReady is wrapped by the errors of [Reactor.Ready].
@@ -104,5 +105,5 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 			floodStart, r.state.outputs.Len(), minimum)
 		waits = append(waits, module.Wait{Reason: WaitFlood, Until: until})
 	}
-	return waits
+	return append(waits, r.state.retiredWaits()...)
 }

@@ -88,6 +88,14 @@ func TestRetiredKeyIsStillWatched(t *testing.T) {
 	if !c.restored().IsRetired(old) {
 		t.Error("a snapshot has lost the retirement")
 	}
+	c.mine(payTx(address))
+	later := c.restored()
+	if waits := later.retiredWaits(); len(waits) != 1 || later.stray.value != 5000 {
+		t.Errorf("waits = %v, want one for the largest payment", waits)
+	}
+	if later.maxHeight += strayWeek; later.retiredWaits() != nil {
+		t.Error("the wait lasts for more than a week")
+	}
 	c.show(genesis.mineEmpty(5))
 	c.wantBalance(0)
 }

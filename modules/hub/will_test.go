@@ -491,6 +491,7 @@ func TestOldAddressWorksAndCertifiesTheNext(t *testing.T) {
 	w.skip(99)
 	w.mine(3)
 	w.wantPaid("alice", btc, 1)
+	w.wantWait(0, chain.WaitRetired)
 	if alerts, n := count[chain.RetiredKeyPaid](w), count[hub.RenewalBegun](w); alerts != 1 || n != 1 {
 		t.Errorf("the reward at a retired key has caused %d alerts and %d renewals, want one of each", alerts, n)
 	}

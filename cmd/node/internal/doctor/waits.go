@@ -62,6 +62,8 @@ var remedies = []remedy{
 		pb.Wait_REASON_CHAIN_BEHIND, pb.Wait_REASON_NODE_BEHIND, pb.Wait_REASON_CHAIN_FORK),
 	when(Warning, "ask payers for larger amounts; 'frostfed wallet import' adds a payment that was ignored",
 		pb.Wait_REASON_DUST_FLOOD),
+	when(Warning, "find the payer in 'frostfed wallet history', and give it an address "+
+		"from 'frostfed wallet address' or 'frostfed pool status'", pb.Wait_REASON_RETIRED_KEY_PAID),
 	when(Warning, "wait for lower fees; t operators lift fee_max by raising policy.fee_max and restarting, "+
 		"and a payout's ceiling with 'frostfed payout bump'", pb.Wait_REASON_AT_LIMIT),
 	when(Warning, "'frostfed payout list' shows the payouts; do not pay them in another way",
