@@ -6,9 +6,11 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
+	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 func (w *world) wantCancellation(id wallet.PaymentID, want wallet.Cancellation) {
@@ -130,4 +132,31 @@ func TestClosingDoesNotShortenTheDayForCorrections(t *testing.T) {
 	w.MustDecide(hub.Name, hub.CloseProposal())
 	w.mine(3)
 	w.wantUnpaid("thief")
+}
+
+// TestOrphanedPaydayCanBeCancelled checks rule W16, for a payday of the carry of a fan-out that leaves its block. That
+// fan-out either returns or is replaced.
+func TestOrphanedPaydayCanBeCancelled(t *testing.T) {
+	level.Need(t, level.CI)
+	for _, returns := range []bool{true, false} {
+		w := newWorld(t, setup{unchecked: true, limits: approval.Limits{Spend: btc}})
+		w.reward(2*btc, weights{"alice": 1})
+		w.skip(99)
+		first, parent := w.payments()[0].ID, w.market.Mempool()[0]
+		w.mine(2)
+		w.skipTo(w.hub().NextPayday())
+		second := w.payments()[0].ID
+		w.reorg(w.market.Depth(parent.TxHash()))
+		w.MustDecide(wallet.Name, wallet.CancelProposal(second))
+		w.wantCancellation(second, wallet.CancellationPending)
+		if returns {
+			w.reorg(1, parent)
+		} else {
+			w.market.Evict(parent.TxHash())
+			w.MustDecide(wallet.Name, wallet.CancelProposal(first))
+			w.sync()
+		}
+		w.mine(2)
+		w.wantCancellation(second, wallet.CancellationSucceeded)
+	}
 }

@@ -202,7 +202,7 @@ func (m owner) Confirmed(module.Env, wallet.Payment)     { m.changed = true }
 func (m owner) Unconfirmed(module.Env, wallet.Payment)   { m.changed = true }
 
 func (m owner) Ended(_ module.Env, p wallet.Payment) {
-	if p.Newest().Cancels && (p.State == wallet.Dead || p.Mined().Cancels) {
+	if p.Cancellation() != wallet.NotCancelled && (p.State == wallet.Dead || p.Mined().Cancels) {
 		m.reopen(p)
 	}
 	m.changed = true

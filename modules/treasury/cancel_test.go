@@ -204,3 +204,24 @@ func TestCancellingOnePayoutDoesNotLiftFeeMax(t *testing.T) {
 		t.Errorf("the replacement pays %v, want at most %v", a.Fee(), feeMax.Fee(a.Weight()))
 	}
 }
+
+// TestOrphanedSweepIsCancelledWhenItsInputReturns checks rule W16.
+func TestOrphanedSweepIsCancelledWhenItsInputReturns(t *testing.T) {
+	w, old := rotatedWorld(t, options{})
+	deposit := w.fundAt(old, btc, btc)
+	if err := w.market.Reorg(w.market.Depth(deposit.TxHash())); err != nil {
+		t.Fatal(err)
+	}
+	w.sync()
+	w.MustDecide(wallet.Name, wallet.CancelProposal(1))
+	p, _ := w.node().wallet.Payment(1)
+	if p.State != wallet.Orphaned || p.Cancellation() != wallet.CancellationPending {
+		t.Fatalf("the sweep is %v and its cancellation %q, want orphaned and pending", p.State, p.Cancellation())
+	}
+	w.Members[0].Restart()
+	w.mineTx(deposit)
+	w.mine(1)
+	if p, _ = w.node().wallet.Payment(1); p.Cancellation() != wallet.CancellationSucceeded {
+		t.Errorf("the cancellation is %q, want it in a block", p.Cancellation())
+	}
+}

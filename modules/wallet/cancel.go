@@ -38,11 +38,12 @@ const (
 // Cancellation returns how the cancellation of the whole payment stands.
 func (p Payment) Cancellation() Cancellation {
 	switch {
-	case !p.Newest().Cancels:
+	case !p.isCancelled && !p.Newest().Cancels:
 		return NotCancelled
 	case p.State.IsUnconfirmed():
 		return CancellationPending
-	case (p.State == Confirmed || p.State == Settled) && p.Mined().Cancels:
+	case (p.State == Confirmed || p.State == Settled) && p.Mined().Cancels,
+		p.State == Conflicted && len(p.ancestry) > 0: // the conflict input cannot return
 		return CancellationSucceeded
 	}
 	return CancellationFailed
@@ -68,11 +69,28 @@ func (m *Module) prepareCancel(id PaymentID) (func(module.Env), error) {
 	case !isCanceller || owner.Purpose(p) == "":
 		return nil, fmt.Errorf("%w: payment %d is neither a sweep nor the first transaction of a payday; "+
 			"cancel a payout by its ID", ErrCannotCancel, id)
-	case p.Newest().Cancels:
+	case p.isCancelled:
 		return nil, module.Decided(fmt.Errorf("%w: payment %d was cancelled before", ErrCannotCancel, id))
-	case p.State != Pending && p.State != Broken:
+	case !p.State.IsUnconfirmed():
 		return nil, fmt.Errorf("%w: payment %d is %v", ErrCannotCancel, id, p.State)
 	}
+	if p.isCancelled = true; p.State == Orphaned {
+		return func(module.Env) { m.put(p) }, nil
+	}
+	return m.prepareCancellation(owner, p)
+}
+
+// resumeCancellation adds the attempt that cancels a payment whose conflict input has returned.
+func (m *Module) resumeCancellation(env module.Env, p Payment) {
+	if owner, ok := m.owners[p.Owner].(Canceller); ok {
+		if add, err := m.prepareCancellation(owner, p); err == nil {
+			add(env)
+		}
+	}
+}
+
+// prepareCancellation returns the function that adds the owner's cancellation to a pending or broken payment.
+func (m *Module) prepareCancellation(owner Canceller, p Payment) (func(module.Env), error) {
 	quote, err := m.QuoteReplacement(p)
 	if err != nil {
 		return nil, err

@@ -198,8 +198,8 @@ func withoutID(sorted []PaymentID, id PaymentID) []PaymentID {
 	return slices.Delete(sorted, i, i+1)
 }
 
-// EndEntry tries to build new attempts for the payments that have lost an input (state Broken). It does so only if the
-// wallet has changed since the last try.
+// EndEntry tries to build new attempts for the payments that have lost an input (state Broken), or were cancelled while
+// they were orphaned. It does so only if the wallet has changed since the last try.
 func (m *Module) EndEntry(env module.Env) {
 	if rate, _ := m.chain.FeeRate(); rate != m.rate || m.chain.FeeMax() != m.feeMax {
 		m.rate, m.feeMax = rate, m.chain.FeeMax()
@@ -209,11 +209,13 @@ func (m *Module) EndEntry(env module.Env) {
 		return
 	}
 	for _, p := range m.Unconfirmed("") {
-		if p.State != Broken {
-			continue
-		}
-		if next, err := m.rebuild(p); err == nil {
-			m.owners[p.Owner].Attempted(env, m.add(env, p, next))
+		switch {
+		case p.isCancelled && !p.Newest().Cancels && p.State != Orphaned:
+			m.resumeCancellation(env, p)
+		case p.State == Broken:
+			if next, err := m.rebuild(p); err == nil {
+				m.owners[p.Owner].Attempted(env, m.add(env, p, next))
+			}
 		}
 	}
 	m.rebuiltAt = m.revision

@@ -81,6 +81,9 @@ type Payment struct {
 	// the whole fee of a large attempt, so fee_max and the ceiling apply only to what later attempts pay beyond it.
 	outbid bitcoin.Sat
 
+	// isCancelled is true once the operators have decided Cancel. An orphaned payment gets the attempt for it later.
+	isCancelled bool
+
 	// ancestry holds the inputs of the disconnected transactions from which a missing conflict input descends. It is
 	// empty while the conflict input exists.
 	ancestry []link

@@ -44,6 +44,7 @@ func (p *Payment) form(c *codec.Codec) {
 	codec.Bytes(c, 1, &p.Owner)
 	bitcoin.FormOutPoint(c, &p.Conflict)
 	c.Bool(&p.Exempt)
+	c.Bool(&p.isCancelled)
 	codec.Int(c, 1, &p.State)
 	c.Check(Pending <= p.State && p.State <= Conflicted)
 	codec.Int(c, 4, &p.Height, &p.NextBump)

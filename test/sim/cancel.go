@@ -51,7 +51,8 @@ func (a *audit) checkCancellations(n *Node) {
 	for _, p := range filter(a.payments, (*payment).isCancelledDraft) {
 		state, isOpen := b.Wallet.Payment(p.id)
 		depth := p.cancellationDepth()
-		if isOpen && (depth > 0) != (state.Cancellation() == wallet.CancellationSucceeded) {
+		isVoid := state.State == wallet.Conflicted && a.market.Depth(state.Conflict.Hash) == 0
+		if isOpen && (depth > 0 || isVoid) != (state.Cancellation() == wallet.CancellationSucceeded) {
 			a.world.failf("W16: the cancellation of %v is %s at a depth of %d", p, state.Cancellation(), depth)
 		}
 	}
