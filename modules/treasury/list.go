@@ -47,24 +47,28 @@ func (m *Module) checkPayoutID(r *decodedProposal) error {
 }
 
 func (m *Module) checkPayees(list bitcoin.PayoutList) error {
+	retired := m.retiredScripts()
 	for _, payee := range list.Payees {
-		if err := m.checkPayee(payee.Script); err != nil {
+		if err := m.checkPayee(payee.Script, retired); err != nil {
 			return err
 		}
 	}
 	if list.Rest != nil {
-		return m.checkPayee(list.Rest)
+		return m.checkPayee(list.Rest, retired)
 	}
 	return nil
 }
 
-func (m *Module) checkPayee(script []byte) error {
-	problem := ""
-	if m.isChange(script) {
+func (m *Module) checkPayee(script []byte, retired map[string]bool) error {
+	var problem string
+	switch {
+	case m.isChange(script):
 		problem = "is a change address of the treasury" // the ledger could not distinguish the payment from change
-	} else if len(script) < minScriptSize {
+	case retired[string(script)]:
+		problem = "belongs to a retired key of this federation; use a current address"
+	case len(script) < minScriptSize:
 		problem = "is too short for a standard transaction"
-	} else {
+	default:
 		return nil
 	}
 	address, _ := bitcoin.EncodeAddress(m.chain.Network(), script) // every script of a list has an address

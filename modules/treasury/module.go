@@ -39,6 +39,9 @@ type Module struct {
 
 	// change caches the derived change addresses of the current key. It is not replicated.
 	change changeCache
+
+	// retired caches the result of retiredScripts. It is not replicated.
+	retired retiredCache
 }
 
 var _ interface {
@@ -169,6 +172,9 @@ type basis struct {
 	// key is the current key, whose change addresses a list must not pay.
 	key [33]byte
 
+	// retired is the number of retired keys, which a list must not pay either.
+	retired int
+
 	// earlier is the record that has the proposal's payout ID, or nil.
 	earlier *payout
 }
@@ -181,7 +187,7 @@ func (m *Module) Check(_ module.View, p module.Motion) error {
 	if err != nil {
 		return err
 	}
-	now := basis{m.conditions().key, m.book.find(r.PayoutID)}
+	now := basis{m.conditions().key, len(m.retiredKeys()), m.book.find(r.PayoutID)}
 	if r.passedOn != nil && *r.passedOn == now {
 		return nil
 	}

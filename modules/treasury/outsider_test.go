@@ -152,3 +152,17 @@ func TestDustIsConsolidatedWhenFeesAreLow(t *testing.T) {
 		t.Errorf("%d UTXOs are left, want %d", got, want)
 	}
 }
+
+// TestNoPayoutPaysARetiredKey checks rule T1: former members could take the money.
+func TestNoPayoutPaysARetiredKey(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	must(w.reserve(w.Members[0]))
+	scripts := [][]byte{scriptOf(must(w.reserve(w.Members[1]))), w.script(bitcoin.Pool, 0)}
+	w.Rotate()
+	w.retire(1)
+	for _, script := range scripts {
+		l := list("own", 50_000)
+		l.Payees[0].Script = script
+		w.wantRefusal(proposal(l), treasury.ErrPayee)
+	}
+}

@@ -1,0 +1,41 @@
+package treasury
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// A retiredCache holds the scripts that were offered at the retired keys. The number of these keys identifies it,
+// because a key stays retired and gets no more addresses.
+type retiredCache struct {
+	keys    int
+	scripts map[string]bool
+}
+
+func (m *Module) retiredKeys() [][33]byte {
+	return slices.DeleteFunc(m.chain.TreasuryKeys(), func(key [33]byte) bool { return !m.chain.IsRetired(key) })
+}
+
+// retiredScripts returns the reserved addresses of the retired keys, and the first address of each of their branches,
+// such as the pool's.
+func (m *Module) retiredScripts() map[string]bool {
+	retired := m.retiredKeys()
+	if len(retired) == m.retired.keys {
+		return m.retired.scripts
+	}
+	m.retired = retiredCache{len(retired), make(map[string]bool)}
+	for _, public := range retired {
+		for _, number := range m.byKey[public] {
+			address, _ := m.Address(number)
+			m.retired.scripts[address.script] = true
+		}
+		key, _ := m.chain.Key(public) // every treasury key has a root
+		for branch := range bitcoin.Pool + 1 {
+			if first, err := key.Derive(bitcoin.Path{Branch: branch}); err == nil {
+				m.retired.scripts[string(first.Script)] = true
+			}
+		}
+	}
+	return m.retired.scripts
+}
