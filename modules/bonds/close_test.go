@@ -9,9 +9,11 @@ import (
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/sim/moduletest"
 )
 
 func (w *world) closeProposal(heir string) []byte {
@@ -74,6 +76,13 @@ func TestClosingBeforeTheFirstTransition(t *testing.T) {
 	w.deposit(w.Members[0])
 	w.donate(30_000)
 	w.mine(6)
+	named := make(map[string]bitcoin.Sat)
+	for _, booked := range moduletest.Only[wallet.Booked](w.Events) {
+		named[booked.Entry.Reference] += booked.Entry.In
+	}
+	if named[w.Members[0].Card.Name] != w.params.Deposit() {
+		t.Errorf("the ledger's income by reference is %v, want the deposit under its owner's name", named)
+	}
 	w.MustDecide(bonds.Name, w.closeProposal("heir"))
 	w.wantRefunded(w.Members[0], w.params.Deposit())
 	if got := w.returnedTo("heir"); got != 30_000 {

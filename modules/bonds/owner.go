@@ -207,6 +207,16 @@ func (m owner) Describe(p wallet.Payment) []wallet.Memo {
 	return []wallet.Memo{{Kind: KindTransition, Reference: strconv.FormatUint(uint64(number), 10)}}
 }
 
+var _ wallet.DepositNamer = owner{}
+
+// Depositor returns the name of the node that owns a deposit address.
+func (m owner) Depositor(script []byte) string {
+	if a := m.accountAt(script); a != nil {
+		return a.holder.Name
+	}
+	return ""
+}
+
 // Spent accepts a transaction that spends bonds and deposits whose time locks have ended, because their owners may
 // withdraw them. Only the treasury key can have signed any other spend, so Spent rejects it, and the wallet pauses all
 // members (B6).

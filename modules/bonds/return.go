@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -166,9 +167,12 @@ func (m *Module) payee(r Return) (script []byte, isPayable bool) {
 	return script, isValid && !m.isDepositScript(script)
 }
 
-func (s *state) isDepositScript(script []byte) bool {
+func (s *state) isDepositScript(script []byte) bool { return s.accountAt(script) != nil }
+
+// accountAt returns the account that was offered a deposit address, or nil.
+func (s *state) accountAt(script []byte) *account {
 	isSame := func(offered []byte) bool { return bytes.Equal(offered, script) }
-	return slices.ContainsFunc(s.accounts, func(a *account) bool { return slices.ContainsFunc(a.addresses, isSame) })
+	return protocols.Find(s.accounts, func(a *account) bool { return slices.ContainsFunc(a.addresses, isSame) })
 }
 
 func (r Return) isWorthItsFee(to []byte, rate bitcoin.SatPerKWU) bool {

@@ -199,7 +199,7 @@ func (m *Module) traceAncestry(p Payment, b *chain.Block) {
 // Imported books an output of an earlier block as a deposit.
 func (m observer) Imported(env module.Env, utxo chain.Output) {
 	if m.owners[utxo.Owner] != nil {
-		entry := deposit(utxo, 0)
+		entry := m.deposit(utxo, 0)
 		if n := m.countStored(utxo); n > 0 {
 			m.booked.Set(entryKey(utxo.Height, entry.TxID, n), entry)
 		}

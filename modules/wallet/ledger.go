@@ -50,7 +50,7 @@ type Entry struct {
 	// Script is the scriptPubKey that a deposit paid.
 	Script []byte
 
-	// Payment is 0 unless the transaction is an attempt. The other fields are from the owner's Memo.
+	// Payment is 0 unless the transaction is an attempt. The other fields are from the owner's Memo or DepositNamer.
 	Payment   PaymentID
 	Reference string
 	Proposal  module.ProposalID
@@ -73,14 +73,18 @@ func (m *Module) Balances() map[string]bitcoin.Sat {
 }
 
 // deposit returns the entry for an output that is not change.
-func deposit(utxo chain.Output, time int64) Entry {
+func (m *Module) deposit(utxo chain.Output, time int64) Entry {
 	kind := KindDeposit
 	if utxo.Coinbase {
 		kind = KindMiningReward
 	}
+	var reference string
+	if owner, ok := m.owners[utxo.Owner].(DepositNamer); ok {
+		reference = cut(owner.Depositor(utxo.Script))
+	}
 	return Entry{
 		ID: utxo.OutPoint.String(), TxID: utxo.OutPoint.Hash, Height: utxo.Height, Time: time,
-		Account: utxo.Owner, Kind: kind, In: utxo.Value, Script: utxo.Script,
+		Account: utxo.Owner, Kind: kind, In: utxo.Value, Script: utxo.Script, Reference: reference,
 	}
 }
 
@@ -108,7 +112,7 @@ func (m *Module) book(env module.Env, b *chain.Block, tx chain.Tx, spends []spen
 		if slices.ContainsFunc(spends, hasAsChange) {
 			net[utxo.Owner] -= utxo.Value
 		} else if m.owners[utxo.Owner] != nil {
-			deposits = append(deposits, deposit(utxo, b.Time))
+			deposits = append(deposits, m.deposit(utxo, b.Time))
 		}
 	}
 	for _, s := range spends {
@@ -158,7 +162,7 @@ func (m *Module) unbook(env module.Env, b *chain.Block, tx chain.Tx) {
 	if len(entries) == 0 {
 		for _, utxo := range tx.Creates {
 			if m.owners[utxo.Owner] != nil {
-				entries = append(entries, deposit(utxo, b.Time))
+				entries = append(entries, m.deposit(utxo, b.Time))
 			}
 		}
 	}

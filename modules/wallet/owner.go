@@ -50,6 +50,12 @@ type Owner interface {
 	Spent(env module.Env, block *chain.Block, tx chain.Tx) (Explanation, bool)
 }
 
+// A DepositNamer is an Owner that knows whose deposits an address receives.
+type DepositNamer interface {
+	// Depositor returns the Entry.Reference of a payment to a script, or "". It changes no state.
+	Depositor(script []byte) string
+}
+
 // A Memo describes the purpose of a transaction, or of a part of it, for the ledger.
 type Memo struct {
 	// Kind is a word in snake_case, such as "payout" or "sweep". Reference is the owner's identifier for the payment,
