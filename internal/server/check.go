@@ -54,7 +54,7 @@ func (s *service) CheckPayout(ctx context.Context, request *pb.CheckPayoutReques
 	}
 	if f.Earlier != nil && f.IsDuplicate {
 		out.Accepted = r.payout(*f.Earlier)
-	} else if f.Earlier != nil {
+	} else if f.Earlier != nil && !f.Earlier.CancelApproved { // a cancellation is no difference between orders
 		out.Conflicts = append(out.Conflicts, r.conflictWithPayout(own, *f.Earlier))
 	}
 	rivals := open[own.PayoutID]
@@ -103,7 +103,7 @@ func (r roster) appendConflicts(
 
 func (r roster) conflictWithPayout(own treasury.Proposal, p member.Payout) *pb.OrderConflict {
 	c := &pb.OrderConflict{Description: fmt.Sprintf("the payout with this ID is %v", p.State)}
-	if p.List != nil && !p.CancelApproved {
+	if p.List != nil {
 		c = r.compareOrders(own, treasury.Proposal{
 			List:    *p.List,
 			Context: own.Context, // the state does not keep the context

@@ -37,9 +37,12 @@ func (m *Module) checkPayoutID(r *decodedProposal) error {
 	}
 	state := m.status(earlier).State
 	switch {
+	case state == Cancelled:
+		return fmt.Errorf("%w: %q was cancelled and has paid nobody, so the list needs a new ID",
+			ErrPayoutIDUsed, r.PayoutID)
 	case earlier.cancelApproved:
-		return fmt.Errorf("%w: payout %q was cancelled, and its state is %v",
-			ErrPayoutIDUsed, r.PayoutID, state)
+		return fmt.Errorf("%w: the operators have cancelled %q, but it has paid or may still pay its payees",
+			ErrPayoutIDUsed, r.PayoutID)
 	case earlier.hash != r.hash:
 		return fmt.Errorf("%w: %q names a different payout, whose state is %v", ErrPayoutIDUsed, r.PayoutID, state)
 	}
