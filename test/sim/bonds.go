@@ -39,6 +39,9 @@ type escrow struct {
 
 	// causes holds why nodes were removed.
 	causes []cause
+
+	// isClosing is true once the operators have proposed to close the federation.
+	isClosing bool
 }
 
 type cause struct {
@@ -148,12 +151,12 @@ func (s *escrow) record(event module.Event) {
 func (s *escrow) requireBonds() {
 	d := s.require("the bonds are renewed", paymentLimit, func() bool {
 		last := s.last()
-		return len(s.audit.keys) == 0 || last != nil && s.market.Depth(last.TxID) <= renewalAge
+		return s.isClosing || len(s.audit.keys) == 0 || last != nil && s.market.Depth(last.TxID) <= renewalAge
 	})
 	d.isStanding, d.ignoresPauses = true, true
 
 	d = s.require("each member that stays has a bond", paymentLimit, func() bool {
-		return !slices.ContainsFunc(s.world.Members(), func(n *Node) bool {
+		return s.isClosing || !slices.ContainsFunc(s.world.Members(), func(n *Node) bool {
 			return len(s.audit.keys) > 0 && !n.isGone && !s.world.ledger.hasCause[n] && !s.hasBond(n)
 		})
 	})
@@ -210,7 +213,8 @@ func (s *escrow) checkTransition(state bond.State) {
 				if bytes.Equal(out.PkScript, must(u.Lock.Output()).Script) {
 					got = bitcoin.Sat(out.Value)
 				}
-				if slices.Contains(s.refunds, u) && !w.ledger.hasLeft(n) && !s.hasCause(n, membership.Left) {
+				mayGo := s.isClosing || w.ledger.hasLeft(n) || s.hasCause(n, membership.Left)
+				if slices.Contains(s.refunds, u) && !mayGo {
 					w.failf("transition %v refunds %v before it has gone", state.TxID, n)
 				}
 			}
@@ -232,9 +236,11 @@ func (s *escrow) checkReturn(t *attempt) {
 		return
 	}
 	u := protocols.Find(s.claims, func(u bond.UTXO) bool { return spends(t.tx, u.OutPoint) })
-	owner := protocols.Find(s.world.Nodes, func(n *Node) bool { return n.Card.Bond == u.Lock.Owner })
-	isOwed := u.Lock.Path == bond.DepositPath || slices.Contains(s.refunds, u)
-	if !isOwed || len(t.tx.TxIn) != 1 || !bytes.Equal(t.tx.TxOut[0].PkScript, walletScript(owner)) ||
+	payee, isOwed := market.Script(heir), s.isClosing // the fee reserve has no owner
+	if owner := protocols.Find(s.world.Nodes, func(n *Node) bool { return n.Card.Bond == u.Lock.Owner }); owner != nil {
+		payee, isOwed = walletScript(owner), u.Lock.Path == bond.DepositPath || slices.Contains(s.refunds, u)
+	}
+	if !isOwed || len(t.tx.TxIn) != 1 || !bytes.Equal(t.tx.TxOut[0].PkScript, payee) ||
 		bitcoin.Sat(t.tx.TxOut[0].Value) != u.Value-t.fee {
 		s.world.failf("S6: attempt %v of %v is neither a transition nor a return to an owner", t.id, t.payment)
 	}

@@ -362,3 +362,11 @@ func TestFaultyAndLaggingBitcoinNodesMoveNoMoney(t *testing.T) {
 	}
 	w.Settle()
 }
+
+// TestThreeVotesCloseAFederation checks rules B14 and P8.
+func TestThreeVotesCloseAFederation(t *testing.T) {
+	level.Need(t, level.CI)
+	w := funded(t, Config{Founders: 4}, Money{Bonds: true, Pool: true})
+	w.PayRest()
+	w.Close()
+}

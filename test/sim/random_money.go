@@ -63,6 +63,9 @@ func PlayMoney(t testing.TB, cfg Config, episodes int) *World {
 	s.Consolidate()
 	if l := cfg.Money.Limits; l.Payee+l.Spend+l.Daily == 0 { // any limit refuses the rest
 		s.PayRest()
+		if cfg.Seed%2 == 0 { // the other worlds leave work for the wills and the exits
+			s.Close()
+		}
 	}
 	s.Mine(chain.FinalDepth)
 	s.Run(s.draw(Range{0, 3 * blockInterval}))

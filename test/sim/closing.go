@@ -1,0 +1,64 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/test/sim/market"
+)
+
+// heir is the payee of the fee reserve.
+const heir = "heir"
+
+// Close lets the operators close the pool and the bonds of a federation whose treasury is empty, while a reward is
+// immature. It checks that no honest member calls the federation closed before everybody has been paid (B14).
+func (w *World) Close() {
+	e := w.economy
+	anyMember := func(says func(*core.Bitcoin) bool) func() bool {
+		return func() bool {
+			return slices.ContainsFunc(w.Members(), func(n *Node) bool {
+				return n.isCorrect() && n.isCaughtUp() && says(n.Core.Bitcoin)
+			})
+		}
+	}
+	if e.Pool {
+		w.MineReward()
+		w.insist(hub.Name, hub.CloseProposal(), anyMember(func(b *core.Bitcoin) bool { return b.Hub.IsClosing() }))
+	}
+	isClosed := anyMember(func(b *core.Bitcoin) bool {
+		if b.Bonds == nil {
+			return b.Hub == nil || b.Hub.Owed() < bond.MinAmount
+		}
+		_, isDone := b.Bonds.Closing()
+		return isDone
+	})
+	if e.Bonds {
+		e.escrow.isClosing = true
+		proposal := must(bonds.CloseProposal(bitcoin.Regtest, market.Address(heir)))
+		w.insist(bonds.Name, proposal, anyMember(func(b *core.Bitcoin) bool {
+			reserveTo, _ := b.Bonds.Closing()
+			return reserveTo != ""
+		}))
+		for _, n := range w.Nodes {
+			e.escrow.requireRefund(n)
+		}
+	}
+	if w.Settle(); !isClosed() {
+		w.Mine(chain.FinalDepth)
+		e.require("the federation is closed", paydayEvery+paymentLimit, isClosed)
+		w.Settle()
+	}
+	for _, utxo := range e.audit.unspent(hub.Name) {
+		if utxo.Value >= bond.MinAmount {
+			w.failf("B14: the federation is closed, but the pool holds %v", utxo.Value)
+		}
+	}
+	if e.Bonds && e.received(market.Script(heir)) == 0 {
+		w.failf("B14: the federation is closed, but has kept its fee reserve")
+	}
+}
