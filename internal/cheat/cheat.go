@@ -154,7 +154,7 @@ const (
 type broadcast struct {
 	ceremony  uint64
 	kind      uint8
-	sender    protocols.NodeID // not in a SEND
+	sender    protocols.NodeID // not in a SEND; a bundle has its topic here
 	topic     string
 	signature [64]byte
 	payload   []byte

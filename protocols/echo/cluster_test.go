@@ -41,6 +41,7 @@ type cluster struct {
 	delivered [][]Delivered
 	faults    []protocols.Fault
 	sent      map[byte]int
+	adjust    func(*Config)             // see reconfigure
 	mute      map[protocols.NodeID]bool // nothing from or to them arrives
 }
 
@@ -61,6 +62,9 @@ func newCluster(t testing.TB, n int, guests ...protocols.NodeID) *cluster {
 	c.Restore = func(i int, records []protocols.Record) (*Machine, Effects) {
 		cfg := config(n, names[i])
 		cfg.Guests = guests
+		if c.adjust != nil {
+			c.adjust(&cfg)
+		}
 		m, e, err := Restore(cfg, records)
 		if err != nil {
 			c.Fatal(err)
@@ -84,6 +88,17 @@ func newCluster(t testing.TB, n int, guests ...protocols.NodeID) *cluster {
 	}
 	return c
 }
+
+// reconfigure restarts all machines with a changed configuration.
+func (c *cluster) reconfigure(adjust func(*Config)) *cluster {
+	c.adjust = adjust
+	for i := range c.machines {
+		c.Start(i)
+	}
+	return c
+}
+
+func bundled(cfg *Config) { cfg.Bundle = true }
 
 func (c *cluster) broadcast(i int, topic, payload string) {
 	c.Helper()

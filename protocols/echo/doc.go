@@ -41,8 +41,8 @@
 //	pulling  a time-out without an answer                   pulling from the next member that has sent ECHO
 //	none     ECHO of this member's own, lost broadcast      pulling, in order to send the payload again
 //
-// A payload normally travels once to each member, because votes carry only its hash. Package acked packs all votes for
-// one receiver into one frame, so n simultaneous broadcasts cost about 3n(n-1) frames rather than 2n^3.
+// A payload normally travels once to each member, because votes carry only its hash. With [Config.Bundle], one hash
+// stands for all ECHOs or all READYs of a topic, so n simultaneous broadcasts cost 3n(n-1) messages rather than 2n^3.
 //
 // # Persistence
 //
@@ -66,5 +66,5 @@
 // # Sources
 //
 // G. Bracha, Asynchronous Byzantine agreement protocols, Information and Computation 75 (1987). This package adds the
-// signatures in votes, hashes in place of payloads, and PULL. Bracha's rules are unchanged.
+// signatures in votes, hashes in place of payloads, PULL and bundles. Bracha's rules are unchanged.
 package echo

@@ -24,6 +24,9 @@ func samples() []message {
 		{kind: kindReady, sender: "alice", topic: "topic", hash: hash, sig: sig},
 		{kind: kindPull, sender: "alice", topic: "topic", hash: hash},
 		{kind: kindPayload, sender: "alice", topic: "topic", payload: payload},
+		bundleOf(kindEcho, "payload"),
+		bundleOf(kindReady, "payload", "", "unknown"),
+		{kind: kindUnbundle, topic: "topic"},
 	}
 }
 
@@ -89,14 +92,19 @@ func FuzzStep(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, a, b []byte) {
-		c := newCluster(t, 4)
-		m := c.machines[1]
-		for i, raw := range [][]byte{a, b, a} {
-			for _, from := range names[:4] {
-				m.Step(protocols.Time(i), from, bytes.Clone(raw))
+		for _, bundle := range []bool{false, true} {
+			m := newCluster(t, 4).reconfigure(func(cfg *Config) { cfg.Bundle = bundle }).machines[1]
+			for i, raw := range [][]byte{a, b, a} {
+				now := protocols.Time(i) * pullAfter
+				for _, from := range names[:4] {
+					m.Step(now, from, bytes.Clone(raw))
+				}
+				if m.Tick(now); m.Deadline() <= now {
+					t.Fatalf("the deadline is %d after a Tick at %d", m.Deadline(), now)
+				}
 			}
+			checkValues(t, m)
 		}
-		checkValues(t, m)
 	})
 }
 
@@ -112,9 +120,9 @@ func checkValues(t *testing.T, m *Machine) {
 
 func TestEncodeDecode(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := samples()[rapid.IntRange(0, 4).Draw(t, "kind")]
+		m := rapid.SampledFrom(samples()).Draw(t, "kind")
 		m.topic = string(rapid.SliceOfN(rapid.Byte(), 1, MaxTopic).Draw(t, "topic"))
-		if m.kind != kindSend {
+		if m.hasSender() {
 			m.sender = protocols.NodeID(rapid.SliceOfN(rapid.Byte(), 1, protocols.MaxNodeID).Draw(t, "sender"))
 		}
 		if m.hasPayload() {
@@ -125,6 +133,7 @@ func TestEncodeDecode(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got.kind != m.kind || got.sender != m.sender || got.topic != m.topic ||
+			got.vote != m.vote || !bytes.Equal(got.senders, m.senders) ||
 			got.hash != m.hash || got.sig != m.sig || !bytes.Equal(got.payload, m.payload) {
 			t.Fatalf("got %+v want %+v", got, m)
 		}

@@ -28,7 +28,8 @@ func (m *Machine) ask(in *instance, e *Effects) {
 		if peer == m.self || !in.holds(peer) {
 			continue
 		}
-		in.asked, in.askAt = peer, m.now+max(4*m.cfg.Estimate.Pace(m.cfg.Self, m.cfg.Members).Bound, pullAfter)
+		in.asked, in.askAt = peer, m.now+m.patience()<<min(in.pulls, 2) // earlier answers may be on a slow link
+		in.pulls++
 		m.to(e, peer, message{kind: kindPull, sender: in.sender, topic: in.topic, hash: in.values[in.wanted].hash})
 		return
 	}
@@ -81,7 +82,7 @@ func (m *Machine) onPayload(in *instance, peer int, msg message, e *Effects) {
 	m.advance(in, v, e)
 }
 
-// Tick requests overdue payloads from the next member, and continues the work of [Machine.Resync].
+// Tick requests overdue payloads and votes, sends the bundles that are due, and continues the work of [Machine.Resync].
 func (m *Machine) Tick(now protocols.Time) Effects {
 	m.now = now
 	var e Effects
@@ -92,6 +93,9 @@ func (m *Machine) Tick(now protocols.Time) Effects {
 			}
 		}
 	}
+	for _, r := range m.rounds {
+		m.tickRound(r, &e)
+	}
 	m.replayDue(&e)
 	return e
 }
@@ -101,6 +105,9 @@ func (m *Machine) Deadline() protocols.Time {
 	d := protocols.Never
 	for _, in := range m.pulling {
 		d = min(d, in.askAt)
+	}
+	for _, r := range m.rounds {
+		d = min(d, r.sendAt[kindEcho], r.sendAt[kindReady], r.unbundleAt)
 	}
 	for i := range m.replays {
 		d = min(d, m.replays[i].at)

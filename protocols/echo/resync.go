@@ -63,22 +63,30 @@ func (m *Machine) replayTo(peer int, r *replay, keys []key, e *Effects) {
 		}
 		r.after = k
 	}
+	for _, round := range m.rounds {
+		m.replayRound(round, peer, e)
+	}
 	*r = replay{at: protocols.Never}
 }
 
 // replayInstance resends this member's messages of one instance, and returns the number of payload bytes among them.
 func (m *Machine) replayInstance(peer int, in *instance, e *Effects) int {
 	size := 0
-	echo, ready := in.echoes[m.self], in.readies[m.self]
+	echo := in.echoes[m.self]
 	if in.sender == m.cfg.Self && echo != none && in.payloadOf == echo {
 		m.to(e, peer, in.sendMessage(echo, in.payload))
 		size = len(in.payload)
 	}
-	if echo != none {
-		m.to(e, peer, in.voteMessage(kindEcho, echo))
-	}
-	if ready != none {
-		m.to(e, peer, in.voteMessage(kindReady, ready))
+	if in.round == nil || in.round.peers[peer].wantsSingly {
+		m.replayVotes(peer, in, e)
 	}
 	return size
+}
+
+func (m *Machine) replayVotes(peer int, in *instance, e *Effects) {
+	for _, kind := range voteKinds {
+		if v := in.slots(kind)[m.self]; v != none {
+			m.to(e, peer, in.voteMessage(kind, v))
+		}
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -68,6 +69,9 @@ func (w *world) transmit(i, to int, e protocols.Envelope) {
 	if m.kind == kindSend {
 		m.sender, m.hash = names[i], HashPayload(m.payload)
 	}
+	if m.kind == kindBundle {
+		w.checkBundle(i, m)
+	}
 	if m.hasSig() {
 		k := key{m.sender, m.topic}
 		_, own, err := decodeVotes(w.Nodes[i].Disk[recordVotes+k.id()])
@@ -88,6 +92,41 @@ func (w *world) transmit(i, to int, e protocols.Envelope) {
 		w.adversary.learn(e.Body)
 	} else {
 		w.Carry(i, to, e.Body)
+	}
+}
+
+// checkBundle checks that a bundle stands for votes that are on its author's disk.
+func (w *world) checkBundle(i int, b message) {
+	var hashes []byte
+	for j := range w.machines {
+		_, own, _ := decodeVotes(w.Nodes[i].Disk[recordVotes+key{names[j], b.topic}.id()])
+		if vote := own[b.vote-kindEcho]; vote != nil && b.senders.has(j) {
+			hashes = append(hashes, vote.hash[:]...)
+		}
+	}
+	if memberkey.Hash(tagBundle, hashes) != b.hash {
+		w.Fatalf("%s sends a bundle that differs from its durable votes", names[i])
+	}
+}
+
+// checkVotesArrived checks what Bracha's proof needs: each honest member has each vote of the others, and no other.
+func (w *world) checkVotesArrived() {
+	vote := func(at, of int, k key, kind byte) (hash Hash) {
+		if in := w.machines[at].instances[k]; in != nil && in.slots(kind)[of] != none {
+			hash = in.values[in.slots(kind)[of]].hash
+		}
+		return hash
+	}
+	for i := range w.honest {
+		for k := range w.machines[i].instances {
+			for j := range w.honest {
+				for _, kind := range voteKinds {
+					if got, want := vote(j, i, k, kind), vote(i, i, k, kind); got != want {
+						w.Fatalf("%s has %x as vote %d of %s on %v, want %x", names[j], got, kind, names[i], k, want)
+					}
+				}
+			}
+		}
 	}
 }
 
@@ -150,6 +189,7 @@ func (w *world) settle() {
 		w.Fatal("the traffic does not stop")
 	}
 	w.verdict()
+	w.checkVotesArrived()
 }
 
 func (w *world) verdict() {
@@ -241,13 +281,13 @@ func (l *adversary) act() {
 	from, to := w.honest+rng.IntN(len(w.Nodes)-w.honest), rng.IntN(w.honest)
 	me := names[from]
 	forged := forgeries[rng.IntN(len(forgeries))]
-	topic := []string{"t1", "t2"}[rng.IntN(2)]
+	topic := []string{"topic", "other"}[rng.IntN(2)]
 	own := signedBy(me, topic, forged)
 	l.add(key{me, topic}, own)
 	k := l.keys[rng.IntN(len(l.keys))]
 	s := l.known[k][rng.IntN(len(l.known[k]))]
 	var body []byte
-	switch rng.IntN(8) {
+	switch rng.IntN(11) {
 	case 0, 1:
 		body = message{kind: kindSend, topic: topic, sig: own.sig, payload: []byte(forged)}.encode()
 	case 2, 3:
@@ -261,12 +301,24 @@ func (l *adversary) act() {
 		if rng.IntN(4) == 0 {
 			body[rng.IntN(len(body))] ^= byte(1 + rng.IntN(255))
 		}
+	case 8, 9:
+		// A bundle for what some honest member has seen, which the receiver may or may not know.
+		payloads := make([]string, len(w.machines))
+		source := w.machines[rng.IntN(w.honest)]
+		for i := range payloads {
+			if in := source.instances[key{names[i], "topic"}]; in != nil && rng.IntN(4) > 0 {
+				payloads[i] = string(in.payload)
+			}
+		}
+		body = bundleOf(voteKinds[rng.IntN(2)], payloads...).encode()
+	case 10:
+		body = message{kind: kindUnbundle, topic: topic}.encode()
 	}
 	w.Carry(from, to, body)
 }
 
 func TestSimulation(t *testing.T) {
-	seeds := level.Pick[uint64](10, 30, 150)
+	seeds := level.Pick[uint64](16, 60, 600)
 	for _, row := range []struct {
 		n, honest int
 		guests    []protocols.NodeID
@@ -277,6 +329,9 @@ func TestSimulation(t *testing.T) {
 		for seed := range seeds {
 			t.Run(fmt.Sprintf("n=%d,guests=%d/%d", row.n, len(row.guests), seed), func(t *testing.T) {
 				w := newWorld(t, seed, row.n, row.honest, row.guests...)
+				if seed%2 == 1 {
+					w.reconfigure(bundled)
+				}
 				for range 100 {
 					w.step()
 				}

@@ -26,15 +26,21 @@ const (
 	kindReady   = 3
 	kindPull    = 4
 	kindPayload = 5
+
+	kindBundle   = 6
+	kindUnbundle = 7
 )
 
-// A message is one of five kinds; all integers are big-endian.
+// A message is one of seven kinds; all integers are big-endian.
 //
 //	SEND:    kind u8=1 | topic u8+bytes | sig [64] | payload u32+bytes
 //	ECHO:    kind u8=2 | sender u8+bytes | topic u8+bytes | hash [32] | sig [64]
 //	READY:   kind u8=3 | sender u8+bytes | topic u8+bytes | hash [32] | sig [64]
 //	PULL:    kind u8=4 | sender u8+bytes | topic u8+bytes | hash [32]
 //	PAYLOAD: kind u8=5 | sender u8+bytes | topic u8+bytes | payload u32+bytes
+//
+//	BUNDLE:   kind u8=6 | topic u8+bytes | vote u8 | senders u8+bytes | hash [32]
+//	UNBUNDLE: kind u8=7 | topic u8+bytes
 //
 // u8+bytes and u32+bytes are a length and that many bytes: 1 to 64 for sender, 1
 // to 128 for topic, 0 to 32768 for payload. The sender of a SEND is the peer it
@@ -43,14 +49,37 @@ const (
 //	tag u8+bytes | federation [32] | sender u8+bytes | topic u8+bytes | hash [32]
 //
 // with tag "frostfed/v1/echo send", and hash is the tagged hash (BIP 340) of the
-// payload with tag "frostfed/v1/echo payload".
+// payload with tag "frostfed/v1/echo payload". In a BUNDLE it is the hash, with
+// tag "frostfed/v1/echo bundle", of the hashes in the votes, in the order of senders.
 type message struct {
 	kind    byte
-	sender  protocols.NodeID // not in SEND
+	sender  protocols.NodeID // ECHO, READY, PULL, PAYLOAD
 	topic   string
-	hash    Hash                // ECHO, READY, PULL
+	hash    Hash                // ECHO, READY, PULL, BUNDLE
 	sig     [SignatureSize]byte // SEND, ECHO, READY
 	payload []byte              // SEND, PAYLOAD
+	vote    byte                // BUNDLE: kindEcho or kindReady
+	senders bitmap              // BUNDLE
+}
+
+// A bitmap is a set of positions in [Config.Members]. Position 0 is the lowest bit of the first byte.
+type bitmap []byte
+
+func newBitmap(n int) bitmap    { return make(bitmap, (n+7)/8) }
+func (b bitmap) add(i int)      { b[i/8] |= 1 << (i % 8) }
+func (b bitmap) has(i int) bool { return b[i/8]&(1<<(i%8)) != 0 }
+
+// fits reports whether b is a set of positions below n, with the length that newBitmap gives it.
+func (b bitmap) fits(n int) bool { return len(b) == (n+7)/8 && b[len(b)-1]>>((n-1)%8+1) == 0 }
+
+// covers reports whether b includes another set of the same length.
+func (b bitmap) covers(other bitmap) bool {
+	for i := range b {
+		if other[i]&^b[i] != 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // Hash is the tagged hash of a payload.
@@ -59,6 +88,7 @@ type Hash [32]byte
 const (
 	tagSend    = "frostfed/v1/echo send"
 	tagPayload = "frostfed/v1/echo payload"
+	tagBundle  = "frostfed/v1/echo bundle"
 )
 
 // HashPayload returns the hash that a sender signs for a payload.
@@ -99,12 +129,17 @@ func (m message) encode() []byte { return codec.Write(m.form) }
 
 func (m *message) form(c *codec.Codec) {
 	codec.Int(c, 1, &m.kind)
-	c.Check(m.kind >= kindSend && m.kind <= kindPayload)
-	if m.kind == kindSend {
+	c.Check(m.kind >= kindSend && m.kind <= kindUnbundle)
+	if !m.hasSender() {
 		codec.Bytes(c, 1, &m.topic)
 		c.Check(len(m.topic) > 0 && len(m.topic) <= MaxTopic)
 	} else {
 		formInstance(c, &m.sender, &m.topic)
+	}
+	if m.kind == kindBundle {
+		codec.Int(c, 1, &m.vote)
+		codec.Bytes(c, 1, &m.senders)
+		c.Check(m.vote == kindEcho || m.vote == kindReady)
 	}
 	if m.hasHash() {
 		c.Fixed(m.hash[:])
@@ -118,8 +153,9 @@ func (m *message) form(c *codec.Codec) {
 	}
 }
 
+func (m *message) hasSender() bool { return m.kind >= kindEcho && m.kind <= kindPayload }
 func (m *message) hasHash() bool {
-	return m.kind == kindEcho || m.kind == kindReady || m.kind == kindPull
+	return m.kind == kindEcho || m.kind == kindReady || m.kind == kindPull || m.kind == kindBundle
 }
 func (m *message) hasSig() bool {
 	return m.kind == kindSend || m.kind == kindEcho || m.kind == kindReady

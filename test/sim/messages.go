@@ -101,6 +101,7 @@ func proposalOp(kind replica.OpKind, id module.ProposalID) replica.Op {
 
 // Kinds of statements.
 const (
+	keysRecord      = 1
 	keysDealing     = 2
 	keysComplaint   = 3
 	keysAck         = 4
@@ -212,14 +213,18 @@ func roundChange(r round) []byte {
 	})}.encode()
 }
 
-// echoSend is the kind of message with which a broadcast begins.
-const echoSend = 1
+// Kinds of messages of package echo.
+const (
+	echoSend     = 1
+	echoBundle   = 6
+	echoUnbundle = 7
+)
 
 // A broadcast is a message of package echo within a key generation. Only a SEND is decoded in full.
 type broadcast struct {
 	ceremony  uint64
 	kind      uint8
-	sender    module.MemberID // not in a SEND
+	sender    module.MemberID // not in a SEND, BUNDLE or UNBUNDLE
 	topic     string
 	signature [64]byte
 	payload   []byte
@@ -228,6 +233,11 @@ type broadcast struct {
 func (b *broadcast) form(c *codec.Codec) {
 	codec.Int(c, 8, &b.ceremony)
 	codec.Int(c, 1, &b.kind)
+	if b.kind >= echoBundle {
+		codec.Bytes(c, 1, &b.topic)
+		c.Rest(&b.payload)
+		return
+	}
 	if b.kind != echoSend {
 		codec.Bytes(c, 1, &b.sender)
 		c.Rest(&b.payload)

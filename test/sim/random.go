@@ -261,7 +261,7 @@ func (s *scenario) escalate() {
 		n.SwitchOff()
 	} else {
 		s.Corrupt(n, append(s.patientTactics(), pick(s.World, []Tactic{
-			AcknowledgeLast, NeverAcknowledge, BroadcastToFew, BroadcastSelectively,
+			AcknowledgeLast, NeverAcknowledge, BroadcastToFew, BroadcastSelectively, HideBehindBundles,
 			CheatInResharing, CheatInKeyGeneration, BroadcastTwice, SignBadly, VoteTwice,
 		}))...)
 	}

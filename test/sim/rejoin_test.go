@@ -106,7 +106,8 @@ func TestDeclaredRestoreCannotConvictAnHonestMember(t *testing.T) {
 		if ok && b.kind == echoSend && strings.HasSuffix(b.topic, "/dealing") {
 			dealing = b
 		}
-		if ok && (b.kind == echoSend || b.sender == faulty.ID || strings.Contains(string(b.payload), "/signature")) {
+		isOfSignature := strings.Contains(b.topic+string(b.payload), "/signature")
+		if ok && (b.kind == echoSend || b.sender == faulty.ID || isOfSignature) {
 			m.body = nil
 		}
 	}})

@@ -121,8 +121,8 @@ func TestLogOutlivesASuddenSlowdown(t *testing.T) {
 	wantAtMost(t, "the last decision", trips, 2)
 }
 
-// TestKeyGenerationTakesThreeRoundTrips measures from the dealings to the moment at which the last member has the
-// certificate, which it then sends to the log. Each of the two broadcasts takes three message delays.
+// TestKeyGenerationTakesThreeRoundTrips measures from the dealings to the moment at which a member sends the
+// certificate to the log. Each of the two broadcasts takes three message delays.
 func TestKeyGenerationTakesThreeRoundTrips(t *testing.T) {
 	forPublishedSizes(t, func(t *testing.T, n int) {
 		f := newFederation(t, n, 1, core.Tuning{})
@@ -142,17 +142,17 @@ func TestKeyGenerationTakesThreeRoundTrips(t *testing.T) {
 			}
 		}
 		f.await("the ceremony", func() bool { return isDealing })
-		certified := make(map[int]bool)
-		f.onSend = func(from int, frame protocols.Envelope) {
+		var isCertified bool
+		f.onSend = func(_ int, frame protocols.Envelope) {
 			if frame.Protocol == protocols.Log && len(frame.Body) > 64*n { // only the certificate has n signatures
-				certified[from] = true
+				isCertified = true
 			}
 		}
-		trips := f.await("the certificate", func() bool { return len(certified) == n })
+		trips := f.await("the certificate", func() bool { return isCertified })
 		logged := trips + f.await("the key", func() bool { return created == n })
 		t.Logf("certificate: %v; in the log: %v", trips, logged)
 		wantAtMost(t, "the certificate", trips, 3)
-		wantAtMost(t, "the key in the log", logged, 4.5)
+		wantAtMost(t, "the key in the log", logged, 5) // the one copy must first reach the leader
 	})
 }
 
