@@ -19,6 +19,7 @@
 //
 //	routed      goes to one member, along a route that the source has chosen
 //	flood       goes to one member, through all members
+//	short flood is a flood that the destination's neighbours pass only to the destination
 //	link state  lists the source's neighbours, and goes to all members; it is not forwarded to
 //	            those neighbours, which have it from the source
 //
@@ -49,17 +50,18 @@
 //
 //	0       the route with the fewest failures, and among those the cheapest
 //	1       all disjoint routes: b+1, but at least two and at most four
-//	2, ...  a flood, which is also used if no route is known, and to reply to a flood
+//	2       a short flood, which is also used if no route is known
+//	3, ...  a flood
 //
 // Acknowledgements are not acknowledged, so a member that only acknowledges would never escalate. Instead, the waiting
-// member floods its message, and the receiver replies to a flood with a flood.
+// member floods its message, and the receiver replies to a flood with a flood of the same kind.
 //
 // A route fails if a message sent along it alone is not acknowledged in time ([Machine.Unanswered]). A failure changes
 // the order of the routes for a while, but never removes a route.
 //
 // # States of a link
 //
-//	unknown             --Link up-->                   up: in our link state; the neighbour gets all link states
+//	unknown             --Link up-->                   up: in our link state; the neighbour gets those that it lacks
 //	up                  --Link down-->                 down: no longer in our link state
 //	claimed by one end  --claimed by the other end-->  used for routes
 //	claimed             --a link state expires-->      forgotten

@@ -81,14 +81,21 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 	case f.kind == kindLinkState: // link states have their own budget
 		m.handleLinkState(now, receivedLinkState{f, raw, at}, &e)
 	case f.dst == m.self:
-		if p := &m.paths[f.src]; f.kind == kindRouted {
+		switch p := &m.paths[f.src]; f.kind {
+		case kindRouted:
 			p.reverse, p.reverseAt = slices.Clone(f.route), now
 			slices.Reverse(p.reverse)
-		} else {
+		case kindShortFlood:
 			p.floodedAt = now
+		case kindFlood:
+			p.floodedAt, p.fullyAt = now, now
 		}
 		e.Out = append(e.Out, Delivered{From: m.members[f.src].ID, Body: f.body})
-	case f.kind == kindFlood:
+	case (f.kind == kindShortFlood || f.kind == kindShortReply) && m.neighbours[f.dst].up:
+		// This member's own link completes every honest path that leads here, so no other neighbour needs a copy.
+		m.stats.Forwarded++
+		m.enqueue(f.src, raw, f.dst)
+	case f.kind != kindRouted:
 		m.stats.Forwarded++
 		m.enqueue(f.src, raw, m.upExcept(at)...)
 	default:
@@ -98,6 +105,13 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 	m.drain(now, &e)
 	m.reportReach(&e)
 	return e
+}
+
+// Owns reports whether a frame names this machine's roster, and comes from a member of it. It verifies nothing.
+func (m *Machine) Owns(from protocols.NodeID, raw []byte) bool {
+	_, isMember := m.index[from]
+	f, err := decode(raw)
+	return isMember && err == nil && f.roster == m.roster
 }
 
 // outOfRange reports whether a position lies beyond the roster.

@@ -19,6 +19,9 @@ func seeds(w *world) [][]byte {
 		append(bytes.Clone(routed), 0),
 		w.frame(0, frame{kind: kindFlood, dst: 2}),
 		w.frame(0, frame{kind: kindFlood, dst: 3}),
+		w.frame(0, frame{kind: kindShortFlood, dst: 2}),
+		w.frame(0, frame{kind: kindShortReply, dst: 3}),
+		w.frame(0, frame{kind: kindReply, dst: 3}),
 		w.frame(0, frame{kind: kindLinkState, dst: everybody, body: encodeLinks([]link{{1, 1}, {3, 16}})}),
 		w.frame(0, frame{kind: kindLinkState, dst: everybody, body: make([]byte, 33)}),
 		encodeLinks([]link{{1, 1}, {3, 16}}),
@@ -73,7 +76,7 @@ func TestDecodeErrors(t *testing.T) {
 	}{
 		{"empty", nil},
 		{"version", with(good, 0, 2)},
-		{"kind", with(good, 1, 3)},
+		{"kind", with(flood, 1, 6)},
 		{"short header", good[:headSize-1]},
 		{"no incarnation", with(good, 18, zero...)},
 		{"incarnation too high", with(good, 18, 0x40)},

@@ -24,7 +24,7 @@ type neighbour struct {
 	bucket   protocols.Bucket
 	links    protocols.Bucket // limits the link states that it forwards
 	strikes  int
-	syncDue  bool           // all known link states must be sent to it
+	syncDue  bool           // syncLinkStates has work to do
 	syncAt   protocols.Time // the earliest time for that
 	remindAt protocols.Time // earliest time of the next reminder
 	muted    protocols.Time // ignored until then
@@ -83,9 +83,9 @@ func (m *Machine) Link(now protocols.Time, id protocols.NodeID, up bool, rtt pro
 	return e
 }
 
-// syncLinkStates sends all known link states to a newly connected neighbour, which may have missed some. They include
-// the neighbour's own link state, from which it learns if its records are old. A neighbour that keeps reconnecting gets
-// them at most once per linkStateMin.
+// syncLinkStates sends a newly connected neighbour the link states that it does not get from their sources. They
+// include this member's, whose links sources does not hold, and the neighbour's own, from which it learns if its
+// records are old. A neighbour that keeps reconnecting gets them at most once per linkStateMin.
 func (m *Machine) syncLinkStates(now protocols.Time, to uint16) {
 	n := &m.neighbours[to]
 	if !n.up || !n.syncDue || now < n.syncAt {
@@ -93,7 +93,7 @@ func (m *Machine) syncLinkStates(now protocols.Time, to uint16) {
 	}
 	n.syncDue, n.syncAt = false, now+linkStateMin
 	for i := range m.sources {
-		if s := &m.sources[i]; s.linkFrame != nil {
+		if s := &m.sources[i]; s.linkFrame != nil && !s.claims(to) {
 			m.enqueue(uint16(i), s.linkFrame, to)
 		}
 	}
@@ -179,8 +179,7 @@ func (m *Machine) applyLinkState(now protocols.Time, src uint16, e *Effects) {
 	s.links, s.linkFrame, s.newest, s.linkAt = links, n.raw, n.raw, now
 	// An honest source has sent its link state to its own neighbours. Sending it to them again would cost a full mesh
 	// n³ frames instead of n². A faulty source can give members different views of its links in any case.
-	hasIt := func(at uint16) bool { return s.claims(at) && m.sources[at].claims(src) }
-	m.enqueue(src, n.raw, slices.DeleteFunc(m.upExcept(n.from), hasIt)...)
+	m.enqueue(src, n.raw, slices.DeleteFunc(m.upExcept(n.from), s.claims)...)
 }
 
 // claims reports whether the source's link state has a link to a member.

@@ -172,7 +172,7 @@ func Restore(cfg Config, records []protocols.Record) (*Machine, Effects, error) 
 		}
 		m.sources[i].bucket = protocols.Bucket{Rate: sourceRate, Burst: sourceBurst}
 		m.sources[i].linkTokens = protocols.Bucket{Rate: 1000, Burst: linkStateBurst * linkStateEvery}
-		m.paths[i] = paths{last: -1, floodedAt: -answerFor, answeredAt: -answerEvery}
+		m.paths[i] = paths{last: -1, floodedAt: -answerFor, fullyAt: -answerFor, answeredAt: -answerEvery}
 	}
 	self, ok := m.index[cfg.Self]
 	if !ok {
@@ -206,8 +206,9 @@ func (m *Machine) sign(f frame) []byte {
 }
 
 // Originate sends a body of 1 to MaxBody bytes to a member. try is the number of earlier attempts: 0 uses the best
-// route, 1 uses all disjoint routes, and 2 or more floods. Originate also floods if no route is known, or if the member
-// has just flooded to this member. It panics if the size is out of range, or if to is not another member.
+// route, 1 uses all disjoint routes, 2 sends a short flood, and 3 or more a full one. Originate also floods if no route
+// is known, or if the member has just flooded to this member. It panics if the size is out of range, or if to is not
+// another member.
 func (m *Machine) Originate(now protocols.Time, to protocols.NodeID, body []byte, try int) Effects {
 	m.now = now
 	var e Effects
@@ -216,15 +217,26 @@ func (m *Machine) Originate(now protocols.Time, to protocols.NodeID, body []byte
 		panic(fmt.Sprintf("overlay: body of %d bytes to %q", len(body), to))
 	}
 	p := m.routesTo(at)
-	if try < 2 && now < p.floodedAt+answerFor && now >= p.answeredAt+answerEvery {
+	short, full := byte(kindShortFlood), byte(kindFlood)
+	if try < 3 && now < p.floodedAt+answerFor && now >= p.answeredAt+answerEvery {
 		// The member is flooding, so this member's routed replies did not arrive. Replies are not acknowledged, so
 		// without this rule they would use the same route for ever.
+		if try < 2 {
+			short, full = kindShortReply, kindReply // or the two would keep answering each other's floods
+		}
 		try, p.answeredAt = 2, now
+		if now < p.fullyAt+answerFor {
+			try = 3
+		}
 	}
 	switch {
 	case try >= 2 || len(p.routes) == 0 && (try > 0 || now >= p.reverseAt+reverseFor || p.reverse == nil):
 		m.stats.Floods++
-		m.enqueue(m.self, m.sign(frame{kind: kindFlood, dst: at, body: body}), m.upExcept(m.self)...)
+		f := frame{kind: short, dst: at, body: body}
+		if try >= 3 {
+			f.kind = full // a link to the member may be up and yet carry nothing, as when its relay is faulty
+		}
+		m.enqueue(m.self, m.sign(f), m.upExcept(m.self)...)
 	case try == 1:
 		for _, route := range p.routes {
 			m.along(at, route, body)

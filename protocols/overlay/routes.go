@@ -167,6 +167,7 @@ type paths struct {
 	reverse             []uint16       // the reversed route of the last routed frame from the member
 	reverseAt           protocols.Time // when that frame arrived
 	floodedAt           protocols.Time // when the last flood from the member to this member arrived
+	fullyAt             protocols.Time // the same, for floods that were not short
 	answeredAt          protocols.Time // when this member last replied with a flood
 }
 

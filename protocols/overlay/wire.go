@@ -19,6 +19,8 @@ import (
 //	kind: 0 routed, hops 2 to maxRoute, route from src to dst, both included
 //	      1 flood, hops 0
 //	      2 link state, hops 0, dst is everybody (0xffff)
+//	      3 short flood, hops 0
+//	      4 and 5 are like 1 and 3, but reply to a flood
 //
 // Members are identified by their position in the roster. The field roster is the first eight bytes of Config.Context;
 // together with epoch, it identifies the roster. src, incarnation and seq identify the frame. signature is an Ed25519
@@ -30,9 +32,12 @@ import (
 const (
 	version = 1
 
-	kindRouted    = 0
-	kindFlood     = 1
-	kindLinkState = 2
+	kindRouted     = 0
+	kindFlood      = 1
+	kindLinkState  = 2
+	kindShortFlood = 3
+	kindReply      = 4
+	kindShortReply = 5
 
 	everybody = 0xffff
 
@@ -100,7 +105,7 @@ func (f *frame) form(c *codec.Codec) {
 			c.Check(!slices.Contains(f.route[:i], at))
 		}
 	default:
-		c.Check(f.kind <= kindLinkState && hops == 0)
+		c.Check(f.kind <= kindShortReply && hops == 0)
 	}
 }
 

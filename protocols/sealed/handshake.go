@@ -106,9 +106,9 @@ func (p *peer) freeNumber() uint32 {
 // first answers the first message of a handshake.
 func (p *peer) first(now protocols.Time, message []byte, e *Effects) {
 	if bytes.Equal(message, p.answered.first) {
-		// The answer was lost. The same answer is resent, so that only one session results.
-		p.answered.times++
-		p.emit(p.answered.packet, 1+p.answered.times, e)
+		// The same answer is resent, so that only one session results. Its attempts are counted by time, because the
+		// copies that arrive at once have only taken other routes, and show no loss.
+		p.emit(p.answered.packet, 1+int((now-p.answered.at)/retryMin), e)
 		return
 	}
 	if !p.work.Take(now, 1) {
@@ -143,7 +143,7 @@ func (p *peer) first(now protocols.Time, message []byte, e *Effects) {
 	s := newSession(now, false, own, theirs, there, back)
 	s.crossed = p.initiation != nil
 	p.greatest = [16]byte(begun)
-	p.answered = answered{first: bytes.Clone(message), packet: packet, session: s}
+	p.answered = answered{first: bytes.Clone(message), packet: packet, session: s, at: now}
 	p.add(s)
 	p.emit(packet, 1, e)
 }
@@ -183,5 +183,5 @@ func (p *peer) answer(now protocols.Time, message []byte, e *Effects) {
 type answered struct {
 	first, packet []byte
 	session       *session
-	times         int
+	at            protocols.Time
 }

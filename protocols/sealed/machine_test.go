@@ -335,12 +335,13 @@ func TestHandshakeIsRepeated(t *testing.T) {
 	}
 	// The answer is lost twice, and still only one session results.
 	var answers []int
-	for range 2 {
+	for _, wait := range []protocols.Time{0, 0, retryMin} { // the second copy has taken another route
+		w.Now += wait
 		w.nodes[bob].hand(alice, first)
 		answers = append(answers, w.nodes[bob].out[0].Try)
 		w.nodes[bob].one(kindAnswer)
 	}
-	if want := []int{1, 2}; !slices.Equal(answers, want) {
+	if want := []int{1, 1, 2}; !slices.Equal(answers, want) {
 		t.Errorf("attempts to answer %v, want %v", answers, want)
 	}
 	w.nodes[bob].hand(alice, first)

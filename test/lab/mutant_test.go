@@ -118,6 +118,8 @@ func TestMutants(t *testing.T) {
 			{"protocols/overlay/machine.go", "	case try >= 2 ||", "	case len(p.routes) == 0 && try >= 2 ||"}}},
 		{"overlay: answers do not flood", "protocols/overlay", "RepliesGetPast", []mutant.Patch{
 			{"protocols/overlay/forward.go", "p.floodedAt = now", "_ = p"}}},
+		{"overlay: every flood is short", "protocols/overlay", "FullFlood", []mutant.Patch{
+			{"protocols/overlay/machine.go", "f.kind = full", "_ = full"}}},
 	}
 	var all []mutant.Mutant
 	for _, m := range mutants {
