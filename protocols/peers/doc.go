@@ -30,8 +30,8 @@
 //     The log answers by sending its position, and the node that is behind fetches entries over the direct link.
 //
 // So a new roster spreads link by link, and the overlay forms again behind it. This needs only what forwarding needs
-// anyway: the honest nodes are connected by links among themselves. Forwarded peers are up again one to six seconds
-// after the last node on their route has caught up. Messages to them wait meanwhile.
+// anyway: the honest nodes are connected by links among themselves. The previous overlay keeps forwarding
+// meanwhile, for 15 seconds.
 //
 // # Detecting failures
 //

@@ -79,6 +79,11 @@ type Machine struct {
 	// mesh forwards among the nodes of the current roster. It is nil if that roster does not allow forwarding.
 	mesh *mesh
 
+	// previous is the mesh of the roster before, until previousEnds, or nil. It serves the peers to which mesh has no
+	// route yet. It gains no links, and carries nothing to or from a node that has left the roster.
+	previous     *mesh
+	previousEnds protocols.Time
+
 	// records holds what the last overlay has persisted. The next overlay starts from it.
 	records []protocols.Record
 }
@@ -141,7 +146,11 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, protocol proto
 	case protocol != protocols.Overlay:
 		m.receiveFrame(now, p, protocol, frame, &e)
 	case m.mesh != nil && p.inRoster:
-		m.handleOverlay(now, m.mesh.overlay.Step(now, from, frame), &e)
+		via := m.mesh
+		if m.previous != nil && m.previous.overlay.Owns(from, frame) {
+			via = m.previous
+		}
+		m.handleOverlay(now, via, via.overlay.Step(now, from, frame), &e)
 	}
 	return e
 }
@@ -193,9 +202,14 @@ func (m *Machine) Tick(now protocols.Time) Effects {
 			m.announce(now, p)
 		}
 	}
-	if m.mesh != nil {
-		m.handleOverlay(now, m.mesh.overlay.Tick(now), &e)
-		m.handleSealed(now, m.mesh.sealed.Tick(now), &e)
+	if m.previous != nil && now >= m.previousEnds {
+		m.dropPrevious(now, &e)
+	}
+	for _, via := range []*mesh{m.mesh, m.previous} {
+		if via != nil {
+			m.handleOverlay(now, via, via.overlay.Tick(now), &e)
+			m.handleSealed(now, via, via.sealed.Tick(now), &e)
+		}
 	}
 	m.handleAcked(now, m.acked.Tick(now), &e)
 	return e
@@ -207,10 +221,16 @@ func (m *Machine) Deadline() protocols.Time {
 	if m.mesh != nil {
 		deadline = min(deadline, m.mesh.overlay.Deadline(), m.mesh.sealed.Deadline())
 	}
+	if m.previous != nil {
+		deadline = min(deadline, m.previous.overlay.Deadline(), m.previous.sealed.Deadline(), m.previousEnds)
+	}
 	for _, p := range m.peers {
 		deadline = min(deadline, p.probeAt, p.remeasureAt, p.remindAt)
 		if m.canForward(p) && !p.inOverlay {
 			deadline = min(deadline, p.joinAt)
+		}
+		if p.inOverlay && m.hasOtherRoster(p) {
+			deadline = min(deadline, p.leaveAt)
 		}
 	}
 	return deadline

@@ -201,7 +201,7 @@ func TestMalformedMessagesAreFaults(t *testing.T) {
 	mallory := w.nodes[0]
 	mallory.acked.Send(w.now, w.id(1), announcements, []byte("junk"))
 	var e Effects
-	mallory.handleSealed(w.now, mallory.mesh.sealed.Send(w.now, w.id(2), []byte("junk"), 0), &e)
+	mallory.handleSealed(w.now, mallory.mesh, mallory.mesh.sealed.Send(w.now, w.id(2), []byte("junk"), 0), &e)
 	w.handle(0, e)
 	for i, nd := range w.run(second).nodes[1:] {
 		if len(nd.faults) != 1 || nd.faults[0].Kind != FaultMalformed {
@@ -248,9 +248,9 @@ func FuzzStep(f *testing.F) {
 		case 1:
 			e.Send = []protocols.Envelope{{To: w.id(2), Protocol: protocols.Overlay, Body: data}}
 		case 2:
-			mallory.handleOverlay(w.now, mallory.mesh.overlay.Originate(w.now, w.id(0), data, 0), &e)
+			mallory.handleOverlay(w.now, mallory.mesh, mallory.mesh.overlay.Originate(w.now, w.id(0), data, 0), &e)
 		case 3:
-			mallory.handleSealed(w.now, mallory.mesh.sealed.Send(w.now, w.id(0), data, 0), &e)
+			mallory.handleSealed(w.now, mallory.mesh, mallory.mesh.sealed.Send(w.now, w.id(0), data, 0), &e)
 		case 4:
 			mallory.acked.Send(w.now, w.id(2), announcements, data)
 		}
@@ -292,4 +292,15 @@ func FuzzOperations(f *testing.F) {
 		w.link(0, 1, 2, 3).run(20*second).wantConnected(2*second, upTo(4)...)
 		w.wantFaultsOnlyOf()
 	})
+}
+
+// Nodes 0 and 1 have no link, so their handshake arrives over several routes. Those copies must not look like a loss.
+func TestMissingLinkCausesNoFlood(t *testing.T) {
+	w := newNetwork(t, 4, upTo(4)).link(0, 2, 1, 3, 0).run(3 * second)
+	w.wantConnected(second, upTo(4)...)
+	for i, nd := range w.nodes {
+		if floods := nd.mesh.overlay.Stats().Floods; floods > 0 {
+			t.Errorf("node %d has flooded %d frames, want none", i, floods)
+		}
+	}
 }

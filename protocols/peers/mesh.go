@@ -17,6 +17,10 @@ const (
 	// neighbour can make this node compute routes.
 	joinDelay = 1_000
 
+	// overlap is the time in milliseconds for which a mesh outlives its roster. The next mesh needs up to six seconds
+	// after the last node on a route has caught up.
+	overlap = 15_000
+
 	// measureEvery is the time in milliseconds between two reports of a link's round-trip time to the overlay.
 	measureEvery = 60_000
 
@@ -35,9 +39,11 @@ type mesh struct {
 // buildMesh replaces the mesh for a new roster. There is no mesh if nobody could forward, if the roster is too large
 // for package overlay, or if a node has no identity key.
 func (m *Machine) buildMesh(now protocols.Time, roster []Peer, e *Effects) {
-	m.mesh = nil
+	previous := m.mesh
+	m.mesh, m.previous = nil, nil
+	routed := slices.DeleteFunc(slices.Clone(m.peers), func(p *peer) bool { return !p.routed })
 	for _, p := range m.peers {
-		p.routed, p.inOverlay, p.joinAt = false, false, now+joinDelay
+		p.routed, p.wasRouted, p.inOverlay, p.joinAt = false, false, false, now+joinDelay
 	}
 	if len(roster) < 3 || len(roster) > protocols.MaxRoster {
 		return
@@ -71,8 +77,28 @@ func (m *Machine) buildMesh(now protocols.Time, roster []Peer, e *Effects) {
 		panic(fmt.Sprintf("peers: %v", err)) // a canonical roster names this node with its own key
 	}
 	m.mesh = &mesh{overlay: overlayMachine, sealed: sealedMachine}
-	m.handleOverlay(now, overlayEffects, e)
-	m.handleSealed(now, sealedEffects, e)
+	m.previous, m.previousEnds = previous, now+overlap
+	for _, p := range routed {
+		p.wasRouted = true
+	}
+	m.handleOverlay(now, m.mesh, overlayEffects, e)
+	m.handleSealed(now, m.mesh, sealedEffects, e)
+}
+
+func (m *Machine) dropPrevious(now protocols.Time, e *Effects) {
+	m.previous = nil
+	for _, p := range m.peers {
+		p.wasRouted = false
+		m.update(now, p, e)
+	}
+}
+
+// meshFor returns the mesh that carries the frames to a forwarded peer.
+func (m *Machine) meshFor(p *peer) *mesh {
+	if p.wasRouted && !p.routed {
+		return m.previous
+	}
+	return m.mesh
 }
 
 // canForward reports whether a peer is a neighbour that has the same roster as this node.
@@ -82,20 +108,24 @@ func (m *Machine) canForward(p *peer) bool {
 
 // updateOverlayLink tells the overlay whether it can use the link to a peer, and how fast that link is.
 func (m *Machine) updateOverlayLink(now protocols.Time, p *peer, e *Effects) {
+	if m.previous != nil && (!p.linked || !p.inRoster) {
+		m.handleOverlay(now, m.previous, m.previous.overlay.Link(now, p.id, false, 0), e)
+	}
 	switch {
+	case p.inOverlay && m.hasOtherRoster(p) && now < p.leaveAt:
 	case !m.canForward(p):
 		m.leaveOverlay(now, p, e)
 	case !p.inOverlay && now >= p.joinAt, p.inOverlay && now >= p.measureAt:
 		p.inOverlay, p.measureAt = true, now+measureEvery
 		stats, _ := m.acked.Stats(p.id)
-		m.handleOverlay(now, m.mesh.overlay.Link(now, p.id, true, stats.RTT), e)
+		m.handleOverlay(now, m.mesh, m.mesh.overlay.Link(now, p.id, true, stats.RTT), e)
 	}
 }
 
 func (m *Machine) leaveOverlay(now protocols.Time, p *peer, e *Effects) {
 	if p.inOverlay {
 		p.inOverlay, p.joinAt = false, now+joinDelay
-		m.handleOverlay(now, m.mesh.overlay.Link(now, p.id, false, 0), e)
+		m.handleOverlay(now, m.mesh, m.mesh.overlay.Link(now, p.id, false, 0), e)
 	}
 }
 
@@ -131,21 +161,22 @@ func (m *Machine) transmit(now protocols.Time, frames []protocols.Envelope, e *E
 			}
 			throttled = append(throttled, s)
 		}
+		via := m.meshFor(m.peer(frame.To))
 		if stats.Attempts > 0 {
-			m.mesh.overlay.Unanswered(now, frame.To)
+			via.overlay.Unanswered(now, frame.To)
 		}
 		// Each time-out escalates the forwarding: from one route to disjoint routes, and then to flooding.
 		plaintext := forwardedFrame{frame.Protocol, frame.Body}
-		m.handleSealed(now, m.mesh.sealed.Send(now, frame.To, codec.Write(plaintext.form), stats.Attempts), e)
+		m.handleSealed(now, via, via.sealed.Send(now, frame.To, codec.Write(plaintext.form), stats.Attempts), e)
 	}
 }
 
-func (m *Machine) handleSealed(now protocols.Time, effects sealed.Effects, e *Effects) {
+func (m *Machine) handleSealed(now protocols.Time, via *mesh, effects sealed.Effects, e *Effects) {
 	e.Faults = append(e.Faults, effects.Faults...)
 	for _, event := range effects.Out {
 		switch event := event.(type) {
 		case sealed.Packet:
-			m.handleOverlay(now, m.mesh.overlay.Originate(now, event.To, event.Body, event.Try), e)
+			m.handleOverlay(now, via, via.overlay.Originate(now, event.To, event.Body, event.Try), e)
 		case sealed.Opened:
 			var plaintext forwardedFrame
 			if codec.Read(event.Body, plaintext.form) {
@@ -157,7 +188,11 @@ func (m *Machine) handleSealed(now protocols.Time, effects sealed.Effects, e *Ef
 	}
 }
 
-func (m *Machine) handleOverlay(now protocols.Time, effects overlay.Effects, e *Effects) {
+func (m *Machine) handleOverlay(now protocols.Time, via *mesh, effects overlay.Effects, e *Effects) {
+	if len(effects.Persist) > 0 && via == m.previous {
+		m.dropPrevious(now, e) // it needs a new incarnation, but the record belongs to the current overlay
+		return
+	}
 	if len(effects.Persist) > 0 {
 		m.records = effects.Persist // the overlay has only one record
 		e.Persist = append(e.Persist, effects.Persist...)
@@ -167,13 +202,29 @@ func (m *Machine) handleOverlay(now protocols.Time, effects overlay.Effects, e *
 	for _, event := range effects.Out {
 		switch event := event.(type) {
 		case overlay.Delivered:
-			m.handleSealed(now, m.mesh.sealed.Step(now, event.From, event.Body), e)
+			if p := m.peer(event.From); p != nil && p.inRoster {
+				m.handleSealed(now, via, via.sealed.Step(now, event.From, event.Body), e)
+			}
 		case overlay.Reach:
-			p := m.peer(event.Member)
-			p.routed = event.Up
-			m.update(now, p, e)
+			m.handleReach(now, via, event, e)
 		case overlay.IncarnationRaised:
 			m.mesh.sealed.SetIncarnation(event.Incarnation)
 		}
 	}
+}
+
+func (m *Machine) handleReach(now protocols.Time, via *mesh, reach overlay.Reach, e *Effects) {
+	p := m.peer(reach.Member)
+	switch {
+	case p == nil: // it has left the roster
+		return
+	case via == m.previous:
+		p.wasRouted = reach.Up
+	default:
+		p.routed = reach.Up
+		if stats, _ := m.acked.Stats(p.id); reach.Up && p.path == Forwarded && stats.Attempts > 0 {
+			m.acked.PeerUp(now, p.id) // the previous mesh has failed, so the new one need not wait for a time-out
+		}
+	}
+	m.update(now, p, e)
 }

@@ -28,12 +28,13 @@ type peer struct {
 	id protocols.NodeID
 
 	// These fields are the inputs. Machine.update must be called after each change.
-	inRoster bool // set by SetRoster
-	linked   bool // set by LinkUp and LinkDown
-	routed   bool // the current overlay knows a route
-	received bool // a frame has arrived since the present path came into use
-	stalled  bool // package acked has reported that the peer does not acknowledge
-	resend   bool // the caller must get an Up event, even if the peer is up already
+	inRoster  bool // set by SetRoster
+	linked    bool // set by LinkUp and LinkDown
+	routed    bool // the current overlay knows a route
+	wasRouted bool // the previous overlay knows a route
+	received  bool // a frame has arrived since the present path came into use
+	stalled   bool // package acked has reported that the peer does not acknowledge
+	resend    bool // the caller must get an Up event, even if the peer is up already
 
 	// These fields follow from the inputs. Machine.update keeps them current.
 	path Path // where frames go, whether or not the peer answers
@@ -58,6 +59,9 @@ type peer struct {
 	// Its round-trip time is reported to the overlay again at measureAt.
 	inOverlay         bool
 	joinAt, measureAt protocols.Time
+
+	// leaveAt is when the link leaves the overlay, if it is still in it although the peer has another roster.
+	leaveAt protocols.Time
 }
 
 func (m *Machine) search(id protocols.NodeID) (int, bool) {
@@ -130,7 +134,7 @@ func (p *peer) bestPath() Path {
 	switch {
 	case p.linked:
 		return Direct
-	case p.routed:
+	case p.routed, p.wasRouted && p.inRoster:
 		return Forwarded
 	}
 	return Unreachable

@@ -110,8 +110,13 @@ func (m *Machine) receiveAnnouncement(now protocols.Time, p *peer, body []byte, 
 		e.Blame(p.id, FaultMalformed, "the announcement does not decode")
 		return
 	}
-	if a != p.announced {
-		p.announced = a
-		m.leaveOverlay(now, p, e) // when the link joins again, the overlay sends the peer all link states
+	before := p.announced
+	p.announced = a
+	switch {
+	case a == before:
+	case before.roster == m.announcement.roster && a.roster != before.roster:
+		p.leaveAt = now + overlap // the peer is ahead, and keeps this roster's mesh for so long
+	default:
+		m.leaveOverlay(now, p, e) // when the link joins again, the overlay sends the peer its link states
 	}
 }

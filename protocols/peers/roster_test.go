@@ -192,3 +192,31 @@ func TestNodesReconnectAfterRandomTrouble(t *testing.T) {
 		})
 	}
 }
+
+// Node 4 leaves. The others learn that at different times, and their only route leads through all of them.
+func TestRosterChangeDoesNotInterruptForwarding(t *testing.T) {
+	w := newNetwork(t, 5, upTo(5), upTo(4)).link(0, 1, 2, 3, 4).run(3 * second)
+	w.advance(1, 1)
+	for end := w.now + overlap + second; w.now < end; {
+		w.wantConnected(second/2, 0, 3)
+	}
+	if nd := w.nodes[0]; nd.downs[3] > 0 || nd.previous != nil {
+		t.Errorf("node 3 was down %d times, old mesh kept: %t; want 0 and false", nd.downs[3], nd.previous != nil)
+	}
+	w.wantFaultsOnlyOf()
+}
+
+// Only node 0 knows that node 3 has left, so the others still forward for it.
+func TestPreviousMeshDeliversNothingFromANodeThatHasLeft(t *testing.T) {
+	w := newNetwork(t, 4, upTo(4)).link(0, 1, 2, 3).run(3 * second)
+	w.handle(0, w.nodes[0].SetRoster(w.now, []Peer{w.nodes[1].card, w.nodes[2].card}))
+	w.send(3, 0, protocols.Module, "too late")
+	w.run(second).kill(3)
+	w.run(6*second).wantConnected(second, 0, 2)
+	if nd := w.nodes[0]; nd.inbox[3] != nil || nd.up[3] {
+		t.Errorf("node 0 received %q from node 3, which is up: %t; want nothing and down", nd.inbox[3], nd.up[3])
+	}
+	if w.run(overlap); w.nodes[0].up[2] {
+		t.Error("node 2 is up after the previous mesh has ended, although it has another roster")
+	}
+}

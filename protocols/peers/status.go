@@ -31,7 +31,7 @@ type Status struct {
 	// Routes is the number of disjoint routes to a peer without a link. The search stops at f+1, within 2 to 4.
 	Routes int
 
-	// OtherRoster is true for a neighbour that has announced a different roster. Nothing is forwarded over that link
+	// OtherRoster is true for a neighbour that has announced a different roster. Forwarding over that link soon stops
 	// until one of the two nodes has caught up with the log.
 	OtherRoster bool
 
@@ -58,7 +58,7 @@ func (m *Machine) Status() []Status {
 			s.Path, s.RTT = p.path, m.Estimate(p.id).RTT
 		}
 		if p.path == Forwarded {
-			route, _ := m.mesh.overlay.Route(p.id)
+			route, _ := m.meshFor(p).overlay.Route(p.id)
 			s.Via, s.Routes = route.Hops, route.Disjoint
 		}
 		return s
