@@ -129,7 +129,7 @@ func (l *ledger) observe(n *Node, batch core.Effects) {
 			}
 		}
 	}
-	if hasApplied && n.IsHonest() && w.cfg.ProcessorTime == nil {
+	if hasApplied && n.IsHonest() {
 		l.checkShares(n)
 		n.checkWaits()
 		if w.economy != nil && n.isCaughtUp() {
@@ -352,6 +352,9 @@ func (l *ledger) checkShares(n *Node) {
 			continue
 		}
 		l.checkedRecords[key.Record] = true
+		if w.cfg.ProcessorTime != nil {
+			continue // The check costs as much as the ceremony.
+		}
 		record, err := decodeKeyRecord(local.Blob(key.Record))
 		if err != nil {
 			w.failf("S4: %v lacks the record of the key %q: %v", n, key.Name, err)

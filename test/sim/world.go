@@ -52,7 +52,7 @@ type Config struct {
 	Uplink int
 
 	// ProcessorTime, if set, returns the processor time of the calling thread. Honest nodes then need as much virtual
-	// time as they really compute, and the world skips its checks of shares, nonces and waits. Such a world is not
+	// time as they really compute, and the world skips its checks of shares and nonces. Such a world is not
 	// reproducible, so only benchmarks use it.
 	ProcessorTime func() time.Duration
 
