@@ -2,11 +2,12 @@
 SEEDS ?= 200
 START ?= 1
 TIME  ?= 30s
+SIZES ?= 4,16,31,100
 
-.PHONY: help check test ci long sim exhaust model lab timing fuzz wan demo bench cover gen release
+.PHONY: help check test ci long sim exhaust model lab timing fuzz performance wan demo bench cover gen release
 
 help: ## this list
-	@awk -F ':.*## ' '/^[a-z0-9]+:.*## / { printf "%-8s %s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^[a-z0-9]+:.*## / { printf "%-11s %s\n", $$1, $$2 }' Makefile
 
 check: ## golangci-lint on every module: formatting, vet, staticcheck, unused code, 120 columns
 	.ci/lint
@@ -35,7 +36,7 @@ lab: ## regenerate the tables and figures of docs/multi-hop.md
 	go run ./test/lab links --degrees 4,6,8 --faulty 1,2,3 --runs 10 --csv > docs/multi-hop/links.csv
 	go run ./test/lab cost --members 4,7,10,16 --csv > docs/multi-hop/cost.csv
 	FROSTFED_TEST=long go test ./test/lab -run 'Page|Matrix|Ablate' -update -count=1
-	cd test/lab/plot && go run . ../../../docs/multi-hop
+	cd test/lab/plot && go run . ../../../docs
 
 timing: ## test that multiplications by secrets take constant time; needs an idle machine
 	go test ./crypto/internal/secp -run TestTiming -timing=100000 -timeout=0 -v
@@ -43,7 +44,14 @@ timing: ## test that multiplications by secrets take constant time; needs an idl
 fuzz: ## run each fuzz target: make fuzz TIME=30s
 	.ci/fuzz $(TIME)
 
-wan: ## real daemons with round trips of 100 ms: the first table of docs/trust/performance.md; needs Linux
+performance: ## regenerate the plot and the table of docs/trust/performance.md; needs cargo and an idle machine
+	cd test/bench && go run ./cmd/compare -ops 'sign|coordinator|dkg-member' -sizes 3/5,67/100 -rounds 5 \
+		> ../../docs/trust/performance/peers.txt
+	GOGC=400 GOMEMLIMIT=8GiB go test ./test/sim -run '^$$' -bench Scale -benchtime 1x -timeout 0 -members $(SIZES) \
+		| tee docs/trust/performance/scale.txt
+	cd test/lab/plot && go run . ../../../docs
+
+wan: ## real daemons with round trips of 100 ms: make wan WAN='-cases life -sizes 31'; needs Linux
 	cd test/e2e/wan && go test -run TestMeasure -timeout=0 -measure $(WAN)
 
 demo: ## a federation and a regtest chain in one process

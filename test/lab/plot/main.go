@@ -1,8 +1,8 @@
-// Command plot draws the figures of docs/multi-hop.md from the CSV files of frostfed dev
-// lab. It is a module of its own, so that the plotting library stays out of the
-// product's dependency graph.
+// Command plot draws the figures of docs/multi-hop.md and docs/trust/performance.md from the measurements beside them,
+// and writes the latter's table. It is a module of its own, so that the plotting library stays out of the product's
+// dependency graph.
 //
-//	go run . ../../../docs/multi-hop
+//	go run . ../../../docs
 package main
 
 import (
@@ -27,10 +27,24 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: plot FOLDER")
 		os.Exit(2)
 	}
-	if err := drawAll(os.Args[1], os.Args[1]); err != nil {
+	if err := run(os.Args[1]); err != nil {
 		fmt.Fprintln(os.Stderr, "plot:", err)
 		os.Exit(1)
 	}
+}
+
+func run(docs string) error {
+	files, err := renderPerformance(docs)
+	if err != nil {
+		return err
+	}
+	for name, content := range files {
+		if err := os.WriteFile(filepath.Join(docs, name), content, 0o644); err != nil {
+			return err
+		}
+	}
+	multihop := filepath.Join(docs, "multi-hop")
+	return drawAll(multihop, multihop)
 }
 
 // curve is one line of a figure: the rows to take and the column to plot.
@@ -112,29 +126,18 @@ func (f figure) draw(from, to string) error {
 	if err != nil {
 		return err
 	}
-	p := plot.New()
-	p.Title.Text, p.X.Label.Text, p.Y.Label.Text = f.title, f.xName, f.yName
+	p := newPlot(f.title, f.xName, f.yName)
 	p.Y.Min = 0
 	share := strings.HasPrefix(f.yName, "share of")
 	p.X.Tick.Marker, p.Y.Tick.Marker = plainTicks{}, plainTicks{}
-	// Names begin at the left, after their lines, so that it does no harm if the reader's
-	// font is wider than the one that they are measured with.
-	p.Legend.Top, p.Legend.Left = true, true
-	p.Legend.Padding, p.Legend.TextStyle.Font.Size = vg.Points(2), vg.Points(10)
-	p.Add(plotter.NewGrid())
 	for i, c := range f.curves {
 		points, err := c.points(rows, f.x)
 		if err != nil {
 			return err
 		}
-		line, dots, err := plotter.NewLinePoints(points)
-		if err != nil {
+		if err := addCurve(p, i, c.name, points); err != nil {
 			return err
 		}
-		line.Color, line.Dashes, line.Width = colours[i], dashes[i], vg.Points(1.5)
-		dots.Color, dots.Shape = colours[i], glyphs[i]
-		p.Add(line, dots)
-		p.Legend.Add(c.name, line, dots)
 	}
 	if share {
 		p.Y.Max = 1
@@ -147,6 +150,32 @@ func (f figure) draw(from, to string) error {
 		p.X.Tick.Marker = links
 	}
 	return p.Save(17*vg.Centimeter, 10*vg.Centimeter, filepath.Join(to, f.file))
+}
+
+func newPlot(title, xName, yName string) *plot.Plot {
+	p := plot.New()
+	p.Title.Text, p.X.Label.Text, p.Y.Label.Text = title, xName, yName
+	// Names begin at the left, after their lines, so that it does no harm if the reader's
+	// font is wider than the one that they are measured with.
+	p.Legend.Top, p.Legend.Left = true, true
+	p.Legend.Padding, p.Legend.TextStyle.Font.Size = vg.Points(2), vg.Points(10)
+	p.Add(plotter.NewGrid())
+	return p
+}
+
+// addCurve draws points in the i-th style. The legend lists the curve unless its name is empty.
+func addCurve(p *plot.Plot, i int, name string, points plotter.XYs) error {
+	line, dots, err := plotter.NewLinePoints(points)
+	if err != nil {
+		return err
+	}
+	line.Color, line.Dashes, line.Width = colours[i], dashes[i], vg.Points(1.5)
+	dots.Color, dots.Shape = colours[i], glyphs[i]
+	p.Add(line, dots)
+	if name != "" {
+		p.Legend.Add(name, line, dots)
+	}
+	return nil
 }
 
 // plainTicks are the default ticks, with labels such as 250 instead of 250.00.

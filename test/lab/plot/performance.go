@@ -1,0 +1,177 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"gonum.org/v1/plot"
+	"gonum.org/v1/plot/plotter"
+	"gonum.org/v1/plot/vg"
+	"gonum.org/v1/plot/vg/draw"
+	"gonum.org/v1/plot/vg/vgsvg"
+)
+
+// The files of the page on performance, below the folder docs.
+const (
+	performancePage = "trust/performance.md"
+	scaleFigure     = "trust/performance/scale.svg"
+	scaleOutput     = "trust/performance/scale.txt" // of BenchmarkScale in test/sim
+	peersOutput     = "trust/performance/peers.txt" // of test/bench/cmd/compare
+)
+
+// results holds the metrics of BenchmarkScale by the number of members, and then by step and unit, as in "key sent-B".
+type results map[int]map[string]float64
+
+func parseResults(output string) (results, error) {
+	if !strings.Contains(output, "\nPASS\n") {
+		return nil, errors.New("the benchmark has not passed")
+	}
+	r := make(results)
+	for _, line := range regexp.MustCompile(`/n=(\d+)/step=(\S*[a-z])\S*\s+\d+(.*)`).FindAllStringSubmatch(output, -1) {
+		n, _ := strconv.Atoi(line[1]) // It consists of digits.
+		if r[n] == nil {
+			r[n] = make(map[string]float64)
+		}
+		for metric := range slices.Chunk(strings.Fields(line[3]), 2) {
+			value, err := strconv.ParseFloat(metric[0], 64)
+			if err != nil {
+				return nil, err
+			}
+			r[n][line[2]+" "+metric[1]] = value
+		}
+	}
+	if len(r) < 2 {
+		return nil, errors.New("a plot needs at least two sizes")
+	}
+	return r, nil
+}
+
+func (r results) sizes() []int { return slices.Sorted(maps.Keys(r)) }
+
+// renderPerformance returns the figure, and the page with a new table, by their paths below docs.
+func renderPerformance(docs string) (map[string][]byte, error) {
+	texts := make(map[string]string)
+	for _, name := range []string{performancePage, scaleOutput, peersOutput} {
+		text, err := os.ReadFile(filepath.Join(docs, name))
+		if err != nil {
+			return nil, err
+		}
+		texts[name] = string(text)
+	}
+	r, err := parseResults(texts[scaleOutput])
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", scaleOutput, err)
+	}
+	table, err := r.table(texts[peersOutput])
+	if err != nil {
+		return nil, err
+	}
+	block := regexp.MustCompile(`(?s)(<!-- begin peers -->\n).*(<!-- end peers -->)`)
+	page := block.ReplaceAllString(texts[performancePage], "${1}"+table+"${2}")
+	figure, err := r.figure()
+	return map[string][]byte{performancePage: []byte(page), scaleFigure: figure}, err
+}
+
+// table compares the largest simulated federation with ROAST's prototype, and the cryptography with the Rust library.
+func (r results) table(peers string) (string, error) {
+	const roundTrip, roastRoundTrip = 0.1, 0.153 // seconds
+	n := slices.Max(r.sizes())
+	var b strings.Builder
+	b.WriteString("| | frostfed | peer |\n|---|--:|--:|\n")
+	fmt.Fprintf(&b, "| **a signature, in round trips** | **%d members, simulated** | **ROAST, 67 of 100** |\n", n)
+	for _, row := range []struct {
+		label, step string
+		roast       float64 // seconds; the page names the source
+	}{
+		{"all members answer", "signature", 0.372},
+		{"a third are silent", "signature-silent", 0},
+		{"a third offer nonces, and then do not sign", "signature-disrupted", 0.711},
+		{"a third spoil one session each", "signature-adaptive", 6.428},
+	} {
+		roast := "–"
+		if row.roast > 0 {
+			roast = fmt.Sprintf("%.1f", row.roast/roastRoundTrip)
+		}
+		fmt.Fprintf(&b, "| %s | %.1f | %s |\n", row.label, r[n][row.step+" virtual-s"]/roundTrip, roast)
+	}
+	b.WriteString("| **processor time, in ms** | **measured** | **`frost-secp256k1-tr`** |\n")
+	for _, row := range [][3]string{
+		{"a signature share, 3 of 5", "sign", "3/5"},
+		{"a signature share, 67 of 100", "sign", "67/100"},
+		{"the coordinator, 67 of 100", "coordinator", "67/100"},
+		{"one member's key generation, 67 of 100", "dkg-member", "67/100"},
+	} {
+		fmt.Fprintf(&b, "| %s |", row[0])
+		for _, peer := range []string{"", `.*frost-secp256k1-tr \| `} {
+			pattern := fmt.Sprintf(`(?m)^\| %s \| %s \| %s([\d.]+) `, row[1], row[2], peer)
+			match := regexp.MustCompile(pattern).FindStringSubmatch(peers)
+			if match == nil {
+				return "", fmt.Errorf("%s has no line like %s; is cargo installed?", peersOutput, pattern)
+			}
+			micros, _ := strconv.ParseFloat(match[1], 64) // The pattern has matched a number.
+			fmt.Fprintf(&b, " %.*f |", max(0, 4-int(math.Log10(micros))), micros/1000)
+		}
+		b.WriteString("\n")
+	}
+	return b.String(), nil
+}
+
+// figure returns an SVG with a panel for time and a panel for bytes.
+func (r results) figure() ([]byte, error) {
+	times, traffic := r.panel("Time (simulated)"), r.panel("Bytes that a member sends (simulated)")
+	for i, curve := range [][2]string{
+		{"replacement", "replace a member"}, {"founding", "found, with key generation"}, {"signature", "sign"},
+	} {
+		var took, sent plotter.XYs
+		for _, n := range r.sizes() {
+			size := r[n][curve[0]+" sent-B"]
+			if curve[0] == "signature" {
+				size -= r[n]["signature overlay-B"] // link states, which signing does not cause
+			}
+			took = append(took, plotter.XY{X: float64(n), Y: r[n][curve[0]+" virtual-s"]})
+			sent = append(sent, plotter.XY{X: float64(n), Y: size})
+		}
+		if err := errors.Join(addCurve(times, i, curve[1], took), addCurve(traffic, i, "", sent)); err != nil {
+			return nil, err
+		}
+	}
+	times.Y.Label.Text, times.Y.Tick.Marker = "seconds", plainTicks{}
+	times.Y.Min, times.Y.Max = 0, 1.35*times.Y.Max // room for the legend
+	var ticks plot.ConstantTicks
+	for i, label := range []string{"1 kB", "10 kB", "100 kB", "1 MB", "10 MB", "100 MB"} {
+		ticks = append(ticks, plot.Tick{Value: math.Pow10(3 + i), Label: label})
+	}
+	traffic.Y.Scale, traffic.Y.Tick.Marker = plot.LogScale{}, ticks
+	traffic.Y.Min, traffic.Y.Max = min(1000, traffic.Y.Min), max(1e7, traffic.Y.Max)
+
+	const margin = 4 * vg.Millimeter
+	svg := vgsvg.New(22*vg.Centimeter, 9*vg.Centimeter)
+	canvas := draw.New(svg)
+	canvas.SetColor(times.BackgroundColor)
+	canvas.Fill(canvas.Path())
+	tiles := draw.Tiles{Rows: 1, Cols: 2, PadX: 2 * margin, PadTop: margin, PadLeft: margin, PadRight: margin}
+	times.Draw(tiles.At(canvas, 0, 0))
+	traffic.Draw(tiles.At(canvas, 1, 0))
+	var out bytes.Buffer
+	_, err := svg.WriteTo(&out)
+	return out.Bytes(), err
+}
+
+func (r results) panel(title string) *plot.Plot {
+	p := newPlot(title, "members", "")
+	var ticks plot.ConstantTicks
+	for _, n := range r.sizes() {
+		ticks = append(ticks, plot.Tick{Value: float64(n), Label: strconv.Itoa(n)})
+	}
+	p.X.Min, p.X.Tick.Marker = 0, ticks
+	return p
+}
