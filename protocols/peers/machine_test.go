@@ -304,3 +304,12 @@ func TestMissingLinkCausesNoFlood(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeWithoutARouteCausesNoFlood(t *testing.T) {
+	w := newNetwork(t, 3, upTo(3)).link(0, 1, 2, 0).run(3 * second)
+	w.kill(2) // node 0 begins a handshake, because node 1 still claims its link
+	before := w.run(6 * second).nodes[0].mesh.overlay.Stats().Floods
+	if after := w.run(60 * second).nodes[0].mesh.overlay.Stats().Floods; before == 0 || after > before {
+		t.Errorf("%d floods while there was a route and %d later, want some and none", before, after-before)
+	}
+}
