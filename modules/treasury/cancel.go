@@ -66,7 +66,8 @@ func (m *Module) replacement(p wallet.Payment) (wallet.Attempt, error) {
 	return next, m.wallet.CheckAddAttempt(Name, p.ID, next)
 }
 
-// cancellation returns how the cancellation of a payout stands. It has failed if any row is in a block.
+// cancellation returns how the cancellation of a payout stands. It is pending while any part can still go either way.
+// After that, it has failed if any row is in a block.
 func (m *Module) cancellation(p Payout) wallet.Cancellation {
 	if !p.CancelApproved {
 		return wallet.NotCancelled
@@ -74,10 +75,10 @@ func (m *Module) cancellation(p Payout) wallet.Cancellation {
 	result := wallet.CancellationSucceeded
 	for _, part := range p.Parts {
 		if part.State == Confirmed || part.State == Paid {
-			return wallet.CancellationFailed
+			result = wallet.CancellationFailed
 		}
 		if payment, _ := m.wallet.Payment(part.Payment); payment.State.IsUnconfirmed() {
-			result = wallet.CancellationPending
+			return wallet.CancellationPending
 		}
 	}
 	return result

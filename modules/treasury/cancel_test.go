@@ -75,7 +75,10 @@ func TestCancelOfALargeListPaysOnlyTheConfirmedParts(t *testing.T) {
 	l := w.pay(list("a", repeat(10_000, 1000)...))
 	w.mine(1)
 	w.cancel("a")
-	w.mine(wallet.FinalDepth + 1)
+	w.wantCancellation("a", wallet.CancellationPending) // although the first part is in a block
+	w.mine(1)
+	w.wantCancellation("a", wallet.CancellationFailed)
+	w.mine(wallet.FinalDepth)
 	p := w.wantState("a", treasury.PartlyPaid)
 	paid, unpaid := l, l
 	paid.Payees, unpaid.Payees = l.Payees[:p.Parts[0].To], l.Payees[p.Parts[0].To:]

@@ -5,6 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 )
 
@@ -43,7 +44,11 @@ func (a *audit) checkCancellations(n *Node) {
 	for _, p := range a.clients.payouts {
 		if status, _ := b.Treasury.Payout(p.ID); status.CancelApproved {
 			isPaid := slices.ContainsFunc(p.payees, func(to bitcoin.Payee) bool { return a.received(to.Script) > 0 })
-			if isPaid != (status.Cancellation == wallet.CancellationFailed) {
+			isOpen := slices.ContainsFunc(status.Parts, func(part treasury.Part) bool {
+				state, _ := b.Wallet.Payment(part.Payment)
+				return state.State.IsUnconfirmed()
+			})
+			if (isPaid && !isOpen) != (status.Cancellation == wallet.CancellationFailed) {
 				a.world.failf("W16: the cancellation of %q is %s; a row is paid: %t", p.ID, status.Cancellation, isPaid)
 			}
 		}
