@@ -100,7 +100,7 @@ func (v bondsView) printDeposit(w io.Writer) bool {
 	}
 	cli.Fields(w, [][2]string{
 		{"pay to", own.DepositAddress},
-		{"amount", cli.Amount(v.status.BondSat+v.status.EntryFeeSat) + " or more, in a single output"},
+		{"amount", cli.Amount(v.status.BondSat+v.status.EntryFeeSat) + " in a single output; any excess is locked too"},
 		{"URI", own.DepositUri},
 		{"returns to", own.RefundAddress},
 	})

@@ -42,7 +42,7 @@ shows that the federation is closed.`,
 	})
 }
 
-const closedText = "closed; the members may stop after six more blocks"
+const closedText = "closed; the members may stop once its last payment has six confirmations"
 
 // ClosingText describes the progress of the closing, or is empty.
 func ClosingText(s *pb.BondStatus) string {
