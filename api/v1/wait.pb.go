@@ -171,7 +171,7 @@ const (
 	Wait_REASON_DEPOSIT_PENDING Wait_Reason = 66
 	// A bond transition is due and cannot begin yet.
 	Wait_REASON_TRANSITION_DUE Wait_Reason = 67
-	// The closing of the federation waits for the treasury or the pool.
+	// The closing of the federation waits for the treasury, the pool or a return.
 	Wait_REASON_CLOSING Wait_Reason = 122
 	// The fee reserve of the bonds is low. Somebody must donate.
 	Wait_REASON_FEE_RESERVE_LOW Wait_Reason = 68

@@ -56,6 +56,7 @@ func TestClosingReturnsEverything(t *testing.T) {
 	}
 	w.mine(4)
 	w.wantNoTransition("while the last transition has five confirmations") // and no return (B13)
+	w.wantWait(bonds.WaitClosing, true, "before the returns begin")
 	w.mine(1)
 	w.mine(1)
 	w.reorg(7, cheap)
@@ -127,6 +128,9 @@ func TestClosingWaitsOnlyForReturnsThatMatter(t *testing.T) {
 	w.mine(6)
 	w.MustDecide(bonds.Name, w.closeProposal("heir"))
 	w.wantReturn(large, "no longer needed", "the fee falls")
+	if wait := w.wantWait(bonds.WaitClosing, true, "in a fee spike"); !strings.Contains(wait.Until, "the fee falls") {
+		t.Errorf("the closing waits until %q, want the reason of the return", wait.Until)
+	}
 	if _, isDone := w.app().bonds.Closing(); isDone {
 		t.Error("the closing is done while a large deposit waits")
 	}
@@ -235,4 +239,17 @@ func TestClosingWaitsForNoStuckSmallReturn(t *testing.T) {
 	if _, isDone := w.app().bonds.Closing(); !isDone {
 		t.Error("the closing waits for a return that cannot confirm")
 	}
+}
+
+// TestClosingAsksForNoNeedlessDonation checks rule B14: no renewal follows the last transition.
+func TestClosingAsksForNoNeedlessDonation(t *testing.T) {
+	w := newBonded(t, 2)
+	w.market.SetFeeRate(bitcoin.PerVByte(40))
+	w.mine(1)
+	w.wantWait(bonds.WaitReserve, true, "before the closing")
+	w.MustDecide(bonds.Name, w.closeProposal("heir"))
+	w.wantWait(bonds.WaitReserve, false, "while the reserve pays for the last transition")
+	w.market.SetFeeRate(bitcoin.PerVByte(400))
+	w.idle(1)
+	w.wantWait(bonds.WaitReserve, true, "while the reserve cannot pay for the last transition")
 }

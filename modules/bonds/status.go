@@ -178,11 +178,21 @@ type Reserve struct {
 	// renewal is due. Both are 0 before the first transition, and after the last.
 	RenewalFee    bitcoin.Sat
 	RenewalHeight bitcoin.Height
+
+	// isEnding is true if the next transition is the last one (B14).
+	isEnding bool
 }
 
-// IsLow reports whether the reserve pays for fewer than four renewals. The operators should then donate.
-func (r Reserve) IsLow() bool {
-	return r.RenewalFee > 0 && budget(r.Value+r.Donations) < lowReserve*r.RenewalFee
+// IsLow reports whether the reserve pays for fewer than four renewals, or not for the last transition if no renewal
+// precedes it. The operators should then donate.
+func (r Reserve) IsLow() bool { return r.RenewalFee > 0 && budget(r.Value+r.Donations) < r.needed() }
+
+// needed returns the fees that the reserve should cover. The last transition costs about as much as a renewal.
+func (r Reserve) needed() bitcoin.Sat {
+	if r.isEnding {
+		return r.RenewalFee
+	}
+	return lowReserve * r.RenewalFee
 }
 
 // Reserve returns the state of the fee reserve.
@@ -211,6 +221,7 @@ func (m *Module) reserveAmounts() (r Reserve) {
 		renewal := bond.Transition{Previous: &last.State, Descriptor: &bond.Descriptor{Bonds: last.Descriptor.Bonds}}
 		_, weight := m.federation.Measure(renewal)
 		r.Value, r.RenewalFee = last.Reserve, rate.Fee(weight)
+		r.isEnding = m.isClosing() && m.awaitedPayment() == ""
 		r.RenewalHeight = last.Height + bitcoin.Height(m.params.Renewal) - 1
 	}
 	return r

@@ -21,7 +21,7 @@ const (
 	// WaitTransition means that a transition is due and cannot begin yet.
 	WaitTransition = "transition_due"
 
-	// WaitClosing means that the closing of the federation waits for the treasury or the pool.
+	// WaitClosing means that the closing of the federation waits for the treasury, the pool or a return.
 	WaitClosing = "closing"
 
 	// WaitReserve means that the fee reserve is low, or cannot pay for a transition. Somebody must donate.
@@ -68,14 +68,19 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		add(WaitClosing, nil, "%s; the last transition then refunds all bonds", m.awaitedPayment())
 	case m.hasEnded() && m.awaitedFunds() != "":
 		add(WaitClosing, nil, "%s", m.awaitedFunds())
+	case m.hasEnded():
+		if due := protocols.Find(m.Returns(), m.delaysClosing); due.Value > 0 {
+			add(WaitClosing, nil, "all returns confirm; that of %v (%s) waits until %s",
+				due.Value, due.Owner, due.Until)
+		}
 	case errors.Is(err, errNotDue), errors.Is(err, errOpen), errors.Is(err, errFounders), m.key == [33]byte{}:
 		// Nothing is due, or another wait explains the delay.
 	default:
 		add(WaitTransition, nil, "this problem is resolved: %v", err)
 	}
 	if reserve.IsLow() && !errors.Is(err, errReserve) {
-		add(WaitReserve, nil, "fees fall or somebody donates to %s: the reserve has %v, and %d renewals cost %v",
-			m.donationAddress(), reserve.Value+reserve.Donations, lowReserve, lowReserve*reserve.RenewalFee)
+		add(WaitReserve, nil, "fees fall or somebody donates to %s: the reserve has %v, and should cover fees of %v",
+			m.donationAddress(), reserve.Value+reserve.Donations, reserve.needed())
 	}
 
 	if first := m.record(0); first != nil {
