@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
@@ -101,8 +102,8 @@ func TestPacking(t *testing.T) {
 	if got := bodies(p.events["bob"]); len(got) != 200 {
 		t.Fatalf("%d messages arrived, want 200", len(got))
 	}
-	if p.frames != 2 {
-		t.Fatalf("%d frames, want one with data and one acknowledgement", p.frames)
+	if want := 200/maxFrameMessages + 1; p.frames != want+1 {
+		t.Fatalf("%d frames, want %d with data and one acknowledgement", p.frames, want)
 	}
 }
 
@@ -426,9 +427,9 @@ func TestEarlyFramesAreBounded(t *testing.T) {
 	m.PeerUp(0, "mallory")
 	m.Tick(0)
 	greet(m, "mallory", 7)
-	tiny := make([]segment, maxSegments/(segmentHeader+1))
+	tiny := make([]segment, maxFrameMessages)
 	for i := range tiny {
-		tiny[i].data = []byte{1}
+		tiny[i].data = make([]byte, 1000)
 	}
 	for _, proto := range m.cfg.Protocols {
 		for i := range uint64(window - 1) {
@@ -444,8 +445,19 @@ func TestEarlyFramesAreBounded(t *testing.T) {
 	for _, l := range p.streams {
 		bits |= l.heldBits()
 	}
-	if bits != 1 {
-		t.Fatalf("held %b: a frame of that many messages costs over half the bound", bits)
+	if bits != 1<<15-1 {
+		t.Fatalf("held %b, want 15 frames: 16 fit only without the overhead of their messages", bits)
+	}
+}
+
+// TestFrameWithTooManyMessagesIsMalformed checks the bound on the work for one frame (E7).
+func TestFrameWithTooManyMessagesIsMalformed(t *testing.T) {
+	full := frame{kind: kindData, segments: slices.Repeat([]segment{{data: []byte{1}}}, maxFrameMessages)}.encode()
+	if _, err := decode(full); err != nil {
+		t.Error(err)
+	}
+	if _, err := decode(append(full, 0, 0, 1, 1)); err == nil {
+		t.Error("a further message is accepted")
 	}
 }
 

@@ -117,7 +117,7 @@ func (l *stream) pack() {
 	// acknowledgement.
 	fl := flight{due: true, quiet: len(l.flight) < window/2 && l.inFlight < flightBytes/2}
 	room := fillBytes
-	for len(l.queue) > 0 && room > segmentHeader {
+	for len(l.queue) > 0 && room > segmentHeader && len(fl.segments) < maxFrameMessages {
 		rest := l.queue[0].body[l.cut:]
 		fl.quiet = fl.quiet && l.queue[0].quiet
 		n := min(len(rest), room-segmentHeader)

@@ -26,6 +26,10 @@ const (
 	// window is the number of frames in flight on one stream. The held bitmap has a bit for each of them but the first,
 	// so window must not exceed 33.
 	window = 32
+
+	// maxFrameMessages bounds the segments of a frame. A driver cannot interrupt the work for one frame, and each
+	// message may need a verification (E7).
+	maxFrameMessages = 64
 )
 
 // Frame kinds. The values are part of the wire format.
@@ -124,7 +128,7 @@ func (f *frame) form(c *codec.Codec) {
 		s := &f.segments[i]
 		c.Bool(&s.more)
 		c.Large(2, &s.data) // cut to fit a frame, so below 2^16
-		c.Check(len(s.data) > 0 && (i == 0 || !f.segments[i-1].more))
+		c.Check(i < maxFrameMessages && len(s.data) > 0 && (i == 0 || !f.segments[i-1].more))
 	}
 	c.Check(f.seq < maxSeq)
 }
