@@ -25,8 +25,11 @@ import (
 )
 
 const (
-	// maxBatch is the largest number of inputs that share one write.
+	// maxBatch is the largest number of calls that share one write, and of the network's events.
 	maxBatch = 256
+
+	// maxBatchTime is how long the loop takes events of the network before it writes and sends their effects.
+	maxBatchTime = 10 * time.Millisecond
 
 	// maxWorkers is the number of slow computations that run beside the loop for each module, and for the signing
 	// sessions. They share no queue, because other members decide how much work some modules have.
@@ -130,6 +133,7 @@ type Member struct {
 	stop  context.CancelCauseFunc
 	wg    sync.WaitGroup // all goroutines but those of the validator, which may never return
 	calls chan *call
+	inbox *inbox
 	feed  feed
 	disk  disk
 
@@ -173,6 +177,7 @@ func restore(cfg loopConfig) (*Member, error) {
 		self:    selfOf(cfg.Core),
 		start:   time.Now(),
 		calls:   make(chan *call),
+		inbox:   newInbox(),
 		workers: make(map[string]chan struct{}),
 		roster:  newRoster(),
 		faults:  make(map[faultKey]int),
@@ -194,7 +199,7 @@ func restore(cfg loopConfig) (*Member, error) {
 	}
 	m.view = view{
 		Core: m.core, self: m.self, ownName: cfg.Name, roster: &m.roster, clock: &m.clock, invited: cfg.Core.Recent(),
-		fetcher: fetcher, lines: &lines{outcomes: make(map[module.Hash]*line)}, disk: &m.disk,
+		fetcher: fetcher, lines: &lines{outcomes: make(map[module.Hash]*line)}, disk: &m.disk, inbox: m.inbox,
 	}
 	memory := archive.Config{Self: m.self, Log: m.core.Replica, Name: m.view.name, ConfirmedDate: m.clock.confirmedDate}
 	if m.archive, err = archive.Restore(memory, cfg.Records); err != nil {
@@ -215,6 +220,7 @@ func (m *Member) runOn(network Network) error {
 	}
 	m.isReplaying = false
 	m.wg.Go(func() { m.guard("the event loop", m.loop) })
+	m.wg.Go(func() { m.inbox.fill(m.ctx, network.Events(), m.now) })
 	m.wg.Go(m.watchDisk)
 	m.wg.Go(m.writeApprovals)
 	return nil
@@ -257,8 +263,7 @@ func (m *Member) loop() {
 		select {
 		case c := <-m.calls:
 			m.begin(c)
-		case event := <-m.network.Events():
-			m.receive(event)
+		case <-m.inbox.arrived:
 		case <-m.cfg.NewTips:
 			m.wakeChain()
 		case <-timer.C:
@@ -294,12 +299,19 @@ func (m *Member) finishBatch() {
 
 // drain takes the inputs that are already waiting, so that they share one write.
 func (m *Member) drain() {
+	for i, start := 0, time.Now(); i < maxBatch && time.Since(start) < maxBatchTime && m.Err() == nil; i++ {
+		event := m.inbox.next(m.now())
+		if event == nil {
+			break
+		}
+		begun, faults := time.Now(), len(m.batch.Faults)
+		author := m.receive(event)
+		m.inbox.charge(m.now(), event, author, time.Since(begun), m.batch.Faults[faults:])
+	}
 	for i := 0; i < maxBatch && m.Err() == nil; i++ {
 		select {
 		case c := <-m.calls:
 			m.begin(c)
-		case event := <-m.network.Events():
-			m.receive(event)
 		default:
 			return
 		}
@@ -374,7 +386,7 @@ func (m *Member) idleTime() time.Duration {
 		return 0
 	}
 	const hour = protocols.Time(time.Hour / time.Millisecond)
-	return time.Duration(min(m.core.Deadline()-m.now(), hour)) * time.Millisecond
+	return time.Duration(min(min(m.core.Deadline(), m.inbox.readyAt())-m.now(), hour)) * time.Millisecond
 }
 
 // startJob runs a slow computation beside the loop, and gives the result to the core.

@@ -90,19 +90,29 @@ func (m *Member) updateLinks() {
 		return
 	}
 	// The network reports nothing more about a node that it has dropped.
+	isDropped := func(id module.MemberID) bool {
+		return !slices.ContainsFunc(members, func(p p2p.Member) bool { return p.ID == id })
+	}
+	m.inbox.forget(isDropped)
 	for id := range m.roster.up {
-		if !slices.ContainsFunc(members, func(p p2p.Member) bool { return p.ID == id }) {
+		if isDropped(id) {
 			m.receive(p2p.PeerDown{ID: id})
 		}
 	}
 }
 
-// receive gives an event of the network to the core.
-func (m *Member) receive(event p2p.Event) {
+// receive gives an event of the network to the core, and returns the peer that pays for it (E7).
+func (m *Member) receive(event p2p.Event) (author module.MemberID) {
 	switch event := event.(type) {
 	case p2p.Frame:
+		// Dropping needs no proof of the source: a forger loses only its own frame.
+		source, isForwarded := m.core.Peers.ClaimedSource(event.From, event.Protocol, event.Body)
+		if isForwarded && m.inbox.isOverdrawn(m.now(), source) {
+			break
+		}
 		m.confirmClock() // the frame may carry a deadline
 		m.batch.Append(m.core.Step(m.now(), event.From, event.Protocol, event.Body))
+		return m.core.Peers.LastAuthor()
 	case p2p.PeerUp:
 		m.roster.up[event.ID] = true
 		m.batch.Append(m.core.LinkUp(m.now(), event.ID))
@@ -119,6 +129,7 @@ func (m *Member) receive(event p2p.Event) {
 	case p2p.IdentityInUse:
 		m.noteWitness(event.Witness)
 	}
+	return peerOf(event)
 }
 
 // noteWitness stops the member once an honest member must be among those that see a copy of this member.

@@ -176,5 +176,6 @@ func (t turn) waits() []Wait {
 		return []Wait{{Wait: module.Wait{Reason: WaitAdmission, Until: until}}}
 	case RoleApplicant, RoleMember, RoleLeaving:
 	}
-	return slices.Concat(protocols.Map(t.Waits(t.now), t.nameWait), t.clockWaits(), t.ledgerWaits(), t.disk.waits())
+	waits := append(t.Waits(t.now), t.inbox.waits(t.now)...)
+	return slices.Concat(protocols.Map(waits, t.nameWait), t.clockWaits(), t.ledgerWaits(), t.disk.waits())
 }

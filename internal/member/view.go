@@ -25,6 +25,7 @@ type view struct {
 	clock   *clock
 	lines   *lines
 	disk    *disk
+	inbox   *inbox
 	invited module.Committee // core.Config.Recent
 }
 

@@ -77,6 +77,7 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		m.stats.OverBudget++
 		return e
 	}
+	m.stats.Accepted++
 	switch {
 	case f.kind == kindLinkState: // link states have their own budget
 		m.handleLinkState(now, receivedLinkState{f, raw, at}, &e)
@@ -112,6 +113,15 @@ func (m *Machine) Owns(from protocols.NodeID, raw []byte) bool {
 	_, isMember := m.index[from]
 	f, err := decode(raw)
 	return isMember && err == nil && f.roster == m.roster
+}
+
+// ClaimedSource returns the member that a frame names as its source, if any. It verifies nothing.
+func (m *Machine) ClaimedSource(raw []byte) (protocols.NodeID, bool) {
+	f, err := decode(raw)
+	if err != nil || m.outOfRange(f.src) {
+		return "", false
+	}
+	return m.members[f.src].ID, true
 }
 
 // outOfRange reports whether a position lies beyond the roster.

@@ -9,6 +9,7 @@ type Stats struct {
 	OverBudget     uint64 // frames dropped because neighbour or source had no budget left
 	Dropped        uint64 // frames dropped from a full queue
 	Checked        uint64 // frames whose signature was checked
+	Accepted       uint64 // fresh frames that their source has signed and could afford
 	BadSignatures  uint64 // frames their source did not sign
 }
 

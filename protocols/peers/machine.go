@@ -86,6 +86,8 @@ type Machine struct {
 
 	// records holds what the last overlay has persisted. The next overlay starts from it.
 	records []protocols.Record
+
+	lastAuthor protocols.NodeID // see LastAuthor; only Step writes it
 }
 
 // New returns a machine with an empty roster and no links. The records are those that earlier processes have persisted.
@@ -140,20 +142,43 @@ func (m *Machine) Reset(now protocols.Time, id protocols.NodeID) Effects {
 // sender. Frames of unknown nodes are ignored, because they may have been in flight when the roster changed.
 func (m *Machine) Step(now protocols.Time, from protocols.NodeID, protocol protocols.Protocol, frame []byte) Effects {
 	var e Effects
+	m.lastAuthor = from
 	p := m.peer(from)
 	switch {
 	case p == nil:
 	case protocol != protocols.Overlay:
 		m.receiveFrame(now, p, protocol, frame, &e)
 	case m.mesh != nil && p.inRoster:
-		via := m.mesh
-		if m.previous != nil && m.previous.overlay.Owns(from, frame) {
-			via = m.previous
-		}
+		via := m.meshOf(from, frame)
+		source, _ := via.overlay.ClaimedSource(frame)
+		accepted := via.overlay.Stats().Accepted
 		m.handleOverlay(now, via, via.overlay.Step(now, from, frame), &e)
+		if via.overlay.Stats().Accepted > accepted {
+			m.lastAuthor = source
+		}
 	}
 	return e
 }
+
+// meshOf returns the mesh that takes a frame of the overlay.
+func (m *Machine) meshOf(from protocols.NodeID, frame []byte) *mesh {
+	if m.previous != nil && m.previous.overlay.Owns(from, frame) {
+		return m.previous
+	}
+	return m.mesh
+}
+
+// ClaimedSource returns the node that a forwarded frame names as its source, and false for any other frame.
+func (m *Machine) ClaimedSource(from protocols.NodeID, p protocols.Protocol, frame []byte) (protocols.NodeID, bool) {
+	if p != protocols.Overlay || m.mesh == nil {
+		return "", false
+	}
+	return m.meshOf(from, frame).overlay.ClaimedSource(frame)
+}
+
+// LastAuthor returns the node that has caused the work of the last [Machine.Step] (E7): the source of a forwarded frame
+// that was fresh and correctly signed, and otherwise the sender.
+func (m *Machine) LastAuthor() protocols.NodeID { return m.lastAuthor }
 
 // LinkUp reports an authenticated connection to a node, which need not be in the roster. The state for one peer can
 // take about 10 MiB, so the driver must restrict which nodes may connect.

@@ -24,6 +24,32 @@ func TestLineForwardsAndShowsTheRoute(t *testing.T) {
 	w.wantFaultsOnlyOf()
 }
 
+// TestSourceIsTheAuthorOfNeitherForgeriesNorReplays checks rule E7.
+func TestSourceIsTheAuthorOfNeitherForgeriesNorReplays(t *testing.T) {
+	w := newNetwork(t, 3, upTo(3)).link(0, 1, 2).run(3 * second)
+	receiver := w.nodes[2]
+	var genuine []byte
+	w.tamper = func(f frame) []frame {
+		if source, _ := receiver.ClaimedSource(w.id(f.from), f.protocol, f.body); f.to == 2 && source == w.id(0) {
+			genuine = f.body
+			return nil
+		}
+		return []frame{f}
+	}
+	w.send(0, 2, protocols.Module, "hello")
+	w.run(3 * latency)
+	forged := slices.Clone(genuine)
+	forged[len(forged)-40]++
+	var authors []int
+	for _, body := range [][]byte{forged, genuine, genuine} {
+		receiver.Step(w.now, w.id(1), protocols.Overlay, slices.Clone(body))
+		authors = append(authors, w.index(receiver.LastAuthor()))
+	}
+	if want := []int{1, 0, 1}; !slices.Equal(authors, want) {
+		t.Errorf("the authors of a forgery, a frame and its replay are %v, want %v", authors, want)
+	}
+}
+
 func TestForwarderCarriesTheLargestMessageAndCannotReadIt(t *testing.T) {
 	w := newNetwork(t, 3, upTo(3)).link(0, 1, 2).run(2 * second)
 	w.tamper = func(f frame) []frame {

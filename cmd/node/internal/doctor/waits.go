@@ -85,6 +85,8 @@ var remedies = []remedy{
 	when(Warning, "check that t members' pool nodes agree about the reward; see docs/run/pools.md",
 		pb.Wait_REASON_UNDECIDED, pb.Wait_REASON_CORRECTION),
 	when(Warning, "compare clocks with that member's operator, and enable NTP", pb.Wait_REASON_PEER_CLOCK),
+	when(Warning, "if this lasts, ask that operator why it sends so much, or remove the member",
+		pb.Wait_REASON_OVER_SHARE),
 
 	when(Problem, correctClock, pb.Wait_REASON_OWN_CLOCK),
 	when(Problem, readLog+"; this member needs a corrected or newer program", pb.Wait_REASON_STOPPED),

@@ -1,0 +1,166 @@
+package member
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A flooder always has another frame, which takes cost milliseconds.
+type flooder struct {
+	cost     protocols.Time
+	isFaulty bool
+	want     protocols.Time // its part of the loop's time, in percent
+}
+
+// TestPeersShareTheLoopByTime checks rule E7.
+func TestPeersShareTheLoopByTime(t *testing.T) {
+	for name, flooders := range map[string]map[module.MemberID]flooder{
+		"alone":           {"a": {cost: 5, want: 50}},
+		"faulty":          {"a": {cost: 5, isFaulty: true, want: 5}, "b": {cost: 5, want: 50}},
+		"different costs": {"a": {cost: 2, want: 33}, "b": {cost: 20, want: 33}, "c": {cost: 200, want: 33}},
+	} {
+		const duration = 100_000
+		in, used := newInbox(), make(map[module.MemberID]protocols.Time)
+		for id := range flooders {
+			in.put(0, p2p.Frame{From: id})
+		}
+		for now := protocols.Time(0); now < duration; now = max(now, in.readyAt()) {
+			event := in.next(now)
+			id := peerOf(event)
+			f, faults := flooders[id], []protocols.Fault{{Culprit: "another"}}
+			if f.isFaulty {
+				faults[0].Culprit = id
+			}
+			now, used[id] = now+f.cost, used[id]+f.cost
+			in.charge(now, event, id, time.Duration(f.cost)*time.Millisecond, faults)
+			in.put(now, event)
+		}
+		for id, f := range flooders {
+			if got := 100 * used[id] / duration; got < f.want-1 || got > f.want+1 {
+				t.Errorf("%s: %s gets %d %% of the time, want %d", name, id, got, f.want)
+			}
+		}
+	}
+}
+
+// TestIdlePeerIsNextButHasSavedNothing checks rule E7.
+func TestIdlePeerIsNextButHasSavedNothing(t *testing.T) {
+	in := newInbox()
+	var order module.MemberID
+	for _, id := range []module.MemberID{"a", "b"} {
+		for range 10 {
+			in.put(0, p2p.Frame{From: id})
+		}
+		for range 5 {
+			event := in.next(0)
+			in.charge(0, event, peerOf(event), time.Millisecond, nil)
+			order += peerOf(event)
+		}
+	}
+	if order != "aaaaababab" {
+		t.Errorf("the order is %s, want aaaaababab", order)
+	}
+}
+
+// TestForwarderDoesNotPayForTheSource checks rule E7.
+func TestForwarderDoesNotPayForTheSource(t *testing.T) {
+	in := newInbox()
+	for range maxLaneBytes >> 16 {
+		in.put(0, p2p.Frame{From: "forwarder", Protocol: protocols.Overlay, Body: make([]byte, 1<<16)})
+	}
+	for range 2 {
+		in.charge(0, in.next(0), "source", time.Hour, nil)
+	}
+	in.put(0, p2p.Frame{From: "forwarder", Protocol: protocols.Log})
+	if frame, _ := in.next(0).(p2p.Frame); frame.Protocol != protocols.Log {
+		t.Error("the forwarder's own frame must wait")
+	}
+	if waits := in.waits(0); len(waits) != 1 || !slices.Equal(waits[0].Members, []module.MemberID{"source"}) {
+		t.Errorf("the waits are %v, want one for the source", waits)
+	}
+	if !in.isOverdrawn(1999, "source") || in.isOverdrawn(2000, "source") || in.waits(overShareFor) != nil {
+		t.Error("the debt of two measurements does not last 2 s, or the wait does not end")
+	}
+}
+
+// TestFullLaneKeepsTheStateOfTheLink checks the bound on memory of rule E7.
+func TestFullLaneKeepsTheStateOfTheLink(t *testing.T) {
+	in, frame := newInbox(), p2p.Frame{From: "a", Body: make([]byte, 1<<16)}
+	link := []p2p.Event{p2p.PeerDown{ID: "a"}, p2p.PeerUp{ID: "a"}, p2p.PeerClock{ID: "a"}}
+	for range 1000 {
+		in.put(0, frame)
+		for _, event := range link {
+			in.put(0, event)
+		}
+	}
+	l := in.laneOf(frame)
+	if l.bytes > maxLaneBytes+sizeOfEvent(frame) || !slices.Equal(l.events[len(l.events)-3:], link) {
+		t.Errorf("the lane has %d bytes, or does not end with the newest events of the link", l.bytes)
+	}
+	overdraw(in, 0, "a")
+	if in.put(0, link[0]); slices.ContainsFunc(l.events, isExpendable) {
+		t.Error("the flood outlasts its connection")
+	}
+	if in.forget(func(module.MemberID) bool { return true }); in.readyAt() != protocols.Never {
+		t.Error("a forgotten peer has events")
+	}
+}
+
+// overdraw leaves a peer without a budget for about two seconds.
+func overdraw(in *inbox, now protocols.Time, id module.MemberID) {
+	in.charge(now, p2p.Frame{From: id}, id, shareBurst, nil)
+	in.charge(now, p2p.Frame{From: id}, id, 2*shareRate, nil)
+}
+
+// TestLoopNamesAndDelaysOnlyThePeerOverItsShare checks rule E7 in a running member.
+func TestLoopNamesAndDelaysOnlyThePeerOverItsShare(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		n, over, other := f.nodes[0], f.nodes[1], f.nodes[2]
+		synctest.Wait()
+		overdraw(n.inbox, n.now(), over.self)
+		for _, from := range []*testNode{over, other} {
+			n.events <- p2p.Frame{From: from.self, Protocol: protocols.Log, Body: []byte{0}}
+		}
+		start := time.Now()
+		for i, want := range []time.Duration{0, 2 * time.Second} {
+			f.must(n.await(f.context(), func(turn) (bool, error) { return len(n.faults) > i, nil }))
+			if got := time.Since(start).Round(100 * time.Millisecond); got != want {
+				t.Errorf("frame %d is handled after %v, want %v", i, got, want)
+			}
+		}
+		status, err := n.Status(f.context())
+		f.must(err)
+		wait := protocols.Find(status.Waits, func(w Wait) bool { return w.Reason == WaitOverShare })
+		if !slices.Equal(wait.Names, []string{over.card.Name}) {
+			t.Errorf("the waits are %v, want one for %s", status.Waits, over.card.Name)
+		}
+	})
+}
+
+// TestSourceOverItsShareCannotUseAForwarder checks rule E7.
+func TestSourceOverItsShareCannotUseAForwarder(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		n, forwarder := f.nodes[0], f.nodes[1].self
+		// An overlay frame that floods one byte from the first node of the roster to the second.
+		body := slices.Concat([]byte{1, 1, 17: 1, 25: 1, 33: 1, 36: 1, 37: 0}, make([]byte, 64))
+		reachesCore := func() bool {
+			n.receive(p2p.Frame{From: "stranger"})
+			n.receive(p2p.Frame{From: forwarder, Protocol: protocols.Overlay, Body: body})
+			return n.core.Peers.LastAuthor() == forwarder
+		}
+		f.must(n.do(f.context(), func(turn) error {
+			source, _ := n.core.Peers.ClaimedSource(forwarder, protocols.Overlay, body)
+			before := reachesCore()
+			if overdraw(n.inbox, n.now(), source); !before || reachesCore() {
+				t.Errorf("the frame of %q must reach the core exactly while its source has a budget", source)
+			}
+			return nil
+		}))
+	})
+}

@@ -1,0 +1,176 @@
+package e2e
+
+import (
+	"context"
+	"crypto/ed25519"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/acked"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+)
+
+// BenchmarkPayoutUnderFlood measures rule E7 with real daemons. One of four members withholds its votes, and floods the
+// others with one message of the log. The figures compare payouts with those while that member is merely down, and give
+// a victim's load and the growth of its peak memory. Run it with -benchtime 5x.
+func BenchmarkPayoutUnderFlood(b *testing.B) {
+	dir, err := os.MkdirTemp(scratch, "")
+	if err != nil {
+		b.Fatal(err)
+	}
+	f := &federation{&daemons.Federation{T: b, Node: kit.NewBitcoin(b, filepath.Join(dir, "bitcoin"))}, dir}
+	f.StartNode()
+	addrs := make(map[peer.ID][]string)
+	for _, name := range []string{"alice", "bob", "carol", "dave"} {
+		m, addr := f.process(name), freeMultiaddr(b)
+		m.Init(f.Node, f.Node.Addr, "--listen", addr)
+		f.Members, addrs[m.PeerID()] = append(f.Members, m), []string{addr}
+	}
+	f.launch(20)
+	victim, flooder := f.Members[0], f.Members[3]
+	flooder.Kill()
+
+	payouts := 0
+	pay := func() {
+		payouts++
+		f.Pay(fmt.Sprint("payout-", payouts))
+	}
+	pay()
+	start := time.Now()
+	for range 5 {
+		pay()
+	}
+	calm, memory := time.Since(start)/5, victim.Memory("VmHWM")
+
+	wrongSignature := ed25519.Sign(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), nil)
+	for _, c := range []struct {
+		name     string
+		message  []byte
+		isCostly bool // whether it certainly uses up the flooder's share
+	}{
+		{"none", nil, false},                 // shows what the time-outs for a connected but silent member cost
+		{"valid", []byte{5, 0, 0, 0}, false}, // the extent of an empty history
+		{"malformed", []byte{0}, false},
+		{"forged", slices.Concat([]byte{2, 1}, make([]byte, 22), wrongSignature), true}, // a command in committee 1
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			f.T = b
+			flood(b, flooder, addrs, c.message)
+			used := victim.ProcessorTime()
+			for b.Loop() {
+				pay()
+			}
+			b.ReportMetric(float64(b.Elapsed())/float64(b.N)/float64(calm), "times-slower")
+			b.ReportMetric(float64(victim.Memory("VmHWM")-memory)/1e6, "MB-more")
+			b.ReportMetric(float64(victim.ProcessorTime()-used)/float64(b.Elapsed()), "cores")
+			status, err := victim.API.GetStatus(b.Context(), new(pb.GetStatusRequest))
+			isOverShare := func(w *pb.Wait) bool { return w.Reason == pb.Wait_REASON_OVER_SHARE }
+			if c.isCostly && !slices.ContainsFunc(status.GetWaits(), isOverShare) {
+				b.Errorf("the status does not show the flood: %v, %v", status.GetWaits(), err)
+			}
+		})
+	}
+}
+
+// flood takes the identity of a stopped member, and floods the others until the benchmark ends. It returns once all of
+// them acknowledge its messages.
+func flood(b *testing.B, m *daemons.Member, addrs map[peer.ID][]string, message []byte) {
+	must := func(err error) {
+		if err != nil {
+			b.Fatal(err)
+		}
+	}
+	keys, err := datadir.Dir(m.Dir).Keys([]byte("correct horse battery"))
+	must(err)
+	cfg := p2p.Config{MemberAddrs: addrs, AllowLoopback: true}
+	cfg.Listen = addrs[m.PeerID()]
+	cfg.Identity, err = crypto.UnmarshalEd25519PrivateKey(keys.Identity)
+	must(err)
+	a := &attacker{message: message, victims: make(map[protocols.NodeID]bool), isHeard: make(chan struct{}, 1)}
+	a.acked, err = acked.New(acked.Config{Self: m.Card().NodeID()})
+	must(err)
+	for id := range addrs {
+		if id != m.PeerID() {
+			cfg.Members, a.victims[protocols.NodeID(id)] = append(cfg.Members, id), false
+			must(a.acked.Add(protocols.NodeID(id), uint64(time.Now().UnixNano())))
+		}
+	}
+	a.host, err = p2p.New(b.Context(), cfg)
+	must(err)
+	var running sync.WaitGroup
+	running.Go(func() { a.run(b.Context()) })
+	b.Cleanup(func() {
+		running.Wait()
+		must(a.host.Close())
+	})
+	select {
+	case <-a.isHeard:
+	case <-time.After(kit.Patience):
+		b.Fatal("the flood does not arrive")
+	}
+}
+
+// An attacker keeps the windows to its victims full, and adds 6 MB/s of malformed frames if its message is malformed.
+type attacker struct {
+	host    *p2p.Host
+	acked   *acked.Machine
+	message []byte
+	victims map[protocols.NodeID]bool // true once the victim has acknowledged a message
+	isHeard chan struct{}             // receives a value once all have
+}
+
+func (a *attacker) run(ctx context.Context) {
+	start, tick, junk := time.Now(), time.Tick(10*time.Millisecond), make([]byte, 60_000)
+	now := func() protocols.Time { return protocols.Time(time.Since(start).Milliseconds()) + 1 }
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case event := <-a.host.Events():
+			if frame, ok := event.(p2p.Frame); ok {
+				a.acked.Step(now(), frame.From, frame.Protocol, frame.Body)
+			} else if up, ok := event.(p2p.PeerUp); ok {
+				a.acked.PeerUp(now(), up.ID)
+			}
+		case <-tick:
+			a.refill(now(), junk)
+			for _, e := range a.acked.Tick(now()).Send {
+				a.host.Send(e.To, e.Protocol, e.Body)
+			}
+		}
+	}
+}
+
+func (a *attacker) refill(now protocols.Time, junk []byte) {
+	isHeard := true
+	for id := range a.victims {
+		stats, _ := a.acked.Stats(id)
+		a.victims[id] = a.victims[id] || stats.Measured
+		isHeard = isHeard && a.victims[id]
+		if !a.victims[id] && !stats.Owes && a.message == nil {
+			a.acked.Send(now, id, protocols.Log, []byte{0})
+		}
+		for i := 0; a.message != nil && !stats.Owes && i < 2000; i++ {
+			a.acked.Send(now, id, protocols.Log, a.message)
+		}
+		if len(a.message) == 1 {
+			a.host.Send(id, protocols.Module, junk)
+		}
+	}
+	if isHeard && len(a.isHeard) == 0 {
+		a.isHeard <- struct{}{}
+	}
+}
