@@ -134,7 +134,7 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 	}
 
 	opts := &basichost.HostOpts{
-		ConnManager: conns, UserAgent: cfg.Agent, ProtocolVersion: "frostfed/1",
+		ConnManager: conns, UserAgent: cfg.Agent, ProtocolVersion: "frostfed/1", EnablePing: true,
 		// Members exchange their private addresses by gossip instead; see gossip.go.
 		DisableNonPublicAddrPublishing: !cfg.AllowLoopback && !cfg.LAN,
 		AddrsFactory: func(listened []ma.Multiaddr) []ma.Multiaddr {
@@ -147,13 +147,7 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 	if cfg.PortMapping {
 		opts.NATManager = basichost.NewNATManager
 	}
-	// It takes 100 dials to learn whether this network supports UDP and IPv6. Until then AutoNAT dials no peer back
-	// over them, because that peer would mistake our failure for its own unreachability.
-	seen := []swarm.Option{
-		swarm.WithUDPBlackHoleSuccessCounter(&swarm.BlackHoleSuccessCounter{N: 100, MinSuccesses: 5, Name: "UDP"}),
-		swarm.WithIPv6BlackHoleSuccessCounter(&swarm.BlackHoleSuccessCounter{N: 100, MinSuccesses: 5, Name: "IPv6"}),
-	}
-	swarmOpts := slices.Clone(seen)
+	var swarmOpts []swarm.Option
 	var busOpts []eventbus.Option
 	var natOpts []autonatv2.AutoNATOption
 	if reg := cfg.Registerer; reg != nil {
@@ -177,7 +171,7 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 	opts.ObservedAddrsManager = observed
 
 	if h.mode != ReachPrivate {
-		if opts.AutoNATv2, err = a.newAutoNAT(cfg, h.gate, limits, seen, natOpts); err != nil {
+		if opts.AutoNATv2, err = a.newAutoNAT(cfg, h.gate, limits, onlyProvenPaths(sw), natOpts); err != nil {
 			return nil, err
 		}
 	}
@@ -191,10 +185,30 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 	return a, nil
 }
 
+// onlyProvenPaths returns options for a swarm that dials over UDP or IPv6 only once sw has had such a connection to a
+// public address. Otherwise an AutoNAT client would mistake this node's failure for its own unreachability. libp2p's
+// default waits for 100 dials, which a healthy member may never make.
+func onlyProvenPaths(sw *swarm.Swarm) []swarm.Option {
+	proof := func(code int) *swarm.BlackHoleSuccessCounter {
+		counter := &swarm.BlackHoleSuccessCounter{N: 1, MinSuccesses: 1}
+		sw.Notify(&network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
+			_, err := c.RemoteMultiaddr().ValueForProtocol(code)
+			if err == nil && manet.IsPublicAddr(c.RemoteMultiaddr()) {
+				counter.RecordResult(true)
+			}
+		}})
+		return counter
+	}
+	return []swarm.Option{
+		swarm.WithUDPBlackHoleSuccessCounter(proof(ma.P_UDP)), swarm.WithIPv6BlackHoleSuccessCounter(proof(ma.P_IP6)),
+		swarm.WithReadOnlyBlackHoleDetector(),
+	}
+}
+
 // newAutoNAT creates the AutoNAT client and server. The server dials peers back from a second identity, so that it
 // cannot reuse an existing connection.
 func (a *assembled) newAutoNAT(
-	cfg Config, gate gater, limits network.ResourceManager, seen []swarm.Option, opts []autonatv2.AutoNATOption,
+	cfg Config, gate gater, limits network.ResourceManager, paths []swarm.Option, opts []autonatv2.AutoNATOption,
 ) (*autonatv2.AutoNAT, error) {
 	identity, _, err := crypto.GenerateEd25519Key(rand.Reader)
 	if err != nil {
@@ -202,7 +216,7 @@ func (a *assembled) newAutoNAT(
 	}
 	bus := eventbus.NewBus()
 	sw, _, err := a.newSwarm(cfg, identity, bus, gate, limits,
-		append(seen, swarm.WithDialRanker(swarm.NoDelayDialRanker), swarm.WithReadOnlyBlackHoleDetector())...)
+		append(paths, swarm.WithDialRanker(swarm.NoDelayDialRanker))...)
 	if err != nil {
 		return nil, err
 	}
@@ -232,6 +246,9 @@ func (a *assembled) newSwarm(
 		return nil, nil, fmt.Errorf("add identity: %w", err)
 	}
 	opts = append([]swarm.Option{
+		// libp2p takes 100 failed dials for a network without UDP or IPv6, and then refuses 99 of 100 such dials. An
+		// outage or one dead member causes as many failures.
+		swarm.WithUDPBlackHoleSuccessCounter(nil), swarm.WithIPv6BlackHoleSuccessCounter(nil),
 		swarm.WithDialRanker(rankDials),
 		swarm.WithMultiaddrResolver(swarm.ResolverFromMaDNS{Resolver: cfg.nameResolver()}),
 	}, opts...)

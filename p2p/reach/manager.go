@@ -125,6 +125,7 @@ func New(cfg Config) *Manager {
 		cfg: cfg, started: time.Now(), public: cfg.Public, news: make(chan struct{}, 1),
 		service: service{
 			host: cfg.Host, members: cfg.Members, isMember: cfg.IsMember, local: cfg.Local, slots: cfg.NonMemberSlots,
+			metrics: relayMetrics(cfg.Registerer),
 		},
 		punched: make(map[peer.ID]time.Time), faults: make(map[circuit]faults),
 		circuits: make(map[peer.ID]*rate.Limiter),

@@ -19,6 +19,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/util"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+	"github.com/prometheus/client_golang/prometheus"
 )
 
 // These constants limit the bytes in each direction and the duration of one circuit, which bounds the relay's cost. The
@@ -49,8 +50,9 @@ type service struct {
 	host     host.Host
 	members  int
 	isMember func(peer.ID) bool
-	local    bool // reservations may also contain addresses that are not public
-	slots    int  // see Config.NonMemberSlots
+	local    bool                // reservations may also contain addresses that are not public
+	slots    int                 // see Config.NonMemberSlots
+	metrics  relay.MetricsTracer // counts both relays together; may be nil
 
 	mu     sync.Mutex
 	closed bool
@@ -72,6 +74,13 @@ func (r *service) limits() (members, nonMembers relay.Resources) {
 	nonMembers.MaxReservations = cmp.Or(r.slots, nonMemberSlots)
 	nonMembers.MaxCircuits, nonMembers.BufferSize = NonMemberCircuits, relayBuffer
 	return members, nonMembers
+}
+
+func relayMetrics(reg prometheus.Registerer) relay.MetricsTracer {
+	if reg == nil {
+		return nil
+	}
+	return relay.NewMetricsTracer(relay.WithRegisterer(reg))
 }
 
 // turn starts or stops the service.
@@ -105,7 +114,7 @@ func (r *service) turn(on bool) error {
 // relay starts one of libp2p's relays, and returns its handler of requests.
 func (r *service) relay(limits relay.Resources) (network.StreamHandler, error) {
 	h := &captured{Host: r.host}
-	made, err := relay.New(h, relay.WithResources(limits),
+	made, err := relay.New(h, relay.WithResources(limits), relay.WithMetricsTracer(r.metrics),
 		relay.WithReservationAddressFilter(func(a ma.Multiaddr) bool { return r.local || manet.IsPublicAddr(a) }))
 	if err != nil {
 		return nil, err

@@ -1,0 +1,102 @@
+package p2p
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/protocol/autonatv2"
+	natpb "github.com/libp2p/go-libp2p/p2p/protocol/autonatv2/pb"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/util"
+	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
+	ma "github.com/multiformats/go-multiaddr"
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// These tests cover the defaults of libp2p that do not suit a federation.
+
+func ipv6(site int) string { return fmt.Sprintf("/ip6/2600:51:%d00::2/tcp/9470", site) }
+
+// startAt runs a public node at an address.
+func startAt(t *testing.T, name, addr string, members ...peer.ID) *node {
+	cfg := config(t, name, members)
+	cfg.Listen, cfg.Reachability = []string{addr}, ReachPublic
+	return start(t, cfg)
+}
+
+// visit connects a bare host at an address to a node.
+func visit(t *testing.T, name, addr string, to *node) host.Host {
+	t.Helper()
+	h := nonMember(t, name)
+	if err := h.Network().Listen(ma.StringCast(addr)); err != nil {
+		t.Fatal(err)
+	}
+	if err := h.Connect(deadline(t), info(t, to)); err != nil {
+		t.Fatal(err)
+	}
+	return h
+}
+
+// askDialBack sends an AutoNAT request for some addresses. A refused stream gives the status E_INTERNAL_ERROR.
+func askDialBack(t *testing.T, h host.Host, server peer.ID, addrs ...[]byte) natpb.DialResponse_ResponseStatus {
+	var answer natpb.Message
+	if s, err := h.NewStream(deadline(t), server, autonatv2.DialProtocol); err == nil {
+		defer s.Reset()
+		request := &natpb.Message_DialRequest{DialRequest: &natpb.DialRequest{Addrs: addrs}}
+		util.NewDelimitedWriter(s).WriteMsg(&natpb.Message{Msg: request})
+		util.NewDelimitedReader(s, 4<<10).ReadMsg(&answer)
+	}
+	return answer.GetDialResponse().GetStatus()
+}
+
+func TestFirstDialAfterAnOutageOfIPv6Succeeds(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		alice := startAt(t, "alice", ipv6(1))
+		_, id := key(t, "bob")
+		bob := peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{ma.StringCast(ipv6(2))}}
+		for range 150 {
+			if alice.paths.Dial(t.Context(), bob) == nil {
+				t.Fatal("a dial succeeds before bob has started")
+			}
+		}
+		startAt(t, "bob", ipv6(2))
+		if err := alice.paths.Dial(t.Context(), bob); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestNewNodeDialsBackOverIPv6OnceThatHasWorked(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		for addr, want := range map[[2]string]natpb.DialResponse_ResponseStatus{
+			{ipv6(1), ipv6(2)}: natpb.DialResponse_OK,
+			{"/ip4/51.1.0.2/tcp/9470", "/ip4/51.2.0.2/tcp/9470"}: natpb.DialResponse_E_DIAL_REFUSED,
+		} {
+			server := startAt(t, "seed", addr[0])
+			bob := visit(t, "bob", addr[1], server)
+			if got := askDialBack(t, bob, server.self, ma.StringCast(ipv6(2)).Bytes()); got != want {
+				t.Errorf("the server at %s answers %v, want %v", addr[0], got, want)
+			}
+		}
+	})
+}
+
+func TestRelayAnswersPingAndHasMetrics(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		cfg, registry := config(t, "seed", nil), prometheus.NewRegistry()
+		cfg.Registerer = registry
+		seed, guest := start(t, cfg), nonMember(t, "guest")
+		reserve(t, guest, seed)
+		if result := <-ping.Ping(deadline(t), guest, seed.self); result.Error != nil || result.RTT == 0 {
+			t.Errorf("ping = %+v, want a round trip", result)
+		}
+		families, err := registry.Gather()
+		for _, family := range families {
+			if family.GetName() == "libp2p_relaysvc_reservations_total" {
+				return
+			}
+		}
+		t.Errorf("no metric counts the reservation (error: %v)", err)
+	})
+}
