@@ -149,7 +149,8 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 	}
 	var swarmOpts []swarm.Option
 	var busOpts []eventbus.Option
-	var natOpts []autonatv2.AutoNATOption
+	dialBacks := nonMembersDialBacks + peerDialBacks*(h.capacity+len(cfg.RelayFor))
+	natOpts := []autonatv2.AutoNATOption{autonatv2.WithServerRateLimit(dialBacks, peerDialBacks, dialBacks, 2)}
 	if reg := cfg.Registerer; reg != nil {
 		rcmgr.MustRegisterWith(reg)
 		opts.EnableMetrics, opts.PrometheusRegisterer = true, reg

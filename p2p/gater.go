@@ -47,8 +47,7 @@ func (gater) InterceptUpgraded(network.Conn) (bool, control.DisconnectReason) { 
 
 // InterceptAccept limits the rate of inbound circuits from each relay. A host with a lobby leaves that to the lobby.
 func (g gater) InterceptAccept(from network.ConnMultiaddrs) bool {
-	relay, circuit := peers.RelayOf(from.RemoteMultiaddr())
-	if !circuit || g.h == nil || g.h.lobby != nil || g.h.paths.Admits(relay) {
+	if g.h == nil || g.h.lobby != nil || g.h.paths.Admits(from) {
 		return true
 	}
 	g.h.metrics.limited.WithLabelValues("circuits").Inc()

@@ -71,6 +71,10 @@ const (
 	nonMemberStreamRate      = 8
 	nonMemberStreamBurst     = 128
 
+	// These are the AutoNAT requests that are served in any minute, to one peer and to all non-members together.
+	peerDialBacks       = 12
+	nonMembersDialBacks = 120
+
 	// memberBytes is the rate in bytes per second at which a member may send on one connection. It includes the traffic
 	// outside frames: relayed circuits and libp2p's own protocols. readCost is the minimum charge for one read from the
 	// socket of any peer.
@@ -128,7 +132,8 @@ func newQuotas(
 	return &quotas{
 		ResourceManager: made[1], members: quota{made[0], made[1]}, nonMembers: quota{made[2], made[3]},
 		isMember: isMember, isKnownSubnet: isKnownSubnet,
-		bytes: xrate.NewLimiter(nonMembersBytes, nonMembersBytes),
+		bytes:     xrate.NewLimiter(nonMembersBytes, nonMembersBytes),
+		dialBacks: xrate.NewLimiter(nonMembersDialBacks/2/60, nonMembersDialBacks/2),
 	}, nil
 }
 

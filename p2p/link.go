@@ -28,6 +28,8 @@ type link struct {
 	// bucket.
 	inbound *rate.Limiter
 
+	questions *rate.Limiter // limits the member's questions; see Host.HandleQuestions
+
 	busy  atomic.Bool // set by the writers after each write, and cleared by the supervisor at each heartbeat
 	moved atomic.Bool // set when the member has a new address record, and cleared by the supervisor before it dials
 
@@ -56,6 +58,8 @@ func newLink(id peer.ID, protos []protocols.Protocol) *link {
 		gone:    make(chan struct{}),
 		changed: make(chan struct{}, 1),
 		inbound: rate.NewLimiter(inboundRate, inboundBurst),
+
+		questions: rate.NewLimiter(rate.Limit(nonMemberRate.RPS), nonMemberRate.Burst),
 	}
 	for _, p := range protos {
 		l.queues[p] = &queue{frames: make(chan []byte, maxQueueFrames)}

@@ -40,7 +40,7 @@ const (
 
 // At most maxQuestions are open at once on each protocol, and questionsPerIP for each address (IPv4, or IPv6 /56).
 // Questions are also rate-limited per address and in total. The total rate allows a burst of 8 MiB of answers (128 * 60
-// KiB), and then 1 MiB per second.
+// KiB), and then 1 MiB per second. Each member has the rate of one address to itself.
 const (
 	maxQuestions    = 32
 	questionsPerIP  = 4
@@ -79,10 +79,19 @@ func (h *Host) HandleQuestions(p protocols.Protocol, answer Answer) {
 		return
 	}
 	handle := func(s network.Stream) { h.answer(h.running, s, answer) }
-	if h.lobby == nil { // a lobby limits each connection by itself
-		handle = h.nonMembers.rate.Limit(handle)
-	}
-	h.host.SetStreamHandler(wireID(p), handle)
+	handleNonMember := h.nonMembers.rate.Limit(handle)
+	h.host.SetStreamHandler(wireID(p), func(s network.Stream) {
+		switch l := h.link(s.Conn().RemotePeer()); {
+		case h.lobby != nil: // a lobby limits each connection by itself
+			handle(s)
+		case l == nil:
+			handleNonMember(s)
+		case l.questions.Allow():
+			handle(s)
+		default:
+			s.ResetWithError(network.StreamRateLimited)
+		}
+	})
 }
 
 // Answerers returns the connected peers, members or not, that claim to answer questions on a protocol.

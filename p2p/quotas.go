@@ -9,10 +9,14 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
+	"github.com/libp2p/go-libp2p/p2p/protocol/autonatv2"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 	"golang.org/x/time/rate"
+
+	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
 // A quota bounds the resources that one class of peers may use on this host.
@@ -25,7 +29,8 @@ type quota struct {
 // fill it and lock members out. Here members and seed nodes have their own quota, which other peers cannot use.
 //
 // The peer of a new connection is unknown until the handshake ends. Until then, the connection counts against the
-// members' quota if a member is known at its IP address, and against the non-members' quota otherwise.
+// members' quota if a member is known at its IP address, and against the non-members' quota otherwise. A circuit
+// has its relay's address, so there the source counts that the relay names.
 type quotas struct {
 	network.ResourceManager // members.peers; it serves the scopes that belong to no peer
 
@@ -33,6 +38,8 @@ type quotas struct {
 
 	isMember      func(peer.ID) bool      // also true for seed nodes and this node's relays
 	isKnownSubnet func(ma.Multiaddr) bool // whether a member is known at this IP address
+
+	dialBacks *rate.Limiter // limits the AutoNAT requests of all non-members
 
 	bytes *rate.Limiter // limits the bytes that all non-members send
 	lobby *lobby        // if not nil, it limits inbound connections in place of the two quotas for handshakes
@@ -65,7 +72,10 @@ func (q *quotas) OpenConnection(
 		return c, nil
 	}
 	from := q.nonMembers
-	if q.isKnownSubnet(remote) {
+	switch relay, isCircuit := peers.RelayOf(remote); {
+	case isCircuit && q.isMember(relay) && q.isMember(peers.SourceOf(remote)):
+		return c, nil // the relay's own streams bound these handshakes, so its lies cost no other peer anything
+	case !isCircuit && q.isKnownSubnet(remote):
 		from = q.members
 	}
 	var err error
@@ -78,7 +88,25 @@ func (q *quotas) OpenConnection(
 
 // OpenStream implements network.ResourceManager.
 func (q *quotas) OpenStream(id peer.ID, dir network.Direction) (network.StreamManagementScope, error) {
-	return q.of(id).OpenStream(id, dir)
+	scope, err := q.of(id).OpenStream(id, dir)
+	if err == nil && dir == network.DirInbound && !q.isMember(id) {
+		scope = nonMemberStream{scope, q}
+	}
+	return scope, err
+}
+
+// A nonMemberStream is the scope of a stream that a non-member has opened.
+type nonMemberStream struct {
+	network.StreamManagementScope
+	q *quotas
+}
+
+// SetProtocol refuses excess requests before they reach the AutoNAT server, which has one limit for all peers.
+func (s nonMemberStream) SetProtocol(id protocol.ID) error {
+	if id == autonatv2.DialProtocol && !s.q.dialBacks.Allow() {
+		return network.ErrResourceLimitExceeded
+	}
+	return s.StreamManagementScope.SetProtocol(id)
 }
 
 // VerifySourceAddress implements network.ResourceManager.

@@ -32,7 +32,7 @@ const maxLookups = 8
 const refreshPeriod = time.Hour
 
 // These constants limit the DHT requests from one IP address (IPv6: /56). A node makes a few dozen requests when it
-// joins, and members behind one NAT share an address.
+// joins, and members behind one NAT share an address. Members and non-members are counted apart.
 const (
 	RequestRate  = 20 // per second
 	requestBurst = 400
@@ -40,7 +40,9 @@ const (
 
 func (f *Finder) startDHT(ctx context.Context) (err error) {
 	local := hints{local: f.cfg.Local}
-	limiter := &rate.Limiter{SubnetRateLimiter: peers.Rate(rate.Limit{RPS: RequestRate, Burst: requestBurst})}
+	perAddress := rate.Limit{RPS: RequestRate, Burst: requestBurst}
+	members := &rate.Limiter{SubnetRateLimiter: peers.Rate(perAddress)}
+	nonMembers := &rate.Limiter{SubnetRateLimiter: peers.Rate(perAddress)}
 	mode := dht.ModeAuto // serve the DHT once this node is publicly reachable
 	switch {
 	case f.cfg.Client || f.cfg.Public:
@@ -62,7 +64,7 @@ func (f *Finder) startDHT(ctx context.Context) (err error) {
 	if f.messenger, err = kadpb.NewProtocolMessenger(ask(node, []protocol.ID{f.protocol()})); err != nil {
 		return err
 	}
-	f.records = newRecords(f.host, local)
+	f.records = newRecords(f.host, local, f.remembers)
 	opts := []dht.Option{
 		dht.ProtocolPrefix("/frostfed"), // with the prefix of IPFS, the library would insist on storing values
 		dht.V1ProtocolOverride(f.protocol()),
@@ -74,6 +76,10 @@ func (f *Finder) startDHT(ctx context.Context) (err error) {
 		dht.BootstrapPeersFunc(f.entries),
 		dht.WithCustomMessageSender(ask),
 		dht.OnRequestHook(func(_ context.Context, s network.Stream, _ *kadpb.Message) {
+			limiter := nonMembers
+			if f.remembers(s.Conn().RemotePeer()) {
+				limiter = members
+			}
 			if ip, err := manet.ToIP(s.Conn().RemoteMultiaddr()); err == nil {
 				if addr, ok := netip.AddrFromSlice(ip); ok && !limiter.Allow(addr.Unmap()) {
 					f.cfg.Metrics.Limited.Inc()

@@ -24,11 +24,16 @@ const (
 	advertisePeriod  = 20 * time.Minute // so a record survives two lost renewals
 )
 
+// membersNet stands for the network of every member. Only keysPerProvider limits its records, and no other record
+// displaces them.
+var membersNet = netip.PrefixFrom(netip.IPv6Unspecified(), 0)
+
 // records is an in-memory store of provider records. Any peer may add a record. The store bounds the records of each
 // peer, and one network cannot crowd out the other networks.
 type records struct {
-	host  host.Host
-	hints hints
+	host     host.Host
+	hints    hints
+	isMember func(peer.ID) bool
 
 	mu    sync.Mutex
 	keys  map[string][]provider
@@ -44,9 +49,9 @@ type provider struct {
 	at   time.Time
 }
 
-func newRecords(h host.Host, hints hints) *records {
+func newRecords(h host.Host, hints hints, isMember func(peer.ID) bool) *records {
 	return &records{
-		host: h, hints: hints, keys: make(map[string][]provider), each: make(map[peer.ID]int),
+		host: h, hints: hints, isMember: isMember, keys: make(map[string][]provider), each: make(map[peer.ID]int),
 		nets: make(map[netip.Prefix]int),
 	}
 }
@@ -61,6 +66,9 @@ func (p *records) AddProvider(_ context.Context, key []byte, info peer.AddrInfo)
 }
 
 func (p *records) network(id peer.ID) netip.Prefix {
+	if p.isMember(id) {
+		return membersNet
+	}
 	for _, c := range p.host.Network().ConnsToPeer(id) {
 		if _, ok := peers.RelayOf(c.RemoteMultiaddr()); ok {
 			continue
@@ -80,15 +88,17 @@ func (p *records) add(key string, one provider) {
 	defer p.mu.Unlock()
 	p.expire(key, one.at)
 	set := p.keys[key]
-	if i := slices.IndexFunc(set, func(o provider) bool { return o.info.ID == one.info.ID }); i >= 0 {
+	switch i := slices.IndexFunc(set, func(o provider) bool { return o.info.ID == one.info.ID }); {
+	case i >= 0:
 		p.drop(key, i)
-	} else if p.each[one.info.ID] >= keysPerProvider {
+	case p.each[one.info.ID] >= keysPerProvider:
 		return
-	} else if count(set, one.net) >= providersPerNet {
+	case one.net == membersNet:
+	case count(set, one.net) >= providersPerNet:
 		p.drop(key, oldest(set, one.net))
-	} else if len(set) >= providersPerKey {
+	case len(set)-count(set, membersNet) >= providersPerKey:
 		p.drop(key, oldest(set, crowded(set)))
-	} else if p.total >= maxProviders {
+	case p.total >= maxProviders:
 		p.expireAll(one.at)
 		if p.total >= maxProviders && !p.makeRoom(one.net) {
 			return // the existing records stay until they expire
@@ -105,7 +115,7 @@ func (p *records) add(key string, one provider) {
 func (p *records) makeRoom(asks netip.Prefix) bool {
 	most := asks
 	for n, count := range p.nets {
-		if count > p.nets[most] {
+		if count > p.nets[most] && n != membersNet {
 			most = n
 		}
 	}
@@ -168,7 +178,7 @@ func count(set []provider, n netip.Prefix) (c int) {
 func crowded(set []provider) (most netip.Prefix) {
 	of := make(map[netip.Prefix]int)
 	for _, o := range set {
-		if of[o.net]++; of[o.net] > of[most] {
+		if of[o.net]++; of[o.net] > of[most] && o.net != membersNet {
 			most = o.net
 		}
 	}
@@ -186,7 +196,7 @@ func oldest(set []provider, n netip.Prefix) int {
 }
 
 // GetProviders implements records.ProviderStore. It returns a random sample of at most maxAnswerProviders, taken
-// round-robin from the providers' networks.
+// round-robin from the providers' networks. Members come first.
 func (p *records) GetProviders(_ context.Context, key []byte) ([]peer.AddrInfo, error) {
 	p.mu.Lock()
 	p.expire(string(key), time.Now())
@@ -196,8 +206,10 @@ func (p *records) GetProviders(_ context.Context, key []byte) ([]peer.AddrInfo, 
 	turn := make(map[netip.Prefix]int)
 	rank := make(map[peer.ID]int)
 	for _, o := range set {
+		if o.net != membersNet {
+			turn[o.net]++
+		}
 		rank[o.info.ID] = turn[o.net]
-		turn[o.net]++
 	}
 	slices.SortStableFunc(set, func(a, b provider) int { return rank[a.info.ID] - rank[b.info.ID] })
 	var out []peer.AddrInfo

@@ -26,7 +26,7 @@ func TestProvidersAreBounded(t *testing.T) {
 	}
 	id := func(i int) peer.ID { return peer.ID(fmt.Sprintf("%06d", i)) }
 
-	p := newRecords(h, hints{})
+	p := newRecords(h, hints{}, nil)
 	for i := range 100 {
 		p.add(fmt.Sprint("key", i), provider{info: peer.AddrInfo{ID: "one"}, net: from(1), at: now})
 	}
@@ -34,7 +34,7 @@ func TestProvidersAreBounded(t *testing.T) {
 		t.Errorf("one provider has %d keys", len(p.keys))
 	}
 
-	p = newRecords(h, hints{})
+	p = newRecords(h, hints{}, nil)
 	p.add("federation", provider{info: peer.AddrInfo{ID: "honest"}, net: from(7), at: now})
 	for i := range 1000 { // providers from one network
 		p.add("federation", provider{info: peer.AddrInfo{ID: id(i)}, net: from(1), at: now.Add(time.Duration(i))})
@@ -50,8 +50,17 @@ func TestProvidersAreBounded(t *testing.T) {
 	if n := len(p.keys["federation"]); n != providersPerKey || len(p.each) != n || p.total != n {
 		t.Errorf("%d providers, %d of them counted, %d in all", n, len(p.each), p.total)
 	}
+	// No flood displaces a member, from the store or from an answer.
+	p = newRecords(h, hints{}, func(id peer.ID) bool { return id == "member" })
+	p.AddProvider(t.Context(), []byte("federation"), peer.AddrInfo{ID: "member"})
+	for i := range 2 * providersPerKey {
+		p.add("federation", provider{info: peer.AddrInfo{ID: id(i)}, net: from(i), at: time.Now()})
+	}
+	if got, _ := p.GetProviders(t.Context(), []byte("federation")); got[0].ID != "member" {
+		t.Error("after a flood from many networks, the answer does not begin with the member")
+	}
 	// An answer includes providers from every network.
-	p = newRecords(h, hints{})
+	p = newRecords(h, hints{}, nil)
 	p.add("federation", provider{info: peer.AddrInfo{ID: "honest"}, net: from(7), at: now})
 	for i := range 6 * providersPerNet {
 		p.add("federation", provider{info: peer.AddrInfo{ID: id(i)}, net: from(100 + i/providersPerNet), at: now})
@@ -69,7 +78,7 @@ func TestProvidersAreBounded(t *testing.T) {
 		t.Errorf("%d providers are left after their time", p.total)
 	}
 	// The total number of records is bounded.
-	p = newRecords(h, hints{})
+	p = newRecords(h, hints{}, nil)
 	for i := range maxProviders + 100 {
 		p.add(fmt.Sprint("key", i/4), provider{info: peer.AddrInfo{ID: id(i)}, net: from(i), at: now})
 	}
@@ -77,7 +86,7 @@ func TestProvidersAreBounded(t *testing.T) {
 		t.Errorf("%d providers in all", p.total)
 	}
 	// If one network fills the store, its records are evicted for those of other networks.
-	p = newRecords(h, hints{})
+	p = newRecords(h, hints{}, nil)
 	for i := range maxProviders + 100 {
 		p.add(fmt.Sprint("key", i/4), provider{info: peer.AddrInfo{ID: id(i)}, net: from(1), at: now})
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
-	"golang.org/x/time/rate"
 
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
@@ -170,23 +169,4 @@ func (w *Manager) leaveSlow(c circuit) bool {
 	w.blame(c, slow)
 	w.cfg.Host.Network().ClosePeer(c.member)
 	return true
-}
-
-const maxRelays = 256 // the most relays for which Admits keeps a rate limiter
-
-// Admits reports whether another inbound circuit through relay is within its rate limit. The burst is about twice the
-// number of members, which may all start at once, and the rate is one circuit per second. A relay that exceeds the
-// limit is not avoided, because an attacker can flood through an honest relay.
-func (w *Manager) Admits(relay peer.ID) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	l := w.circuits[relay]
-	if l == nil {
-		if len(w.circuits) >= maxRelays {
-			clear(w.circuits)
-		}
-		l = rate.NewLimiter(1, 2*w.cfg.Members+16)
-		w.circuits[relay] = l
-	}
-	return l.Allow()
 }

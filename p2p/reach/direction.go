@@ -12,33 +12,47 @@ import (
 // renewed circuit as inbound at both ends, so both would initiate and neither would respond. The types in this file
 // show the true direction to libp2p's hole-punching service.
 
-type directedHost struct{ host.Host }
+type directedHost struct {
+	host.Host
+	manager *Manager
+}
 
 // Network implements host.Host.
-func (h directedHost) Network() network.Network { return directedNetwork{h.Host.Network()} }
+func (h directedHost) Network() network.Network { return directedNetwork{h.Host.Network(), h.manager} }
 
 // SetStreamHandler implements host.Host.
 func (h directedHost) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
 	h.Host.SetStreamHandler(id, func(s network.Stream) { handle(directedStream{s}) })
 }
 
-type directedNetwork struct{ network.Network }
+type directedNetwork struct {
+	network.Network
+	manager *Manager
+}
 
 // Notify implements network.Network.
-func (n directedNetwork) Notify(to network.Notifiee) { n.Network.Notify(directedNotifiee{to}) }
+func (n directedNetwork) Notify(to network.Notifiee) {
+	n.Network.Notify(directedNotifiee{to, n.manager})
+}
 
 // StopNotify implements network.Network.
-func (n directedNetwork) StopNotify(to network.Notifiee) { n.Network.StopNotify(directedNotifiee{to}) }
+func (n directedNetwork) StopNotify(to network.Notifiee) {
+	n.Network.StopNotify(directedNotifiee{to, n.manager})
+}
 
-type directedNotifiee struct{ network.Notifiee }
+type directedNotifiee struct {
+	network.Notifiee
+	manager *Manager
+}
 
 // Connected implements network.Notifiee. It makes the service punch a hole, which is not worth repeating for each
-// renewal; Manager.Improve schedules the later attempts.
+// renewal; Manager.Improve schedules the later attempts. A non-member gets no hole, because libp2p makes only 160 dials
+// at a time, and the peer chooses the addresses.
 func (d directedNotifiee) Connected(n network.Network, c network.Conn) {
 	isRenewal := slices.ContainsFunc(n.ConnsToPeer(c.RemotePeer()), func(old network.Conn) bool {
 		return old != c && meterOf(old) != nil && !isDialed(old)
 	})
-	if !isDialed(c) && !isRenewal {
+	if !isDialed(c) && !isRenewal && d.manager.cfg.IsMember(c.RemotePeer()) {
 		d.Notifiee.Connected(n, c)
 	}
 }

@@ -4,6 +4,7 @@
 //   - manager.go dials peers, and reports how they are connected.
 //   - punch.go replaces a relayed connection by a direct connection when possible.
 //   - avoid.go records which relays fail, and avoids them.
+//   - admit.go limits inbound circuits, separately for each member and for non-members.
 //   - renew.go replaces a circuit before its relay ends it; meter.go and direction.go adapt libp2p to that.
 //   - slots.go keeps reservations on relays while this node cannot be dialed.
 //   - public.go learns from AutoNAT whether this node can be dialed.
@@ -30,7 +31,6 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/holepunch"
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/time/rate"
 
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/p2p/internal/peers"
@@ -111,12 +111,12 @@ type Manager struct {
 	slots   *autorelay.AutoRelay
 	news    chan struct{} // signals that a new relay candidate may exist
 
-	mu       sync.Mutex
-	public   bool
-	relays   []peer.ID                 // relays with a reservation and a public address
-	punched  map[peer.ID]time.Time     // when a hole was punched to each connected peer
-	faults   map[circuit]faults        // recent failures, by relay and member
-	circuits map[peer.ID]*rate.Limiter // limits inbound circuits, by relay; at most maxRelays
+	mu         sync.Mutex
+	public     bool
+	relays     []peer.ID              // relays with a reservation and a public address
+	punched    map[peer.ID]time.Time  // when a hole was punched to each connected peer
+	faults     map[circuit]faults     // recent failures, by relay and member
+	allowances map[circuit]*allowance // by relay and member; the member is empty for non-members
 }
 
 // New returns a Manager, which does nothing until Start is called.
@@ -128,7 +128,7 @@ func New(cfg Config) *Manager {
 			metrics: relayMetrics(cfg.Registerer),
 		},
 		punched: make(map[peer.ID]time.Time), faults: make(map[circuit]faults),
-		circuits: make(map[peer.ID]*rate.Limiter),
+		allowances: make(map[circuit]*allowance),
 	}
 }
 

@@ -38,7 +38,7 @@ type meter struct {
 
 	wake  chan struct{} // spent or successor has changed
 	ended chan struct{} // closed with the socket
-	end   func()        // closes ended, once
+	end   func() error  // closes ended and the socket, once
 }
 
 type meterKey struct{}
@@ -65,7 +65,10 @@ func newMeter(socket manet.Conn, serial uint64) *meter {
 		Conn: socket, serial: serial, began: time.Now(),
 		wake: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
-	m.end = sync.OnceFunc(func() { close(m.ended) })
+	m.end = sync.OnceValue(func() error {
+		close(m.ended)
+		return socket.Close()
+	})
 	if withStat, ok := socket.(network.ConnStat); ok {
 		m.stat = withStat.Stat()
 	}
@@ -94,10 +97,7 @@ func (m *meter) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func (m *meter) Close() error {
-	m.end()
-	return m.Conn.Close()
-}
+func (m *meter) Close() error { return m.end() }
 
 // spend records how many bytes are used in one direction. A renewal is due at a quarter of the limit, because the next
 // write of the other end may be too large for the rest of a public relay's circuit.
@@ -157,18 +157,15 @@ func (u *CircuitUpgrader) UpgradeGatedMaListener(
 	t transport.Transport, l transport.GatedMaListener,
 ) transport.Listener {
 	u.listener = &circuitListener{
-		Listener:  u.Upgrader.UpgradeGatedMaListener(t, meterListener{l, &u.serial}),
+		Listener:  u.Upgrader.UpgradeGatedMaListener(t, meterListener{l}),
 		transport: t, conns: make(chan transport.CapableConn), closed: make(chan struct{}),
 	}
 	go u.listener.pump()
 	return u.listener
 }
 
-// meterListener gives each inbound circuit a meter.
-type meterListener struct {
-	transport.GatedMaListener
-	serial *atomic.Uint64
-}
+// meterListener turns each admitted arrival into its meter, which has the usual address of a circuit.
+type meterListener struct{ transport.GatedMaListener }
 
 // Accept implements transport.GatedMaListener.
 func (l meterListener) Accept() (manet.Conn, network.ConnManagementScope, error) {
@@ -176,7 +173,7 @@ func (l meterListener) Accept() (manet.Conn, network.ConnManagementScope, error)
 	if err != nil {
 		return nil, nil, err
 	}
-	return newMeter(socket, l.serial.Add(1)), scope, nil
+	return socket.(arrival).meter, scope, nil
 }
 
 // circuitListener gives libp2p the inbound circuits, and the circuits that dial adds.

@@ -25,7 +25,7 @@ func (w *Manager) startPunching() (err error) {
 		trace = holepunch.WithMetricsAndEventTracer(holepunch.NewMetricsTracer(holepunch.WithRegisterer(reg)),
 			tracer(w.traced))
 	}
-	w.holes, err = holepunch.NewService(directedHost{w.cfg.Own}, w.cfg.Own.IDService(), w.cfg.Seen, trace,
+	w.holes, err = holepunch.NewService(directedHost{w.cfg.Own, w}, w.cfg.Own.IDService(), w.cfg.Seen, trace,
 		holepunch.DirectDialTimeout(w.cfg.Timing.Upgrade))
 	return err
 }

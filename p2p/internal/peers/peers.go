@@ -37,6 +37,13 @@ func RelayOf(a ma.Multiaddr) (peer.ID, bool) {
 	return "", false
 }
 
+// SourceOf returns the peer that has opened an inbound circuit, according to its relay. Only the addresses that the
+// gater and the resource manager see name that peer. The result is empty for an address that ends without a peer.
+func SourceOf(a ma.Multiaddr) peer.ID {
+	_, id := peer.SplitAddr(a)
+	return id
+}
+
 // Subnet returns the subnet of a, with a prefix of ip4 bits for IPv4 and ip6 bits for IPv6. It returns the zero value
 // for a multiaddr without an IP address. For a circuit address, it returns the subnet of the relay.
 func Subnet(a ma.Multiaddr, ip4, ip6 int) netip.Prefix {

@@ -1,0 +1,117 @@
+package reach
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/transport"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+	"golang.org/x/time/rate"
+
+	"github.com/frostfed/frostfed/p2p/internal/peers"
+)
+
+// All circuits through one relay come from its address, so a limit by address would let a non-member keep the members
+// apart. But a relay names the peer that has opened each circuit, and this node believes its own relays until the
+// handshake. A relay that lies uses up only the limits of its own circuits.
+
+// An arrival is an inbound circuit while the gater and the resource manager decide about it.
+type arrival struct {
+	*meter
+	remote ma.Multiaddr // ends in the circuit's source; see peers.SourceOf
+}
+
+// RemoteMultiaddr implements manet.Conn.
+func (a arrival) RemoteMultiaddr() ma.Multiaddr { return a.remote }
+
+// GateMaListener implements transport.Upgrader. The listener returns arrivals.
+func (u *CircuitUpgrader) GateMaListener(l manet.Listener) transport.GatedMaListener {
+	return u.Upgrader.GateMaListener(arrivalListener{l, u})
+}
+
+type arrivalListener struct {
+	manet.Listener
+	upgrader *CircuitUpgrader
+}
+
+// Accept implements manet.Listener.
+func (l arrivalListener) Accept() (manet.Conn, error) {
+	socket, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	a := arrival{newMeter(socket, l.upgrader.serial.Add(1)), socket.RemoteMultiaddr()}
+	if from, ok := socket.RemoteAddr().(*client.NetAddr); ok {
+		if source, err := ma.NewComponent("p2p", from.Remote); err == nil {
+			a.remote = a.remote.Encapsulate(source)
+		}
+	}
+	return a, nil
+}
+
+// An allowance limits the inbound circuits through one relay, of one member or of all non-members.
+type allowance struct {
+	rate *rate.Limiter
+	open []arrival // the circuits of non-members, oldest first; some may have ended
+}
+
+// Admits reports whether an inbound connection may begin its handshake. It refuses only circuits: through each relay,
+// every member may open one a second after a burst, and so may all non-members together. A relay that exceeds the limit
+// is not avoided, because an attacker can flood through an honest relay.
+//
+// A relay that does not know the members has NonMemberCircuits places for everybody. Non-members may keep half of them,
+// and then lose their oldest circuit.
+func (w *Manager) Admits(conn network.ConnMultiaddrs) bool {
+	a, isCircuit := conn.(arrival)
+	if !isCircuit {
+		return true
+	}
+	var from circuit
+	from.relay, _ = peers.RelayOf(a.remote)
+	isOwnRelay := w.HasSlot(from.relay) || slices.Contains(w.cfg.Relays(), from.relay)
+	if source := peers.SourceOf(a.remote); isOwnRelay && w.cfg.IsMember(source) {
+		from.member = source
+	}
+	evicted, ok := w.admit(from, a)
+	if evicted != nil {
+		_ = evicted.Close() // the reader of the circuit will report that it has ended
+	}
+	return ok
+}
+
+// admit charges a circuit to its allowance, and returns the circuit that must make room, or nil.
+func (w *Manager) admit(from circuit, a arrival) (evicted *meter, ok bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.allowances[from] == nil {
+		maps.DeleteFunc(w.allowances, func(_ circuit, l *allowance) bool { return l.isUnused() })
+		w.allowances[from] = &allowance{rate: rate.NewLimiter(1, 2*w.cfg.Members+16)}
+	}
+	l := w.allowances[from]
+	if ok = l.rate.Allow(); !ok || from.member != "" {
+		return nil, ok
+	}
+	if l.open = append(slices.DeleteFunc(l.open, arrival.hasEnded), a); len(l.open) > NonMemberCircuits/2 {
+		evicted, l.open = l.open[0].meter, l.open[1:]
+	}
+	return evicted, true
+}
+
+// isUnused reports whether the allowance is as good as a new one. Forgetting those bounds their number by the rate at
+// which peers may connect.
+func (l *allowance) isUnused() bool {
+	l.open = slices.DeleteFunc(l.open, arrival.hasEnded)
+	return len(l.open) == 0 && l.rate.Tokens() >= float64(l.rate.Burst())
+}
+
+func (a arrival) hasEnded() bool {
+	select {
+	case <-a.ended:
+		return true
+	default:
+		return false
+	}
+}

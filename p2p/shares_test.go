@@ -1,0 +1,105 @@
+package p2p
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+	natpb "github.com/libp2p/go-libp2p/p2p/protocol/autonatv2/pb"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/util"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// In these tests an attacker uses up a limit, and a member must still be served at its first attempt.
+
+func TestCircuitsOfOthersCannotSeparateMembers(t *testing.T) {
+	_, ids := roster(t, 3)
+	for name, c := range map[string]struct {
+		attacker string
+		relayFor []peer.ID
+	}{
+		"a non-member at the members' relay":    {"mallory", ids},
+		"a member at the members' relay":        {"carol", ids},
+		"a non-member at a relay for everybody": {"mallory", nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtually(t, func(t *testing.T) {
+				cfg := config(t, "seed", nil)
+				cfg.RelayFor = c.relayFor
+				seed := start(t, cfg)
+				cfg = private(t, "alice", ids, seed.Addrs()[0])
+				cfg.timing = defaultTiming
+				alice := start(t, cfg)
+				// Alice cannot dial these two, and they do not dial her by themselves.
+				attacker, bob := nonMember(t, c.attacker), start(t, private(t, "bob", nil)).host
+				for _, h := range []host.Host{attacker, bob} {
+					if err := h.Connect(deadline(t), info(t, seed)); err != nil {
+						t.Fatal(err)
+					}
+				}
+				time.Sleep(2 * time.Second)
+				for i := 0; counter(t, alice.metrics.limited.WithLabelValues("circuits")) == 0; i++ {
+					s, err := attacker.NewStream(deadline(t), seed.self, proto.ProtoIDv2Hop)
+					if err != nil || i == 100 {
+						t.Fatalf("circuit %d: error %v, want to reach alice's limit", i, err)
+					}
+					util.NewDelimitedWriter(s).WriteMsg(connectTo(alice.self))
+					if time.Sleep(50 * time.Millisecond); c.relayFor != nil { // otherwise it keeps its place
+						s.Reset()
+					}
+				}
+				to := peer.AddrInfo{ID: alice.self, Addrs: []ma.Multiaddr{through(seed.self, alice.self)}}
+				if err := bob.Connect(deadline(t), to); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
+}
+
+func TestNonMembersCannotUseUpDialBacks(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		_, ids := roster(t, 2)
+		alice := startAt(t, "alice", ipv6(1), ids...)
+		for i := range nonMembersDialBacks/peerDialBacks + len(ids) {
+			mallory := visit(t, fmt.Sprint("mallory", i), ipv6(3+i), alice)
+			for range peerDialBacks {
+				askDialBack(t, mallory, alice.self)
+			}
+		}
+		bob := visit(t, "bob", ipv6(2), alice)
+		if got := askDialBack(t, bob, alice.self, ma.StringCast(ipv6(2)).Bytes()); got != natpb.DialResponse_OK {
+			t.Errorf("the member's request ends with %v, want OK", got)
+		}
+	})
+}
+
+// The attacker has the member's address, as it has behind the same relay.
+func TestNonMembersCannotUseUpQuestions(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		_, ids := roster(t, 2)
+		alice := start(t, config(t, "alice", ids))
+		alice.HandleQuestions(HistoryProtocol, func(_ context.Context, _ protocols.NodeID, q []byte) []byte {
+			return q
+		})
+		bob, mallory := start(t, config(t, "bob", ids)), start(t, config(t, "mallory", nil))
+		for _, n := range []*node{mallory, bob} {
+			answers := 0
+			for ; answers < 2*nonMemberRate.Burst; answers++ {
+				_, err := n.Ask(t.Context(), alice.ID(), info(t, alice).Addrs, HistoryProtocol, []byte{1})
+				if err != nil {
+					break
+				}
+			}
+			if answers < nonMemberRate.Burst || answers == 2*nonMemberRate.Burst {
+				t.Errorf("%d answers before a refusal, want about %d", answers, nonMemberRate.Burst)
+			}
+		}
+	})
+}
