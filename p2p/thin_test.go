@@ -5,13 +5,17 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // Two members fill a thin line in both directions, so that heartbeats and the updates of windows wait behind frames. No
 // time-out may end a stream or the connection while frames arrive.
 func TestThinLineLosesNothing(t *testing.T) {
 	t.Run("direct", func(t *testing.T) { fillThinLine(t, false) })
-	t.Run("relayed", func(t *testing.T) { fillThinLine(t, true) })
+	t.Run("relayed", func(t *testing.T) {
+		level.Need(t, level.CI)
+		fillThinLine(t, true)
+	})
 }
 
 func fillThinLine(t *testing.T, isRelayed bool) {
