@@ -20,13 +20,16 @@ type Shares struct {
 	Weights map[string]uint64
 
 	// Fees holds the amounts that the coinbase pays to the pool's operator, by address. The miners are owed the
-	// remainder of the block reward.
+	// remainder of the block reward. An amount may be [AllPaid].
 	Fees map[string]bitcoin.Sat
 
 	// Credits takes the place of Weights and Fees for a pool that computes the amounts by its own rules. It holds
 	// satoshis that add up to what the coinbase pays to the federation. Nothing else about them can be checked.
 	Credits map[string]uint64
 }
+
+// AllPaid as the amount of a fee stands for all that the coinbase pays to the fee's address, which may be nothing.
+const AllPaid = bitcoin.MaxMoney
 
 // A Reward is one output of a coinbase that pays the federation.
 type Reward struct {
@@ -227,6 +230,9 @@ func (r Reward) subtractFees(c *coinbase, fees map[string]bitcoin.Sat) error {
 			continue // Pool software without support for a hub can be configured to pay the hub as a fee.
 		}
 		id, fee := ScriptAccount(script), fees[address]
+		if fee == AllPaid {
+			fee = c.direct[id]
+		}
 		if fee < 0 || fee > c.direct[id] {
 			return fmt.Errorf("%w: the pool reports a fee of %d sat to %s, but the coinbase pays %d",
 				ErrShares, fee, address, c.direct[id])

@@ -131,9 +131,11 @@ func TestPoolFeeThatIsNotNamedIsNotTakenFromTheSmallMiners(t *testing.T) {
 	if table != nil || mismatch == nil || mismatch.Account != address(operator) || mismatch.Total != 3_800_000 {
 		t.Fatalf("Credit with an unnamed fee = %v, %v; want a mismatch of 3,800,000 sat that names it", table, err)
 	}
-	shares.Fees = map[string]bitcoin.Sat{address(operator): 2_000_000}
-	if got, want := must(r.Credit(shares)), (Table{{small, 9_800_000, 1}}); !slices.Equal(got, want) {
-		t.Errorf("Credit with the fee named = %v, want %v", got, want)
+	for _, fee := range []bitcoin.Sat{2_000_000, AllPaid} {
+		shares.Fees = map[string]bitcoin.Sat{address(operator): fee}
+		if got, want := must(r.Credit(shares)), (Table{{small, 9_800_000, 1}}); !slices.Equal(got, want) {
+			t.Errorf("Credit with a fee of %v = %v, want %v", fee, got, want)
+		}
 	}
 }
 

@@ -20,6 +20,10 @@ import (
 // placeholder stands for the block's hash in a URL.
 const placeholder = "{block}"
 
+// ProblemHeader is the HTTP header in which a pool node may say why it fails. The body of a failure is never shown,
+// because servers often repeat the URL there.
+const ProblemHeader = "Frostfed-Problem"
+
 // HTTP returns the source that fetches a URL, in which "{block}" stands for the block's hash. The statuses 404 and 503
 // mean [ErrNotYet]. The path and the query may hold a key, and appear in no error.
 func HTTP(pattern string) (Source, error) {
@@ -69,6 +73,9 @@ func get(ctx context.Context, client *http.Client, address string) ([]byte, erro
 		return nil, failed(err)
 	}
 	defer response.Body.Close()
+	if problem := response.Header.Get(ProblemHeader); problem != "" {
+		return nil, hint.Add(fmt.Errorf("the pool node reports %.300q", problem), "see the pool node's log")
+	}
 	switch status := response.StatusCode; status {
 	case http.StatusOK:
 	case http.StatusNotFound, http.StatusServiceUnavailable:

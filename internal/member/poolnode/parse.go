@@ -16,6 +16,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/pool"
 )
 
 // maxAnswer bounds an answer in bytes. It leaves room for 2,000,000 miners, which is a member's default limit.
@@ -30,7 +31,7 @@ const maxRows = 4_000_000
 //	 "fees": [{"address": "bc1q…", "sat": 3146000}],
 //	 "weights": {"bc1q…": 177603, "bc1p….rig1": "99371"}}
 //
-// The fields block and fees are optional. Weights are whole numbers or strings of digits, and only their ratios count.
+// The fields block, fees and sat are optional. Weights are whole numbers or strings of digits; only their ratios count.
 // A pool with rules of its own gives credits instead of weights and fees; see [pool.Shares]. Miners are named as
 // [pool.ParseAccount] reads them, so every name is accepted.
 //
@@ -229,7 +230,7 @@ func (r *jsonReader) fees() map[string]bitcoin.Sat {
 	r.delim('[')
 	for r.more() {
 		var address string
-		var sat bitcoin.Sat
+		sat := pool.AllPaid
 		r.object(map[string]func(){
 			"address": func() { address = r.text() },
 			"sat":     func() { sat = bitcoin.Sat(r.number()) },

@@ -23,6 +23,19 @@ var ErrNotYet = errors.New("the pool node does not know this block's weights yet
 // context must have a deadline.
 type Source func(ctx context.Context, block chainhash.Hash) (pool.Shares, error)
 
+// Probe tests the source before the pool has found a block. It asks about a block that cannot exist, and returns nil
+// if the pool node says that it does not know that block.
+func (s Source) Probe(ctx context.Context) error {
+	switch _, err := s(ctx, chainhash.Hash{}); {
+	case errors.Is(err, ErrNotYet):
+		return nil
+	case err != nil:
+		return err
+	}
+	return hint.New("the pool node gives weights for a block that does not exist",
+		"let it answer with the weights that it has saved for each block")
+}
+
 // An Answer is a pool node's response for one block.
 type Answer struct {
 	pool.Shares

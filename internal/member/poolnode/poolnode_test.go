@@ -193,3 +193,10 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestFeeNeedsOnlyItsAddress(t *testing.T) {
+	got, err := Parse([]byte(`{"version": 1, "fees": [{"address": "bc1qfee"}], "weights": {"a": 1}}`))
+	if err != nil || got.Fees["bc1qfee"] != pool.AllPaid {
+		t.Errorf("Parse = %+v, %v; want a fee of all that the address is paid", got, err)
+	}
+}

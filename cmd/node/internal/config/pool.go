@@ -6,6 +6,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/poolnode"
 )
 
 // The values of pool.source.
@@ -23,6 +24,17 @@ type Pool struct {
 
 	AddressFile string
 	Public      string
+}
+
+// Node returns the source of weights, or nil if there is none. It contacts nobody.
+func (p Pool) Node() (source poolnode.Source, err error) {
+	switch p.Source {
+	case SourceCommand:
+		source = poolnode.Command(p.Command)
+	case SourceHTTP:
+		source, err = poolnode.HTTP(p.URL)
+	}
+	return source, err
 }
 
 // check also refuses keys that would silently have no effect.

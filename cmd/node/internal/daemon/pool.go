@@ -17,7 +17,6 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/base/repeat"
-	"github.com/frostfed/frostfed/internal/member/poolnode"
 	"github.com/frostfed/frostfed/internal/server/httpd"
 	"github.com/frostfed/frostfed/internal/server/poolsite"
 	"github.com/frostfed/frostfed/pool/keeper"
@@ -37,13 +36,7 @@ func inDir(dir, path string) string {
 // poolConfig returns the library's form of the section [pool]. It contacts nobody.
 func poolConfig(dir string, f config.File) (cfg frostfed.PoolConfig, err error) {
 	cfg = Config(dir, f).Pool
-	switch p := f.Pool; p.Source {
-	case config.SourceCommand:
-		cfg.Shares = poolnode.Command(p.Command)
-	case config.SourceHTTP:
-		cfg.Shares, err = poolnode.HTTP(p.URL)
-	}
-	if err != nil {
+	if cfg.Shares, err = f.Pool.Node(); err != nil {
 		return cfg, fmt.Errorf("%w: %w", config.ErrInvalid, err)
 	}
 	return cfg, nil

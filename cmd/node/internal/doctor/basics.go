@@ -126,6 +126,22 @@ func (e *exam) checkPoolSource() []Check {
 		"set pool.source in "+config.Name+"; see docs/run/pools.md")}
 }
 
+// askPoolNode tests the link to the pool, which the member itself uses only when the pool has found a block.
+func (e *exam) askPoolNode(ctx context.Context) []Check {
+	const name = "pool node"
+	if e.config == nil || e.config.Pool.Source == config.SourceNone {
+		return nil
+	}
+	source, err := e.config.Pool.Node()
+	if source != nil {
+		err = source.Probe(ctx)
+	}
+	if err != nil {
+		return failed(name, err, "check the section [pool] of "+config.Name)
+	}
+	return []Check{ok(name, "it answers")}
+}
+
 func (e *exam) readDatabase() []Check {
 	const name = "database"
 	const restore = "read docs/run/recover.md, and then run 'frostfed join --restored'"

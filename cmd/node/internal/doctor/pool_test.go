@@ -1,0 +1,23 @@
+package doctor
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+)
+
+func TestPoolNodeIsTestedBeforeTheFirstBlock(t *testing.T) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("/any/", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"version": 1, "weights": {"a": 1}}`)
+	})
+	node := httptest.NewServer(mux)
+	defer node.Close()
+	for url, want := range map[string]Verdict{node.URL: OK, node.URL + "/any": Problem, "http://127.0.0.1:1": Problem} {
+		e := exam{config: &config.File{Pool: config.Pool{Source: config.SourceHTTP, URL: url + "/{block}"}}}
+		wantVerdicts(t, url, e.askPoolNode(t.Context()), want)
+	}
+}
