@@ -95,7 +95,7 @@ const (
 	Event_TYPE_BONDS_CHANGED Event_Type = 31
 	// The table that divides a mining reward among miners was decided, replaced or removed.
 	Event_TYPE_REWARD_DECIDED Event_Type = 32
-	// The pool has a new address or a new statement.
+	// The pool has a new address or a new statement, or a reward that this member cannot divide.
 	Event_TYPE_POOL_CHANGED Event_Type = 33
 	// A transaction of a last will (the presigned fallback payment to miners) has confirmed.
 	Event_TYPE_WILL_EXECUTED Event_Type = 34

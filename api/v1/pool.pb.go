@@ -302,7 +302,7 @@ type Miner struct {
 	ProvisionalSat int64 `protobuf:"varint,2,opt,name=provisional_sat,json=provisionalSat,proto3" json:"provisional_sat,omitempty"`
 	// The amount that is credited to the miner permanently, and waits for a payday.
 	CreditedSat int64 `protobuf:"varint,3,opt,name=credited_sat,json=creditedSat,proto3" json:"credited_sat,omitempty"`
-	// The amount in an approved payday whose transaction to the miner is not confirmed yet.
+	// The amount in a payday whose first transaction is confirmed, and whose transaction to the miner is not.
 	InFlightSat int64 `protobuf:"varint,4,opt,name=in_flight_sat,json=inFlightSat,proto3" json:"in_flight_sat,omitempty"`
 	// The value of all UTXOs that have not been divided among miners yet. The miner may own any part of it.
 	UndecidedSat  int64 `protobuf:"varint,5,opt,name=undecided_sat,json=undecidedSat,proto3" json:"undecided_sat,omitempty"`

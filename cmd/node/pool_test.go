@@ -59,14 +59,7 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 	execute(t, one, "", "pool", "correct", block).want(t, cli.ExitUsage, "exactly one of")
 	execute(t, one, "", "pool", "rewards", "999").want(t, cli.ExitError, "see 'frostfed pool rewards'")
 	execute(t, one, "", "pool", "correct", block, "--withdraw").want(t, cli.ExitOK)
-	kit.Eventually(t, "the first operator's vote is in the log", func(context.Context) error {
-		execute(t, one, owners, "pool", "correct", block, "-", "--timeout", "300ms").
-			want(t, cli.ExitUnknown, "pool rewards")
-		if o := execute(t, two, "", "pool", "rewards", block); !strings.Contains(o.stdout, "member1") {
-			return errors.New(o.stdout + o.stderr)
-		}
-		return nil
-	})
+	execute(t, one, owners, "pool", "correct", block, "-").want(t, cli.ExitOK, `^revision +1$`, "^member1", "when t")
 	execute(t, two, owners, "pool", "correct", block, "-").want(t, cli.ExitOK, `^revision +2$`)
 	execute(t, two, "", "pool", "rewards", "--table", block).want(t, cli.ExitOK, "^"+benTheMiner+",2000000000$")
 

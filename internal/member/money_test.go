@@ -515,15 +515,15 @@ func TestOperatorsGiveARewardItsTable(t *testing.T) {
 			allTo := func(miner string) pool.Table {
 				return pool.NewTable([]pool.Account{{ID: pool.ScriptAccount(market.Script(miner)), Amount: 1_000_000}})
 			}
-			reward, ctx, outvoted := rewards[0].OutPoint, b.context(), make(chan error)
-			go func() { outvoted <- b.nodes[3].Pool().Correct(ctx, reward, allTo("mallory")) }()
-			b.settle()
-			b.each(b.founders[:3], func(ctx context.Context, n *testNode) error {
-				return n.Pool().Correct(ctx, reward, allTo("ann"))
-			})
-			if err := <-outvoted; !errors.Is(err, ErrOtherTable) {
-				t.Errorf("Correct with another table = %v, want ErrOtherTable", err)
+			reward, ctx := rewards[0].OutPoint, b.context()
+			b.must(b.nodes[3].Pool().Correct(ctx, reward, allTo("mallory")))
+			for i, wantRevision := range []int{0, 0, 1} { // Only the last voter waits for the decision.
+				b.must(b.nodes[i].Pool().Correct(ctx, reward, allTo("ann")))
+				if rewards, err = b.nodes[i].Pool().Rewards(ctx); err != nil || rewards[0].Revision != wantRevision {
+					t.Fatalf("Rewards after vote %d = %+v, %v; want revision %d", i, rewards, err, wantRevision)
+				}
 			}
+			b.settle()
 			b.must(b.nodes[3].Pool().Correct(ctx, reward, allTo("ann"))) // after the decision
 			balance, err := b.nodes[3].Pool().Account(ctx, allTo("ann")[0].ID)
 			if err != nil || balance.Provisional != 1_000_000 {

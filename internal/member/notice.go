@@ -205,6 +205,13 @@ func moneyNotice(event module.Event, name func(module.MemberID) string) Notice {
 	case hub.TableDecided:
 		return info(pb.Event_TYPE_REWARD_DECIDED, e.Reward,
 			"the reward %v is divided among %d miners", e.Reward, e.Accounts)
+	case hub.TableMissing:
+		reason := "this member " + e.Problem.String()
+		if e.Err != nil {
+			reason = e.Err.Error()
+		}
+		return warning(pb.Event_TYPE_POOL_CHANGED, nil,
+			"cannot divide the reward of block %d: %s; see 'frostfed pool rewards %d'", e.Height, reason, e.Height)
 	case hub.AddressCertified:
 		return info(pb.Event_TYPE_POOL_CHANGED, nil, "the pool's blocks should now pay %s", e.Address)
 	case hub.Published:

@@ -133,10 +133,11 @@ func (pl Pool) Account(ctx context.Context, id pool.AccountID) (hub.Balance, err
 	return queryPool(ctx, pl.m, func(_ turn, m *hub.Module) (hub.Balance, error) { return m.Balance(id), nil })
 }
 
-// Correct votes for a table as the next revision of a reward, and waits until t members have given the same table; see
-// [hub.Reactor.Correct]. It does nothing if the reward has that table already.
+// Correct votes for a table as the next revision of a reward, and waits until the log shows the vote; see
+// [hub.Reactor.Correct]. If t members then support the table, it also waits for the decision. It does nothing if the
+// reward has that table already.
 //
-// After an unknown outcome the vote stands until [Pool.WithdrawCorrection] is called or this process ends.
+// An undecided vote stands until [Pool.WithdrawCorrection] is called or this process ends.
 func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Table) error {
 	if !pl.m.hasPool() {
 		return ErrNoPool
@@ -148,6 +149,9 @@ func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Tab
 	var revision int // of the reward when this member voted
 	var stepErr error
 	step := func(t turn) (bool, error) {
+		if hasVoted && t.Bitcoin.HubReactor.AwaitsOperators(reward, t.self, t.Replica.Committee().Threshold()) {
+			return true, nil
+		}
 		if hasVoted && len(t.events) == 0 {
 			return false, nil
 		}

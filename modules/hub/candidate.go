@@ -16,10 +16,12 @@ import (
 )
 
 // A pool node often learns of a block a moment after the Bitcoin node. So after each block a failed query is repeated
-// up to maxRetries times, first after firstRetry milliseconds and then with a delay that doubles each time.
+// up to maxRetries times, first after firstRetry milliseconds and then with a delay that doubles each time. The
+// operator is told after quietRetries of them.
 const (
-	firstRetry protocols.Time = 2000
-	maxRetries int            = 6
+	firstRetry   protocols.Time = 2000
+	maxRetries   int            = 6
+	quietRetries int            = 3
 )
 
 // maxOldQuestions is the largest number of rewards in final blocks for which a member queries its pool node after each
@@ -42,6 +44,9 @@ type candidate struct {
 	askAt    protocols.Time
 	retries  int
 	isAsking bool
+
+	// announced is the problem of the last TableMissing.
+	announced Problem
 
 	// turn is the height at which this reward was last chosen among the old rewards to be queried again, or 0.
 	turn bitcoin.Height
@@ -118,11 +123,15 @@ func (r *Reactor) updateCandidates(now protocols.Time, isNewBlock bool) {
 	}
 }
 
-// advanceCandidates starts the queries to the pool node that are due.
+// advanceCandidates starts the queries to the pool node that are due, and announces their problems.
 func (r *Reactor) advanceCandidates(now protocols.Time, out *module.Effects) protocols.Time {
 	deadline := protocols.Never
 	for _, c := range r.candidates {
 		w, ok := r.current(c)
+		if ok && c.hasNewProblem() {
+			c.announced = c.answer.problem
+			out.Out = append(out.Out, TableMissing{w.height, c.answer.problem, c.answer.err})
+		}
 		switch {
 		case !ok || !w.isAutomatic() || c.isOperators || c.isAsking:
 		case now < c.askAt:
@@ -135,10 +144,18 @@ func (r *Reactor) advanceCandidates(now protocols.Time, out *module.Effects) pro
 	return deadline
 }
 
+func (c *candidate) hasNewProblem() bool {
+	a := c.answer
+	return a != nil && a.problem != NoProblem && a.problem != c.announced && (!a.mayPass() || c.retries > quietRetries)
+}
+
+// mayPass reports whether the problem can be that a node is a moment behind.
+func (a *answer) mayPass() bool { return a.problem == ProblemSource || a.problem == ProblemBlock }
+
 // take stores the result of a job.
 func (c *candidate) take(now protocols.Time, a *answer) {
 	c.answer, c.isAsking = a, false
-	if (a.problem == ProblemSource || a.problem == ProblemBlock) && c.retries < maxRetries {
+	if a.mayPass() && c.retries < maxRetries {
 		c.askAt = min(c.askAt, now+firstRetry<<c.retries)
 		c.retries++
 	}
@@ -239,6 +256,23 @@ func (r *Reactor) Correct(reward wire.OutPoint, table pool.Table) error {
 	return nil
 }
 
+// AwaitsOperators reports whether the log shows that this member, self, supports its table for a reward, and that fewer
+// than threshold members do.
+func (r *Reactor) AwaitsOperators(reward wire.OutPoint, self module.MemberID, threshold int) bool {
+	i, found := r.findCandidate(reward)
+	if !found || !r.candidates[i].isOperators {
+		return false
+	}
+	c := r.candidates[i]
+	w, ok := r.current(c)
+	return ok && slices.Contains(w.reports, Report{Member: self, Problem: NoProblem, Table: c.answer.table}) &&
+		protocols.Count(w.reports, c.answer.agrees) < threshold
+}
+
+func (a *answer) agrees(report Report) bool {
+	return report.Problem == NoProblem && report.Table == a.table
+}
+
 // WithdrawCorrection takes back this member's vote for a table that was given to [Reactor.Correct]. The driver must
 // call Advance afterwards.
 func (r *Reactor) WithdrawCorrection(reward wire.OutPoint) {
@@ -275,8 +309,7 @@ func (r *Reactor) credits(threshold int) (findings [][]byte) {
 		if !ok || c.answer == nil || c.answer.problem != NoProblem {
 			continue
 		}
-		agrees := func(report Report) bool { return report.Problem == NoProblem && report.Table == c.answer.table }
-		if protocols.Count(w.reports, agrees) < threshold {
+		if protocols.Count(w.reports, c.answer.agrees) < threshold {
 			continue
 		}
 		next := c.answer.table

@@ -10,7 +10,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// The module emits all events in this file except Published. Movements of money are events of the wallet.
+// The module emits all events in this file except TableMissing and Published. Movements of money are events of the
+// wallet.
 
 // TableDecided reports that the members have decided which miners own a reward, or that operators have replaced or
 // removed that table of owners.
@@ -25,6 +26,14 @@ type TableDecided struct {
 
 	// Value is the value of the reward.
 	Value bitcoin.Sat
+}
+
+// TableMissing reports that this member cannot compute the table of a reward. The module's reactor emits it once for
+// each kind of problem in a row.
+type TableMissing struct {
+	Height  bitcoin.Height
+	Problem Problem
+	Err     error // the details, or nil
 }
 
 // PaydayDrafted reports that the module has opened the proposal for a payday, which members now review.

@@ -21,8 +21,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestRewardIsPaidInTwoSteps checks rules P10 and P20: a balance is provisional, then in flight, and then paid by its
-// page, and each wait has a reason.
+// TestRewardIsPaidInTwoSteps checks rules P10 and P20: a balance is provisional, credited, in flight and then paid.
+// The member and the public files agree on that, and each wait has a reason.
 func TestRewardIsPaidInTwoSteps(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 74_999, "bob": 25_000, "tiny": 1})
@@ -30,10 +30,14 @@ func TestRewardIsPaidInTwoSteps(t *testing.T) {
 	w.wantWait(0, hub.WaitImmature)
 
 	w.skip(99)
-	w.wantBalance("bob", hub.Balance{InFlight: btc / 4})
+	w.wantBalance("bob", hub.Balance{Credited: btc / 4})
+	if report := w.check(0, "bob"); report.Credited != btc/4 || report.InFlight != 0 {
+		t.Fatalf("before the fan-out bob's check shows %+v, want his money credited", report)
+	}
 	w.wantBalance("tiny", hub.Balance{Credited: 1000})
 	w.mine(1)
 	w.wantUnpaid("bob")
+	w.wantBalance("bob", hub.Balance{InFlight: w.check(0, "bob").InFlight})
 	if report := w.check(0, "bob"); report.InFlight < btc/4-1000 || report.Uncovered != 0 {
 		t.Fatalf("after the fan-out bob's check shows %+v, want his money in flight and covered by a will", report)
 	}

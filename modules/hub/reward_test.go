@@ -407,3 +407,24 @@ func TestOldUndecidedRewardsAreQueriedInRotation(t *testing.T) {
 	w.mine(3)
 	w.wantState(op, pool.Provisional)
 }
+
+// TestMissingTableIsAnnouncedOnce checks rule P20: the operator hears of a pool node that stays silent, and not of one
+// that is a moment behind.
+func TestMissingTableIsAnnouncedOnce(t *testing.T) {
+	w := newWorld(t, setup{})
+	count := make(map[int]int)
+	w.OnEvent = func(m *member, event module.Event) {
+		if e, ok := event.(hub.TableMissing); ok && e.Problem == hub.ProblemSource && e.Err != nil {
+			count[m.Index]++
+		}
+	}
+	_, block := w.mineReward(btc)
+	w.read()
+	w.Run(3 * moduletest.Second)
+	w.setShares(block, weights{"alice": 1}.shares(), 1)
+	w.Run(60 * moduletest.Second)
+	w.mine(1)
+	if count[0] != 1 || count[1] != 0 {
+		t.Errorf("announcements by member = %v, want one at member 0 and none at member 1", count)
+	}
+}

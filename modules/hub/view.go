@@ -86,8 +86,8 @@ type Balance struct {
 	// Credited belongs to the account permanently, and waits for a payday.
 	Credited bitcoin.Sat
 
-	// InFlight is the amount that a decided payday owes to the account, while the transaction that pays the account is
-	// not yet confirmed.
+	// InFlight is the account's part of the pages that a payday's confirmed fan-out has created. The public files have
+	// only the states of UTXOs, so no view calls an amount in flight earlier.
 	InFlight bitcoin.Sat
 
 	// Undecided is the value of all UTXOs whose owners have not been decided. The account may own any part of this
@@ -98,7 +98,6 @@ type Balance struct {
 // Balance returns the balance of an account (P20). Its time grows with the number of UTXOs, and hardly with the number
 // of accounts.
 func (m *Module) Balance(id pool.AccountID) (b Balance) {
-	counted := make(map[module.ProposalID]bitcoin.Sat) // a payday may pay only a part of the balance in its inputs
 	for _, r := range m.records.All() {
 		if _, exists := m.unspent(r.outPoint); !exists {
 			continue
@@ -112,21 +111,10 @@ func (m *Module) Balance(id pool.AccountID) (b Balance) {
 		case r.state == pool.Page:
 			b.InFlight += amount
 		default:
-			p := m.paydayThatSpends(r.outPoint)
-			paid := min(amount, m.tables.find(p.payees, id).Amount-counted[p.proposal])
-			counted[p.proposal] += paid
-			b.InFlight, b.Credited = b.InFlight+paid, b.Credited+amount-paid
+			b.Credited += amount
 		}
 	}
 	return b
-}
-
-// paydayThatSpends returns the payday whose unconfirmed fan-out spends a UTXO, or the zero value.
-func (m *Module) paydayThatSpends(op wire.OutPoint) (p payday) {
-	if payment, ok := m.wallet.ReservedBy(op); ok && payment.State.IsUnconfirmed() {
-		p, _ = m.payday(noteOf(payment.Newest()).payday)
-	}
-	return p
 }
 
 // A Payday is the summary of a draft or of a decided payday.

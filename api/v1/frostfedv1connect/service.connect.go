@@ -346,7 +346,7 @@ type MemberServiceClient interface {
 	// A page token becomes invalid when the table changes.
 	ListTableRows(context.Context, *v1.ListTableRowsRequest) (*v1.ListTableRowsResponse, error)
 	// Votes for a table that divides a reward among miners, as its first table or as a replacement. The call returns when
-	// t members have voted for the same table. If it fails with REASON_OUTCOME_UNKNOWN, the vote remains valid until it
+	// the log shows the vote, and the decision if t members support that table. An undecided vote remains valid until it
 	// is withdrawn, the members agree on any table, or this member stops.
 	CorrectReward(context.Context, *v1.CorrectRewardRequest) (*v1.Reward, error)
 	// Withdraws the vote that this member cast with CorrectReward. The vote can still be counted until this member's next
@@ -1481,7 +1481,7 @@ type MemberServiceHandler interface {
 	// A page token becomes invalid when the table changes.
 	ListTableRows(context.Context, *v1.ListTableRowsRequest) (*v1.ListTableRowsResponse, error)
 	// Votes for a table that divides a reward among miners, as its first table or as a replacement. The call returns when
-	// t members have voted for the same table. If it fails with REASON_OUTCOME_UNKNOWN, the vote remains valid until it
+	// the log shows the vote, and the decision if t members support that table. An undecided vote remains valid until it
 	// is withdrawn, the members agree on any table, or this member stops.
 	CorrectReward(context.Context, *v1.CorrectRewardRequest) (*v1.Reward, error)
 	// Withdraws the vote that this member cast with CorrectReward. The vote can still be counted until this member's next

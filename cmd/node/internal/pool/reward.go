@@ -36,7 +36,8 @@ func findReward(ctx context.Context, c cli.MemberClient, id string) (*pb.Reward,
 	})
 	switch len(found) {
 	case 0:
-		return nil, cli.Hinted(fmt.Errorf("%w matches %q", errNoReward, id), "see 'frostfed pool rewards'")
+		return nil, cli.Hinted(fmt.Errorf("%w matches %q", errNoReward, id),
+			"see 'frostfed pool rewards'; the page of 'pool count' also has the rewards that are paid")
 	case 1:
 		return found[0], nil
 	}
@@ -138,7 +139,6 @@ func printReward(w io.Writer, r *pb.Reward) {
 
 func poolCorrectCmd(a *cli.App) *cobra.Command {
 	var remove, withdraw bool
-	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "correct REWARD [FILE]",
 		Short: "Vote on how a reward is divided among miners",
@@ -150,18 +150,14 @@ each submitted the same table to their own member.
 FILE is CSV as 'frostfed pool rewards --table' prints it, or - for standard input. Its
 amounts must add up to the reward.
 
-The command waits for the other operators, and exits with code 7 if it times out. Your
-vote then remains valid until you withdraw it, the members agree on a table, or the
-daemon stops.`,
+Your vote remains valid until you withdraw it, the members agree on a table, or the daemon
+stops.`,
 		Example: `  frostfed pool rewards --table 930966 > owners.csv    # edit it, and send it to the other operators
   frostfed pool correct 930966 owners.csv
   frostfed pool correct 930966 --withdraw`,
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
 			if hasFile := len(args) == 2; hasFile == (remove || withdraw) || remove && withdraw {
 				return cli.Usage(errors.New("give exactly one of FILE, --remove and --withdraw"), "")
-			}
-			if timeout <= 0 {
-				return cli.Usage(errors.New("--timeout must be positive"), "")
 			}
 			r, err := findReward(ctx, c, args[0])
 			if err != nil {
@@ -182,24 +178,26 @@ daemon stops.`,
 					return err
 				}
 			}
-			fmt.Fprintf(a.Err, "Waiting up to %v until t operators have voted for the same table.\n", timeout)
-			if r, err = correctReward(ctx, c, request, timeout); err != nil {
+			after, err := correctReward(ctx, c, request)
+			if err != nil {
 				return err
 			}
-			return a.Show(r, func(w io.Writer) { printReward(w, r) })
+			return a.Show(after, func(w io.Writer) {
+				printReward(w, after)
+				if after.Revision == r.Revision && len(after.Reports) > 0 {
+					fmt.Fprintln(w, "\nThe table changes when t members support the same new table.")
+				}
+			})
 		}),
 	}
 	cmd.Flags().BoolVar(&remove, "remove", false, "vote to make the reward undecided again")
 	cmd.Flags().BoolVar(&withdraw, "withdraw", false, "take back this member's vote")
-	cmd.Flags().DurationVar(&timeout, "timeout", time.Minute, "how long to wait for the other operators")
 	return cmd
 }
 
-// correctReward votes for a table, and returns the reward once the members have decided.
-func correctReward(
-	ctx context.Context, c cli.MemberClient, request *pb.CorrectRewardRequest, timeout time.Duration,
-) (*pb.Reward, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+// correctReward votes for a table, and returns the reward once the log shows the vote.
+func correctReward(ctx context.Context, c cli.MemberClient, request *pb.CorrectRewardRequest) (*pb.Reward, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	r, err := c.CorrectReward(ctx, request)
 	if cli.HasReason(err, pb.ErrorInfo_REASON_OUTCOME_UNKNOWN) || err != nil && ctx.Err() != nil {
