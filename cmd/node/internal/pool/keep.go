@@ -100,13 +100,16 @@ func runKeeper(ctx context.Context, a *cli.App, folder string, f keepFlags) erro
 		}
 		return keepOnce(ctx, config)
 	}
-	logFormat := ""
-	if a.JSON {
-		logFormat = "json"
-	}
-	return cli.AsDaemon(ctx, a, logFormat, func(ctx context.Context, env daemon.Env) error {
+	return cli.AsDaemon(ctx, a, logFormat(a), func(ctx context.Context, env daemon.Env) error {
 		return daemon.RunKeeper(ctx, env, config, f.listen)
 	})
+}
+
+func logFormat(a *cli.App) string {
+	if a.JSON {
+		return "json"
+	}
+	return ""
 }
 
 func keepOnce(ctx context.Context, config keeper.Config) error {

@@ -1,0 +1,78 @@
+package pool
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/cmd/node/internal/sharelog"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/server/httpd"
+)
+
+func poolCountCmd(a *cli.App) *cobra.Command {
+	var (
+		config          sharelog.Config
+		network, listen string
+		node            cli.ChainFlags
+	)
+	cmd := &cobra.Command{
+		Use:   "count LOGDIR FOLDER --window DIFFICULTY",
+		Short: "Follow ckpool's share log, and serve the miners' weights",
+		Long: `Follow the share log that 'ckpool -L' writes to LOGDIR. A block is divided among the last
+accepted shares whose difficulties add up to --window, ending with the share that is the
+block. Members fetch these weights from /weights/{block}, and miners see their work at /.
+
+FOLDER holds the count and every answer. The command needs the pool's Bitcoin node, but no
+member and no key. See docs/run/pools.md.`,
+		Example: "  frostfed pool count /var/log/ckpool ./count --window 2e14",
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if config.Network, err = bitcoin.ParseNetwork(network); err != nil {
+				return cli.Usage(err, "")
+			}
+			backend, closeNode, err := fullNode(a, config.Network, node)
+			if err != nil {
+				return err
+			}
+			defer closeNode()
+			return cli.AsDaemon(cmd.Context(), a, logFormat(a), func(ctx context.Context, env daemon.Env) error {
+				config.Logs, config.Folder, config.Block, config.Log = args[0], args[1], backend.Block, env.Log
+				return runCounter(ctx, config, listen)
+			})
+		},
+	}
+	flags := cmd.Flags()
+	flags.Float64Var(&config.Window, "window", 0, "total `DIFFICULTY` of the shares that a block pays")
+	flags.StringVar(&network, "network", "mainnet", "mainnet, testnet4, signet or regtest")
+	flags.StringVar(&listen, "listen", "127.0.0.1:46884", "serve the weights and the page at this `IP:PORT`")
+	node.Add(cmd)
+	cli.Require(cmd, "window")
+	return cmd
+}
+
+func runCounter(ctx context.Context, config sharelog.Config, listen string) error {
+	counter, err := sharelog.Open(config)
+	if err != nil {
+		return err
+	}
+	defer counter.Close()
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", listen)
+	if err != nil {
+		return hint.Add(fmt.Errorf("--listen: %w", err), "choose a free port")
+	}
+	page := "http://" + listener.Addr().String()
+	config.Log.Info("the counter runs", "page", page, "weights", page+"/weights/{block}")
+
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	running.Go(func() { counter.Run(ctx) })
+	return httpd.Server{Name: "pool count", Handler: counter.Handler(), Log: config.Log}.Serve(ctx, listener)
+}

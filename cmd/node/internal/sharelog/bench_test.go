@@ -1,0 +1,46 @@
+package sharelog
+
+import (
+	"flag"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+var shareCount = flag.Int("shares", 1_000_000, "shares that BenchmarkFollow logs; each takes 570 bytes of disk")
+
+// BenchmarkFollow counts the shares of 10,000 miners, half of which are in the window. It then asks about the newest
+// share, and about the share in the middle, for which the whole window must be replaced.
+func BenchmarkFollow(b *testing.B) {
+	const perJob, perWrite = 10_000, 500 // Larger writes would take more memory than the counter.
+	miners := make([]string, 10_000)
+	for i := range miners {
+		hash := hashOf(i)
+		miners[i] = must(bitcoin.EncodeAddress(bitcoin.Regtest, append([]byte{0, 20}, hash[:20]...)))
+	}
+	timed := func(unit string, f func()) {
+		start := time.Now()
+		f()
+		b.ReportMetric(time.Since(start).Seconds(), unit)
+	}
+	for b.Loop() {
+		r := newRig(b, float64(*shareCount/2))
+		for first := 0; first < *shareCount; first += perWrite {
+			var text strings.Builder
+			for n := first; n < min(first+perWrite, *shareCount); n++ {
+				text.WriteString(line(n, miners[n%len(miners)], 1, true))
+			}
+			r.write(first/perJob, text.String())
+		}
+		timed("follow-s", func() { check(r.poll(b.Context())) })
+		timed("restart-s", r.restart)
+		timed("answer-s", func() { must(r.answer(b.Context(), hashOf(*shareCount-1))) })
+		timed("old-answer-s", func() { must(r.answer(b.Context(), hashOf(*shareCount/2))) })
+	}
+	var memory runtime.MemStats
+	runtime.ReadMemStats(&memory)
+	b.ReportMetric(float64(memory.Sys)/1e6, "peak-MB")
+}

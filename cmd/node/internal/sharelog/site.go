@@ -1,0 +1,142 @@
+package sharelog
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"go.etcd.io/bbolt"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/member/poolnode"
+	"github.com/frostfed/frostfed/internal/server/web"
+	"github.com/frostfed/frostfed/pool"
+)
+
+// maxRows bounds each list of miners on the page. A smaller miner looks up its own login.
+const maxRows = 50
+
+// policy is the page's content security policy. The page has no script.
+const policy = "default-src 'none'; style-src 'self'; font-src 'self'; img-src 'self'; form-action 'self'; " +
+	"base-uri 'none'; frame-ancestors 'none'"
+
+// Handler serves the members at /weights/BLOCK, and the page for miners at /. It serves no file from the disk.
+func (c *Counter) Handler() http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("GET /", web.Miner()) // styles and fonts
+	mux.HandleFunc("GET /weights/{block}", c.serveWeights)
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Security-Policy", policy)
+		w.Header().Set("Content-Type", "text/html; charset=utf-8")
+		_, _ = io.WriteString(w, c.view(r.URL.Query().Get("login")).html()) // It fails only if the client has left.
+	})
+	return mux
+}
+
+func (c *Counter) serveWeights(w http.ResponseWriter, r *http.Request) {
+	var hash chainhash.Hash
+	if chainhash.Decode(&hash, r.PathValue("block")) != nil {
+		http.Error(w, "not the hash of a block", http.StatusBadRequest)
+		return
+	}
+	switch answer, err := c.answer(r.Context(), hash); {
+	case errors.Is(err, errUnknown):
+		w.Header().Set("Cache-Control", "no-store")
+		http.Error(w, err.Error(), http.StatusNotFound)
+	case err != nil:
+		w.Header().Set(poolnode.ProblemHeader, err.Error())
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+	default:
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = w.Write(answer) // The member asks again.
+	}
+}
+
+// A view is the content of the page.
+type view struct {
+	Problem error
+	Network bitcoin.Network
+	Window  float64
+	Filled  float64 // per cent
+	Newest  time.Time
+
+	// Miners has addresses, and Unpaid the logins without one.
+	Miners, Unpaid ranking
+
+	// Login is what the miner has entered, or "". The other fields are zero unless it has an address.
+	Login, Address string
+	Percent        float64
+	Rewards        []reward // newest first
+}
+
+// A ranking has the largest parts of the window, and the number of the others.
+type ranking struct {
+	Parts []part
+	More  int
+}
+
+type part struct {
+	Name    string
+	Percent float64
+}
+
+type reward struct {
+	Height uint64
+	Block  chainhash.Hash
+	Amount bitcoin.Sat
+}
+
+func (c *Counter) view(name string) view {
+	v := view{Network: c.cfg.Network, Window: c.cfg.Window, Login: name, Address: c.addressOf(name)}
+	c.mu.Lock()
+	w, logins := c.window, c.logins // A poll overwrites the elements of neither.
+	v.Problem, v.Newest = c.problem, c.journal.Newest.UTC()
+	c.mu.Unlock()
+
+	total := float64(min(w.total, w.size))
+	miners, unpaid := make(map[string]float64), make(map[string]float64)
+	for i, work := range w.weights {
+		if l, percent := logins[i], 100*float64(work)/total; l.address != "" {
+			miners[l.address] += percent
+		} else {
+			unpaid[l.name] = percent
+		}
+	}
+	v.Filled, v.Percent = 100*total/float64(w.size), miners[v.Address]
+	v.Miners, v.Unpaid = rank(miners), rank(unpaid)
+	if v.Address != "" {
+		rewards, err := c.rewards(pool.ParseAccount(c.cfg.Network, name))
+		v.Rewards, v.Problem = rewards, cmp.Or(v.Problem, err)
+	}
+	return v
+}
+
+func rank(percents map[string]float64) ranking {
+	parts := make([]part, 0, len(percents))
+	for name, percent := range percents {
+		parts = append(parts, part{name, percent})
+	}
+	slices.SortFunc(parts, func(a, b part) int {
+		return cmp.Or(cmp.Compare(b.Percent, a.Percent), cmp.Compare(a.Name, b.Name))
+	})
+	return ranking{parts[:min(len(parts), maxRows)], max(0, len(parts)-maxRows)}
+}
+
+func (c *Counter) rewards(id pool.AccountID) (list []reward, err error) {
+	err = c.db.View(func(tx *bbolt.Tx) error {
+		blocks, number := tx.Bucket(rewardsBucket), binary.BigEndian.Uint64
+		return blocks.ForEachBucket(func(key []byte) error {
+			if amount := blocks.Bucket(key).Get(id.Script()); amount != nil {
+				list = append(list, reward{number(key), chainhash.Hash(key[8:]), bitcoin.Sat(number(amount))})
+			}
+			return nil
+		})
+	})
+	slices.Reverse(list)
+	return list, err
+}
