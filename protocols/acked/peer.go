@@ -97,8 +97,8 @@ func (p *peer) step(now protocols.Time, l *stream, f frame, e *Effects) {
 		l.receive(p, f, e)
 	case f.kind == kindPoll:
 		l.polled = f.poll
-	case f.kind == kindReport && l.markLost(f.poll):
-		p.resendAt, p.attempts = protocols.Never, 0 // the line is not congested, so the back-off starts again
+	case f.kind == kindReport:
+		l.markLost(f.poll)
 	}
 }
 

@@ -27,13 +27,11 @@ func (l *stream) sendReport(p *peer, e *Effects) {
 	p.send(e, l.protocol, f)
 }
 
-// markLost marks for resending the frames that were sent before a poll, and that its report has left unacknowledged. It
-// reports whether there were any.
-func (l *stream) markLost(poll uint64) (found bool) {
+// markLost marks for resending the frames that were sent before a poll, and that its report has left unacknowledged.
+func (l *stream) markLost(poll uint64) {
 	for i := range l.flight {
 		if fl := &l.flight[i]; !fl.due && !fl.held && fl.polls < poll {
-			fl.due, found = true, true
+			fl.due = true
 		}
 	}
-	return found
 }

@@ -58,3 +58,14 @@ func TestDirectLinkResendsOnlyWhatWasLost(t *testing.T) {
 		}
 	}
 }
+
+// TestReportedLossesDoNotEndTheBackoff checks rule E4. A peer that answers each poll but acknowledges nothing could
+// otherwise draw a whole window every second, for ever.
+func TestReportedLossesDoNotEndTheBackoff(t *testing.T) {
+	p := newLinkedPair(t, 125_000)
+	p.drop = func(_ protocols.NodeID, f frame) bool { return f.hasSegments() }
+	p.send(p.alice, "bob", []byte("x"))
+	if p.Run(10 * resendMax); p.resent < 10 || p.resent > 15 {
+		t.Errorf("the frame was resent %d times, want 10 to 15", p.resent)
+	}
+}
