@@ -46,6 +46,12 @@ type authorQueue struct {
 	// recent holds the commands that the author itself has sent and that an outline may name, oldest first. Their
 	// sequence numbers are above applied.
 	recent []encodedCommand
+
+	// held is zero until holdCommands sees a large command with the next sequence number.
+	held holding
+
+	// notices holds, by member, the hash in its latest holdNotice about this author. A notice can overtake its command.
+	notices map[int][32]byte
 }
 
 // An encodedCommand is a command as a part of an entry.
@@ -78,13 +84,16 @@ func newMempool(seqs []uint64) mempool {
 	pool := make(mempool, len(seqs))
 	for author, seq := range seqs {
 		pool[author] = authorQueue{applied: seq, budget: protocols.Bucket{Rate: authorRate, Burst: authorBurst}}
+		pool[author].notices = make(map[int][32]byte)
 	}
 	return pool
 }
 
 // advance records that the author's commands up to seq have been applied.
 func (q *authorQueue) advance(seq uint64) {
-	q.applied = seq
+	if seq != q.applied {
+		q.applied, q.held = seq, holding{}
+	}
 	q.recent = slices.DeleteFunc(q.recent, func(c encodedCommand) bool { return c.seq <= seq })
 	if q.cmd != nil && q.cmd.Seq <= seq {
 		q.cmd = nil
@@ -117,17 +126,20 @@ func (p mempool) markApplied(now protocols.Time, cmd *Command) {
 
 // batch returns the commands for the next entry: those within their author's budget, longest waiting first (R8).
 func (p mempool) batch(now protocols.Time) []Command {
-	waiting := slices.DeleteFunc(slices.Clone(p), func(q authorQueue) bool {
-		return !q.hasNext() || q.budget.Left(now) < p.cost(q.cmd)
-	})
-	slices.SortStableFunc(waiting, func(a, b authorQueue) int { return cmp.Compare(a.since, b.since) })
+	var waiting []*Command
+	for author, q := range p {
+		if cmd := p.proposable(author); cmd != nil && q.budget.Left(now) >= p.cost(cmd) {
+			waiting = append(waiting, cmd)
+		}
+	}
+	slices.SortStableFunc(waiting, func(a, b *Command) int { return cmp.Compare(p[a.Author].since, p[b.Author].since) })
 
 	var batch []Command
 	space := agree.MaxEntry - entryOverhead
-	for _, q := range waiting {
-		size := q.cmd.size()
+	for _, cmd := range waiting {
+		size := cmd.size()
 		if size <= space {
-			batch = append(batch, *q.cmd)
+			batch = append(batch, *cmd)
 			space -= size
 		}
 	}
@@ -135,12 +147,12 @@ func (p mempool) batch(now protocols.Time) []Command {
 }
 
 // readyAt returns the earliest time at which a command has waited for its delay and is within its author's budget.
-// It returns protocols.Never if the pool is empty.
+// It returns protocols.Never if there is nothing to propose.
 func (p mempool) readyAt(delay func(*Command) protocols.Time) protocols.Time {
 	earliest := protocols.Never
-	for _, q := range p {
-		if q.hasNext() {
-			earliest = min(earliest, max(q.since+delay(q.cmd), q.budget.When(p.cost(q.cmd))))
+	for author, q := range p {
+		if cmd := p.proposable(author); cmd != nil {
+			earliest = min(earliest, max(q.since+delay(cmd), q.budget.When(p.cost(cmd))))
 		}
 	}
 	return earliest

@@ -41,6 +41,8 @@ func TestLeaderTakesLongestWaitingAuthors(t *testing.T) {
 			for _, cmd := range tt.added {
 				now++
 				pool.add(now, cmd, true)
+				q := &pool[cmd.Author]
+				q.held.cmd, q.notices = cmd, map[int][32]byte{0: {}, 1: {}, 2: {}, 3: {}} // Everybody holds it.
 			}
 			got := protocols.Map(pool.batch(now), func(cmd Command) int { return cmd.Author })
 			if !slices.Equal(got, tt.want) {

@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// largeMessage is the size in bytes above which a replica avoids sending the same content again (R6, R9).
+// largeMessage is the size in bytes above which a replica avoids sending the same content again (R6, R8, R9).
 const largeMessage = 16 << 10
 
 // A message is what one replica sends to another.
@@ -45,9 +45,10 @@ type messageKind uint8
 
 // Messages within a committee. Their number is that of the committee.
 const (
-	msgAgreement messageKind = 1 // the body is a message of package agree
-	msgCommand   messageKind = 2 // the body is a Command
-	msgJoined    messageKind = 3 // the sender has started its agreement, and has dropped earlier messages (M6)
+	msgAgreement messageKind = 1  // the body is a message of package agree
+	msgCommand   messageKind = 2  // the body is a Command
+	msgJoined    messageKind = 3  // the sender has started its agreement, and has dropped earlier messages (M6)
+	msgHold      messageKind = 12 // the body is a holdNotice
 )
 
 // Messages between any two nodes.

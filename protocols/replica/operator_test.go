@@ -402,6 +402,7 @@ func TestBadMessagesAreFaults(t *testing.T) {
 	}{
 		{"empty", 1, nil, FaultBadMessage},
 		{"unknown kind", 1, encode(message{kind: 99}), FaultBadMessage},
+		{"notice about nobody", 1, encode(r.seat.message(msgHold, []byte{0: 200, 32: 0})), FaultBadMessage},
 		{"malformed command", 1, encode(r.seat.message(msgCommand, nil)), FaultBadMessage},
 		{"altered command", 1, command(altered), FaultBadCommand},
 		{"large command", 1, command(c.forge(1, nil, Op{Body: strings.Repeat("x", MaxCommandSize)})), FaultBadCommand},

@@ -95,7 +95,7 @@ func (r *Replica) needsCommand(findings []module.Hash, ops []Op) bool {
 	}
 	adds := !isSubsequence(ops, sent.Ops) || slices.ContainsFunc(findings, isNew)
 	// A new version would carry all operations to all members again, so additions to a large command wait for the next.
-	waits := sizeOf(sent.Ops) > largeMessage && isSubsequence(sent.Ops, ops)
+	waits := sent.isLarge() && isSubsequence(sent.Ops, ops)
 	return adds && !waits || slices.ContainsFunc(sent.Findings, isRetracted)
 }
 

@@ -117,11 +117,14 @@ func (r *Replica) takeSeat(now protocols.Time, out *Effects) error {
 	return nil
 }
 
-// greet sends a member what it may have missed of this committee: the pending command, and then the last votes,
-// which may name that command.
+// greet sends a member what it may have missed of this committee: the pending command, the notices, and then the last
+// votes, which may name that command.
 func (r *Replica) greet(now protocols.Time, id module.MemberID, out *Effects) {
 	if r.seat.pending != nil {
 		r.seat.message(msgCommand, codec.Write(r.seat.pending.form)).send(out, id)
+	}
+	for author := range r.mempool {
+		r.sendNotice(author, out, id)
 	}
 	r.handleAgreement(r.seat.agreement.PeerUp(now, id), out)
 }
@@ -144,6 +147,8 @@ func (r *Replica) handleCommitteeMessage(now protocols.Time, from module.MemberI
 		r.handleAgreement(s.agreement.Step(now, from, m.body), out)
 	case m.kind == msgCommand:
 		r.handleCommand(now, from, m.body, out)
+	case m.kind == msgHold:
+		r.handleNotice(from, m.body, out)
 	case r.peers.get(from).isUp && !s.greeted[from]:
 		s.greeted[from] = true
 		r.greet(now, from, out)
@@ -276,10 +281,10 @@ func (host) Split(data []byte) [][]byte {
 	return parts
 }
 
-// Find returns an encoded command that has come from its author, or nil.
+// Find returns an encoded command from the mempool, or nil.
 func (h host) Find(hash [32]byte) []byte {
 	for _, q := range h.r.mempool {
-		for _, c := range q.recent {
+		for _, c := range append([]encodedCommand{q.held.current, q.held.previous}, q.recent...) {
 			if c.hash == hash {
 				return c.data
 			}

@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -186,31 +187,82 @@ func TestLogAdvancesOnSlowUplinks(t *testing.T) {
 	}
 }
 
-// TestEquivocatingAuthorOnSlowUplinks checks rule A15. A faulty member with a fast link keeps giving each member
-// another large command, and casts no votes. At worst each leader uploads one of them to each peer.
+// TestEquivocatingAuthorOnSlowUplinks checks rule R8. A faulty member with a fast link casts no votes, and keeps trying
+// to make the leaders upload its large commands.
 func TestEquivocatingAuthorOnSlowUplinks(t *testing.T) {
 	level.Need(t, level.CI)
 	const bad, size = 0, 200_000
+	give := func(c *cluster, size int, to ...int) {
+		c.inject(bad, c.forge(bad, nil, vaultOp(vaultClear, fmt.Sprintf("%*d", size, c.Now))), to...)
+	}
 	for _, n := range sizes() {
-		c := newCluster(t, n, 1)
-		c.startAll()
-		c.limitUplinks()
-		c.drop = func(from, _ int, m message) bool { return from == bad && m.kind == msgAgreement && m.body[0] <= 2 }
-		var attack func()
-		attack = func() {
-			c.equivocate(bad, size)
-			c.After(4*second, bad, attack)
-		}
-		attack()
-		for range 3 {
-			c.Run(second)
-			start := c.Now
-			c.confirmed(1, c.submitPadded(1, 1))
-			if got, most := c.Now-start, protocols.Time(n*(n-1)*size/125); got > most {
-				t.Errorf("%d members: an honest statement took %d ms, want at most %d ms", n, got, most)
+		honest, f := []int{1, 2, 3, 4, 5, 6}[:n-1], protocols.MaxFaulty(n)
+		for _, tactic := range []struct {
+			name   string
+			do     func(*cluster)
+			copies int // for which an honest statement may have to wait
+		}{
+			{"another version for each", func(c *cluster) { c.equivocate(bad, size) }, 0},
+			{"a bare quorum", func(c *cluster) { give(c, size, honest[f:]...) }, 2 * f},
+			{"displaced at the followers", func(c *cluster) {
+				leader := c.Index(c.status(1).Leader)
+				followers := slices.DeleteFunc(slices.Clone(honest), func(i int) bool { return i == leader })
+				cmd := c.forge(bad, nil, vaultOp(vaultClear, fmt.Sprintf("%*d", size, c.Now)))
+				c.inject(bad, cmd, followers...)
+				for i := range keptVersions {
+					c.After(100, bad, func() { give(c, largeSize+i, followers...) })
+				}
+				c.After(200, bad, func() { c.inject(bad, cmd, leader) })
+			}, 0},
+		} {
+			c := newCluster(t, n, 1)
+			c.startAll()
+			c.limitUplinks()
+			c.drop = func(from, _ int, m message) bool { return from == bad && m.kind == msgAgreement }
+			var attack func()
+			attack = func() {
+				tactic.do(c)
+				c.After(4*second, bad, attack)
+			}
+			attack()
+			var worst protocols.Time
+			for range 6 {
+				c.Run(second)
+				start := c.Now
+				c.confirmed(1, c.submitPadded(1, 1))
+				worst = max(worst, c.Now-start)
+			}
+			t.Logf("%d members, %s: %d ms", n, tactic.name, worst)
+			if most := 3*second + protocols.Time(tactic.copies*size/125); worst > most {
+				t.Errorf("an honest statement took %d ms, want at most %d ms", worst, most)
 			}
 		}
 	}
+}
+
+// TestLargeCommandFindsItsQuorum checks rule R8. The members hold different commands from earlier processes of the
+// author, and then lose their notices about the new one.
+func TestLargeCommandFindsItsQuorum(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	slots := len(c.states)
+	c.equivocate(0, largeSize)
+	c.Run(second)
+	c.drop = func(_, _ int, m message) bool { return m.kind == msgHold }
+	ticket := c.submitPadded(0, largeSize)
+	if c.Run(holdFor); len(c.states) != slots {
+		t.Fatal("the log has grown, want no entry before a quorum is known to hold its command")
+	}
+	c.drop = nil
+	for i, n := range c.Nodes {
+		for step := 1; step < 4; step++ {
+			c.Do(i, n.M.PeerUp(c.Now, idOf((i+step)%4)))
+		}
+	}
+	if c.Run(second); len(c.states) == slots {
+		t.Error("no entry after the greetings, want one")
+	}
+	c.confirmed(0, ticket)
 }
 
 // TestAnswerOnItsWayIsNotRepeated checks rule R9.

@@ -1,0 +1,97 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A leader must upload a command to each follower that lacks it (A15). An author that gave each member another large
+// command could thus fill the uplinks of all leaders. So the members tell each other which large command of each author
+// they hold, and propose it only when a quorum holds the same (R8).
+
+// holdFor is the least time for which a member holds one version of a command. It must change eventually, because an
+// honest author that restarts can leave the members with different versions.
+const holdFor = 5 * second
+
+// A holding is what a member knows about the large versions of one author's next command.
+type holding struct {
+	cmd   *Command       // the version that this member holds, or nil
+	until protocols.Time // when another version may replace cmd
+
+	// current encodes cmd. previous is the version before it, which a proposal on its way may still name.
+	current, previous encodedCommand
+}
+
+// A holdNotice says which command of an author its sender holds.
+type holdNotice struct {
+	author int
+	hash   [32]byte // agree.HashPart of the command
+}
+
+func (h *holdNotice) form(c *codec.Codec) {
+	codec.Int(c, 1, &h.author)
+	c.Fixed(h.hash[:])
+}
+
+func (cmd *Command) isLarge() bool { return sizeOf(cmd.Ops) > largeMessage }
+
+// proposable returns the author's command that this member would put into the next entry, or nil.
+func (p mempool) proposable(author int) *Command {
+	q := &p[author]
+	if !q.hasNext() {
+		return nil
+	}
+	if !q.cmd.isLarge() {
+		return q.cmd
+	}
+	holders := 1 // the author
+	for member, hash := range q.notices {
+		if member != author && hash == q.held.current.hash {
+			holders++
+		}
+	}
+	if holders < protocols.Threshold(len(p)) {
+		return nil
+	}
+	return q.held.cmd
+}
+
+// holdCommands takes hold of new large commands, and tells the members. It returns when it must be called again.
+func (r *Replica) holdCommands(now protocols.Time, out *Effects) protocols.Time {
+	deadline := protocols.Never
+	for author := range r.mempool {
+		switch q := &r.mempool[author]; {
+		case !q.hasNext() || q.cmd == q.held.cmd || !q.cmd.isLarge():
+		case now < q.held.until:
+			deadline = min(deadline, q.held.until)
+		default:
+			data := codec.Write(q.cmd.form)
+			current := encodedCommand{seq: q.cmd.Seq, hash: agree.HashPart(data), data: data}
+			q.held = holding{cmd: q.cmd, until: now + holdFor, current: current, previous: q.held.current}
+			q.notices[r.seat.self] = current.hash
+			r.sendNotice(author, out, r.peers.reachable(r.seat.committee.Has)...)
+		}
+	}
+	return deadline
+}
+
+// sendNotice tells members which command of another author this member holds, if any.
+func (r *Replica) sendNotice(author int, out *Effects, to ...module.MemberID) {
+	if held := &r.mempool[author].held; held.cmd != nil && author != r.seat.self {
+		notice := holdNotice{author: author, hash: held.current.hash}
+		r.seat.message(msgHold, codec.Write(notice.form)).send(out, to...)
+	}
+}
+
+func (r *Replica) handleNotice(from module.MemberID, body []byte, out *Effects) {
+	var notice holdNotice
+	if !codec.Read(body, notice.form) || notice.author >= len(r.mempool) {
+		out.Blame(from, FaultBadMessage, "malformed notice")
+		return
+	}
+	r.mempool[notice.author].notices[slices.Index(r.seat.committee.Members, from)] = notice.hash
+}
