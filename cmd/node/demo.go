@@ -13,12 +13,10 @@ import (
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/demo"
+	"github.com/frostfed/frostfed/cmd/node/internal/local"
 )
 
-const keepUsage = "leave the members running, and mine a block every few seconds until interrupted"
-
 func demoCmd(a *cli.App) *cobra.Command {
-	var keep bool
 	cmd := &cobra.Command{
 		Use:   "demo",
 		Short: "Run a demonstration federation on this machine, in seconds",
@@ -32,26 +30,21 @@ share a regtest chain inside the process. No traffic leaves this machine. Each r
 checked before it is printed, and the exit code is 0 only if all checks pass.
 
 The members' data folders are temporary, unless you give a new or empty folder for them
-with --dir. With --keep, the members keep running until you interrupt the demo, so that
-you can run other frostfed commands on their folders.
+with --dir. For a federation that you can use yourself, see 'frostfed demo local'.
 
 Release builds leave out the demos, because the demos contain code that cheats and mines
 blocks. Run them from the source code: 'go run ./cmd/node demo'.
 
-JSON: one object for each line, with event (step, progress, fact, done or kept), text,
-seconds, and for kept the members' dirs.`,
-		Example: `  frostfed demo
-  frostfed demo --keep --dir ./demo
-  frostfed status --dir ./demo/alice    # in another terminal`,
+JSON: one object for each line, with event (step, progress, fact or done), text and seconds.`,
+		Example: "  frostfed demo",
 	}
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return runDemo(cmd.Context(), a, demo.Tour, keep) }
-	cmd.Flags().BoolVar(&keep, "keep", false, keepUsage)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return runDemo(cmd.Context(), a, demo.Tour) }
+	cmd.AddCommand(local.Cmd(a), local.MemberCmd(a))
 	cmd.AddCommand(demoPoolCmd(a), demoByzantineCmd(a), demoMultihopCmd(a), demoNetworkCmd(a), demoScaleCmd(a))
 	return cmd
 }
 
 func demoPoolCmd(a *cli.App) *cobra.Command {
-	var keep bool
 	var miners int
 	cmd := &cobra.Command{
 		Use:   "pool",
@@ -59,21 +52,18 @@ func demoPoolCmd(a *cli.App) *cobra.Command {
 		Long: `Four members hold the rewards of a mining pool, and pay its miners in the daily payment
 (payday). After the next reward, all members disappear with their keys. A keeper, which is
 a program without keys, then pays every miner by broadcasting the last wills: time-locked
-transactions that the members signed in advance.
-
-With --keep, the members do not vanish. They keep running until you interrupt the demo.`,
+transactions that the members signed in advance.`,
 		Example: `  frostfed demo pool
-  frostfed demo pool --miners 50 --keep --dir ./demo`,
+  frostfed demo pool --miners 50 --dir ./demo`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if miners < 1 || miners > demo.MaxMiners {
 				return cli.Usage(fmt.Errorf("--miners is %d", miners), "give 1 to %d", demo.MaxMiners)
 			}
 			scenario := func(ctx context.Context, o demo.Options) error { return demo.Pool(ctx, o, miners) }
-			return runDemo(cmd.Context(), a, scenario, keep)
+			return runDemo(cmd.Context(), a, scenario)
 		},
 	}
 	cmd.Flags().IntVar(&miners, "miners", 1000, "number of miners")
-	cmd.Flags().BoolVar(&keep, "keep", false, keepUsage)
 	return cmd
 }
 
@@ -89,7 +79,7 @@ verify, and the honest members still complete the signature or the key.
 With --dir, the demo keeps the evidence files and prints how to verify them.`,
 		Example: `  frostfed demo byzantine
   frostfed demo byzantine --dir ./demo`,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runDemo(cmd.Context(), a, demo.Byzantine, false) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return runDemo(cmd.Context(), a, demo.Byzantine) },
 	}
 }
 
@@ -102,7 +92,7 @@ forward messages for each other, generate keys and sign. The demo counts the fra
 every link, and checks that no forwarded frame contains the message in plaintext.
 docs/multi-hop.md explains the design.`,
 		Example: `  frostfed demo multihop`,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return runDemo(cmd.Context(), a, demo.Multihop, false) },
+		RunE:    func(cmd *cobra.Command, _ []string) error { return runDemo(cmd.Context(), a, demo.Multihop) },
 	}
 }
 
@@ -119,7 +109,7 @@ expelled.
 
 All numbers are counted during the run. The demo needs no root and no internet.`,
 		Example: `  frostfed demo network`,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return runDemo(cmd.Context(), a, demo.Network, false) },
+		RunE:    func(cmd *cobra.Command, _ []string) error { return runDemo(cmd.Context(), a, demo.Network) },
 	}
 }
 
@@ -140,7 +130,7 @@ than on separate machines. A step fails if it waits for more than two minutes.`,
 				return cli.Usage(err, "give %d to %d", demo.MinMembers, demo.MaxMembers)
 			}
 			scenario := func(ctx context.Context, o demo.Options) error { return demo.Scale(ctx, o, members) }
-			return runDemo(cmd.Context(), a, scenario, false)
+			return runDemo(cmd.Context(), a, scenario)
 		},
 	}
 	cmd.Flags().IntVar(&members, "members", 16, "number of members")
@@ -148,10 +138,8 @@ than on separate machines. A step fails if it waits for more than two minutes.`,
 }
 
 // runDemo runs a demo and prints its events. It ignores FROSTFED_DIR, because that folder holds a real member.
-func runDemo(
-	ctx context.Context, a *cli.App, scenario func(context.Context, demo.Options) error, keep bool,
-) (err error) {
-	options := demo.Options{Keep: keep, Report: func(e demo.Event) {
+func runDemo(ctx context.Context, a *cli.App, scenario func(context.Context, demo.Options) error) (err error) {
+	options := demo.Options{Report: func(e demo.Event) {
 		_ = a.Show(e, func(w io.Writer) { printDemoEvent(w, e) }) // a reader that has gone does not stop the members
 	}}
 	if a.Folder != "" {
@@ -175,12 +163,5 @@ func printDemoEvent(w io.Writer, e demo.Event) {
 		fmt.Fprintf(w, "       ✓ %s\n", cli.Clean(e.Text))
 	case demo.KindDone:
 		fmt.Fprintf(w, "%4.1fs  Done. All checks have passed.\n", e.Time)
-	case demo.KindKept:
-		fmt.Fprintf(w, "\nThe members run until you press Ctrl-C, with a block every %v:\n\n", demo.BlockInterval)
-		for _, dir := range e.Dirs {
-			fmt.Fprintf(w, "  %s\n", cli.Clean(dir))
-		}
-		fmt.Fprintf(w, "\nTry this in another terminal:\n\n  export FROSTFED_DIR=%s\n", cli.Clean(e.Dirs[0]))
-		fmt.Fprint(w, "  frostfed status\n  frostfed wallet history\n  frostfed open\n")
 	}
 }

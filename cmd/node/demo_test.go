@@ -3,10 +3,7 @@
 package main
 
 import (
-	"bufio"
-	"context"
 	"encoding/json"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -23,55 +20,34 @@ func TestDemoRefusesWrongFlagsAndAFolderInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	execute(t, "", "", "demo", "--dir", dir).want(t, cli.ExitUsage, "is not empty", "hint: give a new folder")
+	execute(t, "", "", "demo", "local", "--dir", dir).want(t, cli.ExitUsage, "holds no local federation")
 	execute(t, "", "", "demo", "pool", "--miners", "0").want(t, cli.ExitUsage, "--miners is 0")
 	execute(t, "", "", "demo", "scale", "--members", "3").want(t, cli.ExitUsage, "--members is 3")
-	execute(t, "", "", "demo", "multihop", "--keep").want(t, cli.ExitUsage, "unknown flag")
+	execute(t, "", "", "demo", "--keep").want(t, cli.ExitUsage, "unknown flag")
 	execute(t, "", "", "demo", "pol").want(t, cli.ExitUsage, "did you mean 'frostfed demo pool'")
 	if files, err := os.ReadDir(dir); err != nil || len(files) != 1 {
 		t.Errorf("the folder holds %v (error %v), want only its old file", files, err)
 	}
 }
 
-// TestDemoPassesItsChecksAndKeepsItsMembers runs the README's first command, and then the commands that it suggests.
-func TestDemoPassesItsChecksAndKeepsItsMembers(t *testing.T) {
+// TestDemoPassesItsChecks runs the README's first command, and then the command that it suggests.
+func TestDemoPassesItsChecks(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	dir, err := os.MkdirTemp("", "demo") // the path of a socket has at most 103 bytes
-	if err != nil {
-		t.Fatal(err)
+	var stdout strings.Builder
+	args := []string{"demo", "--json", "--dir", t.TempDir()}
+	if code := run(t.Context(), args, os.Getenv, nil, &stdout, t.Output()); code != cli.ExitOK {
+		t.Fatalf("exit code = %d, want 0\n%s", code, &stdout)
 	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	ctx, interrupt := context.WithCancel(t.Context())
-	output, stdout := io.Pipe()
-	var stderr strings.Builder
-	exit := make(chan int)
-	go func() {
-		args := []string{"demo", "--keep", "--json", "--dir", dir}
-		code := run(ctx, args, func(string) string { return "" }, nil, stdout, &stderr)
-		_ = stdout.Close()
-		exit <- code
-	}()
-	defer func() {
-		interrupt()
-		_ = output.Close()
-		if code := <-exit; code != cli.ExitOK {
-			t.Errorf("exit code = %d, want 0\n%s", code, &stderr)
-		}
-	}()
-
-	var event demo.Event
 	var verification []string
-	for lines := bufio.NewScanner(output); event.Kind != demo.KindKept; {
-		if !lines.Scan() || json.Unmarshal(lines.Bytes(), &event) != nil {
-			t.Fatalf("the output ends with %q after %+v, want the members to be kept", lines.Text(), event)
+	for line := range strings.Lines(stdout.String()) {
+		var event demo.Event
+		if err := json.Unmarshal([]byte(line), &event); err != nil {
+			t.Fatal(err)
 		}
 		if command, ok := strings.CutPrefix(event.Text, "frostfed "); ok {
 			verification = strings.Fields(command)
 		}
 	}
-	alice := event.Dirs[0]
 	execute(t, "", "", verification...).want(t, cli.ExitOK, "invalid partial signature")
-	execute(t, alice, "", "status").want(t, cli.ExitOK, "alice")
-	execute(t, alice, "", "wallet", "history").want(t, cli.ExitOK, "week 1", "week 2")
-	execute(t, alice, "", "open", "--print").want(t, cli.ExitOK, `^http://127.0.0.1:\d+/#t=`)
 }

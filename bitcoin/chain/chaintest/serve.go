@@ -16,11 +16,17 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
-// Serve starts a JSON-RPC server on loopback that imitates a Bitcoin node and answers from the backend b. It lets tests
-// connect other processes to an in-process chain. It implements the main methods that package rpc calls. The server
-// stops when the test ends.
+// Serve runs [Handler] on loopback until the test ends.
 func Serve(t testing.TB, b chain.Backend) (url string) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewServer(Handler(b))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+// Handler imitates the JSON-RPC server of a Bitcoin node, so that other processes can use the in-process chain b. It
+// implements the main methods that package rpc calls, and accepts any login.
+func Handler(b chain.Backend) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var body json.RawMessage
 		var one call
 		var batch []call
@@ -39,9 +45,7 @@ func Serve(t testing.TB, b chain.Backend) (url string) {
 			return
 		}
 		_ = json.NewEncoder(w).Encode(reply) // this fails only if the client has disconnected
-	}))
-	t.Cleanup(server.Close)
-	return server.URL
+	})
 }
 
 type call struct {

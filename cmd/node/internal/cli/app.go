@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
@@ -51,13 +52,21 @@ func (a *App) Dir() (string, error) {
 
 // Next returns a command line for the same data folder as this command.
 func (a *App) Next(command string) string {
-	switch {
-	case a.Folder == "":
+	if a.Folder == "" {
 		return "frostfed " + command
-	case strings.ContainsAny(a.Folder, " \t\"$&'()*;<>?[\\`|"):
-		return "frostfed " + command + " --dir '" + strings.ReplaceAll(a.Folder, "'", `'\''`) + "'"
 	}
-	return "frostfed " + command + " --dir " + a.Folder
+	return "frostfed " + command + " --dir " + QuotePath(a.Folder)
+}
+
+// QuotePath returns a path as one word for this system's shell.
+func QuotePath(path string) string {
+	switch {
+	case !strings.ContainsAny(filepath.ToSlash(path), " \t\"!#$&'()*;<>?[\\`{|"):
+		return path
+	case runtime.GOOS == "windows":
+		return `"` + path + `"`
+	}
+	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 }
 
 // LoadConfig returns the data folder, and its configuration with the environment and then the flags applied.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin/chain"
@@ -19,12 +20,17 @@ import (
 // LocalnetPassphrase is the file in the data folder of a [Localnet]'s member that holds its passphrase.
 const LocalnetPassphrase = "passphrase"
 
-// A Localnet is a test federation whose data folders are made together. Each member runs on a host with its own name,
-// in one private network.
+// A Localnet is a test federation whose data folders are made together.
 type Localnet struct {
-	Folder string      // holds a data folder for each name
-	Names  []string    // of the members and of their hosts
-	File   config.File // the settings that all members share
+	Name      string      // of the federation
+	Folder    string      // holds a data folder for each name
+	Names     []string    // of the founders
+	Newcomers []string    // get a data folder, but are no founders
+	File      config.File // the settings that all members share
+
+	// Listen holds each name's multiaddr on this machine. If it is nil, each member runs on a host with its own name,
+	// in one private network.
+	Listen map[string]string
 }
 
 // Found makes the folder with all members, or nothing. The federation holds bitcoin on the chain of a synced node.
@@ -41,15 +47,17 @@ func (l Localnet) Found(ctx context.Context, node chain.Backend) error {
 	defer func() { _ = os.RemoveAll(draft) }() // after a success it is gone already
 
 	terms := &frostfed.Terms{Birthday: birthday}
-	founding := frostfed.ByCards{Name: "localnet", Network: l.File.Network, Bitcoin: terms}
+	founding := frostfed.ByCards{Name: l.Name, Network: l.File.Network, Bitcoin: terms}
 	var members []frostfed.Config
-	for _, name := range l.Names {
+	for i, name := range slices.Concat(l.Names, l.Newcomers) {
 		cfg, card, err := l.initMember(filepath.Join(draft, name), name)
 		if err != nil {
 			return fmt.Errorf("make the member %s: %w", name, err)
 		}
-		cfg.Chain = node
-		members, founding.Cards = append(members, cfg), append(founding.Cards, card)
+		if i < len(l.Names) {
+			cfg.Chain = node
+			members, founding.Cards = append(members, cfg), append(founding.Cards, card)
+		}
 	}
 	for _, cfg := range members {
 		if err := frostfed.Found(ctx, cfg, founding); err != nil {
@@ -64,7 +72,11 @@ func (l Localnet) Found(ctx context.Context, node chain.Backend) error {
 
 func (l Localnet) initMember(dir, name string) (frostfed.Config, frostfed.Card, error) {
 	file := l.File
-	file.Announce = []string{fmt.Sprintf("/dns4/%s/tcp/%d", name, peering.DefaultPort)}
+	if l.Listen != nil {
+		file.Listen = []string{l.Listen[name]}
+	} else {
+		file.Announce = []string{fmt.Sprintf("/dns4/%s/tcp/%d", name, peering.DefaultPort)}
+	}
 	file.LAN, file.Reachability = true, p2p.ReachPublic
 	cfg := Config(dir, file)
 	cfg.Passphrase, cfg.WorkFactor = []byte(rand.Text()), keystore.WorkFast // a random key needs no stretching

@@ -34,6 +34,7 @@ type Options struct {
 	File       config.File        // as [Preflight] has returned it
 	Override   func(*config.File) // applies the environment when the file is reloaded
 	Passphrase []byte             // Run clears it once the seed is open
+	Validator  frostfed.Validator // decides unless the file names a program; may be nil
 }
 
 // A daemon is a running member together with the settings that are in force.
@@ -69,7 +70,7 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 		return err
 	}
 	defer func() { err = hint.Join(err, closeChain()) }()
-	cfg.Chain = backend
+	cfg.Chain, cfg.Validator = backend, o.Validator
 	if p := o.File.Policy; len(p.External) > 0 {
 		network, _ := bitcoin.ParseNetwork(o.File.Network) // OpenChain has checked it
 		program := hooks.New(hooks.Config{

@@ -9,6 +9,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +19,6 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed"
-	"github.com/frostfed/frostfed/api/page"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 )
@@ -29,9 +29,6 @@ const (
 
 	// pollInterval is the pause between two checks of a condition.
 	pollInterval = 25 * time.Millisecond
-
-	// BlockInterval is the time between two blocks after a demo with [Options.Keep].
-	BlockInterval = 5 * time.Second
 )
 
 // ErrDirInUse means that [Options.Dir] holds files already.
@@ -45,10 +42,6 @@ type Options struct {
 	// Dir is a new or empty folder for the members' data folders, which stay there. If Dir is empty, the demo uses a
 	// temporary folder and deletes it.
 	Dir string
-
-	// Keep leaves the members running after the demo, with their API and their page, until the context ends. Only
-	// [Tour] and [Pool] support it.
-	Keep bool
 }
 
 // An Event is one line of a demo.
@@ -56,9 +49,6 @@ type Event struct {
 	Kind Kind    `json:"event"`
 	Text string  `json:"text,omitempty"`
 	Time float64 `json:"seconds"` // since the demo began
-
-	// Dirs holds the data folders of the running members in a KindKept.
-	Dirs []string `json:"dirs,omitempty"`
 }
 
 // A Kind is the type of an [Event].
@@ -70,7 +60,6 @@ const (
 	KindProgress Kind = "progress" // the step is still running
 	KindFact     Kind = "fact"     // a result of the step, which has been checked
 	KindDone     Kind = "done"     // all checks have passed
-	KindKept     Kind = "kept"     // the members keep running
 )
 
 // A stage holds what all demos need.
@@ -102,9 +91,6 @@ func (s *stage) play(founders int, founding func() error, steps []func() error, 
 		}
 		options = append(options, frostfedtest.WithDir(dir))
 	}
-	if s.options.Keep {
-		options = append(options, frostfedtest.WithConfig(serve))
-	}
 	options = append(options, frostfedtest.WithStart(func(c *frostfedtest.Cluster) error {
 		if s.Cluster = c; s.hosts.err != nil || founding == nil {
 			return s.hosts.err
@@ -112,43 +98,17 @@ func (s *stage) play(founders int, founding func() error, steps []func() error, 
 		return founding()
 	}))
 
-	var isDone bool
 	err := frostfedtest.Run(s.lifetime, founders, func(*frostfedtest.Cluster) error {
 		for _, step := range steps {
 			if err := step(); err != nil {
 				return err
 			}
 		}
-		isDone = true
 		s.report(Event{Kind: KindDone})
-		if s.options.Keep {
-			s.keep()
-		}
 		return nil
 	}, options...)
 	err = errors.Join(err, s.hosts.close())
-	switch interruption := s.lifetime.Err(); {
-	case interruption == nil:
-		return err
-	case isDone:
-		return nil // that is how Keep ends
-	default:
-		return interruption
-	}
-}
-
-// serve lets the commands and a browser reach a member.
-func serve(_ string, cfg *frostfed.Config) { cfg.ServeAPI, cfg.API.PageFiles = true, page.Handler() }
-
-// keep mines blocks until the demo's context ends. It does not wait for the members, which the user may stop.
-func (s *stage) keep() {
-	kept := Event{Kind: KindKept}
-	for _, name := range s.Names() {
-		kept.Dirs = append(kept.Dirs, s.Config(name).Dir)
-	}
-	s.report(kept)
-	for repeat.Pause(s.lifetime, BlockInterval) && s.mineAlone(1) == nil {
-	}
+	return cmp.Or(s.lifetime.Err(), err)
 }
 
 func (s *stage) report(e Event) {

@@ -72,7 +72,7 @@ func readEvidence(path string) (conviction, error) {
 // reportEvidence names the file if it will outlive the demo.
 func (s *stage) reportEvidence(c conviction) {
 	s.fact("the evidence is a file of %d bytes, which anybody can verify offline", c.size)
-	if s.options.Dir != "" || s.options.Keep {
+	if s.options.Dir != "" {
 		s.fact("frostfed verify evidence %s --federation %v --peer %v", c.path, c.Federation, peer.ID(c.Culprit))
 	}
 }

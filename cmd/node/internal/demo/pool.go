@@ -55,7 +55,7 @@ type miningPool struct {
 }
 
 // Pool runs a demo in which a federation pays the miners of a pool, and last wills pay them after all members have
-// disappeared. There are 1 to MaxMiners miners. With [Options.Keep], the demo ends before the members disappear.
+// disappeared. There are 1 to MaxMiners miners.
 func Pool(ctx context.Context, options Options, miners int) error {
 	p := &miningPool{
 		stage: newStage(ctx, options), weights: make(map[string]uint64), earned: make(map[string]bitcoin.Sat),
@@ -64,10 +64,7 @@ func Pool(ctx context.Context, options Options, miners int) error {
 		p.smallest = addressOf(fmt.Sprint("miner ", i))
 		p.weights[p.smallest] = uint64(1_000_000 / (i + 1))
 	}
-	steps := []func() error{p.found, p.findBlock, p.payday, p.findBlock}
-	if !options.Keep {
-		steps = append(steps, p.vanish, p.payByWills)
-	}
+	steps := []func() error{p.found, p.findBlock, p.payday, p.findBlock, p.vanish, p.payByWills}
 	p.step("Four members found a federation that holds the rewards of a pool with %d miners", miners)
 	return p.play(4, nil, steps,
 		frostfedtest.WithNames("alice", "bob", "carol", "dave"), frostfedtest.WithPool(poolParams))

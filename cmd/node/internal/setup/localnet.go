@@ -43,7 +43,7 @@ JSON: as for 'frostfed admin charter'.`,
 		Example: `  frostfed localnet ./members alice bob carol dave erin --metrics 0.0.0.0:9471 \
       --chain-url http://bitcoin:18443 --chain-cookie-file /bitcoin/regtest/.cookie`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			net := daemon.Localnet{Folder: args[0], Names: args[1:], File: f.file(a.Env("HOME"))}
+			net := daemon.Localnet{Name: "localnet", Folder: args[0], Names: args[1:], File: f.file(a.Env("HOME"))}
 			if err := checkLocalnet(net); err != nil {
 				return err
 			}

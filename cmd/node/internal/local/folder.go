@@ -1,0 +1,177 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+)
+
+const (
+	federationName = "local"
+	newcomer       = "erin"
+
+	// firstPort is below the ports that systems give to outgoing connections, so the ports stay free between starts.
+	firstPort = 9500
+
+	payoutFile = "payout.csv"
+	payoutList = "address,btc\nbcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080,0.1\n"
+)
+
+var (
+	founders = []string{"alice", "bob", "carol", "dave"}
+	names    = append(slices.Clone(founders), newcomer)
+)
+
+// A folder holds the members' data folders and logs, the chain, and a copy of this program.
+type folder string
+
+func (f folder) path(parts ...string) string {
+	return filepath.Join(string(f), filepath.Join(parts...))
+}
+
+func (f folder) program() string {
+	path := f.path("frostfed")
+	if f == "." {
+		path = "." + string(filepath.Separator) + path // a bare name would be looked up in PATH
+	}
+	if runtime.GOOS == "windows" {
+		path += ".exe"
+	}
+	return path
+}
+
+// open founds the federation if the folder is absent or empty, and locks the folder.
+func (f folder) open(ctx context.Context) (lock io.Closer, _ error) {
+	const advice = "give a new folder with --dir"
+	files, err := os.ReadDir(string(f))
+	if err == nil && len(files) == 0 {
+		if err = os.Remove(string(f)); err == nil {
+			err = fs.ErrNotExist
+		}
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = f.found(ctx)
+	}
+	if err != nil && !errors.Is(err, fs.ErrExist) { // a simultaneous start may have been faster
+		return nil, cli.Hinted(err, advice)
+	}
+	charter, err := datadir.Dir(f.path(founders[0])).Charter()
+	if err != nil || charter.Name != federationName || charter.Network != bitcoin.Regtest.String() {
+		return nil, cli.Usage(fmt.Errorf("%s is not empty, and holds no local federation", f), advice)
+	}
+	// bbolt locks a file on every system, and the lock ends with the process.
+	lock, err = bbolt.Open(f.path("lock"), 0o600, &bbolt.Options{Timeout: time.Millisecond})
+	if errors.Is(err, bolterrors.ErrTimeout) {
+		return nil, cli.Hinted(fmt.Errorf("the federation in %s is already running", f),
+			"press Ctrl-C in its terminal, or "+advice)
+	}
+	return lock, err
+}
+
+// found makes the folder, or nothing. The ports are chosen once, because the members' cards name them.
+func (f folder) found(ctx context.Context) (err error) {
+	ports, err := freePorts(1 + len(names))
+	if err != nil {
+		return err
+	}
+	plan := daemon.Localnet{
+		Name: federationName, Folder: string(f), Names: founders, Newcomers: []string{newcomer},
+		File: config.Default(bitcoin.Regtest.String()), Listen: make(map[string]string),
+	}
+	plan.File.Chain.URL = fmt.Sprint("http://127.0.0.1:", ports[0])
+	for i, name := range names {
+		plan.Listen[name] = fmt.Sprint("/ip4/127.0.0.1/tcp/", ports[1+i])
+	}
+	genesis, err := regtest.Open("")
+	if err != nil {
+		return err
+	}
+	return hint.Join(plan.Found(ctx, genesis), genesis.Close())
+}
+
+func freePorts(count int) (ports []int, _ error) {
+	for port := firstPort; len(ports) < count; port++ {
+		if listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
+			_ = listener.Close() // it has no connections
+			ports = append(ports, port)
+		} else if port > firstPort+500 {
+			return nil, fmt.Errorf("find a free port: %w", err)
+		}
+	}
+	return ports, nil
+}
+
+// listen checks that all members can start, and takes the port at which they expect the chain.
+func (f folder) listen() (net.Listener, error) {
+	var url string
+	for _, name := range names {
+		dir, err := filepath.Abs(f.path(name))
+		if err != nil {
+			return nil, err
+		}
+		report, err := daemon.Preflight(dir, func(*config.File) {})
+		if report.Running {
+			return nil, cli.Hinted(fmt.Errorf("%s is still running", name), "run: %s", f.command(name, "admin stop"))
+		}
+		for _, problem := range hint.Split(err) {
+			if name != newcomer || !errors.Is(problem, frostfed.ErrNoFederation) {
+				return nil, fmt.Errorf("%s cannot start: %w", name, problem)
+			}
+		}
+		url = report.File.Chain.URL
+	}
+	listener, err := net.Listen("tcp", strings.TrimPrefix(url, "http://"))
+	if err != nil {
+		return nil, cli.Hinted(fmt.Errorf("the chain cannot start: %w", err),
+			"stop the process that has this port, or give a new folder with --dir")
+	}
+	return listener, nil
+}
+
+// install writes the files that the printed commands need. After 'go run', the user has no other copy of the program.
+func (f folder) install() error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	program, err := os.ReadFile(self)
+	if err != nil {
+		return err
+	}
+	if old, _ := os.ReadFile(f.program()); !slices.Equal(old, program) {
+		_ = os.Remove(f.program()) // a running program cannot be overwritten
+		if err := os.WriteFile(f.program(), program, 0o700); err != nil {
+			return err
+		}
+	}
+	if _, err := os.Stat(f.path(payoutFile)); err == nil {
+		return nil // the user may have edited it
+	}
+	return os.WriteFile(f.path(payoutFile), []byte(payoutList), 0o600)
+}
+
+// command returns the line with which the operator of a member runs a command.
+func (f folder) command(name, args string) string {
+	return cli.QuotePath(f.program()) + " " + args + " --dir " + cli.QuotePath(f.path(name))
+}

@@ -1,0 +1,153 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+	"slices"
+	"strings"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+)
+
+// A guide is the output of the command.
+type guide struct {
+	Members []entry `json:"members"`
+	Things  []thing `json:"things"`
+
+	summary string
+}
+
+type entry struct {
+	Name string `json:"name"`
+	PID  int    `json:"pid"`
+	Page string `json:"page"`
+}
+
+// A thing is something to try. Its commands work after those of the things before it.
+type thing struct {
+	Title    string   `json:"title"`
+	Commands []string `json:"commands"`
+}
+
+// guide describes the federation as earlier runs have left it. It fails until all present members are ready.
+func (f *federation) guide(ctx context.Context) (g guide, _ error) {
+	var committee *pb.Committee // the newest, because a member that was voted out while it was down knows an old one
+	isReady := make(map[string]bool)
+	for _, m := range f.members {
+		status, err := m.GetStatus(ctx, &pb.GetStatusRequest{})
+		if err != nil {
+			return g, err
+		}
+		if committee == nil || status.Committee.GetNumber() > committee.Number {
+			committee = status.Committee
+		}
+		isReady[m.name] = status.Ready
+	}
+	var seated []*member
+	var balance *pb.Balance
+	for _, m := range f.members {
+		if !slices.Contains(cli.DisplayNames(committee.GetMembers()), m.name) {
+			continue
+		}
+		balance, _ = m.GetBalance(ctx, &pb.GetBalanceRequest{}) // nil has the height 0
+		if !isReady[m.name] || balance.GetHeight() < fundedHeight {
+			return g, fmt.Errorf("%s is not ready", m.name)
+		}
+		seated = append(seated, m)
+	}
+	if len(seated) == 0 {
+		return g, errors.New("no member is in the committee")
+	}
+	// An admission that has waited for a killed member completes now, and changes the votes that the commands need.
+	nodes, err := cli.ListMembers(ctx, seated[0])
+	if err != nil {
+		return g, err
+	}
+	isJoining := func(m *pb.Member) bool {
+		isSeated := slices.Contains(cli.DisplayNames(committee.Members), newcomer)
+		return m.DisplayName == newcomer && m.Role != pb.Role_ROLE_DEPARTED && !isSeated
+	}
+	if len(seated) == len(committee.Members) && slices.ContainsFunc(nodes, isJoining) {
+		return g, fmt.Errorf("%s is still joining", newcomer)
+	}
+	history, err := cli.AllPages(ctx, seated[0].ListCommittees, &pb.ListCommitteesRequest{})
+	if err != nil {
+		return g, err
+	}
+	isNew := !slices.ContainsFunc(history.Committees, func(c *pb.Committee) bool {
+		return slices.Contains(cli.DisplayNames(c.Members), newcomer)
+	})
+	for _, m := range f.members {
+		if !slices.Contains(seated, m) && (m.name != newcomer || !isNew) {
+			continue
+		}
+		session, err := m.CreateSession(ctx, &pb.CreateSessionRequest{Right: pb.Right_RIGHT_ADMIN})
+		if err != nil {
+			return g, err
+		}
+		g.Members = append(g.Members, entry{m.name, m.cmd.Process.Pid, session.PageUrl + "#t=" + session.Secret})
+	}
+	funds := balance.SpendableSat + balance.ImmatureSat + balance.ReservedSat
+	g.summary = fmt.Sprintf("Any %d of the %d members sign. The wallet holds %s, and a block is mined every %v.",
+		committee.Threshold, len(committee.Members), cli.Amount(funds), blockInterval)
+	tip, err := f.chain.Tip(ctx) // each start mines a block, so its payout gets a new ID
+	g.Things = f.folder.things(seated, int(committee.Threshold), isNew, fmt.Sprint("try-", tip.Height))
+	return g, err
+}
+
+// things leaves out the admission unless the newcomer is new, and spares the members if none can be missed.
+func (f folder) things(seated []*member, threshold int, isNew bool, payoutID string) []thing {
+	var voters []string
+	for _, m := range seated[:min(threshold, len(seated))] {
+		voters = append(voters, m.name)
+	}
+	vote := func(title, args, last string) thing {
+		t := thing{Title: title}
+		for _, name := range voters {
+			t.Commands = append(t.Commands, f.command(name, args))
+		}
+		t.Commands[len(voters)-1] += last
+		return t
+	}
+	sign := f.command(voters[0], "sign message hello --key "+keyName)
+	pay := "payout add " + cli.QuotePath(f.path(payoutFile)) + " --id " + payoutID
+	things := []thing{
+		{"Sign", []string{sign}},
+		vote("Pay, with the votes of enough members", pay, " --wait"),
+	}
+	if len(seated) <= threshold || len(seated) < len(founders) {
+		return things
+	}
+	victim, kill := seated[len(seated)-1], "kill -9 "
+	if runtime.GOOS == "windows" {
+		kill = "taskkill /F /PID "
+	}
+	kill += fmt.Sprint(victim.cmd.Process.Pid)
+	things = append(things, thing{"Kill " + victim.name + ", and sign again", []string{kill, sign}})
+	if isNew {
+		card := cli.QuotePath(f.path(newcomer, "card.txt"))
+		title := "Admit " + newcomer + ", who must wait while a member is down"
+		things = append(things, vote(title, "member admit "+card+" --yes", ""))
+	}
+	return append(things, vote("Vote "+victim.name+" out", "member remove "+victim.name+" --weaken --yes", " --wait"))
+}
+
+func (g guide) print(w io.Writer, f folder) {
+	fmt.Fprintf(w, "%s\n\n", g.summary)
+	var rows [][]string
+	for _, m := range g.Members {
+		rows = append(rows, []string{m.Name, fmt.Sprint(m.PID), m.Page})
+	}
+	cli.Table(w, "NAME PROCESS PAGE", rows)
+	fmt.Fprintf(w, "\nA link logs in once, within a minute. For a new link: %s\n",
+		f.command(g.Members[0].Name, "open --print"))
+	fmt.Fprintln(w, "\nTry these in order, in another terminal in this directory:")
+	for i, t := range g.Things {
+		fmt.Fprintf(w, "\n%d. %s:\n     %s\n", i+1, t.Title, strings.Join(t.Commands, "\n     "))
+	}
+	fmt.Fprintln(w, "\nCtrl-C ends all processes, and the next start resumes.")
+}

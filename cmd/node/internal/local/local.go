@@ -1,0 +1,116 @@
+// Package local is the command 'frostfed demo local'. It serves a regtest chain, runs each member as a child process,
+// and uses the members only through their API. It mines blocks, so release builds leave it out.
+package local
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/hint"
+)
+
+const (
+	blockInterval = 5 * time.Second
+	patience      = 3 * time.Minute // for the whole start, on a loaded machine
+)
+
+// Cmd returns the command 'frostfed demo local'.
+func Cmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "local",
+		Short: "Run a federation of real processes, and use it yourself",
+		Long: `Start four members and a newcomer, each as a process, with a regtest chain and a funded
+wallet. The command prints their pages and five things to try. The members approve every
+request to sign; payouts and changes of members need your votes.
+
+Ctrl-C ends all processes, and the next start resumes. Everything is in ./local, or in the
+folder given with --dir. Delete that folder to start afresh.
+
+JSON: members (name, pid, page), and things (title, commands).`,
+		Example: "  frostfed demo local",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			f := &federation{App: a, folder: folder(filepath.Clean(cmp.Or(a.Folder, "local")))}
+			if err := f.run(cmd.Context()); cmd.Context().Err() == nil {
+				return err
+			}
+			return nil
+		},
+	}
+}
+
+// A federation is one run of the command. Only the goroutine of run uses it.
+type federation struct {
+	*cli.App
+	folder folder
+	chain  *regtest.Chain
+
+	members []*member    // all that were started, in the order of names
+	exited  chan *member // has room for all members
+	running sync.WaitGroup
+}
+
+// run returns after all members have exited.
+func (f *federation) run(ctx context.Context) (err error) {
+	parent := os.Getppid()
+	lock, err := f.folder.open(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = hint.Join(err, lock.Close()) }()
+	listener, err := f.folder.listen()
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
+	if err := f.folder.install(); err != nil {
+		return err
+	}
+	if f.chain, err = regtest.Open(f.folder.path("chain")); err != nil {
+		return err
+	}
+	defer func() { err = hint.Join(err, f.chain.Close()) }()
+	server := &http.Server{Handler: chaintest.Handler(f.chain), ReadHeaderTimeout: time.Minute}
+	go func() { _ = server.Serve(listener) }() // the members report a chain that does not answer
+	defer server.Close()
+
+	ctx, stop := context.WithCancel(ctx)
+	defer f.running.Wait()
+	defer stop()
+	f.exited = make(chan *member, len(names))
+	if err := f.start(ctx); err != nil {
+		return err
+	}
+	for blocks := time.Tick(blockInterval); !hasLostGoRun(parent); {
+		select {
+		case <-ctx.Done():
+			return nil
+		case m := <-f.exited:
+			if ctx.Err() == nil {
+				fmt.Fprintf(f.Err, "%s has stopped (%v), and returns at the next start.\n", m.name, m.cmd.ProcessState)
+			}
+		case <-blocks:
+			if _, err := f.chain.Mine(1, chaintest.Script()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// hasLostGoRun reports whether 'go run' has started this process and was killed, which it does not pass on. Any other
+// parent may exit, as a shell does after nohup.
+func hasLostGoRun(parent int) bool {
+	return strings.Contains(os.Args[0], "go-build") && os.Getppid() != parent
+}

@@ -1,0 +1,87 @@
+package local
+
+import (
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/api/client"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/base/process"
+)
+
+// A member is a child process that runs [MemberCmd].
+type member struct {
+	*client.Client
+	name string
+	cmd  process.Cmd
+}
+
+// spawn starts a member, which stops when ctx ends.
+func (f *federation) spawn(ctx context.Context, name string) error {
+	dir, err := filepath.Abs(f.folder.path(name))
+	if err != nil {
+		return err
+	}
+	m := &member{name: name, cmd: process.Command(ctx, f.folder.program(), "demo", "member", "--dir", dir)}
+	if m.Client, err = client.Dial(client.Target{Address: filepath.Join(dir, client.SocketName)}); err != nil {
+		return err
+	}
+	log, err := os.OpenFile(dir+".log", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	stdin, err := m.cmd.StdinPipe()
+	if err != nil {
+		return err
+	}
+	m.cmd.Stderr, m.cmd.Cancel, m.cmd.WaitDelay = log, stdin.Close, process.StopTimeout
+	if err := m.cmd.Start(); err != nil {
+		return err
+	}
+	f.members = append(f.members, m)
+	f.running.Go(func() {
+		_ = m.cmd.Wait() // the result is in ProcessState
+		f.exited <- m
+	})
+	return nil
+}
+
+// MemberCmd returns the hidden command of the child processes. It runs the daemon of 'frostfed run', but approves every
+// request to sign, and stops at the end of standard input. Every system closes that pipe when the parent dies, so
+// even SIGKILL leaves no orphan.
+func MemberCmd(a *cli.App) *cobra.Command {
+	serve := func(ctx context.Context, env daemon.Env) error {
+		go func() {
+			_, _ = io.Copy(io.Discard, a.In) // an error also means that the parent is gone
+			env.Stop(nil)
+		}()
+		dir, file, err := a.LoadConfig()
+		if err != nil {
+			return err
+		}
+		if err := daemon.CheckNetwork(file, bitcoin.Regtest.String()); err != nil {
+			return err
+		}
+		source := cli.PhraseFlags{File: filepath.Join(dir, daemon.LocalnetPassphrase), FD: -1}
+		passphrase, err := a.Passphrase(ctx, source, false)
+		if err != nil {
+			return err
+		}
+		return daemon.Run(ctx, env, daemon.Options{
+			Dir: dir, File: file, Override: a.ApplyEnv, Passphrase: passphrase,
+			Validator: func(context.Context, frostfed.Request) error { return nil },
+		})
+	}
+	return &cobra.Command{
+		Use: "member", Hidden: true,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cli.AsDaemon(cmd.Context(), a, "text", serve) },
+	}
+}

@@ -1,0 +1,117 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+)
+
+const (
+	keyName      = "notary"
+	fundedHeight = 101 // the coinbase of block 1 funds the wallet, and must mature
+)
+
+// start runs the members until lifetime ends, and prints the guide once its commands work. Each step can be repeated,
+// so a start completes an interrupted one.
+func (f *federation) start(lifetime context.Context) error {
+	ctx, cancel := context.WithTimeout(lifetime, patience)
+	defer cancel()
+	fmt.Fprintf(f.Err, "Starting the federation in %s ...\n", cli.Clean(string(f.folder)))
+	for _, name := range founders {
+		if err := f.spawn(lifetime, name); err != nil {
+			return err
+		}
+	}
+	tip, err := f.chain.Tip(ctx)
+	if err == nil && tip.Height == 0 {
+		err = f.await(ctx, f.makeKey, f.invite, f.fund)
+		tip.Height++
+	}
+	if err != nil {
+		return err
+	}
+	if _, err := f.chain.Mine(max(1, fundedHeight-int(tip.Height)), chaintest.Script()); err != nil {
+		return err
+	}
+	if err := f.spawn(lifetime, newcomer); err != nil {
+		return err
+	}
+	var g guide
+	err = f.await(ctx, func(ctx context.Context) (err error) {
+		g, err = f.guide(ctx)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return f.Show(g, func(w io.Writer) { g.print(w, f.folder) })
+}
+
+// await repeats each step until it succeeds. It gives up when ctx ends or a member exits.
+func (f *federation) await(ctx context.Context, steps ...func(context.Context) error) error {
+	for _, step := range steps {
+		for err := step(ctx); err != nil; err = step(ctx) {
+			select {
+			case m := <-f.exited:
+				return cli.Hinted(fmt.Errorf("%s has stopped (%v)", m.name, m.cmd.ProcessState),
+					"read %s.log", f.folder.path(m.name))
+			case <-ctx.Done():
+				return cli.Hinted(fmt.Errorf("the federation has not started: %s", cli.PlainError(err)),
+					"read the logs in %s, or delete that folder to start afresh", f.folder)
+			case <-time.After(100 * time.Millisecond):
+			}
+		}
+	}
+	return nil
+}
+
+func (f *federation) makeKey(ctx context.Context) error {
+	create := &pb.Proposal_CreateKey{KeyId: keyName, Suite: pb.Suite_SUITE_ED25519}
+	vote := &pb.ApproveRequest{Proposal: &pb.Proposal{Change: &pb.Proposal_CreateKey_{CreateKey: create}}}
+	for _, m := range f.members {
+		if _, err := m.Approve(ctx, vote); err != nil {
+			return err
+		}
+	}
+	key, err := f.members[0].GetKey(ctx, &pb.GetKeyRequest{Name: "keys/" + keyName})
+	if err == nil && key.State != pb.Key_STATE_USABLE {
+		return errors.New("the members are generating a key")
+	}
+	return err
+}
+
+func (f *federation) invite(ctx context.Context) error {
+	invitation, err := f.members[0].GetInvitation(ctx, &pb.GetInvitationRequest{})
+	if err != nil {
+		return err
+	}
+	return frostfed.Join(frostfed.Config{Dir: f.folder.path(newcomer)}, frostfed.Invitation(invitation.Text))
+}
+
+// fund mines block 1. It pays the wallet in ten outputs, so that a payout need not wait for the change of another.
+func (f *federation) fund(ctx context.Context) error {
+	request := &pb.CreateReceivingAddressRequest{ReceivingAddress: &pb.ReceivingAddress{Label: "first funds"}}
+	address, err := f.members[0].CreateReceivingAddress(ctx, request)
+	if err != nil {
+		return err
+	}
+	script, err := bitcoin.ParseAddress(bitcoin.Regtest, address.Address)
+	if err != nil {
+		return err
+	}
+	_, err = f.chain.MinePaying(func(reward int64) []*wire.TxOut {
+		return slices.Repeat([]*wire.TxOut{wire.NewTxOut(reward/10, script)}, 10)
+	})
+	return err
+}
