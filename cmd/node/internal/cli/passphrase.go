@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -95,7 +94,7 @@ func (a *App) AskPassphrase(ctx context.Context, fresh bool) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !bytes.Equal(first, again) {
+	if !keystore.SamePassphrase(first, again) {
 		clear(first)
 		return nil, hint.New("the two passphrases differ", "run the command again")
 	}

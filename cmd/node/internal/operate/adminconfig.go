@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/redact"
 	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 )
 
 func adminConfigCmd(a *cli.App) *cobra.Command {
@@ -91,7 +91,7 @@ JSON: an empty object.`,
 				return err
 			}
 			defer clear(after)
-			if bytes.Equal(before, after) {
+			if keystore.SamePassphrase(before, after) {
 				return cli.Hinted(errors.New("the new passphrase is the same as the old passphrase"),
 					"choose another passphrase")
 			}

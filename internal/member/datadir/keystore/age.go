@@ -9,18 +9,20 @@ import (
 
 	"filippo.io/age"
 	"filippo.io/age/armor"
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/process"
 )
 
-// Encrypt returns an armored age file that the passphrase opens, at the scrypt cost 2^workFactor.
+// Encrypt returns an armored age file that the passphrase opens, at the scrypt cost 2^workFactor. It uses the
+// passphrase in Unicode's normal form C, because systems encode the same accented letter in different ways.
 func Encrypt(plain, passphrase []byte, workFactor int) ([]byte, error) {
 	if len(passphrase) < minPhrase {
 		return nil, hint.Add(fmt.Errorf("the passphrase has only %d characters", len(passphrase)),
 			"use at least %d", minPhrase)
 	}
-	recipient, err := age.NewScryptRecipient(string(passphrase))
+	recipient, err := age.NewScryptRecipient(norm.NFC.String(string(passphrase)))
 	if err != nil {
 		return nil, fmt.Errorf("encrypt seed: %w", err)
 	}
@@ -53,7 +55,7 @@ func Decrypt(text, passphrase []byte) ([]byte, error) {
 		return nil, err
 	}
 	defer freeScryptMemory(workFactor)
-	identity, err := age.NewScryptIdentity(string(passphrase))
+	identity, err := age.NewScryptIdentity(norm.NFC.String(string(passphrase)))
 	if err != nil {
 		return nil, ErrPassphrase
 	}
@@ -72,6 +74,9 @@ func Decrypt(text, passphrase []byte) ([]byte, error) {
 	}
 	return plain.Bytes(), nil
 }
+
+// SamePassphrase reports whether two passphrases open the same files.
+func SamePassphrase(a, b []byte) bool { return bytes.Equal(norm.NFC.Bytes(a), norm.NFC.Bytes(b)) }
 
 // dearmor returns the age file in an armored text, if this process has the memory to decrypt it.
 func dearmor(text []byte) (body []byte, workFactor uint8, err error) {

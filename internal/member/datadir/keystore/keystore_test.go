@@ -122,3 +122,16 @@ func TestReadPassphrase(t *testing.T) {
 		}
 	}
 }
+
+func TestPassphraseOpensInEitherNormalForm(t *testing.T) {
+	forms := [][]byte{[]byte("caf\u00e9 horse battery"), []byte("cafe\u0301 horse battery")}
+	for i, form := range forms {
+		sealed, err := Encrypt(seed, form, WorkFast)
+		if err == nil {
+			_, err = Decrypt(sealed, forms[1-i])
+		}
+		if err != nil || !SamePassphrase(form, forms[1-i]) {
+			t.Errorf("%+q does not count as %+q: %v", forms[1-i], form, err)
+		}
+	}
+}
