@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"io"
 
@@ -81,6 +82,9 @@ Exit codes: 0 ok, 1 error, 2 wrong usage, 3 not ready, 4 refused, 5 halted,
 		Example: `  frostfed init --name alice --network regtest
   frostfed found --name pool --members 5    # prints a code; the other founders enter it in 'frostfed found'
   frostfed run`,
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			return cmp.Or(refuseUnusedFlags(cmd), a.CheckGlobalFlags(cmd))
+		},
 	}
 	for _, s := range helpSections(a) {
 		root.AddGroup(&cobra.Group{ID: s.title, Title: s.title})

@@ -27,6 +27,12 @@ func AsDaemon(ctx context.Context, a *App, logFormat string, work func(context.C
 	if logFormat != "" && logFormat != "json" && logFormat != "text" {
 		return Usage(fmt.Errorf("--log-format %q is unknown", logFormat), "use text or json")
 	}
+	if a.JSON {
+		if logFormat == "text" {
+			return Usage(errors.New("--json has no effect on a log in text"), "leave the flag out")
+		}
+		logFormat = "json"
+	}
 	// Both signals stay caught until the process exits. Children would inherit an ignored SIGPIPE.
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP)

@@ -31,6 +31,9 @@ JSON: the keys of the file.`,
   frostfed admin config --default signet`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("default") {
+				if err := cli.RefuseFlags(cmd, "with --default", "dir"); err != nil {
+					return err
+				}
 				file := config.Default(network)
 				if err := file.Validate(); err != nil {
 					return cli.Usage(err, "")

@@ -108,6 +108,12 @@ func payoutAddCmd(a *cli.App) *cobra.Command {
 	})
 	cmd.Flags().BoolVar(&isDryRun, "dry-run", false, "check the list, and change nothing")
 	cmd.Flags().StringVar(&network, "network", "", "with --dry-run, check only the file, for this `NETWORK`")
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if network == "" {
+			return nil
+		}
+		return cli.RefuseFlags(cmd, "with --network", append([]string{"dir"}, cli.RemoteFlags...)...)
+	}
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "wait")
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "timeout")
 	add := cmd.RunE

@@ -148,7 +148,10 @@ and its terms. A charter never changes; 'frostfed member list' shows today's mem
 
 JSON: federation, name, network, founders, threshold, birthday, bonds, pool.`,
 		Example: "  frostfed admin charter\n  frostfed admin charter charter.toml",
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := cli.RefuseFlags(cmd, "with a FILE", "dir"); len(args) > 0 && err != nil {
+				return err
+			}
 			var charter *membership.Charter
 			dir, err := a.Dir()
 			if len(args) > 0 {

@@ -116,6 +116,8 @@ func (f foundFlags) check(cmd *cobra.Command) error {
 		return cli.Usage(fmt.Errorf("--%s is for the founder who gives --name", given[0]), "leave the flag out")
 	case f.timeout <= 0:
 		return cli.Usage(fmt.Errorf("--timeout %v is not positive", f.timeout), "give a time such as 30m")
+	case len(f.cards) > 0 || f.charter != "":
+		return cli.RefuseFlags(cmd, "on a founding by files; the daemon takes seeds from config.toml", "seed")
 	}
 	return nil
 }

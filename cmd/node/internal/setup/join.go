@@ -49,6 +49,10 @@ member a forged log. If no member has a database left, see 'frostfed rescue'.
 JSON: members, committeeFingerprint; without --restored also charter, card, fingerprint.`,
 		Example: "  frostfed join\n  frostfed join invitation.txt\n  frostfed join --restored invitation.txt",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			unused := []string{"public-network", "passphrase-file", "passphrase-fd"}
+			if err := cli.RefuseFlags(cmd, "with --restored", unused...); isRestored && err != nil {
+				return err
+			}
 			dir, file, err := a.LoadConfig()
 			if err != nil {
 				return err
