@@ -84,11 +84,17 @@ func TestBackupOpensItsSharesAfterEveryDataFolderIsGone(t *testing.T) {
 	cfg, other := c.Config("member1"), c.Config("member2")
 	s := newSafe(t, cfg)
 	s.run(cfg.Dir, "create", "--work-factor", "10").want(t, cli.ExitError, "never replaces a file")
+	c.Key("late", frostfed.WithSuite(frostfed.Ed25519))
+	awaitOutput(t, cfg.Dir, "(?s)late: the share opens.*no newer recovery file",
+		"backup", "check", s.backup, "--passphrase-file", s.phrase, "--recovery", cfg.RecoveryCopy)
+	s.run(cfg.Dir, "check").want(t, cli.ExitError, "out of date", "hint: .*--recovery")
 	c.Stop("member1")
 	c.Stop("member2")
 	s.must(errors.Join(os.RemoveAll(cfg.Dir), os.RemoveAll(other.Dir)))
 
-	s.run(cfg.Dir, "check").want(t, cli.ExitOK, "treasury/1: the share opens; 2 of 2", "notary: the share opens")
+	s.run(cfg.Dir, "check").want(t, cli.ExitOK, "treasury/1: the share opens; 2 of 2", "notary: the share opens",
+		"NOT CHECKED")
+	s.run("", "check", "--dir", cfg.Dir).want(t, cli.ExitError, "correct --dir")
 
 	text, err := os.ReadFile(s.backup)
 	s.must(err)

@@ -33,6 +33,9 @@ func Found(ctx context.Context, c member.Config, p Founding, cards []*membership
 	if err := checkCards(charter.Plan(), charter.Founders...); err != nil {
 		return err
 	}
+	if err := checkAddresses(c, charter.Founders); err != nil {
+		return err
+	}
 	return c.Dir.Found(charter)
 }
 

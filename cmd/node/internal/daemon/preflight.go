@@ -50,8 +50,7 @@ func Preflight(dir string, override func(*config.File)) (Report, error) {
 
 	_, poolErr := poolConfig(dir, f)
 	problems = append(problems, poolErr)
-	problems = append(problems, f.CheckPorts(r.Running), checkListeners(dir, f), checkChainCert(f.Chain))
-	problems = append(problems, checkPeeringFiles(f))
+	problems = append(problems, f.CheckPorts(r.Running), checkListeners(dir, f), CheckCredentials(dir, f))
 	for _, path := range Programs(f) {
 		problems = append(problems, filemode.CheckProgram(path))
 	}
@@ -75,6 +74,15 @@ func CheckNetwork(f config.File, network string) error {
 // checkWriters returns an error if untrusted users can change the settings.
 func checkWriters(dir string) error {
 	return hint.Join(filemode.CheckWriters(dir), filemode.CheckWriters(config.Path(dir)))
+}
+
+// CheckCredentials reads the certificates, their keys and the proxy's password, as a start would.
+func CheckCredentials(dir string, f config.File) error {
+	var apiErr error
+	if f.API.CertFile != "" && f.API.KeyFile != "" {
+		_, apiErr = access.LoadCertificate(inDir(dir, f.API.CertFile), inDir(dir, f.API.KeyFile), f.API.Hosts)
+	}
+	return hint.Join(apiErr, checkChainCert(f.Chain), checkPeeringFiles(f))
 }
 
 func checkListeners(dir string, f config.File) error {

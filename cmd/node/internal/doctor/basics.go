@@ -14,6 +14,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/datadir"
@@ -84,6 +85,9 @@ func (e *exam) readConfig() []Check {
 		return failed(name, err, "correct "+config.Path(e.Dir))
 	}
 	e.config = &file
+	if err := daemon.CheckCredentials(e.Dir, file); err != nil {
+		return failed(name, err, "correct "+config.Path(e.Dir))
+	}
 	return []Check{ok(name, "%s is valid", config.Path(e.Dir))}
 }
 

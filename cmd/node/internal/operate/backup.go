@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
+	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
 	"github.com/frostfed/frostfed/recovery"
 )
 
@@ -41,6 +42,8 @@ type backupView struct {
 	Serial    uint64      `json:"serial"`
 	Checksum  string      `json:"checksum"`
 	Keys      []backupKey `json:"keys"`
+
+	Current bool `json:"current,omitempty"` // set by check, if it could compare with the data folder
 }
 
 type backupKey struct {
@@ -168,7 +171,8 @@ network, so run it on another machine.
 
 The recovery file inside a backup dates from the day of the backup. To check the file that
 a rescue would use today, pass the daemon's current copy (recovery_copy in config.toml)
-with --recovery.
+with --recovery. Beside a data folder, an older file fails, and the JSON of a current file
+has current: true.
 
 ` + backupJSON,
 		Example: `  frostfed backup check alice.backup
@@ -185,13 +189,54 @@ func (b *backupCommands) check(cmd *cobra.Command, path string) error {
 		if err != nil {
 			return err
 		}
+		isCompared, err := b.compare(checked.Recovery)
+		if err != nil {
+			return err
+		}
 		view := viewBackup(checked, opened)
+		view.Current = isCompared
 		return b.Show(view, func(w io.Writer) {
 			view.print(w)
-			fmt.Fprintln(w, "\nThe backup is good. This recovery file is the newest only if 'frostfed status'")
-			fmt.Fprintln(w, "shows the same checksum. An older file may lack the key that now holds the funds.")
+			if isCompared {
+				fmt.Fprintln(w, "\nThe shares open, and the data folder has no newer recovery file.")
+				return
+			}
+			fmt.Fprintln(w, "\nThe shares open. NOT CHECKED: whether this recovery file is the newest. Compare its")
+			fmt.Fprintln(w, "checksum with 'frostfed status'. An older file may lack the key that now holds the funds.")
 		})
 	})
+}
+
+// compare returns an error if the data folder has a newer recovery file of the same federation. A folder without such
+// a file is an error only if --dir names it.
+func (b *backupCommands) compare(checked *recovery.File) (isCompared bool, _ error) {
+	own, err := b.ownRecovery()
+	if err == nil && own.Federation != checked.Federation {
+		err = backup.ErrMixed
+	}
+	switch {
+	case err != nil && b.Folder == "":
+		return false, nil
+	case err != nil:
+		return false, cli.Hinted(fmt.Errorf("compare with %s: %w", b.Folder, err), "correct --dir, or leave it out")
+	case checked.Compare(own) < 0:
+		err := fmt.Errorf("the recovery file is out of date: it has committee %d and serial %d, but the member has "+
+			"committee %d and serial %d", checked.Committee, checked.Serial, own.Committee, own.Serial)
+		return true, cli.Hinted(err, "keep the backup, and give the current copy (recovery_copy) with --recovery")
+	}
+	return true, nil
+}
+
+func (b *backupCommands) ownRecovery() (*recovery.File, error) {
+	dir, err := b.Dir()
+	if err != nil {
+		return nil, err
+	}
+	text, err := recoveryfile.Read(dir)
+	if err != nil {
+		return nil, err
+	}
+	return recovery.Parse(text)
 }
 
 func (b *backupCommands) restoreCmd() *cobra.Command {
