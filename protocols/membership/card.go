@@ -291,3 +291,9 @@ func cardsForm(k *codec.Codec, cards *[]*Card) {
 // isMultiaddr checks only the rough syntax of an address. Package p2p parses the address, and ignores it if parsing
 // fails.
 func isMultiaddr(s string, maxSize int) bool { return strings.HasPrefix(s, "/") && isWord(s, maxSize) }
+
+// Fingerprint identifies the owner of the card, in a form that can be read aloud.
+func (c *Card) Fingerprint() string {
+	f := c.NodeID().Fingerprint()
+	return fmt.Sprintf("%x %x %x %x", f[0:2], f[2:4], f[4:6], f[6:8])
+}

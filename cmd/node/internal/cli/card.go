@@ -59,9 +59,3 @@ func CardArgument(a *App, arg string) (*membership.Card, error) {
 	}
 	return card, nil
 }
-
-// CardFingerprint identifies the owner of a card, in a form that can be read aloud.
-func CardFingerprint(card *membership.Card) string {
-	f := card.NodeID().Fingerprint()
-	return fmt.Sprintf("%x %x %x %x", f[0:2], f[2:4], f[4:6], f[6:8])
-}

@@ -96,7 +96,7 @@ func memberRow(m *pb.Member) []string {
 		ping = m.RoundTrip.AsDuration().Round(time.Millisecond).String()
 	}
 	if card, err := membership.ParseCard(m.Card); err == nil {
-		fingerprint = cli.CardFingerprint(card)
+		fingerprint = card.Fingerprint()
 	}
 	return []string{m.DisplayName, role, reached, ping, fingerprint, cli.IDOf(m.Name)}
 }
@@ -151,7 +151,7 @@ All of the federation's addresses and public keys stay valid.`,
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(a.Err, "The card of %s has the fingerprint %s.\n", card.Name, cli.CardFingerprint(card))
+		fmt.Fprintf(a.Err, "The card of %s has the fingerprint %s.\n", card.Name, card.Fingerprint())
 		req := &pb.GetMemberRequest{Name: "members/" + peer.ID(card.NodeID()).String()}
 		admit := &pb.Proposal_AdmitMember{Card: card.String()}
 		if replace != "" {

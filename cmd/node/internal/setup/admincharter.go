@@ -203,12 +203,12 @@ JSON: card, fingerprint, name, peerId, addresses, refundAddress.`,
 			}
 			result := map[string]any{
 				"card": card.String(), "name": card.Name, "peerId": peer.ID(card.NodeID()).String(),
-				"addresses": append([]string{}, card.Addrs...), "fingerprint": cli.CardFingerprint(card),
+				"addresses": append([]string{}, card.Addrs...), "fingerprint": card.Fingerprint(),
 				"refundAddress": card.Refund.Address,
 			}
 			return a.Show(result, func(w io.Writer) {
 				fmt.Fprintln(w, card)
-				fmt.Fprintf(a.Err, "The card of %s has the fingerprint %s.\n", card.Name, cli.CardFingerprint(card))
+				fmt.Fprintf(a.Err, "The card of %s has the fingerprint %s.\n", card.Name, card.Fingerprint())
 			})
 		},
 	}

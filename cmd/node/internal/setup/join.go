@@ -88,11 +88,11 @@ JSON: members, committeeFingerprint; without --restored also charter, card, fing
 
 			members := invitedNames(invitation)
 			result := map[string]any{"charter": view, "members": members, "card": card.String()}
-			result["fingerprint"], result["committeeFingerprint"] = cli.CardFingerprint(card), invitation.Fingerprint()
+			result["fingerprint"], result["committeeFingerprint"] = card.Fingerprint(), invitation.Fingerprint()
 			return a.Show(result, func(w io.Writer) {
 				cli.Fields(w, append(view.rows(len(members)), [2]string{"members now", strings.Join(members, ", ")}))
 				printFingerprint(w, invitation)
-				fmt.Fprintf(w, "\nYour card, with the fingerprint %s:\n%s\n\nNext:\n", cli.CardFingerprint(card), card)
+				fmt.Fprintf(w, "\nYour card, with the fingerprint %s:\n%s\n\nNext:\n", card.Fingerprint(), card)
 				fmt.Fprintf(w, "  - Set recovery_copy in config.toml, and make a backup: %s\n",
 					a.Next("backup create FILE"))
 				fmt.Fprintf(w, "  - Start your member, and keep it running: %s\n", a.Next("run"))

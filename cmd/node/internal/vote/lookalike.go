@@ -65,7 +65,7 @@ func similarNewcomers(p *pb.Proposal, open []*pb.Proposal) (warnings []string) {
 		card, err := membership.ParseCard(q.GetAdmitMember().GetCard())
 		if err == nil && card.NodeID() != own.NodeID() && looksAlike(card.Name, own.Name) {
 			warnings = append(warnings, fmt.Sprintf("proposal %s admits ANOTHER node as %q, with the fingerprint %s",
-				cli.IDOf(q.Name), card.Name, cli.CardFingerprint(card)))
+				cli.IDOf(q.Name), card.Name, card.Fingerprint()))
 		}
 	}
 	return warnings

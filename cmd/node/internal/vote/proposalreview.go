@@ -142,7 +142,7 @@ func (r *Review) addMember(ctx context.Context, c cli.MemberClient, label, name 
 
 func cardFields(card *membership.Card) [][2]string {
 	return [][2]string{
-		{"newcomer", card.Name}, {"fingerprint", cli.CardFingerprint(card)},
+		{"newcomer", card.Name}, {"fingerprint", card.Fingerprint()},
 		{"peer ID", peer.ID(card.NodeID()).String()},
 		{"addresses", strings.Join(card.Addrs, " ")}, {"card", card.String()},
 	}
