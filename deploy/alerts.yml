@@ -21,12 +21,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.member }} has not answered {{ $labels.instance }} for an hour"
-      - alert: FrostfedMemberNeedsDecision
-        expr: frostfed_waits{reason=~"member_overdue|too_few_members|proof_too_large"} > 0
+      - alert: FrostfedMustAct
+        expr: frostfed_diagnosis{level="problem"} == 1
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "The operators of {{ $labels.instance }} must replace or remove a member: {{ $labels.reason }}"
+          summary: "{{ $labels.instance }}: {{ $labels.text }}"
       - alert: FrostfedFault
         expr: increase(frostfed_events_total{type=~"member_faulty|evidence_saved|problem"}[1h]) > 0
         labels: {severity: critical}
@@ -94,12 +94,6 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The renewal of the bonds of {{ $labels.instance }} is {{ $value }} blocks overdue"
-      - alert: FrostfedClockWrong
-        expr: frostfed_waits{reason="own_clock"} > 0
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "The clock of {{ $labels.instance }} differs from the other members' clocks"
       - alert: FrostfedRewardUndecided
         expr: frostfed_pool_undecided_reward_age_blocks > 72
         labels: {severity: warning}

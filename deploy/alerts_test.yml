@@ -35,14 +35,14 @@ tests:
             exp_annotations: {summary: 'c has not answered a for an hour'}
   - interval: 1m
     input_series:
-      - {series: 'frostfed_waits{instance="a", reason="member_overdue"}', values: '1x20'}
-      - {series: 'frostfed_waits{instance="a", reason="too_few_members"}', values: '0x20'}
+      - {series: 'frostfed_diagnosis{instance="a", level="problem", text="cause: action"}', values: '1x20'}
+      - {series: 'frostfed_diagnosis{instance="a", level="warning", text="other"}', values: '1x20'}
     alert_rule_test:
       - eval_time: 15m
-        alertname: FrostfedMemberNeedsDecision
+        alertname: FrostfedMustAct
         exp_alerts:
-          - exp_labels: {severity: critical, reason: member_overdue, instance: a}
-            exp_annotations: {summary: 'The operators of a must replace or remove a member: member_overdue'}
+          - exp_labels: {severity: critical, level: problem, text: 'cause: action', instance: a}
+            exp_annotations: {summary: 'a: cause: action'}
   - interval: 1m
     input_series:
       - {series: 'frostfed_events_total{instance="a", type="evidence_saved"}', values: '0x10 1x100'}
@@ -164,16 +164,6 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, reason: payday_limit, instance: a}
             exp_annotations: {summary: 'A policy holds back payments at a: payday_limit'}
-  - interval: 1m
-    input_series:
-      - {series: 'frostfed_waits{instance="a", reason="own_clock"}', values: '1x9'}
-      - {series: 'frostfed_waits{instance="b", reason="peer_clock"}', values: '1x9'}
-    alert_rule_test:
-      - eval_time: 7m
-        alertname: FrostfedClockWrong
-        exp_alerts:
-          - exp_labels: {severity: warning, reason: own_clock, instance: a}
-            exp_annotations: {summary: "The clock of a differs from the other members' clocks"}
   - interval: 1m
     input_series:
       - {series: 'frostfed_pool_undecided_reward_age_blocks{instance="a"}', values: '73x5'}

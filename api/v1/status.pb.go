@@ -23,6 +23,63 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// How urgent a diagnosis is.
+type Diagnosis_Level int32
+
+const (
+	// Not used.
+	Diagnosis_LEVEL_UNSPECIFIED Diagnosis_Level = 0
+	// Nothing is wrong.
+	Diagnosis_LEVEL_OK Diagnosis_Level = 1
+	// Somebody must act if this lasts.
+	Diagnosis_LEVEL_WARNING Diagnosis_Level = 2
+	// The member cannot do its work until somebody acts.
+	Diagnosis_LEVEL_PROBLEM Diagnosis_Level = 3
+)
+
+// Enum value maps for Diagnosis_Level.
+var (
+	Diagnosis_Level_name = map[int32]string{
+		0: "LEVEL_UNSPECIFIED",
+		1: "LEVEL_OK",
+		2: "LEVEL_WARNING",
+		3: "LEVEL_PROBLEM",
+	}
+	Diagnosis_Level_value = map[string]int32{
+		"LEVEL_UNSPECIFIED": 0,
+		"LEVEL_OK":          1,
+		"LEVEL_WARNING":     2,
+		"LEVEL_PROBLEM":     3,
+	}
+)
+
+func (x Diagnosis_Level) Enum() *Diagnosis_Level {
+	p := new(Diagnosis_Level)
+	*p = x
+	return p
+}
+
+func (x Diagnosis_Level) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Diagnosis_Level) Descriptor() protoreflect.EnumDescriptor {
+	return file_frostfed_v1_status_proto_enumTypes[0].Descriptor()
+}
+
+func (Diagnosis_Level) Type() protoreflect.EnumType {
+	return &file_frostfed_v1_status_proto_enumTypes[0]
+}
+
+func (x Diagnosis_Level) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Diagnosis_Level.Descriptor instead.
+func (Diagnosis_Level) EnumDescriptor() ([]byte, []int) {
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{1, 0}
+}
+
 // A limited resource.
 type Usage_Bound int32
 
@@ -97,11 +154,11 @@ func (x Usage_Bound) String() string {
 }
 
 func (Usage_Bound) Descriptor() protoreflect.EnumDescriptor {
-	return file_frostfed_v1_status_proto_enumTypes[0].Descriptor()
+	return file_frostfed_v1_status_proto_enumTypes[1].Descriptor()
 }
 
 func (Usage_Bound) Type() protoreflect.EnumType {
-	return &file_frostfed_v1_status_proto_enumTypes[0]
+	return &file_frostfed_v1_status_proto_enumTypes[1]
 }
 
 func (x Usage_Bound) Number() protoreflect.EnumNumber {
@@ -110,7 +167,7 @@ func (x Usage_Bound) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Usage_Bound.Descriptor instead.
 func (Usage_Bound) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{8, 0}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{9, 0}
 }
 
 // The state of a member and of its federation.
@@ -153,7 +210,10 @@ type Status struct {
 	// How this node finds the other nodes, and how they reach it.
 	Peering *Peering `protobuf:"bytes,21,opt,name=peering,proto3" json:"peering,omitempty"`
 	// The members that the operators may have to replace or remove.
-	Notices       []*Notice `protobuf:"bytes,30,rep,name=notices,proto3" json:"notices,omitempty"`
+	Notices []*Notice `protobuf:"bytes,30,rep,name=notices,proto3" json:"notices,omitempty"`
+	// What is wrong, the most urgent cause first, and without the effects of a log that stands still. If nothing is
+	// wrong, the first has the kind "healthy". Work in progress comes last, with LEVEL_OK.
+	Diagnoses     []*Diagnosis `protobuf:"bytes,31,rep,name=diagnoses,proto3" json:"diagnoses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -314,6 +374,104 @@ func (x *Status) GetNotices() []*Notice {
 	return nil
 }
 
+func (x *Status) GetDiagnoses() []*Diagnosis {
+	if x != nil {
+		return x.Diagnoses
+	}
+	return nil
+}
+
+// A root cause, and who must do what about it. Clients show the sentence "{cause}: {action}".
+type Diagnosis struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How urgent it is.
+	Level Diagnosis_Level `protobuf:"varint,1,opt,name=level,proto3,enum=frostfed.v1.Diagnosis_Level" json:"level,omitempty"`
+	// The kind of cause in snake_case, for programs. Most kinds are named after a Wait.Reason.
+	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	// What is wrong. Like action, it holds no text from outside but the names of members.
+	Cause string `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
+	// Who must do what. It is empty for the kind "healthy".
+	Action string `protobuf:"bytes,4,opt,name=action,proto3" json:"action,omitempty"`
+	// The members at which the cause lies, if they are known.
+	Members []*MemberRef `protobuf:"bytes,5,rep,name=members,proto3" json:"members,omitempty"`
+	// The amount, the payment or the error behind the cause, if any. It may name local files and addresses.
+	Detail        string `protobuf:"bytes,6,opt,name=detail,proto3" json:"detail,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Diagnosis) Reset() {
+	*x = Diagnosis{}
+	mi := &file_frostfed_v1_status_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Diagnosis) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Diagnosis) ProtoMessage() {}
+
+func (x *Diagnosis) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_status_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Diagnosis.ProtoReflect.Descriptor instead.
+func (*Diagnosis) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Diagnosis) GetLevel() Diagnosis_Level {
+	if x != nil {
+		return x.Level
+	}
+	return Diagnosis_LEVEL_UNSPECIFIED
+}
+
+func (x *Diagnosis) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Diagnosis) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Diagnosis) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+func (x *Diagnosis) GetMembers() []*MemberRef {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+func (x *Diagnosis) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
 // A problem with a member that only the operators can resolve. No proposal opens by itself.
 type Notice struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -332,7 +490,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[1]
+	mi := &file_frostfed_v1_status_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -344,7 +502,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[1]
+	mi := &file_frostfed_v1_status_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -357,7 +515,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{1}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Notice) GetMember() *MemberRef {
@@ -407,7 +565,7 @@ type Peering struct {
 
 func (x *Peering) Reset() {
 	*x = Peering{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[2]
+	mi := &file_frostfed_v1_status_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -419,7 +577,7 @@ func (x *Peering) String() string {
 func (*Peering) ProtoMessage() {}
 
 func (x *Peering) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[2]
+	mi := &file_frostfed_v1_status_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -432,7 +590,7 @@ func (x *Peering) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peering.ProtoReflect.Descriptor instead.
 func (*Peering) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{2}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Peering) GetPublicNetwork() bool {
@@ -489,7 +647,7 @@ type Seed struct {
 
 func (x *Seed) Reset() {
 	*x = Seed{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[3]
+	mi := &file_frostfed_v1_status_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -501,7 +659,7 @@ func (x *Seed) String() string {
 func (*Seed) ProtoMessage() {}
 
 func (x *Seed) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[3]
+	mi := &file_frostfed_v1_status_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -514,7 +672,7 @@ func (x *Seed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Seed.ProtoReflect.Descriptor instead.
 func (*Seed) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{3}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Seed) GetAddress() string {
@@ -572,7 +730,7 @@ type Committee struct {
 
 func (x *Committee) Reset() {
 	*x = Committee{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[4]
+	mi := &file_frostfed_v1_status_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -584,7 +742,7 @@ func (x *Committee) String() string {
 func (*Committee) ProtoMessage() {}
 
 func (x *Committee) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[4]
+	mi := &file_frostfed_v1_status_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -597,7 +755,7 @@ func (x *Committee) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Committee.ProtoReflect.Descriptor instead.
 func (*Committee) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{4}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Committee) GetNumber() int64 {
@@ -676,7 +834,7 @@ type Log struct {
 
 func (x *Log) Reset() {
 	*x = Log{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[5]
+	mi := &file_frostfed_v1_status_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -688,7 +846,7 @@ func (x *Log) String() string {
 func (*Log) ProtoMessage() {}
 
 func (x *Log) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[5]
+	mi := &file_frostfed_v1_status_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -701,7 +859,7 @@ func (x *Log) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Log.ProtoReflect.Descriptor instead.
 func (*Log) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{5}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Log) GetAppliedCount() int64 {
@@ -758,7 +916,7 @@ type Recovery struct {
 
 func (x *Recovery) Reset() {
 	*x = Recovery{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[6]
+	mi := &file_frostfed_v1_status_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -770,7 +928,7 @@ func (x *Recovery) String() string {
 func (*Recovery) ProtoMessage() {}
 
 func (x *Recovery) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[6]
+	mi := &file_frostfed_v1_status_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -783,7 +941,7 @@ func (x *Recovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
 func (*Recovery) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{6}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Recovery) GetChecksum() string {
@@ -831,7 +989,7 @@ type ModuleVersion struct {
 
 func (x *ModuleVersion) Reset() {
 	*x = ModuleVersion{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[7]
+	mi := &file_frostfed_v1_status_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -843,7 +1001,7 @@ func (x *ModuleVersion) String() string {
 func (*ModuleVersion) ProtoMessage() {}
 
 func (x *ModuleVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[7]
+	mi := &file_frostfed_v1_status_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -856,7 +1014,7 @@ func (x *ModuleVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModuleVersion.ProtoReflect.Descriptor instead.
 func (*ModuleVersion) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ModuleVersion) GetModule() string {
@@ -902,7 +1060,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[8]
+	mi := &file_frostfed_v1_status_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -914,7 +1072,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[8]
+	mi := &file_frostfed_v1_status_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -927,7 +1085,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{8}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Usage) GetBound() Usage_Bound {
@@ -960,7 +1118,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[9]
+	mi := &file_frostfed_v1_status_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -972,7 +1130,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[9]
+	mi := &file_frostfed_v1_status_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -985,14 +1143,14 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{9}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{10}
 }
 
 // The request of CheckHealth.
 type CheckHealthRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How long to wait for the no-op to be committed. The default is ten seconds. The call also returns shortly before
-	// its own deadline.
+	// How long to wait for the no-op to be committed. The default is ten seconds, or no time without a quorum once the
+	// member has run for that long. The call also returns shortly before its own deadline.
 	Timeout       *durationpb.Duration `protobuf:"bytes,1,opt,name=timeout,proto3" json:"timeout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1000,7 +1158,7 @@ type CheckHealthRequest struct {
 
 func (x *CheckHealthRequest) Reset() {
 	*x = CheckHealthRequest{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[10]
+	mi := &file_frostfed_v1_status_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1012,7 +1170,7 @@ func (x *CheckHealthRequest) String() string {
 func (*CheckHealthRequest) ProtoMessage() {}
 
 func (x *CheckHealthRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[10]
+	mi := &file_frostfed_v1_status_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1025,7 +1183,7 @@ func (x *CheckHealthRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckHealthRequest.ProtoReflect.Descriptor instead.
 func (*CheckHealthRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CheckHealthRequest) GetTimeout() *durationpb.Duration {
@@ -1050,7 +1208,7 @@ type CheckHealthResponse struct {
 
 func (x *CheckHealthResponse) Reset() {
 	*x = CheckHealthResponse{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[11]
+	mi := &file_frostfed_v1_status_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1062,7 +1220,7 @@ func (x *CheckHealthResponse) String() string {
 func (*CheckHealthResponse) ProtoMessage() {}
 
 func (x *CheckHealthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[11]
+	mi := &file_frostfed_v1_status_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1075,7 +1233,7 @@ func (x *CheckHealthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckHealthResponse.ProtoReflect.Descriptor instead.
 func (*CheckHealthResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{11}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CheckHealthResponse) GetHealthy() bool {
@@ -1114,7 +1272,7 @@ type ListCommitteesRequest struct {
 
 func (x *ListCommitteesRequest) Reset() {
 	*x = ListCommitteesRequest{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[12]
+	mi := &file_frostfed_v1_status_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1126,7 +1284,7 @@ func (x *ListCommitteesRequest) String() string {
 func (*ListCommitteesRequest) ProtoMessage() {}
 
 func (x *ListCommitteesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[12]
+	mi := &file_frostfed_v1_status_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1139,7 +1297,7 @@ func (x *ListCommitteesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCommitteesRequest.ProtoReflect.Descriptor instead.
 func (*ListCommitteesRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{12}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListCommitteesRequest) GetPageSize() int32 {
@@ -1176,7 +1334,7 @@ type ListCommitteesResponse struct {
 
 func (x *ListCommitteesResponse) Reset() {
 	*x = ListCommitteesResponse{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[13]
+	mi := &file_frostfed_v1_status_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1188,7 +1346,7 @@ func (x *ListCommitteesResponse) String() string {
 func (*ListCommitteesResponse) ProtoMessage() {}
 
 func (x *ListCommitteesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[13]
+	mi := &file_frostfed_v1_status_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1201,7 +1359,7 @@ func (x *ListCommitteesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCommitteesResponse.ProtoReflect.Descriptor instead.
 func (*ListCommitteesResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{13}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListCommitteesResponse) GetCommittees() []*Committee {
@@ -1229,7 +1387,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[14]
+	mi := &file_frostfed_v1_status_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1241,7 +1399,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[14]
+	mi := &file_frostfed_v1_status_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1254,7 +1412,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{14}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PauseRequest) GetReason() string {
@@ -1273,7 +1431,7 @@ type PauseResponse struct {
 
 func (x *PauseResponse) Reset() {
 	*x = PauseResponse{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[15]
+	mi := &file_frostfed_v1_status_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1285,7 +1443,7 @@ func (x *PauseResponse) String() string {
 func (*PauseResponse) ProtoMessage() {}
 
 func (x *PauseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[15]
+	mi := &file_frostfed_v1_status_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1298,7 +1456,7 @@ func (x *PauseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseResponse.ProtoReflect.Descriptor instead.
 func (*PauseResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{15}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{16}
 }
 
 // The request of Resume.
@@ -1310,7 +1468,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[16]
+	mi := &file_frostfed_v1_status_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1322,7 +1480,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[16]
+	mi := &file_frostfed_v1_status_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1335,7 +1493,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{16}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{17}
 }
 
 // The response of Resume.
@@ -1347,7 +1505,7 @@ type ResumeResponse struct {
 
 func (x *ResumeResponse) Reset() {
 	*x = ResumeResponse{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[17]
+	mi := &file_frostfed_v1_status_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1359,7 +1517,7 @@ func (x *ResumeResponse) String() string {
 func (*ResumeResponse) ProtoMessage() {}
 
 func (x *ResumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[17]
+	mi := &file_frostfed_v1_status_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1372,7 +1530,7 @@ func (x *ResumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeResponse.ProtoReflect.Descriptor instead.
 func (*ResumeResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{17}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{18}
 }
 
 // The pause of one member; see the method Pause.
@@ -1388,7 +1546,7 @@ type Status_Pause struct {
 
 func (x *Status_Pause) Reset() {
 	*x = Status_Pause{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[18]
+	mi := &file_frostfed_v1_status_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1400,7 +1558,7 @@ func (x *Status_Pause) String() string {
 func (*Status_Pause) ProtoMessage() {}
 
 func (x *Status_Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[18]
+	mi := &file_frostfed_v1_status_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1443,7 +1601,7 @@ type Notice_Step struct {
 
 func (x *Notice_Step) Reset() {
 	*x = Notice_Step{}
-	mi := &file_frostfed_v1_status_proto_msgTypes[19]
+	mi := &file_frostfed_v1_status_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1455,7 +1613,7 @@ func (x *Notice_Step) String() string {
 func (*Notice_Step) ProtoMessage() {}
 
 func (x *Notice_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_status_proto_msgTypes[19]
+	mi := &file_frostfed_v1_status_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1468,7 +1626,7 @@ func (x *Notice_Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice_Step.ProtoReflect.Descriptor instead.
 func (*Notice_Step) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{1, 0}
+	return file_frostfed_v1_status_proto_rawDescGZIP(), []int{2, 0}
 }
 
 func (x *Notice_Step) GetText() string {
@@ -1489,7 +1647,7 @@ var File_frostfed_v1_status_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/status.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd8\x06\n" +
+	"\x18frostfed/v1/status.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8e\a\n" +
 	"\x06Status\x12#\n" +
 	"\rfederation_id\x18\x01 \x01(\tR\ffederationId\x126\n" +
 	"\x17federation_display_name\x18\x02 \x01(\tR\x15federationDisplayName\x12\x18\n" +
@@ -1510,10 +1668,23 @@ const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\brecovery\x18\x14 \x01(\v2\x15.frostfed.v1.RecoveryR\brecovery\x121\n" +
 	"\x06pauses\x18\x13 \x03(\v2\x19.frostfed.v1.Status.PauseR\x06pauses\x12.\n" +
 	"\apeering\x18\x15 \x01(\v2\x14.frostfed.v1.PeeringR\apeering\x12-\n" +
-	"\anotices\x18\x1e \x03(\v2\x13.frostfed.v1.NoticeR\anotices\x1aO\n" +
+	"\anotices\x18\x1e \x03(\v2\x13.frostfed.v1.NoticeR\anotices\x124\n" +
+	"\tdiagnoses\x18\x1f \x03(\v2\x16.frostfed.v1.DiagnosisR\tdiagnoses\x1aO\n" +
 	"\x05Pause\x12.\n" +
 	"\x06member\x18\x01 \x01(\v2\x16.frostfed.v1.MemberRefR\x06member\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xc4\x01\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x9f\x02\n" +
+	"\tDiagnosis\x122\n" +
+	"\x05level\x18\x01 \x01(\x0e2\x1c.frostfed.v1.Diagnosis.LevelR\x05level\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x14\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\x12\x16\n" +
+	"\x06action\x18\x04 \x01(\tR\x06action\x120\n" +
+	"\amembers\x18\x05 \x03(\v2\x16.frostfed.v1.MemberRefR\amembers\x12\x16\n" +
+	"\x06detail\x18\x06 \x01(\tR\x06detail\"R\n" +
+	"\x05Level\x12\x15\n" +
+	"\x11LEVEL_UNSPECIFIED\x10\x00\x12\f\n" +
+	"\bLEVEL_OK\x10\x01\x12\x11\n" +
+	"\rLEVEL_WARNING\x10\x02\x12\x11\n" +
+	"\rLEVEL_PROBLEM\x10\x03\"\xc4\x01\n" +
 	"\x06Notice\x12.\n" +
 	"\x06member\x18\x01 \x01(\v2\x16.frostfed.v1.MemberRefR\x06member\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12.\n" +
@@ -1614,69 +1785,74 @@ func file_frostfed_v1_status_proto_rawDescGZIP() []byte {
 	return file_frostfed_v1_status_proto_rawDescData
 }
 
-var file_frostfed_v1_status_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_frostfed_v1_status_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_frostfed_v1_status_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_frostfed_v1_status_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_frostfed_v1_status_proto_goTypes = []any{
-	(Usage_Bound)(0),               // 0: frostfed.v1.Usage.Bound
-	(*Status)(nil),                 // 1: frostfed.v1.Status
-	(*Notice)(nil),                 // 2: frostfed.v1.Notice
-	(*Peering)(nil),                // 3: frostfed.v1.Peering
-	(*Seed)(nil),                   // 4: frostfed.v1.Seed
-	(*Committee)(nil),              // 5: frostfed.v1.Committee
-	(*Log)(nil),                    // 6: frostfed.v1.Log
-	(*Recovery)(nil),               // 7: frostfed.v1.Recovery
-	(*ModuleVersion)(nil),          // 8: frostfed.v1.ModuleVersion
-	(*Usage)(nil),                  // 9: frostfed.v1.Usage
-	(*GetStatusRequest)(nil),       // 10: frostfed.v1.GetStatusRequest
-	(*CheckHealthRequest)(nil),     // 11: frostfed.v1.CheckHealthRequest
-	(*CheckHealthResponse)(nil),    // 12: frostfed.v1.CheckHealthResponse
-	(*ListCommitteesRequest)(nil),  // 13: frostfed.v1.ListCommitteesRequest
-	(*ListCommitteesResponse)(nil), // 14: frostfed.v1.ListCommitteesResponse
-	(*PauseRequest)(nil),           // 15: frostfed.v1.PauseRequest
-	(*PauseResponse)(nil),          // 16: frostfed.v1.PauseResponse
-	(*ResumeRequest)(nil),          // 17: frostfed.v1.ResumeRequest
-	(*ResumeResponse)(nil),         // 18: frostfed.v1.ResumeResponse
-	(*Status_Pause)(nil),           // 19: frostfed.v1.Status.Pause
-	(*Notice_Step)(nil),            // 20: frostfed.v1.Notice.Step
-	(*MemberRef)(nil),              // 21: frostfed.v1.MemberRef
-	(Role)(0),                      // 22: frostfed.v1.Role
-	(*Wait)(nil),                   // 23: frostfed.v1.Wait
-	(*timestamppb.Timestamp)(nil),  // 24: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),    // 25: google.protobuf.Duration
+	(Diagnosis_Level)(0),           // 0: frostfed.v1.Diagnosis.Level
+	(Usage_Bound)(0),               // 1: frostfed.v1.Usage.Bound
+	(*Status)(nil),                 // 2: frostfed.v1.Status
+	(*Diagnosis)(nil),              // 3: frostfed.v1.Diagnosis
+	(*Notice)(nil),                 // 4: frostfed.v1.Notice
+	(*Peering)(nil),                // 5: frostfed.v1.Peering
+	(*Seed)(nil),                   // 6: frostfed.v1.Seed
+	(*Committee)(nil),              // 7: frostfed.v1.Committee
+	(*Log)(nil),                    // 8: frostfed.v1.Log
+	(*Recovery)(nil),               // 9: frostfed.v1.Recovery
+	(*ModuleVersion)(nil),          // 10: frostfed.v1.ModuleVersion
+	(*Usage)(nil),                  // 11: frostfed.v1.Usage
+	(*GetStatusRequest)(nil),       // 12: frostfed.v1.GetStatusRequest
+	(*CheckHealthRequest)(nil),     // 13: frostfed.v1.CheckHealthRequest
+	(*CheckHealthResponse)(nil),    // 14: frostfed.v1.CheckHealthResponse
+	(*ListCommitteesRequest)(nil),  // 15: frostfed.v1.ListCommitteesRequest
+	(*ListCommitteesResponse)(nil), // 16: frostfed.v1.ListCommitteesResponse
+	(*PauseRequest)(nil),           // 17: frostfed.v1.PauseRequest
+	(*PauseResponse)(nil),          // 18: frostfed.v1.PauseResponse
+	(*ResumeRequest)(nil),          // 19: frostfed.v1.ResumeRequest
+	(*ResumeResponse)(nil),         // 20: frostfed.v1.ResumeResponse
+	(*Status_Pause)(nil),           // 21: frostfed.v1.Status.Pause
+	(*Notice_Step)(nil),            // 22: frostfed.v1.Notice.Step
+	(*MemberRef)(nil),              // 23: frostfed.v1.MemberRef
+	(Role)(0),                      // 24: frostfed.v1.Role
+	(*Wait)(nil),                   // 25: frostfed.v1.Wait
+	(*timestamppb.Timestamp)(nil),  // 26: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),    // 27: google.protobuf.Duration
 }
 var file_frostfed_v1_status_proto_depIdxs = []int32{
-	21, // 0: frostfed.v1.Status.self:type_name -> frostfed.v1.MemberRef
-	22, // 1: frostfed.v1.Status.role:type_name -> frostfed.v1.Role
-	5,  // 2: frostfed.v1.Status.committee:type_name -> frostfed.v1.Committee
-	6,  // 3: frostfed.v1.Status.log:type_name -> frostfed.v1.Log
-	23, // 4: frostfed.v1.Status.waits:type_name -> frostfed.v1.Wait
-	8,  // 5: frostfed.v1.Status.modules:type_name -> frostfed.v1.ModuleVersion
-	9,  // 6: frostfed.v1.Status.usage:type_name -> frostfed.v1.Usage
-	23, // 7: frostfed.v1.Status.health_wait:type_name -> frostfed.v1.Wait
-	7,  // 8: frostfed.v1.Status.recovery:type_name -> frostfed.v1.Recovery
-	19, // 9: frostfed.v1.Status.pauses:type_name -> frostfed.v1.Status.Pause
-	3,  // 10: frostfed.v1.Status.peering:type_name -> frostfed.v1.Peering
-	2,  // 11: frostfed.v1.Status.notices:type_name -> frostfed.v1.Notice
-	21, // 12: frostfed.v1.Notice.member:type_name -> frostfed.v1.MemberRef
-	20, // 13: frostfed.v1.Notice.steps:type_name -> frostfed.v1.Notice.Step
-	4,  // 14: frostfed.v1.Peering.seeds:type_name -> frostfed.v1.Seed
-	21, // 15: frostfed.v1.Committee.members:type_name -> frostfed.v1.MemberRef
-	21, // 16: frostfed.v1.Committee.next_members:type_name -> frostfed.v1.MemberRef
-	21, // 17: frostfed.v1.Committee.joined_members:type_name -> frostfed.v1.MemberRef
-	21, // 18: frostfed.v1.Committee.departed_members:type_name -> frostfed.v1.MemberRef
-	24, // 19: frostfed.v1.Committee.start_time:type_name -> google.protobuf.Timestamp
-	24, // 20: frostfed.v1.Log.last_command_time:type_name -> google.protobuf.Timestamp
-	0,  // 21: frostfed.v1.Usage.bound:type_name -> frostfed.v1.Usage.Bound
-	25, // 22: frostfed.v1.CheckHealthRequest.timeout:type_name -> google.protobuf.Duration
-	25, // 23: frostfed.v1.CheckHealthResponse.latency:type_name -> google.protobuf.Duration
-	1,  // 24: frostfed.v1.CheckHealthResponse.status:type_name -> frostfed.v1.Status
-	5,  // 25: frostfed.v1.ListCommitteesResponse.committees:type_name -> frostfed.v1.Committee
-	21, // 26: frostfed.v1.Status.Pause.member:type_name -> frostfed.v1.MemberRef
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	23, // 0: frostfed.v1.Status.self:type_name -> frostfed.v1.MemberRef
+	24, // 1: frostfed.v1.Status.role:type_name -> frostfed.v1.Role
+	7,  // 2: frostfed.v1.Status.committee:type_name -> frostfed.v1.Committee
+	8,  // 3: frostfed.v1.Status.log:type_name -> frostfed.v1.Log
+	25, // 4: frostfed.v1.Status.waits:type_name -> frostfed.v1.Wait
+	10, // 5: frostfed.v1.Status.modules:type_name -> frostfed.v1.ModuleVersion
+	11, // 6: frostfed.v1.Status.usage:type_name -> frostfed.v1.Usage
+	25, // 7: frostfed.v1.Status.health_wait:type_name -> frostfed.v1.Wait
+	9,  // 8: frostfed.v1.Status.recovery:type_name -> frostfed.v1.Recovery
+	21, // 9: frostfed.v1.Status.pauses:type_name -> frostfed.v1.Status.Pause
+	5,  // 10: frostfed.v1.Status.peering:type_name -> frostfed.v1.Peering
+	4,  // 11: frostfed.v1.Status.notices:type_name -> frostfed.v1.Notice
+	3,  // 12: frostfed.v1.Status.diagnoses:type_name -> frostfed.v1.Diagnosis
+	0,  // 13: frostfed.v1.Diagnosis.level:type_name -> frostfed.v1.Diagnosis.Level
+	23, // 14: frostfed.v1.Diagnosis.members:type_name -> frostfed.v1.MemberRef
+	23, // 15: frostfed.v1.Notice.member:type_name -> frostfed.v1.MemberRef
+	22, // 16: frostfed.v1.Notice.steps:type_name -> frostfed.v1.Notice.Step
+	6,  // 17: frostfed.v1.Peering.seeds:type_name -> frostfed.v1.Seed
+	23, // 18: frostfed.v1.Committee.members:type_name -> frostfed.v1.MemberRef
+	23, // 19: frostfed.v1.Committee.next_members:type_name -> frostfed.v1.MemberRef
+	23, // 20: frostfed.v1.Committee.joined_members:type_name -> frostfed.v1.MemberRef
+	23, // 21: frostfed.v1.Committee.departed_members:type_name -> frostfed.v1.MemberRef
+	26, // 22: frostfed.v1.Committee.start_time:type_name -> google.protobuf.Timestamp
+	26, // 23: frostfed.v1.Log.last_command_time:type_name -> google.protobuf.Timestamp
+	1,  // 24: frostfed.v1.Usage.bound:type_name -> frostfed.v1.Usage.Bound
+	27, // 25: frostfed.v1.CheckHealthRequest.timeout:type_name -> google.protobuf.Duration
+	27, // 26: frostfed.v1.CheckHealthResponse.latency:type_name -> google.protobuf.Duration
+	2,  // 27: frostfed.v1.CheckHealthResponse.status:type_name -> frostfed.v1.Status
+	7,  // 28: frostfed.v1.ListCommitteesResponse.committees:type_name -> frostfed.v1.Committee
+	23, // 29: frostfed.v1.Status.Pause.member:type_name -> frostfed.v1.MemberRef
+	30, // [30:30] is the sub-list for method output_type
+	30, // [30:30] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_status_proto_init() }
@@ -1691,8 +1867,8 @@ func file_frostfed_v1_status_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_status_proto_rawDesc), len(file_frostfed_v1_status_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   20,
+			NumEnums:      2,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

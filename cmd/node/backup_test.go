@@ -157,7 +157,7 @@ func TestRestoredMemberRejoinsAbstainsAndThenSignsAgain(t *testing.T) {
 	// must remember the restore, because the first start removes the mark.
 	c.Start("member1")
 	c.Restart("member1")
-	awaitOutput(t, cfg.Dir, "database was restored", "status", "--timeout", "200ms")
+	awaitOutput(t, cfg.Dir, "database was restored", "status", "--json", "--timeout", "200ms")
 
 	c.Start("member2")
 	awaitOutput(t, cfg.Dir, "^health +ok", "status", "--timeout", "2s")

@@ -60,9 +60,8 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 			return nil
 		})
 	}
-	await(cli.ExitOK, "15s", "^ok +log: ", "^ok +member member2: ", "^ok +bitcoin node: ", "^ok +clock: ",
-		"^ok +limits: ",
-		"^ok +members: 2 of 2", "^ok +spending: ")
+	await(cli.ExitOK, "15s", "^ok +member member2: ", "^ok +bitcoin node: ", "^ok +clock: ",
+		"^ok +limits: ", "^warning +health: the failure of any member halts")
 	if o := execute(t, dir, "", "doctor", "--json"); !strings.HasPrefix(o.stdout, `{"running":true,"checks":[{`) {
 		t.Errorf("doctor --json prints %q, want the report of a running daemon", o.stdout)
 	}
@@ -73,12 +72,12 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 		_, err := m.Wallet().Pay(ctx, frostfed.Order{PayoutID: "unfunded", Payees: payees})
 		return err
 	})
-	await(cli.ExitOK, "15s", `^warning +wait funds: for payout "unfunded", until`,
-		"-> pay into an address from 'frostfed wallet address'")
+	await(cli.ExitOK, "15s", "^warning +health: the treasury does not cover", `for payout "unfunded", until`,
+		"-> somebody must pay into 'frostfed wallet address'")
 
 	t.Log("without a quorum the log does not move")
 	c.Stop("member2")
-	await(cli.ExitError, "2s", "^problem +members: 1 of 2", "^problem +log: ", "^warning +member m")
+	await(cli.ExitError, "2s", "^problem +health: too few .*\n +-> the operator of member2", "^warning +member m")
 
 	t.Log("without the daemon, doctor dials the members and reads the database")
 	c.Stop("member1")

@@ -39,7 +39,7 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 
 	_, card := alice.invite(c, "erin")
 	erin := terminal{t, c.Config("erin").Dir}
-	erin.run("status --timeout 200ms", cli.ExitNotReady, `erin \(outsider\)`, "hint: send .*'frostfed admin card'")
+	erin.run("status --timeout 200ms", cli.ExitNotReady, `erin \(outsider\)`, "hint: you .*'frostfed admin card'")
 	erin.run(erin.hintOf(erin.run("key rotate", cli.ExitError))+" --timeout 200ms", cli.ExitNotReady, "outsider")
 	alice.run("member admit frostcard1:AAAA", cli.ExitError, "hint: ask the newcomer")
 	alice.run(alice.hintOf(alice.run("member admit --replace nobody "+card, cli.ExitError)), cli.ExitOK, "member4")
@@ -74,7 +74,7 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 
 	dave.run("member leave", cli.ExitError, "departing +member4", "not confirmed")
 	dave.run("member leave --yes --wait", cli.ExitOK, "may be switched off")
-	dave.run("status --timeout 200ms", cli.ExitNotReady, "^health +NOT OK: it has left", "'frostfed admin stop'")
+	dave.run("status --timeout 200ms", cli.ExitNotReady, "^health +NOT OK: .* has left", "'frostfed admin stop'")
 	alice.until("member history", `^3 .* 3 of 4 +- +member4`).want(t, cli.ExitOK, `^2 .* 4 of 5 +erin +-`)
 
 	// At four members a leaver keeps its seat, and every inbox says what to do.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -22,13 +23,19 @@ func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
 	all := terminalsOf(t, c)
 	alice, carol := all[0], all[2]
 	alice.run("status --timeout 1m", cli.ExitOK, "^health +ok", "3 of 4 must approve")
-	alice.run("status --timeout 0s", cli.ExitUsage)
+	for _, command := range []string{"status", "doctor", "key list"} {
+		out := execute(t, alice.dir, "", strings.Fields(command)...).stdout
+		if word := regexp.MustCompile(`(?i)bitcoin node|treasury/`).FindString(out); word != "" {
+			t.Errorf("%s mentions %q in a federation that only signs:\n%s", command, word, out)
+		}
+	}
+	alice.run("status --timeout -1s", cli.ExitUsage)
 
 	c.Stop("member4")
 	alice.run("status --timeout 1m", cli.ExitOK)
 	c.Stop("member3")
-	red := alice.run("status --timeout 300ms", cli.ExitNotReady, "^health +NOT OK")
-	alice.until(alice.hintOf(red), "^member3 +member +(unreachable|silent)")
+	alice.run("status --timeout 300ms", cli.ExitNotReady, "^health +NOT OK")
+	alice.until("status --timeout 300ms", "too few members are online: the operators of member3 and member4 must")
 	alice.run("status --timeout 300ms --json", cli.ExitNotReady, `"healthy":false`)
 
 	// Three members are connected again, but one of them has lost its database and does not vote.
@@ -40,11 +47,12 @@ func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Start("member3")
-	alice.until("status --timeout 300ms", "3 reachable").want(t, cli.ExitNotReady, "^health +NOT OK")
-	carol.until("status --timeout 300ms", "frostfed admin vouch").want(t, cli.ExitNotReady, "not voting")
+	alice.until("status --timeout 300ms", "^health +NOT OK: .*with member3 online but not").want(t, cli.ExitNotReady)
+	alice.until("doctor", "^problem +health: .*with member3 online but not voting")
+	carol.until("status --timeout 300ms", "frostfed admin vouch").want(t, cli.ExitNotReady, "does not vote")
 
 	c.Stop("member2")
-	carol.until("status --timeout 300ms", "3 members are reachable") // although this member cannot list its keys
+	carol.until("status --timeout 300ms", "too few members are online") // although this member cannot list its keys
 	c.Start("member2")
 
 	carol.run("admin vouch", cli.ExitError, "not confirmed")
@@ -66,8 +74,8 @@ func TestStatusWithoutAQuorum(t *testing.T) {
 	r.execute(t, "", "key list").want(t, cli.ExitOK, "4 of 5 ", "3 of 5, majority")
 	r.execute(t, "", "status").want(t, cli.ExitNotReady, "^majority keys +still sign with 3 of 5")
 	status.Committee.ReachableCount = 2
-	if out := r.execute(t, "", "status").stdout; strings.Contains(out, "vouch") || strings.Contains(out, "still sign") {
-		t.Errorf("with 2 of 5 members, status suggests vouching or signing:\n%s", out)
+	if out := r.execute(t, "", "status").stdout; strings.Contains(out, "still sign") {
+		t.Errorf("with 2 of 5 members, status suggests signing:\n%s", out)
 	}
 }
 
@@ -94,15 +102,14 @@ func TestEventsAreFollowedUntilAnInterrupt(t *testing.T) {
 }
 
 func TestStatusShortensLongLines(t *testing.T) {
-	status := &pb.Status{Waits: []*pb.Wait{{Reason: pb.Wait_REASON_QUORUM}}}
+	status := new(pb.Status)
 	var members []*pb.Member
 	for i := range 128 {
 		name := fmt.Sprint("a-member-with-a-long-name-", i)
 		members = append(members, &pb.Member{DisplayName: name, Role: pb.Role_ROLE_MEMBER})
-		status.Waits[0].Members = append(status.Waits[0].Members, &pb.MemberRef{DisplayName: name})
 	}
 	members[127].Reachability = pb.Member_REACHABILITY_UNREACHABLE
-	status.HealthWait = &pb.Wait{EndingEvent: strings.Repeat("x", 1800)}
+	status.Pauses = []*pb.Status_Pause{{Reason: strings.Repeat("x", 1800)}}
 	text := responses{
 		"CheckHealth": &pb.CheckHealthResponse{Status: status},
 		"ListMembers": &pb.ListMembersResponse{Members: members},

@@ -183,7 +183,8 @@ func restore(cfg loopConfig) (*Member, error) {
 		faults:  make(map[faultKey]int),
 		labels:  newAddressIndex(),
 	}
-	m.prober, m.validations = prober{m: m}, validations{m, make(map[any]context.CancelFunc)}
+	m.prober = prober{m: m, started: time.Now()}
+	m.validations = validations{m, make(map[any]context.CancelFunc), new(atomic.Bool)}
 	m.disk.approvals = make(chan pendingApproval)
 	m.disk.isFull.Store(cfg.IsDiskFull())
 	m.clock = clock{wall: cfg.Core.Date, now: m.now, peers: make(map[module.MemberID]int64)}

@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -23,6 +24,11 @@ const (
 	probeTimeout protocols.Time = 5_000
 )
 
+// dialingTime is how long after its start a member may lack a quorum only because it is still dialing.
+const dialingTime = 10 * time.Second
+
+var errNoQuorum = errors.New("too few members are online")
+
 // stallReasons are the waits during which this member cannot help the log to make progress.
 var stallReasons = []string{
 	WaitAdmission, replica.WaitStopped, replica.WaitQuorum, replica.WaitVoting, replica.WaitSnapshot,
@@ -41,6 +47,7 @@ func findWait(waits []Wait, reasons ...string) (Wait, bool) {
 // A prober finds out whether the log makes progress, by submitting no-ops. Only the loop uses its state.
 type prober struct {
 	m         *Member
+	started   time.Time
 	pending   replica.Ticket // the no-op that the log does not show yet, or 0
 	submitted protocols.Time // when that no-op was submitted
 	applied   protocols.Time // when this member last applied an entry
@@ -98,7 +105,7 @@ func (p *prober) refreshHealth(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	_ = p.probe(ctx) // healthWait reports the result
+	_ = p.probe(ctx, true) // healthWait reports the result
 }
 
 // Probe returns when a no-op that this member submitted after the call began is committed to the log. A commit proves
@@ -106,9 +113,12 @@ func (p *prober) refreshHealth(ctx context.Context) {
 //
 // Concurrent calls share no-ops, and only one no-op is pending at a time, so a stalled log does not make the queue of
 // unsent commands grow.
-func (m *Member) Probe(ctx context.Context) error { return m.prober.probe(ctx) }
+func (m *Member) Probe(ctx context.Context) error { return m.prober.probe(ctx, true) }
 
-func (p *prober) probe(ctx context.Context) error {
+// ProbeNow is like [Member.Probe], but fails instead of waiting for a quorum, unless this member has just started.
+func (m *Member) ProbeNow(ctx context.Context) error { return m.prober.probe(ctx, false) }
+
+func (p *prober) probe(ctx context.Context, awaitsQuorum bool) error {
 	var earlier, awaited replica.Ticket
 	isFirstTurn := true
 	return p.m.await(ctx, func(t turn) (done bool, err error) {
@@ -120,6 +130,10 @@ func (p *prober) probe(ctx context.Context) error {
 		}
 		if !t.Replica.Committee().Has(t.self) {
 			return true, ErrNotMember
+		}
+		if c := t.Replica.Committee(); !awaitsQuorum && time.Since(p.started) > dialingTime &&
+			len(c.Members)-len(t.absent()) < c.Threshold() {
+			return true, errNoQuorum
 		}
 		if p.pending == 0 {
 			p.pending, err = t.startAct(&t.lines.acts, func() (replica.Ticket, error) {

@@ -63,6 +63,7 @@ func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
 		if connected := protocols.Count(r.Members, func(p Peer) bool { return p.Connected }); connected != 4 {
 			t.Fatalf("%d members are connected, want 4", connected)
 		}
+		wantDiagnoses(t, r, "PROBLEM .*with node2 and node3 online but not voting")
 		start := time.Now()
 		if report("later in the same stall", replica.WaitCommand); time.Since(start) > 0 {
 			t.Errorf("the second report of a stall took %v, want no wait", time.Since(start))
@@ -75,6 +76,10 @@ func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
 		}
 		mute(true)
 		report("without a quorum", replica.WaitQuorum)
+		start = time.Now()
+		if err := f.nodes[0].ProbeNow(f.context()); !errors.Is(err, errNoQuorum) || time.Since(start) > 0 {
+			t.Errorf("ProbeNow without a quorum = %v after %v, want a failure at once", err, time.Since(start))
+		}
 	})
 }
 

@@ -50,6 +50,7 @@ func (t turn) directory() Directory {
 // A Report is a [Status] together with the details that change with every entry, all of the same moment.
 type Report struct {
 	Status
+	Self      module.MemberID
 	Directory Directory
 	Log       replica.Status
 
@@ -58,6 +59,9 @@ type Report struct {
 
 	// HealthWait reports why this member is not healthy. It is zero if the log makes progress.
 	HealthWait module.Wait
+
+	// HasValidatorFailed is true if the last call of a validator has crashed or timed out.
+	HasValidatorFailed bool
 
 	Usage   []Usage
 	Notices []membership.Notice
@@ -75,6 +79,7 @@ func (m *Member) Report(ctx context.Context) (Report, error) {
 	return query(ctx, m, func(t turn) (Report, error) {
 		r := Report{Status: t.status(), Directory: t.directory(), Log: t.Replica.Status(t.now), Notices: t.notices()}
 		r.HealthWait, r.Usage = m.prober.healthWait(t, r.Waits), t.usage(m.archive.Receipts())
+		r.Self, r.HasValidatorFailed = t.self, m.validations.hasFailed.Load()
 		if local := t.local(replica.Name); local.LastCommand() != protocols.Never {
 			r.LastCommand = local.Date() - int64(t.now-local.LastCommand())
 		}

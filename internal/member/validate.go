@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"runtime/debug"
+	"sync/atomic"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/approval"
@@ -24,6 +25,9 @@ type validations struct {
 	// cancels holds a function that interrupts the validator for each request that has no verdict yet. Each key is a
 	// signer.Ticket or an approval.Ticket.
 	cancels map[any]context.CancelFunc
+
+	// hasFailed is written after each call of a validator that has panicked or was not interrupted.
+	hasFailed *atomic.Bool
 }
 
 func (vs validations) interrupt(ticket any) {
@@ -36,15 +40,19 @@ func (vs validations) interrupt(ticket any) {
 // because a reason may be sent to the proposer.
 const panicReason = "this member's validator has panicked"
 
+// FailedReason is the reason with which a validator postpones its verdict because the program behind it has failed.
+const FailedReason = "the validator has failed"
+
 // beginSigning asks the validator about a request to sign, and gives its verdict to the core.
 func (vs validations) beginSigning(v signer.Validate) {
 	proposer, verdict := vs.m.view.name(v.Request.Proposer), signer.Verdict{Vote: signer.Later, Reason: panicReason}
-	ask := func(ctx context.Context) {
+	ask := func(ctx context.Context) string {
 		record := lineOf(v, proposer) // first, because the validator may change the payload
 		verdict = vs.m.validate(ctx, v, proposer)
 		if verdict.Vote == signer.Approve && !vs.m.recordApproval(record) {
 			verdict = signer.Verdict{Vote: signer.Later, Reason: unrecordedReason}
 		}
+		return verdict.Reason
 	}
 	vs.run(v.Ticket, v.Request.ID, ask, signer.Name, func(local module.Local) (module.Effects, error) {
 		return vs.m.core.Signer.Verdict(local, v.Ticket, verdict), nil
@@ -58,7 +66,10 @@ func (vs validations) beginSpend(v approval.Validate) {
 	if v.Author != "" {
 		proposer = vs.m.view.name(v.Author)
 	}
-	ask := func(ctx context.Context) { verdict = vs.m.cfg.SpendValidator(ctx, v, proposer, network) }
+	ask := func(ctx context.Context) string {
+		verdict = vs.m.cfg.SpendValidator(ctx, v, proposer, network)
+		return verdict.Reason
+	}
 	vs.run(v.Ticket, v.Proposal, ask, approval.Name, func(local module.Local) (module.Effects, error) {
 		return vs.m.core.Bitcoin.Approval.Verdict(local, v.Ticket, verdict), nil
 	})
@@ -69,7 +80,7 @@ func (vs validations) beginSpend(v approval.Validate) {
 // Nothing waits for the goroutine, so a validator that hangs blocks neither the loop nor Close. The reactors bound the
 // number of unanswered tickets, and therefore the number of goroutines.
 func (vs validations) run(
-	ticket, request any, ask func(context.Context),
+	ticket, request any, ask func(context.Context) (reason string),
 	moduleName string, deliver func(module.Local) (module.Effects, error),
 ) {
 	ctx, cancel := context.WithCancel(vs.m.ctx)
@@ -78,6 +89,7 @@ func (vs validations) run(
 		defer cancel()
 		defer func() {
 			if value := recover(); value != nil {
+				vs.hasFailed.Store(true)
 				vs.m.cfg.Log.Error("the validator has panicked",
 					"request", request, "panic", value, "stack", string(debug.Stack()))
 			}
@@ -88,6 +100,8 @@ func (vs validations) run(
 				return err
 			})
 		}()
-		ask(ctx)
+		if reason := ask(ctx); ctx.Err() == nil {
+			vs.hasFailed.Store(reason == FailedReason)
+		}
 	}()
 }

@@ -36,6 +36,7 @@ func (s *service) GetStatus(ctx context.Context, _ *pb.GetStatusRequest) (*pb.St
 		Usage:                 protocols.Map(report.Usage, newUsage),
 		Healthy:               report.HealthWait.Reason == "",
 		HealthWait:            r.wait(report.HealthWait),
+		Diagnoses:             protocols.Map(report.Diagnose(), r.diagnosis),
 		Notices:               protocols.Map(report.Notices, r.notice),
 		Pauses:                r.pauses(report.Members),
 		Peering:               s.peering(),
@@ -45,9 +46,13 @@ func (s *service) GetStatus(ctx context.Context, _ *pb.GetStatusRequest) (*pb.St
 
 func (s *service) CheckHealth(ctx context.Context, request *pb.CheckHealthRequest) (*pb.CheckHealthResponse, error) {
 	response := new(pb.CheckHealthResponse)
+	probe := s.member.Probe
+	if request.GetTimeout() == nil {
+		probe = s.member.ProbeNow
+	}
 	err := waitUpTo(ctx, request.GetTimeout(), defaultHealthWait, func(ctx context.Context) error {
 		start := time.Now()
-		err := s.member.Probe(ctx)
+		err := probe(ctx)
 		if err == nil {
 			response.Latency = durationpb.New(time.Since(start))
 		}

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -22,19 +23,20 @@ func (r roster) wait(w module.Wait) *pb.Wait {
 	if w.Reason == "" {
 		return nil
 	}
-	wait := &pb.Wait{Reason: waitReason(w.Reason), EndingEvent: w.Until, Members: protocols.Map(w.Members, r.ref)}
+	wait := &pb.Wait{
+		Reason: member.WaitReason(w.Reason), EndingEvent: w.Until, Members: protocols.Map(w.Members, r.ref),
+	}
 	if wait.Reason == pb.Wait_REASON_MODULE {
 		wait.ModuleReason = w.Reason
 	}
 	return wait
 }
 
-// waitReason returns the enum value that is named after a reason. A test checks that each built-in reason has one.
-func waitReason(reason string) pb.Wait_Reason {
-	if value := enumOf[pb.Wait_Reason]("REASON_", reason); value != 0 {
-		return value
+func (r roster) diagnosis(d member.Diagnosis) *pb.Diagnosis {
+	return &pb.Diagnosis{
+		Level: d.Level, Kind: d.Kind, Cause: d.Cause, Action: d.Action, Detail: d.Detail,
+		Members: protocols.Map(d.Members, r.ref),
 	}
-	return pb.Wait_REASON_MODULE
 }
 
 // waitUpTo calls wait with a time limit. It is no error if the time runs out, and ctx then has time left for a query.

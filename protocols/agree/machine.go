@@ -240,6 +240,18 @@ func (m *Machine) View() View {
 	}
 }
 
+// Awaited returns the members that have not done what this member has done in the open slot: cast a prevote, or else
+// ask for another round. If the slot stays open, they are the cause. Their messages are not verified for this.
+func (m *Machine) Awaited() (members []protocols.NodeID) {
+	own := m.own()
+	for i, b := range m.ballots[0] {
+		if !b.prevote.exists() && (own.prevote.exists() || own.roundChange > 0 && b.roundChange == 0) {
+			members = append(members, m.cfg.Members[i])
+		}
+	}
+	return members
+}
+
 // wakeAt makes sure that Tick is called no later than t.
 func (m *Machine) wakeAt(t protocols.Time) { m.wake = min(m.wake, t) }
 

@@ -38,6 +38,9 @@ type Status struct {
 	Round  uint32
 	Leader module.MemberID
 
+	// Awaited lists the members whose votes the open slot lacks.
+	Awaited []module.MemberID
+
 	// NotVoting is the reason why this node casts no votes in the agreement, or nil if it votes. It is ErrNotMember,
 	// ErrBehind, the same error as Stopped, or a reason of package agree.
 	NotVoting error
@@ -72,6 +75,7 @@ func (r *Replica) Status(now protocols.Time) Status {
 	if r.seat != nil {
 		view := r.seat.agreement.View()
 		status.Round, status.Leader, status.NotVoting = view.Round, view.Leader, view.Abstains
+		status.Awaited = r.seat.agreement.Awaited()
 	}
 	if r.stopped != nil {
 		status.NotVoting = r.stopped

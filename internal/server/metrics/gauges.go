@@ -28,6 +28,8 @@ var (
 	used    = gauge("bound_used", "The use of a limited resource, by Usage.Bound of the API.", "bound")
 	limit   = gauge("bound_limit", "How much of the resource may be in use.", "bound")
 
+	diagnosis = gauge("diagnosis", "1 for each warning and problem of the status.", "level", "kind", "text")
+
 	committee = gauge("committee_number", "The number of the current committee.")
 	size      = gauge("committee_members", "n, the number of members.")
 	threshold = gauge("committee_threshold", "t, the number of members that decide and sign.")
@@ -109,6 +111,11 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 func (s *sample) collectStatus(ch chan<- prometheus.Metric) {
 	status := s.status
 	set(ch, info, 1, status.LibraryVersion, status.Network, label(status.Role, "ROLE_"))
+	for _, d := range status.Diagnoses {
+		if d.Level != pb.Diagnosis_LEVEL_OK {
+			set(ch, diagnosis, 1, label(d.Level, "LEVEL_"), d.Kind, sentence(d))
+		}
+	}
 	counts := make(map[pb.Wait_Reason]int)
 	for _, w := range status.Waits {
 		counts[w.Reason]++

@@ -117,6 +117,7 @@ func TestMetricsShowTheFederation(t *testing.T) {
 	m = c.Restart("member1")
 	await(t, m, "/readyz", http.StatusServiceUnavailable, `"check":"log"`, "has not reached the tip")
 	await(t, m, "/metrics", http.StatusOK, `frostfed_unready{check="log"} 1`, `frostfed_member_up{member="member2"} 0`)
+	await(t, m, "/metrics", http.StatusOK, `level="problem",text="too few members are online: the operator of member2`)
 	await(t, m, "/livez", http.StatusOK, "ok")
 }
 

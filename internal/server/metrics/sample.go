@@ -88,7 +88,7 @@ func (s *sample) failures() []failure {
 	}
 	failures := []failure{}
 	if !s.status.GetHealthy() {
-		failures = append(failures, failure{checkLog, "waiting until " + s.status.GetHealthWait().GetEndingEvent()})
+		failures = append(failures, failure{checkLog, sentence(s.status.Diagnoses[0])})
 	}
 	switch {
 	case s.wallet.GetNode().GetFailure() != "":
@@ -98,3 +98,5 @@ func (s *sample) failures() []failure {
 	}
 	return failures
 }
+
+func sentence(d *pb.Diagnosis) string { return d.Cause + ": " + d.Action }

@@ -30,7 +30,7 @@ var reasonHints = map[pb.ErrorInfo_Reason]string{
 	pb.ErrorInfo_REASON_BITCOIN_NODE:    "'frostfed doctor' checks this member's Bitcoin node",
 
 	pb.ErrorInfo_REASON_REQUEST_ID_REUSED: "give a new --request-id for new content",
-	pb.ErrorInfo_REASON_LEDGER_INCOMPLETE: "try again later; 'frostfed status' shows how many rows are missing",
+	pb.ErrorInfo_REASON_LEDGER_INCOMPLETE: "try again later; 'frostfed doctor' shows how many rows are missing",
 
 	pb.ErrorInfo_REASON_BAD_TOKEN: "create a token with 'frostfed admin token new' on the member's machine, " +
 		"and give its file as --token-file",

@@ -20,7 +20,7 @@ func (e *exam) checkBitcoin(ctx context.Context) []Check {
 	noClock := skipped("clock", "there is no Bitcoin node to compare it with")
 	if e.charter != nil {
 		if terms, err := member.TermsOf(e.charter.Modules); err == nil && terms == nil {
-			return []Check{skipped(name, "the federation holds no bitcoin"), noClock}
+			return nil // the federation only signs
 		}
 	}
 	if e.config == nil {

@@ -10,8 +10,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -40,7 +41,6 @@ func (e *exam) askMembers(ctx context.Context) []Check {
 			checks = append(checks, rateMember(m).about(m.DisplayName))
 		}
 	}
-	checks = append(checks, rateQuorum(e.status))
 	return slices.Concat(ratePeering(e.status.Peering), checks, newQuorumView(e.status, list.Members).rateDependence())
 }
 
@@ -60,75 +60,28 @@ func rateMember(m *pb.Member) Check {
 	return warning(name, "there is neither a connection nor a route", "ask its operator to run 'frostfed doctor'")
 }
 
-// isSeated reports whether the node is a member of a founded federation, even if it has yet to catch up.
-func isSeated(s *pb.Status) bool {
-	isOld := func(w *pb.Wait) bool { return w.Reason == pb.Wait_REASON_OLD_STATE }
-	return s.Ready || slices.ContainsFunc(s.Waits, isOld)
-}
-
-func rateQuorum(s *pb.Status) Check {
-	const name = "members"
-	reachable, t, n := s.Committee.GetReachableCount(), s.Committee.GetThreshold(), len(s.Committee.GetMembers())
-	seen := fmt.Sprintf("%d of %d members are reachable, and %d are needed", reachable, n, t)
-	switch {
-	case reachable < t && !isSeated(s):
-		return warning(name, seen, "wait until the other members have started")
-	case reachable < t:
-		return problem(name, seen, "check this machine's network, then ask the operators of the missing members")
-	case reachable == t && int(t) < n:
-		return warning(name, seen, "one more failure stops the federation: ask the operators of the missing members")
-	}
-	return ok(name, "%s", seen)
-}
-
-// checkLog tests whether a no-op of this member is committed to the log. Working connections alone do not prove that.
-func (e *exam) checkLog(ctx context.Context) []Check {
-	const name = "log"
-	if !isSeated(e.status) {
-		return []Check{skipped(name, "this node is not yet, or no longer, a member of a founded federation")}
-	}
-	timeout := e.Timeout * 2 / 3
-	health, err := e.Member.CheckHealth(ctx, &pb.CheckHealthRequest{Timeout: durationpb.New(timeout)})
-	switch {
-	case err != nil:
-		return failed(name, err, readLog)
-	case health.Latency == nil:
-		return []Check{problem(name, fmt.Sprintf("a no-op was not committed within %v", round(timeout)),
-			"t members must be online and vote: see the findings about members and waits")}
-	case !health.Healthy:
-		return []Check{warning(name, "it advances, but this member does not vote", "see the findings about waits")}
-	}
-	return []Check{ok(name, "a no-op was committed within %v; the log has %d entries",
-		round(health.Latency.AsDuration()), health.Status.GetLog().GetAppliedCount())}
-}
-
-// checkSpending reports whether the daemon can use its Bitcoin node, and which members have paused.
-func (e *exam) checkSpending(ctx context.Context) (checks []Check) {
-	const name = "spending"
-	for _, p := range e.status.Pauses {
-		seen, action := fmt.Sprintf("its operator has paused it: %q", p.Reason), "ask that operator why"
-		if p.Member.GetName() == e.status.Self.GetName() {
-			action = "'frostfed admin resume' ends the pause"
+// checkHealth reports the member's own diagnoses. A member that seems healthy tests the log first.
+func (e *exam) checkHealth(ctx context.Context) []Check {
+	health := &pb.CheckHealthResponse{Status: e.status}
+	if e.status.Healthy {
+		var err error
+		health, err = e.Member.CheckHealth(ctx, &pb.CheckHealthRequest{Timeout: durationpb.New(e.Timeout * 2 / 3)})
+		if err != nil {
+			return failed("health", err, readLog)
 		}
-		checks = append(checks, warning("pause", seen, action).about(p.Member.GetDisplayName()))
 	}
-	w, err := e.Member.GetWalletStatus(ctx, &pb.GetWalletStatusRequest{})
-	if client.ErrorInfo(err).GetReason() == pb.ErrorInfo_REASON_NOT_IN_CHARTER {
-		return checks
-	} else if err != nil {
-		return failed(name, err, readLog)
+	return protocols.Map(cli.Diagnoses(health), rateDiagnosis)
+}
+
+func rateDiagnosis(d *pb.Diagnosis) Check {
+	c := Check{Name: "health", Verdict: Verdict(enumText(d.Level, "LEVEL_")), Seen: d.Cause, Action: d.Action}
+	if d.Detail != "" {
+		c.Detail = cli.Until(&pb.Wait{EndingEvent: d.Detail})
 	}
-	switch {
-	case w.Hold == pb.WalletStatus_HOLD_UNKNOWN_SPEND:
-		return append(checks, problem(name, w.HoldDescription, unknownSpend))
-	case w.Node.GetFailure() != "":
-		return append(checks, problem(name, "the daemon cannot use its Bitcoin node: "+w.Node.Failure, checkNode))
-	case w.Hold == pb.WalletStatus_HOLD_PAUSED:
-		return checks
-	case w.Hold != pb.WalletStatus_HOLD_NONE:
-		return append(checks, warning(name, w.HoldDescription, "wait until the node and the federation reach the tip"))
+	if d.Kind == member.WaitOwnClock {
+		c.Name = "clock" // for settleClock
 	}
-	return append(checks, ok(name, "this member may spend; the federation has processed block %d", w.Height))
+	return c
 }
 
 func (e *exam) checkEvidence(ctx context.Context) []Check {
@@ -143,10 +96,7 @@ func (e *exam) checkEvidence(ctx context.Context) []Check {
 	return []Check{ok(name, "this member holds no proof of cheating")}
 }
 
-// checkStatus reports the limits and the waits.
-func (e *exam) checkStatus(context.Context) []Check {
-	return slices.Concat(rateUsage(e.status.Usage), rateWaits(e.status.Waits))
-}
+func (e *exam) checkLimits(context.Context) []Check { return rateUsage(e.status.Usage) }
 
 // nearLimit is the share of a limit, in percent, from which there is a warning.
 const nearLimit = 80

@@ -39,6 +39,7 @@ type Check struct {
 	Verdict Verdict `json:"verdict"`
 	Seen    string  `json:"seen"`
 	Action  string  `json:"action,omitempty"` // the next step; every warning and problem has one
+	Detail  string  `json:"detail,omitempty"` // what exactly the member waits for
 }
 
 // Title returns the name with the subject.
@@ -83,8 +84,8 @@ func Examine(ctx context.Context, o Options) Report {
 	if e.status == nil {
 		probes = append(probes, probe{"listen", e.checkPorts}, probe{"members", e.dialMembers})
 	} else {
-		probes = append(probes, probe{"members", e.askMembers}, probe{"log", e.checkLog},
-			probe{"spending", e.checkSpending}, probe{"evidence", e.checkEvidence}, probe{"status", e.checkStatus})
+		probes = append(probes, probe{"members", e.askMembers}, probe{"health", e.checkHealth},
+			probe{"evidence", e.checkEvidence}, probe{"limits", e.checkLimits})
 	}
 	report.Checks = append(report.Checks, settleClock(runAll(ctx, o.Timeout, probes))...)
 	return report

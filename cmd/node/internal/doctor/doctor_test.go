@@ -32,33 +32,18 @@ func TestHangingCheckIsAProblemAndHidesNoOtherCheck(t *testing.T) {
 	wantVerdicts(t, "runAll", runAll(t.Context(), time.Second, []probe{fine, hangs, fine}), OK, Problem, OK)
 }
 
-func TestEveryWaitAndLimitOfTheAPIHasItsOwnNextStep(t *testing.T) {
-	listed := make(map[pb.Wait_Reason]int)
-	for _, r := range remedies {
-		for _, reason := range r.reasons {
-			listed[reason]++
-		}
-		if (r.verdict == OK) != (r.action == "") {
-			t.Errorf("%v has the verdict %s and the next step %q", r.reasons, r.verdict, r.action)
-		}
-	}
-	for number, name := range pb.Wait_Reason_name {
-		if n := listed[pb.Wait_Reason(number)]; number != 0 && n != 1 {
-			t.Errorf("the table remedies lists %s %d times, want once", name, n)
-		}
-	}
+func TestEveryLimitOfTheAPIHasItsOwnNextStep(t *testing.T) {
 	for number, name := range pb.Usage_Bound_name {
 		if number != 0 && limitActions[pb.Usage_Bound(number)] == "" {
 			t.Errorf("the table limitActions lacks %s", name)
 		}
 	}
-	wantVerdicts(t, "the wait of a newer daemon", rateWaits([]*pb.Wait{{Reason: 9999}}), Warning)
 }
 
 func TestAWaitNamesItsSubjectBeforeItsEnd(t *testing.T) {
 	for _, subject := range []string{"for proposal 8", "proposal 8"} {
-		wait := &pb.Wait{Reason: pb.Wait_REASON_VOTES, EndingEvent: subject + ": 4 members vote yes"}
-		if got, want := rateWaits([]*pb.Wait{wait})[0].Seen, subject+", until 4 members vote yes"; got != want {
+		d := &pb.Diagnosis{Detail: subject + ": 4 members vote yes"}
+		if got, want := rateDiagnosis(d).Detail, subject+", until 4 members vote yes"; got != want {
 			t.Errorf("the finding is %q, want %q", got, want)
 		}
 	}
@@ -94,21 +79,15 @@ func TestClockIsComparedWithTheNewestBlocks(t *testing.T) {
 }
 
 func TestMembersOverruleTheBlocksAboutTheClock(t *testing.T) {
-	of := func(reason pb.Wait_Reason) []Check {
-		return settleClock(append(rateWaits([]*pb.Wait{{Reason: reason}}), ok("clock", "it fits the blocks")))
+	of := func(kind string, level pb.Diagnosis_Level) []Check {
+		d := &pb.Diagnosis{Kind: kind, Level: level, Action: "enable NTP"}
+		return settleClock([]Check{rateDiagnosis(d), ok("clock", "it fits the blocks")})
 	}
-	wantVerdicts(t, "own clock", of(pb.Wait_REASON_OWN_CLOCK), Problem)
-	wantVerdicts(t, "another member's clock", of(pb.Wait_REASON_PEER_CLOCK), Warning, OK)
+	wantVerdicts(t, "own clock", of("own_clock", pb.Diagnosis_LEVEL_PROBLEM), Problem)
+	wantVerdicts(t, "another member's clock", of("peer_clock", pb.Diagnosis_LEVEL_WARNING), Warning, OK)
 }
 
 func TestMissingMembersAreAProblemOnlyAfterTheFounding(t *testing.T) {
-	of := func(reachable int32, isReady bool) Check {
-		committee := &pb.Committee{Threshold: 3, Members: make([]*pb.MemberRef, 4), ReachableCount: reachable}
-		return rateQuorum(&pb.Status{Committee: committee, Ready: isReady})
-	}
-	checks := []Check{of(4, true), of(3, true), of(2, true), of(2, false)}
-	wantVerdicts(t, "quorum", checks, OK, Warning, Problem, Warning)
-
 	silent := []*target{{name: "bob", err: errors.New("connection refused")}}
 	wantVerdicts(t, "nobody answers a new member", rateDials(silent, false), Warning, Warning)
 	wantVerdicts(t, "nobody answers a member that has run", rateDials(silent, true), Warning, Problem)

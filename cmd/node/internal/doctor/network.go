@@ -95,7 +95,7 @@ func (v quorumView) rateDependence() (checks []Check) {
 	const name = "dependence"
 	spare := len(v.reached) + 1 - int(v.status.Committee.GetThreshold())
 	if spare < 0 {
-		return nil // rateQuorum reports that
+		return nil // checkHealth reports that
 	}
 	var stranded []string
 	behind := make(map[string][]string) // names of the members that need each machine

@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/logging"
 	"github.com/frostfed/frostfed/internal/base/process"
+	"github.com/frostfed/frostfed/internal/member"
 )
 
 const maxBusy = 16 // processes that work on a request at the same time
@@ -100,7 +101,7 @@ func (p *Program) Validate(ctx context.Context, r frostfed.Request) error {
 	if ctx.Err() == nil && p.lifetime.Err() == nil {
 		p.cfg.Log.Warn("the validator has failed, and will be asked again", "request", r.ID, "err", err)
 	}
-	return frostfed.Later("the validator has failed") // the cause may name local files, and the proposer sees this text
+	return frostfed.Later(member.FailedReason) // the cause may name local files, and the proposer sees this text
 }
 
 func (p *Program) run(ctx context.Context, request []byte) (answer, error) {

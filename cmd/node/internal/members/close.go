@@ -50,7 +50,7 @@ func ClosingText(s *pb.BondStatus) string {
 	case s.GetClosed():
 		return closedText
 	case s.GetClosingAddress() != "":
-		return "closing; keep the members running (see 'frostfed status'). The fee reserve goes to " + s.ClosingAddress
+		return "closing; keep the members running (see 'frostfed doctor'). The fee reserve goes to " + s.ClosingAddress
 	}
 	return ""
 }

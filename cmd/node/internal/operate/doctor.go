@@ -120,6 +120,9 @@ func showReport(a *cli.App, report doctor.Report) error {
 			if c.Action != "" {
 				fmt.Fprintf(w, "%-8s -> %s\n", "", cli.Clean(c.Action))
 			}
+			if c.Detail != "" {
+				fmt.Fprintf(w, "%-8s    (%s)\n", "", cli.Clean(c.Detail))
+			}
 		}
 	})
 	switch {

@@ -38,8 +38,8 @@ func StatusCmd(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the health, the balance, and what waits for you",
-		Long: `Show this member's health, the balance, the members, the proposals that need your vote,
-and everything that the member is waiting for.
+		Long: `Show what is wrong and who must do what about it, the balance, the members, and the
+proposals that need your vote. --json adds everything that the member is waiting for.
 
 The command tests consensus by submitting a no-op to the replicated log. The exit code is
 0 only if the no-op is committed, which needs the votes of t members, and if this member
@@ -48,10 +48,14 @@ is voting too. The exit code is 3 if this test fails, or if the daemon is not ru
 JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of the API); inbox.`,
 		Example: "  frostfed status\n  frostfed status --json | jq .balance.spendableSat",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
-			if timeout <= 0 {
+			if timeout < 0 {
 				return cli.Usage(fmt.Errorf("--timeout is %v", timeout), "give a positive time, such as 10s")
 			}
-			health, err := c.CheckHealth(ctx, &pb.CheckHealthRequest{Timeout: durationpb.New(timeout)})
+			request := new(pb.CheckHealthRequest)
+			if timeout > 0 {
+				request.Timeout = durationpb.New(timeout)
+			}
+			health, err := c.CheckHealth(ctx, request)
 			if err != nil {
 				return err
 			}
@@ -59,58 +63,42 @@ JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of t
 			if err := o.read(ctx, c); err != nil {
 				return err
 			}
-			verdict := "ok: the log moves, and this member votes"
-			if !health.Healthy {
-				verdict = "NOT OK: " + unhealthyReason(health, timeout)
-			} else if slices.ContainsFunc(o.status.Pauses, o.isOwn) {
-				verdict += ", but it is paused"
-			} else if o.wallet.GetHoldDescription() != "" {
-				verdict += ", but its spending is held"
-			}
+			diagnoses := cli.Diagnoses(health)
 			result := cli.JSONParts{
 				"healthy": health.Healthy, "status": o.status, "wallet": o.wallet, "balance": o.balance,
 				"inbox": o.inbox,
 			}
-			if err := a.Show(result, func(w io.Writer) { o.print(w, verdict) }); err != nil || health.Healthy {
+			err = a.Show(result, func(w io.Writer) { o.print(w, healthRows(health.Healthy, diagnoses)) })
+			if err != nil || health.Healthy {
 				return err
 			}
-			return cli.NotReady(errors.New("this member is not healthy: "+unhealthyReason(health, timeout)),
-				"%s", unhealthyHint(health.Status))
+			return cli.NotReady(errors.New(diagnoses[0].Cause), "%s", diagnoses[0].Action)
 		}),
 	}
-	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Second, "how long to wait for the no-op to be committed")
+	cmd.Flags().DurationVar(&timeout, "timeout", 0,
+		"how long to wait for the no-op (default 10s, and no time while too few members are online)")
 	return cmd
 }
 
-func (o *overview) isOwn(p *pb.Status_Pause) bool {
-	return p.Member.GetName() == o.status.Self.GetName()
-}
-
-func unhealthyReason(health *pb.CheckHealthResponse, timeout time.Duration) string {
-	if health.Status.Role == pb.Role_ROLE_DEPARTED {
-		return "it has left the federation, or was removed"
-	}
-	if wait := health.Status.HealthWait; wait != nil {
-		return cli.WaitText(wait)
-	}
-	return fmt.Sprintf("the log has not moved within %v, so fewer than %d members vote",
-		timeout, health.Status.Committee.GetThreshold())
-}
-
-// unhealthyHint returns the next step. A node outside the federation has no fault to look for.
-func unhealthyHint(status *pb.Status) string {
-	if role := status.Role; role == pb.Role_ROLE_OUTSIDER {
-		if status.HealthWait.GetReason() != pb.Wait_REASON_ADMISSION {
-			return "ask the other operators to run their members; if none has a database, see 'frostfed rescue'"
+// healthRows shows each diagnosis as one sentence.
+func healthRows(isHealthy bool, diagnoses []*pb.Diagnosis) (rows [][2]string) {
+	for i, d := range diagnoses {
+		label, text := "health", strings.TrimSuffix(d.Cause+": "+d.Action, ": ")
+		switch isOK := d.Level == pb.Diagnosis_LEVEL_OK; {
+		case i > 0 && isOK:
+			label = "in progress"
+		case i > 0:
+			label = "also"
+		case !isHealthy:
+			text = "NOT OK: " + text
+		case isOK:
+			text = "ok: " + text
+		default:
+			text = "ok, but " + text
 		}
-		return "send the output of 'frostfed admin card' to the members, who admit it with 'frostfed member admit'"
-	} else if role == pb.Role_ROLE_DEPARTED {
-		return "'frostfed member list' shows why it has departed, and 'frostfed admin stop' ends its daemon"
+		rows = append(rows, [2]string{label, text})
 	}
-	if status.HealthWait.GetReason() == pb.Wait_REASON_APPLICANT_AT_GATE {
-		return "keep this node running until its bond is locked; 'frostfed member bonds' shows whether it must pay"
-	}
-	return "'frostfed member list' shows who answers, and 'frostfed doctor' looks for local causes"
+	return rows
 }
 
 func (o *overview) read(ctx context.Context, c cli.MemberClient) (err error) {
@@ -186,11 +174,14 @@ func networkLine(p *pb.Peering) string {
 	return fmt.Sprintf("known DHT servers: %d; relays with a reservation: %d", p.DhtServerCount, len(p.Relays))
 }
 
-func (o *overview) print(w io.Writer, verdict string) {
+func (o *overview) print(w io.Writer, health [][2]string) {
 	s, committee := o.status, o.status.Committee
+	name := s.FederationDisplayName
+	if o.wallet != nil {
+		name += " on " + s.Network
+	}
 	rows := [][2]string{
-		{"health", verdict},
-		{"federation", fmt.Sprintf("%s on %s, ID %s", s.FederationDisplayName, s.Network, cli.Short(s.FederationId))},
+		{"federation", fmt.Sprintf("%s, ID %s", name, cli.Short(s.FederationId))},
 		{"state", members.ClosingText(o.bonds)},
 		{"this node", fmt.Sprintf("%s (%s)", s.Self.GetDisplayName(), cli.EnumText(s.Role, "ROLE_"))},
 		{"committee", fmt.Sprintf("number %d: %d of %d must approve, %d reachable", committee.GetNumber(),
@@ -218,7 +209,7 @@ func (o *overview) print(w io.Writer, verdict string) {
 	for i := range rows {
 		rows[i][1] = shorten(rows[i][1])
 	}
-	cli.Fields(w, rows)
+	cli.Fields(w, append(health, rows...))
 
 	if len(o.inbox)+len(o.signing) == 0 {
 		fmt.Fprintln(w, "\nNothing waits for your vote.")
@@ -231,36 +222,6 @@ func (o *overview) print(w io.Writer, verdict string) {
 	}
 	vote.PrintWaitingRequests(w, o.signing)
 	cli.PrintNotices(w, s.Notices)
-	if len(s.Waits) > 0 {
-		fmt.Fprintln(w, "\nThis member waits for:")
-	}
-	for _, wait := range s.Waits {
-		fmt.Fprintf(w, "  %s\n", shorten(cli.Clean(cli.WaitText(wait))))
-		if wait.Reason == pb.Wait_REASON_NOT_VOTING && o.lacksQuorum() {
-			continue // vouching cannot replace the missing members, and their return usually ends this wait
-		}
-		if next := waitHints[wait.Reason]; next != "" {
-			fmt.Fprintf(w, "    see '%s'\n", next)
-		}
-	}
-}
-
-// waitHints names the command that helps with a wait, if the operator can do something about it.
-var waitHints = map[pb.Wait_Reason]string{
-	pb.Wait_REASON_QUORUM:          "frostfed member list",
-	pb.Wait_REASON_VOTES:           "frostfed proposal list",
-	pb.Wait_REASON_NOT_VOTING:      "frostfed admin vouch --help",
-	pb.Wait_REASON_BITCOIN_NODE:    "frostfed doctor",
-	pb.Wait_REASON_OWN_CLOCK:       "frostfed doctor",
-	pb.Wait_REASON_NODE_BEHIND:     "frostfed doctor",
-	pb.Wait_REASON_UNKNOWN_SPEND:   "frostfed admin resume --help",
-	pb.Wait_REASON_DAILY_LIMIT:     "frostfed wallet limits",
-	pb.Wait_REASON_UPGRADE:         "frostfed doctor --preflight --help",
-	pb.Wait_REASON_FUNDS:           "frostfed wallet address --help",
-	pb.Wait_REASON_AT_LIMIT:        "frostfed doctor",
-	pb.Wait_REASON_REORGANISED:     "frostfed wallet abandon --help",
-	pb.Wait_REASON_DEPOSIT_MISSING: "frostfed member bonds",
-	pb.Wait_REASON_FEE_RESERVE_LOW: "frostfed member bonds",
 }
 
 // memberLine names the members and applicants, and says what is unusual about each. If the line would be shortened, the

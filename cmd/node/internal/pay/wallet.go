@@ -339,7 +339,7 @@ func walletAbandonCmd(a *cli.App) *cobra.Command {
 		Short: "Abandon a payment that lost an input in a chain reorganisation",
 		Long: `Vote to abandon a payment that lost an input in a chain reorganisation. Its payouts are
 then paid again from other UTXOs.
-'frostfed status' shows the number of such a payment. If the lost input is ever confirmed
+'frostfed doctor' shows the number of such a payment. If the lost input is ever confirmed
 again, both payments can confirm, and the payees are paid twice.`,
 		Example: "  frostfed wallet abandon 12",
 	}

@@ -1,0 +1,232 @@
+package member
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+const (
+	levelOK      = pb.Diagnosis_LEVEL_OK
+	levelWarning = pb.Diagnosis_LEVEL_WARNING
+	levelProblem = pb.Diagnosis_LEVEL_PROBLEM
+)
+
+// A Diagnosis names a root cause, and who must do what about it. [pb.Diagnosis] describes the fields.
+type Diagnosis struct {
+	Level               pb.Diagnosis_Level
+	Kind, Cause, Action string
+	Members             []module.MemberID
+	Detail              string
+}
+
+// Diagnose returns at least one diagnosis, the most urgent first, and at most one of each kind (R10). It depends on
+// nothing but the report. Every client shows these words, and has none of its own.
+func (r Report) Diagnose() []Diagnosis {
+	all := r.diagnoseWaits()
+	if halt := r.diagnoseHalt(); halt.Kind != "" {
+		// Whatever else waits may wait only for the log. Problems remain, because the log does not cure them.
+		all = slices.DeleteFunc(all, func(d Diagnosis) bool { return d.Level != levelProblem })
+		all = slices.Insert(all, 0, halt)
+	} else if r.Log.Stopped == nil {
+		all = append(r.diagnoseMembers(), all...)
+	}
+	if r.HasValidatorFailed {
+		all = append(all, r.word(levelProblem, "validator_failed",
+			"this member's validator has failed at its last call", "you must fix it; the daemon's log has the error"))
+	}
+	slices.SortStableFunc(all, func(a, b Diagnosis) int { return cmp.Compare(b.Level, a.Level) })
+	if len(all) == 0 || all[0].Level == levelOK {
+		return slices.Insert(all, 0, r.word(levelOK, "healthy", "all members answer, and the log advances", ""))
+	}
+	return all
+}
+
+// diagnoseHalt explains why this node takes no part in a log that advances. It returns the zero value if the node takes
+// part, or if its waits say it best.
+func (r Report) diagnoseHalt() Diagnosis {
+	absent, reason := r.membersWhere(isAbsent), r.HealthWait.Reason
+	switch {
+	case r.Role == RoleDeparted:
+		return r.word(levelWarning, "departed", "this node has left the federation, or was removed",
+			"you may end its daemon with 'frostfed admin stop'")
+	case reason == "" || r.Log.Stopped != nil:
+		return Diagnosis{}
+	case r.Role == RoleOutsider && reason == WaitAdmission:
+		return r.word(levelWarning, WaitAdmission, "this node is not admitted yet",
+			"you must send the output of 'frostfed admin card' to the operators, who run 'frostfed member admit'")
+	case r.Role == RoleOutsider:
+		return r.word(levelProblem, "restoring", "this member was restored, and nobody has sent it the log",
+			"the other operators must run their members; if none has a database, see 'frostfed rescue'")
+	case r.Role == RoleMember && r.Committee.Number == 0 && len(absent) > 0:
+		return r.word(levelWarning, "founders_missing", "the founding waits for {members}", startDaemon, absent...)
+	case reason == replica.WaitQuorum && len(absent) > 1 && len(absent) == len(r.Members)-1:
+		return r.word(levelProblem, replica.WaitQuorum, "no other member answers",
+			"you must check this machine's network, or {operators} must start the daemon", absent...)
+	case reason == replica.WaitQuorum:
+		return r.word(levelProblem, replica.WaitQuorum, "too few members are online", startDaemon, absent...)
+	case reason == replica.WaitVoting:
+		return r.diagnoseAbstention(absent)
+	case reason == replica.WaitSnapshot:
+		return r.word(levelWarning, replica.WaitSnapshot, "this member is far behind, and needs a snapshot",
+			"if this lasts, you must ask {operators} whether it was removed", r.HealthWait.Members...)
+	case reason == replica.WaitCommand && r.Role != RoleApplicant && r.Committee.Number > 0:
+		return r.diagnoseStall(absent)
+	}
+	return Diagnosis{}
+}
+
+const startDaemon = "{operators} must start the daemon, or run 'frostfed doctor'"
+
+// diagnoseAbstention explains why this member does not vote although t members answer. Vouching can make a member vote
+// twice, so it is named only where waiting may not help (A10, A11).
+func (r Report) diagnoseAbstention(absent []module.MemberID) Diagnosis {
+	const kind, old = replica.WaitVoting, "this member does not vote, because its database was restored"
+	isOld := errors.Is(r.Log.NotVoting, agree.ErrRestored) || errors.Is(r.Log.NotVoting, agree.ErrOlder)
+	switch {
+	case errors.Is(r.Log.NotVoting, agree.ErrForked):
+		return r.word(levelProblem, kind, "the log has forked, so too many members are faulty",
+			"you must stop paying, keep the data folder, and call the other operators")
+	case errors.Is(r.Log.NotVoting, agree.ErrCopied):
+		return r.word(levelProblem, kind, "a second process has voted as this member",
+			"you must stop that process for good, and then see 'frostfed admin vouch --help'")
+	case isOld && len(absent) > 0 && len(r.Members)-len(absent) <= r.Committee.Threshold():
+		return r.word(levelProblem, kind, old,
+			"{operators} must start the daemon; only if that is impossible, see 'frostfed admin vouch --help'",
+			absent...)
+	case isOld:
+		return r.word(levelProblem, kind, old,
+			"you must wait for the next entry; only if the others cannot decide one, see 'frostfed admin vouch --help'")
+	}
+	d := r.word(levelProblem, kind, "this member does not vote yet", "if this lasts, you must run 'frostfed doctor'")
+	d.Detail = r.HealthWait.Until
+	return d
+}
+
+// diagnoseStall explains a log that stands still although t members answer and this member votes.
+func (r Report) diagnoseStall(absent []module.MemberID) Diagnosis {
+	const kind = "stalled"
+	if _, isLimited := findWait(r.Waits, replica.WaitBudget); isLimited {
+		return r.word(levelWarning, replica.WaitBudget, "this member has reached its rate limit for the log",
+			"if this lasts, you must send it fewer requests")
+	}
+	idle := r.membersWhere(func(p Peer) bool { return p.Connected && slices.Contains(r.Log.Awaited, p.ID) })
+	cause, action := "the log stands still", "all operators must run 'frostfed status'"
+	if len(idle) > 0 {
+		cause += ", with {members} online but not voting"
+		action = "{operators} must do what 'frostfed status' says there"
+	}
+	d := r.word(levelProblem, kind, cause, action, idle...)
+	if len(absent) > 0 {
+		d.Action += ", or " + r.operators(absent) + " must start the daemon"
+	}
+	return d
+}
+
+// diagnoseMembers reports the members that are missing or paused while the log advances.
+func (r Report) diagnoseMembers() (all []Diagnosis) {
+	absent, paused := r.membersWhere(isAbsent), r.membersWhere(func(p Peer) bool { return p.Paused })
+	signers := protocols.Count(r.Members, func(p Peer) bool { return p.Connected && !p.Paused })
+	add := func(kind, cause, action string, members ...module.MemberID) {
+		all = append(all, r.word(levelWarning, kind, cause, action, members...))
+	}
+	if _, isUnpaid := findWait(r.Waits, bonds.WaitDeposit); r.Role == RoleApplicant && !isUnpaid {
+		add("applicant", "this node is admitted, but not a member yet", "you must keep the daemon running")
+	} else if r.Role != RoleApplicant && r.HealthWait.Reason != "" {
+		add("handover", "the members are forming a new committee", "you must keep the daemon running")
+	}
+	if slices.Contains(paused, r.Self) {
+		add("paused", "this member is paused", "you must run 'frostfed admin resume' when it may sign again", r.Self)
+	} else if len(paused) > 0 && signers < r.Committee.Threshold() {
+		add("paused", "too few members sign, with {members} paused",
+			"{operators} must run 'frostfed admin resume'", paused...)
+	}
+	switch hasSpare := len(r.Members)-len(absent) > r.Committee.Threshold(); {
+	case len(absent) > 0 && hasSpare:
+		add("member_away", "this member cannot reach {members}", startDaemon, absent...)
+	case len(absent) > 0:
+		add("member_away", "without {members}, one more failure halts the federation", startDaemon, absent...)
+	case !hasSpare && r.Role == RoleMember:
+		add("no_spare", "the failure of any member halts the federation",
+			"the operators must run 'frostfed member admit' to tolerate one")
+	}
+	return all
+}
+
+// diagnoseWaits returns one diagnosis for each remedy that has waits.
+func (r Report) diagnoseWaits() (all []Diagnosis) {
+	for _, remedy := range remedies {
+		var members []module.MemberID
+		var details []string
+		for _, w := range r.Waits {
+			if slices.Contains(remedy.reasons, WaitReason(w.Reason)) {
+				members, details = append(members, w.Members...), append(details, w.Until)
+			}
+		}
+		if len(details) > 0 {
+			slices.Sort(members)
+			d := r.word(remedy.level, remedy.kind(), remedy.cause, remedy.action, slices.Compact(members)...)
+			d.Detail = strings.Join(details, "; ")
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+func isAbsent(p Peer) bool { return !p.Connected }
+
+func (r Report) membersWhere(condition func(Peer) bool) (members []module.MemberID) {
+	for _, p := range r.Members {
+		if condition(p) {
+			members = append(members, p.ID)
+		}
+	}
+	return members
+}
+
+// word makes a diagnosis, in which {members} stands for the names of the members, and {operators} for who runs them.
+func (r Report) word(level pb.Diagnosis_Level, kind, cause, action string, members ...module.MemberID) Diagnosis {
+	fill := strings.NewReplacer("{members}", r.list(members), "{operators}", r.operators(members)).Replace
+	return Diagnosis{Level: level, Kind: kind, Cause: fill(cause), Action: fill(action), Members: members}
+}
+
+func (r Report) operators(members []module.MemberID) string {
+	switch {
+	case len(members) == 0:
+		return "the other operators"
+	case len(members) > 1:
+		return "the operators of " + r.list(members)
+	case members[0] == r.Self:
+		return "you"
+	}
+	return "the operator of " + r.list(members)
+}
+
+// maxNamed is the most members that a sentence names.
+const maxNamed = 4
+
+// list names members, as in "bob, carol and dave".
+func (r Report) list(members []module.MemberID) string {
+	names := protocols.Map(members, func(id module.MemberID) string {
+		return cmp.Or(r.Directory.Names[id], peer.ID(id).String())
+	})
+	slices.Sort(names)
+	if len(names) > maxNamed {
+		names = append(names[:maxNamed-1], fmt.Sprintf("%d more", len(names)-maxNamed+1))
+	}
+	if last := len(names) - 1; last > 0 {
+		return strings.Join(names[:last], ", ") + " and " + names[last]
+	}
+	return cmp.Or(strings.Join(names, ""), "other members")
+}

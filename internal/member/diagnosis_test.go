@@ -1,0 +1,172 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// wantDiagnoses matches the lines "LEVEL cause: action" with a pattern that has as many lines.
+func wantDiagnoses(t *testing.T, r Report, want string) {
+	t.Helper()
+	got := strings.Join(protocols.Map(r.Diagnose(), func(d Diagnosis) string {
+		return fmt.Sprintf("%s %s: %s", strings.TrimPrefix(d.Level.String(), "LEVEL_"), d.Cause, d.Action)
+	}), "\n")
+	if !regexp.MustCompile("^"+want+".*$").MatchString(got) || strings.Contains(got, "private") ||
+		strings.Contains(got, "vouch") != strings.Contains(want, "vouch") {
+		t.Errorf("the diagnoses are\n%s\nwant\n%s", got, want)
+	}
+}
+
+// A breakage describes the report of member a. Each letter is a member, and a wait is "reason" or "reason:members".
+type breakage struct {
+	members, absent, paused, awaited string
+	health, waits                    string
+	role                             Role
+	isFounding                       bool
+	notVoting, stopped               error
+	want                             string
+}
+
+func (b breakage) report() Report {
+	ids := func(letters string) []module.MemberID {
+		return protocols.Map([]rune(letters), func(c rune) module.MemberID { return module.MemberID(c) })
+	}
+	r := Report{Self: "a", HealthWait: module.Wait{Reason: b.health}}
+	r.Log = replica.Status{NotVoting: b.notVoting, Stopped: b.stopped, Awaited: ids(b.awaited)}
+	r.Role, r.Committee.Members = cmp.Or(b.role, RoleMember), ids(cmp.Or(b.members, "abcd"))
+	if !b.isFounding {
+		r.Committee.Number = 1
+	}
+	r.Directory.Names = map[module.MemberID]string{"a": "a"}
+	for _, id := range r.Committee.Members {
+		r.Directory.Names[id] = string(id)
+		r.Members = append(r.Members, Peer{
+			Node:      membership.Node{ID: id},
+			Connected: !slices.Contains(ids(b.absent), id), Paused: slices.Contains(ids(b.paused), id),
+		})
+	}
+	for wait := range strings.FieldsSeq(b.health + " " + b.waits) {
+		reason, members, _ := strings.Cut(wait, ":")
+		r.Waits = append(r.Waits, Wait{Wait: module.Wait{Reason: reason, Until: "private", Members: ids(members)}})
+	}
+	return r
+}
+
+// TestDiagnosisNamesTheRootCause checks rule R10.
+func TestDiagnosisNamesTheRootCause(t *testing.T) {
+	for name, b := range map[string]breakage{
+		"nothing":      {waits: "command votes", want: "OK all members answer"},
+		"a payment":    {waits: "unconfirmed unconfirmed", want: "OK all.*\nOK a payment waits for a block: nobody"},
+		"one is away":  {members: "abcdefg", absent: "g", want: "WARNING .*reach g: the operator of g must start"},
+		"no margin":    {absent: "d", want: "WARNING without d, one more failure halts"},
+		"two members":  {members: "ab", want: "WARNING the failure of any member halts"},
+		"own pause":    {paused: "a", want: "WARNING this member is paused: you must"},
+		"two pauses":   {paused: "bc", want: "WARNING too few members sign.*operators of b and c .*resume"},
+		"own clock":    {waits: "own_clock", want: "PROBLEM .*clock is wrong: you must"},
+		"no funds":     {waits: "funds", want: "WARNING the treasury does not cover a payout: somebody must pay"},
+		"dead node":    {absent: "d", waits: "bitcoin_node", want: "PROBLEM .*Bitcoin node.*\nWARNING without d"},
+		"outsider":     {role: RoleOutsider, health: "admission", want: "WARNING .*not admitted.*admin card"},
+		"no log":       {role: RoleOutsider, health: "snapshot", want: "PROBLEM .*restored.*rescue"},
+		"departed":     {role: RoleDeparted, health: "admission", want: "WARNING .*has left"},
+		"diverged":     {health: "stopped", stopped: replica.ErrDiverged, want: "PROBLEM .*stopped following"},
+		"a copy":       {health: "not_voting", notVoting: agree.ErrCopied, want: "PROBLEM a second process.*vouch"},
+		"just started": {health: "not_voting", notVoting: agree.ErrListening, want: "PROBLEM .*does not vote yet"},
+		"no quorum": {
+			absent: "cd", health: "quorum", waits: "not_voting chain_behind undecided",
+			want: "PROBLEM too few members are online: the operators of c and d must start",
+		},
+		"theft without a quorum": {
+			absent: "cd", health: "quorum", waits: "unknown_spend", want: "PROBLEM too few.*\nPROBLEM .*stolen key",
+		},
+		"cut off": {
+			members: "abcdefg", absent: "bcdefg", health: "quorum",
+			want: "PROBLEM no other member answers: you must check .* b, c, d and 3 more must",
+		},
+		"lone founder": {
+			isFounding: true, absent: "bcd", health: "quorum", waits: "not_voting",
+			want: "WARNING the founding waits for b, c and d",
+		},
+		"a peer abstains": {
+			absent: "c", awaited: "bc", health: "command",
+			want: "PROBLEM .*with b online but not voting: the operator of b must .*, or the operator of c must start",
+		},
+		"restored": {
+			absent: "c", health: "not_voting", notVoting: agree.ErrRestored,
+			want: "PROBLEM .*restored: the operator of c must start the daemon; only if .*vouch",
+		},
+		"unpaid applicant": {
+			role: RoleApplicant, members: "bcde", health: "applicant_at_gate", waits: "deposit_missing:a",
+			want: "WARNING .*deposit of a: you must pay .*member bonds.*\nOK the bond",
+		},
+	} {
+		t.Run(name, func(t *testing.T) { wantDiagnoses(t, b.report(), b.want) })
+	}
+}
+
+func TestEveryWaitHasOneRemedyOrNeedsNone(t *testing.T) {
+	const (
+		diagnosed = "admission snapshot quorum not_voting command command_budget founders_missing "
+		effects   = "old_state spending_held wallet signer_paused signer_membership signer_key utxos_busy "
+		inInbox   = "votes operator signer_operator "
+		routine   = "entries closing_entry key_queued signer_queue signer_validator signer_proposer " +
+			"deposit_pending immature payday"
+	)
+	listed := protocols.Map(strings.Fields(diagnosed+effects+inInbox+routine), WaitReason)
+	for _, r := range remedies {
+		listed = append(listed, r.reasons...)
+	}
+	for number, name := range pb.Wait_Reason_name {
+		n := protocols.Count(listed, func(r pb.Wait_Reason) bool { return int32(r) == number })
+		if number != 0 && n != 1 {
+			t.Errorf("%s is listed %d times, want once", name, n)
+		}
+	}
+}
+
+// TestFailedValidatorIsDiagnosedUntilItAnswers checks that rule R10 holds after the request has ended.
+func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
+	var step atomic.Int32
+	configure := func(cfg *loopConfig) {
+		cfg.Validator = func(context.Context, signer.Validate, string) signer.Verdict {
+			switch step.Load() {
+			case 0:
+				panic("a bug")
+			case 1:
+				return signer.Verdict{Vote: signer.Later, Reason: "not in my book yet"}
+			}
+			return signer.Verdict{Vote: signer.Later, Reason: FailedReason}
+		}
+	}
+	inFederationWith(t, nil, configure, func(t *testing.T, f *federation) {
+		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
+			_, err := n.Key(ctx, "key", nil)
+			return err
+		})
+		for _, want := range []string{"PROBLEM .*validator has failed", "OK all", "PROBLEM .*validator has failed"} {
+			_, _ = f.nodes[0].Sign(f.context(), signer.RequestParams{ // it expires
+				Key:      "key",
+				Payload:  signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)},
+				Deadline: time.Now().Add(time.Minute).UnixMilli(),
+			})
+			r, err := f.nodes[0].Report(f.context())
+			f.must(err)
+			wantDiagnoses(t, r, want)
+			step.Add(1)
+		}
+	})
+}

@@ -1,0 +1,140 @@
+package member
+
+import (
+	"cmp"
+	"strings"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+)
+
+// A remedy words the diagnosis of some waits; see [Report.word] for the placeholders. The first reason names its kind.
+type remedy struct {
+	level         pb.Diagnosis_Level
+	cause, action string
+	reasons       []pb.Wait_Reason
+}
+
+func when(level pb.Diagnosis_Level, cause, action string, reasons ...pb.Wait_Reason) remedy {
+	return remedy{level, cause, action, reasons}
+}
+
+func (r remedy) kind() string {
+	return strings.ToLower(strings.TrimPrefix(r.reasons[0].String(), "REASON_"))
+}
+
+// WaitReason returns the enum value that is named after a reason. A test checks that each built-in reason has one.
+func WaitReason(reason string) pb.Wait_Reason {
+	return cmp.Or(pb.Wait_Reason(pb.Wait_Reason_value["REASON_"+strings.ToUpper(reason)]), pb.Wait_REASON_MODULE)
+}
+
+const askDoctor = "if this lasts, {operators} must run 'frostfed doctor'"
+
+// remedies lists causes before their effects. A test lists the reasons that need no remedy.
+var remedies = []remedy{
+	when(levelProblem, "an unknown transaction has spent the federation's bitcoin",
+		"all operators must assume a stolen key until they can explain it, and then see 'frostfed "+
+			"admin resume --help'",
+		pb.Wait_REASON_UNKNOWN_SPEND),
+	when(levelProblem, "an unknown transaction has spent the fee reserve of the bonds",
+		"you must assume a stolen key, and withdraw your bond with 'frostfed member exit'",
+		pb.Wait_REASON_STATE_OUTPUT_SPENT),
+	when(levelProblem, "this member has stopped following the log",
+		"you must read the daemon's log, and start a corrected or newer program", pb.Wait_REASON_STOPPED),
+	when(levelProblem, "a local error holds up this member",
+		"you must fix the error that 'frostfed doctor' shows",
+		pb.Wait_REASON_LOCAL_PROBLEM, pb.Wait_REASON_KEYS_FAILED),
+	when(levelProblem, "this member's clock is wrong",
+		"you must correct it, and enable NTP", pb.Wait_REASON_OWN_CLOCK),
+	when(levelProblem, "this member's Bitcoin node is not ready",
+		"you must start it, let it sync, or correct [chain] in config.toml; 'frostfed doctor' shows which",
+		pb.Wait_REASON_BITCOIN_NODE),
+	when(levelProblem, "this member's Bitcoin node has dropped a final block",
+		"you must run 'frostfed admin pause', and compare the node with those of the other operators",
+		pb.Wait_REASON_DEEP_REORGANISATION),
+	when(levelProblem, "this member cannot publish the pool's files",
+		"you must make their folder writable, or free space on its disk", pb.Wait_REASON_PUBLISHING_FAILED),
+	when(levelProblem, "there is proof of cheating by {members}",
+		"the operators must check 'frostfed member evidence', and run 'frostfed member remove'",
+		pb.Wait_REASON_PROOF_TOO_LARGE),
+	when(levelProblem, "the departure of {members} would weaken the federation",
+		"the operators must run 'frostfed member admit --replace' or 'frostfed member remove'",
+		pb.Wait_REASON_TOO_FEW_MEMBERS),
+	when(levelProblem, "the federation has waited for {members} for days",
+		"the operators must run 'frostfed member admit --replace' or 'frostfed member remove'",
+		pb.Wait_REASON_MEMBER_OVERDUE),
+	when(levelWarning, "the clock of {members} differs from this member's",
+		"you and {operators} must compare clocks, and enable NTP", pb.Wait_REASON_PEER_CLOCK),
+	when(levelWarning, "the messages of {members} take more than their share of this member's time",
+		"if this lasts, {operators} must send less, or the others must run 'frostfed member remove'",
+		pb.Wait_REASON_OVER_SHARE),
+	when(levelWarning, "this member's Bitcoin node lacks blocks that the federation has read",
+		"if this lasts, you must check the node's connections, and compare its tip with the other operators",
+		pb.Wait_REASON_NODE_BEHIND, pb.Wait_REASON_CHAIN_FORK),
+	when(levelWarning, "this member has no room for more requests to sign",
+		"you must free disk space or end open requests; 'frostfed doctor' shows which", pb.Wait_REASON_SIGNER_LIMIT),
+	when(levelWarning, "this member has given up on a signature",
+		"you must read the daemon's log", pb.Wait_REASON_SIGNING_STOPPED),
+	when(levelWarning, "no block holds the deposit of {members}",
+		"{operators} must pay it once, as 'frostfed member bonds' shows", pb.Wait_REASON_DEPOSIT_MISSING),
+	when(levelWarning, "the fee reserve of the bonds is low",
+		"somebody must donate to the address that 'frostfed member bonds' shows", pb.Wait_REASON_FEE_RESERVE_LOW),
+	when(levelWarning, "the treasury does not cover a payout",
+		"somebody must pay into 'frostfed wallet address', or the operators must run 'frostfed payout cancel'",
+		pb.Wait_REASON_FUNDS),
+	when(levelWarning, "a limit keeps a payment's fee below the market",
+		"the operators must wait, raise policy.fee_max, or run 'frostfed payout bump'", pb.Wait_REASON_AT_LIMIT),
+	when(levelWarning, "a reorganisation has removed an input of a payment",
+		"the operators must not pay it in another way; see 'frostfed wallet abandon --help'",
+		pb.Wait_REASON_REORGANISED),
+	when(levelWarning, "too many payments are unconfirmed",
+		"the operators must wait for a block, or run 'frostfed payout bump'", pb.Wait_REASON_TOO_MANY_PAYMENTS),
+	when(levelWarning, "a spend exceeds what is left of this member's daily limit",
+		"you must wait, or raise policy.daily_limit and run 'frostfed admin reload'", pb.Wait_REASON_DAILY_LIMIT),
+	when(levelWarning, "the members' policies hold back a sweep or a payday",
+		"the operators must compare 'frostfed wallet limits', and look for a refusal in their daemons' logs",
+		pb.Wait_REASON_DRAFT_REFUSED, pb.Wait_REASON_PAYDAY_LIMIT),
+	when(levelWarning, "small payments are ignored during a flood",
+		"payers must send more, or the operators must run 'frostfed wallet import'", pb.Wait_REASON_DUST_FLOOD),
+	when(levelWarning, "somebody has paid a retired key",
+		"you must find the payer in 'frostfed wallet history', and give it a current address",
+		pb.Wait_REASON_RETIRED_KEY_PAID),
+	when(levelWarning, "the members have not agreed how to divide a mining reward",
+		"the operators must check their sources of shares; see 'frostfed pool rewards'",
+		pb.Wait_REASON_UNDECIDED, pb.Wait_REASON_CORRECTION),
+	when(levelWarning, "an upgrade waits for {members}",
+		"{operators} must install the new release; see docs/run/upgrade.md", pb.Wait_REASON_UPGRADE),
+	when(levelOK, "a key ceremony waits for {members}",
+		askDoctor,
+		pb.Wait_REASON_RECONFIGURATION, pb.Wait_REASON_KEY_GENERATION, pb.Wait_REASON_DEALINGS,
+		pb.Wait_REASON_TRANSCRIPT, pb.Wait_REASON_ACKNOWLEDGEMENTS, pb.Wait_REASON_KEY_PROOF,
+		pb.Wait_REASON_KEY_SHARE),
+	when(levelOK, "the bond of {members} is not locked yet",
+		"{operators} must keep the daemon running; see 'frostfed member bonds'", pb.Wait_REASON_APPLICANT_AT_GATE),
+	when(levelOK, "this member's validator has not decided yet",
+		"if this lasts, you must check the program in policy.external",
+		pb.Wait_REASON_SIGNER_RETRY, pb.Wait_REASON_VALIDATOR),
+	when(levelOK, "a request to sign waits for {members}",
+		"{operators} must answer it, or check the validator", pb.Wait_REASON_SIGNER_APPROVALS),
+	when(levelOK, "a signature waits for {members}",
+		askDoctor,
+		pb.Wait_REASON_SIGNERS, pb.Wait_REASON_SIGNATURE, pb.Wait_REASON_SIGNER_BINDING,
+		pb.Wait_REASON_SIGNER_SIGNATURES, pb.Wait_REASON_WILLS, pb.Wait_REASON_POOL_ADDRESS,
+		pb.Wait_REASON_ENDORSEMENTS_MISSING),
+	when(levelOK, "the federation waits for the members' Bitcoin nodes",
+		"if this lasts, all operators must run 'frostfed doctor'",
+		pb.Wait_REASON_CHAIN_BEHIND, pb.Wait_REASON_FEE_REPORTS, pb.Wait_REASON_IMPORT, pb.Wait_REASON_TRANSITION_DUE),
+	when(levelOK, "this member is fetching data that it has missed",
+		askDoctor, pb.Wait_REASON_BLOB, pb.Wait_REASON_LEDGER_ROWS),
+	when(levelOK, "a payment waits for a block",
+		"nobody must act, because its fee rises by itself", pb.Wait_REASON_UNCONFIRMED),
+	when(levelOK, "a payout's transaction was replaced",
+		"the operators must not pay it in another way; see 'frostfed payout list'", pb.Wait_REASON_REPLACED),
+	when(levelOK, "a payment is too small for its fee",
+		"the payees must wait for lower fees, or for more payments", pb.Wait_REASON_TOO_SMALL),
+	when(levelOK, "the federation is closing",
+		"the operators must finish 'Close a federation' in docs/run/members.md", pb.Wait_REASON_CLOSING),
+	when(levelOK, "this member is handing over",
+		"you must keep the daemon running", pb.Wait_REASON_RELEASE),
+	when(levelOK, "a module of the application is waiting",
+		"if this lasts, you must run 'frostfed doctor'", pb.Wait_REASON_MODULE),
+}
