@@ -1,6 +1,7 @@
 package memberpage
 
 import (
+	"encoding/hex"
 	"regexp"
 	"strconv"
 	"strings"
@@ -30,16 +31,24 @@ func TestPageIsHealthyOnlyWhileTheLogAdvances(t *testing.T) {
 	p := newPage(t)
 	p.cluster.Key("orders")
 	p.logIn("alice", pb.Right_RIGHT_ADMIN)
-	p.AwaitText("Healthy.", "4 of 4 online", "orders")
-	p.WantNoText("Balance", "Ledger", "Payouts", "regtest") // this federation holds no bitcoin
+	p.AwaitText("Healthy.", "4 of 4 online", "orders", "Recovery file")
+	p.WantNoText("Balance", "Ledger", "Payouts", "regtest", "treasury/") // this federation holds no bitcoin
 	p.CheckLayout("without-bitcoin")
+	api := p.cluster.Member("alice").Client()
+	payload := &pb.SigningRequest_Bip340_{Bip340: &pb.SigningRequest_Bip340{Message: make([]byte, 32)}}
+	r := &pb.SigningRequest{Key: "keys/orders", Payload: payload}
+	r, err := api.CreateSigningRequest(t.Context(), &pb.CreateSigningRequestRequest{SigningRequest: r})
+	p.check("request a signature", err)
+	r, err = api.WaitSigningRequest(t.Context(), &pb.WaitSigningRequestRequest{Name: r.Name})
+	p.check("sign", err)
 	p.Click("orders")
-	p.AwaitText("Public key", "tr(")
+	p.AwaitText("Public key", "tr(", "Signed", hex.EncodeToString(r.Result))
 	p.CheckLayout("key")
 	p.confirm("Close")
 
 	p.cluster.Stop("dave")
-	p.AwaitText("3 of 4 online", "If one more member goes offline")
+	p.AwaitText("3 of 4 online", "one more failure halts", "The operator of dave must", "last seen")
+	p.WantNoText("Healthy.")
 	p.cluster.Stop("carol")
 	p.AwaitText("Too few members are online.")
 	p.WantNoText("Healthy.")
@@ -53,7 +62,25 @@ func TestPageIsHealthyOnlyWhileTheLogAdvances(t *testing.T) {
 	p.cluster.Start("carol")
 	p.cluster.Start("alice")
 	p.logIn("alice", pb.Right_RIGHT_ADMIN)
-	p.AwaitText("Healthy.")
+	p.AwaitText("Without dave, one more failure")
+
+	ref := func(name string) []*pb.MemberRef { return []*pb.MemberRef{{Name: name, DisplayName: name}} }
+	node := func(name string, r pb.Member_Reachability) *pb.Member {
+		return &pb.Member{Name: name, DisplayName: name, Role: pb.Role_ROLE_MEMBER, Reachability: r}
+	}
+	nodes := []*pb.Member{
+		node("alice", pb.Member_REACHABILITY_SELF), node("bob", pb.Member_REACHABILITY_DIRECT),
+		node("carol", pb.Member_REACHABILITY_FORWARDED), node("dave", pb.Member_REACHABILITY_DIRECT),
+	}
+	nodes[2].Forwarders, nodes[3].Connection = ref("bob"), &pb.Connection{Path: pb.Connection_PATH_RELAYED}
+	p.overlay("ListMembers", &pb.ListMembersResponse{Members: nodes})
+	p.overlay("GetStatus", &pb.Status{Self: ref("alice")[0], Diagnoses: []*pb.Diagnosis{{
+		Level: pb.Diagnosis_LEVEL_PROBLEM, Kind: "stalled", Members: ref("bob"),
+		Cause: "the log stands still", Action: "the operator of bob must run 'frostfed status'",
+	}}})
+	p.AwaitText("online, not voting", "2 of 4 voting", "through bob", "by a relay")
+	p.await(`['direct', 'relayed', 'forwarded', 'idle'].every(c => document.querySelector('.routes > svg .' + c))`)
+	p.CheckLayout("stalled")
 }
 
 func TestRestartEndsTheSession(t *testing.T) {
@@ -85,7 +112,7 @@ func TestOperatorAdmitsANewcomer(t *testing.T) {
 	p.check("open", err)
 	t.Cleanup(func() { p.check("close", frank.Close()) })
 	p.logIn("frank", pb.Right_RIGHT_ADMIN)
-	p.AwaitText("Not admitted yet.")
+	p.AwaitText("This node is not admitted yet.")
 	p.WantNoText("New payout")
 	p.CheckLayout("outsider")
 
@@ -93,7 +120,8 @@ func TestOperatorAdmitsANewcomer(t *testing.T) {
 	admit := &pb.Proposal_AdmitMember_{AdmitMember: &pb.Proposal_AdmitMember{Card: string(card)}}
 	p.approve(p.propose("bob", &pb.Proposal{Change: admit}), "carol")
 	p.logIn("alice", pb.Right_RIGHT_APPROVE)
-	p.AwaitText("Admit a new member", "frank", string(card))
+	p.AwaitText("Admit a new member", "frank (fingerprint ")
+	p.WantNoText(string(card))
 	p.CheckLayout("admit")
 	p.Click("Reject")
 	p.confirm("Reject")
@@ -104,7 +132,7 @@ func TestOperatorAdmitsANewcomer(t *testing.T) {
 	p.CheckLayout("reconfiguration")
 
 	p.logIn("frank", pb.Right_RIGHT_ADMIN)
-	p.AwaitText("Admitted, but not a member yet.")
+	p.AwaitText("admitted, but not a member yet.")
 	p.WantNoText("New payout", "Pause signing")
 	p.CheckLayout("applicant")
 }
@@ -185,16 +213,17 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 		UnknownSpends: []*pb.WalletStatus_UnknownSpend{{Txid: txid, Height: 101}},
 	})
 	p.overlay("ListProposals", &pb.ListProposalsResponse{Proposals: all[9:10]})
-	p.overlay("GetStatus", &pb.Status{Waits: []*pb.Wait{
-		{Reason: pb.Wait_REASON_BITCOIN_NODE, EndingEvent: "the node answers: " + markup},
-		{Reason: pb.Wait_REASON_DEALINGS, EndingEvent: "3 members deal", Members: []*pb.MemberRef{hostile}},
+	p.overlay("GetStatus", &pb.Status{Diagnoses: []*pb.Diagnosis{
+		{Level: pb.Diagnosis_LEVEL_PROBLEM, Cause: "a theft by " + markup, Action: "run 'frostfed " + markup + "'"},
+		{Level: pb.Diagnosis_LEVEL_WARNING, Cause: "the Bitcoin node is not ready", Action: markup},
+		{Level: pb.Diagnosis_LEVEL_OK, Cause: "a key ceremony waits for " + hostile.DisplayName, Action: markup},
 	}, Pauses: []*pb.Status_Pause{{Member: hostile, Reason: markup}}})
 	p.overlay("ListLedgerEntries", &pb.ListLedgerEntriesResponse{LedgerEntries: []*pb.LedgerEntry{
 		{Account: "treasury", Kind: pb.LedgerEntry_KIND_UNKNOWN_SPEND, OutSat: 2_100_000_000_000_000, Txid: txid},
 		{Account: "hub", Kind: pb.LedgerEntry_KIND_MINING_REWARD, InSat: -312_500_000, Reversal: true, Txid: txid},
 		{Account: "hub", Kind: pb.LedgerEntry_KIND_MINING_REWARD, InSat: 312_500_000, ReversedBy: 2, Label: markup},
 	}})
-	p.AwaitText("An unknown transaction has spent", "The Bitcoin node is not ready", "Waiting until 3 members deal",
+	p.AwaitText("A theft by", "Unknown transactions", "The Bitcoin node is not ready", "A key ceremony waits",
 		"21,000,000.00000000", "−3.12500000")
 	p.WantNoText("Healthy.")
 	p.CheckLayout("problems")

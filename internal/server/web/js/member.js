@@ -9,7 +9,7 @@ import { inbox, notices, proposals } from './member/inbox.js';
 import { payouts } from './member/payouts.js';
 import { ledger } from './member/ledger.js';
 import { balance, receive, signing } from './member/wallet.js';
-import { keys, members } from './member/federation.js';
+import { backup, keys, members } from './member/federation.js';
 import { bonds } from './member/bonds.js';
 
 const alone = (title, body) => html`<main class="alone"><h1>${title}</h1>${body}</main>`;
@@ -30,8 +30,8 @@ function headline() {
   const yours = count ? html`<span class="act">${plural(count, noun + ' waits', noun + 's wait')} for you.</span>`
     : notices().length ? html`<span class="act">A notice waits for you.</span>`
       : html`<span class="soft">No proposal waits for you.</span>`;
-  return html`<h1 aria-live="polite"><span class=${tone}>${text}</span> ${isMember() ? yours : ''}</h1>
-    <p class="lead">${why}</p>`;
+  return html`<h1 aria-live="polite"><span class=${tone}>${text}</span></h1>
+    <p class="lead">${why}</p>${isMember() ? html`<p class="due" aria-live="polite">${yours}</p>` : ''}`;
 }
 
 function overview() {
@@ -48,7 +48,8 @@ function overview() {
     <main class="grid">
       <div class="now">${headline()}<div ?inert=${stale}>${problems()}${proposals()}${waits()}</div></div>
       <div class="books" ?inert=${stale}>${payouts()}${ledger()}</div>
-      <div class="side" ?inert=${stale}>${balance()}${receive()}${members()}${bonds()}${signing()}${keys()}</div>
+      <div class="side" ?inert=${stale}>
+        ${balance()}${receive()}${members()}${bonds()}${signing()}${backup()}${keys()}</div>
     </main>`;
 }
 

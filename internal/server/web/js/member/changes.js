@@ -1,6 +1,6 @@
 // One description for each kind of proposal, with all that an operator needs to review it.
 import { html } from '../../third_party/lit-html/lit-html.js';
-import { btc, int, plural } from '../format.js';
+import { btc, capital, int, plural } from '../format.js';
 import { call, listAll } from '../api.js';
 import { refresh, state } from './state.js';
 import { facts, foreign, hex, idOf, mono, payeeTable, quoted, scrolling, sum } from './parts.js';
@@ -73,11 +73,10 @@ const CHANGES = {
   admitMember: (c, p) => ({
     title: c.replaces ? html`Replace ${member(c.replaces)} with a new member` : 'Admit a new member',
     effect: 'The newcomer gets a share of every key, and a vote.',
-    body: html`${facts(
-      p.description && ['Description', foreign(p.description)],
-      ['Card', mono(c.card)])}
-      <p class="soft">Anybody can choose any name. Compare the whole card with the newcomer, over a channel that you
-        trust.</p>`,
+    body: html`<p><b>${foreign(capital(p.description))}</b></p>
+      <p class="soft">Anybody can choose any name. Have the newcomer read you the fingerprint that
+        <code>frostfed admin card</code> prints, over a channel that you trust.</p>
+      <details><summary>The whole card</summary>${mono(c.card)}</details>`,
   }),
   closePool: () => ({
     title: 'Close the pool',

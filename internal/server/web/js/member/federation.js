@@ -1,12 +1,11 @@
-// The members, the routes on which this member reaches them, and the keys.
+// The members, the routes on which this member reaches them, the recovery file and the keys.
 import { html } from '../../third_party/lit-html/lit-html.js';
-import { pips, short } from '../format.js';
+import { dateTime, pips, short } from '../format.js';
+import { call } from '../api.js';
 import { state } from './state.js';
 import { badge, copyButton, enumText, facts, foreign, hex, idOf, mono, quoted, who } from './parts.js';
 import { closeButton, show } from './dialog.js';
-
-const isSelf = m => m.name === state.status.self.name;
-const answers = m => ['self', 'direct', 'forwarded'].includes(enumText(m.reachability));
+import { PATHS, answers, drawing, holdsUpLog, isSelf, mark, pathOf } from './routes.js';
 
 const CAUSES = {
   CAUSE_LEFT: 'asked to leave', CAUSE_CHEATED: 'cheated', CAUSE_SILENT: 'offline for too long',
@@ -17,13 +16,18 @@ const CAUSES = {
 function route(m) {
   if (isSelf(m)) return 'you';
   if (m.role === 'ROLE_DEPARTED') return '';
-  if (!answers(m)) return html`<span class="warn">${enumText(m.reachability)}</span>`;
+  if (!answers(m)) {
+    const seen = m.connection?.lastSeenTime;
+    return html`<span class="warn">${enumText(m.reachability)}</span>
+      ${seen ? html`<small>last seen ${dateTime(seen)}</small>` : ''}`;
+  }
+  if (holdsUpLog(m)) return html`<span class="bad">online, not voting</span>`;
   const ms = parseFloat(m.roundTrip) * 1000, time = isNaN(ms) ? '' : ms < 1 ? ', < 1 ms' : `, ${Math.round(ms)} ms`;
-  return html`${m.forwarders.length ? html`through ${who(m.forwarders)}` : 'direct'}${time}`;
+  return html`${m.forwarders.length ? html`through ${who(m.forwarders)}` : PATHS[pathOf(m)]}${time}`;
 }
 
 const memberRow = m => html`<li>
-  <span class="dot ${m.role === 'ROLE_DEPARTED' ? '' : answers(m) ? 'on' : 'off'}"></span>
+  <span class="dot ${mark(m)}"></span>
   <span class="grow"><b title=${idOf(m.name)}>${foreign(m.displayName)}</b>
     ${m.role === 'ROLE_MEMBER' ? '' : badge(enumText(m.role))}
     ${m.causes.length ? html`<small>${m.causes.map(c => CAUSES[c] ?? enumText(c)).join(', ')}</small>` : ''}</span>
@@ -33,13 +37,25 @@ export function members() {
   const { threshold, members: committee = [], reachableCount = 0, number = 0 } = state.status.committee ?? {};
   if (!state.members.length) return '';
   const sorted = state.members.toSorted((a, b) => a.displayName.localeCompare(b.displayName));
+  const idle = sorted.filter(holdsUpLog).length, active = reachableCount - idle;
   return html`<section class="members" aria-labelledby="members-title">
     <div class="head"><h2 id="members-title">Members</h2>
-      ${committee.length ? html`<span class="soft">${pips(reachableCount, 0, committee.length, threshold)}
-        ${reachableCount} of ${committee.length} online, ${threshold} needed</span>` : ''}</div>
+      ${committee.length ? html`<span class="soft">${pips(active, 0, committee.length, threshold)}
+        ${active} of ${committee.length} ${idle ? 'voting' : 'online'}, ${threshold} needed</span>` : ''}</div>
+    ${drawing(sorted)}
     <ul class="lines">${sorted.map(memberRow)}</ul>
     <p class="foot">Committee ${number} of federation ${short(state.status.federationId, 8, 4)}</p>
   </section>`;
+}
+
+export function backup() {
+  const { checksum, serial, copyPath, copyFailure } = state.status.recovery ?? {};
+  return !checksum ? '' : html`<section aria-labelledby="backup-title">
+    <div class="head"><h2 id="backup-title">Backup</h2></div>
+    <dl class="sums"><dt>Recovery file</dt><dd>serial ${serial}, ${short(checksum, 8, 4)}</dd>
+      <dt>Its copy</dt><dd>${!copyPath ? html`<span class="warn">none; set recovery_copy</span>`
+        : copyFailure ? html`<span class="bad">stale</span>` : 'current'}</dd></dl>
+    ${copyPath && copyFailure ? html`<p class="foot">${foreign(copyFailure)}</p>` : ''}</section>`;
 }
 
 export const SUITES = {
@@ -47,18 +63,31 @@ export const SUITES = {
   SUITE_P256: 'P-256', SUITE_SECP256K1: 'secp256k1 (RFC 9591)',
 };
 
-const showKey = key => show(html`Key ${quoted(idOf(key.name))}`, () => html`
+/** Shows the last signatures that this member has requested. The API lists the oldest first, so one page must do. */
+async function signatures(key) {
+  if (key.kind === 'KIND_TREASURY') return '';
+  const filter = `state = STATE_SIGNED AND key = ${JSON.stringify(key.name)}`;
+  const list = await call('ListSigningRequests', { filter, pageSize: 500 }).catch(() => null);
+  if (!list || list.nextPageToken) return html`<p class="foot">Its signatures: <code>frostfed sign list</code></p>`;
+  const result = r => r.result && (r.bip340 || r.rfc9591) ? mono(hex(r.result))
+    : html`<code>frostfed sign show ${idOf(r.name)}</code>`;
+  return facts(...list.signingRequests.slice(-3).reverse().map(r => [`Signed ${dateTime(r.endTime)}`, result(r)]));
+}
+
+const showKey = (key, signed) => show(html`Key ${quoted(idOf(key.name))}`, () => html`
   ${facts(
     ['Signs', key.kind === 'KIND_TREASURY' ? 'only approved transactions' : 'whatever enough validators approve'],
     ['Scheme', SUITES[key.suite]],
     ['Public key', mono(hex(key.publicKey))],
     key.outputDescriptor && ['Descriptor', mono(key.outputDescriptor)],
     ['First held by', `committee ${key.firstCommittee}`])}
+  ${signed}
   <div class="row">${copyButton('Copy the public key', hex(key.publicKey))}${closeButton()}</div>`);
 
 const keyRow = key => html`<li>
   <span class="grow">${key.state === 'STATE_USABLE'
-    ? html`<button class="link" @click=${() => showKey(key)}>${foreign(idOf(key.name))}</button>`
+    ? html`<button class="link" @click=${async () => showKey(key, await signatures(key))}>
+      ${foreign(idOf(key.name))}</button>`
     : html`<b>${foreign(idOf(key.name))}</b>
       ${badge(enumText(key.state), key.state === 'STATE_RETIRED' ? '' : 'act')}`}</span>
   <span class="soft">${key.kind === 'KIND_TREASURY' ? 'treasury' : SUITES[key.suite]}${

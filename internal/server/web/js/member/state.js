@@ -93,7 +93,8 @@ async function load() {
     loadRequests(),
     loadMoney(status),
   ]);
-  return { status, members, keys, proposals, ...requests, ...money };
+  const used = keys.filter(k => money.wallet || k.kind !== 'KIND_TREASURY');
+  return { status, members, keys: used, proposals, ...requests, ...money };
 }
 
 const delay = ms => new Promise(resolve => setTimeout(resolve, ms));
