@@ -40,15 +40,15 @@ const (
 
 const _ = uint(maxQueued - MaxFrame) // a burst below one frame would stop everything
 
-// pay charges a source for the frame with sequence number seq, which must already be marked in the window. After a
-// restart this node does not know which frames it has seen, so an attacker could replay old frames to exhaust the
-// source's budget. A frame that arrives after a frame with a higher number may therefore spend only the upper half of
-// the bucket.
-func (s *source) pay(now protocols.Time, seq uint64, size int64) bool {
-	if late := seq+1 < s.window.Next(); late && s.bucket.Left(now) < sourceBurst/2 {
-		return false
+// canAfford reports whether a source has the budget for a fresh frame, and charges nothing. After a restart this node
+// does not know which frames it has seen, so an attacker could replay old frames to exhaust the source's budget. A
+// frame that arrives after a frame with a higher number may therefore spend only the upper half of the bucket.
+func (s *source) canAfford(now protocols.Time, f *frame, size int) bool {
+	bucket := s.bucket // a copy, because an unverified frame must leave no trace
+	if late := f.incarnation == s.incarnation && f.seq < s.window.Next(); late {
+		size = sourceBurst / 2
 	}
-	return s.bucket.Take(now, size)
+	return bucket.Left(now) >= int64(size)
 }
 
 // queued is a frame that waits to be sent, with its next hops.

@@ -73,9 +73,8 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		s.incarnation, s.window = f.incarnation, protocols.NewWindow(windowSize)
 	}
 	s.window.Mark(f.seq)
-	if f.kind != kindLinkState && !s.pay(now, f.seq, int64(len(raw))) {
-		m.stats.OverBudget++
-		return e
+	if f.kind != kindLinkState {
+		s.bucket.Spend(now, int64(len(raw)))
 	}
 	m.stats.Accepted++
 	switch {
@@ -133,8 +132,7 @@ func (m *Machine) worthChecking(now protocols.Time, n *neighbour, s *source, f *
 	if f.kind == kindLinkState && f.incarnation == s.linkIncarnation && f.seq <= s.linkSeq {
 		return false
 	}
-	budget := s.bucket // a copy: the source is not charged yet
-	affordable := budget.Left(now) >= int64(size)
+	affordable := s.canAfford(now, f, size)
 	if f.kind == kindLinkState {
 		affordable = n.links.Take(now, 1)
 	}

@@ -809,3 +809,17 @@ func TestWorkOfOneMember(t *testing.T) {
 		}
 	}
 }
+
+// A neighbour pays for the time of a frame that is not accepted (E7). So a source must not be able to make an honest
+// forwarder deliver frames that are verified and then refused.
+func TestLateFrameOverBudgetIsNotVerified(t *testing.T) {
+	w := newWorld(t, 22, 3).line(3)
+	m := w.nodes[2].Machine
+	m.sources[0].bucket.Spend(w.Now, sourceBurst/2)
+	for seq := uint64(1000); seq > 990; seq-- {
+		w.step(1, 2, w.frame(0, frame{dst: 2, route: []uint16{0, 1, 2}, seq: seq}))
+	}
+	if s := m.Stats(); s.Checked != s.Accepted || w.arrived(2, 0, "body") != 1 {
+		t.Errorf("%d frames were verified and refused, want none, and only the first to arrive", s.Checked-s.Accepted)
+	}
+}

@@ -25,9 +25,8 @@ func TestMutants(t *testing.T) {
 	}
 	s.window.Mark(f.seq)
 `
-	const charged = `	if f.kind != kindLinkState && !s.pay(now, f.seq, int64(len(raw))) {
-		m.stats.OverBudget++
-		return e
+	const charged = `	if f.kind != kindLinkState {
+		s.bucket.Spend(now, int64(len(raw)))
 	}
 `
 	const anyKey = `	var state *noise.HandshakeState
@@ -108,7 +107,7 @@ func TestMutants(t *testing.T) {
 			[]mutant.Patch{
 				{"protocols/overlay/forward.go", verified + marked + charged, charged + verified + marked}}},
 		{"overlay: late frames may spend the whole budget", "protocols/overlay", "KeptFrames", []mutant.Patch{
-			{"protocols/overlay/budget.go", "late && s.bucket.Left", "late && false && s.bucket.Left"}}},
+			{"protocols/overlay/budget.go", "; late {", "; late && false {"}}},
 		{"overlay: the previous hop of a route is not checked", "protocols/overlay", "ForwardingRule", []mutant.Patch{
 			{"protocols/overlay/forward.go", "if i < 1 || f.route[i-1] != at {", "if i < 1 {"}}},
 		{"overlay: a link counts if one end claims it", "protocols/overlay", "LinkStates|Byzantine", []mutant.Patch{
