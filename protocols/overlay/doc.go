@@ -19,7 +19,8 @@
 //
 //	routed      goes to one member, along a route that the source has chosen
 //	flood       goes to one member, through all members
-//	short flood is a flood that the destination's neighbours pass only to the destination
+//	short flood is a flood that is not forwarded to the source's neighbours, and that the
+//	            destination's neighbours pass only to the destination
 //	link state  lists the source's neighbours, and goes to all members; it is not forwarded to
 //	            those neighbours, which have it from the source
 //
@@ -50,8 +51,8 @@
 //
 //	0       the route with the fewest failures, and among those the cheapest
 //	1       all disjoint routes: b+1, but at least two and at most four
-//	2       a short flood, which is also used if no route is known
-//	3, ...  a flood
+//	2, 3    a short flood, which is also used if no route is known
+//	4, ...  a flood
 //
 // Acknowledgements are not acknowledged, so a member that only acknowledges would never escalate. Instead, the waiting
 // member floods its message, and the receiver replies to a flood with a flood of the same kind.

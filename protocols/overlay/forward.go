@@ -77,7 +77,7 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		s.bucket.Spend(now, int64(len(raw)))
 	}
 	m.stats.Accepted++
-	switch {
+	switch isShort := f.kind == kindShortFlood || f.kind == kindShortReply; {
 	case f.kind == kindLinkState: // link states have their own budget
 		m.handleLinkState(now, receivedLinkState{f, raw, at}, &e)
 	case f.dst == m.self:
@@ -91,10 +91,13 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 			p.floodedAt, p.fullyAt = now, now
 		}
 		e.Out = append(e.Out, Delivered{From: m.members[f.src].ID, Body: f.body})
-	case (f.kind == kindShortFlood || f.kind == kindShortReply) && m.neighbours[f.dst].up:
+	case isShort && m.neighbours[f.dst].up:
 		// This member's own link completes every honest path that leads here, so no other neighbour needs a copy.
 		m.stats.Forwarded++
 		m.enqueue(f.src, raw, f.dst)
+	case isShort: // the source's neighbours have the frame from the source
+		m.stats.Forwarded++
+		m.enqueue(f.src, raw, slices.DeleteFunc(m.upExcept(at), s.claims)...)
 	case f.kind != kindRouted:
 		m.stats.Forwarded++
 		m.enqueue(f.src, raw, m.upExcept(at)...)

@@ -331,6 +331,24 @@ func TestMissingLinkCausesNoFlood(t *testing.T) {
 	}
 }
 
+// The node stops just after the first link states, so the routes to it stay for almost five seconds.
+func TestStoppedNodeCostsEachLinkAFewFrames(t *testing.T) {
+	const n = 8
+	w, frames := newNetwork(t, n, upTo(n)), 0
+	eachPair(upTo(n), func(i, j int) { w.link(i, j) })
+	w.run(joinDelay + 10*latency).tamper = func(f frame) []frame {
+		if f.protocol == protocols.Overlay {
+			frames++
+		}
+		return []frame{f}
+	}
+	w.kill(0)
+	const most = 4 * (n - 1) * (n - 2) // a routed handshake, two short floods and a link state
+	if w.run(9 * second); frames > most {
+		t.Errorf("the overlay took %d frames, want at most %d", frames, most)
+	}
+}
+
 func TestNodeWithoutARouteCausesNoFlood(t *testing.T) {
 	w := newNetwork(t, 3, upTo(3)).link(0, 1, 2, 0).run(3 * second)
 	w.kill(2) // node 0 begins a handshake, because node 1 still claims its link
