@@ -21,7 +21,7 @@ const (
 	// shareRate is how much of each second the loop may spend on a peer, after shareBurst. It does not shrink with the
 	// number of peers, because one honest proposer can cause most of the work.
 	shareRate  = time.Second / 2
-	shareBurst = time.Second
+	shareBurst = 2 * maxCharge
 
 	// faultFactor multiplies the cost of a frame that shows a fault of its author.
 	faultFactor = 10

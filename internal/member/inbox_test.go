@@ -25,7 +25,7 @@ func TestPeersShareTheLoopByTime(t *testing.T) {
 		"faulty":          {"a": {cost: 5, isFaulty: true, want: 5}, "b": {cost: 5, want: 50}},
 		"different costs": {"a": {cost: 2, want: 33}, "b": {cost: 20, want: 33}, "c": {cost: 200, want: 33}},
 	} {
-		const duration = 100_000
+		const duration = 200_000
 		in, used := newInbox(), make(map[module.MemberID]protocols.Time)
 		for id := range flooders {
 			in.put(0, p2p.Frame{From: id})
@@ -74,7 +74,7 @@ func TestForwarderDoesNotPayForTheSource(t *testing.T) {
 	for range maxLaneBytes >> 16 {
 		in.put(0, p2p.Frame{From: "forwarder", Protocol: protocols.Overlay, Body: make([]byte, 1<<16)})
 	}
-	for range 2 {
+	for range 3 {
 		in.charge(0, in.next(0), "source", time.Hour, nil)
 	}
 	in.put(0, p2p.Frame{From: "forwarder", Protocol: protocols.Log})
@@ -85,7 +85,18 @@ func TestForwarderDoesNotPayForTheSource(t *testing.T) {
 		t.Errorf("the waits are %v, want one for the source", waits)
 	}
 	if !in.isOverdrawn(1999, "source") || in.isOverdrawn(2000, "source") || in.waits(overShareFor) != nil {
-		t.Error("the debt of two measurements does not last 2 s, or the wait does not end")
+		t.Error("the debt of three measurements does not last 2 s, or the wait does not end")
+	}
+}
+
+// TestSuspensionOfTheProcessBlamesNoPeer checks rule E7.
+func TestSuspensionOfTheProcessBlamesNoPeer(t *testing.T) {
+	in := newInbox()
+	for _, cost := range []time.Duration{time.Hour, maxBatchTime} {
+		in.charge(0, p2p.Frame{From: "a"}, "a", cost, nil)
+	}
+	if in.isOverdrawn(0, "a") || in.waits(0) != nil {
+		t.Error("one long measurement delays or names the peer")
 	}
 }
 
@@ -114,8 +125,9 @@ func TestFullLaneKeepsTheStateOfTheLink(t *testing.T) {
 
 // overdraw leaves a peer without a budget for about two seconds.
 func overdraw(in *inbox, now protocols.Time, id module.MemberID) {
-	in.charge(now, p2p.Frame{From: id}, id, shareBurst, nil)
-	in.charge(now, p2p.Frame{From: id}, id, 2*shareRate, nil)
+	for range shareBurst/maxCharge + 1 {
+		in.charge(now, p2p.Frame{From: id}, id, maxCharge, nil)
+	}
 }
 
 // TestLoopNamesAndDelaysOnlyThePeerOverItsShare checks rule E7 in a running member.
