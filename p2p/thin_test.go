@@ -1,3 +1,4 @@
+//nolint:forbidigo // time.Sleep only moves the clock of synctest
 package p2p
 
 import (

@@ -49,8 +49,8 @@ type Client struct {
 const maxCalls = 100
 
 // Dial returns a client of a target. Like [New], it connects for each call, so there is nothing to close. It sends the
-// token only over a socket, over loopback or over TLS, uses no proxy, and follows no redirect. While 100 calls or streams
-// are in progress, further calls wait until their contexts end or there is room.
+// token only over a socket, over loopback or over TLS, uses no proxy, and follows no redirect. While 100 calls or
+// streams are in progress, further calls wait until their contexts end or there is room.
 func Dial(t Target, options ...connect.ClientOption) (*Client, error) {
 	transport, base := &http.Transport{DisableKeepAlives: true}, t.Address
 	if filepath.IsAbs(t.Address) {

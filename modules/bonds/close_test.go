@@ -212,7 +212,7 @@ func TestClosingOverlooksNoMoney(t *testing.T) {
 	w.mine(1)
 	w.wantClosed()
 
-	owed := bitcoin.Sat(amount)
+	owed := amount
 	w.app().bonds.SetPool(func() bitcoin.Sat { return owed })
 	if _, isDone := w.app().bonds.Closing(); isDone {
 		t.Error("the closing is done while miners are unpaid")

@@ -88,8 +88,8 @@ func cancel[T interface{ GetCancellation() pb.Cancellation }](
 	}
 	if payout, ok := any(target).(*pb.Payout); ok && partialCancellation(payout) != "" {
 		return cli.Hinted(errors.New("the payout was "+partialCancellation(payout)),
-			cli.QuoteCommand("frostfed", "payout", "show", id)+
-				` shows which rows were paid; pay the others again only when the state is "partly paid"`)
+			`%s shows which rows were paid; pay the others again only when the state is "partly paid"`,
+			cli.QuoteCommand("frostfed", "payout", "show", id))
 	}
 	if target.GetCancellation() == pb.Cancellation_CANCELLATION_FAILED {
 		return cli.Hinted(errors.New("the cancellation came too late: another transaction has confirmed first"),
