@@ -6,6 +6,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
+	"slices"
 
 	"github.com/btcsuite/btcd/blockchain"
 	"github.com/btcsuite/btcd/btcutil/v2"
@@ -17,6 +19,9 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/pool"
 )
+
+// maxWeights bounds the rows of an answer. A row has under 100 bytes, and a member reads 200 MiB.
+const maxWeights = 2_000_000
 
 var (
 	errUnknown = errors.New("the pool has not found this block, or has not logged it yet")
@@ -54,11 +59,23 @@ func (c *Counter) answer(ctx context.Context, hash chainhash.Hash) ([]byte, erro
 	if err := w.moveTo(&c.journal, position+1); err != nil {
 		return nil, err
 	}
+	return c.store(hash, block.Transactions[0], c.byAddress(&w, maxWeights))
+}
+
+// byAddress adds up a window's work by address, and keeps at most limit of the largest sums. The logins that cannot be
+// paid share the row "". So no miner can make an answer too large for the members, with long logins or with many.
+func (c *Counter) byAddress(w *window, limit int) map[string]uint64 {
 	weights := make(map[string]uint64)
 	for login, work := range w.weights {
-		weights[c.logins[login].name] = uint64(work)
+		weights[c.logins[login].address] += uint64(work)
 	}
-	return c.store(hash, block.Transactions[0], weights)
+	if excess := len(weights) - limit; excess > 0 {
+		byWork := func(a, b string) int { return cmp.Or(cmp.Compare(weights[a], weights[b]), cmp.Compare(a, b)) }
+		for _, address := range slices.SortedFunc(maps.Keys(weights), byWork)[:excess] {
+			delete(weights, address)
+		}
+	}
+	return weights
 }
 
 func (c *Counter) stored(hash chainhash.Hash) (answer []byte, err error) {

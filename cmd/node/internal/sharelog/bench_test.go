@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/frostfed/frostfed/bitcoin"
 )
 
 var shareCount = flag.Int("shares", 1_000_000, "shares that BenchmarkFollow logs; each takes 570 bytes of disk")
@@ -18,8 +16,7 @@ func BenchmarkFollow(b *testing.B) {
 	const perJob, perWrite = 10_000, 500 // Larger writes would take more memory than the counter.
 	miners := make([]string, 10_000)
 	for i := range miners {
-		hash := hashOf(i)
-		miners[i] = must(bitcoin.EncodeAddress(bitcoin.Regtest, append([]byte{0, 20}, hash[:20]...)))
+		miners[i] = minerOf(i)
 	}
 	timed := func(unit string, f func()) {
 		start := time.Now()

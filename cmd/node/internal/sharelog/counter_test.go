@@ -110,6 +110,11 @@ func (r *rig) get(path string) string {
 
 func hashOf(n int) chainhash.Hash { return chainhash.HashH(bigEndian(uint64(n))) }
 
+func minerOf(n int) string {
+	hash := hashOf(n)
+	return must(bitcoin.EncodeAddress(bitcoin.Regtest, append([]byte{0, 20}, hash[:20]...)))
+}
+
 // line returns share number n as ckpool logs it. Its time is n milliseconds after the start of synctest's clock.
 func line(n int, login string, difficulty float64, isAccepted bool) string {
 	return fmt.Sprintf(`{"workinfoid": 7724291127561420802, "clientid": 4, "enonce1": "df31326b", `+
@@ -136,7 +141,11 @@ func TestRecordingGivesTheRecordedWeightsAndThePage(t *testing.T) {
 			block := recordedBlock(height)
 			r.cfg.Block = func(context.Context, chainhash.Hash) (*wire.MsgBlock, error) { return block, nil }
 			want := must(poolnode.Parse(must(os.ReadFile(fmt.Sprintf("testdata/answer-%d.json", height)))))
-			got := r.wantWeights(block.BlockHash(), want.Weights)
+			sums := make(map[string]uint64)
+			for login, work := range want.Weights {
+				sums[r.addressOf(login)] += work
+			}
+			got := r.wantWeights(block.BlockHash(), sums)
 			reward := pool.Reward{Network: bitcoin.Regtest, Outputs: block.Transactions[0].TxOut}
 			table := must(reward.Credit(got.Shares))
 			credit := table.Find(pool.ParseAccount(bitcoin.Regtest, recordedMiner)).Amount
@@ -168,7 +177,7 @@ func TestSumsEqualACountFromScratch(t *testing.T) {
 	for job := range 4 {
 		var texts [2]strings.Builder
 		for range batch {
-			login, difficulty := fmt.Sprint(recordedMiner, ".", random.IntN(9)), random.Uint64N(6)
+			login, difficulty := minerOf(random.IntN(9)), random.Uint64N(6)
 			texts[random.IntN(2)].WriteString(line(len(work), login, float64(max(1, difficulty)), difficulty > 0))
 			logins, work = append(logins, login), append(work, difficulty*finestScale)
 		}
@@ -193,7 +202,31 @@ func TestSumsEqualACountFromScratch(t *testing.T) {
 func TestWindowOfMainnetDoesNotOverflow(t *testing.T) {
 	r := newRig(t, 1e15)
 	r.write(0, line(0, recordedMiner, 1e300, true)+line(1, "b", 1e14, true))
-	r.wantWeights(hashOf(1), map[string]uint64{recordedMiner: 9e17, "b": 1e17})
+	r.wantWeights(hashOf(1), map[string]uint64{recordedMiner: 9e17, "": 1e17})
+}
+
+// An answer is stored for good, so one that is too large for the members would never be credited.
+func TestMinerCannotInflateAnAnswer(t *testing.T) {
+	r, padding := newRig(t, 99), strings.Repeat("<", 80)
+	r.write(0, plain(0)+line(1, recordedMiner+padding, 2, true)+line(2, padding, 1, true)+line(3, "a", 1, true)+
+		line(4, minerOf(0), 1, true))
+	r.wantWeights(hashOf(4), map[string]uint64{recordedMiner: 3e6, "": 2e6, minerOf(0): 1e6})
+	if got := r.byAddress(&r.window, 1); !maps.Equal(got, plainWeights(3)) {
+		t.Errorf("byAddress = %v, want only the largest sum", got)
+	}
+}
+
+func TestShareWithoutWorkDoesNotStopTheCount(t *testing.T) {
+	r := newRig(t, 9)
+	r.write(0, line(0, "a", 0, true)+plain(1))
+	r.wantWeights(hashOf(1), plainWeights(1))
+}
+
+func TestTornLineIsReportedAfterTheClockWentBack(t *testing.T) {
+	r := newRig(t, 9)
+	r.write(0, plain(0)[:99])
+	check(os.Chtimes(r.path(0), time.Time{}, time.Now().Add(time.Hour)))
+	r.wantError(hashOf(0), "is truncated")
 }
 
 func TestDamagedLogGivesAReasonAndNoWeights(t *testing.T) {
@@ -241,6 +274,7 @@ func TestEarlierSharesAreAwaited(t *testing.T) {
 		r.write(1, line(2, recordedMiner, 1, false)) // a stale share that is a block
 		r.wantError(hashOf(2), errUnknown.Error())
 		r.write(0, plain(0)+plain(1)[:99])
+		check(os.Chtimes(r.path(0), time.Time{}, time.Now())) // The file system has the real clock.
 		time.Sleep(2 * settleTime)
 		r.wantError(hashOf(2), errUnknown.Error())
 		r.write(0, plain(1)[99:])

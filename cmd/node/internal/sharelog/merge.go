@@ -22,13 +22,13 @@ const (
 // merge appends the log's new shares to the journal. It keeps the order within each file, and always takes the file
 // whose next share is the oldest. So the result does not depend on when the counter polls.
 func (c *Counter) merge(ctx context.Context, now time.Time) error {
-	queue, err := c.queue(now)
+	queue, err := c.queue()
 	for err == nil && len(queue) > 0 && now.Sub(queue[0].share.time) >= settleTime {
 		r := queue[0]
 		if err = c.count(r); err != nil {
 			break
 		}
-		if err = cmp.Or(ctx.Err(), r.next(now)); r.line == nil {
+		if err = cmp.Or(ctx.Err(), r.next()); r.line == nil {
 			r.close()
 			queue = queue[1:]
 			continue
@@ -52,14 +52,14 @@ func byNextShare(a, b *reader) int {
 
 // queue returns a reader for each file with new shares, ordered by the first of them. The readers are closed, because
 // a log can have more files than a process may open.
-func (c *Counter) queue(now time.Time) ([]*reader, error) {
+func (c *Counter) queue() ([]*reader, error) {
 	readers, err := c.survey()
 	if err != nil {
 		return nil, err
 	}
 	var queue []*reader
 	for _, r := range readers {
-		err := r.next(now)
+		err := r.next()
 		r.close()
 		switch {
 		case err != nil:

@@ -47,7 +47,7 @@ func (r *reader) checkCounted() error {
 }
 
 // next reads the first uncounted line. The previous line must have been counted.
-func (r *reader) next(now time.Time) (err error) {
+func (r *reader) next() (err error) {
 	offset := r.counted.Size
 	if offset == r.size && offset > 0 { // ckpool creates a file only to write a line, so an empty file lacks one.
 		r.line = nil
@@ -61,7 +61,7 @@ func (r *reader) next(now time.Time) (err error) {
 		r.lines = bufio.NewReader(io.NewSectionReader(r.file, offset, r.size-offset))
 	}
 	switch r.line, err = r.lines.ReadBytes('\n'); {
-	case errors.Is(err, io.EOF) && now.Sub(r.counted.Modified) < maxDelay:
+	case errors.Is(err, io.EOF) && time.Since(r.counted.Modified).Abs() < maxDelay:
 		return errHalfWritten
 	case errors.Is(err, io.EOF):
 		return r.badLine("is truncated")

@@ -49,5 +49,5 @@ func parseShare(line []byte) (s share, ok bool) {
 		return s, true
 	}
 	s.login, s.difficulty = fields.Username, fields.Diff
-	return s, s.difficulty > 0 && s.hashText != ""
+	return s, s.difficulty >= 0 && s.hashText != ""
 }
