@@ -229,6 +229,15 @@ func TestTornLineIsReportedAfterTheClockWentBack(t *testing.T) {
 	r.wantError(hashOf(0), "is truncated")
 }
 
+func TestCopiedFileDoesNotCountTwice(t *testing.T) {
+	r := newRig(t, 9)
+	r.write(0, plain(0)+plain(1))
+	r.write(1, plain(0))
+	r.wantError(hashOf(1), "repeats")
+	check(os.Remove(r.path(1)))
+	r.wantWeights(hashOf(1), plainWeights(2))
+}
+
 func TestDamagedLogGivesAReasonAndNoWeights(t *testing.T) {
 	intact := plain(0) + plain(1)
 	for reason, content := range map[string]string{

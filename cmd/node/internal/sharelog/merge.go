@@ -1,6 +1,7 @@
 package sharelog
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -74,6 +75,11 @@ func (c *Counter) queue() ([]*reader, error) {
 		}
 	}
 	slices.SortFunc(queue, byNextShare)
+	for i := 1; i < len(queue); i++ {
+		if a, b := queue[i-1], queue[i]; bytes.Equal(a.line, b.line) { // A line names its job, so no miner causes this.
+			return nil, hint.New("the share log's file "+b.name+" repeats "+a.name, "remove the copy")
+		}
+	}
 	return queue, nil
 }
 
