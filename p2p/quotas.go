@@ -30,7 +30,7 @@ type quota struct {
 //
 // The peer of a new connection is unknown until the handshake ends. Until then, the connection counts against the
 // members' quota if a member is known at its IP address, and against the non-members' quota otherwise. A circuit
-// has its relay's address, so there the source counts that the relay names.
+// has its relay's address, so it is classified by the source that the relay names.
 type quotas struct {
 	network.ResourceManager // members.peers; it serves the scopes that belong to no peer
 

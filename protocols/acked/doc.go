@@ -30,7 +30,7 @@
 //
 // Quiet frames carry messages whose loss the sender detects by other means ([Machine.SendQuietly]). They have no
 // retransmission timer. A lost quiet frame is resent when a later frame of its stream has arrived, or after a
-// reconnection. Votes therefore cause no acknowledgements, and still arrive in order.
+// poll or a reconnection. Votes therefore cause no acknowledgements, and still arrive in order.
 //
 // The comment on the type frame in wire.go gives the exact encoding.
 //

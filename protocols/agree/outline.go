@@ -203,7 +203,7 @@ func (m *Machine) patience(msg *message) protocols.Time {
 	if msg.kind == kindRoundChange {
 		return 0 // The proposal waits for this entry.
 	}
-	// All peers send the same decision. The first is asked at once, then two more, then four, and so on.
+	// All peers send the same decision. The first is asked at once, and each step doubles the number asked.
 	var earlier uint
 	for _, a := range m.assemblies {
 		if !a.isDone && a.msg.entry.hash == msg.entry.hash {

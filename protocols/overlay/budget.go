@@ -28,7 +28,7 @@ const (
 	linkStateBurst = 4
 
 	// These constants limit the link states that one neighbour forwards, from all sources together. An honest neighbour
-	// forwards each link state once, and sends all that it knows when it connects.
+	// forwards each link state once, and sends at most all that it knows when it connects.
 	neighbourLinksRate  = 1 // multiplied by the number of members
 	neighbourLinksBurst = 8 // multiplied by the number of members
 

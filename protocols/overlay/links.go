@@ -83,9 +83,9 @@ func (m *Machine) Link(now protocols.Time, id protocols.NodeID, up bool, rtt pro
 	return e
 }
 
-// syncLinkStates sends a newly connected neighbour the link states that it does not get from their sources. They
-// include this member's, whose links sources does not hold, and the neighbour's own, from which it learns if its
-// records are old. A neighbour that keeps reconnecting gets them at most once per linkStateMin.
+// syncLinkStates sends a newly connected neighbour the link states that it does not get from their sources. It also
+// gets this member's, and its own, from which it learns if its records are old. A neighbour that keeps reconnecting
+// gets them at most once per linkStateMin.
 func (m *Machine) syncLinkStates(now protocols.Time, to uint16) {
 	n := &m.neighbours[to]
 	if !n.up || !n.syncDue || now < n.syncAt {
