@@ -23,7 +23,7 @@ long: ## many seeds, large committees, mutants, the soak test and fuzzing
 	.ci/run long
 
 sim: ## simulated federations: make sim SEEDS=500 START=1
-	go test -tags exponents ./test/sim -run Random -seeds=$(SEEDS) -start=$(START) -count=1 -timeout=0 -v
+	FROSTFED_TEST=ci go test -tags exponents ./test/sim -run Random -seeds=$(SEEDS) -start=$(START) -count=1 -timeout=0 -v
 
 exhaust: ## exhaustive tests of the cryptography in a group of 13 elements
 	go vet -tags toygroup ./crypto/... && go test -tags toygroup ./crypto/...
