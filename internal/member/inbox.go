@@ -198,7 +198,7 @@ func (in *inbox) waits(now protocols.Time) []module.Wait {
 		return nil
 	}
 	slices.Sort(over)
-	const until = "a peer that exceeds its share of this member's time sends less; only its messages are delayed"
+	const until = "a peer that exceeds its share of this member's time sends less; meanwhile its frames are delayed"
 	return []module.Wait{{Reason: WaitOverShare, Until: until, Members: over}}
 }
 
