@@ -99,11 +99,16 @@ func isWorthSweeping(utxos []chain.Output, rate bitcoin.SatPerKWU) bool {
 	return fee <= moved/sweepBudgetDivisor && moved-fee >= bitcoin.P2TR.Dust()
 }
 
-// noteRefusedSweep suspends sweeps for SweepPause blocks if the sweep proposal has ended without a payment.
+// noteRefusedSweep suspends sweeps for SweepPause blocks if the sweep proposal has ended without a payment. A draft
+// that could no longer be carried out does not count, because former members can cause that by spending its UTXOs.
 func (m *Module) noteRefusedSweep(view module.View) {
-	if m.sweep.draft != 0 && !view.IsOpen(m.sweep.draft) {
-		m.sweep = sweepState{notBefore: m.chain.MaxHeight() + SweepPause}
+	if m.sweep.draft == 0 || view.IsOpen(m.sweep.draft) {
+		return
 	}
+	if _, err := m.sweepable(m.sweep.utxos); err == nil {
+		m.sweep.notBefore = m.chain.MaxHeight() + SweepPause
+	}
+	m.sweep = sweepState{notBefore: m.sweep.notBefore}
 }
 
 // updateSweep withdraws a sweep proposal that can no longer be carried out, and opens a new proposal if a sweep is due.
