@@ -40,13 +40,14 @@ func (b *bank) testPool(t *testing.T) {
 	refuseNotFound(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: "rewards/" + wire.OutPoint{}.String()})
 	weighed := call(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: reward.Name, Mismatched: true}).TableRows
 	atBoth(t, b, frostfedv1connect.MemberServiceClient.CorrectReward, correct(weighed...))
+	b.catchUp(t, b.Names()[0]) // Only the last voter waits for the decision.
 	first := call(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: reward.Name, PageSize: 1})
 	wantEqual(t, "the first row", first.TableRows[0], weighed[0])
 
 	// A vote that was withdrawn does not count.
 	removal := &pb.CorrectRewardRequest{Name: reward.Name, RemoveTable: true}
 	for _, name := range b.Names() {
-		unanswered(t, b.client(name).CorrectReward, removal)
+		call(t, b.client(name).CorrectReward, removal)
 		call(t, b.client(name).WithdrawCorrection, &pb.WithdrawCorrectionRequest{Name: reward.Name})
 		b.catchUp(t, name)
 		b.catchUp(t, name) // the first probe can be in a command that was signed before the withdrawal
@@ -60,6 +61,7 @@ func (b *bank) testPool(t *testing.T) {
 		&pb.TableRow{Miner: address("ann"), AmountSat: 25_000_000},
 		&pb.TableRow{Miner: address("ben") + " ", AmountSat: 10_000_000},
 	))
+	b.catchUp(t, b.Names()[0])
 	wantEqual(t, "ben", call(t, b.one.GetMiner, ben), &pb.Miner{Name: ben.Name, ProvisionalSat: 15_000_000})
 	refuseInvalid(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: reward.Name, PageToken: first.NextPageToken})
 	utxos := call(t, b.one.ListPoolUtxos, &pb.ListPoolUtxosRequest{Filter: "state = STATE_PROVISIONAL"}).PoolUtxos

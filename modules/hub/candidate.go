@@ -100,14 +100,16 @@ func (r *Reactor) updateCandidates(now protocols.Time, isNewBlock bool) {
 	}
 	var old []oldReward
 	for _, w := range r.state.rewards.All() {
-		if !w.isAutomatic() || !r.state.isOpen(w) {
+		if !w.isAutomatic() && len(w.reports) == 0 || !r.state.isOpen(w) {
 			continue
 		}
 		i, found := r.findCandidate(w.outPoint)
 		if !found {
-			r.candidates = slices.Insert(r.candidates, i, &candidate{reward: w.outPoint, askAt: protocols.Never})
+			c := &candidate{reward: w.outPoint, revision: w.revision, askAt: protocols.Never}
+			r.candidates = slices.Insert(r.candidates, i, c)
 		}
 		switch c := r.candidates[i]; {
+		case !w.isAutomatic(): // The candidate only retracts the report of an earlier process.
 		case found && !isNewBlock:
 		case r.state.chain.Depth(w.height) < chain.FinalDepth:
 			c.askAt, c.retries = now, 0
@@ -321,10 +323,15 @@ func (r *Reactor) credits(threshold int) (findings [][]byte) {
 	return findings
 }
 
-// reports returns the statements that announce which table this member has computed for each reward.
+// reports returns the statements that announce which table this member has computed for each reward, and that
+// retract the corrections that it no longer supports.
 func (r *Reactor) reports(self module.MemberID) (statements [][]byte) {
+	isOwn := func(report Report) bool { return report.Member == self }
 	for _, c := range r.candidates {
 		w, ok := r.current(c)
+		if ok && c.answer == nil && !w.isAutomatic() && slices.ContainsFunc(w.reports, isOwn) {
+			statements = append(statements, encode(&reportStatement{c.reward, c.revision, noTable, retraction}))
+		}
 		if !ok || c.answer == nil {
 			continue
 		}

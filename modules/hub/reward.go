@@ -65,6 +65,8 @@ const (
 	ProblemShares           // the pool node's answer is unusable
 	ProblemMismatch         // the weights contradict the coinbase
 	ProblemTooLarge         // the table has more accounts than the member allows
+
+	retraction // only in a statement, which then deletes the member's report
 )
 
 // String returns the problem as a phrase about the member.
@@ -162,6 +164,9 @@ func (m *Module) applyReport(from module.MemberID, s *reportStatement) error {
 		w.reports[i] = report
 	} else {
 		w.reports = slices.Insert(w.reports, i, report)
+	}
+	if s.problem == retraction {
+		w.reports = slices.Delete(w.reports, i, i+1)
 	}
 	m.putReward(w)
 	return nil

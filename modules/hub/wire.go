@@ -81,7 +81,7 @@ func (s *reportStatement) form(c *codec.Codec) {
 	codec.Int(c, 1, &s.revision)
 	c.Fixed(s.table[:])
 	codec.Int(c, 1, &s.problem)
-	c.Check(s.problem <= ProblemTooLarge)
+	c.Check(s.problem <= retraction)
 }
 
 // An endorsement is a founder's signature on the pool's first key (P19).
