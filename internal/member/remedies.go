@@ -65,7 +65,7 @@ var remedies = []remedy{
 	when(levelWarning, "the clock of {members} differs from this member's",
 		"you and {operators} must compare clocks, and enable NTP", pb.Wait_REASON_PEER_CLOCK),
 	when(levelWarning, "the messages of {members} take more than their share of this member's time",
-		"if this lasts, {operators} must send less, or the others must run 'frostfed member remove'",
+		"unless this member is catching up or its machine is overloaded, {operators} must send less",
 		pb.Wait_REASON_OVER_SHARE),
 	when(levelWarning, "this member's Bitcoin node lacks blocks that the federation has read",
 		"if this lasts, you must check the node's connections, and compare its tip with the other operators",
