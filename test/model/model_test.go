@@ -54,8 +54,7 @@ var rows = []row{
 	{what: "overlay, one route, through the Byzantine forwarder: safety", flags: "-DKAPPA=1 -DNOTOT"},
 	{what: "the same, honest dealer: safety", flags: "-DKAPPA=1 -DDEALER=0 -DNOTOT", quick: true},
 	{what: "overlay, one route: totality", flags: "-DKAPPA=1", broken: "totality", quick: true},
-	{what: "no end-to-end authentication, two routes: safety", flags: "-DAUTH=0 -DNOTOT",
-		broken: "agreement", quick: true},
+	{what: "no end-to-end authentication, two routes: safety", flags: "-DAUTH=0 -DNOTOT", broken: "agreement"},
 	{what: "the same, honest dealer: safety", flags: "-DAUTH=0 -DDEALER=0 -DNOTOT", broken: "agreement"},
 	{what: "frames of an earlier broadcast count: safety", flags: "-DSTALE -DDEALER=0 -DNOTOT",
 		broken: "agreement", quick: true},
@@ -66,7 +65,7 @@ var rows = []row{
 	{what: "ECHO quorum one too small", flags: "-DECHOQ=2", broken: "totality"},
 	{what: "READY after one READY", flags: "-DREADYA=1", broken: "totality"},
 	{what: "READY after three READYs", flags: "-DREADYA=3", broken: "totality"},
-	{what: "deliver after two READYs", flags: "-DREADYD=2", broken: "totality", quick: true},
+	{what: "deliver after two READYs", flags: "-DREADYD=2", broken: "totality"},
 	{what: "deliver after one READY", flags: "-DREADYD=1", broken: "agreement"},
 }
 
