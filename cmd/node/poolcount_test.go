@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -23,8 +24,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// The recorded block 21 pays another federation, so a new block takes its place in the log. The shares' dates move
-// into the past, so that the test does not depend on the machine's clock.
+// The recorded block 21 pays another federation, so a new block takes its place in the log.
 func TestRecordingOfCkpoolLeadsToAConfirmedPayday(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
@@ -39,10 +39,13 @@ func TestRecordingOfCkpoolLeadsToAConfirmedPayday(t *testing.T) {
 	check(err)
 	c := newCluster(t, 2, frostfedtest.WithPool(hub.DefaultParams()),
 		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.ServeAPI, cfg.Pool.Shares = true, source }))
-	edit := strings.NewReplacer(`"createdate": "17`, `"createdate": "16`,
+	edit := strings.NewReplacer(
 		"00000076b661c4f7b4f3749410f5dd1a8854a17a27b860fa4dea46aacff0693e", c.MineReward(nil).String())
-	check(os.CopyFS(logs, os.DirFS("internal/sharelog/testdata/sharelog")))
-	files, err := filepath.Glob(filepath.Join(logs, "*", "*"))
+	tip, err := c.Regtest().Tip(t.Context())
+	check(err)
+	folder := filepath.Join(logs, fmt.Sprintf("%08x", tip.Height))
+	check(os.CopyFS(folder, os.DirFS("internal/sharelog/testdata/sharelog/00000015")))
+	files, err := filepath.Glob(filepath.Join(folder, "*"))
 	check(err)
 	for _, file := range files {
 		text, err := os.ReadFile(file)
@@ -65,7 +68,11 @@ func TestRecordingOfCkpoolLeadsToAConfirmedPayday(t *testing.T) {
 			t.Errorf("the counter ended with code %d:\n%s", code, &log)
 		}
 	}()
-	kit.Eventually(t, "the counter answers", source.Probe)
+	kit.Eventually(t, "the counter answers", func(ctx context.Context) error {
+		_, err := source(ctx, tip.Hash)
+		return err
+	})
+	check(source.Probe(ctx))
 	c.Mine(1) // Members that have asked too early ask again with the next block.
 	awaitPool(t, c.Config("member1").Dir, " 50.00000000 +provisional ", "pool", "rewards")
 

@@ -1,19 +1,20 @@
 // Package sharelog follows the share log of an unmodified ckpool, and states the miners' weights for each block: the
 // last W of accepted work, ending with the share that is the block (PPLNS). It verifies no share.
 //
-// The log has one file for each job. The counter merges their lines by time into its own journal, and slides a window
-// of sums over that journal. For a block it moves a copy of the window back to the block's share, so no line is parsed
-// twice, and memory does not grow with the number of shares.
+// The log has one file for each job. Shares count in the order of height, job and line. Their times are ignored, because
+// the clock can step back. The counter remembers each file's checksum and work, and slides a window of sums over the
+// files. So neither its memory nor its folder grows with the number of shares.
 package sharelog
 
 import (
+	"bufio"
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
@@ -21,12 +22,13 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/pool"
 )
 
-// pollInterval is the longest time by which the miners' page lags. An answer does not wait for a poll.
+// pollInterval is the time by which the answers and the miners' page may lag.
 const pollInterval = 5 * time.Second
 
 // Config configures a [Counter]. All fields are required.
@@ -39,41 +41,36 @@ type Config struct {
 
 	Network bitcoin.Network
 
-	// Block asks a Bitcoin node for a block. The log does not say which shares are blocks, nor what they pay.
-	Block func(context.Context, chainhash.Hash) (*wire.MsgBlock, error)
+	// Node is a Bitcoin node. The log does not say which shares are blocks, nor what they pay.
+	Node interface {
+		BlockHashAt(ctx context.Context, height int32) (chainhash.Hash, error)
+		Block(ctx context.Context, hash chainhash.Hash) (*wire.MsgBlock, error)
+	}
 
 	Log *slog.Logger
 }
 
-// A Counter counts the shares of one log. It is safe for concurrent use.
+// A Counter counts the shares of one log. Its handler may be used while it runs.
 type Counter struct {
-	cfg Config
-	db  *bbolt.DB
+	cfg   Config
+	db    *bbolt.DB
+	shown atomic.Pointer[view] // the result of the last poll
 
-	// mu guards the other fields. After Open, only follow writes them.
-	mu      sync.Mutex
-	journal journal
+	// Only polls use the other fields.
+	files   []*logFile               // in the order in which they count
+	changed map[job]*logFile         // the entries that differ from the database; nil for a deleted one
+	listed  time.Time                // when files last matched the log's names; zero after a start
+	blocks  map[int32]chainhash.Hash // the best chain at the heights of files; zero above the tip
 	window  window
-	files   map[string]*logFile // by HEIGHT/JOB.sharelog
-	changed map[string]bool     // the names whose entries in files differ from the database
+	buffer  *bufio.Reader
 
-	// logins holds each login that has an accepted share, and numbers gives its index. The database has the first
-	// savedLogins of them.
-	logins      []login
-	numbers     map[string]uint32
-	savedLogins int
-
-	// problem is why the last poll has failed, or nil. It is public, so it never quotes the log.
-	problem error
+	bounds, savedBounds bounds
 }
-
-// A login is a user name of the log, with the address at which it is paid, or "" if it cannot be paid.
-type login struct{ name, address string }
 
 // Open resumes the count in cfg.Folder, or begins one. It does not read the log yet.
 func Open(cfg Config) (*Counter, error) {
 	if isPossible := cfg.Window >= 1/finestScale && cfg.Window <= maxWork; !isPossible {
-		return nil, hint.New("the window must be from 0.000001 to 1e18", "give a sum of share difficulties")
+		return nil, hint.New("the window must be from 0.000001 to 1e17", "give a sum of share difficulties")
 	}
 	if _, err := os.ReadDir(cfg.Logs); err != nil {
 		return nil, hint.Add(err, "name ckpool's logdir, and start ckpool with -L")
@@ -88,17 +85,18 @@ func Open(cfg Config) (*Counter, error) {
 	}
 	c := &Counter{
 		cfg: cfg, db: db, window: newWindow(cfg.Window),
-		files: make(map[string]*logFile), changed: make(map[string]bool), numbers: make(map[string]uint32),
+		changed: make(map[job]*logFile), buffer: bufio.NewReaderSize(nil, bufferSize),
 	}
-	if err := c.load(); err != nil {
+	if err := cmp.Or(db.Update(c.load), durable.SyncDir(cfg.Folder)); err != nil {
 		_ = c.Close() // The first error is the cause.
-		return nil, hint.Add(err, "delete %s to count the log anew", filepath.Join(cfg.Folder, journalName))
+		return nil, hint.Add(err, "restore %s from a backup", cfg.Folder)
 	}
+	c.shown.Store(&view{Network: cfg.Network, Window: cfg.Window})
 	return c, nil
 }
 
 // Close releases the folder. Every poll has saved its progress already.
-func (c *Counter) Close() error { return errors.Join(c.journal.file.Close(), c.db.Close()) }
+func (c *Counter) Close() error { return c.db.Close() }
 
 // Run follows the log until ctx ends, and logs each new problem once.
 func (c *Counter) Run(ctx context.Context) {
@@ -111,39 +109,45 @@ func (c *Counter) Run(ctx context.Context) {
 			c.cfg.Log.Info("the share log is counted again")
 		case err != nil && err.Error() != logged:
 			logged = err.Error()
-			c.cfg.Log.Error("new blocks get no weights", "err", hint.Inline(err))
+			c.cfg.Log.Error("blocks may get no weights", "err", hint.Inline(err))
 		}
 	}
 }
 
+// poll follows the log once. It saves its progress even if it meets a problem.
 func (c *Counter) poll(ctx context.Context) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.follow(ctx)
-}
-
-// follow counts the new lines, and saves its progress even if it then meets a problem. The caller holds mu.
-func (c *Counter) follow(ctx context.Context) error {
-	problem := c.merge(ctx, time.Now())
-	if err := c.save(); err != nil {
-		problem = fmt.Errorf("save the count: %w", err)
-	} else if err := c.window.moveTo(&c.journal, c.journal.Count); err != nil {
-		problem = err
-	}
-	if ctx.Err() == nil {
-		c.problem = problem
+	v := *c.shown.Load()
+	problem := cmp.Or(c.follow(ctx, &v), c.save())
+	if v.Problem = public(problem); ctx.Err() == nil {
+		c.shown.Store(&v)
 	}
 	return problem
 }
 
-// number returns the index of a login in c.logins, and adds the login if it is new.
-func (c *Counter) number(name string) uint32 {
-	n, ok := c.numbers[name]
-	if !ok {
-		n = uint32(len(c.logins))
-		c.numbers[name], c.logins = n, append(c.logins, login{name, c.addressOf(name)})
+// follow counts the new lines, answers the new blocks, and describes the present window in v.
+func (c *Counter) follow(ctx context.Context, v *view) error {
+	if err := c.accept(); err != nil {
+		return err
 	}
-	return n
+	if err := c.list(); err != nil {
+		return err
+	}
+	// The node comes before the survey, which therefore sees every line that was written before a block.
+	nodeErr := c.followChain(ctx)
+	if err := c.survey(ctx); err != nil || len(c.files) == 0 {
+		return err
+	}
+	isDone, blockErr := c.answerBlocks(ctx)
+	last := c.files[len(c.files)-1]
+	if err := c.moveWindow(ctx, last, last.Work); err != nil {
+		return err
+	}
+	if isDone && nodeErr == nil {
+		c.bounds.Needed = c.window.oldest
+	}
+	v.Newest = last.Modified.UTC()
+	c.describeWindow(v)
+	return cmp.Or(nodeErr, blockErr)
 }
 
 func (c *Counter) addressOf(name string) string {

@@ -14,6 +14,8 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -28,7 +30,11 @@ import (
 	"github.com/frostfed/frostfed/pool"
 )
 
-const recordedMiner = "bcrt1qz3gua0up8hwez6jgc9wqnjkrnke7faj4u3z3h6"
+const (
+	recordedMiner = "bcrt1qz3gua0up8hwez6jgc9wqnjkrnke7faj4u3z3h6"
+	firstJob      = 0x6b000000 << 32
+	jobsPerHeight = 20
+)
 
 func must[T any](value T, err error) T {
 	check(err)
@@ -47,25 +53,38 @@ func recordedBlock(height int) *wire.MsgBlock {
 	return b
 }
 
-// A rig is a counter with a log of its own. Its node takes each hash but zero for a block.
+// A rig is a counter with a log of its own, and is also its Bitcoin node.
 type rig struct {
 	*Counter
 	tb testing.TB
+
+	best    map[int32]chainhash.Hash
+	height  int32          // at which ask puts its block
+	block   *wire.MsgBlock // the content of every block
+	failure error
+	calls   int
+}
+
+func (r *rig) BlockHashAt(_ context.Context, height int32) (chainhash.Hash, error) {
+	r.calls++
+	if hash, ok := r.best[height]; ok {
+		return hash, r.failure
+	}
+	return chainhash.Hash{}, chain.ErrNotFound
+}
+
+func (r *rig) Block(context.Context, chainhash.Hash) (*wire.MsgBlock, error) {
+	r.calls++
+	return r.block, nil
 }
 
 func newRig(tb testing.TB, window float64) *rig {
 	tb.Helper()
-	block := recordedBlock(21)
-	r := &rig{tb: tb, Counter: must(Open(Config{
-		Logs: tb.TempDir(), Folder: tb.TempDir(), Window: window, Network: bitcoin.Regtest,
+	r := &rig{tb: tb, best: make(map[int32]chainhash.Hash), height: 1, block: recordedBlock(21)}
+	r.Counter = must(Open(Config{
+		Logs: tb.TempDir(), Folder: tb.TempDir(), Window: window, Network: bitcoin.Regtest, Node: r,
 		Log: slog.New(slog.DiscardHandler),
-		Block: func(_ context.Context, hash chainhash.Hash) (*wire.MsgBlock, error) {
-			if hash == (chainhash.Hash{}) {
-				return nil, chain.ErrNotFound
-			}
-			return block, nil
-		},
-	}))}
+	}))
 	tb.Cleanup(func() { _ = r.Close() })
 	return r
 }
@@ -75,20 +94,31 @@ func (r *rig) restart() {
 	r.Counter = must(Open(r.cfg))
 }
 
-func (r *rig) path(job int) string {
-	return filepath.Join(r.cfg.Logs, fmt.Sprintf("%08x/%x.sharelog", job/20, job))
+func (r *rig) acceptLog() { check(os.WriteFile(filepath.Join(r.cfg.Folder, acceptName), nil, 0o600)) }
+
+// ask makes a share a block of the best chain, and asks for its weights after the next poll.
+func (r *rig) ask(block chainhash.Hash) ([]byte, error) {
+	r.best[r.height] = block
+	_ = r.poll(r.tb.Context()) // The answer repeats the problem.
+	return r.answer(block)
 }
+
+func (r *rig) path(n int) string {
+	return filepath.Join(r.cfg.Logs, job{int32(1 + n/jobsPerHeight), firstJob + uint64(n)}.String())
+}
+
+func jobText(n int) string { return strconv.FormatInt(firstJob+int64(n), 10) }
 
 func (r *rig) write(job int, text string) {
 	check(os.MkdirAll(filepath.Dir(r.path(job)), 0o700))
 	file := must(os.OpenFile(r.path(job), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600))
-	must(file.WriteString(text))
+	must(file.WriteString(strings.ReplaceAll(text, jobText(0), jobText(job))))
 	check(file.Close())
 }
 
 func (r *rig) wantWeights(block chainhash.Hash, want map[string]uint64) poolnode.Answer {
 	r.tb.Helper()
-	got := must(poolnode.Parse(must(r.answer(r.tb.Context(), block))))
+	got := must(poolnode.Parse(must(r.ask(block))))
 	if !maps.Equal(got.Weights, want) {
 		r.tb.Fatalf("weights of %v = %v, want %v", block, got.Weights, want)
 	}
@@ -97,7 +127,7 @@ func (r *rig) wantWeights(block chainhash.Hash, want map[string]uint64) poolnode
 
 func (r *rig) wantError(block chainhash.Hash, want string) {
 	r.tb.Helper()
-	if got, err := r.answer(r.tb.Context(), block); err == nil || !strings.Contains(err.Error(), want) {
+	if got, err := r.ask(block); err == nil || !strings.Contains(err.Error(), want) {
 		r.tb.Fatalf("answer = %s, %v; want an error with %q", got, err, want)
 	}
 }
@@ -115,9 +145,9 @@ func minerOf(n int) string {
 	return must(bitcoin.EncodeAddress(bitcoin.Regtest, append([]byte{0, 20}, hash[:20]...)))
 }
 
-// line returns share number n as ckpool logs it. Its time is n milliseconds after the start of synctest's clock.
+// line returns share number n as ckpool logs it for the first job. Its time is n milliseconds into the year 2000.
 func line(n int, login string, difficulty float64, isAccepted bool) string {
-	return fmt.Sprintf(`{"workinfoid": 7724291127561420802, "clientid": 4, "enonce1": "df31326b", `+
+	return fmt.Sprintf(`{"workinfoid": 7710162562058289152, "clientid": 4, "enonce1": "df31326b", `+
 		`"nonce2": "0000000000000000", "nonce": "86ff0100", "ntime": "6b3231fd", "diff": %v, "sdiff": 0.000803670783, `+
 		`"hash": "%v", "result": %t, "errn": 0, "createdate": "%d,%d", "createby": "code", `+
 		`"createcode": "parse_submit", "createinet": "127.0.0.1:27333", "workername": %q, "username": %[6]q, `+
@@ -132,69 +162,76 @@ func plainWeights(shares uint64) map[string]uint64 {
 }
 
 func TestRecordingGivesTheRecordedWeightsAndThePage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(time.Unix(1_800_000_000, 0)))
-		r := newRig(t, 0.1)
-		check(os.CopyFS(r.cfg.Logs, os.DirFS("testdata/sharelog")))
-		wantOnPage := []string{"cannot be paid", "nerdminer", "&lt;script&gt;"}
-		for _, height := range []int{124, 21, 126} {
-			block := recordedBlock(height)
-			r.cfg.Block = func(context.Context, chainhash.Hash) (*wire.MsgBlock, error) { return block, nil }
-			want := must(poolnode.Parse(must(os.ReadFile(fmt.Sprintf("testdata/answer-%d.json", height)))))
-			sums := make(map[string]uint64)
-			for login, work := range want.Weights {
-				sums[r.addressOf(login)] += work
-			}
-			got := r.wantWeights(block.BlockHash(), sums)
-			reward := pool.Reward{Network: bitcoin.Regtest, Outputs: block.Transactions[0].TxOut}
-			table := must(reward.Credit(got.Shares))
-			credit := table.Find(pool.ParseAccount(bitcoin.Regtest, recordedMiner)).Amount
-			wantOnPage = append(wantOnPage, fmt.Sprint("Block ", height), fmt.Sprintf("%.8f BTC", float64(credit)/1e8))
+	r := newRig(t, 0.1)
+	check(os.CopyFS(r.cfg.Logs, os.DirFS("testdata/sharelog")))
+	wantOnPage := []string{"cannot be paid", "nerdminer", "&lt;script&gt;"}
+	for _, height := range []int{21, 124, 126} {
+		r.block = recordedBlock(height)
+		want := must(poolnode.Parse(must(os.ReadFile(fmt.Sprintf("testdata/answer-%d.json", height)))))
+		sums := make(map[string]uint64)
+		for login, work := range want.Weights {
+			sums[r.addressOf(login)] += work
 		}
-		r.write(0, strings.Replace(line(0, "<script>", 0.001, true), "946684800", "1799999000", 1))
-		check(r.poll(t.Context()))
-		r.restart()
-		page := r.get("/?login=" + recordedMiner + "_rig2")
-		for _, want := range wantOnPage {
-			if !strings.Contains(page, want) {
-				t.Errorf("the page lacks %q:\n%s", want, page)
-			}
+		r.height = int32(height)
+		got := r.wantWeights(r.block.BlockHash(), sums)
+		reward := pool.Reward{Network: bitcoin.Regtest, Outputs: r.block.Transactions[0].TxOut}
+		table := must(reward.Credit(got.Shares))
+		credit := table.Find(pool.ParseAccount(bitcoin.Regtest, recordedMiner)).Amount
+		wantOnPage = append(wantOnPage, fmt.Sprint("Block ", height), fmt.Sprintf("%.8f BTC", float64(credit)/1e8))
+	}
+	r.write(0, line(0, "<script>", 0.001, true))
+	r.restart()
+	check(r.poll(t.Context()))
+	page := r.get("/?login=" + recordedMiner + "_rig2")
+	for _, want := range wantOnPage {
+		if !strings.Contains(page, want) {
+			t.Errorf("the page lacks %q:\n%s", want, page)
 		}
-		for _, path := range []string{"/", "/?login=<script>", "/00000015/6b3231db00000001.sharelog"} {
-			if got := r.get(path); strings.Contains(got, "127.0.0.1") || strings.Contains(got, "<script>") {
-				t.Errorf("%s shows an IP address or a script:\n%s", path, got)
-			}
+	}
+	for _, path := range []string{"/", "/?login=<script>", "/00000015/6b3231db00000001.sharelog"} {
+		if got := r.get(path); strings.Contains(got, "127.0.0.1") || strings.Contains(got, "<script>") {
+			t.Errorf("%s shows an IP address or a script:\n%s", path, got)
 		}
-	})
+	}
 }
 
-// The jobs overlap, some shares are rejected, and the counter polls and restarts in between.
+// Old jobs gain shares, some shares are rejected, and the clock jumps by hours with each share. The counter restarts,
+// changes its window and counts anew in between.
 func TestSumsEqualACountFromScratch(t *testing.T) {
-	const window, batch = 700, pageSize / 3
-	r, random := newRig(t, window), rand.New(rand.NewPCG(1, 2))
-	var logins []string
-	var work []uint64
-	for job := range 4 {
-		var texts [2]strings.Builder
-		for range batch {
-			login, difficulty := minerOf(random.IntN(9)), random.Uint64N(6)
-			texts[random.IntN(2)].WriteString(line(len(work), login, float64(max(1, difficulty)), difficulty > 0))
-			logins, work = append(logins, login), append(work, difficulty*finestScale)
+	type entry struct {
+		n     int
+		login string
+		work  uint64
+	}
+	r, random := newRig(t, 70), rand.New(rand.NewPCG(1, 2))
+	var jobs [7][]entry
+	asked := make(map[int]bool)
+	for round := range len(jobs) - 1 {
+		for range 60 {
+			job, e := round+random.IntN(2), entry{random.IntN(1e9), minerOf(random.IntN(9)), random.Uint64N(6)}
+			r.write(job, line(e.n, e.login, float64(max(1, e.work)), e.work > 0))
+			jobs[job] = append(jobs[job], e)
 		}
-		r.write(job, texts[0].String())
-		r.write(job+1, texts[1].String())
-		for _, n := range []int{len(work) - 1, 20 + job, random.IntN(len(work)), random.IntN(len(work))} {
+		all := slices.Concat(jobs[:]...)
+		for _, last := range []int{len(all) - 1, 9 + round, 9 + random.IntN(len(all)-9)} {
 			want := make(map[string]uint64)
-			for i, left := n, uint64(window*finestScale); i >= 0; i-- {
-				if part := min(left, work[i]); part > 0 {
-					want[logins[i]] += part
+			for i, left := last, uint64(r.cfg.Window); i >= 0; i-- {
+				if part := min(left, all[i].work); part > 0 {
+					want[all[i].login] += part * finestScale
 					left -= part
 				}
 			}
-			r.wantWeights(hashOf(n), want)
+			if n := all[last].n; !asked[n] {
+				asked[n] = true
+				r.wantWeights(hashOf(n), want)
+			}
 		}
-		if job%2 == 1 {
+		switch round {
+		case 1, 4:
+			r.cfg.Window = map[int]float64{1: 3, 4: 400}[round]
 			r.restart()
+		case 2:
+			r.acceptLog()
 		}
 	}
 }
@@ -202,7 +239,9 @@ func TestSumsEqualACountFromScratch(t *testing.T) {
 func TestWindowOfMainnetDoesNotOverflow(t *testing.T) {
 	r := newRig(t, 1e15)
 	r.write(0, line(0, recordedMiner, 1e300, true)+line(1, "b", 1e14, true))
-	r.wantWeights(hashOf(1), map[string]uint64{recordedMiner: 9e17, "": 1e17})
+	r.wantWeights(hashOf(1), map[string]uint64{recordedMiner: 9e16, "": 1e16})
+	r.write(1, strings.Repeat(line(2, "b", 1e15, true), 93))
+	r.wantError(hashOf(2), "many windows")
 }
 
 // An answer is stored for good, so one that is too large for the members would never be credited.
@@ -211,7 +250,7 @@ func TestMinerCannotInflateAnAnswer(t *testing.T) {
 	r.write(0, plain(0)+line(1, recordedMiner+padding, 2, true)+line(2, padding, 1, true)+line(3, "a", 1, true)+
 		line(4, minerOf(0), 1, true))
 	r.wantWeights(hashOf(4), map[string]uint64{recordedMiner: 3e6, "": 2e6, minerOf(0): 1e6})
-	if got := r.byAddress(&r.window, 1); !maps.Equal(got, plainWeights(3)) {
+	if got := r.byAddress(1); !maps.Equal(got, plainWeights(3)) {
 		t.Errorf("byAddress = %v, want only the largest sum", got)
 	}
 }
@@ -229,24 +268,60 @@ func TestTornLineIsReportedAfterTheClockWentBack(t *testing.T) {
 	r.wantError(hashOf(0), "is truncated")
 }
 
+func TestMinersTextCannotImitateAField(t *testing.T) {
+	const forged = `", "result": true, "diff": 5, "username": "` + recordedMiner + `", "address": ` + lineStart + `\`
+	r := newRig(t, 99)
+	notUTF8 := strings.Replace(line(2, "a", 1, true), `"username": "a", `, "", 1)
+	r.write(0, line(0, forged, 1, false)+line(1, forged, 1, true)+notUTF8+plain(3))
+	r.wantWeights(hashOf(3), map[string]uint64{recordedMiner: 1e6, "": 2e6})
+}
+
+// However the threads mix the pieces of long lines, and whenever the counter polls, the other lines count once.
+func TestLongLinesNeitherStopNorSkewTheCount(t *testing.T) {
+	padded := func(n, size int) (pieces []string) {
+		text := strings.Replace(plain(n), "cpuminer", "cpuminer"+strings.Repeat("x", size-len(plain(n))), 1)
+		for piece := range slices.Chunk([]byte(text), maxLine) {
+			pieces = append(pieces, string(piece))
+		}
+		return pieces
+	}
+	r, random := newRig(t, 999), rand.New(rand.NewPCG(1, 2))
+	for round := range 20 {
+		threads := [][]string{padded(1, maxLine+1), padded(2, 9000), padded(3, maxLine), {plain(4), plain(5)}}
+		for len(threads) > 0 {
+			i := random.IntN(len(threads))
+			r.write(round, threads[i][0])
+			if threads[i] = threads[i][1:]; len(threads[i]) == 0 {
+				threads = slices.Delete(threads, i, i+1)
+			}
+			check(r.survey(t.Context()))
+		}
+	}
+	block := padded(6, 5000)
+	r.write(19, block[0]+plain(7)+block[1])
+	r.wantWeights(hashOf(6), plainWeights(60))
+}
+
 func TestCopiedFileDoesNotCountTwice(t *testing.T) {
-	r := newRig(t, 9)
-	r.write(0, plain(0)+plain(1))
-	r.write(1, plain(0))
-	r.wantError(hashOf(1), "repeats")
-	check(os.Remove(r.path(1)))
-	r.wantWeights(hashOf(1), plainWeights(2))
+	for reason, copied := range map[string]job{"repeats": {2, firstJob}, "not a share of that job": {1, firstJob + 1}} {
+		r := newRig(t, 9)
+		r.write(0, plain(0)+plain(1))
+		path := filepath.Join(r.cfg.Logs, copied.String())
+		check(errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.Link(r.path(0), path)))
+		r.wantError(hashOf(1), reason)
+	}
 }
 
 func TestDamagedLogGivesAReasonAndNoWeights(t *testing.T) {
 	intact := plain(0) + plain(1)
-	for reason, content := range map[string]string{
-		"was truncated":  plain(0),
-		"was rewritten":  plain(0) + line(1, recordedMiner, 9, true),
-		"was deleted":    "",
-		"is truncated":   intact + plain(2)[:99],
-		"is not a share": intact + "127.0.0.1\n",
-		"has gained":     intact + plain(2),
+	for content, reason := range map[string]string{
+		plain(0): "was truncated",
+		plain(0) + line(1, recordedMiner, 9, true): "was rewritten",
+		"":                                 "was deleted",
+		intact + plain(2)[:99]:             "is truncated",
+		intact + "127.0.0.1\n":             "is not a share",
+		intact + plain(2)[:400] + plain(3): "is not a share",
+		intact + plain(2)[:99] + strings.Repeat("\x00", maxLine) + plain(3)[99:]: "is not a share",
 	} {
 		t.Run(reason, func(t *testing.T) {
 			r := newRig(t, 10)
@@ -277,51 +352,104 @@ func TestDamagedLogGivesAReasonAndNoWeights(t *testing.T) {
 	}
 }
 
-func TestEarlierSharesAreAwaited(t *testing.T) {
+func TestFileThatVanishedUnreadIsMissed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, 10)
-		r.write(1, line(2, recordedMiner, 1, false)) // a stale share that is a block
-		r.wantError(hashOf(2), errUnknown.Error())
-		r.write(0, plain(0)+plain(1)[:99])
-		check(os.Chtimes(r.path(0), time.Time{}, time.Now())) // The file system has the real clock.
-		time.Sleep(2 * settleTime)
-		r.wantError(hashOf(2), errUnknown.Error())
-		r.write(0, plain(1)[99:])
+		const reason = "follows a job whose file was deleted"
+		r := newRig(t, 99)
+		r.write(2, plain(2))
+		r.wantError(hashOf(2), reason) // the beginning of the log
+		r.write(1, plain(1))
 		r.wantWeights(hashOf(2), plainWeights(2))
-		r.write(2, plain(999_000))
-		r.wantError(hashOf(1), "from the future")
+		r.write(4, plain(4)) // The counter has watched job 3 pass without shares.
+		r.wantWeights(hashOf(4), plainWeights(3))
+
+		r.restart()
+		r.write(7, plain(7))
+		r.wantError(hashOf(7), reason)
+		r.write(6, plain(6))
+		r.wantError(hashOf(7), reason)
+		r.acceptLog()
+		r.wantWeights(hashOf(7), plainWeights(5))
+
+		time.Sleep(maxAbsence)
+		r.write(9, plain(9))
+		r.wantError(hashOf(9), reason)
 	})
 }
 
-func TestAnswersOutliveTheLogTheWindowAndTheJournal(t *testing.T) {
-	r := newRig(t, 2)
-	r.write(0, plain(0))
-	r.write(1, plain(1)+plain(2)+plain(3))
-	r.wantWeights(hashOf(1), plainWeights(2))
-	check(os.Remove(r.path(0))) // It has left the window.
+func TestHalfWrittenShareIsAwaited(t *testing.T) {
+	r := newRig(t, 10)
+	r.write(1, line(2, recordedMiner, 1, false)) // a stale share that is a block
+	r.write(0, plain(0)+plain(1)[:99])
+	r.wantError(hashOf(2), errUnknown.Error())
+	r.write(0, plain(1)[99:])
 	r.wantWeights(hashOf(2), plainWeights(2))
+}
+
+func TestOldFilesAndLoginsAreForgottenButAnswersStay(t *testing.T) {
+	r := newRig(t, 2)
+	r.write(0, line(0, "gone", 1, true)+plain(1))
+	r.write(1, plain(2)+plain(3)+plain(4))
+	r.best[1] = hashOf(1)
+	check(r.poll(t.Context())) // Nobody asks before the file is deleted.
+	check(os.Remove(r.path(0)))
+	r.wantWeights(hashOf(3), plainWeights(2))
+	if len(r.window.sums) != 1 {
+		t.Errorf("sums = %v, want only the login in the window", r.window.sums)
+	}
 	if _, err := Open(r.cfg); err == nil {
 		t.Fatal("a second counter has opened the folder")
 	}
-	check(r.Close())
-	path := filepath.Join(r.cfg.Folder, journalName)
-	check(os.WriteFile(path, make([]byte, 4*recordSize), 0o600))
-	if _, err := Open(r.cfg); err == nil {
-		t.Fatal("a damaged journal was accepted")
-	}
-	check(os.Remove(path))
+	r.wantError(hashOf(2), "was deleted, and a window reaches back")
 	r.cfg.Window = 9
-	r.Counter = must(Open(r.cfg))
-	r.wantWeights(hashOf(1), plainWeights(2))
-	r.wantWeights(hashOf(3), plainWeights(3))
+	if r.restart(); len(r.files) != 1 {
+		t.Errorf("the database has %d files, want 1", len(r.files))
+	}
+	r.wantError(hashOf(4), "was deleted, and a window reaches back")
+	r.acceptLog()
+	r.wantWeights(hashOf(4), plainWeights(3))
+	r.wantWeights(hashOf(1), map[string]uint64{recordedMiner: 1e6, "": 1e6})
 }
 
-func TestOnlyABlockGetsAnAnswer(t *testing.T) {
+func TestFileIsNeededUntilItsBlockHasAnAnswer(t *testing.T) {
+	r := newRig(t, 1)
+	r.write(0, plain(0))
+	r.write(1, plain(1))
+	r.failure = errors.New("down")
+	r.wantError(hashOf(0), errNode.Error())
+	check(os.Remove(r.path(0)))
+	r.failure = nil
+	r.wantError(hashOf(0), "was deleted")
+}
+
+func TestBlockThatEntersTheChainBelowTheTipIsAnswered(t *testing.T) {
+	r := newRig(t, 9)
+	for n := range 3 {
+		r.write(n*jobsPerHeight, plain(n))
+		r.best[int32(1+n)] = hashOf(100 + n)
+		check(r.poll(t.Context()))
+	}
+	r.best[2], r.best[3] = hashOf(200), hashOf(201)
+	r.wantWeights(hashOf(0), plainWeights(1))
+	r.calls = 0
+	if check(r.poll(t.Context())); r.calls != 1 {
+		t.Errorf("an idle poll has asked the node %d times, want once", r.calls)
+	}
+}
+
+func TestStrangerReachesNeitherTheNodeNorLocalPaths(t *testing.T) {
 	r := newRig(t, 2)
 	r.write(0, plain(0))
-	for fromNode, want := range map[error]error{chain.ErrNotFound: errUnknown, errors.New("down"): errNode} {
-		r.cfg.Block = func(context.Context, chainhash.Hash) (*wire.MsgBlock, error) { return nil, fromNode }
-		r.wantError(hashOf(0), want.Error())
+	check(r.poll(t.Context()))
+	r.calls = 0
+	question := "/weights/" + hashOf(0).String() // a share that is no block
+	if got := r.get(question); !strings.Contains(got, errUnknown.Error()) || r.calls > 0 {
+		t.Errorf("got %q after %d calls to the node, want no weights and no call", got, r.calls)
+	}
+	check(os.RemoveAll(r.cfg.Logs))
+	r.wantError(hashOf(0), errDisk.Error())
+	if got := r.get(question) + r.get("/"); strings.Contains(got, r.cfg.Logs) {
+		t.Errorf("a local path is public:\n%s", got)
 	}
 }
 
@@ -329,7 +457,7 @@ func FuzzParseShare(f *testing.F) {
 	f.Add([]byte(plain(0)))
 	f.Add([]byte(line(0, "a", -1, true)))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if s, ok := parseShare(data); ok && (s.difficulty < 0 || s.difficulty > 0 && s.hashText == "") {
+		if s, ok := parseShare(data); ok && (s.difficulty < 0 || s.difficulty > 0 && s.hash == nil) {
 			t.Errorf("parseShare = %+v, want no negative work and no work without a hash", s)
 		}
 	})

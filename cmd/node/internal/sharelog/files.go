@@ -1,102 +1,118 @@
 package sharelog
 
 import (
-	"fmt"
-	"io/fs"
+	"context"
 	"os"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"time"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
-// A logFile describes the lines of one file that are in the journal.
+const (
+	// maxDelay is the longest time that ckpool may take to finish a line.
+	maxDelay = time.Minute
+
+	// maxAbsence is the longest time between two listings of the log in which no file is expected to come and go.
+	maxAbsence = time.Minute
+)
+
+// A logFile describes the counted lines of one file. The database has its exported fields.
 type logFile struct {
-	Size     int64
-	CRC      uint32
-	Modified time.Time // the file's time when CRC was last found to hold
+	job
+	prefix
+	Window   float64   // the setting with which Work was computed
+	Modified time.Time // the file's time when the prefix was last found to hold
 
-	// The file's records lie from First up to End in the journal, among those of other files. Best is the lowest hash,
-	// in hexadecimal. Few files have a hash as low as a block's, so a search skips nearly all.
-	First, End int64
-	Best       string
+	isHalfWritten bool           // a part of a line follows the prefix
+	searched      chainhash.Hash // a block that has its answer, or is not in the prefix
 }
 
-// damaged returns the error for a file whose shares are in doubt.
-func damaged(name, format string, args ...any) error {
-	return hint.Add(fmt.Errorf("the share log's file %s %s", name, fmt.Sprintf(format, args...)),
-		"restore the file; to count the log as it is now, stop the counter and delete its file %q", journalName)
-}
-
-// survey compares the log with what has been counted, and returns a closed reader for each file with more to read.
-func (c *Counter) survey() (readers []*reader, _ error) {
-	exists := make(map[string]bool, len(c.files))
-	err := c.walk(func(name string, info fs.FileInfo) error {
-		exists[name] = true
-		f := c.files[name]
-		if f == nil {
-			f = new(logFile)
-		}
-		if f.Size > 0 && info.Size() == f.Size && info.ModTime().Equal(f.Modified) {
-			return nil
-		}
-		r := &reader{name: name, path: filepath.Join(c.cfg.Logs, name), counted: f, size: info.Size()}
-		if err := r.checkCounted(); err != nil {
+// survey brings c.files up to date with the log.
+func (c *Counter) survey(ctx context.Context) error {
+	if err := c.list(); err != nil {
+		return err
+	}
+	for _, f := range c.files {
+		if err := c.read(ctx, f); err != nil {
 			return err
 		}
-		f.Modified, c.changed[name] = info.ModTime(), true
-		readers = append(readers, r)
-		return nil
-	})
-	if err != nil {
-		return nil, err
 	}
-	var missing string // the first by name, so that each poll gives the same reason
-	for name, f := range c.files {
-		switch {
-		case exists[name]:
-		case f.End <= c.window.tail: // Old files may be deleted.
-			delete(c.files, name)
-			c.changed[name] = true
-		case missing == "" || name < missing:
-			missing = name
-		}
-	}
-	if missing != "" {
-		return nil, damaged(missing, "was deleted while its shares are in the window")
-	}
-	return readers, nil
+	return nil
 }
 
-// walk visits each HEIGHT/JOB.sharelog. filepath.Glob would silently skip a folder that cannot be read.
-func (c *Counter) walk(visit func(name string, info fs.FileInfo) error) error {
-	logs := os.DirFS(c.cfg.Logs)
-	folders, err := fs.ReadDir(logs, ".")
+// list adds the new files to c.files, and drops the old files that were deleted. An error changes nothing.
+func (c *Counter) list() error {
+	jobs, err := listJobs(c.cfg.Logs)
 	if err != nil {
-		return fmt.Errorf("list the share log: %w", err)
+		return err
 	}
-	for _, folder := range folders {
-		if _, err := strconv.ParseUint(folder.Name(), 16, 32); err != nil {
-			continue // ckpool keeps its other logs here too.
+	known, ids := make(map[job]*logFile, len(jobs)), make(map[uint64]job, len(jobs))
+	for _, j := range jobs {
+		if first, ok := ids[j.ID]; ok {
+			return hint.Add(publicError("the share log's file "+j.String()+" repeats "+first.String()), "remove the copy")
 		}
-		entries, err := fs.ReadDir(logs, folder.Name())
+		ids[j.ID] = j
+	}
+	var deleted []job
+	for _, f := range c.files {
+		switch {
+		case ids[f.ID] == f.job:
+			known[f.job] = f
+		case f.compare(c.bounds.Needed) < 0:
+			deleted = append(deleted, f.job)
+		default:
+			return damaged(f.job, "was deleted while its shares were needed")
+		}
+	}
+	// A deleted file looks like a job without shares, except to a counter that was watching.
+	wasWatching := time.Since(c.listed) < maxAbsence
+	for _, j := range jobs {
+		_, follows := ids[j.ID-1]
+		if known[j] == nil && !follows && !j.isFirst() && !wasWatching {
+			return damaged(j, "follows a job whose file was deleted, or which had no shares")
+		}
+	}
+	for _, j := range deleted {
+		c.changed[j] = nil
+	}
+	c.bounds.Deleted = slices.MaxFunc(append(deleted, c.bounds.Deleted), job.compare)
+	c.files, c.listed = make([]*logFile, len(jobs)), time.Now()
+	for i, j := range jobs {
+		if c.files[i] = known[j]; c.files[i] == nil {
+			c.files[i] = &logFile{job: j}
+			c.changed[j] = c.files[i]
+		}
+	}
+	return nil
+}
+
+// read extends a file's prefix by its new lines.
+func (c *Counter) read(ctx context.Context, f *logFile) error {
+	info, err := os.Stat(filepath.Join(c.cfg.Logs, f.String()))
+	switch {
+	case err != nil:
+		return err
+	case info.Size() < f.Size:
+		return damaged(f.job, "was truncated")
+	case info.Size() > f.Size || !info.ModTime().Equal(f.Modified) || f.Window != c.cfg.Window:
+		ignore := func(share, span) {}
+		next, err := c.scan(ctx, f.job, f.prefix, info.Size(), ignore)
+		if err == nil && f.Size > 0 && f.Window != c.cfg.Window {
+			next, err = c.scan(ctx, f.job, prefix{}, next.Size, ignore)
+		}
 		if err != nil {
-			return fmt.Errorf("list the share log: %w", err)
+			return err
 		}
-		for _, entry := range entries {
-			name := folder.Name() + "/" + entry.Name()
-			if filepath.Ext(name) != ".sharelog" {
-				continue
-			}
-			info, err := fs.Stat(logs, name)
-			if err != nil {
-				return fmt.Errorf("list the share log: %w", err)
-			}
-			if err := visit(name, info); err != nil {
-				return err
-			}
-		}
+		*f = logFile{job: f.job, prefix: next, Window: c.cfg.Window, Modified: info.ModTime()}
+		c.changed[f.job] = f
+	}
+	f.isHalfWritten = f.Size < info.Size() || f.Size == 0 // ckpool creates a file only to write a line.
+	if f.isHalfWritten && time.Since(f.Modified).Abs() >= maxDelay {
+		return badLine(f.job, f.Size, "is truncated")
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func (v view) html() string {
 		p.addRanking("Logins that cannot be paid", v.Unpaid,
 			fmt.Sprintf("They do not begin with a %v address, so their part goes to the other miners.", v.Network))
 	}
-	state := "No share has been logged yet."
+	state := "No share has been counted yet."
 	if !v.Newest.IsZero() {
 		state = fmt.Sprintf("The window is %.0f %% full, and the last share came on %s.",
 			v.Filled, v.Newest.Format("2 Jan 2006 at 15:04 MST"))

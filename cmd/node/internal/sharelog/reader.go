@@ -1,88 +1,134 @@
 package sharelog
 
 import (
-	"bufio"
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
-	"time"
+	"path/filepath"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
-// errHalfWritten means that ckpool is still writing a file's next line.
-var errHalfWritten = errors.New("half-written line")
+const (
+	// lineStart begins each line that ckpool writes, and occurs nowhere else.
+	lineStart = `{"workinfoid": `
 
-// A reader reads the uncounted lines of one file during one poll.
-type reader struct {
-	name, path string
-	counted    *logFile
-	size       int64 // of the file when the poll began
+	// maxLine is the longest line that ckpool appends in one write. It writes a longer line in pieces, of which the
+	// first has at least this length, and other threads can write in between.
+	maxLine = 4096
 
-	// file and lines are nil while the reader is closed.
-	file  *os.File
-	lines *bufio.Reader
+	// bufferSize holds a first piece from each of a thousand threads.
+	bufferSize = 1024 * maxLine
+)
 
-	// line is the first uncounted line, or nil at the end of the file. share is its content.
-	line  []byte
-	share share
+// A prefix describes the beginning of a file, up to a point at which no line is unfinished.
+type prefix struct {
+	Size int64
+	CRC  uint32
+	Work int64  // in the window's units
+	Best string // the lowest hash; few files have one as low as a block's, so a search skips nearly all
 }
 
-// checkCounted checks that the file still begins with the lines that were counted.
-func (r *reader) checkCounted() error {
-	if r.size < r.counted.Size {
-		return damaged(r.name, "was truncated from %d to %d bytes", r.counted.Size, r.size)
+// A visitor gets each share of a file, with its place in the file's work.
+type visitor func(share, span)
+
+// scan checks that a file still begins with a prefix, reads on up to size bytes, and returns the longer prefix.
+func (c *Counter) scan(ctx context.Context, j job, done prefix, size int64, visit visitor) (prefix, error) {
+	if err := ctx.Err(); err != nil {
+		return done, err
 	}
-	file, err := os.Open(r.path)
+	file, err := os.Open(filepath.Join(c.cfg.Logs, j.String()))
 	if err != nil {
-		return err
+		return done, err
 	}
 	defer file.Close()
-	isIntact, err := beginsWith(file, r.counted.Size, r.counted.CRC)
-	if err == nil && !isIntact {
-		return damaged(r.name, "was rewritten")
+	sum := crc32.NewIEEE()
+	if _, err := io.CopyN(sum, file, done.Size); err != nil {
+		return done, err
+	}
+	if sum.Sum32() != done.CRC {
+		return done, damaged(j, "was rewritten")
+	}
+	c.buffer.Reset(io.LimitReader(file, size-done.Size))
+	next, lines := done, splitter{start: fmt.Appendf(nil, "%s%d,", lineStart, int64(j.ID))}
+	for {
+		text, err := c.buffer.ReadSlice('\n')
+		if errors.Is(err, io.EOF) {
+			return done, nil
+		} else if err != nil && len(text) < bufferSize {
+			return done, err
+		}
+		if err != nil || !lines.split(text) {
+			return done, badLine(j, next.Size, "is not a share of that job")
+		}
+		for _, s := range lines.shares {
+			place := span{next.Work, next.Work + c.window.work(s.difficulty)}
+			if next.Work = place.to; next.Work < 0 {
+				return done, hint.Add(publicError("one job has the work of many windows"), "raise --window")
+			}
+			if s.hash != nil && (next.Best == "" || string(s.hash) < next.Best) {
+				next.Best = string(s.hash)
+			}
+			visit(s, place)
+		}
+		next.Size, next.CRC = next.Size+int64(len(text)), crc32.Update(next.CRC, crc32.IEEETable, text)
+		if lines.unfinished == 0 {
+			done = next
+		}
+	}
+}
+
+// reread visits the counted shares of a file. After an error, the visitor may have seen wrong shares.
+func (c *Counter) reread(ctx context.Context, f *logFile, visit visitor) error {
+	found, err := c.scan(ctx, f.job, prefix{}, f.Size, visit)
+	if err == nil && found != f.prefix {
+		return damaged(f.job, "was rewritten")
 	}
 	return err
 }
 
-// next reads the first uncounted line. The previous line must have been counted.
-func (r *reader) next() (err error) {
-	offset := r.counted.Size
-	if offset == r.size && offset > 0 { // ckpool creates a file only to write a line, so an empty file lacks one.
-		r.line = nil
-		r.close()
-		return nil
+// A splitter separates the lines of one file where ckpool's threads have mixed them.
+//
+// A line over maxLine earns nothing, because its pieces cannot be matched. Only its own miner can make it that long,
+// and the lines between its pieces are whole. Its first piece has the hash, so it can still be a block.
+type splitter struct {
+	start      []byte  // lineStart and the file's job
+	unfinished int     // the lines that have begun and not ended
+	shares     []share // the result of the last split
+}
+
+// split reads a text that ends in its only newline. It reports whether ckpool can have written that text.
+func (p *splitter) split(text []byte) bool {
+	p.shares = p.shares[:0]
+	if bytes.IndexByte(text, 0) >= 0 { // A power failure can leave zeros.
+		return false
 	}
-	if r.file == nil {
-		if r.file, err = os.Open(r.path); err != nil {
-			return err
+	for len(text) > 0 {
+		piece := text
+		if i := bytes.Index(text[1:], []byte(lineStart)); i >= 0 {
+			piece = text[:1+i]
 		}
-		r.lines = bufio.NewReader(io.NewSectionReader(r.file, offset, r.size-offset))
+		text = text[len(piece):]
+		switch {
+		case p.unfinished > 0 && !bytes.HasPrefix(piece, []byte(lineStart)):
+			continue
+		case !bytes.HasPrefix(piece, p.start):
+			return false
+		case len(piece) >= maxLine && piece[maxLine-1] != '\n':
+			p.shares = append(p.shares, share{hash: hashIn(piece[:maxLine])})
+		default:
+			s, ok := parseShare(piece)
+			if !ok {
+				return false
+			}
+			p.shares = append(p.shares, s)
+		}
+		p.unfinished++
 	}
-	switch r.line, err = r.lines.ReadBytes('\n'); {
-	case errors.Is(err, io.EOF) && time.Since(r.counted.Modified).Abs() < maxDelay:
-		return errHalfWritten
-	case errors.Is(err, io.EOF):
-		return r.badLine("is truncated")
-	case err != nil:
-		return err
-	}
-	var ok bool
-	if r.share, ok = parseShare(r.line); !ok {
-		return r.badLine("is not a share")
-	}
-	return nil
-}
-
-func (r *reader) badLine(what string) error {
-	return hint.Add(fmt.Errorf("the line at byte %d of the share log's file %s %s", r.counted.Size, r.name, what),
-		"restore the file; or remove that line, and the file if it is then empty")
-}
-
-func (r *reader) close() {
-	if r.file != nil {
-		_ = r.file.Close() // It was only read.
-		r.file, r.lines = nil, nil
-	}
+	p.unfinished--
+	return true
 }

@@ -1,53 +1,60 @@
 package sharelog
 
 import (
+	"bytes"
 	"encoding/json"
 	"strconv"
-	"strings"
-	"time"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 )
 
-// A share is one line of the log, without the miner's IP address and the other fields that do not count.
+// A share is what counts of one line of the log. Its slices point into that line.
 type share struct {
-	time  time.Time
-	login string
-
-	// difficulty is what the pool had asked of the miner, or 0 if it has rejected the share. A share that was rejected
-	// as stale can still be a block.
+	// difficulty is what the pool had asked of the miner, or 0 if the share earns nothing. Such a share can still be a
+	// block, for example if it was rejected as stale.
 	difficulty float64
 
-	// hash is zero, and hashText empty, if the pool has rejected the share without hashing it.
-	hash     chainhash.Hash
-	hashText string
+	hash  []byte // in hexadecimal; empty if the pool has rejected the share without hashing it
+	login []byte // a JSON string; empty if the login is not UTF-8, because ckpool then omits it
 }
 
-// parseShare returns no error, because an error could quote the line.
+// parseShare reads a line. It returns no error, because an error could quote the line.
+//
+// It searches for the keys, which is several times faster than encoding/json. A miner's text cannot imitate a key,
+// because its quotes are escaped.
 func parseShare(line []byte) (s share, ok bool) {
-	var fields struct {
-		Result   *bool   `json:"result"`
-		Diff     float64 `json:"diff"`
-		Hash     string  `json:"hash"`
-		Username string  `json:"username"`
-		Date     string  `json:"createdate"` // "seconds,nanoseconds", without padding
-	}
-	if json.Unmarshal(line, &fields) != nil || fields.Result == nil {
+	s.hash = hashIn(line)
+	if !bytes.HasSuffix(line, []byte("\"}\n")) {
 		return s, false
 	}
-	left, right, _ := strings.Cut(fields.Date, ",")
-	seconds, leftErr := strconv.ParseUint(left, 10, 36)
-	nanoseconds, rightErr := strconv.ParseUint(right, 10, 30)
-	if leftErr != nil || rightErr != nil {
-		return s, false
+	if result := field(line, `result": `); string(result) != "true" {
+		return s, string(result) == "false"
 	}
-	s.time = time.Unix(int64(seconds), int64(nanoseconds))
-	if len(fields.Hash) == chainhash.MaxHashStringSize && chainhash.Decode(&s.hash, fields.Hash) == nil {
-		s.hashText = fields.Hash
+	difficulty, err := strconv.ParseFloat(string(field(line, `"diff": `)), 64)
+	if difficulty > 0 {
+		s.difficulty = difficulty
 	}
-	if !*fields.Result {
-		return s, true
+	_, rest, _ := bytes.Cut(line, []byte(`username": `))
+	s.login, _, _ = bytes.Cut(rest, []byte(`, "address": `))
+	return s, err == nil && s.hash != nil
+}
+
+// field returns the value after a key, up to the next comma.
+func field(line []byte, key string) []byte {
+	_, rest, _ := bytes.Cut(line, []byte(key))
+	value, _, _ := bytes.Cut(rest, []byte(","))
+	return value
+}
+
+func hashIn(line []byte) []byte {
+	if hash := bytes.Trim(field(line, `hash": `), `"`); len(hash) == chainhash.MaxHashStringSize {
+		return hash
 	}
-	s.login, s.difficulty = fields.Username, fields.Diff
-	return s, s.difficulty >= 0 && s.hashText != ""
+	return nil
+}
+
+// loginText decodes a share's login.
+func loginText(quoted string) (text string) {
+	_ = json.Unmarshal([]byte(quoted), &text) // An unreadable login stays empty, and cannot be paid.
+	return text
 }

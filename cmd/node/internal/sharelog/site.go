@@ -44,7 +44,7 @@ func (c *Counter) serveWeights(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "not the hash of a block", http.StatusBadRequest)
 		return
 	}
-	switch answer, err := c.answer(r.Context(), hash); {
+	switch answer, err := c.answer(hash); {
 	case errors.Is(err, errUnknown):
 		w.Header().Set("Cache-Control", "no-store")
 		http.Error(w, err.Error(), http.StatusNotFound)
@@ -67,6 +67,7 @@ type view struct {
 
 	// Miners has addresses, and Unpaid the logins without one.
 	Miners, Unpaid ranking
+	percents       map[string]float64 // by address
 
 	// Login is what the miner has entered, or "". The other fields are zero unless it has an address.
 	Login, Address string
@@ -91,27 +92,32 @@ type reward struct {
 	Amount bitcoin.Sat
 }
 
-func (c *Counter) view(name string) view {
-	v := view{Network: c.cfg.Network, Window: c.cfg.Window, Login: name, Address: c.addressOf(name)}
-	c.mu.Lock()
-	w, logins := c.window, c.logins // A poll overwrites the elements of neither.
-	v.Problem, v.Newest = c.problem, c.journal.Newest.UTC()
-	c.mu.Unlock()
-
-	total := float64(min(w.total, w.size))
+// describeWindow ranks the miners once for all requests.
+func (c *Counter) describeWindow(v *view) {
+	var total float64
+	for _, s := range c.window.spans {
+		total += float64(s.to - s.from)
+	}
 	miners, unpaid := make(map[string]float64), make(map[string]float64)
-	for i, work := range w.weights {
-		if l, percent := logins[i], 100*float64(work)/total; l.address != "" {
-			miners[l.address] += percent
+	for login, work := range c.window.sums {
+		name, percent := loginText(login), 100*float64(work)/total
+		if address := c.addressOf(name); address != "" {
+			miners[address] += percent
 		} else {
-			unpaid[l.name] = percent
+			unpaid[name] += percent
 		}
 	}
-	v.Filled, v.Percent = 100*total/float64(w.size), miners[v.Address]
+	v.Filled, v.percents = 100*total/float64(c.window.size), miners
 	v.Miners, v.Unpaid = rank(miners), rank(unpaid)
+}
+
+func (c *Counter) view(name string) view {
+	v := *c.shown.Load()
+	v.Login, v.Address = name, c.addressOf(name)
+	v.Percent = v.percents[v.Address]
 	if v.Address != "" {
 		rewards, err := c.rewards(pool.ParseAccount(c.cfg.Network, name))
-		v.Rewards, v.Problem = rewards, cmp.Or(v.Problem, err)
+		v.Rewards, v.Problem = rewards, cmp.Or(v.Problem, public(err))
 	}
 	return v
 }

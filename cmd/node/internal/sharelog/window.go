@@ -1,28 +1,30 @@
 package sharelog
 
 import (
-	"errors"
+	"context"
 	"math"
-	"slices"
 )
 
 // Work is counted in whole units, so that sums are exact. A difficulty of 1 is finestScale units, or fewer if the
-// window would exceed maxWork units. Three times maxWork fits an int64.
+// window would exceed maxWork units. So an int64 holds the work of at least 92 windows.
 const (
 	finestScale = 1e6
-	maxWork     = 1e18
+	maxWork     = 1e17
 )
 
-// A window holds the sums of the journal's records from tail up to head. That is the shortest such run whose work
-// reaches size, or all records before head. A copy can be moved without changing the original.
+// A span is a range of a file's work, in units from the file's start.
+type span struct{ from, to int64 }
+
+func (s span) overlap(other span) int64 { return max(0, min(s.to, other.to)-max(s.from, other.from)) }
+
+// A window holds each login's sum over consecutive shares. The oldest share counts only as far as it fits.
 type window struct {
 	scale float64 // units for a difficulty of 1
 	size  int64
 
-	tail, head int64
-	total      int64
-	sums       []int64 // by login
-	oldest     uint32  // the login of the record at tail
+	spans  map[*logFile]span
+	oldest job              // of spans
+	sums   map[string]int64 // by login as the log quotes it; never 0
 }
 
 func newWindow(difficulty float64) window {
@@ -30,56 +32,56 @@ func newWindow(difficulty float64) window {
 	for difficulty*scale > maxWork {
 		scale /= 10
 	}
-	return window{scale: scale, size: int64(math.Round(difficulty * scale))}
+	return window{scale: scale, size: int64(math.Round(difficulty * scale)), sums: make(map[string]int64)}
 }
 
-func (w *window) work(r record) int64 { return int64(min(math.Round(r.difficulty*w.scale), maxWork)) }
-
-// count adds a record to the sums if sign is 1, and takes it out if sign is -1.
-func (w *window) count(r record, sign int64) {
-	for int(r.login) >= len(w.sums) {
-		w.sums = append(w.sums, 0)
-	}
-	work := sign * w.work(r)
-	w.sums[r.login] += work
-	w.total += work
+func (w *window) work(difficulty float64) int64 {
+	return int64(min(math.Round(difficulty*w.scale), float64(w.size)))
 }
 
-// moveTo makes the window end before the record head. Its time grows with the distance. An error changes nothing.
-func (w *window) moveTo(j *journal, head int64) error {
-	before := *w
-	w.sums = slices.Clone(w.sums)
-	front, back := cursor{journal: j}, cursor{journal: j}
-	for ; w.head < head; w.head++ {
-		w.count(front.at(w.head), 1)
-		for ; w.tail < w.head && w.total-w.work(back.at(w.tail)) >= w.size; w.tail++ {
-			w.count(back.at(w.tail), -1)
+// moveWindow makes the window end after some work of a file. It reads only the files whose spans change.
+func (c *Counter) moveWindow(ctx context.Context, last *logFile, end int64) error {
+	w := &c.window
+	spans, left, oldest := make(map[*logFile]span), w.size, last.job
+	for i := len(c.files) - 1; i >= 0 && left > 0; i-- {
+		f := c.files[i]
+		if f.compare(last.job) > 0 || f.compare(c.bounds.Deleted) <= 0 {
+			continue
+		}
+		if f != last {
+			end = f.Work
+		}
+		part := min(left, end)
+		spans[f], left, oldest = span{end - part, end}, left-part, f.job
+	}
+	if left > 0 && c.bounds.Deleted != (job{}) {
+		return damaged(c.bounds.Deleted, "was deleted, and a window reaches back to it")
+	}
+	if w.oldest.compare(c.bounds.Deleted) <= 0 { // The shares of a deleted file cannot be subtracted.
+		*w = newWindow(c.cfg.Window)
+	}
+	for _, f := range c.files {
+		before, after := w.spans[f], spans[f]
+		if before == after {
+			continue
+		}
+		err := c.reread(ctx, f, func(s share, place span) { w.add(s.login, after.overlap(place)-before.overlap(place)) })
+		if err != nil {
+			*w = newWindow(c.cfg.Window)
+			return err
 		}
 	}
-	for ; w.head > head; w.head-- {
-		w.count(front.at(w.head-1), -1)
-		for ; w.tail > 0 && w.total < w.size; w.tail-- {
-			w.count(back.at(w.tail-1), 1)
-		}
-	}
-	if w.tail < w.head {
-		w.oldest = back.at(w.tail).login
-	}
-	err := errors.Join(front.err, back.err)
-	if err != nil {
-		*w = before
-	}
-	return err
+	w.spans, w.oldest = spans, oldest
+	return nil
 }
 
-// weights yields each login that has work in the window. The oldest share counts only as far as it fits.
-func (w *window) weights(yield func(login int, work int64) bool) {
-	for login, work := range w.sums {
-		if login == int(w.oldest) {
-			work -= max(0, w.total-w.size)
-		}
-		if work > 0 && !yield(login, work) {
-			return
-		}
+func (w *window) add(login []byte, work int64) {
+	if work == 0 {
+		return
+	}
+	if sum := w.sums[string(login)] + work; sum != 0 {
+		w.sums[string(login)] = sum
+	} else {
+		delete(w.sums, string(login))
 	}
 }

@@ -1,0 +1,83 @@
+package sharelog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/bitcoin/chain"
+)
+
+// followChain brings c.blocks up to date. It asks the node from the top down, and below a block that it knew already
+// only about new heights. An error changes nothing.
+func (c *Counter) followChain(ctx context.Context) error {
+	blocks, isSameChain := make(map[int32]chainhash.Hash), false
+	for _, f := range slices.Backward(c.files) {
+		if _, ok := blocks[f.Height]; ok {
+			continue
+		}
+		hash, isKnown := c.blocks[f.Height]
+		if !isKnown || !isSameChain {
+			found, err := c.cfg.Node.BlockHashAt(ctx, f.Height)
+			if err != nil && !errors.Is(err, chain.ErrNotFound) {
+				return fmt.Errorf("%w: %w", errNode, err)
+			}
+			hash, isSameChain = found, isSameChain || err == nil && found == hash
+		}
+		blocks[f.Height] = hash
+	}
+	c.blocks = blocks
+	return nil
+}
+
+// answerBlocks stores the answer for each block of c.blocks that is in the log. It reports whether all have one. A
+// block that fails does not hold up the others.
+func (c *Counter) answerBlocks(ctx context.Context) (isDone bool, problem error) {
+	for _, f := range c.files {
+		hash, isKnown := c.blocks[f.Height]
+		if !isKnown {
+			return false, problem
+		}
+		if err := c.search(ctx, f, hash); err != nil {
+			problem = cmp.Or(problem, err)
+		} else {
+			f.searched = hash
+		}
+		if f.isHalfWritten { // That share counts for the blocks of later jobs.
+			return false, problem
+		}
+	}
+	return problem == nil, problem
+}
+
+// search stores the answer for a block if a file has its share. The first such line counts, because a miner can submit
+// a share again.
+func (c *Counter) search(ctx context.Context, f *logFile, hash chainhash.Hash) error {
+	if f.searched == hash || f.Best > hash.String() {
+		return nil
+	}
+	if stored, err := c.stored(hash); stored != nil || err != nil {
+		return err
+	}
+	text, end := hash.String(), int64(-1)
+	err := c.reread(ctx, f, func(s share, place span) {
+		if end < 0 && string(s.hash) == text {
+			end = place.to
+		}
+	})
+	if err != nil || end < 0 {
+		return err
+	}
+	block, err := c.cfg.Node.Block(ctx, hash)
+	if err != nil {
+		return fmt.Errorf("%w: block %d: %w", errNode, f.Height, err)
+	}
+	if err := c.moveWindow(ctx, f, end); err != nil {
+		return err
+	}
+	return c.store(f.Height, hash, block.Transactions[0], c.byAddress(maxWeights))
+}

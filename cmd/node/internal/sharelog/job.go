@@ -1,0 +1,53 @@
+package sharelog
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+// A job names a file of the log. The upper half of ID is the time at which a run of ckpool began, and the lower half
+// counts that run's jobs from 0. A job without shares has no file.
+type job struct {
+	Height int32 // of the block that the job tries to find
+	ID     uint64
+}
+
+// String returns the file's name in the log.
+func (j job) String() string { return fmt.Sprintf("%08x/%016x.sharelog", j.Height, j.ID) }
+
+// compare gives the order in which jobs count.
+func (j job) compare(other job) int {
+	return cmp.Or(cmp.Compare(j.Height, other.Height), cmp.Compare(j.ID, other.ID))
+}
+
+// isFirst reports whether a run's log can begin with this job. ckpool may replace job 0 before any miner connects.
+func (j job) isFirst() bool { return uint32(j.ID) <= 1 }
+
+// listJobs returns the jobs of a log in order. filepath.Glob would silently skip a folder that cannot be read.
+func listJobs(logs string) (jobs []job, _ error) {
+	folders, err := os.ReadDir(logs)
+	if err != nil {
+		return nil, err
+	}
+	for _, folder := range folders {
+		height, err := strconv.ParseUint(folder.Name(), 16, 31)
+		if err != nil {
+			continue // ckpool keeps its other logs here too.
+		}
+		entries, err := os.ReadDir(filepath.Join(logs, folder.Name()))
+		if err != nil {
+			return nil, err
+		}
+		for _, entry := range entries {
+			id, err := strconv.ParseUint(strings.TrimSuffix(entry.Name(), ".sharelog"), 16, 64)
+			if j := (job{int32(height), id}); err == nil && j.String() == folder.Name()+"/"+entry.Name() {
+				jobs = append(jobs, j)
+			}
+		}
+	}
+	return jobs, nil
+}

@@ -1,0 +1,41 @@
+package sharelog
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/internal/base/hint"
+)
+
+// A publicError may be shown to anybody. It holds no local path, and does not quote the share log.
+type publicError string
+
+func (e publicError) Error() string { return string(e) }
+
+const (
+	errUnknown publicError = "the counter has not found this block in both the share log and the best chain"
+	errNode    publicError = "the counter gets no answer from its Bitcoin node"
+	errDisk    publicError = "the counter cannot read or write a file"
+)
+
+// public returns the part of an error that may leave the machine. The counter's own log has the whole error.
+func public(err error) error {
+	if err == nil {
+		return nil
+	}
+	if shown, ok := errors.AsType[publicError](err); ok {
+		return shown
+	}
+	return errDisk
+}
+
+// damaged returns the error for a file whose shares are in doubt.
+func damaged(j job, what string) error {
+	return hint.Add(publicError(fmt.Sprintf("the share log's file %v %s", j, what)),
+		"restore the log; to count it as it is now, create the file %q in the counter's folder", acceptName)
+}
+
+func badLine(j job, offset int64, what string) error {
+	return hint.Add(publicError(fmt.Sprintf("the line at byte %d of the share log's file %v %s", offset, j, what)),
+		"restore the file; or remove that line, and the file if it is then empty")
+}
