@@ -529,5 +529,24 @@ func TestOperatorsGiveARewardItsTable(t *testing.T) {
 			if err != nil || balance.Provisional != 1_000_000 {
 				t.Errorf("Account = %+v, %v; want the whole reward", balance, err)
 			}
+
+			// The others decide while a vote is on its way. That vote must not count against the new table.
+			late, result := b.nodes[3], make(chan error, 1)
+			late.set(func() { late.isMute = true })
+			ctx = b.context()
+			go func() { result <- late.Pool().Correct(ctx, reward, allTo("mallory")) }()
+			synctest.Wait()
+			for _, n := range b.nodes[:3] {
+				b.must(n.Pool().Correct(ctx, reward, allTo("ben")))
+			}
+			late.set(func() { late.isMute = false })
+			if err := <-result; !errors.Is(err, ErrOtherTable) {
+				t.Fatalf("Correct = %v, want ErrOtherTable", err)
+			}
+			b.settle()
+			rewards, err = late.Pool().Rewards(b.context())
+			if err != nil || rewards[0].Revision != 2 || len(rewards[0].Reports) != 0 {
+				t.Errorf("Rewards = %+v, %v; want revision 2 and no vote for another", rewards, err)
+			}
 		})
 }

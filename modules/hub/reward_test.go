@@ -295,6 +295,21 @@ func TestTableCanBeCorrectedUntilItsPayday(t *testing.T) {
 	w.wantExactAccounts()
 }
 
+// TestRestartRetractsACorrection checks rule P5: a vote ends with its process, so its report must not make the next
+// voter wait for a decision.
+func TestRestartRetractsACorrection(t *testing.T) {
+	w := newWorld(t, setup{})
+	op := w.reward(btc, weights{"mallory": 1})
+	w.correct(op, weights{"alice": 1e8}.table(), 0)
+	want := slices.Clone(w.hub().Rewards()[0].Reports)
+	w.correct(op, weights{"alice": 1e8}.table(), 1)
+	w.Members[1].Restart()
+	w.sync()
+	if got := w.hub().Rewards()[0].Reports; len(got) != 1 || !slices.Equal(got, want) {
+		t.Fatalf("reports = %v, want only that of the member that kept running, %v", got, want)
+	}
+}
+
 // TestCreditedMoneyNeverChangesItsOwner checks rule P6: the decision of the payday is final, although no transaction is
 // in a block yet.
 func TestCreditedMoneyNeverChangesItsOwner(t *testing.T) {
