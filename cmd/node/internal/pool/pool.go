@@ -164,8 +164,9 @@ check their balances without access to a member, with 'frostfed verify balance'.
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := &pb.GetMinerRequest{Name: "miners/" + args[0]}
 			return cli.Ask(cmd, a, cli.MemberClient.GetMiner, request, func(w io.Writer, m *pb.Miner) {
-				cli.Fields(w, balanceRows(bitcoin.Sat(m.ProvisionalSat), bitcoin.Sat(m.CreditedSat),
-					bitcoin.Sat(m.InFlightSat), bitcoin.Sat(m.UndecidedSat)))
+				rows := balanceRows(bitcoin.Sat(m.ProvisionalSat), bitcoin.Sat(m.CreditedSat),
+					bitcoin.Sat(m.InFlightSat), bitcoin.Sat(m.UndecidedSat))
+				cli.Fields(w, append(rows, [2]string{"by block", pastRewards}))
 			})
 		},
 	}

@@ -23,6 +23,9 @@ func poolRewards(ctx context.Context, c cli.MemberClient) (*pb.ListRewardsRespon
 	return all, err
 }
 
+// pastRewards says where a miner finds what each block has earned it. A member forgets a table after its payday.
+const pastRewards = "on the page of 'pool count', if the pool runs it"
+
 var errNoReward = errors.New("no reward whose table can still change")
 
 // findReward returns the reward with an outpoint, a block hash or a block height.
@@ -37,7 +40,7 @@ func findReward(ctx context.Context, c cli.MemberClient, id string) (*pb.Reward,
 	switch len(found) {
 	case 0:
 		return nil, cli.Hinted(fmt.Errorf("%w matches %q", errNoReward, id),
-			"see 'frostfed pool rewards'; the page of 'pool count' also has the rewards that are paid")
+			"see 'frostfed pool rewards'; paid rewards are "+pastRewards)
 	case 1:
 		return found[0], nil
 	}

@@ -145,7 +145,10 @@ function outlook(r) {
       reward goes to the other miners. Correct the login in your mining device.`;
   }
   if (r.unverified) return html`The owners of ${btc(r.unverified)} were not verified, so your balance may be higher.`;
-  if (!total(r)) return 'No table of this statement lists you. The files do not show past payments; your wallet does.';
+  if (!total(r)) {
+    return `No table of this statement lists you. The files do not show past payments; your wallet does.
+      Ask the pool for its count of what each block has earned you.`;
+  }
   if (!waiting) return 'A payday is paying this balance. Its transaction had not confirmed yet.';
   if (waiting < threshold(script, 1)) {
     return html`The waiting balance is below the payout threshold, which is ${btc(threshold(script, 1))} at 1 sat/vB.
