@@ -24,8 +24,9 @@ const placeholder = "{block}"
 // because servers often repeat the URL there.
 const ProblemHeader = "Frostfed-Problem"
 
-// HTTP returns the source that fetches a URL, in which "{block}" stands for the block's hash. The statuses 404 and 503
-// mean [ErrNotYet]. The path and the query may hold a key, and appear in no error.
+// HTTP returns the source that fetches a URL, in which "{block}" stands for the block's hash. The status 202 means
+// [ErrNotYet]; 404 does not, because a wrong URL gives that too. The path and the query may hold a key, and appear in
+// no error.
 func HTTP(pattern string) (Source, error) {
 	u, err := url.Parse(strings.ReplaceAll(pattern, placeholder, "0"))
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" ||
@@ -78,7 +79,7 @@ func get(ctx context.Context, client *http.Client, address string) ([]byte, erro
 	}
 	switch status := response.StatusCode; status {
 	case http.StatusOK:
-	case http.StatusNotFound, http.StatusServiceUnavailable:
+	case http.StatusAccepted:
 		return nil, fmt.Errorf("%w: HTTP status %d", ErrNotYet, status)
 	default:
 		return nil, hint.Add(fmt.Errorf("the pool node answers with HTTP status %d", status),

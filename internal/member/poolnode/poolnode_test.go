@@ -89,6 +89,8 @@ func TestHTTPAsksForTheBlockAndKeepsTheKeyOutOfErrors(t *testing.T) {
 		switch r.URL.Path {
 		case "/" + key + "/ok/" + block.String():
 			fmt.Fprint(w, answer)
+		case "/" + key + "/later/" + block.String():
+			w.WriteHeader(http.StatusAccepted)
 		case "/" + key + "/hangs/" + block.String():
 			<-r.Context().Done()
 		case "/" + key + "/moved/" + block.String():
@@ -112,7 +114,8 @@ func TestHTTPAsksForTheBlockAndKeepsTheKeyOutOfErrors(t *testing.T) {
 		}
 	}
 	wantAnswer(t, at("ok"))
-	wantError(t.Context(), t, at("missing"), true, "404")
+	wantError(t.Context(), t, at("later"), true, "202")
+	wantError(t.Context(), t, at("missing"), false, "404")
 	wantError(t.Context(), t, at("moved"), false, "302")
 	wantError(impatient(t), t, at("hangs"), false, "did not answer in time")
 	server.Close()

@@ -148,7 +148,7 @@ func (f *File) Settings() []Setting {
 		setting("pool.command", &f.Pool.Command, "",
 			"For command: a program that gets a block's hash and prints the weights. Exit code 75: not known yet."),
 		setting("pool.url", &f.Pool.URL, "",
-			"For http: a URL in which {block} stands for a block's hash. Status 404 or 503: not known yet."),
+			"For http: a URL in which {block} stands for a block's hash. Status 202: not known yet."),
 		setting("pool.max_accounts", &f.Member.Pool.MaxAccounts, 2_000_000,
 			"Largest number of miners in a reward for which this member votes."),
 		setting("pool.address_file", &f.Pool.AddressFile, "",

@@ -14,9 +14,15 @@ func TestPoolNodeIsTestedBeforeTheFirstBlock(t *testing.T) {
 	mux.HandleFunc("/any/", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, `{"version": 1, "weights": {"a": 1}}`)
 	})
+	for path, status := range map[string]int{"/ok/": http.StatusAccepted, "/proxy/": http.StatusServiceUnavailable} {
+		mux.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
+	}
 	node := httptest.NewServer(mux)
 	defer node.Close()
-	for url, want := range map[string]Verdict{node.URL: OK, node.URL + "/any": Problem, "http://127.0.0.1:1": Problem} {
+	for url, want := range map[string]Verdict{
+		node.URL + "/ok": OK, node.URL + "/typo": Problem, node.URL + "/proxy": Problem, node.URL + "/any": Problem,
+		"http://127.0.0.1:1": Problem,
+	} {
 		e := exam{config: &config.File{Pool: config.Pool{Source: config.SourceHTTP, URL: url + "/{block}"}}}
 		wantVerdicts(t, url, e.askPoolNode(t.Context()), want)
 	}

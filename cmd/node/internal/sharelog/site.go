@@ -47,7 +47,7 @@ func (c *Counter) serveWeights(w http.ResponseWriter, r *http.Request) {
 	switch answer, err := c.answer(hash); {
 	case errors.Is(err, errUnknown):
 		w.Header().Set("Cache-Control", "no-store")
-		http.Error(w, err.Error(), http.StatusNotFound)
+		http.Error(w, err.Error(), http.StatusAccepted)
 	case err != nil:
 		w.Header().Set(poolnode.ProblemHeader, err.Error())
 		http.Error(w, err.Error(), http.StatusInternalServerError)
