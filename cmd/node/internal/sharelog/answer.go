@@ -27,8 +27,8 @@ func (c *Counter) answer(hash chainhash.Hash) ([]byte, error) {
 	return nil, cmp.Or[error](c.shown.Load().Problem, errUnknown)
 }
 
-// byAddress adds up the window's work by address, and keeps at most limit of the largest sums. The logins that cannot be
-// paid share the row "". So no miner can make an answer too large for the members, with long logins or with many.
+// byAddress adds up the window's work by address, and keeps at most limit of the largest sums. The logins that cannot
+// be paid share the row "". So no miner can make an answer too large for the members, with long logins or with many.
 func (c *Counter) byAddress(limit int) map[string]uint64 {
 	weights := make(map[string]uint64)
 	for login, work := range c.window.sums {

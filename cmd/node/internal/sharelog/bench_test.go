@@ -13,10 +13,10 @@ var shareCount = flag.Int("shares", 1_000_000, "shares that BenchmarkFollow logs
 // BenchmarkFollow counts the shares of 10,000 miners, half of which are in the window. It then times the poll that
 // answers a new block, and a restart, which reads the window again.
 func BenchmarkFollow(b *testing.B) {
-	const perJob, perWrite = 10_000, 500 // Larger writes would take more memory than the counter.
-	miners := make([]string, 10_000)
-	for i := range miners {
-		miners[i] = minerOf(i)
+	const perJob = 10_000
+	var text strings.Builder // Every job has the same lines, because formatting them costs more than counting them.
+	for n := range perJob {
+		text.WriteString(line(n, minerOf(n), 1, true))
 	}
 	timed := func(unit string, f func()) {
 		start := time.Now()
@@ -25,16 +25,13 @@ func BenchmarkFollow(b *testing.B) {
 	}
 	for b.Loop() {
 		r := newRig(b, float64(*shareCount/2))
-		for first := 0; first < *shareCount; first += perWrite {
-			var text strings.Builder
-			for n := first; n < min(first+perWrite, *shareCount); n++ {
-				text.WriteString(line(n, miners[n%len(miners)], 1, true))
-			}
-			r.write(first/perJob, text.String())
+		for job := range *shareCount / perJob {
+			r.write(job, text.String())
 		}
 		timed("follow-s", func() { check(r.poll(b.Context())) })
+		r.write(len(r.files)-1, plain(perJob))
 		r.height = r.files[len(r.files)-1].Height
-		timed("answer-s", func() { must(r.ask(hashOf(*shareCount - perJob/2))) })
+		timed("answer-s", func() { must(r.ask(hashOf(perJob))) })
 		r.restart()
 		timed("restart-s", func() { check(r.poll(b.Context())) })
 	}

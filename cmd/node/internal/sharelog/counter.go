@@ -1,7 +1,7 @@
 // Package sharelog follows the share log of an unmodified ckpool, and states the miners' weights for each block: the
 // last W of accepted work, ending with the share that is the block (PPLNS). It verifies no share.
 //
-// The log has one file for each job. Shares count in the order of height, job and line. Their times are ignored, because
+// The log has one file for each job. Shares count in the order of height, job and line. Times are ignored, because
 // the clock can step back. The counter remembers each file's checksum and work, and slides a window of sums over the
 // files. So neither its memory nor its folder grows with the number of shares.
 package sharelog

@@ -53,7 +53,8 @@ func (c *Counter) list() error {
 	known, ids := make(map[job]*logFile, len(jobs)), make(map[uint64]job, len(jobs))
 	for _, j := range jobs {
 		if first, ok := ids[j.ID]; ok {
-			return hint.Add(publicError("the share log's file "+j.String()+" repeats "+first.String()), "remove the copy")
+			err := publicError("the share log's file " + j.String() + " repeats " + first.String())
+			return hint.Add(err, "remove the copy")
 		}
 		ids[j.ID] = j
 	}

@@ -42,7 +42,7 @@ func (v view) html() string {
 	}
 	state := "No share has been counted yet."
 	if !v.Newest.IsZero() {
-		state = fmt.Sprintf("The window is %.0f %% full, and the last share came on %s.",
+		state = fmt.Sprintf("The window is %.0f\u00a0%% full, and the last share came on %s.",
 			v.Filled, v.Newest.Format("2 Jan 2006 at 15:04 MST"))
 	}
 	p.addRanking("The present window", v.Miners,

@@ -104,7 +104,7 @@ func (c *Counter) describeWindow(v *view) {
 		if address := c.addressOf(name); address != "" {
 			miners[address] += percent
 		} else {
-			unpaid[name] += percent
+			unpaid[cmp.Or(name, "(unreadable)")] += percent
 		}
 	}
 	v.Filled, v.percents = 100*total/float64(c.window.size), miners

@@ -65,7 +65,9 @@ func (c *Counter) moveWindow(ctx context.Context, last *logFile, end int64) erro
 		if before == after {
 			continue
 		}
-		err := c.reread(ctx, f, func(s share, place span) { w.add(s.login, after.overlap(place)-before.overlap(place)) })
+		err := c.reread(ctx, f, func(s share, place span) {
+			w.add(s.login, after.overlap(place)-before.overlap(place))
+		})
 		if err != nil {
 			*w = newWindow(c.cfg.Window)
 			return err
