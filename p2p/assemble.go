@@ -122,6 +122,7 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 		return nil, fmt.Errorf("set resource limits: %w", err)
 	}
 	a.last = append(a.last, limits.Close)
+	limits.noteRead = h.noteRead
 	if cfg.Lobby {
 		if err := limits.openLobby(); err != nil {
 			return nil, fmt.Errorf("set resource limits: %w", err)
@@ -179,6 +180,13 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 	if err := a.start(sw, up, opts); err != nil {
 		return nil, err
 	}
+	negotiate := sw.StreamHandler()
+	sw.SetStreamHandler(func(s network.Stream) {
+		if h.link(s.Conn().RemotePeer()) != nil {
+			s = &retimedStream{Stream: s} // on a thin line, the protocol's name can arrive minutes after the stream
+		}
+		negotiate(s)
+	})
 	a.seen = func() []ma.Multiaddr {
 		known := slices.Concat(a.AllAddrs(), addrs.announce, observed.Addrs(1)) // one observer justifies an attempt
 		return slices.DeleteFunc(ma.Unique(known), func(m ma.Multiaddr) bool { return !manet.IsPublicAddr(m) })
@@ -266,6 +274,8 @@ func (a *assembled) newSwarm(
 	mux := *yamux.DefaultTransport.Config()
 	mux.KeepAliveInterval = defaultTiming.idle + 5*time.Second
 	mux.MeasureRTTInterval = 10 * time.Minute // these pings only tune the windows of streams
+	// Noise delivers only whole messages. At 1 kB/s, one of this size arrives before the heartbeats give up.
+	mux.MaxMessageSize = 4 << 10
 	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: muxer{(*yamux.Transport)(&mux)}}}
 	security, err := noise.New(noise.ID, identity, muxers)
 	if err != nil {

@@ -25,17 +25,18 @@ func (h circuitHost) NewStream(ctx context.Context, relay peer.ID, ids ...protoc
 	if err != nil {
 		return nil, err
 	}
-	return &circuitStream{Stream: s}, nil
+	return &retimedStream{Stream: s, deadline: time.Now().Add(circuitTimeout)}, nil
 }
 
-// A circuitStream asks a relay for a circuit, and then carries it.
-type circuitStream struct {
+// A retimedStream replaces the first deadline that libp2p sets, which is that of the stream's opening exchange.
+type retimedStream struct {
 	network.Stream
-	first sync.Once
+	deadline time.Time // zero means none
+	first    sync.Once
 }
 
-// SetDeadline replaces the first deadline, which is that of the relay's answer.
-func (s *circuitStream) SetDeadline(deadline time.Time) error {
-	s.first.Do(func() { deadline = time.Now().Add(circuitTimeout) })
+// SetDeadline implements network.Stream.
+func (s *retimedStream) SetDeadline(deadline time.Time) error {
+	s.first.Do(func() { deadline = s.deadline })
 	return s.Stream.SetDeadline(deadline)
 }

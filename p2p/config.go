@@ -154,13 +154,12 @@ func parseAddrs(cfg Config) (addresses, error) {
 
 // timing holds all durations of this package that another member can observe.
 type timing struct {
-	heartbeat time.Duration // between heartbeats while frames are sent
+	heartbeat time.Duration // between heartbeats while data flows
 	idle      time.Duration // between heartbeats otherwise
 
-	// Host.timeout adds a member's round trips to the next three durations.
-	answer time.Duration // time-out of a heartbeat; it doubles for the second attempt
+	// Host.timeout adds a member's round trips to the next two durations.
+	answer time.Duration // time-out of a heartbeat; see maxMisses
 	write  time.Duration // time-out of one write, or of opening a stream
-	body   time.Duration // from the header of a frame to its last byte
 
 	roundTrip time.Duration // assumed until a member has answered a heartbeat
 
@@ -175,6 +174,7 @@ type timing struct {
 	guessSpacing  time.Duration // between dials that guess at relays
 
 	question time.Duration // time-out for reading a non-member's question
+	respond  time.Duration // time-out for answering a question
 	yield    time.Duration // how long the member with the higher ID waits for the other to dial
 	forget   time.Duration // between two purges of the addresses of disconnected non-members
 
@@ -189,7 +189,7 @@ var defaultTiming = timing{
 	idle:      15 * time.Second,
 	answer:    3 * time.Second,
 	write:     5 * time.Second,
-	body:      10 * time.Second,
+	respond:   10 * time.Second,
 	question:  3 * time.Second,
 	yield:     time.Second,
 	forget:    10 * time.Second,

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"testing"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 
@@ -19,7 +18,6 @@ type fakeStream struct {
 }
 
 func (s *fakeStream) Scope() network.StreamScope                   { return &network.NullScope{} }
-func (s *fakeStream) SetReadDeadline(time.Time) error              { return nil }
 func (s *fakeStream) ResetWithError(network.StreamErrorCode) error { return nil }
 func (s *fakeStream) Read(b []byte) (int, error) {
 	if len(s.in) == 0 {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -36,9 +35,6 @@ func (h *Host) sendGossip(id peer.ID, items [][]byte) {
 func (h *Host) readGossip(ctx context.Context, l *link, s network.Stream) {
 	defer s.Reset()
 	for {
-		if s.SetReadDeadline(time.Now().Add(h.timeout(l, h.timing.body))) != nil {
-			return
-		}
 		item, err := h.readFrame(ctx, l, s)
 		if errors.Is(err, io.EOF) {
 			return

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -22,7 +23,8 @@ import (
 //
 //	sequence (8 bytes) || status (1 byte: 0, or 1 if it sees our identity in use twice) || date (8 bytes)
 //
-// The date is the peer's wall clock in Unix milliseconds, modulo 2^48.
+// The date is the peer's wall clock in Unix milliseconds, modulo 2^48. A ping with sequence 0 is a keep-alive, and gets
+// no answer.
 //
 // A node answers only members, so an answer proves that the peer accepts this node as a member. A connection alone does
 // not prove that.
@@ -38,11 +40,15 @@ const (
 	statusOK     = 0
 	statusCloned = 1
 
-	// A connection is given up after maxMisses unanswered heartbeats. If frames of the member keep arriving, the member
-	// or its line is overloaded, and a new connection would add to the load. It then gets maxBusyMisses, about three
-	// minutes, because a heartbeat waits behind all frames in flight.
-	maxMisses     = 2
-	maxBusyMisses = 6
+	// A connection is given up when a heartbeat is unanswered, and nothing at all has arrived from the member for
+	// maxMisses time-outs in a row. A late answer alone proves nothing, because it waits behind all frames in flight.
+	maxMisses = 3
+
+	// maxPongWait ends the wait for an answer on a connection that is alive, so that a slow relay can be left.
+	maxPongWait = 90 * time.Second
+
+	// busyBytes is how much may arrive between two heartbeats on a link that counts as idle.
+	busyBytes = 2 << 10
 )
 
 var errHeartbeat = errors.New("malformed heartbeat")
@@ -50,33 +56,35 @@ var errHeartbeat = errors.New("malformed heartbeat")
 // heartbeat pings the member until it disconnects or stops answering. It reports whether the member answered at least
 // once.
 //
-// Heartbeats are most of an idle member's traffic, so they are frequent only while frames are sent. The first frame
+// Heartbeats are most of an idle member's traffic, so they are frequent only while data flows. The first frame
 // after a quiet time causes a heartbeat at once.
 func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 	out := outbound{h: h, l: l, id: heartbeatID}
 	defer out.reset()
-	misses, failures := 0, 0
+	failures := 0
+	l.misses = 0
 	for seq := uint64(1); ; seq++ {
 		l.busy.Store(false)
+		l.received.Store(0)
 		sent := time.Now()
-		err := h.beat(ctx, l, &out, seq, h.timeout(l, h.timing.answer)<<misses)
+		err := h.beat(ctx, l, &out, seq)
 		wait := h.timing.heartbeat
 		if err == nil {
-			misses, failures, answered = 0, 0, true
+			l.misses, failures, answered = 0, 0, true
 		} else {
+			if l.misses >= maxMisses {
+				h.log.Warn("member does not answer", "member", l.id)
+				l.noteError(err)
+				h.paths.GiveUp(l.id)
+				return answered
+			}
 			out.reset()
 			if ctx.Err() != nil || !h.paths.Connected(l.id) {
 				return answered
 			}
 			l.noteError(err)
-			// A prompt error, such as a refusal or an unknown protocol, shows that the connection works. Only a
-			// time-out counts as a miss, and it is retried at once.
-			if peers.IsTimeout(err) {
-				if misses++; misses == maxBusyMisses || misses >= maxMisses && !l.seenSince(sent) {
-					h.log.Warn("member does not answer", "member", l.id)
-					h.paths.GiveUp(l.id)
-					return answered
-				}
+			if peers.IsTimeout(err) && time.Since(sent) >= h.timing.answer {
+				h.paths.Improve(ctx, l.id, h.find.Addrs(l.id), time.Since(sent), &l.upkeep)
 				continue
 			}
 			// A peer can stop serving this node and keep the connection. Either it has removed this node from its
@@ -107,15 +115,19 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 }
 
 // beat sends one ping, waits for the answer, and records the round-trip time, the status and the clock.
-func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64, timeout time.Duration) error {
+func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64) error {
 	out.move()
 	if out.s == nil {
+		start := time.Now()
 		if err := out.open(ctx); err != nil {
+			if peers.IsTimeout(err) {
+				l.countMiss(start)
+			}
 			return err
 		}
 	}
 	start := time.Now()
-	status, date, err := out.ping(seq, start.Add(timeout))
+	status, date, err := out.pingWhileAlive(ctx, seq)
 	if errors.Is(err, errHeartbeat) {
 		h.fault(ctx, l, FaultHeartbeat, "answer")
 	}
@@ -146,14 +158,60 @@ func encodePong(ping [pingSize]byte, status byte, now time.Time) []byte {
 	return binary.BigEndian.AppendUint64(append(ping[instanceSize:], status), uint64(now.UnixMilli()))
 }
 
-// ping writes one heartbeat and reads its answer, both before deadline.
-func (o *outbound) ping(seq uint64, deadline time.Time) (status byte, date int64, err error) {
-	if err := o.s.SetDeadline(deadline); err != nil {
+// pingWhileAlive is ping with a deadline that depends on the link. It times out after maxMisses or maxPongWait, or when
+// there is a better connection.
+func (o *outbound) pingWhileAlive(ctx context.Context, seq uint64) (status byte, date int64, err error) {
+	if err := o.s.SetDeadline(time.Now().Add(maxPongWait)); err != nil {
 		return 0, 0, err
 	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		status, date, err = o.ping(seq)
+	}()
+	for {
+		start := time.Now()
+		select {
+		case <-done:
+			return status, date, err
+		case <-time.After(o.h.timeout(o.l, o.h.timing.answer)):
+		}
+		if o.l.countMiss(start); o.l.misses >= maxMisses || ctx.Err() != nil || o.h.paths.Replaced(o.s.Conn()) {
+			_ = o.s.SetDeadline(time.Now()) // fails only if the stream has ended, which also ends ping
+			<-done
+			return status, date, err
+		}
+		o.h.publish(ctx, o.l) // a frame may have shown that the member is up
+	}
+}
+
+// keepAlive writes keep-alives until stop is called. If an answer is late because the member's uplink is full, the
+// member's own pings are late too, and only these show it that the connection works.
+func (o *outbound) keepAlive() (stop func()) {
+	stopped := make(chan struct{})
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for err := error(nil); err == nil; {
+			select {
+			case <-stopped:
+				return
+			case <-time.After(o.h.timing.answer):
+				_, err = o.s.Write(encodePing(o.h.instance, 0))
+			}
+		}
+	})
+	return func() {
+		close(stopped)
+		wg.Wait()
+	}
+}
+
+// ping writes one heartbeat and reads its answer, both before the stream's deadline.
+func (o *outbound) ping(seq uint64) (status byte, date int64, err error) {
 	if _, err := o.s.Write(encodePing(o.h.instance, seq)); err != nil {
 		return 0, 0, fmt.Errorf("send heartbeat: %w", err)
 	}
+	defer o.keepAlive()()
 	var pong [pongSize]byte
 	if _, err := io.ReadFull(o.s, pong[:]); err != nil {
 		if refused(err) {
@@ -183,6 +241,9 @@ func (h *Host) answerHeartbeat(ctx context.Context, l *link, s network.Stream) {
 			return
 		}
 		h.alive(l)
+		if binary.BigEndian.Uint64(ping[instanceSize:]) == 0 {
+			continue
+		}
 		instance := [instanceSize]byte(ping[:instanceSize])
 		if dead := l.replaces(instance, s.Conn()); dead != nil {
 			dead.Close()

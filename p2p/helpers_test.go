@@ -32,7 +32,7 @@ var fast = timing{
 	heartbeat: 200 * time.Millisecond,
 	answer:    2 * time.Second,
 	write:     2 * time.Second,
-	body:      300 * time.Millisecond,
+	respond:   300 * time.Millisecond,
 	question:  200 * time.Millisecond,
 	yield:     20 * time.Millisecond,
 	forget:    50 * time.Millisecond,

@@ -148,7 +148,7 @@ func TestBadFrameSizeIsAFault(t *testing.T) {
 	}
 }
 
-func TestTruncatedFrameTimesOut(t *testing.T) {
+func TestTruncatedFrameIsDiscarded(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
@@ -158,7 +158,8 @@ func TestTruncatedFrameTimesOut(t *testing.T) {
 		alice.awaitEvent(Frame{
 			From: protocols.NodeID(bob.ID()), Protocol: protocols.Echo, Body: []byte("one whole frame"),
 		})
-		resetCode(t, s) // after timing.body, although the connection is fine
+		s.CloseWrite()
+		resetCode(t, s)
 		if alice.frames() != 1 {
 			t.Error("half a frame was delivered")
 		}

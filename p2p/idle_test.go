@@ -210,33 +210,59 @@ func TestLostPathIsNoticedSoonerWithWork(t *testing.T) {
 	}
 }
 
-func TestMemberThatSendsButAnswersLateKeepsItsConnectionLonger(t *testing.T) {
+// ignorePings makes a node read all further pings of a member without answering them. It returns their connection.
+func ignorePings(n, from *node) network.Conn {
+	n.host.SetStreamHandler(heartbeatID, func(s network.Stream) {
+		_, _ = io.Copy(io.Discard, s)
+		s.Reset()
+	})
+	conns := n.host.Network().ConnsToPeer(from.self)
+	for _, conn := range conns {
+		for _, s := range conn.GetStreams() {
+			if s.Protocol() == heartbeatID && s.Stat().Direction == network.DirInbound {
+				s.Reset()
+			}
+		}
+	}
+	return conns[0]
+}
+
+// sendFor sends a small frame every second.
+func sendFor(d time.Duration, from, to *node) {
+	for range d / time.Second {
+		from.Send(to.ID(), protocols.Sign, []byte("work"))
+		<-time.After(time.Second)
+	}
+}
+
+func TestMemberThatAnswersLateKeepsItsConnectionWhileItSends(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		w := newWideArea(t, 2)
 		alice, bob := w.nodes[0], w.nodes[1]
-		bob.host.SetStreamHandler(heartbeatID, func(s network.Stream) {
-			_, _ = io.Copy(io.Discard, s)
-			s.Reset()
-		})
-		conn := bob.host.Network().ConnsToPeer(w.ids[0])[0]
-		for _, conn := range bob.host.Network().ConnsToPeer(w.ids[0]) {
-			for _, s := range conn.GetStreams() {
-				if s.Protocol() == heartbeatID && s.Stat().Direction == network.DirInbound {
-					s.Reset()
-				}
-			}
+		conn := ignorePings(bob, alice)
+		if sendFor(4*maxPongWait, bob, alice); conn.IsClosed() {
+			t.Error("alice has closed the connection, although bob's frames arrive")
 		}
-		sendFor := func(seconds int) {
-			for range seconds {
-				bob.Send(alice.ID(), protocols.Sign, []byte("work"))
-				<-time.After(time.Second)
-			}
+		within(t, time.Minute, "alice closes the silent connection", conn.IsClosed)
+	})
+}
+
+// A relay must not be able to keep two members with a trickle of bytes.
+func TestRelayThatCarriesLittleAndNoPongIsLeft(t *testing.T) {
+	level.Need(t, level.CI)
+	virtually(t, func(t *testing.T) {
+		_, ids := roster(t, 2)
+		relays := []string{newHostileRelay(t, 1).addr, newHostileRelay(t, 2).addr}
+		member := func(name string) *node {
+			cfg := private(t, name, ids, relays...)
+			cfg.timing = defaultTiming
+			return start(t, cfg)
 		}
-		if sendFor(180); conn.IsClosed() {
-			t.Error("alice has closed the connection within 180 s, although bob's frames arrive")
-		}
-		if sendFor(80); !conn.IsClosed() {
-			t.Error("the connection is open after 260 s without an answer, want it closed")
+		alice, bob := member("alice"), member("bob")
+		<-time.After(time.Minute)
+		ignorePings(bob, alice)
+		if sendFor(4*maxPongWait, bob, alice); counter(t, alice.metrics.relays.WithLabelValues("slow")) == 0 {
+			t.Error("alice has not left the relay")
 		}
 	})
 }

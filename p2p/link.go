@@ -30,21 +30,25 @@ type link struct {
 
 	questions *rate.Limiter // limits the member's questions; see Host.HandleQuestions
 
-	busy  atomic.Bool // set by the writers after each write, and cleared by the supervisor at each heartbeat
+	busy  atomic.Bool // set by setBusy, and cleared by the supervisor at each heartbeat
 	moved atomic.Bool // set when the member has a new address record, and cleared by the supervisor before it dials
+
+	received atomic.Int64 // bytes read from the member's sockets since the supervisor's last heartbeat
 
 	mu            sync.Mutex
 	up            bool   // connected, and the peer has shown that it accepts us
 	epoch         uint64 // counts the times up became true
 	reported      uint64 // epoch of the last PeerUp event not followed by PeerDown; 0 for none
 	rtt           time.Duration
-	lastSeen      time.Time
+	lastSeen      time.Time // of the last frame or heartbeat
+	lastRead      time.Time // of the last bytes on a socket; zero with QUIC or Config.Host
 	lastError     string
 	instances     instances
 	heartbeatConn network.Conn // the connection of the last heartbeat received
 	cloned        bool         // the peer reports that two processes use this node's identity
 
 	// Only the supervisor uses these fields.
+	misses int // see countMiss
 	upkeep reach.Upkeep
 	clock  reportedClock
 }
@@ -145,11 +149,35 @@ func (h *Host) timeout(l *link, slack time.Duration) time.Duration {
 	return slack + 4*min(cmp.Or(l.rtt, h.timing.roundTrip), maxRoundTrip)
 }
 
-// seenSince reports whether a frame or a heartbeat of the member has arrived after t.
-func (l *link) seenSince(t time.Time) bool {
+// noteRead records that n authenticated bytes have arrived from a peer. On a thin line they show progress long before a
+// frame is complete.
+func (h *Host) noteRead(id peer.ID, n int) {
+	l := h.link(id)
+	if l == nil || n == 0 {
+		return
+	}
+	l.mu.Lock()
+	l.lastRead = time.Now()
+	l.mu.Unlock()
+	if l.received.Add(int64(n)) > busyBytes {
+		l.setBusy()
+	}
+}
+
+// setBusy records that data flows, so that a heartbeat may be due now.
+func (l *link) setBusy() {
+	if !l.busy.Swap(true) {
+		l.wakeSupervisor()
+	}
+}
+
+// countMiss counts a time-out that began at start. If anything has arrived since then, the count starts again.
+func (l *link) countMiss(start time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.lastSeen.After(t)
+	if l.misses++; l.lastSeen.After(start) || l.lastRead.After(start) {
+		l.misses = 0
+	}
 }
 
 func (l *link) noteError(err error) {

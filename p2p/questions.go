@@ -145,7 +145,7 @@ func (h *Host) answer(ctx context.Context, s network.Stream, answer Answer) {
 		}
 		defer h.nonMembers.leave(s.Conn())
 	}
-	ctx, cancel := context.WithTimeout(ctx, h.timing.body)
+	ctx, cancel := context.WithTimeout(ctx, h.timing.respond)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	// A correct peer sends its question as soon as it opens the stream, so the read deadline is short.
@@ -189,7 +189,7 @@ func (h *Host) Ask(
 			return nil, err
 		}
 	}
-	ctx, cancel := context.WithTimeout(network.WithAllowLimitedConn(ctx, "frostfed"), 2*h.timing.body)
+	ctx, cancel := context.WithTimeout(network.WithAllowLimitedConn(ctx, "frostfed"), 2*h.timing.respond)
 	defer cancel()
 	s, err := h.host.NewStream(ctx, id, wireID(p))
 	if err != nil {

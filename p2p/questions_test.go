@@ -206,7 +206,7 @@ func TestAskEndsWithItsContext(t *testing.T) {
 		if got, err := frank.Ask(ctx, protocols.NodeID(mallory.ID()), nil, HistoryProtocol, []byte("?")); err == nil {
 			t.Errorf("answer after giving up = %q, want an error", got)
 		}
-		if took := time.Since(begin); took >= frank.timing.body {
+		if took := time.Since(begin); took >= frank.timing.respond {
 			t.Errorf("Ask returned after %v, want it to end with its context", took)
 		}
 	})

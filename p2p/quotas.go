@@ -38,6 +38,7 @@ type quotas struct {
 
 	isMember      func(peer.ID) bool      // also true for seed nodes and this node's relays
 	isKnownSubnet func(ma.Multiaddr) bool // whether a member is known at this IP address
+	noteRead      func(peer.ID, int)      // is told of the bytes that arrive from a member; may be nil
 
 	dialBacks *rate.Limiter // limits the AutoNAT requests of all non-members
 
@@ -265,7 +266,7 @@ func (s socket) Close() error {
 // Heartbeats and keep-alives end a connection that is dead.
 func (s socket) SetWriteDeadline(deadline time.Time) error {
 	if s.peer.conn.q.isMember(s.peer.Peer()) && !deadline.IsZero() {
-		deadline = deadline.Add(2 * time.Minute)
+		deadline = deadline.Add(10 * time.Minute)
 	}
 	return s.Conn.SetWriteDeadline(deadline)
 }
@@ -277,6 +278,9 @@ func (s socket) Read(b []byte) (int, error) {
 	limit := c.bytes
 	switch {
 	case c.q.isMember(s.peer.Peer()):
+		if c.q.noteRead != nil {
+			c.q.noteRead(s.peer.Peer(), n)
+		}
 	case c.visitor && c.q.isSeed():
 		if c.own.AllowN(time.Now(), max(n, readCost)) {
 			return n, err

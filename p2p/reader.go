@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/protocol"
@@ -57,8 +56,8 @@ func (h *Host) read(ctx context.Context, p protocols.Protocol, l *link, s networ
 	s.ResetWithError(code)
 }
 
-// readFrame reads one frame. An idle stream has no deadline, because heartbeats monitor its connection. Once a frame
-// has begun, it must be complete within timing.body.
+// readFrame reads one frame. It sets no deadline, because a frame can take minutes on a thin line. Heartbeats monitor
+// the connection, and an unfinished frame holds only memory and a stream of the member's own quota.
 func (h *Host) readFrame(ctx context.Context, l *link, s network.Stream) ([]byte, error) {
 	size, err := readSize(s, MaxFrame)
 	if err != nil {
@@ -73,14 +72,11 @@ func (h *Host) readFrame(ctx context.Context, l *link, s network.Stream) ([]byte
 		return nil, fmt.Errorf("reserve frame: %w", err)
 	}
 	defer s.Scope().ReleaseMemory(size)
-	if err := s.SetReadDeadline(time.Now().Add(h.timeout(l, h.timing.body))); err != nil {
-		return nil, err
-	}
 	body := make([]byte, size)
 	if _, err := io.ReadFull(s, body); err != nil {
 		return nil, err
 	}
-	return body, s.SetReadDeadline(time.Time{})
+	return body, nil
 }
 
 // readSize reads the length prefix of a frame. It returns errFrameSize unless the length is from 1 to limit.

@@ -29,7 +29,6 @@ import (
 // listener is refused, and packets to a black hole are lost.
 type internet struct {
 	delay time.Duration // of each packet, one way
-	rate  int           // bytes per second in each direction of a new connection; 0 means no limit
 	hole  func(netip.AddrPort) bool
 	sent  atomic.Int64 // bytes that all hosts would have sent over TCP and IPv4; see wireSize
 
@@ -172,6 +171,17 @@ func (n *internet) forget() {
 	}
 }
 
+// throttle limits each direction of all existing connections to rate bytes per second.
+func (n *internet) throttle(rate int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, p := range n.pipes {
+		p.mu.Lock()
+		p.rate = rate
+		p.mu.Unlock()
+	}
+}
+
 func (n *internet) listen(at netip.AddrPort) (*virtualListener, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -208,7 +218,6 @@ func (n *internet) dial(ctx context.Context, from, to netip.AddrPort) (net.Conn,
 	}
 	one, other := newPipe(n.delay), newPipe(n.delay)
 	one.sent, other.sent = &n.sent, &n.sent
-	one.rate, other.rate = n.rate, n.rate
 	n.pipes = append(n.pipes, one, other)
 	select {
 	case l.waiting <- &virtualConn{in: other, out: one, local: to, remote: from}:
@@ -305,7 +314,6 @@ func (c *virtualConn) SetWriteDeadline(time.Time) error { return nil } // a writ
 // pipe is one direction of a connection.
 type pipe struct {
 	delay     time.Duration
-	rate      int
 	forgotten atomic.Bool
 	sent      *atomic.Int64 // the internet's
 
@@ -314,6 +322,7 @@ type pipe struct {
 	packets  []packet
 	err      error // after the last packet
 	deadline time.Time
+	rate     int       // bytes per second; 0 means no limit
 	freeAt   time.Time // when the line has carried all earlier packets
 }
 

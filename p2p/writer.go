@@ -104,9 +104,7 @@ func (h *Host) write(ctx context.Context, l *link, p protocols.Protocol) {
 		}
 		if err := out.send(ctx, batch); err == nil {
 			h.metrics.sent(p, frames, size)
-			if !l.busy.Swap(true) {
-				l.wakeSupervisor() // a heartbeat may be due now
-			}
+			l.setBusy()
 		} else {
 			h.metrics.drops.WithLabelValues(dropStream).Add(float64(frames))
 			if ctx.Err() == nil && h.paths.Connected(l.id) {
@@ -150,7 +148,10 @@ func (o *outbound) try(ctx context.Context, b []byte) error {
 		if o.move(); o.s != nil {
 			continue
 		}
-		if err := o.open(ctx); err != nil {
+		start := time.Now()
+		err := o.open(ctx)
+		isWaiting := peers.IsTimeout(err) && time.Since(start) >= o.h.timing.write && o.l.isUp() // as in writeAll
+		if err != nil && !isWaiting {
 			return err
 		}
 	}
@@ -162,21 +163,29 @@ func (o *outbound) try(ctx context.Context, b []byte) error {
 }
 
 // writeAll writes b to the open stream. On a thin line the stream's window can stay closed for longer than any fixed
-// time, and a reset would discard bytes that have crossed the line. So a time-out counts only if nothing was written
-// and nothing has arrived from the member meanwhile, or if there is a better connection.
+// time, and a reset would discard bytes that have crossed the line. So the write is given up only if the member is
+// down, which the heartbeats decide, or if there is a better connection.
 func (o *outbound) writeAll(ctx context.Context, b []byte) error {
-	for {
-		start := time.Now()
-		if err := o.s.SetWriteDeadline(start.Add(o.h.timeout(o.l, o.h.timing.write))); err != nil {
-			return err
-		}
-		n, err := o.s.Write(b)
-		isMoving := n > 0 || o.l.seenSince(start)
-		if !peers.IsTimeout(err) || !isMoving || ctx.Err() != nil || o.h.paths.Replaced(o.s.Conn()) {
-			return err
-		}
-		b = b[n:]
+	s, interval := o.s, o.h.timeout(o.l, o.h.timing.write)
+	if err := s.SetWriteDeadline(time.Time{}); err != nil {
+		return err
 	}
+	done := make(chan struct{})
+	defer close(done)
+	// A deadline cannot serve as this timer, because a stream is broken once its first write has timed out.
+	watcher := time.AfterFunc(interval, func() {
+		for o.l.isUp() && ctx.Err() == nil && !o.h.paths.Replaced(s.Conn()) {
+			select {
+			case <-done:
+				return
+			case <-time.After(interval):
+			}
+		}
+		_ = s.SetWriteDeadline(time.Now()) // fails only if the stream has ended
+	})
+	defer watcher.Stop()
+	_, err := s.Write(b)
+	return err
 }
 
 // open opens a stream on an existing connection. Protocol negotiation is lazy, so a refusal shows only in a later
@@ -248,9 +257,8 @@ func (h *Host) flush(ctx context.Context, l *link) {
 	}
 	out := outbound{h: h, l: l, id: heartbeatID}
 	defer out.reset()
-	if out.open(ctx) == nil {
-		deadline, _ := ctx.Deadline()
-		_, _, _ = out.ping(0, deadline) // the host is closing, so an error cannot be handled
+	if deadline, _ := ctx.Deadline(); out.open(ctx) == nil && out.s.SetDeadline(deadline) == nil {
+		_, _, _ = out.ping(1) // the host is closing, so an error cannot be handled
 	}
 }
 
