@@ -178,7 +178,7 @@ func TestMemoryOfNonMembers(t *testing.T) {
 }
 
 // In TestMemoryOfOneMember, a member answers heartbeats and reads nothing else. The limits of its unread bytes in
-// libp2p and of its inbox are added to the measured memory.
+// libp2p, in this package and before the event loop are added to the measured memory.
 func TestMemoryOfOneMember(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
@@ -195,12 +195,12 @@ func TestMemoryOfOneMember(t *testing.T) {
 			}
 		}
 		held := heap() - before
-		t.Logf("%d MiB wait and take %d, and %d MiB are not read", sent>>20, held>>20,
-			(memberUnread+maxInbox*MaxFrame)>>20)
+		const unread = memberUnread + maxInbox*MaxFrame + bounds.MemberInbox
+		t.Logf("%d MiB wait and take %d, and %d MiB are not read", sent>>20, held>>20, unread>>20)
 		if held < len(Channels())*maxQueueBytes/2 {
 			t.Errorf("only %d bytes wait for a member that does not read", held)
 		}
-		if held += memberUnread + maxInbox*MaxFrame; held > bounds.MemberConnection {
+		if held += unread; held > bounds.MemberConnection {
 			t.Errorf("a member can have another one hold %d MiB, want at most %d", held>>20,
 				bounds.MemberConnection>>20)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/overlay"
 )
 
 // WaitOverShare is the reason of the wait for peers that have recently used up their share of the loop's time.
@@ -33,6 +34,9 @@ const (
 	maxLaneBytes  = 3 << 20
 	eventOverhead = 256
 
+	// maxInboxBytes bounds all lanes together. It leaves each of them room for several of the largest frames.
+	maxInboxBytes = 64 << 20
+
 	// overShareFor is how long a peer is named after it has overdrawn its budget, in milliseconds.
 	overShareFor = 10_000
 )
@@ -45,6 +49,7 @@ type inbox struct {
 	mu       sync.Mutex
 	accounts map[module.MemberID]*account
 	waiting  []*lane       // the lanes that have events
+	bytes    int           // of all lanes
 	served   time.Duration // the highest lane.used at which a lane has had a turn
 }
 
@@ -58,13 +63,21 @@ type account struct {
 	overUntil protocols.Time
 }
 
-// A lane is a queue of events. The lane that has used the least time has the next turn, as in start-time fair queueing
-// (Goyal, Vin and Cheng, 1996).
+// A lane holds events of one peer. The lane that has used the least time has the next turn, as in start-time fair
+// queueing (Goyal, Vin and Cheng, 1996).
 type lane struct {
 	account *account
-	events  []p2p.Event
+	flows   []*flow // in the order of their turns; none is empty
 	bytes   int
 	used    time.Duration // next raises it to inbox.served, so that an idle lane saves up nothing
+}
+
+// A flow is the queue of a lane's events that name the same source, so an own lane has only one. Flows take turns. The
+// source is not verified, but a peer that invents sources only divides its own lane.
+type flow struct {
+	source int // see overlay.SourceIndex
+	events []p2p.Event
+	bytes  int
 }
 
 func newInbox() *inbox {
@@ -86,30 +99,76 @@ func (in *inbox) fill(ctx context.Context, events <-chan p2p.Event, now func() p
 	}
 }
 
-// put adds an event. A full lane drops a frame, which its sender will repeat, and a fault. Any other event then
-// replaces the earlier ones of its type.
+// put adds an event. If its lane or the inbox is then too full, whoever holds the most loses events.
 func (in *inbox) put(now protocols.Time, event p2p.Event) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	l := in.laneOf(event)
-	if len(l.events) == 0 {
-		in.waiting = append(in.waiting, l)
-	}
 	if _, isDown := event.(p2p.PeerDown); isDown && now < l.account.overUntil {
-		l.drop(isExpendable) // The peer's next process must not wait behind the rest of the flood.
+		in.drop(l.account, isExpendable) // The peer's next process must not wait behind the rest of the flood.
 	}
-	if l.bytes >= maxLaneBytes {
-		if isExpendable(event) {
-			return
-		}
-		l.drop(func(e p2p.Event) bool { return reflect.TypeOf(e) == reflect.TypeOf(event) })
-	}
-	l.events, l.bytes = append(l.events, event), l.bytes+sizeOfEvent(event)
-	if len(l.events) == 1 { // Otherwise readyAt has not changed.
+	if len(l.flows) == 0 { // Otherwise readyAt does not change.
+		in.waiting = append(in.waiting, l)
 		select {
 		case in.arrived <- struct{}{}:
 		default:
 		}
+	}
+	f := l.flowOf(event)
+	f.events = append(f.events, event)
+	in.resize(l, f, sizeOfEvent(event))
+	for l.bytes > maxLaneBytes {
+		in.shed(l)
+	}
+	for in.bytes > maxInboxBytes {
+		in.shed(slices.MaxFunc(in.waiting, func(a, b *lane) int { return a.bytes - b.bytes }))
+	}
+}
+
+// shed shortens the largest flow of a full lane. It drops the newest fault or frame, which its sender will repeat. A
+// flow without these keeps only the newest event of each type.
+func (in *inbox) shed(l *lane) {
+	f := slices.MaxFunc(l.flows, func(a, b *flow) int { return a.bytes - b.bytes })
+	counts := make(map[reflect.Type]int)
+	for i, event := range slices.Backward(f.events) {
+		if isExpendable(event) {
+			f.events = slices.Delete(f.events, i, i+1)
+			in.resize(l, f, -sizeOfEvent(event))
+			return
+		}
+		counts[reflect.TypeOf(event)]++
+	}
+	in.drop(l.account, func(event p2p.Event) bool {
+		counts[reflect.TypeOf(event)]--
+		return counts[reflect.TypeOf(event)] > 0
+	})
+}
+
+// drop removes the matching events from both lanes of an account. It tests each event once, from oldest to newest.
+func (in *inbox) drop(a *account, matches func(p2p.Event) bool) {
+	for _, l := range []*lane{&a.own, &a.forwarded} {
+		for _, f := range slices.Clone(l.flows) {
+			var kept []p2p.Event
+			for _, event := range f.events {
+				if matches(event) {
+					in.resize(l, f, -sizeOfEvent(event))
+				} else {
+					kept = append(kept, event)
+				}
+			}
+			f.events = kept
+		}
+	}
+}
+
+// resize records that a flow has gained or lost bytes. A flow or lane that is now empty gets no more turns.
+func (in *inbox) resize(l *lane, f *flow, change int) {
+	in.bytes, l.bytes, f.bytes = in.bytes+change, l.bytes+change, f.bytes+change
+	if f.bytes == 0 {
+		l.flows = slices.DeleteFunc(l.flows, func(other *flow) bool { return other == f })
+	}
+	if l.bytes == 0 {
+		in.waiting = slices.DeleteFunc(in.waiting, func(other *lane) bool { return other == l })
 	}
 }
 
@@ -131,17 +190,17 @@ func (in *inbox) next(now protocols.Time) p2p.Event {
 		return nil
 	}
 	in.served = max(in.served, first.used)
-	event := first.events[0]
-	first.events[0] = nil
-	first.events, first.bytes, first.used = first.events[1:], first.bytes-sizeOfEvent(event), in.served
-	if len(first.events) == 0 {
-		in.waiting = slices.DeleteFunc(in.waiting, func(l *lane) bool { return l == first })
-	}
+	f := first.flows[0]
+	first.flows, first.used = append(slices.Delete(first.flows, 0, 1), f), in.served
+	event := f.events[0]
+	f.events[0] = nil
+	f.events = f.events[1:]
+	in.resize(first, f, -sizeOfEvent(event))
 	return event
 }
 
 // charge records what an event has cost, and which faults it has shown. Its lane pays with its place in the order, and
-// its author with its budget.
+// its author, if any, with its budget.
 func (in *inbox) charge(
 	now protocols.Time, event p2p.Event, author module.MemberID, cost time.Duration, faults []protocols.Fault,
 ) {
@@ -149,6 +208,9 @@ func (in *inbox) charge(
 	defer in.mu.Unlock()
 	cost = min(max(cost, time.Microsecond), maxCharge) // a coarse clock may measure 0
 	in.laneOf(event).used += cost
+	if author == "" {
+		return
+	}
 	if slices.ContainsFunc(faults, func(f protocols.Fault) bool { return f.Culprit == author }) {
 		cost = min(cost*faultFactor, maxCharge)
 	}
@@ -183,7 +245,7 @@ func (in *inbox) forget(isGone func(module.MemberID) bool) {
 	for id, a := range in.accounts {
 		if isGone(id) {
 			delete(in.accounts, id)
-			in.waiting = slices.DeleteFunc(in.waiting, func(l *lane) bool { return l.account == a })
+			in.drop(a, func(p2p.Event) bool { return true })
 		}
 	}
 }
@@ -218,11 +280,17 @@ func (in *inbox) laneOf(event p2p.Event) *lane {
 	return &a.own
 }
 
-func (l *lane) drop(matches func(p2p.Event) bool) {
-	l.events, l.bytes = slices.DeleteFunc(l.events, matches), 0
-	for _, event := range l.events {
-		l.bytes += sizeOfEvent(event)
+// flowOf returns the flow for an event, which the caller must add to it.
+func (l *lane) flowOf(event p2p.Event) *flow {
+	source := 0
+	if frame, ok := event.(p2p.Frame); ok && frame.Protocol == protocols.Overlay {
+		source = overlay.SourceIndex(frame.Body)
 	}
+	i := slices.IndexFunc(l.flows, func(f *flow) bool { return f.source == source })
+	if i < 0 {
+		i, l.flows = len(l.flows), append(l.flows, &flow{source: source})
+	}
+	return l.flows[i]
 }
 
 func isExpendable(event p2p.Event) bool {

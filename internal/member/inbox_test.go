@@ -1,7 +1,9 @@
 package member
 
 import (
+	"context"
 	"slices"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/bounds"
 )
 
 // A flooder always has another frame, which takes cost milliseconds.
@@ -110,16 +113,66 @@ func TestFullLaneKeepsTheStateOfTheLink(t *testing.T) {
 			in.put(0, event)
 		}
 	}
-	l := in.laneOf(frame)
-	if l.bytes > maxLaneBytes+sizeOfEvent(frame) || !slices.Equal(l.events[len(l.events)-3:], link) {
-		t.Errorf("the lane has %d bytes, or does not end with the newest events of the link", l.bytes)
+	for range maxLaneBytes / eventOverhead {
+		for _, event := range link {
+			in.put(0, event)
+		}
 	}
+	events := in.laneOf(frame).flows[0].events
+	if in.bytes > maxLaneBytes || !slices.Equal(events[len(events)-3:], link) {
+		t.Errorf("the lane has %d bytes, or does not end with the newest events of the link", in.bytes)
+	}
+	in = newInbox()
+	in.put(0, frame)
+	in.put(0, forwardedBy("a", 2))
 	overdraw(in, 0, "a")
-	if in.put(0, link[0]); slices.ContainsFunc(l.events, isExpendable) {
+	if in.put(0, link[0]); in.bytes != eventOverhead {
 		t.Error("the flood outlasts its connection")
 	}
-	if in.forget(func(module.MemberID) bool { return true }); in.readyAt() != protocols.Never {
+	if in.forget(func(module.MemberID) bool { return true }); in.readyAt() != protocols.Never || in.bytes != 0 {
 		t.Error("a forgotten peer has events")
+	}
+}
+
+// forwardedBy returns an unsigned overlay frame that floods one byte from a node of the roster to the second node.
+func forwardedBy(id module.MemberID, source byte) p2p.Frame {
+	body := slices.Concat([]byte{1, 1, 15: source, 17: 1, 25: 1, 33: 1, 36: 1, 37: 0}, make([]byte, 64))
+	return p2p.Frame{From: id, Protocol: protocols.Overlay, Body: body}
+}
+
+// TestSourcesShareTheLaneOfTheirForwarder checks rule E7.
+func TestSourcesShareTheLaneOfTheirForwarder(t *testing.T) {
+	in, flood, honest := newInbox(), forwardedBy("a", 2), forwardedBy("a", 3)
+	for range maxLaneBytes / eventOverhead {
+		in.put(0, flood)
+	}
+	in.put(0, honest)
+	in.put(0, flood)
+	in.next(0)
+	if frame, _ := in.next(0).(p2p.Frame); !slices.Equal(frame.Body, honest.Body) {
+		t.Error("the frame of another source is lost, or waits behind the flood")
+	}
+}
+
+// TestFullInboxDropsOnlyFromTheLargestLanes checks the bounds on memory of rule E7.
+func TestFullInboxDropsOnlyFromTheLargestLanes(t *testing.T) {
+	in, body := newInbox(), make([]byte, p2p.MaxFrame)
+	for i := range maxLinks - 1 {
+		for range 2 * maxLaneBytes / len(body) {
+			for _, p := range []protocols.Protocol{protocols.Log, protocols.Overlay} {
+				in.put(0, p2p.Frame{From: module.MemberID(strconv.Itoa(i)), Protocol: p, Body: body})
+			}
+		}
+		if limit := min((i+1)*bounds.MemberInbox, maxInboxBytes); in.bytes > limit {
+			t.Fatalf("%d peers hold %d bytes, want at most %d", i+1, in.bytes, limit)
+		}
+	}
+	honest := p2p.Frame{From: "honest", Body: body}
+	for range 3 {
+		in.put(0, honest)
+	}
+	if got := in.laneOf(honest).bytes / sizeOfEvent(honest); got != 3 {
+		t.Errorf("a full inbox keeps %d frames of another peer, want 3", got)
 	}
 }
 
@@ -159,8 +212,7 @@ func TestLoopNamesAndDelaysOnlyThePeerOverItsShare(t *testing.T) {
 func TestSourceOverItsShareCannotUseAForwarder(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		n, forwarder := f.nodes[0], f.nodes[1].self
-		// An overlay frame that floods one byte from the first node of the roster to the second.
-		body := slices.Concat([]byte{1, 1, 17: 1, 25: 1, 33: 1, 36: 1, 37: 0}, make([]byte, 64))
+		body := forwardedBy(forwarder, 0).Body
 		reachesCore := func() bool {
 			n.receive(p2p.Frame{From: "stranger"})
 			n.receive(p2p.Frame{From: forwarder, Protocol: protocols.Overlay, Body: body})
@@ -174,5 +226,39 @@ func TestSourceOverItsShareCannotUseAForwarder(t *testing.T) {
 			}
 			return nil
 		}))
+	})
+}
+
+// TestPeerDoesNotPayForNewEntries checks rule E7.
+func TestPeerDoesNotPayForNewEntries(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		n, frames := f.nodes[0], make(chan p2p.Event, 1<<12)
+		f.pass()
+		n.set(func() { n.isCut = true })
+		f.each(f.nodes[1:4], func(ctx context.Context, n *testNode) error { return n.Rotate(ctx, 1) })
+		f.must(n.do(f.context(), func(turn) error {
+			for _, peer := range f.nodes[1:4] {
+				n.core.Peers.Reset(n.now(), peer.self) // The votes are lost, so the node must fetch the entries.
+			}
+			n.set(func() { n.isCut, n.events = false, frames }) // The test takes the place of the inbox.
+			return nil
+		}))
+		for isNew, end := false, time.After(time.Minute); !isNew; {
+			var frame p2p.Event
+			select {
+			case frame = <-frames:
+			case <-end:
+				t.Fatal("no frame adds an entry")
+			}
+			f.must(n.do(f.context(), func(turn) error {
+				before := n.core.Replica.Committed()
+				author := n.receive(frame)
+				isNew = n.core.Replica.Committed() > before
+				if isFree := author == ""; isFree != isNew || n.receive(frame) == "" {
+					t.Errorf("the frame adds an entry: %t, and is free: %t; its replay must not be free", isNew, isFree)
+				}
+				return nil
+			}))
+		}
 	})
 }

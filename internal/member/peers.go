@@ -101,7 +101,7 @@ func (m *Member) updateLinks() {
 	}
 }
 
-// receive gives an event of the network to the core, and returns the peer that pays for it (E7).
+// receive gives an event of the network to the core, and returns the peer that pays for it, if any (E7).
 func (m *Member) receive(event p2p.Event) (author module.MemberID) {
 	switch event := event.(type) {
 	case p2p.Frame:
@@ -111,7 +111,12 @@ func (m *Member) receive(event p2p.Event) (author module.MemberID) {
 			break
 		}
 		m.confirmClock() // the frame may carry a deadline
-		m.batch.Append(m.core.Step(m.now(), event.From, event.Protocol, event.Body))
+		committed := m.core.Replica.Committed()
+		effects := m.core.Step(m.now(), event.From, event.Protocol, event.Body)
+		m.batch.Append(effects)
+		if m.core.Replica.Committed() > committed && len(effects.Faults) == 0 {
+			return "" // This member needs each entry, and no peer can cause that work twice.
+		}
 		return m.core.Peers.LastAuthor()
 	case p2p.PeerUp:
 		m.roster.up[event.ID] = true

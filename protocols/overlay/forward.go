@@ -126,6 +126,16 @@ func (m *Machine) ClaimedSource(raw []byte) (protocols.NodeID, bool) {
 	return m.members[f.src].ID, true
 }
 
+// SourceIndex returns the position in the roster that a frame names as its source, or protocols.MaxRoster if no roster
+// can accept the frame. It verifies nothing.
+func SourceIndex(raw []byte) int {
+	f, err := decode(raw)
+	if err != nil {
+		return protocols.MaxRoster
+	}
+	return min(int(f.src), protocols.MaxRoster)
+}
+
 // outOfRange reports whether a position lies beyond the roster.
 func (m *Machine) outOfRange(at uint16) bool { return int(at) >= len(m.members) }
 

@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	// MemberConnection is the memory that one member can make another member hold in p2p, in bytes.
+	// MemberConnection is the memory that one member can make another member hold for frames, in bytes.
 	MemberConnection = 64 << 20
+	// MemberInbox is the part of it that waits for the event loop (E7).
+	MemberInbox = 6 << 20
 	// MemberFrames is the sustained work that one member can cause on the overlay, in signature verifications per
 	// second.
 	MemberFrames = 1_300
