@@ -30,7 +30,7 @@
 //     The log answers by sending its position, and the node that is behind fetches entries over the direct link.
 //
 // So a new roster spreads link by link, and the overlay forms again behind it. This needs only what forwarding needs
-// anyway: the honest nodes are connected by links among themselves. The previous overlay keeps forwarding
+// anyway: the honest nodes are connected by links among themselves. Each earlier overlay keeps forwarding
 // meanwhile, for 15 seconds.
 //
 // # Detecting failures

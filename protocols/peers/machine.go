@@ -79,10 +79,10 @@ type Machine struct {
 	// mesh forwards among the nodes of the current roster. It is nil if that roster does not allow forwarding.
 	mesh *mesh
 
-	// previous is the mesh of the roster before, until previousEnds, or nil. It serves the peers to which mesh has no
-	// route yet. It gains no links, and carries nothing to or from a node that has left the roster.
-	previous     *mesh
-	previousEnds protocols.Time
+	// previous holds the meshes of recent rosters, newest first. They serve the peers to which mesh has no route yet.
+	// They gain no links, and carry nothing to or from a node that has left the roster. Each has had a link, so there
+	// are at most overlap/joinDelay. The slice is replaced and never modified, because it can change during a loop.
+	previous []*mesh
 
 	// records holds what the last overlay has persisted. The next overlay starts from it.
 	records []protocols.Record
@@ -162,8 +162,10 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, protocol proto
 
 // meshOf returns the mesh that takes a frame of the overlay.
 func (m *Machine) meshOf(from protocols.NodeID, frame []byte) *mesh {
-	if m.previous != nil && m.previous.overlay.Owns(from, frame) {
-		return m.previous
+	for _, via := range m.previous {
+		if via.overlay.Owns(from, frame) {
+			return via
+		}
 	}
 	return m.mesh
 }
@@ -227,10 +229,12 @@ func (m *Machine) Tick(now protocols.Time) Effects {
 			m.announce(now, p)
 		}
 	}
-	if m.previous != nil && now >= m.previousEnds {
-		m.dropPrevious(now, &e)
+	for _, via := range m.previous {
+		if now >= via.endsAt {
+			m.dropPrevious(now, via, &e)
+		}
 	}
-	for _, via := range []*mesh{m.mesh, m.previous} {
+	for _, via := range append([]*mesh{m.mesh}, m.previous...) {
 		if via != nil {
 			m.handleOverlay(now, via, via.overlay.Tick(now), &e)
 			m.handleSealed(now, via, via.sealed.Tick(now), &e)
@@ -246,8 +250,8 @@ func (m *Machine) Deadline() protocols.Time {
 	if m.mesh != nil {
 		deadline = min(deadline, m.mesh.overlay.Deadline(), m.mesh.sealed.Deadline())
 	}
-	if m.previous != nil {
-		deadline = min(deadline, m.previous.overlay.Deadline(), m.previous.sealed.Deadline(), m.previousEnds)
+	for _, via := range m.previous {
+		deadline = min(deadline, via.overlay.Deadline(), via.sealed.Deadline(), via.endsAt)
 	}
 	for _, p := range m.peers {
 		deadline = min(deadline, p.probeAt, p.remeasureAt, p.remindAt)

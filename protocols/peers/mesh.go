@@ -34,16 +34,23 @@ const (
 type mesh struct {
 	overlay *overlay.Machine
 	sealed  *sealed.Machine
+
+	roster [32]byte                  // the roster's hash
+	routed map[protocols.NodeID]bool // the nodes to which the overlay knows a route; handleReach writes it
+	endsAt protocols.Time            // set when the roster is replaced
 }
 
 // buildMesh replaces the mesh for a new roster. There is no mesh if nobody could forward, if the roster is too large
 // for package overlay, or if a node has no identity key.
 func (m *Machine) buildMesh(now protocols.Time, roster []Peer, e *Effects) {
-	previous := m.mesh
+	previous := slices.Clone(m.previous)
+	if slices.ContainsFunc(m.peers, func(p *peer) bool { return p.inOverlay }) {
+		m.mesh.endsAt = now + overlap
+		previous = slices.Insert(previous, 0, m.mesh)
+	}
 	m.mesh, m.previous = nil, nil
-	routed := slices.DeleteFunc(slices.Clone(m.peers), func(p *peer) bool { return !p.routed })
 	for _, p := range m.peers {
-		p.routed, p.wasRouted, p.inOverlay, p.joinAt = false, false, false, now+joinDelay
+		p.inOverlay, p.joinAt = false, now+joinDelay
 	}
 	if len(roster) < 3 || len(roster) > protocols.MaxRoster {
 		return
@@ -76,27 +83,29 @@ func (m *Machine) buildMesh(now protocols.Time, roster []Peer, e *Effects) {
 	if err != nil {
 		panic(fmt.Sprintf("peers: %v", err)) // a canonical roster names this node with its own key
 	}
-	m.mesh = &mesh{overlay: overlayMachine, sealed: sealedMachine}
-	m.previous, m.previousEnds = previous, now+overlap
-	for _, p := range routed {
-		p.wasRouted = true
+	m.mesh = &mesh{
+		overlay: overlayMachine, sealed: sealedMachine,
+		roster: m.announcement.roster, routed: make(map[protocols.NodeID]bool),
 	}
+	// Frames name only their roster, so two meshes of the same roster cannot coexist.
+	m.previous = slices.DeleteFunc(previous, func(via *mesh) bool { return via.roster == m.mesh.roster })
 	m.handleOverlay(now, m.mesh, overlayEffects, e)
 	m.handleSealed(now, m.mesh, sealedEffects, e)
 }
 
-func (m *Machine) dropPrevious(now protocols.Time, e *Effects) {
-	m.previous = nil
+func (m *Machine) dropPrevious(now protocols.Time, via *mesh, e *Effects) {
+	m.previous = slices.DeleteFunc(slices.Clone(m.previous), func(other *mesh) bool { return other == via })
 	for _, p := range m.peers {
-		p.wasRouted = false
 		m.update(now, p, e)
 	}
 }
 
-// meshFor returns the mesh that carries the frames to a forwarded peer.
+// meshFor returns the mesh that carries the frames to a forwarded peer: the newest with a route, or else m.mesh.
 func (m *Machine) meshFor(p *peer) *mesh {
-	if p.wasRouted && !p.routed {
-		return m.previous
+	for _, via := range m.previous {
+		if via.routed[p.id] && !m.mesh.routed[p.id] {
+			return via
+		}
 	}
 	return m.mesh
 }
@@ -108,8 +117,10 @@ func (m *Machine) canForward(p *peer) bool {
 
 // updateOverlayLink tells the overlay whether it can use the link to a peer, and how fast that link is.
 func (m *Machine) updateOverlayLink(now protocols.Time, p *peer, e *Effects) {
-	if m.previous != nil && (!p.linked || !p.inRoster) {
-		m.handleOverlay(now, m.previous, m.previous.overlay.Link(now, p.id, false, 0), e)
+	if !p.linked || !p.inRoster {
+		for _, via := range m.previous {
+			m.handleOverlay(now, via, via.overlay.Link(now, p.id, false, 0), e)
+		}
 	}
 	switch {
 	case p.inOverlay && m.hasOtherRoster(p) && now < p.leaveAt:
@@ -192,8 +203,8 @@ func (m *Machine) handleSealed(now protocols.Time, via *mesh, effects sealed.Eff
 }
 
 func (m *Machine) handleOverlay(now protocols.Time, via *mesh, effects overlay.Effects, e *Effects) {
-	if len(effects.Persist) > 0 && via == m.previous {
-		m.dropPrevious(now, e) // it needs a new incarnation, but the record belongs to the current overlay
+	if len(effects.Persist) > 0 && via != m.mesh {
+		m.dropPrevious(now, via, e) // it needs a new incarnation, but the record belongs to the current overlay
 		return
 	}
 	if len(effects.Persist) > 0 {
@@ -217,17 +228,13 @@ func (m *Machine) handleOverlay(now protocols.Time, via *mesh, effects overlay.E
 }
 
 func (m *Machine) handleReach(now protocols.Time, via *mesh, reach overlay.Reach, e *Effects) {
+	via.routed[reach.Member] = reach.Up
 	p := m.peer(reach.Member)
-	switch {
-	case p == nil: // it has left the roster
+	if p == nil { // it has left the roster
 		return
-	case via == m.previous:
-		p.wasRouted = reach.Up
-	default:
-		p.routed = reach.Up
-		if stats, _ := m.acked.Stats(p.id); reach.Up && p.path == Forwarded && stats.Attempts > 0 {
-			m.acked.PeerUp(now, p.id) // the previous mesh has failed, so the new one need not wait for a time-out
-		}
+	}
+	if stats, _ := m.acked.Stats(p.id); via == m.mesh && reach.Up && p.path == Forwarded && stats.Attempts > 0 {
+		m.acked.PeerUp(now, p.id) // a previous mesh has failed, so the new one need not wait for a time-out
 	}
 	m.update(now, p, e)
 }

@@ -27,14 +27,12 @@ const (
 type peer struct {
 	id protocols.NodeID
 
-	// These fields are the inputs. Machine.update must be called after each change.
-	inRoster  bool // set by SetRoster
-	linked    bool // set by LinkUp and LinkDown
-	routed    bool // the current overlay knows a route
-	wasRouted bool // the previous overlay knows a route
-	received  bool // a frame has arrived since the present path came into use
-	stalled   bool // package acked has reported that the peer does not acknowledge
-	resend    bool // the caller must get an Up event, even if the peer is up already
+	// These fields and mesh.routed are the inputs. Machine.update must be called after each change.
+	inRoster bool // set by SetRoster
+	linked   bool // set by LinkUp and LinkDown
+	received bool // a frame has arrived since the present path came into use
+	stalled  bool // package acked has reported that the peer does not acknowledge
+	resend   bool // the caller must get an Up event, even if the peer is up already
 
 	// These fields follow from the inputs. Machine.update keeps them current.
 	path Path // where frames go, whether or not the peer answers
@@ -112,7 +110,7 @@ func (m *Machine) removeUnknownPeers() {
 // update recomputes the path of a peer, and emits Up or Down if that is due.
 func (m *Machine) update(now protocols.Time, p *peer, e *Effects) {
 	m.updateOverlayLink(now, p, e)
-	if best := p.bestPath(); best != p.path {
+	if best := m.bestPath(p); best != p.path {
 		m.setPath(now, p, best)
 	}
 	if m.hasOtherRoster(p) {
@@ -130,11 +128,11 @@ func (m *Machine) update(now protocols.Time, p *peer, e *Effects) {
 	p.up, p.resend = up, false
 }
 
-func (p *peer) bestPath() Path {
+func (m *Machine) bestPath(p *peer) Path {
 	switch {
 	case p.linked:
 		return Direct
-	case p.routed, p.wasRouted && p.inRoster:
+	case p.inRoster && m.mesh != nil && m.meshFor(p).routed[p.id]:
 		return Forwarded
 	}
 	return Unreachable

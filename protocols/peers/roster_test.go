@@ -200,10 +200,28 @@ func TestRosterChangeDoesNotInterruptForwarding(t *testing.T) {
 	for end := w.now + overlap + second; w.now < end; {
 		w.wantConnected(second/2, 0, 3)
 	}
-	if nd := w.nodes[0]; nd.downs[3] > 0 || nd.previous != nil {
-		t.Errorf("node 3 was down %d times, old mesh kept: %t; want 0 and false", nd.downs[3], nd.previous != nil)
+	if nd := w.nodes[0]; nd.downs[3] > 0 || len(nd.previous) > 0 {
+		t.Errorf("node 3 was down %d times, old mesh kept: %t; want 0 and false", nd.downs[3], len(nd.previous) > 0)
 	}
 	w.wantFaultsOnlyOf()
+}
+
+// Nodes 5 and 4 leave. The second change comes before or while the mesh of the first one forms.
+func TestQuickRosterChangesDoNotInterruptForwarding(t *testing.T) {
+	for _, gap := range []protocols.Time{joinDelay / 2, joinDelay + 3*latency} {
+		t.Run(fmt.Sprint(gap), func(t *testing.T) {
+			w := newNetwork(t, 6, upTo(6), upTo(5), upTo(4)).link(0, 1, 2, 3, 4, 5).run(3 * second)
+			w.advance(1, 1)
+			w.run(gap).advance(1, 2)
+			for end := w.now + 3*second; w.now < end; {
+				w.wantConnected(second/2, 0, 3)
+			}
+			if downs := w.nodes[0].downs[3]; downs > 0 {
+				t.Errorf("node 3 was down %d times, want never", downs)
+			}
+			w.wantFaultsOnlyOf()
+		})
+	}
 }
 
 // Only node 0 knows that node 3 has left, so the others still forward for it.
