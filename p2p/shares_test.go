@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	kadpb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	natpb "github.com/libp2p/go-libp2p/p2p/protocol/autonatv2/pb"
@@ -14,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/util"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -100,6 +102,27 @@ func TestNonMembersCannotUseUpQuestions(t *testing.T) {
 			}
 			if answers < nonMemberRate.Burst || answers == 2*nonMemberRate.Burst {
 				t.Errorf("%d answers before a refusal, want about %d", answers, nonMemberRate.Burst)
+			}
+		}
+	})
+}
+
+// The attacker has the member's address.
+func TestNonMembersCannotUseUpDHTRequests(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		const burst = 400
+		internetOf(t).delay = time.Microsecond // so that the limit hardly refills
+		_, ids := roster(t, 2)
+		alice := start(t, config(t, "alice", ids))
+		for _, name := range []string{"mallory", "bob"} {
+			s := open(t, nonMember(t, name), alice, find.Protocol, nil)
+			r, w := util.NewDelimitedReader(s, 4<<10), util.NewDelimitedWriter(s)
+			request, answers := kadpb.NewMessage(kadpb.Message_FIND_NODE, []byte{1}, 0), 0
+			for answers < 2*burst && w.WriteMsg(request) == nil && r.ReadMsg(new(kadpb.Message)) == nil {
+				answers++
+			}
+			if answers < burst || answers == 2*burst {
+				t.Errorf("%s gets %d answers before a refusal, want about %d", name, answers, burst)
 			}
 		}
 	})

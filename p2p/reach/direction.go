@@ -20,9 +20,15 @@ type directedHost struct {
 // Network implements host.Host.
 func (h directedHost) Network() network.Network { return directedNetwork{h.Host.Network(), h.manager} }
 
-// SetStreamHandler implements host.Host.
+// SetStreamHandler implements host.Host. Only a member can ask for a hole; see directedNotifiee.Connected.
 func (h directedHost) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
-	h.Host.SetStreamHandler(id, func(s network.Stream) { handle(directedStream{s}) })
+	h.Host.SetStreamHandler(id, func(s network.Stream) {
+		if !h.manager.cfg.IsMember(s.Conn().RemotePeer()) {
+			s.ResetWithError(network.StreamGated)
+			return
+		}
+		handle(directedStream{s})
+	})
 }
 
 type directedNetwork struct {

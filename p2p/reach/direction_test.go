@@ -1,0 +1,51 @@
+package reach
+
+import (
+	"testing"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-libp2p/p2p/protocol/holepunch"
+)
+
+// These types implement the few methods that directedHost uses. A calledHost gives each new handler its stream.
+type (
+	inboundConn struct {
+		network.Conn
+		from peer.ID
+	}
+	inboundStream struct {
+		network.Stream
+		conn inboundConn
+	}
+	calledHost struct {
+		host.Host
+		stream inboundStream
+	}
+	emptyNetwork struct{ network.Network }
+)
+
+func (c inboundConn) RemotePeer() peer.ID                                         { return c.from }
+func (inboundConn) Stat() network.ConnStats                                       { return network.ConnStats{} }
+func (s inboundStream) Conn() network.Conn                                        { return s.conn }
+func (inboundStream) ResetWithError(network.StreamErrorCode) error                { return nil }
+func (h calledHost) SetStreamHandler(_ protocol.ID, handle network.StreamHandler) { handle(h.stream) }
+func (emptyNetwork) ConnsToPeer(peer.ID) []network.Conn                           { return nil }
+
+// A hole takes some of libp2p's concurrent dials, which non-members must not use up.
+func TestHolesArePunchedOnlyWithMembers(t *testing.T) {
+	w := &Manager{cfg: Config{IsMember: func(id peer.ID) bool { return id == "member" }}}
+	for id, want := range map[peer.ID]bool{"member": true, "stranger": false} {
+		var initiates, responds bool
+		conn := inboundConn{from: id}
+		service := &network.NotifyBundle{ConnectedF: func(network.Network, network.Conn) { initiates = true }}
+		directedNotifiee{service, w}.Connected(emptyNetwork{}, conn)
+		h := directedHost{calledHost{stream: inboundStream{conn: conn}}, w}
+		h.SetStreamHandler(holepunch.Protocol, func(network.Stream) { responds = true })
+		if initiates != want || responds != want {
+			t.Errorf("with a %s the node initiates: %t, and responds: %t", string(id), initiates, responds)
+		}
+	}
+}
