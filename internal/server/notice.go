@@ -2,7 +2,6 @@ package server
 
 import (
 	"fmt"
-	"regexp"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -42,17 +41,12 @@ func (r roster) notice(n membership.Notice) *pb.Notice {
 	return out
 }
 
-var plainName = regexp.MustCompile(`^\w[\w.-]*$`)
-
-// argument identifies a node in a command that operators paste into a shell. A malicious member chooses its own name,
-// so the peer ID stands in for a name that could be read as code or as a flag, or that another node has too.
+// argument identifies a node in a command. The peer ID stands in for a name that another node has too.
 func (r roster) argument(card *membership.Card) string {
-	isSafe := plainName.MatchString(card.Name)
 	for id, name := range r.names {
-		isSafe = isSafe && (name != card.Name || id == card.NodeID())
+		if name == card.Name && id != card.NodeID() {
+			return peer.ID(card.NodeID()).String()
+		}
 	}
-	if isSafe {
-		return card.Name
-	}
-	return peer.ID(card.NodeID()).String()
+	return card.Name
 }

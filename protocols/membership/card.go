@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -47,7 +48,7 @@ var (
 //
 // Create a card with [NewCard], [ParseCard] or [DecodeCard], and do not modify it afterwards.
 type Card struct {
-	// Name has 1 to 32 printable ASCII characters and no space. It is unique within a federation.
+	// Name passes [CheckName]. It is unique within a federation.
 	Name string
 
 	// Identity is the Ed25519 key that authenticates libp2p connections and signs commands and votes.
@@ -153,10 +154,14 @@ func ParseCard(text string) (*Card, error) {
 	return DecodeCard(raw)
 }
 
-// CheckName returns an error that wraps [ErrCard] if no card may have this name.
+var plainName = regexp.MustCompile(`^\w[\w.-]*$`)
+
+// CheckName returns an error that wraps [ErrCard] if no card may have this name. A name has 1 to 32 ASCII letters,
+// digits and underscores, and after the first character also dots and hyphens. A malicious member chooses its own name,
+// which must not read as other members' names in a status, as markup in an alert, or as code or a flag in a command.
 func CheckName(name string) error {
-	if !isWord(name, maxNameSize) {
-		return fmt.Errorf("%w: the name must have 1 to %d printable ASCII characters and no space",
+	if len(name) > maxNameSize || !plainName.MatchString(name) {
+		return fmt.Errorf("%w: the name must have 1 to %d characters of A-Z a-z 0-9 _ . - and not begin with . or -",
 			ErrCard, maxNameSize)
 	}
 	return nil
