@@ -340,6 +340,19 @@ func TestFaultyPeerCannotForceGap(t *testing.T) {
 	}
 }
 
+// TestFaultyPeersCannotMakeAMemberLookFarBehind checks rule R10.
+func TestFaultyPeersCannotMakeAMemberLookFarBehind(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	c.waitCaughtUp()
+	for i, want := range []bool{false, true} {
+		c.Nodes[0].M.peers[idOf(1+i)].extent = extent{first: 1000, length: 2000}
+		if got := c.reasons(0); slices.Contains(got, WaitSnapshot) != want {
+			t.Errorf("waits after %d claims = %q, want one for a snapshot: %t", 1+i, got, want)
+		}
+	}
+}
+
 // TestLonePeerServesSnapshot checks rule R9: a node that gets no entries takes the snapshot of a single peer in the
 // end.
 func TestLonePeerServesSnapshot(t *testing.T) {

@@ -106,7 +106,10 @@ func (r *Replica) catchUpWaits() []module.Wait {
 	if !r.isTrusted {
 		waits = append(waits, r.trustWait())
 	}
-	if sources, old := r.downloader.sources(r.state.slot), r.downloader.outdated; len(sources) > 0 || old != nil {
+	// Anybody can claim to have pruned a slot. The claim counts if an honest member makes it, or an offer proves it.
+	sources, old, committee := r.downloader.sources(r.state.slot), r.downloader.outdated, r.lineage.newest()
+	isPruned := protocols.Count(sources, committee.Has) > committee.MaxFaulty()
+	if isPruned || len(r.downloader.downloads) > 0 || old != nil {
 		until := "a peer sends a snapshot"
 		if old != nil {
 			until += fmt.Sprintf(" in which module %q has at least version %d", old.Name, old.Oldest)
