@@ -22,8 +22,10 @@ groups:
         annotations:
           summary: "{{ $labels.member }} has not answered {{ $labels.instance }} for an hour"
       - alert: FrostfedMustAct
-        expr: frostfed_diagnosis{level="problem"} == 1
-        for: 10m
+        # "for" would begin anew whenever the text changes, which a member can cause by coming and going.
+        expr: >-
+          frostfed_diagnosis{level="problem"} and on (instance)
+          count_over_time((max by (instance) (frostfed_diagnosis{level="problem"}))[10m:1m]) >= 10
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: {{ $labels.text }}"

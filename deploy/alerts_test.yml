@@ -35,7 +35,9 @@ tests:
             exp_annotations: {summary: 'c has not answered a for an hour'}
   - interval: 1m
     input_series:
-      - {series: 'frostfed_diagnosis{instance="a", level="problem", text="cause: action"}', values: '1x20'}
+      - {series: 'frostfed_diagnosis{instance="a", level="problem", text="earlier"}', values: '1x11 stale'}
+      - {series: 'frostfed_diagnosis{instance="a", level="problem", text="cause: action"}', values: '_x12 1x8'}
+      - {series: 'frostfed_diagnosis{instance="b", level="problem", text="brief"}', values: '_x12 1x8'}
       - {series: 'frostfed_diagnosis{instance="a", level="warning", text="other"}', values: '1x20'}
     alert_rule_test:
       - eval_time: 15m

@@ -123,3 +123,10 @@ func TestStatusShortensLongLines(t *testing.T) {
 		t.Errorf("status hides the one member that is unreachable:\n%s", text)
 	}
 }
+
+func TestStatusDoesNotCallAProblemOK(t *testing.T) {
+	theft := &pb.Diagnosis{Level: pb.Diagnosis_LEVEL_PROBLEM, Cause: "a theft\x1b[2J", Action: "act"}
+	health := &pb.CheckHealthResponse{Healthy: true, Status: &pb.Status{Healthy: true}}
+	health.Status.Diagnoses = []*pb.Diagnosis{theft}
+	responses{"CheckHealth": health}.execute(t, "", "status").want(t, cli.ExitOK, "^health +PROBLEM: a theft\ufffd")
+}

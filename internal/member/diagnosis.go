@@ -10,7 +10,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -34,13 +33,19 @@ type Diagnosis struct {
 // Diagnose returns at least one diagnosis, the most urgent first, and at most one of each kind (R10). It depends on
 // nothing but the report. Every client shows these words, and has none of its own.
 func (r Report) Diagnose() []Diagnosis {
-	all := r.diagnoseWaits()
+	var all []Diagnosis
 	if halt := r.diagnoseHalt(); halt.Kind != "" {
-		// Whatever else waits may wait only for the log. Problems remain, because the log does not cure them.
-		all = slices.DeleteFunc(all, func(d Diagnosis) bool { return d.Level != levelProblem })
-		all = slices.Insert(all, 0, halt)
-	} else if r.Log.Stopped == nil {
-		all = append(r.diagnoseMembers(), all...)
+		// Whatever else waits may wait only for the log. Problems remain, because the log does not cure them, and so
+		// does a flood, which may be the cause.
+		isEffect := func(d Diagnosis) bool { return d.Level != levelProblem && d.Kind != WaitOverShare }
+		all = slices.Insert(slices.DeleteFunc(r.diagnoseWaits(remedies, nil), isEffect), 0, halt)
+	} else if all = r.diagnoseWaits(remedies, r.Stuck); r.Log.Stopped == nil {
+		all = slices.Concat(r.diagnoseMembers(), all, r.diagnoseRoutine())
+	}
+	all = append(r.diagnoseWaits(thefts, nil), all...)
+	if r.IsCopyStale {
+		all = append(all, r.word(levelWarning, "recovery_copy", "the copy of the recovery file is stale",
+			"you must repair recovery_copy; 'frostfed doctor' shows how"))
 	}
 	if r.HasValidatorFailed {
 		all = append(all, r.word(levelProblem, "validator_failed",
@@ -141,45 +146,65 @@ func (r Report) diagnoseMembers() (all []Diagnosis) {
 	add := func(kind, cause, action string, members ...module.MemberID) {
 		all = append(all, r.word(levelWarning, kind, cause, action, members...))
 	}
-	if _, isUnpaid := findWait(r.Waits, bonds.WaitDeposit); r.Role == RoleApplicant && !isUnpaid {
-		add("applicant", "this node is admitted, but not a member yet", "you must keep the daemon running")
-	} else if r.Role != RoleApplicant && r.HealthWait.Reason != "" {
-		add("handover", "the members are forming a new committee", "you must keep the daemon running")
-	}
-	if slices.Contains(paused, r.Self) {
-		add("paused", "this member is paused", "you must run 'frostfed admin resume' when it may sign again", r.Self)
-	} else if len(paused) > 0 && signers < r.Committee.Threshold() {
-		add("paused", "too few members sign, with {members} paused",
-			"{operators} must run 'frostfed admin resume'", paused...)
+	// A member can pause or hide at will, so nobody is urged to end a pause.
+	const resume = "once its reason is gone, {operators} must end the pause with 'frostfed admin resume'"
+	switch t := r.Committee.Threshold(); {
+	case len(paused) > 0 && signers < t:
+		all = append(all,
+			r.word(levelProblem, "paused", "too few members sign, with {members} paused", resume, paused...))
+	case slices.Contains(paused, r.Self):
+		add("paused", "this member is paused", resume, r.Self)
+	case len(paused) > 0 && signers == t:
+		add("paused", "with {members} paused, one more failure halts signing", resume, paused...)
 	}
 	switch hasSpare := len(r.Members)-len(absent) > r.Committee.Threshold(); {
 	case len(absent) > 0 && hasSpare:
 		add("member_away", "this member cannot reach {members}", startDaemon, absent...)
 	case len(absent) > 0:
 		add("member_away", "without {members}, one more failure halts the federation", startDaemon, absent...)
-	case !hasSpare && r.Role == RoleMember:
-		add("no_spare", "the failure of any member halts the federation",
-			"the operators must run 'frostfed member admit' to tolerate one")
 	}
 	return all
 }
 
-// diagnoseWaits returns one diagnosis for each remedy that has waits.
-func (r Report) diagnoseWaits() (all []Diagnosis) {
-	for _, remedy := range remedies {
-		var members []module.MemberID
+// diagnoseRoutine reports states that are no fault, and so must not come before one.
+func (r Report) diagnoseRoutine() []Diagnosis {
+	const keepRunning = "you must keep the daemon running"
+	warn := func(kind, cause, action string) []Diagnosis {
+		return []Diagnosis{r.word(levelWarning, kind, cause, action)}
+	}
+	switch {
+	case r.Role == RoleApplicant:
+		return warn("applicant", "this node is admitted, but not a member yet", keepRunning)
+	case r.HealthWait.Reason != "":
+		return warn("handover", "the members are forming a new committee", keepRunning)
+	case r.Role == RoleMember && len(r.Members) == r.Committee.Threshold():
+		return warn("no_spare", "the failure of any member halts the federation",
+			"the operators must run 'frostfed member admit' to tolerate one")
+	}
+	return nil
+}
+
+// diagnoseWaits returns one diagnosis for each remedy in a table that has waits.
+func (r Report) diagnoseWaits(table []remedy, stuck map[string][]module.MemberID) (all []Diagnosis) {
+	for _, remedy := range table {
+		var members, debtors []module.MemberID
 		var details []string
 		for _, w := range r.Waits {
 			if slices.Contains(remedy.reasons, WaitReason(w.Reason)) {
 				members, details = append(members, w.Members...), append(details, w.Until)
+				debtors = append(debtors, stuck[w.Reason]...)
 			}
 		}
-		if len(details) > 0 {
-			slices.Sort(members)
-			d := r.word(remedy.level, remedy.kind(), remedy.cause, remedy.action, slices.Compact(members)...)
-			d.Detail = strings.Join(details, "; ")
-			all = append(all, d)
+		if len(details) == 0 {
+			continue
 		}
+		if len(debtors) > 0 && remedy.stuck != nil {
+			remedy, members = *remedy.stuck, debtors
+		}
+		slices.Sort(members)
+		d := r.word(remedy.level, remedy.kind(), remedy.cause, remedy.action, slices.Compact(members)...)
+		d.Detail = strings.Join(details, "; ")
+		all = append(all, d)
 	}
 	return all
 }

@@ -27,7 +27,8 @@ func wantDiagnoses(t *testing.T, r Report, want string) {
 		return fmt.Sprintf("%s %s: %s", strings.TrimPrefix(d.Level.String(), "LEVEL_"), d.Cause, d.Action)
 	}), "\n")
 	if !regexp.MustCompile("^"+want+".*$").MatchString(got) || strings.Contains(got, "private") ||
-		strings.Contains(got, "vouch") != strings.Contains(want, "vouch") {
+		strings.Contains(got, "vouch") != strings.Contains(want, "vouch") ||
+		strings.Contains(got, "member remove") != strings.Contains(want, "member remove") {
 		t.Errorf("the diagnoses are\n%s\nwant\n%s", got, want)
 	}
 }
@@ -35,6 +36,7 @@ func wantDiagnoses(t *testing.T, r Report, want string) {
 // A breakage describes the report of member a. Each letter is a member, and a wait is "reason" or "reason:members".
 type breakage struct {
 	members, absent, paused, awaited string
+	stuck                            string // these members hold up every wait
 	health, waits                    string
 	role                             Role
 	isFounding                       bool
@@ -60,8 +62,10 @@ func (b breakage) report() Report {
 			Connected: !slices.Contains(ids(b.absent), id), Paused: slices.Contains(ids(b.paused), id),
 		})
 	}
+	r.Stuck = make(map[string][]module.MemberID)
 	for wait := range strings.FieldsSeq(b.health + " " + b.waits) {
 		reason, members, _ := strings.Cut(wait, ":")
+		r.Stuck[reason] = ids(b.stuck)
 		r.Waits = append(r.Waits, Wait{Wait: module.Wait{Reason: reason, Until: "private", Members: ids(members)}})
 	}
 	return r
@@ -70,28 +74,40 @@ func (b breakage) report() Report {
 // TestDiagnosisNamesTheRootCause checks rule R10.
 func TestDiagnosisNamesTheRootCause(t *testing.T) {
 	for name, b := range map[string]breakage{
-		"nothing":      {waits: "command votes", want: "OK all members answer"},
-		"a payment":    {waits: "unconfirmed unconfirmed", want: "OK all.*\nOK a payment waits for a block: nobody"},
-		"one is away":  {members: "abcdefg", absent: "g", want: "WARNING .*reach g: the operator of g must start"},
-		"no margin":    {absent: "d", want: "WARNING without d, one more failure halts"},
-		"two members":  {members: "ab", want: "WARNING the failure of any member halts"},
-		"own pause":    {paused: "a", want: "WARNING this member is paused: you must"},
-		"two pauses":   {paused: "bc", want: "WARNING too few members sign.*operators of b and c .*resume"},
-		"own clock":    {waits: "own_clock", want: "PROBLEM .*clock is wrong: you must"},
-		"no funds":     {waits: "funds", want: "WARNING the treasury does not cover a payout: somebody must pay"},
-		"dead node":    {absent: "d", waits: "bitcoin_node", want: "PROBLEM .*Bitcoin node.*\nWARNING without d"},
-		"outsider":     {role: RoleOutsider, health: "admission", want: "WARNING .*not admitted.*admin card"},
-		"no log":       {role: RoleOutsider, health: "snapshot", want: "PROBLEM .*restored.*rescue"},
-		"departed":     {role: RoleDeparted, health: "admission", want: "WARNING .*has left"},
-		"diverged":     {health: "stopped", stopped: replica.ErrDiverged, want: "PROBLEM .*stopped following"},
-		"a copy":       {health: "not_voting", notVoting: agree.ErrCopied, want: "PROBLEM a second process.*vouch"},
-		"just started": {health: "not_voting", notVoting: agree.ErrListening, want: "PROBLEM .*does not vote yet"},
+		"nothing":       {waits: "command votes", want: "OK all members answer"},
+		"a payment":     {waits: "unconfirmed unconfirmed", want: "OK all.*\nOK a payment waits for a block: nobody"},
+		"one is away":   {members: "abcdefg", absent: "g", want: "WARNING .*reach g: the operator of g must start"},
+		"no margin":     {absent: "d", want: "WARNING without d, one more failure halts"},
+		"two members":   {members: "ab", want: "WARNING the failure of any member halts"},
+		"own pause":     {paused: "a", want: "WARNING this member is paused: once its reason is gone, you must"},
+		"one pause":     {paused: "b", want: "WARNING with b paused, one more failure halts signing"},
+		"two pauses":    {paused: "ac", want: "PROBLEM too few members sign.*operators of a and c .*resume"},
+		"own clock":     {waits: "own_clock", want: "PROBLEM .*clock is wrong: you must"},
+		"no funds":      {waits: "funds", want: "WARNING the treasury does not cover a payout: somebody must pay"},
+		"dead node":     {absent: "d", waits: "bitcoin_node", want: "PROBLEM .*Bitcoin node.*\nWARNING without d"},
+		"outsider":      {role: RoleOutsider, health: "admission", want: "WARNING .*not admitted.*admin card"},
+		"no log":        {role: RoleOutsider, health: "snapshot", want: "PROBLEM .*restored.*rescue"},
+		"departed":      {role: RoleDeparted, health: "admission", want: "WARNING .*has left"},
+		"diverged":      {health: "stopped", stopped: replica.ErrDiverged, want: "PROBLEM .*stopped following"},
+		"a copy":        {health: "not_voting", notVoting: agree.ErrCopied, want: "PROBLEM a second process.*vouch"},
+		"just started":  {health: "not_voting", notVoting: agree.ErrListening, want: "PROBLEM .*does not vote yet"},
+		"overdue":       {waits: "member_overdue:d", want: "PROBLEM .*you must call the operator of d"},
+		"a leaver":      {waits: "too_few_members:d", want: "PROBLEM .*admit --replace"},
+		"a cheat":       {waits: "proof_too_large:d", want: "PROBLEM .*cheating by d.*member remove"},
+		"a slow signer": {waits: "signer_signatures:abc signers:c", want: "OK all.*\nOK a signature waits for c:"},
+		"a flood that stalls": {
+			health: "command", waits: "over_share:d", want: "PROBLEM the log stands still.*\nWARNING the messages of d",
+		},
+		"a stuck admission": {
+			role: RoleApplicant, members: "bcde", health: "dealings", waits: "dealings:bc", stuck: "c",
+			want: "WARNING a key ceremony is stuck without c: the operator of c must.*\nWARNING .*admitted",
+		},
 		"no quorum": {
-			absent: "cd", health: "quorum", waits: "not_voting chain_behind undecided",
+			absent: "cd", health: "quorum", waits: "not_voting chain_behind undecided", stuck: "cd",
 			want: "PROBLEM too few members are online: the operators of c and d must start",
 		},
 		"theft without a quorum": {
-			absent: "cd", health: "quorum", waits: "unknown_spend", want: "PROBLEM too few.*\nPROBLEM .*stolen key",
+			absent: "cd", health: "quorum", waits: "unknown_spend", want: "PROBLEM .*stolen key.*\nPROBLEM too few",
 		},
 		"cut off": {
 			members: "abcdefg", absent: "bcdefg", health: "quorum",
@@ -111,7 +127,7 @@ func TestDiagnosisNamesTheRootCause(t *testing.T) {
 		},
 		"unpaid applicant": {
 			role: RoleApplicant, members: "bcde", health: "applicant_at_gate", waits: "deposit_missing:a",
-			want: "WARNING .*deposit of a: you must pay .*member bonds.*\nOK the bond",
+			want: "WARNING .*deposit of a: you must pay .*member bonds.*\nWARNING .*admitted.*\nOK the bond",
 		},
 	} {
 		t.Run(name, func(t *testing.T) { wantDiagnoses(t, b.report(), b.want) })
@@ -124,10 +140,10 @@ func TestEveryWaitHasOneRemedyOrNeedsNone(t *testing.T) {
 		effects   = "old_state spending_held wallet signer_paused signer_membership signer_key utxos_busy "
 		inInbox   = "votes operator signer_operator "
 		routine   = "entries closing_entry key_queued signer_queue signer_validator signer_proposer " +
-			"deposit_pending immature payday"
+			"deposit_pending immature payday signer_binding signer_signatures"
 	)
 	listed := protocols.Map(strings.Fields(diagnosed+effects+inInbox+routine), WaitReason)
-	for _, r := range remedies {
+	for _, r := range slices.Concat(thefts, remedies) {
 		listed = append(listed, r.reasons...)
 	}
 	for number, name := range pb.Wait_Reason_name {

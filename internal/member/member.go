@@ -156,6 +156,7 @@ type Member struct {
 	archive     *archive.Archive
 	labels      addressIndex
 	prober      prober
+	debts       debtWatch
 
 	// isReplaying is true during the first batch, whose events come from entries that an earlier process has applied.
 	isReplaying bool
@@ -294,6 +295,7 @@ func (m *Member) finishBatch() {
 	}
 	if m.Err() == nil {
 		m.updateLinks()
+		m.debts.sample(turn{view: m.view, now: m.now()})
 		m.resume(events)
 	}
 }
@@ -386,8 +388,7 @@ func (m *Member) idleTime() time.Duration {
 	if len(m.ended)+len(b.Persist)+len(b.Send)+len(b.Work)+len(b.Out)+len(b.Faults) > 0 {
 		return 0
 	}
-	const hour = protocols.Time(time.Hour / time.Millisecond)
-	return time.Duration(min(min(m.core.Deadline(), m.inbox.readyAt())-m.now(), hour)) * time.Millisecond
+	return time.Duration(min(m.core.Deadline(), m.inbox.readyAt(), m.debts.next)-m.now()) * time.Millisecond
 }
 
 // startJob runs a slow computation beside the loop, and gives the result to the core.

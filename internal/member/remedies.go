@@ -12,10 +12,16 @@ type remedy struct {
 	level         pb.Diagnosis_Level
 	cause, action string
 	reasons       []pb.Wait_Reason
+	stuck         *remedy // replaces this remedy if Report.Stuck has one of its reasons; may be nil
 }
 
 func when(level pb.Diagnosis_Level, cause, action string, reasons ...pb.Wait_Reason) remedy {
-	return remedy{level, cause, action, reasons}
+	return remedy{level, cause, action, reasons, nil}
+}
+
+func (r remedy) ifStuck(level pb.Diagnosis_Level, cause string) remedy {
+	r.stuck = new(when(level, cause, "{operators} must run 'frostfed doctor'", r.reasons...))
+	return r
 }
 
 func (r remedy) kind() string {
@@ -27,10 +33,10 @@ func WaitReason(reason string) pb.Wait_Reason {
 	return cmp.Or(pb.Wait_Reason(pb.Wait_Reason_value["REASON_"+strings.ToUpper(reason)]), pb.Wait_REASON_MODULE)
 }
 
-const askDoctor = "if this lasts, {operators} must run 'frostfed doctor'"
+const notYet = "nobody must act yet"
 
-// remedies lists causes before their effects. A test lists the reasons that need no remedy.
-var remedies = []remedy{
+// thefts come before all other diagnoses, because a thief may also halt the log.
+var thefts = []remedy{
 	when(levelProblem, "an unknown transaction has spent the federation's bitcoin",
 		"all operators must assume a stolen key until they can explain it, and then see 'frostfed "+
 			"admin resume --help'",
@@ -38,6 +44,11 @@ var remedies = []remedy{
 	when(levelProblem, "an unknown transaction has spent the fee reserve of the bonds",
 		"you must assume a stolen key, and withdraw your bond with 'frostfed member exit'",
 		pb.Wait_REASON_STATE_OUTPUT_SPENT),
+}
+
+// remedies lists causes before their effects. A test lists the reasons that need no remedy. Only proof of cheating
+// leads to the advice to remove a member, because an attacker gains from every other removal.
+var remedies = []remedy{
 	when(levelProblem, "this member has stopped following the log",
 		"you must read the daemon's log, and start a corrected or newer program", pb.Wait_REASON_STOPPED),
 	when(levelProblem, "a local error holds up this member",
@@ -57,10 +68,11 @@ var remedies = []remedy{
 		"the operators must check 'frostfed member evidence', and run 'frostfed member remove'",
 		pb.Wait_REASON_PROOF_TOO_LARGE),
 	when(levelProblem, "the departure of {members} would weaken the federation",
-		"the operators must run 'frostfed member admit --replace' or 'frostfed member remove'",
+		"the operators must find a newcomer for 'frostfed member admit --replace'",
 		pb.Wait_REASON_TOO_FEW_MEMBERS),
 	when(levelProblem, "the federation has waited for {members} for days",
-		"the operators must run 'frostfed member admit --replace' or 'frostfed member remove'",
+		"you must call {operators}, because a member under attack looks dead; "+
+			"only then see 'frostfed member admit --replace'",
 		pb.Wait_REASON_MEMBER_OVERDUE),
 	when(levelWarning, "the clock of {members} differs from this member's",
 		"you and {operators} must compare clocks, and enable NTP", pb.Wait_REASON_PEER_CLOCK),
@@ -104,10 +116,10 @@ var remedies = []remedy{
 	when(levelWarning, "an upgrade waits for {members}",
 		"{operators} must install the new release; see docs/run/upgrade.md", pb.Wait_REASON_UPGRADE),
 	when(levelOK, "a key ceremony waits for {members}",
-		askDoctor,
+		notYet,
 		pb.Wait_REASON_RECONFIGURATION, pb.Wait_REASON_KEY_GENERATION, pb.Wait_REASON_DEALINGS,
 		pb.Wait_REASON_TRANSCRIPT, pb.Wait_REASON_ACKNOWLEDGEMENTS, pb.Wait_REASON_KEY_PROOF,
-		pb.Wait_REASON_KEY_SHARE),
+		pb.Wait_REASON_KEY_SHARE).ifStuck(levelWarning, "a key ceremony is stuck without {members}"),
 	when(levelOK, "the bond of {members} is not locked yet",
 		"{operators} must keep the daemon running; see 'frostfed member bonds'", pb.Wait_REASON_APPLICANT_AT_GATE),
 	when(levelOK, "this member's validator has not decided yet",
@@ -116,15 +128,16 @@ var remedies = []remedy{
 	when(levelOK, "a request to sign waits for {members}",
 		"{operators} must answer it, or check the validator", pb.Wait_REASON_SIGNER_APPROVALS),
 	when(levelOK, "a signature waits for {members}",
-		askDoctor,
-		pb.Wait_REASON_SIGNERS, pb.Wait_REASON_SIGNATURE, pb.Wait_REASON_SIGNER_BINDING,
-		pb.Wait_REASON_SIGNER_SIGNATURES, pb.Wait_REASON_WILLS, pb.Wait_REASON_POOL_ADDRESS,
-		pb.Wait_REASON_ENDORSEMENTS_MISSING),
+		notYet,
+		pb.Wait_REASON_SIGNERS, pb.Wait_REASON_SIGNATURE, pb.Wait_REASON_WILLS, pb.Wait_REASON_POOL_ADDRESS,
+		pb.Wait_REASON_ENDORSEMENTS_MISSING).ifStuck(levelWarning, "a transaction stays unsigned without {members}"),
 	when(levelOK, "the federation waits for the members' Bitcoin nodes",
-		"if this lasts, all operators must run 'frostfed doctor'",
-		pb.Wait_REASON_CHAIN_BEHIND, pb.Wait_REASON_FEE_REPORTS, pb.Wait_REASON_IMPORT, pb.Wait_REASON_TRANSITION_DUE),
+		notYet, pb.Wait_REASON_CHAIN_BEHIND, pb.Wait_REASON_FEE_REPORTS, pb.Wait_REASON_IMPORT).
+		ifStuck(levelProblem, "the federation cannot follow the chain without the Bitcoin nodes of {members}"),
+	when(levelOK, "the bonds are due to move",
+		"if this lasts for hours, you must run 'frostfed doctor'", pb.Wait_REASON_TRANSITION_DUE),
 	when(levelOK, "this member is fetching data that it has missed",
-		askDoctor, pb.Wait_REASON_BLOB, pb.Wait_REASON_LEDGER_ROWS),
+		"if this lasts, you must run 'frostfed doctor'", pb.Wait_REASON_BLOB, pb.Wait_REASON_LEDGER_ROWS),
 	when(levelOK, "a payment waits for a block",
 		"nobody must act, because its fee rises by itself", pb.Wait_REASON_UNCONFIRMED),
 	when(levelOK, "a payout's transaction was replaced",

@@ -7,6 +7,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -63,6 +64,12 @@ type Report struct {
 	// HasValidatorFailed is true if the last call of a validator has crashed or timed out.
 	HasValidatorFailed bool
 
+	// IsCopyStale is true if the recovery file has a copy that cannot be kept current.
+	IsCopyStale bool
+
+	// Stuck lists, by the reason of a wait, the members that have held it up for a minute. A member may repeat.
+	Stuck map[string][]module.MemberID
+
 	Usage   []Usage
 	Notices []membership.Notice
 }
@@ -80,6 +87,11 @@ func (m *Member) Report(ctx context.Context) (Report, error) {
 		r := Report{Status: t.status(), Directory: t.directory(), Log: t.Replica.Status(t.now), Notices: t.notices()}
 		r.HealthWait, r.Usage = m.prober.healthWait(t, r.Waits), t.usage(m.archive.Receipts())
 		r.Self, r.HasValidatorFailed = t.self, m.validations.hasFailed.Load()
+		if file, ok := m.cfg.Recovery.(*recoveryfile.Writer); ok {
+			status := file.Status()
+			r.IsCopyStale = status.Checksum != "" && status.Copy != "" && status.CopyErr != nil
+		}
+		r.Stuck = m.debts.stuck(t, r.Waits)
 		if local := t.local(replica.Name); local.LastCommand() != protocols.Never {
 			r.LastCommand = local.Date() - int64(t.now-local.LastCommand())
 		}

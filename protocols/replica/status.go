@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -98,6 +99,27 @@ func (r *Replica) Status(now protocols.Time) Status {
 		status.Waits = slices.Concat(status.Waits, r.logWaits(now), r.problems.waits(), r.reactors.waits(now))
 	}
 	return status
+}
+
+// MissingVoters returns the members whose votes the log lacks for this member's first finding of a module. It returns
+// nil if the log shows no such finding that could still be decided.
+func (r *Replica) MissingVoters(name string) (members []module.MemberID) {
+	if r.seat == nil || r.stopped != nil {
+		return nil
+	}
+	for _, finding := range r.state.findings[r.seat.self] {
+		blob := r.history.blobs.content[finding]
+		if !bytes.HasPrefix(blob, encodePayload(name, nil)) || r.state.checkFinding(blob) != nil {
+			continue
+		}
+		for i, id := range r.state.committee.Members {
+			if !slices.Contains(r.state.findings[i], finding) {
+				members = append(members, id)
+			}
+		}
+		break
+	}
+	return members
 }
 
 // catchUpWaits returns what this node lacks of the log.

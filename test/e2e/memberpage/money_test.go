@@ -232,7 +232,7 @@ func pauseAndResume(p page) {
 	p.fill("input", "checking the books")
 	p.CheckLayout("pause")
 	p.confirm("Pause")
-	p.AwaitText("This member is paused.", "You have paused signing “checking the books”")
+	p.AwaitText("must end the pause", "You have paused signing “checking the books”")
 	p.WantNoText("Healthy.")
 	p.CheckLayout("paused")
 	p.Click("Resume signing")

@@ -93,6 +93,8 @@ func healthRows(isHealthy bool, diagnoses []*pb.Diagnosis) (rows [][2]string) {
 			text = "NOT OK: " + text
 		case isOK:
 			text = "ok: " + text
+		case d.Level == pb.Diagnosis_LEVEL_PROBLEM:
+			text = "PROBLEM: " + text
 		default:
 			text = "ok, but " + text
 		}

@@ -1,0 +1,84 @@
+package member
+
+import (
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A wait is stuck if it has named the same member in all samples for stuckAfter. Times are in milliseconds.
+const (
+	sampleEvery protocols.Time = 20_000
+	stuckAfter  protocols.Time = 60_000
+)
+
+// A debt is a step that a member owes.
+type debt struct {
+	reason string
+	member module.MemberID
+	height bitcoin.Height // the state's tip if the step is the next block, so that each block counts as progress
+}
+
+// A debtWatch tells work that is stuck from work in progress (R10). It only changes the status. Only sample writes it.
+type debtWatch struct {
+	since map[debt]protocols.Time // the debts of the last sample, and when each was first seen
+	next  protocols.Time          // when the next sample is due
+}
+
+// sample notes the present debts if that is due. The loop calls it, so the first report of the day knows their age.
+func (w *debtWatch) sample(t turn) {
+	if t.now < w.next {
+		return
+	}
+	since := make(map[debt]protocols.Time)
+	for _, d := range t.debts(t.waits()) {
+		if since[d] = w.since[d]; since[d] == 0 {
+			since[d] = t.now
+		}
+	}
+	w.since, w.next = since, t.now+sampleEvery
+}
+
+// stuck returns the value of Report.Stuck.
+func (w *debtWatch) stuck(t turn, waits []Wait) map[string][]module.MemberID {
+	stuck := make(map[string][]module.MemberID)
+	for _, d := range t.debts(waits) {
+		if since, ok := w.since[d]; ok && t.now-since >= stuckAfter {
+			stuck[d.reason] = append(stuck[d.reason], d.member)
+		}
+	}
+	return stuck
+}
+
+// debts returns who owes what in the work that the log has decided. Requests to sign create no debts, because honest
+// members may refuse them, and their proposer could then have those members blamed.
+func (v view) debts(waits []Wait) (debts []debt) {
+	signers, _ := findWait(waits, core.WaitSigners)
+	for _, w := range waits {
+		d, members := debt{reason: w.Reason}, w.Members
+		switch w.Reason {
+		case keys.WaitGeneration, keys.WaitDealings, keys.WaitAcks, keys.WaitTranscript:
+			if len(members) == 0 {
+				members = v.Replica.MissingVoters(keys.Name)
+			}
+		case keys.WaitKeyProof, wallet.WaitSignature, hub.WaitWills:
+			members = signers.Members
+		case chain.WaitBehind, chain.WaitImport:
+			if members = v.Replica.MissingVoters(chain.Name); v.Bitcoin != nil {
+				d.height, _ = v.Bitcoin.Chain.Tip()
+			}
+		case chain.WaitFees:
+		default:
+			continue
+		}
+		for _, d.member = range members {
+			debts = append(debts, d)
+		}
+	}
+	return debts
+}

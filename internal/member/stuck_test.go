@@ -1,0 +1,67 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+
+	"github.com/frostfed/frostfed/modules/chain"
+)
+
+func (f *federation) wantDiagnoses(t *testing.T, node int, want string) {
+	t.Helper()
+	r, err := f.nodes[node].Report(f.context())
+	f.must(err)
+	wantDiagnoses(t, r, want)
+}
+
+// TestStuckCeremonyNamesWhoOwesAStep checks rule R10 for a member that nobody has asked for a report before.
+func TestStuckCeremonyNamesWhoOwesAStep(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		n := f.nodes[3]
+		n.set(func() { n.isMute = true })
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		for _, n := range f.nodes[:3] {
+			go func() { _, _ = n.Key(ctx, "key", nil) }() // the diagnoses show how far it gets
+		}
+		f.pass()
+		f.pass()
+		f.wantDiagnoses(t, 0, "(.*\n)?WARNING a key ceremony is stuck without node3: the operator of node3 must")
+	})
+}
+
+// A failingNode is a Bitcoin node that can be switched off.
+type failingNode struct {
+	*bank
+	isDown *atomic.Bool
+}
+
+func (n failingNode) Status() (chain.NodeStatus, error) {
+	if n.isDown.Load() {
+		return chain.NodeStatus{}, errors.New("private")
+	}
+	return n.bank.Status()
+}
+
+// TestLaggingChainNamesTheMembersWithoutANode checks rule R10.
+func TestLaggingChainNamesTheMembersWithoutANode(t *testing.T) {
+	var isDown atomic.Bool
+	inBank(t, nil, func(cfg *loopConfig) {
+		if b, ok := cfg.Core.Bitcoin.Node.(*bank); ok && cfg.Name >= "node2" {
+			cfg.Core.Bitcoin.Node = failingNode{b, &isDown}
+		}
+	}, func(t *testing.T, b *bank) {
+		isDown.Store(true)
+		b.mine(1)
+		b.wantDiagnoses(t, 0, "OK all.*\nOK .*Bitcoin nodes: nobody")
+		b.mine(1) // which is no progress
+		b.pass()
+		b.wantDiagnoses(t, 0, "PROBLEM .*Bitcoin nodes of node2 and node3: the operators of node2 and node3 must")
+		b.wantDiagnoses(t, 2, "PROBLEM this member's Bitcoin node")
+		isDown.Store(false)
+		b.mine(1)
+		b.wantDiagnoses(t, 0, "OK all")
+	})
+}
