@@ -17,7 +17,8 @@ type Cancellation string
 const (
 	CancellationPending   Cancellation = "pending"   // the original transaction can still confirm
 	CancellationSucceeded Cancellation = "succeeded" // the replacement is in a block, or none was needed
-	CancellationFailed    Cancellation = "failed"    // an original transaction has confirmed, perhaps only of some rows
+	CancellationFailed    Cancellation = "failed"    // an original transaction has confirmed first
+	CancellationPartial   Cancellation = "partial"   // some rows of the payout are in a block, and the others are not
 )
 
 // Cancel approves for this member the cancellation of something that has not confirmed. target is "payouts/ID" for a

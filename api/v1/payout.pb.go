@@ -32,8 +32,10 @@ const (
 	Cancellation_CANCELLATION_PENDING Cancellation = 1
 	// The replacement is in a block, or none was needed.
 	Cancellation_CANCELLATION_SUCCEEDED Cancellation = 2
-	// An original transaction, or a pool's last will, has confirmed first. Other parts of a payout are still cancelled.
+	// An original transaction, or a pool's last will, has confirmed first.
 	Cancellation_CANCELLATION_FAILED Cancellation = 3
+	// Some rows of a payout are in a block, and the others are cancelled. Its parts say which.
+	Cancellation_CANCELLATION_PARTIAL Cancellation = 4
 )
 
 // Enum value maps for Cancellation.
@@ -43,12 +45,14 @@ var (
 		1: "CANCELLATION_PENDING",
 		2: "CANCELLATION_SUCCEEDED",
 		3: "CANCELLATION_FAILED",
+		4: "CANCELLATION_PARTIAL",
 	}
 	Cancellation_value = map[string]int32{
 		"CANCELLATION_UNSPECIFIED": 0,
 		"CANCELLATION_PENDING":     1,
 		"CANCELLATION_SUCCEEDED":   2,
 		"CANCELLATION_FAILED":      3,
+		"CANCELLATION_PARTIAL":     4,
 	}
 )
 
@@ -1785,12 +1789,13 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\tR\x06filter\"p\n" +
 	"\x14ListPaymentsResponse\x120\n" +
 	"\bpayments\x18\x01 \x03(\v2\x14.frostfed.v1.PaymentR\bpayments\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken*{\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken*\x95\x01\n" +
 	"\fCancellation\x12\x1c\n" +
 	"\x18CANCELLATION_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14CANCELLATION_PENDING\x10\x01\x12\x1a\n" +
 	"\x16CANCELLATION_SUCCEEDED\x10\x02\x12\x17\n" +
-	"\x13CANCELLATION_FAILED\x10\x03B0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
+	"\x13CANCELLATION_FAILED\x10\x03\x12\x18\n" +
+	"\x14CANCELLATION_PARTIAL\x10\x04B0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
 
 var (
 	file_frostfed_v1_payout_proto_rawDescOnce sync.Once

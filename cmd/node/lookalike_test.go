@@ -74,14 +74,11 @@ func TestAnApprovedCancellationIsNotTakenForASuccess(t *testing.T) {
 
 func TestAPartialCancellationIsNotTakenForAPayment(t *testing.T) {
 	payout := &pb.Payout{
-		Name: "payouts/a", State: pb.Payout_STATE_PAYING, Cancellation: pb.Cancellation_CANCELLATION_FAILED,
-		RowCount: 5, Parts: []*pb.Payout_Part{
-			{RowCount: 2, State: pb.Payout_STATE_CONFIRMED}, {FirstRow: 2, RowCount: 3, State: pb.Payout_STATE_PAYING},
-		},
+		Name: "payouts/a", State: pb.Payout_STATE_PAYING, Cancellation: pb.Cancellation_CANCELLATION_PARTIAL,
 	}
 	member := responses{"Approve": new(pb.Proposal), "GetPayout": payout}
-	member.execute(t, "", "payout show a").want(t, cli.ExitOK, "in time for only 3 of 5 rows")
-	member.execute(t, "", "payout cancel a").want(t, cli.ExitError, "in time for only 3 of 5 rows")
-	payout.State, payout.Parts[1].State = pb.Payout_STATE_CONFIRMED, pb.Payout_STATE_CONFIRMED
+	member.execute(t, "", "payout show a").want(t, cli.ExitOK, "in time for ONLY SOME ROWS")
+	member.execute(t, "", "payout cancel a").want(t, cli.ExitError, "in time for only some rows")
+	payout.Cancellation = pb.Cancellation_CANCELLATION_FAILED
 	member.execute(t, "", "payout cancel a").want(t, cli.ExitError, "too late")
 }

@@ -67,21 +67,27 @@ func (m *Module) replacement(p wallet.Payment) (wallet.Attempt, error) {
 }
 
 // cancellation returns how the cancellation of a payout stands. It is pending while any part can still go either way.
-// After that, it has failed if any row is in a block.
+// After that, it depends on how many rows are in blocks.
 func (m *Module) cancellation(p Payout) wallet.Cancellation {
 	if !p.CancelApproved {
 		return wallet.NotCancelled
 	}
-	result := wallet.CancellationSucceeded
+	var paid int
 	for _, part := range p.Parts {
 		if part.State == Confirmed || part.State == Paid {
-			result = wallet.CancellationFailed
+			paid += part.To - part.From
 		}
 		if payment, _ := m.wallet.Payment(part.Payment); payment.State.IsUnconfirmed() {
 			return wallet.CancellationPending
 		}
 	}
-	return result
+	switch paid {
+	case 0:
+		return wallet.CancellationSucceeded
+	case p.Rows:
+		return wallet.CancellationFailed
+	}
+	return wallet.CancellationPartial
 }
 
 var _ wallet.Canceller = owner{}

@@ -77,7 +77,7 @@ func TestCancelOfALargeListPaysOnlyTheConfirmedParts(t *testing.T) {
 	w.cancel("a")
 	w.wantCancellation("a", wallet.CancellationPending) // although the first part is in a block
 	w.mine(1)
-	w.wantCancellation("a", wallet.CancellationFailed)
+	w.wantCancellation("a", wallet.CancellationPartial)
 	w.mine(wallet.FinalDepth)
 	p := w.wantState("a", treasury.PartlyPaid)
 	paid, unpaid := l, l

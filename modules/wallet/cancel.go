@@ -33,6 +33,7 @@ const (
 	CancellationPending   Cancellation = "pending"   // the original transaction can still confirm
 	CancellationSucceeded Cancellation = "succeeded" // the replacement is in a block, or none was needed
 	CancellationFailed    Cancellation = "failed"    // the original, or a last will, has confirmed first
+	CancellationPartial   Cancellation = "partial"   // some rows of a payout are in a block, and the others are not
 )
 
 // Cancellation returns how the cancellation of the whole payment stands.

@@ -48,7 +48,12 @@ func (a *audit) checkCancellations(n *Node) {
 				state, _ := b.Wallet.Payment(part.Payment)
 				return state.State.IsUnconfirmed()
 			})
-			if (isPaid && !isOpen) != (status.Cancellation == wallet.CancellationFailed) {
+			late := wallet.CancellationFailed
+			if slices.ContainsFunc(p.payees, func(to bitcoin.Payee) bool { return a.received(to.Script) == 0 }) {
+				late = wallet.CancellationPartial
+			}
+			if (isPaid && !isOpen) != (status.Cancellation == late) ||
+				!isPaid && status.Cancellation == wallet.CancellationFailed {
 				a.world.failf("W16: the cancellation of %q is %s; a row is paid: %t", p.ID, status.Cancellation, isPaid)
 			}
 		}

@@ -2,7 +2,6 @@ package pay
 
 import (
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -18,20 +17,7 @@ var cancellationText = map[pb.Cancellation]string{
 	pb.Cancellation_CANCELLATION_PENDING:     ", being cancelled, but may still be paid",
 	pb.Cancellation_CANCELLATION_SUCCEEDED:   ", cancellation confirmed, final after 100 blocks",
 	pb.Cancellation_CANCELLATION_FAILED:      ", cancelled TOO LATE",
-}
-
-// partialCancellation describes a cancellation that has stopped only some rows, and returns "" for any other payout.
-func partialCancellation(p *pb.Payout) string {
-	var paid int32
-	for _, part := range p.Parts {
-		if part.State == pb.Payout_STATE_CONFIRMED || part.State == pb.Payout_STATE_PAID {
-			paid += part.RowCount
-		}
-	}
-	if p.Cancellation != pb.Cancellation_CANCELLATION_FAILED || paid == 0 || paid == p.RowCount {
-		return ""
-	}
-	return fmt.Sprintf("cancelled in time for only %d of %d rows", p.RowCount-paid, p.RowCount)
+	pb.Cancellation_CANCELLATION_PARTIAL:     ", cancelled in time for ONLY SOME ROWS",
 }
 
 func payoutCancelCmd(a *cli.App) *cobra.Command {
@@ -86,8 +72,8 @@ func cancel[T interface{ GetCancellation() pb.Cancellation }](
 	if err != nil {
 		return err
 	}
-	if payout, ok := any(target).(*pb.Payout); ok && partialCancellation(payout) != "" {
-		return cli.Hinted(errors.New("the payout was "+partialCancellation(payout)),
+	if target.GetCancellation() == pb.Cancellation_CANCELLATION_PARTIAL {
+		return cli.Hinted(errors.New("the payout was cancelled in time for only some rows"),
 			`%s shows which rows were paid; pay the others again only when the state is "partly paid"`,
 			cli.QuoteCommand("frostfed", "payout", "show", id))
 	}

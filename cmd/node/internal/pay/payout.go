@@ -310,9 +310,7 @@ func payoutStateText(p *pb.Payout) string {
 	if p.State == pb.Payout_STATE_PAYING && p.Cancellation == pb.Cancellation_CANCELLATION_SUCCEEDED {
 		state = "replaced"
 	}
-	if partial := partialCancellation(p); partial != "" {
-		state += ", " + partial
-	} else if p.State != pb.Payout_STATE_CANCELLED {
+	if p.State != pb.Payout_STATE_CANCELLED {
 		state += cancellationText[p.Cancellation]
 	}
 	for _, part := range p.Parts {

@@ -13,6 +13,7 @@ func TestAPayoutIsPayingOnlyUntilItsCancellationConfirms(t *testing.T) {
 		pb.Cancellation_CANCELLATION_PENDING:     "paying, being cancelled",
 		pb.Cancellation_CANCELLATION_SUCCEEDED:   "replaced, cancellation confirmed",
 		pb.Cancellation_CANCELLATION_FAILED:      "paying, cancelled TOO LATE",
+		pb.Cancellation_CANCELLATION_PARTIAL:     "paying, cancelled in time for ONLY SOME ROWS",
 	} {
 		got := payoutStateText(&pb.Payout{State: pb.Payout_STATE_PAYING, Cancellation: cancellation})
 		if !strings.HasPrefix(got, want) {

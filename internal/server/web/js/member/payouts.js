@@ -14,11 +14,9 @@ const CANCELLATIONS = {
   CANCELLATION_PENDING: ['being cancelled, may still be paid', 'warn'],
   CANCELLATION_SUCCEEDED: ['cancellation confirmed', 'good'],
   CANCELLATION_FAILED: ['cancelled too late', 'bad'],
+  CANCELLATION_PARTIAL: ['only some rows cancelled', 'warn'],
 };
-const isPartlyCancelled = p => p.cancellation === 'CANCELLATION_FAILED'
-  && ['STATE_PAYING', 'STATE_PARTLY_PAID'].includes(p.state);
-const cancellation = p => (isPartlyCancelled(p) ? badge('only some rows cancelled', 'warn')
-  : p.cancellation in CANCELLATIONS ? badge(...CANCELLATIONS[p.cancellation]) : '');
+const cancellation = p => (p.cancellation in CANCELLATIONS ? badge(...CANCELLATIONS[p.cancellation]) : '');
 const isUnderWay = p => ['STATE_QUEUED', 'STATE_PAYING'].includes(p.state);
 
 /** A payout is as far as its slowest part. It is broadcast only if this member's node has accepted each part. */
