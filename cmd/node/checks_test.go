@@ -31,6 +31,11 @@ func TestFoundRefusesCardsWithOneAddress(t *testing.T) {
 		found := "found --name test --no-bitcoin --cards " + filepath.Join(bob.dir, "card.txt")
 		alice.run(found, cli.ExitError, "have the same address "+address)
 		alice.run(found+" --public-network", withDHT)
+		if withDHT == cli.ExitOK {
+			adopt := "found --yes --charter " + filepath.Join(alice.dir, "charter.toml")
+			bob.run(adopt, cli.ExitError, "have the same address "+address)
+			bob.run(adopt+" --public-network", cli.ExitOK)
+		}
 	}
 }
 

@@ -1,10 +1,12 @@
 package server
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -26,5 +28,17 @@ func TestNoticeOffersNoReplacementThatCannotEnter(t *testing.T) {
 	steps := r.notice(membership.Notice{Member: &membership.Card{Name: "dave"}, Irreplaceable: true}).Steps
 	if len(steps) != 1 || steps[0].Command != "frostfed member remove dave --weaken" {
 		t.Errorf("steps = %v, want only the removal", steps)
+	}
+}
+
+func TestPreviewWarnsOfANewcomerAtTheAddressOfAStayingMember(t *testing.T) {
+	addrs := []string{"/dns4/example.org/tcp/9470"}
+	old, newcomer := &membership.Card{Name: "dave", Addrs: addrs}, &membership.Card{Name: "erin", Addrs: addrs}
+	for want, after := range map[bool][]*membership.Card{true: {old, newcomer}, false: {newcomer}} {
+		var p member.Preview
+		p.Admit, p.Before, p.After = newcomer, []*membership.Card{old}, after
+		if got := strings.Join(membersPreview(&p).Warnings, " "); strings.Contains(got, "same address") != want {
+			t.Errorf("warnings = %q, want one about the address: %t", got, want)
+		}
 	}
 }

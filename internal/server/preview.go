@@ -134,6 +134,12 @@ func membersPreview(p *member.Preview) *pb.Preview {
 			"tolerated faults.")
 	}
 	for _, card := range p.After {
+		// This is no refusal, because a member could then keep a newcomer out by claiming its address.
+		if p.Admit != nil && card.Name != p.Admit.Name && len(card.Addrs) > 0 &&
+			slices.Equal(card.Addrs, p.Admit.Addrs) {
+			warn("%s and %s have the same address %s. Unless they are behind different routers, ask for a new card.",
+				p.Admit.Name, card.Name, card.Addrs[0])
+		}
 		if slices.Contains(p.Absent, card.NodeID()) {
 			warn("%s stays, but does not answer. No change completes until it returns, or is replaced or removed. "+
 				"Signing may halt if another member stops before that.", card.Name)

@@ -50,6 +50,9 @@ func Adopt(ctx context.Context, c member.Config, charter *membership.Charter) er
 	if err := checkCards(charter.Plan(), charter.Founders...); err != nil {
 		return err
 	}
+	if err := checkAddresses(c, charter.Founders); err != nil {
+		return err
+	}
 	return c.Dir.Found(charter)
 }
 

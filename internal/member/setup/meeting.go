@@ -311,6 +311,9 @@ func (f Founder) takeStep(ctx context.Context, founder *founding.Founder, card *
 		founder.Enter(card)
 	case charter == nil:
 	case founder.Step() == founding.Revealed:
+		if err := checkAddresses(f.Config, charter.Founders); err != nil {
+			return err
+		}
 		same, err := f.Confirm(ctx, charter, check)
 		switch {
 		case err != nil:
