@@ -28,8 +28,29 @@ func refuseUnusedFlags(cmd *cobra.Command) error {
 	switch {
 	case slices.ContainsFunc(memberlessCommands, covers):
 		return cli.RefuseFlags(cmd, on+"uses no member", append([]string{"dir"}, cli.RemoteFlags...)...)
+	case cmd.Flags().Changed("dir") && replacesFolder(cmd):
+		return cli.RefuseFlags(cmd, on+"reads no data folder with these flags", "dir")
 	case slices.ContainsFunc(folderCommands, covers):
 		return cli.RefuseFlags(cmd, on+"uses the folder that --dir names on this machine", cli.RemoteFlags...)
 	}
 	return nil
+}
+
+// replacesFolder reports whether the flags give all that an outsider's command would take from a data folder: the
+// federation, and the Bitcoin node.
+func replacesFolder(cmd *cobra.Command) bool {
+	has := func(flags ...string) bool { return slices.ContainsFunc(flags, cmd.Flags().Changed) }
+	hasFederation := has("federation", "charter")
+	hasNode := has("chain-url", "chain-cookie-file", "chain-user", "chain-password-file", "chain-cert-file")
+	switch cmd.CommandPath() {
+	case "frostfed verify evidence":
+		return hasFederation
+	case "frostfed verify federation":
+		return hasFederation && hasNode
+	case "frostfed verify balance":
+		return hasNode || !has("node")
+	case "frostfed pool keep":
+		return hasNode
+	}
+	return false
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -37,6 +38,9 @@ func ChainConfig(a *App, network string, flags ChainFlags) (config.File, error) 
 			return own, nil
 		} else if err != nil && !errors.Is(err, config.ErrMissing) {
 			return file, err
+		} else if a.Folder != "" {
+			err := fmt.Errorf("%s names no Bitcoin node on %s", config.Path(a.Folder), network)
+			return file, Usage(err, "correct --dir, or name the node with --chain-url")
 		}
 	}
 	if c.URL+c.CookieFile+c.User+c.PasswordFile == "" {
