@@ -93,7 +93,7 @@ type Founding interface {
 // ByCards founds a federation without talking to the other founders. All founders must give the same values.
 type ByCards struct {
 	Name    string // a label of 1 to 64 printable ASCII characters
-	Network string // for Bitcoin addresses: "mainnet", "testnet4", "signet" or "regtest"
+	Network string // "mainnet", "testnet4", "signet" or "regtest"; without Bitcoin, "" is mainnet
 	Cards   []Card // of all 2 to 128 founders, including this member, in any order
 	Bitcoin *Terms // nil for a federation that holds no bitcoin
 }

@@ -39,7 +39,7 @@ type safe struct {
 func newSafe(t *testing.T, cfg frostfed.Config) safe {
 	s := safe{t, filepath.Join(t.TempDir(), "member.backup"), filepath.Join(t.TempDir(), "passphrase")}
 	s.must(os.WriteFile(s.phrase, cfg.Passphrase, 0o600))
-	s.run(cfg.Dir, "create", "--work-factor", "10").want(t, cli.ExitOK, "treasury/1: the share opens")
+	s.run(cfg.Dir, "create", "--work-factor", "10").want(t, cli.ExitOK, "^recovery file +committee")
 	return s
 }
 
@@ -92,8 +92,7 @@ func TestBackupOpensItsSharesAfterEveryDataFolderIsGone(t *testing.T) {
 	c.Stop("member2")
 	s.must(errors.Join(os.RemoveAll(cfg.Dir), os.RemoveAll(other.Dir)))
 
-	s.run(cfg.Dir, "check").want(t, cli.ExitOK, "treasury/1: the share opens; 2 of 2", "notary: the share opens",
-		"NOT CHECKED")
+	s.run(cfg.Dir, "check").want(t, cli.ExitOK, "notary: the share opens; 2 of 2", "NOT CHECKED")
 	s.run("", "check", "--dir", cfg.Dir).want(t, cli.ExitError, "correct --dir")
 
 	text, err := os.ReadFile(s.backup)
@@ -108,7 +107,7 @@ func TestBackupOpensItsSharesAfterEveryDataFolderIsGone(t *testing.T) {
 func TestFirstBackupOpensTheSharesOfLaterCommitteesAndOfRetiredKeys(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	c := newCluster(t, 2)
+	c := newCluster(t, 2, frostfedtest.WithBitcoin())
 	cfg := c.Config("member1")
 	s := newSafe(t, cfg)
 	rotateShares(t, c, 1)
@@ -187,7 +186,7 @@ func TestMembersThatHaveAllLostTheirDatabasesAreSentToTheRescue(t *testing.T) {
 	awaitOutput(t, dir, "2 reachable", "status", "--timeout", "200ms").want(t, cli.ExitNotReady, "see .frostfed rescue")
 	execute(t, dir, "", "member", "invite").want(t, cli.ExitError)
 	s.run(dir, "check", "--recovery", filepath.Join(dir, recoveryfile.Name)).
-		want(t, cli.ExitOK, before[:32], "treasury/1: the share opens")
+		want(t, cli.ExitOK, before[:32], "The shares open")
 }
 
 func TestKeyIsNotUsedBeforeTheRecoveryFileHoldsIt(t *testing.T) {

@@ -16,7 +16,7 @@ func initAt(t *testing.T, name, address string) terminal {
 	if err := os.WriteFile(phrase, []byte("correct horse battery"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	execute(t, term.dir, "", "init", "--name", name, "--network", "regtest", "--work-factor", "10",
+	execute(t, term.dir, "", "init", "--name", name, "--work-factor", "10",
 		"--listen", "/ip4/127.0.0.1/tcp/0", "--announce", address, "--passphrase-file", phrase).want(t, cli.ExitOK)
 	return term
 }
@@ -28,7 +28,7 @@ func TestFoundRefusesCardsWithOneAddress(t *testing.T) {
 		"/ip4/192.168.1.2/tcp/9470":  cli.ExitOK, // two homes can have the same private address
 	} {
 		alice, bob := initAt(t, "alice", address), initAt(t, "bob", address)
-		found := "found --name test --no-bitcoin --cards " + filepath.Join(bob.dir, "card.txt")
+		found := "found --name test --cards " + filepath.Join(bob.dir, "card.txt")
 		alice.run(found, cli.ExitError, "have the same address "+address)
 		alice.run(found+" --public-network", withDHT)
 		if withDHT == cli.ExitOK {

@@ -42,7 +42,7 @@ func initWithSeed(t *testing.T, name, seed string) (dir, passphraseFlag string) 
 	if err := os.WriteFile(filepath.Join(base, "passphrase"), []byte("only for this test\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	execute(t, dir, "", "init", "--name", name, "--network", "regtest", "--work-factor", "10", passphraseFlag,
+	execute(t, dir, "", "init", "--name", name, "--work-factor", "10", passphraseFlag,
 		"--listen", "/ip4/127.0.0.1/tcp/0", "--seed", seed).want(t, 0)
 	return dir, passphraseFlag
 }
@@ -52,7 +52,7 @@ func TestFoundersMeetThroughAnIPFSNodeOnlyWithConsent(t *testing.T) {
 	seed := ipfsSeed(t)
 	alice, alicePhrase := initWithSeed(t, "alice", seed)
 	bob, bobPhrase := initWithSeed(t, "bob", seed)
-	start := []string{"found", "--name", "home", "--members", "2", "--no-bitcoin", "--yes", alicePhrase}
+	start := []string{"found", "--name", "home", "--members", "2", "--yes", alicePhrase}
 	execute(t, alice, "yes\n", start...).
 		want(t, cli.ExitNotReady, "serves only the public IPFS DHT", "--public-network")
 	if _, _, hint := new(cli.App).Explain(p2p.ErrNoDHT); strings.Contains(hint, "--public-network") {

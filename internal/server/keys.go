@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -45,6 +47,10 @@ func (s *service) ListKeys(ctx context.Context, request *pb.ListKeysRequest) (*p
 	all, err := s.member.DecidedKeys(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if terms, _ := member.TermsOf(s.member.Charter.Modules); terms == nil {
+		// A federation that only signs has treasury keys too, but they hold nothing.
+		all = slices.DeleteFunc(all, func(k keys.Key) bool { return k.Kind == keys.Treasury })
 	}
 	p.addByName(protocols.Map(all, s.newKey), (*pb.Key).GetName)
 	return &pb.ListKeysResponse{Keys: p.items, NextPageToken: p.next}, nil

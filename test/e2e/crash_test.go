@@ -126,8 +126,12 @@ func TestTwoCopiesOfAFolderHaltButRestartsDoNot(t *testing.T) {
 func TestMemberHaltsOnAFullDiskAndKeepsWhatItHasAcknowledged(t *testing.T) {
 	level.Need(t, level.CI)
 	f := newFederation(t)
-	f.add("alice", "bob")
-	f.FoundByFiles("--no-bitcoin")
+	for _, name := range []string{"alice", "bob"} {
+		m := f.process(name)
+		m.Run("init", "--name", name, "--work-factor", "10", "--listen", freeMultiaddr(t))
+		f.Members = append(f.Members, m)
+	}
+	f.FoundByFiles()
 	f.Start()
 	f.AwaitHealth()
 	alice := f.Members[0]

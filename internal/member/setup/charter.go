@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -20,13 +21,21 @@ type Founding struct {
 	Terms *member.Terms
 }
 
+// network returns the charter's network. A federation without bitcoin needs it only to spell its keys' addresses.
+func (p Founding) network() string {
+	if p.Network == "" && p.Terms == nil {
+		return bitcoin.Mainnet.String()
+	}
+	return p.Network
+}
+
 // Found makes the member a founder of the federation of these cards. All founders must give the same values.
 func Found(ctx context.Context, c member.Config, p Founding, cards []*membership.Card) error {
 	specs, err := moduleSpecs(ctx, c, p)
 	if err != nil {
 		return err
 	}
-	charter, err := membership.NewCharter(p.Name, p.Network, cards, specs)
+	charter, err := membership.NewCharter(p.Name, p.network(), cards, specs)
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func (f Founder) Start(ctx context.Context, p Founding, founders int, show func(
 	code := meetingCode{Code: founding.Code{Host: hostID.Fingerprint()}}
 	rand.Read(code.Password[:])
 	secret := code.Secret()
-	plan := membership.Plan{Name: p.Name, Network: p.Network, Founders: founders}
+	plan := membership.Plan{Name: p.Name, Network: p.network(), Founders: founders}
 	if plan.Modules, err = moduleSpecs(ctx, f.Config, p); err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ type File struct {
 	Member member.Settings
 	API    access.Settings
 
-	Network       string
+	Network       string  // empty for a member that only signs
 	PublicNetwork Consent // hides the field of Peering, which cannot say that the operator has yet to be asked
 	LogLevel      string
 

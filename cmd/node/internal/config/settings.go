@@ -30,12 +30,19 @@ func setting[T any](key string, field *T, standard T, doc ...string) Setting {
 func (s Setting) env(name string) Setting { s.Env = name; return s }
 func (s Setting) reloadable() Setting     { s.Reloadable = true; return s }
 
+// isAboutFunds reports whether only a federation that holds bitcoin uses the setting.
+func (s Setting) isAboutFunds() bool {
+	section, name, _ := strings.Cut(s.Key, ".")
+	return section == "chain" || section == "pool" ||
+		section == "policy" && name != "external" && name != "external_timeout"
+}
+
 // sectionHelp describes the sections of the file.
 var sectionHelp = map[string]string{
 	"proxy":     "A SOCKS5 proxy, such as Tor, that hides this member's address. See docs/run/network.md.",
 	"websocket": "For listening on a /tls/ws address, such as /ip4/0.0.0.0/tcp/443/tls/ws.",
 	"api":       "Further listeners for the API. The socket api.sock in the data folder always has all rights.",
-	"chain":     "This member's own Bitcoin node. A federation that holds no bitcoin needs none.",
+	"chain":     "This member's own Bitcoin node.",
 	"policy":    `Rules by which this member approves. Amounts carry a unit, as in "0.5btc" or "2000sat".`,
 	"pool":      "For a mining pool. Its public folder and address file are relative to the data folder.",
 }
@@ -49,7 +56,8 @@ func (f *File) Settings() []Setting {
 	}
 	return []Setting{
 		setting("network", &f.Network, f.Network,
-			"Bitcoin network, as in the charter: mainnet, testnet4, signet or regtest."),
+			"Bitcoin network, as in the charter: mainnet, testnet4, signet or regtest. Empty: the federation only",
+			"signs."),
 		setting("listen", &f.Listen, peering.ListenOn(peering.DefaultPort),
 			"Multiaddrs on which to listen for other members. A machine without IPv6, or without IPv4, leaves out",
 			"the wildcard address of that version.").env("FROSTFED_LISTEN"),

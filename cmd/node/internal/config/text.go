@@ -34,7 +34,7 @@ var (
 // joined by hint.Join. Unknown keys are problems.
 //
 // If the file could be decoded, Load returns it even with an error, so that the caller can look for more problems.
-// Otherwise it returns the zero File, whose Network is empty.
+// Otherwise it returns the zero File.
 func Load(dir string, overrides ...func(*File)) (File, error) {
 	path := Path(dir)
 	text, err := textfile.Read(path, maxFileSize)
@@ -148,12 +148,15 @@ func (f File) Write(dir string) error {
 	return nil
 }
 
-// Text returns the file as TOML, with a comment for each key.
+// Text returns the file as TOML, with a comment for each key. Without a network, it leaves out the keys about funds.
 func (f File) Text() []byte {
 	var b bytes.Buffer
 	b.WriteString("# Settings of a frostfed member. Check a change with 'frostfed doctor --preflight'.\n")
 	current := ""
 	for _, s := range f.Settings() {
+		if f.Network == "" && s.isAboutFunds() {
+			continue
+		}
 		key := s.Key
 		if section, name, ok := strings.Cut(s.Key, "."); ok {
 			if section != current {

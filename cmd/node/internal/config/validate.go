@@ -20,7 +20,7 @@ func (f File) Validate() error {
 	_, isLevel := logLevels[f.LogLevel]
 	_, isNetwork := rpcURLs[f.Network]
 	problems := []error{
-		oneOf("network", f.Network, isNetwork, "mainnet, testnet4, signet or regtest"),
+		oneOf("network", f.Network, isNetwork || f.Network == "", "mainnet, testnet4, signet or regtest"),
 		f.checkPeering(),
 		f.checkProxy(),
 		f.checkWebSocket(),
@@ -32,8 +32,25 @@ func (f File) Validate() error {
 	}
 	if network, err := bitcoin.ParseNetwork(f.Network); isNetwork && err == nil {
 		problems = append(problems, f.Chain.Validate(), f.Policy.check(network, f.Member.Limits.Allowed))
+	} else if f.Network == "" {
+		problems = append(problems, f.checkNoFunds(), f.Policy.check(network, nil))
 	}
 	return hint.Join(problems...)
+}
+
+// checkNoFunds refuses the settings that a member without a network would ignore.
+func (f File) checkNoFunds() error {
+	var keys []string
+	for _, s := range f.Settings() {
+		if s.isAboutFunds() && s.Text() != (Setting{field: s.standard}).Text() {
+			keys = append(keys, s.Key)
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	return hint.Add(fmt.Errorf("%s: no effect without a network", strings.Join(keys, ", ")),
+		"name the Bitcoin network, or leave that out for a federation that only signs")
 }
 
 func oneOf(key, value string, isKnown bool, choices string) error {

@@ -24,7 +24,11 @@ const (
 )
 
 // OpenChain returns the backend that a valid file names, and a function that closes it. It does not contact the node.
+// The backend is nil if the file names no network.
 func OpenChain(f config.File) (_ chain.Backend, closeChain func() error, _ error) {
+	if f.Network == "" {
+		return nil, func() error { return nil }, nil
+	}
 	network, err := bitcoin.ParseNetwork(f.Network)
 	if err != nil {
 		return nil, nil, err

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"slices"
 
 	"github.com/frostfed/frostfed/api/client"
@@ -44,7 +45,7 @@ func Preflight(dir string, override func(*config.File)) (Report, error) {
 	r := Report{File: f, Running: answers(filepath.Join(dir, client.SocketName))}
 	charter, folderErr := datadir.Dir(dir).Check()
 	problems := []error{err, folderErr, filemode.CheckWriters(config.Path(dir))}
-	if f.Network == "" { // the file could not be decoded
+	if reflect.ValueOf(f).IsZero() { // the file could not be decoded
 		return r, hint.Join(problems...)
 	}
 
@@ -56,16 +57,31 @@ func Preflight(dir string, override func(*config.File)) (Report, error) {
 	}
 	r.Warnings = slices.Concat(missingPrograms(f), missingCopyFolder(f), process.LowLimits())
 	if charter != nil {
-		problems = append(problems, CheckNetwork(f, charter.Network))
+		problems = append(problems, CheckCharter(f, charter))
 		r.Warnings = append(r.Warnings, missingLogin(f.Chain, charter)...)
 	}
 	return r, hint.Join(problems...)
 }
 
-// CheckNetwork returns an error if the Bitcoin network in f differs from network, which is the federation's network.
-func CheckNetwork(f config.File, network string) error {
-	if f.Network == network {
+// HoldsBitcoin reports whether a federation does more than sign. Terms that cannot be read count as bitcoin.
+func HoldsBitcoin(charter *membership.Charter) bool {
+	terms, err := member.TermsOf(charter.Modules)
+	return terms != nil || err != nil
+}
+
+// CheckCharter is [CheckNetwork] for the federation of a charter.
+func CheckCharter(f config.File, charter *membership.Charter) error {
+	return CheckNetwork(f, charter.Network, HoldsBitcoin(charter))
+}
+
+// CheckNetwork returns an error unless f names the federation's network. A federation that only signs needs none.
+func CheckNetwork(f config.File, network string, holdsBitcoin bool) error {
+	switch {
+	case f.Network == network, f.Network == "" && !holdsBitcoin:
 		return nil
+	case !holdsBitcoin:
+		err := fmt.Errorf("%w: network is %q, but the federation only signs", config.ErrInvalid, f.Network)
+		return hint.Add(err, "remove network and the section [chain] from %s", config.Name)
 	}
 	err := fmt.Errorf("%w: network is %q, but the federation is on %q", config.ErrInvalid, f.Network, network)
 	return hint.Add(err, "set network = %q in %s, and name a Bitcoin node of that network", network, config.Name)
@@ -174,7 +190,7 @@ func missingLogin(c config.Chain, charter *membership.Charter) []error {
 	if path == "" {
 		key, path = "chain.password_file", c.PasswordFile
 	}
-	if terms, _ := member.TermsOf(charter.Modules); terms == nil || path == "" {
+	if !HoldsBitcoin(charter) || path == "" {
 		return nil
 	}
 	file, err := os.Open(path)

@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/hooks"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/process"
+	"github.com/frostfed/frostfed/internal/member/datadir"
 )
 
 // Env is what a daemon gets from its process.
@@ -72,7 +73,11 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 	defer func() { err = hint.Join(err, closeChain()) }()
 	cfg.Chain, cfg.Validator = backend, o.Validator
 	if p := o.File.Policy; len(p.External) > 0 {
-		network, _ := bitcoin.ParseNetwork(o.File.Network) // OpenChain has checked it
+		charter, err := datadir.Dir(o.Dir).Charter()
+		if err != nil {
+			return err
+		}
+		network, _ := bitcoin.ParseNetwork(charter.Network) // a charter names a known network
 		program := hooks.New(hooks.Config{
 			Command: p.External, Timeout: time.Duration(p.ExternalTimeout) * time.Second,
 			Network: network, Log: d.Log,

@@ -107,15 +107,16 @@ func (e *exam) readCharter() []Check {
 		return failed(name, err, action)
 	}
 	e.charter = charter
-	switch {
-	case e.config != nil && e.config.Network != charter.Network:
-		seen := fmt.Sprintf("it is for %s, but the configuration is for %s", charter.Network, e.config.Network)
-		return []Check{problem(name, seen, fmt.Sprintf("set network = %q in %s", charter.Network, config.Name))}
-	case e.status != nil && e.status.FederationId != charter.ID().String():
+	if e.config != nil {
+		if err := daemon.CheckCharter(*e.config, charter); err != nil {
+			return failed(name, err, action)
+		}
+	}
+	if e.status != nil && e.status.FederationId != charter.ID().String() {
 		seen := fmt.Sprintf("it has the ID %v, but the daemon runs %s", charter.ID(), e.status.FederationId)
 		return []Check{problem(name, seen, action)}
 	}
-	return []Check{ok(name, "%s on %s, with the ID %v", charter.Name, charter.Network, charter.ID())}
+	return []Check{ok(name, "%s, with the ID %v", charter.Name, charter.ID())}
 }
 
 // checkPoolSource checks that a member of a pool has a source for the miners' weights.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
-	"github.com/frostfed/frostfed/internal/member"
 )
 
 const checkNode = "check that the node runs, and that the section [chain] of config.toml names it and its credentials"
@@ -18,10 +17,8 @@ const checkNode = "check that the node runs, and that the section [chain] of con
 func (e *exam) checkBitcoin(ctx context.Context) []Check {
 	const name = "bitcoin node"
 	noClock := skipped("clock", "there is no Bitcoin node to compare it with")
-	if e.charter != nil {
-		if terms, err := member.TermsOf(e.charter.Modules); err == nil && terms == nil {
-			return nil // the federation only signs
-		}
+	if e.charter != nil && !daemon.HoldsBitcoin(e.charter) || e.config != nil && e.config.Network == "" {
+		return nil // the member only signs
 	}
 	if e.config == nil {
 		return []Check{skipped(name, noConfig), noClock}

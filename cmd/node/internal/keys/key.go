@@ -82,14 +82,8 @@ JSON: ListKeysResponse of the API.`,
 			if err != nil {
 				return err
 			}
-			// A federation that only signs has a treasury key too, but never uses it.
-			_, err = c.GetWalletStatus(ctx, &pb.GetWalletStatusRequest{})
-			onlySigns := cli.HasReason(err, pb.ErrorInfo_REASON_NOT_IN_CHARTER)
 			var rows [][]string
 			for _, k := range res.Keys {
-				if onlySigns && k.Kind == pb.Key_KIND_TREASURY {
-					continue
-				}
 				rows = append(rows, []string{
 					cli.IDOf(k.Name), cli.EnumText(k.Kind, "KIND_"), cli.EnumText(k.Suite, "SUITE_"),
 					optionsText(k, n), cli.EnumText(k.State, "STATE_"), hex.EncodeToString(k.PublicKey),

@@ -67,7 +67,7 @@ func MemberCmd(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := daemon.CheckNetwork(file, bitcoin.Regtest.String()); err != nil {
+		if err := daemon.CheckNetwork(file, bitcoin.Regtest.String(), true); err != nil {
 			return err
 		}
 		source := cli.PhraseFlags{File: filepath.Join(dir, daemon.LocalnetPassphrase), FD: -1}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
@@ -62,6 +63,9 @@ func viewBackup(b *backup.Backup, opened []recovery.Key) backupView {
 	if f := b.Recovery; f != nil {
 		v.Committee, v.Serial, v.Checksum = f.Committee, f.Serial, f.Checksum()
 		for _, key := range f.Keys {
+			if key.Treasury && !daemon.HoldsBitcoin(b.Charter) {
+				continue
+			}
 			isSame := func(other recovery.Key) bool { return slices.Equal(other.Public, key.Public) }
 			hasShare := slices.ContainsFunc(opened, isSame)
 			v.Keys = append(v.Keys,
@@ -202,7 +206,7 @@ func (b *backupCommands) check(cmd *cobra.Command, path string) error {
 				return
 			}
 			fmt.Fprintln(w, "\nThe shares open. NOT CHECKED: whether this recovery file is the newest. Compare its")
-			fmt.Fprintln(w, "checksum with 'frostfed status'. An older file may lack the key that now holds the funds.")
+			fmt.Fprintln(w, "checksum with 'frostfed status'. An older file may lack keys that are in use.")
 		})
 	})
 }

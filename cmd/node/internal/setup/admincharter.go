@@ -2,6 +2,7 @@ package setup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -94,12 +95,13 @@ func viewSummary(s frostfed.Summary) charterView {
 // rows describes the charter, with the threshold of a committee of n members.
 func (v charterView) rows(n int) [][2]string {
 	percent := func(points uint16) string { return fmt.Sprintf("%g%%", float64(points)/100) }
-	holds := "none; only signer keys"
+	name, holds := v.Name+", which only signs", ""
 	if v.Birthday != nil {
+		name = v.Name + " on " + v.Network
 		holds = fmt.Sprintf("the members read the chain after block %d", *v.Birthday)
 	}
 	rows := [][2]string{
-		{"federation", v.Name + " on " + v.Network},
+		{"federation", name},
 		{"ID", v.Federation},
 		{"founders", strings.Join(v.Founders, ", ")},
 		{"threshold", fmt.Sprintf("%d of %d", protocols.Threshold(n), n)},
@@ -229,7 +231,7 @@ func checkRefundAddress(networkName, address string) error {
 	}
 	network, err := bitcoin.ParseNetwork(networkName)
 	if err != nil {
-		return err
+		return cli.Usage(errors.New("--refund-address has no effect without a network"), "name the Bitcoin network")
 	}
 	if _, err := bitcoin.ParseDefinedAddress(network, address); err != nil {
 		return cli.Usage(fmt.Errorf("--refund-address: %w", err), "give an address of your own wallet on %v", network)

@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/setup"
 	"github.com/frostfed/frostfed/p2p"
@@ -69,9 +70,9 @@ With files, up to 128 founders can take part. Each founder sends the output of
 the resulting charter.toml to the other founders, who pass it with --charter and compare
 the federation's ID.
 
-The federation holds bitcoin unless --no-bitcoin is given, so each founder's Bitcoin node
-must be running. The founder who passes --name chooses the federation's terms, which
-cannot be changed later.
+If 'frostfed init' had --network, the federation holds bitcoin, and each founder's Bitcoin
+node must be running. Otherwise it only signs. The founder who passes --name chooses the
+federation's terms, which cannot be changed later.
 
 JSON, one object for each event: event (code, compare, founded), code, check, charter.`,
 		Example: `  frostfed found --name treasury --members 5    # prints a code
@@ -171,7 +172,7 @@ func runFounding(cmd *cobra.Command, a *cli.App, flags foundFlags) (err error) {
 		f.cfg.Chain = backend
 		if flags.name != "" && !cmd.Flags().Changed("birthday") {
 			if terms.Birthday, err = daemon.Birthday(ctx, backend); err != nil {
-				return cli.NotReady(err, bitcoinNodeHint+". A federation with --no-bitcoin needs no node")
+				return cli.NotReady(err, bitcoinNodeHint+". To only sign, run 'frostfed init' without --network")
 			}
 		}
 	}
@@ -189,6 +190,9 @@ func runFounding(cmd *cobra.Command, a *cli.App, flags foundFlags) (err error) {
 		return f.showFounded()
 	case errors.As(err, new(*chain.NotReadyError)), errors.Is(err, chain.ErrUnavailable):
 		return cli.NotReady(err, bitcoinNodeHint)
+	case errors.Is(err, member.ErrNoChain):
+		return cli.Hinted(errors.New("the federation holds bitcoin, but this member was made to only sign"),
+			"set network and [chain] in config.toml, and start again")
 	case errors.Is(err, p2p.ErrNoDHT) && !f.cfg.PublicNetwork:
 		return cli.NotReady(err, "check this machine's network and the seed nodes; an IPFS node needs --public-network")
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
@@ -237,7 +241,7 @@ func (f *foundRun) byCharter(ctx context.Context) error {
 		return err
 	}
 	view, err := viewCharter(charter)
-	if err := hint.Join(err, daemon.CheckNetwork(f.file, charter.Network)); err != nil {
+	if err := hint.Join(err, daemon.CheckCharter(f.file, charter)); err != nil {
 		return err
 	}
 	if same, err := f.compare(ctx, view, "", "the same federation ID"); err != nil {
@@ -310,7 +314,7 @@ func (f *foundRun) showCode(code string) {
 }
 
 func (f *foundRun) confirm(ctx context.Context, s frostfed.Summary) (bool, error) {
-	if err := daemon.CheckNetwork(f.file, s.Network); err != nil {
+	if err := daemon.CheckNetwork(f.file, s.Network, s.Bitcoin != nil); err != nil {
 		return false, err
 	}
 	return f.compare(ctx, viewSummary(s), s.Check, "the check "+s.Check)
@@ -357,7 +361,7 @@ func (f *foundRun) showFounded() error {
 		if view.Bonds != nil {
 			fmt.Fprintf(w, "Once all founders run, this shows where to pay your deposit: %s\n", f.Next("member bonds"))
 		}
-		fmt.Fprintf(w, "Before it holds funds, set recovery_copy in config.toml and make a backup: %s\n",
+		fmt.Fprintf(w, "Before you rely on it, set recovery_copy in config.toml and make a backup: %s\n",
 			f.Next("backup create FILE"))
 	})
 }

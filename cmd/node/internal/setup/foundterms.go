@@ -18,8 +18,8 @@ import (
 
 // termFlags are the flags of 'found' that go into the charter.
 type termFlags struct {
-	noBitcoin, hasPool bool
-	birthday           uint32
+	hasPool  bool
+	birthday uint32
 
 	bond, entryFee string
 	fines          []uint
@@ -42,7 +42,6 @@ func (t *termFlags) add(cmd *cobra.Command) {
 	t.bonds, t.pool = bonds.DefaultParams(0), hub.DefaultParams()
 	flags := cmd.Flags()
 	blocks := func(field *uint16, name, usage string) { flags.Uint16Var(field, name, *field, usage) }
-	flags.BoolVar(&t.noBitcoin, "no-bitcoin", false, "hold only signer keys; no member needs a Bitcoin node")
 	flags.Uint32Var(&t.birthday, "birthday", 0,
 		"`height` after which the members read the chain (default a recent final block of your node)")
 
@@ -72,19 +71,19 @@ func (t *termFlags) add(cmd *cobra.Command) {
 
 // given returns the names of the flags about terms that the command line has.
 func (t *termFlags) given(cmd *cobra.Command) []string {
-	return changedFlags(cmd, []string{"no-bitcoin"}, bitcoinFlagNames, bondFlagNames, poolFlagNames)
+	return changedFlags(cmd, bitcoinFlagNames, bondFlagNames, poolFlagNames)
 }
 
 func changedFlags(cmd *cobra.Command, names ...[]string) []string {
 	return slices.DeleteFunc(slices.Concat(names...), func(name string) bool { return !cmd.Flags().Changed(name) })
 }
 
-// terms returns the terms that the flags describe, or nil for --no-bitcoin.
+// terms returns the terms that the flags describe, or nil without a network.
 func (t *termFlags) terms(cmd *cobra.Command, network string) (terms *frostfed.Terms, err error) {
 	hasBonds := cmd.Flags().Changed("bonds")
-	if given := changedFlags(cmd, bitcoinFlagNames); t.noBitcoin && len(given) > 0 {
+	if given := changedFlags(cmd, bitcoinFlagNames); network == "" && len(given) > 0 {
 		err := fmt.Errorf("--%s needs a federation that holds bitcoin", given[0])
-		return nil, cli.Usage(err, "leave --no-bitcoin out")
+		return nil, cli.Usage(err, "set network and [chain] in config.toml")
 	}
 	if given := changedFlags(cmd, bondFlagNames); !hasBonds && len(given) > 0 {
 		return nil, cli.Usage(fmt.Errorf("--%s is about bonds", given[0]), "give --bonds too")
@@ -92,7 +91,7 @@ func (t *termFlags) terms(cmd *cobra.Command, network string) (terms *frostfed.T
 	if given := changedFlags(cmd, poolFlagNames); !t.hasPool && len(given) > 0 {
 		return nil, cli.Usage(fmt.Errorf("--%s is about a pool", given[0]), "give --pool too")
 	}
-	if t.noBitcoin {
+	if network == "" {
 		return nil, nil
 	}
 	terms = &frostfed.Terms{Birthday: bitcoin.Height(t.birthday)}

@@ -38,14 +38,15 @@ type initFlags struct {
 func InitCmd(a *cli.App) *cobra.Command {
 	var f initFlags
 	cmd := &cobra.Command{
-		Use:   "init --name NAME --network NETWORK",
+		Use:   "init --name NAME",
 		Short: "Make the data folder of a new member",
 		Long: `Create the data folder of a new member. It contains a fresh secret seed, encrypted with a
 passphrase, the member's card (its name, public keys and addresses), and config.toml. The
 command never overwrites existing files.
 
-Without --chain flags, the member uses the Bitcoin Core node that the same user runs on
-this machine. Members on the same machine each need their own --dir and --port.
+To hold bitcoin, give --network. Without --chain flags, the member then uses this user's
+Bitcoin Core. Without --network, its federation only signs. Members on the same machine
+each need their own --dir and --port.
 
 After 'frostfed found' or 'frostfed join', make a backup with 'frostfed backup create'.
 
@@ -86,8 +87,8 @@ func initMember(cmd *cobra.Command, a *cli.App, f initFlags) error {
 	if err != nil {
 		return err
 	}
-	if f.name == "" || f.network == "" {
-		return cli.Usage(errors.New("--name and --network are needed"), "frostfed init --name alice --network regtest")
+	if f.name == "" {
+		return cli.Usage(errors.New("--name is needed"), "frostfed init --name alice")
 	}
 	file := f.file(a.Env("HOME"))
 	file.PublicNetwork = flaggedConsent(cmd)
@@ -122,13 +123,17 @@ func initMember(cmd *cobra.Command, a *cli.App, f initFlags) error {
 		return err
 	}
 	result := map[string]any{"dir": dir, "config": config.Path(dir), "name": f.name, "network": f.network, "card": card}
+	who, node := f.name+" on "+f.network, describeLogin(file.Chain)
+	if f.network == "" {
+		who, node = f.name+", for a federation that only signs (no --network)", ""
+	}
 	return a.Show(result, func(w io.Writer) {
 		cli.Fields(w, [][2]string{
-			{"member", f.name + " on " + f.network},
+			{"member", who},
 			{"folder", dir},
 			{"addresses", describeAddresses(parsed)},
 			{"refund address", f.refund},
-			{"Bitcoin node", describeLogin(file.Chain)},
+			{"Bitcoin node", node},
 		})
 		fmt.Fprintf(w, "\nNext, run one of these commands:\n")
 		fmt.Fprintf(w, "  %s --name NAME --members N   (start a founding)\n", a.Next("found"))
@@ -149,7 +154,7 @@ func (f initFlags) file(home string) config.File {
 		file.Proxy.Address, file.Listen = f.proxy, []string{}
 	}
 	c := f.chain
-	if c.URL+c.CookieFile+c.User+c.PasswordFile == "" { // never send the cookie to another node
+	if f.network != "" && c.URL+c.CookieFile+c.User+c.PasswordFile == "" { // never send the cookie to another node
 		c.CookieFile = daemon.UsualCookie(home, f.network)
 	}
 	c.URL, c.PollSeconds = cmp.Or(c.URL, file.Chain.URL), file.Chain.PollSeconds

@@ -65,7 +65,7 @@ JSON: members, committeeFingerprint; without --restored also charter, card, fing
 				return rejoin(a, daemon.Config(dir, file), invitation, yes)
 			}
 			view, err := viewCharter(invitation.Charter)
-			if err := hint.Join(err, daemon.CheckNetwork(file, invitation.Charter.Network)); err != nil {
+			if err := hint.Join(err, daemon.CheckCharter(file, invitation.Charter)); err != nil {
 				return err
 			}
 			card, err := renewCard(cmd.Context(), a, dir, file, phrase)

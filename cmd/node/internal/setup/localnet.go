@@ -70,7 +70,7 @@ func checkLocalnet(net daemon.Localnet) error {
 	if len(net.Names) < 2 {
 		return cli.Usage(errors.New("a federation needs at least two members"), "add a name")
 	}
-	if net.File.Network == "mainnet" {
+	if net.File.Network == "mainnet" || net.File.Network == "" {
 		return cli.Usage(errors.New("one folder with the keys of all members is not for mainnet"),
 			"have each operator run 'frostfed init' on their own machine")
 	}

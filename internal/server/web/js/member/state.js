@@ -93,8 +93,7 @@ async function load() {
     loadRequests(),
     loadMoney(status),
   ]);
-  const used = keys.filter(k => money.wallet || k.kind !== 'KIND_TREASURY');
-  return { status, members, keys: used, proposals, ...requests, ...money };
+  return { status, members, keys, proposals, ...requests, ...money };
 }
 
 const delay = ms => new Promise(resolve => setTimeout(resolve, ms));
