@@ -56,7 +56,7 @@ func TestRecordingOfCkpoolLeadsToAConfirmedPayday(t *testing.T) {
 	check(os.WriteFile(cookie, []byte("user:password"), 0o600))
 	args := []string{
 		"pool", "count", logs, t.TempDir(), "--window", "0.1", "--network", "regtest", "--listen", listen,
-		"--chain-url", chaintest.Serve(t, c.Regtest()), "--chain-cookie-file", cookie,
+		"--maxdiff", "0.002", "--chain-url", chaintest.Serve(t, c.Regtest()), "--chain-cookie-file", cookie,
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	var log strings.Builder
@@ -88,10 +88,10 @@ func TestRecordingOfCkpoolLeadsToAConfirmedPayday(t *testing.T) {
 		address, _ := bitcoin.EncodeAddress(bitcoin.Regtest, out.PkScript)
 		paid[address] = out.Value
 	}
-	for miner, earned := range map[string]int64{ // 50 BTC as 17800 : 9800 : 8000, rounded twice (P2)
-		"bcrt1qz3gua0up8hwez6jgc9wqnjkrnke7faj4u3z3h6":                     2_499_999_999,
-		"bcrt1pvkampmu64lftvnnlwckhgvmdfhsxfdtkxxwsqcej0870pa45kjeqqgcmgy": 1_376_404_495,
-		"n16Luau52qhWrnr6KkxX1XggzZfiKoA8JA":                               1_123_595_506,
+	for miner, earned := range map[string]int64{ // 50 BTC as 7 : 3 : 5, rounded twice (P2)
+		"bcrt1qz3gua0up8hwez6jgc9wqnjkrnke7faj4u3z3h6":                     2_333_333_333,
+		"bcrt1pvkampmu64lftvnnlwckhgvmdfhsxfdtkxxwsqcej0870pa45kjeqqgcmgy": 1_000_000_000,
+		"n16Luau52qhWrnr6KkxX1XggzZfiKoA8JA":                               1_666_666_667,
 	} {
 		if fee := earned - paid[miner]; fee <= 0 || fee > 1000 {
 			t.Errorf("%s got %d sat, want %d less a share of the fee", miner, paid[miner], earned)

@@ -23,15 +23,15 @@ func poolCountCmd(a *cli.App) *cobra.Command {
 		node            cli.ChainFlags
 	)
 	cmd := &cobra.Command{
-		Use:   "count LOGDIR FOLDER --window DIFFICULTY",
+		Use:   "count LOGDIR FOLDER --window DIFFICULTY --maxdiff DIFFICULTY",
 		Short: "Follow ckpool's share log, and serve the miners' weights",
-		Long: `Follow the share log that 'ckpool -L' writes to LOGDIR. A block is divided among the last
-accepted shares whose difficulties add up to --window, ending with the share that is the
-block. Members fetch these weights from /weights/{block}, and miners see their work at /.
+		Long: `Follow the share log that 'ckpool -L' writes to LOGDIR. A block is divided by the last
+--window of accepted work, ending with the share that is the block. Members fetch these
+weights from /weights/{block}, and miners see their work at /.
 
 FOLDER holds the count and every answer. The command needs the pool's Bitcoin node, but no
 member and no key. See docs/run/pools.md.`,
-		Example: "  frostfed pool count /var/log/ckpool ./count --window 2e14",
+		Example: "  frostfed pool count /var/log/ckpool ./count --window 2e14 --maxdiff 1e6",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if config.Network, err = bitcoin.ParseNetwork(network); err != nil {
 				return cli.Usage(err, "")
@@ -49,10 +49,11 @@ member and no key. See docs/run/pools.md.`,
 	}
 	flags := cmd.Flags()
 	flags.Float64Var(&config.Window, "window", 0, "total `DIFFICULTY` of the shares that a block pays")
+	flags.Float64Var(&config.MaxDiff, "maxdiff", 0, "highest `DIFFICULTY` that ckpool asks of a miner")
 	flags.StringVar(&network, "network", "mainnet", "mainnet, testnet4, signet or regtest")
 	flags.StringVar(&listen, "listen", "127.0.0.1:46884", "serve the weights and the page at this `IP:PORT`")
 	node.Add(cmd)
-	cli.Require(cmd, "window")
+	cli.Require(cmd, "window", "maxdiff")
 	return cmd
 }
 

@@ -39,6 +39,11 @@ type Config struct {
 	// Window is W, as a sum of share difficulties. A new value applies to the blocks that have no answer yet.
 	Window float64
 
+	// MaxDiff is the highest difficulty that ckpool asks of a miner. A share counts as MaxDiff if its hash reaches that
+	// difficulty, and otherwise as nothing. The difficulty that was asked cannot be the weight, because ckpool lets a
+	// miner raise it for a hash that the miner has already found.
+	MaxDiff float64
+
 	Network bitcoin.Network
 
 	// Node is a Bitcoin node. The log does not say which shares are blocks, nor what they pay.
@@ -69,8 +74,9 @@ type Counter struct {
 
 // Open resumes the count in cfg.Folder, or begins one. It does not read the log yet.
 func Open(cfg Config) (*Counter, error) {
-	if isPossible := cfg.Window >= 1/finestScale && cfg.Window <= maxWork; !isPossible {
-		return nil, hint.New("the window must be from 0.000001 to 1e17", "give a sum of share difficulties")
+	if isPossible := cfg.MaxDiff > 0 && cfg.Window >= cfg.MaxDiff && cfg.Window/cfg.MaxDiff <= maxWindow; !isPossible {
+		return nil, hint.New("--maxdiff must be positive, and --window from 1 to 1e15 times as much",
+			"give ckpool's maxdiff, and a window such as twice the network's difficulty")
 	}
 	if _, err := os.ReadDir(cfg.Logs); err != nil {
 		return nil, hint.Add(err, "name ckpool's logdir, and start ckpool with -L")
@@ -84,14 +90,14 @@ func Open(cfg Config) (*Counter, error) {
 			"check that no other counter uses %s", cfg.Folder)
 	}
 	c := &Counter{
-		cfg: cfg, db: db, window: newWindow(cfg.Window),
+		cfg: cfg, db: db, window: newWindow(cfg),
 		changed: make(map[job]*logFile), buffer: bufio.NewReaderSize(nil, bufferSize),
 	}
 	if err := cmp.Or(db.Update(c.load), durable.SyncDir(cfg.Folder)); err != nil {
 		_ = c.Close() // The first error is the cause.
 		return nil, hint.Add(err, "restore %s from a backup", cfg.Folder)
 	}
-	c.shown.Store(&view{Network: cfg.Network, Window: cfg.Window})
+	c.shown.Store(&view{Network: cfg.Network, Window: c.window.size, MaxDiff: cfg.MaxDiff})
 	return c, nil
 }
 

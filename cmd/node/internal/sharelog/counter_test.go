@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -82,7 +83,7 @@ func newRig(tb testing.TB, window float64) *rig {
 	tb.Helper()
 	r := &rig{tb: tb, best: make(map[int32]chainhash.Hash), height: 1, block: recordedBlock(21)}
 	r.Counter = must(Open(Config{
-		Logs: tb.TempDir(), Folder: tb.TempDir(), Window: window, Network: bitcoin.Regtest, Node: r,
+		Logs: tb.TempDir(), Folder: tb.TempDir(), Window: window, MaxDiff: 1, Network: bitcoin.Regtest, Node: r,
 		Log: slog.New(slog.DiscardHandler),
 	}))
 	tb.Cleanup(func() { _ = r.Close() })
@@ -146,23 +147,30 @@ func minerOf(n int) string {
 }
 
 // line returns share number n as ckpool logs it for the first job. Its time is n milliseconds into the year 2000.
-func line(n int, login string, difficulty float64, isAccepted bool) string {
+func line(n int, login string, reached float64, isAccepted bool) string {
 	return fmt.Sprintf(`{"workinfoid": 7710162562058289152, "clientid": 4, "enonce1": "df31326b", `+
-		`"nonce2": "0000000000000000", "nonce": "86ff0100", "ntime": "6b3231fd", "diff": %v, "sdiff": 0.000803670783, `+
+		`"nonce2": "0000000000000000", "nonce": "86ff0100", "ntime": "6b3231fd", "diff": 0.5, "sdiff": %v, `+
 		`"hash": "%v", "result": %t, "errn": 0, "createdate": "%d,%d", "createby": "code", `+
 		`"createcode": "parse_submit", "createinet": "127.0.0.1:27333", "workername": %q, "username": %[6]q, `+
 		`"address": "127.0.0.1", "agent": "cpuminer/2.5.1"}`+"\n",
-		difficulty, hashOf(n), isAccepted, 946684800+n/1000, n%1000*1_000_000, login)
+		reached, hashOf(n), isAccepted, 946684800+n/1000, n%1000*1_000_000, login)
+}
+
+// asking changes the difficulty that the pool has asked for a line.
+func asking(difficulty float64, text string) string {
+	return strings.Replace(text, `"diff": 0.5`, fmt.Sprint(`"diff": `, difficulty), 1)
 }
 
 func plain(n int) string { return line(n, recordedMiner, 1, true) }
 
 func plainWeights(shares uint64) map[string]uint64 {
-	return map[string]uint64{recordedMiner: shares * finestScale}
+	return map[string]uint64{recordedMiner: shares}
 }
 
 func TestRecordingGivesTheRecordedWeightsAndThePage(t *testing.T) {
-	r := newRig(t, 0.1)
+	r := newRig(t, 1)
+	r.cfg.Window, r.cfg.MaxDiff = 0.1, 0.002
+	r.restart()
 	check(os.CopyFS(r.cfg.Logs, os.DirFS("testdata/sharelog")))
 	wantOnPage := []string{"cannot be paid", "nerdminer", "&lt;script&gt;"}
 	for _, height := range []int{21, 124, 126} {
@@ -179,7 +187,7 @@ func TestRecordingGivesTheRecordedWeightsAndThePage(t *testing.T) {
 		credit := table.Find(pool.ParseAccount(bitcoin.Regtest, recordedMiner)).Amount
 		wantOnPage = append(wantOnPage, fmt.Sprint("Block ", height), fmt.Sprintf("%.8f BTC", float64(credit)/1e8))
 	}
-	r.write(0, line(0, "<script>", 0.001, true))
+	r.write(0, asking(0.002, line(0, "<script>", 1, true)))
 	r.restart()
 	check(r.poll(t.Context()))
 	page := r.get("/?login=" + recordedMiner + "_rig2")
@@ -196,7 +204,7 @@ func TestRecordingGivesTheRecordedWeightsAndThePage(t *testing.T) {
 }
 
 // Old jobs gain shares, some shares are rejected, and the clock jumps by hours with each share. The counter restarts,
-// changes its window and counts anew in between.
+// changes its settings and counts anew in between.
 func TestSumsEqualACountFromScratch(t *testing.T) {
 	type entry struct {
 		n     int
@@ -215,10 +223,10 @@ func TestSumsEqualACountFromScratch(t *testing.T) {
 		all := slices.Concat(jobs[:]...)
 		for _, last := range []int{len(all) - 1, 9 + round, 9 + random.IntN(len(all)-9)} {
 			want := make(map[string]uint64)
-			for i, left := last, uint64(r.cfg.Window); i >= 0; i-- {
-				if part := min(left, all[i].work); part > 0 {
-					want[all[i].login] += part * finestScale
-					left -= part
+			for i, left := last, r.cfg.Window; i >= 0 && left > 0; i-- {
+				if float64(all[i].work) >= r.cfg.MaxDiff {
+					want[all[i].login]++
+					left -= r.cfg.MaxDiff
 				}
 			}
 			if n := all[last].n; !asked[n] {
@@ -229,6 +237,7 @@ func TestSumsEqualACountFromScratch(t *testing.T) {
 		switch round {
 		case 1, 4:
 			r.cfg.Window = map[int]float64{1: 3, 4: 400}[round]
+			r.cfg.MaxDiff = float64(round)
 			r.restart()
 		case 2:
 			r.acceptLog()
@@ -236,29 +245,45 @@ func TestSumsEqualACountFromScratch(t *testing.T) {
 	}
 }
 
-func TestWindowOfMainnetDoesNotOverflow(t *testing.T) {
+// Two miners find equally good hashes. One of them has ckpool raise the difficulty to fit each hash before submitting.
+func TestDifficultyChosenAfterTheHashEarnsNoMore(t *testing.T) {
 	r := newRig(t, 1e15)
-	r.write(0, line(0, recordedMiner, 1e300, true)+line(1, "b", 1e14, true))
-	r.wantWeights(hashOf(1), map[string]uint64{recordedMiner: 9e16, "": 1e16})
-	r.write(1, strings.Repeat(line(2, "b", 1e15, true), 93))
-	r.wantError(hashOf(2), "many windows")
+	r.cfg.MaxDiff = 10
+	r.restart()
+	for n := range 100 {
+		reached := 100 / float64(1+n)
+		r.write(0, line(n, minerOf(0), reached, true)+asking(min(reached, 10), line(100+n, minerOf(1), reached, true)))
+	}
+	r.wantWeights(hashOf(199), map[string]uint64{minerOf(0): 10, minerOf(1): 10})
+}
+
+func TestDifficultyAboveMaxDiffStopsOnlyItsWindows(t *testing.T) {
+	r := newRig(t, 2)
+	r.write(0, asking(2, line(0, recordedMiner, 2, true))+plain(1)+asking(9, line(2, "a", 1, false))+plain(3))
+	r.wantError(hashOf(1), "above --maxdiff")
+	r.wantWeights(hashOf(3), plainWeights(2))
+	r.cfg.MaxDiff = 2
+	r.restart()
+	r.wantWeights(hashOf(1), plainWeights(1))
+}
+
+func TestImpossibleSettingsAreRefused(t *testing.T) {
+	for _, pair := range [][2]float64{{2e4, 1e6}, {2e41, 1e6}, {0, 0}, {-1, -1}, {math.NaN(), 1}} {
+		if _, err := Open(Config{Window: pair[0], MaxDiff: pair[1]}); !strings.Contains(fmt.Sprint(err), "--window") {
+			t.Errorf("Open with %v = %v, want the settings refused", pair, err)
+		}
+	}
 }
 
 // An answer is stored for good, so one that is too large for the members would never be credited.
 func TestMinerCannotInflateAnAnswer(t *testing.T) {
 	r, padding := newRig(t, 99), strings.Repeat("<", 80)
 	r.write(0, plain(0)+line(1, recordedMiner+padding, 2, true)+line(2, padding, 1, true)+line(3, "a", 1, true)+
-		line(4, minerOf(0), 1, true))
-	r.wantWeights(hashOf(4), map[string]uint64{recordedMiner: 3e6, "": 2e6, minerOf(0): 1e6})
+		plain(5)+line(4, minerOf(0), 1, true))
+	r.wantWeights(hashOf(4), map[string]uint64{recordedMiner: 3, "": 2, minerOf(0): 1})
 	if got := r.byAddress(1); !maps.Equal(got, plainWeights(3)) {
 		t.Errorf("byAddress = %v, want only the largest sum", got)
 	}
-}
-
-func TestShareWithoutWorkDoesNotStopTheCount(t *testing.T) {
-	r := newRig(t, 9)
-	r.write(0, line(0, "a", 0, true)+plain(1))
-	r.wantWeights(hashOf(1), plainWeights(1))
 }
 
 func TestTornLineIsReportedAfterTheClockWentBack(t *testing.T) {
@@ -273,7 +298,7 @@ func TestMinersTextCannotImitateAField(t *testing.T) {
 	r := newRig(t, 99)
 	notUTF8 := strings.Replace(line(2, "a", 1, true), `"username": "a", `, "", 1)
 	r.write(0, line(0, forged, 1, false)+line(1, forged, 1, true)+notUTF8+plain(3))
-	r.wantWeights(hashOf(3), map[string]uint64{recordedMiner: 1e6, "": 2e6})
+	r.wantWeights(hashOf(3), map[string]uint64{recordedMiner: 1, "": 2})
 }
 
 // However the threads mix the pieces of long lines, and whenever the counter polls, the other lines count once.
@@ -408,7 +433,7 @@ func TestOldFilesAndLoginsAreForgottenButAnswersStay(t *testing.T) {
 	r.wantError(hashOf(4), "was deleted, and a window reaches back")
 	r.acceptLog()
 	r.wantWeights(hashOf(4), plainWeights(3))
-	r.wantWeights(hashOf(1), map[string]uint64{recordedMiner: 1e6, "": 1e6})
+	r.wantWeights(hashOf(1), map[string]uint64{recordedMiner: 1, "": 1})
 }
 
 func TestFileIsNeededUntilItsBlockHasAnAnswer(t *testing.T) {
@@ -457,8 +482,8 @@ func FuzzParseShare(f *testing.F) {
 	f.Add([]byte(plain(0)))
 	f.Add([]byte(line(0, "a", -1, true)))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if s, ok := parseShare(data); ok && (s.difficulty < 0 || s.difficulty > 0 && s.hash == nil) {
-			t.Errorf("parseShare = %+v, want no negative work and no work without a hash", s)
+		if s, ok := parseShare(data); ok && s.reached > 0 && s.hash == nil {
+			t.Errorf("parseShare = %+v, want no work without a hash", s)
 		}
 	})
 }

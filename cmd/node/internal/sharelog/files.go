@@ -24,7 +24,7 @@ const (
 type logFile struct {
 	job
 	prefix
-	Window   float64   // the setting with which Work was computed
+	MaxDiff  float64   // the setting with which Work was computed
 	Modified time.Time // the file's time when the prefix was last found to hold
 
 	isHalfWritten bool           // a part of a line follows the prefix
@@ -99,16 +99,16 @@ func (c *Counter) read(ctx context.Context, f *logFile) error {
 		return err
 	case info.Size() < f.Size:
 		return damaged(f.job, "was truncated")
-	case info.Size() > f.Size || !info.ModTime().Equal(f.Modified) || f.Window != c.cfg.Window:
+	case info.Size() > f.Size || !info.ModTime().Equal(f.Modified) || f.MaxDiff != c.cfg.MaxDiff:
 		ignore := func(share, span) {}
 		next, err := c.scan(ctx, f.job, f.prefix, info.Size(), ignore)
-		if err == nil && f.Size > 0 && f.Window != c.cfg.Window {
+		if err == nil && f.Size > 0 && f.MaxDiff != c.cfg.MaxDiff {
 			next, err = c.scan(ctx, f.job, prefix{}, next.Size, ignore)
 		}
 		if err != nil {
 			return err
 		}
-		*f = logFile{job: f.job, prefix: next, Window: c.cfg.Window, Modified: info.ModTime()}
+		*f = logFile{job: f.job, prefix: next, MaxDiff: c.cfg.MaxDiff, Modified: info.ModTime()}
 		c.changed[f.job] = f
 	}
 	f.isHalfWritten = f.Size < info.Size() || f.Size == 0 // ckpool creates a file only to write a line.

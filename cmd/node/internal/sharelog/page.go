@@ -46,7 +46,8 @@ func (v view) html() string {
 			v.Filled, v.Newest.Format("2 Jan 2006 at 15:04 MST"))
 	}
 	p.addRanking("The present window", v.Miners,
-		fmt.Sprintf("A block is divided among the last shares whose difficulties add up to %v. %s", v.Window, state))
+		fmt.Sprintf("A block is divided equally among the last %d shares whose hashes reach difficulty %v. %s",
+			v.Window, v.MaxDiff, state))
 	return strings.NewReplacer("{login}", html.EscapeString(v.Login), "{sections}", p.String()).Replace(frame)
 }
 

@@ -9,8 +9,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-
-	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
 const (
@@ -29,7 +27,7 @@ const (
 type prefix struct {
 	Size int64
 	CRC  uint32
-	Work int64  // in the window's units
+	Work int64  // the number of shares that count
 	Best string // the lowest hash; few files have one as low as a block's, so a search skips nearly all
 }
 
@@ -66,14 +64,14 @@ func (c *Counter) scan(ctx context.Context, j job, done prefix, size int64, visi
 			return done, badLine(j, next.Size, "is not a share of that job")
 		}
 		for _, s := range lines.shares {
-			place := span{next.Work, next.Work + c.window.work(s.difficulty)}
-			if next.Work = place.to; next.Work < 0 {
-				return done, hint.Add(publicError("one job has the work of many windows"), "raise --window")
+			before := next.Work
+			if s.reached >= c.cfg.MaxDiff {
+				next.Work++
 			}
 			if s.hash != nil && (next.Best == "" || string(s.hash) < next.Best) {
 				next.Best = string(s.hash)
 			}
-			visit(s, place)
+			visit(s, span{before, next.Work})
 		}
 		next.Size, next.CRC = next.Size+int64(len(text)), crc32.Update(next.CRC, crc32.IEEETable, text)
 		if lines.unfinished == 0 {

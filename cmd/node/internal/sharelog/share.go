@@ -10,9 +10,9 @@ import (
 
 // A share is what counts of one line of the log. Its slices point into that line.
 type share struct {
-	// difficulty is what the pool had asked of the miner, or 0 if the share earns nothing. Such a share can still be a
-	// block, for example if it was rejected as stale.
-	difficulty float64
+	// asked is the difficulty that the pool had set, and reached is that of the hash. Both are 0 for a rejected share,
+	// which can still be a block, for example if it was stale.
+	asked, reached float64
 
 	hash  []byte // in hexadecimal; empty if the pool has rejected the share without hashing it
 	login []byte // a JSON string; empty if the login is not UTF-8, because ckpool then omits it
@@ -30,13 +30,12 @@ func parseShare(line []byte) (s share, ok bool) {
 	if result := field(line, `result": `); string(result) != "true" {
 		return s, string(result) == "false"
 	}
-	difficulty, err := strconv.ParseFloat(string(field(line, `"diff": `)), 64)
-	if difficulty > 0 {
-		s.difficulty = difficulty
-	}
+	asked, askedErr := strconv.ParseFloat(string(field(line, `"diff": `)), 64)
+	reached, reachedErr := strconv.ParseFloat(string(field(line, `sdiff": `)), 64)
+	s.asked, s.reached = asked, reached
 	_, rest, _ := bytes.Cut(line, []byte(`username": `))
 	s.login, _, _ = bytes.Cut(rest, []byte(`, "address": `))
-	return s, err == nil && s.hash != nil
+	return s, askedErr == nil && reachedErr == nil && s.hash != nil
 }
 
 // field returns the value after a key, up to the next comma.

@@ -61,7 +61,8 @@ func (c *Counter) serveWeights(w http.ResponseWriter, r *http.Request) {
 type view struct {
 	Problem error
 	Network bitcoin.Network
-	Window  float64
+	Window  int64 // shares
+	MaxDiff float64
 	Filled  float64 // per cent
 	Newest  time.Time
 

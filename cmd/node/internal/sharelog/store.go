@@ -95,6 +95,6 @@ func (c *Counter) accept() error {
 	for _, f := range c.files {
 		c.changed[f.job] = nil
 	}
-	c.files, c.bounds, c.window, c.listed = nil, bounds{}, newWindow(c.cfg.Window), time.Now()
+	c.files, c.bounds, c.window, c.listed = nil, bounds{}, newWindow(c.cfg), time.Now()
 	return nil
 }

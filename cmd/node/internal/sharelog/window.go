@@ -3,40 +3,34 @@ package sharelog
 import (
 	"context"
 	"math"
+
+	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
-// Work is counted in whole units, so that sums are exact. A difficulty of 1 is finestScale units, or fewer if the
-// window would exceed maxWork units. So an int64 holds the work of at least 92 windows.
 const (
-	finestScale = 1e6
-	maxWork     = 1e17
+	// maxWindow bounds a window's work. Work is a number of shares that reach [Config.MaxDiff].
+	maxWindow = 1e15
+
+	// rounding covers the error with which ckpool computes a difficulty below 1.
+	rounding = 1 + 1e-9
 )
 
-// A span is a range of a file's work, in units from the file's start.
+// A span is a range of a file's work, from the file's start.
 type span struct{ from, to int64 }
 
 func (s span) overlap(other span) int64 { return max(0, min(s.to, other.to)-max(s.from, other.from)) }
 
-// A window holds each login's sum over consecutive shares. The oldest share counts only as far as it fits.
+// A window holds each login's sum over consecutive shares.
 type window struct {
-	scale float64 // units for a difficulty of 1
-	size  int64
+	size int64
 
 	spans  map[*logFile]span
 	oldest job              // of spans
 	sums   map[string]int64 // by login as the log quotes it; never 0
 }
 
-func newWindow(difficulty float64) window {
-	scale := finestScale
-	for difficulty*scale > maxWork {
-		scale /= 10
-	}
-	return window{scale: scale, size: int64(math.Round(difficulty * scale)), sums: make(map[string]int64)}
-}
-
-func (w *window) work(difficulty float64) int64 {
-	return int64(min(math.Round(difficulty*w.scale), float64(w.size)))
+func newWindow(cfg Config) window {
+	return window{size: int64(math.Round(cfg.Window / cfg.MaxDiff)), sums: make(map[string]int64)}
 }
 
 // moveWindow makes the window end after some work of a file. It reads only the files whose spans change.
@@ -58,18 +52,26 @@ func (c *Counter) moveWindow(ctx context.Context, last *logFile, end int64) erro
 		return damaged(c.bounds.Deleted, "was deleted, and a window reaches back to it")
 	}
 	if w.oldest.compare(c.bounds.Deleted) <= 0 { // The shares of a deleted file cannot be subtracted.
-		*w = newWindow(c.cfg.Window)
+		*w = newWindow(c.cfg)
 	}
 	for _, f := range c.files {
 		before, after := w.spans[f], spans[f]
 		if before == after {
 			continue
 		}
+		var asked float64
 		err := c.reread(ctx, f, func(s share, place span) {
 			w.add(s.login, after.overlap(place)-before.overlap(place))
+			if after.overlap(place) > 0 {
+				asked = max(asked, s.asked)
+			}
 		})
+		if err == nil && asked > c.cfg.MaxDiff*rounding { // That miner has not submitted all shares that would count.
+			err = hint.Add(publicError("the share log's file "+f.String()+" has a difficulty above --maxdiff"),
+				"limit ckpool's maxdiff, startdiff and highdiff, and raise --maxdiff to at least %v", asked)
+		}
 		if err != nil {
-			*w = newWindow(c.cfg.Window)
+			*w = newWindow(c.cfg)
 			return err
 		}
 	}
