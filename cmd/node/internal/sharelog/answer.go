@@ -32,7 +32,7 @@ func (c *Counter) answer(hash chainhash.Hash) ([]byte, error) {
 func (c *Counter) byAddress(limit int) map[string]uint64 {
 	weights := make(map[string]uint64)
 	for login, work := range c.window.sums {
-		weights[c.addressOf(loginText(login))] += uint64(work)
+		weights[c.payee(login)] += uint64(work)
 	}
 	if excess := len(weights) - limit; excess > 0 {
 		byWork := func(a, b string) int { return cmp.Or(cmp.Compare(weights[a], weights[b]), cmp.Compare(a, b)) }

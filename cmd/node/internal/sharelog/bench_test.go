@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
 )
 
 var shareCount = flag.Int("shares", 1_000_000, "shares that BenchmarkFollow logs; each takes 570 bytes of disk")
@@ -29,9 +31,10 @@ func BenchmarkFollow(b *testing.B) {
 			r.write(job, text.String())
 		}
 		timed("follow-s", func() { check(r.poll(b.Context())) })
-		r.write(len(r.files)-1, plain(perJob))
+		block := chainhash.Hash{1} // A block has a lower hash than other shares.
+		r.write(len(r.files)-1, strings.Replace(plain(0), hashOf(0).String(), block.String(), 1))
 		r.height = r.files[len(r.files)-1].Height
-		timed("answer-s", func() { must(r.ask(hashOf(perJob))) })
+		timed("answer-s", func() { must(r.ask(block)) })
 		r.restart()
 		timed("restart-s", func() { check(r.poll(b.Context())) })
 	}

@@ -69,6 +69,9 @@ type Counter struct {
 	window  window
 	buffer  *bufio.Reader
 
+	// addresses has the address of each login of the last view, because decoding costs more than counting.
+	addresses map[string]string
+
 	bounds, savedBounds bounds
 }
 
@@ -154,6 +157,14 @@ func (c *Counter) follow(ctx context.Context, v *view) error {
 	v.Newest = last.Modified.UTC()
 	c.describeWindow(v)
 	return cmp.Or(nodeErr, blockErr)
+}
+
+// payee returns the address of a login as the log quotes it, or "". Only polls may call it.
+func (c *Counter) payee(login string) string {
+	if address, ok := c.addresses[login]; ok {
+		return address
+	}
+	return c.addressOf(loginText(login))
 }
 
 func (c *Counter) addressOf(name string) string {

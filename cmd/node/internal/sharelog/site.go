@@ -100,14 +100,16 @@ func (c *Counter) describeWindow(v *view) {
 		total += float64(s.to - s.from)
 	}
 	miners, unpaid := make(map[string]float64), make(map[string]float64)
+	addresses := make(map[string]string, len(c.window.sums))
 	for login, work := range c.window.sums {
-		name, percent := loginText(login), 100*float64(work)/total
-		if address := c.addressOf(name); address != "" {
+		address, percent := c.payee(login), 100*float64(work)/total
+		if addresses[login] = address; address != "" {
 			miners[address] += percent
 		} else {
-			unpaid[cmp.Or(name, "(unreadable)")] += percent
+			unpaid[cmp.Or(loginText(login), "(unreadable)")] += percent
 		}
 	}
+	c.addresses = addresses
 	v.Filled, v.percents = 100*total/float64(c.window.size), miners
 	v.Miners, v.Unpaid = rank(miners), rank(unpaid)
 }
