@@ -13,15 +13,15 @@ import (
 )
 
 // followChain brings c.blocks up to date. It asks the node from the top down, and below a block that it knew already
-// only about new heights. An error changes nothing.
+// only about heights without one. An error changes nothing.
 func (c *Counter) followChain(ctx context.Context) error {
 	blocks, isSameChain := make(map[int32]chainhash.Hash), false
 	for _, f := range slices.Backward(c.files) {
 		if _, ok := blocks[f.Height]; ok {
 			continue
 		}
-		hash, isKnown := c.blocks[f.Height]
-		if !isKnown || !isSameChain {
+		hash := c.blocks[f.Height]
+		if hash == (chainhash.Hash{}) || !isSameChain {
 			found, err := c.cfg.Node.BlockHashAt(ctx, f.Height)
 			if err != nil && !errors.Is(err, chain.ErrNotFound) {
 				return fmt.Errorf("%w: %w", errNode, err)

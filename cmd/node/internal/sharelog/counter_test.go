@@ -462,6 +462,17 @@ func TestBlockThatEntersTheChainBelowTheTipIsAnswered(t *testing.T) {
 	}
 }
 
+// A node that restarts between two calls can lack a block below one that it has just named.
+func TestBlockThatTheNodeLackedOnceIsAnswered(t *testing.T) {
+	r := newRig(t, 9)
+	r.write(0, plain(0))
+	r.write(jobsPerHeight, plain(1))
+	r.acceptLog()
+	r.best[2] = hashOf(200)
+	check(r.poll(t.Context()))
+	r.wantWeights(hashOf(0), plainWeights(1))
+}
+
 func TestStrangerReachesNeitherTheNodeNorLocalPaths(t *testing.T) {
 	r := newRig(t, 2)
 	r.write(0, plain(0))
