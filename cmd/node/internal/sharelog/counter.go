@@ -154,7 +154,7 @@ func (c *Counter) follow(ctx context.Context, v *view) error {
 	if isDone && nodeErr == nil {
 		c.bounds.Needed = c.window.oldest
 	}
-	v.Newest = last.Modified.UTC()
+	v.Oldest, v.Newest = c.window.oldest.Height, last.Modified.UTC()
 	c.describeWindow(v)
 	return cmp.Or(nodeErr, blockErr)
 }

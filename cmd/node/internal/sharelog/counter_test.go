@@ -419,6 +419,9 @@ func TestOldFilesAndLoginsAreForgottenButAnswersStay(t *testing.T) {
 	check(r.poll(t.Context())) // Nobody asks before the file is deleted.
 	check(os.Remove(r.path(0)))
 	r.wantWeights(hashOf(3), plainWeights(2))
+	if page := r.get("/"); !strings.Contains(page, "folder 00000001") {
+		t.Errorf("the page does not say where the window begins:\n%s", page)
+	}
 	if len(r.window.sums) != 1 {
 		t.Errorf("sums = %v, want only the login in the window", r.window.sums)
 	}

@@ -42,8 +42,9 @@ func (v view) html() string {
 	}
 	state := "No share has been counted yet."
 	if !v.Newest.IsZero() {
-		state = fmt.Sprintf("The window is %.0f\u00a0%% full, and the last share came on %s.",
-			v.Filled, v.Newest.Format("2 Jan 2006 at 15:04 MST"))
+		state = fmt.Sprintf(
+			"The window is %.0f\u00a0%% full, and begins in the log's folder %08x. The last share came on %s.",
+			v.Filled, v.Oldest, v.Newest.Format("2 Jan 2006 at 15:04 MST"))
 	}
 	p.addRanking("The present window", v.Miners,
 		fmt.Sprintf("A block is divided equally among the last %d shares whose hashes reach difficulty %v. %s",

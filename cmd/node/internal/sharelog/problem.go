@@ -32,7 +32,8 @@ func public(err error) error {
 // damaged returns the error for a file whose shares are in doubt.
 func damaged(j job, what string) error {
 	return hint.Add(publicError(fmt.Sprintf("the share log's file %v %s", j, what)),
-		"restore the log; to count it as it is now, create the file %q in the counter's folder", acceptName)
+		"restore what you can; then create the file %q in the counter's folder to count the log as it is",
+		acceptName)
 }
 
 func badLine(j job, offset int64, what string) error {

@@ -64,6 +64,7 @@ type view struct {
 	Window  int64 // shares
 	MaxDiff float64
 	Filled  float64 // per cent
+	Oldest  int32   // the height at which the window begins
 	Newest  time.Time
 
 	// Miners has addresses, and Unpaid the logins without one.
