@@ -86,6 +86,7 @@ func TestLocalFederationDoesWhatItPrintsAndResumes(t *testing.T) {
 
 	parent, commands := startLocal(t, dir)
 	refused("already running")
+	awaitOutput(t, filepath.Join(dir, "alice"), "recovery copy: .* is current", "doctor")
 	paste(t, commands, paid, "(?s)"+signature+".*kill -9.*"+signature, "erin is admitted", "dave has departed")
 	awaitOutput(t, filepath.Join(dir, "alice"), "^erin +member", "member", "list")
 	if err := errors.Join(parent.Process.Signal(os.Interrupt), parent.Wait(), allGone(t.Context())); err != nil {
@@ -102,6 +103,17 @@ func TestLocalFederationDoesWhatItPrintsAndResumes(t *testing.T) {
 		}
 		refused(who + " cannot start: .*" + address + ".* in use")
 		_ = squatter.Close()
+	}
+
+	for _, part := range []string{"alice", "erin", "chain"} {
+		path := filepath.Join(dir, part)
+		if err := os.Rename(path, path+".gone"); err != nil {
+			t.Fatal(err)
+		}
+		refused(part + " is missing")
+		if err := os.Rename(path+".gone", path); err != nil {
+			t.Fatal(err)
+		}
 	}
 
 	parent, commands = startLocal(t, dir)

@@ -34,8 +34,9 @@ const (
 	// firstPort is below the ports that systems give to outgoing connections, so the ports stay free between starts.
 	firstPort = 9500
 
-	payoutFile = "payout.csv"
-	payoutList = "address,btc\nbcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080,0.1\n"
+	chainFolder = "chain"
+	payoutFile  = "payout.csv"
+	payoutList  = "address,btc\nbcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080,0.1\n"
 )
 
 var (
@@ -76,9 +77,18 @@ func (f folder) open(ctx context.Context) (lock io.Closer, _ error) {
 	if err != nil && !errors.Is(err, fs.ErrExist) { // a simultaneous start may have been faster
 		return nil, cli.Hinted(err, advice)
 	}
-	charter, err := datadir.Dir(f.path(founders[0])).Charter()
-	if err != nil || charter.Name != federationName || charter.Network != bitcoin.Regtest.String() {
+	if !slices.ContainsFunc(founders, f.holdsMember) {
 		return nil, cli.Usage(fmt.Errorf("%s is not empty, and holds no local federation", f), advice)
+	}
+	parts := slices.Clone(names)
+	if _, err := os.Stat(f.path(founders[0] + ".log")); err == nil {
+		parts = append(parts, chainFolder) // the members have read it, and a new chain would lack their funds
+	}
+	for _, part := range parts {
+		if _, err := os.Stat(f.path(part)); errors.Is(err, fs.ErrNotExist) {
+			return nil, cli.Hinted(fmt.Errorf("%s is missing", f.path(part)),
+				"put it back, or delete %s to start afresh", f)
+		}
 	}
 	// bbolt locks a file on every system, and the lock ends with the process.
 	lock, err = bbolt.Open(f.path("lock"), 0o600, &bbolt.Options{Timeout: time.Millisecond})
@@ -87,6 +97,12 @@ func (f folder) open(ctx context.Context) (lock io.Closer, _ error) {
 			"press Ctrl-C in its terminal, or "+advice)
 	}
 	return lock, err
+}
+
+// holdsMember reports whether the named data folder belongs to a local federation.
+func (f folder) holdsMember(name string) bool {
+	charter, err := datadir.Dir(f.path(name)).Charter()
+	return err == nil && charter.Name == federationName && charter.Network == bitcoin.Regtest.String()
 }
 
 // found makes the folder, or nothing. The ports are chosen once, because the members' cards name them.

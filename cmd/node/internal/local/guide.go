@@ -11,6 +11,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 )
 
 // A guide is the output of the command.
@@ -128,12 +129,14 @@ func (f folder) things(seated []*member, threshold int, isNew bool, payoutID str
 	}
 	kill += fmt.Sprint(victim.cmd.Process.Pid)
 	things = append(things, thing{"Kill " + victim.name + ", and sign again", []string{kill, sign}})
+	removal := "Vote " + victim.name + " out"
 	if isNew {
+		removal += " (the warning does not count " + newcomer + ", who can then join)"
 		card := cli.QuotePath(f.path(newcomer, "card.txt"))
 		title := "Admit " + newcomer + ", who must wait while a member is down"
 		things = append(things, vote(title, "member admit "+card+" --yes", ""))
 	}
-	return append(things, vote("Vote "+victim.name+" out", "member remove "+victim.name+" --weaken --yes", " --wait"))
+	return append(things, vote(removal, "member remove "+victim.name+" --weaken --yes", " --wait"))
 }
 
 func (g guide) print(w io.Writer, f folder) {
@@ -145,6 +148,7 @@ func (g guide) print(w io.Writer, f folder) {
 	cli.Table(w, "NAME PROCESS PAGE", rows)
 	fmt.Fprintf(w, "\nA link logs in once, within a minute. For a new link: %s\n",
 		f.command(g.Members[0].Name, "open --print"))
+	fmt.Fprintf(w, "A member's passphrase is in %s.\n", cli.Clean(f.path("NAME", daemon.LocalnetPassphrase)))
 	fmt.Fprintln(w, "\nTry these in order, in another terminal in this directory:")
 	for i, t := range g.Things {
 		fmt.Fprintf(w, "\n%d. %s:\n     %s\n", i+1, t.Title, strings.Join(t.Commands, "\n     "))

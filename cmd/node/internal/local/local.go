@@ -77,7 +77,7 @@ func (f *federation) run(ctx context.Context) (err error) {
 	if err := f.folder.install(); err != nil {
 		return err
 	}
-	if f.chain, err = regtest.Open(f.folder.path("chain")); err != nil {
+	if f.chain, err = regtest.Open(f.folder.path(chainFolder)); err != nil {
 		return err
 	}
 	defer func() { err = hint.Join(err, f.chain.Close()) }()

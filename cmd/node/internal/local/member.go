@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/base/process"
 )
@@ -75,8 +77,14 @@ func MemberCmd(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		// The setting needs an absolute path, which in config.toml would break when the user moves the folder.
+		override := func(file *config.File) {
+			a.ApplyEnv(file)
+			file.Member.RecoveryCopy = cmp.Or(file.Member.RecoveryCopy, dir+".recovery")
+		}
+		override(&file)
 		return daemon.Run(ctx, env, daemon.Options{
-			Dir: dir, File: file, Override: a.ApplyEnv, Passphrase: passphrase,
+			Dir: dir, File: file, Override: override, Passphrase: passphrase,
 			Validator: func(context.Context, frostfed.Request) error { return nil },
 		})
 	}
