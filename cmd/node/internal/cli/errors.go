@@ -17,6 +17,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member/datadir"
@@ -203,6 +204,9 @@ func (a *App) explainCall(err *connect.Error) (code int, text, next string) {
 		return code, err.Message(), next
 	}
 	if dir, bad := a.Dir(); bad == nil && errno.IsNobodyListening(err) {
+		if why := daemon.WhyDown(dir); why != nil {
+			return ExitNotReady, fmt.Sprintf("no daemon runs on %s: %v", dir, why), hint.Of(why)
+		}
 		next = fmt.Sprintf("start it with '%s'; it answers once it has decrypted its seed", a.Next("run"))
 		if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 			next = "that folder does not exist: name your member's folder with --dir, or run 'frostfed init'"

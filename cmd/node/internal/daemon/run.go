@@ -90,6 +90,7 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 		return err
 	}
 	clear(o.Passphrase)
+	clearHalt(o.Dir)
 	close(d.opened)
 	stopPool, err := publishPool(ctx, d.member, o, d.Log)
 	if err == nil {
@@ -118,6 +119,7 @@ func (d *daemon) supervise(ctx context.Context) error {
 				d.Log.Error("cannot reload; the configuration is unchanged", "err", problem, "hint", hint.Of(problem))
 			}
 		case <-d.member.Done():
+			noteHalt(d.dir, d.member.Err())
 			d.Stop(d.member.Err())
 			return d.member.Err()
 		case <-ctx.Done():

@@ -64,6 +64,10 @@ func (e *exam) readStatus(ctx context.Context) []Check {
 	status, err := e.Member.GetStatus(ctx, &pb.GetStatusRequest{})
 	switch {
 	case errno.IsNobodyListening(err):
+		// The database has a check of its own.
+		if why := daemon.WhyDown(e.Dir); why != nil && !errors.Is(why, datadir.ErrDatabaseLost) {
+			return failed(name, why, readLog)
+		}
 		return []Check{warning(name, "it is not running, so consensus and pending work are not checked",
 			"start it with 'frostfed run'")}
 	case err != nil:

@@ -32,7 +32,9 @@ members (the signing threshold) are running.
 JSON: an empty object.`,
 		Example: "  frostfed admin stop",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.Stop, new(pb.StopRequest))
+			res, err := unlessHung(cmd.Context(), 0, func(ctx context.Context) (*pb.StopResponse, error) {
+				return cli.CallAdmin(ctx, a, cli.AdminClient.Stop, new(pb.StopRequest))
+			})
 			if errno.IsNobodyListening(err) {
 				return cli.NotReady(errors.New("no daemon runs on this data folder"),
 					"it has stopped already or is still starting; if you meant another member, check --dir")
@@ -45,6 +47,21 @@ JSON: an empty object.`,
 			return a.Show(res, func(w io.Writer) { fmt.Fprintln(w, "stopped") })
 		},
 	}
+}
+
+// hungAfter is how late an answer may be. It exceeds the time for which a member tests the log by default.
+const hungAfter = 30 * time.Second
+
+// unlessHung makes a call that may take some time, and gives up on a daemon that accepts it but does not answer.
+func unlessHung[T any](ctx context.Context, takes time.Duration, call func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, takes+hungAfter)
+	defer cancel()
+	res, err := call(ctx)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		err = cli.NotReady(fmt.Errorf("the daemon has not answered within %v", takes+hungAfter),
+			"its process is suspended or hangs; read its log, and resume or restart it")
+	}
+	return res, err
 }
 
 // awaitStop returns when nothing listens at the member's address.

@@ -55,7 +55,9 @@ JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of t
 			if timeout > 0 {
 				request.Timeout = durationpb.New(timeout)
 			}
-			health, err := c.CheckHealth(ctx, request)
+			health, err := unlessHung(ctx, timeout, func(ctx context.Context) (*pb.CheckHealthResponse, error) {
+				return c.CheckHealth(ctx, request)
+			})
 			if err != nil {
 				return err
 			}

@@ -1,0 +1,51 @@
+package daemon
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+)
+
+// haltFile holds the reason for which the member has stopped by itself, until its next start. It only informs the
+// operator, so errors in writing and removing it are ignored.
+const haltFile = "halted.txt"
+
+func noteHalt(dir string, reason error) {
+	text := reason.Error()
+	if errors.Is(reason, frostfed.ErrCloned) {
+		text = frostfed.ErrCloned.Error() // so that WhyDown recognises it
+	}
+	_ = os.WriteFile(filepath.Join(dir, haltFile), []byte(text), 0o600)
+}
+
+func clearHalt(dir string) { _ = os.Remove(filepath.Join(dir, haltFile)) }
+
+// WhyDown returns why the operator must do more than start the stopped daemon of a folder, with a hint, or nil.
+func WhyDown(dir string) error {
+	if datadir.Dir(dir).IsRestored() {
+		return nil // the operator has acted
+	}
+	if errors.Is(datadir.Dir(dir).CheckDatabase(), frostfed.ErrDatabaseLost) {
+		return hint.Add(frostfed.ErrDatabaseLost,
+			"put it back, or run 'frostfed join --restored': see Restore in docs/run/recover.md")
+	}
+	if text, err := os.ReadFile(filepath.Join(dir, haltFile)); err == nil {
+		return explainHalt(string(text))
+	}
+	return nil
+}
+
+func explainHalt(reason string) error {
+	// A full disk leaves the file empty.
+	err := fmt.Errorf("the member has halted, because %s", cmp.Or(reason, frostfed.ErrDisk.Error()))
+	if reason == frostfed.ErrCloned.Error() {
+		return hint.Add(err, "stop that process for good, and rejoin: see Moving a member in docs/run/recover.md")
+	}
+	return hint.Add(err, "keep the data folder, and remove the cause before you start it: see docs/run/recover.md")
+}
