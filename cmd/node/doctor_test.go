@@ -77,7 +77,8 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 
 	t.Log("without a quorum the log does not move")
 	c.Stop("member2")
-	await(cli.ExitError, "2s", "^problem +health: too few .*\n +-> the operator of member2", "^warning +member m")
+	await(cli.ExitError, "2s", "^problem +health: too few .*\n +-> the operator of member2",
+		"^warning +member member2: .*\n.*/p2p/12D3")
 
 	t.Log("without the daemon, doctor dials the members and reads the database")
 	c.Stop("member1")

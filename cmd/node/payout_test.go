@@ -199,7 +199,7 @@ func TestAFailedPayoutIsNeverPaidUnlessTheExitCodeSaysUnknown(t *testing.T) {
 
 	// A pause delays the vote, and the command says so instead of hanging.
 	dave.run("admin pause --reason holiday", cli.ExitOK)
-	dave.run("status --timeout 1m", cli.ExitOK, `^paused +member4: "holiday"`, "^health +ok.* is paused")
+	dave.run("status --timeout 1m", cli.ExitOK, `^paused +member4: "holiday"`, "^health +PROBLEM: .*member4 paused")
 	dave.run("payout add --id a "+list, cli.ExitOK, "^own vote waits +spending held")
 	dave.run("admin resume", cli.ExitOK)
 	dave.run("payout show a --wait", cli.ExitOK, "has accepted it")

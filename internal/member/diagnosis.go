@@ -12,6 +12,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -44,8 +45,8 @@ func (r Report) Diagnose() []Diagnosis {
 	}
 	all = append(r.diagnoseWaits(thefts, nil), all...)
 	if r.IsCopyStale {
-		all = append(all, r.word(levelWarning, "recovery_copy", "the copy of the recovery file is stale",
-			"you must repair recovery_copy; 'frostfed doctor' shows how"))
+		all = append(all, r.word(levelWarning, "recovery_copy", "the recovery file has no current copy",
+			"you must set or repair recovery_copy; 'frostfed doctor' shows how"))
 	}
 	if r.HasValidatorFailed {
 		all = append(all, r.word(levelProblem, "validator_failed",
@@ -161,9 +162,24 @@ func (r Report) diagnoseMembers() (all []Diagnosis) {
 	case len(absent) > 0 && hasSpare:
 		add("member_away", "this member cannot reach {members}", startDaemon, absent...)
 	case len(absent) > 0:
-		add("member_away", "without {members}, one more failure halts the federation", startDaemon, absent...)
+		add("member_away", "this member cannot reach {members}, and one more failure halts the federation",
+			startDaemon, absent...)
+	}
+	change, _ := findWait(r.Waits, membership.WaitReconfiguration)
+	if away := absentAmong(r.Applicants, change.Members); len(away) > 0 {
+		add("applicant_away", "an admission waits for {members}, which this member cannot reach", startDaemon, away...)
 	}
 	return all
+}
+
+// absentAmong returns the nodes that are listed in ids and cannot be reached.
+func absentAmong(nodes []Peer, ids []module.MemberID) (absent []module.MemberID) {
+	for _, p := range nodes {
+		if isAbsent(p) && slices.Contains(ids, p.ID) {
+			absent = append(absent, p.ID)
+		}
+	}
+	return absent
 }
 
 // diagnoseRoutine reports states that are no fault, and so must not come before one.
@@ -198,8 +214,11 @@ func (r Report) diagnoseWaits(table []remedy, stuck map[string][]module.MemberID
 		if len(details) == 0 {
 			continue
 		}
-		if len(debtors) > 0 && remedy.stuck != nil {
+		switch absent := absentAmong(slices.Concat(r.Members, r.Applicants), members); {
+		case len(debtors) > 0 && remedy.stuck != nil:
 			remedy, members = *remedy.stuck, debtors
+		case len(absent) > 0 && remedy.kind() == membership.WaitReconfiguration:
+			remedy.action, members = startDaemon, absent // a ceremony needs everybody, and the others are only slower
 		}
 		slices.Sort(members)
 		d := r.word(remedy.level, remedy.kind(), remedy.cause, remedy.action, slices.Compact(members)...)

@@ -39,6 +39,7 @@ type breakage struct {
 	stuck                            string // these members hold up every wait
 	health, waits                    string
 	role                             Role
+	isCopyStale                      bool
 	isFounding                       bool
 	notVoting, stopped               error
 	want                             string
@@ -62,6 +63,8 @@ func (b breakage) report() Report {
 			Connected: !slices.Contains(ids(b.absent), id), Paused: slices.Contains(ids(b.paused), id),
 		})
 	}
+	r.IsCopyStale = b.isCopyStale
+	r.Applicants, r.Directory.Names["z"] = []Peer{{Node: membership.Node{ID: "z"}}}, "z" // it is absent
 	r.Stuck = make(map[string][]module.MemberID)
 	for wait := range strings.FieldsSeq(b.health + " " + b.waits) {
 		reason, members, _ := strings.Cut(wait, ":")
@@ -74,17 +77,17 @@ func (b breakage) report() Report {
 // TestDiagnosisNamesTheRootCause checks rule R10.
 func TestDiagnosisNamesTheRootCause(t *testing.T) {
 	for name, b := range map[string]breakage{
-		"nothing":       {waits: "command votes", want: "OK all members answer"},
+		"nothing":       {waits: "command", want: "OK all members answer"},
 		"a payment":     {waits: "unconfirmed unconfirmed", want: "OK all.*\nOK a payment waits for a block: nobody"},
 		"one is away":   {members: "abcdefg", absent: "g", want: "WARNING .*reach g: the operator of g must start"},
-		"no margin":     {absent: "d", want: "WARNING without d, one more failure halts"},
+		"no margin":     {absent: "d", want: "WARNING .*reach d, and one more failure halts"},
 		"two members":   {members: "ab", want: "WARNING the failure of any member halts"},
 		"own pause":     {paused: "a", want: "WARNING this member is paused: once its reason is gone, you must"},
 		"one pause":     {paused: "b", want: "WARNING with b paused, one more failure halts signing"},
 		"two pauses":    {paused: "ac", want: "PROBLEM too few members sign.*operators of a and c .*resume"},
 		"own clock":     {waits: "own_clock", want: "PROBLEM .*clock is wrong: you must"},
 		"no funds":      {waits: "funds", want: "WARNING the treasury does not cover a payout: somebody must pay"},
-		"dead node":     {absent: "d", waits: "bitcoin_node", want: "PROBLEM .*Bitcoin node.*\nWARNING without d"},
+		"dead node":     {absent: "d", waits: "bitcoin_node", want: "PROBLEM .*Bitcoin node.*\nWARNING .*reach d"},
 		"outsider":      {role: RoleOutsider, health: "admission", want: "WARNING .*not admitted.*admin card"},
 		"no log":        {role: RoleOutsider, health: "snapshot", want: "PROBLEM .*restored.*rescue"},
 		"departed":      {role: RoleDeparted, health: "admission", want: "WARNING .*has left"},
@@ -95,6 +98,13 @@ func TestDiagnosisNamesTheRootCause(t *testing.T) {
 		"a leaver":      {waits: "too_few_members:d", want: "PROBLEM .*admit --replace"},
 		"a cheat":       {waits: "proof_too_large:d", want: "PROBLEM .*cheating by d.*member remove"},
 		"a slow signer": {waits: "signer_signatures:abc signers:c", want: "OK all.*\nOK a signature waits for c:"},
+		"open votes":    {waits: "votes:cd", want: "OK all.*\nOK a proposal lacks the approval of c and d"},
+		"a stale copy":  {isCopyStale: true, want: "WARNING the recovery file has no current copy"},
+		"a late block":  {waits: "node_behind", want: "OK all.*\nOK .*catching up"},
+		"a lone node":   {waits: "node_behind", stuck: "a", want: "WARNING .*lacks blocks"},
+		"an absent applicant": {
+			waits: "reconfiguration:abz", want: "WARNING an admission waits for z, .*must start.*\nOK .*waits for z:",
+		},
 		"a flood that stalls": {
 			health: "command", waits: "over_share:d", want: "PROBLEM the log stands still.*\nWARNING the messages of d",
 		},
@@ -138,7 +148,7 @@ func TestEveryWaitHasOneRemedyOrNeedsNone(t *testing.T) {
 	const (
 		diagnosed = "admission snapshot quorum not_voting command command_budget founders_missing "
 		effects   = "old_state spending_held wallet signer_paused signer_membership signer_key utxos_busy "
-		inInbox   = "votes operator signer_operator "
+		inInbox   = "operator signer_operator "
 		routine   = "entries closing_entry key_queued signer_queue signer_validator signer_proposer " +
 			"deposit_pending immature payday signer_binding signer_signatures"
 	)

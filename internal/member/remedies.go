@@ -19,8 +19,8 @@ func when(level pb.Diagnosis_Level, cause, action string, reasons ...pb.Wait_Rea
 	return remedy{level, cause, action, reasons, nil}
 }
 
-func (r remedy) ifStuck(level pb.Diagnosis_Level, cause string) remedy {
-	r.stuck = new(when(level, cause, "{operators} must run 'frostfed doctor'", r.reasons...))
+func (r remedy) ifStuck(level pb.Diagnosis_Level, cause, action string) remedy {
+	r.stuck = new(when(level, cause, action, r.reasons...))
 	return r
 }
 
@@ -33,7 +33,10 @@ func WaitReason(reason string) pb.Wait_Reason {
 	return cmp.Or(pb.Wait_Reason(pb.Wait_Reason_value["REASON_"+strings.ToUpper(reason)]), pb.Wait_REASON_MODULE)
 }
 
-const notYet = "nobody must act yet"
+const (
+	notYet    = "nobody must act yet"
+	askDoctor = "{operators} must run 'frostfed doctor'"
+)
 
 // thefts come before all other diagnoses, because a thief may also halt the log.
 var thefts = []remedy{
@@ -79,9 +82,10 @@ var remedies = []remedy{
 	when(levelWarning, "the messages of {members} take more than their share of this member's time",
 		"unless this member is catching up or its machine is overloaded, {operators} must send less",
 		pb.Wait_REASON_OVER_SHARE),
-	when(levelWarning, "this member's Bitcoin node lacks blocks that the federation has read",
-		"if this lasts, you must check the node's connections, and compare its tip with the other operators",
-		pb.Wait_REASON_NODE_BEHIND, pb.Wait_REASON_CHAIN_FORK),
+	when(levelOK, "this member's Bitcoin node is catching up",
+		notYet, pb.Wait_REASON_NODE_BEHIND, pb.Wait_REASON_CHAIN_FORK).
+		ifStuck(levelWarning, "this member's Bitcoin node lacks blocks that the federation has read",
+			"you must check the node's connections, and compare its tip with the other operators"),
 	when(levelWarning, "this member has no room for more requests to sign",
 		"you must free disk space or end open requests; 'frostfed doctor' shows which", pb.Wait_REASON_SIGNER_LIMIT),
 	when(levelWarning, "this member has given up on a signature",
@@ -91,7 +95,8 @@ var remedies = []remedy{
 	when(levelWarning, "the fee reserve of the bonds is low",
 		"somebody must donate to the address that 'frostfed member bonds' shows", pb.Wait_REASON_FEE_RESERVE_LOW),
 	when(levelWarning, "the treasury does not cover a payout",
-		"somebody must pay into 'frostfed wallet address', or the operators must run 'frostfed payout cancel'",
+		"somebody must pay into 'frostfed wallet address', or the operators must run 'frostfed payout cancel'; "+
+			"'frostfed doctor' shows the payout and the amount",
 		pb.Wait_REASON_FUNDS),
 	when(levelWarning, "a limit keeps a payment's fee below the market",
 		"the operators must wait, raise policy.fee_max, or run 'frostfed payout bump'", pb.Wait_REASON_AT_LIMIT),
@@ -119,7 +124,9 @@ var remedies = []remedy{
 		notYet,
 		pb.Wait_REASON_RECONFIGURATION, pb.Wait_REASON_KEY_GENERATION, pb.Wait_REASON_DEALINGS,
 		pb.Wait_REASON_TRANSCRIPT, pb.Wait_REASON_ACKNOWLEDGEMENTS, pb.Wait_REASON_KEY_PROOF,
-		pb.Wait_REASON_KEY_SHARE).ifStuck(levelWarning, "a key ceremony is stuck without {members}"),
+		pb.Wait_REASON_KEY_SHARE).ifStuck(levelWarning, "a key ceremony is stuck without {members}", askDoctor),
+	when(levelOK, "a proposal lacks the approval of {members}",
+		"{operators} must decide; 'frostfed status' there shows what holds back a vote", pb.Wait_REASON_VOTES),
 	when(levelOK, "the bond of {members} is not locked yet",
 		"{operators} must keep the daemon running; see 'frostfed member bonds'", pb.Wait_REASON_APPLICANT_AT_GATE),
 	when(levelOK, "this member's validator has not decided yet",
@@ -130,10 +137,12 @@ var remedies = []remedy{
 	when(levelOK, "a signature waits for {members}",
 		notYet,
 		pb.Wait_REASON_SIGNERS, pb.Wait_REASON_SIGNATURE, pb.Wait_REASON_WILLS, pb.Wait_REASON_POOL_ADDRESS,
-		pb.Wait_REASON_ENDORSEMENTS_MISSING).ifStuck(levelWarning, "a transaction stays unsigned without {members}"),
-	when(levelOK, "the federation waits for the members' Bitcoin nodes",
+		pb.Wait_REASON_ENDORSEMENTS_MISSING).
+		ifStuck(levelWarning, "a transaction stays unsigned without {members}", askDoctor),
+	when(levelOK, "the members are reading the chain",
 		notYet, pb.Wait_REASON_CHAIN_BEHIND, pb.Wait_REASON_FEE_REPORTS, pb.Wait_REASON_IMPORT).
-		ifStuck(levelProblem, "the federation cannot follow the chain without the Bitcoin nodes of {members}"),
+		ifStuck(levelProblem, "the federation cannot follow the chain without the Bitcoin nodes of {members}",
+			askDoctor),
 	when(levelOK, "the bonds are due to move",
 		"if this lasts for hours, you must run 'frostfed doctor'", pb.Wait_REASON_TRANSITION_DUE),
 	when(levelOK, "this member is fetching data that it has missed",

@@ -64,7 +64,7 @@ type Report struct {
 	// HasValidatorFailed is true if the last call of a validator has crashed or timed out.
 	HasValidatorFailed bool
 
-	// IsCopyStale is true if the recovery file has a copy that cannot be kept current.
+	// IsCopyStale is true if the copy of the recovery file is out of date, or is not set up outside regtest.
 	IsCopyStale bool
 
 	// Stuck lists, by the reason of a wait, the members that have held it up for a minute. A member may repeat.
@@ -89,7 +89,8 @@ func (m *Member) Report(ctx context.Context) (Report, error) {
 		r.Self, r.HasValidatorFailed = t.self, m.validations.hasFailed.Load()
 		if file, ok := m.cfg.Recovery.(*recoveryfile.Writer); ok {
 			status := file.Status()
-			r.IsCopyStale = status.Checksum != "" && status.Copy != "" && status.CopyErr != nil
+			isNeeded := status.Copy != "" || t.Bitcoin != nil && r.Directory.Network != bitcoin.Regtest
+			r.IsCopyStale = status.Checksum != "" && isNeeded && (status.Copy == "" || status.CopyErr != nil)
 		}
 		r.Stuck = m.debts.stuck(t, r.Waits)
 		if local := t.local(replica.Name); local.LastCommand() != protocols.Never {

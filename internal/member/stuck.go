@@ -72,6 +72,8 @@ func (v view) debts(waits []Wait) (debts []debt) {
 			if members = v.Replica.MissingVoters(chain.Name); v.Bitcoin != nil {
 				d.height, _ = v.Bitcoin.Chain.Tip()
 			}
+		case chain.WaitNodeBehind, chain.WaitFork:
+			members = []module.MemberID{v.self}
 		case chain.WaitFees:
 		default:
 			continue

@@ -55,7 +55,7 @@ func TestLaggingChainNamesTheMembersWithoutANode(t *testing.T) {
 	}, func(t *testing.T, b *bank) {
 		isDown.Store(true)
 		b.mine(1)
-		b.wantDiagnoses(t, 0, "OK all.*\nOK .*Bitcoin nodes: nobody")
+		b.wantDiagnoses(t, 0, "OK all.*\nOK .*reading the chain: nobody")
 		b.mine(1) // which is no progress
 		b.pass()
 		b.wantDiagnoses(t, 0, "PROBLEM .*Bitcoin nodes of node2 and node3: the operators of node2 and node3 must")

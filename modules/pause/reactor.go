@@ -50,6 +50,9 @@ func (r *Reactor) Of(member module.MemberID) (reason string, isPaused bool) {
 
 // Describe returns the clause with which waits and events report the pause of the member with this name.
 func Describe(name, reason string) string {
+	if reason == "" {
+		return name + " has paused"
+	}
 	return fmt.Sprintf("%s has paused with the reason %q", name, reason)
 }
 

@@ -62,7 +62,7 @@ func TestPageIsHealthyOnlyWhileTheLogAdvances(t *testing.T) {
 	p.cluster.Start("carol")
 	p.cluster.Start("alice")
 	p.logIn("alice", pb.Right_RIGHT_ADMIN)
-	p.AwaitText("Without dave, one more failure")
+	p.AwaitText("cannot reach dave, and one more failure")
 
 	ref := func(name string) []*pb.MemberRef { return []*pb.MemberRef{{Name: name, DisplayName: name}} }
 	node := func(name string, r pb.Member_Reachability) *pb.Member {

@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // maxPage is the API's largest page. It has room for all members.
@@ -57,7 +58,12 @@ func rateMember(m *pb.Member) Check {
 			"ask its operator whether it hangs; if large packets get lost, set the sysctl net.ipv4.tcp_mtu_probing=1")
 	case pb.Member_REACHABILITY_UNSPECIFIED, pb.Member_REACHABILITY_SELF, pb.Member_REACHABILITY_UNREACHABLE:
 	}
-	return warning(name, "there is neither a connection nor a route", "ask its operator to run 'frostfed doctor'")
+	seen := "there is neither a connection nor a route"
+	if card, err := membership.ParseCard(m.Card); err == nil && len(card.Addrs) > 0 {
+		seen += "; its card has the address " + strings.Join(card.Addrs, " ")
+	}
+	return warning(name, seen, "ask its operator whether the daemon runs and listens there; if it has moved, add "+
+		"ADDRESS/p2p/"+cli.IDOf(m.Name)+" to seeds")
 }
 
 // checkHealth reports the member's own diagnoses. A member that seems healthy tests the log first.

@@ -199,9 +199,10 @@ func (o *overview) print(w io.Writer, health [][2]string) {
 		{"recovery file", recoveryLine(s.Recovery)},
 	}
 	for _, pause := range s.Pauses {
-		rows = append(rows, [2]string{"paused", fmt.Sprintf("%s: %q", pause.Member.GetDisplayName(), pause.Reason)})
+		text := fmt.Sprintf("%s: %q", pause.Member.GetDisplayName(), pause.Reason)
+		rows = append(rows, [2]string{"paused", strings.TrimSuffix(text, `: ""`)})
 	}
-	if o.balance != nil {
+	if o.balance != nil && s.Role != pb.Role_ROLE_DEPARTED { // a former member no longer follows the funds
 		rows = append(append(rows, o.walletFields()...), pay.BalanceFields(o.balance)...)
 	}
 	for _, u := range s.Usage {
@@ -270,7 +271,6 @@ func (o *overview) walletFields() [][2]string {
 	rows := [][2]string{
 		{"chain", fmt.Sprintf("block %d; %s", o.wallet.Height, node)},
 		{"fee rate", rate},
-		{"spending held", o.wallet.HoldDescription},
 	}
 	for _, spend := range o.wallet.UnknownSpends {
 		rows = append(rows, [2]string{"unknown spend", fmt.Sprintf("%s in block %d", spend.Txid, spend.Height)})

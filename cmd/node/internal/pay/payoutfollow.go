@@ -166,7 +166,7 @@ func findPayout(ctx context.Context, c cli.MemberClient, id string) (*pb.Payout,
 		return nil, proposals, nil
 	case isUnknown:
 		err = cli.Hinted(fmt.Errorf("no payout and no open proposal has the payout ID %q", id),
-			"see 'frostfed payout list'")
+			"see 'frostfed payout list', or 'frostfed proposal list --all' for one that was refused or has expired")
 	}
 	return payout, nil, err
 }

@@ -41,12 +41,12 @@ export function problems() {
 }
 
 const BRIEF_MS = 2000; // most steps are brief; showing them would move buttons under the pointer
-let firstSeen = new Map(); // by the kind of a present diagnosis
+let firstSeen; // by the kind of a present diagnosis; what the first drawing finds is shown at once
 
 /** Lists the work in progress. */
 export function waits() {
   const all = state.status.diagnoses.slice(1).filter(d => d.level === 'LEVEL_OK');
-  firstSeen = new Map(all.map(d => [d.kind, firstSeen.get(d.kind) ?? state.loaded]));
+  firstSeen = new Map(all.map(d => [d.kind, firstSeen ? firstSeen.get(d.kind) ?? state.loaded : 0]));
   const rest = all.filter(d => state.loaded - firstSeen.get(d.kind) >= BRIEF_MS);
   return !rest.length ? '' : html`<section class="waits" aria-labelledby="waits-title">
     <h2 id="waits-title">In progress</h2>
