@@ -58,6 +58,7 @@ func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
 			t.Errorf("the second report has moved the log from slot %d to %d", first.Log.Slot, again.Log.Slot)
 		}
 
+		f.pass() // a peer that still owes an acknowledgement would count as silent
 		mute(true)
 		r := report("while two connected members do not vote", replica.WaitCommand)
 		if connected := protocols.Count(r.Members, func(p Peer) bool { return p.Connected }); connected != 4 {
