@@ -237,7 +237,8 @@ func pauseAndResume(p page) {
 	p.CheckLayout("paused")
 	p.Click("Resume signing")
 	p.confirm("Resume")
-	p.AwaitText("Healthy.")
+	p.AwaitText("Pause signing")
+	p.await(`!document.body.innerText.includes('You have paused')`)
 }
 
 func downloadIsTheFileOfTheCommand(p page) {
