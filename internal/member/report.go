@@ -96,6 +96,10 @@ func (m *Member) Report(ctx context.Context) (Report, error) {
 		if local := t.local(replica.Name); local.LastCommand() != protocols.Never {
 			r.LastCommand = local.Date() - int64(t.now-local.LastCommand())
 		}
+		if r.diagnoseHalt().Level == levelProblem {
+			// A removal needs the log, which may need the very member that a notice suspects.
+			r.Notices = slices.DeleteFunc(r.Notices, func(n membership.Notice) bool { return !n.Proved })
+		}
 		return r, nil
 	})
 }

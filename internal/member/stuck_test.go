@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/p2p"
 )
 
 func (f *federation) wantDiagnoses(t *testing.T, node int, want string) {
@@ -63,5 +64,25 @@ func TestLaggingChainNamesTheMembersWithoutANode(t *testing.T) {
 		isDown.Store(false)
 		b.mine(1)
 		b.wantDiagnoses(t, 0, "OK all")
+	})
+}
+
+// TestStalledLogSuggestsNoRemoval checks rule M9 while t members answer, but one of them does not vote.
+func TestStalledLogSuggestsNoRemoval(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		for i, want := range []int{1, 0} {
+			f.pass()
+			n := f.nodes[3-i]
+			n.set(func() { n.isMute = true })
+			f.nodes[0].events <- p2p.PeerDown{ID: f.nodes[3].card.NodeID()}
+			f.pass()
+			if want > 0 {
+				f.must(f.nodes[0].Probe(f.context())) // the absent member may lead a round
+			}
+			r, err := f.nodes[0].Report(f.context())
+			if err != nil || len(r.Notices) != want || want == 0 && r.Diagnose()[0].Kind != "stalled" {
+				t.Errorf("notices = %v beside %v, error %v; want %d", r.Notices, r.Diagnose(), err, want)
+			}
+		}
 	})
 }
