@@ -136,7 +136,7 @@ func TestFullLaneKeepsTheStateOfTheLink(t *testing.T) {
 
 // forwardedBy returns an unsigned overlay frame that floods one byte from a node of the roster to the second node.
 func forwardedBy(id module.MemberID, source byte) p2p.Frame {
-	body := slices.Concat([]byte{1, 1, 15: source, 17: 1, 25: 1, 33: 1, 36: 1, 37: 0}, make([]byte, 64))
+	body := slices.Concat([]byte{1, 1, 11: source, 13: 1, 21: 1, 29: 1, 32: 1, 33: 0}, make([]byte, 64))
 	return p2p.Frame{From: id, Protocol: protocols.Overlay, Body: body}
 }
 

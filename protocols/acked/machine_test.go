@@ -10,6 +10,9 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
+// maxSegments is the room in a data frame after the largest kind, incarnations, ack, held and seq.
+const maxSegments = MaxFrame - (1 + 8 + 9 + 5 + 9)
+
 func TestConfig(t *testing.T) {
 	good := Config{Self: "alice", Peers: []protocols.NodeID{"bob"}, Incarnation: 1}
 	rows := []struct {

@@ -15,11 +15,9 @@ const (
 	// MaxMessage is the largest message.
 	MaxMessage = 1 << 20
 
-	dataHeader    = 1 + 8 + 9 + 5 + 9     // the maximum sizes of kind, incarnations, ack, held and seq
-	segmentHeader = 1 + 2                 // more, length
-	maxSegments   = MaxFrame - dataHeader // room for segments in one data frame
+	segmentHeader = 1 + 2 // more, length
 
-	// fillBytes is how much of that room a sender uses. Only a whole frame shows progress, and a full one would outlast
+	// fillBytes is how much of a frame a sender uses. Only a whole frame shows progress, and a full one would outlast
 	// the time-outs on a thin line. Package sealed adds little padding to this size.
 	fillBytes = 16_000
 

@@ -33,7 +33,7 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 	case err != nil:
 		e.Blame(from, FaultMalformed, err.Error())
 		return e
-	case f.epoch != m.cfg.Epoch || f.roster != m.roster:
+	case f.roster != m.roster:
 		// This is not a fault, because members do not all switch to a new roster at the same time.
 		return e
 	case m.outOfRange(f.src) || f.dst != everybody && m.outOfRange(f.dst) || slices.ContainsFunc(f.route, m.outOfRange):

@@ -23,7 +23,7 @@ func seeds(w *world) [][]byte {
 		w.frame(0, frame{kind: kindShortReply, dst: 3}),
 		w.frame(0, frame{kind: kindReply, dst: 3}),
 		w.frame(0, frame{kind: kindLinkState, dst: everybody, body: encodeLinks([]link{{1, 1}, {3, 16}})}),
-		w.frame(0, frame{kind: kindLinkState, dst: everybody, body: make([]byte, 33)}),
+		w.frame(0, frame{kind: kindLinkState, dst: everybody, body: encodeLinks(nil)}),
 		encodeLinks([]link{{1, 1}, {3, 16}}),
 		w.frame(0, frame{dst: 3, route: []uint16{0, 1, 4, 3}}),
 		{},
@@ -51,7 +51,7 @@ func FuzzDecode(f *testing.F) {
 			t.Fatal(errFr)
 		}
 		if errLi == nil {
-			if again := encodeLinks(links); !bytes.Equal(again[32:], b[32:]) { // the reserved bytes are ignored
+			if again := encodeLinks(links); !bytes.Equal(again, b) {
 				t.Fatalf("%x decodes, but re-encodes to %x", b, again)
 			}
 		} else if !errors.Is(errLi, errLinks) {
@@ -78,12 +78,12 @@ func TestDecodeErrors(t *testing.T) {
 		{"version", with(good, 0, 2)},
 		{"kind", with(flood, 1, 6)},
 		{"short header", good[:headSize-1]},
-		{"no incarnation", with(good, 18, zero...)},
-		{"incarnation too high", with(good, 18, 0x40)},
-		{"no number", with(good, 26, zero...)},
-		{"number too high", with(good, 26, 0x40)},
-		{"to itself", with(flood, 16, 0, 0)},
-		{"flood to everybody", with(flood, 16, 0xff, 0xff)},
+		{"no incarnation", with(good, 14, zero...)},
+		{"incarnation too high", with(good, 14, 0x40)},
+		{"no number", with(good, 22, zero...)},
+		{"number too high", with(good, 22, 0x40)},
+		{"to itself", with(flood, 12, 0, 0)},
+		{"flood to everybody", with(flood, 12, 0xff, 0xff)},
 		{"link state to one", with(flood, 1, kindLinkState)},
 		{"flood with a route", with(good, 1, kindFlood)},
 		{"routed without", with(flood, 1, kindRouted)},
@@ -113,23 +113,22 @@ func TestDecodeErrors(t *testing.T) {
 		b    []byte
 	}{
 		{"empty", nil},
-		{"reserved bytes cut", links[:31]},
-		{"count", with(links, 32, 1)},
-		{"count of all", append(with(links[:33], 32, 4), make([]byte, 12)...)},
+		{"count", with(links, 0, 1)},
+		{"count of all", append(with(links[:1], 0, 4), make([]byte, 12)...)},
 		{"cut", links[:len(links)-1]},
 		{"more", append(bytes.Clone(links), 0)},
-		{"itself", with(links, 33, 0, 0)},
-		{"nobody", with(links, 36, 0, 4)},
-		{"twice", with(links, 36, 0, 1)},
-		{"no cost", with(links, 35, 0)},
-		{"cost", with(links, 35, maxCost+1)},
+		{"itself", with(links, 1, 0, 0)},
+		{"nobody", with(links, 4, 0, 4)},
+		{"twice", with(links, 4, 0, 1)},
+		{"no cost", with(links, 3, 0)},
+		{"cost", with(links, 3, maxCost+1)},
 	} {
 		if _, err := decodeLinks(r.b, 0, 4); !errors.Is(err, errLinks) {
 			t.Errorf("decoding links (%s): error %v, want errLinks", r.name, err)
 		}
 	}
-	if got, err := decodeLinks(with(links, 0, 5), 0, 4); err != nil || !slices.Equal(got, []link{{1, 1}, {3, 16}}) {
-		t.Errorf("links with a reserved byte set = %v, %v; want both links", got, err)
+	if got, err := decodeLinks(links, 0, 4); err != nil || !slices.Equal(got, []link{{1, 1}, {3, 16}}) {
+		t.Errorf("decoded links = %v, %v; want both links", got, err)
 	}
 }
 

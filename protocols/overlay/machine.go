@@ -35,10 +35,8 @@ type Member struct {
 
 // Config configures a Machine. All fields are required unless they are marked as optional.
 type Config struct {
-	// Context is a hash of the federation and the roster. Epoch is optional, and package peers leaves it at 0. Frames
-	// with another context or epoch are dropped.
+	// Context is a hash of the federation and the roster. Frames with another context are dropped.
 	Context [32]byte
-	Epoch   uint32
 	// Members is the roster, in order. It must contain Self.
 	Members []Member
 	Self    protocols.NodeID
@@ -199,7 +197,7 @@ func (m *Machine) Incarnation() uint64 { return m.incarnation }
 // sign sets the header of one of this member's frames, with the next sequence number, and returns the signed encoding.
 func (m *Machine) sign(f frame) []byte {
 	m.seq++
-	f.epoch, f.roster, f.src, f.incarnation, f.seq = m.cfg.Epoch, m.roster, m.self, m.incarnation, m.seq
+	f.roster, f.src, f.incarnation, f.seq = m.roster, m.self, m.incarnation, m.seq
 	raw := f.encode()
 	signature := m.cfg.Sign(preimage(raw))
 	return append(raw, signature[:]...)

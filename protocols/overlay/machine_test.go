@@ -198,18 +198,13 @@ func TestForwardingRule(t *testing.T) {
 		{"too long", 1, func(*world) []byte { return make([]byte, MaxFrame+1) }, FaultMalformed},
 		{"from a non-member", -1, func(w *world) []byte { return w.frame(0, good) }, FaultNotMember},
 		{"from itself", 2, func(w *world) []byte { return w.frame(0, good) }, FaultNotMember},
-		{"another epoch", 1, func(w *world) []byte {
-			b := w.frame(0, good)
-			b[5]++
-			return b
-		}, "-"},
 		{"another roster", 1, func(w *world) []byte {
 			return w.frame(0, frame{dst: 4, route: route, roster: [rosterSize]byte{9}})
 		}, "-"},
 		{"source out of range", 1, func(w *world) []byte {
 			return w.signed(0,
 				frame{
-					epoch: 7, roster: [8]byte{1, 2, 3}, src: 5, dst: 4, incarnation: 1, seq: 1,
+					roster: [8]byte{1, 2, 3}, src: 5, dst: 4, incarnation: 1, seq: 1,
 					route: []uint16{5, 1, 2, 4}, body: []byte("x"),
 				}.encode())
 		}, FaultMisrouted},
@@ -255,7 +250,7 @@ func TestForwardingRule(t *testing.T) {
 		{"route changed", 1, func(w *world) []byte {
 			b := w.frame(0, frame{dst: 4, route: []uint16{0, 1, 2, 4}})
 			b[headSize+7] = 3
-			b[17] = 3 // dst
+			b[13] = 3 // dst
 			return b
 		}, FaultSignature},
 	} {
@@ -564,7 +559,7 @@ func TestLinkStates(t *testing.T) {
 	})
 	t.Run("malformed", func(t *testing.T) {
 		w := newWorld(t, 16, 3).line(3)
-		w.step(1, 2, w.frame(1, frame{kind: kindLinkState, dst: everybody, body: append(make([]byte, 32), 1, 0, 1, 1)}))
+		w.step(1, 2, w.frame(1, frame{kind: kindLinkState, dst: everybody, body: []byte{1, 0, 1, 1}}))
 		if len(w.faults) != 1 || w.faults[0] != "2 blames member 1: "+FaultLinkState {
 			t.Errorf("faults = %v, want one by 2 against member 1 for its link state", w.faults)
 		}

@@ -13,7 +13,7 @@ import (
 
 // A frame does not change between its source and its destination. All integers are big-endian.
 //
-//	version u8=1 | kind u8 | epoch u32 | roster [8] | src u16 | dst u16
+//	version u8=1 | kind u8 | roster [8] | src u16 | dst u16
 //	incarnation u64 | seq u64 | hops u8 | route u16 ... | length u16 | body | signature [64]
 //
 //	kind: 0 routed, hops 2 to maxRoute, route from src to dst, both included
@@ -22,9 +22,9 @@ import (
 //	      3 short flood, hops 0
 //	      4 and 5 are like 1 and 3, but reply to a flood
 //
-// Members are identified by their position in the roster. The field roster is the first eight bytes of Config.Context;
-// together with epoch, it identifies the roster. src, incarnation and seq identify the frame. signature is an Ed25519
-// signature by the identity key of src, over signTag and all preceding bytes.
+// Members are identified by their position in the roster. The field roster is the first eight bytes of Config.Context.
+// src, incarnation and seq identify the frame. signature is an Ed25519 signature by the identity key of src, over
+// signTag and all preceding bytes.
 //
 // A frame has no time-to-live field. A forwarder could lower such a field, so that the first copy to arrive goes no
 // further and suppresses the other copies. The field is also unnecessary, because a route is finite and a flood passes
@@ -43,7 +43,7 @@ const (
 
 	signTag    = "frostfed/overlay-frame/1"
 	rosterSize = 8
-	headSize   = 1 + 1 + 4 + rosterSize + 2 + 2 + 8 + 8 + 1
+	headSize   = 1 + 1 + rosterSize + 2 + 2 + 8 + 8 + 1
 
 	// maxRoute is the most members on a route. If the shortest route is longer, frames are flooded.
 	maxRoute = 16
@@ -59,7 +59,6 @@ var errFrame = errors.New("malformed frame")
 
 type frame struct {
 	kind             byte
-	epoch            uint32
 	roster           [rosterSize]byte
 	src, dst         uint16
 	incarnation, seq uint64
@@ -89,7 +88,6 @@ func (f frame) encode() []byte { return codec.Write(f.form) }
 func (f *frame) form(c *codec.Codec) {
 	c.Const(version)
 	codec.Int(c, 1, &f.kind)
-	codec.Int(c, 4, &f.epoch)
 	c.Fixed(f.roster[:])
 	codec.Int(c, 2, &f.src, &f.dst)
 	codec.Int(c, 8, &f.incarnation, &f.seq)
@@ -119,9 +117,8 @@ func verify(key ed25519.PublicKey, raw []byte) bool {
 
 // The body of a link state lists the source's neighbours:
 //
-//	reserved [32] | count u8 | (member u16 | cost u8) ...
+//	count u8 | (member u16 | cost u8) ...
 //
-// Senders set reserved to zeros, and receivers ignore it.
 // The neighbours are in ascending order, and do not include the source. cost is from 1 to maxCost. The cost of a route
 // is the sum of the costs of its links.
 const maxCost = 16
@@ -150,8 +147,6 @@ func encodeLinks(links []link) []byte {
 }
 
 func formLinks(c *codec.Codec, links *[]link) {
-	var reserved [32]byte
-	c.Fixed(reserved[:])
 	codec.List(c, 1, links, func(l *link) {
 		codec.Int(c, 2, &l.to)
 		codec.Int(c, 1, &l.cost)

@@ -64,7 +64,7 @@ func newWorld(t testing.TB, seed uint64, n int) *world {
 }
 
 func (w *world) config(i int) Config {
-	return Config{Context: [32]byte{1, 2, 3}, Epoch: 7, Members: w.members, Self: id(i),
+	return Config{Context: [32]byte{1, 2, 3}, Members: w.members, Self: id(i),
 		Sign: func(b []byte) [64]byte { return [64]byte(ed25519.Sign(w.keys[i], b)) }}
 }
 
@@ -166,7 +166,7 @@ func (w *world) noFaults() {
 
 // frame returns f, encoded and signed by src.
 func (w *world) frame(src int, f frame) []byte {
-	f.epoch, f.src = 7, uint16(src)
+	f.src = uint16(src)
 	if f.roster == ([rosterSize]byte{}) {
 		f.roster = [rosterSize]byte{1, 2, 3}
 	}
