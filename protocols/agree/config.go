@@ -21,9 +21,6 @@ type Config struct {
 
 	Host Host
 
-	// Parts lets messages leave out what their receivers have (A15). It may be nil, but only at all members.
-	Parts Parts
-
 	// Estimate provides the round-trip times from which the time-outs are computed, and by which slow leaders are
 	// skipped (A6, A7). It may be nil.
 	Estimate protocols.Estimator
@@ -34,8 +31,8 @@ type Config struct {
 	Restored bool
 }
 
-// A Host makes and validates entries for the open slot. A host that has not yet applied all earlier entries returns nil
-// and [NotYet].
+// A Host makes and validates entries for the open slot. A host that has not yet applied all earlier entries proposes
+// nil and answers [NotYet].
 type Host interface {
 	// Propose returns the entry that this member would propose, 1 to MaxEntry bytes, or nil if there is nothing to
 	// decide. Followers call it too, to find out whether the leader is late. The machine keeps the bytes.
@@ -43,15 +40,13 @@ type Host interface {
 
 	// Valid validates an entry by rules that give the same answer at every member.
 	Valid(now protocols.Time, entry []byte) Validity
-}
 
-// Parts knows the sections of entries that reach the members outside the agreement. The caller also passes each such
-// part to [Machine.Supply] when it arrives.
-type Parts interface {
-	// Split cuts an entry into parts, none of them empty. An entry with more than MaxParts is sent whole.
+	// Split cuts an entry into the parts that may reach the members outside the agreement, so that messages can leave
+	// them out (A15). No part is empty. An entry with more than MaxParts is sent whole.
 	Split(entry []byte) [][]byte
 
-	// Find returns the part with this [HashPart], or nil. The machine keeps the bytes.
+	// Find returns the part with this [HashPart], or nil. The machine keeps the bytes. The caller also passes each
+	// part to [Machine.Supply] when it arrives.
 	Find(hash [32]byte) []byte
 }
 

@@ -14,6 +14,8 @@ type oneEntry struct{ entry []byte }
 
 func (h *oneEntry) Propose(protocols.Time) []byte               { return h.entry }
 func (h *oneEntry) Valid(protocols.Time, []byte) agree.Validity { return agree.Yes }
+func (h *oneEntry) Split(entry []byte) [][]byte                 { return [][]byte{entry} }
+func (h *oneEntry) Find([32]byte) []byte                        { return nil }
 
 // Four members propose different entries for slot 1, and all decide the entry of that slot's leader. The network is a
 // queue, and no time-out expires. A real caller writes Effects.Persist to disk before it sends any message.

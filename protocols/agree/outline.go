@@ -91,7 +91,7 @@ type assembly struct {
 
 // outlined returns msg with an outline in place of its entry's data, or msg itself if it has no part to name.
 func (m *Machine) outlined(msg *message) *message {
-	if msg.entry == nil || m.cfg.Parts == nil {
+	if msg.entry == nil {
 		return msg
 	}
 	o := m.outlineOf(msg.entry.data)
@@ -102,7 +102,7 @@ func (m *Machine) outlined(msg *message) *message {
 }
 
 func (m *Machine) outlineOf(entry []byte) outline {
-	return protocols.Map(m.cfg.Parts.Split(entry), func(data []byte) part {
+	return protocols.Map(m.cfg.Host.Split(entry), func(data []byte) part {
 		return part{size: len(data), hash: HashPart(data), data: data}
 	})
 }
@@ -136,10 +136,10 @@ func (m *Machine) handleOutline(from int, msg *message, out *Effects) {
 	if msg.kind != kindDecision {
 		m.handle(from, &message{vote: msg.vote}, out)
 	}
-	if m.cfg.Parts == nil || !m.needsEntry(msg) {
+	if !m.needsEntry(msg) {
 		return
 	}
-	msg.outline.fill(func(h hash) []byte { return m.cfg.Parts.Find(h) })
+	msg.outline.fill(func(h hash) []byte { return m.cfg.Host.Find(h) })
 	if slices.ContainsFunc(msg.outline, part.isMissing) {
 		held := m.heldParts()
 		msg.outline.fill(func(h hash) []byte { return held[h] })

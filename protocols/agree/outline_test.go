@@ -20,7 +20,7 @@ func largeMessages() map[kind]*message {
 	}
 }
 
-func outlined(msg *message) *message { return (&Machine{cfg: Config{Parts: new(node)}}).outlined(msg) }
+func outlined(msg *message) *message { return (&Machine{cfg: Config{Host: new(node)}}).outlined(msg) }
 
 // receivers returns to whom the effects send a message of one kind.
 func receivers(out Effects, k kind) (ids []protocols.NodeID) {

@@ -192,7 +192,6 @@ func (n *node) config() Config {
 		Members:  n.w.members(),
 		Log:      logID,
 		Host:     n,
-		Parts:    n,
 		Estimate: n.estimate,
 		Restored: n.restored,
 		Sign:     func(p []byte) ([64]byte, error) { return [64]byte(drivetest.Sign(n.ID, p)), nil },

@@ -430,6 +430,8 @@ type fixedHost struct{ entry *Entry }
 
 func (h fixedHost) Propose(protocols.Time) []byte               { return codec.Write(h.entry.form) }
 func (h fixedHost) Valid(protocols.Time, []byte) agree.Validity { return agree.Yes }
+func (h fixedHost) Split(entry []byte) [][]byte                 { return host{}.Split(entry) }
+func (h fixedHost) Find([32]byte) []byte                        { return nil }
 
 // TestSuccessionNeedsNewestCommittee checks rule R9: only the newest known committee can name its successor, even if
 // all keys of an earlier committee have been stolen.

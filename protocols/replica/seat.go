@@ -89,7 +89,6 @@ func (r *Replica) takeSeat(now protocols.Time, out *Effects) error {
 		Sign:     r.cfg.Sign,
 		Verify:   r.cfg.Verify,
 		Host:     host{r},
-		Parts:    host{r},
 		Estimate: r.cfg.Estimate,
 		Restored: r.isRestored && !r.isVouched,
 	}
@@ -213,7 +212,7 @@ func (r *Replica) handleAgreement(effects agree.Effects, out *Effects) {
 // share one entry. The delay is short because an operator's call blocks until its vote is in the log.
 const voteDelay protocols.Time = 200
 
-// host implements agree.Host and agree.Parts. It is a separate type to keep these methods out of the API of Replica.
+// host implements agree.Host. It is a separate type to keep these methods out of the API of Replica.
 type host struct{ r *Replica }
 
 // nextEntryTime returns when the next entry should be proposed, or protocols.Never if there is nothing to propose.
