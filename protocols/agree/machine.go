@@ -64,6 +64,8 @@ type peer struct {
 	offers     []offer
 	assemblies []*assembly
 
+	lookups int // outlines of the peer that lookUp has filled; PeerUp and each new round or slot reset it
+
 	// These flags keep a faulty peer from making this member send the same message repeatedly. PeerUp clears all of
 	// them, and Machine.advance clears the first two.
 	asked             bool // this member has asked the peer for the decision of the open slot
@@ -126,7 +128,7 @@ func (m *Machine) PeerUp(now protocols.Time, id protocols.NodeID) Effects {
 	var out Effects
 	if i, ok := m.index[id]; ok && i != m.self {
 		p := &m.peers[i]
-		p.up, p.asked, p.sentDecision, p.resentRoundChange = true, false, false, false
+		p.up, p.asked, p.sentDecision, p.resentRoundChange, p.lookups = true, false, false, false, 0
 		for _, a := range p.assemblies {
 			a.isAsked = false
 		}

@@ -43,6 +43,8 @@ var mutants = []mutant.Case{
 		"if p.slot < m.slot &&", "if false &&"},
 	{"an outline is believed", "TestOutlineOfAnotherEntryIsAFault", "want one fault", "outline.go",
 		"hashEntry(x.data) != x.hash", "false"},
+	{"every outline is looked up", "TestRepeatedOutlinesCostTheirSenderTheParts", "hashed 20", "outline.go",
+		"p.lookups < maxLookups", "true"},
 	{"every WANT is answered", "TestWantIsAnsweredOnce", "want one part", "outline.go",
 		"p.offers = slices.Delete(p.offers, i, i+1)", ""},
 	{"only one peer is asked for a decision", "TestWithheldDecisionComesFromAnotherPeer", "asked", "outline.go",

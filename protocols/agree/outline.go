@@ -21,6 +21,10 @@ const (
 	// MaxParts is the number of parts that an entry can have.
 	MaxParts = protocols.MaxMembers + 1
 
+	// maxLookups is the number of a peer's outlines that a member fills from its own parts, in each of its rounds. An
+	// honest peer needs one for each kind of message, and one for its proposal in a later slot.
+	maxLookups = 4
+
 	// slowLink is the bandwidth that a member expects of a peer at least, in bytes per millisecond: 1 Mbit/s.
 	slowLink = 125
 )
@@ -139,16 +143,26 @@ func (m *Machine) handleOutline(from int, msg *message, out *Effects) {
 	if !m.needsEntry(msg) {
 		return
 	}
-	msg.outline.fill(func(h hash) []byte { return m.cfg.Host.Find(h) })
-	if slices.ContainsFunc(msg.outline, part.isMissing) {
-		held := m.heldParts()
-		msg.outline.fill(func(h hash) []byte { return held[h] })
-	}
+	// A small outline can stand for a large entry, which this member must copy and hash. So a peer that sends more
+	// outlines than it needs must also send their parts.
 	p := &m.peers[from]
+	if p.lookups < maxLookups {
+		p.lookups++
+		m.lookUp(msg.outline)
+	}
 	p.assemblies = slices.DeleteFunc(p.assemblies, func(a *assembly) bool { return a.msg.kind == msg.kind })
 	a := &assembly{msg: msg, askAt: m.now + m.patience(msg)}
 	p.assemblies = append(p.assemblies, a)
 	m.assemble(from, a, out)
+}
+
+// lookUp fills an outline with the parts that this member has.
+func (m *Machine) lookUp(o outline) {
+	o.fill(func(h hash) []byte { return m.cfg.Host.Find(h) })
+	if slices.ContainsFunc(o, part.isMissing) {
+		held := m.heldParts()
+		o.fill(func(h hash) []byte { return held[h] })
+	}
 }
 
 // needsEntry reports whether the entry of a message can still have an effect.
@@ -244,12 +258,13 @@ func (m *Machine) Supply(now protocols.Time, part []byte) Effects {
 }
 
 // handlePart gives a part to all assemblies that lack it. The hash authenticates the part, so its source does not
-// matter.
+// matter. It fills one place in each outline, or else a small part that is named many times could make a large entry.
 func (m *Machine) handlePart(data []byte, out *Effects) {
-	arrived := map[hash][]byte{HashPart(data): data}
+	h := hash(HashPart(data))
+	fits := func(p part) bool { return p.isMissing() && p.hash == h && p.size == len(data) }
 	for from, a := range m.assemblies {
-		if !a.isDone {
-			a.msg.outline.fill(func(h hash) []byte { return arrived[h] })
+		if i := slices.IndexFunc(a.msg.outline, fits); i >= 0 {
+			a.msg.outline[i].data = data
 			m.assemble(from, a, out)
 		}
 	}

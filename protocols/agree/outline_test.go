@@ -62,6 +62,29 @@ func TestOutlineOfAnotherEntryIsAFault(t *testing.T) {
 	}
 }
 
+// Each outline names the wrong entry, so a fault shows that the member has hashed the parts.
+func TestRepeatedOutlinesCostTheirSenderTheParts(t *testing.T) {
+	for k, msg := range largeMessages() {
+		n, command := alone(t), largeCommand(1)
+		n.parts = map[hash][]byte{HashPart(command): command}
+		msg.outline = n.M.outlineOf(new(state).largeEntry(7, 1, 1).data)
+		wantHashed := func(when string, msg *message, times, want int) {
+			got := 0
+			for range times {
+				got += len(n.receive(0, msg).Faults)
+			}
+			if got != want {
+				t.Errorf("kind %d, %s: hashed %d entries, want %d", k, when, got, want)
+			}
+		}
+		wantHashed("outlines alone", msg, 20, maxLookups)
+		wantHashed("one of two equal parts", partMessage(command), 1, 0)
+		wantHashed("the other part", partMessage(command), 20, 1)
+		n.enter(2)
+		wantHashed("in a later round", msg, 20, maxLookups)
+	}
+}
+
 func TestWantIsAnsweredOnce(t *testing.T) {
 	n, h := alone(t), HashPart(largeCommand(1))
 	n.known = nil

@@ -193,7 +193,7 @@ func (m *Machine) advance(decided uint64, x *entry, out *Effects) {
 	m.remindAt, m.askAt, m.wake = m.now+m.firstTimeout(), protocols.Never, m.now
 	for i := range m.peers {
 		p := &m.peers[i]
-		p.asked, p.sentDecision = false, false
+		p.asked, p.sentDecision, p.lookups = false, false, 0
 		p.assemblies = slices.DeleteFunc(p.assemblies, func(a *assembly) bool { return a.msg.slot < m.slot })
 		// A peer that has left the deciding round runs no timer. If faulty members withheld their votes from that peer,
 		// it would not learn of the decision in any other way.

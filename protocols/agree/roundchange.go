@@ -59,6 +59,9 @@ func (m *Machine) followRoundChanges(out *Effects) bool {
 	if round := m.roundRequestedBy(m.quorum); round > m.round {
 		m.noteFailedLeaders(round)
 		m.round, m.roundStart, m.roundEnd = round, m.now, protocols.Never
+		for i := range m.peers {
+			m.peers[i].lookups = 0
+		}
 		return true
 	}
 	return false
