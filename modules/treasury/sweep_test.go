@@ -1,8 +1,11 @@
 package treasury_test
 
 import (
+	"errors"
 	"slices"
 	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/approval"
@@ -123,6 +126,28 @@ func TestRefusedSweepIsNotRepeatedForADay(t *testing.T) {
 	}
 	w.step(2)
 	w.wantAllAtCurrentKey(1)
+}
+
+// TestImpossibleSweepIsNoRefusal checks rule T11: former members cannot suspend the sweeps by spending a draft's UTXO
+// just before the decision.
+func TestImpossibleSweepIsNoRefusal(t *testing.T) {
+	w, old := rotatedWorld(t, options{validate: always(approval.Later)})
+	w.retire(1)
+	bait := w.fundAt(old, btc).TxHash()
+	draft := w.Drafts(treasury.Name)[0]
+	w.Members[0].Muted = true // The block waits for a quorum, and so shares an entry with the votes.
+	w.steal(wire.OutPoint{Hash: bait})
+	w.Together(func() {
+		w.Members[0].Muted = false
+		w.Approve(draft)
+	})
+	if draft.Outcome != replica.Approved || !errors.Is(draft.Err, treasury.ErrSweep) {
+		t.Fatalf("the draft has the outcome %q with %v, want it approved but impossible", draft.Outcome, draft.Err)
+	}
+	w.fundAt(old, btc)
+	if drafts := w.Drafts(treasury.Name); len(drafts) != 1 {
+		t.Errorf("there are %d drafts, want one for the next UTXO", len(drafts))
+	}
 }
 
 // TestDraftReservesNoUTXOs checks rule T11: payouts go on while a sweep waits for votes.
