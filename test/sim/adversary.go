@@ -42,11 +42,14 @@ type Tactic struct {
 	// propose changes the commands of an entry that the node proposes as the leader.
 	propose func(a *agent, commands []command) []command
 
-	// dropsFrame reports whether the node drops a frame of the overlay.
-	dropsFrame func(frame []byte) bool
+	// frame sees each frame of the node's transport. It may replace the body, or drop the frame by setting that to nil.
+	frame func(a *agent, f *protocols.Envelope)
 
 	// send sees each message of the node last, and may change, delay or drop it.
 	send func(a *agent, m *message)
+
+	// receive sees each message of another node.
+	receive func(a *agent, m peers.Received)
 
 	// watchMempool is called when the mempool or the fees may have changed, and mine is called before each block.
 	watchMempool, mine func(a *agent)
@@ -170,10 +173,15 @@ func (a *agent) move() {
 	}
 }
 
-// remember keeps a message of another node for later replay.
+// remember keeps a message of another node for later replay, and shows it to the tactics.
 func (a *agent) remember(m peers.Received) {
 	const memory = 2000
 	m.Body = bytes.Clone(m.Body)
+	for _, t := range a.tactics {
+		if t.receive != nil {
+			t.receive(a, m)
+		}
+	}
 	a.rememberPart(m.Protocol, m.Body)
 	if _, _, ok := parseOutline(m.Protocol, m.Body); ok {
 		a.lastOutline = m
@@ -250,10 +258,16 @@ func (a *agent) transmit(m message) {
 	})
 }
 
-func (a *agent) dropsFrame(frame protocols.Envelope) bool {
-	return frame.Protocol == protocols.Overlay && slices.ContainsFunc(a.tactics, func(t Tactic) bool {
-		return t.dropsFrame != nil && t.dropsFrame(frame.Body)
-	})
+// editFrames returns what the tactics make of the frames of the node's transport.
+func (a *agent) editFrames(frames []protocols.Envelope) []protocols.Envelope {
+	for _, t := range a.tactics {
+		for i := range frames {
+			if t.frame != nil && frames[i].Body != nil {
+				t.frame(a, &frames[i])
+			}
+		}
+	}
+	return filter(frames, func(f protocols.Envelope) bool { return f.Body != nil })
 }
 
 // others returns the other nodes that are still there.

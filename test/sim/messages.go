@@ -26,6 +26,7 @@ const (
 	logEntries   = 7
 	logBlobs     = 9
 	logSnapshot  = 11
+	logHold      = 12
 )
 
 // A logMessage is a message of package replica.
@@ -141,12 +142,16 @@ const (
 	prevote         = 1
 	precommit       = 2
 	kindRoundChange = 3
+	kindDecision    = 5
 	kindWant        = 6
 	kindPart        = 7
 )
 
 const (
 	maxEntry = agree.MaxEntry
+
+	// largeCommand is the size of operations in bytes above which members announce that they hold a command (R8).
+	largeCommand = 16 << 10
 
 	// noCertificate is the number of zero bytes before a whole entry that is proposed for the first time.
 	noCertificate = 4 + protocols.MaxMembers/8 + 1
@@ -286,6 +291,16 @@ func attestationPreimage(signer module.MemberID, digest, ref, partials []byte) [
 	hash := memberkey.Hash(tag, named(string(signer)), digest, ref, partials)
 	return append([]byte(tag), hash[:]...)
 }
+
+// Kinds of frames of package acked. A poll and a report are an acknowledgement followed by a number.
+const (
+	frameAck    = 2
+	framePoll   = 5
+	frameReport = 6
+)
+
+// floodKinds are the second bytes of the frames of package overlay that are floods: full, short, and their replies.
+var floodKinds = []byte{1, 3, 4, 5}
 
 // isLinkState reports whether a frame of package overlay lists the links of its source.
 func isLinkState(frame []byte) bool { return frame[1] == 2 }

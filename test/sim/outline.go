@@ -6,6 +6,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/peers"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
@@ -59,7 +60,7 @@ func parsePart(p protocols.Protocol, raw []byte) (part []byte, ok bool) {
 	return part, ok
 }
 
-// agreementMessage encodes a WANT or a PART for the slot of a round.
+// agreementMessage encodes a DECISION, a WANT or a PART for the slot of a round.
 func agreementMessage(kind byte, r round, rest []byte) []byte {
 	body := codec.Append([]byte{kind}, func(c *codec.Codec) { codec.Number(c, &r.slot) })
 	return logMessage{kind: logAgreement, number: r.committee, body: append(body, rest...)}.encode()
@@ -136,3 +137,55 @@ var WantAllParts = Tactic{Name: "want all parts", move: func(a *agent) {
 		a.transmit(message{to: to, protocol: protocols.Log, body: want})
 	}
 }}
+
+// ForgeOutlines follows some prevotes with outlines whose certificate is invented, and whose part does not exist: a
+// DECISION for the proposed entry, to be the first that is asked for it, and a ROUND-CHANGE, to keep the next leader
+// waiting for a lock.
+var ForgeOutlines = Tactic{Name: "forge outlines", send: func(a *agent, m *message) {
+	v, ok := parseVote(m.protocol, m.body)
+	if !ok || v.kind != prevote || !a.world.chance(2) {
+		return
+	}
+	o := outline{round: v.round.number, sigs: v.signature[:], entry: v.hash, parts: []entryPart{{size: maxEntry}}}
+	o.signers.Add(0)
+	forged, next := codec.Write(o.form), v.round
+	next.number++
+	a.transmit(message{to: m.to, protocol: m.protocol, body: agreementMessage(kindDecision, v.round, forged)})
+	a.transmit(message{to: m.to, protocol: m.protocol, body: append(roundChange(next), forged...)})
+}}
+
+// ForgeNotices lies about the large commands that it holds (R8). Some members get the truth, some nothing, and some a
+// notice about another version or another author.
+var ForgeNotices = Tactic{Name: "forge notices", send: func(a *agent, m *message) {
+	notice, ok := parseLog(m.protocol, m.body, logHold)
+	if !ok {
+		return
+	}
+	notice.body = slices.Clone(notice.body) // author u8 | hash [32]
+	switch a.world.random.IntN(4) {
+	case 0:
+		m.body = nil
+		return
+	case 1:
+		notice.body[0] = byte(a.world.random.IntN(len(a.committee(notice.number).Members)))
+	case 2:
+		notice.body[1]++
+	}
+	m.body = notice.encode()
+}}
+
+// SplitHolders gives each member another version of each command, so large that a quorum must hold it (R8). It also
+// claims to each member that it holds whatever that member holds, which helps the commands of its colluders.
+var SplitHolders = Tactic{
+	Name: "split holders", isCostly: true,
+	command: func(a *agent, cmd *command) {
+		if cmd.size() < replica.MaxStatementSize-largeCommand {
+			cmd.Ops = append(cmd.Ops, replica.Op{Body: string(a.world.randomBytes(largeCommand))})
+		}
+	},
+	receive: func(a *agent, m peers.Received) {
+		if _, ok := parseLog(m.Protocol, m.Body, logHold); ok && a.world.byID[m.From].IsHonest() {
+			a.transmit(message{to: a.world.byID[m.From], protocol: m.Protocol, body: m.Body})
+		}
+	},
+}

@@ -86,7 +86,7 @@ func (p *proxy) Deadline() Time {
 func (p *proxy) fromOuter(now Time, effects peers.Effects, out *core.Effects) {
 	w, self := p.agent.world, p.agent.node.ID
 	_ = p.agent.transportDisk.Commit(effects.Persist) // A virtual disk never fails.
-	out.Send = append(out.Send, slices.DeleteFunc(effects.Send, p.agent.dropsFrame)...)
+	out.Send = append(out.Send, p.agent.editFrames(effects.Send)...)
 	for _, event := range effects.Out {
 		switch event := event.(type) {
 		case peers.Up:
