@@ -8,6 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -64,10 +65,11 @@ func (m *Module) close(p module.Motion) error {
 func (s *state) isClosing() bool { return s.reserveTo != "" }
 
 // awaitedPayment returns the end of the sentence "The last transition waits until", or "". It waits for other modules,
-// because the bonds are the reason for members to go on signing. It waits for no sweep, which anybody can cause.
+// because the bonds are the reason for members to go on signing. It waits for no sweep, which anybody can cause,
+// and for no renewal of a pool's UTXO, whose budget may never reach the market's fee.
 func (m *Module) awaitedPayment() string {
 	for _, p := range m.wallet.Unconfirmed("") {
-		if p.Owner != Name && !m.treasury.IsSweep(p) {
+		if p.Owner != Name && !paysNobody(p.Attempts[0]) {
 			return fmt.Sprintf("payment %d confirms", p.ID)
 		}
 	}
@@ -75,6 +77,11 @@ func (m *Module) awaitedPayment() string {
 		return fmt.Sprintf("payout %q is paid, or the operators cancel it", id)
 	}
 	return ""
+}
+
+// paysNobody reports whether an attempt only moves funds to one output of their owner.
+func paysNobody(a wallet.Attempt) bool {
+	return len(a.Tx.TxOut) == 1 && a.IsChange(a.Tx.TxOut[0].PkScript)
 }
 
 // SetPool makes [Module.Closing] wait for the paydays of a pool. owed returns what they have yet to pay.

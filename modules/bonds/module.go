@@ -35,7 +35,6 @@ type Keys interface {
 // Treasury is what a closing needs of the module treasury.
 type Treasury interface {
 	FirstQueued() (payoutID string, ok bool)
-	IsSweep(p wallet.Payment) bool
 	Remaining() bitcoin.Sat
 }
 

@@ -1,9 +1,6 @@
 package treasury
 
-import (
-	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/wallet"
-)
+import "github.com/frostfed/frostfed/bitcoin"
 
 // This file tells the closing of a federation what the treasury has left to do (B14).
 
@@ -15,9 +12,6 @@ func (m *Module) FirstQueued() (string, bool) {
 	}
 	return m.book.get(queue[0]).id, true
 }
-
-// IsSweep reports whether a payment of any owner is a sweep of the treasury.
-func (m *Module) IsSweep(p wallet.Payment) bool { return p.Owner == Name && isSweep(p) }
 
 // Remaining returns the value of the UTXOs that are worth sweeping when fees are low. It includes immature and reserved
 // UTXOs, and those at retired keys.
