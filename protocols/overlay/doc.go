@@ -72,7 +72,7 @@
 // Only the incarnation is persisted, before the first frame is sent. If the incarnation were not persisted, peers would
 // treat the frames of a restarted member as replays.
 //
-// A member that was restored from old records reuses an earlier incarnation. Its neighbours keep its newest link state,
+// A member that was restored from old records reuses an earlier incarnation. The others keep its newest link state,
 // and send that back whenever the member uses an earlier incarnation. The member then continues with a later
 // incarnation ([IncarnationRaised]).
 //

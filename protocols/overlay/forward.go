@@ -56,8 +56,8 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 	}
 	s := &m.sources[f.src]
 	if f.incarnation < s.incarnation || f.incarnation == s.incarnation && !s.window.Fresh(f.seq) {
-		if f.incarnation < s.incarnation && f.src == at {
-			m.remind(now, at)
+		if f.incarnation < s.incarnation {
+			m.remind(now, at, f.src)
 			m.drain(now, &e)
 		}
 		return e

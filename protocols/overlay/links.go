@@ -24,10 +24,10 @@ type neighbour struct {
 	bucket   protocols.Bucket
 	links    protocols.Bucket // limits the link states that it forwards
 	strikes  int
-	syncDue  bool           // syncLinkStates has work to do
-	syncAt   protocols.Time // the earliest time for that
-	remindAt protocols.Time // earliest time of the next reminder
-	muted    protocols.Time // ignored until then
+	syncDue  bool                      // syncLinkStates has work to do
+	syncAt   protocols.Time            // the earliest time for that
+	remindAt map[uint16]protocols.Time // earliest time of the next reminder, by source
+	muted    protocols.Time            // ignored until then
 }
 
 // source is the state for the frames that one member originates.
@@ -99,13 +99,12 @@ func (m *Machine) syncLinkStates(now protocols.Time, to uint16) {
 	}
 }
 
-// remind sends a neighbour its own newest link state, because the neighbour uses an earlier incarnation and so must
-// have old records. syncLinkStates does the same when the connection comes up, but that frame may be lost, or the link
-// state may have expired.
-func (m *Machine) remind(now protocols.Time, to uint16) {
-	if n, s := &m.neighbours[to], &m.sources[to]; n.up && s.newest != nil && now >= n.remindAt {
-		n.remindAt = now + linkStateMin
-		m.enqueue(to, s.newest, to)
+// remind sends the newest link state of src to a neighbour that has delivered a frame of an earlier incarnation. The
+// link state thus travels back to a source that has old records, even if that source's neighbours have forgotten it.
+func (m *Machine) remind(now protocols.Time, to, src uint16) {
+	if n, s := &m.neighbours[to], &m.sources[src]; n.up && s.newest != nil && now >= n.remindAt[src] {
+		n.remindAt[src] = now + linkStateMin
+		m.enqueue(src, s.newest, to)
 	}
 }
 

@@ -164,6 +164,7 @@ func Restore(cfg Config, records []protocols.Record) (*Machine, Effects, error) 
 			return nil, e, fmt.Errorf("overlay: %w: a member is listed twice", ErrConfig)
 		}
 		m.index[member.ID] = uint16(i)
+		m.neighbours[i].remindAt = make(map[uint16]protocols.Time)
 		m.neighbours[i].bucket = protocols.Bucket{Rate: neighbourRate * int64(n), Burst: neighbourBurst * int64(n)}
 		m.neighbours[i].links = protocols.Bucket{
 			Rate: neighbourLinksRate * int64(n), Burst: neighbourLinksBurst * int64(n),

@@ -224,6 +224,21 @@ func TestQuickRosterChangesDoNotInterruptForwarding(t *testing.T) {
 	}
 }
 
+// Node 0 returns with old records while its only neighbour restarts, so only node 2 knows its later incarnation.
+func TestRestoredNodeLearnsItsIncarnationFromBeyondItsNeighbours(t *testing.T) {
+	w := newNetwork(t, 3, upTo(3))
+	backup := w.nodes[0].disk
+	w.start(0)
+	w.start(0)
+	w.link(0, 1, 2).run(3 * second)
+	w.kill(0)
+	w.kill(1)
+	w.nodes[0].disk = backup
+	w.start(0)
+	w.start(1)
+	w.link(0, 1, 2).run(20*second).wantConnected(second, 0, 2)
+}
+
 // Only node 0 knows that node 3 has left, so the others still forward for it.
 func TestPreviousMeshDeliversNothingFromANodeThatHasLeft(t *testing.T) {
 	w := newNetwork(t, 4, upTo(4)).link(0, 1, 2, 3).run(3 * second)
