@@ -24,8 +24,10 @@ func (h *Host) sendGossip(id peer.ID, items [][]byte) {
 		batch = appendFrame(batch, item)
 	}
 	h.wg.Go(func() {
+		ctx, cancel := context.WithTimeout(h.running, maxPongWait) // so that rounds do not accumulate
+		defer cancel()
 		out := outbound{h: h, l: l, id: gossipID}
-		if out.send(h.running, batch) == nil {
+		if out.send(ctx, batch) == nil {
 			out.s.Close()
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/frostfed/frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/p2p/reach"
 )
 
 // In the heartbeat protocol, a member opens a stream and writes
@@ -45,7 +47,10 @@ const (
 	maxMisses = 3
 
 	// maxPongWait ends the wait for an answer on a connection that is alive, so that a slow relay can be left.
-	maxPongWait = 90 * time.Second
+	maxPongWait = reach.MaxBusyRoundTrip
+
+	// maxUnanswered ends a connection on which bytes arrive but no answer does. At 1 kB/s it allows for 1.8 MB.
+	maxUnanswered = 30 * time.Minute
 
 	// busyBytes is how much may arrive between two heartbeats on a link that counts as idle.
 	busyBytes = 2 << 10
@@ -61,30 +66,41 @@ var errHeartbeat = errors.New("malformed heartbeat")
 func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 	out := outbound{h: h, l: l, id: heartbeatID}
 	defer out.reset()
-	failures := 0
+	// This needs its own timer, because closing or resetting a stream blocks while yamux's send queue is full.
+	watchdog := time.AfterFunc(maxUnanswered, func() { h.giveUp(l, os.ErrDeadlineExceeded) })
+	defer watchdog.Stop()
+	failures, lastAnswer := 0, time.Now()
 	l.misses = 0
 	for seq := uint64(1); ; seq++ {
 		l.busy.Store(false)
 		l.received.Store(0)
 		sent := time.Now()
 		err := h.beat(ctx, l, &out, seq)
+		if err == nil || isRejection(err) {
+			lastAnswer = time.Now()
+			watchdog.Reset(maxUnanswered)
+		}
+		if err != nil && l.misses >= maxMisses {
+			h.giveUp(l, err)
+			return answered
+		}
+		if err != nil && (ctx.Err() != nil || !h.paths.Connected(l.id)) {
+			return answered
+		}
+		l.mu.Lock()
+		rtt := l.rtt
+		l.mu.Unlock()
+		isLate := peers.IsTimeout(err) && time.Since(sent) >= h.timing.answer
+		if waited := time.Since(lastAnswer); isLate || waited >= maxPongWait {
+			rtt = waited
+		}
+		h.paths.Improve(ctx, l.id, h.find.Addrs(l.id), rtt, &l.upkeep) // before the reset, which can block
 		wait := h.timing.heartbeat
 		if err == nil {
 			l.misses, failures, answered = 0, 0, true
 		} else {
-			if l.misses >= maxMisses {
-				h.log.Warn("member does not answer", "member", l.id)
-				l.noteError(err)
-				h.paths.GiveUp(l.id)
-				return answered
-			}
-			out.reset()
-			if ctx.Err() != nil || !h.paths.Connected(l.id) {
-				return answered
-			}
 			l.noteError(err)
-			if peers.IsTimeout(err) && time.Since(sent) >= h.timing.answer {
-				h.paths.Improve(ctx, l.id, h.find.Addrs(l.id), time.Since(sent), &l.upkeep)
+			if out.reset(); isLate {
 				continue
 			}
 			// A peer can stop serving this node and keep the connection. Either it has removed this node from its
@@ -97,10 +113,6 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 			wait = min(wait, h.paths.Delay(failures))
 			failures++
 		}
-		l.mu.Lock()
-		rtt := l.rtt
-		l.mu.Unlock()
-		h.paths.Improve(ctx, l.id, h.find.Addrs(l.id), rtt, &l.upkeep)
 		lost := func() bool { return !h.paths.Connected(l.id) }
 		if !h.rest(ctx, l, wait, lost) || lost() {
 			return answered
@@ -112,6 +124,13 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 			return answered
 		}
 	}
+}
+
+// giveUp closes the connections to a member that does not answer.
+func (h *Host) giveUp(l *link, reason error) {
+	h.log.Warn("member does not answer", "member", l.id)
+	l.noteError(reason)
+	h.paths.GiveUp(l.id)
 }
 
 // beat sends one ping, waits for the answer, and records the round-trip time, the status and the clock.

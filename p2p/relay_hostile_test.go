@@ -25,12 +25,13 @@ import (
 type behaviour int32
 
 const (
-	carries behaviour = iota // relays correctly
-	ignores                  // ignores requests for circuits, and drops the traffic of existing circuits
-	drops                    // accepts circuits, and drops all their traffic
-	delays                   // delays all traffic by more than half a second in each direction
-	garbles                  // changes bytes
-	babbles                  // answers requests with garbage
+	carries  behaviour = iota // relays correctly
+	ignores                   // ignores requests for circuits, and drops the traffic of existing circuits
+	drops                     // accepts circuits, and drops all their traffic
+	delays                    // delays all traffic by more than half a second in each direction
+	trickles                  // passes 4 KiB every 4 s, which is too often for a time-out
+	garbles                   // changes bytes
+	babbles                   // answers requests with garbage
 )
 
 // hostileRelay is a relay that grants reservations to every peer and can change its behaviour.
@@ -138,6 +139,8 @@ func (m *hostileRelay) carry(to io.Writer, from io.Reader) {
 			continue
 		case m.is(delays):
 			<-time.After(600 * time.Millisecond)
+		case m.is(trickles):
+			<-time.After(time.Duration(n) * time.Millisecond)
 		case m.is(garbles):
 			b[n-1] ^= 1
 		}
@@ -155,11 +158,12 @@ func TestBadRelayIsLeft(t *testing.T) {
 		behaviour behaviour
 		reason    string
 	}{
-		"ignores": {ignores, "silent"},
-		"drops":   {drops, "silent"},
-		"delays":  {delays, "slow"},
-		"garbles": {garbles, "garbled"},
-		"babbles": {babbles, "garbled"},
+		"ignores":  {ignores, "silent"},
+		"drops":    {drops, "silent"},
+		"delays":   {delays, "slow"},
+		"trickles": {trickles, "slow"},
+		"garbles":  {garbles, "garbled"},
+		"babbles":  {babbles, "garbled"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtually(t, func(t *testing.T) {
@@ -185,7 +189,7 @@ func TestBadRelayIsLeft(t *testing.T) {
 					return counter(t, alice.metrics.relays.WithLabelValues(test.reason))+counter(t,
 						bob.metrics.relays.WithLabelValues(test.reason)) > 0
 				}
-				if test.behaviour != delays { // a slow relay is tolerated while no other relay exists
+				if test.reason != "slow" { // a slow relay is tolerated while no other relay exists
 					within(t, 2*time.Minute, "a member reports the relay as "+test.reason, blamed)
 				}
 				begin := time.Now()
@@ -193,6 +197,16 @@ func TestBadRelayIsLeft(t *testing.T) {
 				through := func(n, to *node) bool {
 					_, by, _ := n.paths.Path(to.self)
 					return n.Peers()[0].Up && by == seed.self
+				}
+				// The backlog delays each pong by more than maxPongWait, but does not fill yamux's send queue.
+				for i := 0; test.behaviour == trickles && !blamed(); i++ {
+					if time.Since(begin) > 5*maxPongWait {
+						t.Fatal("the members stay on a relay that passes only a trickle")
+					}
+					alice.Send(bob.ID(), protocols.Log, make([]byte, 3_900))
+					if bob.Send(alice.ID(), protocols.Log, make([]byte, 3_900)); i >= 13 {
+						<-time.After(4 * time.Second)
+					}
 				}
 				within(t, 2*time.Minute, "they meet through another relay", func() bool {
 					return through(alice, bob) && through(bob, alice)

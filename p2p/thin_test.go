@@ -2,8 +2,12 @@
 package p2p
 
 import (
+	"io"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -72,5 +76,75 @@ func fillThinLine(t *testing.T, isRelayed, isMutual bool) {
 		if time.Sleep(20 * time.Second); alice.downs(bob) == 0 {
 			t.Error("a dead line is still up")
 		}
+	})
+}
+
+// A member that sends keep-alives, reads no gossip and never answers holds a round of gossip for maxPongWait, and the
+// connection for maxUnanswered.
+func TestKeepAlivesAloneDoNotKeepAConnection(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		_, ids := roster(t, 2)
+		cfg := config(t, "alice", ids)
+		cfg.timing = defaultTiming
+		alice, bob := start(t, cfg), nonMember(t, "bob")
+		bob.SetStreamHandler(gossipID, func(network.Stream) {})
+		bob.SetStreamHandler(heartbeatID, func(s network.Stream) {
+			io.Copy(io.Discard, s)
+			s.Reset()
+		})
+		keepAlive := encodePing([instanceSize]byte{1}, 0)
+		s, begin := open(t, bob, alice, heartbeatID, keepAlive), time.Now()
+		isUpAt := func(d time.Duration) bool {
+			for ; time.Since(begin) < d; time.Sleep(5 * time.Second) {
+				s.Write(keepAlive)
+			}
+			return alice.Peers()[0].Up
+		}
+		alice.awaitUp(ids...)
+		alice.sendGossip(bob.ID(), [][]byte{make([]byte, 1<<20)}) // more than a stream's window
+		if !isUpAt(maxUnanswered - time.Minute) {
+			t.Fatal("bob is down before maxUnanswered")
+		}
+		for _, s := range alice.host.Network().ConnsToPeer(bob.ID())[0].GetStreams() {
+			if s.Protocol() == gossipID && time.Since(s.Stat().Opened) > 2*maxPongWait {
+				t.Error("a round of gossip still waits")
+			}
+		}
+		if isUpAt(maxUnanswered + time.Minute) {
+			t.Error("bob is still up after maxUnanswered")
+		}
+	})
+}
+
+// lateStream finishes a write while a deadline is being set.
+type lateStream struct {
+	network.Stream
+	expiring  chan struct{}
+	isExpired atomic.Bool
+}
+
+func (s *lateStream) Write(b []byte) (int, error) {
+	<-s.expiring
+	return len(b), nil
+}
+
+func (s *lateStream) SetWriteDeadline(deadline time.Time) error {
+	if !deadline.IsZero() {
+		close(s.expiring)
+		time.Sleep(time.Second)
+		s.isExpired.Store(true)
+	}
+	return nil
+}
+
+// The deadline that was meant for one write is never set during the next.
+func TestWriteWaitsForItsWatcher(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		s := &lateStream{expiring: make(chan struct{})}
+		out := outbound{h: &Host{timing: defaultTiming}, l: newLink("bob", nil), s: s}
+		if err := out.writeAll(t.Context(), []byte("x")); err != nil || !s.isExpired.Load() {
+			t.Errorf("writeAll = %v, want nil after its watcher has ended", err)
+		}
+		time.Sleep(time.Minute)
 	})
 }

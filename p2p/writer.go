@@ -170,10 +170,10 @@ func (o *outbound) writeAll(ctx context.Context, b []byte) error {
 	if err := s.SetWriteDeadline(time.Time{}); err != nil {
 		return err
 	}
-	done := make(chan struct{})
-	defer close(done)
+	done, watched := make(chan struct{}), make(chan struct{})
 	// A deadline cannot serve as this timer, because a stream is broken once its first write has timed out.
 	watcher := time.AfterFunc(interval, func() {
+		defer close(watched)
 		for o.l.isUp() && ctx.Err() == nil && !o.h.paths.Replaced(s.Conn()) {
 			select {
 			case <-done:
@@ -183,8 +183,10 @@ func (o *outbound) writeAll(ctx context.Context, b []byte) error {
 		}
 		_ = s.SetWriteDeadline(time.Now()) // fails only if the stream has ended
 	})
-	defer watcher.Stop()
 	_, err := s.Write(b)
+	if close(done); !watcher.Stop() {
+		<-watched // or its deadline could end the next write
+	}
 	return err
 }
 

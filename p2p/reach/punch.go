@@ -81,6 +81,10 @@ type Upkeep struct {
 // frames. Its round trip then does not measure the relay, and leaving the relay would only add retransmissions.
 const busyBytes = 16 << 10
 
+// MaxBusyRoundTrip is the round trip from which even a busy circuit counts as slow. Otherwise a relay could keep the
+// members by passing a trickle of their frames.
+const MaxBusyRoundTrip = 90 * time.Second
+
 // wasBusy reports whether a circuit has carried more than busyBytes, or was renewed, since the last call.
 func (u *Upkeep) wasBusy(c network.Conn) bool {
 	m, last, before := meterOf(c), u.circuit, u.moved
@@ -95,15 +99,15 @@ func (u *Upkeep) wasBusy(c network.Conn) bool {
 }
 
 // Improve maintains the connection to a member, and is called after each heartbeat. rtt is the heartbeat's round-trip
-// time, and addrs are the member's addresses. Improve leaves a slow relay, retries hole punching, and closes circuits
-// once a direct connection exists. libp2p itself tries hole punching only once per relayed connection, and never closes
-// redundant circuits.
+// time, or the time since the last answer if it is overdue, and addrs are the member's addresses. Improve leaves a slow
+// relay, retries hole punching, and closes circuits once a direct connection exists. libp2p itself tries hole punching
+// only once per relayed connection, and never closes redundant circuits.
 func (w *Manager) Improve(ctx context.Context, member peer.ID, addrs []ma.Multiaddr, rtt time.Duration, u *Upkeep) {
 	if w.cfg.Own == nil {
 		return
 	}
 	c, relay, _ := w.Path(member)
-	if wasBusy := u.wasBusy(c); relay == "" || rtt <= w.cfg.Timing.Slow || wasBusy {
+	if wasBusy := u.wasBusy(c); relay == "" || rtt <= w.cfg.Timing.Slow || wasBusy && rtt < MaxBusyRoundTrip {
 		u.slow = 0
 	} else if u.slow++; u.slow >= enoughFaults {
 		u.slow = 0
