@@ -55,6 +55,8 @@ type testNode struct {
 	leaked  int   // frames that were sent after that
 	disk    drive.Disk
 
+	tamper func(frame []byte) []byte // rewrites its frames of protocols.Sign; may be nil
+
 	approvals    []byte // its record of approvals
 	approvalsErr error  // what a write to that record returns
 }
@@ -87,6 +89,9 @@ func (n *testNode) SetMembers([]p2p.Member) error { return nil }
 func (n *testNode) Send(to protocols.NodeID, p protocols.Protocol, body []byte) bool {
 	var isMute bool
 	n.set(func() {
+		if p == protocols.Sign && n.tamper != nil {
+			body = n.tamper(body)
+		}
 		if isMute = n.isMute; n.broken {
 			n.leaked++
 		}

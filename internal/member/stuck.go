@@ -2,7 +2,6 @@ package member
 
 import (
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
@@ -58,7 +57,6 @@ func (w *debtWatch) stuck(t turn, waits []Wait) map[string][]module.MemberID {
 // debts returns who owes what in the work that the log has decided. Requests to sign create no debts, because honest
 // members may refuse them, and their proposer could then have those members blamed.
 func (v view) debts(waits []Wait) (debts []debt) {
-	signers, _ := findWait(waits, core.WaitSigners)
 	for _, w := range waits {
 		d, members := debt{reason: w.Reason}, w.Members
 		switch w.Reason {
@@ -66,8 +64,12 @@ func (v view) debts(waits []Wait) (debts []debt) {
 			if len(members) == 0 {
 				members = v.Replica.MissingVoters(keys.Name)
 			}
-		case keys.WaitKeyProof, wallet.WaitSignature, hub.WaitWills:
-			members = signers.Members
+		case keys.WaitKeyProof:
+			members = v.MissingSigners(keys.Name)
+		case wallet.WaitSignature:
+			members = v.MissingSigners(wallet.Name)
+		case hub.WaitWills:
+			members = v.MissingSigners(hub.Name)
 		case chain.WaitBehind, chain.WaitImport:
 			if members = v.Replica.MissingVoters(chain.Name); v.Bitcoin != nil {
 				d.height, _ = v.Bitcoin.Chain.Tip()

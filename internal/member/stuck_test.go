@@ -1,12 +1,15 @@
 package member
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/p2p"
 )
 
@@ -30,6 +33,49 @@ func TestStuckCeremonyNamesWhoOwesAStep(t *testing.T) {
 		f.pass()
 		f.pass()
 		f.wantDiagnoses(t, 0, "(.*\n)?WARNING a key ceremony is stuck without node3: the operator of node3 must")
+	})
+}
+
+// lose makes peers ignore the node's signing messages that have one of some prefixes. It changes their committee's
+// number, because a dropped frame would hold up all later messages.
+func (n *testNode) lose(prefixes ...string) {
+	n.set(func() {
+		n.tamper = func(frame []byte) []byte {
+			for _, prefix := range prefixes {
+				frame = bytes.ReplaceAll(frame, []byte("\x00\x00\x00\x01"+prefix), []byte("\x00\x00\x00\x09"+prefix))
+			}
+			return frame
+		}
+	})
+}
+
+// TestStuckTransactionNamesOnlyItsOwnSigners checks rule R10 beside a request to sign that waits for another member.
+func TestStuckTransactionNamesOnlyItsOwnSigners(t *testing.T) {
+	inBank(t, nil, func(cfg *loopConfig) {
+		cfg.Validator = func(context.Context, signer.Validate, string) signer.Verdict {
+			return signer.Verdict{Vote: signer.Approve}
+		}
+	}, func(t *testing.T, b *bank) {
+		b.fund(1_000_000)
+		b.each(b.founders, func(ctx context.Context, n *testNode) error {
+			_, err := n.Key(ctx, "key", nil)
+			return err
+		})
+		const ready, sign, partial = "\x01", "\x03", "\x04" // kinds of messages in package sign
+		b.nodes[1].lose(partial)
+		b.nodes[2].lose(sign, partial)
+		b.nodes[3].lose(sign, ready) // so node0's sessions consist of the other three
+		request, err := b.nodes[0].RequestSigning(b.context(), signer.RequestParams{
+			Key:      "key",
+			Payload:  signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)},
+			Deadline: time.Now().Add(10 * time.Minute).UnixMilli(),
+		})
+		b.must(err)
+		b.nodes[1].lose(partial + string(request.ID[:]))
+		b.payByAll(b.list("rent", 100_000))
+		b.pass()
+		b.pass()
+		b.wantDiagnoses(t, 0, "WARNING a transaction stays unsigned without node2: the operator of node2 must")
 	})
 }
 

@@ -183,6 +183,21 @@ func (s *sessions) waits() []module.Wait {
 	return waits
 }
 
+// MissingSigners returns, in order, the members whose partial signatures this member awaits as the coordinator of one
+// module's signing tasks.
+func (c *Core) MissingSigners(moduleName string) (missing []module.MemberID) {
+	if c.sessions == nil {
+		return nil
+	}
+	for _, t := range c.sessions.tasks {
+		if t.owner.name == moduleName && t.failure == "" {
+			missing = append(missing, t.missing...)
+		}
+	}
+	slices.Sort(missing)
+	return slices.Compact(missing)
+}
+
 // updateSessions gives the current committee its sessions if this node is a member, and lets them do what is due.
 func (c *Core) updateSessions(now protocols.Time, out *Effects) {
 	committee := c.Replica.Committee()
