@@ -10,6 +10,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 
 	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
 // followChain brings c.blocks up to date. It asks the node from the top down, and below a block that it knew already
@@ -78,6 +79,10 @@ func (c *Counter) search(ctx context.Context, f *logFile, hash chainhash.Hash) e
 	}
 	if err := c.moveWindow(ctx, f, end); err != nil {
 		return err
+	}
+	if len(c.window.sums) == 0 { // An answer is stored for good, and this one would pay nobody.
+		return hint.Add(publicError(fmt.Sprintf("no share up to block %d reaches --maxdiff", f.Height)),
+			"lower --maxdiff to ckpool's maxdiff, or give the reward a table with 'frostfed pool correct'")
 	}
 	return c.store(f.Height, hash, block.Transactions[0], c.byAddress(maxWeights))
 }

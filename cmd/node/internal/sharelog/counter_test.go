@@ -267,6 +267,17 @@ func TestDifficultyAboveMaxDiffStopsOnlyItsWindows(t *testing.T) {
 	r.wantWeights(hashOf(1), plainWeights(1))
 }
 
+func TestBlockGetsNoAnswerWhileNoShareReachesMaxDiff(t *testing.T) {
+	r := newRig(t, 100)
+	r.cfg.MaxDiff = 10
+	r.restart()
+	r.write(0, plain(0)+plain(1))
+	r.wantError(hashOf(1), "reaches --maxdiff")
+	r.cfg.MaxDiff = 1
+	r.restart()
+	r.wantWeights(hashOf(1), plainWeights(2))
+}
+
 func TestImpossibleSettingsAreRefused(t *testing.T) {
 	for _, pair := range [][2]float64{{2e4, 1e6}, {2e41, 1e6}, {0, 0}, {-1, -1}, {math.NaN(), 1}} {
 		if _, err := Open(Config{Window: pair[0], MaxDiff: pair[1]}); !strings.Contains(fmt.Sprint(err), "--window") {
