@@ -37,7 +37,8 @@ func (v Invitation) Fingerprint() (string, error) {
 }
 
 // Init makes the data folder of a new member with a fresh seed, and returns the member's card. The name has 1 to 32
-// ASCII letters, digits, underscores, dots and hyphens, and must be unique within the federation.
+// ASCII letters, digits, underscores, dots and hyphens, cannot begin with a dot or a hyphen, and must be unique within
+// the federation.
 //
 // Init never overwrites a seed: it returns [ErrInitialized] instead. Call [Backup] after Found or Join.
 func Init(cfg Config, name string) (Card, error) {

@@ -69,19 +69,25 @@ func HoldsBitcoin(charter *membership.Charter) bool {
 	return terms != nil || err != nil
 }
 
-// CheckCharter is [CheckNetwork] for the federation of a charter.
+// CheckCharter is [CheckNetwork] for the federation that a member already belongs to. The choice is made by then, so f
+// may name the charter's network even if the federation only signs.
 func CheckCharter(f config.File, charter *membership.Charter) error {
+	if f.Network == charter.Network {
+		return nil
+	}
 	return CheckNetwork(f, charter.Network, HoldsBitcoin(charter))
 }
 
-// CheckNetwork returns an error unless f names the federation's network. A federation that only signs needs none.
+// CheckNetwork returns an error unless f names the federation's network, or none if the federation only signs.
 func CheckNetwork(f config.File, network string, holdsBitcoin bool) error {
 	switch {
-	case f.Network == network, f.Network == "" && !holdsBitcoin:
+	case holdsBitcoin && f.Network == network, !holdsBitcoin && f.Network == "":
 		return nil
 	case !holdsBitcoin:
 		err := fmt.Errorf("%w: network is %q, but the federation only signs", config.ErrInvalid, f.Network)
-		return hint.Add(err, "remove network and the section [chain] from %s", config.Name)
+		return hint.Add(err, "to hold bitcoin, the first founder must start again with "+
+			"'frostfed init --dir NEW --name NAME --network %s'; "+
+			"to only sign, remove network and the section [chain] from %s", f.Network, config.Name)
 	}
 	err := fmt.Errorf("%w: network is %q, but the federation is on %q", config.ErrInvalid, f.Network, network)
 	return hint.Add(err, "set network = %q in %s, and name a Bitcoin node of that network", network, config.Name)

@@ -151,6 +151,9 @@ func runFounding(cmd *cobra.Command, a *cli.App, flags foundFlags) (err error) {
 	if err != nil {
 		return err
 	}
+	if file.Network == "" && flags.name != "" {
+		fmt.Fprintln(a.Err, onlySignsNote)
+	}
 	if old, err := datadir.Dir(dir).Charter(); err == nil && flags.charter == "" {
 		return cli.Hinted(fmt.Errorf("this member already belongs to the federation %s", old.Name),
 			"start it with '%s', or make another member with 'frostfed init --dir NEW'", a.Next("run"))
@@ -172,7 +175,7 @@ func runFounding(cmd *cobra.Command, a *cli.App, flags foundFlags) (err error) {
 		f.cfg.Chain = backend
 		if flags.name != "" && !cmd.Flags().Changed("birthday") {
 			if terms.Birthday, err = daemon.Birthday(ctx, backend); err != nil {
-				return cli.NotReady(err, bitcoinNodeHint+". To only sign, run 'frostfed init' without --network")
+				return cli.NotReady(err, bitcoinNodeHint+". To only sign, remove network and [chain] from that file")
 			}
 		}
 	}
@@ -241,7 +244,7 @@ func (f *foundRun) byCharter(ctx context.Context) error {
 		return err
 	}
 	view, err := viewCharter(charter)
-	if err := hint.Join(err, daemon.CheckCharter(f.file, charter)); err != nil {
+	if err := hint.Join(err, daemon.CheckNetwork(f.file, charter.Network, daemon.HoldsBitcoin(charter))); err != nil {
 		return err
 	}
 	if same, err := f.compare(ctx, view, "", "the same federation ID"); err != nil {

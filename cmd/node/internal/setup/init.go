@@ -23,6 +23,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
+// onlySignsNote is for an operator who has forgotten --network. Its advice works before and after a founding.
+const onlySignsNote = "frostfed: note: without --network, the federation only signs and can never have a wallet; " +
+	"to hold bitcoin, start again with 'frostfed init --dir NEW --name NAME --network NETWORK'"
+
 type initFlags struct {
 	name, network, metrics  string
 	port                    uint16
@@ -88,7 +92,7 @@ func initMember(cmd *cobra.Command, a *cli.App, f initFlags) error {
 		return err
 	}
 	if f.name == "" {
-		return cli.Usage(errors.New("--name is needed"), "frostfed init --name alice")
+		return cli.Usage(errors.New("--name is needed"), "add --name NAME")
 	}
 	file := f.file(a.Env("HOME"))
 	file.PublicNetwork = flaggedConsent(cmd)
@@ -126,6 +130,7 @@ func initMember(cmd *cobra.Command, a *cli.App, f initFlags) error {
 	who, node := f.name+" on "+f.network, describeLogin(file.Chain)
 	if f.network == "" {
 		who, node = f.name+", for a federation that only signs (no --network)", ""
+		fmt.Fprintln(a.Err, onlySignsNote)
 	}
 	return a.Show(result, func(w io.Writer) {
 		cli.Fields(w, [][2]string{
@@ -185,5 +190,5 @@ func describeLogin(c config.Chain) string {
 	case c.User != "":
 		return redact.URL(c.URL) + ", as " + c.User
 	}
-	return redact.URL(c.URL) + ", without a login; to hold bitcoin, set chain.cookie_file in " + config.Name
+	return redact.URL(c.URL) + ", without a login; set chain.cookie_file in " + config.Name
 }

@@ -65,7 +65,8 @@ JSON: members, committeeFingerprint; without --restored also charter, card, fing
 				return rejoin(a, daemon.Config(dir, file), invitation, yes)
 			}
 			view, err := viewCharter(invitation.Charter)
-			if err := hint.Join(err, daemon.CheckCharter(file, invitation.Charter)); err != nil {
+			networkErr := daemon.CheckNetwork(file, invitation.Charter.Network, daemon.HoldsBitcoin(invitation.Charter))
+			if err := hint.Join(err, networkErr); err != nil {
 				return err
 			}
 			card, err := renewCard(cmd.Context(), a, dir, file, phrase)
