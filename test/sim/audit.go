@@ -99,7 +99,7 @@ func (a *audit) record(event module.Event) {
 		a.addAttempt(event.Payment)
 	case wallet.StateChanged:
 		p := a.payments[event.Payment.ID-1]
-		p.state = event.Payment.State
+		p.state, p.height = event.Payment.State, event.Payment.Height
 		w.logf("slot %d: %v is %v", w.Entries()-1, p, p.state)
 	}
 }
@@ -251,6 +251,10 @@ func (n *Node) local(name string) module.Local { return n.Core.Replica.Local(n.N
 func (a *audit) blocksToFinality() (blocks int) {
 	for _, p := range a.payments {
 		if depth := max(p.conflictDepth(), p.cancellationDepth()); depth > 0 {
+			// The deepest conflict may be a double spend of a deposit, and W8 counts only the federation's outputs.
+			if p.state == wallet.Conflicted && p.height <= a.market.Height() {
+				depth = min(depth, int(a.market.Height()-p.height)+1)
+			}
 			blocks = max(blocks, chain.FinalDepth-depth)
 		}
 	}

@@ -31,6 +31,7 @@ type payment struct {
 	owner    string
 	conflict wire.OutPoint
 	state    wallet.State
+	height   bitcoin.Height // of the block on which the wallet bases state
 	attempts []*attempt
 
 	// begunAt is the height at its first attempt, and wait is the number of blocks until an attempt was first mined.
