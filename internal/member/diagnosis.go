@@ -63,6 +63,10 @@ func (r Report) Diagnose() []Diagnosis {
 // part, or if its waits say it best.
 func (r Report) diagnoseHalt() Diagnosis {
 	absent, reason := r.membersWhere(isAbsent), r.HealthWait.Reason
+	isAlone, reconnect := len(absent) > 1 && len(absent) == len(r.Members)-1, startDaemon
+	if isAlone {
+		reconnect = "you must check this machine's network, or {operators} must start the daemon"
+	}
 	switch {
 	case r.Role == RoleDeparted:
 		return r.word(levelWarning, "departed", "this node has left the federation, or was removed",
@@ -76,10 +80,9 @@ func (r Report) diagnoseHalt() Diagnosis {
 		return r.word(levelProblem, "restoring", "this member was restored, and nobody has sent it the log",
 			"the other operators must run their members; if none has a database, see 'frostfed rescue'")
 	case r.Role == RoleMember && r.Committee.Number == 0 && len(absent) > 0:
-		return r.word(levelWarning, "founders_missing", "the founding waits for {members}", startDaemon, absent...)
-	case reason == replica.WaitQuorum && len(absent) > 1 && len(absent) == len(r.Members)-1:
-		return r.word(levelProblem, replica.WaitQuorum, "no other member answers",
-			"you must check this machine's network, or {operators} must start the daemon", absent...)
+		return r.word(levelWarning, "founders_missing", "the founding waits for {members}", reconnect, absent...)
+	case reason == replica.WaitQuorum && isAlone:
+		return r.word(levelProblem, replica.WaitQuorum, "no other member answers", reconnect, absent...)
 	case reason == replica.WaitQuorum:
 		return r.word(levelProblem, replica.WaitQuorum, "too few members are online", startDaemon, absent...)
 	case reason == replica.WaitVoting:

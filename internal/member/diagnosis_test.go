@@ -125,7 +125,7 @@ func TestDiagnosisNamesTheRootCause(t *testing.T) {
 		},
 		"lone founder": {
 			isFounding: true, absent: "bcd", health: "quorum", waits: "not_voting",
-			want: "WARNING the founding waits for b, c and d",
+			want: "WARNING the founding waits for b, c and d: you must check this machine",
 		},
 		"a peer abstains": {
 			absent: "c", awaited: "bc", health: "command",

@@ -45,7 +45,8 @@ func explainHalt(reason string) error {
 	// A full disk leaves the file empty.
 	err := fmt.Errorf("the member has halted, because %s", cmp.Or(reason, frostfed.ErrDisk.Error()))
 	if reason == frostfed.ErrCloned.Error() {
-		return hint.Add(err, "stop that process for good, and rejoin: see Moving a member in docs/run/recover.md")
+		return hint.Add(err, "stop that process for good, and rejoin; if it is not yours, your secret seed is stolen: "+
+			"see Moving a member in docs/run/recover.md")
 	}
 	return hint.Add(err, "keep the data folder, and remove the cause before you start it: see docs/run/recover.md")
 }
