@@ -257,7 +257,7 @@ inline accept(t,i,j,v) {         /* j takes message (t,v) as coming from member 
 #else
 #ifdef COUNTDUP
 #define FWD(t,i,j) \
-	:: d_step { p[MI(t,i,j)] && rep[MI(t,i,j)] < 3 ->
+	:: d_step { p[MI(t,i,j)] && rep[MI(t,i,j)] < 3 -> \
 		rep[MI(t,i,j)]++; got[MI(t,i,j)] = 1; val(t,i); accept(t,i,j,w); w = 0 }
 #else
 #define FWD(t,i,j) \

@@ -95,6 +95,7 @@ func TestModel(t *testing.T) {
 	t.Run("rows", func(t *testing.T) {
 		for i, r := range rows {
 			if !r.quick && !level.AtLeast(level.Long) || r.heavy && !*heavy {
+				translate(t, t.TempDir(), r.flags) // Its switches select text that no other row may parse.
 				continue
 			}
 			t.Run(r.what, func(t *testing.T) {
@@ -232,11 +233,7 @@ var (
 // search builds and runs the verifier in dir.
 func search(t *testing.T, dir, flags, cc string, all bool) result {
 	t.Helper()
-	source, err := filepath.Abs("bracha.pml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	command(t, dir, "spin", append(strings.Fields(flags), "-a", source)...)
+	translate(t, dir, flags)
 	args := append([]string{"-O2", "-w", "-DSAFETY", "-DVECTORSZ=2048", "-DMEMLIM=8000", "-o", "pan", "pan.c"},
 		strings.Fields(cc)...)
 	if cc == "" {
@@ -304,4 +301,14 @@ func projection(t *testing.T, dir string) (reached, ends []string) {
 		}
 	}
 	return reached, ends
+}
+
+// translate writes the C source of the search for a variant of the model into dir.
+func translate(t *testing.T, dir, flags string) {
+	t.Helper()
+	source, err := filepath.Abs("bracha.pml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	command(t, dir, "spin", append(strings.Fields(flags), "-a", source)...)
 }
