@@ -54,6 +54,7 @@ func TestOperatorAnswersRequestsToSign(t *testing.T) {
 
 	p.logIn("alice", pb.Right_RIGHT_READ)
 	p.AwaitText("2 requests wait for you.", "This session may not read the request.", "dave has paused")
+	p.AwaitText("online, paused")
 	p.WantNoText("order 12", "Review and approve")
 
 	p.logIn("alice", pb.Right_RIGHT_ADMIN)

@@ -2,7 +2,7 @@
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { dateTime, pips, short } from '../format.js';
 import { call } from '../api.js';
-import { state } from './state.js';
+import { isPaused, state } from './state.js';
 import { badge, copyButton, enumText, facts, foreign, hex, idOf, mono, quoted, who } from './parts.js';
 import { closeButton, show } from './dialog.js';
 import { PATHS, answers, drawing, holdsUpLog, isSelf, mark, pathOf } from './routes.js';
@@ -22,6 +22,7 @@ function route(m) {
       ${seen ? html`<small>last seen ${dateTime(seen)}</small>` : ''}`;
   }
   if (holdsUpLog(m)) return html`<span class="bad">online, not voting</span>`;
+  if (isPaused(m)) return html`<span class="warn">online, paused</span>`;
   const ms = parseFloat(m.roundTrip) * 1000, time = isNaN(ms) ? '' : ms < 1 ? ', < 1 ms' : `, ${Math.round(ms)} ms`;
   return html`${m.forwarders.length ? html`through ${who(m.forwarders)}` : PATHS[pathOf(m)]}${time}`;
 }

@@ -1,13 +1,14 @@
 // How this member reaches the others, and a drawing of that. It does not know their other connections.
 import { html, svg } from '../../third_party/lit-html/lit-html.js';
-import { state } from './state.js';
+import { isPaused, state } from './state.js';
 import { enumText } from './parts.js';
 
 export const isSelf = m => m.name === state.status.self.name;
 export const answers = m => ['self', 'direct', 'forwarded'].includes(enumText(m.reachability));
 export const holdsUpLog = m => state.status.diagnoses.some(d => d.kind === 'not_voting' ? isSelf(m)
   : d.kind === 'stalled' && d.members.some(({ name }) => name === m.name));
-export const mark = m => m.role === 'ROLE_DEPARTED' ? '' : !answers(m) ? 'off' : holdsUpLog(m) ? 'idle' : 'on';
+export const mark = m => m.role === 'ROLE_DEPARTED' ? '' : !answers(m) ? 'off'
+  : holdsUpLog(m) || isPaused(m) ? 'idle' : 'on';
 
 export const PATHS = { direct: 'direct', relayed: 'by a relay', forwarded: 'through members' };
 export const pathOf = m => m.reachability === 'REACHABILITY_FORWARDED' ? 'forwarded'

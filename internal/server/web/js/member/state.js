@@ -24,7 +24,7 @@ export const state = {
 /** A stale page must not look healthy, so it shows a warning and disables its buttons. */
 export const isStale = () => state.failure !== null || Date.now() - state.loaded > STALE_MS;
 export const isMember = () => ['ROLE_MEMBER', 'ROLE_LEAVING'].includes(state.status.role);
-export const isPaused = () => state.status.pauses.some(p => p.member.name === state.status.self.name);
+export const isPaused = (m = state.status.self) => state.status.pauses.some(p => p.member.name === m.name);
 
 let onChange;
 let addressIsDue = true; // finding the address may take many calls, so only events trigger it
