@@ -243,7 +243,10 @@ func TestMemberThatAnswersLateKeepsItsConnectionWhileItSends(t *testing.T) {
 		if sendFor(4*maxPongWait, bob, alice); conn.IsClosed() {
 			t.Error("alice has closed the connection, although bob's frames arrive")
 		}
-		within(t, time.Minute, "alice closes the silent connection", conn.IsClosed)
+		// Bob must really fall silent, because his own pings are signs of life too.
+		internetOf(t).forget()
+		w.switchOff(1)
+		within(t, 16*time.Second, "alice gives up the silent connection", func() bool { return !alice.Peers()[0].Up })
 	})
 }
 
