@@ -132,17 +132,27 @@ func TestAbsurdOperationsHaltNeitherTheLogNorAPayout(t *testing.T) {
 	unknownKeys := Tactic{Name: "name unknown keys", command: func(a *agent, cmd *command) {
 		cmd.Ops = append(cmd.Ops, openOp(keys.Name, keys.RetireProposal(fmt.Sprint(keys.TreasuryPrefix, cmd.Seq+1))))
 	}}
-	w.Corrupt(w.Nodes[0], unknownKeys, Embezzle, MisreportFees, GrabAddresses, FlipVotes, KeepBusy)
-	w.DepositToNewAddress(w.Nodes[1], BTC)
 	isRefusedSpend := func(e replica.Ended) bool { return isSpend(e.Proposal) && e.Outcome == replica.Refused }
-	for round := 0; len(*skipped) == 0 || len(*reserved) < 3 || !slices.ContainsFunc(*ended, isRefusedSpend); round++ {
-		if round == 20 {
-			t.Fatalf("%d commands were skipped and %d addresses reserved; want both, and a refused spend",
-				len(*skipped), len(*reserved))
+	// The log skips most of what Embezzle draws, so that tactic alone may never cause a vote.
+	steal := Tactic{Name: "steal", command: func(_ *agent, cmd *command) {
+		if !slices.ContainsFunc(*ended, isRefusedSpend) {
+			thief := []bitcoin.Payee{{Script: market.Script("adversary"), Amount: BTC / 100}}
+			list := must(bitcoin.NewPayoutList(bitcoin.Regtest, "theft", thief))
+			cmd.Ops = append(cmd.Ops, openOp(treasury.Name, must(treasury.PayoutProposal(list, nil))))
 		}
+	}}
+	w.Corrupt(w.Nodes[0], unknownKeys, steal, Embezzle, MisreportFees, GrabAddresses, FlipVotes, KeepBusy)
+	w.DepositToNewAddress(w.Nodes[1], BTC)
+	for range 10 {
 		if blocks := wantPaid(t, w, w.Pay(2, BTC/10), w.Pay(1, BTC/10)); blocks > chain.SafeDepth {
 			t.Errorf("two lists took %d blocks, want at most %d", blocks, chain.SafeDepth)
 		}
+	}
+	if len(*skipped) == 0 || len(*reserved) < 3 {
+		t.Errorf("%d commands were skipped and %d addresses reserved, want both", len(*skipped), len(*reserved))
+	}
+	if !slices.ContainsFunc(*ended, isRefusedSpend) {
+		t.Error("the members have refused no spend")
 	}
 	w.Settle()
 }
