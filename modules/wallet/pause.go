@@ -19,9 +19,8 @@ const maxUnknownSpends = 16
 
 // Errors that explain why a member neither votes for spends nor signs them.
 var (
-	ErrPaused       = errors.New("wallet: this member is paused")
-	ErrUnknownSpend = errors.New("wallet: an unknown transaction has spent UTXOs")
-	ErrChainBehind  = errors.New("wallet: the state or this member's node is behind the chain")
+	ErrPaused       = errors.New("this member is paused")
+	ErrUnknownSpend = errors.New("an unknown transaction has spent UTXOs")
 )
 
 // An UnknownSpend is a transaction that spent UTXOs although neither the wallet nor their owner expected it (W10).
@@ -73,7 +72,7 @@ func (r *Reactor) DescribePause(member module.MemberID) (string, bool) {
 }
 
 // MaySpend returns why this member must neither vote for a spend nor sign one now, or nil. The error wraps
-// ErrUnknownSpend, ErrPaused or ErrChainBehind. Only local.Self is used, so any module's reactor may pass its Local.
+// ErrUnknownSpend, ErrPaused or [chain.ErrNotReady]. Only local.Self is used, so any reactor may pass its Local.
 func (r *Reactor) MaySpend(local module.Local) error {
 	if err := r.module.checkUnknownSpends(); err != nil {
 		return err
@@ -85,13 +84,8 @@ func (r *Reactor) MaySpend(local module.Local) error {
 }
 
 // MaySpendExempt is like MaySpend, but for a payment with Terms.Exempt, to which pauses do not apply. The error wraps
-// ErrChainBehind.
-func (r *Reactor) MaySpendExempt() error {
-	if err := r.cfg.Chain.Ready(); err != nil {
-		return fmt.Errorf("%w: %w", ErrChainBehind, err)
-	}
-	return nil
-}
+// [chain.ErrNotReady].
+func (r *Reactor) MaySpendExempt() error { return r.cfg.Chain.Ready() }
 
 func (r *Reactor) maySign(local module.Local, p Payment) error {
 	if p.ignoresPauses() {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -124,7 +125,7 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 	case refusal != nil:
 		return r.refusalWait(local, refusal)
 	case !r.cfg.Chain.AtTip():
-		return r.refusalWait(local, ErrChainBehind)
+		return r.refusalWait(local, chain.ErrNotReady)
 	default:
 		until += fmt.Sprintf(", or %d members vote for the fee bump", local.Committee().Threshold())
 		return r.membersWait(local, WaitUnconfirmed, until, p.ignoresPauses())
@@ -140,7 +141,7 @@ func (r *Reactor) refusalWait(local module.Local, err error) module.Wait {
 	case errors.Is(err, ErrPaused):
 		return r.membersWait(local, WaitSignature, "this member ends its pause, or enough other members sign", false)
 	}
-	return module.Wait{Reason: WaitChainBehind, Until: "the state has read the blocks: " + err.Error()}
+	return module.Wait{Reason: WaitChainBehind, Until: fmt.Sprintf("this member may spend again (%v)", err)}
 }
 
 // membersWait returns a wait with the given reason and text. Unless isExempt is set, the wait also lists the paused
