@@ -75,7 +75,7 @@ func TestStuckTransactionNamesOnlyItsOwnSigners(t *testing.T) {
 		b.payByAll(b.list("rent", 100_000))
 		b.pass()
 		b.pass()
-		b.wantDiagnoses(t, 0, "WARNING a transaction stays unsigned without node2: the operator of node2 must")
+		b.wantDiagnoses(t, 0, "WARNING a transaction stays unsigned without node2 and node3: the operators of")
 	})
 }
 

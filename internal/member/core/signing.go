@@ -46,10 +46,9 @@ type sessions struct {
 // A task is a module.SigningTask that a reactor lists.
 type task struct {
 	owner   *reactor
-	listed  uint64            // sessions.updates when the owner last listed it
-	started bool              // whether the machine has been told to sign it
-	failure string            // why the machine has given up; empty if it has not
-	missing []module.MemberID // the signers that the newest session of this coordinator waits for
+	listed  uint64 // sessions.updates when the owner last listed it
+	started bool   // whether the machine has been told to sign it
+	failure string // why the machine has given up; empty if it has not
 }
 
 type signEffects = protocols.Effects[sign.Event]
@@ -152,7 +151,7 @@ func (s *sessions) waits() []module.Wait {
 	var noShare, running int
 	missing := make(map[module.MemberID]bool)
 	failures := make(map[string]bool)
-	for _, t := range s.tasks {
+	for id, t := range s.tasks {
 		switch {
 		case !t.started:
 			noShare++
@@ -160,8 +159,8 @@ func (s *sessions) waits() []module.Wait {
 			failures[t.failure] = true
 		default:
 			running++
-			for _, id := range t.missing {
-				missing[id] = true
+			for _, member := range s.machine.Awaited(id) {
+				missing[member] = true
 			}
 		}
 	}
@@ -183,15 +182,14 @@ func (s *sessions) waits() []module.Wait {
 	return waits
 }
 
-// MissingSigners returns, in order, the members whose partial signatures this member awaits as the coordinator of one
-// module's signing tasks.
+// MissingSigners returns, in order, the members that hold up one module's signing tasks; see [sign.Machine.Awaited].
 func (c *Core) MissingSigners(moduleName string) (missing []module.MemberID) {
 	if c.sessions == nil {
 		return nil
 	}
-	for _, t := range c.sessions.tasks {
+	for id, t := range c.sessions.tasks {
 		if t.owner.name == moduleName && t.failure == "" {
-			missing = append(missing, t.missing...)
+			missing = append(missing, c.sessions.machine.Awaited(id)...)
 		}
 	}
 	slices.Sort(missing)
@@ -261,10 +259,6 @@ func (c *Core) fromSessions(now protocols.Time, fx signEffects, out *Effects) {
 				r := t.owner
 				c.fromReactor(now, r, r.signer.Signed(r.local(now), event.Request, event.Signatures), out)
 				c.Replica.Refresh(now)
-			}
-		case sign.Progress:
-			if t := s.tasks[event.Request]; t != nil {
-				t.missing = event.Waiting
 			}
 		case sign.Failed:
 			if t := s.tasks[event.Request]; t != nil {

@@ -28,6 +28,28 @@ func (b *batch) pending(signerID int) bool {
 	return s != nil && s.answers[s.position(signerID)] == nil
 }
 
+// Awaited returns the members that owe this member an approval, nonces or partial signatures for a request, in the
+// order of their signer IDs. Only a coordinator receives those, so the result is empty until it is this member's turn.
+func (m *Machine) Awaited(request [32]byte) (members []protocols.NodeID) {
+	r := m.requests[request]
+	if r == nil {
+		return nil
+	}
+	for signerID, member := range r.key.members {
+		if slices.ContainsFunc(r.batches, func(b *batch) bool { return b.awaits(signerID) }) {
+			members = append(members, m.peers[member].id)
+		}
+	}
+	return members
+}
+
+func (b *batch) awaits(signerID int) bool {
+	if b.closed || !b.states[b.key.self].approves {
+		return false
+	}
+	return !b.states[signerID].approves || b.states[signerID].needed || b.pending(signerID)
+}
+
 // reliable reports whether a participant is worth waiting for: it is reachable, and neither faulty nor excluded.
 func (m *Machine) reliable(b *batch, signerID int) bool {
 	p := m.peers[b.key.members[signerID]]

@@ -340,3 +340,22 @@ func TestTraffic(t *testing.T) {
 		}
 	}
 }
+
+// Every member that signs learns who holds up a request, whichever step is missing.
+func TestAwaitedNamesWhoOwesAStep(t *testing.T) {
+	for step, withhold := range map[string]func(*message) bool{
+		"approval":          func(*message) bool { return true },
+		"nonces":            func(msg *message) bool { msg.list = nil; return msg.kind != kindReady },
+		"partial signature": func(msg *message) bool { return msg.kind != kindReady },
+	} {
+		w, id := newWorld(t, 4, 3, 3, nil), reqID(1)
+		w.nodes[2].tamper = func(_ int, msg *message) []*message { return slices.DeleteFunc([]*message{msg}, withhold) }
+		w.approveAll(id, w.items(1))
+		w.Run(60_000)
+		for i, nd := range w.nodes[:2] {
+			if got := nd.M.Awaited(id); !slices.Equal(got, []protocols.NodeID{name(2)}) {
+				t.Errorf("without the %s of %s, member %d awaits %v", step, name(2), i, got)
+			}
+		}
+	}
+}

@@ -30,7 +30,7 @@ type Config struct {
 // ErrConfig is wrapped by every error of New.
 var ErrConfig = errors.New("sign: invalid config")
 
-// An Event is [Signed], [Progress], [Failed] or [Wanted].
+// An Event is [Signed], [Opened], [Failed] or [Wanted].
 type Event interface{ event() }
 
 // Signed reports that a request is complete. It has one signature for each item, verified under the key and the message
@@ -40,13 +40,8 @@ type Signed struct {
 	Signatures [][]byte
 }
 
-// Progress reports on a session that this member coordinates.
-type Progress struct {
-	Request    [32]byte
-	Session    int                // counts from 1 within the request
-	Have, Need int                // the number of partial signatures received, and the threshold t
-	Waiting    []protocols.NodeID // signers of the session that have not answered
-}
+// Opened reports that this member, as a coordinator, has asked t signers for their partial signatures.
+type Opened struct{ Request [32]byte }
 
 // Failed reports that this member cannot get the request signed at present. Another member may still succeed.
 type Failed struct {
@@ -71,10 +66,10 @@ type Wanted struct {
 	first   int // index of the first item of the batch
 }
 
-func (Signed) event()   {}
-func (Progress) event() {}
-func (Failed) event()   {}
-func (Wanted) event()   {}
+func (Signed) event() {}
+func (Opened) event() {}
+func (Failed) event() {}
+func (Wanted) event() {}
 
 // Kinds of Fault that this package reports. FaultBadPartial always has a proof, which [VerifyProof] checks. The other
 // faults cannot be proved to a third party.

@@ -18,7 +18,6 @@ type request struct {
 	sigs     [][]byte // by item; filled in as batches are signed
 	batches  []*batch
 	left     int            // the number of batches that are not signed yet
-	sessions int            // the number of sessions that this member has opened
 	excluded map[int]string // participants that this member no longer selects, each with a Reason constant
 	failed   bool           // Failed has been emitted
 }

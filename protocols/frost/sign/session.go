@@ -9,7 +9,6 @@ import (
 
 // A session is one attempt to sign a batch with exactly t signers.
 type session struct {
-	number    int // counts from 1 within the request
 	signers   []int
 	publics   [][][]byte // public nonces, by position among the signers and then by item
 	aggNonces [][]byte   // by item
@@ -36,9 +35,8 @@ func (m *Machine) abandon(b *batch, s *session) {
 
 // start opens a session, which consumes the signers' public nonces.
 func (m *Machine) start(fx *effects, b *batch, signers []int) {
-	b.sessions++
 	t := len(signers)
-	s := &session{number: b.sessions, signers: slices.Sorted(slices.Values(signers)), answers: make([]*message, t),
+	s := &session{signers: slices.Sorted(slices.Values(signers)), answers: make([]*message, t),
 		checked: make([]bool, t), started: m.now}
 	for _, i := range s.signers {
 		state := &b.states[i]
@@ -72,7 +70,7 @@ func (m *Machine) start(fx *effects, b *batch, signers []int) {
 			return
 		}
 		s.aggNonces, s.signings = r.aggNonces, r.signings
-		m.progress(fx, b, s)
+		fx.Out = append(fx.Out, Opened{b.id})
 		for pos, i := range s.signers {
 			s.asks = append(s.asks, &message{
 				kind: kindSign, batch: b.name, ref: noncesHash(s.publics[pos]), signers: s.signers, list: s.aggNonces,
@@ -114,7 +112,6 @@ func (m *Machine) onPSig(fx *effects, b *batch, from int, msg *message) {
 		return
 	}
 	s.answers[s.position(from)] = msg
-	m.progress(fx, b, s)
 	if s.answered() && slices.Contains(b.live, s) {
 		m.complete(fx, b, s)
 	}
@@ -189,17 +186,4 @@ func (m *Machine) accuse(fx *effects, b *batch, s *session, pos int) {
 	signer.faulty = true
 	proof := encodeProof(b.key.info, st.encode(), answer.attestation)
 	m.convict(fx, b, signerID, FaultBadPartial, "partial signature does not verify", proof)
-}
-
-func (m *Machine) progress(fx *effects, b *batch, s *session) {
-	var waiting []protocols.NodeID
-	for pos, i := range s.signers {
-		if s.answers[pos] == nil {
-			waiting = append(waiting, m.peers[b.key.members[i]].id)
-		}
-	}
-	fx.Out = append(fx.Out, Progress{
-		Request: b.id, Session: s.number,
-		Have: len(s.signers) - len(waiting), Need: len(s.signers), Waiting: waiting,
-	})
 }

@@ -182,8 +182,8 @@ func (w *world) event(i int, ev Event) {
 		w.Do(i, nd.M.SendSignatures(w.Now, ev, nd.signed[ev.Request]))
 	case Failed:
 		nd.failed[ev.Request] = ev.Reason
-	case Progress:
-		nd.sessions[ev.Request] = max(nd.sessions[ev.Request], ev.Session)
+	case Opened:
+		nd.sessions[ev.Request]++
 	}
 }
 
