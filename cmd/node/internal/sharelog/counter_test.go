@@ -338,6 +338,18 @@ func TestLongLinesNeitherStopNorSkewTheCount(t *testing.T) {
 	r.wantWeights(hashOf(6), plainWeights(60))
 }
 
+// For a share of an unknown job, ckpool reads the present job twice without a lock: for the line, and for the file's
+// name. Such shares cost no work, so a miner can send them until the job changes in between.
+func TestShareOfAnUnknownJobInTheNextFileStopsNothing(t *testing.T) {
+	unhashed := strings.NewReplacer(hashOf(0).String(), "", jobText(0), jobText(1))
+	for _, login := range []string{"a", strings.Repeat("a", maxLine)} {
+		r := newRig(t, 9)
+		r.write(1, plain(1))
+		r.write(2, unhashed.Replace(line(0, login, -1, false))+plain(2))
+		r.wantWeights(hashOf(2), plainWeights(2))
+	}
+}
+
 func TestCopiedFileDoesNotCountTwice(t *testing.T) {
 	for reason, copied := range map[string]job{"repeats": {2, firstJob}, "not a share of that job": {1, firstJob + 1}} {
 		r := newRig(t, 9)

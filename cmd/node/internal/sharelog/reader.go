@@ -114,7 +114,10 @@ func (p *splitter) split(text []byte) bool {
 		switch {
 		case p.unfinished > 0 && !bytes.HasPrefix(piece, []byte(lineStart)):
 			continue
-		case !bytes.HasPrefix(piece, p.start):
+		case !bytes.HasPrefix(piece, []byte(lineStart)):
+			return false
+		case !bytes.HasPrefix(piece, p.start) && hashIn(piece) != nil:
+			// A line without a hash earns nothing, and ckpool can put it into the next job's file.
 			return false
 		case len(piece) >= maxLine && piece[maxLine-1] != '\n':
 			p.shares = append(p.shares, share{hash: hashIn(piece[:maxLine])})
