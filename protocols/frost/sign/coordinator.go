@@ -28,8 +28,9 @@ func (b *batch) pending(signerID int) bool {
 	return s != nil && s.answers[s.position(signerID)] == nil
 }
 
-// Awaited returns the members that owe this member an approval, nonces or partial signatures for a request, in the
-// order of their signer IDs. Only a coordinator receives those, so the result is empty until it is this member's turn.
+// Awaited returns the members that owe this member a valid approval, nonces or partial signatures for a request. Only
+// a coordinator receives those, so the result is empty until it is this member's turn. It is a hint and no proof,
+// because [Machine.Cancel] forgets approvals.
 func (m *Machine) Awaited(request [32]byte) (members []protocols.NodeID) {
 	r := m.requests[request]
 	if r == nil {
@@ -47,7 +48,13 @@ func (b *batch) awaits(signerID int) bool {
 	if b.closed || !b.states[b.key.self].approves {
 		return false
 	}
-	return !b.states[signerID].approves || b.states[signerID].needed || b.pending(signerID)
+	return !b.eligible(signerID) || b.states[signerID].needed || b.pending(signerID)
+}
+
+// eligible reports whether a participant approves, and may be selected for a session.
+func (b *batch) eligible(signerID int) bool {
+	state := &b.states[signerID]
+	return state.approves && b.key.usable(signerID) && b.excluded[signerID] == "" && state.nonceLosses <= maxNonceLosses
 }
 
 // reliable reports whether a participant is worth waiting for: it is reachable, and neither faulty nor excluded.
@@ -139,8 +146,7 @@ func (m *Machine) candidates(b *batch) (ready, others []int) {
 	for i := range b.states {
 		state := &b.states[i]
 		switch {
-		case !state.approves || !b.key.usable(i) || b.excluded[i] != "" ||
-			state.nonceLosses > maxNonceLosses || b.pending(i):
+		case !b.eligible(i) || b.pending(i):
 		case state.publics != nil && state.session == nil:
 			ready = append(ready, i)
 		default:

@@ -344,8 +344,12 @@ func TestTraffic(t *testing.T) {
 // Every member that signs learns who holds up a request, whichever step is missing.
 func TestAwaitedNamesWhoOwesAStep(t *testing.T) {
 	for step, withhold := range map[string]func(*message) bool{
-		"approval":          func(*message) bool { return true },
-		"nonces":            func(msg *message) bool { msg.list = nil; return msg.kind != kindReady },
+		"approval": func(*message) bool { return true },
+		"nonces":   func(msg *message) bool { msg.list = nil; return msg.kind != kindReady },
+		"right digest": func(msg *message) bool {
+			msg.digest[0] ^= byte(len(msg.list)) // so it approves first, and is excluded when it sends nonces
+			return msg.kind != kindReady
+		},
 		"partial signature": func(msg *message) bool { return msg.kind != kindReady },
 	} {
 		w, id := newWorld(t, 4, 3, 3, nil), reqID(1)
