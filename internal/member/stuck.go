@@ -1,6 +1,8 @@
 package member
 
 import (
+	"slices"
+
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
@@ -21,6 +23,7 @@ type debt struct {
 	reason string
 	member module.MemberID
 	height bitcoin.Height // the state's tip if the step is the next block, so that each block counts as progress
+	task   module.Hash    // the signing task if the step is a signature, for the same reason
 }
 
 // A debtWatch tells work that is stuck from work in progress (R10). It only changes the status. Only sample writes it.
@@ -57,6 +60,7 @@ func (w *debtWatch) stuck(t turn, waits []Wait) map[string][]module.MemberID {
 // debts returns who owes what in the work that the log has decided. Requests to sign create no debts, because honest
 // members may refuse them, and their proposer could then have those members blamed.
 func (v view) debts(waits []Wait) (debts []debt) {
+	var paused []module.MemberID
 	for _, w := range waits {
 		d, members := debt{reason: w.Reason}, w.Members
 		switch w.Reason {
@@ -64,12 +68,9 @@ func (v view) debts(waits []Wait) (debts []debt) {
 			if len(members) == 0 {
 				members = v.Replica.MissingVoters(keys.Name)
 			}
-		case keys.WaitKeyProof:
-			members = v.MissingSigners(keys.Name)
 		case wallet.WaitSignature:
-			members = v.MissingSigners(wallet.Name)
-		case hub.WaitWills:
-			members = v.MissingSigners(hub.Name)
+			paused = append(paused, members...) // a pause has its own diagnosis
+			continue
 		case chain.WaitBehind, chain.WaitImport:
 			if members = v.Replica.MissingVoters(chain.Name); v.Bitcoin != nil {
 				d.height, _ = v.Bitcoin.Chain.Tip()
@@ -82,6 +83,21 @@ func (v view) debts(waits []Wait) (debts []debt) {
 		}
 		for _, d.member = range members {
 			debts = append(debts, d)
+		}
+	}
+	return slices.Concat(debts,
+		v.signingDebts(keys.WaitKeyProof, keys.Name, nil),
+		v.signingDebts(wallet.WaitSignature, wallet.Name, paused),
+		v.signingDebts(hub.WaitWills, hub.Name, nil))
+}
+
+// signingDebts returns the debts in the signing tasks of a module, except those of the excused members.
+func (v view) signingDebts(reason, moduleName string, excused []module.MemberID) (debts []debt) {
+	for task, members := range v.MissingSigners(moduleName) {
+		for _, member := range members {
+			if !slices.Contains(excused, member) {
+				debts = append(debts, debt{reason: reason, member: member, task: task})
+			}
 		}
 	}
 	return debts

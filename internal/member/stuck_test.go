@@ -76,6 +76,9 @@ func TestStuckTransactionNamesOnlyItsOwnSigners(t *testing.T) {
 		b.pass()
 		b.pass()
 		b.wantDiagnoses(t, 0, "WARNING a transaction stays unsigned without node2 and node3: the operators of")
+		b.must(b.nodes[3].Pause(b.context(), "audit"))
+		b.pass()
+		b.wantDiagnoses(t, 0, "WARNING with node3 paused.*\nWARNING a transaction stays unsigned without node2: ")
 	})
 }
 

@@ -182,18 +182,18 @@ func (s *sessions) waits() []module.Wait {
 	return waits
 }
 
-// MissingSigners returns, in order, the members that hold up one module's signing tasks; see [sign.Machine.Awaited].
-func (c *Core) MissingSigners(moduleName string) (missing []module.MemberID) {
+// MissingSigners returns who holds up each signing task of a module; see [sign.Machine.Awaited].
+func (c *Core) MissingSigners(moduleName string) map[module.Hash][]module.MemberID {
 	if c.sessions == nil {
 		return nil
 	}
+	missing := make(map[module.Hash][]module.MemberID)
 	for id, t := range c.sessions.tasks {
 		if t.owner.name == moduleName && t.failure == "" {
-			missing = append(missing, c.sessions.machine.Awaited(id)...)
+			missing[id] = c.sessions.machine.Awaited(id)
 		}
 	}
-	slices.Sort(missing)
-	return slices.Compact(missing)
+	return missing
 }
 
 // updateSessions gives the current committee its sessions if this node is a member, and lets them do what is due.
