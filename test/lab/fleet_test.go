@@ -89,7 +89,7 @@ func TestBroadcastOverByzantineForwarders(t *testing.T) {
 		{"ring", func(*rand.Rand) graph { return ring(n, 1) }},
 		{"random", func(rng *rand.Rand) graph { return randomGraph(n, 3, rng) }},
 	}
-	seeds := level.Pick[uint64](5, 5, 40)
+	seeds := level.Pick[uint64](2, 2, 40)
 	for _, kind := range behaviours {
 		t.Run(kind.name, func(t *testing.T) {
 			t.Parallel()

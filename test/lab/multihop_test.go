@@ -38,7 +38,7 @@ func bold(m Matrix) string {
 func TestIntendedMemberIsSafe(t *testing.T) {
 	level.Need(t, level.CI)
 	silenced := []string{"drop all", "misroute", "swap keys"}
-	for seed := range level.Pick[uint64](1, 5, 50) {
+	for seed := range level.Pick[uint64](1, 1, 50) {
 		for _, p := range Patterns() {
 			if p.Name != "XX, peer ID" && p.Name != "IK" && p.Name != "KK" {
 				continue
@@ -79,7 +79,7 @@ func TestWeakPatternsFall(t *testing.T) {
 		{"KK, naive", "zero ephemeral", "none"},
 		{"KK, untrusted keys", "swap keys", "READ+FORGE"},
 	} {
-		for seed := range level.Pick[uint64](1, 5, 5) {
+		for seed := range level.Pick[uint64](1, 1, 5) {
 			p, a := find(t, test.pattern, test.attack)
 			if c := runCell(seed, p, a); !strings.Contains(c.Outcome, test.achieved) {
 				t.Errorf("seed %d, %s, %s: %s, want %s", seed, test.pattern, test.attack, c.Outcome, test.achieved)

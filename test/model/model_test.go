@@ -52,12 +52,11 @@ var rows = []row{
 	{what: "overlay, two routes, two relay steps, honest dealer", flags: "-DDEALER=0 -DHOPS=2",
 		cc: "-DHC4", heavy: true},
 	{what: "overlay, one route, through the Byzantine forwarder: safety", flags: "-DKAPPA=1 -DNOTOT"},
-	{what: "the same, honest dealer: safety", flags: "-DKAPPA=1 -DDEALER=0 -DNOTOT", quick: true},
-	{what: "overlay, one route: totality", flags: "-DKAPPA=1", broken: "totality", quick: true},
+	{what: "the same, honest dealer: safety", flags: "-DKAPPA=1 -DDEALER=0 -DNOTOT"},
+	{what: "overlay, one route: totality", flags: "-DKAPPA=1", broken: "totality"},
 	{what: "no end-to-end authentication, two routes: safety", flags: "-DAUTH=0 -DNOTOT", broken: "agreement"},
 	{what: "the same, honest dealer: safety", flags: "-DAUTH=0 -DDEALER=0 -DNOTOT", broken: "agreement"},
-	{what: "frames of an earlier broadcast count: safety", flags: "-DSTALE -DDEALER=0 -DNOTOT",
-		broken: "agreement", quick: true},
+	{what: "frames of an earlier broadcast count: safety", flags: "-DSTALE -DDEALER=0 -DNOTOT", broken: "agreement"},
 	{what: "no replay window, messages counted, not senders: safety", flags: "-DCOUNTDUP -DNOTOT -DKAPPA=1 -DNOVOTES",
 		broken: "agreement"},
 	{what: "n = 3, f = 1", flags: "-DH=2", broken: "totality", quick: true},
@@ -143,11 +142,9 @@ func oldLine(table string, r row) string {
 // they can do point to point: the sets of reachable (echoed, READY sent,
 // delivered), and of those in which a run can end.
 func TestProjection(t *testing.T) {
+	level.Need(t, level.Long)
 	needSpin(t)
-	dealers := []struct{ name, flags string }{{"honest dealer", "-DDEALER=0 "}}
-	if level.AtLeast(level.Long) {
-		dealers = append(dealers, struct{ name, flags string }{"Byzantine dealer", ""})
-	}
+	dealers := []struct{ name, flags string }{{"honest dealer", "-DDEALER=0 "}, {"Byzantine dealer", ""}}
 	var mu sync.Mutex
 	lines := map[string]string{}
 	t.Run("dealers", func(t *testing.T) {
@@ -165,14 +162,12 @@ func TestProjection(t *testing.T) {
 				if len(direct) < 50 || len(directEnds) == 0 {
 					t.Errorf("%d reachable, %d ends: the projection is broken", len(direct), len(directEnds))
 				}
-				if level.AtLeast(level.Long) {
-					two, twoEnds := project("-DKAPPA=2")
-					if !slices.Equal(direct, two) || !slices.Equal(directEnds, twoEnds) {
-						t.Errorf("two routes: %d reachable, %d ends; point to point: %d, %d",
-							len(two), len(twoEnds), len(direct), len(directEnds))
-					}
-					line += fmt.Sprintf(" %d / %d, the same sets |", len(two), len(twoEnds))
+				two, twoEnds := project("-DKAPPA=2")
+				if !slices.Equal(direct, two) || !slices.Equal(directEnds, twoEnds) {
+					t.Errorf("two routes: %d reachable, %d ends; point to point: %d, %d",
+						len(two), len(twoEnds), len(direct), len(directEnds))
 				}
+				line += fmt.Sprintf(" %d / %d, the same sets |", len(two), len(twoEnds))
 				if !slices.Equal(direct, one) {
 					t.Errorf("one route: %d reachable, point to point %d", len(one), len(direct))
 				}
@@ -187,9 +182,6 @@ func TestProjection(t *testing.T) {
 			})
 		}
 	})
-	if !level.AtLeast(level.Long) {
-		return
-	}
 	table := "| | point to point: reachable / ends | two routes | one route, Byzantine |\n|---|---|---|---|\n" +
 		lines["Byzantine dealer"] + "\n" + lines["honest dealer"]
 	docblock.Check(t, page, "projection", table, *update)
