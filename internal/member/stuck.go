@@ -60,7 +60,7 @@ func (w *debtWatch) stuck(t turn, waits []Wait) map[string][]module.MemberID {
 // debts returns who owes what in the work that the log has decided. Requests to sign create no debts, because honest
 // members may refuse them, and their proposer could then have those members blamed.
 func (v view) debts(waits []Wait) (debts []debt) {
-	var paused []module.MemberID
+	var excused []module.MemberID
 	for _, w := range waits {
 		d, members := debt{reason: w.Reason}, w.Members
 		switch w.Reason {
@@ -69,7 +69,11 @@ func (v view) debts(waits []Wait) (debts []debt) {
 				members = v.Replica.MissingVoters(keys.Name)
 			}
 		case wallet.WaitSignature:
-			paused = append(paused, members...) // a pause has its own diagnosis
+			// These members are paused, which has its own diagnosis. If too few remain to sign, no other is at fault.
+			if c := v.Replica.Committee(); len(c.Members)-len(members) < c.Threshold() {
+				members = c.Members
+			}
+			excused = append(excused, members...)
 			continue
 		case chain.WaitBehind, chain.WaitImport:
 			if members = v.Replica.MissingVoters(chain.Name); v.Bitcoin != nil {
@@ -87,7 +91,7 @@ func (v view) debts(waits []Wait) (debts []debt) {
 	}
 	return slices.Concat(debts,
 		v.signingDebts(keys.WaitKeyProof, keys.Name, nil),
-		v.signingDebts(wallet.WaitSignature, wallet.Name, paused),
+		v.signingDebts(wallet.WaitSignature, wallet.Name, excused),
 		v.signingDebts(hub.WaitWills, hub.Name, nil))
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/p2p"
 )
 
@@ -36,6 +37,9 @@ func TestStuckCeremonyNamesWhoOwesAStep(t *testing.T) {
 	})
 }
 
+// Kinds of messages in package sign.
+const kindReady, kindSign, kindPartial = "\x01", "\x03", "\x04"
+
 // lose makes peers ignore the node's signing messages that have one of some prefixes. It changes their committee's
 // number, because a dropped frame would hold up all later messages.
 func (n *testNode) lose(prefixes ...string) {
@@ -61,17 +65,16 @@ func TestStuckTransactionNamesOnlyItsOwnSigners(t *testing.T) {
 			_, err := n.Key(ctx, "key", nil)
 			return err
 		})
-		const ready, sign, partial = "\x01", "\x03", "\x04" // kinds of messages in package sign
-		b.nodes[1].lose(partial)
-		b.nodes[2].lose(sign, partial)
-		b.nodes[3].lose(sign, ready) // so node0's sessions consist of the other three
+		b.nodes[1].lose(kindPartial)
+		b.nodes[2].lose(kindSign, kindPartial)
+		b.nodes[3].lose(kindSign, kindReady) // so node0's sessions consist of the other three
 		request, err := b.nodes[0].RequestSigning(b.context(), signer.RequestParams{
 			Key:      "key",
 			Payload:  signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)},
 			Deadline: time.Now().Add(10 * time.Minute).UnixMilli(),
 		})
 		b.must(err)
-		b.nodes[1].lose(partial + string(request.ID[:]))
+		b.nodes[1].lose(kindPartial + string(request.ID[:]))
 		b.payByAll(b.list("rent", 100_000))
 		b.pass()
 		b.pass()
@@ -79,6 +82,36 @@ func TestStuckTransactionNamesOnlyItsOwnSigners(t *testing.T) {
 		b.must(b.nodes[3].Pause(b.context(), "audit"))
 		b.pass()
 		b.wantDiagnoses(t, 0, "WARNING with node3 paused.*\nWARNING a transaction stays unsigned without node2: ")
+	})
+}
+
+// TestPausesThatStopSigningBlameNobodyElse checks rule R10 at members that forgot each other's approvals in a pause.
+func TestPausesThatStopSigningBlameNobodyElse(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		b.fund(1_000_000)
+		for _, n := range b.founders[2:] {
+			n.lose(kindReady, kindSign) // so that the payout is still unsigned when they pause
+		}
+		b.payByAll(b.list("rent", 100_000))
+		b.pass()
+		for _, n := range b.founders[2:] {
+			b.must(n.Pause(b.context(), "audit"))
+			n.lose()
+		}
+		for _, n := range b.founders[:2] {
+			b.pass()
+			b.must(n.Pause(b.context(), "audit"))
+			b.must(n.Resume(b.context()))
+		}
+		b.pass()
+		b.pass()
+		for node := range 2 {
+			b.wantDiagnoses(t, node, "PROBLEM too few members sign, with node2 and node3 paused.*(\nOK .*)*")
+		}
+		b.must(b.nodes[2].Resume(b.context()))
+		b.pass()
+		b.mine(6)
+		b.wantPayout("rent", treasury.Confirmed, 100_000)
 	})
 }
 
