@@ -25,9 +25,9 @@ const (
 // property.
 func TestAgreementModelHolds(t *testing.T) {
 	needSpin(t)
-	searches := []string{threeRounds, twoRounds + " -DSWITCH -DRESTORE", withBoth}
+	searches := []string{twoRounds + " -DSWITCH -DRESTORE", withBoth}
 	if level.AtLeast(level.Long) {
-		searches = append(searches, "-DSLOTS=3 -DROUNDS=1 -DSWITCH")
+		searches = append(searches, threeRounds, "-DSLOTS=3 -DROUNDS=1 -DSWITCH")
 	}
 	for _, bounds := range searches {
 		t.Run(bounds, func(t *testing.T) {
@@ -41,6 +41,7 @@ func TestAgreementModelHolds(t *testing.T) {
 
 // TestAgreementModelCatchesMutants checks that each of those rules is needed, and that the search would notice.
 func TestAgreementModelCatchesMutants(t *testing.T) {
+	level.Need(t, level.Long)
 	needSpin(t)
 	for _, mutant := range []struct{ name, bounds, violates string }{
 		{"SMALL_QUORUM", twoRounds, "agreement"},
