@@ -16,10 +16,12 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestOperatorsReadAndAnswerRequestsToSign checks rule G18.
 func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
+	level.Need(t, level.CI)
 	c := newCluster(t, 2, frostfedtest.WithValidator(nil))
 	c.Key("bridge")
 	all := terminalsOf(t, c)

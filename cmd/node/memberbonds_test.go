@@ -11,9 +11,11 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	check := func(err error) {
 		t.Helper()
@@ -84,6 +86,7 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 }
 
 func TestAClosingFederationHandsOutNoAddress(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	all := terminalsOf(t, newCluster(t, 2, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000))))
 	all[0].run("wallet address --label shop", cli.ExitOK)

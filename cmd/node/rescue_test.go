@@ -25,6 +25,7 @@ import (
 	"github.com/frostfed/frostfed/recovery"
 	"github.com/frostfed/frostfed/rescue"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 const (
@@ -209,6 +210,7 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 }
 
 func TestOperatorsExportPrivateDescriptorsAsTheLastResort(t *testing.T) {
+	level.Need(t, level.CI)
 	w, _ := newLostFederation(t)
 	const key = "key @shares --signers alice,carol --since 2026-01-31 --out "
 	w.run("", key+"@shares/private.json").want(t, cli.ExitUsage, "inside the folder")

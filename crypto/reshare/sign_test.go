@@ -12,6 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/bip445"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 var errSignature = errors.New("the signature is invalid under the original key")
@@ -73,6 +74,7 @@ func (c *committee) signBitcoin(k int, signers []int, public []byte) error {
 // TestKeysSignAfterRepeatedResharing checks rules D5 and D10: in every suite, keys from key generation sign under their
 // first public key while the committee grows, shrinks and changes its threshold.
 func TestKeysSignAfterRepeatedResharing(t *testing.T) {
+	level.Need(t, level.CI)
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		c := newCommittee(suite, 0, 3, 4)
 		var public [][]byte

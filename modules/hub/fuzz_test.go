@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // newBusyWorld returns a world with an open draft, a provisional reward and an undecided reward, and operations that
@@ -51,6 +52,7 @@ func FuzzOperations(f *testing.F) {
 }
 
 func TestMutatedOperationsAreHarmless(t *testing.T) {
+	level.Need(t, level.CI)
 	w, ops := newBusyWorld(t)
 	w.Fuzz(hub.Name, moduletest.EncodeOps(ops...))
 	if tables, renewals := count[hub.TableDecided](w), count[hub.RenewalBegun](w); tables != 3 || renewals != 1 {

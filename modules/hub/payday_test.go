@@ -293,6 +293,7 @@ func TestOlderFanOutWinsAfterAReorganisation(t *testing.T) {
 // restarts, new keys and reorganisations, each table adds up to its UTXO, each satoshi is held, paid or a fee, no
 // account pays much in fees, paydays are a day apart, and no will opens.
 func TestRandomHistoriesKeepExactAccounts(t *testing.T) {
+	level.Need(t, level.CI)
 	seeds := uint64(1)
 	if level.AtLeast(level.Long) {
 		seeds = 4

@@ -136,6 +136,7 @@ func largeTable(mark string) pool.Table {
 // TestChunksOfDifferentTablesCannotBeMixed checks rule P4: not even a threshold of votes can join the chunks of two
 // tables, repeat a chunk or leave one out.
 func TestChunksOfDifferentTablesCannotBeMixed(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newWorld(t, setup{})
 	op, _ := w.mineReward(btc)
 	w.read()

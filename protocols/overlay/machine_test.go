@@ -11,6 +11,7 @@ import (
 
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/bounds"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 func TestLine(t *testing.T) {
@@ -779,6 +780,7 @@ func TestNeighbourBudget(t *testing.T) {
 // In TestWorkOfOneMember, a member sends validly signed frames as fast as the connection allows. The other members
 // verify no more signatures than its budgets allow.
 func TestWorkOfOneMember(t *testing.T) {
+	level.Need(t, level.CI)
 	const seconds = 2
 	for name, f := range map[string]frame{
 		"to a member": {dst: 3, route: []uint16{0, 1, 2, 3}, body: []byte{1}},

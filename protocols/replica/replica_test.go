@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestPayoutNeedsThreshold checks rule R4: a proposal is approved only while t yes votes stand at the same time.
@@ -326,6 +327,7 @@ func TestProgressUnderAttack(t *testing.T) {
 // policy approves them, and the faulty members abstain from all else, so each payout needs the votes of all honest
 // members.
 func TestFaultyMembersCannotExhaustVotes(t *testing.T) {
+	level.Need(t, level.CI)
 	for _, n := range sizes() {
 		t.Run(fmt.Sprintf("n=%d", n), func(t *testing.T) {
 			const generous = 1

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 func blobHash(blob []byte) module.Hash { return module.Sum("frostfed/v1/replica/blob", blob) }
@@ -24,6 +25,7 @@ func blobHash(blob []byte) module.Hash { return module.Sum("frostfed/v1/replica/
 // them. They take the present state, which a faulty member has leaked, put their own keys in place of their
 // successors' keys, and certify it as committee 0.
 func TestRestoredFounderGivesFormerMembersNoShareOfALaterKey(t *testing.T) {
+	level.Need(t, level.CI)
 	w := found(t, Config{Founders: 4, Tuning: forgetful})
 	victim, formers := w.Nodes[0], slices.Clone(w.Nodes[1:])
 	for _, n := range formers {

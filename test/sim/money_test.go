@@ -339,6 +339,7 @@ func TestWorstPinIsOutbidAndFeesStopAtTheCeiling(t *testing.T) {
 // TestPinnedPaymentsConfirmInASpikingMarket reports how long payments wait while a payee pins each attempt, the market
 // spikes, and a member misreports fees. The world checks the deadline of 16 fair blocks; the figure counts all blocks.
 func TestPinnedPaymentsConfirmInASpikingMarket(t *testing.T) {
+	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4, Seed: *start}, Money{SpikeInterval: 50})
 	faulty := w.Nodes[0]
 	w.Corrupt(faulty, Pin, MisreportFees)

@@ -90,6 +90,7 @@ func TestSlowOrDeadMembersDoNotSetTheTail(t *testing.T) {
 // TestSilentLeadersInARowDoNotAddUp checks rules E3 and A6: a silent member owes the acknowledgement of the commands
 // that wait for an entry, so f silent leaders cost no more than one silent leader.
 func TestSilentLeadersInARowDoNotAddUp(t *testing.T) {
+	level.Need(t, level.CI)
 	for _, n := range sizes[:3] {
 		if n > 7 && !level.AtLeast(level.Long) {
 			break
