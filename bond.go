@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/member/setup"
+	"github.com/frostfed/frostfed/internal/setup"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -17,14 +17,14 @@ import (
 // complete, and for a newcomer until it is admitted. Pay only once, because the members see a payment only when it has
 // confirmed. The error can be [ErrNoBonds] or [ErrNoDepositDue].
 func (m *Member) DepositAddress(ctx context.Context) (Payee, error) {
-	address, amount, err := m.inner.Bonds().DepositAddress(ctx)
+	address, amount, err := m.funds.Bonds().DepositAddress(ctx)
 	return Payee{Address: address, Amount: amount}, err
 }
 
 // CloseFederation votes to refund all bonds and to send the fee reserve to an address, and waits for the decision. It
 // cannot be undone, so pay out all other funds first. The members must keep running until the refunds have confirmed.
 func (m *Member) CloseFederation(ctx context.Context, reserveTo string) error {
-	return m.inner.Bonds().Close(ctx, reserveTo)
+	return m.funds.Bonds().Close(ctx, reserveTo)
 }
 
 // A RemoveOption changes what [Member.Remove] approves.

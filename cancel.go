@@ -30,13 +30,13 @@ const (
 func (w Wallet) Cancel(ctx context.Context, target string) (Cancellation, error) {
 	collection, id, _ := strings.Cut(target, "/")
 	if collection == "payouts" {
-		result, err := w.inner.Payouts().Cancel(ctx, id)
+		result, err := w.funds.Payouts().Cancel(ctx, id)
 		return Cancellation(result), err
 	}
 	number, err := strconv.ParseUint(id, 10, 64)
 	if collection != "payments" || err != nil {
 		return "", fmt.Errorf(`cannot cancel %q: give "payouts/ID" or "payments/NUMBER"`, target)
 	}
-	result, err := w.inner.Wallet().Cancel(ctx, wallet.PaymentID(number))
+	result, err := w.funds.Wallet().Cancel(ctx, wallet.PaymentID(number))
 	return Cancellation(result), err
 }

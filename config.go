@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 
 	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/peering"
@@ -83,9 +84,9 @@ type Config struct {
 	API APIConfig
 }
 
-// Settings are a member's own choices: ChainPoll, FeeMax, [Limits], Pool and RecoveryCopy. [member.Settings] documents
+// Settings are a member's own choices: ChainPoll, FeeMax, [Limits], Pool and RecoveryCopy. [funds.Settings] documents
 // the fields.
-type Settings = member.Settings
+type Settings = funds.Settings
 
 // Peering holds the addresses, the seed nodes and the choices about NAT and proxies. [p2p.Peering] documents the
 // fields.
@@ -113,16 +114,19 @@ func (c *Config) resolvePaths() (err error) {
 	return err
 }
 
-func (c Config) member() member.Config {
-	cfg := member.Config{
+func (c Config) member() funds.Config {
+	cfg := funds.Config{
+		Config: member.Config{
+			Network:      peering.Network{Peering: c.Peering, Host: c.Host, Neighbours: c.Neighbours},
+			Dir:          datadir.Dir(c.Dir),
+			Passphrase:   c.Passphrase,
+			Log:          c.Logger,
+			Validator:    c.Validator.adapt(),
+			Modules:      c.Modules,
+			RecoveryCopy: c.RecoveryCopy,
+		},
 		Settings:      c.Settings,
-		Network:       peering.Network{Peering: c.Peering, Host: c.Host, Neighbours: c.Neighbours},
-		Dir:           datadir.Dir(c.Dir),
-		Passphrase:    c.Passphrase,
-		Log:           c.Logger,
 		Chain:         c.Chain,
-		Validator:     c.Validator.adapt(),
-		Modules:       c.Modules,
 		WalletModules: protocols.Map(c.WalletModules, WalletModule.adapt),
 	}
 	if c.ValidateSpends {

@@ -1,11 +1,12 @@
 package frostfed
 
 import (
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
-	"github.com/frostfed/frostfed/internal/member/setup"
 	"github.com/frostfed/frostfed/internal/member/store"
+	"github.com/frostfed/frostfed/internal/setup"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/modules/treasury"
@@ -21,7 +22,7 @@ var (
 	ErrDatabaseLost    = datadir.ErrDatabaseLost    // the database is gone, and Rejoin has not been called
 	ErrStaleInvitation = datadir.ErrStaleInvitation // the member already knows a later committee
 	ErrModules         = member.ErrModules          // Config.Modules lacks a module that the federation runs
-	ErrNoChain         = member.ErrNoChain          // the federation holds bitcoin, and Config.Chain is nil
+	ErrNoChain         = funds.ErrNoChain           // the federation holds bitcoin, and Config.Chain is nil
 	ErrBirthday        = setup.ErrBirthday          // Terms.Birthday is not a deep block of this member's node
 	ErrPassphrase      = keystore.ErrPassphrase     // the passphrase does not open the seed
 	ErrLocked          = store.ErrLocked            // another process uses the data folder
@@ -43,18 +44,18 @@ var (
 // Errors of the methods of [Wallet]. An order can also fail with an error of package bitcoin, such as bitcoin.ErrDust,
 // or with an error of package approval for the limit that it exceeds.
 var (
-	ErrNoBitcoin     = member.ErrNoBitcoin      // the federation was founded without Terms
+	ErrNoBitcoin     = funds.ErrNoBitcoin       // the federation was founded without Terms
 	ErrPayoutIDUsed  = treasury.ErrPayoutIDUsed // the payout ID belongs to another or a cancelled payout
-	ErrUnknownPayout = member.ErrUnknownPayout  // the members have accepted no payout with that ID
+	ErrUnknownPayout = funds.ErrUnknownPayout   // the members have accepted no payout with that ID
 	ErrAddressQuota  = treasury.ErrQuota        // this member has reached a limit on reserved addresses
 )
 
 // Errors about bonds and the pool.
 var (
-	ErrNoBonds       = member.ErrNoBonds      // the federation was founded without Terms.Bonds
-	ErrNoPool        = member.ErrNoPool       // the federation was founded without Terms.Pool
+	ErrNoBonds       = funds.ErrNoBonds       // the federation was founded without Terms.Bonds
+	ErrNoPool        = funds.ErrNoPool        // the federation was founded without Terms.Pool
 	ErrRefundAddress = bonds.ErrRefundAddress // a card was made without a valid Config.RefundAddress
-	ErrNoDepositDue  = member.ErrNoDepositDue // the member has paid, or needs no bond
+	ErrNoDepositDue  = funds.ErrNoDepositDue  // the member has paid, or needs no bond
 	ErrNothingToExit = setup.ErrNothingToExit // no deposit, bond or refund of the member is unspent
 	ErrTooEarly      = setup.ErrTooEarly      // the output's time lock has not expired
 )

@@ -10,6 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/server"
 	"github.com/frostfed/frostfed/internal/server/access"
@@ -21,6 +22,7 @@ import (
 // A Member is a running member of a federation. It is safe for concurrent use.
 type Member struct {
 	inner   *member.Member
+	funds   *funds.Funds
 	api     *server.Server
 	access  *access.Server
 	metrics *metrics.Monitor // nil without APIConfig.Metrics
@@ -41,11 +43,11 @@ func Open(ctx context.Context, cfg Config) (*Member, error) {
 		registry = prometheus.NewRegistry()
 		memberConfig.Metrics = registry
 	}
-	inner, err := member.Open(ctx, memberConfig)
+	inner, money, err := funds.Open(ctx, memberConfig)
 	if err != nil {
 		return nil, hint.Inline(err)
 	}
-	m := &Member{inner: inner}
+	m := &Member{inner: inner, funds: money}
 	if err := m.serve(cfg, registry); err != nil {
 		return nil, errors.Join(hint.Inline(err), m.Close())
 	}

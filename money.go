@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
@@ -35,14 +35,14 @@ type Terms struct {
 	Pool *hub.Params
 }
 
-// Limits are this member's spending limits. [member.Limits] documents the fields.
-type Limits = member.Limits
+// Limits are this member's spending limits. [funds.Limits] documents the fields.
+type Limits = funds.Limits
 
 // SetLimits replaces Config.Limits in the running member, as after a change of its configuration. Nothing is
 // stored: the next [Open] uses its own Config.Limits. The new limits apply to the spends on which the member has not
 // voted yet. The error can be [ErrNoBitcoin].
 func (m *Member) SetLimits(ctx context.Context, limits Limits) error {
-	return m.inner.Policy().SetLimits(ctx, limits)
+	return m.funds.Policy().SetLimits(ctx, limits)
 }
 
 // A WalletModule is a module of your own that holds funds, as the pool does. Its addresses are on a branch from
@@ -68,10 +68,10 @@ type Modules struct {
 	Approval      *approval.Reactor
 }
 
-func (m WalletModule) adapt() member.WalletModule {
-	adapted := member.WalletModule{Name: m.Name, Version: m.Version}
+func (m WalletModule) adapt() funds.WalletModule {
+	adapted := funds.WalletModule{Name: m.Name, Version: m.Version}
 	if m.New != nil {
-		adapted.New = func(charter *membership.Charter, n chain.Node, b *core.Bitcoin) module.Instance {
+		adapted.New = func(charter *membership.Charter, n chain.Node, b *wiring.Bitcoin) module.Instance {
 			return m.New(Modules{charter, n, b.Keys, b.Chain, b.ChainReactor, b.Wallet, b.WalletReactor, b.Approval})
 		}
 	}

@@ -23,7 +23,7 @@ func (m *Member) serve(cfg Config, registry *prometheus.Registry) error {
 		listeners.Registerer = registry
 	}
 	m.access = access.New(listeners)
-	m.api = server.New(m.inner, m.access.Interceptor())
+	m.api = server.New(m.inner, m.funds, m.access.Interceptor())
 	handlers := access.Handlers{API: m.api.Handler(), Member: m.Client(), Options: server.Encoding()}
 	if registry != nil {
 		m.metrics = metrics.Start(m.Client(), registry)

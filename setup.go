@@ -9,11 +9,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
-	"github.com/frostfed/frostfed/internal/member/setup"
+	"github.com/frostfed/frostfed/internal/setup"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -88,7 +88,7 @@ func Found(ctx context.Context, cfg Config, how Founding) error {
 // A Founding is a way for founders to agree on their federation. Programs that can exchange cards securely all use
 // [ByCards]. Among people, one founder uses [NewCode] and the others use [ByCode].
 type Founding interface {
-	found(ctx context.Context, cfg member.Config) error
+	found(ctx context.Context, cfg funds.Config) error
 }
 
 // ByCards founds a federation without talking to the other founders. All founders must give the same values.
@@ -141,7 +141,7 @@ type Summary struct {
 	Check         string   // eight digits, such as "1234 5678"
 }
 
-func (b ByCards) found(ctx context.Context, cfg member.Config) error {
+func (b ByCards) found(ctx context.Context, cfg funds.Config) error {
 	cards := make([]*membership.Card, len(b.Cards))
 	for i, text := range b.Cards {
 		var err error
@@ -149,11 +149,11 @@ func (b ByCards) found(ctx context.Context, cfg member.Config) error {
 			return fmt.Errorf("card %d: %w", i+1, err)
 		}
 	}
-	founding := setup.Founding{Name: b.Name, Network: b.Network, Terms: (*member.Terms)(b.Bitcoin)}
+	founding := setup.Founding{Name: b.Name, Network: b.Network, Terms: (*funds.Terms)(b.Bitcoin)}
 	return setup.Found(ctx, cfg, founding, cards)
 }
 
-func (b ByCharter) found(ctx context.Context, cfg member.Config) error {
+func (b ByCharter) found(ctx context.Context, cfg funds.Config) error {
 	charter, err := membership.ParseCharter(b.Text)
 	if err != nil {
 		return err
@@ -161,16 +161,16 @@ func (b ByCharter) found(ctx context.Context, cfg member.Config) error {
 	return setup.Adopt(ctx, cfg, charter)
 }
 
-func (n NewCode) found(ctx context.Context, cfg member.Config) error {
+func (n NewCode) found(ctx context.Context, cfg funds.Config) error {
 	if n.Show == nil || n.Confirm == nil {
 		return errors.New("NewCode needs Show and Confirm")
 	}
-	founding := setup.Founding{Name: n.Name, Network: n.Network, Terms: (*member.Terms)(n.Bitcoin)}
+	founding := setup.Founding{Name: n.Name, Network: n.Network, Terms: (*funds.Terms)(n.Bitcoin)}
 	founder := setup.Founder{Config: cfg, Confirm: n.Confirm.ask, Arrived: n.Arrived}
 	return founder.Start(ctx, founding, n.Founders, n.Show)
 }
 
-func (b ByCode) found(ctx context.Context, cfg member.Config) error {
+func (b ByCode) found(ctx context.Context, cfg funds.Config) error {
 	if b.Confirm == nil {
 		return errors.New("ByCode needs Confirm")
 	}
@@ -178,7 +178,7 @@ func (b ByCode) found(ctx context.Context, cfg member.Config) error {
 }
 
 func (c Confirm) ask(ctx context.Context, charter *membership.Charter, check string) (bool, error) {
-	terms, err := member.TermsOf(charter.Modules)
+	terms, err := funds.TermsOf(charter.Modules)
 	if err != nil {
 		return false, err
 	}

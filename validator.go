@@ -9,6 +9,7 @@ import (
 	"github.com/btcsuite/btcd/psbt/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/signer"
@@ -145,7 +146,7 @@ func newRequest(v signer.Validate, proposer string) (r Request, err error) {
 }
 
 // adaptToSpends returns the validator in the terms of package member. A nil validator refuses every spend.
-func (validate Validator) adaptToSpends() member.SpendValidator {
+func (validate Validator) adaptToSpends() funds.SpendValidator {
 	return func(ctx context.Context, v approval.Validate, proposer string, network bitcoin.Network) approval.Verdict {
 		err := errors.New("this member has no validator")
 		if validate != nil {

@@ -10,19 +10,22 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/internal/member/ledger"
+	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/internal/funds/ledger"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols"
 )
 
 // A Wallet is one member's access to the bitcoin that its federation holds. It is safe for concurrent use. In a
 // federation that was founded without [Terms], all methods return [ErrNoBitcoin].
-type Wallet struct{ inner *member.Member }
+type Wallet struct {
+	funds   *funds.Funds
+	network string
+}
 
 // Wallet returns the federation's wallet. Use [Member.Client] for the operations that Wallet has no methods for, such
 // as listing UTXOs and payments.
-func (m *Member) Wallet() Wallet { return Wallet{m.inner} }
+func (m *Member) Wallet() Wallet { return Wallet{m.funds, m.inner.Charter.Network} }
 
 // Address returns the receiving address for a label of 1 to 128 bytes, such as the number of an invoice. The
 // first call reserves the address in the log. All members can read the label, and [Wallet.History] shows it with each
@@ -32,7 +35,7 @@ func (w Wallet) Address(ctx context.Context, label string) (string, error) {
 	if label == "" || len(label) > treasury.MaxLabel {
 		return "", fmt.Errorf("a label has 1 to %d bytes, not %d", treasury.MaxLabel, len(label))
 	}
-	address, err := w.inner.Wallet().NewAddress(ctx, "", label)
+	address, err := w.funds.Wallet().NewAddress(ctx, "", label)
 	return address.Text, err
 }
 
@@ -48,7 +51,7 @@ type Balance struct {
 
 // Balance returns the balance at the newest block that the federation has read.
 func (w Wallet) Balance(ctx context.Context) (Balance, error) {
-	b, err := w.inner.Wallet().Balance(ctx)
+	b, err := w.funds.Wallet().Balance(ctx)
 	return Balance{b.Height, b.Spendable, b.Immature, b.Reserved, b.Queued}, err
 }
 
@@ -85,11 +88,11 @@ type Payee struct {
 // have voted no. An order that exceeds this member's own limits fails at once, but t other members can still pay it.
 // A retry after that error must therefore keep the payout ID, or the payees may be paid twice.
 func (w Wallet) Pay(ctx context.Context, order Order) (Payout, error) {
-	list, err := order.list(w.inner.Charter.Network)
+	list, err := order.list(w.network)
 	if err != nil {
 		return Payout{}, err
 	}
-	payout, err := w.inner.Payouts().Pay(ctx, list, order.Context)
+	payout, err := w.funds.Payouts().Pay(ctx, list, order.Context)
 	return newPayout(payout), err
 }
 
@@ -159,24 +162,24 @@ const (
 
 // Payout returns the status of the payout with the given ID, or [ErrUnknownPayout].
 func (w Wallet) Payout(ctx context.Context, id string) (Payout, error) {
-	payout, err := w.inner.Payouts().Payout(ctx, id)
+	payout, err := w.funds.Payouts().Payout(ctx, id)
 	return newPayout(payout), err
 }
 
 // Await waits until the payout with the given ID exists and meets a condition, and returns its status. If ctx ends or
 // the member stops first, it returns the last status together with the error.
 func (w Wallet) Await(ctx context.Context, id string, condition func(Payout) bool) (Payout, error) {
-	var last member.Payout
+	var last funds.Payout
 	for {
 		var err error
-		last, err = w.inner.Payouts().NextPayout(ctx, id, last)
+		last, err = w.funds.Payouts().NextPayout(ctx, id, last)
 		if payout := newPayout(last); err != nil || condition(payout) {
 			return payout, err
 		}
 	}
 }
 
-func newPayout(p member.Payout) Payout {
+func newPayout(p funds.Payout) Payout {
 	if p.Number == 0 {
 		return Payout{}
 	}
@@ -193,7 +196,7 @@ func newPayout(p member.Payout) Payout {
 // Unconfirmed returns the newest transaction of each payment that waits for a block, including sweeps, bond transitions
 // and paydays. It has its signatures if this member has them. The members broadcast these transactions by themselves.
 func (w Wallet) Unconfirmed(ctx context.Context) ([]*wire.MsgTx, error) {
-	payments, err := w.inner.Wallet().Payments(ctx)
+	payments, err := w.funds.Wallet().Payments(ctx)
 	var txs []*wire.MsgTx
 	for _, p := range payments {
 		if !p.State.IsUnconfirmed() {
@@ -234,8 +237,8 @@ type LedgerEntry struct {
 // Begin with 0, and continue with the last [LedgerEntry.Number] until the result is empty. A member that has joined or
 // was away fetches the rows that it has missed, and History waits for them.
 func (w Wallet) History(ctx context.Context, after uint64) ([]LedgerEntry, error) {
-	page, err := w.inner.Ledger().Rows(ctx, member.LedgerQuery{Query: ledger.Query{After: after}})
-	return protocols.Map(page.Items, func(r member.LedgerRow) LedgerEntry {
+	page, err := w.funds.Ledger().Rows(ctx, funds.LedgerQuery{Query: ledger.Query{After: after}})
+	return protocols.Map(page.Items, func(r funds.LedgerRow) LedgerEntry {
 		m := LedgerEntry{
 			Number: r.Number, Account: r.Account, Kind: r.Kind, In: r.In, Out: r.Out, Fee: r.Fee,
 			Reversal: r.IsReversal, TxID: r.TxID, Height: r.Height, Address: r.Address,

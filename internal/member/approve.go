@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/internal/member/archive"
-	"github.com/frostfed/frostfed/modules/approval"
-	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -98,8 +96,7 @@ func (m *Member) awaitOwnVote(ctx context.Context, id module.ProposalID) (p Prop
 		p = t.review(stored)
 		isSelf := func(n archive.Node) bool { return n.ID == t.self }
 		isAgainst = p.Outcome != replica.Approved && slices.ContainsFunc(p.No, isSelf)
-		isHeld := p.OwnWait.Reason == approval.WaitHeld || p.OwnWait.Reason == approval.WaitDailyLimit
-		return isHeld || !slices.Contains(p.Wait.Members, t.self), nil
+		return p.isHeld || !slices.Contains(p.Wait.Members, t.self), nil
 	})
 	return p, isAgainst
 }
@@ -201,16 +198,10 @@ func (a *approving) sendByNumber(t turn) (done bool, err error) {
 }
 
 func (a *approving) sendChange(t turn) (err error) {
-	spends := t.Bitcoin != nil && isSpend(a.Module, a.Body)
-	if !spends && t.Bitcoin != nil {
-		// A spend of one of the application's modules is only recognised once it is open.
-		spends = t.Bitcoin.Approval.IsSpend(t.Replica.Find(a.Module, a.Body, a.Deadline))
-	}
-	options := replica.OpenOptions{Deadline: a.Deadline, Support: a.support(spends)}
-	if options.Support == replica.Back && a.Module == treasury.Name && t.Replica.Check(a.Module, a.Body) == nil {
-		if err := t.checkLimits(a.Body); err != nil {
-			return err
-		}
+	spend := t.ext.Spend(a.Change, t.Replica.Find(a.Module, a.Body, a.Deadline), "")
+	options := replica.OpenOptions{Deadline: a.Deadline, Support: a.support(spend.IsSpend)}
+	if options.Support == replica.Back && spend.Limit != nil && t.Replica.Check(a.Module, a.Body) == nil {
+		return spend.Limit
 	}
 	a.ticket, err = t.open(a.Module, a.Body, options)
 	return err

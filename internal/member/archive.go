@@ -102,7 +102,7 @@ func (m *Member) Proposals(ctx context.Context, q archive.ProposalQuery, limit i
 		if !t.IsTrusted() {
 			return Page[Proposal]{}, nil
 		}
-		return pageOf(m.archive.Proposals(q), limit, t.review), nil
+		return PageOf(m.archive.Proposals(q), limit, t.review), nil
 	})
 }
 

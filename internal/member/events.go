@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
@@ -16,6 +15,9 @@ import (
 // handle acts on an event of the core, whose records have been written. Instructions to the member end here, and all
 // other events are logged and published.
 func (m *Member) handle(event module.Event) {
+	if m.view.ext.Handle(event) {
+		return
+	}
 	switch e := event.(type) {
 	case core.RosterChanged:
 		m.roster.cards, m.roster.isStale = e.Peers, true
@@ -24,12 +26,6 @@ func (m *Member) handle(event module.Event) {
 		m.validations.beginSigning(e)
 		return
 	case signer.ValidationCancelled:
-		m.validations.interrupt(e.Ticket)
-		return
-	case approval.Validate:
-		m.validations.beginSpend(e)
-		return
-	case approval.ValidationCancelled:
 		m.validations.interrupt(e.Ticket)
 		return
 	case *evidence.Evidence:
@@ -70,6 +66,9 @@ func (m *Member) saveEvidence(e *evidence.Evidence) {
 // members.
 func (m *Member) announce(event module.Event) {
 	notice := noticeOf(event, m.view.name)
+	if notice.Text == "" {
+		notice = m.view.ext.Describe(event)
+	}
 	if notice.Text != "" {
 		m.cfg.Log.Log(context.Background(), notice.Level, notice.Text, "event", notice.logName())
 	}

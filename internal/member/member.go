@@ -9,13 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/base/logging"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/drive"
-	"github.com/frostfed/frostfed/internal/member/ledger"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
@@ -76,7 +73,7 @@ type Network interface {
 }
 
 // A loopConfig holds what the event loop works with. Open takes it from a data folder, and tests from memory.
-// Only the validators, NewTips, SaveClaims and Recovery may be nil.
+// Only the validator, Extension and Recovery may be nil.
 type loopConfig struct {
 	Core    core.Config
 	Records []protocols.Record // all that Store holds, apart from its shelf
@@ -90,14 +87,8 @@ type loopConfig struct {
 	// Name is the name on this member's card.
 	Name string
 
-	Validator      Validator
-	SpendValidator SpendValidator
-
-	// NewTips receives a value when this member's Bitcoin node has a new tip.
-	NewTips <-chan struct{}
-
-	// Ledger holds the journal. It is needed together with Core.Bitcoin.
-	Ledger ledger.File
+	Validator Validator
+	Extension Extension
 
 	// SaveEvidence stores a proof of cheating. It may be called again with the same proof.
 	SaveEvidence func(*evidence.Evidence, evidence.Verdict) error
@@ -110,9 +101,6 @@ type loopConfig struct {
 
 	// IsOverShare reports whether a proposer that has added so many bytes of approvals must add no more.
 	IsOverShare func(added uint64) bool
-
-	// SaveClaims durably stores the outputs that this member can spend alone, as of a height. Only bonds need it.
-	SaveClaims func(bitcoin.Height, []bond.UTXO) error
 
 	// Recovery stores the recovery file.
 	Recovery interface {
@@ -137,8 +125,6 @@ type Member struct {
 	feed  feed
 	disk  disk
 
-	journal *ledger.Journal // empty in a federation without bitcoin
-
 	goroutine atomic.Pointer[string] // the name of the loop's goroutine, for watchLoop
 
 	// After runOn, only the loop uses the fields below.
@@ -154,15 +140,11 @@ type Member struct {
 	validations validations
 	workers     map[string]chan struct{} // by the owner of jobs; holds one token for each running job
 	archive     *archive.Archive
-	labels      addressIndex
 	prober      prober
 	debts       debtWatch
 
 	// isReplaying is true during the first batch, whose events come from entries that an earlier process has applied.
 	isReplaying bool
-
-	// claimsAreStale is true if this member's claims may have changed since SaveClaims was last called.
-	claimsAreStale bool
 
 	// recoverySerial is the serial number of the recovery file that this process has last saved, or 0.
 	recoverySerial uint64
@@ -182,7 +164,6 @@ func restore(cfg loopConfig) (*Member, error) {
 		workers: make(map[string]chan struct{}),
 		roster:  newRoster(),
 		faults:  make(map[faultKey]int),
-		labels:  newAddressIndex(),
 	}
 	m.prober = prober{m: m, started: time.Now()}
 	m.validations = validations{m, make(map[any]context.CancelFunc), new(atomic.Bool)}
@@ -190,18 +171,17 @@ func restore(cfg loopConfig) (*Member, error) {
 	m.disk.isFull.Store(cfg.IsDiskFull())
 	m.clock = clock{wall: cfg.Core.Date, now: m.now, peers: make(map[module.MemberID]int64)}
 	cfg.Core.ConfirmedDate, cfg.Core.Shelf = m.clock.confirmedDate, m.seek
-	m.journal = ledger.NewJournal(cfg.Ledger)
-	fetcher := ledger.NewFetcher(m.journal, m.mayReadLedger)
-	if cfg.Core.Bitcoin != nil {
-		cfg.Core.Bitcoin.Ledger = fetcher
+	if cfg.Extension == nil {
+		cfg.Extension = noExtension{}
 	}
+	cfg.Core.Extension = cfg.Extension.Attach(m)
 	var err error
 	if m.core, m.batch, err = core.New(m.now(), cfg.Core, cfg.Records); err != nil {
 		return nil, err
 	}
 	m.view = view{
 		Core: m.core, self: m.self, ownName: cfg.Name, roster: &m.roster, clock: &m.clock, invited: cfg.Core.Recent(),
-		fetcher: fetcher, lines: &lines{outcomes: make(map[module.Hash]*line)}, disk: &m.disk, inbox: m.inbox,
+		ext: cfg.Extension, lines: &lines{outcomes: make(map[module.Hash]*line)}, disk: &m.disk, inbox: m.inbox,
 	}
 	memory := archive.Config{Self: m.self, Log: m.core.Replica, Name: m.view.name, ConfirmedDate: m.clock.confirmedDate}
 	if m.archive, err = archive.Restore(memory, cfg.Records); err != nil {
@@ -266,8 +246,6 @@ func (m *Member) loop() {
 		case c := <-m.calls:
 			m.begin(c)
 		case <-m.inbox.arrived:
-		case <-m.cfg.NewTips:
-			m.wakeChain()
 		case <-timer.C:
 		case <-m.ctx.Done():
 		}
@@ -357,7 +335,7 @@ func (m *Member) settle() ([]module.Event, error) {
 	batch := m.batch
 	m.batch = core.Effects{}
 	batch.Persist = append(batch.Persist, m.archive.Observe(m.clock.date(), batch.Out)...)
-	if err := errors.Join(m.saveLedger(batch.Out), m.saveClaims(batch.Out), m.saveRecovery()); err != nil {
+	if err := errors.Join(m.view.ext.Save(batch.Out), m.saveRecovery()); err != nil {
 		return nil, err
 	}
 	err := drive.Driver[module.Event]{

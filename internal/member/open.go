@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"log/slog"
-	"os"
 	"slices"
 	"sync"
 	"time"
@@ -33,9 +32,9 @@ type resources struct {
 	Host     *p2p.Host
 	Recovery *recoveryfile.Writer
 
-	db         *store.Store
-	names      *nameBook
-	ledgerFile *os.File // nil in a federation without bitcoin
+	db        *store.Store
+	names     *nameBook
+	extension Extension // may be nil
 
 	// disconnect ends the calls to the Bitcoin node, for which stopLoop would wait.
 	disconnect context.CancelFunc
@@ -111,7 +110,7 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 	h := history{m}
 	r.Host.HandleQuestions(p2p.HistoryProtocol, h.answer)
 	m.wg.Go(h.follow)
-	if len(cfg.Modules)+len(cfg.WalletModules) > 0 {
+	if len(cfg.Modules) > 0 || cfg.WatchLoop {
 		m.wg.Go(m.watchLoop)
 	}
 	return m, nil
@@ -149,14 +148,11 @@ func (r *resources) newMember(
 		IsDiskFull:    cfg.Dir.IsNearlyFull,
 		IsOverShare:   cfg.Dir.IsOverShare,
 	}
-	if err := cfg.connect(lifetime, r.Charter, &loop); err != nil {
-		return nil, err
-	}
-	if loop.Core.Bitcoin != nil {
-		if r.ledgerFile, err = cfg.Dir.OpenLedger(); err != nil {
+	if cfg.Extend != nil {
+		if r.extension, err = cfg.Extend(lifetime, r.Charter); err != nil {
 			return nil, err
 		}
-		loop.Ledger = r.ledgerFile
+		loop.Extension = r.extension
 	}
 	return restore(loop)
 }
@@ -215,8 +211,8 @@ func (r *resources) release() (err error) {
 	if r.Host != nil {
 		err = r.Host.Close()
 	}
-	if r.ledgerFile != nil {
-		err = errors.Join(err, r.ledgerFile.Close())
+	if r.extension != nil {
+		err = errors.Join(err, r.extension.Close())
 	}
 	return errors.Join(err, r.db.Close())
 }

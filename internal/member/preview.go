@@ -6,10 +6,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/bonds"
-	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
-	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -43,10 +40,13 @@ func (m *Member) Preview(ctx context.Context, c Change) (*Preview, error) {
 		if !t.Replica.Committee().Has(t.self) && !t.isDecided(c) {
 			return nil, ErrNotMember
 		}
-		if err := t.Replica.Check(c.Module, c.Body); err != nil || !hasPreview(c.Module) {
+		if err := t.Replica.Check(c.Module, c.Body); err != nil {
 			return nil, err
 		}
 		p := t.preview(c.Module, 0, c.Body)
+		if p == nil {
+			return nil, nil
+		}
 		return p, p.Err
 	})
 }
@@ -61,14 +61,10 @@ func (m *Member) PreviewLeave(ctx context.Context) (*Preview, error) {
 	})
 }
 
-func hasPreview(moduleName string) bool {
-	return moduleName == membership.Name || moduleName == bonds.Name
-}
-
 // preview returns the preview of a proposal to a module that has one. id is 0 unless the proposal is open.
 func (v view) preview(moduleName string, id module.ProposalID, proposal []byte) *Preview {
-	if moduleName == bonds.Name {
-		return &Preview{Unpaid: v.Bitcoin.Wallet.Balance(treasury.Name) + v.Bitcoin.Wallet.Balance(hub.Name)}
+	if moduleName != membership.Name {
+		return v.ext.Preview(moduleName)
 	}
 	change, err := v.Membership.Preview(module.Motion{Kind: module.Proposal, ID: id, Body: proposal})
 	if err != nil {
@@ -77,14 +73,14 @@ func (v view) preview(moduleName string, id module.ProposalID, proposal []byte) 
 	p := v.newPreview(change)
 	p.Silence = time.Duration(v.MembershipReactor.Silence(change.Remove)) * time.Millisecond
 	if change.Fine { // the module accepts a fine only with bonds
-		p.FinePoints = v.Bitcoin.Bonds.Params().Fines.Silence
+		p.FinePoints = v.ext.Facts().FinePoints
 	}
 	return p
 }
 
 func (v view) newPreview(change membership.Preview) *Preview {
 	p := &Preview{Preview: change, Absent: v.absent()}
-	p.HasBonds = v.Bitcoin != nil && v.Bitcoin.Bonds != nil
+	p.HasBonds = v.ext.Facts().HasBonds
 	after := protocols.Map(change.After, (*membership.Card).NodeID)
 	for _, key := range v.Keys.Keys() {
 		p.HasMajorityKeys = p.HasMajorityKeys || key.Majority

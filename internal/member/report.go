@@ -10,7 +10,6 @@ import (
 	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
-	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -42,9 +41,8 @@ func (t turn) directory() Directory {
 			dir.Staying = append(dir.Staying, n.ID)
 		}
 	}
-	if t.Bitcoin != nil {
-		dir.Network, dir.HasBonds = t.Bitcoin.Chain.Network(), t.Bitcoin.Bonds != nil
-	}
+	facts := t.ext.Facts()
+	dir.Network, dir.HasBonds = facts.Network, facts.HasBonds
 	return dir
 }
 
@@ -89,7 +87,7 @@ func (m *Member) Report(ctx context.Context) (Report, error) {
 		r.Self, r.HasValidatorFailed = t.self, m.validations.hasFailed.Load()
 		if file, ok := m.cfg.Recovery.(*recoveryfile.Writer); ok {
 			status := file.Status()
-			isNeeded := status.Copy != "" || t.Bitcoin != nil && r.Directory.Network != bitcoin.Regtest
+			isNeeded := status.Copy != "" || r.Directory.Network.Valid() && r.Directory.Network != bitcoin.Regtest
 			r.IsCopyStale = status.Checksum != "" && isNeeded && (status.Copy == "" || status.CopyErr != nil)
 		}
 		r.Stuck = m.debts.stuck(t, r.Waits)
@@ -135,23 +133,7 @@ func (t turn) usage(receipts int) (usage []Usage) {
 	add("proposal_request_ids", receipts, archive.MaxReceipts)
 	add("open_signing_requests", signing.Open, signer.MaxOpen)
 	add("open_signing_bytes", signing.OpenBytes, signer.MaxOpenBytes)
-	if t.checkMoney() != nil {
-		return usage
-	}
-
-	b, unconfirmed, most := t.Bitcoin, make(map[string]int), 0
-	for _, p := range b.Wallet.Unconfirmed("") {
-		unconfirmed[p.Owner]++
-		most = max(most, unconfirmed[p.Owner])
-	}
-	inBlock, unpaid := b.Treasury.QuotaUsed(t.self)
-	add("unconfirmed_payments", most, wallet.MaxUnconfirmed)
-	add("unpaid_addresses", int(unpaid), int(b.Treasury.Quota().Unpaid))
-	add("addresses_per_block", int(inBlock), int(b.Treasury.Quota().PerBlock(t.Replica.Committee())))
-	if daily := b.Approval.Limits().Daily; daily > 0 {
-		usage = append(usage, Usage{"daily_sat", int64(b.Approval.Used()), int64(daily)})
-	}
-	return usage
+	return append(usage, t.ext.Usage(t)...)
 }
 
 // Nodes lists the nodes that the state knows, and how this member reaches them.

@@ -9,8 +9,6 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member/archive"
-	"github.com/frostfed/frostfed/modules/approval"
-	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -33,6 +31,8 @@ type Proposal struct {
 
 	// AwaitsOperator is true if this member does not vote yes without its operator.
 	AwaitsOperator bool
+
+	isHeld bool
 }
 
 // review adds this member's view to a proposal.
@@ -41,25 +41,17 @@ func (t turn) review(stored archive.Proposal) Proposal {
 	if p.Outcome != archive.Open {
 		return p
 	}
-	if b := t.Bitcoin; b != nil {
-		p.OwnWait, _ = b.Approval.Wait(p.ID)
-		if p.Module == treasury.Name {
-			spend, _ := b.Treasury.Spend(p.Body)
-			p.SweepFee = spend.Fee
-		}
-		p.IsSpend = b.Approval.IsSpend(p.ID) || isSpend(p.Module, p.Body)
-	}
-	if hasPreview(p.Module) {
-		p.Preview = t.preview(p.Module, p.ID, p.Body)
-	}
+	spend := t.ext.Spend(Change{Module: p.Module, Body: p.Body}, p.ID, p.Author.ID)
+	p.IsSpend, p.OwnWait, p.SweepFee, p.isHeld = spend.IsSpend, spend.Wait, spend.Fee, spend.IsHeld
+	p.Preview = t.preview(p.Module, p.ID, p.Body)
 	p.Wait = t.votesWait(p)
 	if !slices.Contains(p.Wait.Members, t.self) || p.Objection != "" {
 		return p
 	}
-	p.AwaitsOperator = !p.IsSpend || !p.IsBacked && t.Bitcoin.Approval.NeedsOperator(p.ID, p.Author.ID)
+	p.AwaitsOperator = !p.IsSpend || !p.IsBacked && spend.NeedsOperator
 	if p.AwaitsOperator && p.OwnWait.Reason == "" {
 		p.OwnWait = module.Wait{
-			Reason: approval.WaitOperator, Until: "the operator approves", Members: []module.MemberID{t.self},
+			Reason: waitOperator, Until: "the operator approves", Members: []module.MemberID{t.self},
 		}
 	}
 	return p
@@ -116,3 +108,5 @@ func (m *Member) explainVotes(id module.ProposalID, err error) error {
 	})
 	return withWaits(err, waits)
 }
+
+const waitOperator = "operator"

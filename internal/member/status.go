@@ -155,9 +155,8 @@ func (t turn) status() Status {
 		Target:     slices.Clone(reconfiguration.Target),
 		Waits:      t.waits(),
 	}
-	if t.Bitcoin != nil {
-		s.Height, s.Block = t.Bitcoin.Chain.Tip()
-	}
+	facts := t.ext.Facts()
+	s.Height, s.Block = facts.Height, facts.Block
 	return s
 }
 
@@ -177,5 +176,5 @@ func (t turn) waits() []Wait {
 	case RoleApplicant, RoleMember, RoleLeaving:
 	}
 	waits := append(t.Waits(t.now), t.inbox.waits(t.now)...)
-	return slices.Concat(protocols.Map(waits, t.nameWait), t.clockWaits(), t.ledgerWaits(), t.disk.waits())
+	return slices.Concat(protocols.Map(waits, t.nameWait), t.clockWaits(), t.ext.Waits(t), t.disk.waits())
 }

@@ -4,10 +4,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/chain"
-	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
-	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -18,17 +15,17 @@ const (
 	stuckAfter  protocols.Time = 60_000
 )
 
-// A debt is a step that a member owes.
-type debt struct {
-	reason string
-	member module.MemberID
-	height bitcoin.Height // the state's tip if the step is the next block, so that each block counts as progress
+// A Debt is a step that a member owes.
+type Debt struct {
+	Reason string
+	Member module.MemberID
+	Height bitcoin.Height // the state's tip if the step is the next block, so that each block counts as progress
 	task   module.Hash    // the signing task if the step is a signature, for the same reason
 }
 
 // A debtWatch tells work that is stuck from work in progress (R10). It only changes the status. Only sample writes it.
 type debtWatch struct {
-	since map[debt]protocols.Time // the debts of the last sample, and when each was first seen
+	since map[Debt]protocols.Time // the debts of the last sample, and when each was first seen
 	next  protocols.Time          // when the next sample is due
 }
 
@@ -37,7 +34,7 @@ func (w *debtWatch) sample(t turn) {
 	if t.now < w.next {
 		return
 	}
-	since := make(map[debt]protocols.Time)
+	since := make(map[Debt]protocols.Time)
 	for _, d := range t.debts(t.waits()) {
 		if since[d] = w.since[d]; since[d] == 0 {
 			since[d] = t.now
@@ -51,7 +48,7 @@ func (w *debtWatch) stuck(t turn, waits []Wait) map[string][]module.MemberID {
 	stuck := make(map[string][]module.MemberID)
 	for _, d := range t.debts(waits) {
 		if since, ok := w.since[d]; ok && t.now-since >= stuckAfter {
-			stuck[d.reason] = append(stuck[d.reason], d.member)
+			stuck[d.Reason] = append(stuck[d.Reason], d.Member)
 		}
 	}
 	return stuck
@@ -59,48 +56,30 @@ func (w *debtWatch) stuck(t turn, waits []Wait) map[string][]module.MemberID {
 
 // debts returns who owes what in the work that the log has decided. Requests to sign create no debts, because honest
 // members may refuse them, and their proposer could then have those members blamed.
-func (v view) debts(waits []Wait) (debts []debt) {
-	var excused []module.MemberID
+func (v turn) debts(waits []Wait) (debts []Debt) {
 	for _, w := range waits {
-		d, members := debt{reason: w.Reason}, w.Members
+		d, members := Debt{Reason: w.Reason}, w.Members
 		switch w.Reason {
 		case keys.WaitGeneration, keys.WaitDealings, keys.WaitAcks, keys.WaitTranscript:
 			if len(members) == 0 {
 				members = v.Replica.MissingVoters(keys.Name)
 			}
-		case wallet.WaitSignature:
-			// These members are paused, which has its own diagnosis. If too few remain to sign, no other is at fault.
-			if c := v.Replica.Committee(); len(c.Members)-len(members) < c.Threshold() {
-				members = c.Members
-			}
-			excused = append(excused, members...)
-			continue
-		case chain.WaitBehind, chain.WaitImport:
-			if members = v.Replica.MissingVoters(chain.Name); v.Bitcoin != nil {
-				d.height, _ = v.Bitcoin.Chain.Tip()
-			}
-		case chain.WaitNodeBehind, chain.WaitFork:
-			members = []module.MemberID{v.self}
-		case chain.WaitFees:
 		default:
 			continue
 		}
-		for _, d.member = range members {
+		for _, d.Member = range members {
 			debts = append(debts, d)
 		}
 	}
-	return slices.Concat(debts,
-		v.signingDebts(keys.WaitKeyProof, keys.Name, nil),
-		v.signingDebts(wallet.WaitSignature, wallet.Name, excused),
-		v.signingDebts(hub.WaitWills, hub.Name, nil))
+	return slices.Concat(debts, v.SigningDebts(keys.WaitKeyProof, keys.Name, nil), v.ext.Debts(v, waits))
 }
 
-// signingDebts returns the debts in the signing tasks of a module, except those of the excused members.
-func (v view) signingDebts(reason, moduleName string, excused []module.MemberID) (debts []debt) {
+// SigningDebts returns the debts in the signing tasks of a module, except those of the excused members.
+func (v view) SigningDebts(reason, moduleName string, excused []module.MemberID) (debts []Debt) {
 	for task, members := range v.MissingSigners(moduleName) {
 		for _, member := range members {
 			if !slices.Contains(excused, member) {
-				debts = append(debts, debt{reason: reason, member: member, task: task})
+				debts = append(debts, Debt{Reason: reason, Member: member, task: task})
 			}
 		}
 	}

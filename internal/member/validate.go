@@ -5,8 +5,6 @@ import (
 	"runtime/debug"
 	"sync/atomic"
 
-	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -14,9 +12,6 @@ import (
 // A Validator is the application's check of a request to sign. proposer is the name of the member that sent the
 // request. Each call has a goroutine of its own, and ctx ends when the verdict is no longer needed.
 type Validator func(ctx context.Context, v signer.Validate, proposer string) signer.Verdict
-
-// A SpendValidator is like a [Validator], for a spend of the federation's UTXOs. proposer is empty for a draft.
-type SpendValidator func(ctx context.Context, v approval.Validate, proposer string, n bitcoin.Network) approval.Verdict
 
 // validations runs the validators beside the loop. Only the loop calls its methods.
 type validations struct {
@@ -56,22 +51,6 @@ func (vs validations) beginSigning(v signer.Validate) {
 	}
 	vs.run(v.Ticket, v.Request.ID, ask, signer.Name, func(local module.Local) (module.Effects, error) {
 		return vs.m.core.Signer.Verdict(local, v.Ticket, verdict), nil
-	})
-}
-
-// beginSpend asks the validator about a spend, and gives its verdict to the core.
-func (vs validations) beginSpend(v approval.Validate) {
-	network, verdict := vs.m.core.Bitcoin.Chain.Network(), approval.Verdict{Vote: approval.Later, Reason: panicReason}
-	var proposer string
-	if v.Author != "" {
-		proposer = vs.m.view.name(v.Author)
-	}
-	ask := func(ctx context.Context) string {
-		verdict = vs.m.cfg.SpendValidator(ctx, v, proposer, network)
-		return verdict.Reason
-	}
-	vs.run(v.Ticket, v.Proposal, ask, approval.Name, func(local module.Local) (module.Effects, error) {
-		return vs.m.core.Bitcoin.Approval.Verdict(local, v.Ticket, verdict), nil
 	})
 }
 

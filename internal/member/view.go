@@ -7,7 +7,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/internal/member/ledger"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -18,7 +17,7 @@ import (
 // own methods only read. Only the loop may use it, so a call gets it as a part of its [turn].
 type view struct {
 	*core.Core
-	fetcher *ledger.Fetcher
+	ext     Extension
 	self    module.MemberID
 	ownName string
 	roster  *roster

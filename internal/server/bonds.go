@@ -13,7 +13,7 @@ import (
 )
 
 func (s *service) GetBondStatus(ctx context.Context, _ *pb.GetBondStatusRequest) (*pb.BondStatus, error) {
-	b, err := s.member.Bonds().Status(ctx)
+	b, err := s.funds.Bonds().Status(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (s *service) ListBonds(ctx context.Context, request *pb.ListBondsRequest) (
 	if err != nil {
 		return nil, err
 	}
-	b, err := s.member.Bonds().Status(ctx)
+	b, err := s.funds.Bonds().Status(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func (s *service) GetTransition(ctx context.Context, request *pb.GetTransitionRe
 	if err != nil {
 		return nil, err
 	}
-	t, proof, err := s.member.Bonds().ProvenTransition(ctx, uint32(number))
+	t, proof, err := s.funds.Bonds().ProvenTransition(ctx, uint32(number))
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func (s *service) ListTransitions(
 		return nil, err
 	}
 	fetch := func(from uint64, limit int) (member.Page[bonds.Transition], error) {
-		return s.member.Bonds().Transitions(ctx, uint32(from), limit)
+		return s.funds.Bonds().Transitions(ctx, uint32(from), limit)
 	}
 	err = fill(p, fetch, func(t bonds.Transition) (*pb.Transition, uint64) {
 		return newTransition(t), uint64(t.Descriptor.Number) + 1
@@ -140,7 +140,7 @@ func (s *service) GetExitData(ctx context.Context, request *pb.GetExitDataReques
 	} else if len(given) > 0 {
 		return nil, invalid("bond_key has %d bytes instead of %d", len(given), len(key))
 	}
-	claims, err := s.member.Bonds().Claims(ctx, key)
+	claims, err := s.funds.Bonds().Claims(ctx, key)
 	if err != nil {
 		return nil, err
 	}

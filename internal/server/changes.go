@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
@@ -39,7 +39,7 @@ func (r roster) encodeChange(p *pb.Proposal) (moduleName string, body []byte, er
 		return membership.Name, body, err
 	case *pb.Proposal_CloseFederation_:
 		if !r.hasBonds {
-			return "", nil, member.ErrNoBonds
+			return "", nil, funds.ErrNoBonds
 		}
 		if body, err = bonds.CloseProposal(r.network, change.CloseFederation.GetReserveAddress()); err != nil {
 			return "", nil, invalid("reserve_address: %v", err)
@@ -74,7 +74,7 @@ func (r roster) encodeChange(p *pb.Proposal) (moduleName string, body []byte, er
 		return "", nil, invalid("the proposal has no change")
 	}
 	if !r.network.Valid() {
-		return "", nil, member.ErrNoBitcoin
+		return "", nil, funds.ErrNoBitcoin
 	}
 	return r.encodeMoneyChange(p)
 }

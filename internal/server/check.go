@@ -10,7 +10,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols"
@@ -35,7 +35,7 @@ func (s *service) CheckPayout(ctx context.Context, request *pb.CheckPayoutReques
 	if err != nil {
 		return nil, err
 	}
-	f, err := s.member.Payouts().Forecast(ctx, body)
+	f, err := s.funds.Payouts().Forecast(ctx, body)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +101,7 @@ func (r roster) appendConflicts(
 	return conflicts
 }
 
-func (r roster) conflictWithPayout(own treasury.Proposal, p member.Payout) *pb.OrderConflict {
+func (r roster) conflictWithPayout(own treasury.Proposal, p funds.Payout) *pb.OrderConflict {
 	c := &pb.OrderConflict{Description: fmt.Sprintf("the payout with this ID is %v", p.State)}
 	if p.List != nil {
 		c = r.compareOrders(own, treasury.Proposal{

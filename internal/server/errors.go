@@ -9,9 +9,10 @@ import (
 	"connectrpc.com/connect"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/internal/funds/ledger"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
-	"github.com/frostfed/frostfed/internal/member/ledger"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
@@ -53,7 +54,7 @@ var classes = []class{
 		member.ErrClosed, member.ErrDisk, member.ErrCloned, member.ErrHalted,
 	}},
 	{connect.CodeUnavailable, pb.ErrorInfo_REASON_BITCOIN_NODE, "check the node, or call another member", []error{
-		member.ErrBitcoinNode,
+		funds.ErrBitcoinNode,
 	}},
 	{connect.CodeUnavailable, pb.ErrorInfo_REASON_LEDGER_INCOMPLETE, "wait, or call another member", []error{
 		ledger.ErrIncomplete,
@@ -71,11 +72,11 @@ var classes = []class{
 	}},
 	{connect.CodeNotFound, pb.ErrorInfo_REASON_NOT_FOUND, "list the resources to see what this member has", []error{
 		errNotFound, member.ErrUnknownProposal, signer.ErrUnknownRequest, signer.ErrUnknownKey, keys.ErrUnknown,
-		membership.ErrUnknownNode, replica.ErrUnknownModule, member.ErrUnknownPayout, wallet.ErrUnknownPayment,
-		member.ErrUnknownTransition, member.ErrUnknownUTXO, hub.ErrFinal, chain.ErrUnknown,
+		membership.ErrUnknownNode, replica.ErrUnknownModule, funds.ErrUnknownPayout, wallet.ErrUnknownPayment,
+		funds.ErrUnknownTransition, funds.ErrUnknownUTXO, hub.ErrFinal, chain.ErrUnknown,
 	}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_NOT_IN_CHARTER, "found a federation that has it", []error{
-		member.ErrNoBitcoin, member.ErrNoBonds, member.ErrNoPool,
+		funds.ErrNoBitcoin, funds.ErrNoBonds, funds.ErrNoPool,
 	}},
 	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_PAYOUT_ID_USED, "get the payout before you use a new ID", []error{
 		treasury.ErrPayoutIDUsed, treasury.ErrDuplicate,
@@ -85,7 +86,7 @@ var classes = []class{
 		approval.ErrNotAllowed, approval.ErrValidator, member.ErrObjection,
 	}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_NOT_APPROVED, "agree with the other operators first", []error{
-		member.ErrRefused, member.ErrAbandoned, member.ErrOtherTable,
+		member.ErrRefused, member.ErrAbandoned, funds.ErrOtherTable,
 	}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REFUND_ADDRESS, "ask the newcomer for a new card", []error{
 		bonds.ErrRefundAddress,

@@ -9,7 +9,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
-	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -48,7 +48,7 @@ func (s *service) ListKeys(ctx context.Context, request *pb.ListKeysRequest) (*p
 	if err != nil {
 		return nil, err
 	}
-	if terms, _ := member.TermsOf(s.member.Charter.Modules); terms == nil {
+	if terms, _ := funds.TermsOf(s.member.Charter.Modules); terms == nil {
 		// A federation that only signs has treasury keys too, but they hold nothing.
 		all = slices.DeleteFunc(all, func(k keys.Key) bool { return k.Kind == keys.Treasury })
 	}

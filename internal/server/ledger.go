@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
 )
@@ -20,7 +21,7 @@ const ledgerPatience = 3 * time.Second
 func (s *service) ListLedgerEntries(
 	ctx context.Context, request *pb.ListLedgerEntriesRequest,
 ) (*pb.ListLedgerEntriesResponse, error) {
-	q := member.LedgerQuery{Patience: ledgerPatience}
+	q := funds.LedgerQuery{Patience: ledgerPatience}
 	q.NewestFirst, q.HideReversed = request.GetNewestFirst(), request.GetHideReversed()
 	p, err := newPage[*pb.LedgerEntry](request, fmt.Sprint(q.NewestFirst, q.HideReversed),
 		"account", "kind", "txid", "address", "label", "reference", "reversal")
@@ -30,16 +31,16 @@ func (s *service) ListLedgerEntries(
 	if err := narrowLedgerQuery(&q, p.filter); err != nil {
 		return nil, err
 	}
-	fetch := func(after uint64, limit int) (member.Page[member.LedgerRow], error) {
+	fetch := func(after uint64, limit int) (member.Page[funds.LedgerRow], error) {
 		q.After, q.Limit = after, limit
-		return s.member.Ledger().Rows(ctx, q)
+		return s.funds.Ledger().Rows(ctx, q)
 	}
-	err = fill(p, fetch, func(row member.LedgerRow) (*pb.LedgerEntry, uint64) { return ledgerEntry(row), row.Number })
+	err = fill(p, fetch, func(row funds.LedgerRow) (*pb.LedgerEntry, uint64) { return ledgerEntry(row), row.Number })
 	return &pb.ListLedgerEntriesResponse{LedgerEntries: p.items, NextPageToken: p.next}, err
 }
 
 // narrowLedgerQuery passes the conditions of a filter to the ledger's indexes. The page still applies the whole filter.
-func narrowLedgerQuery(q *member.LedgerQuery, f filter) (err error) {
+func narrowLedgerQuery(q *funds.LedgerQuery, f filter) (err error) {
 	q.Account, q.Reference = f.text("account"), f.text("reference")
 	q.Address, q.Label = f.text("address"), f.text("label")
 	q.IsReversal = f.is("reversal", protoreflect.ValueOfBool(true))
@@ -68,10 +69,10 @@ func (s *service) streamLedger(
 	if request.GetAfterNumber() < 0 {
 		return invalid("after_number is negative")
 	}
-	var q member.LedgerQuery
+	var q funds.LedgerQuery
 	q.After, q.Limit = uint64(request.GetAfterNumber()), maxPageSize
 	for {
-		rows, err := s.member.Ledger().Rows(ctx, q)
+		rows, err := s.funds.Ledger().Rows(ctx, q)
 		if err != nil {
 			return err
 		}
@@ -83,13 +84,13 @@ func (s *service) streamLedger(
 		if err := send(response); err != nil {
 			return err
 		}
-		if err := s.member.Ledger().Await(ctx, q.After); err != nil {
+		if err := s.funds.Ledger().Await(ctx, q.After); err != nil {
 			return err
 		}
 	}
 }
 
-func ledgerEntry(row member.LedgerRow) *pb.LedgerEntry {
+func ledgerEntry(row funds.LedgerRow) *pb.LedgerEntry {
 	sign := int64(1)
 	if row.IsReversal {
 		sign = -1

@@ -12,6 +12,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -77,11 +78,11 @@ func (s *service) ListPayouts(ctx context.Context, request *pb.ListPayoutsReques
 	if err != nil {
 		return nil, err
 	}
-	fetch := func(after uint64, limit int) (member.Page[member.Payout], error) {
+	fetch := func(after uint64, limit int) (member.Page[funds.Payout], error) {
 		q := treasury.Query{After: after, NewestFirst: request.GetNewestFirst(), Selects: p.filter.allowsClass}
-		return s.member.Payouts().List(ctx, q, limit)
+		return s.funds.Payouts().List(ctx, q, limit)
 	}
-	err = fill(p, fetch, func(payout member.Payout) (*pb.Payout, uint64) {
+	err = fill(p, fetch, func(payout funds.Payout) (*pb.Payout, uint64) {
 		payout.List = nil
 		return r.payout(payout), payout.Number
 	})
@@ -111,9 +112,9 @@ func (s *service) WaitPayout(ctx context.Context, request *pb.WaitPayoutRequest)
 		return nil, invalid("%d is not a state", wanted)
 	}
 	err = waitUpTo(ctx, request.GetTimeout(), defaultWait, func(ctx context.Context) (err error) {
-		var p member.Payout
+		var p funds.Payout
 		for err == nil && payoutState(p.State) < wanted && !p.State.IsFinal() {
-			p, err = s.member.Payouts().NextPayout(ctx, id, p)
+			p, err = s.funds.Payouts().NextPayout(ctx, id, p)
 		}
 		return err
 	})
@@ -128,14 +129,14 @@ func (s *service) payout(ctx context.Context, id string) (*pb.Payout, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.member.Payouts().Payout(ctx, id)
+	p, err := s.funds.Payouts().Payout(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	return r.payout(p), nil
 }
 
-func (r roster) payout(p member.Payout) *pb.Payout {
+func (r roster) payout(p funds.Payout) *pb.Payout {
 	out := &pb.Payout{
 		Name:         payoutCollection + p.ID,
 		State:        payoutState(p.State),
@@ -197,7 +198,7 @@ func (s *service) GetPayment(ctx context.Context, request *pb.GetPaymentRequest)
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.member.Wallet().Payment(ctx, wallet.PaymentID(id))
+	p, err := s.funds.Wallet().Payment(ctx, wallet.PaymentID(id))
 	if err != nil {
 		return nil, err
 	}
@@ -225,7 +226,7 @@ func (s *service) ListPayments(ctx context.Context, request *pb.ListPaymentsRequ
 	if err != nil {
 		return nil, err
 	}
-	payments, err := s.member.Wallet().Payments(ctx)
+	payments, err := s.funds.Wallet().Payments(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -237,7 +238,7 @@ func (s *service) ListPayments(ctx context.Context, request *pb.ListPaymentsRequ
 	return &pb.ListPaymentsResponse{Payments: p.items, NextPageToken: p.next}, nil
 }
 
-func (r roster) payment(p member.Payment) *pb.Payment {
+func (r roster) payment(p funds.Payment) *pb.Payment {
 	out := &pb.Payment{
 		Name:    paymentName(p.ID),
 		Account: p.Owner,

@@ -11,7 +11,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
@@ -22,7 +22,7 @@ func (s *service) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.Pool, 
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.member.Pool().Status(ctx)
+	p, err := s.funds.Pool().Status(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func (s *service) GetMiner(ctx context.Context, request *pb.GetMinerRequest) (*p
 	if err != nil {
 		return nil, err
 	}
-	b, err := s.member.Pool().Account(ctx, id)
+	b, err := s.funds.Pool().Account(ctx, id)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func (s *service) ListPoolUtxos(
 	if err != nil {
 		return nil, err
 	}
-	utxos, err := s.member.Pool().UTXOs(ctx)
+	utxos, err := s.funds.Pool().UTXOs(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -117,19 +117,19 @@ func (r roster) poolUTXO(u hub.UTXO) *pb.PoolUtxo {
 
 func rewardName(op wire.OutPoint) string { return rewardCollection + op.String() }
 
-func (s *service) reward(ctx context.Context, name string) (member.Reward, error) {
+func (s *service) reward(ctx context.Context, name string) (funds.Reward, error) {
 	op, err := outPointID(rewardCollection, name)
 	if err != nil {
-		return member.Reward{}, err
+		return funds.Reward{}, err
 	}
-	rewards, err := s.member.Pool().Rewards(ctx)
+	rewards, err := s.funds.Pool().Rewards(ctx)
 	if err != nil {
-		return member.Reward{}, err
+		return funds.Reward{}, err
 	}
-	if i := slices.IndexFunc(rewards, func(r member.Reward) bool { return r.OutPoint == op }); i >= 0 {
+	if i := slices.IndexFunc(rewards, func(r funds.Reward) bool { return r.OutPoint == op }); i >= 0 {
 		return rewards[i], nil
 	}
-	return member.Reward{}, hub.ErrFinal
+	return funds.Reward{}, hub.ErrFinal
 }
 
 func (s *service) ListRewards(ctx context.Context, request *pb.ListRewardsRequest) (*pb.ListRewardsResponse, error) {
@@ -141,7 +141,7 @@ func (s *service) ListRewards(ctx context.Context, request *pb.ListRewardsReques
 	if err != nil {
 		return nil, err
 	}
-	rewards, err := s.member.Pool().Rewards(ctx)
+	rewards, err := s.funds.Pool().Rewards(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +159,7 @@ var problems = map[hub.Problem]pb.Reward_Problem{
 	hub.ProblemTooLarge: pb.Reward_PROBLEM_TOO_LARGE,
 }
 
-func (r roster) reward(w member.Reward) *pb.Reward {
+func (r roster) reward(w funds.Reward) *pb.Reward {
 	return &pb.Reward{
 		Name:      rewardName(w.OutPoint),
 		ValueSat:  int64(w.Value),
@@ -211,7 +211,7 @@ func (s *service) table(ctx context.Context, parent string, isMismatched bool) (
 		return s.mismatchedTable(ctx, parent)
 	}
 	if id, err := proposalID(parent); err == nil {
-		table, err := s.member.Pool().PaydayPayees(ctx, id)
+		table, err := s.funds.Pool().PaydayPayees(ctx, id)
 		if err == nil && len(table) == 0 {
 			err = fmt.Errorf("%w: %s is not an open or recent payday", errNotFound, parent)
 		}
@@ -222,7 +222,7 @@ func (s *service) table(ctx context.Context, parent string, isMismatched bool) (
 	if utxoErr != nil && rewardErr != nil {
 		return nil, invalid("parent must name a UTXO of the pool, a reward or a proposal")
 	}
-	return s.member.Pool().TableOf(ctx, func(u hub.UTXO) bool {
+	return s.funds.Pool().TableOf(ctx, func(u hub.UTXO) bool {
 		return utxoErr == nil && u.OutPoint == asUTXO || rewardErr == nil && optional(u.Reward) == asReward.String()
 	})
 }
@@ -258,7 +258,7 @@ func (s *service) CorrectReward(ctx context.Context, request *pb.CorrectRewardRe
 	if err != nil {
 		return nil, err
 	}
-	if err := s.member.Pool().Correct(ctx, op, table); err != nil {
+	if err := s.funds.Pool().Correct(ctx, op, table); err != nil {
 		return nil, explainOutcome(err, "", "")
 	}
 	reward, err := s.reward(ctx, request.Name)
@@ -289,5 +289,5 @@ func (s *service) WithdrawCorrection(
 	if err != nil {
 		return nil, err
 	}
-	return new(pb.WithdrawCorrectionResponse), explainOutcome(s.member.Pool().WithdrawCorrection(ctx, op), "", "")
+	return new(pb.WithdrawCorrectionResponse), explainOutcome(s.funds.Pool().WithdrawCorrection(ctx, op), "", "")
 }

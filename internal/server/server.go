@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -31,14 +32,17 @@ const (
 type Server struct{ handler http.Handler }
 
 // service implements the calls. Its methods may return any error; see toStatus.
-type service struct{ member *member.Member }
+type service struct {
+	member *member.Member
+	funds  *funds.Funds
+}
 
 func (s *service) self() module.MemberID { return s.member.Card.NodeID() }
 
 // New returns the API of a running member. outer runs around every call.
-func New(m *member.Member, outer connect.Interceptor) *Server {
+func New(m *member.Member, f *funds.Funds, outer connect.Interceptor) *Server {
 	mux := http.NewServeMux()
-	mux.Handle(frostfedv1connect.NewMemberServiceHandler(&service{m},
+	mux.Handle(frostfedv1connect.NewMemberServiceHandler(&service{m, f},
 		connect.WithInterceptors(outer, connect.UnaryInterceptorFunc(intercept)),
 		connect.WithHandlerOptions(Encoding()...),
 	))

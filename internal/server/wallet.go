@@ -12,6 +12,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -22,13 +23,13 @@ import (
 func (s *service) moneyRoster(ctx context.Context) (roster, error) {
 	r, err := s.roster(ctx)
 	if err == nil && !r.network.Valid() {
-		err = member.ErrNoBitcoin
+		err = funds.ErrNoBitcoin
 	}
 	return r, err
 }
 
 func (s *service) GetBalance(ctx context.Context, _ *pb.GetBalanceRequest) (*pb.Balance, error) {
-	b, err := s.member.Wallet().Balance(ctx)
+	b, err := s.funds.Wallet().Balance(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +48,7 @@ func (s *service) GetBalance(ctx context.Context, _ *pb.GetBalanceRequest) (*pb.
 }
 
 func (s *service) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatusRequest) (*pb.WalletStatus, error) {
-	c, err := s.member.Wallet().ChainStatus(ctx)
+	c, err := s.funds.Wallet().ChainStatus(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +130,7 @@ func (s *service) CreateReceivingAddress(
 	if err != nil {
 		return nil, err
 	}
-	address, err := s.member.Wallet().NewAddress(ctx, id, label)
+	address, err := s.funds.Wallet().NewAddress(ctx, id, label)
 	if err != nil {
 		return nil, explainOutcome(err, addressCollection, id)
 	}
@@ -148,7 +149,7 @@ func (s *service) ListReceivingAddresses(
 		return nil, err
 	}
 	fetch := func(from uint64, limit int) (member.Page[treasury.Address], error) {
-		return s.member.Wallet().Addresses(ctx, uint32(from), limit)
+		return s.funds.Wallet().Addresses(ctx, uint32(from), limit)
 	}
 	err = fill(p, fetch, func(a treasury.Address) (*pb.ReceivingAddress, uint64) {
 		return r.receivingAddress(a), uint64(a.Number) + 1
@@ -188,7 +189,7 @@ func (s *service) ListUtxos(ctx context.Context, request *pb.ListUtxosRequest) (
 		return nil, err
 	}
 	for limit, hasMore := p.size+1, true; hasMore && p.next == ""; limit = member.MaxPage {
-		fetched, err := s.member.Wallet().UTXOs(ctx, account, after, limit)
+		fetched, err := s.funds.Wallet().UTXOs(ctx, account, after, limit)
 		if err != nil {
 			return nil, err
 		}
@@ -203,7 +204,7 @@ func (s *service) ListUtxos(ctx context.Context, request *pb.ListUtxosRequest) (
 	return &pb.ListUtxosResponse{Utxos: p.items, NextPageToken: p.next}, nil
 }
 
-func (r roster) utxo(u member.UTXO) *pb.Utxo {
+func (r roster) utxo(u funds.UTXO) *pb.Utxo {
 	return &pb.Utxo{
 		Outpoint:      u.OutPoint.String(),
 		ValueSat:      int64(u.Value),
@@ -223,7 +224,7 @@ func (s *service) GetLimits(ctx context.Context, _ *pb.GetLimitsRequest) (*pb.Li
 	if err != nil {
 		return nil, err
 	}
-	l, err := s.member.Policy().Limits(ctx)
+	l, err := s.funds.Policy().Limits(ctx)
 	if err != nil {
 		return nil, err
 	}

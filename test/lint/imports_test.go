@@ -20,9 +20,11 @@ const anywhere = "internal/base/codec internal/base/hint internal/base/redact in
 const (
 	machine     = "protocols crypto/... "
 	application = machine + "protocols/module "
+	signing     = "protocols/... modules/keys modules/pause modules/signer crypto/... bitcoin recovery "
 	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/bond pool recovery "
 	member      = pureCore + "api/v1 bitcoin/chain pool/... p2p/... internal/member/... "
-	server      = member + "api/... internal/server/... "
+	funds       = member + "internal/funds/... "
+	server      = funds + "internal/setup api/... internal/server/... "
 	everything  = server + ". bitcoin/... frostfedtest internal/cheat rescue verify "
 )
 
@@ -74,8 +76,11 @@ var layers = map[string]layer{
 	"cmd":                     {imports: everything + "cmd/..."},
 	".":                       {imports: server},
 	"internal/server":         {imports: server},
-	"internal/member":         {imports: member},
-	"internal/member/core":    {pure: true, imports: pureCore},
+	"internal/setup":          {imports: funds},
+	"internal/funds":          {imports: funds},
+	"internal/funds/wiring":   {pure: true, imports: pureCore + "internal/member/core"},
+	"internal/member":         {imports: signing + "bitcoin/bond api/v1 p2p/... internal/member/..."},
+	"internal/member/core":    {pure: true, imports: signing},
 	"internal/member/archive": {pure: true, imports: pureCore},
 	"internal/cheat":          {imports: pureCore + "p2p"},
 	"internal/base/codec":     {pure: true},

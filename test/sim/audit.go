@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
@@ -215,7 +216,7 @@ func (a *audit) checkState(n *Node) {
 		return
 	}
 	a.checkedTip = a.tip
-	w, b := a.world, n.Core.Bitcoin
+	w, b := a.world, wiring.Of(n.Core)
 	if rate := b.Chain.MarketRate(); rate != 0 && (rate < a.lowRate || rate > a.highRate) {
 		w.failf("I4: the fee rate is %v, and honest members estimate %v to %v", rate, a.lowRate, a.highRate)
 	}

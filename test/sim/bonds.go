@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -93,7 +94,7 @@ func (s *escrow) tend() {
 		if member == nil {
 			return
 		}
-		modules := member.Core.Bitcoin
+		modules := wiring.Of(member.Core)
 		shown := protocols.Find(modules.Bonds.Bonds(), func(b bonds.Status) bool { return b.ID == n.ID && !b.IsFormer })
 		if shown.DepositAddress == "" {
 			continue

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -40,7 +41,7 @@ func (p *payment) cancellationDepth() int {
 
 // checkCancellations checks that what a node says about each cancellation agrees with the chain (W16).
 func (a *audit) checkCancellations(n *Node) {
-	b := n.Core.Bitcoin
+	b := wiring.Of(n.Core)
 	for _, p := range a.clients.payouts {
 		if status, _ := b.Treasury.Payout(p.ID); status.CancelApproved {
 			isPaid := slices.ContainsFunc(p.payees, func(to bitcoin.Payee) bool { return a.received(to.Script) > 0 })

@@ -8,6 +8,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/chain"
@@ -134,7 +135,7 @@ func (w *World) DepositToNewAddress(n *Node, amount bitcoin.Sat) {
 		if !n.isCaughtUp() {
 			return
 		}
-		if address, ok := n.Core.Bitcoin.Treasury.Reservation(token, ""); ok {
+		if address, ok := wiring.Of(n.Core).Treasury.Reservation(token, ""); ok {
 			a, path := &w.economy.audit, bitcoin.Path{Branch: bitcoin.Receive, Index: address.Index}
 			key := slices.IndexFunc(a.keys, func(key bitcoin.Key) bool { return key.PublicKey() == address.Key })
 			w.Deposit(a.derive(key, path), amount)
@@ -331,7 +332,7 @@ func (n *Node) validateSpend(event approval.Validate) {
 			p.approvedBy = append(p.approvedBy, n)
 		}
 		n.call(approval.Name, func(local module.Local) module.Effects {
-			return n.Core.Bitcoin.Approval.Verdict(local, event.Ticket, verdict)
+			return wiring.Of(n.Core).Approval.Verdict(local, event.Ticket, verdict)
 		})
 	})
 }

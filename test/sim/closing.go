@@ -5,7 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
-	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
@@ -19,18 +19,18 @@ const heir = "heir"
 // immature. It checks that no honest member calls the federation closed before everybody has been paid (B14).
 func (w *World) Close() {
 	e := w.economy
-	anyMember := func(says func(*core.Bitcoin) bool) func() bool {
+	anyMember := func(says func(*wiring.Bitcoin) bool) func() bool {
 		return func() bool {
 			return slices.ContainsFunc(w.Members(), func(n *Node) bool {
-				return n.isCorrect() && n.isCaughtUp() && says(n.Core.Bitcoin)
+				return n.isCorrect() && n.isCaughtUp() && says(wiring.Of(n.Core))
 			})
 		}
 	}
 	if e.Pool {
 		w.MineReward()
-		w.insist(hub.Name, hub.CloseProposal(), anyMember(func(b *core.Bitcoin) bool { return b.Hub.IsClosing() }))
+		w.insist(hub.Name, hub.CloseProposal(), anyMember(func(b *wiring.Bitcoin) bool { return b.Hub.IsClosing() }))
 	}
-	isClosed := anyMember(func(b *core.Bitcoin) bool {
+	isClosed := anyMember(func(b *wiring.Bitcoin) bool {
 		if b.Bonds == nil {
 			return b.Hub == nil || b.Hub.Owed() < bond.MinAmount
 		}
@@ -40,7 +40,7 @@ func (w *World) Close() {
 	if e.Bonds {
 		e.escrow.isClosing = true
 		proposal := must(bonds.CloseProposal(bitcoin.Regtest, market.Address(heir)))
-		w.insist(bonds.Name, proposal, anyMember(func(b *core.Bitcoin) bool {
+		w.insist(bonds.Name, proposal, anyMember(func(b *wiring.Bitcoin) bool {
 			reserveTo, _ := b.Bonds.Closing()
 			return reserveTo != ""
 		}))

@@ -6,6 +6,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
@@ -36,7 +37,7 @@ func (a *audit) checkFeeAlerts(n *Node) {
 		return
 	}
 	for _, p := range filter(a.payments, (*payment).isUnconfirmed) {
-		s, _ := n.Core.Bitcoin.WalletReactor.Status(n.local(wallet.Name), p.id)
+		s, _ := wiring.Of(n.Core).WalletReactor.Status(n.local(wallet.Name), p.id)
 		isDue := s.State == wallet.Pending && s.Signed && s.NextBump <= a.market.Height()
 		if isDue && s.Wait.Reason != wallet.WaitAtLimit && !a.racesTimeLock(p.newest()) {
 			a.world.failf("W20: fee_max has stopped %v, and %v shows the wait %q", p, n, s.Wait.Reason)

@@ -7,6 +7,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"
@@ -114,7 +115,7 @@ func newEconomy(w *World, cfg Money) *economy {
 // modules returns what the charter lists for money.
 func (e *economy) modules() []membership.ModuleSpec {
 	height, hash := e.market.Tip()
-	specs := core.BitcoinModules(chain.Params{Birthday: height, BirthdayHash: hash, Margin: margin})
+	specs := wiring.BitcoinModules(chain.Params{Birthday: height, BirthdayHash: hash, Margin: margin})
 	if e.Bonds {
 		specs = append(specs, membership.ModuleSpec{Name: bonds.Name, Version: 1, Params: bondParams().Encode()})
 	}
@@ -128,7 +129,7 @@ func (e *economy) modules() []membership.ModuleSpec {
 func (w *World) Market() *market.Market { return w.economy.market }
 
 // bitcoinConfig returns the settings for the node's next process, or nil in a world without money.
-func (n *Node) bitcoinConfig() *core.BitcoinConfig {
+func (n *Node) bitcoinConfig() core.Extension {
 	e := n.world.economy
 	if e == nil {
 		return nil
@@ -137,10 +138,10 @@ func (n *Node) bitcoinConfig() *core.BitcoinConfig {
 		n.Bitcoin, n.folder = e.market.NewNode(), make(folder)
 		n.Bitcoin.OnSubmit = func(tx *wire.MsgTx, _ error) { e.submitted(tx) }
 	}
-	return &core.BitcoinConfig{
+	return wiring.New(&wiring.BitcoinConfig{
 		Node: n.Bitcoin, Poll: protocols.Never, HasValidator: true, Limits: e.Limits,
-		Pool: core.PoolConfig{Source: poolNode{n}, Publisher: n.folder, PublishDelay: publishDelay},
-	}
+		Pool: wiring.PoolConfig{Source: poolNode{n}, Publisher: n.folder, PublishDelay: publishDelay},
+	})
 }
 
 // record takes an event of the newest entry. A nil economy does nothing.
@@ -177,7 +178,7 @@ func (n *Node) call(name string, input func(module.Local) module.Effects) {
 // wake notifies the running process that its Bitcoin node has changed.
 func (n *Node) wake() {
 	n.call(chain.Name, func(module.Local) module.Effects {
-		n.Core.Bitcoin.ChainReactor.Wake()
+		wiring.Of(n.Core).ChainReactor.Wake()
 		return module.Effects{}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/keys"
@@ -172,7 +173,7 @@ func (w *World) Consolidate() {
 	for _, n := range filter(w.Members(), func(n *Node) bool { return n.isCorrect() && n.isCaughtUp() }) {
 		for _, address := range e.audit.ours {
 			for _, o := range e.outputsTo(address.script) {
-				_, isKept := n.Core.Bitcoin.Chain.Output(o.OutPoint)
+				_, isKept := wiring.Of(n.Core).Chain.Output(o.OutPoint)
 				if isKept && o.SpentAt > 0 && o.SpentAt <= spentBy {
 					w.failf("%v still keeps the output %v, whose spend is final", n, o.OutPoint)
 				}

@@ -12,6 +12,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/pool"
@@ -176,7 +177,7 @@ func (p *miningPool) checkAccounts(n *Node) {
 	}
 	w, owned := p.world, make(map[pool.AccountID]bitcoin.Sat)
 	for _, utxo := range p.audit.unspent(hub.Name) {
-		table := n.Core.Bitcoin.Hub.Table(utxo.OutPoint)
+		table := wiring.Of(n.Core).Hub.Table(utxo.OutPoint)
 		if len(table) > 0 && table.Sum() != utxo.Value {
 			w.failf("I6: the table of %v adds up to %v, want %v", utxo.OutPoint, table.Sum(), utxo.Value)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/pause"
@@ -50,7 +51,7 @@ func (a *agent) bank() {
 		if n.process == nil || p.newest().signed != nil {
 			continue
 		}
-		if tx, ok := n.Core.Bitcoin.WalletReactor.Transaction(p.id); ok {
+		if tx, ok := wiring.Of(n.Core).WalletReactor.Transaction(p.id); ok {
 			audit.checkSigned(tx)
 		}
 	}

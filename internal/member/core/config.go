@@ -22,8 +22,8 @@ type Config struct {
 	// the committee that the invitation names until that committee has certified its state; see [Core.IsTrusted].
 	Invitation *membership.Invitation
 
-	// Bitcoin is required if the charter lists the module chain, and ignored otherwise.
-	Bitcoin *BitcoinConfig
+	// Extension is nil in a federation that only signs.
+	Extension Extension
 
 	// Modules holds the application's own modules, in their initial state.
 	Modules []module.Instance

@@ -12,7 +12,6 @@ import (
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/pause"
 	"github.com/frostfed/frostfed/modules/signer"
-	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -46,7 +45,6 @@ type Core struct {
 	Keys              *keys.Module
 	Pauses            *pause.Reactor
 	Signer            *signer.Reactor
-	Bitcoin           *Bitcoin // nil if the federation holds no bitcoin
 
 	cfg  Config
 	self module.MemberID
@@ -77,6 +75,9 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 	if cfg.Tuning.Verify == nil {
 		cfg.Tuning.Verify = protocols.VerifyIdentity
 	}
+	if cfg.Extension == nil {
+		cfg.Extension = noExtension{}
+	}
 	c := &Core{
 		cfg:  cfg,
 		self: protocols.IDOf(cfg.Keys.Identity.Public().(ed25519.PublicKey)),
@@ -84,11 +85,14 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 	}
 	c.freshness.quietSince = now
 	builtin := c.builtinModules()
-	money, err := c.bitcoinModules()
+	added, err := cfg.Extension.Modules(Base{
+		Charter: cfg.Charter, Membership: c.Membership, Keys: c.Keys, Pauses: c.Pauses,
+		Secrets: cfg.Keys, Sign: c.sign, Name: c.memberName,
+	})
 	if err != nil {
 		return nil, Effects{}, err
 	}
-	instances := slices.Concat(builtin, money, cfg.Modules)
+	instances := slices.Concat(builtin, added, cfg.Modules)
 
 	var nonce [8]byte
 	if _, err := io.ReadFull(cfg.Rand, nonce[:]); err != nil {
@@ -133,9 +137,9 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 	for _, instance := range instances {
 		c.reactors = append(c.reactors, newReactor(instance.Module.Name(), instance.Reactor, log))
 	}
-	if c.Bitcoin != nil && cfg.Bitcoin.Ledger != nil {
-		r := newReactor(wallet.Name+"/ledger", cfg.Bitcoin.Ledger, log)
-		r.module = wallet.Name
+	for _, s := range cfg.Extension.Services() {
+		r := newReactor(s.Module+"/"+s.Name, s.Service, log)
+		r.module = s.Module
 		c.reactors = append(c.reactors, r)
 	}
 	for _, r := range c.reactors {
@@ -162,7 +166,7 @@ func (c *Core) builtinModules() []module.Instance {
 	})
 	c.MembershipReactor = membership.NewReactor(c.Membership, membership.ReactorConfig{
 		Owing:    c.keysReactor.Owing,
-		IsSynced: func() bool { return c.Bitcoin == nil || c.Bitcoin.ChainReactor.Ready() == nil },
+		IsSynced: c.cfg.Extension.IsSynced,
 		Timeouts: c.cfg.Tuning.Timeouts,
 	})
 	pauses := pause.New()

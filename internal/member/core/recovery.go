@@ -1,7 +1,6 @@
 package core
 
 import (
-	"math/bits"
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -25,15 +24,7 @@ func (c *Core) RecoverySerial() uint64 {
 	if serial == 0 || !c.IsTrusted() {
 		return 0
 	}
-	if b := c.Bitcoin; b != nil {
-		for _, branch := range c.treasuryBranches() {
-			serial += uint64(bits.Len32(branch.Count))
-		}
-		if b.Bonds != nil {
-			serial += b.Bonds.Revision()
-		}
-	}
-	return serial
+	return serial + c.cfg.Extension.RecoveryRevision()
 }
 
 // Recovery returns the recovery file that follows from the state. All members get the same file after the same entry.
@@ -68,14 +59,11 @@ func (c *Core) Recovery(now protocols.Time) (*recovery.File, error) {
 		}
 		f.Keys = append(f.Keys, recovery.Key{
 			Name: key.Name, Treasury: key.Kind == keys.Treasury, Retired: i >= len(live), Suite: key.Suite,
-			Public: key.Public, Record: slices.Index(records, key.Record), Branches: c.branchesOf(key),
+			Public: key.Public, Record: slices.Index(records, key.Record), Branches: branchesOf(key),
 		})
 	}
 
-	if c.Bitcoin != nil && c.Bitcoin.Bonds != nil {
-		bonds := c.Bitcoin.Bonds
-		f.Bonds = &recovery.Bonds{Terms: bonds.Params().Terms, Holders: bonds.Holders(), States: bonds.States()}
-	}
+	c.cfg.Extension.AddToRecovery(f)
 	return f, nil
 }
 
@@ -91,24 +79,9 @@ func recoveryRecord(view module.View, key keys.Key) (recovery.Record, error) {
 	return recovery.Record{Kind: kind, Data: data}, err
 }
 
-func (c *Core) branchesOf(key keys.Key) []recovery.Branch {
-	switch {
-	case key.Suite != keys.Bitcoin:
+func branchesOf(key keys.Key) []recovery.Branch {
+	if key.Suite != keys.Bitcoin {
 		return nil
-	case key.Kind == keys.Treasury && c.Bitcoin != nil:
-		return c.treasuryBranches()
 	}
 	return unwatchedBranches
-}
-
-// treasuryBranches returns ranges that contain every address that was ever watched. Their sizes are powers of two, so
-// that new addresses seldom make the recovery file stale.
-func (c *Core) treasuryBranches() (branches []recovery.Branch) {
-	for number, count := range c.Bitcoin.Chain.Extents() {
-		if count > 0 {
-			rounded := uint32(1) << bits.Len32(count-1)
-			branches = append(branches, recovery.Branch{Number: bitcoin.Branch(number), Count: rounded})
-		}
-	}
-	return branches
 }

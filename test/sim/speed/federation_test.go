@@ -115,7 +115,7 @@ func start(tb testing.TB, disks []drive.Disk, seed uint64, tuning core.Tuning, t
 		c, fx, err := core.New(f.Now, core.Config{
 			Charter: charter, Keys: secrets[ids[i]], Modules: []module.Instance{{Module: poll{}, Reactor: poll{}}},
 			HasValidator: true, Rand: random, Date: func() int64 { return int64(f.Now) }, Tuning: tuning,
-			Bitcoin: treasury.config(),
+			Extension: treasury.config(),
 		}, records)
 		if err != nil {
 			tb.Fatalf("start member %d: %v", i, err)

@@ -7,6 +7,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/modules/approval"
@@ -30,23 +31,23 @@ func (b *bank) modules() []membership.ModuleSpec {
 		return nil
 	}
 	height, hash := b.Tip()
-	return core.BitcoinModules(chain.Params{Birthday: height, BirthdayHash: hash, Margin: 2})
+	return wiring.BitcoinModules(chain.Params{Birthday: height, BirthdayHash: hash, Margin: 2})
 }
 
-func (b *bank) config() *core.BitcoinConfig {
+func (b *bank) config() core.Extension {
 	if b == nil {
 		return nil
 	}
 	node := b.NewNode()
 	node.OnSubmit = func(_ *wire.MsgTx, err error) { b.broadcast = b.broadcast || err == nil }
-	return &core.BitcoinConfig{Node: node, Poll: second, HasValidator: true}
+	return wiring.New(&wiring.BitcoinConfig{Node: node, Poll: second, HasValidator: true})
 }
 
 // newTreasury returns an idle federation of n members that has a signer key and ten bitcoin.
 func newTreasury(tb testing.TB, n int) *federation {
 	f := start(tb, make([]drive.Disk, n), 1, core.Tuning{}, &bank{Market: market.New(market.Config{})})
 	f.found()
-	key, ok := f.Nodes[0].M.Bitcoin.Chain.CurrentKey()
+	key, ok := wiring.Of(f.Nodes[0].M).Chain.CurrentKey()
 	if !ok {
 		tb.Fatalf("no treasury key after the founding: %v", f.Nodes[0].M.Waits(f.Now))
 	}
@@ -60,7 +61,7 @@ func (f *federation) mine(blocks int) {
 	f.treasury.Mine(blocks)
 	for _, i := range f.living() {
 		f.await("a block", func() bool {
-			height, _ := f.Nodes[i].M.Bitcoin.Chain.Tip()
+			height, _ := wiring.Of(f.Nodes[i].M).Chain.Tip()
 			return height == f.treasury.Height()
 		})
 	}
@@ -87,7 +88,7 @@ func (f *federation) pay(proposer int) float64 {
 func (f *federation) approveSpend(i int, ticket approval.Ticket) {
 	m := f.Nodes[i].M
 	f.Do(i, must(m.Call(f.Now, approval.Name, func(local module.Local) (module.Effects, error) {
-		return m.Bitcoin.Approval.Verdict(local, ticket, approval.Verdict{Vote: approval.Approve}), nil
+		return wiring.Of(m).Approval.Verdict(local, ticket, approval.Verdict{Vote: approval.Approve}), nil
 	})))
 }
 

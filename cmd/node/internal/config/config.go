@@ -4,7 +4,7 @@
 // the charter. Table [File.Settings] gives the key, the default and the description of each setting. Reading and
 // writing the file, the reference page, the environment variables and reloading all follow from that table.
 //
-// A new setting is a field of [p2p.Peering], [member.Settings] or [access.Settings], whichever package uses it, and a
+// A new setting is a field of [p2p.Peering], [funds.Settings] or [access.Settings], whichever package uses it, and a
 // row in the table.
 package config
 
@@ -12,7 +12,7 @@ import (
 	"log/slog"
 	"path/filepath"
 
-	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/p2p"
 )
@@ -28,7 +28,7 @@ type File struct {
 	// The daemon passes these groups to the library whole. It fills in only the fields that the file spells in another
 	// type, such as amounts with a unit.
 	p2p.Peering
-	Member member.Settings
+	Member funds.Settings
 	API    access.Settings
 
 	Network       string  // empty for a member that only signs

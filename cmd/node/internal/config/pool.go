@@ -5,8 +5,8 @@ import (
 	"math"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/internal/member/poolnode"
+	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/internal/funds/poolnode"
 )
 
 // The values of pool.source.
@@ -38,7 +38,7 @@ func (p Pool) Node() (source poolnode.Source, err error) {
 }
 
 // check also refuses keys that would silently have no effect.
-func (p Pool) check(own member.PoolConfig) error {
+func (p Pool) check(own funds.PoolConfig) error {
 	problems := []error{within("pool.max_accounts", own.MaxAccounts, 1, math.MaxInt32)}
 	isKnown := p.Source == SourceNone
 	for _, s := range []struct{ source, key, value string }{

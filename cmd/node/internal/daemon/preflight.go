@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/filemode"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/process"
-	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -65,7 +65,7 @@ func Preflight(dir string, override func(*config.File)) (Report, error) {
 
 // HoldsBitcoin reports whether a federation does more than sign. Terms that cannot be read count as bitcoin.
 func HoldsBitcoin(charter *membership.Charter) bool {
-	terms, err := member.TermsOf(charter.Modules)
+	terms, err := funds.TermsOf(charter.Modules)
 	return terms != nil || err != nil
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/base/errno"
-	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/store"
@@ -128,7 +128,7 @@ func (e *exam) checkPoolSource() []Check {
 	if e.charter == nil || e.config == nil || e.config.Pool.Source != config.SourceNone {
 		return nil
 	}
-	if terms, _ := member.TermsOf(e.charter.Modules); terms == nil || terms.Pool == nil {
+	if terms, _ := funds.TermsOf(e.charter.Modules); terms == nil || terms.Pool == nil {
 		return nil
 	}
 	return []Check{warning("pool node", "none is configured, and a reward is credited only when t pool nodes agree",

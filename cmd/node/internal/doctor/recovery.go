@@ -9,7 +9,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
-	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
 	"github.com/frostfed/frostfed/recovery"
 )
@@ -82,7 +82,7 @@ func (e *exam) holdsMoney(ctx context.Context) bool {
 	if e.charter == nil {
 		return false
 	}
-	if terms, _ := member.TermsOf(e.charter.Modules); terms == nil {
+	if terms, _ := funds.TermsOf(e.charter.Modules); terms == nil {
 		return false
 	}
 	if e.charter.Network != "regtest" {

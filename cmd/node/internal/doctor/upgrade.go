@@ -12,8 +12,8 @@ import (
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/release"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
 	"github.com/frostfed/frostfed/internal/member/store"
@@ -124,7 +124,7 @@ func rateVersions(inForce []replica.ModuleVersion, status *pb.Status) (checks []
 	if inForce == nil {
 		return []Check{skipped(name, "the versions in force are unknown, because the database could not be read")}
 	}
-	versions, err := core.CompareVersions(inForce)
+	versions, err := wiring.CompareVersions(inForce)
 	if err != nil {
 		return failed(name, err, keepRelease)
 	}

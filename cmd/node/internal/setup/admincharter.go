@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
-	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/protocols"
@@ -56,7 +56,7 @@ type poolTermsView struct {
 }
 
 func viewCharter(c *membership.Charter) (charterView, error) {
-	terms, err := member.TermsOf(c.Modules)
+	terms, err := funds.TermsOf(c.Modules)
 	view := viewSummary(frostfed.Summary{
 		Name: c.Name, Network: c.Network, Bitcoin: (*frostfed.Terms)(terms),
 		Founders: protocols.Map(c.Founders, func(card *membership.Card) string { return card.Name }),

@@ -19,9 +19,9 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member/datadir"
-	"github.com/frostfed/frostfed/internal/member/setup"
+	"github.com/frostfed/frostfed/internal/setup"
 	"github.com/frostfed/frostfed/p2p"
 )
 
@@ -193,7 +193,7 @@ func runFounding(cmd *cobra.Command, a *cli.App, flags foundFlags) (err error) {
 		return f.showFounded()
 	case errors.As(err, new(*chain.NotReadyError)), errors.Is(err, chain.ErrUnavailable):
 		return cli.NotReady(err, bitcoinNodeHint)
-	case errors.Is(err, member.ErrNoChain):
+	case errors.Is(err, funds.ErrNoChain):
 		return cli.Hinted(errors.New("the federation holds bitcoin, but this member was made to only sign"),
 			"set network and [chain] in config.toml, and start again")
 	case errors.Is(err, p2p.ErrNoDHT) && !f.cfg.PublicNetwork:

@@ -19,7 +19,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/redact"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/peering"
-	"github.com/frostfed/frostfed/internal/member/setup"
+	"github.com/frostfed/frostfed/internal/setup"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 

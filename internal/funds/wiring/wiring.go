@@ -1,21 +1,29 @@
-package core
+// Package wiring connects the modules for money to each other and to a core. It is as pure as the core.
+package wiring
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math/bits"
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/pause"
+	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/recovery"
 )
 
 // Errors that [New] returns if the configuration lacks something that the charter's modules need.
@@ -56,6 +64,8 @@ type PoolConfig struct {
 
 // Bitcoin holds the modules for money with this member's reactors. The fields never change.
 type Bitcoin struct {
+	cfg *BitcoinConfig
+
 	Keys *keys.Module // the same as Core.Keys, for the modules of the application
 
 	Chain        *chain.Module
@@ -89,31 +99,40 @@ func BitcoinModules(params chain.Params) []membership.ModuleSpec {
 	}
 }
 
-// bitcoinModules creates the modules for money that the charter lists, and sets c.Bitcoin if there are any.
-func (c *Core) bitcoinModules() ([]module.Instance, error) {
-	params, ok, err := paramsOf(c.cfg.Charter, chain.Name, chain.DecodeParams)
+// New returns the extension for one core, which fills its fields.
+func New(cfg *BitcoinConfig) *Bitcoin { return &Bitcoin{cfg: cfg} }
+
+// Of returns the modules for money of a core, or nil.
+func Of(c *core.Core) *Bitcoin {
+	b, _ := c.Extension().(*Bitcoin)
+	return b
+}
+
+// Modules implements [core.Extension].
+func (b *Bitcoin) Modules(c core.Base) ([]module.Instance, error) {
+	params, ok, err := paramsOf(c.Charter, chain.Name, chain.DecodeParams)
 	if !ok || err != nil {
-		return nil, err
+		return nil, cmp.Or(err, errors.New("the charter lists no module for money"))
 	}
-	cfg := c.cfg.Bitcoin
-	if cfg == nil || cfg.Node == nil {
+	cfg := b.cfg
+	if cfg.Node == nil {
 		return nil, ErrNoNode
 	}
 	if err := cfg.Limits.Validate(); err != nil {
 		return nil, err
 	}
-	network, err := bitcoin.ParseNetwork(c.cfg.Charter.Network)
+	network, err := bitcoin.ParseNetwork(c.Charter.Network)
 	if err != nil {
 		return nil, err
 	}
 
-	b := &Bitcoin{Keys: c.Keys}
+	b.Keys = c.Keys
 	b.Chain = chain.New(c.Keys, network, params)
 	b.ChainReactor = chain.NewReactor(b.Chain, chain.ReactorConfig{Node: cfg.Node, FeeMax: cfg.FeeMax, Poll: cfg.Poll})
 	b.Wallet = wallet.New(b.Chain)
-	b.Wallet.SetNames(c.memberName)
+	b.Wallet.SetNames(c.Name)
 	b.WalletReactor = wallet.NewReactor(b.Wallet, wallet.ReactorConfig{
-		Chain: b.ChainReactor, Node: cfg.Node, Pauses: c.Pauses, Name: c.memberName,
+		Chain: b.ChainReactor, Node: cfg.Node, Pauses: c.Pauses, Name: c.Name,
 	})
 	b.Approval = approval.NewReactor(approval.ReactorConfig{
 		Network: network, Wallet: b.Wallet, Guard: b.WalletReactor, Limits: cfg.Limits, HasValidator: cfg.HasValidator,
@@ -128,8 +147,8 @@ func (c *Core) bitcoinModules() ([]module.Instance, error) {
 		{Module: approval.Module{}, Reactor: b.Approval},
 		{Module: b.Treasury, Reactor: b.TreasuryReactor},
 	}
-	for _, optional := range []func(*Bitcoin) ([]module.Instance, error){c.bondsModule, c.hubModule} {
-		added, err := optional(b)
+	for _, optional := range []func(core.Base) ([]module.Instance, error){b.bondsModule, b.hubModule} {
+		added, err := optional(c)
 		if err != nil {
 			return nil, err
 		}
@@ -137,43 +156,42 @@ func (c *Core) bitcoinModules() ([]module.Instance, error) {
 	}
 	if cfg.Modules != nil {
 		for _, instance := range cfg.Modules(b) {
-			if err := CheckInstance(instance); err != nil {
+			if err := core.CheckInstance(instance); err != nil {
 				return nil, fmt.Errorf("a wallet module: %w", err)
 			}
 			instances = append(instances, instance)
 		}
 	}
-	c.Bitcoin = b
 	return instances, nil
 }
 
 // bondsModule creates the module bonds if the charter lists it.
-func (c *Core) bondsModule(b *Bitcoin) ([]module.Instance, error) {
-	params, ok, err := paramsOf(c.cfg.Charter, bonds.Name, bonds.DecodeParams)
+func (b *Bitcoin) bondsModule(c core.Base) ([]module.Instance, error) {
+	params, ok, err := paramsOf(c.Charter, bonds.Name, bonds.DecodeParams)
 	if !ok || err != nil {
 		return nil, err
 	}
-	b.Bonds = bonds.New(c.cfg.Charter, c.Membership, c.Keys, b.Chain, b.Wallet, b.Treasury, params)
-	b.BondsReactor = bonds.NewReactor(b.Bonds, bonds.ReactorConfig{Chain: b.ChainReactor, Host: &c.cfg.Keys.Host})
+	b.Bonds = bonds.New(c.Charter, c.Membership, c.Keys, b.Chain, b.Wallet, b.Treasury, params)
+	b.BondsReactor = bonds.NewReactor(b.Bonds, bonds.ReactorConfig{Chain: b.ChainReactor, Host: &c.Secrets.Host})
 	return []module.Instance{{Module: b.Bonds, Reactor: b.BondsReactor}}, nil
 }
 
 // hubModule creates the module hub if the charter lists it.
-func (c *Core) hubModule(b *Bitcoin) ([]module.Instance, error) {
-	params, ok, err := paramsOf(c.cfg.Charter, hub.Name, hub.DecodeParams)
+func (b *Bitcoin) hubModule(c core.Base) ([]module.Instance, error) {
+	params, ok, err := paramsOf(c.Charter, hub.Name, hub.DecodeParams)
 	if !ok || err != nil {
 		return nil, err
 	}
-	pool := c.cfg.Bitcoin.Pool
+	pool := b.cfg.Pool
 	if pool.Publisher == nil {
 		return nil, ErrNoPublisher
 	}
-	b.Hub = hub.New(c.cfg.Charter, b.Chain, b.Wallet, params)
+	b.Hub = hub.New(c.Charter, b.Chain, b.Wallet, params)
 	if b.Bonds != nil {
 		b.Bonds.SetPool(b.Hub.Owed)
 	}
 	b.HubReactor = hub.NewReactor(b.Hub, hub.ReactorConfig{
-		Chain: b.ChainReactor, Wallet: b.WalletReactor, Approval: b.Approval, Node: c.cfg.Bitcoin.Node, Sign: c.sign,
+		Chain: b.ChainReactor, Wallet: b.WalletReactor, Approval: b.Approval, Node: b.cfg.Node, Sign: c.Sign,
 		Source: pool.Source, Publisher: pool.Publisher, MaxAccounts: pool.MaxAccounts, PublishDelay: pool.PublishDelay,
 	})
 	return []module.Instance{{Module: b.Hub, Reactor: b.HubReactor}}, nil
@@ -192,10 +210,70 @@ func paramsOf[P any](charter *membership.Charter, name string, decode func([]byt
 	return params, true, err
 }
 
-// memberName returns the name on a node's card, or "" if the state does not have the card.
-func (c *Core) memberName(id module.MemberID) string {
-	if card := c.Membership.Card(id); card != nil {
-		return card.Name
+// treasuryBranches returns ranges that contain every address that was ever watched. Their sizes are powers of two, so
+// that new addresses seldom make the recovery file stale.
+func (b *Bitcoin) treasuryBranches() (branches []recovery.Branch) {
+	for number, count := range b.Chain.Extents() {
+		if count > 0 {
+			rounded := uint32(1) << bits.Len32(count-1)
+			branches = append(branches, recovery.Branch{Number: bitcoin.Branch(number), Count: rounded})
+		}
 	}
-	return ""
+	return branches
+}
+
+// Services implements [core.Extension].
+func (b *Bitcoin) Services() []core.Service {
+	if b.cfg.Ledger == nil {
+		return nil
+	}
+	return []core.Service{{Module: wallet.Name, Name: "ledger", Service: b.cfg.Ledger}}
+}
+
+// IsSynced implements [core.Extension].
+func (b *Bitcoin) IsSynced() bool { return b.ChainReactor.Ready() == nil }
+
+// IsExempt implements [core.Extension].
+func (b *Bitcoin) IsExempt(signer module.Signer, task module.SigningTask) bool {
+	switch signer {
+	case b.HubReactor: // last wills, statements and key certificates (P14)
+		return true
+	case b.WalletReactor:
+		p, _ := b.WalletReactor.PaymentOf(task.ID)
+		isOwn := slices.Contains([]string{treasury.Name, bonds.Name, hub.Name}, p.Owner)
+		return isOwn && (p.Exempt || p.Newest().Cancels)
+	}
+	return false
+}
+
+// RecoveryRevision implements [core.Extension].
+func (b *Bitcoin) RecoveryRevision() (revision uint64) {
+	for _, branch := range b.treasuryBranches() {
+		revision += uint64(bits.Len32(branch.Count))
+	}
+	if b.Bonds != nil {
+		revision += b.Bonds.Revision()
+	}
+	return revision
+}
+
+// AddToRecovery implements [core.Extension].
+func (b *Bitcoin) AddToRecovery(f *recovery.File) {
+	for i, key := range f.Keys {
+		if key.Treasury {
+			f.Keys[i].Branches = b.treasuryBranches()
+		}
+	}
+	if b.Bonds != nil {
+		f.Bonds = &recovery.Bonds{Terms: b.Bonds.Params().Terms, Holders: b.Bonds.Holders(), States: b.Bonds.States()}
+	}
+}
+
+// CompareVersions returns, for each version in force, the versions of that module which this program can run. It knows
+// only the project's own modules, and not those of an application.
+func CompareVersions(inForce []replica.ModuleVersion) ([]replica.VersionStatus, error) {
+	return replica.CompareVersions(inForce, []module.Module{
+		new(membership.Module), new(keys.Module), new(signer.Module), new(chain.Module), new(wallet.Module),
+		new(pause.Module), approval.Module{}, new(treasury.Module), new(bonds.Module), new(hub.Module),
+	})
 }

@@ -1,4 +1,4 @@
-package member
+package funds
 
 import (
 	"context"
@@ -9,18 +9,18 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // A Wallet has the operations on the federation's addresses, UTXOs and payments.
-type Wallet struct{ m *Member }
+type Wallet struct{ m *Funds }
 
 // Wallet returns the wallet. In a federation without bitcoin, its methods return ErrNoBitcoin.
-func (m *Member) Wallet() Wallet { return Wallet{m} }
+func (m *Funds) Wallet() Wallet { return Wallet{m} }
 
 // NewAddress reserves a receiving address, and returns it once the reservation is committed. It first waits until
 // this member is ready. A request ID and a label give one address at all members until its key is retired. If both are
@@ -38,17 +38,14 @@ func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasu
 		return treasury.Address{}, err
 	}
 	var address treasury.Address
-	a := &act{start: func(t turn) (replica.Ticket, error) { return t.Replica.Submit(t.now, treasury.Name, statement) }}
-	err = w.m.perform(ctx, a, func(t turn) (isReserved bool, err error) {
-		if w.m.hasBonds() && a.ticket == 0 { // no error may follow the submission
-			if reserveTo, _ := t.Bitcoin.Bonds.Closing(); reserveTo != "" {
+	err = w.m.loop.SubmitUntil(ctx, treasury.Name, statement, func(_ member.Turn, isSent bool) (ok bool, _ error) {
+		if w.m.hasBonds() && !isSent { // no error may follow the submission
+			if reserveTo, _ := w.m.b.Bonds.Closing(); reserveTo != "" {
 				return true, fmt.Errorf("%w, so it hands out no address", bonds.ErrClosed)
 			}
 		}
-		if address, isReserved = t.Bitcoin.Treasury.Reservation(requestID, label); !isReserved {
-			return a.step(t)
-		}
-		return true, nil
+		address, ok = w.m.b.Treasury.Reservation(requestID, label)
+		return ok, nil
 	})
 	if err != nil {
 		return treasury.Address{}, err
@@ -57,10 +54,10 @@ func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasu
 }
 
 // Addresses returns the reserved addresses of all members from a number on, in ascending order.
-func (w Wallet) Addresses(ctx context.Context, from uint32, limit int) (Page[treasury.Address], error) {
-	return queryMoney(ctx, w.m, func(t turn) (Page[treasury.Address], error) {
+func (w Wallet) Addresses(ctx context.Context, from uint32, limit int) (member.Page[treasury.Address], error) {
+	return queryMoney(ctx, w.m, func(t turn) (member.Page[treasury.Address], error) {
 		same := func(a treasury.Address) treasury.Address { return a }
-		return pageOf(t.Bitcoin.Treasury.Addresses(from), limit, same), nil
+		return member.PageOf(t.Bitcoin.Treasury.Addresses(from), limit, same), nil
 	})
 }
 
@@ -95,8 +92,8 @@ type UTXO struct {
 
 // UTXOs returns the unspent outputs of an account that follow an outpoint, ordered by outpoint. The zero outpoint
 // selects the first page.
-func (w Wallet) UTXOs(ctx context.Context, account string, after wire.OutPoint, limit int) (Page[UTXO], error) {
-	return queryMoney(ctx, w.m, func(t turn) (Page[UTXO], error) {
+func (w Wallet) UTXOs(ctx context.Context, account string, after wire.OutPoint, limit int) (member.Page[UTXO], error) {
+	return queryMoney(ctx, w.m, func(t turn) (member.Page[UTXO], error) {
 		later := func(yield func(chain.Output) bool) {
 			for output := range t.Bitcoin.Chain.Unspent(account) {
 				if bitcoin.CompareOutPoints(output.OutPoint, after) > 0 && !yield(output) {
@@ -104,7 +101,7 @@ func (w Wallet) UTXOs(ctx context.Context, account string, after wire.OutPoint, 
 				}
 			}
 		}
-		return pageOf(later, limit, func(output chain.Output) UTXO {
+		return member.PageOf(later, limit, func(output chain.Output) UTXO {
 			payment, _ := t.Bitcoin.Wallet.ReservedBy(output.OutPoint)
 			return UTXO{Output: output, Depth: t.Bitcoin.Chain.Depth(output.Height), Payment: payment.ID}
 		}), nil
@@ -147,7 +144,7 @@ func (w Wallet) Payments(ctx context.Context) ([]Payment, error) {
 
 // payment returns the zero value for a payment that is unknown or has ended.
 func (t turn) payment(id wallet.PaymentID) Payment {
-	status, _ := t.Bitcoin.WalletReactor.Status(t.local(wallet.Name), id)
+	status, _ := t.Bitcoin.WalletReactor.Status(t.Local(wallet.Name), id)
 	tx, _ := t.Bitcoin.WalletReactor.Transaction(id)
 	return Payment{Status: status, Tx: tx, Purpose: t.Bitcoin.Wallet.Purpose(status.Payment)}
 }
@@ -193,7 +190,7 @@ func (w Wallet) ChainStatus(ctx context.Context) (ChainStatus, error) {
 		b := t.Bitcoin
 		s := ChainStatus{
 			FeeMax: b.Chain.FeeMax(), RelaysTRUC: b.Chain.RelaysTRUC(),
-			Held:          b.WalletReactor.MaySpend(t.local(wallet.Name)),
+			Held:          b.WalletReactor.MaySpend(t.Local(wallet.Name)),
 			UnknownSpends: b.Wallet.UnknownSpends(), Quota: b.Treasury.Quota(),
 			Watched: b.Chain.Watched(bitcoin.Receive), Extents: b.Chain.Extents(),
 		}

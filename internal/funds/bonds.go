@@ -1,4 +1,4 @@
-package member
+package funds
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/base/logging"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -21,15 +22,15 @@ import (
 var ErrNoBonds = bonds.ErrNoBonds
 
 // Bonds has the operations on the members' bonds.
-type Bonds struct{ m *Member }
+type Bonds struct{ m *Funds }
 
 // Bonds returns the bonds. In a federation without bonds, their methods return ErrNoBonds.
-func (m *Member) Bonds() Bonds { return Bonds{m} }
+func (m *Funds) Bonds() Bonds { return Bonds{m} }
 
-func (m *Member) hasBonds() bool { return m.core.Bitcoin != nil && m.core.Bitcoin.Bonds != nil }
+func (m *Funds) hasBonds() bool { return m.b != nil && m.b.Bonds != nil }
 
 // queryBonds is query for a function that needs the module bonds.
-func queryBonds[T any](ctx context.Context, m *Member, f func(t turn, m *bonds.Module) (T, error)) (T, error) {
+func queryBonds[T any](ctx context.Context, m *Funds, f func(t turn, m *bonds.Module) (T, error)) (T, error) {
 	if !m.hasBonds() {
 		return *new(T), ErrNoBonds
 	}
@@ -52,7 +53,7 @@ func (bs Bonds) DepositAddress(ctx context.Context) (string, bitcoin.Sat, error)
 			return false, nil
 		}
 		for _, s := range t.Bitcoin.Bonds.Bonds() {
-			if s.ID != t.self || s.IsFormer {
+			if s.ID != t.Self() || s.IsFormer {
 				continue
 			}
 			if s.Stage != bonds.Missing {
@@ -62,7 +63,7 @@ func (bs Bonds) DepositAddress(ctx context.Context) (string, bitcoin.Sat, error)
 		}
 		return address != "", nil
 	})
-	return address, amount, bs.m.explain(err)
+	return address, amount, bs.m.loop.Explain(err)
 }
 
 // Close approves the closing of the federation, and waits for the decision. reserveTo receives the fee reserve.
@@ -73,19 +74,19 @@ func (bs Bonds) Close(ctx context.Context, reserveTo string) error {
 	if err != nil {
 		return err
 	}
-	return bs.m.decide(ctx, bonds.Name, proposal)
+	return bs.m.loop.Decide(ctx, bonds.Name, proposal)
 }
 
 // ErrBitcoinNode means that this member's Bitcoin node has not returned the data that a call needs.
 var ErrBitcoinNode = errors.New("the Bitcoin node has failed")
 
 // callNode runs a function that calls this member's Bitcoin node, outside the loop. It stops waiting when ctx ends.
-func callNode[T any](ctx context.Context, m *Member, f func(chain.Node) (T, error)) (T, error) {
+func callNode[T any](ctx context.Context, m *Funds, f func(chain.Node) (T, error)) (T, error) {
 	var result T
 	done := make(chan error, 1)
 	go func() {
 		done <- logging.Catch(m.cfg.Log, "the Bitcoin backend", func() (err error) {
-			result, err = f(m.cfg.Core.Bitcoin.Node)
+			result, err = f(m.wiring.Node)
 			return err
 		})
 	}()
@@ -125,11 +126,11 @@ func (bs Bonds) Status(ctx context.Context) (BondStatus, error) {
 }
 
 // Transitions returns the transitions that are bond.Confirmations deep, from a number on. The first has the number 0.
-func (bs Bonds) Transitions(ctx context.Context, from uint32, limit int) (Page[bonds.Transition], error) {
-	return queryBonds(ctx, bs.m, func(_ turn, m *bonds.Module) (Page[bonds.Transition], error) {
+func (bs Bonds) Transitions(ctx context.Context, from uint32, limit int) (member.Page[bonds.Transition], error) {
+	return queryBonds(ctx, bs.m, func(_ turn, m *bonds.Module) (member.Page[bonds.Transition], error) {
 		history := m.History()
 		later := slices.Values(history[min(uint64(from), uint64(len(history))):])
-		return pageOf(later, limit, func(t bonds.Transition) bonds.Transition { return t }), nil
+		return member.PageOf(later, limit, func(t bonds.Transition) bonds.Transition { return t }), nil
 	})
 }
 
@@ -163,18 +164,18 @@ func (bs Bonds) Claims(ctx context.Context, bondKey [32]byte) ([]bond.UTXO, erro
 
 // saveClaims stores this member's claims if the events of a batch may have changed them. It runs before the batch's
 // messages leave, so this member signs no transition that its file lacks.
-func (m *Member) saveClaims(events []module.Event) error {
-	if !m.hasBonds() || m.cfg.SaveClaims == nil {
+func (m *Funds) saveClaims(events []module.Event) error {
+	if !m.hasBonds() {
 		return nil
 	}
-	m.claimsAreStale = m.claimsAreStale || m.isReplaying || slices.ContainsFunc(events, changesClaims)
-	if !m.claimsAreStale || !m.core.IsTrusted() {
+	m.claimsAreStale = m.claimsAreStale || slices.ContainsFunc(events, changesClaims)
+	if !m.claimsAreStale || !m.loop.Core().IsTrusted() {
 		return nil
 	}
 	m.claimsAreStale = false
-	height, _ := m.core.Bitcoin.Chain.Tip()
-	bondKey := m.cfg.Core.Keys.Bond.Public()
-	return m.cfg.SaveClaims(height, m.core.Bitcoin.Bonds.Claims([32]byte(bondKey[1:])))
+	height, _ := m.b.Chain.Tip()
+	bondKey := m.loop.BondKey()
+	return m.cfg.Dir.SaveClaims(height, m.b.Bonds.Claims([32]byte(bondKey[1:])))
 }
 
 func changesClaims(event module.Event) bool {

@@ -1,4 +1,4 @@
-package member
+package funds
 
 import (
 	"context"
@@ -8,10 +8,10 @@ import (
 )
 
 // A Policy has the operations that decide which spends this member votes for and signs.
-type Policy struct{ m *Member }
+type Policy struct{ m *Funds }
 
 // Policy returns the policy. In a federation without bitcoin, its methods return ErrNoBitcoin.
-func (m *Member) Policy() Policy { return Policy{m} }
+func (m *Funds) Policy() Policy { return Policy{m} }
 
 // LimitUsage holds this member's limits, and what counts against its daily limit at present.
 type LimitUsage struct {

@@ -9,7 +9,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -30,7 +30,7 @@ func AllBehindRouters(cards ...*membership.Card) bool {
 
 // checkAddresses refuses two cards with the same addresses, because at most one of their owners can be dialed there.
 // Private addresses may repeat behind different routers, if the founders can meet in a DHT or at a public founder.
-func checkAddresses(c member.Config, cards []*membership.Card) error {
+func checkAddresses(c funds.Config, cards []*membership.Card) error {
 	canMeet := len(c.Network.Seeds) > 0 || c.Network.PublicNetwork || !AllBehindRouters(cards...)
 	for i, card := range cards {
 		if len(card.Addrs) == 0 || canMeet && AllBehindRouters(card) {

@@ -1,4 +1,4 @@
-package member
+package funds
 
 import (
 	"cmp"
@@ -17,7 +17,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 
 	"github.com/frostfed/frostfed/internal/base/durable"
-	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/keeper"
@@ -35,15 +35,15 @@ const (
 )
 
 // config returns the settings in the core's terms. The requests to the pool node end with ctx.
-func (p PoolConfig) config(ctx context.Context, dir datadir.Dir, log *slog.Logger) (core.PoolConfig, error) {
+func (p PoolConfig) config(ctx context.Context, dir datadir.Dir, log *slog.Logger) (wiring.PoolConfig, error) {
 	if p.MaxAccounts < 0 || p.PublishDelay < 0 {
-		return core.PoolConfig{}, errors.New("the pool's MaxAccounts and PublishDelay must not be negative")
+		return wiring.PoolConfig{}, errors.New("the pool's MaxAccounts and PublishDelay must not be negative")
 	}
 	folder := cmp.Or(p.Folder, dir.PublicPath())
 	if err := os.MkdirAll(folder, 0o755); err != nil {
-		return core.PoolConfig{}, fmt.Errorf("make the pool's public folder: %w", err)
+		return wiring.PoolConfig{}, fmt.Errorf("make the pool's public folder: %w", err)
 	}
-	cfg := core.PoolConfig{
+	cfg := wiring.PoolConfig{
 		Publisher:    newPublisher(folder, dir.UnneededPath(), log),
 		MaxAccounts:  p.MaxAccounts,
 		PublishDelay: milliseconds(p.PublishDelay),

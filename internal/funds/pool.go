@@ -1,4 +1,4 @@
-package member
+package funds
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
@@ -27,15 +28,15 @@ var (
 )
 
 // A Pool has the operations on the mining pool.
-type Pool struct{ m *Member }
+type Pool struct{ m *Funds }
 
 // Pool returns the pool. In a federation without a pool, its methods return ErrNoPool.
-func (m *Member) Pool() Pool { return Pool{m} }
+func (m *Funds) Pool() Pool { return Pool{m} }
 
-func (m *Member) hasPool() bool { return m.core.Bitcoin != nil && m.core.Bitcoin.Hub != nil }
+func (m *Funds) hasPool() bool { return m.b != nil && m.b.Hub != nil }
 
 // queryPool is query for a function that needs the module hub.
-func queryPool[T any](ctx context.Context, m *Member, f func(t turn, m *hub.Module) (T, error)) (T, error) {
+func queryPool[T any](ctx context.Context, m *Funds, f func(t turn, m *hub.Module) (T, error)) (T, error) {
 	if !m.hasPool() {
 		return *new(T), ErrNoPool
 	}
@@ -54,7 +55,7 @@ func (pl Pool) Address(ctx context.Context) (string, error) {
 		return ok && t.IsTrusted(), nil
 	})
 	if err != nil {
-		return "", pl.m.explain(err)
+		return "", pl.m.loop.Explain(err)
 	}
 	return address, nil
 }
@@ -142,24 +143,24 @@ func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Tab
 	if !pl.m.hasPool() {
 		return ErrNoPool
 	}
-	if err := pl.m.Ready(ctx); err != nil {
+	if err := pl.m.loop.Ready(ctx); err != nil {
 		return err
 	}
 	var hasVoted bool
 	var revision int // of the reward when this member voted
 	var stepErr error
 	step := func(t turn) (bool, error) {
-		if hasVoted && t.Bitcoin.HubReactor.AwaitsOperators(reward, t.self, t.Replica.Committee().Threshold()) {
+		if hasVoted && t.Bitcoin.HubReactor.AwaitsOperators(reward, t.Self(), t.Replica.Committee().Threshold()) {
 			return true, nil
 		}
-		if hasVoted && len(t.events) == 0 {
+		if hasVoted && len(t.Events()) == 0 {
 			return false, nil
 		}
 		rewards, reactor := t.Bitcoin.Hub.Rewards(), t.Bitcoin.HubReactor
 		i := slices.IndexFunc(rewards, func(r hub.Reward) bool { return r.OutPoint == reward })
 		switch {
 		case i < 0 && hasVoted: // the table may have been decided just before the payday
-			return true, unknownOutcome(0, hub.ErrFinal)
+			return true, member.UnknownOutcome(0, hub.ErrFinal)
 		case i < 0:
 			return true, hub.ErrFinal
 		case hasVoted && rewards[i].Revision == revision:
@@ -181,7 +182,7 @@ func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Tab
 		return done, stepErr
 	})
 	if err != nil && stepErr == nil && hasVoted {
-		return unknownOutcome(0, pl.m.explain(err))
+		return member.UnknownOutcome(0, pl.m.loop.Explain(err))
 	}
 	return err
 }

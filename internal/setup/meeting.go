@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/repeat"
-	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -38,7 +38,7 @@ var ErrNoMeeting = errors.New("cannot reach the founder that started the foundin
 // A Founder founds a federation together with other founders that know the same code. It carries the messages of
 // package founding over a libp2p host that lives only as long as the founding.
 type Founder struct {
-	member.Config
+	funds.Config
 
 	// Confirm shows the operator the charter and the check, and returns whether all founders see the same.
 	Confirm func(ctx context.Context, charter *membership.Charter, check string) (bool, error)

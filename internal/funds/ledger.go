@@ -1,4 +1,4 @@
-package member
+package funds
 
 import (
 	"context"
@@ -9,17 +9,17 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/member/ledger"
-	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/internal/funds/ledger"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // A Ledger reads the federation's record of all movements of money.
-type Ledger struct{ m *Member }
+type Ledger struct{ m *Funds }
 
 // Ledger returns the ledger. In a federation without bitcoin, its methods return ErrNoBitcoin.
-func (m *Member) Ledger() Ledger { return Ledger{m} }
+func (m *Funds) Ledger() Ledger { return Ledger{m} }
 
 // A LedgerQuery selects a page of the ledger.
 type LedgerQuery struct {
@@ -43,22 +43,22 @@ type LedgerRow struct {
 
 // Rows returns a page of the ledger. It waits for the rows that this member lacks, and returns ledger.ErrIncomplete
 // when the query's patience is over.
-func (l Ledger) Rows(ctx context.Context, q LedgerQuery) (Page[LedgerRow], error) {
+func (l Ledger) Rows(ctx context.Context, q LedgerQuery) (member.Page[LedgerRow], error) {
 	var err error
 	q.Scripts, err = queryMoney(ctx, l.m, func(t turn) ([][]byte, error) {
 		l.m.labels.update(t)
 		return l.m.labels.scripts(t.Bitcoin.Chain.Network(), q.Address, q.Label), nil
 	})
 	if err != nil || len(q.Scripts) == 0 && (q.Address != "" || q.Label != "") {
-		return Page[LedgerRow]{}, err
+		return member.Page[LedgerRow]{}, err
 	}
 	rows, more, err := l.read(ctx, q)
 	if err != nil {
-		return Page[LedgerRow]{}, err
+		return member.Page[LedgerRow]{}, err
 	}
-	return queryMoney(ctx, l.m, func(t turn) (Page[LedgerRow], error) {
+	return queryMoney(ctx, l.m, func(t turn) (member.Page[LedgerRow], error) {
 		l.m.labels.update(t)
-		return Page[LedgerRow]{More: more, Items: protocols.Map(rows, func(row ledger.Row) LedgerRow {
+		return member.Page[LedgerRow]{More: more, Items: protocols.Map(rows, func(row ledger.Row) LedgerRow {
 			for i, id := range row.Approvers {
 				if row.Names[i] == "" {
 					row.Names[i] = peer.ID(id).String()
@@ -106,27 +106,20 @@ func (l Ledger) Await(ctx context.Context, n uint64) error {
 
 // saveLedger writes the rows of a batch. It must precede the batch's records: a checkpoint among them ends the replay
 // of these rows, so a power failure at all members would lose them for ever.
-func (m *Member) saveLedger(events []module.Event) error {
-	if m.core.Bitcoin == nil || !m.core.IsTrusted() {
+func (m *Funds) saveLedger(events []module.Event) error {
+	if m.b == nil || !m.loop.Core().IsTrusted() {
 		return nil
 	}
-	hasSkipped, err := m.journal.Append(m.core.Bitcoin.Wallet.Head(), events)
+	hasSkipped, err := m.journal.Append(m.b.Wallet.Head(), events)
 	if hasSkipped {
-		m.core.Wake()
+		m.loop.Core().Wake()
 	}
 	return err
 }
 
 // mayReadLedger reports whether a peer is a member or an applicant.
-func (m *Member) mayReadLedger(id module.MemberID) bool {
-	return m.core.Replica.Committee().Has(id) || m.core.Membership.IsGuest(id)
-}
-
-func (t turn) ledgerWaits() []Wait {
-	if t.Bitcoin == nil {
-		return nil
-	}
-	return protocols.Map(t.fetcher.Waits(t.local(wallet.Name)), t.nameWait)
+func (m *Funds) mayReadLedger(id module.MemberID) bool {
+	return m.loop.Core().Replica.Committee().Has(id) || m.loop.Core().Membership.IsGuest(id)
 }
 
 // An addressIndex holds the labels of the reserved addresses.

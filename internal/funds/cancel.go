@@ -1,8 +1,9 @@
-package member
+package funds
 
 import (
 	"context"
 
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 )
@@ -18,7 +19,7 @@ func (ps Payouts) Cancel(ctx context.Context, id string) (wallet.Cancellation, e
 	}
 	p, err := ps.Payout(ctx, id)
 	if err != nil {
-		return wallet.NotCancelled, unknownOutcome(0, err)
+		return wallet.NotCancelled, member.UnknownOutcome(0, err)
 	}
 	return p.Cancellation, nil
 }
@@ -30,15 +31,15 @@ func (w Wallet) Cancel(ctx context.Context, id wallet.PaymentID) (wallet.Cancell
 	}
 	p, err := w.Payment(ctx, id)
 	if err != nil {
-		return wallet.NotCancelled, unknownOutcome(0, err)
+		return wallet.NotCancelled, member.UnknownOutcome(0, err)
 	}
 	return p.Cancellation(), nil
 }
 
 // decideCancel does not wait for this member's Bitcoin node, because a cancellation races the next block.
-func (m *Member) decideCancel(ctx context.Context, moduleName string, proposal []byte) error {
+func (m *Funds) decideCancel(ctx context.Context, moduleName string, proposal []byte) error {
 	if err := m.await(ctx, func(t turn) (bool, error) { return true, t.checkMoney() }); err != nil {
 		return err
 	}
-	return m.decide(ctx, moduleName, proposal)
+	return m.loop.Decide(ctx, moduleName, proposal)
 }

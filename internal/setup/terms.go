@@ -7,9 +7,9 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	backend "github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/internal/member/chainnode"
-	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/internal/funds/chainnode"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
@@ -21,13 +21,13 @@ var ErrBirthday = errors.New("invalid birthday")
 
 // moneySpecs lists the project's modules for a federation with these terms. It asks the node for the birthday's hash.
 func moneySpecs(
-	ctx context.Context, b backend.Backend, network string, terms member.Terms,
+	ctx context.Context, b backend.Backend, network string, terms funds.Terms,
 ) ([]membership.ModuleSpec, error) {
 	params, err := chainParams(ctx, b, network, terms)
 	if err != nil {
 		return nil, err
 	}
-	specs := core.BitcoinModules(params)
+	specs := wiring.BitcoinModules(params)
 	if terms.Bonds != nil {
 		specs = append(specs, membership.ModuleSpec{Name: bonds.Name, Version: 1, Params: terms.Bonds.Encode()})
 	}
@@ -37,16 +37,16 @@ func moneySpecs(
 		}
 		specs = append(specs, membership.ModuleSpec{Name: hub.Name, Version: 1, Params: terms.Pool.Encode()})
 	}
-	_, err = member.TermsOf(specs) // so that no charter is written that Open would refuse
+	_, err = funds.TermsOf(specs) // so that no charter is written that Open would refuse
 	return specs, err
 }
 
 // chainParams returns the settings of module chain, with the birthday that this member's node has at that height. The
 // state can never disconnect its birthday, so the block must be final.
-func chainParams(ctx context.Context, b backend.Backend, networkName string, terms member.Terms) (chain.Params, error) {
+func chainParams(ctx context.Context, b backend.Backend, networkName string, terms funds.Terms) (chain.Params, error) {
 	params := chain.Params{Birthday: terms.Birthday, Margin: terms.Margin}
 	if b == nil {
-		return params, member.ErrNoChain
+		return params, funds.ErrNoChain
 	}
 	network, err := bitcoin.ParseNetwork(networkName)
 	if err != nil {
@@ -81,11 +81,11 @@ func chainParams(ctx context.Context, b backend.Backend, networkName string, ter
 
 // checkBirthday returns an error unless this member's node has the birthday that another founder has chosen.
 func checkBirthday(ctx context.Context, b backend.Backend, plan membership.Plan) error {
-	chosen, err := member.ParamsOf(plan.Modules, chain.Name, chain.DecodeParams)
+	chosen, err := funds.ParamsOf(plan.Modules, chain.Name, chain.DecodeParams)
 	if chosen == nil {
 		return err
 	}
-	own, err := chainParams(ctx, b, plan.Network, member.Terms{Birthday: chosen.Birthday})
+	own, err := chainParams(ctx, b, plan.Network, funds.Terms{Birthday: chosen.Birthday})
 	if err == nil && own.BirthdayHash != chosen.BirthdayHash {
 		err = fmt.Errorf("%w: this member's node has another block at height %d", ErrBirthday, chosen.Birthday)
 	}
@@ -94,7 +94,7 @@ func checkBirthday(ctx context.Context, b backend.Backend, plan membership.Plan)
 
 // checkCards returns an error if the federation has bonds, and a card has no valid refund address.
 func checkCards(plan membership.Plan, cards ...*membership.Card) error {
-	if terms, err := member.ParamsOf(plan.Modules, bonds.Name, bonds.DecodeParams); terms == nil {
+	if terms, err := funds.ParamsOf(plan.Modules, bonds.Name, bonds.DecodeParams); terms == nil {
 		return err
 	}
 	network, err := bitcoin.ParseNetwork(plan.Network)

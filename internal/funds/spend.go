@@ -1,4 +1,4 @@
-package member
+package funds
 
 import (
 	"github.com/frostfed/frostfed/modules/hub"
@@ -16,10 +16,4 @@ func isSpend(moduleName string, body []byte) bool {
 		return err == nil && r.Payday != nil
 	}
 	return false
-}
-
-// checkLimits returns the limit of this member that a proposal to the treasury exceeds on its own, or nil.
-func (t turn) checkLimits(proposal []byte) error {
-	spend, _ := t.Bitcoin.Treasury.Spend(proposal) // it fails only if the module refuses the proposal
-	return t.Bitcoin.Approval.Check(spend)
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -18,7 +19,7 @@ type Founding struct {
 	Name, Network string
 
 	// Terms is nil for a federation that holds no bitcoin.
-	Terms *member.Terms
+	Terms *funds.Terms
 }
 
 // network returns the charter's network. A federation without bitcoin needs it only to spell its keys' addresses.
@@ -30,7 +31,7 @@ func (p Founding) network() string {
 }
 
 // Found makes the member a founder of the federation of these cards. All founders must give the same values.
-func Found(ctx context.Context, c member.Config, p Founding, cards []*membership.Card) error {
+func Found(ctx context.Context, c funds.Config, p Founding, cards []*membership.Card) error {
 	specs, err := moduleSpecs(ctx, c, p)
 	if err != nil {
 		return err
@@ -49,7 +50,7 @@ func Found(ctx context.Context, c member.Config, p Founding, cards []*membership
 }
 
 // Adopt makes the member a founder of a charter that another founder has written.
-func Adopt(ctx context.Context, c member.Config, charter *membership.Charter) error {
+func Adopt(ctx context.Context, c funds.Config, charter *membership.Charter) error {
 	if err := c.CheckModules(charter.Modules); err != nil {
 		return err
 	}
@@ -66,7 +67,7 @@ func Adopt(ctx context.Context, c member.Config, charter *membership.Charter) er
 }
 
 // Join makes the member a node of the invitation's federation. Repeating the call does nothing.
-func Join(c member.Config, invitation *membership.Invitation) error {
+func Join(c funds.Config, invitation *membership.Invitation) error {
 	if err := c.CheckModules(invitation.Charter.Modules); err != nil {
 		return err
 	}
@@ -87,7 +88,7 @@ func Join(c member.Config, invitation *membership.Invitation) error {
 }
 
 // moduleSpecs lists the modules of a new federation in their newest versions, as its charter names them.
-func moduleSpecs(ctx context.Context, c member.Config, p Founding) ([]membership.ModuleSpec, error) {
+func moduleSpecs(ctx context.Context, c funds.Config, p Founding) ([]membership.ModuleSpec, error) {
 	var money []membership.ModuleSpec
 	own, err := c.ApplicationSpecs()
 	switch {

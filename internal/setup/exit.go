@@ -12,8 +12,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/internal/member/chainnode"
+	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/internal/funds/chainnode"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
@@ -42,7 +42,7 @@ var (
 // Exit signs a transaction for each unspent deposit, bond and refund of the member, and broadcasts the transactions
 // that are already valid. It needs neither the database nor another member, and is safe to call while the member is
 // running.
-func Exit(ctx context.Context, c member.Config, order ExitOrder) ([]ExitTx, error) {
+func Exit(ctx context.Context, c funds.Config, order ExitOrder) ([]ExitTx, error) {
 	charter, err := c.Dir.Charter()
 	if err != nil {
 		return nil, err
@@ -56,13 +56,13 @@ func Exit(ctx context.Context, c member.Config, order ExitOrder) ([]ExitTx, erro
 		return nil, err
 	}
 	if c.Chain == nil {
-		return nil, member.ErrNoChain
+		return nil, funds.ErrNoChain
 	}
 	keys, err := c.Dir.Keys(c.Passphrase)
 	if err != nil {
 		return nil, err
 	}
-	params, err := member.ParamsOf(charter.Modules, chain.Name, chain.DecodeParams)
+	params, err := funds.ParamsOf(charter.Modules, chain.Name, chain.DecodeParams)
 	if err != nil {
 		return nil, err
 	}

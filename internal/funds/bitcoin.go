@@ -1,4 +1,4 @@
-package member
+package funds
 
 import (
 	"context"
@@ -7,19 +7,19 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/member/chainnode"
-	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/funds/chainnode"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // ErrNoChain means that the federation holds bitcoin, and that the member has no Bitcoin node.
-var ErrNoChain = hint.New(core.ErrNoNode.Error(), "set Config.Chain")
+var ErrNoChain = hint.New(wiring.ErrNoNode.Error(), "set Config.Chain")
 
 // connect completes the loop's configuration for a federation that holds bitcoin, and does nothing for any other
 // federation. The calls to the Bitcoin node end with ctx.
-func (c Config) connect(ctx context.Context, charter *membership.Charter, cfg *loopConfig) error {
+func (c Config) connect(ctx context.Context, charter *membership.Charter, m *Funds) error {
 	terms, err := TermsOf(charter.Modules)
 	if terms == nil {
 		return err
@@ -31,31 +31,35 @@ func (c Config) connect(ctx context.Context, charter *membership.Charter, cfg *l
 	if err != nil {
 		return err
 	}
-	if c.ChainPoll < 0 || c.FeeMax != 0 && (c.FeeMax < bitcoin.LowestFeeRate || c.FeeMax > bitcoin.MaxFeeRate) {
-		return fmt.Errorf("the poll interval %v or the highest fee rate %v is out of range", c.ChainPoll, c.FeeMax)
+	if c.Settings.ChainPoll < 0 || c.Settings.FeeMax != 0 && (c.Settings.FeeMax < bitcoin.LowestFeeRate || c.Settings.FeeMax > bitcoin.MaxFeeRate) {
+		return fmt.Errorf("the poll interval %v or the highest fee rate %v is out of range",
+			c.Settings.ChainPoll, c.Settings.FeeMax)
 	}
-	limits, err := c.Limits.parse(network)
+	limits, err := c.Settings.Limits.parse(network)
 	if err != nil {
 		return err
 	}
 	node := chainnode.New(ctx, c.Chain, network)
 	newTips, unsubscribe := node.Subscribe()
 	context.AfterFunc(ctx, unsubscribe)
-	cfg.NewTips, cfg.SpendValidator, cfg.SaveClaims = newTips, c.SpendValidator, c.Dir.SaveClaims
-	cfg.Core.Bitcoin = &core.BitcoinConfig{
+	m.newTips = newTips
+	m.wiring = &wiring.BitcoinConfig{
 		Node:         &loggedNode{Node: node, lifetime: ctx, log: c.Log},
-		FeeMax:       c.FeeMax,
-		Poll:         milliseconds(c.ChainPoll),
+		FeeMax:       c.Settings.FeeMax,
+		Poll:         milliseconds(c.Settings.ChainPoll),
 		Limits:       limits,
 		HasValidator: c.SpendValidator != nil,
-		Modules: func(below *core.Bitcoin) []module.Instance {
+		Modules: func(below *wiring.Bitcoin) []module.Instance {
 			create := func(m WalletModule) module.Instance { return m.New(charter, node, below) }
 			return protocols.Map(c.WalletModules, create)
 		},
 	}
 	if terms.Pool != nil {
-		cfg.Core.Bitcoin.Pool, err = c.Pool.config(ctx, c.Dir, c.Log)
+		if m.wiring.Pool, err = c.Settings.Pool.config(ctx, c.Dir, c.Log); err != nil {
+			return err
+		}
 	}
+	m.ledgerFile, err = c.Dir.OpenLedger()
 	return err
 }
 

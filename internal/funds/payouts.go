@@ -1,4 +1,4 @@
-package member
+package funds
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"reflect"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -16,10 +17,10 @@ import (
 )
 
 // Payouts has the operations on the treasury's payouts.
-type Payouts struct{ m *Member }
+type Payouts struct{ m *Funds }
 
 // Payouts returns the payouts. In a federation without bitcoin, their methods return ErrNoBitcoin.
-func (m *Member) Payouts() Payouts { return Payouts{m} }
+func (m *Funds) Payouts() Payouts { return Payouts{m} }
 
 // ErrUnknownPayout means that the members have accepted no payout with the given ID.
 var ErrUnknownPayout = treasury.ErrUnknown
@@ -27,7 +28,7 @@ var ErrUnknownPayout = treasury.ErrUnknown
 // A Payout is the status of a list that the members have accepted, with what it waits for.
 type Payout struct {
 	treasury.Payout
-	Waits []Wait
+	Waits []member.Wait
 
 	// List is the payout's list until its state is final. The caller must not modify it.
 	List *bitcoin.PayoutList
@@ -50,12 +51,12 @@ func (ps Payouts) Pay(ctx context.Context, list bitcoin.PayoutList, forValidator
 	if err := ps.m.readyForMoney(ctx); err != nil {
 		return Payout{}, err
 	}
-	if err := ps.m.decide(ctx, treasury.Name, proposal); err != nil {
+	if err := ps.m.loop.Decide(ctx, treasury.Name, proposal); err != nil {
 		return Payout{}, err
 	}
-	payout, err := ps.Payout(ps.m.ctx, list.PayoutID) // the payout is accepted, even if ctx has ended since
+	payout, err := ps.Payout(ps.m.loop.Context(), list.PayoutID) // the payout is accepted, even if ctx has ended since
 	if err != nil {
-		return Payout{}, unknownOutcome(0, err)
+		return Payout{}, member.UnknownOutcome(0, err)
 	}
 	return payout, nil
 }
@@ -87,17 +88,17 @@ func (ps Payouts) NextPayout(ctx context.Context, id string, last Payout) (Payou
 		return !reflect.DeepEqual(next, last), nil
 	})
 	if errors.Is(err, context.DeadlineExceeded) && len(last.Waits) > 0 {
-		return last, withWaits(err, last.Waits)
+		return last, member.WithWaits(err, last.Waits)
 	} else if err != nil {
-		return last, ps.m.explain(err)
+		return last, ps.m.loop.Explain(err)
 	}
 	return next, nil
 }
 
 // List returns a page of payouts.
-func (ps Payouts) List(ctx context.Context, q treasury.Query, limit int) (Page[Payout], error) {
-	return queryMoney(ctx, ps.m, func(t turn) (Page[Payout], error) {
-		return pageOf(t.Bitcoin.Treasury.Select(q), limit, t.payout), nil
+func (ps Payouts) List(ctx context.Context, q treasury.Query, limit int) (member.Page[Payout], error) {
+	return queryMoney(ctx, ps.m, func(t turn) (member.Page[Payout], error) {
+		return member.PageOf(t.Bitcoin.Treasury.Select(q), limit, t.payout), nil
 	})
 }
 
@@ -129,17 +130,17 @@ func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, erro
 		return Forecast{}, err
 	}
 	return queryMoney(ctx, ps.m, func(t turn) (f Forecast, _ error) {
-		b, local := t.Bitcoin, t.local(treasury.Name)
+		b, local := t.Bitcoin, t.Local(treasury.Name)
 		f.Spend, _ = b.Treasury.Spend(proposal) // it fails only if the module refuses the proposal
 		if p, ok := b.Treasury.Payout(decoded.PayoutID); ok {
 			f.Earlier = new(t.payout(p))
 		}
-		err := b.Treasury.Check(local, module.Motion{Kind: module.Proposal, Body: proposal, Author: t.self})
+		err := b.Treasury.Check(local, module.Motion{Kind: module.Proposal, Body: proposal, Author: t.Self()})
 		if f.IsDuplicate = errors.Is(err, treasury.ErrDuplicate); f.IsDuplicate {
 			return f, nil
 		}
-		if f.Refusal = cmp.Or(err, b.Approval.Check(f.Spend)); !t.Replica.Committee().Has(t.self) {
-			f.Refusal = ErrNotMember
+		if f.Refusal = cmp.Or(err, b.Approval.Check(f.Spend)); !t.Replica.Committee().Has(t.Self()) {
+			f.Refusal = member.ErrNotMember
 		}
 		f.Hold = b.Approval.Hold(local, f.Spend)
 		f.Spend.Fee, f.Missing = b.Treasury.Estimate(decoded.List)
@@ -154,13 +155,13 @@ func (t turn) payout(p treasury.Payout) Payout {
 		return payout
 	}
 	b := t.Bitcoin
-	payout.Waits = protocols.Map(b.TreasuryReactor.PayoutWaits(t.local(treasury.Name), p.ID), t.nameWait)
+	payout.Waits = protocols.Map(b.TreasuryReactor.PayoutWaits(t.Local(treasury.Name), p.ID), t.NameWait)
 	if list, ok := b.Treasury.List(p.ID); ok {
 		payout.List = &list
 	}
 	for i, part := range p.Parts {
 		if part.State == treasury.Paying {
-			status, _ := b.WalletReactor.Status(t.local(wallet.Name), part.Payment)
+			status, _ := b.WalletReactor.Status(t.Local(wallet.Name), part.Payment)
 			payout.Broadcasts[i] = status.Broadcast
 		}
 	}

@@ -1,0 +1,79 @@
+package funds
+
+import (
+	"context"
+	"errors"
+
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Errors of the operations on money.
+var (
+	// ErrNoBitcoin means that the charter does not list the modules for money.
+	ErrNoBitcoin = errors.New("the federation holds no bitcoin")
+)
+
+// checkMoney returns an error unless t.Bitcoin may be shown to the caller.
+func (t turn) checkMoney() error {
+	switch {
+	case t.Bitcoin == nil:
+		return ErrNoBitcoin
+	case !t.IsTrusted():
+		return member.ErrUnverified
+	}
+	return nil
+}
+
+// queryMoney is query for a function that needs t.Bitcoin.
+func queryMoney[T any](ctx context.Context, m *Funds, f func(t turn) (T, error)) (T, error) {
+	var result T
+	err := m.await(ctx, func(t turn) (_ bool, err error) {
+		if err = t.checkMoney(); err == nil {
+			result, err = f(t)
+		}
+		return true, err
+	})
+	if err != nil {
+		return *new(T), err
+	}
+	return result, nil
+}
+
+// readyForMoney waits until this member can send commands, but fails at once in a federation without bitcoin.
+func (m *Funds) readyForMoney(ctx context.Context) error {
+	if m.b == nil { // the field never changes, so any goroutine may read it
+		return ErrNoBitcoin
+	}
+	return m.loop.AwaitSeat(ctx)
+}
+
+// callReactor gives an input to the reactor of a module, and has all reactors asked again.
+func (t turn) callReactor(moduleName string, input func() error) error {
+	effects, err := t.Call(t.Now(), moduleName, func(module.Local) (module.Effects, error) {
+		return module.Effects{}, input()
+	})
+	t.Effects().Append(effects)
+	t.Replica.Refresh(t.Now())
+	return err
+}
+
+// followTips tells the chain module's reactor whenever this member's Bitcoin node has a new tip.
+func (m *Funds) followTips() {
+	for {
+		select {
+		case <-m.newTips:
+		case <-m.loop.Done():
+			return
+		}
+		_ = m.await(m.loop.Context(), func(t turn) (bool, error) { // fails only if the member has stopped
+			effects, err := t.Call(t.Now(), chain.Name, func(module.Local) (module.Effects, error) {
+				t.Bitcoin.ChainReactor.Wake()
+				return module.Effects{}, nil
+			})
+			t.Effects().Append(effects)
+			return true, err
+		})
+	}
+}

@@ -1,0 +1,64 @@
+package core
+
+import (
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/pause"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/recovery"
+)
+
+// An Extension adds modules with privileges that an application's modules lack. Package wiring has the only one.
+type Extension interface {
+	// Modules is called once, before all other methods.
+	Modules(Base) ([]module.Instance, error)
+	Services() []Service
+
+	// IsSynced is described in membership.ReactorConfig.
+	IsSynced() bool
+
+	// IsExempt reports whether a paused member still signs a task (G17).
+	IsExempt(module.Signer, module.SigningTask) bool
+
+	// RecoveryRevision increases whenever AddToRecovery adds something else.
+	RecoveryRevision() uint64
+	AddToRecovery(*recovery.File)
+}
+
+// Base is what an [Extension] builds on.
+type Base struct {
+	Charter    *membership.Charter
+	Membership *membership.Module
+	Keys       *keys.Module
+	Pauses     *pause.Reactor
+	Secrets    *memberkey.Keys
+	Sign       func(preimage []byte) ([64]byte, error)
+	Name       func(module.MemberID) string
+}
+
+// A Service sees the state of a module, but has its own messages and workers.
+type Service struct {
+	Module, Name string
+	Service      module.Service
+}
+
+// Extension returns Config.Extension.
+func (c *Core) Extension() Extension { return c.cfg.Extension }
+
+type noExtension struct{}
+
+func (noExtension) Modules(Base) ([]module.Instance, error)         { return nil, nil }
+func (noExtension) Services() []Service                             { return nil }
+func (noExtension) IsSynced() bool                                  { return true }
+func (noExtension) IsExempt(module.Signer, module.SigningTask) bool { return false }
+func (noExtension) RecoveryRevision() uint64                        { return 0 }
+func (noExtension) AddToRecovery(*recovery.File)                    {}
+
+// memberName returns the name on a node's card, or "" if the state does not have the card.
+func (c *Core) memberName(id module.MemberID) string {
+	if card := c.Membership.Card(id); card != nil {
+		return card.Name
+	}
+	return ""
+}
