@@ -226,7 +226,7 @@ func Backup(cfg Config, path string) error {
 // have forged. Rejoin does not use the network.
 //
 // Get the invitation from a running member after the restore, and confirm its [Invitation.Fingerprint]. If no member
-// has a database left, use package rescue instead. Rejoin returns [ErrStaleInvitation] if the stored invitation, the
+// has a database left, use "frostfed rescue". Rejoin returns [ErrStaleInvitation] if the stored invitation, the
 // recovery file or its copy shows a later committee, and [ErrLocked] while the member runs.
 func Rejoin(cfg Config, invitation Invitation) error {
 	parsed, err := membership.ParseInvitation(string(invitation))

@@ -25,7 +25,7 @@ const (
 	member      = pureCore + "api/v1 bitcoin/chain pool/... p2p/... internal/member/... "
 	funds       = member + "internal/funds/... "
 	server      = funds + "internal/setup api/... internal/server/... "
-	everything  = server + ". bitcoin/... frostfedtest internal/cheat rescue verify "
+	everything  = server + ". bitcoin/... frostfedtest internal/cheat internal/rescue verify "
 )
 
 // layers is the one table of allowed imports. The longest folder that matches a package applies.
@@ -38,8 +38,8 @@ var layers = map[string]layer{
 	"pool/keeper":              {imports: "bitcoin bitcoin/chain pool"},
 
 	// A rescue must survive the bugs of the log and the modules, so these packages import neither.
-	"recovery": {pure: true, imports: "crypto/... bitcoin bitcoin/bond"},
-	"rescue":   {imports: "crypto/... bitcoin bitcoin/bond recovery"},
+	"recovery":        {pure: true, imports: "crypto/... bitcoin bitcoin/bond"},
+	"internal/rescue": {imports: "crypto/... bitcoin bitcoin/bond recovery"},
 	"internal/member/datadir/backup": {imports: "crypto/... protocols/membership recovery " +
 		"internal/member/datadir/keystore"},
 
@@ -119,7 +119,7 @@ func (l layer) mayImport(target string) bool {
 // A rescue must survive the bugs of the core, so it uses none of the core's code, not even through another package.
 // The command also needs the readers of data folders and of backups.
 func TestRescueSharesNoCodeWithTheCore(t *testing.T) {
-	reached := reach(t, "rescue", "internal/member/datadir", "internal/member/datadir/backup")
+	reached := reach(t, "internal/rescue", "internal/member/datadir", "internal/member/datadir/backup")
 	for dir, chain := range reached {
 		if isBelow(dir, []string{"modules", "protocols/replica", "internal/member/core"}) {
 			t.Errorf("a rescue depends on the core: %s", chain)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/rescue"
+	"github.com/frostfed/frostfed/internal/rescue"
 )
 
 func rescueBondCmd(a *cli.App) *cobra.Command {

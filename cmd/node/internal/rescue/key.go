@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/rescue"
+	"github.com/frostfed/frostfed/internal/rescue"
 )
 
 func rescueKeyCmd(a *cli.App) *cobra.Command {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/base/durable"
-	"github.com/frostfed/frostfed/rescue"
+	"github.com/frostfed/frostfed/internal/rescue"
 )
 
 // messageFlags name a message and the signer key that signs it. They are empty in a rescue of funds.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/rescue"
+	"github.com/frostfed/frostfed/internal/rescue"
 )
 
 // maxScanSize is in bytes, and holds about half a million UTXOs.

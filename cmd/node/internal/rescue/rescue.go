@@ -15,8 +15,8 @@ import (
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
+	"github.com/frostfed/frostfed/internal/rescue"
 	"github.com/frostfed/frostfed/recovery"
-	"github.com/frostfed/frostfed/rescue"
 )
 
 // A rescuer runs one subcommand of 'frostfed rescue'. It reads no data folder and opens no connection.
