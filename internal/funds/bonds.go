@@ -85,7 +85,7 @@ func callNode[T any](ctx context.Context, m *Funds, f func(chain.Node) (T, error
 	var result T
 	done := make(chan error, 1)
 	go func() {
-		done <- logging.Catch(m.cfg.Log, "the Bitcoin backend", func() (err error) {
+		done <- logging.Catch(m.log, "the Bitcoin backend", func() (err error) {
 			result, err = f(m.wiring.Node)
 			return err
 		})
@@ -175,7 +175,7 @@ func (m *Funds) saveClaims(events []module.Event) error {
 	m.claimsAreStale = false
 	height, _ := m.b.Chain.Tip()
 	bondKey := m.loop.BondKey()
-	return m.cfg.Dir.SaveClaims(height, m.b.Bonds.Claims([32]byte(bondKey[1:])))
+	return m.dir.SaveClaims(height, m.b.Bonds.Claims([32]byte(bondKey[1:])))
 }
 
 func changesClaims(event module.Event) bool {

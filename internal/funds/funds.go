@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
@@ -27,6 +28,8 @@ import (
 // Funds has the operations on money of one member.
 type Funds struct {
 	cfg     Config
+	dir     datadir.Dir
+	log     *slog.Logger
 	loop    member.Loop
 	b       *wiring.Bitcoin // nil in a federation without bitcoin
 	wiring  *wiring.BitcoinConfig
@@ -45,6 +48,7 @@ type Funds struct {
 func Open(ctx context.Context, cfg Config) (*member.Member, *Funds, error) {
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	m := &Funds{cfg: cfg, journal: ledger.NewJournal(nil), labels: newAddressIndex(), claimsAreStale: true}
+	m.dir, m.log = cfg.Dir, cfg.Log
 	base, err := cfg.base()
 	if err != nil {
 		return nil, nil, err

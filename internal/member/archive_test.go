@@ -16,7 +16,7 @@ func TestRepeatedOpeningFindsAProposalThatEndedWhileItsAuthorWasAway(t *testing.
 		f.pass()
 		author := f.nodes[3]
 		opening := Opening{RequestID: "id", Change: rotation}
-		author.set(func() { author.isCut = true })
+		author.Set(func() { author.IsCut = true })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := author.OpenOnce(ctx, opening); !errors.As(err, new(*UnknownOutcomeError)) {
@@ -27,7 +27,7 @@ func TestRepeatedOpeningFindsAProposalThatEndedWhileItsAuthorWasAway(t *testing.
 		f.each(f.nodes[:2], func(ctx context.Context, n *testNode) error { return n.Reject(ctx, 1) })
 
 		f.start(3, nil)
-		time.AfterFunc(time.Second, func() { author.set(func() { author.isCut = false }) })
+		time.AfterFunc(time.Second, func() { author.Set(func() { author.IsCut = false }) })
 		p, err := author.OpenOnce(f.context(), opening)
 		f.must(err)
 		f.pass()

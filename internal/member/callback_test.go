@@ -2,14 +2,11 @@ package member
 
 import (
 	"errors"
-	"log/slog"
 	"runtime"
 	"strings"
 	"sync"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -64,15 +61,6 @@ func TestPanicStopsOnlyTheMember(t *testing.T) {
 		wg.Wait()
 		wantStopped(t, f.nodes[2], "Update")
 	})
-}
-
-func TestPanicInALookUpFailsOnlyThatCall(t *testing.T) {
-	m := &Member{cfg: loopConfig{Log: slog.New(slog.DiscardHandler)}}
-	m.cfg.Core.Bitcoin = new(core.BitcoinConfig)
-	_, err := callNode(t.Context(), m, func(chain.Node) (int, error) { panic("a bug") })
-	if err == nil || !strings.Contains(err.Error(), "a bug") {
-		t.Errorf("callNode = %v, want an error that reports the panic", err)
-	}
 }
 
 func TestBlockedLoopStopsTheMemberAndNamesTheFunction(t *testing.T) {

@@ -24,14 +24,14 @@ const (
 func (n *testNode) date() int64 { return time.Now().UnixMilli() + n.skew.Load() }
 
 func (n *testNode) reading() p2p.PeerClock {
-	return p2p.PeerClock{ID: n.card.NodeID(), Date: n.date(), At: time.Now()}
+	return p2p.PeerClock{ID: n.Card.NodeID(), Date: n.date(), At: time.Now()}
 }
 
 // setClock sets a node's wall clock, lets the founders read it, and lets a minute go by.
 func (f *federation) setClock(n *testNode, skew int64) {
 	n.skew.Store(skew)
 	for _, peer := range f.nodes[:4] {
-		peer.events <- n.reading()
+		peer.Incoming <- n.reading()
 	}
 	f.pass()
 }
@@ -133,7 +133,7 @@ func TestVoteOutlastsAJumpUnlessOthersConfirmIt(t *testing.T) {
 
 // TestSigningWithAWrongClock checks rules G5 and E6 with signing sessions that need the member whose clock is wrong.
 func TestSigningWithAWrongClock(t *testing.T) {
-	approve := func(cfg *loopConfig) {
+	approve := func(cfg *LoopConfig) {
 		cfg.Core.HasValidator = cfg.Name != "node1"
 		cfg.Validator = func(context.Context, signer.Validate, string) signer.Verdict {
 			if cfg.Name == "node2" {
@@ -156,7 +156,7 @@ func TestSigningWithAWrongClock(t *testing.T) {
 			f.setClock(n, 8*days)
 			f.setClock(n, 0)
 			if status, err = proposer.AwaitSigning(f.context(), status.ID); status.State != signer.Signed {
-				t.Fatalf("request of %s after a jump = %v, %v; want signed", proposer.card.Name, status.State, err)
+				t.Fatalf("request of %s after a jump = %v, %v; want signed", proposer.Card.Name, status.State, err)
 			}
 		}
 

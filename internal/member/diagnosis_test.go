@@ -167,7 +167,7 @@ func TestEveryWaitHasOneRemedyOrNeedsNone(t *testing.T) {
 // TestFailedValidatorIsDiagnosedUntilItAnswers checks that rule R10 holds after the request has ended.
 func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
 	var step atomic.Int32
-	configure := func(cfg *loopConfig) {
+	configure := func(cfg *LoopConfig) {
 		cfg.Validator = func(context.Context, signer.Validate, string) signer.Verdict {
 			switch step.Load() {
 			case 0:

@@ -190,7 +190,7 @@ func TestLoopNamesAndDelaysOnlyThePeerOverItsShare(t *testing.T) {
 		synctest.Wait()
 		overdraw(n.inbox, n.now(), over.self)
 		for _, from := range []*testNode{over, other} {
-			n.events <- p2p.Frame{From: from.self, Protocol: protocols.Log, Body: []byte{0}}
+			n.Incoming <- p2p.Frame{From: from.self, Protocol: protocols.Log, Body: []byte{0}}
 		}
 		start := time.Now()
 		for i, want := range []time.Duration{0, 2 * time.Second} {
@@ -202,8 +202,8 @@ func TestLoopNamesAndDelaysOnlyThePeerOverItsShare(t *testing.T) {
 		status, err := n.Status(f.context())
 		f.must(err)
 		wait := protocols.Find(status.Waits, func(w Wait) bool { return w.Reason == WaitOverShare })
-		if !slices.Equal(wait.Names, []string{over.card.Name}) {
-			t.Errorf("the waits are %v, want one for %s", status.Waits, over.card.Name)
+		if !slices.Equal(wait.Names, []string{over.Card.Name}) {
+			t.Errorf("the waits are %v, want one for %s", status.Waits, over.Card.Name)
 		}
 	})
 }
@@ -234,13 +234,13 @@ func TestPeerDoesNotPayForNewEntries(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		n, frames := f.nodes[0], make(chan p2p.Event, 1<<12)
 		f.pass()
-		n.set(func() { n.isCut = true })
+		n.Set(func() { n.IsCut = true })
 		f.each(f.nodes[1:4], func(ctx context.Context, n *testNode) error { return n.Rotate(ctx, 1) })
 		f.must(n.do(f.context(), func(turn) error {
 			for _, peer := range f.nodes[1:4] {
 				n.core.Peers.Reset(n.now(), peer.self) // The votes are lost, so the node must fetch the entries.
 			}
-			n.set(func() { n.isCut, n.events = false, frames }) // The test takes the place of the inbox.
+			n.Set(func() { n.IsCut, n.Incoming = false, frames }) // The test takes the place of the inbox.
 			return nil
 		}))
 		for isNew, end := false, time.After(time.Minute); !isNew; {

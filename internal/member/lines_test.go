@@ -37,7 +37,7 @@ func inBackground(call func() error) chan error {
 func TestRequestsWaitInOrder(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		n, large := f.nodes[0], f.messageRequest(make([]byte, signer.MaxPayload-1))
-		n.set(func() { n.isMute = true })
+		n.Set(func() { n.IsMute = true })
 		small, keyed := large, large
 		small.Payload.Data, keyed.IdempotencyKey = []byte{1}, "first"
 		request := func(ctx context.Context, p signer.RequestParams) chan error {
@@ -80,7 +80,7 @@ func (sink) Review(module.Local, module.Motion) error        { return module.Err
 func withSink(t *testing.T, test func(t *testing.T, f *federation)) {
 	level.Need(t, level.CI)
 	blank := func() module.Module { return sink{} }
-	configure := func(cfg *loopConfig) {
+	configure := func(cfg *LoopConfig) {
 		cfg.Core.Modules = []module.Instance{{Module: sink{}, Reactor: sink{}, Blank: blank}}
 	}
 	inFederationWith(t, []membership.ModuleSpec{{Name: "sink", Version: 1}}, configure, test)
@@ -91,14 +91,14 @@ func withSink(t *testing.T, test func(t *testing.T, f *federation)) {
 func TestStatementsWaitForRoom(t *testing.T) {
 	withSink(t, func(t *testing.T, f *federation) {
 		n, ctx, results := f.nodes[0], f.context(), make(chan error, 600)
-		n.set(func() { n.isMute = true })
+		n.Set(func() { n.IsMute = true })
 		for range cap(results) {
 			go func() { results <- n.Submit(ctx, "sink", nil) }()
 		}
 		if synctest.Wait(); n.view.lines.acts.Len() == 0 {
 			t.Error("no call is in line")
 		}
-		n.set(func() { n.isMute = false })
+		n.Set(func() { n.IsMute = false })
 		for range cap(results) {
 			f.must(<-results)
 		}

@@ -72,9 +72,9 @@ type Network interface {
 	SetMembers([]p2p.Member) error
 }
 
-// A loopConfig holds what the event loop works with. Open takes it from a data folder, and tests from memory.
+// A LoopConfig holds what the event loop works with. Open takes it from a data folder, and tests from memory.
 // Only the validator, Extension and Recovery may be nil.
-type loopConfig struct {
+type LoopConfig struct {
 	Core    core.Config
 	Records []protocols.Record // all that Store holds, apart from its shelf
 	Store   Store
@@ -113,7 +113,7 @@ type loopConfig struct {
 type Member struct {
 	*resources // the loop uses none of them directly, so its tests run without them
 
-	cfg   loopConfig
+	cfg   LoopConfig
 	self  module.MemberID
 	start time.Time
 
@@ -154,7 +154,7 @@ type Member struct {
 }
 
 // restore rebuilds a member from its records. The member does nothing until runOn is called.
-func restore(cfg loopConfig) (*Member, error) {
+func restore(cfg LoopConfig) (*Member, error) {
 	m := &Member{
 		cfg:     cfg,
 		self:    selfOf(cfg.Core),
@@ -206,6 +206,19 @@ func (m *Member) runOn(network Network) error {
 	m.wg.Go(m.watchDisk)
 	m.wg.Go(m.writeApprovals)
 	return nil
+}
+
+// StartLoop runs only the loop of a member, without a data folder or a host, so that tests can use a virtual clock.
+// Unless it fails, the caller must call stop in place of Close.
+func StartLoop(cfg LoopConfig, network Network) (m *Member, stop func(), err error) {
+	if m, err = restore(cfg); err != nil {
+		return nil, nil, err
+	}
+	if err := m.runOn(network); err != nil {
+		m.stopLoop()
+		return nil, nil, err
+	}
+	return m, m.stopLoop, nil
 }
 
 // stopLoop stops the member and waits for it. It does not wait for the validator.

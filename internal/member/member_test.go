@@ -1,13 +1,11 @@
 package member
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/internal/member/drive"
+	"github.com/frostfed/frostfed/internal/member/membertest"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -33,82 +31,19 @@ type federation struct {
 	nodes   []*testNode
 
 	// configure changes the configuration of each node that starts. It may be nil.
-	configure func(*loopConfig)
+	configure func(*LoopConfig)
 }
 
 // A testNode is a member with its disk and its end of the network.
 type testNode struct {
 	*Member
-	f      *federation
-	keys   *memberkey.Keys
-	card   *membership.Card
-	events chan p2p.Event
-	ledger *os.File
+	*membertest.Node
 	skew   atomic.Int64 // of its wall clock, in milliseconds
 	isFull atomic.Bool  // whether its disk is nearly full
 
-	mu      sync.Mutex
-	isCut   bool  // frames to this node are lost
-	isMute  bool  // frames from this node are lost
-	diskErr error // what the next write that must be durable returns
-	broken  bool  // a write has failed
-	leaked  int   // frames that were sent after that
-	disk    drive.Disk
-
-	tamper func(frame []byte) []byte // rewrites its frames of protocols.Sign; may be nil
-
+	// Set guards these fields too.
 	approvals    []byte // its record of approvals
 	approvalsErr error  // what a write to that record returns
-}
-
-func (n *testNode) Write(records []protocols.Record) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if protocols.MustSync(records) && n.diskErr != nil {
-		n.broken = true
-		return n.diskErr
-	}
-	for _, r := range records {
-		if n.disk[r.Key] = r.Value; r.Value == nil {
-			delete(n.disk, r.Key)
-		}
-	}
-	return nil
-}
-
-func (n *testNode) Seek(from string) (protocols.Record, error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.disk.Seek(from)
-}
-
-func (n *testNode) Sync() error                   { return nil }
-func (n *testNode) Events() <-chan p2p.Event      { return n.events }
-func (n *testNode) SetMembers([]p2p.Member) error { return nil }
-
-func (n *testNode) Send(to protocols.NodeID, p protocols.Protocol, body []byte) bool {
-	var isMute bool
-	n.set(func() {
-		if p == protocols.Sign && n.tamper != nil {
-			body = n.tamper(body)
-		}
-		if isMute = n.isMute; n.broken {
-			n.leaked++
-		}
-	})
-	peer := protocols.Find(n.f.nodes, func(peer *testNode) bool { return peer.card.NodeID() == to })
-	peer.set(func() {
-		if !isMute && !peer.isCut && len(peer.events) < cap(peer.events) {
-			peer.events <- p2p.Frame{From: n.card.NodeID(), Protocol: p, Body: bytes.Clone(body)}
-		}
-	})
-	return true
-}
-
-func (n *testNode) set(f func()) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	f()
 }
 
 // inFederation runs a test with four founders that are ready, and a fifth node that has not started.
@@ -118,31 +53,19 @@ func inFederation(t *testing.T, test func(t *testing.T, f *federation)) {
 
 // inFederationWith is inFederation with further modules in the charter, and a function for federation.configure.
 func inFederationWith(
-	t *testing.T, modules []membership.ModuleSpec, configure func(*loopConfig), test func(t *testing.T, f *federation),
+	t *testing.T, modules []membership.ModuleSpec, configure func(*LoopConfig), test func(t *testing.T, f *federation),
 ) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { test(t, newFederation(t, modules, configure)) })
 }
 
-func newFederation(t testing.TB, modules []membership.ModuleSpec, configure func(*loopConfig)) *federation {
-	f := &federation{t: t, configure: configure}
-	var cards []*membership.Card
-	for i := range 5 {
-		seed := module.Sum("test seed", []byte{byte(i)})
-		n := &testNode{f: f, events: make(chan p2p.Event, 1<<12), disk: make(map[string][]byte)}
-		var err error
-		n.ledger, err = os.CreateTemp(t.TempDir(), "ledger")
-		f.must(err)
-		t.Cleanup(func() { f.must(n.ledger.Close()) })
-		n.keys, err = memberkey.Derive(seed[:], 0)
-		f.must(err)
-		n.card, err = membership.NewCard(n.keys, fmt.Sprint("node", i), 1, nil, func() [32]byte { return seed })
-		f.must(err)
-		f.nodes, cards = append(f.nodes, n), append(cards, n.card)
-	}
-	var err error
-	f.charter, err = membership.NewCharter("test", "regtest", cards[:4], append(core.BuiltinModules(), modules...))
+func newFederation(t testing.TB, modules []membership.ModuleSpec, configure func(*LoopConfig)) *federation {
+	nodes, charter, err := membertest.New(modules)
+	f := &federation{t: t, charter: charter, configure: configure}
 	f.must(err)
+	for _, n := range nodes {
+		f.nodes = append(f.nodes, &testNode{Node: n})
+	}
 	for i := range 4 {
 		f.start(i, nil)
 	}
@@ -155,13 +78,13 @@ func newFederation(t testing.TB, modules []membership.ModuleSpec, configure func
 // start runs a node from its disk, and links it to the nodes before it.
 func (f *federation) start(i int, invitation *membership.Invitation) {
 	n := f.nodes[i]
-	records := n.disk.Records()
-	cfg := loopConfig{
+	records := n.Disk.Records()
+	cfg := LoopConfig{
 		Core: core.Config{
-			Charter: f.charter, Keys: n.keys, Invitation: invitation, HasValidator: true,
+			Charter: f.charter, Keys: n.Secrets, Invitation: invitation, HasValidator: true,
 			Rand: rand.Reader, Date: n.date,
 		},
-		Records: records, Store: n, Ledger: n.ledger, Log: slog.New(slog.DiscardHandler), Name: n.card.Name,
+		Records: records, Store: n, Log: slog.New(slog.DiscardHandler), Name: n.Card.Name,
 		SaveApprovals: n.saveApprovals, IsDiskFull: n.isFull.Load, IsOverShare: func(uint64) bool { return false },
 		Validator: func(ctx context.Context, _ signer.Validate, _ string) signer.Verdict {
 			<-ctx.Done()
@@ -172,15 +95,14 @@ func (f *federation) start(i int, invitation *membership.Invitation) {
 		f.configure(&cfg)
 	}
 	var err error
-	n.Member, err = restore(cfg)
+	n.Member, _, err = StartLoop(cfg, n)
 	f.must(err)
 	f.t.Cleanup(n.stopLoop)
-	f.must(n.runOn(n))
 	for _, peer := range f.nodes[:i] {
-		n.events <- p2p.PeerUp{ID: peer.card.NodeID()}
-		peer.events <- p2p.PeerUp{ID: n.card.NodeID()}
-		n.events <- peer.reading()
-		peer.events <- n.reading()
+		n.Incoming <- p2p.PeerUp{ID: peer.Card.NodeID()}
+		peer.Incoming <- p2p.PeerUp{ID: n.Card.NodeID()}
+		n.Incoming <- peer.reading()
+		peer.Incoming <- n.reading()
 	}
 }
 
@@ -209,15 +131,6 @@ func (f *federation) each(nodes []*testNode, call func(ctx context.Context, n *t
 	f.must(errors.Join(errs...))
 }
 
-// open has a node open a proposal without its vote, and returns the proposal's number.
-func (f *federation) open(n *testNode, moduleName string, proposal []byte) module.ProposalID {
-	f.t.Helper()
-	change := Change{Module: moduleName, Body: proposal}
-	p, err := n.OpenOnce(f.context(), Opening{RequestID: rand.Text(), Change: change})
-	f.must(err)
-	return p.ID
-}
-
 // pass lets a minute go by.
 func (f *federation) pass() {
 	<-time.After(time.Minute)
@@ -228,14 +141,14 @@ func TestNothingIsSentAfterAFailedWrite(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		f.pass() // so that nothing is being written
 		n, full := f.nodes[0], errors.New("disk full")
-		n.set(func() { n.diskErr = full })
+		n.Set(func() { n.DiskErr = full })
 		err := n.Rotate(f.context(), 1)
 		if !errors.Is(err, ErrDisk) || !errors.Is(err, full) || !errors.As(err, new(*UnknownOutcomeError)) {
 			t.Errorf("Rotate = %v, want an unknown outcome because the disk is full", err)
 		}
 		f.pass()
-		if !n.broken || n.leaked > 0 {
-			t.Errorf("write failed: %t, frames sent afterwards: %d; want true and 0", n.broken, n.leaked)
+		if !n.Broken || n.Leaked > 0 {
+			t.Errorf("write failed: %t, frames sent afterwards: %d; want true and 0", n.Broken, n.Leaked)
 		}
 	})
 }
@@ -244,12 +157,12 @@ func TestMemberStopsOnlyWhenAnHonestMemberSeesItsCopy(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		n := f.nodes[0]
 		for _, witness := range []int{1, 1, 4} { // one member twice, and a node that is not a member
-			n.events <- p2p.IdentityInUse{Witness: f.nodes[witness].card.NodeID()}
+			n.Incoming <- p2p.IdentityInUse{Witness: f.nodes[witness].Card.NodeID()}
 		}
 		if synctest.Wait(); n.Err() != nil {
 			t.Fatalf("Err after reports from one member = %v, want nil", n.Err())
 		}
-		n.events <- p2p.IdentityInUse{Witness: f.nodes[2].card.NodeID()}
+		n.Incoming <- p2p.IdentityInUse{Witness: f.nodes[2].Card.NodeID()}
 		if synctest.Wait(); !errors.Is(n.Err(), ErrCloned) {
 			t.Errorf("Err after reports from two members = %v, want ErrCloned", n.Err())
 		}
@@ -261,16 +174,16 @@ func TestLateApprovalLeavesNoDuplicate(t *testing.T) {
 		rotate := func(ctx context.Context, n *testNode) error { return n.Rotate(ctx, 1) }
 		f.pass()
 		late := f.nodes[3]
-		late.set(func() { late.isCut, late.isMute = true, true })
+		late.Set(func() { late.IsCut, late.IsMute = true, true })
 		f.each(f.nodes[:3], rotate)
 		result := make(chan error, 1)
 		go func() { result <- rotate(f.context(), late) }()
 		synctest.Wait() // until it has queued its own proposal
 
 		// It can learn of the decision before its proposal enters the log.
-		late.set(func() { late.isCut = false })
+		late.Set(func() { late.IsCut = false })
 		f.pass()
-		late.set(func() { late.isMute = false })
+		late.Set(func() { late.IsMute = false })
 		f.must(<-result)
 		f.pass()
 		f.pass()
@@ -305,7 +218,7 @@ func TestNewcomerShowsNoKeyBeforeTheCommitteeOfItsInvitation(t *testing.T) {
 		f.must(err)
 		f.start(4, invitation)
 		events := f.nodes[4].Subscribe(t.Context())
-		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error { return n.Admit(ctx, f.nodes[4].card, "") })
+		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error { return n.Admit(ctx, f.nodes[4].Card, "") })
 		f.pass()
 		if count := len(events); count > 0 {
 			t.Errorf("a subscriber gets %d events, the first a %T; want none", count, (<-events).Value)
@@ -337,7 +250,7 @@ func TestOnlyAdmittedNodesGetTheHistory(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		for asker, want := range map[int]bool{1: true, 4: false} {
 			h := history{f.nodes[0].Member}
-			history, err := h.entries(f.context(), f.nodes[asker].card.NodeID(), 0, p2p.MaxAnswer)
+			history, err := h.entries(f.context(), f.nodes[asker].Card.NodeID(), 0, p2p.MaxAnswer)
 			if err != nil || (history != nil) != want {
 				t.Errorf("History for node %d = %d bytes, %v; want an answer: %t", asker, len(history), err, want)
 			}
@@ -389,7 +302,7 @@ func TestSlowSubscriberLearnsHowManyEventsItLost(t *testing.T) {
 // The founders may all have left, or be too few to tolerate a faulty member, so their reports do not stop a newcomer.
 func TestNewcomerCountsWitnessesInTheCommitteeOfItsInvitation(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
-		members := []*membership.Card{f.nodes[0].card, f.nodes[1].card}
+		members := []*membership.Card{f.nodes[0].Card, f.nodes[1].Card}
 		for i := range 5 {
 			seed := module.Sum("later member", []byte{byte(i)})
 			secrets, err := memberkey.Derive(seed[:], 0)
@@ -403,12 +316,12 @@ func TestNewcomerCountsWitnessesInTheCommitteeOfItsInvitation(t *testing.T) {
 		f.start(4, invitation)
 		n := f.nodes[4]
 		for _, card := range members[:2] {
-			n.events <- p2p.IdentityInUse{Witness: card.NodeID()}
+			n.Incoming <- p2p.IdentityInUse{Witness: card.NodeID()}
 		}
 		if synctest.Wait(); n.Err() != nil {
 			t.Fatalf("Err after reports from two members of seven = %v, want nil", n.Err())
 		}
-		n.events <- p2p.IdentityInUse{Witness: members[2].NodeID()}
+		n.Incoming <- p2p.IdentityInUse{Witness: members[2].NodeID()}
 		if synctest.Wait(); !errors.Is(n.Err(), ErrCloned) {
 			t.Errorf("Err after reports from three members of seven = %v, want ErrCloned", n.Err())
 		}

@@ -124,7 +124,7 @@ func (r *resources) newMember(
 	if err != nil {
 		return nil, err
 	}
-	loop := loopConfig{
+	loop := LoopConfig{
 		Core: core.Config{
 			Charter:      r.Charter,
 			Keys:         keys,

@@ -20,7 +20,7 @@ func TestProbeNeedsVotesAndNotOnlyConnections(t *testing.T) {
 		f.must(f.nodes[0].Probe(f.context()))
 		mute := func(isMute bool) {
 			for _, n := range f.nodes[2:4] {
-				n.set(func() { n.isMute = isMute })
+				n.Set(func() { n.IsMute = isMute })
 			}
 		}
 		mute(true)
@@ -48,7 +48,7 @@ func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
 		}
 		mute := func(isMute bool) {
 			for _, n := range f.nodes[2:4] {
-				n.set(func() { n.isMute = isMute })
+				n.Set(func() { n.IsMute = isMute })
 			}
 			f.pass()
 		}
@@ -73,7 +73,7 @@ func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
 		mute(false)
 		report("after the stall", "")
 		for _, n := range f.nodes[2:4] {
-			f.nodes[0].events <- p2p.PeerDown{ID: n.card.NodeID()}
+			f.nodes[0].Incoming <- p2p.PeerDown{ID: n.Card.NodeID()}
 		}
 		mute(true)
 		report("without a quorum", replica.WaitQuorum)
@@ -87,7 +87,7 @@ func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
 // TestMonitoringLeavesTheLogItsEntries checks rule R9: members share their probes, of which ten count as one entry.
 func TestMonitoringLeavesTheLogItsEntries(t *testing.T) {
 	const kept = 2
-	forgetful := func(cfg *loopConfig) { cfg.Core.Tuning = core.Tuning{KeepEntries: kept, KeepTime: 1} }
+	forgetful := func(cfg *LoopConfig) { cfg.Core.Tuning = core.Tuning{KeepEntries: kept, KeepTime: 1} }
 	inFederationWith(t, nil, forgetful, func(t *testing.T, f *federation) {
 		monitor := func(minutes int) (r Report) {
 			for range minutes {

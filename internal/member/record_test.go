@@ -12,19 +12,19 @@ import (
 	"github.com/frostfed/frostfed/modules/signer"
 )
 
-func (n *testNode) saveApprovals(lines []byte) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.approvalsErr == nil {
-		n.approvals = append(n.approvals, lines...)
-	}
-	return n.approvalsErr
+func (n *testNode) saveApprovals(lines []byte) (err error) {
+	n.Set(func() {
+		if err = n.approvalsErr; err == nil {
+			n.approvals = append(n.approvals, lines...)
+		}
+	})
+	return err
 }
 
 // TestNothingIsSignedWithoutARecord checks rules G10 and G19: a full or failing disk holds a request back and shows in
 // the status, and the line describes the request whatever the validator does to its copy.
 func TestNothingIsSignedWithoutARecord(t *testing.T) {
-	configure := func(cfg *loopConfig) {
+	configure := func(cfg *LoopConfig) {
 		cfg.Validator = func(_ context.Context, v signer.Validate, _ string) signer.Verdict {
 			if clear(v.Request.Payload.Data); cfg.Name == "node3" {
 				return signer.Verdict{Vote: signer.Refuse}
@@ -50,10 +50,10 @@ func TestNothingIsSignedWithoutARecord(t *testing.T) {
 		wantWait(proposer, "frees disk space", 0)
 		proposer.isFull.Store(false)
 		wantWait(n, "frees disk space", 1)
-		n.set(func() { n.approvalsErr = errors.New("read-only") })
+		n.Set(func() { n.approvalsErr = errors.New("read-only") })
 		n.isFull.Store(false)
 		wantWait(n, "read-only", 1)
-		n.set(func() { n.approvalsErr = nil })
+		n.Set(func() { n.approvalsErr = nil })
 		f.must(<-signed)
 
 		f.pass()
@@ -72,7 +72,7 @@ func TestNothingIsSignedWithoutARecord(t *testing.T) {
 
 // G19: a proposer that has used up its share of the disk holds back only its own requests.
 func TestOneProposerCannotFillTheRecord(t *testing.T) {
-	configure := func(cfg *loopConfig) {
+	configure := func(cfg *LoopConfig) {
 		cfg.IsOverShare = func(added uint64) bool { return added > 0 }
 		cfg.Validator = func(context.Context, signer.Validate, string) signer.Verdict {
 			return signer.Verdict{Vote: signer.Approve}

@@ -78,7 +78,7 @@ func ofType(name string) func(*ast.ValueSpec) bool {
 func TestEveryWaitReasonHasAnEnumValue(t *testing.T) {
 	isReason := func(spec *ast.ValueSpec) bool { return strings.HasPrefix(spec.Names[0].Name, "Wait") }
 	used := map[pb.Wait_Reason]bool{pb.Wait_REASON_UNSPECIFIED: true, pb.Wait_REASON_MODULE: true}
-	for _, reason := range constants(t, isReason, "protocols", "modules", "internal/member/core", "internal/member") {
+	for _, reason := range constants(t, isReason, "protocols", "modules", "internal/funds", "internal/member") {
 		value := member.WaitReason(reason)
 		if value == pb.Wait_REASON_MODULE {
 			t.Errorf("the wait reason %q has no value REASON_%s in wait.proto", reason, strings.ToUpper(reason))

@@ -47,7 +47,7 @@ func (b *bank) config() core.Extension {
 func newTreasury(tb testing.TB, n int) *federation {
 	f := start(tb, make([]drive.Disk, n), 1, core.Tuning{}, &bank{Market: market.New(market.Config{})})
 	f.found()
-	key, ok := wiring.Of(f.Nodes[0].M).Chain.CurrentKey()
+	key, ok := wiring.Of(f.Nodes[0].M.Core).Chain.CurrentKey()
 	if !ok {
 		tb.Fatalf("no treasury key after the founding: %v", f.Nodes[0].M.Waits(f.Now))
 	}
@@ -61,7 +61,7 @@ func (f *federation) mine(blocks int) {
 	f.treasury.Mine(blocks)
 	for _, i := range f.living() {
 		f.await("a block", func() bool {
-			height, _ := wiring.Of(f.Nodes[i].M).Chain.Tip()
+			height, _ := wiring.Of(f.Nodes[i].M.Core).Chain.Tip()
 			return height == f.treasury.Height()
 		})
 	}
@@ -88,7 +88,7 @@ func (f *federation) pay(proposer int) float64 {
 func (f *federation) approveSpend(i int, ticket approval.Ticket) {
 	m := f.Nodes[i].M
 	f.Do(i, must(m.Call(f.Now, approval.Name, func(local module.Local) (module.Effects, error) {
-		return wiring.Of(m).Approval.Verdict(local, ticket, approval.Verdict{Vote: approval.Approve}), nil
+		return wiring.Of(m.Core).Approval.Verdict(local, ticket, approval.Verdict{Vote: approval.Approve}), nil
 	})))
 }
 

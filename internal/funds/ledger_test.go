@@ -1,4 +1,4 @@
-package member
+package funds
 
 import (
 	"bufio"
@@ -10,7 +10,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 
 	"github.com/frostfed/frostfed/internal/funds/ledger"
-	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
@@ -30,8 +30,8 @@ func BenchmarkLedger(b *testing.B) {
 	const rows, maxMegabytes = 1_000_000, 4
 	node := &bank{node: market.New(market.Config{}).NewNode()}
 	_, genesis := node.node.Market.Tip()
-	f := newFederation(b, core.BitcoinModules(chain.Params{BirthdayHash: genesis, Margin: 20}), func(cfg *loopConfig) {
-		cfg.Core.Bitcoin = &core.BitcoinConfig{Node: node, Poll: protocols.Never}
+	f := newFederation(b, wiring.BitcoinModules(chain.Params{BirthdayHash: genesis, Margin: 20}), func(cfg *nodeConfig) {
+		cfg.wiring = &wiring.BitcoinConfig{Node: node, Poll: protocols.Never}
 	})
 	n, txidOf := f.nodes[0], func(i int) chainhash.Hash { return chainhash.HashH(fmt.Append(nil, i)) }
 	var head wallet.Head

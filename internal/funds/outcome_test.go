@@ -1,4 +1,4 @@
-package member
+package funds
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/treasury"
@@ -28,17 +29,17 @@ func (b *bank) wantNothingPaid() {
 }
 
 func TestRefusedPayIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
-	limit := func(cfg *loopConfig) {
+	limit := func(cfg *nodeConfig) {
 		if cfg.Name != "node0" {
-			cfg.Core.Bitcoin.Limits.Payee = 50_000
+			cfg.wiring.Limits.Payee = 50_000
 		}
 	}
 	inBank(t, nil, limit, func(t *testing.T, b *bank) {
 		b.fund(1_000_000)
-		for n, want := range map[*testNode]error{b.nodes[0]: ErrRefused, b.nodes[1]: approval.ErrPayeeLimit} {
+		for n, want := range map[*testNode]error{b.nodes[0]: member.ErrRefused, b.nodes[1]: approval.ErrPayeeLimit} {
 			err := <-b.startPay(n, b.list("rent", 100_000))
-			if !errors.Is(err, want) || errors.As(err, new(*UnknownOutcomeError)) {
-				t.Fatalf("Pay at %s = %v, want %v", n.card.Name, err, want)
+			if !errors.Is(err, want) || errors.As(err, new(*member.UnknownOutcomeError)) {
+				t.Fatalf("Pay at %s = %v, want %v", n.Card.Name, err, want)
 			}
 		}
 		b.each(b.founders, func(ctx context.Context, n *testNode) error {
@@ -55,7 +56,8 @@ func TestMembersEnforceADeadlineWhileTheAuthorIsOff(t *testing.T) {
 		b.must(err)
 		author, result := b.nodes[3], make(chan error, 1)
 		ctx, deadline := b.context(), time.Now().Add(time.Minute).UnixMilli()
-		pay := Approval{Change: Change{treasury.Name, proposal, deadline}, Wait: true}
+		change := member.Change{Module: treasury.Name, Body: proposal, Deadline: deadline}
+		pay := member.Approval{Change: change, Wait: true}
 		go func() {
 			_, err := author.Approve(ctx, pay)
 			result <- err
@@ -65,14 +67,14 @@ func TestMembersEnforceADeadlineWhileTheAuthorIsOff(t *testing.T) {
 		b.must(b.nodes[0].approveNumber(b.context(), id)) // one more vote would pay
 
 		author.stopLoop()
-		if err := <-result; !errors.As(err, new(*UnknownOutcomeError)) {
+		if err := <-result; !errors.As(err, new(*member.UnknownOutcomeError)) {
 			t.Fatalf("Pay at a member that stops = %v, want an unknown outcome, because the proposal lives on", err)
 		}
 		b.pass()
 		if err := b.nodes[1].approveNumber(b.context(), id); err == nil {
 			t.Error("an approval after the deadline has succeeded, want an error")
 		}
-		b.start(3, nil)
+		b.start(3)
 		b.pass()
 		if _, err := author.Approve(b.context(), pay); !errors.Is(err, replica.ErrExpired) {
 			t.Errorf("the repeated call = %v, want %v", err, replica.ErrExpired)
@@ -88,7 +90,7 @@ func TestTimedOutPayNamesTheMissingVotesInOneShortLine(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		_, err := b.nodes[0].Payouts().Pay(ctx, b.list("rent", 100_000), nil)
-		if !errors.As(err, new(*UnknownOutcomeError)) {
+		if !errors.As(err, new(*member.UnknownOutcomeError)) {
 			t.Fatalf("Pay without the other operators = %v, want an unknown outcome", err)
 		}
 		text := err.Error()
@@ -101,15 +103,15 @@ func TestTimedOutPayNamesTheMissingVotesInOneShortLine(t *testing.T) {
 }
 
 func TestObjectionSurvivesARestart(t *testing.T) {
-	limit := func(cfg *loopConfig) {
+	limit := func(cfg *nodeConfig) {
 		if cfg.Name == "node3" {
-			cfg.Core.Bitcoin.Limits.Payee = 50_000
+			cfg.wiring.Limits.Payee = 50_000
 		}
 	}
 	inBank(t, nil, limit, func(t *testing.T, b *bank) {
 		b.startPay(b.nodes[0], b.list("rent", 100_000))
 		b.nodes[3].stopLoop()
-		b.start(3, nil)
+		b.start(3)
 		page, err := b.nodes[3].Proposals(b.context(), archive.ProposalQuery{OpenOnly: true}, 0)
 		if err != nil || len(page.Items) != 1 || page.Items[0].AwaitsOperator ||
 			!strings.Contains(page.Items[0].Objection, approval.ErrPayeeLimit.Error()) {

@@ -1,10 +1,12 @@
-package member
+package funds
 
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -16,6 +18,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/funds/ledger"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/modules/approval"
@@ -42,17 +46,17 @@ type bank struct {
 	newTips []chan struct{}
 }
 
-// inBank is inFederation with bitcoin. The members' nodes are never polled, so they depend on loopConfig.NewTips.
-func inBank(t *testing.T, modules []membership.ModuleSpec, configure func(*loopConfig), test func(*testing.T, *bank)) {
+// inBank is inFederation with bitcoin. The members' nodes are never polled, so they depend on Funds.newTips.
+func inBank(t *testing.T, modules []membership.ModuleSpec, configure func(*nodeConfig), test func(*testing.T, *bank)) {
 	b := &bank{market: market.New(market.Config{})}
 	b.node = b.market.NewNode()
 	_, genesis := b.market.Tip()
-	modules = append(core.BitcoinModules(chain.Params{BirthdayHash: genesis, Margin: 20}), modules...)
-	inFederationWith(t, modules, func(cfg *loopConfig) {
+	modules = append(wiring.BitcoinModules(chain.Params{BirthdayHash: genesis, Margin: 20}), modules...)
+	inFederationWith(t, modules, func(cfg *nodeConfig) {
 		newTips := make(chan struct{}, 1)
-		b.newTips, cfg.NewTips = append(b.newTips, newTips), newTips
-		cfg.Core.Bitcoin = &core.BitcoinConfig{Node: b, Poll: protocols.Never}
-		cfg.Core.Bitcoin.Pool = core.PoolConfig{Publisher: b, PublishDelay: 1}
+		b.newTips, cfg.newTips = append(b.newTips, newTips), newTips
+		cfg.wiring = &wiring.BitcoinConfig{Node: b, Poll: protocols.Never}
+		cfg.wiring.Pool = wiring.PoolConfig{Publisher: b, PublishDelay: 1}
 		if configure != nil {
 			configure(cfg)
 		}
@@ -173,8 +177,8 @@ func (b *bank) decide(moduleName string, proposal []byte) {
 
 // refusal returns the error with which a member refuses to open a proposal.
 func (b *bank) refusal(moduleName string, proposal []byte) error {
-	change := Change{Module: moduleName, Body: proposal}
-	_, err := b.nodes[0].OpenOnce(b.context(), Opening{RequestID: "refused", Change: change})
+	change := member.Change{Module: moduleName, Body: proposal}
+	_, err := b.nodes[0].OpenOnce(b.context(), member.Opening{RequestID: "refused", Change: change})
 	return err
 }
 
@@ -192,8 +196,8 @@ func (b *bank) wantPayout(id string, state treasury.State, payeeHas bitcoin.Sat)
 func (b *bank) wantWait(n *testNode, reason string) {
 	b.t.Helper()
 	status, err := n.Status(b.context())
-	if err != nil || !slices.ContainsFunc(status.Waits, func(w Wait) bool { return w.Reason == reason }) {
-		b.t.Fatalf("waits of %s = %+v, %v; want the reason %s", n.card.Name, status.Waits, err, reason)
+	if err != nil || !slices.ContainsFunc(status.Waits, func(w member.Wait) bool { return w.Reason == reason }) {
+		b.t.Fatalf("waits of %s = %+v, %v; want the reason %s", n.Card.Name, status.Waits, err, reason)
 	}
 }
 
@@ -215,13 +219,13 @@ func (b *bank) wantBalancedLedger(n *testNode) []LedgerRow {
 	}
 	for account, difference := range balance.Accounts {
 		if difference != 0 {
-			b.t.Errorf("the ledger of %s lacks %v in %s: %+v", n.card.Name, difference, account, page.Items)
+			b.t.Errorf("the ledger of %s lacks %v in %s: %+v", n.Card.Name, difference, account, page.Items)
 		}
 	}
 	return page.Items
 }
 
-func withDailyLimit(cfg *loopConfig) { cfg.Core.Bitcoin.Limits.Daily = 150_000 }
+func withDailyLimit(cfg *nodeConfig) { cfg.wiring.Limits.Daily = 150_000 }
 
 func TestMoneyNeedsItsModules(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
@@ -239,11 +243,11 @@ func TestMoneyNeedsItsModules(t *testing.T) {
 }
 
 func TestSimultaneousCallsOfPaySplitNoDailyLimit(t *testing.T) {
-	inBank(t, nil, func(cfg *loopConfig) {
+	inBank(t, nil, func(cfg *nodeConfig) {
 		withDailyLimit(cfg)
-		cfg.Core.Bitcoin.HasValidator = true
+		cfg.wiring.HasValidator = true
 		// Each validator is fastest for its own member's proposal, which then uses up that member's limit.
-		cfg.SpendValidator = func(
+		cfg.cfg.SpendValidator = func(
 			_ context.Context, _ approval.Validate, by string, _ bitcoin.Network,
 		) approval.Verdict {
 			if by != cfg.Name {
@@ -289,14 +293,14 @@ func TestPauseSurvivesARestartAndHoldsBackAPayout(t *testing.T) {
 		b.fund(1_000_000)
 		b.each(b.founders[2:], func(ctx context.Context, n *testNode) error { return n.Pause(ctx, "audit") })
 		b.nodes[3].stopLoop()
-		b.start(3, nil)
+		b.start(3)
 		var results []<-chan error
 		for _, n := range b.founders {
 			results = append(results, b.startPay(n, b.list("rent", 100_000)))
 		}
 		b.wantWait(b.nodes[3], approval.WaitHeld)
 		status, err := b.nodes[0].Status(b.context())
-		if paused := protocols.Count(status.Members, func(p Peer) bool { return p.Paused }); err != nil || paused != 2 {
+		if paused := protocols.Count(status.Members, func(p member.Peer) bool { return p.Paused }); err != nil || paused != 2 {
 			t.Errorf("Status shows %d paused members and the error %v, want 2", paused, err)
 		}
 
@@ -316,9 +320,9 @@ func TestCancelledPayoutIsNeverPaid(t *testing.T) {
 		cancel, err := treasury.CancelProposal("rent")
 		b.must(err)
 		b.each(b.founders[:3], func(ctx context.Context, n *testNode) error {
-			return n.decide(ctx, treasury.Name, cancel)
+			return n.loop.Decide(ctx, treasury.Name, cancel)
 		})
-		b.must(b.nodes[3].decide(b.context(), treasury.Name, cancel)) // after the decision
+		b.must(b.nodes[3].loop.Decide(b.context(), treasury.Name, cancel)) // after the decision
 		b.fund(1_000_000)
 		b.mine(1)
 		b.wantPayout("rent", treasury.Cancelled, 0)
@@ -356,9 +360,9 @@ func TestPayoutReservesItsUTXOUntilItConfirms(t *testing.T) {
 func TestAddressBeyondTheMarginIsImportedOrWatched(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		var key bitcoin.Key
-		b.must(b.nodes[0].do(b.context(), func(t turn) error {
+		b.must(b.nodes[0].await(b.context(), func(t turn) (bool, error) {
 			key, _ = t.Bitcoin.Chain.CurrentKey()
-			return nil
+			return true, nil
 		}))
 		pay := func(index uint32) chain.Import {
 			i := chain.Import{Key: key.PublicKey(), Path: bitcoin.Path{Branch: bitcoin.Receive, Index: index}}
@@ -430,20 +434,20 @@ func TestAbandonedPaymentIsPaidFromOtherUTXOs(t *testing.T) {
 
 // TestLedgerIsTheSameAfterASnapshotAndAfterItsLoss checks rules W22 and W23.
 func TestLedgerIsTheSameAfterASnapshotAndAfterItsLoss(t *testing.T) {
-	inBank(t, nil, func(cfg *loopConfig) { cfg.Core.Tuning = core.Tuning{KeepEntries: 4, KeepTime: 1} },
+	inBank(t, nil, func(cfg *nodeConfig) { cfg.Core.Tuning = core.Tuning{KeepEntries: 4, KeepTime: 1} },
 		func(t *testing.T, b *bank) {
 			b.fund(100_000)
 			b.nodes[3].stopLoop()
 			for _, n := range b.founders[:3] {
-				n.events <- p2p.PeerDown{ID: b.nodes[3].card.NodeID()}
+				n.Incoming <- p2p.PeerDown{ID: b.nodes[3].Card.NodeID()}
 			}
 			for range 6 {
 				b.fund(200_000)
 			}
-			for len(b.nodes[3].events) > 0 {
-				<-b.nodes[3].events
+			for len(b.nodes[3].Incoming) > 0 {
+				<-b.nodes[3].Incoming
 			}
-			b.start(3, nil)
+			b.start(3)
 			b.pass()
 			b.fund(300_000)
 			n, want := b.nodes[3], b.wantBalancedLedger(b.nodes[0])
@@ -452,13 +456,13 @@ func TestLedgerIsTheSameAfterASnapshotAndAfterItsLoss(t *testing.T) {
 			}
 
 			b.must(n.ledger.Truncate(0))
-			n.set(func() { n.isMute = true })
+			n.Set(func() { n.IsMute = true })
 			_, err := n.Ledger().Rows(b.context(), LedgerQuery{Patience: time.Second})
-			status, _ := n.Status(b.context())
-			if _, waits := findWait(status.Waits, ledger.WaitRows); !waits || !errors.Is(err, ledger.ErrIncomplete) {
-				t.Errorf("Rows without peers = %v with the waits %v, want ErrIncomplete and a wait", err, status.Waits)
+			b.wantWait(n, ledger.WaitRows)
+			if !errors.Is(err, ledger.ErrIncomplete) {
+				t.Errorf("Rows without peers = %v, want ErrIncomplete", err)
 			}
-			n.set(func() { n.isMute = false })
+			n.Set(func() { n.IsMute = false })
 			if got := b.wantBalancedLedger(n); !reflect.DeepEqual(got, want) {
 				t.Errorf("ledger after the loss of its file = %+v, want %+v", got, want)
 			}
@@ -532,14 +536,14 @@ func TestOperatorsGiveARewardItsTable(t *testing.T) {
 
 			// The others decide while a vote is on its way. That vote must not count against the new table.
 			late, result := b.nodes[3], make(chan error, 1)
-			late.set(func() { late.isMute = true })
+			late.Set(func() { late.IsMute = true })
 			ctx = b.context()
 			go func() { result <- late.Pool().Correct(ctx, reward, allTo("mallory")) }()
 			synctest.Wait()
 			for _, n := range b.nodes[:3] {
 				b.must(n.Pool().Correct(ctx, reward, allTo("ben")))
 			}
-			late.set(func() { late.isMute = false })
+			late.Set(func() { late.IsMute = false })
 			if err := <-result; !errors.Is(err, ErrOtherTable) {
 				t.Fatalf("Correct = %v, want ErrOtherTable", err)
 			}
@@ -549,4 +553,12 @@ func TestOperatorsGiveARewardItsTable(t *testing.T) {
 				t.Errorf("Rewards = %+v, %v; want revision 2 and no vote for another", rewards, err)
 			}
 		})
+}
+
+func TestPanicInALookUpFailsOnlyThatCall(t *testing.T) {
+	f := &Funds{log: slog.New(slog.DiscardHandler), wiring: new(wiring.BitcoinConfig)}
+	_, err := callNode(t.Context(), f, func(chain.Node) (int, error) { panic("a bug") })
+	if err == nil || !strings.Contains(err.Error(), "a bug") {
+		t.Errorf("callNode = %v, want an error that reports the panic", err)
+	}
 }

@@ -1,0 +1,124 @@
+package funds
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+func (n *testNode) approveNumber(ctx context.Context, id module.ProposalID) error {
+	_, err := n.Approve(ctx, member.Approval{Proposal: id})
+	return err
+}
+
+// approveAt has nodes approve a change at the same moment. None of them waits for the decision.
+func (f *federation) approveAt(nodes []*testNode, c member.Change) {
+	f.t.Helper()
+	f.each(nodes, func(ctx context.Context, n *testNode) error {
+		_, err := n.Approve(ctx, member.Approval{Change: c})
+		return err
+	})
+}
+
+func (b *bank) rent() member.Change {
+	body, err := treasury.PayoutProposal(b.list("rent", 100_000), nil)
+	b.must(err)
+	return member.Change{Module: treasury.Name, Body: body}
+}
+
+func TestApprovalsThatOverlapAddUp(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		b.approveAt(b.nodes[:3], b.rent())
+		b.settle()
+		b.wantPayout("rent", treasury.Queued, 0)
+		b.approveAt(b.founders, b.rent()) // three repetitions and a late approval
+		if all, err := b.nodes[0].allProposals(b.context()); err != nil || len(all) != 1 {
+			t.Errorf("proposals = %+v, %v; want one", all, err)
+		}
+	})
+}
+
+// The pauses delay the votes, so only the approvals are in the log when the callers go and a member restarts.
+func TestApprovalsOutlastAWithdrawalAndARestart(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		faulty, early := b.nodes[0], b.founders[2:]
+		b.each(early, func(ctx context.Context, n *testNode) error { return n.Pause(ctx, "audit") })
+		id := b.open(faulty, treasury.Name, b.rent().Body)
+		b.settle()
+		b.must(early[0].approveNumber(b.context(), id))
+		b.approveAt(early[1:], b.rent())
+		if err := faulty.Withdraw(b.context(), id); !errors.Is(err, replica.ErrBacked) {
+			t.Fatalf("Withdraw = %v, want %v", err, replica.ErrBacked)
+		}
+		b.nodes[3].stopLoop()
+		b.start(3)
+		b.each(early, func(ctx context.Context, n *testNode) error { return n.Resume(ctx) })
+		b.must(<-b.startPay(b.nodes[1], b.list("rent", 100_000)))
+	})
+}
+
+// A caller that is told of a failed payout may pay it in another way.
+func TestApprovalByNumberSucceedsIfADuplicateIsPaid(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		ctx, faulty, bait := b.context(), b.nodes[0], b.rent()
+		bait.Deadline = time.Now().Add(time.Hour).UnixMilli()
+		p, err := faulty.OpenOnce(ctx, member.Opening{RequestID: "bait", Change: bait})
+		b.must(err)
+		b.settle()
+		result := make(chan error, 1)
+		go func() {
+			_, err := b.nodes[3].Approve(ctx, member.Approval{Proposal: p.ID, Wait: true})
+			result <- err
+		}()
+		b.settle()
+		b.approveAt(b.nodes[:3], b.rent())
+		b.settle()
+		b.wantPayout("rent", treasury.Queued, 0)
+		if err := errors.Join(<-result, b.nodes[3].approveNumber(ctx, p.ID)); err != nil {
+			t.Errorf("Approve and its repetition = %v, want success", err)
+		}
+	})
+}
+
+func TestRepeatedApprovalReportsNoFailureWhileItsVoteCounts(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		n, rent := b.nodes[0], b.rent()
+		rent.Deadline = time.Now().Add(30 * time.Second).UnixMilli()
+		b.approveAt(b.nodes[:2], rent)
+		repeat := func(reason error) {
+			_, err := n.Approve(b.context(), member.Approval{Change: rent})
+			if !errors.Is(err, reason) || !errors.As(err, new(*member.UnknownOutcomeError)) {
+				t.Errorf("Approve = %v, want an unknown outcome with the reason %q", err, reason)
+			}
+		}
+		b.must(n.Policy().SetLimits(b.context(), Limits{Payee: 1000}))
+		repeat(approval.ErrPayeeLimit)
+		b.must(n.Policy().SetLimits(b.context(), Limits{}))
+
+		for _, other := range b.founders[1:] { // n cannot tell whether they have gone on without it
+			other.stopLoop()
+		}
+		b.pass()
+		repeat(replica.ErrExpired)
+	})
+}
+
+func TestRefusedApprovalDoesNotBlockAWithdrawal(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		author, strict := b.nodes[0], b.nodes[1]
+		b.must(strict.Policy().SetLimits(b.context(), Limits{Payee: 1000}))
+		id := b.open(author, treasury.Name, b.rent().Body)
+		b.settle()
+		if err := strict.approveNumber(b.context(), id); !errors.Is(err, member.ErrObjection) {
+			t.Fatalf("Approve = %v, want %v", err, member.ErrObjection)
+		}
+		b.must(author.Withdraw(b.context(), id))
+	})
+}

@@ -1,0 +1,161 @@
+package funds
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"log/slog"
+	"os"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/membertest"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A federation is a set of members on a network in memory. It runs on the virtual clock of package synctest.
+type federation struct {
+	t       testing.TB
+	charter *membership.Charter
+	nodes   []*testNode
+
+	// configure changes the configuration of each node that starts. It may be nil.
+	configure func(*nodeConfig)
+}
+
+// A testNode is a member with its funds, its disk and its end of the network.
+type testNode struct {
+	*member.Member
+	*Funds
+	*membertest.Node
+	ledger   *os.File
+	stopLoop func()
+}
+
+// A nodeConfig describes a node that is about to start. Without wiring it only signs.
+type nodeConfig struct {
+	member.LoopConfig
+	*Funds
+}
+
+// inFederation runs a test with four founders that are ready, and a fifth node that has not started.
+func inFederation(t *testing.T, test func(t *testing.T, f *federation)) {
+	inFederationWith(t, nil, nil, test)
+}
+
+// inFederationWith is inFederation with further modules in the charter, and a function for federation.configure.
+func inFederationWith(
+	t *testing.T, modules []membership.ModuleSpec, configure func(*nodeConfig), test func(t *testing.T, f *federation),
+) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) { test(t, newFederation(t, modules, configure)) })
+}
+
+func newFederation(t testing.TB, modules []membership.ModuleSpec, configure func(*nodeConfig)) *federation {
+	nodes, charter, err := membertest.New(modules)
+	f := &federation{t: t, charter: charter, configure: configure}
+	f.must(err)
+	for _, n := range nodes {
+		file, err := os.CreateTemp(t.TempDir(), "ledger")
+		f.must(err)
+		t.Cleanup(func() { f.must(file.Close()) })
+		f.nodes = append(f.nodes, &testNode{Node: n, ledger: file})
+	}
+	for i := range 4 {
+		f.start(i)
+	}
+	for _, n := range f.nodes[:4] {
+		f.must(n.Ready(f.context()))
+	}
+	return f
+}
+
+// start runs a node from its disk, and links it to the nodes before it.
+func (f *federation) start(i int) {
+	n, log, date := f.nodes[i], slog.New(slog.DiscardHandler), func() int64 { return time.Now().UnixMilli() }
+	n.Funds = &Funds{
+		dir: datadir.Dir(f.t.TempDir()), log: log, ledgerFile: n.ledger, labels: newAddressIndex(),
+	}
+	cfg := nodeConfig{Funds: n.Funds, LoopConfig: member.LoopConfig{
+		Core:    core.Config{Charter: f.charter, Keys: n.Secrets, Rand: rand.Reader, Date: date},
+		Records: n.Disk.Records(), Store: n, Log: log, Name: n.Card.Name,
+		SaveApprovals: func([]byte) error { return nil },
+		IsDiskFull:    func() bool { return false },
+		IsOverShare:   func(uint64) bool { return false },
+	}}
+	if f.configure != nil {
+		f.configure(&cfg)
+	}
+	cfg.Core.HasValidator = cfg.Validator != nil
+	if n.wiring != nil {
+		cfg.Extension = hooks{n.Funds}
+	}
+	var err error
+	n.Member, n.stopLoop, err = member.StartLoop(cfg.LoopConfig, n)
+	f.must(err)
+	f.t.Cleanup(n.stopLoop)
+	if n.wiring == nil {
+		n.loop.Member = n.Member
+	}
+	go n.followTips()
+	for _, peer := range f.nodes[:i] {
+		for _, link := range [][2]*testNode{{n, peer}, {peer, n}} {
+			link[0].Incoming <- p2p.PeerUp{ID: link[1].Card.NodeID()}
+			link[0].Incoming <- p2p.PeerClock{ID: link[1].Card.NodeID(), Date: date(), At: time.Now()}
+		}
+	}
+}
+
+func (f *federation) context() context.Context {
+	ctx, cancel := context.WithTimeout(f.t.Context(), 10*time.Minute)
+	f.t.Cleanup(cancel)
+	return ctx
+}
+
+func (f *federation) must(err error) {
+	f.t.Helper()
+	if err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+// each calls the nodes at once.
+func (f *federation) each(nodes []*testNode, call func(ctx context.Context, n *testNode) error) {
+	f.t.Helper()
+	ctx, errs := f.context(), make([]error, len(nodes))
+	var wg sync.WaitGroup
+	for i, n := range nodes {
+		wg.Go(func() { errs[i] = call(ctx, n) })
+	}
+	wg.Wait()
+	f.must(errors.Join(errs...))
+}
+
+// open has a node open a proposal without its vote, and returns the proposal's number.
+func (f *federation) open(n *testNode, moduleName string, proposal []byte) module.ProposalID {
+	f.t.Helper()
+	change := member.Change{Module: moduleName, Body: proposal}
+	p, err := n.OpenOnce(f.context(), member.Opening{RequestID: rand.Text(), Change: change})
+	f.must(err)
+	return p.ID
+}
+
+// pass lets a minute go by.
+func (f *federation) pass() {
+	<-time.After(time.Minute)
+	synctest.Wait()
+}
+
+func (n *testNode) allProposals(ctx context.Context) ([]archive.Proposal, error) {
+	page, err := n.Proposals(ctx, archive.ProposalQuery{}, 0)
+	return protocols.Map(page.Items, func(p member.Proposal) archive.Proposal { return p.Proposal }), err
+}

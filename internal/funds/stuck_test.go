@@ -1,0 +1,144 @@
+package funds
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/modules/treasury"
+)
+
+// wantDiagnoses matches a node's lines "LEVEL cause: action" with a pattern that has as many lines.
+func (f *federation) wantDiagnoses(t *testing.T, node int, want string) {
+	t.Helper()
+	r, err := f.nodes[node].Report(f.context())
+	f.must(err)
+	var lines []string
+	for _, d := range r.Diagnose() {
+		lines = append(lines, strings.TrimPrefix(fmt.Sprintf("%v %s: %s", d.Level, d.Cause, d.Action), "LEVEL_"))
+	}
+	got, forbidden := strings.Join(lines, "\n"), regexp.MustCompile("private|vouch|member remove")
+	if !regexp.MustCompile("^"+want+".*$").MatchString(got) || forbidden.MatchString(got) {
+		t.Errorf("the diagnoses are\n%s\nwant\n%s", got, want)
+	}
+}
+
+// Kinds of messages in package sign.
+const kindReady, kindSign, kindPartial = "\x01", "\x03", "\x04"
+
+// lose makes peers ignore the node's signing messages that have one of some prefixes. It changes their committee's
+// number, because a dropped frame would hold up all later messages.
+func (n *testNode) lose(prefixes ...string) {
+	n.Set(func() {
+		n.Tamper = func(frame []byte) []byte {
+			for _, prefix := range prefixes {
+				frame = bytes.ReplaceAll(frame, []byte("\x00\x00\x00\x01"+prefix), []byte("\x00\x00\x00\x09"+prefix))
+			}
+			return frame
+		}
+	})
+}
+
+// TestStuckTransactionNamesOnlyItsOwnSigners checks rule R10 beside a request to sign that waits for another member.
+func TestStuckTransactionNamesOnlyItsOwnSigners(t *testing.T) {
+	inBank(t, nil, func(cfg *nodeConfig) {
+		cfg.Validator = func(context.Context, signer.Validate, string) signer.Verdict {
+			return signer.Verdict{Vote: signer.Approve}
+		}
+	}, func(t *testing.T, b *bank) {
+		b.fund(1_000_000)
+		b.each(b.founders, func(ctx context.Context, n *testNode) error {
+			_, err := n.Key(ctx, "key", nil)
+			return err
+		})
+		b.nodes[1].lose(kindPartial)
+		b.nodes[2].lose(kindSign, kindPartial)
+		b.nodes[3].lose(kindSign, kindReady) // so node0's sessions consist of the other three
+		request, err := b.nodes[0].RequestSigning(b.context(), signer.RequestParams{
+			Key:      "key",
+			Payload:  signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)},
+			Deadline: time.Now().Add(10 * time.Minute).UnixMilli(),
+		})
+		b.must(err)
+		b.nodes[1].lose(kindPartial + string(request.ID[:]))
+		b.payByAll(b.list("rent", 100_000))
+		b.pass()
+		b.pass()
+		b.wantDiagnoses(t, 0, "WARNING a transaction stays unsigned without node2 and node3: the operators of")
+		b.must(b.nodes[3].Pause(b.context(), "audit"))
+		b.pass()
+		b.wantDiagnoses(t, 0, "WARNING with node3 paused.*\nWARNING a transaction stays unsigned without node2: ")
+	})
+}
+
+// TestPausesThatStopSigningBlameNobodyElse checks rule R10 at members that forgot each other's approvals in a pause.
+func TestPausesThatStopSigningBlameNobodyElse(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		b.fund(1_000_000)
+		for _, n := range b.founders[2:] {
+			n.lose(kindReady, kindSign) // so that the payout is still unsigned when they pause
+		}
+		b.payByAll(b.list("rent", 100_000))
+		b.pass()
+		for _, n := range b.founders[2:] {
+			b.must(n.Pause(b.context(), "audit"))
+			n.lose()
+		}
+		for _, n := range b.founders[:2] {
+			b.pass()
+			b.must(n.Pause(b.context(), "audit"))
+			b.must(n.Resume(b.context()))
+		}
+		b.pass()
+		b.pass()
+		for node := range 2 {
+			b.wantDiagnoses(t, node, "PROBLEM too few members sign, with node2 and node3 paused.*(\nOK .*)*")
+		}
+		b.must(b.nodes[2].Resume(b.context()))
+		b.pass()
+		b.mine(6)
+		b.wantPayout("rent", treasury.Confirmed, 100_000)
+	})
+}
+
+// A failingNode is a Bitcoin node that can be switched off.
+type failingNode struct {
+	*bank
+	isDown *atomic.Bool
+}
+
+func (n failingNode) Status() (chain.NodeStatus, error) {
+	if n.isDown.Load() {
+		return chain.NodeStatus{}, errors.New("private")
+	}
+	return n.bank.Status()
+}
+
+// TestLaggingChainNamesTheMembersWithoutANode checks rule R10.
+func TestLaggingChainNamesTheMembersWithoutANode(t *testing.T) {
+	var isDown atomic.Bool
+	inBank(t, nil, func(cfg *nodeConfig) {
+		if b, ok := cfg.wiring.Node.(*bank); ok && cfg.Name >= "node2" {
+			cfg.wiring.Node = failingNode{b, &isDown}
+		}
+	}, func(t *testing.T, b *bank) {
+		isDown.Store(true)
+		b.mine(1)
+		b.wantDiagnoses(t, 0, "OK all.*\nOK .*reading the chain: nobody")
+		b.mine(1) // which is no progress
+		b.pass()
+		b.wantDiagnoses(t, 0, "PROBLEM .*Bitcoin nodes of node2 and node3: the operators of node2 and node3 must")
+		b.wantDiagnoses(t, 2, "PROBLEM this member's Bitcoin node")
+		isDown.Store(false)
+		b.mine(1)
+		b.wantDiagnoses(t, 0, "OK all")
+	})
+}

@@ -1,0 +1,113 @@
+// Package membertest provides disks and a network in memory, on which tests run the loops of members.
+package membertest
+
+import (
+	"bytes"
+	"fmt"
+	"sync"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/drive"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A Node is the identity of a member, its disk and its end of the network.
+type Node struct {
+	Secrets  *memberkey.Keys
+	Card     *membership.Card
+	Incoming chan p2p.Event
+	all      []*Node
+
+	mu      sync.Mutex // guards the fields below; see Set
+	IsCut   bool       // frames to this node are lost
+	IsMute  bool       // frames from this node are lost
+	DiskErr error      // what the next write that must be durable returns
+	Broken  bool       // a write has failed
+	Leaked  int        // frames that were sent after that
+	Disk    drive.Disk
+
+	Tamper func(frame []byte) []byte // rewrites its frames of protocols.Sign; may be nil
+}
+
+// New returns the five nodes node0 to node4, and a charter for the first four that adds modules to the built-in ones.
+func New(modules []membership.ModuleSpec) (nodes []*Node, charter *membership.Charter, err error) {
+	nodes = make([]*Node, 5)
+	var cards []*membership.Card
+	for i := range nodes {
+		seed := module.Sum("test seed", []byte{byte(i)})
+		n := &Node{all: nodes, Incoming: make(chan p2p.Event, 1<<12), Disk: make(drive.Disk)}
+		if n.Secrets, err = memberkey.Derive(seed[:], 0); err != nil {
+			return nil, nil, err
+		}
+		n.Card, err = membership.NewCard(n.Secrets, fmt.Sprint("node", i), 1, nil, func() [32]byte { return seed })
+		if err != nil {
+			return nil, nil, err
+		}
+		nodes[i], cards = n, append(cards, n.Card)
+	}
+	charter, err = membership.NewCharter("test", "regtest", cards[:4], append(core.BuiltinModules(), modules...))
+	return nodes, charter, err
+}
+
+// Write implements member.Store.
+func (n *Node) Write(records []protocols.Record) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if protocols.MustSync(records) && n.DiskErr != nil {
+		n.Broken = true
+		return n.DiskErr
+	}
+	for _, r := range records {
+		if n.Disk[r.Key] = r.Value; r.Value == nil {
+			delete(n.Disk, r.Key)
+		}
+	}
+	return nil
+}
+
+// Seek implements member.Store.
+func (n *Node) Seek(from string) (protocols.Record, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.Disk.Seek(from)
+}
+
+// Sync implements member.Store.
+func (n *Node) Sync() error { return nil }
+
+// Events implements member.Network.
+func (n *Node) Events() <-chan p2p.Event { return n.Incoming }
+
+// SetMembers implements member.Network.
+func (n *Node) SetMembers([]p2p.Member) error { return nil }
+
+// Send implements member.Network.
+func (n *Node) Send(to protocols.NodeID, p protocols.Protocol, body []byte) bool {
+	var isMute bool
+	n.Set(func() {
+		if p == protocols.Sign && n.Tamper != nil {
+			body = n.Tamper(body)
+		}
+		if isMute = n.IsMute; n.Broken {
+			n.Leaked++
+		}
+	})
+	peer := protocols.Find(n.all, func(peer *Node) bool { return peer.Card.NodeID() == to })
+	peer.Set(func() {
+		if !isMute && !peer.IsCut && len(peer.Incoming) < cap(peer.Incoming) {
+			peer.Incoming <- p2p.Frame{From: n.Card.NodeID(), Protocol: p, Body: bytes.Clone(body)}
+		}
+	})
+	return true
+}
+
+// Set calls f, which may use the fields that the lock guards.
+func (n *Node) Set(f func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	f()
+}
