@@ -126,8 +126,7 @@ func (m hooks) validate(v approval.Validate) {
 }
 
 func (m hooks) Spend(c member.Change, id module.ProposalID, author module.MemberID) (s member.Spend) {
-	// A spend of one of the application's modules is only recognised once it is open.
-	s.IsSpend = m.b.Approval.IsSpend(id) || isSpend(c.Module, c.Body)
+	s.IsSpend = isSpend(c.Module, c.Body)
 	s.Wait, _ = m.b.Approval.Wait(id)
 	s.IsHeld = s.Wait.Reason == approval.WaitHeld || s.Wait.Reason == approval.WaitDailyLimit
 	s.NeedsOperator = s.IsSpend && m.b.Approval.NeedsOperator(id, author)

@@ -30,7 +30,7 @@ func TestRotateRestartsARunningChange(t *testing.T) {
 	})
 }
 
-// The skipped entries may have decided the change, and an application's module may accept it a second time.
+// The skipped entries may have decided the change, and its module may accept it a second time.
 func TestApprovalIsNotSentAgainAfterASnapshot(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		a := &approving{Approval: Approval{Change: rotation}, m: f.nodes[0].Member, ticket: 99}

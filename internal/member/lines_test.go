@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -77,12 +78,24 @@ func (sink) Restore([]byte) error                            { return nil }
 func (sink) Desired(module.Local) (_, _ [][]byte)            { return nil, nil }
 func (sink) Review(module.Local, module.Motion) error        { return module.ErrUndecided }
 
+// sinkExtension and sinkWiring add a sink to a member.
+type (
+	sinkExtension struct{ noExtension }
+	sinkWiring    struct{ core.Extension }
+)
+
+func (sinkExtension) Attach(*Member) core.Extension { return sinkWiring{} }
+func (sinkWiring) Services() []core.Service         { return nil }
+func (sinkWiring) IsSynced() bool                   { return true }
+func (sinkWiring) RecoveryRevision() uint64         { return 0 }
+
+func (sinkWiring) Modules(core.Base) ([]module.Instance, error) {
+	return []module.Instance{{Module: sink{}, Reactor: sink{}}}, nil
+}
+
 func withSink(t *testing.T, test func(t *testing.T, f *federation)) {
 	level.Need(t, level.CI)
-	blank := func() module.Module { return sink{} }
-	configure := func(cfg *LoopConfig) {
-		cfg.Core.Modules = []module.Instance{{Module: sink{}, Reactor: sink{}, Blank: blank}}
-	}
+	configure := func(cfg *LoopConfig) { cfg.Extension = sinkExtension{} }
 	inFederationWith(t, []membership.ModuleSpec{{Name: "sink", Version: 1}}, configure, test)
 }
 
@@ -91,9 +104,12 @@ func withSink(t *testing.T, test func(t *testing.T, f *federation)) {
 func TestStatementsWaitForRoom(t *testing.T) {
 	withSink(t, func(t *testing.T, f *federation) {
 		n, ctx, results := f.nodes[0], f.context(), make(chan error, 600)
+		submit := func() error {
+			return Loop{n.Member}.SubmitUntil(ctx, "sink", nil, func(turn, bool) (bool, error) { return false, nil })
+		}
 		n.Set(func() { n.IsMute = true })
 		for range cap(results) {
-			go func() { results <- n.Submit(ctx, "sink", nil) }()
+			go func() { results <- submit() }()
 		}
 		if synctest.Wait(); n.view.lines.acts.Len() == 0 {
 			t.Error("no call is in line")
@@ -105,7 +121,7 @@ func TestStatementsWaitForRoom(t *testing.T) {
 		f.pass()
 		start := time.Now()
 		for range 100 {
-			f.must(n.Submit(ctx, "sink", nil))
+			f.must(submit())
 		}
 		if took := time.Since(start); took > time.Second {
 			t.Errorf("100 sequential statements took %v on a network without delay", took)
@@ -118,17 +134,18 @@ func TestProposalsWaitForQuota(t *testing.T) {
 	withSink(t, func(t *testing.T, f *federation) {
 		n, ctx := f.nodes[0], f.context()
 		change := Change{Module: "sink", Body: []byte{1}}
-		large := inBackground(func() error { return n.Propose(ctx, "sink", make([]byte, replica.MaxOpenBytes)) })
-		proposed := inBackground(func() error { return n.Propose(ctx, "sink", []byte{2}) })
+		open := func(id string, body []byte) chan error {
+			return inBackground(func() error {
+				_, err := n.OpenOnce(ctx, Opening{RequestID: id, Change: Change{Module: "sink", Body: body}})
+				return err
+			})
+		}
+		large, opened := open("large", make([]byte, replica.MaxOpenBytes)), open("small", []byte{2})
 		approved := inBackground(func() error { _, err := n.Approve(ctx, Approval{Change: change}); return err })
-		opened := inBackground(func() error {
-			_, err := n.OpenOnce(ctx, Opening{RequestID: "id", Change: change})
-			return err
-		})
 		for range 4 { // The rate limit delays the large proposal.
 			f.pass()
 		}
-		if len(large)+len(proposed)+len(approved)+len(opened) > 0 {
+		if f.must(<-large); len(approved)+len(opened) > 0 {
 			t.Fatal("a call has ended while the quota was used up")
 		}
 		f.must(n.Withdraw(ctx, 1))

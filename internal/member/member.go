@@ -125,8 +125,6 @@ type Member struct {
 	feed  feed
 	disk  disk
 
-	goroutine atomic.Pointer[string] // the name of the loop's goroutine, for watchLoop
-
 	// After runOn, only the loop uses the fields below.
 	network     Network
 	core        *core.Core
@@ -251,7 +249,6 @@ func (m *Member) now() protocols.Time { return protocols.Time(time.Since(m.start
 
 // loop is the only goroutine that uses the core.
 func (m *Member) loop() {
-	m.goroutine.Store(goroutineName())
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -332,7 +329,7 @@ func (m *Member) resume(events []module.Event) {
 // run gives a call one turn.
 func (m *Member) run(c *call, t turn) {
 	if m.Err() != nil {
-		return // a function of the application may still be using the modules; see callBack
+		return // a stopped member begins nothing
 	}
 	switch isAbandoned := c.runTurn(t); {
 	case isAbandoned:

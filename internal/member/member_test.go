@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -238,11 +239,6 @@ func TestNewcomerShowsNoKeyBeforeTheCommitteeOfItsInvitation(t *testing.T) {
 		if _, err := f.nodes[4].Proposal(f.context(), 1); !errors.Is(err, ErrUnverified) {
 			t.Errorf("Proposal = %v, want %v", err, ErrUnverified)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if err := f.nodes[4].ViewUntil(ctx, func() bool { return true }); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("ViewUntil = %v, want it to wait", err)
-		}
 	})
 }
 
@@ -350,5 +346,26 @@ func TestSlowPSBTsDelayNoOtherJob(t *testing.T) {
 		if len(ran) != cap(ran) {
 			t.Errorf("%d of %d other jobs ran while the signer's workers were busy, want all", len(ran), cap(ran))
 		}
+	})
+}
+
+func wantStopped(t *testing.T, n *testNode, cause string) {
+	t.Helper()
+	if err := n.Err(); err == nil || !strings.Contains(err.Error(), cause) {
+		t.Errorf("Err = %v, want an error with %q", err, cause)
+	}
+}
+
+func TestPanicStopsOnlyTheMember(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		_ = f.nodes[0].do(f.context(), func(turn) error { panic("a bug in the loop") })
+		wantStopped(t, f.nodes[0], "a bug in the loop")
+
+		_ = f.nodes[1].await(f.context(), func(t turn) (bool, error) {
+			t.effects.Work = append(t.effects.Work, protocols.Job{Run: func() any { panic("a bug in a backend") }})
+			return true, nil
+		})
+		<-f.nodes[1].Done()
+		wantStopped(t, f.nodes[1], "a bug in a backend")
 	})
 }

@@ -110,9 +110,6 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 	h := history{m}
 	r.Host.HandleQuestions(p2p.HistoryProtocol, h.answer)
 	m.wg.Go(h.follow)
-	if len(cfg.Modules) > 0 || cfg.WatchLoop {
-		m.wg.Go(m.watchLoop)
-	}
 	return m, nil
 }
 
@@ -129,7 +126,6 @@ func (r *resources) newMember(
 			Charter:      r.Charter,
 			Keys:         keys,
 			Invitation:   invitation,
-			Modules:      cfg.Modules,
 			HasValidator: cfg.Validator != nil,
 			Rand:         rand.Reader,
 			Date:         func() int64 { return time.Now().UnixMilli() },

@@ -1,10 +1,7 @@
 package member
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"strconv"
@@ -12,27 +9,6 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
-
-// Propose opens a proposal and waits until it has ended. It returns nil if the proposal has taken effect.
-func (m *Member) Propose(ctx context.Context, moduleName string, proposal []byte) error {
-	proposal = bytes.Clone(proposal)
-	a := &act{opens: true, start: func(t turn) (replica.Ticket, error) {
-		// The key distinguishes this proposal from an open proposal of this member with the same content.
-		return t.open(moduleName, proposal, replica.OpenOptions{Key: rand.Text()})
-	}}
-	return m.perform(ctx, a, func(t turn) (bool, error) {
-		if done, err := a.step(t); !done || err != nil {
-			return false, err
-		}
-		if ended, ok := endOf(t, a.proposal); ok {
-			return true, outcomeOf(ended)
-		}
-		if !t.local(moduleName).IsOpen(a.proposal) { // a snapshot has skipped the end
-			return true, unknownOutcome(a.proposal, replica.ErrResultUnknown)
-		}
-		return false, nil
-	})
-}
 
 // Reject votes against a proposal, which takes back an earlier approval. It returns once the vote is committed.
 func (m *Member) Reject(ctx context.Context, id module.ProposalID) error {
@@ -46,37 +22,26 @@ func (m *Member) Withdraw(ctx context.Context, id module.ProposalID) error {
 	return m.perform(ctx, a, a.step)
 }
 
-// Submit makes a statement, and returns the result of the module's Apply once the statement is committed.
-func (m *Member) Submit(ctx context.Context, moduleName string, statement []byte) error {
-	a := &act{start: func(t turn) (replica.Ticket, error) { return t.Replica.Submit(t.now, moduleName, statement) }}
-	return m.perform(ctx, a, a.step)
-}
-
-// An act is one call of the operator that must enter the log: an opening, a vote, a withdrawal or a statement (R6).
+// An act is one call of the operator that must enter the log: a vote, a withdrawal or a statement (R6).
 type act struct {
 	start func(t turn) (replica.Ticket, error)
-	opens bool // whether start calls turn.open, which chooses its own line
 
 	ticket    replica.Ticket    // 0 until start has succeeded
-	proposal  module.ProposalID // that the act names or has opened; 0 if that is not known
+	proposal  module.ProposalID // that the act names; 0 for a statement
 	confirmed bool              // whether the log shows the act
 }
 
 // step starts the act as soon as there is room for it, and reports whether the log shows it.
 func (a *act) step(t turn) (done bool, err error) {
 	if a.ticket == 0 {
-		if a.opens {
-			a.ticket, err = a.start(t)
-		} else {
-			a.ticket, err = t.startAct(&t.lines.acts, func() (replica.Ticket, error) { return a.start(t) })
-		}
+		a.ticket, err = t.startAct(&t.lines.acts, func() (replica.Ticket, error) { return a.start(t) })
 		return false, err
 	}
 	c, ok := confirmationOf(t, a.ticket)
 	if !ok {
 		return a.confirmed, nil
 	}
-	a.proposal, a.confirmed = cmp.Or(c.Proposal, a.proposal), true
+	a.confirmed = true
 	if errors.Is(c.Err, replica.ErrResultUnknown) {
 		return true, unknownOutcome(a.proposal, c.Err)
 	}
