@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/server/diagnosis"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/modules/treasury"
@@ -22,7 +23,7 @@ func (f *federation) wantDiagnoses(t *testing.T, node int, want string) {
 	r, err := f.nodes[node].Report(f.context())
 	f.must(err)
 	var lines []string
-	for _, d := range r.Diagnose() {
+	for _, d := range diagnosis.Of(r) {
 		lines = append(lines, strings.TrimPrefix(fmt.Sprintf("%v %s: %s", d.Level, d.Cause, d.Action), "LEVEL_"))
 	}
 	got, forbidden := strings.Join(lines, "\n"), regexp.MustCompile("private|vouch|member remove")

@@ -70,7 +70,7 @@ func (m *Member) announce(event module.Event) {
 		notice = m.view.ext.Describe(event)
 	}
 	if notice.Text != "" {
-		m.cfg.Log.Log(context.Background(), notice.Level, notice.Text, "event", notice.logName())
+		m.cfg.Log.Log(context.Background(), notice.Level, notice.Text, "event", notice.Type)
 	}
 	if _, isReleased := event.(replica.Released); !isReleased && !m.core.IsTrusted() {
 		m.feed.skip() // Former members may have forged the entry, with any key or payment (R11).

@@ -64,7 +64,11 @@ func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
 		if connected := protocols.Count(r.Members, func(p Peer) bool { return p.Connected }); connected != 4 {
 			t.Fatalf("%d members are connected, want 4", connected)
 		}
-		wantDiagnoses(t, r, "PROBLEM .*with node2 and node3 online but not voting")
+		for i, n := range f.nodes[:4] {
+			if got := slices.Contains(r.Log.Awaited, n.Card.NodeID()); got != (i >= 2) {
+				t.Errorf("the log waits for node%d: %t, want it to wait for node2 and node3", i, got)
+			}
+		}
 		start := time.Now()
 		if report("later in the same stall", replica.WaitCommand); time.Since(start) > 0 {
 			t.Errorf("the second report of a stall took %v, want no wait", time.Since(start))

@@ -94,12 +94,26 @@ func (m *Member) Report(ctx context.Context) (Report, error) {
 		if local := t.local(replica.Name); local.LastCommand() != protocols.Never {
 			r.LastCommand = local.Date() - int64(t.now-local.LastCommand())
 		}
-		if r.diagnoseHalt().Level == levelProblem {
+		if r.standsStill() {
 			// A removal needs the log, which may need the very member that a notice suspects.
 			r.Notices = slices.DeleteFunc(r.Notices, func(n membership.Notice) bool { return !n.Proved })
 		}
 		return r, nil
 	})
+}
+
+// standsStill reports whether the log lacks votes. A founding that waits for a founder does not count, and neither does
+// this member's own rate limit.
+func (r Report) standsStill() bool {
+	isFounding := r.Committee.Number == 0
+	switch r.HealthWait.Reason {
+	case replica.WaitQuorum, replica.WaitVoting:
+		return !isFounding || !slices.ContainsFunc(r.Members, func(p Peer) bool { return !p.Connected })
+	case replica.WaitCommand:
+		_, isLimited := findWait(r.Waits, replica.WaitBudget)
+		return !isFounding && !isLimited
+	}
+	return false
 }
 
 // notices returns the notices about members (M9). A node that has no vote has none.

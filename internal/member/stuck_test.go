@@ -2,17 +2,17 @@ package member
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
 )
-
-func (f *federation) wantDiagnoses(t *testing.T, node int, want string) {
-	t.Helper()
-	r, err := f.nodes[node].Report(f.context())
-	f.must(err)
-	wantDiagnoses(t, r, want)
-}
 
 // TestStuckCeremonyNamesWhoOwesAStep checks rule R10 for a member that nobody has asked for a report before.
 func TestStuckCeremonyNamesWhoOwesAStep(t *testing.T) {
@@ -22,11 +22,15 @@ func TestStuckCeremonyNamesWhoOwesAStep(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for _, n := range f.nodes[:3] {
-			go func() { _, _ = n.Key(ctx, "key", nil) }() // the diagnoses show how far it gets
+			go func() { _, _ = n.Key(ctx, "key", nil) }() // the report shows how far it gets
 		}
 		f.pass()
 		f.pass()
-		f.wantDiagnoses(t, 0, "(.*\n)?WARNING a key ceremony is stuck without node3: the operator of node3 must")
+		r, err := f.nodes[0].Report(f.context())
+		stuck := slices.Compact(slices.Concat(slices.Collect(maps.Values(r.Stuck))...))
+		if err != nil || !slices.Equal(stuck, []module.MemberID{n.Card.NodeID()}) {
+			t.Errorf("stuck = %q, %v; want only node3", r.Stuck, err)
+		}
 	})
 }
 
@@ -43,9 +47,44 @@ func TestStalledLogSuggestsNoRemoval(t *testing.T) {
 				f.must(f.nodes[0].Probe(f.context())) // the absent member may lead a round
 			}
 			r, err := f.nodes[0].Report(f.context())
-			if err != nil || len(r.Notices) != want || want == 0 && r.Diagnose()[0].Kind != "stalled" {
-				t.Errorf("notices = %v beside %v, error %v; want %d", r.Notices, r.Diagnose(), err, want)
+			if err != nil || len(r.Notices) != want || want == 0 && r.HealthWait.Reason != replica.WaitCommand {
+				t.Errorf("notices = %v beside %v, error %v; want %d", r.Notices, r.HealthWait, err, want)
 			}
+		}
+	})
+}
+
+// TestFailedValidatorIsDiagnosedUntilItAnswers checks that rule R10 holds after the request has ended.
+func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
+	var step atomic.Int32
+	configure := func(cfg *LoopConfig) {
+		cfg.Validator = func(context.Context, signer.Validate, string) signer.Verdict {
+			switch step.Load() {
+			case 0:
+				panic("a bug")
+			case 1:
+				return signer.Verdict{Vote: signer.Later, Reason: "not in my book yet"}
+			}
+			return signer.Verdict{Vote: signer.Later, Reason: FailedReason}
+		}
+	}
+	inFederationWith(t, nil, configure, func(t *testing.T, f *federation) {
+		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
+			_, err := n.Key(ctx, "key", nil)
+			return err
+		})
+		for _, want := range []bool{true, false, true} {
+			_, _ = f.nodes[0].Sign(f.context(), signer.RequestParams{ // it expires
+				Key:      "key",
+				Payload:  signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)},
+				Deadline: time.Now().Add(time.Minute).UnixMilli(),
+			})
+			r, err := f.nodes[0].Report(f.context())
+			f.must(err)
+			if r.HasValidatorFailed != want {
+				t.Errorf("step %d: HasValidatorFailed = %t, want %t", step.Load(), !want, want)
+			}
+			step.Add(1)
 		}
 	})
 }

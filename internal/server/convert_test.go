@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -23,6 +24,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/internal/server/diagnosis"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
@@ -79,7 +81,7 @@ func TestEveryWaitReasonHasAnEnumValue(t *testing.T) {
 	isReason := func(spec *ast.ValueSpec) bool { return strings.HasPrefix(spec.Names[0].Name, "Wait") }
 	used := map[pb.Wait_Reason]bool{pb.Wait_REASON_UNSPECIFIED: true, pb.Wait_REASON_MODULE: true}
 	for _, reason := range constants(t, isReason, "protocols", "modules", "internal/funds", "internal/member") {
-		value := member.WaitReason(reason)
+		value := diagnosis.WaitReason(reason)
 		if value == pb.Wait_REASON_MODULE {
 			t.Errorf("the wait reason %q has no value REASON_%s in wait.proto", reason, strings.ToUpper(reason))
 		}
@@ -98,12 +100,22 @@ func TestEveryWaitReasonHasAnEnumValue(t *testing.T) {
 }
 
 func TestEveryEventTypeHasANotice(t *testing.T) {
-	source, err := os.ReadFile("../member/notice.go")
-	if err != nil {
-		t.Fatal(err)
+	used := map[pb.Event_Type]bool{pb.Event_TYPE_UNSPECIFIED: true, pb.Event_TYPE_STARTED: true}
+	for _, path := range []string{"../member/notice.go", "../funds/notice.go"} {
+		source, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		calls := regexp.MustCompile(`(?:detail|info|warning|alarm)\(\s*"(.+?)"`).FindAllSubmatch(source, -1)
+		for _, call := range calls {
+			typ := eventOf(member.Notice{Type: string(call[1])}).Type
+			if used[typ] = true; typ == pb.Event_TYPE_UNSPECIFIED {
+				t.Errorf("the type %q in %s has no value in event.proto", call[1], path)
+			}
+		}
 	}
 	for number, name := range pb.Event_Type_name {
-		if pb.Event_Type(number) != pb.Event_TYPE_STARTED && !strings.Contains(string(source), "pb.Event_"+name) {
+		if !used[pb.Event_Type(number)] {
 			t.Errorf("no notice has the type %s", name)
 		}
 	}

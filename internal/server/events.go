@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"strings"
 
 	"connectrpc.com/connect"
 	"github.com/btcsuite/btcd/wire/v2"
@@ -59,10 +60,11 @@ func (s *service) streamEvents(ctx context.Context, request *pb.StreamEventsRequ
 
 // eventOf converts a notice. It returns nil for the events that the API does not show.
 func eventOf(n member.Notice) *pb.Event {
-	if n.Type == pb.Event_TYPE_UNSPECIFIED {
+	if n.Type == "" {
 		return nil
 	}
-	return newEvent(n.Type, resourceName(n.Subject), n.Text)
+	typ := pb.Event_Type(pb.Event_Type_value["TYPE_"+strings.ToUpper(n.Type)]) // a test checks that each has a value
+	return newEvent(typ, resourceName(n.Subject), n.Text)
 }
 
 // resourceName returns the name of a notice's subject.

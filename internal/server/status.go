@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/release"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
+	"github.com/frostfed/frostfed/internal/server/diagnosis"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -36,7 +37,7 @@ func (s *service) GetStatus(ctx context.Context, _ *pb.GetStatusRequest) (*pb.St
 		Usage:                 protocols.Map(report.Usage, newUsage),
 		Healthy:               report.HealthWait.Reason == "",
 		HealthWait:            r.wait(report.HealthWait),
-		Diagnoses:             protocols.Map(report.Diagnose(), r.diagnosis),
+		Diagnoses:             protocols.Map(diagnosis.Of(report), r.diagnosis),
 		Notices:               protocols.Map(report.Notices, r.notice),
 		Pauses:                r.pauses(report.Members),
 		Peering:               s.peering(),

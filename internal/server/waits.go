@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/server/diagnosis"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -24,7 +24,7 @@ func (r roster) wait(w module.Wait) *pb.Wait {
 		return nil
 	}
 	wait := &pb.Wait{
-		Reason: member.WaitReason(w.Reason), EndingEvent: w.Until, Members: protocols.Map(w.Members, r.ref),
+		Reason: diagnosis.WaitReason(w.Reason), EndingEvent: w.Until, Members: protocols.Map(w.Members, r.ref),
 	}
 	if wait.Reason == pb.Wait_REASON_MODULE {
 		wait.ModuleReason = w.Reason
@@ -32,7 +32,7 @@ func (r roster) wait(w module.Wait) *pb.Wait {
 	return wait
 }
 
-func (r roster) diagnosis(d member.Diagnosis) *pb.Diagnosis {
+func (r roster) diagnosis(d diagnosis.Diagnosis) *pb.Diagnosis {
 	return &pb.Diagnosis{
 		Level: d.Level, Kind: d.Kind, Cause: d.Cause, Action: d.Action, Detail: d.Detail,
 		Members: protocols.Map(d.Members, r.ref),

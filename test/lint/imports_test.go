@@ -22,7 +22,7 @@ const (
 	application = machine + "protocols/module "
 	signing     = "protocols/... modules/keys modules/pause modules/signer crypto/... bitcoin recovery "
 	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/bond pool recovery "
-	member      = pureCore + "api/v1 bitcoin/chain pool/... p2p/... internal/member/... "
+	member      = pureCore + "bitcoin/chain pool/... p2p/... internal/member/... "
 	funds       = member + "internal/funds/... "
 	server      = funds + "internal/setup api/... internal/server/... "
 	everything  = server + ". bitcoin/... frostfedtest internal/cheat internal/rescue verify "
@@ -79,7 +79,7 @@ var layers = map[string]layer{
 	"internal/setup":          {imports: funds},
 	"internal/funds":          {imports: funds},
 	"internal/funds/wiring":   {pure: true, imports: pureCore + "internal/member/core"},
-	"internal/member":         {imports: signing + "bitcoin/bond api/v1 p2p/... internal/member/..."},
+	"internal/member":         {imports: signing + "bitcoin/bond p2p/... internal/member/..."},
 	"internal/member/core":    {pure: true, imports: signing},
 	"internal/member/archive": {pure: true, imports: pureCore},
 	"internal/cheat":          {imports: pureCore + "p2p"},

@@ -1,4 +1,5 @@
-package member
+// Package diagnosis tells from a member's report what is wrong, and who must do what about it.
+package diagnosis
 
 import (
 	"cmp"
@@ -10,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -31,14 +33,17 @@ type Diagnosis struct {
 	Detail              string
 }
 
-// Diagnose returns at least one diagnosis, the most urgent first, and at most one of each kind (R10). It depends on
+type report struct{ member.Report }
+
+// Of returns at least one diagnosis, the most urgent first, and at most one of each kind (R10). It depends on
 // nothing but the report. Every client shows these words, and has none of its own.
-func (r Report) Diagnose() []Diagnosis {
+func Of(facts member.Report) []Diagnosis {
+	r := report{facts}
 	var all []Diagnosis
 	if halt := r.diagnoseHalt(); halt.Kind != "" {
 		// Whatever else waits may wait only for the log. Problems remain, because the log does not cure them, and so
 		// does a flood, which may be the cause.
-		isEffect := func(d Diagnosis) bool { return d.Level != levelProblem && d.Kind != WaitOverShare }
+		isEffect := func(d Diagnosis) bool { return d.Level != levelProblem && d.Kind != member.WaitOverShare }
 		all = slices.Insert(slices.DeleteFunc(r.diagnoseWaits(remedies, nil), isEffect), 0, halt)
 	} else if all = r.diagnoseWaits(remedies, r.Stuck); r.Log.Stopped == nil {
 		all = slices.Concat(r.diagnoseMembers(), all, r.diagnoseRoutine())
@@ -61,25 +66,25 @@ func (r Report) Diagnose() []Diagnosis {
 
 // diagnoseHalt explains why this node takes no part in a log that advances. It returns the zero value if the node takes
 // part, or if its waits say it best.
-func (r Report) diagnoseHalt() Diagnosis {
+func (r report) diagnoseHalt() Diagnosis {
 	absent, reason := r.membersWhere(isAbsent), r.HealthWait.Reason
 	isAlone, reconnect := len(absent) > 1 && len(absent) == len(r.Members)-1, startDaemon
 	if isAlone {
 		reconnect = "you must check this machine's network, or {operators} must start the daemon"
 	}
 	switch {
-	case r.Role == RoleDeparted:
+	case r.Role == member.RoleDeparted:
 		return r.word(levelWarning, "departed", "this node has left the federation, or was removed",
 			"you may end its daemon with 'frostfed admin stop'")
 	case reason == "" || r.Log.Stopped != nil:
 		return Diagnosis{}
-	case r.Role == RoleOutsider && reason == WaitAdmission:
-		return r.word(levelWarning, WaitAdmission, "this node is not admitted yet",
+	case r.Role == member.RoleOutsider && reason == member.WaitAdmission:
+		return r.word(levelWarning, member.WaitAdmission, "this node is not admitted yet",
 			"you must send the output of 'frostfed admin card' to the operators, who run 'frostfed member admit'")
-	case r.Role == RoleOutsider:
+	case r.Role == member.RoleOutsider:
 		return r.word(levelProblem, "restoring", "this member was restored, and nobody has sent it the log",
 			"the other operators must run their members; if none has a database, see 'frostfed rescue'")
-	case r.Role == RoleMember && r.Committee.Number == 0 && len(absent) > 0:
+	case r.Role == member.RoleMember && r.Committee.Number == 0 && len(absent) > 0:
 		return r.word(levelWarning, "founders_missing", "the founding waits for {members}", reconnect, absent...)
 	case reason == replica.WaitQuorum && isAlone:
 		return r.word(levelProblem, replica.WaitQuorum, "no other member answers", reconnect, absent...)
@@ -90,7 +95,7 @@ func (r Report) diagnoseHalt() Diagnosis {
 	case reason == replica.WaitSnapshot:
 		return r.word(levelWarning, replica.WaitSnapshot, "this member is far behind, and needs a snapshot",
 			"if this lasts, you must ask {operators} whether it was removed", r.HealthWait.Members...)
-	case reason == replica.WaitCommand && r.Role != RoleApplicant && r.Committee.Number > 0:
+	case reason == replica.WaitCommand && r.Role != member.RoleApplicant && r.Committee.Number > 0:
 		return r.diagnoseStall(absent)
 	}
 	return Diagnosis{}
@@ -100,7 +105,7 @@ const startDaemon = "{operators} must start the daemon, or run 'frostfed doctor'
 
 // diagnoseAbstention explains why this member does not vote although t members answer. Vouching can make a member vote
 // twice, so it is named only where waiting may not help (A10, A11).
-func (r Report) diagnoseAbstention(absent []module.MemberID) Diagnosis {
+func (r report) diagnoseAbstention(absent []module.MemberID) Diagnosis {
 	const kind, old = replica.WaitVoting, "this member does not vote, because its database was restored"
 	isOld := errors.Is(r.Log.NotVoting, agree.ErrRestored) || errors.Is(r.Log.NotVoting, agree.ErrOlder)
 	switch {
@@ -124,13 +129,13 @@ func (r Report) diagnoseAbstention(absent []module.MemberID) Diagnosis {
 }
 
 // diagnoseStall explains a log that stands still although t members answer and this member votes.
-func (r Report) diagnoseStall(absent []module.MemberID) Diagnosis {
+func (r report) diagnoseStall(absent []module.MemberID) Diagnosis {
 	const kind = "stalled"
-	if _, isLimited := findWait(r.Waits, replica.WaitBudget); isLimited {
+	if _, isLimited := r.wait(replica.WaitBudget); isLimited {
 		return r.word(levelWarning, replica.WaitBudget, "this member has reached its rate limit for the log",
 			"if this lasts, you must send it fewer requests")
 	}
-	idle := r.membersWhere(func(p Peer) bool { return p.Connected && slices.Contains(r.Log.Awaited, p.ID) })
+	idle := r.membersWhere(func(p member.Peer) bool { return p.Connected && slices.Contains(r.Log.Awaited, p.ID) })
 	cause, action := "the log stands still", "all operators must run 'frostfed status'"
 	if len(idle) > 0 {
 		cause += ", with {members} online but not voting"
@@ -144,9 +149,9 @@ func (r Report) diagnoseStall(absent []module.MemberID) Diagnosis {
 }
 
 // diagnoseMembers reports the members that are missing or paused while the log advances.
-func (r Report) diagnoseMembers() (all []Diagnosis) {
-	absent, paused := r.membersWhere(isAbsent), r.membersWhere(func(p Peer) bool { return p.Paused })
-	signers := protocols.Count(r.Members, func(p Peer) bool { return p.Connected && !p.Paused })
+func (r report) diagnoseMembers() (all []Diagnosis) {
+	absent, paused := r.membersWhere(isAbsent), r.membersWhere(func(p member.Peer) bool { return p.Paused })
+	signers := protocols.Count(r.Members, func(p member.Peer) bool { return p.Connected && !p.Paused })
 	add := func(kind, cause, action string, members ...module.MemberID) {
 		all = append(all, r.word(levelWarning, kind, cause, action, members...))
 	}
@@ -168,7 +173,7 @@ func (r Report) diagnoseMembers() (all []Diagnosis) {
 		add("member_away", "this member cannot reach {members}, and one more failure halts the federation",
 			startDaemon, absent...)
 	}
-	change, _ := findWait(r.Waits, membership.WaitReconfiguration)
+	change, _ := r.wait(membership.WaitReconfiguration)
 	if away := absentAmong(r.Applicants, change.Members); len(away) > 0 {
 		add("applicant_away", "an admission waits for {members}, which this member cannot reach", startDaemon, away...)
 	}
@@ -176,7 +181,7 @@ func (r Report) diagnoseMembers() (all []Diagnosis) {
 }
 
 // absentAmong returns the nodes that are listed in ids and cannot be reached.
-func absentAmong(nodes []Peer, ids []module.MemberID) (absent []module.MemberID) {
+func absentAmong(nodes []member.Peer, ids []module.MemberID) (absent []module.MemberID) {
 	for _, p := range nodes {
 		if isAbsent(p) && slices.Contains(ids, p.ID) {
 			absent = append(absent, p.ID)
@@ -186,17 +191,17 @@ func absentAmong(nodes []Peer, ids []module.MemberID) (absent []module.MemberID)
 }
 
 // diagnoseRoutine reports states that are no fault, and so must not come before one.
-func (r Report) diagnoseRoutine() []Diagnosis {
+func (r report) diagnoseRoutine() []Diagnosis {
 	const keepRunning = "you must keep the daemon running"
 	warn := func(kind, cause, action string) []Diagnosis {
 		return []Diagnosis{r.word(levelWarning, kind, cause, action)}
 	}
 	switch {
-	case r.Role == RoleApplicant:
+	case r.Role == member.RoleApplicant:
 		return warn("applicant", "this node is admitted, but not a member yet", keepRunning)
 	case r.HealthWait.Reason != "":
 		return warn("handover", "the members are forming a new committee", keepRunning)
-	case r.Role == RoleMember && len(r.Members) == r.Committee.Threshold():
+	case r.Role == member.RoleMember && len(r.Members) == r.Committee.Threshold():
 		return warn("no_spare", "the failure of any member halts the federation",
 			"the operators must run 'frostfed member admit' to tolerate one")
 	}
@@ -204,7 +209,7 @@ func (r Report) diagnoseRoutine() []Diagnosis {
 }
 
 // diagnoseWaits returns one diagnosis for each remedy in a table that has waits.
-func (r Report) diagnoseWaits(table []remedy, stuck map[string][]module.MemberID) (all []Diagnosis) {
+func (r report) diagnoseWaits(table []remedy, stuck map[string][]module.MemberID) (all []Diagnosis) {
 	for _, remedy := range table {
 		var members, debtors []module.MemberID
 		var details []string
@@ -231,9 +236,19 @@ func (r Report) diagnoseWaits(table []remedy, stuck map[string][]module.MemberID
 	return all
 }
 
-func isAbsent(p Peer) bool { return !p.Connected }
+// wait returns the first wait that has a reason.
+func (r report) wait(reason string) (member.Wait, bool) {
+	for _, w := range r.Waits {
+		if w.Reason == reason {
+			return w, true
+		}
+	}
+	return member.Wait{}, false
+}
 
-func (r Report) membersWhere(condition func(Peer) bool) (members []module.MemberID) {
+func isAbsent(p member.Peer) bool { return !p.Connected }
+
+func (r report) membersWhere(condition func(member.Peer) bool) (members []module.MemberID) {
 	for _, p := range r.Members {
 		if condition(p) {
 			members = append(members, p.ID)
@@ -243,12 +258,12 @@ func (r Report) membersWhere(condition func(Peer) bool) (members []module.Member
 }
 
 // word makes a diagnosis, in which {members} stands for the names of the members, and {operators} for who runs them.
-func (r Report) word(level pb.Diagnosis_Level, kind, cause, action string, members ...module.MemberID) Diagnosis {
+func (r report) word(level pb.Diagnosis_Level, kind, cause, action string, members ...module.MemberID) Diagnosis {
 	fill := strings.NewReplacer("{members}", r.list(members), "{operators}", r.operators(members)).Replace
 	return Diagnosis{Level: level, Kind: kind, Cause: fill(cause), Action: fill(action), Members: members}
 }
 
-func (r Report) operators(members []module.MemberID) string {
+func (r report) operators(members []module.MemberID) string {
 	switch {
 	case len(members) == 0:
 		return "the other operators"
@@ -264,7 +279,7 @@ func (r Report) operators(members []module.MemberID) string {
 const maxNamed = 4
 
 // list names members, as in "bob, carol and dave".
-func (r Report) list(members []module.MemberID) string {
+func (r report) list(members []module.MemberID) string {
 	names := protocols.Map(members, func(id module.MemberID) string {
 		return cmp.Or(r.Directory.Names[id], peer.ID(id).String())
 	})

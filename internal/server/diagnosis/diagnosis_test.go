@@ -1,18 +1,15 @@
-package member
+package diagnosis
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -21,9 +18,9 @@ import (
 )
 
 // wantDiagnoses matches the lines "LEVEL cause: action" with a pattern that has as many lines.
-func wantDiagnoses(t *testing.T, r Report, want string) {
+func wantDiagnoses(t *testing.T, r member.Report, want string) {
 	t.Helper()
-	got := strings.Join(protocols.Map(r.Diagnose(), func(d Diagnosis) string {
+	got := strings.Join(protocols.Map(Of(r), func(d Diagnosis) string {
 		return fmt.Sprintf("%s %s: %s", strings.TrimPrefix(d.Level.String(), "LEVEL_"), d.Cause, d.Action)
 	}), "\n")
 	if !regexp.MustCompile("^"+want+".*$").MatchString(got) || strings.Contains(got, "private") ||
@@ -38,38 +35,39 @@ type breakage struct {
 	members, absent, paused, awaited string
 	stuck                            string // these members hold up every wait
 	health, waits                    string
-	role                             Role
-	isCopyStale                      bool
+	role                             member.Role
+	isCopyStale, hasValidatorFailed  bool
 	isFounding                       bool
 	notVoting, stopped               error
 	want                             string
 }
 
-func (b breakage) report() Report {
+func (b breakage) report() member.Report {
 	ids := func(letters string) []module.MemberID {
 		return protocols.Map([]rune(letters), func(c rune) module.MemberID { return module.MemberID(c) })
 	}
-	r := Report{Self: "a", HealthWait: module.Wait{Reason: b.health}}
+	r := member.Report{Self: "a", HealthWait: module.Wait{Reason: b.health}}
 	r.Log = replica.Status{NotVoting: b.notVoting, Stopped: b.stopped, Awaited: ids(b.awaited)}
-	r.Role, r.Committee.Members = cmp.Or(b.role, RoleMember), ids(cmp.Or(b.members, "abcd"))
+	r.Role, r.Committee.Members = cmp.Or(b.role, member.RoleMember), ids(cmp.Or(b.members, "abcd"))
 	if !b.isFounding {
 		r.Committee.Number = 1
 	}
 	r.Directory.Names = map[module.MemberID]string{"a": "a"}
 	for _, id := range r.Committee.Members {
 		r.Directory.Names[id] = string(id)
-		r.Members = append(r.Members, Peer{
+		r.Members = append(r.Members, member.Peer{
 			Node:      membership.Node{ID: id},
 			Connected: !slices.Contains(ids(b.absent), id), Paused: slices.Contains(ids(b.paused), id),
 		})
 	}
-	r.IsCopyStale = b.isCopyStale
-	r.Applicants, r.Directory.Names["z"] = []Peer{{Node: membership.Node{ID: "z"}}}, "z" // it is absent
+	r.IsCopyStale, r.HasValidatorFailed = b.isCopyStale, b.hasValidatorFailed
+	r.Applicants, r.Directory.Names["z"] = []member.Peer{{Node: membership.Node{ID: "z"}}}, "z" // it is absent
 	r.Stuck = make(map[string][]module.MemberID)
 	for wait := range strings.FieldsSeq(b.health + " " + b.waits) {
 		reason, members, _ := strings.Cut(wait, ":")
 		r.Stuck[reason] = ids(b.stuck)
-		r.Waits = append(r.Waits, Wait{Wait: module.Wait{Reason: reason, Until: "private", Members: ids(members)}})
+		w := module.Wait{Reason: reason, Until: "private", Members: ids(members)}
+		r.Waits = append(r.Waits, member.Wait{Wait: w})
 	}
 	return r
 }
@@ -88,9 +86,9 @@ func TestDiagnosisNamesTheRootCause(t *testing.T) {
 		"own clock":     {waits: "own_clock", want: "PROBLEM .*clock is wrong: you must"},
 		"no funds":      {waits: "funds", want: "WARNING the treasury does not cover a payout: somebody must pay"},
 		"dead node":     {absent: "d", waits: "bitcoin_node", want: "PROBLEM .*Bitcoin node.*\nWARNING .*reach d"},
-		"outsider":      {role: RoleOutsider, health: "admission", want: "WARNING .*not admitted.*admin card"},
-		"no log":        {role: RoleOutsider, health: "snapshot", want: "PROBLEM .*restored.*rescue"},
-		"departed":      {role: RoleDeparted, health: "admission", want: "WARNING .*has left"},
+		"outsider":      {role: member.RoleOutsider, health: "admission", want: "WARNING .*not admitted.*admin card"},
+		"no log":        {role: member.RoleOutsider, health: "snapshot", want: "PROBLEM .*restored.*rescue"},
+		"departed":      {role: member.RoleDeparted, health: "admission", want: "WARNING .*has left"},
 		"diverged":      {health: "stopped", stopped: replica.ErrDiverged, want: "PROBLEM .*stopped following"},
 		"a copy":        {health: "not_voting", notVoting: agree.ErrCopied, want: "PROBLEM a second process.*vouch"},
 		"just started":  {health: "not_voting", notVoting: agree.ErrListening, want: "PROBLEM .*does not vote yet"},
@@ -100,6 +98,7 @@ func TestDiagnosisNamesTheRootCause(t *testing.T) {
 		"a slow signer": {waits: "signer_signatures:abc signers:c", want: "OK all.*\nOK a signature waits for c:"},
 		"open votes":    {waits: "votes:cd", want: "OK all.*\nOK a proposal lacks the approval of c and d"},
 		"a stale copy":  {isCopyStale: true, want: "WARNING the recovery file has no current copy"},
+		"a validator":   {hasValidatorFailed: true, want: "PROBLEM .*validator has failed"},
 		"a late block":  {waits: "node_behind", want: "OK all.*\nOK .*catching up"},
 		"a lone node":   {waits: "node_behind", stuck: "a", want: "WARNING .*lacks blocks"},
 		"an absent applicant": {
@@ -109,7 +108,7 @@ func TestDiagnosisNamesTheRootCause(t *testing.T) {
 			health: "command", waits: "over_share:d", want: "PROBLEM the log stands still.*\nWARNING the messages of d",
 		},
 		"a stuck admission": {
-			role: RoleApplicant, members: "bcde", health: "dealings", waits: "dealings:bc", stuck: "c",
+			role: member.RoleApplicant, members: "bcde", health: "dealings", waits: "dealings:bc", stuck: "c",
 			want: "WARNING a key ceremony is stuck without c: the operator of c must.*\nWARNING .*admitted",
 		},
 		"no quorum": {
@@ -136,7 +135,7 @@ func TestDiagnosisNamesTheRootCause(t *testing.T) {
 			want: "PROBLEM .*restored: the operator of c must start the daemon; only if .*vouch",
 		},
 		"unpaid applicant": {
-			role: RoleApplicant, members: "bcde", health: "applicant_at_gate", waits: "deposit_missing:a",
+			role: member.RoleApplicant, members: "bcde", health: "applicant_at_gate", waits: "deposit_missing:a",
 			want: "WARNING .*deposit of a: you must pay .*member bonds.*\nWARNING .*admitted.*\nOK the bond",
 		},
 	} {
@@ -162,37 +161,4 @@ func TestEveryWaitHasOneRemedyOrNeedsNone(t *testing.T) {
 			t.Errorf("%s is listed %d times, want once", name, n)
 		}
 	}
-}
-
-// TestFailedValidatorIsDiagnosedUntilItAnswers checks that rule R10 holds after the request has ended.
-func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
-	var step atomic.Int32
-	configure := func(cfg *LoopConfig) {
-		cfg.Validator = func(context.Context, signer.Validate, string) signer.Verdict {
-			switch step.Load() {
-			case 0:
-				panic("a bug")
-			case 1:
-				return signer.Verdict{Vote: signer.Later, Reason: "not in my book yet"}
-			}
-			return signer.Verdict{Vote: signer.Later, Reason: FailedReason}
-		}
-	}
-	inFederationWith(t, nil, configure, func(t *testing.T, f *federation) {
-		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
-			_, err := n.Key(ctx, "key", nil)
-			return err
-		})
-		for _, want := range []string{"PROBLEM .*validator has failed", "OK all", "PROBLEM .*validator has failed"} {
-			_, _ = f.nodes[0].Sign(f.context(), signer.RequestParams{ // it expires
-				Key:      "key",
-				Payload:  signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)},
-				Deadline: time.Now().Add(time.Minute).UnixMilli(),
-			})
-			r, err := f.nodes[0].Report(f.context())
-			f.must(err)
-			wantDiagnoses(t, r, want)
-			step.Add(1)
-		}
-	})
 }

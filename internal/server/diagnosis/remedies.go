@@ -1,4 +1,4 @@
-package member
+package diagnosis
 
 import (
 	"cmp"
@@ -7,7 +7,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 )
 
-// A remedy words the diagnosis of some waits; see [Report.word] for the placeholders. The first reason names its kind.
+// A remedy words the diagnosis of some waits; see [report.word] for the placeholders. The first reason names its kind.
 type remedy struct {
 	level         pb.Diagnosis_Level
 	cause, action string
