@@ -29,7 +29,7 @@ func (m *Funds) Bonds() Bonds { return Bonds{m} }
 
 func (m *Funds) hasBonds() bool { return m.b != nil && m.b.Bonds != nil }
 
-// queryBonds is query for a function that needs the module bonds.
+// queryBonds is queryMoney for a function that needs the module bonds.
 func queryBonds[T any](ctx context.Context, m *Funds, f func(t turn, m *bonds.Module) (T, error)) (T, error) {
 	if !m.hasBonds() {
 		return *new(T), ErrNoBonds
@@ -53,7 +53,7 @@ func (bs Bonds) DepositAddress(ctx context.Context) (string, bitcoin.Sat, error)
 			return false, nil
 		}
 		for _, s := range t.Bitcoin.Bonds.Bonds() {
-			if s.ID != t.Self() || s.IsFormer {
+			if s.ID != t.Self || s.IsFormer {
 				continue
 			}
 			if s.Stage != bonds.Missing {

@@ -19,7 +19,7 @@ func (ps Payouts) Cancel(ctx context.Context, id string) (wallet.Cancellation, e
 	}
 	p, err := ps.Payout(ctx, id)
 	if err != nil {
-		return wallet.NotCancelled, member.UnknownOutcome(0, err)
+		return wallet.NotCancelled, &member.UnknownOutcomeError{Err: err}
 	}
 	return p.Cancellation, nil
 }
@@ -31,7 +31,7 @@ func (w Wallet) Cancel(ctx context.Context, id wallet.PaymentID) (wallet.Cancell
 	}
 	p, err := w.Payment(ctx, id)
 	if err != nil {
-		return wallet.NotCancelled, member.UnknownOutcome(0, err)
+		return wallet.NotCancelled, &member.UnknownOutcomeError{Err: err}
 	}
 	return p.Cancellation(), nil
 }

@@ -104,7 +104,7 @@ func (f *federation) start(i int) {
 	f.must(err)
 	f.t.Cleanup(n.stopLoop)
 	if n.wiring == nil {
-		n.loop.Member = n.Member
+		n.loop = n.Member
 	}
 	go n.followTips()
 	for _, peer := range f.nodes[:i] {

@@ -107,7 +107,7 @@ func (l Ledger) Await(ctx context.Context, n uint64) error {
 // saveLedger writes the rows of a batch. It must precede the batch's records: a checkpoint among them ends the replay
 // of these rows, so a power failure at all members would lose them for ever.
 func (m *Funds) saveLedger(events []module.Event) error {
-	if m.b == nil || !m.loop.Core().IsTrusted() {
+	if !m.loop.Core().IsTrusted() {
 		return nil
 	}
 	hasSkipped, err := m.journal.Append(m.b.Wallet.Head(), events)

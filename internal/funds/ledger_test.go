@@ -30,7 +30,8 @@ func BenchmarkLedger(b *testing.B) {
 	const rows, maxMegabytes = 1_000_000, 4
 	node := &bank{node: market.New(market.Config{}).NewNode()}
 	_, genesis := node.node.Market.Tip()
-	f := newFederation(b, wiring.BitcoinModules(chain.Params{BirthdayHash: genesis, Margin: 20}), func(cfg *nodeConfig) {
+	modules := wiring.BitcoinModules(chain.Params{BirthdayHash: genesis, Margin: 20})
+	f := newFederation(b, modules, func(cfg *nodeConfig) {
 		cfg.wiring = &wiring.BitcoinConfig{Node: node, Poll: protocols.Never}
 	})
 	n, txidOf := f.nodes[0], func(i int) chainhash.Hash { return chainhash.HashH(fmt.Append(nil, i)) }

@@ -9,11 +9,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Errors of the operations on money.
-var (
-	// ErrNoBitcoin means that the charter does not list the modules for money.
-	ErrNoBitcoin = errors.New("the federation holds no bitcoin")
-)
+// ErrNoBitcoin means that the charter does not list the modules for money.
+var ErrNoBitcoin = errors.New("the federation holds no bitcoin")
 
 // checkMoney returns an error unless t.Bitcoin may be shown to the caller.
 func (t turn) checkMoney() error {
@@ -26,7 +23,7 @@ func (t turn) checkMoney() error {
 	return nil
 }
 
-// queryMoney is query for a function that needs t.Bitcoin.
+// queryMoney has the loop run a function that needs t.Bitcoin once, and returns its result.
 func queryMoney[T any](ctx context.Context, m *Funds, f func(t turn) (T, error)) (T, error) {
 	var result T
 	err := m.await(ctx, func(t turn) (_ bool, err error) {
@@ -51,11 +48,11 @@ func (m *Funds) readyForMoney(ctx context.Context) error {
 
 // callReactor gives an input to the reactor of a module, and has all reactors asked again.
 func (t turn) callReactor(moduleName string, input func() error) error {
-	effects, err := t.Call(t.Now(), moduleName, func(module.Local) (module.Effects, error) {
+	effects, err := t.Call(t.Now, moduleName, func(module.Local) (module.Effects, error) {
 		return module.Effects{}, input()
 	})
-	t.Effects().Append(effects)
-	t.Replica.Refresh(t.Now())
+	t.Effects.Append(effects)
+	t.Replica.Refresh(t.Now)
 	return err
 }
 
@@ -67,12 +64,12 @@ func (m *Funds) followTips() {
 		case <-m.loop.Done():
 			return
 		}
-		_ = m.await(m.loop.Context(), func(t turn) (bool, error) { // fails only if the member has stopped
-			effects, err := t.Call(t.Now(), chain.Name, func(module.Local) (module.Effects, error) {
+		_ = m.await(context.Background(), func(t turn) (bool, error) { // fails only if the member has stopped
+			effects, err := t.Call(t.Now, chain.Name, func(module.Local) (module.Effects, error) {
 				t.Bitcoin.ChainReactor.Wake()
 				return module.Effects{}, nil
 			})
-			t.Effects().Append(effects)
+			t.Effects.Append(effects)
 			return true, err
 		})
 	}

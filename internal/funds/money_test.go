@@ -300,7 +300,8 @@ func TestPauseSurvivesARestartAndHoldsBackAPayout(t *testing.T) {
 		}
 		b.wantWait(b.nodes[3], approval.WaitHeld)
 		status, err := b.nodes[0].Status(b.context())
-		if paused := protocols.Count(status.Members, func(p member.Peer) bool { return p.Paused }); err != nil || paused != 2 {
+		paused := protocols.Count(status.Members, func(p member.Peer) bool { return p.Paused })
+		if err != nil || paused != 2 {
 			t.Errorf("Status shows %d paused members and the error %v, want 2", paused, err)
 		}
 

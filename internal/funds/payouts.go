@@ -54,9 +54,9 @@ func (ps Payouts) Pay(ctx context.Context, list bitcoin.PayoutList, forValidator
 	if err := ps.m.loop.Decide(ctx, treasury.Name, proposal); err != nil {
 		return Payout{}, err
 	}
-	payout, err := ps.Payout(ps.m.loop.Context(), list.PayoutID) // the payout is accepted, even if ctx has ended since
+	payout, err := ps.Payout(context.WithoutCancel(ctx), list.PayoutID) // it is accepted, even if ctx has ended since
 	if err != nil {
-		return Payout{}, member.UnknownOutcome(0, err)
+		return Payout{}, &member.UnknownOutcomeError{Err: err}
 	}
 	return payout, nil
 }
@@ -135,11 +135,11 @@ func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, erro
 		if p, ok := b.Treasury.Payout(decoded.PayoutID); ok {
 			f.Earlier = new(t.payout(p))
 		}
-		err := b.Treasury.Check(local, module.Motion{Kind: module.Proposal, Body: proposal, Author: t.Self()})
+		err := b.Treasury.Check(local, module.Motion{Kind: module.Proposal, Body: proposal, Author: t.Self})
 		if f.IsDuplicate = errors.Is(err, treasury.ErrDuplicate); f.IsDuplicate {
 			return f, nil
 		}
-		if f.Refusal = cmp.Or(err, b.Approval.Check(f.Spend)); !t.Replica.Committee().Has(t.Self()) {
+		if f.Refusal = cmp.Or(err, b.Approval.Check(f.Spend)); !t.Replica.Committee().Has(t.Self) {
 			f.Refusal = member.ErrNotMember
 		}
 		f.Hold = b.Approval.Hold(local, f.Spend)

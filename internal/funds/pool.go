@@ -35,7 +35,7 @@ func (m *Funds) Pool() Pool { return Pool{m} }
 
 func (m *Funds) hasPool() bool { return m.b != nil && m.b.Hub != nil }
 
-// queryPool is query for a function that needs the module hub.
+// queryPool is queryMoney for a function that needs the module hub.
 func queryPool[T any](ctx context.Context, m *Funds, f func(t turn, m *hub.Module) (T, error)) (T, error) {
 	if !m.hasPool() {
 		return *new(T), ErrNoPool
@@ -150,17 +150,17 @@ func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Tab
 	var revision int // of the reward when this member voted
 	var stepErr error
 	step := func(t turn) (bool, error) {
-		if hasVoted && t.Bitcoin.HubReactor.AwaitsOperators(reward, t.Self(), t.Replica.Committee().Threshold()) {
+		if hasVoted && t.Bitcoin.HubReactor.AwaitsOperators(reward, t.Self, t.Replica.Committee().Threshold()) {
 			return true, nil
 		}
-		if hasVoted && len(t.Events()) == 0 {
+		if hasVoted && len(t.Events) == 0 {
 			return false, nil
 		}
 		rewards, reactor := t.Bitcoin.Hub.Rewards(), t.Bitcoin.HubReactor
 		i := slices.IndexFunc(rewards, func(r hub.Reward) bool { return r.OutPoint == reward })
 		switch {
 		case i < 0 && hasVoted: // the table may have been decided just before the payday
-			return true, member.UnknownOutcome(0, hub.ErrFinal)
+			return true, &member.UnknownOutcomeError{Err: hub.ErrFinal}
 		case i < 0:
 			return true, hub.ErrFinal
 		case hasVoted && rewards[i].Revision == revision:
@@ -182,7 +182,7 @@ func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Tab
 		return done, stepErr
 	})
 	if err != nil && stepErr == nil && hasVoted {
-		return member.UnknownOutcome(0, pl.m.loop.Explain(err))
+		return &member.UnknownOutcomeError{Err: pl.m.loop.Explain(err)}
 	}
 	return err
 }

@@ -1,19 +1,72 @@
 package funds
 
 import (
+	"context"
+
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// isSpend reports whether a proposal is a payout list, a sweep or a payday.
-func isSpend(moduleName string, body []byte) bool {
-	switch moduleName {
+// IsSpend reports whether a proposal is a payout list, a sweep or a payday.
+func (hooks) IsSpend(c member.Change) bool {
+	switch c.Module {
 	case treasury.Name:
-		r, err := treasury.ParseProposal(body)
+		r, err := treasury.ParseProposal(c.Body)
 		return err == nil && (r.Action == treasury.PayList || r.Action == treasury.Sweep)
 	case hub.Name:
-		r, err := hub.ParseProposal(body)
+		r, err := hub.ParseProposal(c.Body)
 		return err == nil && r.Payday != nil
 	}
 	return false
+}
+
+func (h hooks) CheckLimits(c member.Change) error {
+	if c.Module != treasury.Name {
+		return nil
+	}
+	spend, _ := h.b.Treasury.Spend(c.Body) // it fails only if the module refuses the proposal
+	return h.b.Approval.Check(spend)
+}
+
+func (h hooks) Review(p archive.Proposal) (r member.SpendReview) {
+	r.Wait, _ = h.b.Approval.Wait(p.ID)
+	r.IsHeld = r.Wait.Reason == approval.WaitHeld || r.Wait.Reason == approval.WaitDailyLimit
+	r.NeedsOperator = h.b.Approval.NeedsOperator(p.ID, p.Author.ID)
+	if p.Module == treasury.Name {
+		spend, _ := h.b.Treasury.Spend(p.Body) // it fails only if the module refuses the proposal
+		r.Fee = spend.Fee
+	}
+	return r
+}
+
+func (h hooks) Handle(t member.Turn, event module.Event) bool {
+	switch e := event.(type) {
+	case approval.Validate:
+		h.validate(t, e)
+	case approval.ValidationCancelled:
+		h.loop.InterruptValidator(e.Ticket)
+	default:
+		return false
+	}
+	return true
+}
+
+// validate asks the validator about a spend, and gives its verdict to the core.
+func (h hooks) validate(t member.Turn, v approval.Validate) {
+	network, verdict := h.b.Chain.Network(), approval.Verdict{Vote: approval.Later, Reason: member.PanicReason}
+	var proposer string
+	if v.Author != "" {
+		proposer = t.Name(v.Author)
+	}
+	ask := func(ctx context.Context) string {
+		verdict = h.cfg.SpendValidator(ctx, v, proposer, network)
+		return verdict.Reason
+	}
+	h.loop.RunValidator(v.Ticket, v.Proposal, ask, approval.Name, func(local module.Local) (module.Effects, error) {
+		return h.b.Approval.Verdict(local, v.Ticket, verdict), nil
+	})
 }

@@ -38,7 +38,7 @@ func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasu
 		return treasury.Address{}, err
 	}
 	var address treasury.Address
-	err = w.m.loop.SubmitUntil(ctx, treasury.Name, statement, func(_ member.Turn, isSent bool) (ok bool, _ error) {
+	err = w.m.loop.SubmitUntil(ctx, treasury.Name, statement, func(isSent bool) (ok bool, _ error) {
 		if w.m.hasBonds() && !isSent { // no error may follow the submission
 			if reserveTo, _ := w.m.b.Bonds.Closing(); reserveTo != "" {
 				return true, fmt.Errorf("%w, so it hands out no address", bonds.ErrClosed)

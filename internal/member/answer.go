@@ -11,7 +11,7 @@ import (
 // those of [signer.Reactor.Answer].
 func (m *Member) AnswerSigning(ctx context.Context, id module.Hash, verdict signer.Verdict) error {
 	var isAnswered bool
-	err := m.do(ctx, func(t turn) error {
+	err := m.do(ctx, func(t Turn) error {
 		err := t.callSigner(func(module.Local) (module.Effects, error) { return t.Signer.Answer(id, verdict) })
 		isAnswered = err == nil
 		return err
@@ -24,10 +24,10 @@ func (m *Member) AnswerSigning(ctx context.Context, id module.Hash, verdict sign
 
 // NextQuestion waits for a request that awaits the operator; see [signer.Reactor.NextQuestion].
 func (m *Member) NextQuestion(ctx context.Context, after uint64) (status signer.Status, next uint64, err error) {
-	err = m.await(ctx, func(t turn) (done bool, err error) {
+	err = m.Await(ctx, func(t Turn) (done bool, err error) {
 		var id module.Hash
 		if id, next, err = t.Signer.NextQuestion(after); next != 0 {
-			status, err = t.Signer.Get(t.local(signer.Name), id)
+			status, err = t.Signer.Get(t.Local(signer.Name), id)
 		}
 		return next != 0, err
 	})

@@ -30,7 +30,7 @@ func (c Change) hasContent(p replica.Proposal) bool {
 }
 
 // isDecided reports whether the state already shows c.
-func (t turn) isDecided(c Change) bool {
+func (t Turn) isDecided(c Change) bool {
 	return t.IsTrusted() && errors.Is(t.Replica.Check(c.Module, c.Body), module.ErrDecided)
 }
 
@@ -56,7 +56,7 @@ func (m *Member) Approve(ctx context.Context, given Approval) (module.ProposalID
 	a := &approving{Approval: given, m: m}
 	var isOver bool
 	var result error
-	err := m.await(ctx, func(t turn) (bool, error) {
+	err := m.Await(ctx, func(t Turn) (bool, error) {
 		isOver, result = a.step(t)
 		isOver = isOver || result != nil
 		return isOver, nil
@@ -65,7 +65,7 @@ func (m *Member) Approve(ctx context.Context, given Approval) (module.ProposalID
 	case !isOver && a.hasActed:
 		return 0, unknownOutcome(a.backed, m.explainVotes(a.backed, err))
 	case !isOver:
-		return 0, m.explain(err)
+		return 0, m.Explain(err)
 	case result == nil && !a.Wait:
 		if p, isAgainst := m.awaitOwnVote(ctx, a.backed); isAgainst {
 			return 0, a.giveUp(ctx, p)
@@ -74,8 +74,8 @@ func (m *Member) Approve(ctx context.Context, given Approval) (module.ProposalID
 	return a.backed, result
 }
 
-// decide approves a change and waits for the decision.
-func (m *Member) decide(ctx context.Context, moduleName string, body []byte) error {
+// Decide approves a change and waits for the decision.
+func (m *Member) Decide(ctx context.Context, moduleName string, body []byte) error {
 	_, err := m.Approve(ctx, Approval{Change: Change{Module: moduleName, Body: body}, Wait: true})
 	return err
 }
@@ -88,15 +88,15 @@ func (m *Member) awaitOwnVote(ctx context.Context, id module.ProposalID) (p Prop
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	_ = m.await(ctx, func(t turn) (bool, error) { // the approval stands in any case
+	_ = m.Await(ctx, func(t Turn) (bool, error) { // the approval stands in any case
 		stored, ok := m.archive.Get(id)
 		if !ok {
 			return true, nil
 		}
 		p = t.review(stored)
-		isSelf := func(n archive.Node) bool { return n.ID == t.self }
+		isSelf := func(n archive.Node) bool { return n.ID == t.Self }
 		isAgainst = p.Outcome != replica.Approved && slices.ContainsFunc(p.No, isSelf)
-		return p.isHeld || !slices.Contains(p.Wait.Members, t.self), nil
+		return p.isHeld || !slices.Contains(p.Wait.Members, t.Self), nil
 	})
 	return p, isAgainst
 }
@@ -112,11 +112,11 @@ type approving struct {
 	hasActed  bool              // whether the approval may be in the log
 }
 
-func (a *approving) step(t turn) (done bool, err error) {
+func (a *approving) step(t Turn) (done bool, err error) {
 	if a.ticket == 0 {
 		return a.send(t)
 	}
-	if len(t.events) == 0 {
+	if len(t.Events) == 0 {
 		return false, nil
 	}
 	confirmed, isConfirmed := confirmationOf(t, a.ticket)
@@ -126,7 +126,7 @@ func (a *approving) step(t turn) (done bool, err error) {
 	if a.backed != 0 && !a.Wait {
 		return true, nil
 	}
-	for _, event := range t.events {
+	for _, event := range t.Events {
 		switch e := event.(type) {
 		case replica.Objected:
 			if e.Proposal == a.backed {
@@ -151,14 +151,14 @@ func (a *approving) step(t turn) (done bool, err error) {
 		return true, confirmed.Err
 	case hasEnded:
 		return true, a.outcome(t, ended)
-	case a.backed != 0 && !t.local(a.Module).IsOpen(a.backed): // a snapshot has skipped the end
+	case a.backed != 0 && !t.Local(a.Module).IsOpen(a.backed): // a snapshot has skipped the end
 		return true, unknownOutcome(a.backed, replica.ErrResultUnknown)
 	}
 	return false, nil
 }
 
 // send hands the approval to the log, unless the members have decided already.
-func (a *approving) send(t turn) (done bool, err error) {
+func (a *approving) send(t Turn) (done bool, err error) {
 	if a.Proposal != 0 {
 		done, err = a.sendByNumber(t)
 	} else if done = t.isDecided(a.Change); !done {
@@ -170,14 +170,14 @@ func (a *approving) send(t turn) (done bool, err error) {
 	}
 	// This may be the repetition of a call whose approval still counts. Expiry, too, ends a proposal only by votes.
 	for _, p := range t.Replica.Proposals() {
-		if a.hasContent(p) && (slices.Contains(p.Backers, t.self) || errors.Is(err, replica.ErrExpired)) {
+		if a.hasContent(p) && (slices.Contains(p.Backers, t.Self) || errors.Is(err, replica.ErrExpired)) {
 			return true, unknownOutcome(p.ID, err)
 		}
 	}
 	return true, err
 }
 
-func (a *approving) sendByNumber(t turn) (done bool, err error) {
+func (a *approving) sendByNumber(t Turn) (done bool, err error) {
 	p, err := a.m.proposal(a.Proposal)
 	switch {
 	case err != nil:
@@ -192,16 +192,18 @@ func (a *approving) sendByNumber(t turn) (done bool, err error) {
 	}
 	a.Change = Change{Module: p.Module, Body: p.Body}
 	a.ticket, err = t.startAct(&t.lines.acts, func() (replica.Ticket, error) {
-		return t.Replica.Back(t.now, p.ID, a.support(t.review(p).IsSpend))
+		return t.Replica.Back(t.Now, p.ID, a.support(t.review(p).IsSpend))
 	})
 	return false, err
 }
 
-func (a *approving) sendChange(t turn) (err error) {
-	spend := t.ext.Spend(a.Change, t.Replica.Find(a.Module, a.Body, a.Deadline), "")
-	options := replica.OpenOptions{Deadline: a.Deadline, Support: a.support(spend.IsSpend)}
-	if options.Support == replica.Back && spend.Limit != nil && t.Replica.Check(a.Module, a.Body) == nil {
-		return spend.Limit
+func (a *approving) sendChange(t Turn) (err error) {
+	options := replica.OpenOptions{Deadline: a.Deadline, Support: a.support(t.ext.IsSpend(a.Change))}
+	if options.Support == replica.Back {
+		// If the module refuses the change too, its reason is the better one.
+		if err := t.ext.CheckLimits(a.Change); err != nil && t.Replica.Check(a.Module, a.Body) == nil {
+			return err
+		}
 	}
 	a.ticket, err = t.open(a.Module, a.Body, options)
 	return err
@@ -216,7 +218,7 @@ func (a *approving) support(isSpend bool) replica.Support {
 
 // outcome returns the result of a call whose proposal has ended. A failure is certain only if no other proposal has
 // the same content: a caller that is told of a failed payout may pay it in another way.
-func (a *approving) outcome(t turn, ended replica.Ended) error {
+func (a *approving) outcome(t Turn, ended replica.Ended) error {
 	err := outcomeOf(ended)
 	if err == nil {
 		return nil
@@ -241,7 +243,7 @@ func (a *approving) giveUp(ctx context.Context, p Proposal) error {
 	if p.Author.ID == a.m.self && p.RequestID == "" {
 		_ = a.m.Withdraw(ctx, p.ID) // the state shows the result
 	}
-	isCertain, _ := query(ctx, a.m, func(t turn) (bool, error) {
+	isCertain, _ := query(ctx, a.m, func(t Turn) (bool, error) {
 		return !t.isDecided(a.Change) && !slices.ContainsFunc(t.Replica.Proposals(), a.hasContent), nil
 	})
 	if !isCertain {

@@ -34,8 +34,8 @@ func TestRotateRestartsARunningChange(t *testing.T) {
 func TestApprovalIsNotSentAgainAfterASnapshot(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		a := &approving{Approval: Approval{Change: rotation}, m: f.nodes[0].Member, ticket: 99}
-		err := a.m.do(f.context(), func(t turn) error {
-			t.events = []module.Event{replica.Confirmed{Ticket: a.ticket, Err: replica.ErrResultUnknown}}
+		err := a.m.do(f.context(), func(t Turn) error {
+			t.Events = []module.Event{replica.Confirmed{Ticket: a.ticket, Err: replica.ErrResultUnknown}}
 			_, err := a.step(t)
 			return err
 		})

@@ -30,7 +30,7 @@ func (m *Member) OpenOnce(ctx context.Context, o Opening) (archive.Proposal, err
 	var proposal archive.Proposal
 	var receipt archive.Receipt
 	var stepErr error
-	err := m.await(ctx, func(t turn) (bool, error) {
+	err := m.Await(ctx, func(t Turn) (bool, error) {
 		receipt, stepErr = m.advanceOpening(t, o, receipt.Ticket)
 		if stepErr == nil && receipt.Proposal != 0 {
 			proposal, stepErr = m.proposal(receipt.Proposal)
@@ -44,7 +44,7 @@ func (m *Member) OpenOnce(ctx context.Context, o Opening) (archive.Proposal, err
 }
 
 // advanceOpening is one turn of OpenOnce. awaited is the ticket that the receipt had after the previous turn.
-func (m *Member) advanceOpening(t turn, o Opening, awaited replica.Ticket) (archive.Receipt, error) {
+func (m *Member) advanceOpening(t Turn, o Opening, awaited replica.Ticket) (archive.Receipt, error) {
 	if c, ok := confirmationOf(t, awaited); ok && c.Err != nil && !errors.Is(c.Err, replica.ErrResultUnknown) {
 		return archive.Receipt{}, c.Err
 	}
@@ -54,7 +54,7 @@ func (m *Member) advanceOpening(t turn, o Opening, awaited replica.Ticket) (arch
 		return receipt, err
 	case receipt.IsLost:
 		return receipt, unknownOutcome(0, replica.ErrResultUnknown)
-	case receipt.WasSent() && t.local(replica.Name).LastCommand() == protocols.Never:
+	case receipt.WasSent() && t.Local(replica.Name).LastCommand() == protocols.Never:
 		// An earlier process has signed a command with this proposal. That command may be in a log entry that this
 		// member has not seen, or may still be committed. Both cases are ruled out once a command of this process is
 		// committed (R6).
@@ -71,13 +71,13 @@ func (m *Member) advanceOpening(t turn, o Opening, awaited replica.Ticket) (arch
 	if ticket == 0 {
 		return receipt, t.withClocks(err)
 	}
-	t.effects.Persist = append(t.effects.Persist, m.archive.Send(receipt, ticket))
+	t.Effects.Persist = append(t.Effects.Persist, m.archive.Send(receipt, ticket))
 	return m.archive.Receipt(o.RequestID, o.Module, o.Body)
 }
 
 // confirmationOf returns the event for the end of an act, if it is among the events of a turn.
-func confirmationOf(t turn, ticket replica.Ticket) (replica.Confirmed, bool) {
-	for _, event := range t.events {
+func confirmationOf(t Turn, ticket replica.Ticket) (replica.Confirmed, bool) {
+	for _, event := range t.Events {
 		if c, ok := event.(replica.Confirmed); ok && c.Ticket == ticket {
 			return c, true
 		}
@@ -87,7 +87,7 @@ func confirmationOf(t turn, ticket replica.Ticket) (replica.Confirmed, bool) {
 
 // Proposal returns a proposal that is open or still kept, or else ErrUnverified or ErrUnknownProposal.
 func (m *Member) Proposal(ctx context.Context, id module.ProposalID) (Proposal, error) {
-	return query(ctx, m, func(t turn) (Proposal, error) {
+	return query(ctx, m, func(t Turn) (Proposal, error) {
 		p, err := m.proposal(id)
 		if err != nil {
 			return Proposal{}, err
@@ -98,7 +98,7 @@ func (m *Member) Proposal(ctx context.Context, id module.ProposalID) (Proposal, 
 
 // Proposals returns a page of the proposals that are open or still kept. It is empty until the state is trusted (R11).
 func (m *Member) Proposals(ctx context.Context, q archive.ProposalQuery, limit int) (Page[Proposal], error) {
-	return query(ctx, m, func(t turn) (Page[Proposal], error) {
+	return query(ctx, m, func(t Turn) (Page[Proposal], error) {
 		if !t.IsTrusted() {
 			return Page[Proposal]{}, nil
 		}
@@ -108,7 +108,7 @@ func (m *Member) Proposals(ctx context.Context, q archive.ProposalQuery, limit i
 
 // OpenProposals returns all open proposals, oldest first. Unlike [Member.Proposals] it decodes none of them.
 func (m *Member) OpenProposals(ctx context.Context) ([]archive.Proposal, error) {
-	return query(ctx, m, func(t turn) ([]archive.Proposal, error) {
+	return query(ctx, m, func(t Turn) ([]archive.Proposal, error) {
 		if !t.IsTrusted() {
 			return nil, nil
 		}
@@ -118,7 +118,7 @@ func (m *Member) OpenProposals(ctx context.Context) ([]archive.Proposal, error) 
 
 // AwaitProposal returns when a proposal is no longer open.
 func (m *Member) AwaitProposal(ctx context.Context, id module.ProposalID) error {
-	return m.await(ctx, func(turn) (bool, error) { return !m.archive.IsOpen(id), nil })
+	return m.Await(ctx, func(Turn) (bool, error) { return !m.archive.IsOpen(id), nil })
 }
 
 func (m *Member) proposal(id module.ProposalID) (archive.Proposal, error) {

@@ -10,27 +10,27 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A turn is one run of a call on the event loop. It holds all that the call may use during that run.
-type turn struct {
+// A Turn is one run of a call on the event loop. It holds all that the call may use during that run.
+type Turn struct {
 	view
-	now  protocols.Time
+	Now  protocols.Time
 	call *call
 
-	// events holds the events since the call's last turn. It is empty in the first turn, and incomplete
+	// Events holds the events since the call's last turn. It is empty in the first turn, and incomplete
 	// after a wait in a line.
-	events []module.Event
+	Events []module.Event
 
-	// effects belongs to the next batch. A call appends what the core returns to it.
-	effects *core.Effects
+	// Effects belongs to the next batch. A call appends what the core returns to it.
+	Effects *core.Effects
 }
 
-// local returns what the reactor of a module knows.
-func (t turn) local(moduleName string) module.Local { return t.Replica.Local(t.now, moduleName) }
+// Local returns what the reactor of a module knows.
+func (t Turn) Local(moduleName string) module.Local { return t.Replica.Local(t.Now, moduleName) }
 
 // A call is a function that the loop runs for another goroutine: once at first, and then after each batch, until the
 // function reports that it is done. Its caller gets the result when the effects of all its turns have been written.
 type call struct {
-	step   func(t turn) (done bool, err error)
+	step   func(t Turn) (done bool, err error)
 	result chan error // has room for the one result
 
 	mu        sync.Mutex // held while step runs
@@ -45,7 +45,7 @@ type call struct {
 }
 
 // runTurn runs one turn of the call, unless the caller has abandoned it.
-func (c *call) runTurn(t turn) (isAbandoned bool) {
+func (c *call) runTurn(t Turn) (isAbandoned bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t.call, c.wanted = c, nil
@@ -60,9 +60,9 @@ func (c *call) runTurn(t turn) (isAbandoned bool) {
 	return c.abandoned
 }
 
-// await has the loop run step until it is done or fails. If ctx ends or the member stops first, await returns that
-// reason. Once await has returned, step does not run, so the caller can read what step has written.
-func (m *Member) await(ctx context.Context, step func(t turn) (done bool, err error)) error {
+// Await has the loop run step until it is done or fails. If ctx ends or the member stops first, Await returns that
+// reason. Once Await has returned, step does not run, so the caller can read what step has written.
+func (m *Member) Await(ctx context.Context, step func(t Turn) (done bool, err error)) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -97,14 +97,14 @@ func (m *Member) dismiss(c *call) {
 }
 
 // do has the loop run f once.
-func (m *Member) do(ctx context.Context, f func(t turn) error) error {
-	return m.await(ctx, func(t turn) (bool, error) { return true, f(t) })
+func (m *Member) do(ctx context.Context, f func(t Turn) error) error {
+	return m.Await(ctx, func(t Turn) (bool, error) { return true, f(t) })
 }
 
 // query has the loop run f once, and returns its result.
-func query[T any](ctx context.Context, m *Member, f func(t turn) (T, error)) (T, error) {
+func query[T any](ctx context.Context, m *Member, f func(t Turn) (T, error)) (T, error) {
 	var result T
-	err := m.do(ctx, func(t turn) (err error) {
+	err := m.do(ctx, func(t Turn) (err error) {
 		result, err = f(t)
 		return err
 	})

@@ -158,7 +158,7 @@ func (m *Member) confirmClock() {
 
 // clockWaits returns the waits for wrong clocks.
 func (v view) clockWaits() []Wait {
-	return protocols.Map(v.clock.waits(v.newestCommittee()), v.nameWait)
+	return protocols.Map(v.clock.waits(v.newestCommittee()), v.NameWait)
 }
 
 // withClocks adds the wrong clocks to an error that a deadline may have caused, and leaves others unchanged.
@@ -166,5 +166,5 @@ func (v view) withClocks(err error) error {
 	if !errors.Is(err, replica.ErrExpired) && !errors.Is(err, signer.ErrInvalid) {
 		return err
 	}
-	return withWaits(err, v.clockWaits())
+	return WithWaits(err, v.clockWaits())
 }

@@ -5,13 +5,13 @@
 // leaves that a restart could contradict. A failed write stops the member, because its memory is then ahead of its
 // disk.
 //
-// The library and the RPC service both use a member through the methods of [Member], and of the types for money:
-// [Wallet], [Ledger], [Payouts], [Policy], [Bonds] and [Pool]. The methods may be called from any goroutine. A method
-// that returns an error has changed nothing, unless the error is an [*UnknownOutcomeError].
+// The library and the RPC service both use a member through the methods of [Member]. Unless they say
+// otherwise, they may be called from any goroutine. A method that returns an error has changed nothing, unless the
+// error is an [*UnknownOutcomeError].
 //
 // [Open] wires a member together from a [Config]. The loop is in member.go, and call.go lets other goroutines use it.
-// view.go derives names and roles from the core. approve.go has the code that all approvals share, and money.go and
-// spend.go have the code that the types for money share. notice.go declares the events that people see.
+// view.go derives names and roles from the core. approve.go has the code that all approvals share. notice.go
+// declares the events that people see. Package funds adds money through an [Extension].
 //
 // Package datadir keeps the member's folder, and package peering configures its host. Package setup does what needs no
 // running member: founding, joining and the exit.

@@ -15,7 +15,7 @@ import (
 // handle acts on an event of the core, whose records have been written. Instructions to the member end here, and all
 // other events are logged and published.
 func (m *Member) handle(event module.Event) {
-	if m.view.ext.Handle(event) {
+	if m.view.ext.Handle(Turn{view: m.view, Now: m.now(), Effects: &m.batch}, event) {
 		return
 	}
 	switch e := event.(type) {
@@ -23,10 +23,10 @@ func (m *Member) handle(event module.Event) {
 		m.roster.cards, m.roster.isStale = e.Peers, true
 		return
 	case signer.Validate:
-		m.validations.beginSigning(e)
+		m.beginSigning(e)
 		return
 	case signer.ValidationCancelled:
-		m.validations.interrupt(e.Ticket)
+		m.InterruptValidator(e.Ticket)
 		return
 	case *evidence.Evidence:
 		m.saveEvidence(e)
@@ -55,7 +55,7 @@ func (m *Member) saveEvidence(e *evidence.Evidence) {
 			m.cfg.Log.Error("cannot save a proof of cheating", "err", err)
 			return
 		}
-		_ = m.do(m.ctx, func(turn) error { // fails only if the member has stopped
+		_ = m.do(m.ctx, func(Turn) error { // fails only if the member has stopped
 			m.announce(verdict)
 			return nil
 		})
@@ -65,7 +65,7 @@ func (m *Member) saveEvidence(e *evidence.Evidence) {
 // announce logs an event if it has a notice, and publishes it. Only the loop calls announce, because notices name
 // members.
 func (m *Member) announce(event module.Event) {
-	notice := noticeOf(event, m.view.name)
+	notice := noticeOf(event, m.view.Name)
 	if notice.Text == "" {
 		notice = m.view.ext.Describe(event)
 	}

@@ -1,15 +1,12 @@
 package member
 
 import (
-	"context"
-
 	"github.com/btcsuite/btcd/chainhash/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // An Extension is the part of a member that holds bitcoin. Package funds has the only one. The loop calls all methods
@@ -19,103 +16,67 @@ type Extension interface {
 	Attach(*Member) core.Extension
 	Close() error
 
-	// Save runs before the records of a batch are written, and so before its messages leave.
+	// Save runs before the records of a batch are written, and so before its messages leave. An error stops the member.
 	Save([]module.Event) error
 
-	// Handle returns true for an instruction, which is then not published.
-	Handle(module.Event) bool
+	// Handle sees each event once its records are written. It returns true for an instruction to the extension, which
+	// is then not published.
+	Handle(Turn, module.Event) bool
 
-	// Spend returns the policy's view of a change. id is 0 unless the change is an open proposal.
-	Spend(c Change, id module.ProposalID, author module.MemberID) Spend
+	// IsSpend reports whether a change spends bitcoin, so that this member's policy decides its vote.
+	IsSpend(Change) bool
 
-	// The other methods only change what people see.
-	Describe(module.Event) Notice
-	Preview(moduleName string) *Preview
+	// CheckLimits returns an error if a spend exceeds one of this member's limits by itself.
+	CheckLimits(Change) error
+
+	// Review returns the policy's view of an open proposal that is a spend.
+	Review(archive.Proposal) SpendReview
+
+	// The other methods only change what people see. Each returns the zero value if it has nothing to add.
+	Describe(module.Event) Notice       // for an event of the extension's modules
+	Preview(moduleName string) *Preview // of a valid proposal to one of those modules
 	Facts() Facts
-	Waits(Turn) []Wait
-	Debts(Turn, []Wait) []Debt
+	Waits(Turn) []Wait         // apart from those of its modules, which the core reports
+	Debts(Turn, []Wait) []Debt // given all waits of the member
 	Usage(Turn) []Usage
 }
 
-// A Spend is the policy's view of a change.
-type Spend struct {
-	IsSpend, IsHeld, NeedsOperator bool
-	Wait                           module.Wait
-	Fee                            bitcoin.Sat
-	Limit                          error // the limit that the change exceeds by itself
+// A SpendReview says why this member has not voted for a spend yet.
+type SpendReview struct {
+	Wait          module.Wait // what the policy waits for, or the zero value
+	IsHeld        bool        // whether that is the end of a hold or room in the daily limit, which may take long
+	NeedsOperator bool        // whether the policy approves only after the operator
+	Fee           bitcoin.Sat // 0 unless the spend is a sweep
 }
 
-// Facts are the fields about money that the status and the previews still have.
+// Facts are what the status and the previews say about money.
 type Facts struct {
 	Network    bitcoin.Network
-	Height     bitcoin.Height
-	Block      chainhash.Hash
+	Height     bitcoin.Height // of the newest block in the state
+	Block      chainhash.Hash // the hash of that block
 	HasBonds   bool
-	FinePoints uint16
+	FinePoints uint16 // the fine for silence, in basis points of a bond
 }
 
+// noExtension is the extension of a member that only signs.
 type noExtension struct{}
 
-func (noExtension) Attach(*Member) core.Extension                          { return nil }
-func (noExtension) Close() error                                           { return nil }
-func (noExtension) Save([]module.Event) error                              { return nil }
-func (noExtension) Handle(module.Event) bool                               { return false }
-func (noExtension) Spend(Change, module.ProposalID, module.MemberID) Spend { return Spend{} }
-func (noExtension) Describe(module.Event) Notice                           { return Notice{} }
-func (noExtension) Preview(string) *Preview                                { return nil }
-func (noExtension) Facts() Facts                                           { return Facts{} }
-func (noExtension) Waits(Turn) []Wait                                      { return nil }
-func (noExtension) Debts(Turn, []Wait) []Debt                              { return nil }
-func (noExtension) Usage(Turn) []Usage                                     { return nil }
+func (noExtension) Attach(*Member) core.Extension       { return nil }
+func (noExtension) Close() error                        { return nil }
+func (noExtension) Save([]module.Event) error           { return nil }
+func (noExtension) Handle(Turn, module.Event) bool      { return false }
+func (noExtension) IsSpend(Change) bool                 { return false }
+func (noExtension) CheckLimits(Change) error            { return nil }
+func (noExtension) Review(archive.Proposal) SpendReview { return SpendReview{} }
+func (noExtension) Describe(module.Event) Notice        { return Notice{} }
+func (noExtension) Preview(string) *Preview             { return nil }
+func (noExtension) Facts() Facts                        { return Facts{} }
+func (noExtension) Waits(Turn) []Wait                   { return nil }
+func (noExtension) Debts(Turn, []Wait) []Debt           { return nil }
+func (noExtension) Usage(Turn) []Usage                  { return nil }
 
-// The rest of this file is all that an extension needs of the loop. The real change renames instead of wrapping.
+// Core returns the member's core, for an extension. Only the loop may use it.
+func (m *Member) Core() *core.Core { return m.core }
 
-type Turn = turn
-type Loop struct{ *Member }
-
-const PanicReason = panicReason
-
-var UnknownOutcome, WithWaits = unknownOutcome, withWaits
-
-func (t turn) Now() protocols.Time            { return t.now }
-func (t turn) Self() module.MemberID          { return t.self }
-func (t turn) Events() []module.Event         { return t.events }
-func (t turn) Effects() *core.Effects         { return t.effects }
-func (t turn) Local(name string) module.Local { return t.local(name) }
-func (t turn) NameWait(w module.Wait) Wait    { return t.nameWait(w) }
-
-func (l Loop) Core() *core.Core               { return l.core }
-func (l Loop) Context() context.Context       { return l.ctx }
-func (l Loop) BondKey() [33]byte              { return l.cfg.Core.Keys.Bond.Public() }
-func (l Loop) Name(id module.MemberID) string { return l.view.name(id) }
-func (l Loop) Explain(err error) error        { return l.explain(err) }
-func (l Loop) Interrupt(ticket any)           { l.validations.interrupt(ticket) }
-
-func (l Loop) AwaitSeat(ctx context.Context) error { return l.awaitMember(ctx, view.isSeated) }
-
-func (l Loop) Await(ctx context.Context, step func(Turn) (bool, error)) error {
-	return l.await(ctx, step)
-}
-
-func (l Loop) Decide(ctx context.Context, name string, body []byte) error {
-	return l.decide(ctx, name, body)
-}
-
-func (l Loop) Validate(
-	ticket, request any, ask func(context.Context) string, name string, f func(module.Local) (module.Effects, error),
-) {
-	l.validations.run(ticket, request, ask, name, f)
-}
-
-// SubmitUntil submits a statement, unless isDone ends the call first.
-func (l Loop) SubmitUntil(
-	ctx context.Context, name string, statement []byte, isDone func(t Turn, isSent bool) (bool, error),
-) error {
-	a := &act{start: func(t turn) (replica.Ticket, error) { return t.Replica.Submit(t.now, name, statement) }}
-	return l.perform(ctx, a, func(t turn) (bool, error) {
-		if done, err := isDone(t, a.ticket != 0); done {
-			return true, err
-		}
-		return a.step(t)
-	})
-}
+// BondKey returns the compressed public key with which this member can withdraw its bond.
+func (m *Member) BondKey() [33]byte { return m.cfg.Core.Keys.Bond.Public() }

@@ -35,7 +35,7 @@ type history struct{ m *Member }
 // wanted returns the number of the newest committee that this node knows, and whether the node should ask for
 // later committees. That is so while it reaches too few members to follow the log.
 func (h history) wanted(ctx context.Context) (committee uint32, wanted bool, err error) {
-	err = h.m.do(ctx, func(t turn) error {
+	err = h.m.do(ctx, func(t Turn) error {
 		newest, reachable := t.newestCommittee(), t.reachable()
 		count := protocols.Count(newest.Members, func(id module.MemberID) bool { return reachable[id] })
 		committee, wanted = newest.Number, count < newest.Threshold() && t.role() != RoleDeparted
@@ -48,7 +48,7 @@ func (h history) wanted(ctx context.Context) (committee uint32, wanted bool, err
 // are no such entries. It also returns nil to a node that has never been admitted, because the entries reveal all
 // members.
 func (h history) entries(ctx context.Context, asker module.MemberID, from uint32, maxSize int) ([]byte, error) {
-	return query(ctx, h.m, func(t turn) ([]byte, error) {
+	return query(ctx, h.m, func(t Turn) ([]byte, error) {
 		wasMember := slices.ContainsFunc(t.Replica.Committees(), func(c module.Committee) bool { return c.Has(asker) })
 		if !wasMember && t.Membership.Card(asker) == nil {
 			return nil, nil
@@ -59,8 +59,8 @@ func (h history) entries(ctx context.Context, asker module.MemberID, from uint32
 
 // learn takes what entries has returned at a peer. Entries without a valid certificate are ignored.
 func (h history) learn(ctx context.Context, entries []byte) error {
-	return h.m.do(ctx, func(t turn) error {
-		t.effects.Append(t.LearnSuccessions(t.now, entries))
+	return h.m.do(ctx, func(t Turn) error {
+		t.Effects.Append(t.LearnSuccessions(t.Now, entries))
 		return nil
 	})
 }

@@ -194,7 +194,7 @@ func TestLoopNamesAndDelaysOnlyThePeerOverItsShare(t *testing.T) {
 		}
 		start := time.Now()
 		for i, want := range []time.Duration{0, 2 * time.Second} {
-			f.must(n.await(f.context(), func(turn) (bool, error) { return len(n.faults) > i, nil }))
+			f.must(n.Await(f.context(), func(Turn) (bool, error) { return len(n.faults) > i, nil }))
 			if got := time.Since(start).Round(100 * time.Millisecond); got != want {
 				t.Errorf("frame %d is handled after %v, want %v", i, got, want)
 			}
@@ -218,7 +218,7 @@ func TestSourceOverItsShareCannotUseAForwarder(t *testing.T) {
 			n.receive(p2p.Frame{From: forwarder, Protocol: protocols.Overlay, Body: body})
 			return n.core.Peers.LastAuthor() == forwarder
 		}
-		f.must(n.do(f.context(), func(turn) error {
+		f.must(n.do(f.context(), func(Turn) error {
 			source, _ := n.core.Peers.ClaimedSource(forwarder, protocols.Overlay, body)
 			before := reachesCore()
 			if overdraw(n.inbox, n.now(), source); !before || reachesCore() {
@@ -236,7 +236,7 @@ func TestPeerDoesNotPayForNewEntries(t *testing.T) {
 		f.pass()
 		n.Set(func() { n.IsCut = true })
 		f.each(f.nodes[1:4], func(ctx context.Context, n *testNode) error { return n.Rotate(ctx, 1) })
-		f.must(n.do(f.context(), func(turn) error {
+		f.must(n.do(f.context(), func(Turn) error {
 			for _, peer := range f.nodes[1:4] {
 				n.core.Peers.Reset(n.now(), peer.self) // The votes are lost, so the node must fetch the entries.
 			}
@@ -250,7 +250,7 @@ func TestPeerDoesNotPayForNewEntries(t *testing.T) {
 			case <-end:
 				t.Fatal("no frame adds an entry")
 			}
-			f.must(n.do(f.context(), func(turn) error {
+			f.must(n.do(f.context(), func(Turn) error {
 				before := n.core.Replica.Committed()
 				author := n.receive(frame)
 				isNew = n.core.Replica.Committed() > before

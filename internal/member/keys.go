@@ -18,7 +18,7 @@ func (m *Member) Keys(ctx context.Context) ([]keys.Key, error) {
 	if err := m.catchUp(ctx); err != nil {
 		return nil, err
 	}
-	return query(ctx, m, func(t turn) ([]keys.Key, error) {
+	return query(ctx, m, func(t Turn) ([]keys.Key, error) {
 		if !t.IsTrusted() {
 			return nil, nil
 		}
@@ -37,7 +37,7 @@ func (m *Member) DecidedKeys(ctx context.Context) ([]keys.Key, error) {
 	if err := m.catchUp(brief); err != nil {
 		return nil, err
 	}
-	return query(ctx, m, func(t turn) ([]keys.Key, error) {
+	return query(ctx, m, func(t Turn) ([]keys.Key, error) {
 		if t.role() == RoleOutsider {
 			return nil, nil
 		}
@@ -72,7 +72,7 @@ func (m *Member) Key(ctx context.Context, name string, spec *KeySpec) (keys.Key,
 	}
 	if errors.Is(err, keys.ErrExists) || errors.Is(err, ErrRefused) { // a different key may have the name
 		refusal := err
-		err = m.do(ctx, func(t turn) error {
+		err = m.do(ctx, func(t Turn) error {
 			switch order, ok := t.Keys.Decided(name); {
 			case !ok:
 				return refusal
@@ -92,7 +92,7 @@ func (m *Member) Key(ctx context.Context, name string, spec *KeySpec) (keys.Key,
 func (m *Member) awaitKey(ctx context.Context, name string, proposal module.ProposalID) (keys.Key, error) {
 	var key keys.Key
 	var isRetired bool
-	err := m.await(ctx, func(t turn) (bool, error) {
+	err := m.Await(ctx, func(t Turn) (bool, error) {
 		order, isDecided := t.Keys.Decided(name)
 		proposal = cmp.Or(order.Proposal, proposal)
 		key, _ = t.Keys.Key(name)
@@ -103,7 +103,7 @@ func (m *Member) awaitKey(ctx context.Context, name string, proposal module.Prop
 	case isRetired:
 		return keys.Key{}, fmt.Errorf("%w: %q has been retired", signer.ErrUnknownKey, name)
 	case err != nil:
-		return keys.Key{}, unknownOutcome(proposal, m.explain(err))
+		return keys.Key{}, unknownOutcome(proposal, m.Explain(err))
 	}
 	return key, nil
 }
@@ -113,7 +113,7 @@ func (m *Member) Retire(ctx context.Context, name string) error {
 	if err := m.catchUp(ctx); err != nil {
 		return err
 	}
-	return m.decide(ctx, keys.Name, keys.RetireProposal(name))
+	return m.Decide(ctx, keys.Name, keys.RetireProposal(name))
 }
 
 // RetireTreasury is Retire for the treasury key of a past committee. It first waits until this member is ready and a
@@ -123,7 +123,7 @@ func (m *Member) RetireTreasury(ctx context.Context, committee uint32) error {
 		return err
 	}
 	name := fmt.Sprint(keys.TreasuryPrefix, committee)
-	err := m.await(ctx, func(t turn) (bool, error) {
+	err := m.Await(ctx, func(t Turn) (bool, error) {
 		if committee == 0 || committee >= t.Replica.Committee().Number {
 			return true, fmt.Errorf("%w: %q is not the key of a past committee", signer.ErrUnknownKey, name)
 		}

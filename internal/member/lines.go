@@ -31,10 +31,10 @@ type lines struct {
 }
 
 // isNext reports whether no other call is ahead of this one in a line.
-func (t turn) isNext(l *line) bool { return l.Len() == 0 || l.first() == t.call }
+func (t Turn) isNext(l *line) bool { return l.Len() == 0 || l.first() == t.call }
 
 // waitIn makes the call wait in a line after this turn. It keeps the place that it has there.
-func (t turn) waitIn(l *line) { t.call.wanted = l }
+func (t Turn) waitIn(l *line) { t.call.wanted = l }
 
 // move puts a call into the line that its last turn has asked for, if any.
 func (c *call) move() {
@@ -50,14 +50,14 @@ func (c *call) move() {
 }
 
 // serveLines gives a turn to the calls in lines that may be able to go on after a batch.
-func (m *Member) serveLines(t turn) {
+func (m *Member) serveLines(t Turn) {
 	for _, l := range []*line{&t.lines.requests, &t.lines.proposals, &t.lines.acts} {
 		m.serve(l, t)
 	}
-	events := t.events
+	events := t.Events
 	for i, event := range events {
 		if e, ok := event.(signer.Finished); ok && t.lines.outcomes[e.Status.ID] != nil {
-			t.events = events[i : i+1]
+			t.Events = events[i : i+1]
 			m.serve(t.lines.outcomes[e.Status.ID], t)
 			delete(t.lines.outcomes, e.Status.ID)
 		}
@@ -65,7 +65,7 @@ func (m *Member) serveLines(t turn) {
 }
 
 // serve gives turns to the calls of a line, until one of them stays in it.
-func (m *Member) serve(l *line, t turn) {
+func (m *Member) serve(l *line, t Turn) {
 	for c := l.first(); c != nil; c = l.first() {
 		if m.run(c, t); c.line == l {
 			return
@@ -75,7 +75,7 @@ func (m *Member) serve(l *line, t turn) {
 
 // startAct calls start when the call is next in a line. If the call must wait, the ticket is 0 and the error nil, and
 // the call must try again in its next turn.
-func (t turn) startAct(l *line, start func() (replica.Ticket, error)) (replica.Ticket, error) {
+func (t Turn) startAct(l *line, start func() (replica.Ticket, error)) (replica.Ticket, error) {
 	if t.isNext(l) {
 		if ticket, err := start(); !errors.Is(err, replica.ErrBusy) {
 			return ticket, err
@@ -86,8 +86,8 @@ func (t turn) startAct(l *line, start func() (replica.Ticket, error)) (replica.T
 }
 
 // open is [turn.startAct] for [replica.Replica.Open].
-func (t turn) open(moduleName string, body []byte, options replica.OpenOptions) (replica.Ticket, error) {
-	open := func() (replica.Ticket, error) { return t.Replica.Open(t.now, moduleName, body, options) }
+func (t Turn) open(moduleName string, body []byte, options replica.OpenOptions) (replica.Ticket, error) {
+	open := func() (replica.Ticket, error) { return t.Replica.Open(t.Now, moduleName, body, options) }
 	joins := options.Support != 0 && t.Replica.Find(moduleName, body, options.Deadline) != 0
 	if joins || len(body) > replica.MaxOpenBytes { // It needs no quota, or will be refused.
 		return t.startAct(&t.lines.acts, open)

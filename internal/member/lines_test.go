@@ -105,7 +105,7 @@ func TestStatementsWaitForRoom(t *testing.T) {
 	withSink(t, func(t *testing.T, f *federation) {
 		n, ctx, results := f.nodes[0], f.context(), make(chan error, 600)
 		submit := func() error {
-			return Loop{n.Member}.SubmitUntil(ctx, "sink", nil, func(turn, bool) (bool, error) { return false, nil })
+			return n.SubmitUntil(ctx, "sink", nil, func(bool) (bool, error) { return false, nil })
 		}
 		n.Set(func() { n.IsMute = true })
 		for range cap(results) {

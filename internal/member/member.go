@@ -164,7 +164,7 @@ func restore(cfg LoopConfig) (*Member, error) {
 		faults:  make(map[faultKey]int),
 	}
 	m.prober = prober{m: m, started: time.Now()}
-	m.validations = validations{m, make(map[any]context.CancelFunc), new(atomic.Bool)}
+	m.validations = validations{make(map[any]context.CancelFunc), new(atomic.Bool)}
 	m.disk.approvals = make(chan pendingApproval)
 	m.disk.isFull.Store(cfg.IsDiskFull())
 	m.clock = clock{wall: cfg.Core.Date, now: m.now, peers: make(map[module.MemberID]int64)}
@@ -178,10 +178,10 @@ func restore(cfg LoopConfig) (*Member, error) {
 		return nil, err
 	}
 	m.view = view{
-		Core: m.core, self: m.self, ownName: cfg.Name, roster: &m.roster, clock: &m.clock, invited: cfg.Core.Recent(),
+		Core: m.core, Self: m.self, ownName: cfg.Name, roster: &m.roster, clock: &m.clock, invited: cfg.Core.Recent(),
 		ext: cfg.Extension, lines: &lines{outcomes: make(map[module.Hash]*line)}, disk: &m.disk, inbox: m.inbox,
 	}
-	memory := archive.Config{Self: m.self, Log: m.core.Replica, Name: m.view.name, ConfirmedDate: m.clock.confirmedDate}
+	memory := archive.Config{Self: m.self, Log: m.core.Replica, Name: m.view.Name, ConfirmedDate: m.clock.confirmedDate}
 	if m.archive, err = archive.Restore(memory, cfg.Records); err != nil {
 		return nil, err
 	}
@@ -283,7 +283,7 @@ func (m *Member) finishBatch() {
 	}
 	if m.Err() == nil {
 		m.updateLinks()
-		m.debts.sample(turn{view: m.view, now: m.now()})
+		m.debts.sample(Turn{view: m.view, Now: m.now()})
 		m.resume(events)
 	}
 }
@@ -312,12 +312,12 @@ func (m *Member) drain() {
 // begin gives a call its first turn.
 func (m *Member) begin(c *call) {
 	m.confirmClock() // the wall clock may have been corrected while the loop was idle
-	m.run(c, turn{view: m.view, now: m.now(), effects: &m.batch})
+	m.run(c, Turn{view: m.view, Now: m.now(), Effects: &m.batch})
 }
 
 // resume gives each waiting call a turn.
 func (m *Member) resume(events []module.Event) {
-	t := turn{view: m.view, now: m.now(), events: events, effects: &m.batch}
+	t := Turn{view: m.view, Now: m.now(), Events: events, Effects: &m.batch}
 	calls := m.waiting
 	m.waiting = nil
 	for _, c := range calls {
@@ -327,7 +327,7 @@ func (m *Member) resume(events []module.Event) {
 }
 
 // run gives a call one turn.
-func (m *Member) run(c *call, t turn) {
+func (m *Member) run(c *call, t Turn) {
 	if m.Err() != nil {
 		return // a stopped member begins nothing
 	}
@@ -395,8 +395,8 @@ func (m *Member) startJob(job protocols.Job) {
 		var result any
 		m.guard(fmt.Sprintf("job %q", job.ID), func() { result = job.Run() })
 		<-workers
-		_ = m.do(m.ctx, func(t turn) error { // fails only if the member has stopped
-			t.effects.Append(t.Done(t.now, job.ID, result))
+		_ = m.do(m.ctx, func(t Turn) error { // fails only if the member has stopped
+			t.Effects.Append(t.Done(t.Now, job.ID, result))
 			return nil
 		})
 	})

@@ -270,7 +270,7 @@ func TestExpiredRequestInterruptsItsValidators(t *testing.T) {
 		}
 		f.pass()
 		for i, n := range f.nodes[:4] {
-			running, err := query(f.context(), n.Member, func(turn) (int, error) {
+			running, err := query(f.context(), n.Member, func(Turn) (int, error) {
 				return len(n.validations.cancels), nil
 			})
 			if err != nil || running > 0 {
@@ -331,7 +331,7 @@ func TestSlowPSBTsDelayNoOtherJob(t *testing.T) {
 		n, release, ran := f.nodes[0], make(chan struct{}), make(chan string, 2)
 		defer close(release)
 		start := func(id string, run func()) {
-			f.must(n.do(f.context(), func(turn) error {
+			f.must(n.do(f.context(), func(Turn) error {
 				n.startJob(protocols.Job{ID: id, Run: func() any { run(); return nil }})
 				return nil
 			}))
@@ -358,11 +358,11 @@ func wantStopped(t *testing.T, n *testNode, cause string) {
 
 func TestPanicStopsOnlyTheMember(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
-		_ = f.nodes[0].do(f.context(), func(turn) error { panic("a bug in the loop") })
+		_ = f.nodes[0].do(f.context(), func(Turn) error { panic("a bug in the loop") })
 		wantStopped(t, f.nodes[0], "a bug in the loop")
 
-		_ = f.nodes[1].await(f.context(), func(t turn) (bool, error) {
-			t.effects.Work = append(t.effects.Work, protocols.Job{Run: func() any { panic("a bug in a backend") }})
+		_ = f.nodes[1].Await(f.context(), func(t Turn) (bool, error) {
+			t.Effects.Work = append(t.Effects.Work, protocols.Job{Run: func() any { panic("a bug in a backend") }})
 			return true, nil
 		})
 		<-f.nodes[1].Done()

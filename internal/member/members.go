@@ -10,7 +10,7 @@ import (
 // Admit votes to admit the node that a card describes, and waits for the decision. If replaces is not empty, the
 // applicant takes the place of the member with that name.
 func (m *Member) Admit(ctx context.Context, card *membership.Card, replaces string) error {
-	replaced, err := query(ctx, m, func(t turn) (membership.Node, error) {
+	replaced, err := query(ctx, m, func(t Turn) (membership.Node, error) {
 		if replaces == "" {
 			return membership.Node{}, nil
 		}
@@ -19,13 +19,13 @@ func (m *Member) Admit(ctx context.Context, card *membership.Card, replaces stri
 	if err != nil {
 		return err
 	}
-	return m.decide(ctx, membership.Name, membership.AdmitProposal(card, replaced.ID))
+	return m.Decide(ctx, membership.Name, membership.AdmitProposal(card, replaced.ID))
 }
 
 // Remove approves the removal of a member or an applicant, and waits for the decision. If fine is true, the member
 // pays the fine for silence.
 func (m *Member) Remove(ctx context.Context, name string, fine bool) error {
-	proposal, err := query(ctx, m, func(t turn) ([]byte, error) {
+	proposal, err := query(ctx, m, func(t Turn) ([]byte, error) {
 		n, err := t.nodeNamed(name)
 		if fine {
 			return membership.RemoveProposalWithFine(n.ID, t.Membership.Remaining(n.ID)), err
@@ -35,22 +35,22 @@ func (m *Member) Remove(ctx context.Context, name string, fine bool) error {
 	if err != nil {
 		return err
 	}
-	return m.decide(ctx, membership.Name, proposal)
+	return m.Decide(ctx, membership.Name, proposal)
 }
 
 // Rotate approves a reconfiguration that ends the given committee, and waits for the decision.
 func (m *Member) Rotate(ctx context.Context, committee uint32) error {
-	return m.decide(ctx, membership.Name, membership.RotateProposal(committee))
+	return m.Decide(ctx, membership.Name, membership.RotateProposal(committee))
 }
 
 // Leave announces that this member or applicant leaves, and returns once the announcement is committed.
 func (m *Member) Leave(ctx context.Context) error {
-	a := &act{start: func(t turn) (replica.Ticket, error) {
+	a := &act{start: func(t Turn) (replica.Ticket, error) {
 		statement, err := t.Membership.LeaveStatement(m.self)
 		if err != nil {
 			return 0, ErrNotMember
 		}
-		return t.Replica.Submit(t.now, membership.Name, statement)
+		return t.Replica.Submit(t.Now, membership.Name, statement)
 	}}
 	return m.perform(ctx, a, a.step)
 }

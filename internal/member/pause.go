@@ -10,23 +10,23 @@ import (
 // Pause stops this member from signing, and from voting for spends (G17). It returns when the pause is on this member's
 // disk. An invalid reason gives pause.ErrReason.
 func (m *Member) Pause(ctx context.Context, reason string) error {
-	return m.orderPause(ctx, func(t turn, local module.Local) (module.Effects, error) {
+	return m.orderPause(ctx, func(t Turn, local module.Local) (module.Effects, error) {
 		return t.Pauses.Pause(local, reason)
 	})
 }
 
 // Resume ends this member's pause, and returns when that is on its disk.
 func (m *Member) Resume(ctx context.Context) error {
-	return m.orderPause(ctx, func(t turn, local module.Local) (module.Effects, error) {
+	return m.orderPause(ctx, func(t Turn, local module.Local) (module.Effects, error) {
 		return t.Pauses.Resume(local), nil
 	})
 }
 
-func (m *Member) orderPause(ctx context.Context, order func(turn, module.Local) (module.Effects, error)) error {
+func (m *Member) orderPause(ctx context.Context, order func(Turn, module.Local) (module.Effects, error)) error {
 	var isOrdered bool
-	err := m.do(ctx, func(t turn) error {
-		effects, err := t.Call(t.now, pause.Name, func(l module.Local) (module.Effects, error) { return order(t, l) })
-		t.effects.Append(effects)
+	err := m.do(ctx, func(t Turn) error {
+		effects, err := t.Call(t.Now, pause.Name, func(l module.Local) (module.Effects, error) { return order(t, l) })
+		t.Effects.Append(effects)
 		isOrdered = err == nil
 		return err
 	})
@@ -40,7 +40,7 @@ func (m *Member) orderPause(ctx context.Context, order func(turn, module.Local) 
 func (v view) withPauses(wait module.Wait) module.Wait {
 	for _, id := range wait.Members {
 		if reason, isPaused := v.Pauses.Of(id); isPaused {
-			wait.Until += "; " + pause.Describe(v.name(id), reason)
+			wait.Until += "; " + pause.Describe(v.Name(id), reason)
 		}
 	}
 	return wait

@@ -141,7 +141,7 @@ func (m *Member) receive(event p2p.Event) (author module.MemberID) {
 func (m *Member) noteWitness(id module.MemberID) {
 	if !m.roster.witnesses[id] { // a faulty member can repeat the report at will
 		m.cfg.Log.Warn("a peer reports that another running process uses this member's identity",
-			"peer", m.view.name(id))
+			"peer", m.view.Name(id))
 	}
 	m.roster.witnesses[id] = true
 	committee := m.view.newestCommittee() // not that of the state, whose members may have left long ago
@@ -177,9 +177,9 @@ func (m *Member) noteFault(fault protocols.Fault) {
 // that a lost disk may have cast votes. A member that has abstained for these reasons then votes again.
 func (m *Member) Vouch(ctx context.Context) error {
 	var hasVouched bool
-	err := m.do(ctx, func(t turn) error {
-		effects, err := t.Vouch(t.now)
-		t.effects.Append(effects)
+	err := m.do(ctx, func(t Turn) error {
+		effects, err := t.Vouch(t.Now)
+		t.Effects.Append(effects)
 		hasVouched = err == nil
 		return err
 	})

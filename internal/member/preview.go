@@ -36,8 +36,8 @@ type Preview struct {
 // Preview returns the preview of a change of members or a closing, and nil for any other change. The error is that of
 // the module's Check, so it matches [module.ErrDecided] if there is nothing left to approve.
 func (m *Member) Preview(ctx context.Context, c Change) (*Preview, error) {
-	return query(ctx, m, func(t turn) (*Preview, error) {
-		if !t.Replica.Committee().Has(t.self) && !t.isDecided(c) {
+	return query(ctx, m, func(t Turn) (*Preview, error) {
+		if !t.Replica.Committee().Has(t.Self) && !t.isDecided(c) {
 			return nil, ErrNotMember
 		}
 		if err := t.Replica.Check(c.Module, c.Body); err != nil {
@@ -53,15 +53,15 @@ func (m *Member) Preview(ctx context.Context, c Change) (*Preview, error) {
 
 // PreviewLeave returns the preview of [Member.Leave].
 func (m *Member) PreviewLeave(ctx context.Context) (*Preview, error) {
-	return query(ctx, m, func(t turn) (*Preview, error) {
-		if _, ok := t.activeNode(t.self); !ok {
+	return query(ctx, m, func(t Turn) (*Preview, error) {
+		if _, ok := t.activeNode(t.Self); !ok {
 			return nil, ErrNotMember
 		}
-		return t.newPreview(t.Membership.PreviewLeave(t.self)), nil
+		return t.newPreview(t.Membership.PreviewLeave(t.Self)), nil
 	})
 }
 
-// preview returns the preview of a proposal to a module that has one. id is 0 unless the proposal is open.
+// preview returns the preview of a proposal, or nil if its module has none. id is 0 unless the proposal is open.
 func (v view) preview(moduleName string, id module.ProposalID, proposal []byte) *Preview {
 	if moduleName != membership.Name {
 		return v.ext.Preview(moduleName)

@@ -62,7 +62,7 @@ func (p *prober) confirm(ticket replica.Ticket) {
 
 // healthWait returns why this member is not healthy, or the zero value. A member is healthy if it is ready and votes, t
 // members are reachable, and the log has recently committed an entry and one of its commands.
-func (p *prober) healthWait(t turn, waits []Wait) module.Wait {
+func (p *prober) healthWait(t Turn, waits []Wait) module.Wait {
 	if wait, isStalled := findWait(waits, stallReasons...); isStalled {
 		return wait.Wait
 	}
@@ -71,23 +71,23 @@ func (p *prober) healthWait(t turn, waits []Wait) module.Wait {
 		return waits[0].Wait
 	case !t.isSeated():
 		return module.Wait{Reason: WaitAdmission, Until: "this node is in a committee that has its key"}
-	case !p.hasSeenProgress(t) || p.pending != 0 && t.now-p.submitted >= probeTimeout:
+	case !p.hasSeenProgress(t) || p.pending != 0 && t.Now-p.submitted >= probeTimeout:
 		const format = "%d members vote, so that this member's command is committed"
 		return module.Wait{Reason: replica.WaitCommand, Until: fmt.Sprintf(format, t.Replica.Committee().Threshold())}
 	}
 	return module.Wait{}
 }
 
-func (p *prober) hasSeenProgress(t turn) bool {
-	last := t.local(replica.Name).LastCommand()
-	return last != protocols.Never && t.now-last < heardFor && t.now-p.applied < healthyFor
+func (p *prober) hasSeenProgress(t Turn) bool {
+	last := t.Local(replica.Name).LastCommand()
+	return last != protocols.Never && t.Now-last < heardFor && t.Now-p.applied < healthyFor
 }
 
 // refreshHealth probes the log if the lack of a recently committed command is the only reason why this member is not
 // healthy. An idle log cannot be distinguished from a stalled log without a probe. Probing only on demand means that an
 // idle, unmonitored federation writes nothing.
 func (p *prober) refreshHealth(ctx context.Context) {
-	timeout, _ := query(ctx, p.m, func(t turn) (protocols.Time, error) { // the caller's next query reports an error
+	timeout, _ := query(ctx, p.m, func(t Turn) (protocols.Time, error) { // the caller's next query reports an error
 		if p.hasSeenProgress(t) || !t.isSeated() {
 			return 0, nil
 		}
@@ -95,7 +95,7 @@ func (p *prober) refreshHealth(ctx context.Context) {
 			return 0, nil
 		}
 		if p.pending != 0 {
-			return probeTimeout - (t.now - p.submitted), nil
+			return probeTimeout - (t.Now - p.submitted), nil
 		}
 		return probeTimeout, nil
 	})
@@ -121,14 +121,14 @@ func (m *Member) ProbeNow(ctx context.Context) error { return m.prober.probe(ctx
 func (p *prober) probe(ctx context.Context, awaitsQuorum bool) error {
 	var earlier, awaited replica.Ticket
 	isFirstTurn := true
-	return p.m.await(ctx, func(t turn) (done bool, err error) {
+	return p.m.Await(ctx, func(t Turn) (done bool, err error) {
 		if isFirstTurn {
 			earlier, isFirstTurn = p.pending, false
 		}
 		if c, ok := confirmationOf(t, awaited); ok && c.Err == nil {
 			return true, nil
 		}
-		if !t.Replica.Committee().Has(t.self) {
+		if !t.Replica.Committee().Has(t.Self) {
 			return true, ErrNotMember
 		}
 		if c := t.Replica.Committee(); !awaitsQuorum && time.Since(p.started) > dialingTime &&
@@ -137,9 +137,9 @@ func (p *prober) probe(ctx context.Context, awaitsQuorum bool) error {
 		}
 		if p.pending == 0 {
 			p.pending, err = t.startAct(&t.lines.acts, func() (replica.Ticket, error) {
-				return t.Replica.Submit(t.now, membership.Name, membership.ProbeStatement())
+				return t.Replica.Submit(t.Now, membership.Name, membership.ProbeStatement())
 			})
-			p.submitted = t.now
+			p.submitted = t.Now
 		}
 		if p.pending != earlier {
 			awaited = p.pending

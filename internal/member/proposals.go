@@ -12,19 +12,33 @@ import (
 
 // Reject votes against a proposal, which takes back an earlier approval. It returns once the vote is committed.
 func (m *Member) Reject(ctx context.Context, id module.ProposalID) error {
-	a := &act{proposal: id, start: func(t turn) (replica.Ticket, error) { return t.Replica.Vote(t.now, id, false) }}
+	a := &act{proposal: id, start: func(t Turn) (replica.Ticket, error) { return t.Replica.Vote(t.Now, id, false) }}
 	return m.perform(ctx, a, a.step)
 }
 
 // Withdraw ends a proposal of this member that no other member has approved. It returns once that is committed.
 func (m *Member) Withdraw(ctx context.Context, id module.ProposalID) error {
-	a := &act{proposal: id, start: func(t turn) (replica.Ticket, error) { return t.Replica.Withdraw(t.now, id) }}
+	a := &act{proposal: id, start: func(t Turn) (replica.Ticket, error) { return t.Replica.Withdraw(t.Now, id) }}
 	return m.perform(ctx, a, a.step)
+}
+
+// SubmitUntil makes a statement, and returns the result of the module's Apply once the statement is committed. The loop
+// calls isDone first in each turn. If it returns true, the call ends with its error, which must be nil if isSent.
+func (m *Member) SubmitUntil(
+	ctx context.Context, moduleName string, statement []byte, isDone func(isSent bool) (bool, error),
+) error {
+	a := &act{start: func(t Turn) (replica.Ticket, error) { return t.Replica.Submit(t.Now, moduleName, statement) }}
+	return m.perform(ctx, a, func(t Turn) (bool, error) {
+		if done, err := isDone(a.ticket != 0); done {
+			return true, err
+		}
+		return a.step(t)
+	})
 }
 
 // An act is one call of the operator that must enter the log: a vote, a withdrawal or a statement (R6).
 type act struct {
-	start func(t turn) (replica.Ticket, error)
+	start func(t Turn) (replica.Ticket, error)
 
 	ticket    replica.Ticket    // 0 until start has succeeded
 	proposal  module.ProposalID // that the act names; 0 for a statement
@@ -32,7 +46,7 @@ type act struct {
 }
 
 // step starts the act as soon as there is room for it, and reports whether the log shows it.
-func (a *act) step(t turn) (done bool, err error) {
+func (a *act) step(t Turn) (done bool, err error) {
 	if a.ticket == 0 {
 		a.ticket, err = t.startAct(&t.lines.acts, func() (replica.Ticket, error) { return a.start(t) })
 		return false, err
@@ -48,11 +62,11 @@ func (a *act) step(t turn) (done bool, err error) {
 	return true, c.Err
 }
 
-// perform is await for a step that carries out an act. If the wait is cut short after the act has started, the outcome
+// perform is Await for a step that carries out an act. If the wait is cut short after the act has started, the outcome
 // is unknown.
-func (m *Member) perform(ctx context.Context, a *act, step func(t turn) (done bool, err error)) error {
+func (m *Member) perform(ctx context.Context, a *act, step func(t Turn) (done bool, err error)) error {
 	var stepErr error
-	err := m.await(ctx, func(t turn) (done bool, _ error) {
+	err := m.Await(ctx, func(t Turn) (done bool, _ error) {
 		done, stepErr = step(t)
 		return done, stepErr
 	})
@@ -60,9 +74,9 @@ func (m *Member) perform(ctx context.Context, a *act, step func(t turn) (done bo
 	case stepErr != nil:
 		return stepErr
 	case err != nil && a.ticket != 0:
-		return unknownOutcome(a.proposal, m.explain(err))
+		return unknownOutcome(a.proposal, m.Explain(err))
 	}
-	return m.explain(err)
+	return m.Explain(err)
 }
 
 func unknownOutcome(id module.ProposalID, reason error) error {
@@ -73,8 +87,8 @@ func unknownOutcome(id module.ProposalID, reason error) error {
 }
 
 // endOf returns the event for the end of a proposal, if it is among the events of a turn.
-func endOf(t turn, id module.ProposalID) (replica.Ended, bool) {
-	for _, event := range t.events {
+func endOf(t Turn, id module.ProposalID) (replica.Ended, bool) {
+	for _, event := range t.Events {
 		if ended, ok := event.(replica.Ended); ok && ended.ID == id {
 			return ended, true
 		}

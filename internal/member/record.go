@@ -65,7 +65,7 @@ func (m *Member) checkSpace() {
 		if isFull {
 			m.cfg.Log.Error("the disk is nearly full, so this member neither opens nor approves requests to sign")
 		}
-		_ = m.do(m.ctx, func(turn) error { return nil }) // fails only if the member has stopped
+		_ = m.do(m.ctx, func(Turn) error { return nil }) // fails only if the member has stopped
 	}
 }
 

@@ -28,10 +28,10 @@ type Directory struct {
 
 // Directory returns the present directory.
 func (m *Member) Directory(ctx context.Context) (Directory, error) {
-	return query(ctx, m, func(t turn) (Directory, error) { return t.directory(), nil })
+	return query(ctx, m, func(t Turn) (Directory, error) { return t.directory(), nil })
 }
 
-func (t turn) directory() Directory {
+func (t Turn) directory() Directory {
 	dir := Directory{Committee: t.Replica.Committee(), Names: make(map[module.MemberID]string)}
 	for _, card := range t.Membership.Peers() {
 		dir.Names[card.NodeID()] = card.Name
@@ -81,18 +81,18 @@ type Usage struct {
 // Report returns the present report. If the log has been idle, it first tests the log for a few seconds at most.
 func (m *Member) Report(ctx context.Context) (Report, error) {
 	m.prober.refreshHealth(ctx)
-	return query(ctx, m, func(t turn) (Report, error) {
-		r := Report{Status: t.status(), Directory: t.directory(), Log: t.Replica.Status(t.now), Notices: t.notices()}
+	return query(ctx, m, func(t Turn) (Report, error) {
+		r := Report{Status: t.status(), Directory: t.directory(), Log: t.Replica.Status(t.Now), Notices: t.notices()}
 		r.HealthWait, r.Usage = m.prober.healthWait(t, r.Waits), t.usage(m.archive.Receipts())
-		r.Self, r.HasValidatorFailed = t.self, m.validations.hasFailed.Load()
+		r.Self, r.HasValidatorFailed = t.Self, m.validations.hasFailed.Load()
 		if file, ok := m.cfg.Recovery.(*recoveryfile.Writer); ok {
 			status := file.Status()
 			isNeeded := status.Copy != "" || r.Directory.Network.Valid() && r.Directory.Network != bitcoin.Regtest
 			r.IsCopyStale = status.Checksum != "" && isNeeded && (status.Copy == "" || status.CopyErr != nil)
 		}
 		r.Stuck = m.debts.stuck(t, r.Waits)
-		if local := t.local(replica.Name); local.LastCommand() != protocols.Never {
-			r.LastCommand = local.Date() - int64(t.now-local.LastCommand())
+		if local := t.Local(replica.Name); local.LastCommand() != protocols.Never {
+			r.LastCommand = local.Date() - int64(t.Now-local.LastCommand())
 		}
 		if r.standsStill() {
 			// A removal needs the log, which may need the very member that a notice suspects.
@@ -130,16 +130,16 @@ func (v view) notices() []membership.Notice {
 }
 
 // usage lists the limited resources. receipts is the number of request IDs in the archive.
-func (t turn) usage(receipts int) (usage []Usage) {
+func (t Turn) usage(receipts int) (usage []Usage) {
 	add := func(bound string, used, limit int) { usage = append(usage, Usage{bound, int64(used), int64(limit)}) }
 	var proposals, proposalBytes int
 	for _, r := range t.Replica.Proposals() {
-		if r.Author == t.self {
+		if r.Author == t.Self {
 			proposals, proposalBytes = proposals+1, proposalBytes+len(r.Body)
 		}
 	}
 	signerKeys := protocols.Count(t.Keys.Keys(), func(key keys.Key) bool { return key.Kind == keys.Signer })
-	signing := t.Signer.Usage(t.local(signer.Name))
+	signing := t.Signer.Usage(t.Local(signer.Name))
 	add("members", len(t.Membership.Members())+len(t.Membership.Applicants()), protocols.MaxMembers)
 	add("keys", signerKeys+len(t.Keys.Queued()), keys.MaxKeys)
 	add("open_proposals", proposals, replica.MaxOpenProposals)
@@ -159,7 +159,7 @@ type Nodes struct {
 
 // Nodes returns the members, the applicants and the nodes that have left recently.
 func (m *Member) Nodes(ctx context.Context) (Nodes, error) {
-	return query(ctx, m, func(t turn) (Nodes, error) {
+	return query(ctx, m, func(t Turn) (Nodes, error) {
 		ms := t.Membership
 		return Nodes{t.directory(), ms.Members(), ms.Applicants(), ms.Former(), t.Peers.Status()}, nil
 	})
@@ -173,7 +173,7 @@ type PastCommittee struct {
 
 // Committees returns all committees up to that of the state, oldest first.
 func (m *Member) Committees(ctx context.Context) ([]PastCommittee, error) {
-	return query(ctx, m, func(t turn) ([]PastCommittee, error) {
+	return query(ctx, m, func(t Turn) ([]PastCommittee, error) {
 		if !t.IsTrusted() {
 			return nil, ErrUnverified
 		}
@@ -192,7 +192,7 @@ func (m *Member) Committees(ctx context.Context) ([]PastCommittee, error) {
 			}
 			seen.Number = c.Number
 			seen.Members = protocols.Map(c.Members, func(id module.MemberID) archive.Node {
-				return archive.Node{ID: id, Name: cmp.Or(names[id], t.name(id))}
+				return archive.Node{ID: id, Name: cmp.Or(names[id], t.Name(id))}
 			})
 			return PastCommittee{Committee: seen, Threshold: c.Threshold()}
 		}), nil

@@ -32,26 +32,29 @@ type Proposal struct {
 	// AwaitsOperator is true if this member does not vote yes without its operator.
 	AwaitsOperator bool
 
-	isHeld bool
+	isHeld bool // see SpendReview
 }
 
 // review adds this member's view to a proposal.
-func (t turn) review(stored archive.Proposal) Proposal {
+func (t Turn) review(stored archive.Proposal) Proposal {
 	p := Proposal{Proposal: stored}
 	if p.Outcome != archive.Open {
 		return p
 	}
-	spend := t.ext.Spend(Change{Module: p.Module, Body: p.Body}, p.ID, p.Author.ID)
-	p.IsSpend, p.OwnWait, p.SweepFee, p.isHeld = spend.IsSpend, spend.Wait, spend.Fee, spend.IsHeld
+	var spend SpendReview
+	if p.IsSpend = t.ext.IsSpend(Change{Module: p.Module, Body: p.Body}); p.IsSpend {
+		spend = t.ext.Review(stored)
+	}
+	p.OwnWait, p.SweepFee, p.isHeld = spend.Wait, spend.Fee, spend.IsHeld
 	p.Preview = t.preview(p.Module, p.ID, p.Body)
 	p.Wait = t.votesWait(p)
-	if !slices.Contains(p.Wait.Members, t.self) || p.Objection != "" {
+	if !slices.Contains(p.Wait.Members, t.Self) || p.Objection != "" {
 		return p
 	}
 	p.AwaitsOperator = !p.IsSpend || !p.IsBacked && spend.NeedsOperator
 	if p.AwaitsOperator && p.OwnWait.Reason == "" {
 		p.OwnWait = module.Wait{
-			Reason: waitOperator, Until: "the operator approves", Members: []module.MemberID{t.self},
+			Reason: waitOperator, Until: "the operator approves", Members: []module.MemberID{t.Self},
 		}
 	}
 	return p
@@ -59,7 +62,7 @@ func (t turn) review(stored archive.Proposal) Proposal {
 
 // votesWait lists the members that have not voted on an open proposal. For a spend, it also reports which of them have
 // paused.
-func (t turn) votesWait(p Proposal) module.Wait {
+func (t Turn) votesWait(p Proposal) module.Wait {
 	committee, voters := t.Replica.Committee(), slices.Concat(p.Yes, p.No)
 	threshold := committee.Threshold()
 	wait := module.Wait{
@@ -84,7 +87,7 @@ func (m *Member) explainVotes(id module.ProposalID, err error) error {
 	if !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
-	waits, _ := query(m.ctx, m, func(t turn) ([]Wait, error) { // none if the member stops
+	waits, _ := query(m.ctx, m, func(t Turn) ([]Wait, error) { // none if the member stops
 		all := t.waits()
 		if wait, isStalled := findWait(all, stallReasons...); isStalled {
 			return []Wait{wait}, nil
@@ -106,7 +109,8 @@ func (m *Member) explainVotes(id module.ProposalID, err error) error {
 		}
 		return []Wait{{Wait: module.Wait{Until: text}}}, nil
 	})
-	return withWaits(err, waits)
+	return WithWaits(err, waits)
 }
 
+// waitOperator equals approval.WaitOperator, because the operator need not know which of the two asks.
 const waitOperator = "operator"

@@ -14,9 +14,9 @@ import (
 )
 
 // callSigner gives an input to the signer's reactor.
-func (t turn) callSigner(f func(module.Local) (module.Effects, error)) error {
-	effects, err := t.Call(t.now, signer.Name, f)
-	t.effects.Append(effects)
+func (t Turn) callSigner(f func(module.Local) (module.Effects, error)) error {
+	effects, err := t.Call(t.Now, signer.Name, f)
+	t.Effects.Append(effects)
 	return err
 }
 
@@ -31,7 +31,7 @@ func (m *Member) RequestSigning(ctx context.Context, p signer.RequestParams) (si
 		return status, err
 	}
 	if p.Payload.Kind == signer.PSBT {
-		key, err := query(ctx, m, func(t turn) (keys.Key, error) {
+		key, err := query(ctx, m, func(t Turn) (keys.Key, error) {
 			key, _ := t.Keys.Key(p.Key) // Request reports an unknown key.
 			return key, nil
 		})
@@ -40,7 +40,7 @@ func (m *Member) RequestSigning(ctx context.Context, p signer.RequestParams) (si
 		}
 		p.Prepare(key)
 	}
-	err := m.await(ctx, func(t turn) (done bool, err error) {
+	err := m.Await(ctx, func(t Turn) (done bool, err error) {
 		if status, err = t.request(p); status.State == 0 {
 			t.waitIn(&t.lines.requests)
 		}
@@ -52,12 +52,12 @@ func (m *Member) RequestSigning(ctx context.Context, p signer.RequestParams) (si
 	case err != nil && status.State != 0:
 		return status, &UnknownOutcomeError{Request: status.ID.String(), Err: err}
 	}
-	return status, m.explain(err)
+	return status, m.Explain(err)
 }
 
 // request opens a request to sign. The status is zero if the call must wait (G6). A retry needs no room.
-func (t turn) request(p signer.RequestParams) (signer.Status, error) {
-	local := t.local(signer.Name)
+func (t Turn) request(p signer.RequestParams) (signer.Status, error) {
+	local := t.Local(signer.Name)
 	if !t.isNext(&t.lines.requests) || t.disk.isFull.Load() || !t.Signer.HasQuota(local, p) {
 		return t.Signer.Repeated(local, p)
 	}
@@ -72,13 +72,13 @@ func (t turn) request(p signer.RequestParams) (signer.Status, error) {
 // AwaitSigning returns the status of a request of this member once the request has ended.
 func (m *Member) AwaitSigning(ctx context.Context, id module.Hash) (signer.Status, error) {
 	var status signer.Status
-	err := m.await(ctx, func(t turn) (done bool, err error) {
+	err := m.Await(ctx, func(t Turn) (done bool, err error) {
 		if status.State == 0 {
-			if status, err = t.Signer.Get(t.local(signer.Name), id); err == nil && status.Proposer != m.self {
+			if status, err = t.Signer.Get(t.Local(signer.Name), id); err == nil && status.Proposer != m.self {
 				err = signer.ErrNotProposer
 			}
 		}
-		for _, event := range t.events {
+		for _, event := range t.Events {
 			if finished, ok := event.(signer.Finished); ok && finished.Status.ID == id {
 				status = finished.Status
 				status.Result = bytes.Clone(status.Result) // subscribers have the same event
@@ -97,7 +97,7 @@ func (m *Member) AwaitSigning(ctx context.Context, id module.Hash) (signer.Statu
 // CancelSigning ends an open request of this member. A signature may exist all the same.
 func (m *Member) CancelSigning(ctx context.Context, id module.Hash) (signer.Status, error) {
 	var status signer.Status
-	err := m.do(ctx, func(t turn) error {
+	err := m.do(ctx, func(t Turn) error {
 		return t.callSigner(func(local module.Local) (effects module.Effects, err error) {
 			status, effects, err = t.Signer.Cancel(local, id)
 			return effects, err
@@ -111,8 +111,8 @@ func (m *Member) CancelSigning(ctx context.Context, id module.Hash) (signer.Stat
 
 // Signing returns the status of a request to sign.
 func (m *Member) Signing(ctx context.Context, id module.Hash) (signer.Status, error) {
-	return query(ctx, m, func(t turn) (signer.Status, error) {
-		status, err := t.Signer.Get(t.local(signer.Name), id)
+	return query(ctx, m, func(t Turn) (signer.Status, error) {
+		status, err := t.Signer.Get(t.Local(signer.Name), id)
 		if status.Proposer == m.self {
 			status.Wait = t.withPauses(status.Wait)
 		}
@@ -132,8 +132,8 @@ func (v view) nameClocks(status signer.Status) signer.Status {
 
 // Signings returns a page of requests to sign, and the cursor of the next page; see [signer.Reactor.List].
 func (m *Member) Signings(ctx context.Context, q signer.Query) (page []signer.Status, next uint64, err error) {
-	err = m.do(ctx, func(t turn) (err error) {
-		page, next, err = t.Signer.List(t.local(signer.Name), q)
+	err = m.do(ctx, func(t Turn) (err error) {
+		page, next, err = t.Signer.List(t.Local(signer.Name), q)
 		return err
 	})
 	return page, next, err
@@ -156,7 +156,7 @@ func (m *Member) Sign(ctx context.Context, p signer.RequestParams) ([]byte, erro
 		if unknown := new(UnknownOutcomeError); errors.As(err, &unknown) {
 			err = unknown.Err
 		}
-		err = m.explain(err) // before the cancellation ends the request's waits
+		err = m.Explain(err) // before the cancellation ends the request's waits
 		if p.IdempotencyKey == "" {
 			_, _ = m.CancelSigning(m.ctx, id) // if the member has stopped, the request ends at its deadline
 		}
@@ -185,11 +185,11 @@ func (e SupersededError) Error() string { return "superseded by the request " + 
 
 // objections lists the reasons of the members that have not approved a request, each after a semicolon.
 func (m *Member) objections(status signer.Status) string {
-	text, _ := query(m.ctx, m, func(t turn) (string, error) { // the error of Sign is complete without them
+	text, _ := query(m.ctx, m, func(t Turn) (string, error) { // the error of Sign is complete without them
 		var text strings.Builder
 		for _, v := range status.Verdicts {
 			if v.Vote != signer.Approve {
-				fmt.Fprintf(&text, "; %s: %s", t.name(v.Member), v.Reason)
+				fmt.Fprintf(&text, "; %s: %s", t.Name(v.Member), v.Reason)
 			}
 		}
 		return text.String(), nil

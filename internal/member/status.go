@@ -74,7 +74,7 @@ func (m *Member) Status(ctx context.Context) (Status, error) { return m.NextStat
 // NextStatus returns the status as soon as it differs from last.
 func (m *Member) NextStatus(ctx context.Context, last Status) (Status, error) {
 	var status Status
-	err := m.await(ctx, func(t turn) (bool, error) {
+	err := m.Await(ctx, func(t Turn) (bool, error) {
 		status = t.status()
 		return !reflect.DeepEqual(status, last), nil
 	})
@@ -95,10 +95,14 @@ func (m *Member) catchUp(ctx context.Context) error {
 	})
 }
 
+// AwaitSeat waits until this node is in the committee of a founded federation. Unlike Ready, it does not wait for the
+// newest entries. It returns ErrNotMember if the node departs first.
+func (m *Member) AwaitSeat(ctx context.Context) error { return m.awaitMember(ctx, view.isSeated) }
+
 // awaitMember waits for a condition, unless this node departs first.
 func (m *Member) awaitMember(ctx context.Context, condition func(view) bool) error {
 	var waits []Wait
-	err := m.await(ctx, func(t turn) (bool, error) {
+	err := m.Await(ctx, func(t Turn) (bool, error) {
 		if condition(t.view) {
 			return true, nil
 		}
@@ -109,21 +113,22 @@ func (m *Member) awaitMember(ctx context.Context, condition func(view) bool) err
 		return false, nil
 	})
 	if err != nil && ctx.Err() != nil {
-		return withWaits(err, waits)
+		return WithWaits(err, waits)
 	}
 	return err
 }
 
-// explain adds the member's present waits to the error of a call whose time has run out.
-func (m *Member) explain(err error) error {
+// Explain adds the member's present waits to the error of a call whose time has run out.
+func (m *Member) Explain(err error) error {
 	if !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
-	waits, _ := query(m.ctx, m, func(t turn) ([]Wait, error) { return t.waits(), nil }) // none if the member stops
-	return withWaits(err, waits)
+	waits, _ := query(m.ctx, m, func(t Turn) ([]Wait, error) { return t.waits(), nil }) // none if the member stops
+	return WithWaits(err, waits)
 }
 
-func withWaits(err error, waits []Wait) error {
+// WithWaits adds to an error what the member was waiting for.
+func WithWaits(err error, waits []Wait) error {
 	if len(waits) == 0 {
 		return err
 	}
@@ -138,7 +143,7 @@ func (w Wait) text() string {
 	return fmt.Sprintf("%s (%s)", w.Until, names)
 }
 
-func (t turn) status() Status {
+func (t Turn) status() Status {
 	reachable := t.reachable()
 	newPeer := func(n membership.Node) Peer {
 		reason, isPaused := t.Pauses.Of(n.ID)
@@ -160,21 +165,21 @@ func (t turn) status() Status {
 	return s
 }
 
-func (t turn) waits() []Wait {
+func (t Turn) waits() []Wait {
 	switch t.role() {
 	case RoleDeparted:
 		return nil
 	case RoleOutsider:
-		if t.invited.Has(t.self) {
+		if t.invited.Has(t.Self) {
 			// A restored member needs no admission. Its other waits come from a state that is old or forged.
 			reasons := []string{replica.WaitStopped, replica.WaitSnapshot, replica.WaitVoting}
 			isOther := func(w module.Wait) bool { return !slices.Contains(reasons, w.Reason) }
-			return protocols.Map(slices.DeleteFunc(t.Waits(t.now), isOther), t.nameWait)
+			return protocols.Map(slices.DeleteFunc(t.Waits(t.Now), isOther), t.NameWait)
 		}
 		until := "the members admit this node's card, and a member sends the log"
 		return []Wait{{Wait: module.Wait{Reason: WaitAdmission, Until: until}}}
 	case RoleApplicant, RoleMember, RoleLeaving:
 	}
-	waits := append(t.Waits(t.now), t.inbox.waits(t.now)...)
-	return slices.Concat(protocols.Map(waits, t.nameWait), t.clockWaits(), t.ext.Waits(t), t.disk.waits())
+	waits := append(t.Waits(t.Now), t.inbox.waits(t.Now)...)
+	return slices.Concat(protocols.Map(waits, t.NameWait), t.clockWaits(), t.ext.Waits(t), t.disk.waits())
 }

@@ -30,24 +30,24 @@ type debtWatch struct {
 }
 
 // sample notes the present debts if that is due. The loop calls it, so the first report of the day knows their age.
-func (w *debtWatch) sample(t turn) {
-	if t.now < w.next {
+func (w *debtWatch) sample(t Turn) {
+	if t.Now < w.next {
 		return
 	}
 	since := make(map[Debt]protocols.Time)
 	for _, d := range t.debts(t.waits()) {
 		if since[d] = w.since[d]; since[d] == 0 {
-			since[d] = t.now
+			since[d] = t.Now
 		}
 	}
-	w.since, w.next = since, t.now+sampleEvery
+	w.since, w.next = since, t.Now+sampleEvery
 }
 
 // stuck returns the value of Report.Stuck.
-func (w *debtWatch) stuck(t turn, waits []Wait) map[string][]module.MemberID {
+func (w *debtWatch) stuck(t Turn, waits []Wait) map[string][]module.MemberID {
 	stuck := make(map[string][]module.MemberID)
 	for _, d := range t.debts(waits) {
-		if since, ok := w.since[d]; ok && t.now-since >= stuckAfter {
+		if since, ok := w.since[d]; ok && t.Now-since >= stuckAfter {
 			stuck[d.Reason] = append(stuck[d.Reason], d.Member)
 		}
 	}
@@ -56,13 +56,13 @@ func (w *debtWatch) stuck(t turn, waits []Wait) map[string][]module.MemberID {
 
 // debts returns who owes what in the work that the log has decided. Requests to sign create no debts, because honest
 // members may refuse them, and their proposer could then have those members blamed.
-func (v turn) debts(waits []Wait) (debts []Debt) {
+func (t Turn) debts(waits []Wait) (debts []Debt) {
 	for _, w := range waits {
 		d, members := Debt{Reason: w.Reason}, w.Members
 		switch w.Reason {
 		case keys.WaitGeneration, keys.WaitDealings, keys.WaitAcks, keys.WaitTranscript:
 			if len(members) == 0 {
-				members = v.Replica.MissingVoters(keys.Name)
+				members = t.Replica.MissingVoters(keys.Name)
 			}
 		default:
 			continue
@@ -71,7 +71,7 @@ func (v turn) debts(waits []Wait) (debts []Debt) {
 			debts = append(debts, d)
 		}
 	}
-	return slices.Concat(debts, v.SigningDebts(keys.WaitKeyProof, keys.Name, nil), v.ext.Debts(v, waits))
+	return slices.Concat(debts, t.SigningDebts(keys.WaitKeyProof, keys.Name, nil), t.ext.Debts(t, waits))
 }
 
 // SigningDebts returns the debts in the signing tasks of a module, except those of the excused members.

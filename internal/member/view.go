@@ -14,11 +14,11 @@ import (
 )
 
 // A view answers questions about the nodes of the federation: their names, their roles, and which are reachable. Its
-// own methods only read. Only the loop may use it, so a call gets it as a part of its [turn].
+// own methods only read. Only the loop may use it, so a call gets it as a part of its [Turn].
 type view struct {
 	*core.Core
 	ext     Extension
-	self    module.MemberID
+	Self    module.MemberID
 	ownName string
 	roster  *roster
 	clock   *clock
@@ -28,9 +28,9 @@ type view struct {
 	invited module.Committee // core.Config.Recent
 }
 
-// name returns the name on a node's card, or its peer ID if this member does not have the card.
-func (v view) name(id module.MemberID) string {
-	if id == v.self {
+// Name returns the name on a node's card, or its peer ID if this member does not have the card.
+func (v view) Name(id module.MemberID) string {
+	if id == v.Self {
 		return v.ownName
 	}
 	if card := v.Membership.Card(id); card != nil {
@@ -42,9 +42,10 @@ func (v view) name(id module.MemberID) string {
 	return peer.ID(id).String()
 }
 
-func (v view) names(ids []module.MemberID) []string { return protocols.Map(ids, v.name) }
+func (v view) names(ids []module.MemberID) []string { return protocols.Map(ids, v.Name) }
 
-func (v view) nameWait(w module.Wait) Wait { return Wait{Wait: w, Names: v.names(w.Members)} }
+// NameWait adds the names of its members to a wait.
+func (v view) NameWait(w module.Wait) Wait { return Wait{Wait: w, Names: v.names(w.Members)} }
 
 // newestCommittee returns the newest committee in any verified closing entry. This node's state may not have reached
 // that committee yet.
@@ -58,19 +59,19 @@ func (v view) newestCommittee() module.Committee {
 func (v view) role() Role {
 	committees := v.Replica.Committees()
 	isCurrent := v.Replica.Committee().Number == v.newestCommittee().Number
-	n, isActive := v.activeNode(v.self)
+	n, isActive := v.activeNode(v.Self)
 	switch {
 	case !v.IsTrusted():
 		return RoleOutsider
-	case v.Membership.IsGuest(v.self) && (isCurrent || v.newestCommittee().Has(v.self)):
+	case v.Membership.IsGuest(v.Self) && (isCurrent || v.newestCommittee().Has(v.Self)):
 		return RoleApplicant
 	case v.Replica.IsReleased():
 		return RoleDeparted
-	case isActive && !n.Departing && v.newestCommittee().Has(v.self):
+	case isActive && !n.Departing && v.newestCommittee().Has(v.Self):
 		return RoleMember
-	case v.newestCommittee().Has(v.self) && !isActive:
+	case v.newestCommittee().Has(v.Self) && !isActive:
 		return RoleApplicant // it has yet to apply the entries that made it a member
-	case slices.ContainsFunc(committees, func(c module.Committee) bool { return c.Has(v.self) }):
+	case slices.ContainsFunc(committees, func(c module.Committee) bool { return c.Has(v.Self) }):
 		return RoleLeaving
 	}
 	return RoleOutsider
@@ -84,18 +85,18 @@ func (v view) mayUseKeys() bool { return v.isSeated() && !v.IsCatchingUp() }
 // mustCatchUp reports whether calls about keys must wait for the log. Only a member can ever become current.
 func (v view) mustCatchUp() bool {
 	hasNoState := v.Replica.IsRestored() && !v.IsTrusted()
-	return v.IsCatchingUp() && !hasNoState && v.newestCommittee().Has(v.self)
+	return v.IsCatchingUp() && !hasNoState && v.newestCommittee().Has(v.Self)
 }
 
 // isSeated reports whether this node is in the committee of a founded federation, as far as it knows.
 func (v view) isSeated() bool {
 	_, isFounded := v.Keys.Treasury()
-	return isFounded && v.IsTrusted() && v.Replica.Committee().Has(v.self) && v.newestCommittee().Has(v.self)
+	return isFounded && v.IsTrusted() && v.Replica.Committee().Has(v.Self) && v.newestCommittee().Has(v.Self)
 }
 
 // reachable returns the set of nodes that messages reach, including this node.
 func (v view) reachable() map[module.MemberID]bool {
-	set := map[module.MemberID]bool{v.self: true}
+	set := map[module.MemberID]bool{v.Self: true}
 	for _, s := range v.Peers.Status() {
 		set[s.Peer] = s.Path != peers.Unreachable
 	}
@@ -104,7 +105,7 @@ func (v view) reachable() map[module.MemberID]bool {
 
 // absent returns the members that are unreachable, or do not acknowledge this node's messages.
 func (v view) absent() []module.MemberID {
-	answers := map[module.MemberID]bool{v.self: true}
+	answers := map[module.MemberID]bool{v.Self: true}
 	for _, s := range v.Peers.Status() {
 		answers[s.Peer] = s.Path != peers.Unreachable && !s.Silent
 	}

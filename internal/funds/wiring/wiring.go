@@ -1,4 +1,9 @@
-// Package wiring connects the modules for money to each other and to a core. It is as pure as the core.
+// Package wiring connects the modules for money to each other and to a core. It is as pure as the core, so the
+// simulator runs the same wiring as a member.
+//
+// [New] returns a [Bitcoin] for core.Config.Extension. When the core starts, it creates chain, wallet, approval and
+// treasury, and then bonds and hub if the charter lists them. Each builds only on earlier ones. The extension also
+// tells the core what a paused member still signs, and what the recovery file needs to find the money.
 package wiring
 
 import (
@@ -26,7 +31,7 @@ import (
 	"github.com/frostfed/frostfed/recovery"
 )
 
-// Errors that [New] returns if the configuration lacks something that the charter's modules need.
+// Errors that [core.New] returns if the configuration lacks something that the charter's modules need.
 var (
 	ErrNoNode      = errors.New("the federation holds bitcoin, so each member needs a Bitcoin node")
 	ErrNoPublisher = errors.New("the federation runs a pool, so each member needs a folder for the public files")

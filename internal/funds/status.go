@@ -1,0 +1,85 @@
+package funds
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+func (h hooks) Preview(moduleName string) *member.Preview {
+	if moduleName != bonds.Name {
+		return nil
+	}
+	return &member.Preview{Unpaid: h.b.Wallet.Balance(treasury.Name) + h.b.Wallet.Balance(hub.Name)}
+}
+
+func (h hooks) Facts() member.Facts {
+	f := member.Facts{Network: h.b.Chain.Network(), HasBonds: h.hasBonds()}
+	if f.Height, f.Block = h.b.Chain.Tip(); f.HasBonds {
+		f.FinePoints = h.b.Bonds.Params().Fines.Silence
+	}
+	return f
+}
+
+func (h hooks) Waits(t member.Turn) []member.Wait {
+	return protocols.Map(h.fetcher.Waits(t.Local(wallet.Name)), t.NameWait)
+}
+
+func (h hooks) Debts(t member.Turn, waits []member.Wait) (debts []member.Debt) {
+	var excused []module.MemberID
+	for _, w := range waits {
+		d, members := member.Debt{Reason: w.Reason}, w.Members
+		switch w.Reason {
+		case wallet.WaitSignature:
+			// These members are paused, which has its own diagnosis. If too few remain to sign, no other is at fault.
+			if c := t.Replica.Committee(); len(c.Members)-len(members) < c.Threshold() {
+				members = c.Members
+			}
+			excused = append(excused, members...)
+			continue
+		case chain.WaitBehind, chain.WaitImport:
+			members = t.Replica.MissingVoters(chain.Name)
+			d.Height, _ = h.b.Chain.Tip()
+		case chain.WaitNodeBehind, chain.WaitFork:
+			members = []module.MemberID{t.Self}
+		case chain.WaitFees:
+		default:
+			continue
+		}
+		for _, d.Member = range members {
+			debts = append(debts, d)
+		}
+	}
+	return slices.Concat(debts,
+		t.SigningDebts(wallet.WaitSignature, wallet.Name, excused), t.SigningDebts(hub.WaitWills, hub.Name, nil))
+}
+
+func (h hooks) Usage(t member.Turn) (usage []member.Usage) {
+	add := func(bound string, used, limit int) {
+		usage = append(usage, member.Usage{Bound: bound, Used: int64(used), Limit: int64(limit)})
+	}
+	if !t.IsTrusted() {
+		return usage
+	}
+
+	b, unconfirmed, most := h.b, make(map[string]int), 0
+	for _, p := range b.Wallet.Unconfirmed("") {
+		unconfirmed[p.Owner]++
+		most = max(most, unconfirmed[p.Owner])
+	}
+	inBlock, unpaid := b.Treasury.QuotaUsed(t.Self)
+	add("unconfirmed_payments", most, wallet.MaxUnconfirmed)
+	add("unpaid_addresses", int(unpaid), int(b.Treasury.Quota().Unpaid))
+	add("addresses_per_block", int(inBlock), int(b.Treasury.Quota().PerBlock(t.Replica.Committee())))
+	if daily := b.Approval.Limits().Daily; daily > 0 {
+		usage = append(usage, member.Usage{Bound: "daily_sat", Used: int64(b.Approval.Used()), Limit: int64(daily)})
+	}
+	return usage
+}
