@@ -19,7 +19,7 @@ var ErrNoChain = hint.New(wiring.ErrNoNode.Error(), "set Config.Chain")
 
 // connect completes the loop's configuration for a federation that holds bitcoin, and does nothing for any other
 // federation. The calls to the Bitcoin node end with ctx.
-func (c Config) connect(ctx context.Context, charter *membership.Charter, m *Funds) error {
+func (c Config) connect(ctx context.Context, charter *membership.Charter, f *Funds) error {
 	terms, err := TermsOf(charter.Modules)
 	if terms == nil {
 		return err
@@ -42,24 +42,24 @@ func (c Config) connect(ctx context.Context, charter *membership.Charter, m *Fun
 	node := chainnode.New(ctx, c.Chain, network)
 	newTips, unsubscribe := node.Subscribe()
 	context.AfterFunc(ctx, unsubscribe)
-	m.newTips = newTips
-	m.wiring = &wiring.BitcoinConfig{
+	f.newTips = newTips
+	f.wiring = &wiring.BitcoinConfig{
 		Node:         &loggedNode{Node: node, lifetime: ctx, log: c.Log},
 		FeeMax:       c.Settings.FeeMax,
 		Poll:         milliseconds(c.Settings.ChainPoll),
 		Limits:       limits,
 		HasValidator: c.SpendValidator != nil,
 		Modules: func(below *wiring.Bitcoin) []module.Instance {
-			create := func(m WalletModule) module.Instance { return m.New(charter, node, below) }
+			create := func(f WalletModule) module.Instance { return f.New(charter, node, below) }
 			return protocols.Map(c.WalletModules, create)
 		},
 	}
 	if terms.Pool != nil {
-		if m.wiring.Pool, err = c.Settings.Pool.config(ctx, c.Dir, c.Log); err != nil {
+		if f.wiring.Pool, err = c.Settings.Pool.config(ctx, c.Dir, c.Log); err != nil {
 			return err
 		}
 	}
-	m.ledgerFile, err = c.Dir.OpenLedger()
+	f.ledgerFile, err = c.Dir.OpenLedger()
 	return err
 }
 

@@ -22,19 +22,19 @@ import (
 var ErrNoBonds = bonds.ErrNoBonds
 
 // Bonds has the operations on the members' bonds.
-type Bonds struct{ m *Funds }
+type Bonds struct{ f *Funds }
 
 // Bonds returns the bonds. In a federation without bonds, their methods return ErrNoBonds.
-func (m *Funds) Bonds() Bonds { return Bonds{m} }
+func (f *Funds) Bonds() Bonds { return Bonds{f} }
 
-func (m *Funds) hasBonds() bool { return m.b != nil && m.b.Bonds != nil }
+func (f *Funds) hasBonds() bool { return f.b != nil && f.b.Bonds != nil }
 
 // queryBonds is queryMoney for a function that needs the module bonds.
-func queryBonds[T any](ctx context.Context, m *Funds, f func(t turn, m *bonds.Module) (T, error)) (T, error) {
-	if !m.hasBonds() {
+func queryBonds[T any](ctx context.Context, f *Funds, call func(turn, *bonds.Module) (T, error)) (T, error) {
+	if !f.hasBonds() {
 		return *new(T), ErrNoBonds
 	}
-	return queryMoney(ctx, m, func(t turn) (T, error) { return f(t, t.Bitcoin.Bonds) })
+	return queryMoney(ctx, f, func(t turn) (T, error) { return call(t, t.Bitcoin.Bonds) })
 }
 
 // ErrNoDepositDue means that a node must not pay a deposit.
@@ -43,12 +43,12 @@ var ErrNoDepositDue = errors.New("this node owes no deposit")
 // DepositAddress returns where this node pays its deposit, and the smallest amount. It waits until the members watch
 // that address, which is after the founding or the node's admission. The error can wrap [ErrNoDepositDue].
 func (bs Bonds) DepositAddress(ctx context.Context) (string, bitcoin.Sat, error) {
-	if !bs.m.hasBonds() {
+	if !bs.f.hasBonds() {
 		return "", 0, ErrNoBonds
 	}
 	var address string
 	var amount bitcoin.Sat
-	err := bs.m.await(ctx, func(t turn) (bool, error) {
+	err := bs.f.await(ctx, func(t turn) (bool, error) {
 		if !t.IsTrusted() {
 			return false, nil
 		}
@@ -63,30 +63,30 @@ func (bs Bonds) DepositAddress(ctx context.Context) (string, bitcoin.Sat, error)
 		}
 		return address != "", nil
 	})
-	return address, amount, bs.m.loop.Explain(err)
+	return address, amount, bs.f.loop.Explain(err)
 }
 
 // Close approves the closing of the federation, and waits for the decision. reserveTo receives the fee reserve.
 func (bs Bonds) Close(ctx context.Context, reserveTo string) error {
-	proposal, err := queryBonds(ctx, bs.m, func(_ turn, m *bonds.Module) ([]byte, error) {
+	proposal, err := queryBonds(ctx, bs.f, func(_ turn, m *bonds.Module) ([]byte, error) {
 		return bonds.CloseProposal(m.Federation().Network, reserveTo)
 	})
 	if err != nil {
 		return err
 	}
-	return bs.m.loop.Decide(ctx, bonds.Name, proposal)
+	return bs.f.loop.Decide(ctx, bonds.Name, proposal)
 }
 
 // ErrBitcoinNode means that this member's Bitcoin node has not returned the data that a call needs.
 var ErrBitcoinNode = errors.New("the Bitcoin node has failed")
 
 // callNode runs a function that calls this member's Bitcoin node, outside the loop. It stops waiting when ctx ends.
-func callNode[T any](ctx context.Context, m *Funds, f func(chain.Node) (T, error)) (T, error) {
+func callNode[T any](ctx context.Context, f *Funds, call func(chain.Node) (T, error)) (T, error) {
 	var result T
 	done := make(chan error, 1)
 	go func() {
-		done <- logging.Catch(m.log, "the Bitcoin backend", func() (err error) {
-			result, err = f(m.wiring.Node)
+		done <- logging.Catch(f.log, "the Bitcoin backend", func() (err error) {
+			result, err = call(f.wiring.Node)
 			return err
 		})
 	}()
@@ -117,7 +117,7 @@ type BondStatus struct {
 
 // Status returns the present state of the bonds.
 func (bs Bonds) Status(ctx context.Context) (BondStatus, error) {
-	return queryBonds(ctx, bs.m, func(_ turn, m *bonds.Module) (BondStatus, error) {
+	return queryBonds(ctx, bs.f, func(_ turn, m *bonds.Module) (BondStatus, error) {
 		s := BondStatus{Params: m.Params(), Reserve: m.Reserve(), Nodes: m.Bonds(), Transitions: len(m.History())}
 		s.Returns = m.Returns()
 		s.ReserveTo, s.IsClosed = m.Closing()
@@ -127,7 +127,7 @@ func (bs Bonds) Status(ctx context.Context) (BondStatus, error) {
 
 // Transitions returns the transitions that are bond.Confirmations deep, from a number on. The first has the number 0.
 func (bs Bonds) Transitions(ctx context.Context, from uint32, limit int) (member.Page[bonds.Transition], error) {
-	return queryBonds(ctx, bs.m, func(_ turn, m *bonds.Module) (member.Page[bonds.Transition], error) {
+	return queryBonds(ctx, bs.f, func(_ turn, m *bonds.Module) (member.Page[bonds.Transition], error) {
 		history := m.History()
 		later := slices.Values(history[min(uint64(from), uint64(len(history))):])
 		return member.PageOf(later, limit, func(t bonds.Transition) bonds.Transition { return t }), nil
@@ -147,7 +147,7 @@ func (bs Bonds) ProvenTransition(ctx context.Context, number uint32) (bonds.Tran
 	if len(page.Items) == 0 {
 		return bonds.Transition{}, nil, fmt.Errorf("%w: %d", ErrUnknownTransition, number)
 	}
-	proof, err := callNode(ctx, bs.m, func(node chain.Node) (*bond.Proof, error) {
+	proof, err := callNode(ctx, bs.f, func(node chain.Node) (*bond.Proof, error) {
 		proof, err := page.Items[0].Prove(node)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrBitcoinNode, err)
@@ -159,23 +159,23 @@ func (bs Bonds) ProvenTransition(ctx context.Context, number uint32) (bonds.Tran
 
 // Claims returns the outputs that the owner of a bond key can spend alone, now or later; see [bonds.Module.Claims].
 func (bs Bonds) Claims(ctx context.Context, bondKey [32]byte) ([]bond.UTXO, error) {
-	return queryBonds(ctx, bs.m, func(_ turn, m *bonds.Module) ([]bond.UTXO, error) { return m.Claims(bondKey), nil })
+	return queryBonds(ctx, bs.f, func(_ turn, m *bonds.Module) ([]bond.UTXO, error) { return m.Claims(bondKey), nil })
 }
 
 // saveClaims stores this member's claims if the events of a batch may have changed them. It runs before the batch's
 // messages leave, so this member signs no transition that its file lacks.
-func (m *Funds) saveClaims(events []module.Event) error {
-	if !m.hasBonds() {
+func (f *Funds) saveClaims(events []module.Event) error {
+	if !f.hasBonds() {
 		return nil
 	}
-	m.claimsAreStale = m.claimsAreStale || slices.ContainsFunc(events, changesClaims)
-	if !m.claimsAreStale || !m.loop.Core().IsTrusted() {
+	f.claimsAreStale = f.claimsAreStale || slices.ContainsFunc(events, changesClaims)
+	if !f.claimsAreStale || !f.loop.Core().IsTrusted() {
 		return nil
 	}
-	m.claimsAreStale = false
-	height, _ := m.b.Chain.Tip()
-	bondKey := m.loop.BondKey()
-	return m.dir.SaveClaims(height, m.b.Bonds.Claims([32]byte(bondKey[1:])))
+	f.claimsAreStale = false
+	height, _ := f.b.Chain.Tip()
+	bondKey := f.loop.BondKey()
+	return f.dir.SaveClaims(height, f.b.Bonds.Claims([32]byte(bondKey[1:])))
 }
 
 func changesClaims(event module.Event) bool {

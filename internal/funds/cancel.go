@@ -14,7 +14,7 @@ func (ps Payouts) Cancel(ctx context.Context, id string) (wallet.Cancellation, e
 	if err != nil {
 		return wallet.NotCancelled, err
 	}
-	if err := ps.m.decideCancel(ctx, treasury.Name, proposal); err != nil {
+	if err := ps.f.decideCancel(ctx, treasury.Name, proposal); err != nil {
 		return wallet.NotCancelled, err
 	}
 	p, err := ps.Payout(ctx, id)
@@ -26,7 +26,7 @@ func (ps Payouts) Cancel(ctx context.Context, id string) (wallet.Cancellation, e
 
 // Cancel is like [Payouts.Cancel] for the payment of a sweep or a payday (W16).
 func (w Wallet) Cancel(ctx context.Context, id wallet.PaymentID) (wallet.Cancellation, error) {
-	if err := w.m.decideCancel(ctx, wallet.Name, wallet.CancelProposal(id)); err != nil {
+	if err := w.f.decideCancel(ctx, wallet.Name, wallet.CancelProposal(id)); err != nil {
 		return wallet.NotCancelled, err
 	}
 	p, err := w.Payment(ctx, id)
@@ -37,9 +37,9 @@ func (w Wallet) Cancel(ctx context.Context, id wallet.PaymentID) (wallet.Cancell
 }
 
 // decideCancel does not wait for this member's Bitcoin node, because a cancellation races the next block.
-func (m *Funds) decideCancel(ctx context.Context, moduleName string, proposal []byte) error {
-	if err := m.await(ctx, func(t turn) (bool, error) { return true, t.checkMoney() }); err != nil {
+func (f *Funds) decideCancel(ctx context.Context, moduleName string, proposal []byte) error {
+	if err := f.await(ctx, func(t turn) (bool, error) { return true, t.checkMoney() }); err != nil {
 		return err
 	}
-	return m.loop.Decide(ctx, moduleName, proposal)
+	return f.loop.Decide(ctx, moduleName, proposal)
 }

@@ -46,28 +46,28 @@ type Funds struct {
 // Open starts a member with its funds.
 func Open(ctx context.Context, cfg Config) (*member.Member, *Funds, error) {
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
-	m := &Funds{cfg: cfg, journal: ledger.NewJournal(nil), labels: newAddressIndex(), claimsAreStale: true}
-	m.dir, m.log = cfg.Dir, cfg.Log
+	f := &Funds{cfg: cfg, journal: ledger.NewJournal(nil), labels: newAddressIndex(), claimsAreStale: true}
+	f.dir, f.log = cfg.Dir, cfg.Log
 	base, err := cfg.base()
 	if err != nil {
 		return nil, nil, err
 	}
 	base.Extend = func(lifetime context.Context, charter *membership.Charter) (member.Extension, error) {
-		if err := cfg.connect(lifetime, charter, m); err != nil || m.wiring == nil {
+		if err := cfg.connect(lifetime, charter, f); err != nil || f.wiring == nil {
 			return nil, err
 		}
-		return hooks{m}, nil
+		return hooks{f}, nil
 	}
 	inner, err := member.Open(ctx, base)
 	switch {
 	case err != nil:
 		return nil, nil, err
-	case m.b == nil:
-		m.loop = inner
+	case f.b == nil:
+		f.loop = inner
 	default:
-		go m.followTips()
+		go f.followTips()
 	}
-	return inner, m, nil
+	return inner, f, nil
 }
 
 // A turn is one run of a call on the loop, with the modules for money.
@@ -77,24 +77,24 @@ type turn struct {
 }
 
 // await is [member.Member.Await] for a step that uses the modules for money.
-func (m *Funds) await(ctx context.Context, step func(turn) (bool, error)) error {
-	return m.loop.Await(ctx, func(t member.Turn) (bool, error) { return step(turn{t, m.b}) })
+func (f *Funds) await(ctx context.Context, step func(turn) (bool, error)) error {
+	return f.loop.Await(ctx, func(t member.Turn) (bool, error) { return step(turn{t, f.b}) })
 }
 
 // hooks implements [member.Extension], which documents the methods. It is a type of its own so that callers of
 // Funds cannot reach what only the loop may call.
 type hooks struct{ *Funds }
 
-func (m hooks) Attach(inner *member.Member) core.Extension {
-	m.loop, m.journal = inner, ledger.NewJournal(m.ledgerFile)
-	m.fetcher = ledger.NewFetcher(m.journal, m.mayReadLedger)
-	m.wiring.Ledger = m.fetcher
-	m.b = wiring.New(m.wiring)
-	return m.b
+func (h hooks) Attach(inner *member.Member) core.Extension {
+	h.loop, h.journal = inner, ledger.NewJournal(h.ledgerFile)
+	h.fetcher = ledger.NewFetcher(h.journal, h.mayReadLedger)
+	h.wiring.Ledger = h.fetcher
+	h.b = wiring.New(h.wiring)
+	return h.b
 }
 
-func (m hooks) Close() error { return m.ledgerFile.Close() }
+func (h hooks) Close() error { return h.ledgerFile.Close() }
 
-func (m hooks) Save(events []module.Event) error {
-	return errors.Join(m.saveLedger(events), m.saveClaims(events))
+func (h hooks) Save(events []module.Event) error {
+	return errors.Join(h.saveLedger(events), h.saveClaims(events))
 }

@@ -16,10 +16,10 @@ import (
 )
 
 // A Ledger reads the federation's record of all movements of money.
-type Ledger struct{ m *Funds }
+type Ledger struct{ f *Funds }
 
 // Ledger returns the ledger. In a federation without bitcoin, its methods return ErrNoBitcoin.
-func (m *Funds) Ledger() Ledger { return Ledger{m} }
+func (f *Funds) Ledger() Ledger { return Ledger{f} }
 
 // A LedgerQuery selects a page of the ledger.
 type LedgerQuery struct {
@@ -45,9 +45,9 @@ type LedgerRow struct {
 // when the query's patience is over.
 func (l Ledger) Rows(ctx context.Context, q LedgerQuery) (member.Page[LedgerRow], error) {
 	var err error
-	q.Scripts, err = queryMoney(ctx, l.m, func(t turn) ([][]byte, error) {
-		l.m.labels.update(t)
-		return l.m.labels.scripts(t.Bitcoin.Chain.Network(), q.Address, q.Label), nil
+	q.Scripts, err = queryMoney(ctx, l.f, func(t turn) ([][]byte, error) {
+		l.f.labels.update(t)
+		return l.f.labels.scripts(t.Bitcoin.Chain.Network(), q.Address, q.Label), nil
 	})
 	if err != nil || len(q.Scripts) == 0 && (q.Address != "" || q.Label != "") {
 		return member.Page[LedgerRow]{}, err
@@ -56,8 +56,8 @@ func (l Ledger) Rows(ctx context.Context, q LedgerQuery) (member.Page[LedgerRow]
 	if err != nil {
 		return member.Page[LedgerRow]{}, err
 	}
-	return queryMoney(ctx, l.m, func(t turn) (member.Page[LedgerRow], error) {
-		l.m.labels.update(t)
+	return queryMoney(ctx, l.f, func(t turn) (member.Page[LedgerRow], error) {
+		l.f.labels.update(t)
 		return member.Page[LedgerRow]{More: more, Items: protocols.Map(rows, func(row ledger.Row) LedgerRow {
 			for i, id := range row.Approvers {
 				if row.Names[i] == "" {
@@ -65,7 +65,7 @@ func (l Ledger) Rows(ctx context.Context, q LedgerQuery) (member.Page[LedgerRow]
 				}
 			}
 			address, _ := bitcoin.EncodeAddress(t.Bitcoin.Chain.Network(), row.Script) // a spend has no script
-			return LedgerRow{Row: row, Address: address, Label: l.m.labels.labels[address]}
+			return LedgerRow{Row: row, Address: address, Label: l.f.labels.labels[address]}
 		})}, nil
 	})
 }
@@ -79,12 +79,12 @@ func (l Ledger) read(ctx context.Context, q LedgerQuery) (rows []ledger.Row, mor
 		defer cancel()
 	}
 	for {
-		before, _ := l.m.journal.Span()
-		if rows, more, err = l.m.journal.Rows(ctx, q.Query); !errors.Is(err, ledger.ErrIncomplete) {
+		before, _ := l.f.journal.Span()
+		if rows, more, err = l.f.journal.Rows(ctx, q.Query); !errors.Is(err, ledger.ErrIncomplete) {
 			return rows, more, err
 		}
-		err = l.m.await(patient, func(turn) (bool, error) {
-			after, _ := l.m.journal.Span()
+		err = l.f.await(patient, func(turn) (bool, error) {
+			after, _ := l.f.journal.Span()
 			return after == 0 || after != before, nil
 		})
 		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
@@ -98,28 +98,28 @@ func (l Ledger) read(ctx context.Context, q LedgerQuery) (rows []ledger.Row, mor
 
 // Await blocks until the ledger has more than n rows.
 func (l Ledger) Await(ctx context.Context, n uint64) error {
-	return l.m.await(ctx, func(t turn) (bool, error) {
-		_, last := l.m.journal.Span()
+	return l.f.await(ctx, func(t turn) (bool, error) {
+		_, last := l.f.journal.Span()
 		return last > n, t.checkMoney()
 	})
 }
 
 // saveLedger writes the rows of a batch. It must precede the batch's records: a checkpoint among them ends the replay
 // of these rows, so a power failure at all members would lose them for ever.
-func (m *Funds) saveLedger(events []module.Event) error {
-	if !m.loop.Core().IsTrusted() {
+func (f *Funds) saveLedger(events []module.Event) error {
+	if !f.loop.Core().IsTrusted() {
 		return nil
 	}
-	hasSkipped, err := m.journal.Append(m.b.Wallet.Head(), events)
+	hasSkipped, err := f.journal.Append(f.b.Wallet.Head(), events)
 	if hasSkipped {
-		m.loop.Core().Wake()
+		f.loop.Core().Wake()
 	}
 	return err
 }
 
 // mayReadLedger reports whether a peer is a member or an applicant.
-func (m *Funds) mayReadLedger(id module.MemberID) bool {
-	return m.loop.Core().Replica.Committee().Has(id) || m.loop.Core().Membership.IsGuest(id)
+func (f *Funds) mayReadLedger(id module.MemberID) bool {
+	return f.loop.Core().Replica.Committee().Has(id) || f.loop.Core().Membership.IsGuest(id)
 }
 
 // An addressIndex holds the labels of the reserved addresses.

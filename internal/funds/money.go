@@ -24,11 +24,11 @@ func (t turn) checkMoney() error {
 }
 
 // queryMoney has the loop run a function that needs t.Bitcoin once, and returns its result.
-func queryMoney[T any](ctx context.Context, m *Funds, f func(t turn) (T, error)) (T, error) {
+func queryMoney[T any](ctx context.Context, f *Funds, call func(t turn) (T, error)) (T, error) {
 	var result T
-	err := m.await(ctx, func(t turn) (_ bool, err error) {
+	err := f.await(ctx, func(t turn) (_ bool, err error) {
 		if err = t.checkMoney(); err == nil {
-			result, err = f(t)
+			result, err = call(t)
 		}
 		return true, err
 	})
@@ -39,11 +39,11 @@ func queryMoney[T any](ctx context.Context, m *Funds, f func(t turn) (T, error))
 }
 
 // readyForMoney waits until this member can send commands, but fails at once in a federation without bitcoin.
-func (m *Funds) readyForMoney(ctx context.Context) error {
-	if m.b == nil { // the field never changes, so any goroutine may read it
+func (f *Funds) readyForMoney(ctx context.Context) error {
+	if f.b == nil { // the field never changes, so any goroutine may read it
 		return ErrNoBitcoin
 	}
-	return m.loop.AwaitSeat(ctx)
+	return f.loop.AwaitSeat(ctx)
 }
 
 // callReactor gives an input to the reactor of a module, and has all reactors asked again.
@@ -57,14 +57,14 @@ func (t turn) callReactor(moduleName string, input func() error) error {
 }
 
 // followTips tells the chain module's reactor whenever this member's Bitcoin node has a new tip.
-func (m *Funds) followTips() {
+func (f *Funds) followTips() {
 	for {
 		select {
-		case <-m.newTips:
-		case <-m.loop.Done():
+		case <-f.newTips:
+		case <-f.loop.Done():
 			return
 		}
-		_ = m.await(context.Background(), func(t turn) (bool, error) { // fails only if the member has stopped
+		_ = f.await(context.Background(), func(t turn) (bool, error) { // fails only if the member has stopped
 			effects, err := t.Call(t.Now, chain.Name, func(module.Local) (module.Effects, error) {
 				t.Bitcoin.ChainReactor.Wake()
 				return module.Effects{}, nil

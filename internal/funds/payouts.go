@@ -17,10 +17,10 @@ import (
 )
 
 // Payouts has the operations on the treasury's payouts.
-type Payouts struct{ m *Funds }
+type Payouts struct{ f *Funds }
 
 // Payouts returns the payouts. In a federation without bitcoin, their methods return ErrNoBitcoin.
-func (m *Funds) Payouts() Payouts { return Payouts{m} }
+func (f *Funds) Payouts() Payouts { return Payouts{f} }
 
 // ErrUnknownPayout means that the members have accepted no payout with the given ID.
 var ErrUnknownPayout = treasury.ErrUnknown
@@ -48,10 +48,10 @@ func (ps Payouts) Pay(ctx context.Context, list bitcoin.PayoutList, forValidator
 	if err != nil {
 		return Payout{}, err
 	}
-	if err := ps.m.readyForMoney(ctx); err != nil {
+	if err := ps.f.readyForMoney(ctx); err != nil {
 		return Payout{}, err
 	}
-	if err := ps.m.loop.Decide(ctx, treasury.Name, proposal); err != nil {
+	if err := ps.f.loop.Decide(ctx, treasury.Name, proposal); err != nil {
 		return Payout{}, err
 	}
 	payout, err := ps.Payout(context.WithoutCancel(ctx), list.PayoutID) // it is accepted, even if ctx has ended since
@@ -63,7 +63,7 @@ func (ps Payouts) Pay(ctx context.Context, list bitcoin.PayoutList, forValidator
 
 // Payout returns the status of the payout with the given ID, or ErrUnknownPayout.
 func (ps Payouts) Payout(ctx context.Context, id string) (Payout, error) {
-	return queryMoney(ctx, ps.m, func(t turn) (Payout, error) {
+	return queryMoney(ctx, ps.f, func(t turn) (Payout, error) {
 		p, ok := t.Bitcoin.Treasury.Payout(id)
 		if !ok {
 			return Payout{}, fmt.Errorf("%w: %q", ErrUnknownPayout, id)
@@ -76,7 +76,7 @@ func (ps Payouts) Payout(ctx context.Context, id string) (Payout, error) {
 // as the members have accepted the payout.
 func (ps Payouts) NextPayout(ctx context.Context, id string, last Payout) (Payout, error) {
 	var next Payout
-	err := ps.m.await(ctx, func(t turn) (bool, error) {
+	err := ps.f.await(ctx, func(t turn) (bool, error) {
 		if err := t.checkMoney(); err != nil {
 			return false, err
 		}
@@ -90,14 +90,14 @@ func (ps Payouts) NextPayout(ctx context.Context, id string, last Payout) (Payou
 	if errors.Is(err, context.DeadlineExceeded) && len(last.Waits) > 0 {
 		return last, member.WithWaits(err, last.Waits)
 	} else if err != nil {
-		return last, ps.m.loop.Explain(err)
+		return last, ps.f.loop.Explain(err)
 	}
 	return next, nil
 }
 
 // List returns a page of payouts.
 func (ps Payouts) List(ctx context.Context, q treasury.Query, limit int) (member.Page[Payout], error) {
-	return queryMoney(ctx, ps.m, func(t turn) (member.Page[Payout], error) {
+	return queryMoney(ctx, ps.f, func(t turn) (member.Page[Payout], error) {
 		return member.PageOf(t.Bitcoin.Treasury.Select(q), limit, t.payout), nil
 	})
 }
@@ -129,22 +129,22 @@ func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, erro
 	if err != nil {
 		return Forecast{}, err
 	}
-	return queryMoney(ctx, ps.m, func(t turn) (f Forecast, _ error) {
+	return queryMoney(ctx, ps.f, func(t turn) (out Forecast, _ error) {
 		b, local := t.Bitcoin, t.Local(treasury.Name)
-		f.Spend, _ = b.Treasury.Spend(proposal) // it fails only if the module refuses the proposal
+		out.Spend, _ = b.Treasury.Spend(proposal) // it fails only if the module refuses the proposal
 		if p, ok := b.Treasury.Payout(decoded.PayoutID); ok {
-			f.Earlier = new(t.payout(p))
+			out.Earlier = new(t.payout(p))
 		}
 		err := b.Treasury.Check(local, module.Motion{Kind: module.Proposal, Body: proposal, Author: t.Self})
-		if f.IsDuplicate = errors.Is(err, treasury.ErrDuplicate); f.IsDuplicate {
-			return f, nil
+		if out.IsDuplicate = errors.Is(err, treasury.ErrDuplicate); out.IsDuplicate {
+			return out, nil
 		}
-		if f.Refusal = cmp.Or(err, b.Approval.Check(f.Spend)); !t.Replica.Committee().Has(t.Self) {
-			f.Refusal = member.ErrNotMember
+		if out.Refusal = cmp.Or(err, b.Approval.Check(out.Spend)); !t.Replica.Committee().Has(t.Self) {
+			out.Refusal = member.ErrNotMember
 		}
-		f.Hold = b.Approval.Hold(local, f.Spend)
-		f.Spend.Fee, f.Missing = b.Treasury.Estimate(decoded.List)
-		return f, nil
+		out.Hold = b.Approval.Hold(local, out.Spend)
+		out.Spend.Fee, out.Missing = b.Treasury.Estimate(decoded.List)
+		return out, nil
 	})
 }
 

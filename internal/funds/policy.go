@@ -8,10 +8,10 @@ import (
 )
 
 // A Policy has the operations that decide which spends this member votes for and signs.
-type Policy struct{ m *Funds }
+type Policy struct{ f *Funds }
 
 // Policy returns the policy. In a federation without bitcoin, its methods return ErrNoBitcoin.
-func (m *Funds) Policy() Policy { return Policy{m} }
+func (f *Funds) Policy() Policy { return Policy{f} }
 
 // LimitUsage holds this member's limits, and what counts against its daily limit at present.
 type LimitUsage struct {
@@ -21,7 +21,7 @@ type LimitUsage struct {
 
 // Limits returns the limits in force.
 func (pol Policy) Limits(ctx context.Context) (LimitUsage, error) {
-	return queryMoney(ctx, pol.m, func(t turn) (LimitUsage, error) {
+	return queryMoney(ctx, pol.f, func(t turn) (LimitUsage, error) {
 		return LimitUsage{Limits: t.Bitcoin.Approval.Limits(), Used: t.Bitcoin.Approval.Used()}, nil
 	})
 }
@@ -29,7 +29,7 @@ func (pol Policy) Limits(ctx context.Context) (LimitUsage, error) {
 // SetLimits replaces this member's limits until it stops. They apply to the spends on which it has not voted yet.
 func (pol Policy) SetLimits(ctx context.Context, limits Limits) error {
 	var isSet bool
-	_, err := queryMoney(ctx, pol.m, func(t turn) (bool, error) {
+	_, err := queryMoney(ctx, pol.f, func(t turn) (bool, error) {
 		parsed, err := limits.parse(t.Bitcoin.Chain.Network())
 		if err != nil {
 			return false, err

@@ -28,34 +28,34 @@ var (
 )
 
 // A Pool has the operations on the mining pool.
-type Pool struct{ m *Funds }
+type Pool struct{ f *Funds }
 
 // Pool returns the pool. In a federation without a pool, its methods return ErrNoPool.
-func (m *Funds) Pool() Pool { return Pool{m} }
+func (f *Funds) Pool() Pool { return Pool{f} }
 
-func (m *Funds) hasPool() bool { return m.b != nil && m.b.Hub != nil }
+func (f *Funds) hasPool() bool { return f.b != nil && f.b.Hub != nil }
 
 // queryPool is queryMoney for a function that needs the module hub.
-func queryPool[T any](ctx context.Context, m *Funds, f func(t turn, m *hub.Module) (T, error)) (T, error) {
-	if !m.hasPool() {
+func queryPool[T any](ctx context.Context, f *Funds, call func(turn, *hub.Module) (T, error)) (T, error) {
+	if !f.hasPool() {
 		return *new(T), ErrNoPool
 	}
-	return queryMoney(ctx, m, func(t turn) (T, error) { return f(t, t.Bitcoin.Hub) })
+	return queryMoney(ctx, f, func(t turn) (T, error) { return call(t, t.Bitcoin.Hub) })
 }
 
 // Address returns the address that the pool's blocks should pay. It waits until the founders have endorsed the
 // first address, and until a newcomer has verified the federation's history.
 func (pl Pool) Address(ctx context.Context) (string, error) {
-	if !pl.m.hasPool() {
+	if !pl.f.hasPool() {
 		return "", ErrNoPool
 	}
 	var address string
-	err := pl.m.await(ctx, func(t turn) (ok bool, _ error) {
+	err := pl.f.await(ctx, func(t turn) (ok bool, _ error) {
 		address, ok = t.Bitcoin.Hub.Address()
 		return ok && t.IsTrusted(), nil
 	})
 	if err != nil {
-		return "", pl.m.loop.Explain(err)
+		return "", pl.f.loop.Explain(err)
 	}
 	return address, nil
 }
@@ -79,7 +79,7 @@ type PoolStatus struct {
 
 // Status returns the present state of the pool.
 func (pl Pool) Status(ctx context.Context) (PoolStatus, error) {
-	return queryPool(ctx, pl.m, func(t turn, m *hub.Module) (PoolStatus, error) {
+	return queryPool(ctx, pl.f, func(t turn, m *hub.Module) (PoolStatus, error) {
 		p := PoolStatus{Params: m.Params(), NextPayday: m.NextPayday(), IsClosing: m.IsClosing()}
 		p.Address, _ = m.Address()
 		p.Statement, _ = t.Bitcoin.HubReactor.Statement()
@@ -100,7 +100,7 @@ type Reward struct {
 
 // Rewards returns the rewards whose tables can still change, ordered by outpoint.
 func (pl Pool) Rewards(ctx context.Context) ([]Reward, error) {
-	return queryPool(ctx, pl.m, func(t turn, m *hub.Module) ([]Reward, error) {
+	return queryPool(ctx, pl.f, func(t turn, m *hub.Module) ([]Reward, error) {
 		return protocols.Map(m.Rewards(), func(r hub.Reward) Reward {
 			return Reward{Reward: r, Problem: t.Bitcoin.HubReactor.Problem(r.OutPoint)}
 		}), nil
@@ -109,13 +109,13 @@ func (pl Pool) Rewards(ctx context.Context) ([]Reward, error) {
 
 // UTXOs returns all UTXOs of the pool, ordered by outpoint.
 func (pl Pool) UTXOs(ctx context.Context) ([]hub.UTXO, error) {
-	return queryPool(ctx, pl.m, func(_ turn, m *hub.Module) ([]hub.UTXO, error) { return m.UTXOs(), nil })
+	return queryPool(ctx, pl.f, func(_ turn, m *hub.Module) ([]hub.UTXO, error) { return m.UTXOs(), nil })
 }
 
 // TableOf returns who owns the first UTXO of the pool that matches, or ErrUnknownUTXO. The table is empty if the UTXO
 // is undecided.
 func (pl Pool) TableOf(ctx context.Context, matches func(hub.UTXO) bool) (pool.Table, error) {
-	return queryPool(ctx, pl.m, func(_ turn, m *hub.Module) (pool.Table, error) {
+	return queryPool(ctx, pl.f, func(_ turn, m *hub.Module) (pool.Table, error) {
 		utxos := m.UTXOs()
 		if i := slices.IndexFunc(utxos, matches); i >= 0 {
 			return m.Table(utxos[i].OutPoint), nil
@@ -126,12 +126,12 @@ func (pl Pool) TableOf(ctx context.Context, matches func(hub.UTXO) bool) (pool.T
 
 // PaydayPayees returns the payees of the draft or of a recent payday, with their balances before fees.
 func (pl Pool) PaydayPayees(ctx context.Context, proposal module.ProposalID) (pool.Table, error) {
-	return queryPool(ctx, pl.m, func(_ turn, m *hub.Module) (pool.Table, error) { return m.Payees(proposal), nil })
+	return queryPool(ctx, pl.f, func(_ turn, m *hub.Module) (pool.Table, error) { return m.Payees(proposal), nil })
 }
 
 // Account returns the balance of a miner.
 func (pl Pool) Account(ctx context.Context, id pool.AccountID) (hub.Balance, error) {
-	return queryPool(ctx, pl.m, func(_ turn, m *hub.Module) (hub.Balance, error) { return m.Balance(id), nil })
+	return queryPool(ctx, pl.f, func(_ turn, m *hub.Module) (hub.Balance, error) { return m.Balance(id), nil })
 }
 
 // Correct votes for a table as the next revision of a reward, and waits until the log shows the vote; see
@@ -140,10 +140,10 @@ func (pl Pool) Account(ctx context.Context, id pool.AccountID) (hub.Balance, err
 //
 // An undecided vote stands until [Pool.WithdrawCorrection] is called or this process ends.
 func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Table) error {
-	if !pl.m.hasPool() {
+	if !pl.f.hasPool() {
 		return ErrNoPool
 	}
-	if err := pl.m.loop.Ready(ctx); err != nil {
+	if err := pl.f.loop.Ready(ctx); err != nil {
 		return err
 	}
 	var hasVoted bool
@@ -177,12 +177,12 @@ func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Tab
 		hasVoted, revision = err == nil, rewards[i].Revision
 		return false, err
 	}
-	err := pl.m.await(ctx, func(t turn) (done bool, _ error) {
+	err := pl.f.await(ctx, func(t turn) (done bool, _ error) {
 		done, stepErr = step(t)
 		return done, stepErr
 	})
 	if err != nil && stepErr == nil && hasVoted {
-		return &member.UnknownOutcomeError{Err: pl.m.loop.Explain(err)}
+		return &member.UnknownOutcomeError{Err: pl.f.loop.Explain(err)}
 	}
 	return err
 }
@@ -191,7 +191,7 @@ func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Tab
 // be decided until this member's next command is committed.
 func (pl Pool) WithdrawCorrection(ctx context.Context, reward wire.OutPoint) error {
 	var isWithdrawn bool
-	_, err := queryPool(ctx, pl.m, func(t turn, _ *hub.Module) (struct{}, error) {
+	_, err := queryPool(ctx, pl.f, func(t turn, _ *hub.Module) (struct{}, error) {
 		return struct{}{}, t.callReactor(hub.Name, func() error {
 			t.Bitcoin.HubReactor.WithdrawCorrection(reward)
 			isWithdrawn = true

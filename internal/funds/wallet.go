@@ -17,10 +17,10 @@ import (
 )
 
 // A Wallet has the operations on the federation's addresses, UTXOs and payments.
-type Wallet struct{ m *Funds }
+type Wallet struct{ f *Funds }
 
 // Wallet returns the wallet. In a federation without bitcoin, its methods return ErrNoBitcoin.
-func (m *Funds) Wallet() Wallet { return Wallet{m} }
+func (f *Funds) Wallet() Wallet { return Wallet{f} }
 
 // NewAddress reserves a receiving address, and returns it once the reservation is committed. It first waits until
 // this member is ready. A request ID and a label give one address at all members until its key is retired. If both are
@@ -34,17 +34,17 @@ func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasu
 	if err != nil {
 		return treasury.Address{}, err
 	}
-	if err := w.m.readyForMoney(ctx); err != nil {
+	if err := w.f.readyForMoney(ctx); err != nil {
 		return treasury.Address{}, err
 	}
 	var address treasury.Address
-	err = w.m.loop.SubmitUntil(ctx, treasury.Name, statement, func(isSent bool) (ok bool, _ error) {
-		if w.m.hasBonds() && !isSent { // no error may follow the submission
-			if reserveTo, _ := w.m.b.Bonds.Closing(); reserveTo != "" {
+	err = w.f.loop.SubmitUntil(ctx, treasury.Name, statement, func(isSent bool) (ok bool, _ error) {
+		if w.f.hasBonds() && !isSent { // no error may follow the submission
+			if reserveTo, _ := w.f.b.Bonds.Closing(); reserveTo != "" {
 				return true, fmt.Errorf("%w, so it hands out no address", bonds.ErrClosed)
 			}
 		}
-		address, ok = w.m.b.Treasury.Reservation(requestID, label)
+		address, ok = w.f.b.Treasury.Reservation(requestID, label)
 		return ok, nil
 	})
 	if err != nil {
@@ -55,7 +55,7 @@ func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasu
 
 // Addresses returns the reserved addresses of all members from a number on, in ascending order.
 func (w Wallet) Addresses(ctx context.Context, from uint32, limit int) (member.Page[treasury.Address], error) {
-	return queryMoney(ctx, w.m, func(t turn) (member.Page[treasury.Address], error) {
+	return queryMoney(ctx, w.f, func(t turn) (member.Page[treasury.Address], error) {
 		same := func(a treasury.Address) treasury.Address { return a }
 		return member.PageOf(t.Bitcoin.Treasury.Addresses(from), limit, same), nil
 	})
@@ -74,7 +74,7 @@ type Balance struct {
 
 // Balance returns the balances at the state's tip.
 func (w Wallet) Balance(ctx context.Context) (Balance, error) {
-	return queryMoney(ctx, w.m, func(t turn) (Balance, error) {
+	return queryMoney(ctx, w.f, func(t turn) (Balance, error) {
 		b := Balance{Balance: t.Bitcoin.Treasury.Balance(), Accounts: t.Bitcoin.Wallet.Balances()}
 		b.Height, _ = t.Bitcoin.Chain.Tip()
 		return b, nil
@@ -93,7 +93,7 @@ type UTXO struct {
 // UTXOs returns the unspent outputs of an account that follow an outpoint, ordered by outpoint. The zero outpoint
 // selects the first page.
 func (w Wallet) UTXOs(ctx context.Context, account string, after wire.OutPoint, limit int) (member.Page[UTXO], error) {
-	return queryMoney(ctx, w.m, func(t turn) (member.Page[UTXO], error) {
+	return queryMoney(ctx, w.f, func(t turn) (member.Page[UTXO], error) {
 		later := func(yield func(chain.Output) bool) {
 			for output := range t.Bitcoin.Chain.Unspent(account) {
 				if bitcoin.CompareOutPoints(output.OutPoint, after) > 0 && !yield(output) {
@@ -121,7 +121,7 @@ type Payment struct {
 
 // Payment returns a payment that has not ended, or wallet.ErrUnknownPayment.
 func (w Wallet) Payment(ctx context.Context, id wallet.PaymentID) (Payment, error) {
-	return queryMoney(ctx, w.m, func(t turn) (Payment, error) {
+	return queryMoney(ctx, w.f, func(t turn) (Payment, error) {
 		if p := t.payment(id); p.ID != 0 {
 			return p, nil
 		}
@@ -132,7 +132,7 @@ func (w Wallet) Payment(ctx context.Context, id wallet.PaymentID) (Payment, erro
 // Payments returns the payments of all modules that no block has decided, and the cancelled payments that have not
 // ended, oldest first.
 func (w Wallet) Payments(ctx context.Context) ([]Payment, error) {
-	return queryMoney(ctx, w.m, func(t turn) (list []Payment, _ error) {
+	return queryMoney(ctx, w.f, func(t turn) (list []Payment, _ error) {
 		for p := range t.Bitcoin.Wallet.Payments() {
 			if p.State.IsUnconfirmed() || p.Cancellation() != wallet.NotCancelled {
 				list = append(list, t.payment(p.ID))
@@ -186,7 +186,7 @@ type ChainStatus struct {
 
 // ChainStatus returns the present status of the chain and the wallet.
 func (w Wallet) ChainStatus(ctx context.Context) (ChainStatus, error) {
-	return queryMoney(ctx, w.m, func(t turn) (ChainStatus, error) {
+	return queryMoney(ctx, w.f, func(t turn) (ChainStatus, error) {
 		b := t.Bitcoin
 		s := ChainStatus{
 			FeeMax: b.Chain.FeeMax(), RelaysTRUC: b.Chain.RelaysTRUC(),
