@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/api/client"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
@@ -67,7 +67,7 @@ func (m *Member) Close() error {
 // Client returns the member's RPC client, which works inside this process and needs no socket. It offers the operations
 // that Member has no methods for: the proposals of other members, votes, lists, health and limits. docs/library/api.md
 // states its rules, and package api/client explains its errors.
-func (m *Member) Client() frostfedv1connect.MemberServiceClient { return m.api.Client() }
+func (m *Member) Client() client.Client { return m.api.Client() }
 
 // Done is closed when the member has stopped, by Close or by itself. The caller must still call Close.
 func (m *Member) Done() <-chan struct{} { return m.inner.Done() }

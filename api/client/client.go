@@ -16,11 +16,28 @@ import (
 // SocketName is the name of the socket in a member's data folder. It exists while a member runs with Config.ServeAPI.
 const SocketName = "api.sock"
 
+// A Client calls a member's MemberService and FundsService.
+type Client interface {
+	frostfedv1connect.MemberServiceClient
+	frostfedv1connect.FundsServiceClient
+}
+
 // New returns a client of the member whose data folder is dir. It connects for each call, so there is nothing to close.
 // If the member is not running, calls fail with the code UNAVAILABLE.
-func New(dir string, options ...connect.ClientOption) frostfedv1connect.MemberServiceClient {
+func New(dir string, options ...connect.ClientOption) Client {
 	transport := socketTransport(filepath.Join(dir, SocketName))
-	return frostfedv1connect.NewMemberServiceClient(&http.Client{Transport: transport}, socketURL, options...)
+	return Over(&http.Client{Transport: transport}, socketURL, options...)
+}
+
+// Over returns a client that sends its calls through c to the member at url. It adds no credentials.
+func Over(c connect.HTTPClient, url string, options ...connect.ClientOption) Client {
+	return struct {
+		frostfedv1connect.MemberServiceClient
+		frostfedv1connect.FundsServiceClient
+	}{
+		frostfedv1connect.NewMemberServiceClient(c, url, options...),
+		frostfedv1connect.NewFundsServiceClient(c, url, options...),
+	}
 }
 
 // ErrorInfo returns the detail of an error from a remote or an in-process client. It returns nil if the error did not

@@ -38,9 +38,9 @@ type Target struct {
 	CertFile string
 }
 
-// A Client calls both services of a member: MemberService and AdminService.
-type Client struct {
-	frostfedv1connect.MemberServiceClient
+// A Remote is a [Client] that also calls AdminService, which a member serves only to other processes.
+type Remote struct {
+	Client
 	frostfedv1connect.AdminServiceClient
 }
 
@@ -51,7 +51,7 @@ const maxCalls = 100
 // Dial returns a client of a target. Like [New], it connects for each call, so there is nothing to close. It sends the
 // token only over a socket, over loopback or over TLS, uses no proxy, and follows no redirect. While 100 calls or
 // streams are in progress, further calls wait until their contexts end or there is room.
-func Dial(t Target, options ...connect.ClientOption) (*Client, error) {
+func Dial(t Target, options ...connect.ClientOption) (*Remote, error) {
 	transport, base := &http.Transport{DisableKeepAlives: true}, t.Address
 	if filepath.IsAbs(t.Address) {
 		transport, base = socketTransport(t.Address), socketURL
@@ -74,10 +74,7 @@ func Dial(t Target, options ...connect.ClientOption) (*Client, error) {
 		Transport:     bearer{transport, t.Token},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	return &Client{
-		frostfedv1connect.NewMemberServiceClient(c, base, options...),
-		frostfedv1connect.NewAdminServiceClient(c, base, options...),
-	}, nil
+	return &Remote{Over(c, base, options...), frostfedv1connect.NewAdminServiceClient(c, base, options...)}, nil
 }
 
 // checkURL leaves the address out of its errors, because somebody may have put a secret into it.

@@ -24,7 +24,7 @@ var File_frostfed_v1_service_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\n" +
-	"\x19frostfed/v1/service.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x17frostfed/v1/event.proto\x1a\x1afrostfed/v1/evidence.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/ledger.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x1cfrostfed/v1/payoutlist.proto\x1a\x16frostfed/v1/pool.proto\x1a\x1afrostfed/v1/proposal.proto\x1a\x19frostfed/v1/signing.proto\x1a\x18frostfed/v1/status.proto\x1a\x18frostfed/v1/wallet.proto2\xf5%\n" +
+	"\x19frostfed/v1/service.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x17frostfed/v1/event.proto\x1a\x1afrostfed/v1/evidence.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/ledger.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x1cfrostfed/v1/payoutlist.proto\x1a\x16frostfed/v1/pool.proto\x1a\x1afrostfed/v1/proposal.proto\x1a\x19frostfed/v1/signing.proto\x1a\x18frostfed/v1/status.proto\x1a\x18frostfed/v1/wallet.proto2\xe7\x13\n" +
 	"\rMemberService\x12D\n" +
 	"\tGetStatus\x12\x1d.frostfed.v1.GetStatusRequest\x1a\x13.frostfed.v1.Status\"\x03\x90\x02\x01\x12U\n" +
 	"\vCheckHealth\x12\x1f.frostfed.v1.CheckHealthRequest\x1a .frostfed.v1.CheckHealthResponse\"\x03\x90\x02\x02\x12D\n" +
@@ -53,7 +53,10 @@ const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\x12WaitSigningRequest\x12&.frostfed.v1.WaitSigningRequestRequest\x1a\x1b.frostfed.v1.SigningRequest\"\x03\x90\x02\x01\x12J\n" +
 	"\vGetEvidence\x12\x1f.frostfed.v1.GetEvidenceRequest\x1a\x15.frostfed.v1.Evidence\"\x03\x90\x02\x01\x12X\n" +
 	"\fListEvidence\x12 .frostfed.v1.ListEvidenceRequest\x1a!.frostfed.v1.ListEvidenceResponse\"\x03\x90\x02\x01\x12K\n" +
-	"\fStreamEvents\x12 .frostfed.v1.StreamEventsRequest\x1a\x12.frostfed.v1.Event\"\x03\x90\x02\x010\x01\x12G\n" +
+	"\fStreamEvents\x12 .frostfed.v1.StreamEventsRequest\x1a\x12.frostfed.v1.Event\"\x03\x90\x02\x010\x01\x12C\n" +
+	"\x05Pause\x12\x19.frostfed.v1.PauseRequest\x1a\x1a.frostfed.v1.PauseResponse\"\x03\x90\x02\x02\x12F\n" +
+	"\x06Resume\x12\x1a.frostfed.v1.ResumeRequest\x1a\x1b.frostfed.v1.ResumeResponse\"\x03\x90\x02\x022\x9c\x12\n" +
+	"\fFundsService\x12G\n" +
 	"\n" +
 	"GetBalance\x12\x1e.frostfed.v1.GetBalanceRequest\x1a\x14.frostfed.v1.Balance\"\x03\x90\x02\x01\x12V\n" +
 	"\x0fGetWalletStatus\x12#.frostfed.v1.GetWalletStatusRequest\x1a\x19.frostfed.v1.WalletStatus\"\x03\x90\x02\x01\x12c\n" +
@@ -71,9 +74,7 @@ const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\n" +
 	"GetPayment\x12\x1e.frostfed.v1.GetPaymentRequest\x1a\x14.frostfed.v1.Payment\"\x03\x90\x02\x01\x12X\n" +
 	"\fListPayments\x12 .frostfed.v1.ListPaymentsRequest\x1a!.frostfed.v1.ListPaymentsResponse\"\x03\x90\x02\x01\x12D\n" +
-	"\tGetLimits\x12\x1d.frostfed.v1.GetLimitsRequest\x1a\x13.frostfed.v1.Limits\"\x03\x90\x02\x01\x12C\n" +
-	"\x05Pause\x12\x19.frostfed.v1.PauseRequest\x1a\x1a.frostfed.v1.PauseResponse\"\x03\x90\x02\x02\x12F\n" +
-	"\x06Resume\x12\x1a.frostfed.v1.ResumeRequest\x1a\x1b.frostfed.v1.ResumeResponse\"\x03\x90\x02\x02\x12P\n" +
+	"\tGetLimits\x12\x1d.frostfed.v1.GetLimitsRequest\x1a\x13.frostfed.v1.Limits\"\x03\x90\x02\x01\x12P\n" +
 	"\rGetBondStatus\x12!.frostfed.v1.GetBondStatusRequest\x1a\x17.frostfed.v1.BondStatus\"\x03\x90\x02\x01\x12O\n" +
 	"\tListBonds\x12\x1d.frostfed.v1.ListBondsRequest\x1a\x1e.frostfed.v1.ListBondsResponse\"\x03\x90\x02\x01\x12P\n" +
 	"\rGetTransition\x12!.frostfed.v1.GetTransitionRequest\x1a\x17.frostfed.v1.Transition\"\x03\x90\x02\x01\x12a\n" +
@@ -116,23 +117,23 @@ var file_frostfed_v1_service_proto_goTypes = []any{
 	(*GetEvidenceRequest)(nil),             // 25: frostfed.v1.GetEvidenceRequest
 	(*ListEvidenceRequest)(nil),            // 26: frostfed.v1.ListEvidenceRequest
 	(*StreamEventsRequest)(nil),            // 27: frostfed.v1.StreamEventsRequest
-	(*GetBalanceRequest)(nil),              // 28: frostfed.v1.GetBalanceRequest
-	(*GetWalletStatusRequest)(nil),         // 29: frostfed.v1.GetWalletStatusRequest
-	(*CreateReceivingAddressRequest)(nil),  // 30: frostfed.v1.CreateReceivingAddressRequest
-	(*ListReceivingAddressesRequest)(nil),  // 31: frostfed.v1.ListReceivingAddressesRequest
-	(*ListUtxosRequest)(nil),               // 32: frostfed.v1.ListUtxosRequest
-	(*ListLedgerEntriesRequest)(nil),       // 33: frostfed.v1.ListLedgerEntriesRequest
-	(*StreamLedgerRequest)(nil),            // 34: frostfed.v1.StreamLedgerRequest
-	(*ParsePayoutListRequest)(nil),         // 35: frostfed.v1.ParsePayoutListRequest
-	(*CheckPayoutRequest)(nil),             // 36: frostfed.v1.CheckPayoutRequest
-	(*GetPayoutRequest)(nil),               // 37: frostfed.v1.GetPayoutRequest
-	(*ListPayoutsRequest)(nil),             // 38: frostfed.v1.ListPayoutsRequest
-	(*WaitPayoutRequest)(nil),              // 39: frostfed.v1.WaitPayoutRequest
-	(*GetPaymentRequest)(nil),              // 40: frostfed.v1.GetPaymentRequest
-	(*ListPaymentsRequest)(nil),            // 41: frostfed.v1.ListPaymentsRequest
-	(*GetLimitsRequest)(nil),               // 42: frostfed.v1.GetLimitsRequest
-	(*PauseRequest)(nil),                   // 43: frostfed.v1.PauseRequest
-	(*ResumeRequest)(nil),                  // 44: frostfed.v1.ResumeRequest
+	(*PauseRequest)(nil),                   // 28: frostfed.v1.PauseRequest
+	(*ResumeRequest)(nil),                  // 29: frostfed.v1.ResumeRequest
+	(*GetBalanceRequest)(nil),              // 30: frostfed.v1.GetBalanceRequest
+	(*GetWalletStatusRequest)(nil),         // 31: frostfed.v1.GetWalletStatusRequest
+	(*CreateReceivingAddressRequest)(nil),  // 32: frostfed.v1.CreateReceivingAddressRequest
+	(*ListReceivingAddressesRequest)(nil),  // 33: frostfed.v1.ListReceivingAddressesRequest
+	(*ListUtxosRequest)(nil),               // 34: frostfed.v1.ListUtxosRequest
+	(*ListLedgerEntriesRequest)(nil),       // 35: frostfed.v1.ListLedgerEntriesRequest
+	(*StreamLedgerRequest)(nil),            // 36: frostfed.v1.StreamLedgerRequest
+	(*ParsePayoutListRequest)(nil),         // 37: frostfed.v1.ParsePayoutListRequest
+	(*CheckPayoutRequest)(nil),             // 38: frostfed.v1.CheckPayoutRequest
+	(*GetPayoutRequest)(nil),               // 39: frostfed.v1.GetPayoutRequest
+	(*ListPayoutsRequest)(nil),             // 40: frostfed.v1.ListPayoutsRequest
+	(*WaitPayoutRequest)(nil),              // 41: frostfed.v1.WaitPayoutRequest
+	(*GetPaymentRequest)(nil),              // 42: frostfed.v1.GetPaymentRequest
+	(*ListPaymentsRequest)(nil),            // 43: frostfed.v1.ListPaymentsRequest
+	(*GetLimitsRequest)(nil),               // 44: frostfed.v1.GetLimitsRequest
 	(*GetBondStatusRequest)(nil),           // 45: frostfed.v1.GetBondStatusRequest
 	(*ListBondsRequest)(nil),               // 46: frostfed.v1.ListBondsRequest
 	(*GetTransitionRequest)(nil),           // 47: frostfed.v1.GetTransitionRequest
@@ -164,22 +165,22 @@ var file_frostfed_v1_service_proto_goTypes = []any{
 	(*Evidence)(nil),                       // 73: frostfed.v1.Evidence
 	(*ListEvidenceResponse)(nil),           // 74: frostfed.v1.ListEvidenceResponse
 	(*Event)(nil),                          // 75: frostfed.v1.Event
-	(*Balance)(nil),                        // 76: frostfed.v1.Balance
-	(*WalletStatus)(nil),                   // 77: frostfed.v1.WalletStatus
-	(*ReceivingAddress)(nil),               // 78: frostfed.v1.ReceivingAddress
-	(*ListReceivingAddressesResponse)(nil), // 79: frostfed.v1.ListReceivingAddressesResponse
-	(*ListUtxosResponse)(nil),              // 80: frostfed.v1.ListUtxosResponse
-	(*ListLedgerEntriesResponse)(nil),      // 81: frostfed.v1.ListLedgerEntriesResponse
-	(*StreamLedgerResponse)(nil),           // 82: frostfed.v1.StreamLedgerResponse
-	(*ParsePayoutListResponse)(nil),        // 83: frostfed.v1.ParsePayoutListResponse
-	(*CheckPayoutResponse)(nil),            // 84: frostfed.v1.CheckPayoutResponse
-	(*Payout)(nil),                         // 85: frostfed.v1.Payout
-	(*ListPayoutsResponse)(nil),            // 86: frostfed.v1.ListPayoutsResponse
-	(*Payment)(nil),                        // 87: frostfed.v1.Payment
-	(*ListPaymentsResponse)(nil),           // 88: frostfed.v1.ListPaymentsResponse
-	(*Limits)(nil),                         // 89: frostfed.v1.Limits
-	(*PauseResponse)(nil),                  // 90: frostfed.v1.PauseResponse
-	(*ResumeResponse)(nil),                 // 91: frostfed.v1.ResumeResponse
+	(*PauseResponse)(nil),                  // 76: frostfed.v1.PauseResponse
+	(*ResumeResponse)(nil),                 // 77: frostfed.v1.ResumeResponse
+	(*Balance)(nil),                        // 78: frostfed.v1.Balance
+	(*WalletStatus)(nil),                   // 79: frostfed.v1.WalletStatus
+	(*ReceivingAddress)(nil),               // 80: frostfed.v1.ReceivingAddress
+	(*ListReceivingAddressesResponse)(nil), // 81: frostfed.v1.ListReceivingAddressesResponse
+	(*ListUtxosResponse)(nil),              // 82: frostfed.v1.ListUtxosResponse
+	(*ListLedgerEntriesResponse)(nil),      // 83: frostfed.v1.ListLedgerEntriesResponse
+	(*StreamLedgerResponse)(nil),           // 84: frostfed.v1.StreamLedgerResponse
+	(*ParsePayoutListResponse)(nil),        // 85: frostfed.v1.ParsePayoutListResponse
+	(*CheckPayoutResponse)(nil),            // 86: frostfed.v1.CheckPayoutResponse
+	(*Payout)(nil),                         // 87: frostfed.v1.Payout
+	(*ListPayoutsResponse)(nil),            // 88: frostfed.v1.ListPayoutsResponse
+	(*Payment)(nil),                        // 89: frostfed.v1.Payment
+	(*ListPaymentsResponse)(nil),           // 90: frostfed.v1.ListPaymentsResponse
+	(*Limits)(nil),                         // 91: frostfed.v1.Limits
 	(*BondStatus)(nil),                     // 92: frostfed.v1.BondStatus
 	(*ListBondsResponse)(nil),              // 93: frostfed.v1.ListBondsResponse
 	(*Transition)(nil),                     // 94: frostfed.v1.Transition
@@ -222,35 +223,35 @@ var file_frostfed_v1_service_proto_depIdxs = []int32{
 	25,  // 25: frostfed.v1.MemberService.GetEvidence:input_type -> frostfed.v1.GetEvidenceRequest
 	26,  // 26: frostfed.v1.MemberService.ListEvidence:input_type -> frostfed.v1.ListEvidenceRequest
 	27,  // 27: frostfed.v1.MemberService.StreamEvents:input_type -> frostfed.v1.StreamEventsRequest
-	28,  // 28: frostfed.v1.MemberService.GetBalance:input_type -> frostfed.v1.GetBalanceRequest
-	29,  // 29: frostfed.v1.MemberService.GetWalletStatus:input_type -> frostfed.v1.GetWalletStatusRequest
-	30,  // 30: frostfed.v1.MemberService.CreateReceivingAddress:input_type -> frostfed.v1.CreateReceivingAddressRequest
-	31,  // 31: frostfed.v1.MemberService.ListReceivingAddresses:input_type -> frostfed.v1.ListReceivingAddressesRequest
-	32,  // 32: frostfed.v1.MemberService.ListUtxos:input_type -> frostfed.v1.ListUtxosRequest
-	33,  // 33: frostfed.v1.MemberService.ListLedgerEntries:input_type -> frostfed.v1.ListLedgerEntriesRequest
-	34,  // 34: frostfed.v1.MemberService.StreamLedger:input_type -> frostfed.v1.StreamLedgerRequest
-	35,  // 35: frostfed.v1.MemberService.ParsePayoutList:input_type -> frostfed.v1.ParsePayoutListRequest
-	36,  // 36: frostfed.v1.MemberService.CheckPayout:input_type -> frostfed.v1.CheckPayoutRequest
-	37,  // 37: frostfed.v1.MemberService.GetPayout:input_type -> frostfed.v1.GetPayoutRequest
-	38,  // 38: frostfed.v1.MemberService.ListPayouts:input_type -> frostfed.v1.ListPayoutsRequest
-	39,  // 39: frostfed.v1.MemberService.WaitPayout:input_type -> frostfed.v1.WaitPayoutRequest
-	40,  // 40: frostfed.v1.MemberService.GetPayment:input_type -> frostfed.v1.GetPaymentRequest
-	41,  // 41: frostfed.v1.MemberService.ListPayments:input_type -> frostfed.v1.ListPaymentsRequest
-	42,  // 42: frostfed.v1.MemberService.GetLimits:input_type -> frostfed.v1.GetLimitsRequest
-	43,  // 43: frostfed.v1.MemberService.Pause:input_type -> frostfed.v1.PauseRequest
-	44,  // 44: frostfed.v1.MemberService.Resume:input_type -> frostfed.v1.ResumeRequest
-	45,  // 45: frostfed.v1.MemberService.GetBondStatus:input_type -> frostfed.v1.GetBondStatusRequest
-	46,  // 46: frostfed.v1.MemberService.ListBonds:input_type -> frostfed.v1.ListBondsRequest
-	47,  // 47: frostfed.v1.MemberService.GetTransition:input_type -> frostfed.v1.GetTransitionRequest
-	48,  // 48: frostfed.v1.MemberService.ListTransitions:input_type -> frostfed.v1.ListTransitionsRequest
-	49,  // 49: frostfed.v1.MemberService.GetExitData:input_type -> frostfed.v1.GetExitDataRequest
-	50,  // 50: frostfed.v1.MemberService.GetPool:input_type -> frostfed.v1.GetPoolRequest
-	51,  // 51: frostfed.v1.MemberService.GetMiner:input_type -> frostfed.v1.GetMinerRequest
-	52,  // 52: frostfed.v1.MemberService.ListPoolUtxos:input_type -> frostfed.v1.ListPoolUtxosRequest
-	53,  // 53: frostfed.v1.MemberService.ListRewards:input_type -> frostfed.v1.ListRewardsRequest
-	54,  // 54: frostfed.v1.MemberService.ListTableRows:input_type -> frostfed.v1.ListTableRowsRequest
-	55,  // 55: frostfed.v1.MemberService.CorrectReward:input_type -> frostfed.v1.CorrectRewardRequest
-	56,  // 56: frostfed.v1.MemberService.WithdrawCorrection:input_type -> frostfed.v1.WithdrawCorrectionRequest
+	28,  // 28: frostfed.v1.MemberService.Pause:input_type -> frostfed.v1.PauseRequest
+	29,  // 29: frostfed.v1.MemberService.Resume:input_type -> frostfed.v1.ResumeRequest
+	30,  // 30: frostfed.v1.FundsService.GetBalance:input_type -> frostfed.v1.GetBalanceRequest
+	31,  // 31: frostfed.v1.FundsService.GetWalletStatus:input_type -> frostfed.v1.GetWalletStatusRequest
+	32,  // 32: frostfed.v1.FundsService.CreateReceivingAddress:input_type -> frostfed.v1.CreateReceivingAddressRequest
+	33,  // 33: frostfed.v1.FundsService.ListReceivingAddresses:input_type -> frostfed.v1.ListReceivingAddressesRequest
+	34,  // 34: frostfed.v1.FundsService.ListUtxos:input_type -> frostfed.v1.ListUtxosRequest
+	35,  // 35: frostfed.v1.FundsService.ListLedgerEntries:input_type -> frostfed.v1.ListLedgerEntriesRequest
+	36,  // 36: frostfed.v1.FundsService.StreamLedger:input_type -> frostfed.v1.StreamLedgerRequest
+	37,  // 37: frostfed.v1.FundsService.ParsePayoutList:input_type -> frostfed.v1.ParsePayoutListRequest
+	38,  // 38: frostfed.v1.FundsService.CheckPayout:input_type -> frostfed.v1.CheckPayoutRequest
+	39,  // 39: frostfed.v1.FundsService.GetPayout:input_type -> frostfed.v1.GetPayoutRequest
+	40,  // 40: frostfed.v1.FundsService.ListPayouts:input_type -> frostfed.v1.ListPayoutsRequest
+	41,  // 41: frostfed.v1.FundsService.WaitPayout:input_type -> frostfed.v1.WaitPayoutRequest
+	42,  // 42: frostfed.v1.FundsService.GetPayment:input_type -> frostfed.v1.GetPaymentRequest
+	43,  // 43: frostfed.v1.FundsService.ListPayments:input_type -> frostfed.v1.ListPaymentsRequest
+	44,  // 44: frostfed.v1.FundsService.GetLimits:input_type -> frostfed.v1.GetLimitsRequest
+	45,  // 45: frostfed.v1.FundsService.GetBondStatus:input_type -> frostfed.v1.GetBondStatusRequest
+	46,  // 46: frostfed.v1.FundsService.ListBonds:input_type -> frostfed.v1.ListBondsRequest
+	47,  // 47: frostfed.v1.FundsService.GetTransition:input_type -> frostfed.v1.GetTransitionRequest
+	48,  // 48: frostfed.v1.FundsService.ListTransitions:input_type -> frostfed.v1.ListTransitionsRequest
+	49,  // 49: frostfed.v1.FundsService.GetExitData:input_type -> frostfed.v1.GetExitDataRequest
+	50,  // 50: frostfed.v1.FundsService.GetPool:input_type -> frostfed.v1.GetPoolRequest
+	51,  // 51: frostfed.v1.FundsService.GetMiner:input_type -> frostfed.v1.GetMinerRequest
+	52,  // 52: frostfed.v1.FundsService.ListPoolUtxos:input_type -> frostfed.v1.ListPoolUtxosRequest
+	53,  // 53: frostfed.v1.FundsService.ListRewards:input_type -> frostfed.v1.ListRewardsRequest
+	54,  // 54: frostfed.v1.FundsService.ListTableRows:input_type -> frostfed.v1.ListTableRowsRequest
+	55,  // 55: frostfed.v1.FundsService.CorrectReward:input_type -> frostfed.v1.CorrectRewardRequest
+	56,  // 56: frostfed.v1.FundsService.WithdrawCorrection:input_type -> frostfed.v1.WithdrawCorrectionRequest
 	57,  // 57: frostfed.v1.MemberService.GetStatus:output_type -> frostfed.v1.Status
 	58,  // 58: frostfed.v1.MemberService.CheckHealth:output_type -> frostfed.v1.CheckHealthResponse
 	59,  // 59: frostfed.v1.MemberService.GetMember:output_type -> frostfed.v1.Member
@@ -279,35 +280,35 @@ var file_frostfed_v1_service_proto_depIdxs = []int32{
 	73,  // 82: frostfed.v1.MemberService.GetEvidence:output_type -> frostfed.v1.Evidence
 	74,  // 83: frostfed.v1.MemberService.ListEvidence:output_type -> frostfed.v1.ListEvidenceResponse
 	75,  // 84: frostfed.v1.MemberService.StreamEvents:output_type -> frostfed.v1.Event
-	76,  // 85: frostfed.v1.MemberService.GetBalance:output_type -> frostfed.v1.Balance
-	77,  // 86: frostfed.v1.MemberService.GetWalletStatus:output_type -> frostfed.v1.WalletStatus
-	78,  // 87: frostfed.v1.MemberService.CreateReceivingAddress:output_type -> frostfed.v1.ReceivingAddress
-	79,  // 88: frostfed.v1.MemberService.ListReceivingAddresses:output_type -> frostfed.v1.ListReceivingAddressesResponse
-	80,  // 89: frostfed.v1.MemberService.ListUtxos:output_type -> frostfed.v1.ListUtxosResponse
-	81,  // 90: frostfed.v1.MemberService.ListLedgerEntries:output_type -> frostfed.v1.ListLedgerEntriesResponse
-	82,  // 91: frostfed.v1.MemberService.StreamLedger:output_type -> frostfed.v1.StreamLedgerResponse
-	83,  // 92: frostfed.v1.MemberService.ParsePayoutList:output_type -> frostfed.v1.ParsePayoutListResponse
-	84,  // 93: frostfed.v1.MemberService.CheckPayout:output_type -> frostfed.v1.CheckPayoutResponse
-	85,  // 94: frostfed.v1.MemberService.GetPayout:output_type -> frostfed.v1.Payout
-	86,  // 95: frostfed.v1.MemberService.ListPayouts:output_type -> frostfed.v1.ListPayoutsResponse
-	85,  // 96: frostfed.v1.MemberService.WaitPayout:output_type -> frostfed.v1.Payout
-	87,  // 97: frostfed.v1.MemberService.GetPayment:output_type -> frostfed.v1.Payment
-	88,  // 98: frostfed.v1.MemberService.ListPayments:output_type -> frostfed.v1.ListPaymentsResponse
-	89,  // 99: frostfed.v1.MemberService.GetLimits:output_type -> frostfed.v1.Limits
-	90,  // 100: frostfed.v1.MemberService.Pause:output_type -> frostfed.v1.PauseResponse
-	91,  // 101: frostfed.v1.MemberService.Resume:output_type -> frostfed.v1.ResumeResponse
-	92,  // 102: frostfed.v1.MemberService.GetBondStatus:output_type -> frostfed.v1.BondStatus
-	93,  // 103: frostfed.v1.MemberService.ListBonds:output_type -> frostfed.v1.ListBondsResponse
-	94,  // 104: frostfed.v1.MemberService.GetTransition:output_type -> frostfed.v1.Transition
-	95,  // 105: frostfed.v1.MemberService.ListTransitions:output_type -> frostfed.v1.ListTransitionsResponse
-	96,  // 106: frostfed.v1.MemberService.GetExitData:output_type -> frostfed.v1.ExitData
-	97,  // 107: frostfed.v1.MemberService.GetPool:output_type -> frostfed.v1.Pool
-	98,  // 108: frostfed.v1.MemberService.GetMiner:output_type -> frostfed.v1.Miner
-	99,  // 109: frostfed.v1.MemberService.ListPoolUtxos:output_type -> frostfed.v1.ListPoolUtxosResponse
-	100, // 110: frostfed.v1.MemberService.ListRewards:output_type -> frostfed.v1.ListRewardsResponse
-	101, // 111: frostfed.v1.MemberService.ListTableRows:output_type -> frostfed.v1.ListTableRowsResponse
-	102, // 112: frostfed.v1.MemberService.CorrectReward:output_type -> frostfed.v1.Reward
-	103, // 113: frostfed.v1.MemberService.WithdrawCorrection:output_type -> frostfed.v1.WithdrawCorrectionResponse
+	76,  // 85: frostfed.v1.MemberService.Pause:output_type -> frostfed.v1.PauseResponse
+	77,  // 86: frostfed.v1.MemberService.Resume:output_type -> frostfed.v1.ResumeResponse
+	78,  // 87: frostfed.v1.FundsService.GetBalance:output_type -> frostfed.v1.Balance
+	79,  // 88: frostfed.v1.FundsService.GetWalletStatus:output_type -> frostfed.v1.WalletStatus
+	80,  // 89: frostfed.v1.FundsService.CreateReceivingAddress:output_type -> frostfed.v1.ReceivingAddress
+	81,  // 90: frostfed.v1.FundsService.ListReceivingAddresses:output_type -> frostfed.v1.ListReceivingAddressesResponse
+	82,  // 91: frostfed.v1.FundsService.ListUtxos:output_type -> frostfed.v1.ListUtxosResponse
+	83,  // 92: frostfed.v1.FundsService.ListLedgerEntries:output_type -> frostfed.v1.ListLedgerEntriesResponse
+	84,  // 93: frostfed.v1.FundsService.StreamLedger:output_type -> frostfed.v1.StreamLedgerResponse
+	85,  // 94: frostfed.v1.FundsService.ParsePayoutList:output_type -> frostfed.v1.ParsePayoutListResponse
+	86,  // 95: frostfed.v1.FundsService.CheckPayout:output_type -> frostfed.v1.CheckPayoutResponse
+	87,  // 96: frostfed.v1.FundsService.GetPayout:output_type -> frostfed.v1.Payout
+	88,  // 97: frostfed.v1.FundsService.ListPayouts:output_type -> frostfed.v1.ListPayoutsResponse
+	87,  // 98: frostfed.v1.FundsService.WaitPayout:output_type -> frostfed.v1.Payout
+	89,  // 99: frostfed.v1.FundsService.GetPayment:output_type -> frostfed.v1.Payment
+	90,  // 100: frostfed.v1.FundsService.ListPayments:output_type -> frostfed.v1.ListPaymentsResponse
+	91,  // 101: frostfed.v1.FundsService.GetLimits:output_type -> frostfed.v1.Limits
+	92,  // 102: frostfed.v1.FundsService.GetBondStatus:output_type -> frostfed.v1.BondStatus
+	93,  // 103: frostfed.v1.FundsService.ListBonds:output_type -> frostfed.v1.ListBondsResponse
+	94,  // 104: frostfed.v1.FundsService.GetTransition:output_type -> frostfed.v1.Transition
+	95,  // 105: frostfed.v1.FundsService.ListTransitions:output_type -> frostfed.v1.ListTransitionsResponse
+	96,  // 106: frostfed.v1.FundsService.GetExitData:output_type -> frostfed.v1.ExitData
+	97,  // 107: frostfed.v1.FundsService.GetPool:output_type -> frostfed.v1.Pool
+	98,  // 108: frostfed.v1.FundsService.GetMiner:output_type -> frostfed.v1.Miner
+	99,  // 109: frostfed.v1.FundsService.ListPoolUtxos:output_type -> frostfed.v1.ListPoolUtxosResponse
+	100, // 110: frostfed.v1.FundsService.ListRewards:output_type -> frostfed.v1.ListRewardsResponse
+	101, // 111: frostfed.v1.FundsService.ListTableRows:output_type -> frostfed.v1.ListTableRowsResponse
+	102, // 112: frostfed.v1.FundsService.CorrectReward:output_type -> frostfed.v1.Reward
+	103, // 113: frostfed.v1.FundsService.WithdrawCorrection:output_type -> frostfed.v1.WithdrawCorrectionResponse
 	57,  // [57:114] is the sub-list for method output_type
 	0,   // [0:57] is the sub-list for method input_type
 	0,   // [0:0] is the sub-list for extension type_name
@@ -341,7 +342,7 @@ func file_frostfed_v1_service_proto_init() {
 			NumEnums:      0,
 			NumMessages:   0,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_frostfed_v1_service_proto_goTypes,
 		DependencyIndexes: file_frostfed_v1_service_proto_depIdxs,

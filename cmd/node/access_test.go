@@ -34,7 +34,7 @@ func TestTokensAndSessions(t *testing.T) {
 	m, dir := c.Member("member1"), c.Config("member1").Dir
 	url, _ := m.URLs()
 	cert := filepath.Join(dir, "api.crt")
-	newToken := func(name, right string) (file string, _ *client.Client) {
+	newToken := func(name, right string) (file string, _ *client.Remote) {
 		secret := execute(t, dir, "", "admin", "token", "new", name, "--right", right).want(t, cli.ExitOK).stdout
 		file = filepath.Join(t.TempDir(), name)
 		remote, err := client.Dial(client.Target{Address: url, Token: strings.TrimSpace(secret), CertFile: cert})
@@ -103,7 +103,7 @@ func TestTokensAndSessions(t *testing.T) {
 }
 
 // checkProposeRight has two tokens of member1 try to pay and to sign. Both members of the cluster must agree.
-func checkProposeRight(t *testing.T, c *frostfedtest.Cluster, shop, other *client.Client) {
+func checkProposeRight(t *testing.T, c *frostfedtest.Cluster, shop, other *client.Remote) {
 	ctx := t.Context()
 	must := func(_ any, err error) {
 		t.Helper()

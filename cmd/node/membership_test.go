@@ -59,7 +59,6 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 		"member1 answers now", "hint: .*--weaken",
 	}
 	erin.run("member remove member1 --yes", cli.ExitUsage, preview...)
-	erin.run("member remove member1 --yes --weaken --fine", cli.ExitError, "with bonds")
 	erin.run("proposal list", cli.ExitOK, "No proposal is open")
 	number := erin.proposalOf(erin.run("member remove member1 --yes --weaken", cli.ExitOK))
 	erin.run("proposal approve --yes "+number, cli.ExitUsage, preview...)

@@ -10,7 +10,7 @@ import (
 )
 
 // ErrNoBitcoin means that the charter does not list the modules for money.
-var ErrNoBitcoin = errors.New("the federation holds no bitcoin")
+var ErrNoBitcoin = errors.New("this federation only signs")
 
 // checkMoney returns an error unless t.Bitcoin may be shown to the caller.
 func (t turn) checkMoney() error {

@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-func (s *service) GetBondStatus(ctx context.Context, _ *pb.GetBondStatusRequest) (*pb.BondStatus, error) {
+func (s *fundsService) GetBondStatus(ctx context.Context, _ *pb.GetBondStatusRequest) (*pb.BondStatus, error) {
 	b, err := s.funds.Bonds().Status(ctx)
 	if err != nil {
 		return nil, err
@@ -48,7 +48,7 @@ func newReturn(r bonds.Return) *pb.BondStatus_Return {
 	}
 }
 
-func (s *service) ListBonds(ctx context.Context, request *pb.ListBondsRequest) (*pb.ListBondsResponse, error) {
+func (s *fundsService) ListBonds(ctx context.Context, request *pb.ListBondsRequest) (*pb.ListBondsResponse, error) {
 	p, err := newPage[*pb.Bond](request, "", "member.name", "stage", "former")
 	if err != nil {
 		return nil, err
@@ -85,7 +85,7 @@ func newBond(b bonds.Status, deposit bitcoin.Sat) *pb.Bond {
 	return out
 }
 
-func (s *service) GetTransition(ctx context.Context, request *pb.GetTransitionRequest) (*pb.Transition, error) {
+func (s *fundsService) GetTransition(ctx context.Context, request *pb.GetTransitionRequest) (*pb.Transition, error) {
 	number, err := numberID(transitionCollection, request.GetName(), 32)
 	if err != nil {
 		return nil, err
@@ -99,7 +99,7 @@ func (s *service) GetTransition(ctx context.Context, request *pb.GetTransitionRe
 	return out, nil
 }
 
-func (s *service) ListTransitions(
+func (s *fundsService) ListTransitions(
 	ctx context.Context, request *pb.ListTransitionsRequest,
 ) (*pb.ListTransitionsResponse, error) {
 	p, err := newPage[*pb.Transition](request, "", "txid")
@@ -133,7 +133,7 @@ func newTransition(t bonds.Transition) *pb.Transition {
 	return out
 }
 
-func (s *service) GetExitData(ctx context.Context, request *pb.GetExitDataRequest) (*pb.ExitData, error) {
+func (s *fundsService) GetExitData(ctx context.Context, request *pb.GetExitDataRequest) (*pb.ExitData, error) {
 	key := s.member.Card.Bond
 	if given := request.GetBondKey(); len(given) == len(key) {
 		key = [32]byte(given)

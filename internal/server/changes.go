@@ -35,16 +35,11 @@ func (r roster) encodeChange(p *pb.Proposal) (moduleName string, body []byte, er
 		body, err = encodeAdmission(change.AdmitMember)
 		return membership.Name, body, err
 	case *pb.Proposal_RemoveMember_:
+		if change.RemoveMember.GetFine() && !r.network.Valid() {
+			return "", nil, funds.ErrNoBitcoin
+		}
 		body, err = encodeRemoval(change.RemoveMember)
 		return membership.Name, body, err
-	case *pb.Proposal_CloseFederation_:
-		if !r.hasBonds {
-			return "", nil, funds.ErrNoBonds
-		}
-		if body, err = bonds.CloseProposal(r.network, change.CloseFederation.GetReserveAddress()); err != nil {
-			return "", nil, invalid("reserve_address: %v", err)
-		}
-		return bonds.Name, body, nil
 	case *pb.Proposal_RotateShares_:
 		committee := change.RotateShares.GetCommittee()
 		if committee < 0 || committee == 0 && r.committee.Number > 0 || committee > math.MaxUint32 {

@@ -22,8 +22,10 @@ const (
 	maxConflictRows = 100
 )
 
-func (s *service) CheckPayout(ctx context.Context, request *pb.CheckPayoutRequest) (*pb.CheckPayoutResponse, error) {
-	r, err := s.moneyRoster(ctx)
+func (s *fundsService) CheckPayout(
+	ctx context.Context, request *pb.CheckPayoutRequest,
+) (*pb.CheckPayoutResponse, error) {
+	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -76,7 +76,10 @@ var classes = []class{
 		funds.ErrUnknownTransition, funds.ErrUnknownUTXO, hub.ErrFinal, chain.ErrUnknown,
 	}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_NOT_IN_CHARTER, "found a federation that has it", []error{
-		funds.ErrNoBitcoin, funds.ErrNoBonds, funds.ErrNoPool,
+		funds.ErrNoBonds, funds.ErrNoPool,
+	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_NOT_IN_CHARTER, "found a federation with funds", []error{
+		funds.ErrNoBitcoin,
 	}},
 	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_PAYOUT_ID_USED, "get the payout before you use a new ID", []error{
 		treasury.ErrPayoutIDUsed, treasury.ErrDuplicate,

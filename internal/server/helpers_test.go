@@ -17,7 +17,6 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -39,7 +38,7 @@ func newFederation(t *testing.T) federation {
 	}))}
 }
 
-func (f federation) client(name string) frostfedv1connect.MemberServiceClient {
+func (f federation) client(name string) client.Client {
 	return f.Member(name).Client()
 }
 
@@ -187,7 +186,7 @@ func (f federation) decide(t *testing.T, change *pb.Proposal) {
 }
 
 // stream opens a stream of events, and returns a function that reads up to the next event of a type.
-func stream(t *testing.T, c frostfedv1connect.MemberServiceClient, filter string) func(pb.Event_Type) *pb.Event {
+func stream(t *testing.T, c client.Client, filter string) func(pb.Event_Type) *pb.Event {
 	t.Helper()
 	events := call(t, c.StreamEvents, &pb.StreamEventsRequest{Filter: filter})
 	if !events.Receive() || events.Msg().Type != pb.Event_TYPE_STARTED {

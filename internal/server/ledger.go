@@ -18,7 +18,7 @@ import (
 // ledgerPatience is how long a list waits for rows that the member lacks. A stream waits for ever.
 const ledgerPatience = 3 * time.Second
 
-func (s *service) ListLedgerEntries(
+func (s *fundsService) ListLedgerEntries(
 	ctx context.Context, request *pb.ListLedgerEntriesRequest,
 ) (*pb.ListLedgerEntriesResponse, error) {
 	q := funds.LedgerQuery{Patience: ledgerPatience}
@@ -55,7 +55,7 @@ func narrowLedgerQuery(q *funds.LedgerQuery, f filter) (err error) {
 	return err
 }
 
-func (s *service) StreamLedger(
+func (s *fundsService) StreamLedger(
 	ctx context.Context, request *pb.StreamLedgerRequest, stream *connect.ServerStream[pb.StreamLedgerResponse],
 ) error {
 	return toStatus(ctx, s.streamLedger(ctx, request, stream.Send))
@@ -63,7 +63,7 @@ func (s *service) StreamLedger(
 
 // streamLedger returns why the stream has ended, which is never nil. It reads the stored rows at the reader's pace, so
 // unlike streamEvents it needs no buffer and loses nothing.
-func (s *service) streamLedger(
+func (s *fundsService) streamLedger(
 	ctx context.Context, request *pb.StreamLedgerRequest, send func(*pb.StreamLedgerResponse) error,
 ) error {
 	if request.GetAfterNumber() < 0 {

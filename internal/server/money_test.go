@@ -14,7 +14,6 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/base/repeat"
@@ -29,7 +28,7 @@ const bondAmount = 1_000_000
 // needs both operators.
 type bank struct {
 	federation
-	one, two frostfedv1connect.MemberServiceClient
+	one, two client.Client
 
 	// ledger is member1's ledger from its first entry on. sums and last are what it has sent so far.
 	ledger *connect.ServerStreamForClient[pb.StreamLedgerResponse]
@@ -150,7 +149,7 @@ func refusePrecondition[Q, R any](
 
 // atBoth makes the same call at both members at once.
 func atBoth[Q, R any](
-	t *testing.T, b *bank, method func(frostfedv1connect.MemberServiceClient, context.Context, Q) (R, error), request Q,
+	t *testing.T, b *bank, method func(client.Client, context.Context, Q) (R, error), request Q,
 ) {
 	t.Helper()
 	b.catchUp(t, "member1")
@@ -252,15 +251,4 @@ func (b *bank) testLedger(t *testing.T) {
 	if !resumed.Receive() || !resumed.Msg().CaughtUp || !slices.EqualFunc(resumed.Msg().LedgerEntries, all[4:], equal) {
 		t.Errorf("the stream after entry 4 = {%v}, %v; want %v", resumed.Msg(), resumed.Err(), all[4:])
 	}
-}
-
-func TestCallsForMoneyNeedItInTheCharter(t *testing.T) {
-	t.Parallel()
-	c := frostfedtest.NewCluster(t, 2).Member("member1").Client()
-	const reason = pb.ErrorInfo_REASON_NOT_IN_CHARTER
-	refusePrecondition(t, c.GetBalance, new(pb.GetBalanceRequest), reason)
-	refusePrecondition(t, c.Approve, payout("a", pay("ann", 10_000)), reason)
-	refusePrecondition(t, c.ListLedgerEntries, new(pb.ListLedgerEntriesRequest), reason)
-	refusePrecondition(t, c.GetBondStatus, new(pb.GetBondStatusRequest), reason)
-	refusePrecondition(t, c.GetMiner, &pb.GetMinerRequest{Name: "miners/ben"}, reason)
 }

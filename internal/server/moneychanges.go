@@ -7,6 +7,8 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/treasury"
@@ -31,6 +33,14 @@ func (r roster) encodeMoneyChange(p *pb.Proposal) (moduleName string, body []byt
 			body, err = treasury.CancelProposal(id)
 		}
 		return treasury.Name, body, err
+	case *pb.Proposal_CloseFederation_:
+		if !r.hasBonds {
+			return "", nil, funds.ErrNoBonds
+		}
+		if body, err = bonds.CloseProposal(r.network, change.CloseFederation.GetReserveAddress()); err != nil {
+			return "", nil, invalid("reserve_address: %v", err)
+		}
+		return bonds.Name, body, nil
 	case *pb.Proposal_RaiseAddressQuota:
 		q := change.RaiseAddressQuota // a negative number becomes too large, which WatchProposal refuses
 		quota := treasury.Quota{Lookahead: uint32(q.GetLookahead()), Unpaid: uint32(q.GetUnpaid())}

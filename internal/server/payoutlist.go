@@ -8,10 +8,10 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-func (s *service) ParsePayoutList(
+func (s *fundsService) ParsePayoutList(
 	ctx context.Context, request *pb.ParsePayoutListRequest,
 ) (*pb.ParsePayoutListResponse, error) {
-	r, err := s.moneyRoster(ctx)
+	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -61,7 +61,7 @@ func (r roster) order(list bitcoin.PayoutList) *pb.Order {
 	return &pb.Order{Payees: protocols.Map(list.Payees, r.payee), RestAddress: r.address(list.Rest)}
 }
 
-func (s *service) GetPayout(ctx context.Context, request *pb.GetPayoutRequest) (*pb.Payout, error) {
+func (s *fundsService) GetPayout(ctx context.Context, request *pb.GetPayoutRequest) (*pb.Payout, error) {
 	id, err := payoutID(request.GetName())
 	if err != nil {
 		return nil, err
@@ -69,12 +69,14 @@ func (s *service) GetPayout(ctx context.Context, request *pb.GetPayoutRequest) (
 	return s.payout(ctx, id)
 }
 
-func (s *service) ListPayouts(ctx context.Context, request *pb.ListPayoutsRequest) (*pb.ListPayoutsResponse, error) {
+func (s *fundsService) ListPayouts(
+	ctx context.Context, request *pb.ListPayoutsRequest,
+) (*pb.ListPayoutsResponse, error) {
 	p, err := newPage[*pb.Payout](request, fmt.Sprint(request.GetNewestFirst()), "state", "ended", "author.name")
 	if err != nil {
 		return nil, err
 	}
-	r, err := s.moneyRoster(ctx)
+	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +104,7 @@ func (f filter) allowsClass(c treasury.Class) bool {
 		f.allows("author.name", protoreflect.ValueOfString(memberName(c.Author)))
 }
 
-func (s *service) WaitPayout(ctx context.Context, request *pb.WaitPayoutRequest) (*pb.Payout, error) {
+func (s *fundsService) WaitPayout(ctx context.Context, request *pb.WaitPayoutRequest) (*pb.Payout, error) {
 	id, err := payoutID(request.GetName())
 	if err != nil {
 		return nil, err
@@ -124,8 +126,8 @@ func (s *service) WaitPayout(ctx context.Context, request *pb.WaitPayoutRequest)
 	return s.payout(ctx, id)
 }
 
-func (s *service) payout(ctx context.Context, id string) (*pb.Payout, error) {
-	r, err := s.moneyRoster(ctx)
+func (s *fundsService) payout(ctx context.Context, id string) (*pb.Payout, error) {
+	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -189,12 +191,12 @@ func nodeAnswer(b wallet.Broadcast) *pb.NodeAnswer {
 	return &pb.NodeAnswer{Txid: b.Sent.String(), Refusal: errorText(b.Refusal), AcceptedTxid: optional(b.Accepted)}
 }
 
-func (s *service) GetPayment(ctx context.Context, request *pb.GetPaymentRequest) (*pb.Payment, error) {
+func (s *fundsService) GetPayment(ctx context.Context, request *pb.GetPaymentRequest) (*pb.Payment, error) {
 	id, err := numberID(paymentCollection, request.GetName(), 64)
 	if err != nil {
 		return nil, err
 	}
-	r, err := s.moneyRoster(ctx)
+	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -213,7 +215,9 @@ func (s *service) GetPayment(ctx context.Context, request *pb.GetPaymentRequest)
 	return out, nil
 }
 
-func (s *service) ListPayments(ctx context.Context, request *pb.ListPaymentsRequest) (*pb.ListPaymentsResponse, error) {
+func (s *fundsService) ListPayments(
+	ctx context.Context, request *pb.ListPaymentsRequest,
+) (*pb.ListPaymentsResponse, error) {
 	p, err := newPage[*pb.Payment](request, "", "account", "state")
 	if err != nil {
 		return nil, err
@@ -222,7 +226,7 @@ func (s *service) ListPayments(ctx context.Context, request *pb.ListPaymentsRequ
 	if err != nil {
 		return nil, err
 	}
-	r, err := s.moneyRoster(ctx)
+	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}

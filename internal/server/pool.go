@@ -17,8 +17,8 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-func (s *service) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.Pool, error) {
-	r, err := s.moneyRoster(ctx)
+func (s *fundsService) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.Pool, error) {
+	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -55,12 +55,12 @@ func (r roster) account(login string) (pool.AccountID, error) {
 	return id, nil
 }
 
-func (s *service) GetMiner(ctx context.Context, request *pb.GetMinerRequest) (*pb.Miner, error) {
+func (s *fundsService) GetMiner(ctx context.Context, request *pb.GetMinerRequest) (*pb.Miner, error) {
 	miner, ok := strings.CutPrefix(request.GetName(), minerCollection)
 	if !ok {
 		return nil, badName(request.GetName(), minerCollection+"{login}")
 	}
-	r, err := s.moneyRoster(ctx)
+	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -81,14 +81,14 @@ func (s *service) GetMiner(ctx context.Context, request *pb.GetMinerRequest) (*p
 	}, nil
 }
 
-func (s *service) ListPoolUtxos(
+func (s *fundsService) ListPoolUtxos(
 	ctx context.Context, request *pb.ListPoolUtxosRequest,
 ) (*pb.ListPoolUtxosResponse, error) {
 	p, err := newPage[*pb.PoolUtxo](request, "", "state", "reward")
 	if err != nil {
 		return nil, err
 	}
-	r, err := s.moneyRoster(ctx)
+	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +117,7 @@ func (r roster) poolUTXO(u hub.UTXO) *pb.PoolUtxo {
 
 func rewardName(op wire.OutPoint) string { return rewardCollection + op.String() }
 
-func (s *service) reward(ctx context.Context, name string) (funds.Reward, error) {
+func (s *fundsService) reward(ctx context.Context, name string) (funds.Reward, error) {
 	op, err := outPointID(rewardCollection, name)
 	if err != nil {
 		return funds.Reward{}, err
@@ -132,12 +132,14 @@ func (s *service) reward(ctx context.Context, name string) (funds.Reward, error)
 	return funds.Reward{}, hub.ErrFinal
 }
 
-func (s *service) ListRewards(ctx context.Context, request *pb.ListRewardsRequest) (*pb.ListRewardsResponse, error) {
+func (s *fundsService) ListRewards(
+	ctx context.Context, request *pb.ListRewardsRequest,
+) (*pb.ListRewardsResponse, error) {
 	p, err := newPage[*pb.Reward](request, "", "decided", "block_hash")
 	if err != nil {
 		return nil, err
 	}
-	r, err := s.moneyRoster(ctx)
+	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -177,10 +179,10 @@ func (r roster) reward(w funds.Reward) *pb.Reward {
 	}
 }
 
-func (s *service) ListTableRows(
+func (s *fundsService) ListTableRows(
 	ctx context.Context, request *pb.ListTableRowsRequest,
 ) (*pb.ListTableRowsResponse, error) {
-	r, err := s.moneyRoster(ctx)
+	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -206,7 +208,7 @@ func (s *service) ListTableRows(
 }
 
 // table returns the table of a payday, a reward or a UTXO. It is empty for a reward or a UTXO that is undecided.
-func (s *service) table(ctx context.Context, parent string, isMismatched bool) (pool.Table, error) {
+func (s *fundsService) table(ctx context.Context, parent string, isMismatched bool) (pool.Table, error) {
 	if isMismatched {
 		return s.mismatchedTable(ctx, parent)
 	}
@@ -227,7 +229,7 @@ func (s *service) table(ctx context.Context, parent string, isMismatched bool) (
 	})
 }
 
-func (s *service) mismatchedTable(ctx context.Context, name string) (pool.Table, error) {
+func (s *fundsService) mismatchedTable(ctx context.Context, name string) (pool.Table, error) {
 	reward, err := s.reward(ctx, name)
 	if err != nil {
 		return nil, err
@@ -242,7 +244,7 @@ func (r roster) tableRow(a pool.Account) *pb.TableRow {
 	return &pb.TableRow{Miner: r.address(a.ID.Script()), AmountSat: int64(a.Amount), CreditedHeight: int32(a.Credited)}
 }
 
-func (s *service) CorrectReward(ctx context.Context, request *pb.CorrectRewardRequest) (*pb.Reward, error) {
+func (s *fundsService) CorrectReward(ctx context.Context, request *pb.CorrectRewardRequest) (*pb.Reward, error) {
 	op, err := outPointID(rewardCollection, request.GetName())
 	if err != nil {
 		return nil, err
@@ -250,7 +252,7 @@ func (s *service) CorrectReward(ctx context.Context, request *pb.CorrectRewardRe
 	if request.GetRemoveTable() == (len(request.GetTableRows()) > 0) {
 		return nil, invalid("give either table_rows or remove_table")
 	}
-	r, err := s.moneyRoster(ctx)
+	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -282,7 +284,7 @@ func (r roster) parseTable(rows []*pb.TableRow) (pool.Table, error) {
 	return pool.NewTable(accounts), nil
 }
 
-func (s *service) WithdrawCorrection(
+func (s *fundsService) WithdrawCorrection(
 	ctx context.Context, request *pb.WithdrawCorrectionRequest,
 ) (*pb.WithdrawCorrectionResponse, error) {
 	op, err := outPointID(rewardCollection, request.GetName())

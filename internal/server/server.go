@@ -13,6 +13,7 @@ import (
 	"connectrpc.com/grpcreflect"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/frostfed/frostfed/api/client"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
@@ -31,22 +32,22 @@ const (
 // A Server is the API of one member.
 type Server struct{ handler http.Handler }
 
-// service implements the calls. Its methods may return any error; see toStatus.
-type service struct {
-	member *member.Member
-	funds  *funds.Funds
-}
+// service implements MemberService. Its methods may return any error; see toStatus.
+type service struct{ member *member.Member }
 
 func (s *service) self() module.MemberID { return s.member.Card.NodeID() }
 
-// New returns the API of a running member. outer runs around every call.
+// New returns the API of a running member. f is not used if the federation only signs. outer runs around every call.
 func New(m *member.Member, f *funds.Funds, outer connect.Interceptor) *Server {
 	mux := http.NewServeMux()
-	mux.Handle(frostfedv1connect.NewMemberServiceHandler(&service{m, f},
+	options := connect.WithHandlerOptions(
 		connect.WithInterceptors(outer, connect.UnaryInterceptorFunc(intercept)),
 		connect.WithHandlerOptions(Encoding()...),
-	))
-	reflector := grpcreflect.NewStaticReflector(frostfedv1connect.MemberServiceName, frostfedv1connect.AdminServiceName)
+	)
+	mux.Handle(frostfedv1connect.NewMemberServiceHandler(&service{m}, options))
+	mux.Handle(newFundsHandler(m, f, options))
+	reflector := grpcreflect.NewStaticReflector(
+		frostfedv1connect.MemberServiceName, frostfedv1connect.FundsServiceName, frostfedv1connect.AdminServiceName)
 	mux.Handle(grpcreflect.NewHandlerV1(reflector))
 	mux.Handle(grpcreflect.NewHandlerV1Alpha(reflector))
 	return &Server{handler: mux}
@@ -61,14 +62,13 @@ func Encoding() []connect.HandlerOption {
 	}
 }
 
-// Handler returns the handler of MemberService and of reflection. It checks no rights.
+// Handler returns the handler of MemberService, FundsService and reflection. It checks no rights.
 func (s *Server) Handler() http.Handler { return s.handler }
 
 // Client returns a client that calls the handlers without a connection. Its messages are still encoded, so it behaves
 // like any other client and shares no memory with the member.
-func (s *Server) Client() frostfedv1connect.MemberServiceClient {
-	return frostfedv1connect.NewMemberServiceClient(inProcess{s.handler}, "http://frostfed",
-		connect.WithAcceptCompression("gzip", nil, nil))
+func (s *Server) Client() client.Client {
+	return client.Over(inProcess{s.handler}, "http://frostfed", connect.WithAcceptCompression("gzip", nil, nil))
 }
 
 // intercept does what all unary calls have in common.

@@ -110,8 +110,9 @@ func testSocket(t *testing.T, f federation) {
 	services, err := reflection.ListServices()
 	must(t, "list the services", err)
 	files, err := reflection.FileContainingSymbol(frostfedv1connect.MemberServiceName)
-	if err != nil || len(files) == 0 || !slices.Contains(services, frostfedv1connect.MemberServiceName) {
-		t.Errorf("reflection shows %v in %d files, %v; want MemberService", services, len(files), err)
+	if err != nil || len(files) == 0 || len(services) != 3 ||
+		!slices.Contains(services, frostfedv1connect.MemberServiceName) {
+		t.Errorf("reflection shows %v in %d files, %v; want all three services", services, len(files), err)
 	}
 	_, err = reflection.Close()
 	must(t, "end the reflection", err)

@@ -19,16 +19,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// moneyRoster is roster for a call that needs the federation's network.
-func (s *service) moneyRoster(ctx context.Context) (roster, error) {
-	r, err := s.roster(ctx)
-	if err == nil && !r.network.Valid() {
-		err = funds.ErrNoBitcoin
-	}
-	return r, err
-}
-
-func (s *service) GetBalance(ctx context.Context, _ *pb.GetBalanceRequest) (*pb.Balance, error) {
+func (s *fundsService) GetBalance(ctx context.Context, _ *pb.GetBalanceRequest) (*pb.Balance, error) {
 	b, err := s.funds.Wallet().Balance(ctx)
 	if err != nil {
 		return nil, err
@@ -47,7 +38,7 @@ func (s *service) GetBalance(ctx context.Context, _ *pb.GetBalanceRequest) (*pb.
 	return out, nil
 }
 
-func (s *service) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatusRequest) (*pb.WalletStatus, error) {
+func (s *fundsService) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatusRequest) (*pb.WalletStatus, error) {
 	c, err := s.funds.Wallet().ChainStatus(ctx)
 	if err != nil {
 		return nil, err
@@ -112,7 +103,7 @@ func newQuota(q treasury.Quota) *pb.AddressQuota {
 	return &pb.AddressQuota{Lookahead: clamp(q.Lookahead), Unpaid: clamp(q.Unpaid)}
 }
 
-func (s *service) CreateReceivingAddress(
+func (s *fundsService) CreateReceivingAddress(
 	ctx context.Context, request *pb.CreateReceivingAddressRequest,
 ) (*pb.ReceivingAddress, error) {
 	if len(request.GetRequestId()) > treasury.MaxRequestID {
@@ -126,7 +117,7 @@ func (s *service) CreateReceivingAddress(
 	if label != "" {
 		id = request.GetRequestId() // the label alone names an address
 	}
-	r, err := s.moneyRoster(ctx) // first, because no error may follow the change
+	r, err := s.roster(ctx) // first, because no error may follow the change
 	if err != nil {
 		return nil, err
 	}
@@ -137,14 +128,14 @@ func (s *service) CreateReceivingAddress(
 	return r.receivingAddress(address), nil
 }
 
-func (s *service) ListReceivingAddresses(
+func (s *fundsService) ListReceivingAddresses(
 	ctx context.Context, request *pb.ListReceivingAddressesRequest,
 ) (*pb.ListReceivingAddressesResponse, error) {
 	p, err := newPage[*pb.ReceivingAddress](request, "", "address", "label", "member.name", "request_id", "paid")
 	if err != nil {
 		return nil, err
 	}
-	r, err := s.moneyRoster(ctx)
+	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -174,7 +165,7 @@ func (r roster) receivingAddress(a treasury.Address) *pb.ReceivingAddress {
 	}
 }
 
-func (s *service) ListUtxos(ctx context.Context, request *pb.ListUtxosRequest) (*pb.ListUtxosResponse, error) {
+func (s *fundsService) ListUtxos(ctx context.Context, request *pb.ListUtxosRequest) (*pb.ListUtxosResponse, error) {
 	account := cmp.Or(request.GetAccount(), treasury.Name)
 	p, err := newPage[*pb.Utxo](request, account, "address", "coinbase", "payment")
 	if err != nil {
@@ -184,7 +175,7 @@ func (s *service) ListUtxos(ctx context.Context, request *pb.ListUtxosRequest) (
 	if err != nil {
 		return nil, errPageToken
 	}
-	r, err := s.moneyRoster(ctx)
+	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -219,8 +210,8 @@ func (r roster) utxo(u funds.UTXO) *pb.Utxo {
 	}
 }
 
-func (s *service) GetLimits(ctx context.Context, _ *pb.GetLimitsRequest) (*pb.Limits, error) {
-	r, err := s.moneyRoster(ctx)
+func (s *fundsService) GetLimits(ctx context.Context, _ *pb.GetLimitsRequest) (*pb.Limits, error) {
+	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -23,6 +23,8 @@ const _ = connect.IsAtLeastVersion1_13_0
 const (
 	// MemberServiceName is the fully-qualified name of the MemberService service.
 	MemberServiceName = "frostfed.v1.MemberService"
+	// FundsServiceName is the fully-qualified name of the FundsService service.
+	FundsServiceName = "frostfed.v1.FundsService"
 )
 
 // These constants are the fully-qualified names of the RPCs defined in this package. They're
@@ -110,85 +112,82 @@ const (
 	// MemberServiceStreamEventsProcedure is the fully-qualified name of the MemberService's
 	// StreamEvents RPC.
 	MemberServiceStreamEventsProcedure = "/frostfed.v1.MemberService/StreamEvents"
-	// MemberServiceGetBalanceProcedure is the fully-qualified name of the MemberService's GetBalance
-	// RPC.
-	MemberServiceGetBalanceProcedure = "/frostfed.v1.MemberService/GetBalance"
-	// MemberServiceGetWalletStatusProcedure is the fully-qualified name of the MemberService's
-	// GetWalletStatus RPC.
-	MemberServiceGetWalletStatusProcedure = "/frostfed.v1.MemberService/GetWalletStatus"
-	// MemberServiceCreateReceivingAddressProcedure is the fully-qualified name of the MemberService's
-	// CreateReceivingAddress RPC.
-	MemberServiceCreateReceivingAddressProcedure = "/frostfed.v1.MemberService/CreateReceivingAddress"
-	// MemberServiceListReceivingAddressesProcedure is the fully-qualified name of the MemberService's
-	// ListReceivingAddresses RPC.
-	MemberServiceListReceivingAddressesProcedure = "/frostfed.v1.MemberService/ListReceivingAddresses"
-	// MemberServiceListUtxosProcedure is the fully-qualified name of the MemberService's ListUtxos RPC.
-	MemberServiceListUtxosProcedure = "/frostfed.v1.MemberService/ListUtxos"
-	// MemberServiceListLedgerEntriesProcedure is the fully-qualified name of the MemberService's
-	// ListLedgerEntries RPC.
-	MemberServiceListLedgerEntriesProcedure = "/frostfed.v1.MemberService/ListLedgerEntries"
-	// MemberServiceStreamLedgerProcedure is the fully-qualified name of the MemberService's
-	// StreamLedger RPC.
-	MemberServiceStreamLedgerProcedure = "/frostfed.v1.MemberService/StreamLedger"
-	// MemberServiceParsePayoutListProcedure is the fully-qualified name of the MemberService's
-	// ParsePayoutList RPC.
-	MemberServiceParsePayoutListProcedure = "/frostfed.v1.MemberService/ParsePayoutList"
-	// MemberServiceCheckPayoutProcedure is the fully-qualified name of the MemberService's CheckPayout
-	// RPC.
-	MemberServiceCheckPayoutProcedure = "/frostfed.v1.MemberService/CheckPayout"
-	// MemberServiceGetPayoutProcedure is the fully-qualified name of the MemberService's GetPayout RPC.
-	MemberServiceGetPayoutProcedure = "/frostfed.v1.MemberService/GetPayout"
-	// MemberServiceListPayoutsProcedure is the fully-qualified name of the MemberService's ListPayouts
-	// RPC.
-	MemberServiceListPayoutsProcedure = "/frostfed.v1.MemberService/ListPayouts"
-	// MemberServiceWaitPayoutProcedure is the fully-qualified name of the MemberService's WaitPayout
-	// RPC.
-	MemberServiceWaitPayoutProcedure = "/frostfed.v1.MemberService/WaitPayout"
-	// MemberServiceGetPaymentProcedure is the fully-qualified name of the MemberService's GetPayment
-	// RPC.
-	MemberServiceGetPaymentProcedure = "/frostfed.v1.MemberService/GetPayment"
-	// MemberServiceListPaymentsProcedure is the fully-qualified name of the MemberService's
-	// ListPayments RPC.
-	MemberServiceListPaymentsProcedure = "/frostfed.v1.MemberService/ListPayments"
-	// MemberServiceGetLimitsProcedure is the fully-qualified name of the MemberService's GetLimits RPC.
-	MemberServiceGetLimitsProcedure = "/frostfed.v1.MemberService/GetLimits"
 	// MemberServicePauseProcedure is the fully-qualified name of the MemberService's Pause RPC.
 	MemberServicePauseProcedure = "/frostfed.v1.MemberService/Pause"
 	// MemberServiceResumeProcedure is the fully-qualified name of the MemberService's Resume RPC.
 	MemberServiceResumeProcedure = "/frostfed.v1.MemberService/Resume"
-	// MemberServiceGetBondStatusProcedure is the fully-qualified name of the MemberService's
+	// FundsServiceGetBalanceProcedure is the fully-qualified name of the FundsService's GetBalance RPC.
+	FundsServiceGetBalanceProcedure = "/frostfed.v1.FundsService/GetBalance"
+	// FundsServiceGetWalletStatusProcedure is the fully-qualified name of the FundsService's
+	// GetWalletStatus RPC.
+	FundsServiceGetWalletStatusProcedure = "/frostfed.v1.FundsService/GetWalletStatus"
+	// FundsServiceCreateReceivingAddressProcedure is the fully-qualified name of the FundsService's
+	// CreateReceivingAddress RPC.
+	FundsServiceCreateReceivingAddressProcedure = "/frostfed.v1.FundsService/CreateReceivingAddress"
+	// FundsServiceListReceivingAddressesProcedure is the fully-qualified name of the FundsService's
+	// ListReceivingAddresses RPC.
+	FundsServiceListReceivingAddressesProcedure = "/frostfed.v1.FundsService/ListReceivingAddresses"
+	// FundsServiceListUtxosProcedure is the fully-qualified name of the FundsService's ListUtxos RPC.
+	FundsServiceListUtxosProcedure = "/frostfed.v1.FundsService/ListUtxos"
+	// FundsServiceListLedgerEntriesProcedure is the fully-qualified name of the FundsService's
+	// ListLedgerEntries RPC.
+	FundsServiceListLedgerEntriesProcedure = "/frostfed.v1.FundsService/ListLedgerEntries"
+	// FundsServiceStreamLedgerProcedure is the fully-qualified name of the FundsService's StreamLedger
+	// RPC.
+	FundsServiceStreamLedgerProcedure = "/frostfed.v1.FundsService/StreamLedger"
+	// FundsServiceParsePayoutListProcedure is the fully-qualified name of the FundsService's
+	// ParsePayoutList RPC.
+	FundsServiceParsePayoutListProcedure = "/frostfed.v1.FundsService/ParsePayoutList"
+	// FundsServiceCheckPayoutProcedure is the fully-qualified name of the FundsService's CheckPayout
+	// RPC.
+	FundsServiceCheckPayoutProcedure = "/frostfed.v1.FundsService/CheckPayout"
+	// FundsServiceGetPayoutProcedure is the fully-qualified name of the FundsService's GetPayout RPC.
+	FundsServiceGetPayoutProcedure = "/frostfed.v1.FundsService/GetPayout"
+	// FundsServiceListPayoutsProcedure is the fully-qualified name of the FundsService's ListPayouts
+	// RPC.
+	FundsServiceListPayoutsProcedure = "/frostfed.v1.FundsService/ListPayouts"
+	// FundsServiceWaitPayoutProcedure is the fully-qualified name of the FundsService's WaitPayout RPC.
+	FundsServiceWaitPayoutProcedure = "/frostfed.v1.FundsService/WaitPayout"
+	// FundsServiceGetPaymentProcedure is the fully-qualified name of the FundsService's GetPayment RPC.
+	FundsServiceGetPaymentProcedure = "/frostfed.v1.FundsService/GetPayment"
+	// FundsServiceListPaymentsProcedure is the fully-qualified name of the FundsService's ListPayments
+	// RPC.
+	FundsServiceListPaymentsProcedure = "/frostfed.v1.FundsService/ListPayments"
+	// FundsServiceGetLimitsProcedure is the fully-qualified name of the FundsService's GetLimits RPC.
+	FundsServiceGetLimitsProcedure = "/frostfed.v1.FundsService/GetLimits"
+	// FundsServiceGetBondStatusProcedure is the fully-qualified name of the FundsService's
 	// GetBondStatus RPC.
-	MemberServiceGetBondStatusProcedure = "/frostfed.v1.MemberService/GetBondStatus"
-	// MemberServiceListBondsProcedure is the fully-qualified name of the MemberService's ListBonds RPC.
-	MemberServiceListBondsProcedure = "/frostfed.v1.MemberService/ListBonds"
-	// MemberServiceGetTransitionProcedure is the fully-qualified name of the MemberService's
+	FundsServiceGetBondStatusProcedure = "/frostfed.v1.FundsService/GetBondStatus"
+	// FundsServiceListBondsProcedure is the fully-qualified name of the FundsService's ListBonds RPC.
+	FundsServiceListBondsProcedure = "/frostfed.v1.FundsService/ListBonds"
+	// FundsServiceGetTransitionProcedure is the fully-qualified name of the FundsService's
 	// GetTransition RPC.
-	MemberServiceGetTransitionProcedure = "/frostfed.v1.MemberService/GetTransition"
-	// MemberServiceListTransitionsProcedure is the fully-qualified name of the MemberService's
+	FundsServiceGetTransitionProcedure = "/frostfed.v1.FundsService/GetTransition"
+	// FundsServiceListTransitionsProcedure is the fully-qualified name of the FundsService's
 	// ListTransitions RPC.
-	MemberServiceListTransitionsProcedure = "/frostfed.v1.MemberService/ListTransitions"
-	// MemberServiceGetExitDataProcedure is the fully-qualified name of the MemberService's GetExitData
+	FundsServiceListTransitionsProcedure = "/frostfed.v1.FundsService/ListTransitions"
+	// FundsServiceGetExitDataProcedure is the fully-qualified name of the FundsService's GetExitData
 	// RPC.
-	MemberServiceGetExitDataProcedure = "/frostfed.v1.MemberService/GetExitData"
-	// MemberServiceGetPoolProcedure is the fully-qualified name of the MemberService's GetPool RPC.
-	MemberServiceGetPoolProcedure = "/frostfed.v1.MemberService/GetPool"
-	// MemberServiceGetMinerProcedure is the fully-qualified name of the MemberService's GetMiner RPC.
-	MemberServiceGetMinerProcedure = "/frostfed.v1.MemberService/GetMiner"
-	// MemberServiceListPoolUtxosProcedure is the fully-qualified name of the MemberService's
+	FundsServiceGetExitDataProcedure = "/frostfed.v1.FundsService/GetExitData"
+	// FundsServiceGetPoolProcedure is the fully-qualified name of the FundsService's GetPool RPC.
+	FundsServiceGetPoolProcedure = "/frostfed.v1.FundsService/GetPool"
+	// FundsServiceGetMinerProcedure is the fully-qualified name of the FundsService's GetMiner RPC.
+	FundsServiceGetMinerProcedure = "/frostfed.v1.FundsService/GetMiner"
+	// FundsServiceListPoolUtxosProcedure is the fully-qualified name of the FundsService's
 	// ListPoolUtxos RPC.
-	MemberServiceListPoolUtxosProcedure = "/frostfed.v1.MemberService/ListPoolUtxos"
-	// MemberServiceListRewardsProcedure is the fully-qualified name of the MemberService's ListRewards
+	FundsServiceListPoolUtxosProcedure = "/frostfed.v1.FundsService/ListPoolUtxos"
+	// FundsServiceListRewardsProcedure is the fully-qualified name of the FundsService's ListRewards
 	// RPC.
-	MemberServiceListRewardsProcedure = "/frostfed.v1.MemberService/ListRewards"
-	// MemberServiceListTableRowsProcedure is the fully-qualified name of the MemberService's
+	FundsServiceListRewardsProcedure = "/frostfed.v1.FundsService/ListRewards"
+	// FundsServiceListTableRowsProcedure is the fully-qualified name of the FundsService's
 	// ListTableRows RPC.
-	MemberServiceListTableRowsProcedure = "/frostfed.v1.MemberService/ListTableRows"
-	// MemberServiceCorrectRewardProcedure is the fully-qualified name of the MemberService's
+	FundsServiceListTableRowsProcedure = "/frostfed.v1.FundsService/ListTableRows"
+	// FundsServiceCorrectRewardProcedure is the fully-qualified name of the FundsService's
 	// CorrectReward RPC.
-	MemberServiceCorrectRewardProcedure = "/frostfed.v1.MemberService/CorrectReward"
-	// MemberServiceWithdrawCorrectionProcedure is the fully-qualified name of the MemberService's
+	FundsServiceCorrectRewardProcedure = "/frostfed.v1.FundsService/CorrectReward"
+	// FundsServiceWithdrawCorrectionProcedure is the fully-qualified name of the FundsService's
 	// WithdrawCorrection RPC.
-	MemberServiceWithdrawCorrectionProcedure = "/frostfed.v1.MemberService/WithdrawCorrection"
+	FundsServiceWithdrawCorrectionProcedure = "/frostfed.v1.FundsService/WithdrawCorrection"
 )
 
 // MemberServiceClient is a client for the frostfed.v1.MemberService service.
@@ -276,82 +275,12 @@ type MemberServiceClient interface {
 	// Streams this member's events from now on. Events are not stored, so a client should read the current state after
 	// TYPE_STARTED, which is the first event, and again after each TYPE_MISSED.
 	StreamEvents(context.Context, *v1.StreamEventsRequest) (*connect.ServerStreamForClient[v1.Event], error)
-	// Returns the balances of the treasury and of all other accounts.
-	GetBalance(context.Context, *v1.GetBalanceRequest) (*v1.Balance, error)
-	// Returns the federation's chain tip and fee rate, the state of this member's Bitcoin node, and what holds up
-	// spending.
-	GetWalletStatus(context.Context, *v1.GetWalletStatusRequest) (*v1.WalletStatus, error)
-	// Reserves a receiving address of the treasury, and returns when the reservation is committed to the log. It needs no
-	// approval.
-	CreateReceivingAddress(context.Context, *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error)
-	// Lists the receiving addresses of all members, oldest first.
-	ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error)
-	// Lists the UTXOs of an account, ordered by outpoint.
-	ListUtxos(context.Context, *v1.ListUtxosRequest) (*v1.ListUtxosResponse, error)
-	// Lists the entries of the ledger, oldest first. It fails with UNAVAILABLE while the member is fetching entries that
-	// the page needs.
-	ListLedgerEntries(context.Context, *v1.ListLedgerEntriesRequest) (*v1.ListLedgerEntriesResponse, error)
-	// Streams the ledger entries that follow after_number, and then each new entry. The stream never skips an entry, so a
-	// client can rebuild every balance from it alone, and can resume after a restart. It waits for the entries that
-	// the member is still fetching.
-	StreamLedger(context.Context, *v1.StreamLedgerRequest) (*connect.ServerStreamForClient[v1.StreamLedgerResponse], error)
-	// Parses the text of a payout file into an order, so that clients need no parser of their own. If the list is
-	// invalid, the call still succeeds and returns the problems in its response.
-	ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error)
-	// Reports what Approve would do with an order, and changes nothing. It does not ask the validator. A refusal is
-	// a part of the response, but a malformed order fails the call.
-	CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error)
-	// Returns a payout that the members have approved. Before the approval, a payout exists only as a proposal.
-	GetPayout(context.Context, *v1.GetPayoutRequest) (*v1.Payout, error)
-	// Lists payouts, oldest first and without their orders.
-	ListPayouts(context.Context, *v1.ListPayoutsRequest) (*v1.ListPayoutsResponse, error)
-	// Waits until a payout has reached or passed the requested state, or has ended, and returns it. If the timeout
-	// expires first, the call returns the payout in its current state.
-	WaitPayout(context.Context, *v1.WaitPayoutRequest) (*v1.Payout, error)
-	// Returns a payment, with its newest signed transaction if this member has one. A payment is available until its
-	// outcome has 100 confirmations.
-	GetPayment(context.Context, *v1.GetPaymentRequest) (*v1.Payment, error)
-	// Lists the payments of all accounts that are neither confirmed nor conflicted, oldest first. A cancelled
-	// payment stays in the list until its result is final.
-	ListPayments(context.Context, *v1.ListPaymentsRequest) (*v1.ListPaymentsResponse, error)
-	// Returns this member's spending limits.
-	GetLimits(context.Context, *v1.GetLimitsRequest) (*v1.Limits, error)
 	// Stops this member from signing with any key, and from voting for spends. Only the proofs of new keys, bond
 	// transitions, and a pool's renewals and public files continue. The call needs no other member, and returns when the
 	// pause is on this member's disk.
 	Pause(context.Context, *v1.PauseRequest) (*v1.PauseResponse, error)
 	// Ends this member's pause, and returns when that is on its disk.
 	Resume(context.Context, *v1.ResumeRequest) (*v1.ResumeResponse, error)
-	// Returns the terms of the bonds, their fee reserve, and the money that is on the way back to its owners.
-	GetBondStatus(context.Context, *v1.GetBondStatusRequest) (*v1.BondStatus, error)
-	// Lists the bonds, ordered by the resource name of the owner ("members/{peer ID}").
-	ListBonds(context.Context, *v1.ListBondsRequest) (*v1.ListBondsResponse, error)
-	// Returns a bond transition (a transaction that locks, renews or refunds bonds) with its proof, once the transition
-	// has 6 confirmations. To build the proof, the member reads blocks from its Bitcoin node.
-	GetTransition(context.Context, *v1.GetTransitionRequest) (*v1.Transition, error)
-	// Lists the bond transitions that have at least 6 confirmations, oldest first and without their proofs.
-	ListTransitions(context.Context, *v1.ListTransitionsRequest) (*v1.ListTransitionsResponse, error)
-	// Returns the outputs that the owner of a bond can spend without the federation once their time locks have expired.
-	// It includes the outputs of transitions that have not confirmed yet.
-	GetExitData(context.Context, *v1.GetExitDataRequest) (*v1.ExitData, error)
-	// Returns the address and the terms of the mining pool.
-	GetPool(context.Context, *v1.GetPoolRequest) (*v1.Pool, error)
-	// Returns the balances of a miner. They are 0 for a miner that the pool does not know.
-	GetMiner(context.Context, *v1.GetMinerRequest) (*v1.Miner, error)
-	// Lists the UTXOs of the pool, ordered by name.
-	ListPoolUtxos(context.Context, *v1.ListPoolUtxosRequest) (*v1.ListPoolUtxosResponse, error)
-	// Lists the mining rewards whose tables (their division among miners) can still change, ordered by name.
-	ListRewards(context.Context, *v1.ListRewardsRequest) (*v1.ListRewardsResponse, error)
-	// Lists the miners and amounts of a UTXO, a reward or a payday (the daily payment to miners), ordered by account_id.
-	// A page token becomes invalid when the table changes.
-	ListTableRows(context.Context, *v1.ListTableRowsRequest) (*v1.ListTableRowsResponse, error)
-	// Votes for a table that divides a reward among miners, as its first table or as a replacement. The call returns when
-	// the log shows the vote, and the decision if t members support that table. An undecided vote remains valid until it
-	// is withdrawn, the members agree on any table, or this member stops.
-	CorrectReward(context.Context, *v1.CorrectRewardRequest) (*v1.Reward, error)
-	// Withdraws the vote that this member cast with CorrectReward. The vote can still be counted until this member's next
-	// command is committed to the log.
-	WithdrawCorrection(context.Context, *v1.WithdrawCorrectionRequest) (*v1.WithdrawCorrectionResponse, error)
 }
 
 // NewMemberServiceClient constructs a client for the frostfed.v1.MemberService service. By default,
@@ -559,110 +488,6 @@ func NewMemberServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
-		getBalance: connect.NewClient[v1.GetBalanceRequest, v1.Balance](
-			httpClient,
-			baseURL+MemberServiceGetBalanceProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("GetBalance")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		getWalletStatus: connect.NewClient[v1.GetWalletStatusRequest, v1.WalletStatus](
-			httpClient,
-			baseURL+MemberServiceGetWalletStatusProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("GetWalletStatus")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		createReceivingAddress: connect.NewClient[v1.CreateReceivingAddressRequest, v1.ReceivingAddress](
-			httpClient,
-			baseURL+MemberServiceCreateReceivingAddressProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("CreateReceivingAddress")),
-			connect.WithClientOptions(opts...),
-		),
-		listReceivingAddresses: connect.NewClient[v1.ListReceivingAddressesRequest, v1.ListReceivingAddressesResponse](
-			httpClient,
-			baseURL+MemberServiceListReceivingAddressesProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("ListReceivingAddresses")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		listUtxos: connect.NewClient[v1.ListUtxosRequest, v1.ListUtxosResponse](
-			httpClient,
-			baseURL+MemberServiceListUtxosProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("ListUtxos")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		listLedgerEntries: connect.NewClient[v1.ListLedgerEntriesRequest, v1.ListLedgerEntriesResponse](
-			httpClient,
-			baseURL+MemberServiceListLedgerEntriesProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("ListLedgerEntries")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		streamLedger: connect.NewClient[v1.StreamLedgerRequest, v1.StreamLedgerResponse](
-			httpClient,
-			baseURL+MemberServiceStreamLedgerProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("StreamLedger")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		parsePayoutList: connect.NewClient[v1.ParsePayoutListRequest, v1.ParsePayoutListResponse](
-			httpClient,
-			baseURL+MemberServiceParsePayoutListProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("ParsePayoutList")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		checkPayout: connect.NewClient[v1.CheckPayoutRequest, v1.CheckPayoutResponse](
-			httpClient,
-			baseURL+MemberServiceCheckPayoutProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("CheckPayout")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		getPayout: connect.NewClient[v1.GetPayoutRequest, v1.Payout](
-			httpClient,
-			baseURL+MemberServiceGetPayoutProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("GetPayout")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		listPayouts: connect.NewClient[v1.ListPayoutsRequest, v1.ListPayoutsResponse](
-			httpClient,
-			baseURL+MemberServiceListPayoutsProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("ListPayouts")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		waitPayout: connect.NewClient[v1.WaitPayoutRequest, v1.Payout](
-			httpClient,
-			baseURL+MemberServiceWaitPayoutProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("WaitPayout")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		getPayment: connect.NewClient[v1.GetPaymentRequest, v1.Payment](
-			httpClient,
-			baseURL+MemberServiceGetPaymentProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("GetPayment")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		listPayments: connect.NewClient[v1.ListPaymentsRequest, v1.ListPaymentsResponse](
-			httpClient,
-			baseURL+MemberServiceListPaymentsProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("ListPayments")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		getLimits: connect.NewClient[v1.GetLimitsRequest, v1.Limits](
-			httpClient,
-			baseURL+MemberServiceGetLimitsProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("GetLimits")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
 		pause: connect.NewClient[v1.PauseRequest, v1.PauseResponse](
 			httpClient,
 			baseURL+MemberServicePauseProcedure,
@@ -677,152 +502,41 @@ func NewMemberServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithIdempotency(connect.IdempotencyIdempotent),
 			connect.WithClientOptions(opts...),
 		),
-		getBondStatus: connect.NewClient[v1.GetBondStatusRequest, v1.BondStatus](
-			httpClient,
-			baseURL+MemberServiceGetBondStatusProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("GetBondStatus")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		listBonds: connect.NewClient[v1.ListBondsRequest, v1.ListBondsResponse](
-			httpClient,
-			baseURL+MemberServiceListBondsProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("ListBonds")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		getTransition: connect.NewClient[v1.GetTransitionRequest, v1.Transition](
-			httpClient,
-			baseURL+MemberServiceGetTransitionProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("GetTransition")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		listTransitions: connect.NewClient[v1.ListTransitionsRequest, v1.ListTransitionsResponse](
-			httpClient,
-			baseURL+MemberServiceListTransitionsProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("ListTransitions")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		getExitData: connect.NewClient[v1.GetExitDataRequest, v1.ExitData](
-			httpClient,
-			baseURL+MemberServiceGetExitDataProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("GetExitData")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		getPool: connect.NewClient[v1.GetPoolRequest, v1.Pool](
-			httpClient,
-			baseURL+MemberServiceGetPoolProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("GetPool")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		getMiner: connect.NewClient[v1.GetMinerRequest, v1.Miner](
-			httpClient,
-			baseURL+MemberServiceGetMinerProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("GetMiner")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		listPoolUtxos: connect.NewClient[v1.ListPoolUtxosRequest, v1.ListPoolUtxosResponse](
-			httpClient,
-			baseURL+MemberServiceListPoolUtxosProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("ListPoolUtxos")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		listRewards: connect.NewClient[v1.ListRewardsRequest, v1.ListRewardsResponse](
-			httpClient,
-			baseURL+MemberServiceListRewardsProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("ListRewards")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		listTableRows: connect.NewClient[v1.ListTableRowsRequest, v1.ListTableRowsResponse](
-			httpClient,
-			baseURL+MemberServiceListTableRowsProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("ListTableRows")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
-		correctReward: connect.NewClient[v1.CorrectRewardRequest, v1.Reward](
-			httpClient,
-			baseURL+MemberServiceCorrectRewardProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("CorrectReward")),
-			connect.WithIdempotency(connect.IdempotencyIdempotent),
-			connect.WithClientOptions(opts...),
-		),
-		withdrawCorrection: connect.NewClient[v1.WithdrawCorrectionRequest, v1.WithdrawCorrectionResponse](
-			httpClient,
-			baseURL+MemberServiceWithdrawCorrectionProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("WithdrawCorrection")),
-			connect.WithIdempotency(connect.IdempotencyIdempotent),
-			connect.WithClientOptions(opts...),
-		),
 	}
 }
 
 // memberServiceClient implements MemberServiceClient.
 type memberServiceClient struct {
-	getStatus              *connect.Client[v1.GetStatusRequest, v1.Status]
-	checkHealth            *connect.Client[v1.CheckHealthRequest, v1.CheckHealthResponse]
-	getMember              *connect.Client[v1.GetMemberRequest, v1.Member]
-	listMembers            *connect.Client[v1.ListMembersRequest, v1.ListMembersResponse]
-	listCommittees         *connect.Client[v1.ListCommitteesRequest, v1.ListCommitteesResponse]
-	getInvitation          *connect.Client[v1.GetInvitationRequest, v1.Invitation]
-	leave                  *connect.Client[v1.LeaveRequest, v1.LeaveResponse]
-	vouch                  *connect.Client[v1.VouchRequest, v1.VouchResponse]
-	approve                *connect.Client[v1.ApproveRequest, v1.Proposal]
-	createProposal         *connect.Client[v1.CreateProposalRequest, v1.Proposal]
-	getProposal            *connect.Client[v1.GetProposalRequest, v1.Proposal]
-	listProposals          *connect.Client[v1.ListProposalsRequest, v1.ListProposalsResponse]
-	rejectProposal         *connect.Client[v1.RejectProposalRequest, v1.Proposal]
-	withdrawProposal       *connect.Client[v1.WithdrawProposalRequest, v1.Proposal]
-	waitProposal           *connect.Client[v1.WaitProposalRequest, v1.Proposal]
-	getKey                 *connect.Client[v1.GetKeyRequest, v1.Key]
-	listKeys               *connect.Client[v1.ListKeysRequest, v1.ListKeysResponse]
-	listAddresses          *connect.Client[v1.ListAddressesRequest, v1.ListAddressesResponse]
-	createSigningRequest   *connect.Client[v1.CreateSigningRequestRequest, v1.SigningRequest]
-	getSigningRequest      *connect.Client[v1.GetSigningRequestRequest, v1.SigningRequest]
-	listSigningRequests    *connect.Client[v1.ListSigningRequestsRequest, v1.ListSigningRequestsResponse]
-	streamSigningRequests  *connect.Client[v1.StreamSigningRequestsRequest, v1.SigningRequest]
-	answerSigningRequest   *connect.Client[v1.AnswerSigningRequestRequest, v1.AnswerSigningRequestResponse]
-	cancelSigningRequest   *connect.Client[v1.CancelSigningRequestRequest, v1.SigningRequest]
-	waitSigningRequest     *connect.Client[v1.WaitSigningRequestRequest, v1.SigningRequest]
-	getEvidence            *connect.Client[v1.GetEvidenceRequest, v1.Evidence]
-	listEvidence           *connect.Client[v1.ListEvidenceRequest, v1.ListEvidenceResponse]
-	streamEvents           *connect.Client[v1.StreamEventsRequest, v1.Event]
-	getBalance             *connect.Client[v1.GetBalanceRequest, v1.Balance]
-	getWalletStatus        *connect.Client[v1.GetWalletStatusRequest, v1.WalletStatus]
-	createReceivingAddress *connect.Client[v1.CreateReceivingAddressRequest, v1.ReceivingAddress]
-	listReceivingAddresses *connect.Client[v1.ListReceivingAddressesRequest, v1.ListReceivingAddressesResponse]
-	listUtxos              *connect.Client[v1.ListUtxosRequest, v1.ListUtxosResponse]
-	listLedgerEntries      *connect.Client[v1.ListLedgerEntriesRequest, v1.ListLedgerEntriesResponse]
-	streamLedger           *connect.Client[v1.StreamLedgerRequest, v1.StreamLedgerResponse]
-	parsePayoutList        *connect.Client[v1.ParsePayoutListRequest, v1.ParsePayoutListResponse]
-	checkPayout            *connect.Client[v1.CheckPayoutRequest, v1.CheckPayoutResponse]
-	getPayout              *connect.Client[v1.GetPayoutRequest, v1.Payout]
-	listPayouts            *connect.Client[v1.ListPayoutsRequest, v1.ListPayoutsResponse]
-	waitPayout             *connect.Client[v1.WaitPayoutRequest, v1.Payout]
-	getPayment             *connect.Client[v1.GetPaymentRequest, v1.Payment]
-	listPayments           *connect.Client[v1.ListPaymentsRequest, v1.ListPaymentsResponse]
-	getLimits              *connect.Client[v1.GetLimitsRequest, v1.Limits]
-	pause                  *connect.Client[v1.PauseRequest, v1.PauseResponse]
-	resume                 *connect.Client[v1.ResumeRequest, v1.ResumeResponse]
-	getBondStatus          *connect.Client[v1.GetBondStatusRequest, v1.BondStatus]
-	listBonds              *connect.Client[v1.ListBondsRequest, v1.ListBondsResponse]
-	getTransition          *connect.Client[v1.GetTransitionRequest, v1.Transition]
-	listTransitions        *connect.Client[v1.ListTransitionsRequest, v1.ListTransitionsResponse]
-	getExitData            *connect.Client[v1.GetExitDataRequest, v1.ExitData]
-	getPool                *connect.Client[v1.GetPoolRequest, v1.Pool]
-	getMiner               *connect.Client[v1.GetMinerRequest, v1.Miner]
-	listPoolUtxos          *connect.Client[v1.ListPoolUtxosRequest, v1.ListPoolUtxosResponse]
-	listRewards            *connect.Client[v1.ListRewardsRequest, v1.ListRewardsResponse]
-	listTableRows          *connect.Client[v1.ListTableRowsRequest, v1.ListTableRowsResponse]
-	correctReward          *connect.Client[v1.CorrectRewardRequest, v1.Reward]
-	withdrawCorrection     *connect.Client[v1.WithdrawCorrectionRequest, v1.WithdrawCorrectionResponse]
+	getStatus             *connect.Client[v1.GetStatusRequest, v1.Status]
+	checkHealth           *connect.Client[v1.CheckHealthRequest, v1.CheckHealthResponse]
+	getMember             *connect.Client[v1.GetMemberRequest, v1.Member]
+	listMembers           *connect.Client[v1.ListMembersRequest, v1.ListMembersResponse]
+	listCommittees        *connect.Client[v1.ListCommitteesRequest, v1.ListCommitteesResponse]
+	getInvitation         *connect.Client[v1.GetInvitationRequest, v1.Invitation]
+	leave                 *connect.Client[v1.LeaveRequest, v1.LeaveResponse]
+	vouch                 *connect.Client[v1.VouchRequest, v1.VouchResponse]
+	approve               *connect.Client[v1.ApproveRequest, v1.Proposal]
+	createProposal        *connect.Client[v1.CreateProposalRequest, v1.Proposal]
+	getProposal           *connect.Client[v1.GetProposalRequest, v1.Proposal]
+	listProposals         *connect.Client[v1.ListProposalsRequest, v1.ListProposalsResponse]
+	rejectProposal        *connect.Client[v1.RejectProposalRequest, v1.Proposal]
+	withdrawProposal      *connect.Client[v1.WithdrawProposalRequest, v1.Proposal]
+	waitProposal          *connect.Client[v1.WaitProposalRequest, v1.Proposal]
+	getKey                *connect.Client[v1.GetKeyRequest, v1.Key]
+	listKeys              *connect.Client[v1.ListKeysRequest, v1.ListKeysResponse]
+	listAddresses         *connect.Client[v1.ListAddressesRequest, v1.ListAddressesResponse]
+	createSigningRequest  *connect.Client[v1.CreateSigningRequestRequest, v1.SigningRequest]
+	getSigningRequest     *connect.Client[v1.GetSigningRequestRequest, v1.SigningRequest]
+	listSigningRequests   *connect.Client[v1.ListSigningRequestsRequest, v1.ListSigningRequestsResponse]
+	streamSigningRequests *connect.Client[v1.StreamSigningRequestsRequest, v1.SigningRequest]
+	answerSigningRequest  *connect.Client[v1.AnswerSigningRequestRequest, v1.AnswerSigningRequestResponse]
+	cancelSigningRequest  *connect.Client[v1.CancelSigningRequestRequest, v1.SigningRequest]
+	waitSigningRequest    *connect.Client[v1.WaitSigningRequestRequest, v1.SigningRequest]
+	getEvidence           *connect.Client[v1.GetEvidenceRequest, v1.Evidence]
+	listEvidence          *connect.Client[v1.ListEvidenceRequest, v1.ListEvidenceResponse]
+	streamEvents          *connect.Client[v1.StreamEventsRequest, v1.Event]
+	pause                 *connect.Client[v1.PauseRequest, v1.PauseResponse]
+	resume                *connect.Client[v1.ResumeRequest, v1.ResumeResponse]
 }
 
 // GetStatus calls frostfed.v1.MemberService.GetStatus.
@@ -1069,137 +783,6 @@ func (c *memberServiceClient) StreamEvents(ctx context.Context, req *v1.StreamEv
 	return c.streamEvents.CallServerStream(ctx, connect.NewRequest(req))
 }
 
-// GetBalance calls frostfed.v1.MemberService.GetBalance.
-func (c *memberServiceClient) GetBalance(ctx context.Context, req *v1.GetBalanceRequest) (*v1.Balance, error) {
-	response, err := c.getBalance.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// GetWalletStatus calls frostfed.v1.MemberService.GetWalletStatus.
-func (c *memberServiceClient) GetWalletStatus(ctx context.Context, req *v1.GetWalletStatusRequest) (*v1.WalletStatus, error) {
-	response, err := c.getWalletStatus.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// CreateReceivingAddress calls frostfed.v1.MemberService.CreateReceivingAddress.
-func (c *memberServiceClient) CreateReceivingAddress(ctx context.Context, req *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error) {
-	response, err := c.createReceivingAddress.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListReceivingAddresses calls frostfed.v1.MemberService.ListReceivingAddresses.
-func (c *memberServiceClient) ListReceivingAddresses(ctx context.Context, req *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error) {
-	response, err := c.listReceivingAddresses.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListUtxos calls frostfed.v1.MemberService.ListUtxos.
-func (c *memberServiceClient) ListUtxos(ctx context.Context, req *v1.ListUtxosRequest) (*v1.ListUtxosResponse, error) {
-	response, err := c.listUtxos.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListLedgerEntries calls frostfed.v1.MemberService.ListLedgerEntries.
-func (c *memberServiceClient) ListLedgerEntries(ctx context.Context, req *v1.ListLedgerEntriesRequest) (*v1.ListLedgerEntriesResponse, error) {
-	response, err := c.listLedgerEntries.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// StreamLedger calls frostfed.v1.MemberService.StreamLedger.
-func (c *memberServiceClient) StreamLedger(ctx context.Context, req *v1.StreamLedgerRequest) (*connect.ServerStreamForClient[v1.StreamLedgerResponse], error) {
-	return c.streamLedger.CallServerStream(ctx, connect.NewRequest(req))
-}
-
-// ParsePayoutList calls frostfed.v1.MemberService.ParsePayoutList.
-func (c *memberServiceClient) ParsePayoutList(ctx context.Context, req *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error) {
-	response, err := c.parsePayoutList.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// CheckPayout calls frostfed.v1.MemberService.CheckPayout.
-func (c *memberServiceClient) CheckPayout(ctx context.Context, req *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error) {
-	response, err := c.checkPayout.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// GetPayout calls frostfed.v1.MemberService.GetPayout.
-func (c *memberServiceClient) GetPayout(ctx context.Context, req *v1.GetPayoutRequest) (*v1.Payout, error) {
-	response, err := c.getPayout.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListPayouts calls frostfed.v1.MemberService.ListPayouts.
-func (c *memberServiceClient) ListPayouts(ctx context.Context, req *v1.ListPayoutsRequest) (*v1.ListPayoutsResponse, error) {
-	response, err := c.listPayouts.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// WaitPayout calls frostfed.v1.MemberService.WaitPayout.
-func (c *memberServiceClient) WaitPayout(ctx context.Context, req *v1.WaitPayoutRequest) (*v1.Payout, error) {
-	response, err := c.waitPayout.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// GetPayment calls frostfed.v1.MemberService.GetPayment.
-func (c *memberServiceClient) GetPayment(ctx context.Context, req *v1.GetPaymentRequest) (*v1.Payment, error) {
-	response, err := c.getPayment.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListPayments calls frostfed.v1.MemberService.ListPayments.
-func (c *memberServiceClient) ListPayments(ctx context.Context, req *v1.ListPaymentsRequest) (*v1.ListPaymentsResponse, error) {
-	response, err := c.listPayments.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// GetLimits calls frostfed.v1.MemberService.GetLimits.
-func (c *memberServiceClient) GetLimits(ctx context.Context, req *v1.GetLimitsRequest) (*v1.Limits, error) {
-	response, err := c.getLimits.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
 // Pause calls frostfed.v1.MemberService.Pause.
 func (c *memberServiceClient) Pause(ctx context.Context, req *v1.PauseRequest) (*v1.PauseResponse, error) {
 	response, err := c.pause.CallUnary(ctx, connect.NewRequest(req))
@@ -1212,114 +795,6 @@ func (c *memberServiceClient) Pause(ctx context.Context, req *v1.PauseRequest) (
 // Resume calls frostfed.v1.MemberService.Resume.
 func (c *memberServiceClient) Resume(ctx context.Context, req *v1.ResumeRequest) (*v1.ResumeResponse, error) {
 	response, err := c.resume.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// GetBondStatus calls frostfed.v1.MemberService.GetBondStatus.
-func (c *memberServiceClient) GetBondStatus(ctx context.Context, req *v1.GetBondStatusRequest) (*v1.BondStatus, error) {
-	response, err := c.getBondStatus.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListBonds calls frostfed.v1.MemberService.ListBonds.
-func (c *memberServiceClient) ListBonds(ctx context.Context, req *v1.ListBondsRequest) (*v1.ListBondsResponse, error) {
-	response, err := c.listBonds.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// GetTransition calls frostfed.v1.MemberService.GetTransition.
-func (c *memberServiceClient) GetTransition(ctx context.Context, req *v1.GetTransitionRequest) (*v1.Transition, error) {
-	response, err := c.getTransition.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListTransitions calls frostfed.v1.MemberService.ListTransitions.
-func (c *memberServiceClient) ListTransitions(ctx context.Context, req *v1.ListTransitionsRequest) (*v1.ListTransitionsResponse, error) {
-	response, err := c.listTransitions.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// GetExitData calls frostfed.v1.MemberService.GetExitData.
-func (c *memberServiceClient) GetExitData(ctx context.Context, req *v1.GetExitDataRequest) (*v1.ExitData, error) {
-	response, err := c.getExitData.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// GetPool calls frostfed.v1.MemberService.GetPool.
-func (c *memberServiceClient) GetPool(ctx context.Context, req *v1.GetPoolRequest) (*v1.Pool, error) {
-	response, err := c.getPool.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// GetMiner calls frostfed.v1.MemberService.GetMiner.
-func (c *memberServiceClient) GetMiner(ctx context.Context, req *v1.GetMinerRequest) (*v1.Miner, error) {
-	response, err := c.getMiner.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListPoolUtxos calls frostfed.v1.MemberService.ListPoolUtxos.
-func (c *memberServiceClient) ListPoolUtxos(ctx context.Context, req *v1.ListPoolUtxosRequest) (*v1.ListPoolUtxosResponse, error) {
-	response, err := c.listPoolUtxos.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListRewards calls frostfed.v1.MemberService.ListRewards.
-func (c *memberServiceClient) ListRewards(ctx context.Context, req *v1.ListRewardsRequest) (*v1.ListRewardsResponse, error) {
-	response, err := c.listRewards.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListTableRows calls frostfed.v1.MemberService.ListTableRows.
-func (c *memberServiceClient) ListTableRows(ctx context.Context, req *v1.ListTableRowsRequest) (*v1.ListTableRowsResponse, error) {
-	response, err := c.listTableRows.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// CorrectReward calls frostfed.v1.MemberService.CorrectReward.
-func (c *memberServiceClient) CorrectReward(ctx context.Context, req *v1.CorrectRewardRequest) (*v1.Reward, error) {
-	response, err := c.correctReward.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// WithdrawCorrection calls frostfed.v1.MemberService.WithdrawCorrection.
-func (c *memberServiceClient) WithdrawCorrection(ctx context.Context, req *v1.WithdrawCorrectionRequest) (*v1.WithdrawCorrectionResponse, error) {
-	response, err := c.withdrawCorrection.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -1411,82 +886,12 @@ type MemberServiceHandler interface {
 	// Streams this member's events from now on. Events are not stored, so a client should read the current state after
 	// TYPE_STARTED, which is the first event, and again after each TYPE_MISSED.
 	StreamEvents(context.Context, *v1.StreamEventsRequest, *connect.ServerStream[v1.Event]) error
-	// Returns the balances of the treasury and of all other accounts.
-	GetBalance(context.Context, *v1.GetBalanceRequest) (*v1.Balance, error)
-	// Returns the federation's chain tip and fee rate, the state of this member's Bitcoin node, and what holds up
-	// spending.
-	GetWalletStatus(context.Context, *v1.GetWalletStatusRequest) (*v1.WalletStatus, error)
-	// Reserves a receiving address of the treasury, and returns when the reservation is committed to the log. It needs no
-	// approval.
-	CreateReceivingAddress(context.Context, *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error)
-	// Lists the receiving addresses of all members, oldest first.
-	ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error)
-	// Lists the UTXOs of an account, ordered by outpoint.
-	ListUtxos(context.Context, *v1.ListUtxosRequest) (*v1.ListUtxosResponse, error)
-	// Lists the entries of the ledger, oldest first. It fails with UNAVAILABLE while the member is fetching entries that
-	// the page needs.
-	ListLedgerEntries(context.Context, *v1.ListLedgerEntriesRequest) (*v1.ListLedgerEntriesResponse, error)
-	// Streams the ledger entries that follow after_number, and then each new entry. The stream never skips an entry, so a
-	// client can rebuild every balance from it alone, and can resume after a restart. It waits for the entries that
-	// the member is still fetching.
-	StreamLedger(context.Context, *v1.StreamLedgerRequest, *connect.ServerStream[v1.StreamLedgerResponse]) error
-	// Parses the text of a payout file into an order, so that clients need no parser of their own. If the list is
-	// invalid, the call still succeeds and returns the problems in its response.
-	ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error)
-	// Reports what Approve would do with an order, and changes nothing. It does not ask the validator. A refusal is
-	// a part of the response, but a malformed order fails the call.
-	CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error)
-	// Returns a payout that the members have approved. Before the approval, a payout exists only as a proposal.
-	GetPayout(context.Context, *v1.GetPayoutRequest) (*v1.Payout, error)
-	// Lists payouts, oldest first and without their orders.
-	ListPayouts(context.Context, *v1.ListPayoutsRequest) (*v1.ListPayoutsResponse, error)
-	// Waits until a payout has reached or passed the requested state, or has ended, and returns it. If the timeout
-	// expires first, the call returns the payout in its current state.
-	WaitPayout(context.Context, *v1.WaitPayoutRequest) (*v1.Payout, error)
-	// Returns a payment, with its newest signed transaction if this member has one. A payment is available until its
-	// outcome has 100 confirmations.
-	GetPayment(context.Context, *v1.GetPaymentRequest) (*v1.Payment, error)
-	// Lists the payments of all accounts that are neither confirmed nor conflicted, oldest first. A cancelled
-	// payment stays in the list until its result is final.
-	ListPayments(context.Context, *v1.ListPaymentsRequest) (*v1.ListPaymentsResponse, error)
-	// Returns this member's spending limits.
-	GetLimits(context.Context, *v1.GetLimitsRequest) (*v1.Limits, error)
 	// Stops this member from signing with any key, and from voting for spends. Only the proofs of new keys, bond
 	// transitions, and a pool's renewals and public files continue. The call needs no other member, and returns when the
 	// pause is on this member's disk.
 	Pause(context.Context, *v1.PauseRequest) (*v1.PauseResponse, error)
 	// Ends this member's pause, and returns when that is on its disk.
 	Resume(context.Context, *v1.ResumeRequest) (*v1.ResumeResponse, error)
-	// Returns the terms of the bonds, their fee reserve, and the money that is on the way back to its owners.
-	GetBondStatus(context.Context, *v1.GetBondStatusRequest) (*v1.BondStatus, error)
-	// Lists the bonds, ordered by the resource name of the owner ("members/{peer ID}").
-	ListBonds(context.Context, *v1.ListBondsRequest) (*v1.ListBondsResponse, error)
-	// Returns a bond transition (a transaction that locks, renews or refunds bonds) with its proof, once the transition
-	// has 6 confirmations. To build the proof, the member reads blocks from its Bitcoin node.
-	GetTransition(context.Context, *v1.GetTransitionRequest) (*v1.Transition, error)
-	// Lists the bond transitions that have at least 6 confirmations, oldest first and without their proofs.
-	ListTransitions(context.Context, *v1.ListTransitionsRequest) (*v1.ListTransitionsResponse, error)
-	// Returns the outputs that the owner of a bond can spend without the federation once their time locks have expired.
-	// It includes the outputs of transitions that have not confirmed yet.
-	GetExitData(context.Context, *v1.GetExitDataRequest) (*v1.ExitData, error)
-	// Returns the address and the terms of the mining pool.
-	GetPool(context.Context, *v1.GetPoolRequest) (*v1.Pool, error)
-	// Returns the balances of a miner. They are 0 for a miner that the pool does not know.
-	GetMiner(context.Context, *v1.GetMinerRequest) (*v1.Miner, error)
-	// Lists the UTXOs of the pool, ordered by name.
-	ListPoolUtxos(context.Context, *v1.ListPoolUtxosRequest) (*v1.ListPoolUtxosResponse, error)
-	// Lists the mining rewards whose tables (their division among miners) can still change, ordered by name.
-	ListRewards(context.Context, *v1.ListRewardsRequest) (*v1.ListRewardsResponse, error)
-	// Lists the miners and amounts of a UTXO, a reward or a payday (the daily payment to miners), ordered by account_id.
-	// A page token becomes invalid when the table changes.
-	ListTableRows(context.Context, *v1.ListTableRowsRequest) (*v1.ListTableRowsResponse, error)
-	// Votes for a table that divides a reward among miners, as its first table or as a replacement. The call returns when
-	// the log shows the vote, and the decision if t members support that table. An undecided vote remains valid until it
-	// is withdrawn, the members agree on any table, or this member stops.
-	CorrectReward(context.Context, *v1.CorrectRewardRequest) (*v1.Reward, error)
-	// Withdraws the vote that this member cast with CorrectReward. The vote can still be counted until this member's next
-	// command is committed to the log.
-	WithdrawCorrection(context.Context, *v1.WithdrawCorrectionRequest) (*v1.WithdrawCorrectionResponse, error)
 }
 
 // NewMemberServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -1690,110 +1095,6 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
-	memberServiceGetBalanceHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceGetBalanceProcedure,
-		svc.GetBalance,
-		connect.WithSchema(memberServiceMethods.ByName("GetBalance")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceGetWalletStatusHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceGetWalletStatusProcedure,
-		svc.GetWalletStatus,
-		connect.WithSchema(memberServiceMethods.ByName("GetWalletStatus")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceCreateReceivingAddressHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceCreateReceivingAddressProcedure,
-		svc.CreateReceivingAddress,
-		connect.WithSchema(memberServiceMethods.ByName("CreateReceivingAddress")),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceListReceivingAddressesHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceListReceivingAddressesProcedure,
-		svc.ListReceivingAddresses,
-		connect.WithSchema(memberServiceMethods.ByName("ListReceivingAddresses")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceListUtxosHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceListUtxosProcedure,
-		svc.ListUtxos,
-		connect.WithSchema(memberServiceMethods.ByName("ListUtxos")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceListLedgerEntriesHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceListLedgerEntriesProcedure,
-		svc.ListLedgerEntries,
-		connect.WithSchema(memberServiceMethods.ByName("ListLedgerEntries")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceStreamLedgerHandler := connect.NewServerStreamHandlerSimple(
-		MemberServiceStreamLedgerProcedure,
-		svc.StreamLedger,
-		connect.WithSchema(memberServiceMethods.ByName("StreamLedger")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceParsePayoutListHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceParsePayoutListProcedure,
-		svc.ParsePayoutList,
-		connect.WithSchema(memberServiceMethods.ByName("ParsePayoutList")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceCheckPayoutHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceCheckPayoutProcedure,
-		svc.CheckPayout,
-		connect.WithSchema(memberServiceMethods.ByName("CheckPayout")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceGetPayoutHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceGetPayoutProcedure,
-		svc.GetPayout,
-		connect.WithSchema(memberServiceMethods.ByName("GetPayout")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceListPayoutsHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceListPayoutsProcedure,
-		svc.ListPayouts,
-		connect.WithSchema(memberServiceMethods.ByName("ListPayouts")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceWaitPayoutHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceWaitPayoutProcedure,
-		svc.WaitPayout,
-		connect.WithSchema(memberServiceMethods.ByName("WaitPayout")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceGetPaymentHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceGetPaymentProcedure,
-		svc.GetPayment,
-		connect.WithSchema(memberServiceMethods.ByName("GetPayment")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceListPaymentsHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceListPaymentsProcedure,
-		svc.ListPayments,
-		connect.WithSchema(memberServiceMethods.ByName("ListPayments")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceGetLimitsHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceGetLimitsProcedure,
-		svc.GetLimits,
-		connect.WithSchema(memberServiceMethods.ByName("GetLimits")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
 	memberServicePauseHandler := connect.NewUnaryHandlerSimple(
 		MemberServicePauseProcedure,
 		svc.Pause,
@@ -1805,90 +1106,6 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 		MemberServiceResumeProcedure,
 		svc.Resume,
 		connect.WithSchema(memberServiceMethods.ByName("Resume")),
-		connect.WithIdempotency(connect.IdempotencyIdempotent),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceGetBondStatusHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceGetBondStatusProcedure,
-		svc.GetBondStatus,
-		connect.WithSchema(memberServiceMethods.ByName("GetBondStatus")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceListBondsHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceListBondsProcedure,
-		svc.ListBonds,
-		connect.WithSchema(memberServiceMethods.ByName("ListBonds")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceGetTransitionHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceGetTransitionProcedure,
-		svc.GetTransition,
-		connect.WithSchema(memberServiceMethods.ByName("GetTransition")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceListTransitionsHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceListTransitionsProcedure,
-		svc.ListTransitions,
-		connect.WithSchema(memberServiceMethods.ByName("ListTransitions")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceGetExitDataHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceGetExitDataProcedure,
-		svc.GetExitData,
-		connect.WithSchema(memberServiceMethods.ByName("GetExitData")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceGetPoolHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceGetPoolProcedure,
-		svc.GetPool,
-		connect.WithSchema(memberServiceMethods.ByName("GetPool")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceGetMinerHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceGetMinerProcedure,
-		svc.GetMiner,
-		connect.WithSchema(memberServiceMethods.ByName("GetMiner")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceListPoolUtxosHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceListPoolUtxosProcedure,
-		svc.ListPoolUtxos,
-		connect.WithSchema(memberServiceMethods.ByName("ListPoolUtxos")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceListRewardsHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceListRewardsProcedure,
-		svc.ListRewards,
-		connect.WithSchema(memberServiceMethods.ByName("ListRewards")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceListTableRowsHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceListTableRowsProcedure,
-		svc.ListTableRows,
-		connect.WithSchema(memberServiceMethods.ByName("ListTableRows")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceCorrectRewardHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceCorrectRewardProcedure,
-		svc.CorrectReward,
-		connect.WithSchema(memberServiceMethods.ByName("CorrectReward")),
-		connect.WithIdempotency(connect.IdempotencyIdempotent),
-		connect.WithHandlerOptions(opts...),
-	)
-	memberServiceWithdrawCorrectionHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceWithdrawCorrectionProcedure,
-		svc.WithdrawCorrection,
-		connect.WithSchema(memberServiceMethods.ByName("WithdrawCorrection")),
 		connect.WithIdempotency(connect.IdempotencyIdempotent),
 		connect.WithHandlerOptions(opts...),
 	)
@@ -1950,64 +1167,10 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 			memberServiceListEvidenceHandler.ServeHTTP(w, r)
 		case MemberServiceStreamEventsProcedure:
 			memberServiceStreamEventsHandler.ServeHTTP(w, r)
-		case MemberServiceGetBalanceProcedure:
-			memberServiceGetBalanceHandler.ServeHTTP(w, r)
-		case MemberServiceGetWalletStatusProcedure:
-			memberServiceGetWalletStatusHandler.ServeHTTP(w, r)
-		case MemberServiceCreateReceivingAddressProcedure:
-			memberServiceCreateReceivingAddressHandler.ServeHTTP(w, r)
-		case MemberServiceListReceivingAddressesProcedure:
-			memberServiceListReceivingAddressesHandler.ServeHTTP(w, r)
-		case MemberServiceListUtxosProcedure:
-			memberServiceListUtxosHandler.ServeHTTP(w, r)
-		case MemberServiceListLedgerEntriesProcedure:
-			memberServiceListLedgerEntriesHandler.ServeHTTP(w, r)
-		case MemberServiceStreamLedgerProcedure:
-			memberServiceStreamLedgerHandler.ServeHTTP(w, r)
-		case MemberServiceParsePayoutListProcedure:
-			memberServiceParsePayoutListHandler.ServeHTTP(w, r)
-		case MemberServiceCheckPayoutProcedure:
-			memberServiceCheckPayoutHandler.ServeHTTP(w, r)
-		case MemberServiceGetPayoutProcedure:
-			memberServiceGetPayoutHandler.ServeHTTP(w, r)
-		case MemberServiceListPayoutsProcedure:
-			memberServiceListPayoutsHandler.ServeHTTP(w, r)
-		case MemberServiceWaitPayoutProcedure:
-			memberServiceWaitPayoutHandler.ServeHTTP(w, r)
-		case MemberServiceGetPaymentProcedure:
-			memberServiceGetPaymentHandler.ServeHTTP(w, r)
-		case MemberServiceListPaymentsProcedure:
-			memberServiceListPaymentsHandler.ServeHTTP(w, r)
-		case MemberServiceGetLimitsProcedure:
-			memberServiceGetLimitsHandler.ServeHTTP(w, r)
 		case MemberServicePauseProcedure:
 			memberServicePauseHandler.ServeHTTP(w, r)
 		case MemberServiceResumeProcedure:
 			memberServiceResumeHandler.ServeHTTP(w, r)
-		case MemberServiceGetBondStatusProcedure:
-			memberServiceGetBondStatusHandler.ServeHTTP(w, r)
-		case MemberServiceListBondsProcedure:
-			memberServiceListBondsHandler.ServeHTTP(w, r)
-		case MemberServiceGetTransitionProcedure:
-			memberServiceGetTransitionHandler.ServeHTTP(w, r)
-		case MemberServiceListTransitionsProcedure:
-			memberServiceListTransitionsHandler.ServeHTTP(w, r)
-		case MemberServiceGetExitDataProcedure:
-			memberServiceGetExitDataHandler.ServeHTTP(w, r)
-		case MemberServiceGetPoolProcedure:
-			memberServiceGetPoolHandler.ServeHTTP(w, r)
-		case MemberServiceGetMinerProcedure:
-			memberServiceGetMinerHandler.ServeHTTP(w, r)
-		case MemberServiceListPoolUtxosProcedure:
-			memberServiceListPoolUtxosHandler.ServeHTTP(w, r)
-		case MemberServiceListRewardsProcedure:
-			memberServiceListRewardsHandler.ServeHTTP(w, r)
-		case MemberServiceListTableRowsProcedure:
-			memberServiceListTableRowsHandler.ServeHTTP(w, r)
-		case MemberServiceCorrectRewardProcedure:
-			memberServiceCorrectRewardHandler.ServeHTTP(w, r)
-		case MemberServiceWithdrawCorrectionProcedure:
-			memberServiceWithdrawCorrectionHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -2129,66 +1292,6 @@ func (UnimplementedMemberServiceHandler) StreamEvents(context.Context, *v1.Strea
 	return connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.StreamEvents is not implemented"))
 }
 
-func (UnimplementedMemberServiceHandler) GetBalance(context.Context, *v1.GetBalanceRequest) (*v1.Balance, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.GetBalance is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) GetWalletStatus(context.Context, *v1.GetWalletStatusRequest) (*v1.WalletStatus, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.GetWalletStatus is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) CreateReceivingAddress(context.Context, *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.CreateReceivingAddress is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ListReceivingAddresses is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) ListUtxos(context.Context, *v1.ListUtxosRequest) (*v1.ListUtxosResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ListUtxos is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) ListLedgerEntries(context.Context, *v1.ListLedgerEntriesRequest) (*v1.ListLedgerEntriesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ListLedgerEntries is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) StreamLedger(context.Context, *v1.StreamLedgerRequest, *connect.ServerStream[v1.StreamLedgerResponse]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.StreamLedger is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ParsePayoutList is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.CheckPayout is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) GetPayout(context.Context, *v1.GetPayoutRequest) (*v1.Payout, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.GetPayout is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) ListPayouts(context.Context, *v1.ListPayoutsRequest) (*v1.ListPayoutsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ListPayouts is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) WaitPayout(context.Context, *v1.WaitPayoutRequest) (*v1.Payout, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.WaitPayout is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) GetPayment(context.Context, *v1.GetPaymentRequest) (*v1.Payment, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.GetPayment is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) ListPayments(context.Context, *v1.ListPaymentsRequest) (*v1.ListPaymentsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ListPayments is not implemented"))
-}
-
-func (UnimplementedMemberServiceHandler) GetLimits(context.Context, *v1.GetLimitsRequest) (*v1.Limits, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.GetLimits is not implemented"))
-}
-
 func (UnimplementedMemberServiceHandler) Pause(context.Context, *v1.PauseRequest) (*v1.PauseResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.Pause is not implemented"))
 }
@@ -2197,50 +1300,990 @@ func (UnimplementedMemberServiceHandler) Resume(context.Context, *v1.ResumeReque
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.Resume is not implemented"))
 }
 
-func (UnimplementedMemberServiceHandler) GetBondStatus(context.Context, *v1.GetBondStatusRequest) (*v1.BondStatus, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.GetBondStatus is not implemented"))
+// FundsServiceClient is a client for the frostfed.v1.FundsService service.
+type FundsServiceClient interface {
+	// Returns the balances of the treasury and of all other accounts.
+	GetBalance(context.Context, *v1.GetBalanceRequest) (*v1.Balance, error)
+	// Returns the federation's chain tip and fee rate, the state of this member's Bitcoin node, and what holds up
+	// spending.
+	GetWalletStatus(context.Context, *v1.GetWalletStatusRequest) (*v1.WalletStatus, error)
+	// Reserves a receiving address of the treasury, and returns when the reservation is committed to the log. It needs no
+	// approval.
+	CreateReceivingAddress(context.Context, *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error)
+	// Lists the receiving addresses of all members, oldest first.
+	ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error)
+	// Lists the UTXOs of an account, ordered by outpoint.
+	ListUtxos(context.Context, *v1.ListUtxosRequest) (*v1.ListUtxosResponse, error)
+	// Lists the entries of the ledger, oldest first. It fails with UNAVAILABLE while the member is fetching entries that
+	// the page needs.
+	ListLedgerEntries(context.Context, *v1.ListLedgerEntriesRequest) (*v1.ListLedgerEntriesResponse, error)
+	// Streams the ledger entries that follow after_number, and then each new entry. The stream never skips an entry, so a
+	// client can rebuild every balance from it alone, and can resume after a restart. It waits for the entries that
+	// the member is still fetching.
+	StreamLedger(context.Context, *v1.StreamLedgerRequest) (*connect.ServerStreamForClient[v1.StreamLedgerResponse], error)
+	// Parses the text of a payout file into an order, so that clients need no parser of their own. If the list is
+	// invalid, the call still succeeds and returns the problems in its response.
+	ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error)
+	// Reports what Approve would do with an order, and changes nothing. It does not ask the validator. A refusal is
+	// a part of the response, but a malformed order fails the call.
+	CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error)
+	// Returns a payout that the members have approved. Before the approval, a payout exists only as a proposal.
+	GetPayout(context.Context, *v1.GetPayoutRequest) (*v1.Payout, error)
+	// Lists payouts, oldest first and without their orders.
+	ListPayouts(context.Context, *v1.ListPayoutsRequest) (*v1.ListPayoutsResponse, error)
+	// Waits until a payout has reached or passed the requested state, or has ended, and returns it. If the timeout
+	// expires first, the call returns the payout in its current state.
+	WaitPayout(context.Context, *v1.WaitPayoutRequest) (*v1.Payout, error)
+	// Returns a payment, with its newest signed transaction if this member has one. A payment is available until its
+	// outcome has 100 confirmations.
+	GetPayment(context.Context, *v1.GetPaymentRequest) (*v1.Payment, error)
+	// Lists the payments of all accounts that are neither confirmed nor conflicted, oldest first. A cancelled
+	// payment stays in the list until its result is final.
+	ListPayments(context.Context, *v1.ListPaymentsRequest) (*v1.ListPaymentsResponse, error)
+	// Returns this member's spending limits.
+	GetLimits(context.Context, *v1.GetLimitsRequest) (*v1.Limits, error)
+	// Returns the terms of the bonds, their fee reserve, and the money that is on the way back to its owners.
+	GetBondStatus(context.Context, *v1.GetBondStatusRequest) (*v1.BondStatus, error)
+	// Lists the bonds, ordered by the resource name of the owner ("members/{peer ID}").
+	ListBonds(context.Context, *v1.ListBondsRequest) (*v1.ListBondsResponse, error)
+	// Returns a bond transition (a transaction that locks, renews or refunds bonds) with its proof, once the transition
+	// has 6 confirmations. To build the proof, the member reads blocks from its Bitcoin node.
+	GetTransition(context.Context, *v1.GetTransitionRequest) (*v1.Transition, error)
+	// Lists the bond transitions that have at least 6 confirmations, oldest first and without their proofs.
+	ListTransitions(context.Context, *v1.ListTransitionsRequest) (*v1.ListTransitionsResponse, error)
+	// Returns the outputs that the owner of a bond can spend without the federation once their time locks have expired.
+	// It includes the outputs of transitions that have not confirmed yet.
+	GetExitData(context.Context, *v1.GetExitDataRequest) (*v1.ExitData, error)
+	// Returns the address and the terms of the mining pool.
+	GetPool(context.Context, *v1.GetPoolRequest) (*v1.Pool, error)
+	// Returns the balances of a miner. They are 0 for a miner that the pool does not know.
+	GetMiner(context.Context, *v1.GetMinerRequest) (*v1.Miner, error)
+	// Lists the UTXOs of the pool, ordered by name.
+	ListPoolUtxos(context.Context, *v1.ListPoolUtxosRequest) (*v1.ListPoolUtxosResponse, error)
+	// Lists the mining rewards whose tables (their division among miners) can still change, ordered by name.
+	ListRewards(context.Context, *v1.ListRewardsRequest) (*v1.ListRewardsResponse, error)
+	// Lists the miners and amounts of a UTXO, a reward or a payday (the daily payment to miners), ordered by account_id.
+	// A page token becomes invalid when the table changes.
+	ListTableRows(context.Context, *v1.ListTableRowsRequest) (*v1.ListTableRowsResponse, error)
+	// Votes for a table that divides a reward among miners, as its first table or as a replacement. The call returns when
+	// the log shows the vote, and the decision if t members support that table. An undecided vote remains valid until it
+	// is withdrawn, the members agree on any table, or this member stops.
+	CorrectReward(context.Context, *v1.CorrectRewardRequest) (*v1.Reward, error)
+	// Withdraws the vote that this member cast with CorrectReward. The vote can still be counted until this member's next
+	// command is committed to the log.
+	WithdrawCorrection(context.Context, *v1.WithdrawCorrectionRequest) (*v1.WithdrawCorrectionResponse, error)
 }
 
-func (UnimplementedMemberServiceHandler) ListBonds(context.Context, *v1.ListBondsRequest) (*v1.ListBondsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ListBonds is not implemented"))
+// NewFundsServiceClient constructs a client for the frostfed.v1.FundsService service. By default,
+// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
+// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
+// or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewFundsServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) FundsServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	fundsServiceMethods := v1.File_frostfed_v1_service_proto.Services().ByName("FundsService").Methods()
+	return &fundsServiceClient{
+		getBalance: connect.NewClient[v1.GetBalanceRequest, v1.Balance](
+			httpClient,
+			baseURL+FundsServiceGetBalanceProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("GetBalance")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		getWalletStatus: connect.NewClient[v1.GetWalletStatusRequest, v1.WalletStatus](
+			httpClient,
+			baseURL+FundsServiceGetWalletStatusProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("GetWalletStatus")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		createReceivingAddress: connect.NewClient[v1.CreateReceivingAddressRequest, v1.ReceivingAddress](
+			httpClient,
+			baseURL+FundsServiceCreateReceivingAddressProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("CreateReceivingAddress")),
+			connect.WithClientOptions(opts...),
+		),
+		listReceivingAddresses: connect.NewClient[v1.ListReceivingAddressesRequest, v1.ListReceivingAddressesResponse](
+			httpClient,
+			baseURL+FundsServiceListReceivingAddressesProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("ListReceivingAddresses")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listUtxos: connect.NewClient[v1.ListUtxosRequest, v1.ListUtxosResponse](
+			httpClient,
+			baseURL+FundsServiceListUtxosProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("ListUtxos")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listLedgerEntries: connect.NewClient[v1.ListLedgerEntriesRequest, v1.ListLedgerEntriesResponse](
+			httpClient,
+			baseURL+FundsServiceListLedgerEntriesProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("ListLedgerEntries")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		streamLedger: connect.NewClient[v1.StreamLedgerRequest, v1.StreamLedgerResponse](
+			httpClient,
+			baseURL+FundsServiceStreamLedgerProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("StreamLedger")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		parsePayoutList: connect.NewClient[v1.ParsePayoutListRequest, v1.ParsePayoutListResponse](
+			httpClient,
+			baseURL+FundsServiceParsePayoutListProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("ParsePayoutList")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		checkPayout: connect.NewClient[v1.CheckPayoutRequest, v1.CheckPayoutResponse](
+			httpClient,
+			baseURL+FundsServiceCheckPayoutProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("CheckPayout")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		getPayout: connect.NewClient[v1.GetPayoutRequest, v1.Payout](
+			httpClient,
+			baseURL+FundsServiceGetPayoutProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("GetPayout")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listPayouts: connect.NewClient[v1.ListPayoutsRequest, v1.ListPayoutsResponse](
+			httpClient,
+			baseURL+FundsServiceListPayoutsProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("ListPayouts")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		waitPayout: connect.NewClient[v1.WaitPayoutRequest, v1.Payout](
+			httpClient,
+			baseURL+FundsServiceWaitPayoutProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("WaitPayout")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		getPayment: connect.NewClient[v1.GetPaymentRequest, v1.Payment](
+			httpClient,
+			baseURL+FundsServiceGetPaymentProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("GetPayment")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listPayments: connect.NewClient[v1.ListPaymentsRequest, v1.ListPaymentsResponse](
+			httpClient,
+			baseURL+FundsServiceListPaymentsProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("ListPayments")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		getLimits: connect.NewClient[v1.GetLimitsRequest, v1.Limits](
+			httpClient,
+			baseURL+FundsServiceGetLimitsProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("GetLimits")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		getBondStatus: connect.NewClient[v1.GetBondStatusRequest, v1.BondStatus](
+			httpClient,
+			baseURL+FundsServiceGetBondStatusProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("GetBondStatus")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listBonds: connect.NewClient[v1.ListBondsRequest, v1.ListBondsResponse](
+			httpClient,
+			baseURL+FundsServiceListBondsProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("ListBonds")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		getTransition: connect.NewClient[v1.GetTransitionRequest, v1.Transition](
+			httpClient,
+			baseURL+FundsServiceGetTransitionProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("GetTransition")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listTransitions: connect.NewClient[v1.ListTransitionsRequest, v1.ListTransitionsResponse](
+			httpClient,
+			baseURL+FundsServiceListTransitionsProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("ListTransitions")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		getExitData: connect.NewClient[v1.GetExitDataRequest, v1.ExitData](
+			httpClient,
+			baseURL+FundsServiceGetExitDataProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("GetExitData")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		getPool: connect.NewClient[v1.GetPoolRequest, v1.Pool](
+			httpClient,
+			baseURL+FundsServiceGetPoolProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("GetPool")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		getMiner: connect.NewClient[v1.GetMinerRequest, v1.Miner](
+			httpClient,
+			baseURL+FundsServiceGetMinerProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("GetMiner")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listPoolUtxos: connect.NewClient[v1.ListPoolUtxosRequest, v1.ListPoolUtxosResponse](
+			httpClient,
+			baseURL+FundsServiceListPoolUtxosProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("ListPoolUtxos")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listRewards: connect.NewClient[v1.ListRewardsRequest, v1.ListRewardsResponse](
+			httpClient,
+			baseURL+FundsServiceListRewardsProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("ListRewards")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listTableRows: connect.NewClient[v1.ListTableRowsRequest, v1.ListTableRowsResponse](
+			httpClient,
+			baseURL+FundsServiceListTableRowsProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("ListTableRows")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		correctReward: connect.NewClient[v1.CorrectRewardRequest, v1.Reward](
+			httpClient,
+			baseURL+FundsServiceCorrectRewardProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("CorrectReward")),
+			connect.WithIdempotency(connect.IdempotencyIdempotent),
+			connect.WithClientOptions(opts...),
+		),
+		withdrawCorrection: connect.NewClient[v1.WithdrawCorrectionRequest, v1.WithdrawCorrectionResponse](
+			httpClient,
+			baseURL+FundsServiceWithdrawCorrectionProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("WithdrawCorrection")),
+			connect.WithIdempotency(connect.IdempotencyIdempotent),
+			connect.WithClientOptions(opts...),
+		),
+	}
 }
 
-func (UnimplementedMemberServiceHandler) GetTransition(context.Context, *v1.GetTransitionRequest) (*v1.Transition, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.GetTransition is not implemented"))
+// fundsServiceClient implements FundsServiceClient.
+type fundsServiceClient struct {
+	getBalance             *connect.Client[v1.GetBalanceRequest, v1.Balance]
+	getWalletStatus        *connect.Client[v1.GetWalletStatusRequest, v1.WalletStatus]
+	createReceivingAddress *connect.Client[v1.CreateReceivingAddressRequest, v1.ReceivingAddress]
+	listReceivingAddresses *connect.Client[v1.ListReceivingAddressesRequest, v1.ListReceivingAddressesResponse]
+	listUtxos              *connect.Client[v1.ListUtxosRequest, v1.ListUtxosResponse]
+	listLedgerEntries      *connect.Client[v1.ListLedgerEntriesRequest, v1.ListLedgerEntriesResponse]
+	streamLedger           *connect.Client[v1.StreamLedgerRequest, v1.StreamLedgerResponse]
+	parsePayoutList        *connect.Client[v1.ParsePayoutListRequest, v1.ParsePayoutListResponse]
+	checkPayout            *connect.Client[v1.CheckPayoutRequest, v1.CheckPayoutResponse]
+	getPayout              *connect.Client[v1.GetPayoutRequest, v1.Payout]
+	listPayouts            *connect.Client[v1.ListPayoutsRequest, v1.ListPayoutsResponse]
+	waitPayout             *connect.Client[v1.WaitPayoutRequest, v1.Payout]
+	getPayment             *connect.Client[v1.GetPaymentRequest, v1.Payment]
+	listPayments           *connect.Client[v1.ListPaymentsRequest, v1.ListPaymentsResponse]
+	getLimits              *connect.Client[v1.GetLimitsRequest, v1.Limits]
+	getBondStatus          *connect.Client[v1.GetBondStatusRequest, v1.BondStatus]
+	listBonds              *connect.Client[v1.ListBondsRequest, v1.ListBondsResponse]
+	getTransition          *connect.Client[v1.GetTransitionRequest, v1.Transition]
+	listTransitions        *connect.Client[v1.ListTransitionsRequest, v1.ListTransitionsResponse]
+	getExitData            *connect.Client[v1.GetExitDataRequest, v1.ExitData]
+	getPool                *connect.Client[v1.GetPoolRequest, v1.Pool]
+	getMiner               *connect.Client[v1.GetMinerRequest, v1.Miner]
+	listPoolUtxos          *connect.Client[v1.ListPoolUtxosRequest, v1.ListPoolUtxosResponse]
+	listRewards            *connect.Client[v1.ListRewardsRequest, v1.ListRewardsResponse]
+	listTableRows          *connect.Client[v1.ListTableRowsRequest, v1.ListTableRowsResponse]
+	correctReward          *connect.Client[v1.CorrectRewardRequest, v1.Reward]
+	withdrawCorrection     *connect.Client[v1.WithdrawCorrectionRequest, v1.WithdrawCorrectionResponse]
 }
 
-func (UnimplementedMemberServiceHandler) ListTransitions(context.Context, *v1.ListTransitionsRequest) (*v1.ListTransitionsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ListTransitions is not implemented"))
+// GetBalance calls frostfed.v1.FundsService.GetBalance.
+func (c *fundsServiceClient) GetBalance(ctx context.Context, req *v1.GetBalanceRequest) (*v1.Balance, error) {
+	response, err := c.getBalance.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
 }
 
-func (UnimplementedMemberServiceHandler) GetExitData(context.Context, *v1.GetExitDataRequest) (*v1.ExitData, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.GetExitData is not implemented"))
+// GetWalletStatus calls frostfed.v1.FundsService.GetWalletStatus.
+func (c *fundsServiceClient) GetWalletStatus(ctx context.Context, req *v1.GetWalletStatusRequest) (*v1.WalletStatus, error) {
+	response, err := c.getWalletStatus.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
 }
 
-func (UnimplementedMemberServiceHandler) GetPool(context.Context, *v1.GetPoolRequest) (*v1.Pool, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.GetPool is not implemented"))
+// CreateReceivingAddress calls frostfed.v1.FundsService.CreateReceivingAddress.
+func (c *fundsServiceClient) CreateReceivingAddress(ctx context.Context, req *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error) {
+	response, err := c.createReceivingAddress.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
 }
 
-func (UnimplementedMemberServiceHandler) GetMiner(context.Context, *v1.GetMinerRequest) (*v1.Miner, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.GetMiner is not implemented"))
+// ListReceivingAddresses calls frostfed.v1.FundsService.ListReceivingAddresses.
+func (c *fundsServiceClient) ListReceivingAddresses(ctx context.Context, req *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error) {
+	response, err := c.listReceivingAddresses.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
 }
 
-func (UnimplementedMemberServiceHandler) ListPoolUtxos(context.Context, *v1.ListPoolUtxosRequest) (*v1.ListPoolUtxosResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ListPoolUtxos is not implemented"))
+// ListUtxos calls frostfed.v1.FundsService.ListUtxos.
+func (c *fundsServiceClient) ListUtxos(ctx context.Context, req *v1.ListUtxosRequest) (*v1.ListUtxosResponse, error) {
+	response, err := c.listUtxos.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
 }
 
-func (UnimplementedMemberServiceHandler) ListRewards(context.Context, *v1.ListRewardsRequest) (*v1.ListRewardsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ListRewards is not implemented"))
+// ListLedgerEntries calls frostfed.v1.FundsService.ListLedgerEntries.
+func (c *fundsServiceClient) ListLedgerEntries(ctx context.Context, req *v1.ListLedgerEntriesRequest) (*v1.ListLedgerEntriesResponse, error) {
+	response, err := c.listLedgerEntries.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
 }
 
-func (UnimplementedMemberServiceHandler) ListTableRows(context.Context, *v1.ListTableRowsRequest) (*v1.ListTableRowsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ListTableRows is not implemented"))
+// StreamLedger calls frostfed.v1.FundsService.StreamLedger.
+func (c *fundsServiceClient) StreamLedger(ctx context.Context, req *v1.StreamLedgerRequest) (*connect.ServerStreamForClient[v1.StreamLedgerResponse], error) {
+	return c.streamLedger.CallServerStream(ctx, connect.NewRequest(req))
 }
 
-func (UnimplementedMemberServiceHandler) CorrectReward(context.Context, *v1.CorrectRewardRequest) (*v1.Reward, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.CorrectReward is not implemented"))
+// ParsePayoutList calls frostfed.v1.FundsService.ParsePayoutList.
+func (c *fundsServiceClient) ParsePayoutList(ctx context.Context, req *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error) {
+	response, err := c.parsePayoutList.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
 }
 
-func (UnimplementedMemberServiceHandler) WithdrawCorrection(context.Context, *v1.WithdrawCorrectionRequest) (*v1.WithdrawCorrectionResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.WithdrawCorrection is not implemented"))
+// CheckPayout calls frostfed.v1.FundsService.CheckPayout.
+func (c *fundsServiceClient) CheckPayout(ctx context.Context, req *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error) {
+	response, err := c.checkPayout.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetPayout calls frostfed.v1.FundsService.GetPayout.
+func (c *fundsServiceClient) GetPayout(ctx context.Context, req *v1.GetPayoutRequest) (*v1.Payout, error) {
+	response, err := c.getPayout.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListPayouts calls frostfed.v1.FundsService.ListPayouts.
+func (c *fundsServiceClient) ListPayouts(ctx context.Context, req *v1.ListPayoutsRequest) (*v1.ListPayoutsResponse, error) {
+	response, err := c.listPayouts.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// WaitPayout calls frostfed.v1.FundsService.WaitPayout.
+func (c *fundsServiceClient) WaitPayout(ctx context.Context, req *v1.WaitPayoutRequest) (*v1.Payout, error) {
+	response, err := c.waitPayout.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetPayment calls frostfed.v1.FundsService.GetPayment.
+func (c *fundsServiceClient) GetPayment(ctx context.Context, req *v1.GetPaymentRequest) (*v1.Payment, error) {
+	response, err := c.getPayment.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListPayments calls frostfed.v1.FundsService.ListPayments.
+func (c *fundsServiceClient) ListPayments(ctx context.Context, req *v1.ListPaymentsRequest) (*v1.ListPaymentsResponse, error) {
+	response, err := c.listPayments.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetLimits calls frostfed.v1.FundsService.GetLimits.
+func (c *fundsServiceClient) GetLimits(ctx context.Context, req *v1.GetLimitsRequest) (*v1.Limits, error) {
+	response, err := c.getLimits.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetBondStatus calls frostfed.v1.FundsService.GetBondStatus.
+func (c *fundsServiceClient) GetBondStatus(ctx context.Context, req *v1.GetBondStatusRequest) (*v1.BondStatus, error) {
+	response, err := c.getBondStatus.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListBonds calls frostfed.v1.FundsService.ListBonds.
+func (c *fundsServiceClient) ListBonds(ctx context.Context, req *v1.ListBondsRequest) (*v1.ListBondsResponse, error) {
+	response, err := c.listBonds.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetTransition calls frostfed.v1.FundsService.GetTransition.
+func (c *fundsServiceClient) GetTransition(ctx context.Context, req *v1.GetTransitionRequest) (*v1.Transition, error) {
+	response, err := c.getTransition.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListTransitions calls frostfed.v1.FundsService.ListTransitions.
+func (c *fundsServiceClient) ListTransitions(ctx context.Context, req *v1.ListTransitionsRequest) (*v1.ListTransitionsResponse, error) {
+	response, err := c.listTransitions.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetExitData calls frostfed.v1.FundsService.GetExitData.
+func (c *fundsServiceClient) GetExitData(ctx context.Context, req *v1.GetExitDataRequest) (*v1.ExitData, error) {
+	response, err := c.getExitData.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetPool calls frostfed.v1.FundsService.GetPool.
+func (c *fundsServiceClient) GetPool(ctx context.Context, req *v1.GetPoolRequest) (*v1.Pool, error) {
+	response, err := c.getPool.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetMiner calls frostfed.v1.FundsService.GetMiner.
+func (c *fundsServiceClient) GetMiner(ctx context.Context, req *v1.GetMinerRequest) (*v1.Miner, error) {
+	response, err := c.getMiner.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListPoolUtxos calls frostfed.v1.FundsService.ListPoolUtxos.
+func (c *fundsServiceClient) ListPoolUtxos(ctx context.Context, req *v1.ListPoolUtxosRequest) (*v1.ListPoolUtxosResponse, error) {
+	response, err := c.listPoolUtxos.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListRewards calls frostfed.v1.FundsService.ListRewards.
+func (c *fundsServiceClient) ListRewards(ctx context.Context, req *v1.ListRewardsRequest) (*v1.ListRewardsResponse, error) {
+	response, err := c.listRewards.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListTableRows calls frostfed.v1.FundsService.ListTableRows.
+func (c *fundsServiceClient) ListTableRows(ctx context.Context, req *v1.ListTableRowsRequest) (*v1.ListTableRowsResponse, error) {
+	response, err := c.listTableRows.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// CorrectReward calls frostfed.v1.FundsService.CorrectReward.
+func (c *fundsServiceClient) CorrectReward(ctx context.Context, req *v1.CorrectRewardRequest) (*v1.Reward, error) {
+	response, err := c.correctReward.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// WithdrawCorrection calls frostfed.v1.FundsService.WithdrawCorrection.
+func (c *fundsServiceClient) WithdrawCorrection(ctx context.Context, req *v1.WithdrawCorrectionRequest) (*v1.WithdrawCorrectionResponse, error) {
+	response, err := c.withdrawCorrection.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// FundsServiceHandler is an implementation of the frostfed.v1.FundsService service.
+type FundsServiceHandler interface {
+	// Returns the balances of the treasury and of all other accounts.
+	GetBalance(context.Context, *v1.GetBalanceRequest) (*v1.Balance, error)
+	// Returns the federation's chain tip and fee rate, the state of this member's Bitcoin node, and what holds up
+	// spending.
+	GetWalletStatus(context.Context, *v1.GetWalletStatusRequest) (*v1.WalletStatus, error)
+	// Reserves a receiving address of the treasury, and returns when the reservation is committed to the log. It needs no
+	// approval.
+	CreateReceivingAddress(context.Context, *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error)
+	// Lists the receiving addresses of all members, oldest first.
+	ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error)
+	// Lists the UTXOs of an account, ordered by outpoint.
+	ListUtxos(context.Context, *v1.ListUtxosRequest) (*v1.ListUtxosResponse, error)
+	// Lists the entries of the ledger, oldest first. It fails with UNAVAILABLE while the member is fetching entries that
+	// the page needs.
+	ListLedgerEntries(context.Context, *v1.ListLedgerEntriesRequest) (*v1.ListLedgerEntriesResponse, error)
+	// Streams the ledger entries that follow after_number, and then each new entry. The stream never skips an entry, so a
+	// client can rebuild every balance from it alone, and can resume after a restart. It waits for the entries that
+	// the member is still fetching.
+	StreamLedger(context.Context, *v1.StreamLedgerRequest, *connect.ServerStream[v1.StreamLedgerResponse]) error
+	// Parses the text of a payout file into an order, so that clients need no parser of their own. If the list is
+	// invalid, the call still succeeds and returns the problems in its response.
+	ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error)
+	// Reports what Approve would do with an order, and changes nothing. It does not ask the validator. A refusal is
+	// a part of the response, but a malformed order fails the call.
+	CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error)
+	// Returns a payout that the members have approved. Before the approval, a payout exists only as a proposal.
+	GetPayout(context.Context, *v1.GetPayoutRequest) (*v1.Payout, error)
+	// Lists payouts, oldest first and without their orders.
+	ListPayouts(context.Context, *v1.ListPayoutsRequest) (*v1.ListPayoutsResponse, error)
+	// Waits until a payout has reached or passed the requested state, or has ended, and returns it. If the timeout
+	// expires first, the call returns the payout in its current state.
+	WaitPayout(context.Context, *v1.WaitPayoutRequest) (*v1.Payout, error)
+	// Returns a payment, with its newest signed transaction if this member has one. A payment is available until its
+	// outcome has 100 confirmations.
+	GetPayment(context.Context, *v1.GetPaymentRequest) (*v1.Payment, error)
+	// Lists the payments of all accounts that are neither confirmed nor conflicted, oldest first. A cancelled
+	// payment stays in the list until its result is final.
+	ListPayments(context.Context, *v1.ListPaymentsRequest) (*v1.ListPaymentsResponse, error)
+	// Returns this member's spending limits.
+	GetLimits(context.Context, *v1.GetLimitsRequest) (*v1.Limits, error)
+	// Returns the terms of the bonds, their fee reserve, and the money that is on the way back to its owners.
+	GetBondStatus(context.Context, *v1.GetBondStatusRequest) (*v1.BondStatus, error)
+	// Lists the bonds, ordered by the resource name of the owner ("members/{peer ID}").
+	ListBonds(context.Context, *v1.ListBondsRequest) (*v1.ListBondsResponse, error)
+	// Returns a bond transition (a transaction that locks, renews or refunds bonds) with its proof, once the transition
+	// has 6 confirmations. To build the proof, the member reads blocks from its Bitcoin node.
+	GetTransition(context.Context, *v1.GetTransitionRequest) (*v1.Transition, error)
+	// Lists the bond transitions that have at least 6 confirmations, oldest first and without their proofs.
+	ListTransitions(context.Context, *v1.ListTransitionsRequest) (*v1.ListTransitionsResponse, error)
+	// Returns the outputs that the owner of a bond can spend without the federation once their time locks have expired.
+	// It includes the outputs of transitions that have not confirmed yet.
+	GetExitData(context.Context, *v1.GetExitDataRequest) (*v1.ExitData, error)
+	// Returns the address and the terms of the mining pool.
+	GetPool(context.Context, *v1.GetPoolRequest) (*v1.Pool, error)
+	// Returns the balances of a miner. They are 0 for a miner that the pool does not know.
+	GetMiner(context.Context, *v1.GetMinerRequest) (*v1.Miner, error)
+	// Lists the UTXOs of the pool, ordered by name.
+	ListPoolUtxos(context.Context, *v1.ListPoolUtxosRequest) (*v1.ListPoolUtxosResponse, error)
+	// Lists the mining rewards whose tables (their division among miners) can still change, ordered by name.
+	ListRewards(context.Context, *v1.ListRewardsRequest) (*v1.ListRewardsResponse, error)
+	// Lists the miners and amounts of a UTXO, a reward or a payday (the daily payment to miners), ordered by account_id.
+	// A page token becomes invalid when the table changes.
+	ListTableRows(context.Context, *v1.ListTableRowsRequest) (*v1.ListTableRowsResponse, error)
+	// Votes for a table that divides a reward among miners, as its first table or as a replacement. The call returns when
+	// the log shows the vote, and the decision if t members support that table. An undecided vote remains valid until it
+	// is withdrawn, the members agree on any table, or this member stops.
+	CorrectReward(context.Context, *v1.CorrectRewardRequest) (*v1.Reward, error)
+	// Withdraws the vote that this member cast with CorrectReward. The vote can still be counted until this member's next
+	// command is committed to the log.
+	WithdrawCorrection(context.Context, *v1.WithdrawCorrectionRequest) (*v1.WithdrawCorrectionResponse, error)
+}
+
+// NewFundsServiceHandler builds an HTTP handler from the service implementation. It returns the
+// path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewFundsServiceHandler(svc FundsServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	fundsServiceMethods := v1.File_frostfed_v1_service_proto.Services().ByName("FundsService").Methods()
+	fundsServiceGetBalanceHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceGetBalanceProcedure,
+		svc.GetBalance,
+		connect.WithSchema(fundsServiceMethods.ByName("GetBalance")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceGetWalletStatusHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceGetWalletStatusProcedure,
+		svc.GetWalletStatus,
+		connect.WithSchema(fundsServiceMethods.ByName("GetWalletStatus")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceCreateReceivingAddressHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceCreateReceivingAddressProcedure,
+		svc.CreateReceivingAddress,
+		connect.WithSchema(fundsServiceMethods.ByName("CreateReceivingAddress")),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceListReceivingAddressesHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceListReceivingAddressesProcedure,
+		svc.ListReceivingAddresses,
+		connect.WithSchema(fundsServiceMethods.ByName("ListReceivingAddresses")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceListUtxosHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceListUtxosProcedure,
+		svc.ListUtxos,
+		connect.WithSchema(fundsServiceMethods.ByName("ListUtxos")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceListLedgerEntriesHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceListLedgerEntriesProcedure,
+		svc.ListLedgerEntries,
+		connect.WithSchema(fundsServiceMethods.ByName("ListLedgerEntries")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceStreamLedgerHandler := connect.NewServerStreamHandlerSimple(
+		FundsServiceStreamLedgerProcedure,
+		svc.StreamLedger,
+		connect.WithSchema(fundsServiceMethods.ByName("StreamLedger")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceParsePayoutListHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceParsePayoutListProcedure,
+		svc.ParsePayoutList,
+		connect.WithSchema(fundsServiceMethods.ByName("ParsePayoutList")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceCheckPayoutHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceCheckPayoutProcedure,
+		svc.CheckPayout,
+		connect.WithSchema(fundsServiceMethods.ByName("CheckPayout")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceGetPayoutHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceGetPayoutProcedure,
+		svc.GetPayout,
+		connect.WithSchema(fundsServiceMethods.ByName("GetPayout")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceListPayoutsHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceListPayoutsProcedure,
+		svc.ListPayouts,
+		connect.WithSchema(fundsServiceMethods.ByName("ListPayouts")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceWaitPayoutHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceWaitPayoutProcedure,
+		svc.WaitPayout,
+		connect.WithSchema(fundsServiceMethods.ByName("WaitPayout")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceGetPaymentHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceGetPaymentProcedure,
+		svc.GetPayment,
+		connect.WithSchema(fundsServiceMethods.ByName("GetPayment")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceListPaymentsHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceListPaymentsProcedure,
+		svc.ListPayments,
+		connect.WithSchema(fundsServiceMethods.ByName("ListPayments")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceGetLimitsHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceGetLimitsProcedure,
+		svc.GetLimits,
+		connect.WithSchema(fundsServiceMethods.ByName("GetLimits")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceGetBondStatusHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceGetBondStatusProcedure,
+		svc.GetBondStatus,
+		connect.WithSchema(fundsServiceMethods.ByName("GetBondStatus")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceListBondsHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceListBondsProcedure,
+		svc.ListBonds,
+		connect.WithSchema(fundsServiceMethods.ByName("ListBonds")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceGetTransitionHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceGetTransitionProcedure,
+		svc.GetTransition,
+		connect.WithSchema(fundsServiceMethods.ByName("GetTransition")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceListTransitionsHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceListTransitionsProcedure,
+		svc.ListTransitions,
+		connect.WithSchema(fundsServiceMethods.ByName("ListTransitions")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceGetExitDataHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceGetExitDataProcedure,
+		svc.GetExitData,
+		connect.WithSchema(fundsServiceMethods.ByName("GetExitData")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceGetPoolHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceGetPoolProcedure,
+		svc.GetPool,
+		connect.WithSchema(fundsServiceMethods.ByName("GetPool")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceGetMinerHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceGetMinerProcedure,
+		svc.GetMiner,
+		connect.WithSchema(fundsServiceMethods.ByName("GetMiner")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceListPoolUtxosHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceListPoolUtxosProcedure,
+		svc.ListPoolUtxos,
+		connect.WithSchema(fundsServiceMethods.ByName("ListPoolUtxos")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceListRewardsHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceListRewardsProcedure,
+		svc.ListRewards,
+		connect.WithSchema(fundsServiceMethods.ByName("ListRewards")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceListTableRowsHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceListTableRowsProcedure,
+		svc.ListTableRows,
+		connect.WithSchema(fundsServiceMethods.ByName("ListTableRows")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceCorrectRewardHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceCorrectRewardProcedure,
+		svc.CorrectReward,
+		connect.WithSchema(fundsServiceMethods.ByName("CorrectReward")),
+		connect.WithIdempotency(connect.IdempotencyIdempotent),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServiceWithdrawCorrectionHandler := connect.NewUnaryHandlerSimple(
+		FundsServiceWithdrawCorrectionProcedure,
+		svc.WithdrawCorrection,
+		connect.WithSchema(fundsServiceMethods.ByName("WithdrawCorrection")),
+		connect.WithIdempotency(connect.IdempotencyIdempotent),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/frostfed.v1.FundsService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case FundsServiceGetBalanceProcedure:
+			fundsServiceGetBalanceHandler.ServeHTTP(w, r)
+		case FundsServiceGetWalletStatusProcedure:
+			fundsServiceGetWalletStatusHandler.ServeHTTP(w, r)
+		case FundsServiceCreateReceivingAddressProcedure:
+			fundsServiceCreateReceivingAddressHandler.ServeHTTP(w, r)
+		case FundsServiceListReceivingAddressesProcedure:
+			fundsServiceListReceivingAddressesHandler.ServeHTTP(w, r)
+		case FundsServiceListUtxosProcedure:
+			fundsServiceListUtxosHandler.ServeHTTP(w, r)
+		case FundsServiceListLedgerEntriesProcedure:
+			fundsServiceListLedgerEntriesHandler.ServeHTTP(w, r)
+		case FundsServiceStreamLedgerProcedure:
+			fundsServiceStreamLedgerHandler.ServeHTTP(w, r)
+		case FundsServiceParsePayoutListProcedure:
+			fundsServiceParsePayoutListHandler.ServeHTTP(w, r)
+		case FundsServiceCheckPayoutProcedure:
+			fundsServiceCheckPayoutHandler.ServeHTTP(w, r)
+		case FundsServiceGetPayoutProcedure:
+			fundsServiceGetPayoutHandler.ServeHTTP(w, r)
+		case FundsServiceListPayoutsProcedure:
+			fundsServiceListPayoutsHandler.ServeHTTP(w, r)
+		case FundsServiceWaitPayoutProcedure:
+			fundsServiceWaitPayoutHandler.ServeHTTP(w, r)
+		case FundsServiceGetPaymentProcedure:
+			fundsServiceGetPaymentHandler.ServeHTTP(w, r)
+		case FundsServiceListPaymentsProcedure:
+			fundsServiceListPaymentsHandler.ServeHTTP(w, r)
+		case FundsServiceGetLimitsProcedure:
+			fundsServiceGetLimitsHandler.ServeHTTP(w, r)
+		case FundsServiceGetBondStatusProcedure:
+			fundsServiceGetBondStatusHandler.ServeHTTP(w, r)
+		case FundsServiceListBondsProcedure:
+			fundsServiceListBondsHandler.ServeHTTP(w, r)
+		case FundsServiceGetTransitionProcedure:
+			fundsServiceGetTransitionHandler.ServeHTTP(w, r)
+		case FundsServiceListTransitionsProcedure:
+			fundsServiceListTransitionsHandler.ServeHTTP(w, r)
+		case FundsServiceGetExitDataProcedure:
+			fundsServiceGetExitDataHandler.ServeHTTP(w, r)
+		case FundsServiceGetPoolProcedure:
+			fundsServiceGetPoolHandler.ServeHTTP(w, r)
+		case FundsServiceGetMinerProcedure:
+			fundsServiceGetMinerHandler.ServeHTTP(w, r)
+		case FundsServiceListPoolUtxosProcedure:
+			fundsServiceListPoolUtxosHandler.ServeHTTP(w, r)
+		case FundsServiceListRewardsProcedure:
+			fundsServiceListRewardsHandler.ServeHTTP(w, r)
+		case FundsServiceListTableRowsProcedure:
+			fundsServiceListTableRowsHandler.ServeHTTP(w, r)
+		case FundsServiceCorrectRewardProcedure:
+			fundsServiceCorrectRewardHandler.ServeHTTP(w, r)
+		case FundsServiceWithdrawCorrectionProcedure:
+			fundsServiceWithdrawCorrectionHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedFundsServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedFundsServiceHandler struct{}
+
+func (UnimplementedFundsServiceHandler) GetBalance(context.Context, *v1.GetBalanceRequest) (*v1.Balance, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.GetBalance is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) GetWalletStatus(context.Context, *v1.GetWalletStatusRequest) (*v1.WalletStatus, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.GetWalletStatus is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) CreateReceivingAddress(context.Context, *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.CreateReceivingAddress is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.ListReceivingAddresses is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) ListUtxos(context.Context, *v1.ListUtxosRequest) (*v1.ListUtxosResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.ListUtxos is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) ListLedgerEntries(context.Context, *v1.ListLedgerEntriesRequest) (*v1.ListLedgerEntriesResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.ListLedgerEntries is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) StreamLedger(context.Context, *v1.StreamLedgerRequest, *connect.ServerStream[v1.StreamLedgerResponse]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.StreamLedger is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.ParsePayoutList is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.CheckPayout is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) GetPayout(context.Context, *v1.GetPayoutRequest) (*v1.Payout, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.GetPayout is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) ListPayouts(context.Context, *v1.ListPayoutsRequest) (*v1.ListPayoutsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.ListPayouts is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) WaitPayout(context.Context, *v1.WaitPayoutRequest) (*v1.Payout, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.WaitPayout is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) GetPayment(context.Context, *v1.GetPaymentRequest) (*v1.Payment, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.GetPayment is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) ListPayments(context.Context, *v1.ListPaymentsRequest) (*v1.ListPaymentsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.ListPayments is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) GetLimits(context.Context, *v1.GetLimitsRequest) (*v1.Limits, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.GetLimits is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) GetBondStatus(context.Context, *v1.GetBondStatusRequest) (*v1.BondStatus, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.GetBondStatus is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) ListBonds(context.Context, *v1.ListBondsRequest) (*v1.ListBondsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.ListBonds is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) GetTransition(context.Context, *v1.GetTransitionRequest) (*v1.Transition, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.GetTransition is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) ListTransitions(context.Context, *v1.ListTransitionsRequest) (*v1.ListTransitionsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.ListTransitions is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) GetExitData(context.Context, *v1.GetExitDataRequest) (*v1.ExitData, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.GetExitData is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) GetPool(context.Context, *v1.GetPoolRequest) (*v1.Pool, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.GetPool is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) GetMiner(context.Context, *v1.GetMinerRequest) (*v1.Miner, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.GetMiner is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) ListPoolUtxos(context.Context, *v1.ListPoolUtxosRequest) (*v1.ListPoolUtxosResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.ListPoolUtxos is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) ListRewards(context.Context, *v1.ListRewardsRequest) (*v1.ListRewardsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.ListRewards is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) ListTableRows(context.Context, *v1.ListTableRowsRequest) (*v1.ListTableRowsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.ListTableRows is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) CorrectReward(context.Context, *v1.CorrectRewardRequest) (*v1.Reward, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.CorrectReward is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) WithdrawCorrection(context.Context, *v1.WithdrawCorrectionRequest) (*v1.WithdrawCorrectionResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.WithdrawCorrection is not implemented"))
 }

@@ -44,7 +44,7 @@ type auditor struct {
 // isAudited is false for methods that change nothing. Paging through the audit log must not add to it.
 func isAudited(procedure string) bool {
 	return needOf(procedure) > read && procedure != rpc.AdminServiceListAuditEntriesProcedure &&
-		procedure != rpc.AdminServiceListTokensProcedure && procedure != rpc.MemberServiceCheckPayoutProcedure
+		procedure != rpc.AdminServiceListTokensProcedure && procedure != rpc.FundsServiceCheckPayoutProcedure
 }
 
 // begin writes the entry of a call to the disk before the call runs, so that no crash leaves an effect without an

@@ -13,7 +13,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 )
 
-// Interceptor returns the interceptor that the handler of MemberService must run before all others. It checks the
+// Interceptor returns the interceptor that each service in Handlers.API must run before all others. It checks the
 // content of each call that has come through a listener, and records the call. Calls inside the process pass unchanged.
 func (s *Server) Interceptor() connect.Interceptor { return guard{s} }
 

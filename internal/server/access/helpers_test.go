@@ -27,6 +27,7 @@ import (
 // A fakeMember answers a few calls. All other calls fail with UNIMPLEMENTED, which shows that they were let through.
 type fakeMember struct {
 	rpc.UnimplementedMemberServiceHandler
+	rpc.UnimplementedFundsServiceHandler
 	logTests  atomic.Int32
 	isStalled atomic.Bool
 	onVote    func()
@@ -91,7 +92,7 @@ type fixture struct {
 	t        *testing.T
 	fake     *fakeMember
 	log      *lockedBuffer
-	operator *client.Client
+	operator *client.Remote
 }
 
 // shortDir returns a temporary folder whose path leaves room for a socket.
@@ -111,7 +112,9 @@ func newFixture(t *testing.T, cfg Config) (*fixture, Handlers) {
 	cfg.Log = slog.New(slog.NewTextHandler(f.log, nil))
 	f.Server = New(cfg)
 	t.Cleanup(func() { _ = f.Close() })
-	_, api := rpc.NewMemberServiceHandler(f.fake, connect.WithInterceptors(f.Interceptor()))
+	api := http.NewServeMux()
+	api.Handle(rpc.NewMemberServiceHandler(f.fake, connect.WithInterceptors(f.Interceptor())))
+	api.Handle(rpc.NewFundsServiceHandler(f.fake, connect.WithInterceptors(f.Interceptor())))
 	member := rpc.NewMemberServiceClient(direct{api}, "http://frostfed")
 	return f, Handlers{API: api, Member: member, Metrics: http.NotFoundHandler()}
 }
@@ -139,7 +142,7 @@ func (f *fixture) restart() *fixture {
 	return start(f.t, func(c *Config) { *c = f.cfg })
 }
 
-func (f *fixture) dial(target client.Target, options ...connect.ClientOption) *client.Client {
+func (f *fixture) dial(target client.Target, options ...connect.ClientOption) *client.Remote {
 	c, err := client.Dial(target, options...)
 	if err != nil {
 		f.t.Fatal(err)
@@ -148,7 +151,7 @@ func (f *fixture) dial(target client.Target, options ...connect.ClientOption) *c
 }
 
 // remote returns a client of the TCP listener.
-func (f *fixture) remote(token string, options ...connect.ClientOption) *client.Client {
+func (f *fixture) remote(token string, options ...connect.ClientOption) *client.Remote {
 	return f.dial(client.Target{Address: f.apiURL, Token: token}, options...)
 }
 

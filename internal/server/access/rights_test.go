@@ -21,10 +21,11 @@ import (
 // methods returns all methods of the API by their procedures.
 func methods() map[string]protoreflect.MethodDescriptor {
 	all := make(map[string]protoreflect.MethodDescriptor)
-	for _, file := range []protoreflect.FileDescriptor{
-		pb.File_frostfed_v1_service_proto, pb.File_frostfed_v1_admin_proto,
+	for _, service := range []protoreflect.ServiceDescriptor{
+		pb.File_frostfed_v1_service_proto.Services().ByName("MemberService"),
+		pb.File_frostfed_v1_service_proto.Services().ByName("FundsService"),
+		pb.File_frostfed_v1_admin_proto.Services().ByName("AdminService"),
 	} {
-		service := file.Services().Get(0)
 		for i := range service.Methods().Len() {
 			m := service.Methods().Get(i)
 			all[fmt.Sprintf("/%s/%s", service.FullName(), m.Name())] = m
@@ -98,7 +99,7 @@ func TestOverridesAndSigningKeysNeedTheirOwnRights(t *testing.T) {
 
 func TestATokenLowersTheRightOfTheSocket(t *testing.T) {
 	f := start(t)
-	vote := func(c *client.Client) error { return errorOf(c.Approve(t.Context(), new(pb.ApproveRequest))) }
+	vote := func(c *client.Remote) error { return errorOf(c.Approve(t.Context(), new(pb.ApproveRequest))) }
 	wantOK(t, "a vote on the operator's socket", vote(f.operator))
 	socket := f.cfg.path(client.SocketName)
 	lowered := f.dial(client.Target{Address: socket, Token: f.token("shop", propose)})

@@ -81,7 +81,7 @@ func (c Config) path(name string) string {
 
 // Handlers are the parts of the member that a Server serves.
 type Handlers struct {
-	API     http.Handler            // MemberService, with the interceptor of the Server
+	API     http.Handler            // MemberService and FundsService, with the interceptor of the Server
 	Member  rpc.MemberServiceClient // calls API inside the process
 	Options []connect.HandlerOption // the codecs of API, for AdminService
 	Metrics http.Handler            // for Config.Metrics
@@ -220,6 +220,7 @@ func (s *Server) pageServer() httpd.Server {
 	server := s.budgeted("page")
 	mux := http.NewServeMux()
 	mux.Handle("/"+rpc.MemberServiceName+"/", server.Handler)
+	mux.Handle("/"+rpc.FundsServiceName+"/", server.Handler)
 	mux.Handle("/"+rpc.AdminServiceName+"/", server.Handler)
 	mux.Handle("/", s.cfg.PageFiles)
 	// A browser asks for all files at once and without a token, which an anonymous HTTP/2 connection may not do.

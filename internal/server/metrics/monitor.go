@@ -17,8 +17,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/internal/server/httpd"
 )
@@ -35,7 +35,7 @@ const (
 
 // A Monitor follows one member.
 type Monitor struct {
-	member   frostfedv1connect.MemberServiceClient
+	member   client.Client
 	registry *prometheus.Registry
 	last     atomic.Pointer[sample] // never nil
 	events   *prometheus.CounterVec
@@ -45,7 +45,7 @@ type Monitor struct {
 }
 
 // Start begins to follow a member, and registers its metrics and those of the process. The caller must call Close.
-func Start(member frostfedv1connect.MemberServiceClient, registry *prometheus.Registry) *Monitor {
+func Start(member client.Client, registry *prometheus.Registry) *Monitor {
 	m := &Monitor{member: member, registry: registry}
 	m.events = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "frostfed_events_total",

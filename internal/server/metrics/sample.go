@@ -6,8 +6,8 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 )
 
 // maxItems is the largest page of the API. Metrics that count the items of a list stop counting there.
@@ -30,7 +30,7 @@ type sample struct {
 	rewards   *pb.ListRewardsResponse // only undecided rewards
 }
 
-func takeSample(ctx context.Context, member frostfedv1connect.MemberServiceClient) *sample {
+func takeSample(ctx context.Context, member client.Client) *sample {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	s := new(sample)

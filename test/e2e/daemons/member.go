@@ -18,7 +18,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/frostfed/frostfed/api/client"
-	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 )
@@ -26,7 +25,7 @@ import (
 // A Member is a data folder, and the process that runs on it. A relay is a Member too, but has no API.
 type Member struct {
 	Name, Dir string
-	API       frostfedv1connect.MemberServiceClient
+	API       client.Client
 
 	// Process is nil while the member is meant to be down.
 	Process *kit.Process

@@ -13,8 +13,8 @@ import (
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 )
 
-// MemberClient calls the member's MemberService.
-type MemberClient = frostfedv1connect.MemberServiceClient
+// MemberClient calls the member's MemberService and FundsService.
+type MemberClient = client.Client
 
 // Client returns a client of the member that the global flags name.
 func (a *App) Client() (MemberClient, error) {

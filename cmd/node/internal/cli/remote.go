@@ -26,7 +26,7 @@ func (r *remoteFlags) register(flags *pflag.FlagSet) {
 }
 
 // dial returns a client of both services of the member that the global flags name.
-func (a *App) dial() (_ *client.Client, err error) {
+func (a *App) dial() (_ *client.Remote, err error) {
 	target := client.Target{Address: a.remote.address, CertFile: a.remote.certFile}
 	switch {
 	case target.Address == "":

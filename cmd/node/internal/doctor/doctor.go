@@ -17,7 +17,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/api/client"
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
@@ -64,9 +64,9 @@ func (r Report) With(v Verdict) (checks []Check) {
 // Options say which member is examined. All fields are required.
 type Options struct {
 	Dir     string
-	Member  frostfedv1connect.MemberServiceClient // the daemon need not run
-	Getenv  func(string) string                   // the environment, which overrides the configuration
-	Timeout time.Duration                         // for each group of checks
+	Member  client.Client       // the daemon need not run
+	Getenv  func(string) string // the environment, which overrides the configuration
+	Timeout time.Duration       // for each group of checks
 }
 
 // Examine makes all checks. Apart from reading the database, it takes at most about twice the timeout.

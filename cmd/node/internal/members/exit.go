@@ -16,6 +16,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 )
 
@@ -89,6 +91,9 @@ func signExits(ctx context.Context, a *cli.App, f exitFlags) ([]frostfed.ExitTx,
 	charter, err := datadir.Dir(dir).Charter()
 	if err != nil {
 		return nil, cli.Hinted(err, "name the member's data folder with --dir")
+	}
+	if !daemon.HoldsBitcoin(charter) {
+		return nil, cli.Hinted(funds.ErrNoBitcoin, "there is no bond to take; to leave, run 'frostfed member leave'")
 	}
 	order, err := exitOrder(a, f, charter.Network)
 	if err != nil {

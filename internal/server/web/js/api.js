@@ -1,6 +1,6 @@
 // The API of the member that serves this page: Connect's JSON protocol over fetch.
 
-const MEMBER = 'frostfed.v1.MemberService/', ADMIN = 'frostfed.v1.AdminService/';
+const MEMBER = 'frostfed.v1.MemberService/', FUNDS = 'frostfed.v1.FundsService/', ADMIN = 'frostfed.v1.AdminService/';
 const RIGHTS = ['RIGHT_READ', 'RIGHT_PROPOSE', 'RIGHT_APPROVE', 'RIGHT_ADMIN'];
 
 function headers(type) {
@@ -40,20 +40,26 @@ async function post(path, message, seconds) {
   return answer;
 }
 
-/** Calls a method of MemberService. It throws a CallError. */
-export const call = (method, message = {}, seconds = 20) => post(MEMBER + method, message, seconds);
+function service(prefix) {
+  /** Calls a method. It throws a CallError. */
+  const call = (method, message = {}, seconds = 20) => post(prefix + method, message, seconds);
 
-/** Calls a List method until its last page, and returns the elements of one field. */
-export async function listAll(method, field, message = {}) {
-  const all = [];
-  let pageToken = '';
-  do {
-    const page = await call(method, { ...message, pageSize: 500, pageToken });
-    all.push(...(page[field] ?? []));
-    pageToken = page.nextPageToken;
-  } while (pageToken);
-  return all;
+  /** Calls a List method until its last page, and returns the elements of one field. */
+  async function listAll(method, field, message = {}) {
+    const all = [];
+    let pageToken = '';
+    do {
+      const page = await call(method, { ...message, pageSize: 500, pageToken });
+      all.push(...(page[field] ?? []));
+      pageToken = page.nextPageToken;
+    } while (pageToken);
+    return all;
+  }
+  return { call, listAll };
 }
+
+export const { call, listAll } = service(MEMBER);
+export const fundsService = service(FUNDS);
 
 /** Trades the secret in the URL for a token. The secret leaves the URL first, so that no history keeps it. */
 export async function logIn() {

@@ -1,7 +1,7 @@
 // One description for each kind of proposal, with all that an operator needs to review it.
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, capital, int, plural } from '../format.js';
-import { call, listAll } from '../api.js';
+import { fundsService } from '../api.js';
 import { refresh, state } from './state.js';
 import { facts, foreign, hex, idOf, mono, payeeTable, quoted, scrolling, sum } from './parts.js';
 import { SUITES } from './federation.js';
@@ -146,7 +146,7 @@ const CHANGES = {
     title: `Bump the fee of payment ${idOf(c.payment)}`,
     effect: 'The fee rises by half or more, within the members’ limits.',
     body: facts(['New rate', `${c.feeRateSatPerKvb / 1000} sat/vB`], ['Present fee', lookUp(p, async () => {
-      const { feeSat, weight } = (await call('GetPayment', { name: c.payment })).attempts.at(-1);
+      const { feeSat, weight } = (await fundsService.call('GetPayment', { name: c.payment })).attempts.at(-1);
       return html`${btc(feeSat)}, or ${(feeSat * 4 / weight).toFixed(1)} sat/vB`;
     })]),
   }),
@@ -171,7 +171,7 @@ const CHANGES = {
     body: facts(['Amount', html`<b>${btc(c.amountSat)}</b>, including all fees`],
       ['Drafted at', `block ${int(c.height)}`]),
     rows: lookUp(p, async () => {
-      const rows = await listAll('ListTableRows', 'tableRows', { parent: p.name });
+      const rows = await fundsService.listAll('ListTableRows', 'tableRows', { parent: p.name });
       return payeeTable('Miners', rows.map(r => ({ address: r.miner, amountSat: r.amountSat })));
     }),
   }),

@@ -1,7 +1,7 @@
 // The ledger. The page only shows the member's entries and never derives a movement itself, so change is not income.
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, capital, dateTime, int, short } from '../format.js';
-import { listAll } from '../api.js';
+import { fundsService } from '../api.js';
 import { refresh, state } from './state.js';
 import { badge, enumText, moreButton, quoted, who } from './parts.js';
 import { closeButton, show } from './dialog.js';
@@ -26,7 +26,7 @@ function row(e) {
 
 async function download() {
   try {
-    const entries = await listAll('ListLedgerEntries', 'ledgerEntries', { hideReversed: true });
+    const entries = await fundsService.listAll('ListLedgerEntries', 'ledgerEntries', { hideReversed: true });
     const href = URL.createObjectURL(new Blob([ledgerCSV(entries)], { type: 'text/csv' }));
     Object.assign(document.createElement('a'), { href, download: 'ledger.csv' }).click();
     setTimeout(() => URL.revokeObjectURL(href), 60000);

@@ -1,7 +1,7 @@
 // The form for a payout list. The member parses and checks the list; the operator then confirms what the member read.
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, plural, sentence } from '../format.js';
-import { call, may, newRequestId } from '../api.js';
+import { call, fundsService, may, newRequestId } from '../api.js';
 import { state } from './state.js';
 import { enumText, facts, foreign, idOf, payeeTable, quoted, sum, until } from './parts.js';
 import { Attempt, closeButton, show } from './dialog.js';
@@ -27,7 +27,8 @@ export function newPayout(draft = { payoutId: '', text: '' }) {
     busy = true;
     redraw();
     try {
-      const { order, payoutId: inFile, problems: found = [] } = await call('ParsePayoutList', { text: draft.text });
+      const { order, payoutId: inFile, problems: found = [] } =
+        await fundsService.call('ParsePayoutList', { text: draft.text });
       const typed = draft.payoutId.trim(), payoutId = typed || inFile;
       problems = found;
       if (order && !payoutId) problems = [{ description: 'the payout needs an ID' }];
@@ -35,7 +36,7 @@ export function newPayout(draft = { payoutId: '', text: '' }) {
         problems = [{ description: `the list has the payout ID “${inFile}”, and the form has “${typed}”` }];
       }
       if (!problems.length) {
-        const checked = await call('CheckPayout', { payoutId, order });
+        const checked = await fundsService.call('CheckPayout', { payoutId, order });
         if (document.getElementById('list-text')?.checkVisibility()) review(draft, { payoutId, order }, checked);
       }
     } catch (e) {

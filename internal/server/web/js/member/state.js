@@ -1,5 +1,5 @@
 // The page's copy of the member's state, and the loops that keep it current.
-import { CallError, call, events, listAll } from '../api.js';
+import { CallError, call, events, fundsService, listAll } from '../api.js';
 
 const POLL_MS = 3000; // votes and reachability change without an event
 const STALE_MS = 15000; // GetStatus may test the log for five seconds before it answers
@@ -35,7 +35,7 @@ let addressIsDue = true; // finding the address may take many calls, so only eve
  */
 async function findAddress(self, wallet) {
   const key = wallet.treasuryKeys.find(k => k.current)?.publicKey;
-  const unpaid = await listAll('ListReceivingAddresses', 'receivingAddresses',
+  const unpaid = await fundsService.listAll('ListReceivingAddresses', 'receivingAddresses',
     { filter: `paid = false AND member.name = "${self.name}"` });
   return unpaid.findLast(a => a.treasuryKey === key && a.requestId.startsWith(ADDRESS_PREFIX)) ?? null;
 }
@@ -43,7 +43,7 @@ async function findAddress(self, wallet) {
 async function loadMoney(status) {
   let wallet;
   try {
-    wallet = await call('GetWalletStatus');
+    wallet = await fundsService.call('GetWalletStatus');
   } catch (e) {
     if (['REASON_NOT_IN_CHARTER', 'REASON_NOT_MEMBER'].includes(e.reason)) return { wallet: null, balance: null };
     throw e;
@@ -51,18 +51,18 @@ async function loadMoney(status) {
   const due = addressIsDue;
   addressIsDue = false;
   const [balance, openPayouts, payments, payouts, ledger, address] = await Promise.all([
-    call('GetBalance'),
-    listAll('ListPayouts', 'payouts', { filter: 'ended = false' }),
-    listAll('ListPayments', 'payments'),
-    call('ListPayouts', { newestFirst: true, pageSize: state.payoutRows }),
-    call('ListLedgerEntries', { newestFirst: true, pageSize: state.ledgerRows }).catch(e => {
+    fundsService.call('GetBalance'),
+    fundsService.listAll('ListPayouts', 'payouts', { filter: 'ended = false' }),
+    fundsService.listAll('ListPayments', 'payments'),
+    fundsService.call('ListPayouts', { newestFirst: true, pageSize: state.payoutRows }),
+    fundsService.call('ListLedgerEntries', { newestFirst: true, pageSize: state.ledgerRows }).catch(e => {
       if (e.reason !== 'REASON_LEDGER_INCOMPLETE') throw e;
       return { ledgerEntries: [], isIncomplete: true };
     }),
     due ? findAddress(status.self, wallet) : state.address,
   ]);
   const [bondStatus, bonds] = balance.accounts.some(a => a.account === 'bonds')
-    ? await Promise.all([call('GetBondStatus'), listAll('ListBonds', 'bonds')]) : [null, []];
+    ? await Promise.all([fundsService.call('GetBondStatus'), fundsService.listAll('ListBonds', 'bonds')]) : [null, []];
   return { wallet, balance, openPayouts, payments, payouts, ledger, address, bondStatus, bonds };
 }
 

@@ -1,7 +1,7 @@
 // The balance, receiving addresses, and this member's pause.
 import { html, svg } from '../../third_party/lit-html/lit-html.js';
 import { btc, int } from '../format.js';
-import { call, may, newRequestId } from '../api.js';
+import { call, fundsService, may, newRequestId } from '../api.js';
 import { ADDRESS_PREFIX, isMember, isPaused, state } from './state.js';
 import { copyButton, foreign, idOf, mono, quoted, sum } from './parts.js';
 import { Attempt, closeButton, confirm, show } from './dialog.js';
@@ -47,7 +47,7 @@ function newAddress() {
   const attempt = new Attempt(), requestId = ADDRESS_PREFIX + newRequestId();
   let label = '', reserved;
   const reserve = async () => {
-    reserved = await call('CreateReceivingAddress', { receivingAddress: { label }, requestId });
+    reserved = await fundsService.call('CreateReceivingAddress', { receivingAddress: { label }, requestId });
   };
   show('New address', redraw => reserved ? html`
     <p class="address" role="status">${mono(reserved.address)}</p>

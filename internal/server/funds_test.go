@@ -1,0 +1,67 @@
+package server_test
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/frostfedtest"
+)
+
+func TestEveryCallForMoneySaysThatTheFederationOnlySigns(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2).Member("member1").Client()
+	errs := make(map[string]error)
+
+	methods := pb.File_frostfed_v1_service_proto.Services().ByName("FundsService").Methods()
+	for i := range methods.Len() {
+		name := string(methods.Get(i).Name())
+		errs[name] = callEmpty(t, c, name)
+	}
+
+	propose := func(name string, p *pb.Proposal) {
+		ctx := patient(t)
+		_, errs["approve "+name] = c.Approve(ctx, &pb.ApproveRequest{Proposal: p})
+		_, errs["propose "+name] = c.CreateProposal(ctx, &pb.CreateProposalRequest{Proposal: p})
+		_, errs["preview "+name] = c.CreateProposal(ctx, &pb.CreateProposalRequest{Proposal: p, PreviewOnly: true})
+	}
+	withoutMoney := []string{
+		"admit_member", "remove_member", "rotate_shares", "create_key", "retire_key", "upgrade_module",
+		"module_proposal",
+	}
+	changes := new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change").Fields()
+	for i := range changes.Len() {
+		if name := string(changes.Get(i).Name()); !slices.Contains(withoutMoney, name) {
+			p := new(pb.Proposal)
+			p.ProtoReflect().Mutable(changes.Get(i))
+			propose(name, p)
+		}
+	}
+	fined := &pb.Proposal_RemoveMember{Fine: true}
+	propose("a fine", &pb.Proposal{Change: &pb.Proposal_RemoveMember_{RemoveMember: fined}})
+
+	for name, err := range errs {
+		reason := client.ErrorInfo(err).GetReason()
+		if reason != pb.ErrorInfo_REASON_NOT_IN_CHARTER || !strings.Contains(err.Error(), "federation only signs") {
+			t.Errorf("%s = %v with %v, want to hear that this federation only signs", name, err, reason)
+		}
+	}
+}
+
+// callEmpty calls a method with an empty request, and returns the error of the call or of its stream's first message.
+func callEmpty(t *testing.T, c client.Client, name string) error {
+	method := reflect.ValueOf(c).MethodByName(name)
+	results := method.Call([]reflect.Value{reflect.ValueOf(patient(t)), reflect.New(method.Type().In(1).Elem())})
+	err, _ := results[1].Interface().(error)
+	stream, isStream := results[0].Interface().(interface {
+		Receive() bool
+		Err() error
+	})
+	if err == nil && isStream && !stream.Receive() {
+		return stream.Err()
+	}
+	return err
+}
