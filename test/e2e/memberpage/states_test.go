@@ -31,8 +31,8 @@ func TestPageIsHealthyOnlyWhileTheLogAdvances(t *testing.T) {
 	p := newPage(t)
 	p.cluster.Key("orders")
 	p.logIn("alice", pb.Right_RIGHT_ADMIN)
-	p.AwaitText("Healthy.", "4 of 4 online", "orders", "Recovery file")
-	p.WantNoText("Balance", "Ledger", "Payouts", "regtest", "treasury/") // this federation holds no bitcoin
+	p.AwaitText("Healthy.", "4 of 4 online", "orders", "Recovery file", "regtest")
+	p.WantNoText("Balance", "Ledger", "Payouts", "treasury/") // this federation holds no bitcoin
 	p.CheckLayout("without-bitcoin")
 	api := p.cluster.Member("alice").Client()
 	payload := &pb.SigningRequest_Bip340_{Bip340: &pb.SigningRequest_Bip340{Message: make([]byte, 32)}}

@@ -99,6 +99,8 @@ func (v charterView) rows(n int) [][2]string {
 	if v.Birthday != nil {
 		name = v.Name + " on " + v.Network
 		holds = fmt.Sprintf("the members read the chain after block %d", *v.Birthday)
+	} else if v.Network != bitcoin.Mainnet.String() {
+		name = v.Name + " on " + v.Network + ", which only signs"
 	}
 	rows := [][2]string{
 		{"federation", name},

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/setup"
 	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 const bitcoinNodeHint = "check that the node runs and has synced, and check [chain] in config.toml; " +
@@ -30,6 +32,7 @@ const bitcoinNodeHint = "check that the node runs and has synced, and check [cha
 
 type foundFlags struct {
 	name    string
+	network string
 	members int
 	cards   []string
 	charter string
@@ -71,7 +74,8 @@ the resulting charter.toml to the other founders, who pass it with --charter and
 the federation's ID.
 
 If 'frostfed init' had --network, the federation holds bitcoin, and each founder's Bitcoin
-node must be running. Otherwise it only signs. The founder who passes --name chooses the
+node must be running. Otherwise it only signs, and its Bitcoin keys are for mainnet unless
+this command has --network. The founder who passes --name chooses that network and the
 federation's terms, which cannot be changed later.
 
 JSON, one object for each event: event (code, compare, founded), code, check, charter.`,
@@ -97,6 +101,7 @@ JSON, one object for each event: event (code, compare, founded), code, check, ch
 	flags.IntVar(&f.members, "members", 0, "found by code: the number of founders, including this member")
 	flags.StringArrayVar(&f.cards, "cards", nil, "found by files: the `files` with the other founders' cards")
 	flags.StringVar(&f.charter, "charter", "", "found by files: the charter `file` that another founder has made")
+	cli.AddNetworkFlag(cmd, &f.network, "")
 	f.terms.add(cmd)
 	flags.StringArrayVar(&f.seeds, "seed", nil, "multiaddr of a node that all founders can reach (repeatable)")
 	addPublicNetworkFlag(cmd)
@@ -109,12 +114,14 @@ JSON, one object for each event: event (code, compare, founded), code, check, ch
 
 func (f foundFlags) check(cmd *cobra.Command) error {
 	starts := cmd.Flags().Changed("members") || len(f.cards) > 0
-	switch given := f.terms.given(cmd); {
+	switch given := append(f.terms.given(cmd), changedFlags(cmd, []string{"network"})...); {
 	case starts != (f.name != ""):
 		return cli.Usage(errors.New("--name goes together with --members or --cards"),
 			"frostfed found --name treasury --members 5")
 	case !starts && len(given) > 0:
 		return cli.Usage(fmt.Errorf("--%s is for the founder who gives --name", given[0]), "leave the flag out")
+	case cmd.Flags().Changed("network") && !slices.Contains(membership.Networks, f.network):
+		return cli.Usage(fmt.Errorf("--network %q is unknown", f.network), "use mainnet, testnet4, signet or regtest")
 	case f.timeout <= 0:
 		return cli.Usage(fmt.Errorf("--timeout %v is not positive", f.timeout), "give a time such as 30m")
 	case len(f.cards) > 0 || f.charter != "":
@@ -151,6 +158,11 @@ func runFounding(cmd *cobra.Command, a *cli.App, flags foundFlags) (err error) {
 	if err != nil {
 		return err
 	}
+	if file.Network != "" && flags.network != "" {
+		return cli.Usage(fmt.Errorf("--network is for a member that only signs, not one with a %s node", file.Network),
+			"leave the flag out; to only sign, remove network and [chain] from config.toml")
+	}
+	flags.network = cmp.Or(flags.network, file.Network)
 	if file.Network == "" && flags.name != "" {
 		fmt.Fprintln(a.Err, onlySignsNote)
 	}
@@ -234,7 +246,7 @@ func (f *foundRun) byCards(ctx context.Context, terms *frostfed.Terms) error {
 	if err := f.choosePublicNetwork(ctx, isBehindNAT); err != nil {
 		return err
 	}
-	how := frostfed.ByCards{Name: f.flags.name, Network: f.file.Network, Cards: cards, Bitcoin: terms}
+	how := frostfed.ByCards{Name: f.flags.name, Network: f.flags.network, Cards: cards, Bitcoin: terms}
 	return frostfed.Found(ctx, f.cfg, how)
 }
 
@@ -284,7 +296,7 @@ func (f *foundRun) byCode(ctx context.Context, terms *frostfed.Terms) (err error
 			return err
 		}
 		return frostfed.Found(ctx, f.cfg, frostfed.NewCode{
-			Name: f.flags.name, Network: f.file.Network, Founders: f.flags.members, Bitcoin: terms,
+			Name: f.flags.name, Network: f.flags.network, Founders: f.flags.members, Bitcoin: terms,
 			Show: f.showCode, Confirm: f.confirm, Arrived: arrived,
 		})
 	}

@@ -24,8 +24,8 @@ import (
 )
 
 // onlySignsNote is for an operator who has forgotten --network. Its advice works before and after a founding.
-const onlySignsNote = "frostfed: note: without --network, the federation only signs and can never have a wallet; " +
-	"to hold bitcoin, start again with 'frostfed init --dir NEW --name NAME --network NETWORK'"
+const onlySignsNote = "frostfed: note: without 'init --network', the federation only signs and can never have a " +
+	"wallet; to hold bitcoin, start again with 'frostfed init --dir NEW --name NAME --network NETWORK'"
 
 type initFlags struct {
 	name, network, metrics  string
@@ -49,8 +49,9 @@ passphrase, the member's card (its name, public keys and addresses), and config.
 command never overwrites existing files.
 
 To hold bitcoin, give --network. Without --chain flags, the member then uses this user's
-Bitcoin Core. Without --network, its federation only signs. Members on the same machine
-each need their own --dir and --port.
+Bitcoin Core. Without --network, its federation only signs, and can name a test network
+with 'frostfed found --network'. Members on the same machine each need
+their own --dir and --port.
 
 After 'frostfed found' or 'frostfed join', make a backup with 'frostfed backup create'.
 
